@@ -71,32 +71,28 @@ static bool check_escape(struct checker *c)
     return true;
 }
 
-/* Skips characters that stand for themselves, eight at a time: texts are mostly made of them, and
+/* Skips characters that stand for themselves, sixteen at a time: texts are mostly made of them, and
  * checking a payload is most of what it costs. It may stop early, near the end. */
-static const uint8_t *skip_plain(const uint8_t *p, const uint8_t *end)
+static inline const uint8_t *skip_plain(const uint8_t *p, const uint8_t *end)
 {
-    const uint64_t each = 0x0101010101010101;
-    while (end - p >= 8) {
-        uint64_t w;
-        memcpy(&w, p, sizeof w);
-        w = le64toh(w);
-        /* Subtracting sets a byte's highest bit if the byte is lower than that. It may also set
-         * those above it, but the lowest one counts. */
-        uint64_t control = w - each * 0x20;
-        uint64_t quote = (w ^ each * '"') - each;
-        uint64_t backslash = (w ^ each * '\\') - each;
-        uint64_t special = (w | control | quote | backslash) & each * 0x80;
-        if (special != 0) return p + __builtin_ctzll(special) / 8;
-        p += 8;
+    typedef int8_t bytes __attribute__((vector_size(16))); /* signed: beyond ASCII is negative */
+    for (bytes v; end - p >= (ptrdiff_t)sizeof v; p += sizeof v) {
+        memcpy(&v, p, sizeof v);
+        bytes special = (v < 0x20) | (v == '"') | (v == '\\');
+        uint64_t half[2];
+        memcpy(half, &special, sizeof half);
+        if ((half[0] | half[1]) == 0) continue;
+        if (half[0] != 0) return p + __builtin_ctzll(le64toh(half[0])) / 8;
+        return p + 8 + __builtin_ctzll(le64toh(half[1])) / 8;
     }
     return p;
 }
 
 /* p is at the opening quote. */
-static bool check_string(struct checker *c)
+static inline bool check_string(struct checker *c)
 {
     if (c->p == c->end || *c->p != '"') return false;
-    c->p++;
+    c->p = skip_plain(c->p + 1, c->end);
     while (c->p < c->end) {
         uint8_t ch = *c->p;
         if (ch == '"') {
@@ -120,10 +116,11 @@ static bool check_string(struct checker *c)
 
 static bool check_digits(struct checker *c)
 {
-    const uint8_t *from = c->p;
-    while (c->p < c->end && is_digit(*c->p))
-        c->p++;
-    return c->p > from;
+    const uint8_t *from = c->p, *p = from;
+    while (p < c->end && is_digit(*p))
+        p++;
+    c->p = p;
+    return p > from;
 }
 
 static bool check_number(struct checker *c)
