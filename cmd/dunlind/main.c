@@ -1,6 +1,7 @@
 /* cmd/dunlind/main.c: one peer: options, wiring, signals. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/heap.h"
 #include "base/std_fds.h"
 #include "cmd/dunlind/config.h"
 #include "cmd/dunlind/config_api.h"
@@ -18,7 +19,6 @@
 #include "transport/protocol/route.h"
 
 #include <getopt.h>
-#include <malloc.h>
 #include <signal.h>
 #include <sodium.h>
 #include <stdatomic.h>
@@ -701,18 +701,9 @@ static int run_program(int argc, char **argv)
     return status;
 }
 
-/* Blocks of this size are mapped: they take memory only where they are written, and return it when
- * they are freed. By default, glibc raises this limit when a mapped block is freed, and
- * takes later blocks from the heap. Then a minute of connections that announced large packets and
- * sent none left 430 MiB behind. */
-static void keep_large_blocks_apart(void)
-{
-    mallopt(M_MMAP_THRESHOLD, 128 * 1024);
-}
-
 int main(int argc, char **argv)
 {
-    keep_large_blocks_apart();
+    dun_heap_keep_small();
     if (dun_std_fds_open() != DUN_OK) return EXIT_BIND;
     int status = run_program(argc, argv);
     if (dun_stdout_flush() == DUN_OK) return status;

@@ -6,6 +6,7 @@
 #include "transport/kafka/nudge.h"
 #include "transport/kafka/partitioner.h"
 #include "transport/kafka/record.h"
+#include "transport/kafka/room.h"
 #include "transport/kafka/seen.h"
 
 #include <sodium.h>
@@ -218,7 +219,6 @@ static void take_event(struct reader *r, struct topic *t, struct partition *p,
     pthread_rwlock_unlock(&r->topics->lock);
 }
 
-/* Takes over @record. The last one of each partition stays until the end of the batch. */
 static void take(struct reader *r, rd_kafka_message_t *record)
 {
     struct topic *t = record->rkt == NULL ? NULL : rd_kafka_topic_opaque(record->rkt);
@@ -230,12 +230,9 @@ static void take(struct reader *r, rd_kafka_message_t *record)
         } else {
             if (p->fails) recover(r, t, p);
             take_record(r, t, p, record);
-            rd_kafka_message_t *before = p->last;
             p->last = record;
-            record = before;
         }
     }
-    if (record != NULL) rd_kafka_message_destroy(record);
 }
 
 /* Publishes how far the batch went. */
@@ -245,7 +242,6 @@ static void commit(struct reader *r)
     for (struct partition *p = r->moved; p != NULL; p = p->next) {
         if (p->last == NULL) continue;
         p->last_mark = mark_of(p->last);
-        rd_kafka_message_destroy(p->last);
         p->last = NULL;
     }
     pthread_rwlock_wrlock(&r->topics->lock);
@@ -282,6 +278,9 @@ static void read_batch(struct reader *r)
     for (uint32_t i = 0; i < r->msg_count; i++)
         store_msg_unref(r->msgs[i]);
     r->msg_count = 0;
+    /* In one run: each takes a lock of the allocator, which the broker's thread needs too. */
+    for (ssize_t i = 0; i < count; i++)
+        rd_kafka_message_destroy(r->records[i]);
 }
 
 static void trim(struct reader *r)
@@ -462,6 +461,7 @@ void reader_conf(rd_kafka_conf_t *conf, const struct kafka_options *o)
     conf_set(conf, "auto.commit.enable", "false");
     conf_set(conf, "enable.auto.offset.store", "false");
     conf_set(conf, "auto.offset.reset", "error");
+    room_conf(conf);
 }
 
 static bool needs_seen(const struct kafka_options *o)
