@@ -112,6 +112,18 @@ if(DUN_COVERAGE)
   add_link_options(--coverage)
 endif()
 
+# A message passes through many short functions in many files, so dunlind is optimised across them.
+# The other programs link the ordinary code of the same objects, which keeps the build short.
+if(CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
+  foreach(target dun_base dun_store dun_codec dun_kafka)
+    if(TARGET ${target})
+      target_compile_options(${target} PRIVATE -flto -ffat-lto-objects)
+    endif()
+  endforeach()
+  target_link_options(dun_base INTERFACE
+                      $<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,dunlind>,-flto=auto,-fno-lto>)
+endif()
+
 if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
   add_subdirectory(deploy/package)
 endif()
