@@ -75,6 +75,7 @@ endif()
 if(NOT DUN_SANITIZE)
   dun_e2e_test(ktls 300 SERIAL WITH ${CMAKE_CURRENT_SOURCE_DIR}/with_ktls)
   dun_e2e_test(tickets 200)
+  dun_e2e_test(clock_step 120)
   set_tests_properties(e2e/ktls PROPERTIES SKIP_RETURN_CODE 77)
 endif()
 

@@ -10,13 +10,6 @@
 
 _Thread_local enum link_callback link_callback;
 
-uint64_t link_now_ms(void)
-{
-    struct timespec ts;
-    clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
 uint64_t link_hash(const struct link *l, uint8_t salt, const char *text)
 {
     uint64_t h;

@@ -1,11 +1,11 @@
 /* transport/link/link_err.c: see the header. */
 #include "transport/link/link_err.h"
 
-#include <dlfcn.h>
+#include "transport/link/link_replaced.h"
+
 #include <errno.h>
 #include <netdb.h>
 #include <nng/nng.h>
-#include <stdatomic.h>
 #include <sys/socket.h>
 
 dun_err link_err(int nng_code)
@@ -39,12 +39,7 @@ ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
 {
     typedef ssize_t send_fn(int, const struct msghdr *, int);
     static atomic_uintptr_t next;
-    uintptr_t at = atomic_load_explicit(&next, memory_order_relaxed);
-    if (at == 0) {
-        at = (uintptr_t)dlsym(RTLD_NEXT, "sendmsg");
-        atomic_store_explicit(&next, at, memory_order_relaxed);
-    }
-    ssize_t n = ((send_fn *)at)(fd, message, flags);
+    ssize_t n = ((send_fn *)link_replaced(&next, "sendmsg"))(fd, message, flags);
     if (n < 0 && errno == EPIPE) errno = ECONNRESET;
     return n;
 }
