@@ -113,7 +113,7 @@ if(DUN_COVERAGE)
 endif()
 
 # A message passes through many short functions in many files, so dunlind is optimised across them.
-# The other programs link the ordinary code of the same objects, which keeps the build short.
+# So is the simulator. Other programs link the ordinary code of these objects, which is quicker.
 if(CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
   foreach(target dun_base dun_store dun_codec dun_kafka)
     if(TARGET ${target})
@@ -121,7 +121,7 @@ if(CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
     endif()
   endforeach()
   target_link_options(dun_base INTERFACE
-                      $<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,dunlind>,-flto=auto,-fno-lto>)
+    $<IF:$<IN_LIST:$<TARGET_PROPERTY:NAME>,dunlind$<SEMICOLON>dunlin-sim>,-flto=auto,-fno-lto>)
 endif()
 
 if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
