@@ -1,4 +1,5 @@
 // The timers of the peer ports go on when the wall clock is set back (transport/link/link_clock.c).
+import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { LIBRARY, setClock } from '../chaos/skew.mjs';
@@ -23,8 +24,10 @@ function strangers(text) {
 story('after the clock is set back, peers get in and silent strangers are sent away', async () => {
   await strangers('no greeting'); // now the listeners rest for 100 ms
   setClock(clock, -HOUR_S);
-  await first.kill();
+  await first.terminate(); // libfaketime leaves files behind if it is killed
   await first.start();
   await first.ready();
+  const logged = Date.parse(first.log.findLast((line) => /^\d{4}-/.test(line)).split(' ')[0]);
+  assert.ok(Date.now() - logged >= HOUR_S * 1000, 'the clock of the peers was not set back');
   await strangers('');
 });
