@@ -29,10 +29,15 @@ static dun_err verify(const struct session *s, struct dun_slice token, enum jwt_
     return e == DUN_OK && !jwt_is_for(out, o->issuer, o->audience) ? DUN_E_DENIED : e;
 }
 
+/* A time in the future is not recent: the wall clock was set back since. */
+static bool is_recent(uint64_t at_s, uint64_t now_s)
+{
+    return at_s <= now_s && now_s - at_s < FRESH_S;
+}
+
 static bool is_fresh(const struct hub_key_set *set, uint64_t now_s)
 {
-    uint64_t still_s = atomic_load(set->still_s);
-    return now_s < (still_s > set->loaded_s ? still_s : set->loaded_s) + FRESH_S;
+    return is_recent(set->loaded_s, now_s) || is_recent(atomic_load(set->still_s), now_s);
 }
 
 dun_err proto_token(struct session *s, struct dun_slice token, enum jwt_kind kind,

@@ -230,10 +230,40 @@ static void without_the_right_to_subscribe_nothing_else_is_allowed(void **state)
     }
 }
 
+static void count_fetch(void *fetches)
+{
+    ++*(int *)fetches;
+}
+
+static void an_unknown_key_is_fetched_unless_the_set_is_recent(void **state)
+{
+    (void)state;
+    enum { NOW_S = 1700000000, AHEAD_S = NOW_S + 3600 }; /* the second: the clock was set back */
+    static const struct {
+        uint64_t loaded_s, still_s;
+        int fetches;
+    } t[] = {{NOW_S, 0, 0},
+             {NOW_S - 60, 0, 1},
+             {AHEAD_S, 0, 1},
+             {NOW_S - 60, AHEAD_S, 1},
+             {AHEAD_S, NOW_S, 0}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        int fetches = 0;
+        atomic_uint_least64_t still_s = t[i].still_s;
+        struct fx *f = fx_create();
+        f->options.insecure = false;
+        f->options.key_set = (struct hub_key_set){t[i].loaded_s, &still_s, count_fetch, &fetches};
+        fx_client_destroy(with_token(f, "{\"sub\":\"u\"}"));
+        if (fetches != t[i].fetches) fail_msg("row %zu: %d fetches", i, fetches);
+        fx_destroy(f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tokens_decide_who_connects),
+        cmocka_unit_test(an_unknown_key_is_fetched_unless_the_set_is_recent),
         cmocka_unit_test(a_token_ends_at_its_time_however_rare_the_pings),
         cmocka_unit_test(a_subscription_ends_at_its_time_and_the_connection_stays),
         cmocka_unit_test(a_token_for_the_far_future_does_not_expire),
