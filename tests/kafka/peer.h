@@ -27,6 +27,7 @@ struct peer {
     pthread_mutex_t lock; /* guards the rest */
     struct got *got;
     uint32_t count, resyncs, raises;
+    uint32_t count_at_resync;
     uint64_t generation;
     bool unready, blocked; /* generation() fails; deliver() waits */
     bool forgets;          /* what is delivered is not looked at */
@@ -101,6 +102,7 @@ static inline void peer_resync(void *ctx)
     struct peer *p = ctx;
     pthread_mutex_lock(&p->lock);
     p->resyncs++;
+    p->count_at_resync = p->count;
     pthread_mutex_unlock(&p->lock);
 }
 

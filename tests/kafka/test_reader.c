@@ -296,8 +296,9 @@ static void replace_topic(int before, int after, int partitions, bool gone)
     epoch = peer_place(p, channel).epoch;
     /* Under the new epoch all records of the new topic come, and only these. */
     uint32_t begin = 0;
-    PEER_WAIT(p, p->count >= (uint32_t)after && p->got[p->count - 1].number >= 1000000 &&
-                     peer_topic(p).filled && peer_topic(p).position == (uint64_t)after);
+    PEER_WAIT(p, p->count - p->count_at_resync >= (uint32_t)after &&
+                     p->got[p->count - 1].number >= 1000000 && peer_topic(p).filled &&
+                     peer_topic(p).position == (uint64_t)after);
     pthread_mutex_lock(&p->lock);
     begin = p->count - (uint32_t)after;
     pthread_mutex_unlock(&p->lock);
