@@ -175,7 +175,7 @@ static void the_position_passes_what_is_no_record(void **state)
     struct peer *p = peer_create(&broker, topic);
     peer_start(p);
     /* Two records, the end of their transaction, two that were aborted, and the end of these. */
-    PEER_WAIT(p, peer_place(p, channel).position == 6);
+    PEER_WAIT(p, peer_place(p, channel).position == 6 && p->count >= 2);
     pthread_mutex_lock(&p->lock);
     assert_int_equal(p->count, 2);
     assert_int_equal(p->got[1].seq, 2);
@@ -437,7 +437,7 @@ static void what_is_no_message_leaves_a_hole(void **state)
     broker_flush(&broker);
     struct peer *p = peer_create(&broker, topic);
     peer_start(p);
-    PEER_WAIT(p, peer_topic(p).position == 6);
+    PEER_WAIT(p, peer_topic(p).position == 6 && p->count >= 5);
     assert_int_equal(p->count, 5);
     assert_false(p->got[0].hole);
     assert_true(p->got[1].hole);
