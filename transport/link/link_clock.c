@@ -1,10 +1,11 @@
 /* transport/link/link_clock.c: the monotonic clock, for the link and for NNG.
  * Why: NNG 1.5.2 runs its timers on the wall clock, and has no option for that. When the clock is
- * set back an hour, a timer that is running ends an hour late. The gate then closes no stranger's
- * connection. Worse, a listener rests for 100 ms after a failed greeting, and would take no peer
- * for that hour. So this file replaces the two functions of libc by which NNG tells the time.
- * (1) NNG reads and waits by the monotonic clock (tests/e2e/clock_step.mjs).
- * (2) For all other callers nothing changes. */
+ * set back an hour, a timer that is running ends an hour late. A listener rests for 100 ms after a
+ * failed greeting, and would take no peer for that hour. So this file replaces the two functions of
+ * libc by which NNG tells the time. (1) NNG reads and waits by the monotonic clock
+ * (tests/e2e/clock_step.mjs). (2) NNG's waits end in the millisecond after their deadline. NNG
+ * takes a timer for expired only then, and if it woke sooner it would spin, with a lock that every
+ * send and receive needs. (3) For all other callers nothing changes. */
 #include "transport/link/link_impl.h"
 #include "transport/link/link_replaced.h"
 
@@ -21,6 +22,21 @@ uint64_t link_now_ms(void)
     struct timespec ts;
     clock_gettime(CLOCK_MONOTONIC, &ts);
     return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+static struct timespec later(struct timespec t, uint32_t ms)
+{
+    long ns = t.tv_nsec + ms % 1000 * 1000000L;
+    return (struct timespec){t.tv_sec + ms / 1000 + ns / 1000000000L, ns % 1000000000L};
+}
+
+void link_pause(pthread_cond_t *wake, pthread_mutex_t *lock, const bool *stopping, uint32_t ms)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    struct timespec until = later(now, ms);
+    while (!*stopping && pthread_cond_clockwait(wake, lock, CLOCK_MONOTONIC, &until) == 0)
+        continue;
 }
 
 /* Is @code in NNG's shared library? The program itself has an empty name. */
@@ -45,7 +61,9 @@ int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *lock,
 {
     typedef int wait_fn(pthread_cond_t *, pthread_mutex_t *, const struct timespec *);
     static atomic_uintptr_t next;
-    if (is_nng(__builtin_return_address(0)))
-        return pthread_cond_clockwait(cond, lock, CLOCK_MONOTONIC, until);
+    if (is_nng(__builtin_return_address(0))) {
+        struct timespec expired = later(*until, 1); /* (2) */
+        return pthread_cond_clockwait(cond, lock, CLOCK_MONOTONIC, &expired);
+    }
     return ((wait_fn *)link_replaced(&next, "pthread_cond_timedwait"))(cond, lock, until);
 }

@@ -295,10 +295,8 @@ static uint32_t between(uint32_t min, uint64_t v, uint32_t max)
     return v < min ? min : v > max ? max : (uint32_t)v;
 }
 
-static void on_look(void *arg) /* NNG thread */
+static void look(struct link_gate *g)
 {
-    struct link_gate *g = arg;
-    if (nng_aio_result(g->look) != 0) return; /* stopped */
     uint64_t start = link_now_ms();
     bool due = judge(g) || g->silent > LINK_STRANGERS_MAX || start >= g->next_ms;
     if (due) look_around(g);
@@ -307,7 +305,19 @@ static void on_look(void *arg) /* NNG thread */
     uint64_t end = link_now_ms(), took = end - start;
     g->pause_ms = between(LINK_LOOK_MS, 3 * took, LINK_LOOK_MS_MAX);
     if (due) g->next_ms = end + between(LINK_LOOK_MS_MAX, 200 * took, LINK_LOOK_RARE_MS_MAX);
-    nng_sleep_aio((nng_duration)g->pause_ms, g->look);
+}
+
+static void *run(void *arg)
+{
+    struct link_gate *g = arg;
+    for (;;) {
+        pthread_mutex_lock(&g->lock);
+        link_pause(&g->wake, &g->lock, &g->stopping, g->pause_ms);
+        bool stopping = g->stopping;
+        pthread_mutex_unlock(&g->lock);
+        if (stopping) return NULL;
+        look(g);
+    }
 }
 
 dun_err link_gate_open(struct link_gate *g)
@@ -315,17 +325,16 @@ dun_err link_gate_open(struct link_gate *g)
     g->fds = opendir("/proc/self/fd");
     if (g->fds == NULL) return DUN_E_IO;
     g->hand = fcntl(dirfd(g->fds), F_DUPFD_CLOEXEC, 0);
-    if (g->hand < 0) goto fail;
-    if (nng_aio_alloc(&g->look, on_look, g) != 0) goto fail_hand;
+    if (g->hand < 0) {
+        closedir(g->fds);
+        return DUN_E_IO;
+    }
     int rc = pthread_mutex_init(&g->lock, NULL);
+    DUN_ASSERT(rc == 0);
+    rc = pthread_cond_init(&g->wake, NULL);
     DUN_ASSERT(rc == 0);
     randombytes_buf(g->hash_key, sizeof g->hash_key);
     return DUN_OK;
-fail_hand:
-    close(g->hand);
-fail:
-    closedir(g->fds);
-    return DUN_E_IO;
 }
 
 int link_gate_start(struct link_gate *g, nng_listener listener)
@@ -333,18 +342,23 @@ int link_gate_start(struct link_gate *g, nng_listener listener)
     int rv = nng_listener_get_addr(listener, NNG_OPT_LOCADDR, &g->here);
     if (rv != 0) return rv;
     g->pause_ms = LINK_LOOK_MS;
-    nng_sleep_aio(LINK_LOOK_MS, g->look);
-    return 0;
+    g->started = pthread_create(&g->thread, NULL, run, g) == 0;
+    return g->started ? 0 : NNG_ENOMEM;
 }
 
 void link_gate_stop(struct link_gate *g)
 {
-    nng_aio_stop(g->look);
+    if (!g->started) return;
+    pthread_mutex_lock(&g->lock);
+    g->stopping = true;
+    pthread_cond_signal(&g->wake);
+    pthread_mutex_unlock(&g->lock);
+    pthread_join(g->thread, NULL);
+    g->started = false;
 }
 
 void link_gate_close(struct link_gate *g)
 {
-    nng_aio_free(g->look);
     close(g->hand);
     closedir(g->fds);
     struct dun_map_node *n;
@@ -352,5 +366,6 @@ void link_gate_close(struct link_gate *g)
         drop(g, DUN_CONTAINER(n, struct conn, node));
     dun_map_deinit(&g->conns);
     dun_map_deinit(&g->ends);
+    pthread_cond_destroy(&g->wake);
     pthread_mutex_destroy(&g->lock);
 }

@@ -47,7 +47,8 @@ _Static_assert((int)LINK_STRANGERS_PER_HOST_MAX < (int)LINK_STRANGERS_MAX,
 _Static_assert((int)LINK_STRANGERS_MAX < (int)LINK_INBOUND_MAX, "peers need places too");
 
 struct link_gate {
-    nng_aio *look;     /* sleeps, then its callback closes what has to go */
+    pthread_t thread; /* makes the checks, so that no thread of NNG is kept from packets */
+    bool started;
     DIR *fds;          /* opened at the start, for when descriptors run out */
     int hand;          /* duplicate of the descriptor being checked */
     nng_sockaddr here; /* where the port listens */
@@ -57,6 +58,8 @@ struct link_gate {
     uint8_t hash_key[crypto_shorthash_KEYBYTES];
 
     pthread_mutex_t lock; /* guards all below */
+    pthread_cond_t wake;
+    bool stopping;
     struct dun_map conns; /* by pipe id */
     struct dun_map ends;  /* the same by addresses */
     uint32_t strangers;   /* without a valid packet so far; not counting the doomed */

@@ -125,6 +125,8 @@ extern _Thread_local enum link_callback link_callback;
 /* @mine belongs to this thread; copies the keys first if they have changed. */
 const struct seal_keyring *link_keys(struct link *l, struct link_keys *mine);
 uint64_t link_now_ms(void); /* monotonic */
+/* Waits @ms, or until *stopping is set and @wake is signalled. The caller holds @lock. */
+void link_pause(pthread_cond_t *wake, pthread_mutex_t *lock, const bool *stopping, uint32_t ms);
 uint64_t link_hash(const struct link *l, uint8_t salt, const char *text);
 const char *link_plane_name(enum link_plane plane);
 void link_url(const struct dun_addr *a, char out[LINK_URL_MAX]); /* as NNG wants it */

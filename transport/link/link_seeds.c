@@ -9,7 +9,6 @@
 
 #include <netdb.h>
 #include <stdlib.h>
-#include <time.h>
 
 struct entry {
     char join[DUN_ADDR_MAX + 1];
@@ -117,20 +116,6 @@ static uint32_t gather(struct link_seeds *s)
 
 /* ---- the thread ---- */
 
-static void pause_ms(struct link_seeds *s, uint32_t ms)
-{
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += ms / 1000;
-    until.tv_nsec += ms % 1000 * 1000000L;
-    if (until.tv_nsec >= 1000000000L) {
-        until.tv_sec++;
-        until.tv_nsec -= 1000000000L;
-    }
-    while (!s->stopping && pthread_cond_clockwait(&s->wake, &s->lock, CLOCK_MONOTONIC, &until) == 0)
-        continue;
-}
-
 static void *run(void *arg)
 {
     struct link_seeds *s = arg;
@@ -144,11 +129,11 @@ static void *run(void *arg)
         pthread_mutex_lock(&s->lock);
         if (s->stopping) break;
         s->config.found(s->config.ctx, s->found, count);
-        pause_ms(s, again_ms);
+        link_pause(&s->wake, &s->lock, &s->stopping, again_ms);
         again_ms = again_ms * 2 > LINK_SEEDS_AGAIN_MS_MAX ? LINK_SEEDS_AGAIN_MS_MAX : again_ms * 2;
         while (!s->stopping && !s->config.wanted(s->config.ctx)) {
             again_ms = LINK_SEEDS_AGAIN_MS_MIN;
-            pause_ms(s, LINK_SEEDS_LOOK_MS);
+            link_pause(&s->wake, &s->lock, &s->stopping, LINK_SEEDS_LOOK_MS);
         }
     }
     release(s);

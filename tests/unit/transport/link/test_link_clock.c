@@ -1,0 +1,43 @@
+/* The clock and the waits that NNG is given. */
+#include "tests/unit/transport/link/peer.h"
+#include "transport/link/link_impl.h"
+
+#include <nng/supplemental/util/platform.h>
+
+static void nng_reads_the_monotonic_clock(void **state)
+{
+    (void)state;
+    uint64_t before = link_now_ms(), read = nng_clock();
+    assert_in_range(read, before, link_now_ms());
+}
+
+/* NNG's timers wait like this, and then spin until the condition that is asserted here holds. */
+static void a_wait_of_nng_ends_when_its_deadline_has_passed(void **state)
+{
+    (void)state;
+    nng_mtx *lock;
+    nng_cv *never;
+    assert_int_equal(nng_mtx_alloc(&lock), 0);
+    assert_int_equal(nng_cv_alloc(&never, lock), 0);
+    nng_mtx_lock(lock);
+    for (int i = 0; i < 20; i++) {
+        nng_time deadline = nng_clock() + 2;
+        while (nng_cv_until(never, deadline) != NNG_ETIMEDOUT)
+            continue;
+        assert_true(nng_clock() > deadline);
+    }
+    nng_mtx_unlock(lock);
+    nng_cv_free(never);
+    nng_mtx_free(lock);
+}
+
+int main(void)
+{
+    static const struct CMUnitTest tests[] = {
+        cmocka_unit_test(nng_reads_the_monotonic_clock),
+        cmocka_unit_test(a_wait_of_nng_ends_when_its_deadline_has_passed),
+    };
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    nng_fini();
+    return failed;
+}
