@@ -115,7 +115,7 @@ endif()
 # A message passes through many short functions in many files, so dunlind is optimised across them.
 # So is the simulator. Other programs link the ordinary code of these objects, which is quicker.
 if(CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
-  foreach(target dun_base dun_store dun_codec dun_kafka)
+  foreach(target dun_base dun_store dun_cluster dun_codec dun_kafka)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -flto -ffat-lto-objects)
     endif()

@@ -42,14 +42,14 @@ struct vsr_peer {
     bool whole;       /* as vsr.whole */
     uint32_t vouched; /* number of other voters that it vouches for; see vsr_recovery.c */
     enum vsr_status status;
-    struct vsr_view view, log_view, start_view;
-    uint64_t head, commit, start_op;
     uint64_t ack;   /* primary: it acknowledged everything up to here in this view; 0 = nothing */
     uint64_t floor; /* primary: commit when the view started; flow control before the first ack */
     uint64_t sent;  /* primary: we sent it PREPAREs up to here in this view, */
     uint64_t sent_bytes; /* and had written so many bytes to it by then */
     uint64_t commit_sent;
     uint64_t progress_ms;
+    struct vsr_view view, log_view, start_view;
+    uint64_t head, commit, start_op;
     uint64_t state_ms; /* when that STATE arrived */
     uint64_t echo_ms;  /* it was sent after this time, by our clock */
     uint64_t order;    /* of its packet */
@@ -87,18 +87,20 @@ struct vsr_broken {
     struct dun_buf snap; /* empty: none */
 };
 
+/* Each flush visits every group, so the fields that it reads come first, here and in vsr_peer. */
 struct vsr {
     struct vsr_shared *shared;
-    uint32_t group;
     uint8_t order[DUN_VOTERS_MAX];
+    bool state_due, ack_due;
     enum vsr_status status;
     struct vsr_view view;
+    struct vsr_log log;
+    uint64_t commit;
+    uint32_t group;
     struct vsr_view log_view;   /* last view entered; {0,0}: no state */
     struct vsr_view start_view; /* log_view of the log that `view` started from, */
     uint64_t start_op;          /* and its head; 0,0 when not known */
     uint64_t primary_boot;      /* boot of the primary we entered the view with */
-    struct vsr_log log;
-    uint64_t commit;
     /* The group's clock (vsr_clock.c): clock_ms when ours showed clock_at_ms. */
     uint64_t clock_ms, clock_at_ms, clock_slew_ms;
     uint64_t entry_ms; /* time of the newest entry */
@@ -119,8 +121,7 @@ struct vsr {
     /* Primary: every voter voted for this view, and each knew the present life of all others. So no
      * vote of an earlier life can count any more, and a voter without memory may join at once. */
     bool whole;
-    bool loss; /* fewer than a quorum of the votes came with memory: a new epoch */
-    bool state_due, ack_due;
+    bool loss;               /* fewer than a quorum of the votes came with memory: a new epoch */
     struct dun_buf snap_out; /* snapshot being served; empty = none */
     uint64_t snap_out_op, snap_out_ms;
     uint32_t snap_out_takers; /* bit per voter that is fetching it */
