@@ -93,9 +93,9 @@ static void on_settings(struct admin_loop *a, struct loop_settings *s)
     a->settings = s;
 }
 
-static void on_inbox(uv_async_t *async)
+static void on_inbox(void *ctx)
 {
-    struct admin_loop *a = async->data;
+    struct admin_loop *a = ctx;
     struct inbox_item *items;
     bool stop = false;
     conns_time(&a->conns);

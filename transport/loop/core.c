@@ -440,9 +440,9 @@ static bool idle(struct core *c)
     return c->item_at == c->item_count && inbox_empty(&c->inbox);
 }
 
-static void on_inbox(uv_async_t *async)
+static void on_inbox(void *ctx)
 {
-    struct core *c = async->data;
+    struct core *c = ctx;
     own(c);
     uint64_t end_ns = uv_hrtime() + (uint64_t)CORE_SLICE_MS * 1000000;
     if (c->item_at == c->item_count) {
@@ -456,9 +456,9 @@ static void on_inbox(uv_async_t *async)
     pthread_mutex_unlock(&c->own);
 }
 
-static void on_gossip(uv_async_t *async)
+static void on_gossip(void *ctx)
 {
-    struct core *c = async->data;
+    struct core *c = ctx;
     struct inbox_item *items;
     own(c);
     uint32_t n = inbox_take(&c->gossip, &items);

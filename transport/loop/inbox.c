@@ -5,30 +5,47 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
+#include <sys/eventfd.h>
+#include <unistd.h>
+
 enum { INBOX_START = 64 };
 
-void inbox_init(struct inbox *b, uv_loop_t *loop, uv_async_cb wake, void *ctx, uint32_t item_max,
-                size_t byte_max)
+static void on_readable(uv_poll_t *poll, int status, int events)
 {
-    *b = (struct inbox){.item_max = item_max, .byte_max = byte_max};
+    struct inbox *b = poll->data;
+    eventfd_t count;
+    (void)events;
+    DUN_ASSERT(status == 0);
+    if (eventfd_read(b->fd, &count) == 0) b->wake(b->ctx);
+}
+
+void inbox_init(struct inbox *b, uv_loop_t *loop, void (*wake)(void *ctx), void *ctx,
+                uint32_t item_max, size_t byte_max)
+{
+    *b = (struct inbox){.item_max = item_max, .byte_max = byte_max, .wake = wake, .ctx = ctx};
     int e = pthread_mutex_init(&b->lock, NULL);
     DUN_ASSERT(e == 0);
-    e = uv_async_init(loop, &b->async, wake);
+    b->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    DUN_ASSERT(b->fd >= 0);
+    e = uv_poll_init(loop, &b->poll, b->fd);
     DUN_ASSERT(e == 0);
-    b->async.data = ctx;
+    b->poll.data = b;
+    e = uv_poll_start(&b->poll, UV_READABLE, on_readable);
+    DUN_ASSERT(e == 0);
 }
 
 void inbox_close(struct inbox *b)
 {
     pthread_mutex_lock(&b->lock);
     b->closed = true;
-    uv_close((uv_handle_t *)&b->async, NULL);
     pthread_mutex_unlock(&b->lock);
+    uv_close((uv_handle_t *)&b->poll, NULL);
 }
 
 void inbox_deinit(struct inbox *b)
 {
     DUN_ASSERT(b->in_count == 0);
+    close(b->fd);
     dun_free(b->in);
     dun_free(b->out);
     pthread_mutex_destroy(&b->lock);
@@ -49,9 +66,10 @@ static dun_err push(struct inbox *b, struct inbox_item item, bool force)
         }
         b->in[b->in_count++] = item;
         b->in_bytes += item.bytes;
-        if (b->in_count == 1) uv_async_send(&b->async);
     }
+    bool first = e == DUN_OK && b->in_count == 1;
     pthread_mutex_unlock(&b->lock);
+    if (first) inbox_wake(b);
     return e;
 }
 
@@ -75,9 +93,8 @@ bool inbox_empty(struct inbox *b)
 
 void inbox_wake(struct inbox *b)
 {
-    pthread_mutex_lock(&b->lock);
-    if (!b->closed) uv_async_send(&b->async);
-    pthread_mutex_unlock(&b->lock);
+    int e = eventfd_write(b->fd, 1);
+    DUN_ASSERT(e == 0);
 }
 
 uint32_t inbox_take(struct inbox *b, struct inbox_item **items)

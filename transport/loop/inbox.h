@@ -4,7 +4,9 @@
  * (1) Items come out in the order in which they went in.
  * (2) At most item_max items and byte_max bytes wait; what may not be lost is
  *     forced in by senders that have a bound of their own.
- * (3) Waking happens inside the lock, so that it cannot race with the close. */
+ * (3) A receiver that was woken does not wait for the sender, whose processor it has often taken.
+ *     So waking happens outside the lock, and by an eventfd: with uv_async_t, libuv 1.44 makes the
+ *     receiver spin until the sender has run again. */
 #ifndef DUN_TRANSPORT_LOOP_INBOX_H
 #define DUN_TRANSPORT_LOOP_INBOX_H
 
@@ -28,15 +30,18 @@ struct inbox {
     uint32_t in_count, in_cap, out_cap, item_max;
     size_t in_bytes, byte_max;
     bool closed;
-    uv_async_t async;
+    int fd; /* the eventfd; open until inbox_deinit(), so that waking cannot race with the close */
+    uv_poll_t poll;
+    void (*wake)(void *ctx);
+    void *ctx;
 };
 
-/* @wake runs on @loop's thread; async.data is @ctx. */
-void inbox_init(struct inbox *b, uv_loop_t *loop, uv_async_cb wake, void *ctx, uint32_t item_max,
-                size_t byte_max);
+/* @wake runs on @loop's thread. */
+void inbox_init(struct inbox *b, uv_loop_t *loop, void (*wake)(void *ctx), void *ctx,
+                uint32_t item_max, size_t byte_max);
 /* Receiver's thread: nothing more goes in; closes the handle. Take what is left first or after. */
 void inbox_close(struct inbox *b);
-/* After the loop has run its close callbacks. Must be empty. */
+/* After the loop has run its close callbacks, and all senders have ended. Must be empty. */
 void inbox_deinit(struct inbox *b);
 
 /* Any thread. Errors: DUN_E_FULL, DUN_E_CLOSED; the caller still owns the item. */

@@ -13,7 +13,8 @@
 #include <unistd.h>
 
 enum {
-    FDS_RESERVED = 256 + ADMIN_CONNS_MAX,       /* peer links, loops, log, files */
+    FDS_RESERVED = 256 + ADMIN_CONNS_MAX,       /* peer links, other loops, log, files */
+    FDS_PER_LOOP = 5,                           /* of a worker: four of libuv, and its inbox */
     FDS_PER_WORKER_MIN = 2 * WORKER_GUESTS_MIN, /* fewer would be useless */
 };
 
@@ -50,7 +51,7 @@ dun_err loop_conn_max(uint32_t workers, const struct backend_options *backend, u
                       char *why, size_t why_size)
 {
     struct rlimit lim;
-    uint64_t reserved = FDS_RESERVED + (uint64_t)workers * backends_files(backend);
+    uint64_t reserved = FDS_RESERVED + (uint64_t)workers * (FDS_PER_LOOP + backends_files(backend));
     uint64_t need = reserved + (uint64_t)workers * FDS_PER_WORKER_MIN;
     *out = DUN_CONNS_PER_WORKER_MAX;
     if (getrlimit(RLIMIT_NOFILE, &lim) != 0) return DUN_OK;

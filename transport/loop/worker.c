@@ -355,9 +355,9 @@ static void take_inbox(struct worker *w)
     }
 }
 
-static void on_inbox(uv_async_t *async)
+static void on_inbox(void *ctx)
 {
-    take_inbox(async->data);
+    take_inbox(ctx);
 }
 
 void worker_overflow(struct worker *w)

@@ -18,9 +18,9 @@ struct receiver {
     uint32_t total, wakes, disorder;
 };
 
-static void on_wake(uv_async_t *async)
+static void on_wake(void *ctx)
 {
-    struct receiver *r = async->data;
+    struct receiver *r = ctx;
     struct inbox_item *items;
     uint32_t n = inbox_take(&r->inbox, &items);
     r->wakes++;
@@ -67,9 +67,9 @@ static void all_items_arrive_in_each_senders_order(void **state)
     assert_int_equal(uv_loop_close(&r.loop), 0);
 }
 
-static void on_nothing(uv_async_t *async)
+static void on_nothing(void *ctx)
 {
-    (void)async;
+    (void)ctx;
 }
 
 static void its_bounds_hold_but_for_what_is_forced(void **state)

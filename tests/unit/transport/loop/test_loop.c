@@ -582,7 +582,7 @@ static void a_full_peer_keeps_its_clients_and_room_for_those_who_ask(void **stat
 {
     (void)state;
     enum {
-        FILES = 664,
+        FILES = 669,
         PLACES = 344, /* the limit less what the peer reserves */
         CLIENTS = PLACES - WORKER_GUESTS_MIN,
         MORE = 100
@@ -705,7 +705,7 @@ static void a_peer_with_too_few_descriptors_does_not_start(void **state)
     if (pid == 0) {
         if (setrlimit(RLIMIT_NOFILE, &few) != 0) _exit(3);
         if (loop_create(&l, &lc, why, sizeof why) != DUN_E_CONFIG) _exit(4);
-        _exit(strstr(why, "may have 256 and needs 448") == NULL ? 5 : 0);
+        _exit(strstr(why, "may have 256 and needs 458") == NULL ? 5 : 0);
     }
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_true(WIFEXITED(status));
