@@ -71,25 +71,63 @@ static bool check_escape(struct checker *c)
     return true;
 }
 
-/* Skips characters that stand for themselves, sixteen at a time: texts are mostly made of them, and
- * checking a payload is most of what it costs. It may stop early, near the end. */
-static inline const uint8_t *skip_plain(const uint8_t *p, const uint8_t *end)
+enum { VECTOR = 16, STRIDE = 4 * VECTOR };
+typedef int8_t vector __attribute__((vector_size(VECTOR))); /* signed: beyond ASCII is negative */
+
+static bool is_plain(uint8_t c)
 {
-    typedef int8_t bytes __attribute__((vector_size(16))); /* signed: beyond ASCII is negative */
-    for (bytes v; end - p >= (ptrdiff_t)sizeof v; p += sizeof v) {
-        memcpy(&v, p, sizeof v);
-        bytes special = (v < 0x20) | (v == '"') | (v == '\\');
-        uint64_t half[2];
-        memcpy(half, &special, sizeof half);
-        if ((half[0] | half[1]) == 0) continue;
-        if (half[0] != 0) return p + __builtin_ctzll(le64toh(half[0])) / 8;
-        return p + 8 + __builtin_ctzll(le64toh(half[1])) / 8;
-    }
+    return c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
+}
+
+/* is_plain() of VECTOR bytes: all bits of a byte are set, or none. Flipping bit 1 turns the quote
+ * into 0x20, so one comparison finds it along with the control characters. */
+static vector plain_at(const uint8_t *p)
+{
+    vector v;
+    memcpy(&v, p, sizeof v);
+    return ((v ^ 2) > 0x20) & ~(v == '\\');
+}
+
+/* The number of set bytes that @v begins with. */
+static int leading(vector v)
+{
+    uint64_t half[2];
+    memcpy(half, &v, sizeof half);
+    if ((half[0] & half[1]) == UINT64_MAX) return VECTOR;
+    if (half[0] != UINT64_MAX) return __builtin_ctzll(~le64toh(half[0])) / 8;
+    return 8 + __builtin_ctzll(~le64toh(half[1])) / 8;
+}
+
+static const uint8_t *skip_strides(const uint8_t *p, const uint8_t *end)
+{
+    while (end - p >= STRIDE &&
+           leading(plain_at(p) & plain_at(p + VECTOR) & plain_at(p + 2 * VECTOR) &
+                   plain_at(p + 3 * VECTOR)) == VECTOR)
+        p += STRIDE;
     return p;
 }
 
+/* Skips characters that stand for themselves, many at a time: texts are mostly made of them, and
+ * checking a payload is most of what it costs. */
+static const uint8_t *skip_plain(const uint8_t *p, const uint8_t *end)
+{
+    if (end - p < VECTOR) {
+        while (p < end && is_plain(*p))
+            p++;
+        return p;
+    }
+    int n = leading(plain_at(p));
+    if (n < VECTOR) return p + n; /* most strings are short */
+    for (p = skip_strides(p + VECTOR, end); end - p > VECTOR; p += VECTOR) {
+        n = leading(plain_at(p));
+        if (n < VECTOR) return p + n;
+    }
+    p = end - VECTOR; /* back over bytes that are known to be plain */
+    return p + leading(plain_at(p));
+}
+
 /* p is at the opening quote. */
-static inline bool check_string(struct checker *c)
+static bool check_string(struct checker *c)
 {
     if (c->p == c->end || *c->p != '"') return false;
     c->p = skip_plain(c->p + 1, c->end);
@@ -214,7 +252,8 @@ static dun_err check_close(struct checker *c, bool *more)
     return DUN_OK;
 }
 
-static dun_err check(struct dun_slice text, unsigned depth_max)
+/* Flattened, so that the checker stays in registers. */
+__attribute__((flatten)) static dun_err check(struct dun_slice text, unsigned depth_max)
 {
     if (text.len == 0) return DUN_E_MALFORMED;
     struct checker c = {.p = text.data, .end = text.data + text.len, .depth_max = depth_max};

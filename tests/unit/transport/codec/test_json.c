@@ -126,22 +126,28 @@ static void what_the_rfc_forbids_is_refused(void **state)
     assert_int_equal(check(LIT("\"a\\\0b\"")), DUN_E_MALFORMED);
 }
 
-/* A fast path looks at several bytes at once. */
+static void put_each_character_everywhere(size_t len)
+{
+    char *text = malloc(len); /* exactly, so that a sanitizer sees a read beyond it */
+    for (int c = 0; c < 256; c++)
+        for (size_t at = 1; at < len - 1; at++) {
+            memset(text, 'x', len);
+            text[0] = text[len - 1] = '"';
+            text[at] = (char)c;
+            /* A quote ends the string early, and a backslash needs one of "bfnrtu. */
+            bool ok = c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
+            if ((json_check(dun_slice(text, len)) == DUN_OK) != ok)
+                fail_msg("%02x at %zu of %zu", c, at, len);
+        }
+    free(text);
+}
+
+/* Fast paths look at 16 and at 64 bytes at once. */
 static void a_character_counts_wherever_it_is(void **state)
 {
     (void)state;
-    enum { LEN = 40 };
-    for (int c = 0; c < 256; c++)
-        for (int at = 1; at < LEN - 1; at++) {
-            char text[LEN];
-            memset(text, 'x', sizeof text);
-            text[0] = text[LEN - 1] = '"';
-            text[at] = (char)c;
-            /* A quote ends the string early; a backslash needs one of "bfnrtu; others stand alone.
-             */
-            bool ok = c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
-            if ((json_check(dun_slice(text, LEN)) == DUN_OK) != ok) fail_msg("%02x at %d", c, at);
-        }
+    for (size_t len = 3; len < 170; len++)
+        put_each_character_everywhere(len);
 }
 
 static void no_proper_prefix_of_a_container_or_string_is_valid(void **state)
