@@ -1,6 +1,7 @@
 /* store/msg.h: one published message, immutable and reference-counted.
  * Why: the channel log, commit batches and slow readers on several threads share it. Its payload
- * is not copied: it stays in the operation that carried it. */
+ * is not copied: it stays in the operation that carried it. The message of a feed has no operation,
+ * so it lies at the start of its own body. */
 #ifndef DUN_STORE_MSG_H
 #define DUN_STORE_MSG_H
 
@@ -24,6 +25,11 @@ struct store_msg {
 /* The message has one reference and takes one of @body. The caller sets its slices, which must lie
  * inside @body, and its numbers. */
 struct store_msg *store_msg_create(struct dun_slice channel, struct dun_blob *body);
+/* For a body that is yet to be written: message and body share one allocation. Begin with an empty
+ * @b, append about @expected bytes, and take the message, which leaves @b empty. It has one
+ * reference, and its data is all that was appended. */
+void store_msg_begin(struct dun_buf *b, struct dun_slice channel, size_t expected);
+struct store_msg *store_msg_take(struct dun_buf *b);
 struct store_msg *store_msg_ref(struct store_msg *m);
 void store_msg_unref(struct store_msg *m); /* NULL is fine; any thread */
 /* Bytes it accounts for in the memory budget. */

@@ -42,18 +42,17 @@ struct store_msg *record_message(const struct topics_rule *rule, const rd_kafka_
     struct dun_slice value = dun_slice(record->payload, record->len);
     struct dun_buf b = {0};
     struct value_parts parts = {0};
-    dun_blob_begin(&b, value_room(rule->options, value));
+    store_msg_begin(&b, dun_slice(channel->text, channel->len), value_room(rule->options, value));
     bool ok = value_write(rule->options, value, &headers, &b, &parts, dropped);
     if (ok) *dropped = KAFKA_DROPS;
-    struct dun_blob *body = dun_blob_take(&b);
-    struct store_msg *m = NULL;
-    if (ok || *dropped != KAFKA_DROP_TOMBSTONE) {
-        m = store_msg_create(dun_slice(channel->text, channel->len), body);
-        m->seq = (uint64_t)record->offset + 1;
-        m->data = dun_slice(body->data, parts.data_len);
-        m->tags = dun_slice(body->data + parts.data_len, parts.tags_len);
+    if (*dropped == KAFKA_DROP_TOMBSTONE) {
+        dun_buf_deinit(&b);
+        return NULL;
     }
-    dun_blob_unref(body); /* the message has its own */
+    struct store_msg *m = store_msg_take(&b);
+    m->seq = (uint64_t)record->offset + 1;
+    m->data.len = parts.data_len;
+    m->tags = dun_slice(m->data.data + parts.data_len, parts.tags_len);
     return m;
 }
 
