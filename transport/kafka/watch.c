@@ -213,7 +213,8 @@ static void doubt(struct watch *w, struct watched *d, const char *why)
     if (d->doubt != NULL) return;
     d->doubt = why;
     d->doubt_turn = w->turn;
-    w->ids_ms = 0; /* ask now */
+    w->ids_ms = 0;   /* ask now */
+    d->retry_ms = 0; /* and begin as soon as the new epoch is known */
     say(w, d->topic, "its log was replaced; the peers agree on a new epoch");
     struct reader_plan *plan = plan_for(d, 0);
     plan->what = READER_HALT;
