@@ -221,7 +221,8 @@ static void compaction_is_no_gap(void **state)
         usleep(300 * 1000);
         struct peer *p = peer_create(&broker, topic);
         peer_start(p);
-        PEER_WAIT(p, peer_place(p, channel).position == sent);
+        PEER_WAIT(p, peer_place(p, channel).position == sent && p->count > 0 &&
+                         p->got[p->count - 1].seq == sent);
         if (p->count < sent || sent > 20000)
             later = p;
         else
@@ -260,7 +261,8 @@ static void expired_records_raise_where_the_log_begins(void **state)
     pthread_mutex_lock(&p->lock);
     p->blocked = false;
     pthread_mutex_unlock(&p->lock);
-    PEER_WAIT(p, peer_place(p, channel).position == N);
+    PEER_WAIT(p, peer_place(p, channel).position == N && p->count > 0 &&
+                     p->got[p->count - 1].seq == N);
     assert_int_equal(peer_place(p, channel).from, N - 10);
     assert_true(p->count < N);
     assert_int_equal(p->got[p->count - 10].seq, N - 9);
