@@ -14,6 +14,7 @@ const RECORDS = 5_000_000;
 const KEYS = 1000;
 const SIZE = 512; // bytes of a record
 const PARTITIONS = 4;
+const ROUNDS = 11;
 
 const kafka = await startKafka({ nodes: 1 });
 const prices = await kafka.createTopic('prices', { partitions: PARTITIONS });
@@ -74,21 +75,27 @@ async function ingressRate(topic, total) {
     at: performance.now(),
   });
   const first = await until('the peer begins to read', 60_000, () => read().then((r) => r.count > 0 && r), { every: 5 });
-  const last = await until('it has read all', 300_000, () => read().then((r) => r.count >= total && r), { every: 50 });
+  // Each question takes processor time from the peer, and the bare consumer is asked none. So ask often only near the end.
+  const reach = (count, every) => until(`it has read ${count}`, 300_000, () => read().then((r) => r.count >= count && r), { every });
+  await reach(0.9 * total, 400);
+  const last = await reach(total, 50);
   await alone.stop();
+  assert.ok(first.count < total / 50, `the count began late, at record ${first.count}`);
   return ((last.count - first.count) * 1000) / (last.at - first.at);
 }
 
 async function rate() {
   await kafka.generate(prices, { count: RECORDS, keys: KEYS, size: SIZE });
+  await bare(prices, RECORDS); // the first to read finds a slow broker
   const rounds = [];
-  for (let i = 0; i < 5; i++) {
+  for (let i = 0; i < ROUNDS; i++) {
     const { rate: alone } = await bare(prices, RECORDS);
     const peer = await ingressRate(prices, RECORDS);
     rounds.push({ 'bare consumer': Math.round(alone), peer: Math.round(peer), ratio: +(peer / alone).toFixed(2) });
   }
   console.log('records read a second; a ratio of 0.8 is wanted');
   console.table(rounds);
+  console.log(`median ratio: ${quantile(rounds.map((r) => r.ratio), 0.5)}`);
 }
 
 const [, , only] = process.argv;
