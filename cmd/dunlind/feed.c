@@ -23,9 +23,9 @@ static void unlock(void *ctx, uint32_t group)
     g.end(g.ctx, group);
 }
 
-static void deliver(void *ctx, struct store_msg *const *msgs, uint32_t count)
+static void deliver(void *ctx, struct store_msg *const *msgs, uint32_t count, size_t bytes)
 {
-    loop_feed(((struct feed *)ctx)->loop, msgs, count);
+    loop_feed(((struct feed *)ctx)->loop, msgs, count, bytes);
 }
 
 static void resync(void *ctx)

@@ -83,7 +83,8 @@ static inline struct got got_of(const struct store_msg *m)
     return g;
 }
 
-static inline void peer_deliver(void *ctx, struct store_msg *const *msgs, uint32_t count)
+static inline void peer_deliver(void *ctx, struct store_msg *const *msgs, uint32_t count,
+                                size_t bytes)
 {
     struct peer *p = ctx;
     pthread_mutex_lock(&p->lock);
@@ -95,6 +96,11 @@ static inline void peer_deliver(void *ctx, struct store_msg *const *msgs, uint32
     for (uint32_t i = 0; i < count && !p->forgets && p->count < PEER_GOT_MAX; i++)
         p->got[p->count++] = got_of(msgs[i]);
     pthread_mutex_unlock(&p->lock);
+    for (uint32_t i = 0; i < count; i++) {
+        bytes -= store_msg_cost(msgs[i]);
+        store_msg_unref(msgs[i]);
+    }
+    assert_int_equal(bytes, 0);
 }
 
 static inline void peer_resync(void *ctx)

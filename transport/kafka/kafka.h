@@ -74,8 +74,9 @@ struct kafka_reply {
 struct kafka_ops {
     void *ctx;
     struct store_guard guard; /* around each change of a feed's group */
-    /* New messages, in order for each channel. Borrowed. They are in the store already. */
-    void (*deliver)(void *ctx, struct store_msg *const *msgs, uint32_t count);
+    /* New messages, in order for each channel. They are in the store already. The callee takes
+     * over a reference to each, but not the array. @bytes: the sum of their store_msg_cost(). */
+    void (*deliver)(void *ctx, struct store_msg *const *msgs, uint32_t count, size_t bytes);
     /* Epochs of channels have changed: every subscriber of a feed compares its position. */
     void (*resync)(void *ctx);
     void (*replied)(void *ctx, const struct kafka_reply *r);

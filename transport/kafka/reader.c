@@ -8,11 +8,14 @@
 #include "transport/kafka/record.h"
 #include "transport/kafka/room.h"
 #include "transport/kafka/seen.h"
+#include "transport/kafka/spent.h"
 
 #include <sodium.h>
 
 enum {
-    READER_BATCH = 1024,
+    READER_BATCH = 1024, /* records; a worker writes to its clients only between batches */
+    READER_BATCH_BYTES = 1 << 20,
+    READER_PART = 128,
     READER_WAIT_MS = 100,
     READER_TRIM_MS = 1000,
     /* Of max_memory: for records that wait; for what the next answer of a broker adds to them; and
@@ -20,17 +23,19 @@ enum {
     READER_QUEUE_SHARE = 2,
     READER_FETCH_SHARE = 8,
     READER_SEEN_SHARE = 8,
-    READER_QUEUE_MIN = 16 << 20, /* with less, librdkafka pauses */
+    READER_QUEUE_MIN = 16 << 20, /* with much less, librdkafka pauses */
     READER_QUEUE_MAX = 1 << 30,
     READER_FETCH_MIN = 1 << 20,
     READER_FETCH_MAX = 50 << 20,
-    READER_RECORD_COST = 340, /* of librdkafka, for each record that waits */
-    READER_NUDGE_SHARE = 8,   /* of the queue */
+    READER_SPENT_SHARE = 8, /* of the queue: for records that wait to be freed */
+    READER_NUDGE_SHARE = 8, /* of the queue */
     READER_METADATA_MS = 10000,
     READER_MISPLACED_MAX = 10,
     READER_ERR_TRUNCATION = -139, /* RD_KAFKA_RESP_ERR__LOG_TRUNCATION, from 2.1 on */
     READER_BACKOFF_MS = 5         /* before a look at a queue that was full */
 };
+
+_Static_assert(READER_BATCH % READER_PART == 0, "the last part ends with the batch");
 
 struct reader {
     struct kafka_client *client;
@@ -54,9 +59,10 @@ struct reader {
     uint64_t clock_base_ms; /* the feeds' clock is a time of day that is never set */
     uint64_t now_ms, wall_ms, trimmed_ms;
     struct partition *moved; /* by the present batch */
-    rd_kafka_message_t *records[READER_BATCH];
+    struct spent spent;
     struct store_msg *msgs[READER_BATCH];
     uint32_t msg_count;
+    size_t msg_bytes;
 };
 
 /* ---- one record ---- */
@@ -155,7 +161,6 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
     move(r, p, (uint64_t)record->offset + 1);
     t->batch_records++;
     t->batch_bytes += record->len;
-    r->read_bytes += record->len + record->key_len + READER_RECORD_COST;
 
     struct names_channel channel;
     enum names_result named = record_channel(rule, t, record, &channel);
@@ -181,6 +186,7 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
         return;
     }
     r->msgs[r->msg_count++] = m;
+    r->msg_bytes += store_msg_cost(m);
 }
 
 /* ---- a batch ---- */
@@ -260,27 +266,36 @@ static void commit(struct reader *r)
     pthread_rwlock_unlock(&r->topics->lock);
 }
 
-static void read_batch(struct reader *r)
+/* Takes up to @max records from the queue, and returns how many. */
+static size_t read_part(struct reader *r, size_t max, int wait_ms)
 {
-    /* Whole batches would wait for their last record, so only the first one is waited for. */
-    ssize_t count = rd_kafka_consume_batch_queue(r->queue, READER_WAIT_MS, r->records, 1);
-    if (count <= 0) return;
-    ssize_t more = rd_kafka_consume_batch_queue(r->queue, 0, r->records + 1, READER_BATCH - 1);
-    if (more > 0) count += more;
+    rd_kafka_message_t *records[READER_PART];
+    ssize_t count = rd_kafka_consume_batch_queue(r->queue, wait_ms, records, max);
+    if (count <= 0) return 0;
     r->wall_ms = r->ops->wall_ms(r->ops->ctx);
     r->now_ms = r->clock_base_ms + r->ops->mono_ms(r->ops->ctx);
-    for (ssize_t i = 0; i < count; i++)
-        take(r, r->records[i]);
+    for (ssize_t i = 0; i < count; i++) {
+        take(r, records[i]);
+        r->read_bytes += spent_add(&r->spent, records[i]);
+    }
+    return (size_t)count;
+}
+
+/* A batch is what waits in the queue, up to a limit. It is
+ * read in parts, because librdkafka cannot be asked for a number of bytes. */
+static void read_batch(struct reader *r)
+{
+    /* A whole part would wait for its last record, so only the first one is waited for. */
+    size_t count = read_part(r, 1, READER_WAIT_MS), more = count;
+    while (more > 0 && count < READER_BATCH && r->read_bytes < READER_BATCH_BYTES) {
+        more = read_part(r, READER_PART - count % READER_PART, 0);
+        count += more;
+    }
     commit(r);
     if (r->nudge != NULL) nudge_read(r->nudge, r->read_bytes);
-    r->read_bytes = 0;
-    if (r->msg_count != 0) r->ops->deliver(r->ops->ctx, r->msgs, r->msg_count);
-    for (uint32_t i = 0; i < r->msg_count; i++)
-        store_msg_unref(r->msgs[i]);
-    r->msg_count = 0;
-    /* In one run: each takes a lock of the allocator, which the broker's thread needs too. */
-    for (ssize_t i = 0; i < count; i++)
-        rd_kafka_message_destroy(r->records[i]);
+    if (r->msg_count != 0) r->ops->deliver(r->ops->ctx, r->msgs, r->msg_count, r->msg_bytes);
+    r->read_bytes = r->msg_bytes = r->msg_count = 0;
+    spent_free(&r->spent, count > 0 ? room_is_busy : NULL);
 }
 
 static void trim(struct reader *r)
@@ -449,8 +464,9 @@ void reader_conf(rd_kafka_conf_t *conf, const struct kafka_options *o)
 {
     /* librdkafka counts the bytes of records, and records, but not its own cost for each. With half
      * for either of them the sum is kept, however small the records are. */
-    conf_set_u64(conf, "queued.max.messages.kbytes", queue_bytes(o) / 2 / 1024);
-    conf_set_u64(conf, "queued.min.messages", queue_bytes(o) / 2 / READER_RECORD_COST);
+    uint64_t half = (queue_bytes(o) - queue_bytes(o) / READER_SPENT_SHARE) / 2;
+    conf_set_u64(conf, "queued.max.messages.kbytes", half / 1024);
+    conf_set_u64(conf, "queued.min.messages", half / SPENT_RECORD_COST);
     conf_set_u64(conf, "fetch.max.bytes",
                  clamp(o->max_memory / READER_FETCH_SHARE, READER_FETCH_MIN, READER_FETCH_MAX));
     if (rd_kafka_version() >= CONF_VERSION_QUEUE)
@@ -485,6 +501,7 @@ struct reader *reader_create(struct kafka_client *client, struct topics *topics,
     r->clock_base_ms = ops->wall_ms(ops->ctx) - ops->mono_ms(ops->ctx);
     r->queue = rd_kafka_queue_new(client->rk);
     r->plans_end = &r->plans;
+    spent_init(&r->spent, queue_bytes(o) / READER_SPENT_SHARE, READER_BATCH);
     if (rd_kafka_version() < CONF_VERSION_QUEUE)
         r->nudge = nudge_create(client->rk, queue_bytes(o) / READER_NUDGE_SHARE);
     int no = pthread_mutex_init(&r->lock, NULL);
@@ -523,6 +540,7 @@ void reader_destroy(struct reader *r)
         r->plans = next;
     }
     if (r->seen != NULL) seen_destroy(r->seen);
+    spent_deinit(&r->spent);
     nudge_destroy(r->nudge);
     rd_kafka_queue_destroy(r->queue);
     pthread_mutex_destroy(&r->lock);

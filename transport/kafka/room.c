@@ -5,10 +5,18 @@
 #include "base/assert.h"
 #include "base/heap.h"
 
+#include <stdatomic.h>
+
 enum { API_KEY_FETCH = 1 }; /* in Kafka's protocol */
 
 static const char name[] = "dunlin-room";
 static _Thread_local size_t last_size; /* of this broker's last answer to a fetch */
+static atomic_bool busy;
+
+bool room_is_busy(void)
+{
+    return atomic_load_explicit(&busy, memory_order_relaxed);
+}
 
 static rd_kafka_resp_err_t sent(rd_kafka_t *rk, int fd, const char *broker, int32_t broker_id,
                                 int16_t api_key, int16_t version, int32_t id, size_t size,
@@ -16,8 +24,10 @@ static rd_kafka_resp_err_t sent(rd_kafka_t *rk, int fd, const char *broker, int3
 {
     (void)rk, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)size,
         (void)ctx;
-    if (api_key == API_KEY_FETCH && last_size >= DUN_HEAP_LARGE)
+    if (api_key != API_KEY_FETCH) return RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (last_size >= DUN_HEAP_LARGE)
         dun_heap_make_room(last_size + DUN_HEAP_LARGE); /* the next may be a little larger */
+    atomic_store(&busy, false);
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
@@ -29,6 +39,7 @@ static rd_kafka_resp_err_t received(rd_kafka_t *rk, int fd, const char *broker, 
         (void)err, (void)ctx;
     if (api_key != API_KEY_FETCH) return RD_KAFKA_RESP_ERR_NO_ERROR;
     if (last_size >= DUN_HEAP_LARGE && size < DUN_HEAP_LARGE) dun_heap_keep_small();
+    if (size >= DUN_HEAP_LARGE) atomic_store(&busy, true);
     last_size = size;
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }

@@ -6,8 +6,13 @@
 #define DUN_TRANSPORT_KAFKA_ROOM_H
 
 #include <librdkafka/rdkafka.h>
+#include <stdbool.h>
 
 /* The consumer that is made from @conf will make room for an answer when it sends a fetch. */
 void room_conf(rd_kafka_conf_t *conf);
+
+/* Has a broker's thread got a large answer, and not yet asked for the next? Then it is probably
+ * allocating records. Only a hint: with several brokers, the last one to act counts. Any thread. */
+bool room_is_busy(void);
 
 #endif

@@ -20,11 +20,12 @@ struct store_guard loop_guard(struct loop *l)
     return (struct store_guard){loop_guard_begin, loop_guard_end, l};
 }
 
-void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count)
+void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, size_t bytes)
 {
     struct loop_batch *b = loop_batch_create(count);
-    for (uint32_t i = 0; i < count; i++)
-        loop_batch_add(b, msgs[i]);
+    memcpy(b->msgs, msgs, count * sizeof(struct store_msg *));
+    b->count = count;
+    b->bytes = bytes;
     loop_batch_send(l, b);
 }
 

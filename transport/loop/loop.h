@@ -85,8 +85,9 @@ struct loop;
 /* What the threads of feeds (hub/feed.h) need of the peer. Any thread, between loop_create() and
  * loop_destroy(). */
 struct store_guard loop_guard(struct loop *l); /* for the store of the feeds */
-/* Hands messages to all workers, in order for each channel. Borrowed. */
-void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count);
+/* Hands messages to all workers, in order for each channel. Takes over a reference to each,
+ * but not the array. @bytes: the sum of their store_msg_cost(). */
+void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, size_t bytes);
 /* Epochs have changed: compares the cursors of all feeds with their logs. */
 void loop_feed_changed(struct loop *l);
 /* The answer to hub_feeds.publish. */
