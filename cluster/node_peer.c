@@ -14,6 +14,15 @@
 
 #include "base/assert.h"
 
+/* A mark for all lives up to @boot. It skips a random number of ids (rules_mark_chance): up to 50
+ * days' worth, and only a part of what is left. */
+static uint64_t mark_above(struct node *n, uint64_t boot)
+{
+    uint64_t count = (uint64_t)1 << 44;
+    if (count > (WIRE_BOOT_MAX - boot) / 256) count = (WIRE_BOOT_MAX - boot) / 256;
+    return (boot + rules_mark_chance(dun_prng_range(&n->shared.prng, 0, count))) | 1;
+}
+
 void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
 {
     DUN_ASSERT(voter < n->shared.roster.count);
@@ -24,7 +33,9 @@ void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
         return;
     }
     /* It may still hold the history that we have given up, so it is gone too, and starts again. */
-    if (vsr_gone(shared, voter) && !rules_life_follows_mark(boot, shared->boots[voter])) boot |= 1;
+    if (boot % 2 == 0 && vsr_gone(shared, voter) &&
+        !rules_life_follows_mark(boot, shared->boots[voter]))
+        boot = mark_above(n, boot);
     shared->boots[voter] = boot;
     if (!n->is_voter) return;
     struct node_voter *p = &n->voters[voter];
@@ -62,7 +73,7 @@ uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance)
  * that run may even have begun above an earlier mark, so the new one is decades above our clock.
  * The voter's next run begins above the mark. Each mark takes only a part of the ids that are left,
  * so a voter can be declared gone again and again. */
-static uint64_t gone_mark(const struct node *n, uint32_t voter)
+static uint64_t gone_mark(struct node *n, uint32_t voter)
 {
     DUN_ASSERT(!vsr_gone(&n->shared, voter));
     static const uint64_t year = (uint64_t)365 * 24 * 3600 * 1000 << WIRE_BOOT_CHANCE_BITS;
@@ -70,7 +81,7 @@ static uint64_t gone_mark(const struct node *n, uint32_t voter)
     if (now > mark && now < WIRE_BOOT_MAX) mark = now;
     uint64_t part = (WIRE_BOOT_MAX - mark) / 16;
     if (n->shared.boots[voter] != 0 && part > year) part = year;
-    return (mark + part) | 1;
+    return mark_above(n, mark + part);
 }
 
 static void forget(struct node *n, uint32_t voter)

@@ -29,6 +29,7 @@
     X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")             \
     X(TRUST_MARK, trust_mark, "any life above the mark of a gone voter is taken for a new one") \
     X(OLD_MARK, old_mark, "a packet to an earlier life declares a voter gone")                  \
+    X(SAME_MARK, same_mark, "the mark of a gone voter holds no chance")                         \
     X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -105,6 +106,14 @@ static inline bool rules_life_counts(uint64_t boot, uint64_t known)
 static inline bool rules_life_follows_mark(uint64_t boot, uint64_t mark)
 {
     return boot - mark <= 1u << 16 || DUN_MUTATE(MUTATION_TRUST_MARK);
+}
+
+/* No mark may be made twice, or a life that followed the first would seem to follow the second.
+ * Voters that lost their memory may start from the same old boot id, so a mark also holds chance.
+ */
+static inline uint64_t rules_mark_chance(uint64_t chance)
+{
+    return DUN_MUTATE(MUTATION_SAME_MARK) ? 0 : chance;
 }
 
 /* Do we take @boot of another voter from a packet? A mark (an odd one) holds only until that voter
