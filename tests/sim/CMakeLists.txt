@@ -62,14 +62,13 @@ sim_test(swim_bounds_can_break sh -c
          "${crowd} --peers 10 --seconds 1 --crashes 100 --loss 500000 && exit 1 || test $? -eq 1")
 sim_test(swim_usage sh -c "${crowd} --peers 2 && exit 1 || test $? -eq 64 && ${crowd} --loss && exit 1 || test $? -eq 64 && ${crowd} --help")
 
-# One test for each seeded fault: the checkers must find it. A few thousand random seeds rarely find
-# boot_by_clock, trust_mark and old_mark, so schedules do: clock_set_back_needs_chance and *_needs_doubt.
+# One test for each seeded fault: the checkers must find it.
 file(READ ${CMAKE_SOURCE_DIR}/store/rules.h store_rules)
 file(READ ${CMAKE_SOURCE_DIR}/cluster/rules.h cluster_rules)
 string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries "${store_rules}${cluster_rules}")
 foreach(entry ${mutation_entries})
   string(REGEX REPLACE "^X\\([A-Z_]+, ([a-z_]+),$" "\\1" mutation "${entry}")
-  if(sim_mutation_seeds GREATER 0 AND NOT mutation MATCHES "^(boot_by_clock|trust_mark|old_mark)$")
+  if(sim_mutation_seeds GREATER 0)
     sim_test(mutation_${mutation} ${sim} --jobs 2 --mutate ${mutation} --find --seeds
              ${sim_mutation_seeds})
   endif()

@@ -1,0 +1,120 @@
+/* tests/sim/sim_lives.c: one voter goes through many lives, which not all others hear of.
+ * Why: the rules for boot ids matter only after several rare things have happened to the same
+ * voter, and independent faults do that in one of 100,000 seeds. So here a seed is a random series
+ * of episodes with the same subject, under the usual load and checks. One more is made here:
+ * (1) No era begins without a voter that has memory, unless that voter was declared gone. */
+#include "sim.h"
+
+enum { POLL_MS = 100, RECOVER_MS = 5000, SETTLE_MS = 500, CLOCK_BACK_MS_MAX = 100000000 };
+
+static uint32_t pick(struct sim *s, uint32_t min, uint32_t max)
+{
+    return (uint32_t)dun_prng_range(&s->prng, min, max);
+}
+
+static bool coin(struct sim *s)
+{
+    return pick(s, 0, 1) == 1;
+}
+
+static uint32_t other_than(struct sim *s, uint32_t voter)
+{
+    return (voter + pick(s, 1, s->o.voters - 1)) % s->o.voters;
+}
+
+/* Cuts the voters in the set @side off from the rest, or joins them again. */
+static void split(struct sim *s, uint32_t side, bool on)
+{
+    SIM_TRACE(s, "LIVES voters 0x%x are %s", side, on ? "cut off" : "joined");
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        for (uint32_t j = 0; j < s->o.voters; j++)
+            if ((side >> i & 1) != (side >> j & 1)) sim_net_cut(s, i, j, -1, on);
+}
+
+/* Waits for a while. true: every voter has its memory. */
+static bool recover(struct sim *s)
+{
+    for (uint32_t ms = 0; ms < RECOVER_MS && sim_down_count(s) != 0; ms += POLL_MS)
+        sim_run_ms(s, POLL_MS);
+    sim_run_ms(s, SETTLE_MS);
+    return sim_down_count(s) == 0;
+}
+
+static void restart(struct sim *s, uint32_t voter)
+{
+    if (s->failed || !sim_fault_may_go_down(s, voter)) return;
+    sim_peer_crash(s, voter, coin(s));
+    if (!s->o.boot_regress) {
+        sim_peer_start(s, voter, sim_peer_boot_next(s, voter));
+        return;
+    }
+    uint64_t wall_ms = sim_wall_ms(s, &s->peers[voter]) - pick(s, 0, CLOCK_BACK_MS_MAX);
+    sim_peer_start(s, voter, node_boot_next(0, wall_ms, dun_prng_next(&s->prng)));
+}
+
+/* @subject restarts a few times. A witness misses some of these lives, and alone sees others. */
+static void restarts(struct sim *s, uint32_t subject)
+{
+    uint32_t witness = 1u << other_than(s, subject);
+    const uint32_t sides[] = {0, witness, witness | 1u << subject};
+    for (uint32_t n = pick(s, 1, 4); n > 0; n--) {
+        uint32_t side = sides[pick(s, 0, DUN_COUNT(sides) - 1)];
+        split(s, side, true);
+        restart(s, subject);
+        sim_run_ms(s, pick(s, 100, 1500));
+        split(s, side, false);
+    }
+}
+
+static void hold(struct sim *s, bool on)
+{
+    for (uint32_t from = 0; from < s->o.voters; from++)
+        for (uint32_t to = 0; to < s->o.voters; to++)
+            s->links[from][to].hold[NODE_REPLICATION] = on;
+}
+
+/* For a moment, what the voters say stays in the network. Later lives get it. */
+static void hold_packets(struct sim *s)
+{
+    hold(s, true);
+    sim_run_ms(s, pick(s, 50, 300));
+    hold(s, false);
+}
+
+static void release_some_packets(struct sim *s)
+{
+    for (uint32_t from = 0; from < s->o.voters; from++)
+        for (uint32_t to = 0; to < s->o.voters; to++)
+            if (coin(s)) sim_net_release(s, from, to);
+}
+
+/* @subject is cut off, all others lose their memory, and they may declare it gone.
+ * @whole: every voter had its memory before. */
+static void absence(struct sim *s, uint32_t subject, bool whole)
+{
+    uint32_t other = other_than(s, subject);
+    if (pick(s, 0, 2) == 0) hold_packets(s);
+    split(s, 1u << subject, true);
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        if (i != subject) restart(s, i);
+    release_some_packets(s);
+    sim_run_ms(s, pick(s, 1000, 3000));
+    if (!s->failed && whole && s->o.loss_timeout_ms == 0 && !sim_peer_down(s, other)) /* (1) */
+        sim_fail(s, "an era began without %s, which has memory", s->peers[subject].name);
+    if (!s->failed && pick(s, 0, 3) != 0) sim_fault_forget(s, subject, other);
+    sim_run_ms(s, pick(s, 200, 2000));
+    if (coin(s)) hold_packets(s);
+    split(s, 1u << subject, false);
+}
+
+void sim_lives_run(struct sim *s)
+{
+    uint32_t subject = pick(s, 0, s->o.voters - 1);
+    for (uint32_t n = 0; n < s->o.episodes && !s->failed; n++) {
+        bool whole = recover(s);
+        if (s->o.loss_profile && pick(s, 0, 2) != 0)
+            absence(s, subject, whole);
+        else
+            restarts(s, subject);
+    }
+}
