@@ -15,7 +15,7 @@
 
 /* The highest seq taken from a snapshot or a feed. No channel gets there by publishes, and a parked
  * position has room for as many again. */
-static const uint64_t STORE_SEQ_MAX = INT64_MAX / 2;
+#define STORE_SEQ_MAX ((uint64_t)INT64_MAX / 2)
 
 struct store_use {
     uint64_t bytes; /* all, including key_bytes */
