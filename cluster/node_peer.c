@@ -14,15 +14,6 @@
 
 #include "base/assert.h"
 
-/* A mark for all lives up to @boot. It skips a random number of ids (rules_mark_chance): up to 50
- * days' worth, and only a part of what is left. */
-static uint64_t mark_above(struct node *n, uint64_t boot)
-{
-    uint64_t count = (uint64_t)1 << 44;
-    if (count > (WIRE_BOOT_MAX - boot) / 256) count = (WIRE_BOOT_MAX - boot) / 256;
-    return (boot + rules_mark_chance(dun_prng_range(&n->shared.prng, 0, count))) | 1;
-}
-
 void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
 {
     DUN_ASSERT(voter < n->shared.roster.count);
@@ -35,7 +26,8 @@ void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
     /* It may still hold the history that we have given up, so it is gone too, and starts again. */
     if (boot % 2 == 0 && vsr_gone(shared, voter) &&
         !rules_life_follows_mark(boot, shared->boots[voter]))
-        boot = mark_above(n, boot);
+        boot = vsr_mark_above(shared, boot);
+    if (boot % 2 == 0 || !vsr_gone(shared, voter)) shared->marks_renewed = false;
     shared->boots[voter] = boot;
     if (!n->is_voter) return;
     struct node_voter *p = &n->voters[voter];
@@ -81,7 +73,7 @@ static uint64_t gone_mark(struct node *n, uint32_t voter)
     if (now > mark && now < WIRE_BOOT_MAX) mark = now;
     uint64_t part = (WIRE_BOOT_MAX - mark) / 16;
     if (n->shared.boots[voter] != 0 && part > year) part = year;
-    return mark_above(n, mark + part);
+    return vsr_mark_above(&n->shared, mark + part);
 }
 
 static void forget(struct node *n, uint32_t voter)

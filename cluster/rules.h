@@ -30,6 +30,7 @@
     X(TRUST_MARK, trust_mark, "any life above the mark of a gone voter is taken for a new one") \
     X(OLD_MARK, old_mark, "a packet to an earlier life declares a voter gone")                  \
     X(SAME_MARK, same_mark, "the mark of a gone voter holds no chance")                         \
+    X(KEEP_MARK, keep_mark, "an era begins with a mark that may be out of date")                \
     X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -109,11 +110,16 @@ static inline bool rules_life_follows_mark(uint64_t boot, uint64_t mark)
 }
 
 /* No mark may be made twice, or a life that followed the first would seem to follow the second.
- * Voters that lost their memory may start from the same old boot id, so a mark also holds chance.
- */
+ * Voters that lost their memory may start from the same old boot id, so a mark holds chance. */
 static inline uint64_t rules_mark_chance(uint64_t chance)
 {
     return DUN_MUTATE(MUTATION_SAME_MARK) ? 0 : chance;
+}
+
+/* The proposer of an era declares the gone voters gone once more: vsr_form.c (5). */
+static inline bool rules_era_renews_marks(void)
+{
+    return !DUN_MUTATE(MUTATION_KEEP_MARK);
 }
 
 /* Do we take @boot of another voter from a packet? A mark (an odd one) holds only until that voter

@@ -68,6 +68,10 @@ struct vsr_shared {
     struct dun_prng prng;
     const struct dun_log *log;
 
+    /* A group has raised the marks in boots (vsr_form.c (5)). The node clears this when a life
+     * begins or is declared gone. */
+    bool marks_renewed;
+
     /* The groups write the rest. */
     bool diverged; /* a group's history contradicts the others': the peer must start again */
     struct wire_frame scratch; /* for writing frames with entries: 24 KiB */
@@ -134,6 +138,9 @@ static inline bool vsr_gone(const struct vsr_shared *shared, uint32_t voter)
 {
     return (shared->boots[voter] & 1) != 0;
 }
+/* A mark that declares all lives up to @boot gone. It skips a random number of ids
+ * (rules_mark_chance): up to 50 days' worth, and only a part of what is left. */
+uint64_t vsr_mark_above(struct vsr_shared *shared, uint64_t boot);
 void vsr_check(const struct vsr *v); /* asserts the invariants of vsr_internal.h */
 
 #endif

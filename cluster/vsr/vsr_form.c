@@ -15,6 +15,8 @@
  *     life.
  * (4) No era is proposed twice, because the era is also the epoch of all that is published after a
  *     loss. The proposer leads, and nobody else can start the view without a quorum of memory.
+ * (5) The marks of gone voters are younger than the lives that vote. A voter may have returned
+ *     after an older mark, seen only by lives that have ended, and would be let in with its log.
  *
  * A needless proposal costs a view change: a quorum with memory starts that view like any other. */
 #include "cluster/vsr/vsr_internal.h"
@@ -133,11 +135,29 @@ static uint64_t new_era(const struct vsr *v)
     return (millis + 1) << ERA_LOW_BITS | chance << ERA_SELF_BITS | shared->roster.self;
 }
 
+uint64_t vsr_mark_above(struct vsr_shared *shared, uint64_t boot)
+{
+    DUN_ASSERT(boot < WIRE_BOOT_MAX);
+    uint64_t count = (uint64_t)1 << 44;
+    if (count > (WIRE_BOOT_MAX - boot) / 256) count = (WIRE_BOOT_MAX - boot) / 256;
+    return (boot + rules_mark_chance(dun_prng_range(&shared->prng, 0, count))) | 1;
+}
+
+/* (5) Once is enough for all groups. By (2), every vote then comes with the new marks. */
+static void renew_marks(struct vsr_shared *shared)
+{
+    if (shared->marks_renewed || !rules_era_renews_marks()) return;
+    shared->marks_renewed = true;
+    for (uint32_t i = 0; i < shared->roster.count; i++)
+        if (vsr_gone(shared, i)) shared->boots[i] = vsr_mark_above(shared, shared->boots[i]);
+}
+
 static void propose(struct vsr *v)
 {
     DUN_ASSERT(v->missing == 0);
     DUN_ASSERT(vsr_form_memory(v) < v->shared->roster.quorum);
     struct vsr_shared *shared = v->shared;
+    renew_marks(shared);
     struct vsr_view to = {new_era(v), 0};
     while (v->order[to.num] != shared->roster.self)
         to.num++;

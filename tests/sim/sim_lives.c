@@ -88,6 +88,26 @@ static void release_some_packets(struct sim *s)
             if (coin(s)) sim_net_release(s, from, to);
 }
 
+static void restart_all_but(struct sim *s, uint32_t spared)
+{
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        if ((spared >> i & 1) == 0) restart(s, i);
+}
+
+/* A witness misses that @subject is back. Then they change places, and the rest lose their memory.
+ */
+static void missed_return(struct sim *s, uint32_t subject)
+{
+    uint32_t witness = 1u << other_than(s, subject);
+    split(s, witness, true);
+    sim_run_ms(s, pick(s, 1000, 4000));
+    split(s, 1u << subject, true);
+    restart_all_but(s, witness | 1u << subject);
+    split(s, witness, false);
+    sim_run_ms(s, pick(s, 1000, 4000));
+    split(s, 1u << subject, false);
+}
+
 /* @subject is cut off, all others lose their memory, and they may declare it gone.
  * @whole: every voter had its memory before. */
 static void absence(struct sim *s, uint32_t subject, bool whole)
@@ -95,8 +115,7 @@ static void absence(struct sim *s, uint32_t subject, bool whole)
     uint32_t other = other_than(s, subject);
     if (pick(s, 0, 2) == 0) hold_packets(s);
     split(s, 1u << subject, true);
-    for (uint32_t i = 0; i < s->o.voters; i++)
-        if (i != subject) restart(s, i);
+    restart_all_but(s, 1u << subject);
     release_some_packets(s);
     sim_run_ms(s, pick(s, 1000, 3000));
     if (!s->failed && whole && s->o.loss_timeout_ms == 0 && !sim_peer_down(s, other)) /* (1) */
@@ -105,6 +124,7 @@ static void absence(struct sim *s, uint32_t subject, bool whole)
     sim_run_ms(s, pick(s, 200, 2000));
     if (coin(s)) hold_packets(s);
     split(s, 1u << subject, false);
+    if (s->o.voters > 3 && pick(s, 0, 2) == 0) missed_return(s, subject);
 }
 
 void sim_lives_run(struct sim *s)
