@@ -361,9 +361,11 @@ dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_bo
     if (h.boots[from] != from_boot) return DUN_E_MALFORMED;
     /* A life's boot id is true whoever reports it; a mark may be out of date. And two voters that
      * declared each other gone must learn of it, although neither accepts the other's packets. */
+    node_peer_boot(n, from, from_boot);
+    bool may_mark = rules_life_may_mark(from_boot, shared->boots[from]);
     bool to_this_life = h.to_boot == shared->boots[shared->roster.self];
     for (uint32_t i = 0; i < shared->roster.count; i++)
-        if (i == shared->roster.self || rules_boot_is_news(h.boots[i], to_this_life))
+        if (i == shared->roster.self || rules_boot_is_news(h.boots[i], to_this_life, may_mark))
             node_peer_boot(n, i, h.boots[i]);
     if (!rules_life_counts(from_boot, shared->boots[from])) return DUN_E_STALE;
     shared->same_boots =

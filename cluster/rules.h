@@ -31,6 +31,7 @@
     X(OLD_MARK, old_mark, "a packet to an earlier life declares a voter gone")                  \
     X(SAME_MARK, same_mark, "the mark of a gone voter holds no chance")                         \
     X(KEEP_MARK, keep_mark, "an era begins with a mark that may be out of date")                \
+    X(GONE_MARKS, gone_marks, "a voter that is gone may declare another one gone")              \
     X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -125,9 +126,16 @@ static inline bool rules_era_renews_marks(void)
 /* Do we take @boot of another voter from a packet? A mark (an odd one) holds only until that voter
  * returns. A packet from before our present life may have a mark whose end we have forgotten, and
  * we would begin an era without a voter that is back. */
-static inline bool rules_boot_is_news(uint64_t boot, bool to_this_life)
+static inline bool rules_boot_is_news(uint64_t boot, bool to_this_life, bool may_mark)
 {
-    return boot % 2 == 0 || to_this_life || DUN_MUTATE(MUTATION_OLD_MARK);
+    return boot % 2 == 0 || (may_mark && (to_this_life || DUN_MUTATE(MUTATION_OLD_MARK)));
+}
+
+/* Do we take marks from the life @boot of a voter that we know as @known? A life that is gone may
+ * hold an old mark that is above ours, and another gone voter's life may follow that one. */
+static inline bool rules_life_may_mark(uint64_t boot, uint64_t known)
+{
+    return boot == known || DUN_MUTATE(MUTATION_GONE_MARKS);
 }
 
 /* No two lives may have the same boot id. A clock can be set back, so an id also holds chance. */

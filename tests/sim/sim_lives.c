@@ -94,17 +94,29 @@ static void restart_all_but(struct sim *s, uint32_t spared)
         if ((spared >> i & 1) == 0) restart(s, i);
 }
 
-/* A witness misses that @subject is back. Then they change places, and the rest lose their memory.
- */
+/* After a while the operator declares the voters in the set @gone gone. */
+static void forget_all(struct sim *s, uint32_t gone)
+{
+    uint32_t at = (uint32_t)__builtin_ctz(~gone);
+    sim_run_ms(s, pick(s, 1000, 2000));
+    for (uint32_t i = 0; i < s->o.voters && !s->failed; i++)
+        if ((gone >> i & 1) != 0) sim_fault_forget(s, i, at);
+    sim_run_ms(s, pick(s, 500, 2000));
+}
+
+/* A witness misses that @subject is back. Then @subject is cut off, the rest lose their memory,
+ * and the witness returns first. */
 static void missed_return(struct sim *s, uint32_t subject)
 {
     uint32_t witness = 1u << other_than(s, subject);
+    bool both_gone = coin(s);
     split(s, witness, true);
-    sim_run_ms(s, pick(s, 1000, 4000));
+    sim_run_ms(s, pick(s, 2000, 5000));
     split(s, 1u << subject, true);
     restart_all_but(s, witness | 1u << subject);
+    if (both_gone) forget_all(s, witness | 1u << subject);
     split(s, witness, false);
-    sim_run_ms(s, pick(s, 1000, 4000));
+    sim_run_ms(s, pick(s, 2000, 5000));
     split(s, 1u << subject, false);
 }
 
@@ -124,7 +136,7 @@ static void absence(struct sim *s, uint32_t subject, bool whole)
     sim_run_ms(s, pick(s, 200, 2000));
     if (coin(s)) hold_packets(s);
     split(s, 1u << subject, false);
-    if (s->o.voters > 3 && pick(s, 0, 2) == 0) missed_return(s, subject);
+    if (s->o.voters > 3 && pick(s, 0, 2) != 0) missed_return(s, subject);
 }
 
 void sim_lives_run(struct sim *s)
