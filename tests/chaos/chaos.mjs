@@ -231,10 +231,9 @@ class Run {
     } finally {
       await Promise.all(visitors.map((visitor) => visitor.stop()));
     }
-    if (this.checker.losing) {
-      await Promise.all(ALL_CHANNELS.map((channel) => this.readUnseen(channel)));
-      await this.clients.fill();
-    }
+    if (this.checker.losing) await this.clients.fill();
+    // In every round, because the acknowledgement of an epoch's first message may come late.
+    await Promise.all(ALL_CHANNELS.map((channel) => this.readUnseen(channel)));
     this.checker.calm();
     for (const { checker } of this.#sides()) checker.during = 'at rest';
     this.clients.home();

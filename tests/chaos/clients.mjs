@@ -3,6 +3,7 @@
 // offset, recovered, reason?}; at {as sub, of the C client}; pub {who, channel, epoch?, offset, id};
 // gap {who, channel, from, to, epoch, next, reason}; read {who, channel, peer, epoch, offset, after,
 // limit, pubs}; refused {who, channel, peer, epoch}: that epoch is said to be over; down {who, why};
+// slow {id, ms, failures}: an ack came late;
 // fault {text}; filled {}: see fill(); end {}: nothing new will be published, nor read. All carry t,
 // the machine's clock.
 import { createInterface } from 'node:readline';

@@ -11,6 +11,7 @@ const ANSWER_MS = 1500; // then another peer is asked
 const WAITING_MAX = task.waitingMax ?? 600; // messages without an answer; beyond it the rate falls
 const WAITING_BULK_MAX = 20;
 const FILLING = 8; // large messages at once at the start
+const SLOW_MS = 10_000; // an acknowledgement that takes longer is noted in the log of the run
 const GIVE_UP_MS = 90_000;
 const RETRY_CODES = new Set([100, 111, 1000]); // refused, overloaded, outcome unknown
 
@@ -40,12 +41,16 @@ async function send(n, channel, data) {
   const { id } = data;
   const body = JSON.stringify({ channel, data, idempotency_key: `key-${id}` });
   const begun = now();
+  const failures = {};
   for (let turn = n; ; turn++) {
     const { result, error } = await attempt(turn % task.peers.length, body);
     if (result !== undefined) {
       say('ack', { channel, id, offset: result.offset, epoch: result.epoch });
+      if (now() - begun > SLOW_MS) say('slow', { channel, id, ...result, ms: Math.round(now() - begun), failures });
       break;
     }
+    const why = error?.code ?? 'no answer';
+    failures[why] = (failures[why] ?? 0) + 1;
     if (error !== undefined && !RETRY_CODES.has(error.code)) {
       say('fault', { text: `publishing ${id}: ${JSON.stringify(error)}` });
       break;
