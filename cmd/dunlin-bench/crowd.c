@@ -568,10 +568,16 @@ static bool is_up(const void *ctx)
 
 bool crowd_up(struct crowd *w)
 {
+    uint32_t before;
     crowd_open(w);
-    if (!bench_run(w->loop, CROWD_UP_MS, is_up, w))
-        (void)snprintf(w->error, sizeof w->error, "only %u of %u clients were up after %d s",
-                       w->live, w->o.count, CROWD_UP_MS / 1000);
+    /* How long all handshakes take depends on the machine, so only a standstill is a failure. */
+    do {
+        before = w->live;
+    } while (!bench_run(w->loop, CROWD_STALL_MS, is_up, w) && w->live > before);
+    if (!is_up(w))
+        (void)snprintf(w->error, sizeof w->error,
+                       "only %u of %u clients are up, and no more came for %d s", w->live,
+                       w->o.count, CROWD_STALL_MS / 1000);
     return w->error[0] == '\0';
 }
 

@@ -17,7 +17,7 @@ enum {
     CROWD_EPOCH_MAX = 24,      /* text of an epoch with its NUL */
     CROWD_CODES_MAX = 16,      /* different codes counted */
     CROWD_OUT_MAX = 16 * 1024, /* unsent; above it a client publishes no more */
-    CROWD_UP_MS = 60 * 1000
+    CROWD_STALL_MS = 30 * 1000 /* crowd_up() gives up if no client comes up for so long */
 };
 
 /* How often each code occurred. */
