@@ -468,6 +468,7 @@ void vsr_peer_reset(struct vsr *v, uint32_t voter)
     for (uint32_t i = 0; i < v->shared->roster.count; i++)
         v->peers[i].same_boots = false; /* until their packets show that they know this boot */
     vsr_snapshot_taken(v, voter);
+    vsr_form_reset(v);
     /* The view that we are about to start may rest on a vote of its earlier life: count again. */
     if (v->fetch.kind == VSR_FETCH_START || v->fetch.peer == voter) vsr_fetch_stop(v);
     if (v->broken.peer == voter) vsr_fetch_forget(v);

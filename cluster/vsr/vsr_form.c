@@ -152,6 +152,15 @@ static void renew_marks(struct vsr_shared *shared)
         if (vsr_gone(shared, i)) shared->boots[i] = vsr_mark_above(shared, shared->boots[i]);
 }
 
+/* (5) A life that began after the marks were renewed must not complete that proposal. */
+void vsr_form_reset(struct vsr *v)
+{
+    const struct vsr_shared *shared = v->shared;
+    if (shared->marks_renewed || !rules_era_renews_marks()) return;
+    for (uint32_t i = 0; i < shared->roster.count; i++)
+        if (vsr_gone(shared, i)) v->proposed = (struct vsr_view){0, 0};
+}
+
 static void propose(struct vsr *v)
 {
     DUN_ASSERT(v->missing == 0);

@@ -189,6 +189,7 @@ uint32_t vsr_vouched(const struct vsr *v); /* how many others we vouch for */
 
 /* vsr_form.c */
 void vsr_form_tick(struct vsr *v);
+void vsr_form_reset(struct vsr *v); /* a boot has changed: withdraws a proposal with old marks */
 /* Does @from propose a view in a new era? Then a voter without memory may vote for it. */
 bool vsr_form_proposal(const struct vsr *v, uint32_t from);
 bool vsr_form_ours(const struct vsr *v); /* the present view is our own proposal */

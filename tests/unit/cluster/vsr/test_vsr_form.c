@@ -100,6 +100,55 @@ static void a_silent_voter_is_waited_for_until_it_is_declared_gone(void **state)
     one_destroy(o);
 }
 
+/* The gone voter may have returned meanwhile, seen only by the life of voter 1 that has ended. */
+static void a_new_life_cannot_complete_a_proposal_with_an_older_mark(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    dun_prng_seed(&o->shared.prng, 1);
+    o->shared.fresh[2] = false;
+    o->shared.boots[2] |= 1;
+    propose(o);
+    struct vsr_view first = o->v.proposed;
+    uint64_t mark = o->shared.boots[2];
+    o->shared.boots[1] += 2;
+    o->shared.marks_renewed = false; /* as the node does when a life begins */
+    vsr_peer_reset(&o->v, 1);
+    says(o, 1, VSR_RECOVERING, first, none);
+    assert_int_equal(o->v.status, VSR_RECOVERING);
+    propose(o);
+    assert_true(o->shared.boots[2] > mark);
+    says(o, 1, VSR_RECOVERING, o->v.proposed, none);
+    assert_true(vsr_is_primary(&o->v));
+    one_destroy(o);
+}
+
+/* We are elected by voters 1 and 2, and fetch the log of voter 1. Meanwhile voter 2 starts again.
+ */
+static void of_five_the_votes_are_counted_again_after_a_fetch(void **state)
+{
+    (void)state;
+    struct one *o = one_create(5);
+    struct vsr_view old = one_backup(o), to = one_view(o, old.num, 0);
+    for (uint32_t i = 1; i <= 2; i++) {
+        one_frame(o, WIRE_STATE, VSR_VIEW_CHANGE, to)->log_view = old;
+        o->in.head = i == 1;
+        assert_int_equal(one_recv(o, i), DUN_OK);
+    }
+    assert_int_equal(o->v.fetch.kind, VSR_FETCH_START);
+    o->shared.boots[2] += 2;
+    vsr_peer_reset(&o->v, 2);
+    for (int votes = 2; votes <= 3; votes++) {
+        if (votes == 3) says(o, 3, VSR_VIEW_CHANGE, to, old);
+        one_frame(o, WIRE_NEW_STATE, VSR_VIEW_CHANGE, to)->log_view = old;
+        o->in.head = 1;
+        one_entries(o, 1, 1);
+        assert_int_equal(one_recv(o, 1), DUN_OK);
+        assert_int_equal(vsr_is_primary(&o->v), votes == 3);
+    }
+    one_destroy(o);
+}
+
 static void one_answer_brings_us_back_only_where_everybody_voted(void **state)
 {
     (void)state;
@@ -199,6 +248,8 @@ int main(void)
         cmocka_unit_test(a_proposal_starts_when_every_voter_has_voted_and_knows_every_life),
         cmocka_unit_test(a_vote_counts_anew_once_somebody_has_started_again),
         cmocka_unit_test(a_silent_voter_is_waited_for_until_it_is_declared_gone),
+        cmocka_unit_test(a_new_life_cannot_complete_a_proposal_with_an_older_mark),
+        cmocka_unit_test(of_five_the_votes_are_counted_again_after_a_fetch),
         cmocka_unit_test(one_answer_brings_us_back_only_where_everybody_voted),
         cmocka_unit_test(a_newer_era_is_followed_with_all_we_know),
         cmocka_unit_test(a_state_that_was_overtaken_says_nothing),
