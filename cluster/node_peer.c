@@ -88,12 +88,21 @@ static void forget(struct node *n, uint32_t voter)
     node_peer_boot(n, voter, gone_mark(n, voter));
 }
 
+/* Do we hear voter @i, or does a voter that we hear? */
+static bool still_heard(const struct vsr_shared *shared, uint32_t i)
+{
+    DUN_ASSERT(i < shared->roster.count);
+    for (uint32_t k = 0; k < shared->roster.count; k++)
+        if (shared->fresh[k] && (k == i || (shared->hears[k] >> i & 1) != 0)) return true;
+    return false;
+}
+
 dun_err node_peer_forget(struct node *n, const char *name)
 {
     uint32_t i = roster_find(&n->shared.roster, name);
     if (!n->is_voter || i == n->shared.roster.count || i == n->shared.roster.self)
         return DUN_E_DENIED;
-    if (n->shared.fresh[i]) return DUN_E_CONFLICT;
+    if (still_heard(&n->shared, i)) return DUN_E_CONFLICT;
     forget(n, i);
     return DUN_OK;
 }
@@ -104,15 +113,6 @@ uint32_t node_peer_missing(const struct node *n)
     for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++)
         bits |= vsr_missing(n->groups[g], NODE_MISSING_MS);
     return bits;
-}
-
-/* Does a voter that we hear still hear voter @i? */
-static bool heard_by_others(const struct vsr_shared *shared, uint32_t i)
-{
-    DUN_ASSERT(i < shared->roster.count);
-    for (uint32_t k = 0; k < shared->roster.count; k++)
-        if (k != i && shared->fresh[k] && (shared->hears[k] >> i & 1) != 0) return true;
-    return false;
 }
 
 void node_peer_forget_missing(struct node *n)
@@ -126,8 +126,8 @@ void node_peer_forget_missing(struct node *n)
         heard += shared->fresh[i];
     for (uint32_t i = 0; i < shared->roster.count; i++) {
         struct node_voter *p = &n->voters[i];
-        bool missed = (missing >> i & 1) != 0 && heard >= shared->roster.quorum &&
-                      !shared->fresh[i] && !heard_by_others(shared, i);
+        bool missed =
+            (missing >> i & 1) != 0 && heard >= shared->roster.quorum && !still_heard(shared, i);
         if (!missed || paused || p->missed_ms == 0) p->missed_ms = missed ? shared->now_ms : 0;
         if (n->config.loss_timeout_ms == 0 || p->missed_ms == 0) continue;
         if (shared->now_ms - p->missed_ms >= n->config.loss_timeout_ms) forget(n, i);

@@ -366,6 +366,20 @@ static void a_voter_can_be_forgotten_however_high_its_boot_is(void **state)
     net_destroy(t);
 }
 
+static void a_voter_that_another_one_hears_is_not_forgotten(void **state)
+{
+    (void)state;
+    struct net *t = formed(3, 3, 1);
+    struct node_event ev = {.type = NODE_EV_FORGET, .forget.name = "n3"};
+    t->cut[0][2] = t->cut[2][0] = true;
+    net_run(t, 5000);
+    assert_int_equal(net_event(t, 0, ev), DUN_E_CONFLICT);
+    net_down(t, 2);
+    net_run(t, 2000);
+    assert_int_equal(net_event(t, 0, ev), DUN_OK);
+    net_destroy(t);
+}
+
 static void a_frame_of_an_unknown_group_is_malformed(void **state)
 {
     (void)state;
@@ -416,6 +430,53 @@ static void a_forward_that_no_peer_should_send_is_not_taken(void **state)
     wire_write_refuse(&b, f);
     assert_int_equal(packet(t, leader, net_names[sender], t->boot[sender], &b), DUN_OK);
     dun_buf_deinit(&b);
+    free(f);
+    net_destroy(t);
+}
+
+static bool sends_a_refusal(struct net *t, uint32_t i, struct wire_frame *f)
+{
+    assert_int_equal(net_event(t, i, (struct node_event){.type = NODE_EV_FLUSH}), DUN_OK);
+    const struct node_out *out = node_out(t->node[i]);
+    for (uint32_t k = 0; k < out->packet_count; k++) {
+        struct mp_reader r = mp_reader(out->packets[k].bytes);
+        struct wire_header h;
+        if (out->packets[k].plane != NODE_REPLICATION) continue;
+        assert_int_equal(wire_read_header(&r, &h), DUN_OK);
+        while (wire_read_frame(&r, f) == DUN_OK)
+            if (f->type == WIRE_REFUSE) return true;
+    }
+    return false;
+}
+
+/* A peer never refuses a request that it took before. But a new life counts its requests anew. */
+static void a_request_of_a_new_life_is_no_repeat(void **state)
+{
+    (void)state;
+    struct net *t = formed(3, 3, 1);
+    uint32_t leader = net_primary(t, 0), sender = (leader + 1) % 3;
+    struct wire_frame *f = calloc(1, sizeof *f);
+    for (uint32_t k = 0; k < 3; k++) { /* taken; repeated at a leader without contact; new life */
+        struct store_op op = {.type = STORE_OP_PUBLISH, .origin = sender, .request = 1000};
+        struct wire_header h = header(t);
+        struct dun_buf bytes = {0}, b = {0};
+        h.to_boot = t->boot[leader];
+        if (k == 2) h.boots[sender] += 2;
+        op.publish.channel = op.publish.data = dun_slice_str("1");
+        store_op_encode(&op, &bytes);
+        f->group = 0;
+        f->bytes = dun_buf_view(&bytes);
+        wire_write_header(&b, &h, 3);
+        wire_write_forward(&b, f);
+        assert_int_equal(packet(t, leader, net_names[sender], h.boots[sender], &b), DUN_OK);
+        assert_int_equal(sends_a_refusal(t, leader, f), k == 2);
+        net_run(t, 100);
+        for (uint32_t i = 0; i < 3; i++)
+            t->cut[i][leader] = t->cut[leader][i] = true;
+        net_run(t, 3000);
+        dun_buf_deinit(&bytes);
+        dun_buf_deinit(&b);
+    }
     free(f);
     net_destroy(t);
 }
@@ -626,8 +687,10 @@ int main(void)
         cmocka_unit_test(late_packets_say_nothing_of_the_senders_clock),
         cmocka_unit_test(an_overtaken_packet_does_not_cost_a_primary_its_groups),
         cmocka_unit_test(a_voter_can_be_forgotten_however_high_its_boot_is),
+        cmocka_unit_test(a_voter_that_another_one_hears_is_not_forgotten),
         cmocka_unit_test(a_frame_of_an_unknown_group_is_malformed),
         cmocka_unit_test(a_forward_that_no_peer_should_send_is_not_taken),
+        cmocka_unit_test(a_request_of_a_new_life_is_no_repeat),
         cmocka_unit_test(a_cast_is_bounded_and_a_large_one_goes_out_at_once),
         cmocka_unit_test(a_guest_is_known_to_all_and_takes_part_in_nothing),
         cmocka_unit_test(peers_with_other_groups_say_so_and_do_not_form_together),
