@@ -9,6 +9,8 @@
  *     publishing through it goes on. That is not asked once voters have started again
  *     without memory: with a short loss_timeout those that are cut off may have been
  *     declared gone, and the rest of the memory may be out of reach.
+ * (4) In such a network, no voter stays ready for over two seconds while a publish through it,
+ *     with none before it in line, gets no answer.
  *
  * Two seconds are by the peer's own clock. Nothing is judged of a peer that was
  * paused, restarted or too busy in that time; and nothing of its links while late
@@ -189,6 +191,27 @@ static bool publishing_goes_on(struct sim *s, uint32_t channel)
     return done || s->failed;
 }
 
+static bool waits(const struct sim *s, uint32_t publish)
+{
+    return s->publishes[publish].state == SIM_PUB_PENDING;
+}
+
+/* (4) Publishes through voter @i, for as long as it says that it is ready. */
+static void ready_means_able(struct sim *s, uint32_t i, uint32_t channel)
+{
+    if (!ready(s, i) || s->pending != 0) return;
+    uint32_t publish = sim_client_publish(s, 0, channel, true, (int)i, true);
+    uint64_t until_us = s->now_us + patience_us(&s->peers[i]);
+    while (!s->failed && waits(s, publish) && ready(s, i) && s->now_us < until_us)
+        sim_run_ms(s, SAMPLE_US / 1000);
+    s->publishes[publish].only_peer = -1;
+    if (s->failed) return;
+    SIM_COVER(s, READY_PROBES);
+    if (waits(s, publish) && ready(s, i))
+        sim_fail(s, "%s says it is ready, but has not published to %s for %" PRIu64 " ms",
+                 s->peers[i].name, s->channels[channel].name, patience_us(&s->peers[i]) / 1000);
+}
+
 static uint64_t boots_sum(const struct sim *s)
 {
     uint64_t sum = 0;
@@ -212,4 +235,8 @@ void sim_ready_partial(struct sim *s)
         if (!publishing_goes_on(s, c) && boots_sum(s) == boots)
             sim_fail(s, "%s is connected with a majority, but no voter publishes to %s",
                      s->peers[hub].name, s->channels[c].name);
+    for (uint32_t ms = 0; ms < PUBLISH_MS && s->pending != 0 && !s->failed; ms += BACKLOG_MS)
+        sim_run_ms(s, BACKLOG_MS);
+    for (uint32_t i = 0; i < s->o.voters && !s->failed; i++)
+        ready_means_able(s, i, i % s->o.channels);
 }
