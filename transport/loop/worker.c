@@ -41,6 +41,7 @@ struct worker {
     uv_thread_t thread;
     struct inbox inbox;
     atomic_bool overflow; /* batches were lost; a comparison of all cursors is queued */
+    uv_mutex_t overflow_lock;
     uv_prepare_t prepare;
     uv_idle_t spin; /* active while there is more to do at once */
     uv_timer_t tick, drain, nap;
@@ -362,10 +363,14 @@ static void on_inbox(void *ctx)
 
 void worker_overflow(struct worker *w)
 {
-    if (atomic_exchange(&w->overflow, true)) return; /* the comparison to come covers this one */
-    struct inbox_item item = {.type = WORKER_RESYNC};
-    dun_err e = inbox_force(&w->inbox, item);
-    (void)e; /* it is ending */
+    /* The comparison must be queued before any sender's next batch, so senders take turns. One that
+     * is still queued covers this loss too. */
+    uv_mutex_lock(&w->overflow_lock);
+    if (!atomic_exchange(&w->overflow, true)) {
+        dun_err e = inbox_force(&w->inbox, (struct inbox_item){.type = WORKER_RESYNC});
+        (void)e; /* it is ending */
+    }
+    uv_mutex_unlock(&w->overflow_lock);
 }
 
 struct inbox *worker_inbox(struct worker *w)
@@ -404,6 +409,7 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     w->l = l;
     w->index = index;
     int e = uv_loop_init(&w->uv);
+    if (e == 0) e = uv_mutex_init(&w->overflow_lock);
     DUN_ASSERT(e == 0);
     inbox_init(&w->inbox, &w->uv, on_inbox, w, WORKER_ITEMS_MAX,
                lc->worker_inbox_bytes == 0 ? WORKER_BYTES_MAX : (size_t)lc->worker_inbox_bytes);
@@ -456,6 +462,7 @@ void worker_destroy(struct worker *w)
     for (uint32_t i = 0; i < n; i++)
         drop(&items[i]);
     inbox_deinit(&w->inbox);
+    uv_mutex_destroy(&w->overflow_lock);
     worker_ops_deinit(&w->ops);
     hub_deinit(&w->hub);
     backends_deinit(&w->backends);
