@@ -21,6 +21,7 @@ void store_group_deinit(struct store_group *g)
     DUN_ASSERT(g->bytes == 0);
     dun_map_deinit(&g->channels);
     store_parked_deinit(&g->parked);
+    store_forgotten_deinit(&g->forgotten);
     store_idempotency_deinit(&g->keys);
     for (size_t i = 0; i < DUN_COUNT(g->requests); i++)
         dun_free(g->requests[i]);
@@ -134,10 +135,10 @@ bool store_group_park(const struct store *s, struct store_group *g, struct store
      * has less memory and evicted them. */
     if (c->count != 0)
         place.evicted = g->clock_ms - c->active_ms < s->namespaces[c->ns].history_ttl_ms;
-    uint64_t forgotten_seq = store_parked_add(&g->parked, store_channel_name(c), place, next_epoch);
-    if (g->forgotten_seq < forgotten_seq) g->forgotten_seq = forgotten_seq;
+    struct store_place old = store_parked_add(&g->parked, store_channel_name(c), place, next_epoch);
+    if (old.seq != 0 && next_epoch == 0) store_forgotten_add(&g->forgotten, old.epoch, old.seq);
     store_group_remove(g, c);
-    return forgotten_seq != 0;
+    return old.seq != 0;
 }
 
 static void order_touch(struct store_group *g, struct store_channel *c)

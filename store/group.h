@@ -8,6 +8,7 @@
 #define DUN_STORE_GROUP_H
 
 #include "store/channel.h"
+#include "store/forgotten.h"
 #include "store/idempotency.h"
 #include "store/parked.h"
 #include "store/request.h"
@@ -36,7 +37,7 @@ struct store_group {
     struct store_channel *channel_head, *channel_tail; /* by last publish, longest idle first */
     struct store_channel *idle_cursor; /* where store_idle() goes on; NULL = at the head */
     struct store_parked parked;        /* dropped channels */
-    uint64_t forgotten_seq;            /* the highest that had no more room in parked; for feeds */
+    struct store_forgotten forgotten;  /* what had no more room in parked; for feeds */
     struct store_idempotency keys;
     struct store_request *requests[DUN_VOTERS_MAX]; /* by origin; NULL until heard of */
     struct store_fifo *fifos;                       /* by namespace */
@@ -96,7 +97,7 @@ struct store_channel *store_group_add(const struct store *s, struct store_group 
                                       struct dun_slice name);
 void store_group_remove(struct store_group *g, struct store_channel *c);
 /* Removes @c and keeps its position. true: the position of another channel was forgotten for it,
- * and that channel will begin with @next_epoch. */
+ * and that channel will begin with @next_epoch. That is 0 in a feed, whose source gives epochs. */
 bool store_group_park(const struct store *s, struct store_group *g, struct store_channel *c,
                       uint64_t next_epoch);
 /* Makes @m the newest message of @c and @c the channel published to last. @s keeps the message,

@@ -52,8 +52,10 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m)
     if (same_epoch && m->seq <= place.seq) return DUN_E_STALE;
 
     /* An unknown channel may be one whose position was forgotten. */
-    uint64_t last_seq = same_epoch ? place.seq : place.seq == 0 ? g->forgotten_seq : 0;
+    uint64_t last_seq = same_epoch ? place.seq : 0;
+    if (place.seq == 0) last_seq = store_forgotten_seq(&g->forgotten, m->epoch);
     if (last_seq >= m->seq) last_seq = m->seq - 1;
+    m->prev_guessed = place.seq == 0 && m->prev_seq < last_seq;
     if (m->prev_seq < last_seq) m->prev_seq = last_seq;
     if (m->time_ms < g->clock_ms) m->time_ms = g->clock_ms;
 
@@ -62,9 +64,16 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m)
     if (g->epoch < m->epoch) g->epoch = m->epoch;
     if (c == NULL) c = add(s, g, hash, name);
     if (!same_epoch || m->prev_seq != c->seq) begin_anew(g, c);
+    if (m->prev_guessed) c->evicted = true;
     c->epoch = m->epoch;
     store_group_append(s, g, c, m);
     store_group_leave(s, group, before);
     store_retention_evict(s);
     return DUN_OK;
+}
+
+uint64_t store_forgotten(const struct store *s, uint32_t group, uint64_t epoch)
+{
+    DUN_ASSERT(group < s->group_count);
+    return store_forgotten_seq(&s->groups[group].forgotten, epoch);
 }

@@ -19,9 +19,9 @@ static size_t size_of(size_t channel_len)
 static struct store_msg *init(void *memory, struct dun_slice channel)
 {
     DUN_ASSERT(channel.len != 0);
-    DUN_ASSERT(channel.len <= UINT32_MAX);
+    DUN_ASSERT(channel.len <= UINT16_MAX);
     struct store_msg *m = memory;
-    *m = (struct store_msg){.channel_len = (uint32_t)channel.len};
+    *m = (struct store_msg){.channel_len = (uint16_t)channel.len};
     atomic_init(&m->refs, 1);
     memcpy(m->channel, channel.data, channel.len);
     m->channel[channel.len] = '\0';

@@ -90,23 +90,23 @@ struct store_place store_parked_take(struct store_parked *p, struct dun_slice na
     return place;
 }
 
-uint64_t store_parked_add(struct store_parked *p, struct dun_slice name, struct store_place place,
-                          uint64_t next_epoch)
+struct store_place store_parked_add(struct store_parked *p, struct dun_slice name,
+                                    struct store_place place, uint64_t next_epoch)
 {
     DUN_ASSERT(place.seq != 0);
     struct key k = key_of(name);
     struct store_parked_slot *s = &p->slots[k.slot];
     uint32_t i = find(s, k.tag); /* a match: another name that was made to collide */
     if (i == STORE_PARKED_PER_SLOT) i = 0;
-    uint64_t forgotten_seq = 0;
+    struct store_place forgotten = {0};
     if (i < s->count) {
-        forgotten_seq = s->at[i].seq;
+        forgotten = s->at[i];
         s->floor = next_epoch;
         remove_at(p, s, i);
     }
     place.tag = k.tag;
     append(p, s, place);
-    return forgotten_seq;
+    return forgotten;
 }
 
 bool store_parked_load(struct store_parked *p, uint32_t slot, struct store_place place)

@@ -40,9 +40,9 @@ struct store_place store_parked_place(const struct store_parked *p, struct dun_s
 /* The same, and removes the position, because the channel is live again. */
 struct store_place store_parked_take(struct store_parked *p, struct dun_slice name);
 /* Adds the position of @name and fills in its tag. A full slot forgets another position, and its
- * floor is then @next_epoch. Returns the seq of the forgotten position; 0: there was room. */
-uint64_t store_parked_add(struct store_parked *p, struct dun_slice name, struct store_place place,
-                          uint64_t next_epoch);
+ * floor is then @next_epoch. Returns the forgotten position; seq 0: there was room. */
+struct store_place store_parked_add(struct store_parked *p, struct dun_slice name,
+                                    struct store_place place, uint64_t next_epoch);
 /* Adds a position from a snapshot. false: the slot is full or already has this tag. */
 bool store_parked_load(struct store_parked *p, uint32_t slot, struct store_place place);
 

@@ -93,6 +93,10 @@ void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_b
  * On an error nothing has changed. */
 dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m) DUN_MUST_USE;
 
+/* Reader. A channel of a feed that has no position may have had messages of @epoch up to this seq,
+ * and none later. 0: it had none. */
+uint64_t store_forgotten(const struct store *s, uint32_t group, uint64_t epoch);
+
 /* Drops retained messages of @group past their age, and idle channels if it is a feed's. Call about
  * once a second. @now_ms: the same clock as time_ms of store_apply() or store_ingest(). */
 void store_trim(struct store *s, uint32_t group, uint64_t now_ms);

@@ -267,7 +267,7 @@ static void expired_records_raise_where_the_log_begins(void **state)
     assert_true(p->count < N);
     assert_int_equal(p->got[p->count - 10].seq, N - 9);
     assert_int_equal(p->got[p->count - 10].prev_seq, N - 10); /* nobody takes it for the next one */
-    assert_int_equal(p->resyncs, 0);
+    assert_int_equal(p->resyncs, 1); /* subscribers of quiet channels learn of the gap too */
     peer_end(p);
 }
 

@@ -22,11 +22,18 @@ struct store_position hub_log_position(const struct hub *h, const struct hub_log
     if (!f->find(f->ctx, channel, pos.seq == 0 ? 0 : pos.epoch, &at))
         return (struct store_position){0};
     if (past != NULL) *past = at.past_epoch;
-    if (pos.seq == 0 || pos.epoch != at.epoch)
-        return (struct store_position){
-            .epoch = at.epoch, .seq = at.position, .first_seq = at.from + 1};
-    if (pos.seq < at.position) pos.seq = at.position;
-    return pos;
+    if (pos.epoch == at.epoch && pos.seq > at.from) {
+        if (pos.seq < at.position) pos.seq = at.position;
+        return pos;
+    }
+    /* The store has nothing of the part that was read, unless it has forgotten the channel. */
+    uint64_t forgotten = pos.seq == 0 ? store_forgotten(log->store, log->group, at.epoch) : 0;
+    if (forgotten > at.position) forgotten = at.position;
+    bool evicted = forgotten > at.from;
+    return (struct store_position){.epoch = at.epoch,
+                                   .seq = at.position,
+                                   .first_seq = (evicted ? forgotten : at.from) + 1,
+                                   .evicted = evicted};
 }
 
 bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_slice channel,

@@ -165,7 +165,9 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
         }
         return;
     }
-    bool next = m->epoch == sub->epoch && m->prev_seq <= sub->seq && !hub_log_is_hole(m);
+    /* A cursor that is not behind was offered every message, so it knows better than a guess. */
+    bool adjoins = m->prev_seq <= sub->seq || m->prev_guessed;
+    bool next = m->epoch == sub->epoch && adjoins && !hub_log_is_hole(m);
     uint32_t max = sub->channel->history ? OUT_SOFT_MAX : SESSION_OUT_MAX;
     bool room = !s->quiet && s->out_bytes < session_out_room(s, max) &&
                 (!s->blocked || !sub->channel->history);

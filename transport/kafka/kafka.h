@@ -77,7 +77,7 @@ struct kafka_ops {
     /* New messages, in order for each channel. They are in the store already. The callee takes
      * over a reference to each, but not the array. @bytes: the sum of their store_msg_cost(). */
     void (*deliver)(void *ctx, struct store_msg *const *msgs, uint32_t count, size_t bytes);
-    /* Epochs of channels have changed: every subscriber of a feed compares its position. */
+    /* Epochs have changed, or records expired unread: every subscriber compares its position. */
     void (*resync)(void *ctx);
     void (*replied)(void *ctx, const struct kafka_reply *r);
     /* The answer to kafka_refill(). @msgs are borrowed, in order, the first with prev_seq 0.

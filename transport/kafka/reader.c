@@ -385,11 +385,13 @@ static void resume(struct reader *r, const struct reader_plan *plan)
 {
     struct partition *p = &plan->topic->partitions[plan->partition];
     rd_kafka_consume_stop(plan->handle, (int32_t)plan->partition);
+    bool skips = plan->starts[0].from > p->cover.position;
     pthread_rwlock_wrlock(&r->topics->lock);
     cover_skip(&p->cover, plan->starts[0].from);
     p->fault = PARTITION_OK;
     pthread_rwlock_unlock(&r->topics->lock);
     start_partition(r, plan, plan->partition, p->cover.position);
+    if (skips) r->ops->resync(r->ops->ctx);
 }
 
 static void follow(struct reader *r, const struct reader_plan *plan)

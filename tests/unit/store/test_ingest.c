@@ -231,6 +231,9 @@ static void a_full_group_takes_new_channels_and_leaves_no_silent_gap(void **stat
     ingest(s, "new", 9, 1000);
     assert_int_equal(fx_read(s, FEED, "new", 7, 10), DUN_E_GONE);
     assert_int_equal(fx_read(s, FEED, "new", 8, 10), 1);
+    /* But not one of another source, of which nothing was forgotten. */
+    assert_int_equal(fx_ingest(s, FEED, "other", EPOCH + 1, 0, 9, 1000), DUN_OK);
+    assert_int_equal(fx_read(s, FEED, "other", 0, 10), 1);
     fx_check(s, FEED + FEEDS);
     store_destroy(s);
 }

@@ -17,7 +17,7 @@ static void a_place_is_kept_until_it_is_taken(void **state)
     char name[24];
     for (uint32_t i = 0; i < ROOM / 8; i++) {
         struct store_place place = {.epoch = 7, .seq = i + 1u, .evicted = i % 2 != 0};
-        assert_int_equal(store_parked_add(p, name_of(i, name), place, 8), 0);
+        assert_int_equal(store_parked_add(p, name_of(i, name), place, 8).seq, 0);
     }
     assert_int_equal(p->count, ROOM / 8);
     for (uint32_t i = ROOM / 8; i-- != 0;) {
@@ -42,7 +42,7 @@ static void a_forgotten_channel_gets_a_new_epoch_and_few_others_do(void **state)
     int forgotten = 0, moved = 0;
     for (uint32_t i = 0; i < ROOM; i++) {
         struct store_place place = {.epoch = epoch, .seq = 3};
-        uint64_t forgotten_seq = store_parked_add(p, name_of(i, name), place, epoch + 1);
+        uint64_t forgotten_seq = store_parked_add(p, name_of(i, name), place, epoch + 1).seq;
         assert_true(forgotten_seq == 0 || forgotten_seq == 3);
         epoch += forgotten_seq != 0;
     }

@@ -26,7 +26,8 @@ static struct fx *create(void)
                               .feed_count = 1,
                               .namespaces = &kept,
                               .namespace_count = 1,
-                              .max_memory = 64 << 20};
+                              .max_memory = 64 << 20,
+                              .channels_max = 10};
     source.namespaces[0] = fx_namespaces[0];
     source.namespaces[1] = (struct hub_namespace){
         .store = {"/", 3, 300000, 0}, .source = HUB_SOURCE_IN, .force_recovery = true};
@@ -51,10 +52,10 @@ static void destroy(struct fx *f)
 }
 
 /* A record at @seq - 1. @data NULL: one that cannot be delivered. */
-static void arrive(struct fx *f, uint64_t seq, const char *data)
+static void arrive_in(struct fx *f, const char *channel, uint64_t seq, const char *data)
 {
     struct dun_blob *body = dun_blob_copy(data, data == NULL ? 0 : strlen(data));
-    struct store_msg *m = store_msg_create(dun_slice_str("/t/k"), body);
+    struct store_msg *m = store_msg_create(dun_slice_str(channel), body);
     m->data = dun_blob_slice(body);
     m->epoch = source.at.epoch;
     m->seq = seq;
@@ -65,6 +66,11 @@ static void arrive(struct fx *f, uint64_t seq, const char *data)
     hub_deliver(&f->hub, &m, 1);
     store_msg_unref(m);
     dun_blob_unref(body);
+}
+
+static void arrive(struct fx *f, uint64_t seq, const char *data)
+{
+    arrive_in(f, "/t/k", seq, data);
 }
 
 static void pass(struct fx *f, uint64_t ms)
@@ -82,6 +88,20 @@ static const char *resume(struct fx_client *c, const char *epoch, int offset)
              epoch, offset);
     fx_say(c, say);
     return fx_text(c);
+}
+
+static struct fx_client *subscribed(struct fx *f)
+{
+    struct fx_client *c = fx_ws(f, true);
+    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
+    fx_has(fx_text(c), "\"subscribe\":{");
+    return c;
+}
+
+static void resync(struct fx *f)
+{
+    const bool groups[DUN_GROUPS_MAX] = {[FED] = true};
+    hub_resync(&f->hub, groups);
 }
 
 static void a_quiet_channel_can_be_resumed_where_its_source_was_read(void **state)
@@ -147,12 +167,9 @@ static void a_cursor_on_a_quiet_channel_is_not_behind_for_ever(void **state)
 {
     (void)state;
     struct fx *f = create();
-    struct fx_client *c = fx_ws(f, true);
-    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
-    fx_text(c);
+    struct fx_client *c = subscribed(f);
     source.at.position = 500; /* records of other channels */
-    bool groups[DUN_GROUPS_MAX] = {[FED] = true};
-    hub_resync(&f->hub, groups);
+    resync(f);
     assert_string_equal(fx_text(c), ""); /* ends, see fx_pull() */
     arrive(f, 501, "1");
     fx_has(fx_text(c), "\"offset\":501");
@@ -160,13 +177,48 @@ static void a_cursor_on_a_quiet_channel_is_not_behind_for_ever(void **state)
     destroy(f);
 }
 
+static void records_that_expired_unread_are_a_gap_in_a_known_channel_too(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *c = subscribed(f);
+    arrive(f, 210, "1");
+    fx_text(c);
+    source.at.from = source.at.position = 5000;
+    resync(f);
+    fx_has(fx_text(c), "\"unsubscribe\":{\"code\":2500");
+    fx_has(resume(c, "abc", 210), "\"gap\":{\"from\":211,\"to\":5000,\"reason\":\"expired\"");
+    fx_client_destroy(c);
+    destroy(f);
+}
+
+static void a_forgotten_channel_is_a_gap_only_for_clients_that_were_away(void **state)
+{
+    (void)state;
+    enum { OTHERS = 30000 };
+    struct fx *f = create();
+    struct fx_client *stays = subscribed(f), *away = fx_ws(f, true);
+    arrive(f, 210, "1");
+    fx_text(stays);
+    for (uint32_t i = 1; i <= OTHERS; i++) {
+        char other[16];
+        snprintf(other, sizeof other, "/t/%u", i);
+        arrive_in(f, other, 210 + i, "0");
+    }
+    assert_int_equal(store_position(source.feeds.store, FED, dun_slice_str("/t/k")).seq, 0);
+    fx_has(resume(away, "abc", 200), "\"reason\":\"evicted\"");
+    arrive(f, 300 + OTHERS, "2");
+    fx_has(fx_text(stays), "\"data\":2");
+    fx_client_destroy(stays);
+    fx_client_destroy(away);
+    destroy(f);
+}
+
 static void a_record_that_cannot_be_delivered_is_a_gap(void **state)
 {
     (void)state;
     struct fx *f = create();
-    struct fx_client *c = fx_ws(f, true);
-    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
-    fx_text(c);
+    struct fx_client *c = subscribed(f);
     arrive(f, 210, "1");
     arrive(f, 220, NULL);
     const char *got = fx_text(c);
@@ -301,12 +353,9 @@ static void subscribers_are_told_when_the_source_is_another_one(void **state)
 {
     (void)state;
     struct fx *f = create();
-    struct fx_client *c = fx_ws(f, true);
-    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
-    fx_text(c);
+    struct fx_client *c = subscribed(f);
     source.at = (struct hub_feed){.epoch = 0xdef, .past_epoch = FX_EPOCH, .positions = true};
-    bool groups[DUN_GROUPS_MAX] = {[FED] = true};
-    hub_resync(&f->hub, groups);
+    resync(f);
     fx_has(fx_text(c), "\"unsubscribe\":{\"code\":2500");
     fx_client_destroy(c);
     destroy(f);
@@ -354,6 +403,8 @@ int main(void)
         cmocka_unit_test(a_client_ahead_of_this_peer_gets_what_comes_after_its_position),
         cmocka_unit_test(a_client_that_stays_ahead_is_sent_elsewhere),
         cmocka_unit_test(a_cursor_on_a_quiet_channel_is_not_behind_for_ever),
+        cmocka_unit_test(records_that_expired_unread_are_a_gap_in_a_known_channel_too),
+        cmocka_unit_test(a_forgotten_channel_is_a_gap_only_for_clients_that_were_away),
         cmocka_unit_test(a_record_that_cannot_be_delivered_is_a_gap),
         cmocka_unit_test(another_epoch_is_told_once_it_is_certain),
         cmocka_unit_test(messages_that_the_log_let_go_come_from_the_source),
