@@ -67,10 +67,10 @@ static uint32_t read_some(struct reading *r, const struct store_position *pos,
                           struct store_msg *msgs[HUB_PUMP_MAX])
 {
     uint32_t n = r->left < HUB_PUMP_MAX ? (uint32_t)r->left : HUB_PUMP_MAX, count = 0;
-    const struct store *store = r->log.store;
+    struct dun_slice channel = r->q->channel;
     if (n == 0 || pos->epoch != r->out->epoch) return 0;
-    if (r->q->reverse) return store_read_until(store, r->log.group, r->q->channel, r->at, msgs, n);
-    if (store_read(store, r->log.group, r->q->channel, r->at, msgs, n, &count) != DUN_OK) return 0;
+    if (r->q->reverse) return hub_log_read_until(&r->log, channel, pos->epoch, r->at, msgs, n);
+    if (hub_log_read(&r->log, channel, pos->epoch, r->at, msgs, n, &count) != DUN_OK) return 0;
     while (count > 0 && msgs[count - 1]->seq > r->out->top) /* came after the first step */
         store_msg_unref(msgs[--count]);
     return count;

@@ -36,6 +36,27 @@ struct store_position hub_log_position(const struct hub *h, const struct hub_log
                                    .evicted = evicted};
 }
 
+/* The store of the feeds keeps a channel's old log until the channel has a message in @epoch. */
+static bool is_outdated(const struct hub_log *log, struct dun_slice channel, uint64_t epoch)
+{
+    return log->fed && store_position(log->store, log->group, channel).epoch != epoch;
+}
+
+dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
+                     uint64_t after_seq, struct store_msg **out, uint32_t max, uint32_t *count)
+{
+    *count = 0;
+    if (is_outdated(log, channel, epoch)) return DUN_OK;
+    return store_read(log->store, log->group, channel, after_seq, out, max, count);
+}
+
+uint32_t hub_log_read_until(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
+                            uint64_t last_seq, struct store_msg **out, uint32_t max)
+{
+    if (is_outdated(log, channel, epoch)) return 0;
+    return store_read_until(log->store, log->group, channel, last_seq, out, max);
+}
+
 bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_slice channel,
                     bool *positions)
 {

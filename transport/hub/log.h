@@ -13,6 +13,12 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
  * known yet. *past, unless NULL: an earlier epoch of the channel that this peer remembers, or 0. */
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
                                        struct dun_slice channel, uint64_t *past);
+/* As store_read() and store_read_until(), for the log of @epoch, which hub_log_position() gave. */
+dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
+                     uint64_t after_seq, struct store_msg **out, uint32_t max,
+                     uint32_t *count) DUN_MUST_USE;
+uint32_t hub_log_read_until(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
+                            uint64_t last_seq, struct store_msg **out, uint32_t max);
 /* Does a source have @channel, and can clients resume in it? */
 bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_slice channel,
                     bool *positions);

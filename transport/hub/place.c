@@ -106,8 +106,8 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
     out->recovered = true;
     if (r->seq >= pos->seq || max == 0) return DUN_OK;
     out->msgs = dun_malloc(max * sizeof(struct store_msg *));
-    dun_err e = store_read(c->log.store, c->log.group, hub_channel_name(c), r->seq, out->msgs, max,
-                           &out->count);
+    dun_err e =
+        hub_log_read(&c->log, hub_channel_name(c), pos->epoch, r->seq, out->msgs, max, &out->count);
     DUN_ASSERT(e == DUN_OK); /* first_seq says so */
     uint32_t hole = hub_log_first_hole(out->msgs, out->count);
     if (hole < out->count) {
@@ -125,8 +125,7 @@ static void recover_newest(const struct sub *sub, struct sub_resume *r,
 {
     const struct hub_channel *c = sub->channel;
     struct store_msg *newest;
-    if (store_read_until(c->log.store, c->log.group, hub_channel_name(c), pos->seq, &newest, 1) ==
-        0)
+    if (hub_log_read_until(&c->log, hub_channel_name(c), pos->epoch, pos->seq, &newest, 1) == 0)
         return;
     if (newest->seq >= pos->first_seq && (!out->recovered || newest->seq > r->seq)) {
         keep_first(out, 0);
@@ -226,8 +225,8 @@ static void hold_log(struct sub *sub, uint64_t seq)
     struct sub_old *old = dun_calloc(1, sizeof *old + HELD_MAX * sizeof(struct store_msg *));
     struct sub_start held = {.msgs = old->msgs};
     h->ops.log_lock(h->ops.ctx, c->log.group);
-    dun_err e = store_read(c->log.store, c->log.group, hub_channel_name(c), seq, held.msgs,
-                           HELD_MAX, &held.count);
+    dun_err e = hub_log_read(&c->log, hub_channel_name(c), sub->epoch, seq, held.msgs, HELD_MAX,
+                             &held.count);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     DUN_ASSERT(e == DUN_OK || held.count == 0);
     keep_first(&held, hub_log_first_hole(held.msgs, held.count));

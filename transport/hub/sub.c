@@ -277,8 +277,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     bool readable = h->ops.readable(h->ops.ctx);
     if (sub->seq + 1 < pos.first_seq) e = DUN_E_GONE;
     if (readable && e == DUN_OK && pos.epoch == sub->epoch && pos.seq > sub->seq)
-        e = store_read(c->log.store, c->log.group, hub_channel_name(c), sub->seq, msgs, max,
-                       &count);
+        e = hub_log_read(&c->log, hub_channel_name(c), pos.epoch, sub->seq, msgs, max, &count);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     if (!readable) {
         sub->behind = false; /* the client is about to be sent away */

@@ -29,8 +29,10 @@ static struct fx *create(void)
                               .max_memory = 64 << 20,
                               .channels_max = 10};
     source.namespaces[0] = fx_namespaces[0];
-    source.namespaces[1] = (struct hub_namespace){
-        .store = {"/", 3, 300000, 0}, .source = HUB_SOURCE_IN, .force_recovery = true};
+    source.namespaces[1] = (struct hub_namespace){.store = {"/", 3, 300000, 0},
+                                                  .source = HUB_SOURCE_IN,
+                                                  .force_recovery = true,
+                                                  .allow_history_for_client = true};
     f->options.namespaces = source.namespaces;
     f->options.namespace_count = 2;
     f->options.group_count = FED;
@@ -361,6 +363,29 @@ static void subscribers_are_told_when_the_source_is_another_one(void **state)
     destroy(f);
 }
 
+/* The store keeps a channel's old log until the channel has a message in the new one. */
+static void nothing_of_an_earlier_epoch_is_read(void **state)
+{
+    (void)state;
+    for (uint64_t top = 210; top <= 250; top += 40) { /* the old log is whole, or trimmed */
+        struct fx *f = create();
+        for (uint64_t seq = 210; seq <= top; seq += 10)
+            arrive(f, seq, "\"old\"");
+        source.at = (struct hub_feed){.epoch = 0xdef, .position = 300, .positions = true};
+        struct fx_client *c = fx_ws(f, true);
+        const char *got = resume(c, "def", 150);
+        fx_has(got, "\"recovered\":true");
+        assert_null(strstr(got, "old"));
+        assert_null(strstr(got, "unsubscribe"));
+        fx_say(c, "{\"id\":3,\"history\":{\"channel\":\"/t/k\",\"limit\":9,\"reverse\":true}}");
+        got = fx_text(c);
+        fx_has(got, "\"offset\":300");
+        assert_null(strstr(got, "old"));
+        fx_client_destroy(c);
+        destroy(f);
+    }
+}
+
 static void a_channel_whose_source_is_not_known_yet_is_refused_for_now(void **state)
 {
     (void)state;
@@ -410,6 +435,7 @@ int main(void)
         cmocka_unit_test(messages_that_the_log_let_go_come_from_the_source),
         cmocka_unit_test(a_client_may_go_while_old_messages_are_read),
         cmocka_unit_test(subscribers_are_told_when_the_source_is_another_one),
+        cmocka_unit_test(nothing_of_an_earlier_epoch_is_read),
         cmocka_unit_test(a_channel_whose_source_is_not_known_yet_is_refused_for_now),
         cmocka_unit_test(mixed_partitions_are_live_only),
     };
