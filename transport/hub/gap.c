@@ -15,9 +15,9 @@ const char *hub_gap_text(enum hub_gap gap)
     DUN_UNREACHABLE();
 }
 
-struct sub_gap sub_gap_at(const struct store_msg *hole)
+struct sub_gap sub_gap_at(const struct store_msg *first, const struct store_msg *last)
 {
-    return (struct sub_gap){HUB_GAP_UNREADABLE, hole->seq, hole->seq, hole->epoch};
+    return (struct sub_gap){HUB_GAP_UNREADABLE, first->seq, last->seq, last->epoch};
 }
 
 void sub_count_gap(struct hub *h, enum tally which, enum hub_gap gap)

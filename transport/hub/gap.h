@@ -36,8 +36,9 @@ struct sub_gap {
     uint64_t epoch;    /* of @to, from where the client continues */
 };
 
-/* The source has a message here that cannot be delivered. */
-struct sub_gap sub_gap_at(const struct store_msg *hole);
+/* The messages from @first to @last are holes: the source has them, but they cannot be delivered.
+ */
+struct sub_gap sub_gap_at(const struct store_msg *first, const struct store_msg *last);
 /* Counts a gap, or that there was none, in the tallies from @which on. */
 void sub_count_gap(struct hub *h, enum tally which, enum hub_gap gap);
 

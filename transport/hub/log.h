@@ -37,4 +37,13 @@ static inline uint32_t hub_log_first_hole(struct store_msg *const *msgs, uint32_
     return i;
 }
 
+/* How many of @msgs, from the first on, are holes. */
+static inline uint32_t hub_log_holes(struct store_msg *const *msgs, uint32_t count)
+{
+    uint32_t i = 0;
+    while (i < count && hub_log_is_hole(msgs[i]))
+        i++;
+    return i;
+}
+
 #endif

@@ -70,11 +70,37 @@ static void keep_bytes_max(struct sub_start *st)
 
 /* How many messages the answer to a subscribe may hold; the cursor brings the others. All answers
  * of a turn share a budget, so a mass reconnect does not delay other clients. */
-static uint32_t inline_max(const struct session *s, const struct sub_resume *r)
+static uint32_t inline_max(const struct session *s)
 {
     uint32_t left = s->hub->inline_left;
-    if (!r->wants_messages || session_unread(s)) return 0;
+    if (session_unread(s)) return 0;
     return left < DUN_CLIENT_HISTORY_MAX ? left : DUN_CLIENT_HISTORY_MAX;
+}
+
+/* Makes a gap of the holes with which @msgs begin, and returns their number. */
+static uint32_t tell_holes(struct store_msg *const *msgs, uint32_t count, struct sub_start *out)
+{
+    uint32_t holes = hub_log_holes(msgs, count);
+    if (holes == 0) return 0;
+    out->gap = sub_gap_at(msgs[0], msgs[holes - 1]);
+    out->recovered = false;
+    return holes;
+}
+
+/* The messages for the answer, up to the first hole. The cursor ends the subscription there, and
+ * the client comes back. Only an answer can name that gap, so a feed is always looked at. */
+static void read_first(const struct sub *sub, const struct sub_resume *r, uint64_t epoch,
+                       struct sub_start *out)
+{
+    const struct hub_channel *c = sub->channel;
+    uint32_t max = inline_max(sub->owner), look = max == 0 && c->log.fed ? 1 : max;
+    if (look == 0) return;
+    out->msgs = dun_malloc(look * sizeof(struct store_msg *));
+    dun_err e =
+        hub_log_read(&c->log, hub_channel_name(c), epoch, r->seq, out->msgs, look, &out->count);
+    DUN_ASSERT(e == DUN_OK); /* first_seq says so */
+    tell_holes(out->msgs, out->count, out);
+    keep_first(out, max == 0 ? 0 : hub_log_first_hole(out->msgs, out->count));
 }
 
 /* @past: an earlier epoch of the channel, or 0.
@@ -85,7 +111,6 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
                        struct sub_start *out)
 {
     const struct hub_channel *c = sub->channel;
-    uint32_t max = inline_max(sub->owner, r);
     uint64_t epoch = pos->epoch;
     bool possible = r->epoch.len == 0 || sub_epoch_parse(r->epoch, &epoch);
     bool ahead = r->seq > pos->seq;
@@ -104,17 +129,7 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
         return DUN_OK;
     }
     out->recovered = true;
-    if (r->seq >= pos->seq || max == 0) return DUN_OK;
-    out->msgs = dun_malloc(max * sizeof(struct store_msg *));
-    dun_err e =
-        hub_log_read(&c->log, hub_channel_name(c), pos->epoch, r->seq, out->msgs, max, &out->count);
-    DUN_ASSERT(e == DUN_OK); /* first_seq says so */
-    uint32_t hole = hub_log_first_hole(out->msgs, out->count);
-    if (hole < out->count) {
-        out->gap = sub_gap_at(out->msgs[hole]);
-        out->recovered = false;
-        keep_first(out, 0);
-    }
+    if (r->seq < pos->seq && r->wants_messages) read_first(sub, r, pos->epoch, out);
     return DUN_OK;
 }
 
@@ -159,6 +174,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     out->epoch = pos.epoch;
     out->top = pos.seq;
     out->from = out->recovered ? after.seq : pos.seq;
+    if (out->gap.reason == HUB_GAP_UNREADABLE) out->from = out->gap.to;
     sub->epoch = pos.epoch;
     sub->seq = out->count > 0 ? out->msgs[out->count - 1]->seq : out->from;
     sub->behind = sub->seq < pos.seq;
@@ -257,12 +273,16 @@ static dun_err await_refill(struct sub *sub, const struct sub_resume *r, const s
     return DUN_OK;
 }
 
+static bool is_trimmed(const struct sub_gap *gap)
+{
+    return gap->reason == HUB_GAP_EXPIRED || gap->reason == HUB_GAP_EVICTED;
+}
+
 static bool can_refill(const struct sub *sub, const struct sub_start *st)
 {
     const struct hub_feeds *f = sub->owner->hub->ops.feeds;
-    bool trimmed = st->gap.reason == HUB_GAP_EXPIRED || st->gap.reason == HUB_GAP_EVICTED;
-    return sub->channel->log.fed && trimmed && sub->channel->ns->force_recovery_mode == 0 &&
-           f->refill != NULL;
+    return sub->channel->log.fed && is_trimmed(&st->gap) &&
+           sub->channel->ns->force_recovery_mode == 0 && f->refill != NULL;
 }
 
 static void answer(struct sub *sub, const struct sub_resume *r, struct sub_start *st)
@@ -307,24 +327,51 @@ static void on_barrier(struct barrier_waiter *w, bool current)
 
 /* ---- old messages from the source ---- */
 
-/* The cursor begins at the client's position, with @msgs before those of hold_log(). */
-static void begin_with(struct sub *sub, uint64_t seq, struct store_msg *const *msgs, uint32_t count)
+/* The cursor begins at @seq, with msgs[@first] up to msgs[@end] before those of hold_log(). */
+static void begin_with(struct sub *sub, uint64_t seq, struct store_msg *const *msgs, uint32_t first,
+                       uint32_t end)
 {
+    uint32_t count = end - first;
     size_t each = sizeof(struct store_msg *);
     struct sub_old *old = dun_realloc(sub->old, sizeof *old + (sub->old->count + count) * each);
     memmove(old->msgs + count, old->msgs, old->count * each);
     old->count += count;
     for (uint32_t i = 0; i < count; i++)
-        old->msgs[i] = store_msg_ref(msgs[i]);
+        old->msgs[i] = store_msg_ref(msgs[first + i]);
     sub->old = old;
     sub->seq = seq;
     sub->behind = true;
     hub_lag(sub->owner);
 }
 
-static enum hub_gap why_not(dun_err e)
+/* The source gave @msgs, all that lie between the client's position @r and the log. */
+static void join_old(struct sub *sub, const struct sub_resume *r, struct store_msg *const *msgs,
+                     uint32_t count, struct sub_start *st)
 {
-    return e == DUN_E_FULL ? HUB_GAP_OVER_LIMIT : HUB_GAP_EXPIRED;
+    bool any = count + sub->old->count > 0;
+    struct sub_resume joint = *r; /* the log has to reach back to where they end */
+    joint.seq = sub->old->before - 1;
+    joint.wants_messages = r->wants_messages && !any;
+    st->err = place(sub, &joint, true, st);
+    if (st->err == DUN_OK && st->recovered && any) {
+        uint32_t holes = tell_holes(msgs, count, st);
+        st->from = holes > 0 ? st->gap.to : r->seq;
+        begin_with(sub, st->from, msgs, holes, count);
+        return;
+    }
+    sub_old_free(sub);
+    if (st->recovered) st->from = r->seq;
+    if (is_trimmed(&st->gap)) st->gap.from = r->seq + 1;
+}
+
+/* The source gave no messages, because of @e. */
+static void miss_old(struct sub *sub, const struct sub_resume *r, dun_err e, struct sub_start *st)
+{
+    sub_old_free(sub);
+    st->err = place(sub, r, true, st);
+    if (st->err != DUN_OK || !is_trimmed(&st->gap)) return;
+    st->gap.reason = e == DUN_E_FULL ? HUB_GAP_OVER_LIMIT : HUB_GAP_EXPIRED;
+    if (e == DUN_E_UNREADY) st->err = DUN_E_IO; /* it did not answer, so it may still have them */
 }
 
 void hub_refilled(struct hub *h, uint64_t id, dun_err e, struct store_msg *const *msgs,
@@ -335,27 +382,12 @@ void hub_refilled(struct hub *h, uint64_t id, dun_err e, struct store_msg *const
         found = found->next;
     if (found == NULL) return; /* the client has gone */
     const struct sub_parked p = *found;
-    struct sub_resume r = position_of(&p), joint = r;
+    struct sub_resume r = position_of(&p);
     struct sub_start st = {0};
-    if (e == DUN_OK) { /* the log has to reach back to where they end */
-        joint.seq = p.sub->old->before - 1;
-        joint.wants_messages = false;
-    }
-    uint32_t hole = hub_log_first_hole(msgs, count);
-    st.err = place(p.sub, &joint, true, &st);
-    if (st.err == DUN_OK && st.recovered && hole < count) {
-        st.gap = sub_gap_at(msgs[hole]);
-        st.recovered = false;
-    }
-    if (st.err == DUN_OK && st.recovered && e == DUN_OK) {
-        begin_with(p.sub, p.seq, msgs, count);
-        st.from = p.seq;
-    } else {
-        sub_old_free(p.sub);
-        if (st.gap.reason != HUB_GAP_EPOCH_CHANGED) st.gap.from = p.seq + 1;
-    }
-    if (e != DUN_OK && st.gap.reason != HUB_GAP_NONE && st.gap.reason != HUB_GAP_EPOCH_CHANGED)
-        st.gap.reason = why_not(e);
+    if (e == DUN_OK)
+        join_old(p.sub, &r, msgs, count, &st);
+    else
+        miss_old(p.sub, &r, e, &st);
     answer(p.sub, &r, &st);
 }
 

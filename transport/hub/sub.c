@@ -217,7 +217,7 @@ static void lose(struct sub *sub, const struct store_position *pos)
 /* The cursor is before a message without data. */
 static void step_over(struct sub *sub, const struct store_msg *hole)
 {
-    struct sub_gap gap = sub_gap_at(hole);
+    struct sub_gap gap = sub_gap_at(hole, hole);
     skip_to(sub, hole->seq);
     if (sub->positioned) tell_lost(sub, &gap);
 }
@@ -240,7 +240,8 @@ static uint32_t catch_up_by(struct sub *sub, const struct store_msg *m, uint64_t
     return spent;
 }
 
-/* Sends what was read from the source once more. Returns the work done. */
+/* Sends what was read from the source once more. Returns the work done. This may end the
+ * subscription. */
 static uint32_t send_old(struct sub *sub, uint32_t max)
 {
     struct session *s = sub->owner;
@@ -248,7 +249,14 @@ static uint32_t send_old(struct sub *sub, uint32_t max)
     uint32_t spent = 1;
     while (old->at < old->count && spent <= max &&
            s->out_bytes < session_out_room(s, OUT_SOFT_MAX)) {
-        uint32_t more = catch_up_by(sub, old->msgs[old->at], sub->epoch);
+        struct store_msg *m = old->msgs[old->at];
+        if (hub_log_is_hole(m)) {
+            old->at++;
+            step_over(sub, m);
+            store_msg_unref(m);
+            return spent;
+        }
+        uint32_t more = catch_up_by(sub, m, sub->epoch);
         if (more == 0) {
             unsuited(s);
             return spent;

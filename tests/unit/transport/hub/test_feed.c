@@ -234,6 +234,29 @@ static void a_record_that_cannot_be_delivered_is_a_gap(void **state)
     destroy(f);
 }
 
+static void a_record_that_is_no_message_costs_no_other_one(void **state)
+{
+    (void)state;
+    for (int hurried = 0; hurried <= 1; hurried++) { /* the turn's answers have room, or none */
+        struct fx *f = create();
+        struct fx_client *c = fx_ws(f, true);
+        arrive(f, 210, "1");
+        arrive(f, 220, NULL);
+        arrive(f, 230, "2");
+        const char *got = resume(c, "abc", 200);
+        fx_has(got, "\"recovered\":true");
+        fx_has(got, "\"offset\":210");
+        fx_has(got, "\"unsubscribe\":{\"code\":2500");
+        if (hurried) f->hub.inline_left = 0;
+        got = resume(c, "abc", 210);
+        fx_has(got, "\"gap\":{\"from\":220,\"to\":220,\"reason\":\"unreadable\"");
+        fx_has(got, "\"offset\":230");
+        fx_has(got, "\"data\":2");
+        fx_client_destroy(c);
+        destroy(f);
+    }
+}
+
 static void another_epoch_is_told_once_it_is_certain(void **state)
 {
     (void)state;
@@ -329,6 +352,54 @@ static void messages_that_the_log_let_go_come_from_the_source(void **state)
     fx_client_destroy(c);
     for (size_t i = 0; i < DUN_COUNT(old); i++)
         store_msg_unref(old[i]);
+    destroy(f);
+}
+
+/* A client resumes at @offset, and the source answers with @msgs. Returns what the client gets. */
+static const char *refilled(struct fx *f, struct fx_client *c, int offset, dun_err e,
+                            struct store_msg *const *msgs, uint32_t count)
+{
+    memset(&asked, 0, sizeof asked);
+    source.feeds.refill = refill;
+    assert_string_equal(resume(c, "abc", offset), "");
+    hub_refilled(&f->hub, asked.id, e, msgs, count);
+    hub_check(&f->hub);
+    return fx_text(c);
+}
+
+static void an_old_record_that_is_no_message_costs_no_other_one(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *c = fx_ws(f, true);
+    struct store_msg *old[] = {old_message(60, "1"), old_message(70, ""), old_message(71, ""),
+                               old_message(80, "2")};
+    arrive(f, 210, NULL);
+    arrive(f, 220, "3");
+    const char *got = refilled(f, c, 50, DUN_OK, old, 4);
+    fx_has(got, "\"data\":1");
+    fx_has(got, "\"unsubscribe\":{\"code\":2500");
+    got = refilled(f, c, 60, DUN_OK, old + 1, 3);
+    fx_has(got, "\"gap\":{\"from\":70,\"to\":71,\"reason\":\"unreadable\"");
+    fx_has(got, "\"data\":2");
+    fx_has(got, "\"unsubscribe\":{\"code\":2500");
+    got = refilled(f, c, 80, DUN_OK, NULL, 0); /* the next one is the first of the log */
+    fx_has(got, "\"gap\":{\"from\":210,\"to\":210,\"reason\":\"unreadable\"");
+    fx_has(got, "\"data\":3");
+    fx_client_destroy(c);
+    for (size_t i = 0; i < DUN_COUNT(old); i++)
+        store_msg_unref(old[i]);
+    destroy(f);
+}
+
+static void a_source_that_does_not_answer_has_lost_nothing(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *c = fx_ws(f, true);
+    fx_has(refilled(f, c, 50, DUN_E_UNREADY, NULL, 0), "\"temporary\":true");
+    fx_has(refilled(f, c, 50, DUN_OK, NULL, 0), "\"recovered\":true");
+    fx_client_destroy(c);
     destroy(f);
 }
 
@@ -431,8 +502,11 @@ int main(void)
         cmocka_unit_test(records_that_expired_unread_are_a_gap_in_a_known_channel_too),
         cmocka_unit_test(a_forgotten_channel_is_a_gap_only_for_clients_that_were_away),
         cmocka_unit_test(a_record_that_cannot_be_delivered_is_a_gap),
+        cmocka_unit_test(a_record_that_is_no_message_costs_no_other_one),
         cmocka_unit_test(another_epoch_is_told_once_it_is_certain),
         cmocka_unit_test(messages_that_the_log_let_go_come_from_the_source),
+        cmocka_unit_test(an_old_record_that_is_no_message_costs_no_other_one),
+        cmocka_unit_test(a_source_that_does_not_answer_has_lost_nothing),
         cmocka_unit_test(a_client_may_go_while_old_messages_are_read),
         cmocka_unit_test(subscribers_are_told_when_the_source_is_another_one),
         cmocka_unit_test(nothing_of_an_earlier_epoch_is_read),
