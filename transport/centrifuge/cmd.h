@@ -108,6 +108,7 @@ struct cmd_client_info {
 
 struct cmd_subscribe_result {
     bool recoverable, positioned, was_recovering, recovered, expires, delta;
+    bool sparse; /* offsets leave holes. In JSON only; SDKs ignore the field */
     struct dun_slice epoch;
     uint64_t offset;
     uint32_t ttl_s; /* written whenever expires is set */

@@ -46,7 +46,7 @@ struct cmd_reply_error { /* also unsubscribe and disconnect pushes */
 /* A subscribe result or subscribe push; publications are walked with
  * cmd_client_next_publication after json_array(publications, &it). */
 struct cmd_reply_subscribe {
-    bool recoverable, positioned, was_recovering, recovered, expires;
+    bool recoverable, positioned, was_recovering, recovered, expires, sparse;
     uint32_t ttl_s;
     struct dun_slice epoch;
     uint64_t offset;

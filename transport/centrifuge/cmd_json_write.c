@@ -97,6 +97,7 @@ static void write_sub_result(struct dun_buf *b, const struct cmd_subscribe_resul
     json_obj_raw(&o, "data", r->data);
     json_obj_bool(&o, "was_recovering", r->was_recovering);
     json_obj_bool(&o, "delta", r->delta);
+    json_obj_bool(&o, "sparse", r->sparse);
     if (r->gap.len > 0) {
         json_obj_key(&o, "gap");
         struct json_obj g = json_obj_begin(b);

@@ -10,8 +10,8 @@
  * (2) A saved position is (epoch, seq) of the last message handed to the
  *     application; it moves only forward with what was handed over.
  * (3) Nothing is deduplicated or sorted: the server promises consecutive
- *     numbers. What breaks that promise is reported through `gap`, then handed on.
- * (4) Each request gets exactly one answer: reply, error, timeout or closed.
+ *     numbers, or rising ones in a sparse channel. What breaks that promise is reported through
+ * `gap`, then handed on. (4) Each request gets exactly one answer: reply, error, timeout or closed.
  *
  * Handlers and callbacks may subscribe and publish, but not deinit the session
  * or feed it. Slices they get are borrowed until they return. */
@@ -47,6 +47,7 @@ struct client_sub {
     struct client_position at;
     enum client_sub_state state;
     bool has_position; /* recover from `at` at the next subscribe */
+    bool sparse;       /* seq leaves holes, as in a channel from Kafka */
     uint64_t retry_ms; /* WANTED: not before this time; 0 = at once */
     struct client_backoff backoff;
     void *user; /* the application's */

@@ -21,7 +21,7 @@ static void deliver(struct client_session *s, struct client_sub *sub,
 {
     if (pub->offset != 0 && sub->has_position) {
         uint64_t want = sub->at.seq + 1;
-        if (pub->offset > want) {
+        if (pub->offset > want && !sub->sparse) {
             report_gap(s, sub, CLIENT_GAP_SKIPPED, want, pub->offset - 1,
                        dun_slice_str("the server skipped them"));
         } else if (pub->offset < want) {
@@ -113,6 +113,7 @@ static void on_subscribed(struct client_session *s, struct client_sub *sub,
     sub->state = CLIENT_SUB_LIVE;
     client_backoff_up(&sub->backoff, s->now_ms);
     sub->has_position = r->recoverable || r->positioned;
+    sub->sparse = r->sparse;
     if (sub->has_position) {
         if (!epoch_take(sub, r->epoch)) {
             bad_server(s, "an epoch over 64 bytes");

@@ -115,6 +115,7 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     if (sub->positioned) {
         r.epoch = dun_slice_str(epoch);
         r.offset = st->from;
+        r.sparse = sub->channel->log.fed;
     }
     uint32_t count = fits(s, st) ? st->count : 0;
     if (count < st->count) {

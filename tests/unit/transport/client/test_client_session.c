@@ -259,6 +259,17 @@ static void jumps_and_repeats_of_seq_are_reported_and_handed_on(void **state)
     expect(f, "gap a kind=2 6..7 the server repeated itself\na 6 3\na 8 4\n");
 }
 
+static void in_a_sparse_channel_a_jump_is_no_gap(void **state)
+{
+    struct fixture *f = *state;
+    (void)subscribe(f, "a", NULL);
+    become_ready(f, 1);
+    say(f, "{\"id\":2,\"subscribe\":{\"recoverable\":true,\"sparse\":true,\"epoch\":\"ep\"}}");
+    say(f, "{\"push\":{\"channel\":\"a\",\"pub\":{\"data\":1,\"offset\":7}}}");
+    say(f, "{\"push\":{\"channel\":\"a\",\"pub\":{\"data\":2,\"offset\":7}}}");
+    expect(f, "subscribed a ep:0\na 7 1\ngap a kind=2 7..7 the server repeated itself\na 7 2\n");
+}
+
 static void an_unsubscribe_from_2500_on_resubscribes_at_once(void **state)
 {
     struct fixture *f = *state;
@@ -554,6 +565,7 @@ int main(void)
         T(messages_after_a_reconnect_continue_from_the_saved_position),
         T(what_the_server_could_not_recover_is_reported),
         T(jumps_and_repeats_of_seq_are_reported_and_handed_on),
+        T(in_a_sparse_channel_a_jump_is_no_gap),
         T(an_unsubscribe_from_2500_on_resubscribes_at_once),
         T(an_unsubscribe_below_2500_is_final),
         T(a_temporary_subscribe_error_is_tried_again_and_another_is_final),

@@ -112,7 +112,7 @@ static void a_quiet_channel_can_be_resumed_where_its_source_was_read(void **stat
     struct fx *f = create();
     struct fx_client *c = fx_ws(f, true);
     fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
-    fx_has(fx_text(c), "\"offset\":200");
+    fx_has(fx_text(c), "\"offset\":200,\"positioned\":true,\"sparse\":true");
     arrive(f, 250, "7");
     fx_has(fx_text(c), "\"offset\":250");
     fx_client_destroy(c);
