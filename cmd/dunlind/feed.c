@@ -85,8 +85,14 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub
                              .past_epoch = at.past_epoch,
                              .from = at.from,
                              .position = at.position,
+                             .confirmed = at.confirmed,
                              .positions = at.positions};
     return true;
+}
+
+static uint64_t confirm(void *ctx)
+{
+    return kafka_confirm(((struct feed *)ctx)->kafka);
 }
 
 static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
@@ -163,6 +169,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                                   .group_count = KAFKA_FEED_GROUPS,
                                   .ctx = f,
                                   .find = find,
+                                  .confirm = confirm,
                                   .refill = refill,
                                   .publish = publish,
                                   .name = "kafka",

@@ -127,6 +127,15 @@ static inline void broker_add_partitions(const struct broker *b, const char *top
     rd_kafka_NewPartitions_destroy(p);
 }
 
+/* The node tells of new partitions a moment after it has made them. */
+static inline void broker_await_partitions(const struct broker *b, const char *topic, int count)
+{
+    int64_t low, high;
+    while (rd_kafka_query_watermark_offsets(b->rk, topic, count - 1, &low, &high, BROKER_CALL_MS) !=
+           RD_KAFKA_RESP_ERR_NO_ERROR)
+        usleep(10000);
+}
+
 /* Deletes the records of partition 0 before @offset. */
 static inline void broker_delete_records(const struct broker *b, const char *topic, int64_t offset)
 {

@@ -370,12 +370,14 @@ static void more_partitions_are_a_new_epoch(void **state)
     PEER_WAIT(p, p->count == 100);
     uint64_t epoch = peer_place(p, channel).epoch;
     broker_add_partitions(&broker, topic, 5);
-    PEER_WAIT(p, p->resyncs == 1 && p->count == 200);
-    assert_int_not_equal(peer_place(p, channel).epoch, epoch);
-    assert_int_equal(peer_topic(p).partitions, 5);
-    /* A producer of its own, since the first one does not know them yet. */
-    struct broker other = broker;
+    struct broker other = broker; /* a producer of its own: the first one does not know them yet */
     other.rk = broker_producer(&other, NULL);
+    broker_await_partitions(&other, topic, 5);
+    uint64_t question = kafka_confirm(p->kafka);
+    PEER_WAIT(p, peer_place(p, channel).confirmed >= question);
+    assert_int_not_equal(peer_place(p, channel).epoch, epoch);
+    PEER_WAIT(p, p->resyncs == 1 && p->count == 200);
+    assert_int_equal(peer_topic(p).partitions, 5);
     broker_send_range(&other, topic, 100, 200, KEYS);
     broker_flush(&other);
     rd_kafka_destroy(other.rk);

@@ -6,8 +6,8 @@
  * group's operations have one order. So once this peer has applied the barrier, it has applied all
  * that was committed before the barrier was sent. No clock and no timeout is part of the proof.
  * Feeds (feed.h) have no barrier. Their peers agree on an epoch within BARRIER_MS, so after this
- * time the log of a feed counts as current. A waiter goes on sooner if the feed reaches its
- * position.
+ * time the log of a feed counts as current, if its source has confirmed it (hub_log_doubt()). A
+ * waiter goes on sooner if the feed reaches its position.
  * (1) A group has one barrier in flight at most, however many clients wait for it, and then a rest.
  *     A client that comes after it was sent waits for the next one. Otherwise clients without the
  *     right to publish could keep the cluster writing, by sending positions that they made up.

@@ -23,8 +23,8 @@ struct hub_feed {
     uint64_t epoch;          /* of the source; 0: not known yet, so nobody can subscribe */
     uint64_t past_epoch;     /* the one before, if this peer knew it; else 0 */
     uint64_t from, position; /* see (1) */
-    bool
-        positions; /* clients may resume. false: several sources mix in it, each with its own seq */
+    uint64_t confirmed;      /* the last confirm() after which the source still had this epoch */
+    bool positions; /* clients may resume. false: sources mix in it, each with its own seq */
 };
 
 /* All sources of a peer. */
@@ -35,6 +35,9 @@ struct hub_feeds {
     /* Where the source of @channel is. @epoch: of the channel's last message, 0 if there was none.
      * Call it under the lock of the channel's log. false: no source has this channel. */
     bool (*find)(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out);
+    /* Has the sources asked whether their epochs are still the present ones. Returns a number that
+     * rises with each call; see hub_feed.confirmed. */
+    uint64_t (*confirm)(void *ctx);
     /* Reads messages of @channel from the source once more, those with after < seq < before.
      * hub_refilled() gives the answer for @id. NULL: it cannot. Errors: DUN_E_FULL too many at
      * once, DUN_E_STALE @epoch is over. */

@@ -111,6 +111,8 @@ static dun_err check(const struct reading *r, const struct store_position *pos, 
     if (r->log.fed && pos->epoch == 0) return DUN_E_UNREADY; /* its source is not known yet */
     if (!q->has_since) return DUN_OK;
     if (q->since_epoch.len > 0 && !sub_epoch_parse(q->since_epoch, &epoch)) return DUN_E_GONE;
+    /* Another peer may have read further in a feed, however long this one has waited. */
+    if (r->log.fed && epoch == pos->epoch && ahead(q, pos)) return DUN_E_STALE;
     if (!current && (epoch != pos->epoch || ahead(q, pos))) return DUN_E_STALE;
     return epoch != pos->epoch ? DUN_E_GONE : DUN_OK;
 }
@@ -176,6 +178,7 @@ static dun_err attempt(struct session *s, uint32_t id, const struct history_quer
 struct parked {
     struct barrier_waiter waiter;
     uint32_t id, max;
+    uint64_t question;      /* see hub_log_doubt() */
     struct history_query q; /* its texts are in the buffer */
     history_answer_fn done;
     char text[]; /* channel, epoch */
@@ -185,6 +188,7 @@ static void on_barrier(struct barrier_waiter *w, bool current)
 {
     struct parked *p = DUN_CONTAINER(w, struct parked, waiter);
     struct session *s = w->s;
+    current = current && hub_log_confirmed(s->hub, p->q.channel, p->question);
     if (s->phase == SESSION_OPEN && attempt(s, p->id, &p->q, p->max, current, p->done) != DUN_OK)
         p->done(s, p->id, DUN_E_UNREADY, NULL);
     dun_free(p);
@@ -205,6 +209,7 @@ static dun_err park(struct session *s, uint32_t id, const struct history_query *
         memcpy(p->text + q->channel.len, q->since_epoch.data, q->since_epoch.len);
     p->q.since_epoch = dun_slice(p->text + q->channel.len, q->since_epoch.len);
     struct hub_log log = hub_log_of(s->hub, hub_ns(s->hub, q->channel), q->channel);
+    p->question = hub_log_doubt(s->hub, &log, q->channel, q->since_epoch);
     dun_err e = barrier_wait(s, log.group, &p->waiter);
     if (e != DUN_OK) dun_free(p);
     return e;

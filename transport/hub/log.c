@@ -1,6 +1,8 @@
 /* transport/hub/log.c: see the header. */
 #include "transport/hub/log.h"
 
+#include "transport/hub/epoch.h"
+
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel)
 {
@@ -55,6 +57,24 @@ uint32_t hub_log_read_until(const struct hub_log *log, struct dun_slice channel,
 {
     if (is_outdated(log, channel, epoch)) return 0;
     return store_read_until(log->store, log->group, channel, last_seq, out, max);
+}
+
+uint64_t hub_log_doubt(const struct hub *h, const struct hub_log *log, struct dun_slice channel,
+                       struct dun_slice epoch)
+{
+    const struct hub_feeds *f = h->ops.feeds;
+    struct hub_feed at;
+    uint64_t theirs;
+    if (!log->fed || !sub_epoch_parse(epoch, &theirs) || !f->find(f->ctx, channel, theirs, &at))
+        return 0;
+    return at.epoch == theirs ? 0 : f->confirm(f->ctx);
+}
+
+bool hub_log_confirmed(const struct hub *h, struct dun_slice channel, uint64_t question)
+{
+    const struct hub_feeds *f = h->ops.feeds;
+    struct hub_feed at;
+    return question == 0 || (f->find(f->ctx, channel, 0, &at) && at.confirmed >= question);
 }
 
 bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_slice channel,

@@ -19,6 +19,12 @@ dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64
                      uint32_t *count) DUN_MUST_USE;
 uint32_t hub_log_read_until(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
                             uint64_t last_seq, struct store_msg **out, uint32_t max);
+/* A client has come with @epoch, as text. If this peer's feed has no such epoch, another peer may
+ * know a newer one, so the source is asked. Returns the question for hub_log_confirmed(). */
+uint64_t hub_log_doubt(const struct hub *h, const struct hub_log *log, struct dun_slice channel,
+                       struct dun_slice epoch);
+/* Has the source confirmed this peer's epoch since @question? true if none was needed. */
+bool hub_log_confirmed(const struct hub *h, struct dun_slice channel, uint64_t question);
 /* Does a source have @channel, and can clients resume in it? */
 bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_slice channel,
                     bool *positions);

@@ -21,8 +21,8 @@ struct sub_parked {
     struct barrier_waiter waiter;
     struct sub *sub;
     uint64_t seq;
-    uint64_t
-        refill; /* it waits for messages from the source, under this number; 0: for a barrier */
+    uint64_t refill;   /* number under which it waits for the source's messages; 0: a barrier */
+    uint64_t question; /* see hub_log_doubt() */
     bool wants_messages;
     char epoch[SUB_EPOCH_MAX];
     struct sub_parked *next, **link; /* in hub->refills if it waits for these */
@@ -223,6 +223,8 @@ static dun_err await_barrier(struct sub *sub, const struct sub_resume *r)
     struct sub_parked *p = parked_create(sub, r);
     p->waiter.answer = on_barrier;
     p->waiter.reached = feed_reached;
+    p->question = hub_log_doubt(sub->owner->hub, &sub->channel->log, hub_channel_name(sub->channel),
+                                r->epoch);
     dun_err e = barrier_wait(sub->owner, sub->channel->log.group, &p->waiter);
     if (e == DUN_OK) {
         sub->parked = p;
@@ -322,7 +324,8 @@ static void on_barrier(struct barrier_waiter *w, bool current)
     const struct sub_parked p = *DUN_CONTAINER(w, struct sub_parked, waiter); /* start() frees it */
     if (w->s->phase != SESSION_OPEN) return; /* its subscriptions end with it */
     struct sub_resume r = position_of(&p);
-    start(p.sub, &r, current);
+    struct dun_slice channel = hub_channel_name(p.sub->channel);
+    start(p.sub, &r, current && hub_log_confirmed(p.sub->owner->hub, channel, p.question));
 }
 
 /* ---- old messages from the source ---- */

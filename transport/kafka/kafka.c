@@ -153,6 +153,11 @@ bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struc
     return topics_find(&k->topics, channel, epoch, out);
 }
 
+uint64_t kafka_confirm(struct kafka *k)
+{
+    return atomic_fetch_add(&k->topics.questions, 1) + 1;
+}
+
 dun_err kafka_refill(struct kafka *k, uint64_t cookie, struct dun_slice channel, uint64_t epoch,
                      uint64_t after, uint64_t before)
 {

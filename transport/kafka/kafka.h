@@ -114,6 +114,7 @@ struct kafka_place {
     uint64_t epoch;          /* 0: not known yet */
     uint64_t past_epoch;     /* the one before, if this peer knew it; else 0 */
     uint64_t from, position; /* every record with from < offset + 1 <= position has been read */
+    uint64_t confirmed;      /* see kafka_confirm() */
     bool positions;          /* false: several partitions mix in this channel */
 };
 /* false: no rule of this configuration makes such a channel. @epoch: of the channel's last message
@@ -121,6 +122,9 @@ struct kafka_place {
  * this partition, else about the one that the partitioner gives. Call it under the lock of the
  * channel's group: then no message of the channel is between the store and the position. */
 bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct kafka_place *out);
+/* Has the partitions of all topics looked up soon; twice a second at most. Returns a rising number.
+ * A place's `confirmed` reaches it once Kafka has answered, and the epoch is up to date. */
+uint64_t kafka_confirm(struct kafka *k);
 
 enum {
     KAFKA_REFILLS_MAX = 4, /* at a time */

@@ -195,6 +195,7 @@ bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                                         .position = at->cover.position,
                                         .positions = true};
         }
+        out->confirmed = topic->confirmed;
     }
     pthread_rwlock_unlock(&t->lock);
     return true;

@@ -53,6 +53,7 @@ struct topic {
     uint64_t generation;
     uint64_t plan; /* number of the last one that the reader has followed */
     bool read; /* false: the log has proved to be another one, and is not read until peers agree */
+    uint64_t confirmed; /* see kafka_confirm() */
     /* Of channels in which partitions mix. */
     uint64_t mixed_epoch, mixed_seq;
     uint64_t records, bytes, dropped[KAFKA_DROPS], epoch_changes, lag;
@@ -80,8 +81,9 @@ struct topics {
     pthread_rwlock_t lock;
     struct topic *list[KAFKA_TOPICS_MAX];
     uint32_t count;
-    struct dun_map names; /* the same topics */
-    bool known;           /* Kafka has said which there are */
+    struct dun_map names;       /* the same topics */
+    bool known;                 /* Kafka has said which there are */
+    _Atomic uint64_t questions; /* calls of kafka_confirm() */
 };
 
 /* @o must live as long. Errors: DUN_E_CONFIG; @why says what is wrong, and what to do. */

@@ -65,6 +65,7 @@ struct watch {
     struct ids *ids; /* NULL: this librdkafka cannot ask for them */
     struct probe *probe;
     uint64_t turn, now_ms, metadata_ms, lag_ms, tell_ms;
+    uint64_t answered;         /* topics->questions before the last metadata */
     uint64_t ids_ms, ids_turn; /* of the last question */
 };
 
@@ -159,7 +160,9 @@ static void refresh(struct watch *w)
     for (uint32_t i = 0; i < w->count; i++)
         if (w->watched[i].partition_count == 0) missing = true;
     if (atomic_load(&w->reading->disturbed) || w->asking->silent_ms != 0) missing = true;
-    uint64_t wait_ms = missing || w->count == 0 ? WATCH_METADATA_SOON_MS : WATCH_METADATA_MS;
+    uint64_t questions = atomic_load(&w->topics->questions);
+    bool soon = missing || w->count == 0 || questions > w->answered;
+    uint64_t wait_ms = soon ? WATCH_METADATA_SOON_MS : WATCH_METADATA_MS;
     if (w->metadata_ms != 0 && w->now_ms - w->metadata_ms < wait_ms) return;
     w->metadata_ms = w->now_ms;
     const struct rd_kafka_metadata *m;
@@ -167,6 +170,7 @@ static void refresh(struct watch *w)
                     RD_KAFKA_RESP_ERR_NO_ERROR;
     kafka_client_heard(w->asking, answered);
     if (!answered) return; /* the client says why */
+    w->answered = questions;
     if (atomic_exchange(&w->reading->disturbed, false)) probe_hurry(w->probe);
     int32_t leaders[WATCH_LEADERS_MAX];
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(0);
@@ -524,6 +528,16 @@ static void measure_lag(struct watch *w)
     }
 }
 
+/* A topic is up to date once the reader has followed all that the last metadata said. */
+static void confirm(struct watch *w, const struct watched *d)
+{
+    bool settled = d->missing || (d->read_count == d->partition_count && d->doubt == NULL);
+    if (!settled || d->topic->confirmed == w->answered) return; /* only this thread writes it */
+    pthread_rwlock_wrlock(&w->topics->lock);
+    if (d->topic->plan == d->plan) d->topic->confirmed = w->answered;
+    pthread_rwlock_unlock(&w->topics->lock);
+}
+
 /* It comes with the first metadata. */
 static bool find_cluster(struct watch *w)
 {
@@ -543,6 +557,7 @@ static void turn(struct watch *w)
         struct watched *d = &w->watched[i];
         if (d->partition_count != 0 && d->read_count != d->partition_count) begin_anew(d);
         follow_generation(w, d);
+        confirm(w, d);
         if (d->partition_count == 0) continue;
         settle_faults(w, d);
         tell_reader(w, d);

@@ -12,7 +12,7 @@
 
 enum {
     WATCH_METADATA_MS = 5000,
-    WATCH_METADATA_SOON_MS = 500, /* while a topic is missing, or a broker was lost */
+    WATCH_METADATA_SOON_MS = 500, /* a topic is missing, a broker was lost, or kafka_confirm() */
     WATCH_RETRY_MS = 500,
     WATCH_RAISE_MS = 1000,
     WATCH_SURE_MS = 1500, /* subscribers of a log that was replaced are told within 3 s */

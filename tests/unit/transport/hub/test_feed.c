@@ -8,6 +8,7 @@ static struct {
     struct hub_feeds feeds;
     struct hub_namespace namespaces[2];
     bool exists;
+    uint64_t questions;
 } source;
 
 static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
@@ -15,6 +16,12 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub
     (void)ctx, (void)channel, (void)epoch;
     *out = source.at;
     return source.exists;
+}
+
+static uint64_t confirm(void *ctx)
+{
+    (void)ctx;
+    return ++source.questions;
 }
 
 /* Channels that begin with '/' are fed, from a source that was read from seq 101 to 200. */
@@ -38,11 +45,12 @@ static struct fx *create(void)
     f->options.group_count = FED;
     struct store *feeds;
     assert_int_equal(store_create(&feeds, &sc), DUN_OK);
-    source.feeds =
-        (struct hub_feeds){.store = feeds, .first_group = FED, .group_count = 1, .find = find};
+    source.feeds = (struct hub_feeds){
+        .store = feeds, .first_group = FED, .group_count = 1, .find = find, .confirm = confirm};
     source.at =
         (struct hub_feed){.epoch = FX_EPOCH, .from = 100, .position = 200, .positions = true};
     source.exists = true;
+    source.questions = 0;
     f->hub.ops.feeds = &source.feeds;
     return f;
 }
@@ -87,6 +95,17 @@ static const char *resume(struct fx_client *c, const char *epoch, int offset)
     snprintf(say, sizeof say,
              "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\",\"recover\":true,\"epoch\":\"%s\","
              "\"offset\":%d}}",
+             epoch, offset);
+    fx_say(c, say);
+    return fx_text(c);
+}
+
+static const char *history_since(struct fx_client *c, const char *epoch, int offset)
+{
+    char say[160];
+    snprintf(say, sizeof say,
+             "{\"id\":2,\"history\":{\"channel\":\"/t/k\",\"limit\":9,\"since\":{\"epoch\":\"%s\","
+             "\"offset\":%d}}}",
              epoch, offset);
     fx_say(c, say);
     return fx_text(c);
@@ -161,6 +180,12 @@ static void a_client_that_stays_ahead_is_sent_elsewhere(void **state)
     assert_string_equal(resume(c, "abc", 900), "");
     pass(f, BARRIER_MS);
     fx_has(fx_text(c), "\"temporary\":true");
+    fx_client_destroy(c);
+    c = fx_ws(f, true);
+    assert_string_equal(history_since(c, "abc", 900), "");
+    pass(f, BARRIER_MS);
+    fx_has(fx_text(c), "\"temporary\":true");
+    assert_int_equal(source.questions, 0);
     fx_client_destroy(c);
     destroy(f);
 }
@@ -276,6 +301,24 @@ static void another_epoch_is_told_once_it_is_certain(void **state)
     fx_has(resume(c, "abc", 100), "\"reason\":\"epoch_changed\"");
     fx_client_destroy(c);
     destroy(f);
+}
+
+/* The client may come from a peer that has seen more partitions. */
+static void an_unknown_epoch_is_void_only_if_the_source_confirms_ours(void **state)
+{
+    (void)state;
+    for (int k = 0; k < 4; k++) {
+        bool confirmed = k % 2 == 1, by_history = k >= 2;
+        struct fx *f = create();
+        struct fx_client *c = fx_ws(f, true);
+        assert_string_equal(by_history ? history_since(c, "def", 100) : resume(c, "def", 100), "");
+        if (confirmed) source.at.confirmed = source.questions;
+        pass(f, BARRIER_MS);
+        const char *told = by_history ? "\"code\":112" : "\"reason\":\"epoch_changed\"";
+        fx_has(fx_text(c), confirmed ? told : "\"temporary\":true");
+        fx_client_destroy(c);
+        destroy(f);
+    }
 }
 
 /* ---- old messages ---- */
@@ -504,6 +547,7 @@ int main(void)
         cmocka_unit_test(a_record_that_cannot_be_delivered_is_a_gap),
         cmocka_unit_test(a_record_that_is_no_message_costs_no_other_one),
         cmocka_unit_test(another_epoch_is_told_once_it_is_certain),
+        cmocka_unit_test(an_unknown_epoch_is_void_only_if_the_source_confirms_ours),
         cmocka_unit_test(messages_that_the_log_let_go_come_from_the_source),
         cmocka_unit_test(an_old_record_that_is_no_message_costs_no_other_one),
         cmocka_unit_test(a_source_that_does_not_answer_has_lost_nothing),
