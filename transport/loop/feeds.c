@@ -1,6 +1,6 @@
 /* transport/loop/feeds.c: what the threads of feeds (hub/feed.h) need of the peer.
  * Why: a feed brings its messages itself, past the core. Only its generation is replicated: the
- * position of a channel that no client can name, see GENERATIONS.
+ * position of a channel that no client can name, see STORE_GENERATION_PREFIX.
  * (1) A generation is 0 or a hash of that channel's epoch and seq. So it changes when the channel
  * is published to, and also when the cluster has lost its memory of it: then nobody can tell how
  *     often the source changed, and the feed begins a new epoch. */
@@ -11,9 +11,8 @@
 #include <sodium.h>
 #include <stdio.h>
 
-/* The configuration refuses this name for a namespace. */
-#define GENERATIONS "~f:"
-_Static_assert(sizeof GENERATIONS - 1 + LOOP_FEED_MAX <= DUN_CHANNEL_MAX, "it is a channel's name");
+_Static_assert(sizeof STORE_GENERATION_PREFIX - 1 + LOOP_FEED_MAX <= DUN_CHANNEL_MAX,
+               "it is a channel's name");
 
 struct store_guard loop_guard(struct loop *l)
 {
@@ -69,9 +68,9 @@ void loop_refilled(struct loop *l, uint64_t id, dun_err e, struct store_msg *con
 
 static struct dun_slice channel_of(struct dun_slice feed, char out[DUN_CHANNEL_MAX])
 {
-    size_t n = sizeof GENERATIONS - 1;
+    size_t n = sizeof STORE_GENERATION_PREFIX - 1;
     DUN_ASSERT(feed.len <= LOOP_FEED_MAX);
-    memcpy(out, GENERATIONS, n);
+    memcpy(out, STORE_GENERATION_PREFIX, n);
     memcpy(out + n, feed.data, feed.len);
     return dun_slice(out, n + feed.len);
 }

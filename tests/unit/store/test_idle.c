@@ -27,6 +27,16 @@ static void only_channels_idle_beyond_their_namespace_are_named(void **state)
     store_destroy(s);
 }
 
+static void the_generation_of_a_feed_is_never_dropped(void **state)
+{
+    (void)state;
+    struct store *s = fx_store();
+    struct store_op op;
+    fx_publish(s, 0, 1000, STORE_GENERATION_PREFIX "topic", "0");
+    assert_false(store_idle(s, 0, 2 * STORE_META_TTL_MS, &op));
+    store_destroy(s);
+}
+
 static void a_publish_makes_a_channel_busy_again(void **state)
 {
     (void)state;
@@ -150,6 +160,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_channels_idle_beyond_their_namespace_are_named),
+        cmocka_unit_test(the_generation_of_a_feed_is_never_dropped),
         cmocka_unit_test(a_publish_makes_a_channel_busy_again),
         cmocka_unit_test(history_that_outlives_the_meta_ttl_keeps_its_channel),
         cmocka_unit_test(the_scan_goes_on_where_it_left_off_and_reaches_all),
