@@ -2,7 +2,7 @@
 // peers and a real broker. What the reader itself does in each case, tests/kafka/test_reader.c shows in more detail.
 // The stories share the broker and two peers. Each leaves them well.
 import assert from 'node:assert/strict';
-import { readdirSync, truncateSync } from 'node:fs';
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { EventSource } from 'eventsource';
 import { events } from '../../clients/js/index.js';
 import { startKafka } from './lib/kafka.mjs';
@@ -173,3 +173,18 @@ story('a log that has lost its end is a new epoch', () =>
       truncateSync(`${data}/${partition}/${'0'.repeat(20)}.log`);
     await kafka.restart();
   }));
+
+story('another Kafka at the same address is a new epoch, the same for a peer that starts later', async () => {
+  await newEpoch(async () => {
+    await kafka.kill();
+    const file = `${kafka.dir}/${kafka.nodes[0].node}/data/meta.properties`;
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/^cluster\.id=.*/m, `cluster.id=${'B'.repeat(21)}A`));
+    await kafka.restart();
+  });
+  await n2.kill();
+  await n2.start().ready();
+  const clients = cluster.peers.map((peer) => listen(peer, '/live/k'));
+  for (const client of clients) await client.begins();
+  await until('both have the same epoch', SOON, () => clients[0].epoch() === clients[1].epoch());
+  for (const { stream } of clients) stream.close();
+});

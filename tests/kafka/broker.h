@@ -150,9 +150,10 @@ static inline void broker_delete_records(const struct broker *b, const char *top
 }
 
 /* @key, @value  NULL: none
- * @header       "name=value"; NULL: none */
-static inline void broker_send_by(rd_kafka_t *rk, const char *topic, const char *key,
-                                  const char *value, const char *header)
+ * @header       "name=value"; NULL: none
+ * @time_ms      of the record, by the wall clock; 0: now */
+static inline void broker_send_at(rd_kafka_t *rk, const char *topic, const char *key,
+                                  const char *value, const char *header, uint64_t time_ms)
 {
     rd_kafka_headers_t *headers = rd_kafka_headers_new(1);
     if (header != NULL) {
@@ -165,10 +166,17 @@ static inline void broker_send_by(rd_kafka_t *rk, const char *topic, const char 
                 rk, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_KEY((void *)(uintptr_t)key, key_len),
                 RD_KAFKA_V_VALUE((void *)(uintptr_t)value, value_len),
                 RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_HEADERS(headers),
-                RD_KAFKA_V_END)) == RD_KAFKA_RESP_ERR__QUEUE_FULL)
+                RD_KAFKA_V_TIMESTAMP((int64_t)time_ms), RD_KAFKA_V_END)) ==
+           RD_KAFKA_RESP_ERR__QUEUE_FULL)
         rd_kafka_poll(rk, 10);
     if (e != 0) fail_msg("%s", rd_kafka_err2str(e));
     rd_kafka_poll(rk, 0);
+}
+
+static inline void broker_send_by(rd_kafka_t *rk, const char *topic, const char *key,
+                                  const char *value, const char *header)
+{
+    broker_send_at(rk, topic, key, value, header, 0);
 }
 
 static inline void broker_send(const struct broker *b, const char *topic, const char *key,

@@ -324,6 +324,33 @@ static void a_longer_topic_of_the_same_name_is_noticed(void **state)
     replace_topic(100, 1000, 1, false);
 }
 
+/* No record is young enough for the history, so the peer delivers none that it could recognise. */
+static void a_quiet_topic_that_is_replaced_is_noticed(void **state)
+{
+    (void)state;
+    char topic[32], channel[64];
+    name_topic(topic);
+    snprintf(channel, sizeof channel, "/%s/k0", topic);
+    broker_create_topic(&broker, topic, 1, NULL);
+    for (int i = 0; i < 10; i++)
+        broker_send_at(broker.rk, topic, "k0", "1", NULL, peer_wall_ms(NULL) - 2 * 3600 * 1000);
+    broker_flush(&broker);
+    struct peer *p = peer_create(&broker, topic);
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled && peer_topic(p).records > 0);
+    assert_int_equal(peer_place(p, channel).from, 10);
+    broker_delete_topic(&broker, topic);
+    broker_create_topic(&broker, topic, 1, NULL);
+    broker_await_empty(&broker, topic, 1);
+    broker_send_range(&broker, topic, 100, 200, 10);
+    broker_flush(&broker);
+    PEER_WAIT(p, p->resyncs == 1 && p->count - p->count_at_resync == 100);
+    expect_range(p, p->count_at_resync, 100, 200, 10);
+    for (uint32_t i = 0; i < p->count; i++)
+        assert_true(p->got[i].number >= 100);
+    peer_end(p);
+}
+
 static void a_topic_may_be_gone_for_a_while(void **state)
 {
     (void)state;
@@ -480,6 +507,24 @@ static void a_publish_counts_once(void **state)
     broker_flush(&broker);
     PEER_WAIT(p, p->count == 2);
     assert_int_equal(p->got[1].number, 6);
+    assert_int_equal(peer_topic(p).dropped[KAFKA_DROP_REPEATED], 1);
+    peer_end(p);
+}
+
+static void a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history(void **state)
+{
+    (void)state;
+    char topic[32];
+    name_topic(topic);
+    broker_create_topic(&broker, topic, 1, NULL);
+    struct peer *p = peer_create(&broker, topic);
+    uint64_t edge_ms = peer_wall_ms(NULL) - p->options.rules[0].history_ttl_ms;
+    broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms - 60000);
+    broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms + 60000);
+    broker_flush(&broker);
+    p->options.rules[0].out = true;
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled);
     assert_int_equal(peer_topic(p).dropped[KAFKA_DROP_REPEATED], 1);
     peer_end(p);
 }
@@ -646,12 +691,14 @@ int main(int argc, char **argv)
         cmocka_unit_test(expired_records_raise_where_the_log_begins),
         cmocka_unit_test(a_shorter_topic_of_the_same_name_is_noticed),
         cmocka_unit_test(a_longer_topic_of_the_same_name_is_noticed),
+        cmocka_unit_test(a_quiet_topic_that_is_replaced_is_noticed),
         cmocka_unit_test(a_topic_may_be_gone_for_a_while),
         cmocka_unit_test(another_peer_may_notice_first),
         cmocka_unit_test(more_partitions_are_a_new_epoch),
         cmocka_unit_test(another_partitioner_is_noticed),
         cmocka_unit_test(what_is_no_message_leaves_a_hole),
         cmocka_unit_test(a_publish_counts_once),
+        cmocka_unit_test(a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history),
         cmocka_unit_test(old_messages_are_read_again),
         cmocka_unit_test(a_key_counts_once_in_each_channel_also_when_read_again),
         cmocka_unit_test(the_rate_is_near_that_of_a_bare_consumer),

@@ -79,10 +79,8 @@ static void consider(struct probe *p, struct probed *d, const struct partition *
 {
     struct probed_partition *s = &d->partitions[i];
     if (!now->mark.set || now->fault != PARTITION_OK) return;
-    if (s->epoch != now->epoch) {
-        *s = (struct probed_partition){.epoch = now->epoch, .known = now->mark};
-        return;
-    }
+    if (s->epoch != now->epoch)
+        *s = (struct probed_partition){.epoch = now->epoch, .known = now->first_mark};
     s->next = now->mark;
     s->again = false;
     ask(p, d, i);

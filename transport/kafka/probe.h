@@ -2,11 +2,12 @@
  * replaced.
  * Why: for older versions of librdkafka this is the only way. If a topic is deleted and created
  * again, and the new log soon is longer than the old one, then the reader goes on in it as if
- * nothing had happened. The same goes for a partition whose new leader lacks records. (1) What is
- * read again was read before the last successful comparison began. So records of the new log never
- * confirm it. (2) Every topic is compared every PROBE_MS, in one partition after the other; with up
- * to PROBE_PARTITIONS_MAX of them, all are compared each time. (3) A record that Kafka has deleted
- * meanwhile proves nothing. */
+ * nothing had happened. The same goes for a partition whose new leader lacks records.
+ * (1) What is read again came with the first batch, or before the last successful comparison began.
+ *     So records of the new log never confirm it.
+ * (2) Every topic is compared every PROBE_MS, in one partition after the other; with up to
+ *     PROBE_PARTITIONS_MAX of them, all are compared each time.
+ * (3) A record that Kafka has deleted meanwhile proves nothing. */
 #ifndef DUN_TRANSPORT_KAFKA_PROBE_H
 #define DUN_TRANSPORT_KAFKA_PROBE_H
 

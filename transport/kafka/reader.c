@@ -161,6 +161,7 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
     move(r, p, (uint64_t)record->offset + 1);
     t->batch_records++;
     t->batch_bytes += record->len;
+    if ((uint64_t)record->offset < p->cover.from) return; /* read for its mark only */
 
     struct names_channel channel;
     enum names_result named = record_channel(rule, t, record, &channel);
@@ -257,6 +258,7 @@ static void commit(struct reader *r)
         r->moved = p->next;
         cover_reach(&p->cover, p->reached);
         p->reached = 0;
+        if (!p->mark.set) p->first_mark = p->last_mark;
         p->mark = p->last_mark;
         t->mixed_seq = t->mixed_next;
         t->records += t->batch_records;
@@ -369,7 +371,7 @@ static void begin(struct reader *r, const struct reader_plan *plan)
     pthread_rwlock_unlock(&r->topics->lock);
     dun_free(old);
     for (uint32_t i = 0; i < plan->partition_count; i++)
-        start_partition(r, plan, i, plan->starts[i].from);
+        start_partition(r, plan, i, plan->starts[i].first);
     if (old != NULL) r->ops->resync(r->ops->ctx);
 }
 

@@ -159,6 +159,7 @@ bool topics_look(struct topics *t, const struct topic *topic, uint32_t partition
                                   .cover = p->cover,
                                   .fault = p->fault,
                                   .mark = p->mark,
+                                  .first_mark = p->first_mark,
                                   .low = p->low};
     }
     pthread_rwlock_unlock(&t->lock);

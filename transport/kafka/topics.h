@@ -31,8 +31,9 @@ struct partition {
     uint64_t epoch, past_epoch; /* the second: of its last plan; 0: this is the first */
     struct cover cover;
     enum partition_fault fault;
-    struct mark mark; /* of the last record that was read */
-    int64_t low;      /* where the log began when it was last looked at */
+    struct mark mark;       /* of the last record that was read */
+    struct mark first_mark; /* the first of these, in this epoch */
+    int64_t low;            /* where the log began when it was last looked at */
     /* The reader's own. */
     struct partition *next;   /* in the list of those that the present batch has moved */
     uint64_t reached;         /* by the present batch; 0: it is not in that list */

@@ -396,7 +396,8 @@ static uint64_t since_ms(const struct watch *w, const struct topic *t)
 {
     const struct kafka_rule *r = w->topics->rules[t->rule].options;
     uint64_t ttl_ms = r->history_ttl_ms, wall_ms = w->ops->wall_ms(w->ops->ctx);
-    if (r->in && r->out && ttl_ms < DUN_IDEMPOTENCY_TTL_MS) ttl_ms = DUN_IDEMPOTENCY_TTL_MS;
+    /* The oldest record of the history may repeat one before it. */
+    if (r->in && r->out) ttl_ms += DUN_IDEMPOTENCY_TTL_MS;
     return ttl_ms < wall_ms ? wall_ms - ttl_ms : 0;
 }
 
@@ -422,13 +423,22 @@ static void tell_reader(struct watch *w, const struct watched *d)
     rd_kafka_metadata_destroy(m);
 }
 
+/* Where to read from. The probe needs a record to recognise the log by, also in a quiet partition.
+ * The last offset may be the end of a transaction, so two are read. */
+static uint64_t first_offset(uint64_t low, uint64_t from, uint64_t end)
+{
+    if (from < end || low >= from) return from;
+    return from - low > 2 ? from - 2 : low;
+}
+
 static void begin(struct watch *w, struct watched *d, const rd_kafka_topic_partition_t *ends,
-                  const rd_kafka_topic_partition_t *starts)
+                  const rd_kafka_topic_partition_t *starts, const rd_kafka_topic_partition_t *lows)
 {
     uint32_t count = d->partition_count;
     for (uint32_t i = 0; i < count; i++) {
         if (ends[i].err == RD_KAFKA_RESP_ERR_NO_ERROR && ends[i].offset >= 0 &&
-            starts[i].err == RD_KAFKA_RESP_ERR_NO_ERROR)
+            starts[i].err == RD_KAFKA_RESP_ERR_NO_ERROR &&
+            lows[i].err == RD_KAFKA_RESP_ERR_NO_ERROR)
             continue;
         say(w, d->topic, "a partition has no leader, or that one does not answer");
         d->retry_ms = w->now_ms + WATCH_RETRY_MS;
@@ -446,7 +456,8 @@ static void begin(struct watch *w, struct watched *d, const rd_kafka_topic_parti
         uint64_t end = (uint64_t)ends[i].offset;
         /* No record is that young: begin with what comes after the end. */
         uint64_t from = starts[i].offset < 0 ? end : (uint64_t)starts[i].offset;
-        plan->starts[i] = (struct reader_start){epoch_of(&source), from, end};
+        plan->starts[i] = (struct reader_start){epoch_of(&source), from, end,
+                                                first_offset((uint64_t)lows[i].offset, from, end)};
     }
     d->read_count = count;
     tell_reader(w, d);
@@ -473,7 +484,10 @@ static void begin_due(struct watch *w)
     for (uint32_t i = 0; i < w->count; i++)
         for (uint32_t p = 0; w->watched[i].due && p < w->watched[i].partition_count; p++)
             starts->elems[at++].offset = (int64_t)since_ms(w, w->watched[i].topic);
-    w->one_by_one = !query(w, ends) || !query(w, starts);
+    rd_kafka_topic_partition_list_t *lows = rd_kafka_topic_partition_list_copy(ends);
+    for (int i = 0; i < lows->cnt; i++)
+        lows->elems[i].offset = RD_KAFKA_OFFSET_BEGINNING;
+    w->one_by_one = !query(w, ends) || !query(w, starts) || !query(w, lows);
     at = 0;
     for (uint32_t i = 0; i < w->count; i++) {
         struct watched *d = &w->watched[i];
@@ -483,9 +497,10 @@ static void begin_due(struct watch *w)
             d->retry_ms = w->now_ms + WATCH_RETRY_MS;
             continue;
         }
-        begin(w, d, ends->elems + at, starts->elems + at);
+        begin(w, d, ends->elems + at, starts->elems + at, lows->elems + at);
         at += (int)d->partition_count;
     }
+    rd_kafka_topic_partition_list_destroy(lows);
     rd_kafka_topic_partition_list_destroy(starts);
     rd_kafka_topic_partition_list_destroy(ends);
 }
@@ -538,11 +553,21 @@ static void confirm(struct watch *w, const struct watched *d)
     pthread_rwlock_unlock(&w->topics->lock);
 }
 
-/* It comes with the first metadata. */
+/* Its id comes with the metadata, and is part of every epoch. */
 static bool find_cluster(struct watch *w)
 {
-    if (w->cluster == NULL) w->cluster = rd_kafka_clusterid(w->asking->rk, 0);
-    return w->cluster != NULL;
+    char *id = rd_kafka_clusterid(w->asking->rk, 0);
+    if (id == NULL) return w->cluster != NULL;
+    if (w->cluster != NULL && strcmp(id, w->cluster) != 0) {
+        dun_log(w->log, DUN_LOG_WARN,
+                "kafka_cluster_replaced why=\"the brokers have another cluster id\" remedy=\"none "
+                "is needed: subscribers are told, and all topics are read anew\"");
+        for (uint32_t i = 0; i < w->count; i++)
+            begin_anew(&w->watched[i]);
+    }
+    if (w->cluster != NULL) rd_kafka_mem_free(w->asking->rk, w->cluster);
+    w->cluster = id;
+    return true;
 }
 
 static void turn(struct watch *w)
