@@ -118,7 +118,15 @@ const stories = {
     await thief.logged(/name_taken name=n3 at=192\.168\.56\.43:7946 /);
     await thief.kill();
     await list[2].kill();
-    await start(2, machines[3], { clock: CLOCK_BEHIND }).ready();
+    const late = start(2, machines[3], { clock: CLOCK_BEHIND });
+    await late.ready();
+    await late.logged(/clock_skew name=n3 peer=n[12] ahead_ms=(59|60)\d{4} remedy=/);
+    const admin = `http://${machines[3].host}:7948`;
+    const { text } = await request(`${admin}/metrics`, { agent: false });
+    assert.match(text, /^dunlin_clock_skew_seconds (59|60)\d\b/m);
+    await until('the status tells it', READY_MS, () =>
+      /clocks: that of n[12] is (59|60)\d\.\d s ahead of/.test(run(dunlin, 'status', '--server', admin)),
+    );
   },
 };
 
