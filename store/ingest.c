@@ -51,17 +51,18 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m)
     bool same_epoch = place.seq != 0 && place.epoch == m->epoch;
     if (same_epoch && m->seq <= place.seq) return DUN_E_STALE;
 
-    /* An unknown channel may be one whose position was forgotten. */
-    uint64_t last_seq = same_epoch ? place.seq : 0;
-    if (place.seq == 0) last_seq = store_forgotten_seq(&g->forgotten, m->epoch);
+    /* A channel that is new in this epoch may be one whose position was forgotten. */
+    uint64_t last_seq = same_epoch ? place.seq : store_forgotten_seq(&g->forgotten, m->epoch);
     if (last_seq >= m->seq) last_seq = m->seq - 1;
-    m->prev_guessed = place.seq == 0 && m->prev_seq < last_seq;
+    m->prev_guessed = !same_epoch && m->prev_seq < last_seq;
     if (m->prev_seq < last_seq) m->prev_seq = last_seq;
     if (m->time_ms < g->clock_ms) m->time_ms = g->clock_ms;
 
     struct store_use before = store_group_enter(s, group);
     g->clock_ms = m->time_ms;
     if (g->epoch < m->epoch) g->epoch = m->epoch;
+    /* It may return to its last epoch: a key can have records in two partitions. */
+    if (!same_epoch && place.seq != 0) store_forgotten_add(&g->forgotten, place.epoch, place.seq);
     if (c == NULL) c = add(s, g, hash, name);
     if (!same_epoch || m->prev_seq != c->seq) begin_anew(g, c);
     if (m->prev_guessed) c->evicted = true;

@@ -189,6 +189,19 @@ static void another_epoch_begins_the_log_anew(void **state)
     store_destroy(s);
 }
 
+/* After partitions were added, a key may have records in two of them, in any order. */
+static void a_channel_that_returns_to_an_epoch_has_lost_its_messages(void **state)
+{
+    (void)state;
+    struct store *s = feed_store(FX_BIG, 0);
+    ingest(s, "c", 10, 1000);
+    assert_int_equal(fx_ingest(s, FEED, "c", EPOCH + 1, 0, 500, 1000), DUN_OK);
+    ingest(s, "c", 20, 1000);
+    assert_int_equal(fx_read(s, FEED, "c", 5, 10), DUN_E_GONE);
+    assert_int_equal(fx_read(s, FEED, "c", 10, 10), 1);
+    store_destroy(s);
+}
+
 static void an_idle_channel_is_dropped_and_goes_on_where_it_was(void **state)
 {
     (void)state;
@@ -250,6 +263,7 @@ int main(void)
         cmocka_unit_test(time_does_not_go_back_in_a_group),
         cmocka_unit_test(what_the_feed_did_not_read_is_gone),
         cmocka_unit_test(another_epoch_begins_the_log_anew),
+        cmocka_unit_test(a_channel_that_returns_to_an_epoch_has_lost_its_messages),
         cmocka_unit_test(an_idle_channel_is_dropped_and_goes_on_where_it_was),
         cmocka_unit_test(a_full_group_takes_new_channels_and_leaves_no_silent_gap),
     };
