@@ -293,6 +293,28 @@ void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX])
     }
 }
 
+static void compare_with_source(struct hub *h, struct hub_channel *c)
+{
+    struct hub_feed at;
+    h->ops.log_lock(h->ops.ctx, c->log.group);
+    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &at);
+    h->ops.log_unlock(h->ops.ctx, c->log.group);
+    for (struct sub *sub = c->subs; sub != NULL; sub = sub->peer_next) {
+        if (sub->parked != NULL || (sub->epoch == pos.epoch && sub->seq >= at.from)) continue;
+        sub->behind = true;
+        hub_lag(sub->owner);
+    }
+}
+
+void hub_feeds_changed(struct hub *h)
+{
+    for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
+         n = dun_map_next(&h->channels, n)) {
+        struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
+        if (c->log.fed) compare_with_source(h, c);
+    }
+}
+
 /* ---- catching up ---- */
 
 void hub_lag(struct session *s)

@@ -225,6 +225,9 @@ void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count);
 /* The logs of @groups changed without hub_deliver(): compares every cursor in them with its log.
  * One walk over all channels, however many groups. */
 void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX]);
+/* A feed has a new epoch, or has skipped records: the cursors that this concerns compare with their
+ * logs. The others have missed nothing, which they know better than a log that forgets channels. */
+void hub_feeds_changed(struct hub *h);
 /* The answer to a request that ops.submit or ops.forget_voter took. */
 void hub_replied(struct hub *h, const struct node_reply *r);
 /* The answer to hub_feeds.refill: @msgs, borrowed and in order. Errors: DUN_E_GONE the source no

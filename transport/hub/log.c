@@ -14,16 +14,16 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
 }
 
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
-                                       struct dun_slice channel, uint64_t *past)
+                                       struct dun_slice channel, struct hub_feed *source)
 {
     struct store_position pos = store_position(log->store, log->group, channel);
     const struct hub_feeds *f = h->ops.feeds;
     struct hub_feed at;
-    if (past != NULL) *past = 0;
+    if (source != NULL) *source = (struct hub_feed){0};
     if (!log->fed) return pos;
     if (!f->find(f->ctx, channel, pos.seq == 0 ? 0 : pos.epoch, &at))
         return (struct store_position){0};
-    if (past != NULL) *past = at.past_epoch;
+    if (source != NULL) *source = at;
     if (pos.epoch == at.epoch && pos.seq > at.from) {
         if (pos.seq < at.position) pos.seq = at.position;
         return pos;

@@ -10,9 +10,9 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel);
 /* The position of @channel. Call it under ops.log_lock. In a feed, seq is where the source was read
  * up to, so it may be beyond the channel's newest message, and epoch 0 means that the source is not
- * known yet. *past, unless NULL: an earlier epoch of the channel that this peer remembers, or 0. */
+ * known yet. *source, unless NULL: where the source is; zeroed if there is none. */
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
-                                       struct dun_slice channel, uint64_t *past);
+                                       struct dun_slice channel, struct hub_feed *source);
 /* As store_read() and store_read_until(), for the log of @epoch, which hub_log_position() gave. */
 dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
                      uint64_t after_seq, struct store_msg **out, uint32_t max,

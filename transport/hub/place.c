@@ -77,14 +77,29 @@ static uint32_t inline_max(const struct session *s)
     return left < DUN_CLIENT_HISTORY_MAX ? left : DUN_CLIENT_HISTORY_MAX;
 }
 
-/* Makes a gap of the holes with which @msgs begin, and returns their number. */
-static uint32_t tell_holes(struct store_msg *const *msgs, uint32_t count, struct sub_start *out)
+static bool is_filtered_out(const struct sub *sub, const struct store_msg *m)
 {
-    uint32_t holes = hub_log_holes(msgs, count);
-    if (holes == 0) return 0;
-    out->gap = sub_gap_at(msgs[0], msgs[holes - 1]);
+    struct hub_encoded about = {0};
+    bool wants = hub_log_is_hole(m) || sub_wants(sub, m, &about);
+    hub_encoded_deinit(&about);
+    return !wants;
+}
+
+/* Moves out->from past the first of @msgs that the client does not get: those that its filter
+ * rejects, then holes, which are a gap. Otherwise it would come back with the same position each
+ * time that its cursor meets the hole. Returns their number. */
+static uint32_t skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
+                           struct sub_start *out)
+{
+    uint32_t first = 0;
+    while (first < count && is_filtered_out(sub, msgs[first]))
+        first++;
+    uint32_t end = first + hub_log_holes(msgs + first, count - first);
+    if (end > 0) out->from = msgs[end - 1]->seq;
+    if (end == first) return end;
+    out->gap = sub_gap_at(msgs[first], msgs[end - 1]);
     out->recovered = false;
-    return holes;
+    return end;
 }
 
 /* The messages for the answer, up to the first hole. The cursor ends the subscription there, and
@@ -99,8 +114,8 @@ static void read_first(const struct sub *sub, const struct sub_resume *r, uint64
     dun_err e =
         hub_log_read(&c->log, hub_channel_name(c), epoch, r->seq, out->msgs, look, &out->count);
     DUN_ASSERT(e == DUN_OK); /* first_seq says so */
-    tell_holes(out->msgs, out->count, out);
-    keep_first(out, max == 0 ? 0 : hub_log_first_hole(out->msgs, out->count));
+    bool skipped = c->log.fed && skip_first(sub, out->msgs, out->count, out) > 0;
+    keep_first(out, max == 0 || skipped ? 0 : hub_log_first_hole(out->msgs, out->count));
 }
 
 /* @past: an earlier epoch of the channel, or 0.
@@ -129,25 +144,27 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
         return DUN_OK;
     }
     out->recovered = true;
+    out->from = r->seq;
     if (r->seq < pos->seq && r->wants_messages) read_first(sub, r, pos->epoch, out);
     return DUN_OK;
 }
 
 /* Where each message is the whole state, the newest one makes up for all that a client has missed.
- * Changes @r and the result of recover() so. Not with a filter, which the newest may not pass. */
-static void recover_newest(const struct sub *sub, struct sub_resume *r,
+ * Changes the result of recover() so. Not with a filter, which the newest may not pass. */
+static void recover_newest(const struct sub *sub, const struct sub_resume *r,
                            const struct store_position *pos, struct sub_start *out)
 {
     const struct hub_channel *c = sub->channel;
     struct store_msg *newest;
     if (hub_log_read_until(&c->log, hub_channel_name(c), pos->epoch, pos->seq, &newest, 1) == 0)
         return;
-    if (newest->seq >= pos->first_seq && (!out->recovered || newest->seq > r->seq)) {
+    bool usable = newest->seq >= pos->first_seq && !hub_log_is_hole(newest);
+    if (usable && (!out->recovered || newest->seq > r->seq)) {
         keep_first(out, 0);
         dun_free(out->msgs);
         *out = (struct sub_start){0};
-        *r = (struct sub_resume){.seq = newest->seq - 1, .wants_messages = r->wants_messages};
-        dun_err e = recover(sub, r, pos, 0, true, out);
+        struct sub_resume last = {.seq = newest->seq - 1, .wants_messages = r->wants_messages};
+        dun_err e = recover(sub, &last, pos, 0, true, out);
         DUN_ASSERT(e == DUN_OK);
     }
     store_msg_unref(newest);
@@ -159,22 +176,20 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     struct hub *h = sub->owner->hub;
     const struct hub_channel *c = sub->channel;
     h->ops.log_lock(h->ops.ctx, c->log.group);
-    uint64_t past;
-    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &past);
+    struct hub_feed source;
+    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &source);
     dun_err e = h->ops.readable(h->ops.ctx) ? DUN_OK : DUN_E_UNREADY;
     if (e == DUN_OK && c->log.fed && pos.epoch == 0) e = DUN_E_IO;
-    if (e == DUN_OK && r->recover) e = recover(sub, r, &pos, past, current, out);
-    struct sub_resume after = *r;
+    if (e == DUN_OK && r->recover) e = recover(sub, r, &pos, source.past_epoch, current, out);
     if (e == DUN_OK && r->recover && c->ns->force_recovery_mode != 0 && sub->filter == NULL)
-        recover_newest(sub, &after, &pos, out);
+        recover_newest(sub, r, &pos, out);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     if (e != DUN_OK) return e;
     keep_bytes_max(out);
     h->inline_left -= out->count;
     out->epoch = pos.epoch;
     out->top = pos.seq;
-    out->from = out->recovered ? after.seq : pos.seq;
-    if (out->gap.reason == HUB_GAP_UNREADABLE) out->from = out->gap.to;
+    if (!out->recovered && out->gap.reason != HUB_GAP_UNREADABLE) out->from = pos.seq;
     sub->epoch = pos.epoch;
     sub->seq = out->count > 0 ? out->msgs[out->count - 1]->seq : out->from;
     sub->behind = sub->seq < pos.seq;
@@ -330,19 +345,22 @@ static void on_barrier(struct barrier_waiter *w, bool current)
 
 /* ---- old messages from the source ---- */
 
-/* The cursor begins at @seq, with msgs[@first] up to msgs[@end] before those of hold_log(). */
-static void begin_with(struct sub *sub, uint64_t seq, struct store_msg *const *msgs, uint32_t first,
-                       uint32_t end)
+/* The cursor begins at the client's position, with @msgs before those of hold_log(). */
+static void begin_with(struct sub *sub, uint64_t seq, struct store_msg *const *msgs, uint32_t count,
+                       struct sub_start *st)
 {
-    uint32_t count = end - first;
     size_t each = sizeof(struct store_msg *);
     struct sub_old *old = dun_realloc(sub->old, sizeof *old + (sub->old->count + count) * each);
     memmove(old->msgs + count, old->msgs, old->count * each);
     old->count += count;
     for (uint32_t i = 0; i < count; i++)
-        old->msgs[i] = store_msg_ref(msgs[first + i]);
+        old->msgs[i] = store_msg_ref(msgs[i]);
+    st->from = seq;
+    uint32_t skipped = skip_first(sub, old->msgs, old->count, st);
+    while (old->at < skipped)
+        store_msg_unref(old->msgs[old->at++]);
     sub->old = old;
-    sub->seq = seq;
+    sub->seq = st->from;
     sub->behind = true;
     hub_lag(sub->owner);
 }
@@ -357,13 +375,11 @@ static void join_old(struct sub *sub, const struct sub_resume *r, struct store_m
     joint.wants_messages = r->wants_messages && !any;
     st->err = place(sub, &joint, true, st);
     if (st->err == DUN_OK && st->recovered && any) {
-        uint32_t holes = tell_holes(msgs, count, st);
-        st->from = holes > 0 ? st->gap.to : r->seq;
-        begin_with(sub, st->from, msgs, holes, count);
+        begin_with(sub, r->seq, msgs, count, st);
         return;
     }
     sub_old_free(sub);
-    if (st->recovered) st->from = r->seq;
+    if (st->recovered && st->from == joint.seq) st->from = r->seq;
     if (is_trimmed(&st->gap)) st->gap.from = r->seq + 1;
 }
 

@@ -30,13 +30,10 @@ void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, si
 
 void loop_feed_changed(struct loop *l)
 {
-    const struct hub_feeds *f = l->config.feeds;
+    struct inbox_item item = {.type = WORKER_FEEDS_CHANGED};
     for (uint32_t i = 0; i < l->config.workers; i++) {
-        struct loop_groups *g = dun_calloc(1, sizeof *g);
-        for (uint32_t k = 0; k < f->group_count; k++)
-            g->at[f->first_group + k] = true;
-        struct inbox_item item = {.type = WORKER_RESYNC, .ptr = g};
-        if (inbox_force(worker_inbox(l->workers[i]), item) != DUN_OK) dun_free(g);
+        dun_err e = inbox_force(worker_inbox(l->workers[i]), item);
+        (void)e; /* it is ending */
     }
 }
 

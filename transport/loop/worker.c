@@ -289,6 +289,7 @@ static void drop(struct inbox_item *item)
     case WORKER_REFILLED: loop_refilled_free(item->ptr); return;
     case WORKER_REPLIES:
     case WORKER_RESYNC: dun_free(item->ptr); return;
+    case WORKER_FEEDS_CHANGED:
     case WORKER_SERVING:
     case WORKER_FAIL_PENDING:
     case WORKER_DRAIN:
@@ -334,6 +335,7 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_COMMITS: hub_deliver(&w->hub, b->msgs, b->count); return;
     case WORKER_REPLIES: on_replies(w, item->ptr); return;
     case WORKER_RESYNC: on_resync(w, item->ptr); return;
+    case WORKER_FEEDS_CHANGED: hub_feeds_changed(&w->hub); return;
     case WORKER_SERVING: set_serving(w, item->arg != 0); return;
     case WORKER_FAIL_PENDING: hub_fail_pending(&w->hub, (dun_err)(-(int)item->arg)); return;
     case WORKER_HEARD: hub_heard(&w->hub, m->name, dun_slice(m->bytes, m->len)); return;

@@ -10,9 +10,10 @@
 #include <stdatomic.h>
 
 enum worker_item {
-    WORKER_COMMITS,      /* ptr: struct loop_batch, one reference */
-    WORKER_REPLIES,      /* ptr: struct loop_replies */
-    WORKER_RESYNC,       /* ptr: struct loop_groups; NULL: all */
+    WORKER_COMMITS, /* ptr: struct loop_batch, one reference */
+    WORKER_REPLIES, /* ptr: struct loop_replies */
+    WORKER_RESYNC,  /* ptr: struct loop_groups; NULL: all */
+    WORKER_FEEDS_CHANGED,
     WORKER_SERVING,      /* arg: 0 or 1 */
     WORKER_FAIL_PENDING, /* arg: -dun_err */
     WORKER_HEARD,        /* ptr: struct loop_heard, one reference */

@@ -39,6 +39,7 @@ static struct fx *create(void)
     source.namespaces[1] = (struct hub_namespace){.store = {"/", 3, 300000, 0},
                                                   .source = HUB_SOURCE_IN,
                                                   .force_recovery = true,
+                                                  .allow_tags_filter = true,
                                                   .allow_history_for_client = true};
     f->options.namespaces = source.namespaces;
     f->options.namespace_count = 2;
@@ -119,12 +120,6 @@ static struct fx_client *subscribed(struct fx *f)
     return c;
 }
 
-static void resync(struct fx *f)
-{
-    const bool groups[DUN_GROUPS_MAX] = {[FED] = true};
-    hub_resync(&f->hub, groups);
-}
-
 static void a_quiet_channel_can_be_resumed_where_its_source_was_read(void **state)
 {
     (void)state;
@@ -196,7 +191,8 @@ static void a_cursor_on_a_quiet_channel_is_not_behind_for_ever(void **state)
     struct fx *f = create();
     struct fx_client *c = subscribed(f);
     source.at.position = 500; /* records of other channels */
-    resync(f);
+    bool groups[DUN_GROUPS_MAX] = {[FED] = true};
+    hub_resync(&f->hub, groups);
     assert_string_equal(fx_text(c), ""); /* ends, see fx_pull() */
     arrive(f, 501, "1");
     fx_has(fx_text(c), "\"offset\":501");
@@ -212,7 +208,7 @@ static void records_that_expired_unread_are_a_gap_in_a_known_channel_too(void **
     arrive(f, 210, "1");
     fx_text(c);
     source.at.from = source.at.position = 5000;
-    resync(f);
+    hub_feeds_changed(&f->hub);
     fx_has(fx_text(c), "\"unsubscribe\":{\"code\":2500");
     fx_has(resume(c, "abc", 210), "\"gap\":{\"from\":211,\"to\":5000,\"reason\":\"expired\"");
     fx_client_destroy(c);
@@ -234,6 +230,8 @@ static void a_forgotten_channel_is_a_gap_only_for_clients_that_were_away(void **
     }
     assert_int_equal(store_position(source.feeds.store, FED, dun_slice_str("/t/k")).seq, 0);
     fx_has(resume(away, "abc", 200), "\"reason\":\"evicted\"");
+    hub_feeds_changed(&f->hub); /* for another topic */
+    assert_string_equal(fx_text(stays), "");
     arrive(f, 300 + OTHERS, "2");
     fx_has(fx_text(stays), "\"data\":2");
     fx_client_destroy(stays);
@@ -435,6 +433,43 @@ static void an_old_record_that_is_no_message_costs_no_other_one(void **state)
     destroy(f);
 }
 
+/* Its position does not move with messages that it does not get, so the answer has to move it. */
+static void a_client_with_a_filter_gets_past_a_record_that_is_no_message(void **state)
+{
+    (void)state;
+    for (int offset = 200; offset >= 50; offset -= 150) { /* in the log, and before it */
+        struct fx *f = create();
+        struct fx_client *c = fx_ws(f, true);
+        char say[200];
+        memset(&asked, 0, sizeof asked);
+        source.feeds.refill = refill;
+        arrive(f, 210, "1");
+        arrive(f, 220, NULL);
+        snprintf(say, sizeof say,
+                 "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\",\"recover\":true,\"epoch\":\"abc\","
+                 "\"offset\":%d,\"tf\":{\"key\":\"x\",\"cmp\":\"ex\"}}}",
+                 offset);
+        fx_say(c, say);
+        if (offset < 100) hub_refilled(&f->hub, asked.id, DUN_OK, NULL, 0);
+        fx_has(fx_text(c), offset < 100 ? "\"offset\":210" : "\"offset\":220");
+        fx_client_destroy(c);
+        destroy(f);
+    }
+}
+
+static void a_record_that_is_no_message_is_not_the_newest_state(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *c = fx_ws(f, true);
+    source.namespaces[1].force_recovery_mode = 1;
+    arrive(f, 210, "1");
+    arrive(f, 220, NULL);
+    fx_has(resume(c, "abc", 200), "\"data\":1");
+    fx_client_destroy(c);
+    destroy(f);
+}
+
 static void a_source_that_does_not_answer_has_lost_nothing(void **state)
 {
     (void)state;
@@ -471,7 +506,7 @@ static void subscribers_are_told_when_the_source_is_another_one(void **state)
     struct fx *f = create();
     struct fx_client *c = subscribed(f);
     source.at = (struct hub_feed){.epoch = 0xdef, .past_epoch = FX_EPOCH, .positions = true};
-    resync(f);
+    hub_feeds_changed(&f->hub);
     fx_has(fx_text(c), "\"unsubscribe\":{\"code\":2500");
     fx_client_destroy(c);
     destroy(f);
@@ -550,6 +585,8 @@ int main(void)
         cmocka_unit_test(an_unknown_epoch_is_void_only_if_the_source_confirms_ours),
         cmocka_unit_test(messages_that_the_log_let_go_come_from_the_source),
         cmocka_unit_test(an_old_record_that_is_no_message_costs_no_other_one),
+        cmocka_unit_test(a_client_with_a_filter_gets_past_a_record_that_is_no_message),
+        cmocka_unit_test(a_record_that_is_no_message_is_not_the_newest_state),
         cmocka_unit_test(a_source_that_does_not_answer_has_lost_nothing),
         cmocka_unit_test(a_client_may_go_while_old_messages_are_read),
         cmocka_unit_test(subscribers_are_told_when_the_source_is_another_one),
