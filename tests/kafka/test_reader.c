@@ -416,6 +416,11 @@ static void more_partitions_are_a_new_epoch(void **state)
         for (uint32_t i = 200; i < 300; i++)
             if (p->got[i].key == key) assert_int_equal(p->got[i].epoch, place.epoch);
     }
+    /* A new topic with as many partitions as at first does not get the first epoch again. */
+    broker_delete_topic(&broker, topic);
+    broker_create_topic(&broker, topic, 1, NULL);
+    PEER_WAIT(p, peer_topic(p).partitions == 1);
+    assert_int_not_equal(peer_place(p, channel).epoch, epoch);
     peer_end(p);
 }
 
@@ -526,6 +531,7 @@ static void a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history(
     peer_start(p);
     PEER_WAIT(p, peer_topic(p).filled);
     assert_int_equal(peer_topic(p).dropped[KAFKA_DROP_REPEATED], 1);
+    assert_int_equal(peer_topic(p).covered, 1); /* the first copy gave only its key */
     peer_end(p);
 }
 

@@ -161,10 +161,14 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
     move(r, p, (uint64_t)record->offset + 1);
     t->batch_records++;
     t->batch_bytes += record->len;
-    if ((uint64_t)record->offset < p->cover.from) return; /* read for its mark only */
 
     struct names_channel channel;
     enum names_result named = record_channel(rule, t, record, &channel);
+    if ((uint64_t)record->offset < p->cover.from) { /* it leaves only its mark and its key */
+        if (named == NAMES_OK && rule->options->out)
+            repeats(r, p, record, &channel, time_of(r, record));
+        return;
+    }
     if (named != NAMES_OK) {
         count_drop(r, t, record, names_drop(named));
         return;

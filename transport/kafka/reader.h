@@ -32,7 +32,7 @@ void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t 
 
 struct reader_start {
     uint64_t epoch, from, end; /* see struct cover */
-    uint64_t first;            /* reading begins here; a record before `from` only leaves a mark */
+    uint64_t first;            /* reading begins here; records before `from` are not delivered */
 };
 
 struct reader_plan {

@@ -22,7 +22,8 @@ struct job {
     struct names_channel channel;
     rd_kafka_topic_t *handle;
     struct seen *seen; /* NULL: the rule does not need it */
-    uint32_t records;
+    bool answered;     /* Kafka has sent a record, if only for its key */
+    uint32_t records;  /* from `after` on */
     size_t bytes;
     struct store_msg **msgs;
     uint32_t count, cap;
@@ -159,6 +160,7 @@ static void take(struct refill *f, struct job *j, const rd_kafka_message_t *reco
     } else if (record->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         finish(f, j, DUN_E_UNREADY);
     } else {
+        j->answered = true;
         if (offset <= last) take_record(f, j, record);
         if (offset >= last)
             finish(f, j, DUN_OK);
@@ -279,7 +281,7 @@ static void *run(void *arg)
         for (struct job *j = f->jobs, *next; j != NULL; j = next) {
             next = j->next;
             if (!can || now_ms(f) >= j->deadline_ms)
-                finish(f, j, j->records == 0 ? DUN_E_UNREADY : DUN_E_FULL);
+                finish(f, j, j->answered ? DUN_E_FULL : DUN_E_UNREADY);
             else if (!j->reads)
                 begin(f, j);
         }

@@ -282,6 +282,16 @@ static void compare_logs(struct watch *w)
         doubt(w, watched_of(w, t->name), "an old record is no longer what it was");
 }
 
+/* A topic never loses partitions, so one with fewer is another topic. Without an id, its count
+ * alone could give it an epoch that an earlier log had. */
+static void follow_partitions(struct watch *w, struct watched *d)
+{
+    if (d->partition_count == 0 || d->partition_count == d->read_count) return;
+    if (d->partition_count < d->read_count && !d->topic->has_id)
+        doubt(w, d, "it has fewer partitions");
+    if (!d->disproved) begin_anew(d);
+}
+
 static void follow_generation(struct watch *w, struct watched *d)
 {
     uint64_t generation;
@@ -392,20 +402,42 @@ static void settle_faults(struct watch *w, struct watched *d)
 
 /* ---- offsets ---- */
 
-static uint64_t since_ms(const struct watch *w, const struct topic *t)
+/* What a partition is asked before it is read, in this order. The end comes first: a record that is
+ * written between two questions is then read. */
+enum question {
+    ASK_END,
+    ASK_HISTORY, /* its first record */
+    ASK_KEYS,    /* the first record that one of the history may repeat */
+    ASK_LOW,
+    QUESTIONS
+};
+
+/* A time, or one of librdkafka's logical offsets. */
+static int64_t question_of(const struct watch *w, const struct topic *t, enum question q)
 {
     const struct kafka_rule *r = w->topics->rules[t->rule].options;
-    uint64_t ttl_ms = r->history_ttl_ms, wall_ms = w->ops->wall_ms(w->ops->ctx);
-    /* The oldest record of the history may repeat one before it. */
-    if (r->in && r->out) ttl_ms += DUN_IDEMPOTENCY_TTL_MS;
-    return ttl_ms < wall_ms ? wall_ms - ttl_ms : 0;
+    uint64_t age_ms = r->history_ttl_ms, wall_ms = w->ops->wall_ms(w->ops->ctx);
+    if (q == ASK_END) return RD_KAFKA_OFFSET_END;
+    if (q == ASK_LOW) return RD_KAFKA_OFFSET_BEGINNING;
+    if (q == ASK_KEYS && r->in && r->out) age_ms += DUN_IDEMPOTENCY_TTL_MS;
+    return age_ms < wall_ms ? (int64_t)(wall_ms - age_ms) : 0;
 }
 
-/* Ask for all topics that are due. In @list are their partitions, in order. */
-static bool query(struct watch *w, rd_kafka_topic_partition_list_t *list)
+/* Asks for all topics that are due. The list has their partitions, in order. NULL: no answer. */
+static rd_kafka_topic_partition_list_t *query(struct watch *w, enum question q)
 {
-    return rd_kafka_offsets_for_times(w->asking->rk, list, WATCH_WAIT_MS) ==
-           RD_KAFKA_RESP_ERR_NO_ERROR;
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(0);
+    for (uint32_t i = 0; i < w->count; i++) {
+        const struct watched *d = &w->watched[i];
+        for (uint32_t p = 0; d->due && p < d->partition_count; p++)
+            rd_kafka_topic_partition_list_add(list, d->topic->name, (int32_t)p)->offset =
+                question_of(w, d->topic, q);
+    }
+    if (rd_kafka_offsets_for_times(w->asking->rk, list, WATCH_WAIT_MS) ==
+        RD_KAFKA_RESP_ERR_NO_ERROR)
+        return list;
+    rd_kafka_topic_partition_list_destroy(list);
+    return NULL;
 }
 
 /* The reader's client would find out about a new topic or partition by itself, but only later. */
@@ -423,23 +455,33 @@ static void tell_reader(struct watch *w, const struct watched *d)
     rd_kafka_metadata_destroy(m);
 }
 
-/* Where to read from. The probe needs a record to recognise the log by, also in a quiet partition.
- * The last offset may be the end of a transaction, so two are read. */
-static uint64_t first_offset(uint64_t low, uint64_t from, uint64_t end)
+/* From the answers for the partition at index @at of the lists. false: one of them is an error. */
+static bool start_of(rd_kafka_topic_partition_list_t *const answers[QUESTIONS], int at,
+                     struct reader_start *out)
 {
-    if (from < end || low >= from) return from;
-    return from - low > 2 ? from - 2 : low;
+    uint64_t offsets[QUESTIONS];
+    for (int q = 0; q < QUESTIONS; q++) {
+        const rd_kafka_topic_partition_t *a = &answers[q]->elems[at];
+        if (a->err != RD_KAFKA_RESP_ERR_NO_ERROR || (q == ASK_END && a->offset < 0)) return false;
+        /* No record is that young: begin with what comes after the end. */
+        offsets[q] = a->offset < 0 ? offsets[ASK_END] : (uint64_t)a->offset;
+    }
+    uint64_t from = offsets[ASK_HISTORY], low = offsets[ASK_LOW];
+    uint64_t first = offsets[ASK_KEYS] < from ? offsets[ASK_KEYS] : from;
+    /* The probe needs a record to recognise the log by, also in a quiet partition. The last offset
+     * may be the end of a transaction, so two are read. */
+    if (first >= offsets[ASK_END] && first > low) first = first - low > 2 ? first - 2 : low;
+    *out = (struct reader_start){.from = from, .end = offsets[ASK_END], .first = first};
+    return true;
 }
 
-static void begin(struct watch *w, struct watched *d, const rd_kafka_topic_partition_t *ends,
-                  const rd_kafka_topic_partition_t *starts, const rd_kafka_topic_partition_t *lows)
+static void begin(struct watch *w, struct watched *d,
+                  rd_kafka_topic_partition_list_t *const answers[QUESTIONS], int at)
 {
     uint32_t count = d->partition_count;
+    struct reader_start start;
     for (uint32_t i = 0; i < count; i++) {
-        if (ends[i].err == RD_KAFKA_RESP_ERR_NO_ERROR && ends[i].offset >= 0 &&
-            starts[i].err == RD_KAFKA_RESP_ERR_NO_ERROR &&
-            lows[i].err == RD_KAFKA_RESP_ERR_NO_ERROR)
-            continue;
+        if (start_of(answers, at + (int)i, &start)) continue;
         say(w, d->topic, "a partition has no leader, or that one does not answer");
         d->retry_ms = w->now_ms + WATCH_RETRY_MS;
         return;
@@ -453,11 +495,8 @@ static void begin(struct watch *w, struct watched *d, const rd_kafka_topic_parti
                                             .partition_count = count,
                                             .partition = i,
                                             .generation = d->generation};
-        uint64_t end = (uint64_t)ends[i].offset;
-        /* No record is that young: begin with what comes after the end. */
-        uint64_t from = starts[i].offset < 0 ? end : (uint64_t)starts[i].offset;
-        plan->starts[i] = (struct reader_start){epoch_of(&source), from, end,
-                                                first_offset((uint64_t)lows[i].offset, from, end)};
+        start_of(answers, at + (int)i, &plan->starts[i]);
+        plan->starts[i].epoch = epoch_of(&source);
     }
     d->read_count = count;
     tell_reader(w, d);
@@ -466,29 +505,17 @@ static void begin(struct watch *w, struct watched *d, const rd_kafka_topic_parti
 
 static void begin_due(struct watch *w)
 {
-    rd_kafka_topic_partition_list_t *ends = rd_kafka_topic_partition_list_new(0);
+    bool any = false;
     for (uint32_t i = 0; i < w->count; i++) {
-        struct watched *d = &w->watched[i];
-        if (w->one_by_one && ends->cnt != 0) d->due = false;
-        for (uint32_t p = 0; d->due && p < d->partition_count; p++)
-            rd_kafka_topic_partition_list_add(ends, d->topic->name, (int32_t)p)->offset =
-                RD_KAFKA_OFFSET_END;
+        if (w->one_by_one && any) w->watched[i].due = false;
+        any |= w->watched[i].due;
     }
-    if (ends->cnt == 0) {
-        rd_kafka_topic_partition_list_destroy(ends);
-        return;
-    }
-    /* The ends first: a record that is written between the two questions is then read. */
-    rd_kafka_topic_partition_list_t *starts = rd_kafka_topic_partition_list_copy(ends);
-    int at = 0;
-    for (uint32_t i = 0; i < w->count; i++)
-        for (uint32_t p = 0; w->watched[i].due && p < w->watched[i].partition_count; p++)
-            starts->elems[at++].offset = (int64_t)since_ms(w, w->watched[i].topic);
-    rd_kafka_topic_partition_list_t *lows = rd_kafka_topic_partition_list_copy(ends);
-    for (int i = 0; i < lows->cnt; i++)
-        lows->elems[i].offset = RD_KAFKA_OFFSET_BEGINNING;
-    w->one_by_one = !query(w, ends) || !query(w, starts) || !query(w, lows);
-    at = 0;
+    if (!any) return;
+    rd_kafka_topic_partition_list_t *answers[QUESTIONS];
+    int count = 0, at = 0;
+    while (count < QUESTIONS && (answers[count] = query(w, (enum question)count)) != NULL)
+        count++;
+    w->one_by_one = count < QUESTIONS;
     for (uint32_t i = 0; i < w->count; i++) {
         struct watched *d = &w->watched[i];
         if (!d->due) continue;
@@ -497,12 +524,11 @@ static void begin_due(struct watch *w)
             d->retry_ms = w->now_ms + WATCH_RETRY_MS;
             continue;
         }
-        begin(w, d, ends->elems + at, starts->elems + at, lows->elems + at);
+        begin(w, d, answers, at);
         at += (int)d->partition_count;
     }
-    rd_kafka_topic_partition_list_destroy(lows);
-    rd_kafka_topic_partition_list_destroy(starts);
-    rd_kafka_topic_partition_list_destroy(ends);
+    while (count > 0)
+        rd_kafka_topic_partition_list_destroy(answers[--count]);
 }
 
 /* ---- the thread ---- */
@@ -580,7 +606,7 @@ static void turn(struct watch *w)
     compare_logs(w);
     for (uint32_t i = 0; i < w->count; i++) {
         struct watched *d = &w->watched[i];
-        if (d->partition_count != 0 && d->read_count != d->partition_count) begin_anew(d);
+        follow_partitions(w, d);
         follow_generation(w, d);
         confirm(w, d);
         if (d->partition_count == 0) continue;
