@@ -256,7 +256,7 @@ static void run_one(uint64_t seed, uint32_t steps)
 
 /* ---- a feed ---- */
 
-enum { FEED = 4, FEED_CHANNELS = 12, FEED_LOG_MAX = 6000 };
+enum { FEED = 4, FEED_CHANNELS = 12, FEED_EPOCHS = 8, FEED_LOG_MAX = 6000 };
 
 struct feed_entry {
     uint64_t prev_seq, seq, time_ms;
@@ -274,6 +274,7 @@ struct feed_run {
     struct feed_list *lists; /* [FEED_CHANNELS] */
     struct store *a, *b;     /* with enough room, and with little */
     uint64_t now_ms, seq;    /* all channels share the sequence, like the keys of a partition */
+    uint64_t left_seq[FEED_EPOCHS]; /* the highest with which a channel has left this epoch */
 };
 
 /* Every fourth is idle after 5 s, and is then dropped. */
@@ -291,8 +292,9 @@ static void feed_step(struct feed_run *r)
     feed_name(channel, name);
     r->seq += dun_prng_chance(&r->prng, 500000) ? 1 : dun_prng_range(&r->prng, 2, 9);
     uint64_t last = l->count == 0 ? 0 : l->at[l->count - 1].seq, vouched = 0;
-    if (dun_prng_chance(&r->prng, 5000)) { /* the source was made anew */
-        l->epoch++;
+    if (dun_prng_chance(&r->prng, 5000)) { /* another source, new or an earlier one */
+        if (r->left_seq[l->epoch] < last) r->left_seq[l->epoch] = last;
+        l->epoch = (l->epoch + dun_prng_range(&r->prng, 1, FEED_EPOCHS - 1)) % FEED_EPOCHS;
         l->count = 0;
         last = 0;
     } else if (dun_prng_chance(&r->prng, 10000)) { /* the feed has missed something */
@@ -302,6 +304,7 @@ static void feed_step(struct feed_run *r)
     assert_int_equal(fx_ingest(r->b, FEED, name, l->epoch, vouched, r->seq, r->now_ms), DUN_OK);
     if (last != 0) /* what came before */
         assert_int_equal(fx_ingest(r->a, FEED, name, l->epoch, 0, last, r->now_ms), DUN_E_STALE);
+    if (last == 0) last = r->left_seq[l->epoch]; /* the store cannot tell which channel that was */
     l->at[l->count++] = (struct feed_entry){vouched > last ? vouched : last, r->seq, r->now_ms};
 }
 
