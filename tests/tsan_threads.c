@@ -2,14 +2,39 @@
  * Why: librdkafka uses the former. ThreadSanitizer knows only the latter: it crashes in a thread
  * that it has not seen begin, and takes what such locks guard for races. In glibc both have the
  * same types, so it is enough to call the functions that it watches. */
+#include <dlfcn.h>
 #include <errno.h>
+#include <librdkafka/rdkafka.h>
 #include <pthread.h>
+#include <sanitizer/tsan_interface.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <threads.h>
 
 _Static_assert(sizeof(mtx_t) == sizeof(pthread_mutex_t), "glibc's are the same");
 _Static_assert(sizeof(cnd_t) == sizeof(pthread_cond_t), "glibc's are the same");
+
+/* A broker's thread frees its answer once all records in it were given back. It knows that by an
+ * atomic count that ThreadSanitizer does not see, so these two functions tell it of that order. */
+static char records_given_back;
+static _Thread_local bool of_librdkafka;
+
+/* Weak, because test_spent.c has its own. */
+__attribute__((weak)) void rd_kafka_message_destroy(rd_kafka_message_t *record)
+{
+    void (*destroy)(rd_kafka_message_t *);
+    *(void **)&destroy = dlsym(RTLD_NEXT, "rd_kafka_message_destroy");
+    __tsan_release(&records_given_back);
+    destroy(record);
+}
+
+void __sanitizer_free_hook(const volatile void *block);
+__attribute__((no_sanitize_thread)) void __sanitizer_free_hook(const volatile void *block)
+{
+    (void)block;
+    if (of_librdkafka) __tsan_acquire(&records_given_back);
+}
 
 struct start {
     thrd_start_t run;
@@ -20,7 +45,10 @@ static void *begin(void *arg)
 {
     struct start s = *(struct start *)arg;
     free(arg);
-    return (void *)(intptr_t)s.run(s.arg);
+    of_librdkafka = true;
+    int status = s.run(s.arg);
+    of_librdkafka = false;
+    return (void *)(intptr_t)status;
 }
 
 static int result(int no)
