@@ -102,7 +102,8 @@ if(NOT DUN_SANITIZE)
 endif()
 
 # Operating a cluster. `reload` hands values from thread to thread, so sanitizers watch it too.
-dun_e2e_test(reload 200)
+# It allows no reconnect, so its peers must not wait for a processor.
+dun_e2e_test(reload 200 SERIAL)
 if(NOT DUN_SANITIZE)
   dun_e2e_test(doctor 200)
   dun_e2e_test(mixed 900) # builds the previous release, once
