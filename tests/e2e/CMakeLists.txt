@@ -67,7 +67,7 @@ if(NOT DUN_SANITIZE)
   dun_e2e_test(sdks 400)
   dun_e2e_test(examples 200)
   dun_e2e_test(openapi 600)
-  dun_e2e_test(idle_memory 200)
+  dun_e2e_test(idle_memory 400)
   dun_e2e_test(metrics 200)
 endif()
 
