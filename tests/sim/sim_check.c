@@ -104,6 +104,16 @@ int64_t sim_check_identify(struct sim *s, struct sim_peer *p, const struct store
     return same ? (int64_t)attempt : -1;
 }
 
+/* The log's time alone is no excuse: a fault may have moved it ahead. */
+static bool key_may_expire(const struct sim *s, const struct sim_publish *pub,
+                           const struct store_msg *repeat)
+{
+    bool few_keys = s->o.keys_max != 0 || s->o.max_memory < DUN_KEYS_SHARE * DUN_KEYS_BYTES_MIN;
+    uint64_t kept_ms = few_keys ? DUN_IDEMPOTENCY_KEEP_MS : DUN_IDEMPOTENCY_TTL_MS;
+    return repeat->time_ms >= pub->position_time_ms + kept_ms &&
+           sim_clock_may_have_passed(s, pub->position_sent_us, kept_ms);
+}
+
 /* The first report of a position. */
 static void position_new(struct sim *s, uint32_t channel, const struct store_msg *m,
                          uint32_t attempt)
@@ -128,12 +138,7 @@ static void position_new(struct sim *s, uint32_t channel, const struct store_msg
         sim_fail(s, "attempt %u was refused for certain, but is committed", attempt);
     if (!a->submitted) sim_fail(s, "attempt %u is committed before it was submitted", attempt);
     bool again = pub->position_count > 1 && (sim_loss_barred(s) || pub->position_epoch == m->epoch);
-    /* By the log's own time, which the clock of a primary may have moved far ahead. */
-    bool few_keys = s->o.keys_max != 0 || s->o.max_memory < DUN_KEYS_SHARE * DUN_KEYS_BYTES_MIN;
-    uint64_t kept_ms = few_keys ? DUN_IDEMPOTENCY_KEEP_MS : DUN_IDEMPOTENCY_TTL_MS;
-    bool expired =
-        again && pub->keyed && a->committed == 1 && m->time_ms >= pub->position_time_ms + kept_ms;
-    if (expired) {
+    if (again && pub->keyed && a->committed == 1 && key_may_expire(s, pub, m)) {
         pub->expired = true;
         SIM_COVER(s, KEYS_EXPIRED);
     } else if (again && (pub->keyed || a->committed > 1))
@@ -144,6 +149,7 @@ static void position_new(struct sim *s, uint32_t channel, const struct store_msg
                  m->seq);
     pub->position_epoch = m->epoch;
     pub->position_time_ms = m->time_ms;
+    pub->position_sent_us = a->at_us;
 }
 
 static void entry_new(struct sim *s, struct sim_peer *p, const struct node_commit *c,

@@ -150,6 +150,17 @@ uint32_t sim_client_publish(struct sim *s, uint32_t client, uint32_t channel, bo
     return number;
 }
 
+void sim_client_repeat(struct sim *s, uint32_t publish, uint32_t peer)
+{
+    struct sim_publish *pub = &s->publishes[publish];
+    DUN_ASSERT(pub->keyed && pub->state == SIM_PUB_ACKED);
+    pub->state = SIM_PUB_PENDING;
+    pub->only_peer = (int)peer;
+    s->pending++;
+    s->clients[pub->client].open++;
+    try_peer(s, publish, peer);
+}
+
 void sim_client_start(struct sim *s)
 {
     for (uint32_t i = 0; i < s->o.clients; i++) {

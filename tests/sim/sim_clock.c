@@ -63,6 +63,12 @@ uint64_t sim_wall_ms(const struct sim *s, const struct sim_peer *p)
     return (uint64_t)((int64_t)(WALL_BASE_MS + local_us(s, p) / 1000) + p->clock.wall_skew_ms);
 }
 
+bool sim_clock_may_have_passed(const struct sim *s, uint64_t since_us, uint64_t ms)
+{
+    enum { RATES = 4 }; /* between the slowest clock and the fastest */
+    return (s->now_us - since_us) * RATES >= ms * 1000;
+}
+
 uint64_t sim_clock_at_us(const struct sim *s, const struct sim_peer *p, uint64_t mono_ms)
 {
     uint64_t now_ms = sim_mono_ms(s, p);

@@ -55,11 +55,10 @@ static void leave(struct sim *s, struct sim_subscriber *u)
 static bool may_expire(const struct sim *s, const struct sim_subscriber *u,
                        const struct store_position *pos)
 {
-    enum { RATES = 4 }; /* between the slowest clock and the fastest */
     if (pos->seq - u->at.seq > s->o.history_size) return true;
     int64_t next = sim_check_at(s, u->channel, u->at.epoch, u->at.seq + 1);
     if (next < 0) return true; /* after a loss: nobody knows when it was published */
-    return (s->now_us - s->attempts[next].at_us) * RATES >= s->o.history_ttl_ms * 1000;
+    return sim_clock_may_have_passed(s, s->attempts[next].at_us, s->o.history_ttl_ms);
 }
 
 static bool honest(const struct sim *s, const struct sim_subscriber *u,
