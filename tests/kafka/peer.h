@@ -27,6 +27,7 @@ struct peer {
     pthread_mutex_t lock; /* guards the rest */
     struct got *got;
     uint32_t count, resyncs, raises;
+    uint32_t turns; /* of the watch, times its topics: the calls of generation() */
     uint32_t count_at_resync;
     uint64_t generation;
     bool unready, blocked; /* generation() fails; deliver() waits */
@@ -141,6 +142,7 @@ static inline dun_err peer_generation(void *ctx, struct dun_slice topic, uint64_
     (void)topic;
     pthread_mutex_lock(&p->lock);
     bool unready = p->unready;
+    p->turns++;
     *out = p->generation;
     pthread_mutex_unlock(&p->lock);
     return unready ? DUN_E_UNREADY : DUN_OK;

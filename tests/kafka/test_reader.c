@@ -535,6 +535,38 @@ static void a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history(
     peer_end(p);
 }
 
+static void keys_are_read_though_the_oldest_records_have_just_expired(void **state)
+{
+    (void)state;
+    char topic[32];
+    name_topic(topic);
+    broker_create_topic(&broker, topic, 1, NULL);
+    struct peer *p = peer_create(&broker, topic);
+    uint64_t edge_ms = peer_wall_ms(NULL) - p->options.rules[0].history_ttl_ms;
+    broker_send_at(broker.rk, topic, "k0", "4", "dunlin-key=older", edge_ms - 120000);
+    broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms - 60000);
+    broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms + 120000);
+    broker_send_range(&broker, topic, 0, 1, 1);
+    broker_flush(&broker);
+    p->options.rules[0].out = true;
+    p->blocked = true;
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled);
+    /* While the reader waits to deliver, the watch plans to read all again. */
+    pthread_mutex_lock(&p->lock);
+    p->generation++;
+    uint32_t planned = p->turns + 2;
+    pthread_mutex_unlock(&p->lock);
+    PEER_WAIT(p, p->turns >= planned);
+    broker_delete_records(&broker, topic, 1);
+    pthread_mutex_lock(&p->lock);
+    p->blocked = false;
+    pthread_mutex_unlock(&p->lock);
+    PEER_WAIT(p, p->resyncs == 1 && peer_topic(p).filled);
+    assert_int_equal(peer_topic(p).dropped[KAFKA_DROP_REPEATED], 2); /* once in each epoch */
+    peer_end(p);
+}
+
 /* ---- old gaps ---- */
 
 static dun_err refill(struct peer *p, const char *channel, uint64_t after, uint64_t before)
@@ -705,6 +737,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(what_is_no_message_leaves_a_hole),
         cmocka_unit_test(a_publish_counts_once),
         cmocka_unit_test(a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history),
+        cmocka_unit_test(keys_are_read_though_the_oldest_records_have_just_expired),
         cmocka_unit_test(old_messages_are_read_again),
         cmocka_unit_test(a_key_counts_once_in_each_channel_also_when_read_again),
         cmocka_unit_test(the_rate_is_near_that_of_a_bare_consumer),

@@ -261,6 +261,7 @@ static void commit(struct reader *r)
         struct topic *t = p->topic;
         r->moved = p->next;
         cover_reach(&p->cover, p->reached);
+        p->read_to = p->reached;
         p->reached = 0;
         if (!p->mark.set) p->first_mark = p->last_mark;
         p->mark = p->last_mark;
@@ -352,6 +353,7 @@ static void begin(struct reader *r, const struct reader_plan *plan)
         const struct reader_start *s = &plan->starts[i];
         partitions[i].topic = t;
         partitions[i].epoch = s->epoch;
+        partitions[i].read_to = s->first;
         cover_begin(&partitions[i].cover, s->from, s->end);
     }
     uint64_t mixed_epoch;
@@ -391,12 +393,13 @@ static void resume(struct reader *r, const struct reader_plan *plan)
 {
     struct partition *p = &plan->topic->partitions[plan->partition];
     rd_kafka_consume_stop(plan->handle, (int32_t)plan->partition);
-    bool skips = plan->starts[0].from > p->cover.position;
+    bool skips = plan->low > p->cover.position;
     pthread_rwlock_wrlock(&r->topics->lock);
-    cover_skip(&p->cover, plan->starts[0].from);
+    cover_skip(&p->cover, plan->low);
+    if (p->read_to < plan->low) p->read_to = plan->low;
     p->fault = PARTITION_OK;
     pthread_rwlock_unlock(&r->topics->lock);
-    start_partition(r, plan, plan->partition, p->cover.position);
+    start_partition(r, plan, plan->partition, p->read_to);
     if (skips) r->ops->resync(r->ops->ctx);
 }
 

@@ -42,10 +42,11 @@ struct reader_plan {
     enum {
         READER_BEGIN, /* read the topic anew: all of the below */
         READER_HALT,  /* stop reading it */
-        READER_RESUME /* one partition goes on at `from`; what is missing before it was deleted */
+        READER_RESUME /* one partition goes on where it was, or at `low` if that is later */
     } what;
     uint64_t number; /* of the topic's plans; appears as topic->plan once this one is followed */
     uint64_t generation;
+    uint64_t low;             /* RESUME: the records before it were deleted */
     uint32_t partition;       /* RESUME */
     uint32_t partition_count; /* of `starts` */
     struct reader_start starts[];

@@ -37,6 +37,7 @@ struct partition {
     /* The reader's own. */
     struct partition *next;   /* in the list of those that the present batch has moved */
     uint64_t reached;         /* by the present batch; 0: it is not in that list */
+    uint64_t read_to;         /* the next offset; below cover.from while only keys are read */
     rd_kafka_message_t *last; /* record of the present batch; NULL: none */
     bool fails;               /* nothing good has come since its last fault */
     struct mark last_mark;

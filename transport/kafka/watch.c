@@ -314,12 +314,12 @@ static void follow_generation(struct watch *w, struct watched *d)
 
 /* ---- faults ---- */
 
-static void resume(struct watch *w, struct watched *d, uint32_t partition, uint64_t from)
+static void resume(struct watch *w, struct watched *d, uint32_t partition, uint64_t low)
 {
-    struct reader_plan *plan = plan_for(d, 1);
+    struct reader_plan *plan = plan_for(d, 0);
     plan->what = READER_RESUME;
     plan->partition = partition;
-    plan->starts[0].from = from;
+    plan->low = low;
     reader_submit(w->reader, plan);
 }
 
@@ -342,21 +342,16 @@ static void settle_range(struct watch *w, struct watched *d, uint32_t partition,
     if (lasts(w, &d->short_ms, (uint64_t)high < position))
         doubt(w, d, "it ends before a record that was read");
     if (d->short_ms != 0) return; /* so it is asked again */
-    if ((uint64_t)low <= position) {
-        resume(w, d, partition, position);
-        return;
-    }
-    dun_log(
-        w->log, DUN_LOG_WARN,
-        "kafka_records_expired topic=%s partition=%u from=%llu to=%lld why=\"Kafka deleted them "
-        "before they were read\" remedy=\"raise the topic's retention\"",
-        d->topic->name, partition, (unsigned long long)position, (long long)low);
+    if ((uint64_t)low > position)
+        dun_log(w->log, DUN_LOG_WARN,
+                "kafka_records_expired topic=%s partition=%u from=%llu to=%lld why=\"Kafka deleted "
+                "them before they were read\" remedy=\"raise the topic's retention\"",
+                d->topic->name, partition, (unsigned long long)position, (long long)low);
     resume(w, d, partition, (uint64_t)low);
 }
 
 /* A broker refuses to hand out records. That may pass, as when a topic is being deleted. */
-static void settle_failure(struct watch *w, struct watched *d, uint32_t partition,
-                           uint64_t position)
+static void settle_failure(struct watch *w, struct watched *d, uint32_t partition)
 {
     if (w->now_ms - d->failed_ms > WATCH_CALM_MS) d->failures = 0;
     d->failed_ms = w->now_ms;
@@ -370,7 +365,7 @@ static void settle_failure(struct watch *w, struct watched *d, uint32_t partitio
                 "READ the topic, or see the broker's log; it is tried again all the time\"",
                 d->topic->name, partition, why);
     }
-    resume(w, d, partition, position);
+    resume(w, d, partition, 0);
 }
 
 /* The partition as the reader has left it. false: it has yet to follow a plan. */
@@ -395,7 +390,7 @@ static void settle_faults(struct watch *w, struct watched *d)
         else if (p.fault == PARTITION_OUT_OF_RANGE)
             settle_range(w, d, i, p.cover.position);
         else
-            settle_failure(w, d, i, p.cover.position);
+            settle_failure(w, d, i);
         return; /* the reader has a plan to follow first */
     }
 }
