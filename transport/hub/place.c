@@ -149,17 +149,31 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
     return DUN_OK;
 }
 
-/* Where each message is the whole state, the newest one makes up for all that a client has missed.
- * Changes the result of recover() so. Not with a filter, which the newest may not pass. */
+/* The newest message that is no hole, with a reference; NULL: none among the last ones. */
+static struct store_msg *newest_state(const struct hub_channel *c, const struct store_position *pos)
+{
+    struct store_msg *msgs[HUB_PUMP_MAX], *newest = NULL;
+    uint32_t look = c->log.fed ? HUB_PUMP_MAX : 1; /* only a feed has holes */
+    uint32_t count =
+        hub_log_read_until(&c->log, hub_channel_name(c), pos->epoch, pos->seq, msgs, look);
+    while (count > 0) {
+        struct store_msg *m = msgs[--count];
+        if (newest == NULL && m->seq >= pos->first_seq && !hub_log_is_hole(m))
+            newest = m;
+        else
+            store_msg_unref(m);
+    }
+    return newest;
+}
+
+/* Changes the result of recover() so that the client gets only the newest message. */
 static void recover_newest(const struct sub *sub, const struct sub_resume *r,
                            const struct store_position *pos, struct sub_start *out)
 {
-    const struct hub_channel *c = sub->channel;
-    struct store_msg *newest;
-    if (hub_log_read_until(&c->log, hub_channel_name(c), pos->epoch, pos->seq, &newest, 1) == 0)
-        return;
-    bool usable = newest->seq >= pos->first_seq && !hub_log_is_hole(newest);
-    if (usable && (!out->recovered || newest->seq > r->seq)) {
+    struct store_msg *newest = newest_state(sub->channel, pos);
+    if (newest == NULL) return;
+    bool placed = out->recovered || out->gap.reason == HUB_GAP_UNREADABLE;
+    if (!placed || newest->seq > r->seq) {
         keep_first(out, 0);
         dun_free(out->msgs);
         *out = (struct sub_start){0};

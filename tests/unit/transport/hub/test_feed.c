@@ -461,11 +461,21 @@ static void a_record_that_is_no_message_is_not_the_newest_state(void **state)
 {
     (void)state;
     struct fx *f = create();
-    struct fx_client *c = fx_ws(f, true);
     source.namespaces[1].force_recovery_mode = 1;
+    arrive(f, 205, "0");
     arrive(f, 210, "1");
     arrive(f, 220, NULL);
-    fx_has(resume(c, "abc", 200), "\"data\":1");
+    for (int offset = 50; offset <= 200; offset += 150) { /* before the log, and in it */
+        struct fx_client *c = fx_ws(f, true);
+        const char *got = resume(c, "abc", offset);
+        fx_has(got, "\"data\":1");
+        assert_null(strstr(got, "\"data\":0"));
+        fx_client_destroy(c);
+    }
+    struct fx_client *c = fx_ws(f, true);
+    const char *got = resume(c, "abc", 210); /* it has the newest, and gets past the record */
+    fx_has(got, "\"reason\":\"unreadable\"");
+    assert_null(strstr(got, "\"data\""));
     fx_client_destroy(c);
     destroy(f);
 }
