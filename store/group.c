@@ -22,6 +22,8 @@ void store_group_deinit(struct store_group *g)
     dun_map_deinit(&g->channels);
     store_parked_deinit(&g->parked);
     store_forgotten_deinit(&g->forgotten);
+    if (g->moves != NULL) store_parked_deinit(g->moves);
+    dun_free(g->moves);
     store_idempotency_deinit(&g->keys);
     for (size_t i = 0; i < DUN_COUNT(g->requests); i++)
         dun_free(g->requests[i]);
@@ -32,7 +34,8 @@ void store_group_deinit(struct store_group *g)
 struct store_use store_group_use(const struct store_group *g)
 {
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
-    return (struct store_use){.bytes = g->bytes + g->parked.bytes + key_bytes,
+    uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
+    return (struct store_use){.bytes = g->bytes + g->parked.bytes + move_bytes + key_bytes,
                               .messages = g->messages,
                               .channels = g->channels.count,
                               .keys = g->keys.map.count,

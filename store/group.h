@@ -38,6 +38,7 @@ struct store_group {
     struct store_channel *idle_cursor; /* where store_idle() goes on; NULL = at the head */
     struct store_parked parked;        /* dropped channels */
     struct store_forgotten forgotten;  /* what had no more room in parked; for feeds */
+    struct store_parked *moves; /* of a feed: where channels last moved to; NULL: none has moved */
     struct store_idempotency keys;
     struct store_request *requests[DUN_VOTERS_MAX]; /* by origin; NULL until heard of */
     struct store_fifo *fifos;                       /* by namespace */

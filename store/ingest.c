@@ -1,6 +1,7 @@
 /* store/ingest.c: messages of feeds, see store_ingest() in store.h.
  * Why apart from store.c: peers may read the same source at their own pace and drop other channels,
  * so nothing here is logical state. */
+#include "base/alloc.h"
 #include "base/assert.h"
 #include "store/retention.h"
 
@@ -34,7 +35,17 @@ static void begin_anew(struct store_group *g, struct store_channel *c)
     c->evicted = false;
 }
 
-dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m)
+/* The table is bounded like that of dropped channels, and forgets the oldest move in a slot. */
+static void note_move(struct store_group *g, struct dun_slice name, const struct store_msg *m)
+{
+    if (g->moves == NULL) g->moves = dun_calloc(1, sizeof *g->moves);
+    store_parked_take(g->moves, name);
+    struct store_place to = {.epoch = m->epoch, .seq = m->seq & STORE_SEQ_MAX};
+    store_parked_add(g->moves, name, to, 0);
+}
+
+dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
+                     const struct store_source *source)
 {
     DUN_ASSERT(group < s->group_count);
     DUN_ASSERT(m->channel_len <= DUN_CHANNEL_MAX);
@@ -51,6 +62,10 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m)
     bool same_epoch = place.seq != 0 && place.epoch == m->epoch;
     if (same_epoch && m->seq <= place.seq) return DUN_E_STALE;
 
+    /* A channel that moves may have been in this epoch before, and that log is gone. */
+    bool moves = !same_epoch && place.seq != 0 && source != NULL &&
+                 source->has_epoch(source->ctx, place.epoch);
+    if (moves) m->prev_seq = m->seq - 1;
     /* A channel that is new in this epoch may be one whose position was forgotten. */
     uint64_t last_seq = same_epoch ? place.seq : store_forgotten_seq(&g->forgotten, m->epoch);
     if (last_seq >= m->seq) last_seq = m->seq - 1;
@@ -61,8 +76,7 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m)
     struct store_use before = store_group_enter(s, group);
     g->clock_ms = m->time_ms;
     if (g->epoch < m->epoch) g->epoch = m->epoch;
-    /* It may return to its last epoch: a key can have records in two partitions. */
-    if (!same_epoch && place.seq != 0) store_forgotten_add(&g->forgotten, place.epoch, place.seq);
+    if (moves) note_move(g, name, m);
     if (c == NULL) c = add(s, g, hash, name);
     if (!same_epoch || m->prev_seq != c->seq) begin_anew(g, c);
     if (m->prev_guessed) c->evicted = true;

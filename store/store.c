@@ -242,6 +242,13 @@ void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_b
     store_retention_evict(s);
 }
 
+static uint64_t moved_seq(const struct store_group *g, struct dun_slice channel, uint64_t epoch)
+{
+    if (g->moves == NULL) return 0;
+    struct store_place move = store_parked_place(g->moves, channel);
+    return move.epoch == epoch ? move.seq : 0;
+}
+
 struct store_position store_position(const struct store *s, uint32_t group,
                                      struct dun_slice channel)
 {
@@ -253,12 +260,14 @@ struct store_position store_position(const struct store *s, uint32_t group,
         return (struct store_position){.epoch = store_group_epoch_now(g, place.epoch),
                                        .seq = place.seq,
                                        .first_seq = place.seq + 1u,
-                                       .evicted = place.evicted};
+                                       .evicted = place.evicted,
+                                       .moved_seq = moved_seq(g, channel, place.epoch)};
     }
     return (struct store_position){.epoch = store_group_channel_epoch(g, c),
                                    .seq = c->seq,
                                    .first_seq = store_channel_floor(c) + 1,
-                                   .evicted = c->evicted};
+                                   .evicted = c->evicted,
+                                   .moved_seq = moved_seq(g, channel, c->epoch)};
 }
 
 dun_err store_read(const struct store *s, uint32_t group, struct dun_slice channel,

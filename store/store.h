@@ -79,6 +79,12 @@ struct store_result {
 void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_blob *op,
                  struct store_result *out);
 
+/* A feed's source may have several logs at once, as a topic has partitions, each with its epoch. */
+struct store_source {
+    bool (*has_epoch)(const void *ctx, uint64_t epoch); /* now; false for one that is over */
+    const void *ctx;
+};
+
 /* Adds @m, to which the caller has the only reference, to a feed's @group. Nothing is copied: any
  * thread can create the message, and afterwards the caller can hand the same one to subscribers.
  * The store takes a reference of its own if the namespace has history. The caller sets these:
@@ -88,10 +94,13 @@ void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_b
  *               message that it had, so a feed need not remember its channels.
  * @m->epoch     names one life of the source; another epoch begins the channel's log anew
  * @m->time_ms   by the clock of store_trim(); raised to the latest time of the group
+ * @source       NULL: it has one log. If it still has the epoch that the channel leaves, the
+ *               channel has moved; see store_position.moved_seq.
  * Errors: DUN_E_STALE   seq is not above the channel's newest, as when a source is read again
  *         DUN_E_DENIED  @group is replicated
  * On an error nothing has changed. */
-dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m) DUN_MUST_USE;
+dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
+                     const struct store_source *source) DUN_MUST_USE;
 
 /* Reader. A channel of a feed that has no position may have had messages of @epoch up to this seq,
  * and none later. 0: it had none. */
@@ -122,6 +131,9 @@ struct store_position {
     uint64_t first_seq; /* the log is complete from here on: a reader that has seen first_seq - 1
                          * misses nothing; seq + 1 when no message is retained */
     bool evicted;       /* the newest missing one went by memory pressure, not age or count */
+    /* Of the message with which a feed's channel last moved to this epoch; 0: it never did, or that
+     * was forgotten. A reader below it has missed messages in another log of the source. */
+    uint64_t moved_seq;
 };
 
 /* Reader. The position of a channel, even if it was dropped. */

@@ -138,6 +138,10 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
                                     pos->seq, pos->epoch};
         return DUN_OK;
     }
+    if (sub_missed_move(sub, r->seq, pos)) {
+        out->gap = (struct sub_gap){HUB_GAP_EPOCH_CHANGED, 1, pos->seq, pos->epoch};
+        return DUN_OK;
+    }
     if (r->seq + 1 < pos->first_seq) {
         out->gap = (struct sub_gap){pos->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, r->seq + 1,
                                     pos->first_seq - 1, pos->epoch};
@@ -195,8 +199,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     dun_err e = h->ops.readable(h->ops.ctx) ? DUN_OK : DUN_E_UNREADY;
     if (e == DUN_OK && c->log.fed && pos.epoch == 0) e = DUN_E_IO;
     if (e == DUN_OK && r->recover) e = recover(sub, r, &pos, source.past_epoch, current, out);
-    if (e == DUN_OK && r->recover && c->ns->force_recovery_mode != 0 && sub->filter == NULL)
-        recover_newest(sub, r, &pos, out);
+    if (e == DUN_OK && r->recover && sub_needs_only_newest(sub)) recover_newest(sub, r, &pos, out);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     if (e != DUN_OK) return e;
     keep_bytes_max(out);

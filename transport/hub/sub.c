@@ -140,6 +140,16 @@ static void send_live(struct sub *sub, const struct store_msg *m, struct hub_enc
     if (!send(sub, m, m->epoch, by, hub_encoded(encoded, by))) unsuited(sub->owner);
 }
 
+bool sub_needs_only_newest(const struct sub *sub)
+{
+    return sub->channel->ns->force_recovery_mode != 0 && sub->filter == NULL;
+}
+
+bool sub_missed_move(const struct sub *sub, uint64_t seq, const struct store_position *pos)
+{
+    return seq < pos->moved_seq && !sub_needs_only_newest(sub);
+}
+
 static bool tracked(const struct sub *sub)
 {
     return sub->positioned || sub->channel->history;
@@ -197,7 +207,7 @@ static void tell_lost(struct sub *sub, const struct sub_gap *gap)
 static void lose(struct sub *sub, const struct store_position *pos)
 {
     struct session *s = sub->owner;
-    bool moved = pos->epoch != sub->epoch;
+    bool moved = pos->epoch != sub->epoch || sub_missed_move(sub, sub->seq, pos);
     if (!sub->positioned) {
         if (!moved) {
             too_slow(s);
@@ -283,7 +293,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     h->ops.log_lock(h->ops.ctx, c->log.group);
     struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), NULL);
     bool readable = h->ops.readable(h->ops.ctx);
-    if (sub->seq + 1 < pos.first_seq) e = DUN_E_GONE;
+    if (sub->seq + 1 < pos.first_seq || sub_missed_move(sub, sub->seq, &pos)) e = DUN_E_GONE;
     if (readable && e == DUN_OK && pos.epoch == sub->epoch && pos.seq > sub->seq)
         e = hub_log_read(&c->log, hub_channel_name(c), pos.epoch, sub->seq, msgs, max, &count);
     h->ops.log_unlock(h->ops.ctx, c->log.group);

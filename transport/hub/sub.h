@@ -65,6 +65,11 @@ void sub_start(struct sub *sub, const struct sub_resume *r);
 /* Does the subscriber want @m? @about: what is known of @m, or a zeroed one for
  * hub_encoded_deinit() */
 bool sub_wants(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about);
+/* Where each message is the whole state, the newest one makes up for all that a client has missed.
+ * Not with a filter, which the newest may not pass. */
+bool sub_needs_only_newest(const struct sub *sub);
+/* Did the channel have messages in another partition after @seq, which the subscriber needs? */
+bool sub_missed_move(const struct sub *sub, uint64_t seq, const struct store_position *pos);
 /* A message that may be the cursor's next. */
 void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded);
 /* Reads up to @max messages from the log, or until it is caught up or the client has enough to

@@ -186,7 +186,8 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
     bool mixed = t->partition_count > 1 && (record->key == NULL || !rule->by_key);
     uint32_t group = r->options->first_group +
                      store_group_of(dun_slice(channel.text, channel.len), KAFKA_FEED_GROUPS);
-    if (!place(t, p, record, mixed, m) || store_ingest(r->store, group, m) != DUN_OK) {
+    const struct store_source source = {topics_has_epoch, t};
+    if (!place(t, p, record, mixed, m) || store_ingest(r->store, group, m, &source) != DUN_OK) {
         store_msg_unref(m); /* or it is read again, and known */
         return;
     }

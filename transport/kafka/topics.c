@@ -174,6 +174,11 @@ static uint32_t partition_with(const struct topic *topic, uint64_t epoch)
     return TOPICS_NONE;
 }
 
+bool topics_has_epoch(const void *topic, uint64_t epoch)
+{
+    return partition_with(topic, epoch) != TOPICS_NONE;
+}
+
 bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                  struct kafka_place *out)
 {

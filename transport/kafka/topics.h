@@ -103,6 +103,10 @@ struct topic *topics_add(struct topics *t, const char *name, uint32_t rule);
 bool topics_look(struct topics *t, const struct topic *topic, uint32_t partition,
                  struct partition *out);
 
+/* Does a partition of @topic, a struct topic, have @epoch now? Only for the reader, which alone
+ * changes that and so needs no lock. */
+bool topics_has_epoch(const void *topic, uint64_t epoch);
+
 /* See kafka_find(). */
 bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                  struct kafka_place *out);

@@ -149,11 +149,20 @@ static inline struct store_msg *fx_feed_msg(const char *channel, uint64_t epoch,
     return m;
 }
 
+/* The source of the feeds has the epochs from here on side by side. Lower ones end when left. */
+enum { FX_PARTITIONS = 1000 };
+
+static inline bool fx_has_epoch(const void *ctx, uint64_t epoch)
+{
+    (void)ctx;
+    return epoch >= FX_PARTITIONS;
+}
+
 static inline dun_err fx_ingest(struct store *s, uint32_t group, const char *channel,
                                 uint64_t epoch, uint64_t prev_seq, uint64_t seq, uint64_t time_ms)
 {
     struct store_msg *m = fx_feed_msg(channel, epoch, prev_seq, seq, time_ms);
-    dun_err e = store_ingest(s, group, m);
+    dun_err e = store_ingest(s, group, m, &(struct store_source){.has_epoch = fx_has_epoch});
     store_msg_unref(m);
     return e;
 }

@@ -129,7 +129,7 @@ static void the_message_itself_is_kept_and_not_a_copy(void **state)
     struct store *s = feed_store(FX_BIG, 0);
     struct store_msg *m = fx_feed_msg("c", EPOCH, 0, 5, 1000), *got = NULL;
     uint32_t count = 0;
-    assert_int_equal(store_ingest(s, FEED, m), DUN_OK);
+    assert_int_equal(store_ingest(s, FEED, m, NULL), DUN_OK);
     assert_int_equal(store_read(s, FEED, dun_slice_str("c"), 0, &got, 1, &count), DUN_OK);
     assert_ptr_equal(got, m);
     store_msg_unref(got);
@@ -144,7 +144,7 @@ static void time_does_not_go_back_in_a_group(void **state)
     struct store *s = feed_store(FX_BIG, 0);
     struct store_msg *m = fx_feed_msg("d", EPOCH, 0, 6, 500);
     ingest(s, "c", 5, 1000);
-    assert_int_equal(store_ingest(s, FEED, m), DUN_OK);
+    assert_int_equal(store_ingest(s, FEED, m, NULL), DUN_OK);
     assert_int_equal(m->time_ms, 1000);
     store_msg_unref(m);
     fx_check(s, FEED + FEEDS);
@@ -194,11 +194,26 @@ static void a_channel_that_returns_to_an_epoch_has_lost_its_messages(void **stat
 {
     (void)state;
     struct store *s = feed_store(FX_BIG, 0);
-    ingest(s, "c", 10, 1000);
-    assert_int_equal(fx_ingest(s, FEED, "c", EPOCH + 1, 0, 500, 1000), DUN_OK);
-    ingest(s, "c", 20, 1000);
+    ingest(s, "c", 3, 1000);
+    assert_int_equal(fx_ingest(s, FEED, "c", FX_PARTITIONS, 0, 10, 1000), DUN_OK);
+    assert_int_equal(fx_position(s, FEED, "c").moved_seq, 0); /* the epoch before is over */
+    assert_int_equal(fx_ingest(s, FEED, "c", FX_PARTITIONS + 1, 0, 500, 1000), DUN_OK);
+    assert_int_equal(fx_ingest(s, FEED, "c", FX_PARTITIONS, 0, 20, 1000), DUN_OK);
+    assert_int_equal(fx_position(s, FEED, "c").moved_seq, 20);
     assert_int_equal(fx_read(s, FEED, "c", 5, 10), DUN_E_GONE);
-    assert_int_equal(fx_read(s, FEED, "c", 10, 10), 1);
+    assert_int_equal(fx_read(s, FEED, "c", 19, 10), 1);
+    store_check(s, FEED);
+    store_destroy(s);
+}
+
+static void epochs_that_are_over_leave_no_doubt_about_new_ones(void **state)
+{
+    (void)state;
+    struct store *s = feed_store(FX_BIG, 0);
+    for (uint64_t epoch = 1; epoch < FX_PARTITIONS; epoch++) {
+        assert_int_equal(fx_ingest(s, FEED, "c", epoch, 0, 500, 1000), DUN_OK);
+        assert_int_equal(store_forgotten(s, FEED, epoch - 1), 0);
+    }
     store_destroy(s);
 }
 
@@ -264,6 +279,7 @@ int main(void)
         cmocka_unit_test(what_the_feed_did_not_read_is_gone),
         cmocka_unit_test(another_epoch_begins_the_log_anew),
         cmocka_unit_test(a_channel_that_returns_to_an_epoch_has_lost_its_messages),
+        cmocka_unit_test(epochs_that_are_over_leave_no_doubt_about_new_ones),
         cmocka_unit_test(an_idle_channel_is_dropped_and_goes_on_where_it_was),
         cmocka_unit_test(a_full_group_takes_new_channels_and_leaves_no_silent_gap),
     };

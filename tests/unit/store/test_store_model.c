@@ -256,7 +256,7 @@ static void run_one(uint64_t seed, uint32_t steps)
 
 /* ---- a feed ---- */
 
-enum { FEED = 4, FEED_CHANNELS = 12, FEED_EPOCHS = 8, FEED_LOG_MAX = 6000 };
+enum { FEED = 4, FEED_CHANNELS = 12, FEED_PARTITIONS = 3, FEED_LOG_MAX = 6000 };
 
 struct feed_entry {
     uint64_t prev_seq, seq, time_ms;
@@ -264,7 +264,7 @@ struct feed_entry {
 
 /* All messages of a channel in its present epoch. */
 struct feed_list {
-    uint64_t epoch;
+    uint64_t epoch, moved_seq;
     uint32_t count;
     struct feed_entry at[FEED_LOG_MAX];
 };
@@ -274,7 +274,6 @@ struct feed_run {
     struct feed_list *lists; /* [FEED_CHANNELS] */
     struct store *a, *b;     /* with enough room, and with little */
     uint64_t now_ms, seq;    /* all channels share the sequence, like the keys of a partition */
-    uint64_t left_seq[FEED_EPOCHS]; /* the highest with which a channel has left this epoch */
 };
 
 /* Every fourth is idle after 5 s, and is then dropped. */
@@ -282,6 +281,14 @@ static const char *feed_name(uint32_t channel, char out[24])
 {
     snprintf(out, 24, "%sfeed%u", channel % 4 == 0 ? "short:" : "", channel);
     return out;
+}
+
+/* At first the source is replaced now and then. Later the channel moves among its partitions. */
+static uint64_t feed_next_epoch(struct feed_run *r, uint64_t epoch)
+{
+    if (epoch < FX_PARTITIONS) return dun_prng_chance(&r->prng, 500000) ? epoch + 1 : FX_PARTITIONS;
+    uint64_t further = dun_prng_range(&r->prng, 1, FEED_PARTITIONS - 1);
+    return FX_PARTITIONS + (epoch - FX_PARTITIONS + further) % FEED_PARTITIONS;
 }
 
 static void feed_step(struct feed_run *r)
@@ -292,9 +299,9 @@ static void feed_step(struct feed_run *r)
     feed_name(channel, name);
     r->seq += dun_prng_chance(&r->prng, 500000) ? 1 : dun_prng_range(&r->prng, 2, 9);
     uint64_t last = l->count == 0 ? 0 : l->at[l->count - 1].seq, vouched = 0;
-    if (dun_prng_chance(&r->prng, 5000)) { /* another source, new or an earlier one */
-        if (r->left_seq[l->epoch] < last) r->left_seq[l->epoch] = last;
-        l->epoch = (l->epoch + dun_prng_range(&r->prng, 1, FEED_EPOCHS - 1)) % FEED_EPOCHS;
+    if (dun_prng_chance(&r->prng, 10000)) { /* another epoch, new or an earlier one */
+        if (l->epoch >= FX_PARTITIONS && last != 0) l->moved_seq = r->seq;
+        l->epoch = feed_next_epoch(r, l->epoch);
         l->count = 0;
         last = 0;
     } else if (dun_prng_chance(&r->prng, 10000)) { /* the feed has missed something */
@@ -304,7 +311,9 @@ static void feed_step(struct feed_run *r)
     assert_int_equal(fx_ingest(r->b, FEED, name, l->epoch, vouched, r->seq, r->now_ms), DUN_OK);
     if (last != 0) /* what came before */
         assert_int_equal(fx_ingest(r->a, FEED, name, l->epoch, 0, last, r->now_ms), DUN_E_STALE);
-    if (last == 0) last = r->left_seq[l->epoch]; /* the store cannot tell which channel that was */
+    assert_int_equal(fx_position(r->a, FEED, name).moved_seq, l->moved_seq);
+    assert_int_equal(fx_position(r->b, FEED, name).moved_seq, l->moved_seq);
+    if (l->moved_seq == r->seq) last = r->seq - 1; /* it may have been in this epoch before */
     l->at[l->count++] = (struct feed_entry){vouched > last ? vouched : last, r->seq, r->now_ms};
 }
 

@@ -1,7 +1,10 @@
 /* Claims of transport/hub about channels that are fed by a source (feed.h). */
 #include "../hub_fixture.h"
 
-enum { FED = FX_GROUPS - 1 /* the only group of the feeds */ };
+enum {
+    FED = FX_GROUPS - 1,    /* the only group of the feeds */
+    OTHER_PARTITION = 0xbbb /* an epoch that the source has beside FX_EPOCH */
+};
 
 static struct {
     struct hub_feed at;
@@ -16,6 +19,12 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub
     (void)ctx, (void)channel, (void)epoch;
     *out = source.at;
     return source.exists;
+}
+
+static bool has_epoch(const void *ctx, uint64_t epoch)
+{
+    (void)ctx;
+    return epoch == FX_EPOCH || epoch == OTHER_PARTITION;
 }
 
 static uint64_t confirm(void *ctx)
@@ -72,7 +81,8 @@ static void arrive_in(struct fx *f, const char *channel, uint64_t seq, const cha
     m->seq = seq;
     m->prev_seq = source.at.from;
     m->time_ms = f->wall_ms;
-    assert_int_equal(store_ingest((struct store *)source.feeds.store, FED, m), DUN_OK);
+    const struct store_source partitions = {.has_epoch = has_epoch};
+    assert_int_equal(store_ingest((struct store *)source.feeds.store, FED, m, &partitions), DUN_OK);
     source.at.position = seq;
     hub_deliver(&f->hub, &m, 1);
     store_msg_unref(m);
@@ -545,6 +555,74 @@ static void nothing_of_an_earlier_epoch_is_read(void **state)
     }
 }
 
+/* After partitions were added, producers put a key into two of them for a while. */
+static void alternate(struct fx *f)
+{
+    arrive(f, 210, "1");
+    source.at.epoch = OTHER_PARTITION;
+    arrive(f, 500, "2");
+    source.at.epoch = FX_EPOCH;
+    arrive(f, 211, "3");
+}
+
+static void a_record_in_another_partition_is_a_gap(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *live = subscribed(f);
+    alternate(f);
+    const char *got = fx_text(live);
+    fx_has(got, "\"unsubscribe\":{\"code\":2500");
+    assert_null(strstr(got, "\"data\":3"));
+    fx_client_destroy(live);
+    for (uint64_t seq = 212; seq < 215; seq++) /* the log lets its first message go */
+        arrive(f, seq, "4");
+    static const struct {
+        int offset;
+        const char *want;
+    } t[] = {{200, "\"reason\":\"epoch_changed\""},
+             {210, "\"reason\":\"epoch_changed\""},
+             {211, "\"recovered\":true"}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct fx_client *c = fx_ws(f, true);
+        got = resume(c, "abc", t[i].offset);
+        if (strstr(got, t[i].want) == NULL) fail_msg("from %d: %s", t[i].offset, got);
+        fx_client_destroy(c);
+    }
+    destroy(f);
+}
+
+static void a_key_that_changes_its_partition_costs_other_channels_nothing(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    arrive_in(f, "/t/other", 210, "1");
+    source.at.epoch = OTHER_PARTITION;
+    arrive_in(f, "/t/other", 500, "2");
+    source.at.epoch = FX_EPOCH;
+    struct fx_client *c = fx_ws(f, true);
+    fx_has(resume(c, "abc", 200), "\"recovered\":true");
+    fx_client_destroy(c);
+    destroy(f);
+}
+
+static void the_newest_state_makes_up_for_another_partition(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    source.namespaces[1].force_recovery_mode = 1;
+    alternate(f);
+    for (uint32_t room = 0; room < 2; room++) { /* by the cursor, and in the answer */
+        struct fx_client *c = fx_ws(f, true);
+        f->hub.inline_left = room;
+        const char *got = resume(c, "abc", 200);
+        fx_has(got, "\"recovered\":true");
+        fx_has(got, "\"data\":3");
+        fx_client_destroy(c);
+    }
+    destroy(f);
+}
+
 static void a_channel_whose_source_is_not_known_yet_is_refused_for_now(void **state)
 {
     (void)state;
@@ -601,6 +679,9 @@ int main(void)
         cmocka_unit_test(a_client_may_go_while_old_messages_are_read),
         cmocka_unit_test(subscribers_are_told_when_the_source_is_another_one),
         cmocka_unit_test(nothing_of_an_earlier_epoch_is_read),
+        cmocka_unit_test(a_record_in_another_partition_is_a_gap),
+        cmocka_unit_test(a_key_that_changes_its_partition_costs_other_channels_nothing),
+        cmocka_unit_test(the_newest_state_makes_up_for_another_partition),
         cmocka_unit_test(a_channel_whose_source_is_not_known_yet_is_refused_for_now),
         cmocka_unit_test(mixed_partitions_are_live_only),
     };

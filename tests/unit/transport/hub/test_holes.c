@@ -11,7 +11,7 @@ static void ingest(struct fx *f, uint64_t offset)
     m->epoch = FX_EPOCH;
     m->seq = offset;
     m->time_ms = f->wall_ms;
-    assert_int_equal(store_ingest(f->store, store_group_of(dun_slice_str("a"), FX_GROUPS), m),
+    assert_int_equal(store_ingest(f->store, store_group_of(dun_slice_str("a"), FX_GROUPS), m, NULL),
                      DUN_OK);
     hub_deliver(&f->hub, &m, 1);
     store_msg_unref(m);
