@@ -40,6 +40,7 @@ struct watched {
     uint64_t doubt_turn; /* only a later question for the id counts */
     bool disproved;
     uint64_t short_ms, low_ms; /* since when it seems to end too early, or to begin so; 0: no */
+    uint64_t fewer_ms;         /* likewise, to have fewer partitions */
     uint32_t failures;         /* in a row, and the last one: */
     uint64_t failed_ms;
     bool missing; /* Kafka has said that there is no such topic */
@@ -117,6 +118,15 @@ static const char *why_missing(rd_kafka_resp_err_t err)
     return rd_kafka_err2str(err);
 }
 
+/* Only what is true for long enough counts. A broker that hung still believes for a moment that it
+ * leads the partition, and its log lacks what was written meanwhile. One that lags does not yet
+ * know of new partitions. */
+static bool lasts(const struct watch *w, uint64_t *since_ms, bool now)
+{
+    if (!now || *since_ms == 0) *since_ms = now ? w->now_ms : 0;
+    return now && w->now_ms - *since_ms >= WATCH_SURE_MS;
+}
+
 static void note(struct watch *w, const struct rd_kafka_metadata_topic *m)
 {
     struct watched *d = watched_of(w, m->topic);
@@ -128,8 +138,12 @@ static void note(struct watch *w, const struct rd_kafka_metadata_topic *m)
         say(w, d->topic, why_missing(m->err));
         d->missing = true;
         d->partition_count = 0;
+        d->fewer_ms = 0;
         return;
     }
+    bool fewer = (uint32_t)m->partition_cnt < d->partition_count && d->read_count != 0;
+    if (!lasts(w, &d->fewer_ms, fewer) && fewer) return; /* it is asked again soon */
+    d->fewer_ms = 0;
     d->missing = false;
     if (d->partition_count == 0) { /* it is new, or back */
         say(w, d->topic, "");
@@ -158,7 +172,7 @@ static void refresh(struct watch *w)
 {
     bool missing = false;
     for (uint32_t i = 0; i < w->count; i++)
-        if (w->watched[i].partition_count == 0) missing = true;
+        if (w->watched[i].partition_count == 0 || w->watched[i].fewer_ms != 0) missing = true;
     if (atomic_load(&w->reading->disturbed) || w->asking->silent_ms != 0) missing = true;
     uint64_t questions = atomic_load(&w->topics->questions);
     bool soon = missing || w->count == 0 || questions > w->answered;
@@ -282,14 +296,15 @@ static void compare_logs(struct watch *w)
         doubt(w, watched_of(w, t->name), "an old record is no longer what it was");
 }
 
-/* A topic never loses partitions, so one with fewer is another topic. Without an id, its count
- * alone could give it an epoch that an earlier log had. */
+/* A topic never loses partitions, so one with fewer is another topic. Without its new id, its
+ * count alone could give it an epoch that an earlier log had. */
 static void follow_partitions(struct watch *w, struct watched *d)
 {
     if (d->partition_count == 0 || d->partition_count == d->read_count) return;
-    if (d->partition_count < d->read_count && !d->topic->has_id)
+    if (d->partition_count < d->read_count)
         doubt(w, d, "it has fewer partitions");
-    if (!d->disproved) begin_anew(d);
+    else if (!d->disproved)
+        begin_anew(d);
 }
 
 static void follow_generation(struct watch *w, struct watched *d)
@@ -321,14 +336,6 @@ static void resume(struct watch *w, struct watched *d, uint32_t partition, uint6
     plan->partition = partition;
     plan->low = low;
     reader_submit(w->reader, plan);
-}
-
-/* Only what is true for long enough counts. A broker that hung still believes for a moment that it
- * leads the partition, and its log lacks what was written meanwhile. */
-static bool lasts(const struct watch *w, uint64_t *since_ms, bool now)
-{
-    if (!now || *since_ms == 0) *since_ms = now ? w->now_ms : 0;
-    return now && w->now_ms - *since_ms >= WATCH_SURE_MS;
 }
 
 /* Kafka has no record at @position: either it has deleted old ones, or the log is another one. Its
@@ -567,7 +574,8 @@ static void measure_lag(struct watch *w)
 /* A topic is up to date once the reader has followed all that the last metadata said. */
 static void confirm(struct watch *w, const struct watched *d)
 {
-    bool settled = d->missing || (d->read_count == d->partition_count && d->doubt == NULL);
+    bool same = d->read_count == d->partition_count && d->fewer_ms == 0 && d->doubt == NULL;
+    bool settled = d->missing || same;
     if (!settled || d->topic->confirmed == w->answered) return; /* only this thread writes it */
     pthread_rwlock_wrlock(&w->topics->lock);
     if (d->topic->plan == d->plan) d->topic->confirmed = w->answered;
