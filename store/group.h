@@ -127,6 +127,13 @@ static inline uint64_t store_group_channel_epoch(const struct store_group *g,
     return store_group_epoch_now(g, c->epoch);
 }
 
+/* Where a feed's channel last moved to. seq 0: it has not moved, or that was forgotten. */
+static inline struct store_place store_group_last_move(const struct store_group *g,
+                                                       struct dun_slice name)
+{
+    return g->moves == NULL ? (struct store_place){0} : store_parked_place(g->moves, name);
+}
+
 /* How many messages of @c this peer keeps. */
 static inline uint32_t store_history_size(const struct store *s, const struct store_channel *c)
 {

@@ -63,8 +63,9 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     if (same_epoch && m->seq <= place.seq) return DUN_E_STALE;
 
     /* A channel that moves may have been in this epoch before, and that log is gone. */
-    bool moves = !same_epoch && place.seq != 0 && source != NULL &&
-                 source->has_epoch(source->ctx, place.epoch);
+    struct store_place was = place.seq != 0 ? place : store_group_last_move(g, name);
+    bool moves = was.seq != 0 && was.epoch != m->epoch && source != NULL &&
+                 source->has_epoch(source->ctx, was.epoch);
     if (moves) m->prev_seq = m->seq - 1;
     /* A channel that is new in this epoch may be one whose position was forgotten. */
     uint64_t last_seq = same_epoch ? place.seq : store_forgotten_seq(&g->forgotten, m->epoch);

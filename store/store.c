@@ -242,32 +242,27 @@ void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_b
     store_retention_evict(s);
 }
 
-static uint64_t moved_seq(const struct store_group *g, struct dun_slice channel, uint64_t epoch)
-{
-    if (g->moves == NULL) return 0;
-    struct store_place move = store_parked_place(g->moves, channel);
-    return move.epoch == epoch ? move.seq : 0;
-}
-
 struct store_position store_position(const struct store *s, uint32_t group,
                                      struct dun_slice channel)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
     const struct store_channel *c = store_group_find(g, store_group_hash(s, channel), channel);
+    struct store_place move = store_group_last_move(g, channel);
     if (c == NULL) {
         struct store_place place = store_parked_place(&g->parked, channel);
+        if (place.seq == 0 && move.seq != 0) place.epoch = move.epoch;
         return (struct store_position){.epoch = store_group_epoch_now(g, place.epoch),
                                        .seq = place.seq,
                                        .first_seq = place.seq + 1u,
                                        .evicted = place.evicted,
-                                       .moved_seq = moved_seq(g, channel, place.epoch)};
+                                       .moved_seq = move.epoch == place.epoch ? move.seq : 0};
     }
     return (struct store_position){.epoch = store_group_channel_epoch(g, c),
                                    .seq = c->seq,
                                    .first_seq = store_channel_floor(c) + 1,
                                    .evicted = c->evicted,
-                                   .moved_seq = moved_seq(g, channel, c->epoch)};
+                                   .moved_seq = move.epoch == c->epoch ? move.seq : 0};
 }
 
 dun_err store_read(const struct store *s, uint32_t group, struct dun_slice channel,

@@ -132,7 +132,8 @@ struct store_position {
                          * misses nothing; seq + 1 when no message is retained */
     bool evicted;       /* the newest missing one went by memory pressure, not age or count */
     /* Of the message with which a feed's channel last moved to this epoch; 0: it never did, or that
-     * was forgotten. A reader below it has missed messages in another log of the source. */
+     * was forgotten. A reader below it has missed messages in another log of the source. The store
+     * may know a move, and so the epoch, though it has forgotten the channel's seq. */
     uint64_t moved_seq;
 };
 

@@ -8,7 +8,8 @@
  *   expired           the history let them go, by history_size, history_ttl or history_remove
  *   evicted           this peer let them go early, to keep within store.max_memory
  *   epoch_changed     the position is of an earlier life of the channel: the channel and its place
- *                     were dropped, or a majority of the voters lost its memory
+ *                     were dropped, or a majority of the voters lost its memory. In a feed: the
+ *                     source's log was replaced, or the channel has moved between partitions since
  *   unknown_position  no peer gave out this position: it is malformed, or beyond the newest message
  *   unreadable        the source of the channel has a message that cannot be delivered; or its
  *                     payload is not JSON, and the client's protocol carries nothing else

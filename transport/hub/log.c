@@ -21,8 +21,8 @@ struct store_position hub_log_position(const struct hub *h, const struct hub_log
     struct hub_feed at;
     if (source != NULL) *source = (struct hub_feed){0};
     if (!log->fed) return pos;
-    if (!f->find(f->ctx, channel, pos.seq == 0 ? 0 : pos.epoch, &at))
-        return (struct store_position){0};
+    bool known = pos.seq != 0 || pos.moved_seq != 0;
+    if (!f->find(f->ctx, channel, known ? pos.epoch : 0, &at)) return (struct store_position){0};
     if (source != NULL) *source = at;
     if (pos.epoch == at.epoch && pos.seq > at.from) {
         if (pos.seq < at.position) pos.seq = at.position;
@@ -32,10 +32,12 @@ struct store_position hub_log_position(const struct hub *h, const struct hub_log
     uint64_t forgotten = pos.seq == 0 ? store_forgotten(log->store, log->group, at.epoch) : 0;
     if (forgotten > at.position) forgotten = at.position;
     bool evicted = forgotten > at.from;
+    uint64_t moved_seq = pos.epoch == at.epoch ? pos.moved_seq : 0;
     return (struct store_position){.epoch = at.epoch,
                                    .seq = at.position,
                                    .first_seq = (evicted ? forgotten : at.from) + 1,
-                                   .evicted = evicted};
+                                   .evicted = evicted,
+                                   .moved_seq = moved_seq < at.position ? moved_seq : at.position};
 }
 
 /* The store of the feeds keeps a channel's old log until the channel has a message in @epoch. */

@@ -293,6 +293,8 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     h->ops.log_lock(h->ops.ctx, c->log.group);
     struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), NULL);
     bool readable = h->ops.readable(h->ops.ctx);
+    if (pos.epoch == sub->epoch && sub->seq + 1 < pos.moved_seq && sub_needs_only_newest(sub))
+        skip_to(sub, pos.moved_seq - 1);
     if (sub->seq + 1 < pos.first_seq || sub_missed_move(sub, sub->seq, &pos)) e = DUN_E_GONE;
     if (readable && e == DUN_OK && pos.epoch == sub->epoch && pos.seq > sub->seq)
         e = hub_log_read(&c->log, hub_channel_name(c), pos.epoch, sub->seq, msgs, max, &count);

@@ -16,8 +16,9 @@ static struct {
 
 static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
 {
-    (void)ctx, (void)channel, (void)epoch;
+    (void)ctx, (void)channel;
     *out = source.at;
+    if (epoch == OTHER_PARTITION) out->epoch = epoch;
     return source.exists;
 }
 
@@ -623,6 +624,55 @@ static void the_newest_state_makes_up_for_another_partition(void **state)
     destroy(f);
 }
 
+static void a_cursor_in_cache_mode_goes_on_after_a_move(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    source.namespaces[1].force_recovery_mode = 1;
+    struct fx_client *c = subscribed(f);
+    arrive(f, 210, "1");
+    source.at.epoch = OTHER_PARTITION;
+    arrive(f, 500, "2");
+    source.at.epoch = FX_EPOCH;
+    arrive(f, 300, "3");
+    const char *got = fx_text(c);
+    fx_has(got, "\"data\":3");
+    assert_null(strstr(got, "unsubscribe"));
+    fx_client_destroy(c);
+    destroy(f);
+}
+
+static void a_move_is_told_though_the_channel_was_forgotten(void **state)
+{
+    (void)state;
+    for (int returns = 0; returns < 2; returns++) {
+        struct fx *f = create();
+        struct store *feeds = (struct store *)source.feeds.store;
+        arrive(f, 210, "1");
+        source.at.epoch = OTHER_PARTITION;
+        arrive(f, 500, "2");
+        for (uint64_t seq = 501; store_position(feeds, FED, dun_slice_str("/t/k")).seq != 0;
+             seq++) {
+            char other[32];
+            snprintf(other, sizeof other, "/t/%d", (int)seq);
+            arrive_in(f, other, seq, "0");
+        }
+        source.at.epoch = FX_EPOCH; /* where the partitioner looks for it */
+        source.at.position = 210;
+        if (returns) arrive(f, 220, "3");
+        struct fx_client *c = fx_ws(f, true);
+        const char *got = resume(c, "abc", 200);
+        if (got[0] == '\0') { /* the channel is in another epoch, so the source is asked first */
+            source.at.confirmed = source.questions;
+            pass(f, 3100);
+            got = fx_text(c);
+        }
+        fx_has(got, "\"reason\":\"epoch_changed\"");
+        fx_client_destroy(c);
+        destroy(f);
+    }
+}
+
 static void a_channel_whose_source_is_not_known_yet_is_refused_for_now(void **state)
 {
     (void)state;
@@ -682,6 +732,8 @@ int main(void)
         cmocka_unit_test(a_record_in_another_partition_is_a_gap),
         cmocka_unit_test(a_key_that_changes_its_partition_costs_other_channels_nothing),
         cmocka_unit_test(the_newest_state_makes_up_for_another_partition),
+        cmocka_unit_test(a_cursor_in_cache_mode_goes_on_after_a_move),
+        cmocka_unit_test(a_move_is_told_though_the_channel_was_forgotten),
         cmocka_unit_test(a_channel_whose_source_is_not_known_yet_is_refused_for_now),
         cmocka_unit_test(mixed_partitions_are_live_only),
     };
