@@ -141,16 +141,16 @@ static void note(struct watch *w, const struct rd_kafka_metadata_topic *m)
         d->fewer_ms = 0;
         return;
     }
-    bool fewer = (uint32_t)m->partition_cnt < d->partition_count && d->read_count != 0;
-    if (!lasts(w, &d->fewer_ms, fewer) && fewer) return; /* it is asked again soon */
-    d->fewer_ms = 0;
     d->missing = false;
     if (d->partition_count == 0) { /* it is new, or back */
         say(w, d->topic, "");
         w->ids_ms = 0;
         probe_hurry(w->probe);
     }
-    d->partition_count = (uint32_t)m->partition_cnt;
+    /* Fewer partitions mean a stale answer or another topic. If there are ids, they tell which. */
+    bool fewer = (uint32_t)m->partition_cnt < d->read_count;
+    bool sure = lasts(w, &d->fewer_ms, fewer) && !d->topic->has_id;
+    d->partition_count = fewer && !sure ? d->read_count : (uint32_t)m->partition_cnt;
 }
 
 /* Adds a partition of @m for each broker that has none in @list yet. */
@@ -296,7 +296,7 @@ static void compare_logs(struct watch *w)
         doubt(w, watched_of(w, t->name), "an old record is no longer what it was");
 }
 
-/* A topic never loses partitions, so one with fewer is another topic. Without its new id, its
+/* A topic never loses partitions, so one with fewer is another topic. Without an id, its
  * count alone could give it an epoch that an earlier log had. */
 static void follow_partitions(struct watch *w, struct watched *d)
 {
