@@ -241,6 +241,16 @@ static inline void peer_end(struct peer *p)
         }                                                                     \
     } while (0)
 
+static inline struct store_position peer_position(struct peer *p, const char *channel)
+{
+    struct dun_slice name = dun_slice_str(channel);
+    uint32_t group = PEER_GROUPS + store_group_of(name, KAFKA_FEED_GROUPS);
+    peer_guard_begin(p, group);
+    struct store_position pos = store_position(kafka_store(p->kafka), group, name);
+    peer_guard_end(p, group);
+    return pos;
+}
+
 static inline struct kafka_place peer_place(struct peer *p, const char *channel)
 {
     struct kafka_place place;

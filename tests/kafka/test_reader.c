@@ -415,6 +415,8 @@ static void more_partitions_are_a_new_epoch(void **state)
         struct kafka_place place = peer_place(p, channel);
         for (uint32_t i = 200; i < 300; i++)
             if (p->got[i].key == key) assert_int_equal(p->got[i].epoch, place.epoch);
+        bool moved = place.epoch != p->got[100].epoch; /* all old records are in partition 0 */
+        assert_int_equal(peer_position(p, channel).moved_seq != 0, moved);
     }
     /* A new topic with as many partitions as at first does not get the first epoch again. */
     broker_delete_topic(&broker, topic);
