@@ -22,13 +22,10 @@ static uint32_t other_than(struct sim *s, uint32_t voter)
     return (voter + pick(s, 1, s->o.voters - 1)) % s->o.voters;
 }
 
-/* Cuts the voters in the set @side off from the rest, or joins them again. */
 static void split(struct sim *s, uint32_t side, bool on)
 {
     SIM_TRACE(s, "LIVES voters 0x%x are %s", side, on ? "cut off" : "joined");
-    for (uint32_t i = 0; i < s->o.voters; i++)
-        for (uint32_t j = 0; j < s->o.voters; j++)
-            if ((side >> i & 1) != (side >> j & 1)) sim_net_cut(s, i, j, -1, on);
+    sim_net_split(s, side, on);
 }
 
 /* Waits for a while. true: every voter has its memory. */

@@ -154,6 +154,13 @@ void sim_net_cut(struct sim *s, uint32_t from, uint32_t to, int plane, bool on)
     }
 }
 
+void sim_net_split(struct sim *s, uint32_t side, bool on)
+{
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        for (uint32_t j = 0; j < s->o.voters; j++)
+            if ((side >> i & 1) != (side >> j & 1)) sim_net_cut(s, i, j, -1, on);
+}
+
 void sim_net_clear(struct sim *s)
 {
     for (uint32_t i = 0; i < SIM_PEERS_MAX; i++)
