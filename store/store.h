@@ -131,9 +131,9 @@ struct store_position {
     uint64_t first_seq; /* the log is complete from here on: a reader that has seen first_seq - 1
                          * misses nothing; seq + 1 when no message is retained */
     bool evicted;       /* the newest missing one went by memory pressure, not age or count */
-    /* Of the message with which a feed's channel last moved to this epoch; 0: it never did, or that
-     * was forgotten. A reader below it has missed messages in another log of the source. The store
-     * may know a move, and so the epoch, though it has forgotten the channel's seq. */
+    /* A feed's channel came to this epoch from another partition with the message of this seq. A
+     * reader below it has missed messages there. 0: no move is known. The store may know a move,
+     * and so the epoch, though it has forgotten the channel's seq. */
     uint64_t moved_seq;
 };
 
