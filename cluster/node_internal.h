@@ -73,6 +73,13 @@ struct node_queue {
     struct vsr_view view; /* in which they were last sent; in another view all are sent again */
 };
 
+/* What a peer gossips about itself beside its addresses. */
+struct node_state {
+    uint64_t features;   /* enum wire_feature: the formats that it reads */
+    bool ready;          /* as node_status.ready */
+    uint64_t namespaces; /* hash of its namespaces; 0: not known */
+};
+
 struct node_packet_slot {
     enum node_plane plane;
     char addr[DUN_ADDR_MAX + 1];
@@ -85,6 +92,7 @@ struct node {
     char name[DUN_NAME_MAX + 1];
     struct node_voter voters[DUN_VOTERS_MAX]; /* by slot; see roster.h */
     bool is_voter;
+    struct node_state state;
     struct vsr_shared shared;
     struct vsr **groups; /* [group_count] when a voter */
     struct node_queue *queues;
@@ -157,8 +165,11 @@ void node_peer_flush_all(struct node *n);
 struct node_meta { /* borrowed */
     struct dun_slice replication, client, version, voters;
     uint64_t cluster_hash;
+    bool extended; /* false: an older release, which sends none of the fields below */
+    struct node_state state;
 };
 void node_meta_write(const struct node *n, struct dun_buf *out);
+void node_meta_announce(struct node *n);                          /* gossips a change of n->state */
 bool node_meta_read(struct dun_slice bytes, struct node_meta *m); /* false: another version */
 
 /* node_members.c */

@@ -7,9 +7,11 @@
 
 enum {
     META_VERSION = 1,
-    /* What is left of the metadata: version, two addresses, software version, hash, lengths. */
+    /* What is left of the metadata: version, two addresses, software version, hash, lengths,
+     * and struct node_state. */
+    META_STATE_MAX = 2 * (1 + (int)sizeof(uint64_t)) + 1,
     META_VOTERS_MAX = DUN_META_MAX - (1 + 2 * (2 + DUN_ADDR_MAX) + 2 + DUN_NAME_MAX + 1 +
-                                      (int)sizeof(uint64_t) + 2)
+                                      (int)sizeof(uint64_t) + 2 + META_STATE_MAX)
 };
 
 void node_meta_write(const struct node *n, struct dun_buf *out)
@@ -32,6 +34,19 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
     mp_write_bytes(out, dun_slice_str(n->config.version));
     mp_write_uint(out, n->shared.roster.hash);
     mp_write_bytes(out, dun_slice(voters, len));
+    /* A reader ignores what follows the fields that it knows, so new ones go last. */
+    mp_write_uint(out, n->state.features);
+    mp_write_bool(out, n->state.ready);
+    mp_write_uint(out, n->state.namespaces);
+}
+
+void node_meta_announce(struct node *n)
+{
+    const struct swim_out *so;
+    n->scratch.len = 0;
+    node_meta_write(n, &n->scratch);
+    swim_set_self(n->swim, n->shared.now_ms, n->config.gossip_addr, dun_buf_view(&n->scratch), &so);
+    node_members_swim(n, so);
 }
 
 bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
@@ -43,6 +58,13 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
     m->version = mp_read_bytes(&r, DUN_NAME_MAX);
     m->cluster_hash = mp_read_uint(&r);
     m->voters = mp_read_bytes(&r, DUN_META_MAX);
+    m->extended = mp_ok(&r) && !mp_at_end(&r);
+    m->state = (struct node_state){0};
+    if (m->extended) {
+        m->state.features = mp_read_uint(&r);
+        m->state.ready = mp_read_bool(&r);
+        m->state.namespaces = mp_read_uint(&r);
+    }
     return mp_ok(&r);
 }
 

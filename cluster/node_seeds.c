@@ -13,10 +13,7 @@ dun_err node_seeds(struct node *n, const struct node_event *ev)
     n->config.gossip_addr = ev->seeds.gossip_addr;
     n->config.replication_addr = ev->seeds.replication_addr;
     n->config.client_addr = ev->seeds.client_addr;
-    n->scratch.len = 0;
-    node_meta_write(n, &n->scratch);
-    swim_set_self(n->swim, ev->now_ms, ev->seeds.gossip_addr, dun_buf_view(&n->scratch), &so);
-    node_members_swim(n, so);
+    node_meta_announce(n);
     dun_err e = swim_set_seeds(n->swim, ev->now_ms, ev->seeds.at, ev->seeds.count, &so);
     if (e == DUN_OK) node_members_swim(n, so);
     return e;

@@ -31,6 +31,10 @@ enum {
 _Static_assert(WIRE_VERSION_OLDEST <= WIRE_VERSION && WIRE_VERSION <= WIRE_VERSION_NEWEST,
                "peers of one release understand each other");
 
+/* Formats that came after release 0.1.0, a bit each. A peer gossips those that it reads, and is sent
+ * no others. */
+enum wire_feature { WIRE_FEATURES = 0 };
+
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The
  * time may be some years ahead. Ids from WIRE_BOOT_MAX (the year 2527) are invalid. */
 enum { WIRE_BOOT_CHANCE_BITS = 12 };
