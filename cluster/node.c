@@ -126,8 +126,9 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     memcpy(n->name, c->name, strlen(c->name) + 1);
     for (uint32_t i = 0; i < c->voter_count; i++)
         n->voters[i].absence = "not_found";
-    n->state.features = WIRE_FEATURES;
     init_groups(n);
+    n->state.features = c->as_first_release ? 0 : WIRE_FEATURES;
+    n->state.agreed = node_features_agreed(n);
     e = init_swim(n);
     if (e != DUN_OK) {
         snprintf(why, why_size, "gossip: %s", dun_err_text(e));

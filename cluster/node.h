@@ -45,6 +45,7 @@ struct node_config {
     uint32_t max_inflight;      /* per group; 0 = DUN_INFLIGHT_MAX */
     uint64_t log_bytes_max;     /* per group; 0 = DUN_LOG_BYTES_MAX */
     uint64_t submit_timeout_ms; /* 0 = 5000 */
+    bool as_first_release;      /* for tests: use only the formats of release 0.1.0 */
     const struct dun_log *log;
 };
 

@@ -42,7 +42,9 @@ struct node_voter {
     uint64_t hello_ms;
     uint64_t lost_ms; /* when the link last broke */
     bool hello_due, link_lost, suspect;
-    const char *absence; /* why it is missing, if it is: see struct node_missing */
+    bool features_known;
+    uint64_t features, agreed; /* as in struct node_state, from its last gossip */
+    const char *absence;       /* why it is missing, if it is: see struct node_missing */
     struct dun_log_throttle warned;
     /* Its wall clock less ours. A packet's delay makes the difference smaller, so the largest value
      * in NODE_SKEW_MS is nearest to the truth. These are the values of the present span and the
@@ -76,6 +78,7 @@ struct node_queue {
 /* What a peer gossips about itself beside its addresses. */
 struct node_state {
     uint64_t features;   /* enum wire_feature: the formats that it reads */
+    uint64_t agreed;     /* the features that all voters have, as far as it knows */
     bool ready;          /* as node_status.ready */
     uint64_t namespaces; /* hash of its namespaces; 0: not known */
 };
@@ -171,6 +174,15 @@ struct node_meta { /* borrowed */
 void node_meta_write(const struct node *n, struct dun_buf *out);
 void node_meta_announce(struct node *n);                          /* gossips a change of n->state */
 bool node_meta_read(struct dun_slice bytes, struct node_meta *m); /* false: another version */
+
+/* node_features.c */
+/* Does every voter read the format @feature? Only then may an operation use it. */
+static inline bool node_all_have(const struct node *n, enum wire_feature feature)
+{
+    return (n->state.agreed & feature) == feature;
+}
+void node_features_learn(struct node *n, uint32_t voter, const struct node_state *state);
+uint64_t node_features_agreed(const struct node *n); /* the value for node_state.agreed */
 
 /* node_members.c */
 void node_members_swim(struct node *n, const struct swim_out *so); /* carries out a step of SWIM */

@@ -28,6 +28,7 @@ static void learn_member(struct node *n, const struct swim_member *m)
     p->addr[meta.replication.len] = '\0';
     p->absence = meta.cluster_hash == n->shared.roster.hash ? "no_replication" : "other_voters";
     p->hello_due = true;
+    node_features_learn(n, i, &meta.state);
     node_peer_boot(n, i, m->boot);
 }
 
@@ -92,5 +93,10 @@ void node_members_swim(struct node *n, const struct swim_out *so)
                         so->packets[i].bytes, dun_slice("", 0));
     for (uint32_t i = 0; i < so->event_count; i++)
         swim_event(n, so->events[i].type, &so->events[i].member);
-    if (so->event_count != 0) n->outnumbered = outnumbered(n);
+    if (so->event_count == 0) return;
+    n->outnumbered = outnumbered(n);
+    uint64_t agreed = node_features_agreed(n);
+    if (agreed == n->state.agreed) return;
+    n->state.agreed = agreed;
+    node_meta_announce(n);
 }

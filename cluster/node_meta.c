@@ -9,7 +9,7 @@ enum {
     META_VERSION = 1,
     /* What is left of the metadata: version, two addresses, software version, hash, lengths,
      * and struct node_state. */
-    META_STATE_MAX = 2 * (1 + (int)sizeof(uint64_t)) + 1,
+    META_STATE_MAX = 3 * (1 + (int)sizeof(uint64_t)) + 1,
     META_VOTERS_MAX = DUN_META_MAX - (1 + 2 * (2 + DUN_ADDR_MAX) + 2 + DUN_NAME_MAX + 1 +
                                       (int)sizeof(uint64_t) + 2 + META_STATE_MAX)
 };
@@ -36,6 +36,7 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
     mp_write_bytes(out, dun_slice(voters, len));
     /* A reader ignores what follows the fields that it knows, so new ones go last. */
     mp_write_uint(out, n->state.features);
+    mp_write_uint(out, n->state.agreed);
     mp_write_bool(out, n->state.ready);
     mp_write_uint(out, n->state.namespaces);
 }
@@ -62,6 +63,7 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
     m->state = (struct node_state){0};
     if (m->extended) {
         m->state.features = mp_read_uint(&r);
+        m->state.agreed = mp_read_uint(&r);
         m->state.ready = mp_read_bool(&r);
         m->state.namespaces = mp_read_uint(&r);
     }
