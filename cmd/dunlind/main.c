@@ -167,6 +167,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
                                .assign_by_ip = strcmp(c->assign, "ip") == 0,
                                .max_per_address = (uint32_t)c->max_per_address,
                                .connects_per_address = (uint32_t)c->connects_per_address,
+                               .connection_limit = (uint32_t)c->connection_limit,
                                .max_per_user = (uint32_t)c->max_per_user,
                                .connects_per_user = (uint32_t)c->connects_per_user,
                                .trusted = c->nets,
@@ -189,6 +190,12 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->commit = DUN_GIT_COMMIT;
     o->compression = c->compression;
     o->insecure = c->insecure;
+    o->anonymous_without_token = c->anonymous_without_token;
+    o->no_anonymous_tokens = c->no_anonymous_tokens;
+    o->single_connection = c->single_connection;
+    o->server_time = c->server_time;
+    o->path_prefix = c->path_prefix;
+    o->channel_limit = (uint32_t)c->channel_limit;
     if (c->personal_channels)
         o->personal_namespace = c->personal_namespace == NULL ? "" : c->personal_namespace;
     o->ping_s = (uint32_t)(c->ping_ms / 1000);
@@ -230,7 +237,8 @@ static dun_err open_link(struct app *a, uint64_t boot, char *why, size_t why_siz
 static bool has_no_secrets(const struct config *c)
 {
     return !c->insecure && c->token_key_count == 0 && c->jwks_url == NULL && c->api_key == NULL &&
-           c->api_keys.count == 0 && c->backend.urls[BACKEND_CONNECT] == NULL;
+           c->api_keys.count == 0 && !c->anonymous_without_token &&
+           c->backend.urls[BACKEND_CONNECT] == NULL;
 }
 
 static void warn_no_secrets(const struct app *a, const struct config *c)

@@ -2,6 +2,7 @@
  * each. Claim: what is accepted keeps the limits that the publish path relies on. */
 #include "tests/fuzz/fuzz.h"
 #include "transport/centrifuge/api.h"
+#include "transport/centrifuge/api_lines.h"
 #include "transport/centrifuge/verdict.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
@@ -75,6 +76,25 @@ static void about_clients(struct dun_slice body)
     dun_buf_deinit(&scratch);
 }
 
+static void lines(struct dun_slice body)
+{
+    struct dun_buf commands = {0};
+    struct api_refusal why = {0};
+    struct api_line line;
+    struct json_iter it;
+    struct json_member m;
+    dun_err e = api_lines_decode(body, &commands, &why);
+    if (e == DUN_OK) {
+        DUN_ASSERT(json_check_reply(dun_buf_view(&commands)) == DUN_OK);
+        DUN_ASSERT(json_array(dun_buf_view(&commands), &it) == DUN_OK);
+        while (json_next_item(&it, &m))
+            DUN_ASSERT(api_line_read(m.value, &line) == NULL);
+    } else {
+        refused(e, &why);
+    }
+    dun_buf_deinit(&commands);
+}
+
 static void verdict(struct dun_slice body, bool grants)
 {
     struct dun_buf scratch = {0};
@@ -103,6 +123,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     broadcast(body);
     about_clients(body);
+    lines(body);
     verdict(body, true);
     verdict(body, false);
 

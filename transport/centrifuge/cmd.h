@@ -127,6 +127,7 @@ struct cmd_connect_result {
     struct dun_slice subs;          /* what write_sub of the codec wrote */
     struct dun_slice data;          /* raw JSON; empty = none */
     struct dun_slice session, node; /* see struct cmd_post; empty = the client does not post */
+    uint64_t time_ms;               /* the peer's wall clock; 0 = not told */
 };
 
 struct cmd_refresh_result {

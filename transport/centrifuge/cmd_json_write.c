@@ -134,6 +134,7 @@ static void write_connect_result(struct dun_buf *b, const struct cmd_connect_res
     json_obj_bool(&o, "pong", r->pong);
     json_obj_text(&o, "session", r->session);
     json_obj_text(&o, "node", r->node);
+    json_obj_u64(&o, "time", r->time_ms);
     json_obj_end(&o);
 }
 

@@ -132,6 +132,7 @@ static void write_connect(struct dun_buf *b, const struct cmd_connect_result *r)
     pb_write_bool(b, 8, r->pong);
     pb_write_bytes(b, 9, r->session);
     pb_write_bytes(b, 10, r->node);
+    pb_write_u64(b, 11, r->time_ms);
 }
 
 /* Ours; SDKs skip it. */

@@ -45,11 +45,12 @@ static bool namespace_allows(const struct hub *h, const struct access_request *q
     return rights_may(&user, right, ns, q->channel, subscribed);
 }
 
-static dun_err check_subscribe(const struct access_request *q, const struct hub_namespace *ns)
+static dun_err check_subscribe(const struct hub *h, const struct access_request *q,
+                               const struct hub_namespace *ns)
 {
     if (q->wishes.filter && !ns->allow_tags_filter) return DUN_E_MALFORMED;
     if (is_subscribed(q)) return DUN_E_CONFLICT;
-    bool full = q->session != NULL && q->session->sub_count >= DUN_CLIENT_CHANNELS_MAX;
+    bool full = q->session != NULL && q->session->sub_count >= hub_channel_limit(h->options);
     return full ? DUN_E_FULL : DUN_OK;
 }
 
@@ -149,7 +150,7 @@ dun_err access_decide(const struct hub *h, const struct access_request *q, struc
     const struct hub_namespace *ns = namespace_of(h, q);
     bool subscribe = q->right == RIGHTS_SUBSCRIBE;
     if (ns == NULL) return DUN_E_UNKNOWN;
-    dun_err e = subscribe && q->basis != ACCESS_BY_RENEWAL ? check_subscribe(q, ns) : DUN_OK;
+    dun_err e = subscribe && q->basis != ACCESS_BY_RENEWAL ? check_subscribe(h, q, ns) : DUN_OK;
     if (e == DUN_OK) e = check_basis(h, q, ns);
     if (e != DUN_OK) return e;
     if (q->terms != NULL && access_has_ended(h, q->terms)) return DUN_E_EXPIRED;

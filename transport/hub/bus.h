@@ -20,7 +20,8 @@ struct hub;
     X(BUS_RELAY, 6, 2)   /* hub/relay.c */                                             \
     X(BUS_CENSUS, 7, 4)  /* presence/census.c */                                       \
     X(BUS_RECOUNT, 8, 1) /* presence/census.c */                                       \
-    X(BUS_TOLD, 9, 1)    /* presence/webhook.c */
+    X(BUS_TOLD, 9, 1)    /* presence/webhook.c */                                      \
+    X(BUS_SOLE, 10, 3)   /* presence/sole.c */
 
 enum bus_type {
 #define X(name, number, fields) name = (number),

@@ -142,8 +142,10 @@ struct hub {
     uint64_t unread_bytes;  /* unsent output of blocked sessions */
     uint32_t blocked_count; /* of them */
     uint32_t session_count, client_count;
-    uint32_t client_max; /* further clients are sent to other peers */
-    uint64_t refused;    /* these, and connections that the worker closed to make room */
+    uint32_t client_max;       /* further clients are sent to other peers */
+    uint64_t refused;          /* these, and connections that the worker closed to make room */
+    atomic_uint *peer_clients; /* of all workers; NULL: they have no common limit */
+    uint32_t peer_client_max;
     uint64_t sub_count;
     uint64_t encoded;                 /* times that a message was encoded */
     struct counters counters;         /* any thread may read it */

@@ -12,6 +12,7 @@ enum {
     HUB_KEYS_MAX = 64, /* for tokens; one that is good for several algorithms is several */
     HUB_ORIGINS_MAX = 64,
     HUB_SCOPED_KEYS_MAX = 16,
+    HUB_CHANNEL_LIMIT_MAX = 10000, /* a command looks through the subscriptions of its client */
 };
 
 /* Keys for tokens that are fetched from elsewhere. */
@@ -42,7 +43,7 @@ struct hub_options {
     uint32_t token_key_count;
     struct hub_key_set key_set;           /* they are among token_keys */
     const char *issuer, *audience;        /* that a token must name; NULL: any */
-    const char *origins[HUB_ORIGINS_MAX]; /* "*" = any */
+    const char *origins[HUB_ORIGINS_MAX]; /* a * stands for any text */
     uint32_t origin_count;
     const struct hub_namespace *namespaces;
     uint32_t namespace_count;
@@ -53,10 +54,21 @@ struct hub_options {
     uint32_t stale_s;               /* 0 = 10 */
     uint32_t new_channels;          /* that a client may create in a minute; 0 = the default */
     uint32_t commands_per_second;   /* of one client; 0: any number */
+    uint32_t channel_limit;         /* subscriptions of one client; see hub_channel_limit() */
+    const char *path_prefix;        /* "/a/b": all paths are also served below it; NULL: none */
+    bool anonymous_without_token;   /* a client needs no token to connect */
+    bool no_anonymous_tokens;       /* a connection token has to name a user */
+    bool single_connection;         /* see presence/sole.h */
+    bool server_time;               /* the reply to a connect has the time */
     struct backend_options backend;
     bool census; /* something needs census.h: joins and leaves, or events for the backend */
     /* Counters of quota.c by namespace, for all workers. NULL: namespaces have no limit. */
     atomic_uint_least64_t *begun;
 };
+
+static inline uint32_t hub_channel_limit(const struct hub_options *o)
+{
+    return o->channel_limit != 0 ? o->channel_limit : DUN_CLIENT_CHANNELS_MAX;
+}
 
 #endif

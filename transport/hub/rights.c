@@ -5,7 +5,10 @@
 #include "base/ip.h"
 #include "transport/hub/options.h"
 
+#include <ctype.h>
 #include <sodium.h>
+
+enum { ORIGIN_MAX = 300 /* scheme, host name and port; bounds the work for a pattern */ };
 
 /* Channels that need a subscription token. Only their subscribers may publish or read there. */
 static bool is_private(struct dun_slice channel)
@@ -116,11 +119,34 @@ static bool insecure_origin_ok(struct dun_slice origin, struct dun_slice host)
     return is_loopback(&ip) || dun_slice_eq(page, without_port(host));
 }
 
+static bool origin_matches(const char *pattern, struct dun_slice origin)
+{
+    const char *after_star = NULL;
+    size_t at = 0, star_end = 0; /* the last * stands for the text up to star_end */
+    while (at < origin.len) {
+        if (*pattern == '*') {
+            after_star = ++pattern;
+            star_end = at;
+        } else if (*pattern != '\0' && *pattern == tolower(origin.data[at])) {
+            pattern++;
+            at++;
+        } else if (after_star != NULL) {
+            pattern = after_star;
+            at = ++star_end;
+        } else {
+            return false;
+        }
+    }
+    return pattern[strspn(pattern, "*")] == '\0';
+}
+
 bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, struct dun_slice host)
 {
     if (origin.len == 0) return true;
     for (uint32_t i = 0; i < o->origin_count; i++)
-        if (strcmp(o->origins[i], "*") == 0 || dun_slice_is(origin, o->origins[i])) return true;
+        if (strcmp(o->origins[i], "*") == 0 ||
+            (origin.len <= ORIGIN_MAX && origin_matches(o->origins[i], origin)))
+            return true;
     if (o->insecure) return insecure_origin_ok(origin, host);
     /* A page served by this very address. */
     return host.len > 0 && dun_slice_eq(authority_of(origin), host);

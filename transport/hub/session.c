@@ -398,9 +398,10 @@ static void give_user_share(struct session *s)
 
 void session_settle(struct session *s)
 {
-    DUN_ASSERT(!s->settled && !hub_full(s->hub));
+    DUN_ASSERT(!s->settled && s->hub->client_count < s->hub->client_max);
     s->settled = true;
     s->hub->client_count++; /* session_deinit counts it out */
+    if (s->hub->peer_clients != NULL) atomic_fetch_add(s->hub->peer_clients, 1);
     if (s->hub->hooks.session_settled != NULL) s->hub->hooks.session_settled(s);
 }
 
@@ -426,6 +427,7 @@ void session_deinit(struct session *s)
     give_user_share(s);
     cancel_backend(s);
     if (s->settled) h->client_count--;
+    if (s->settled && h->peer_clients != NULL) atomic_fetch_sub(h->peer_clients, 1);
     while (sub_first(s) !=
            NULL) /* before the protocol's state: it identifies the client that leaves */
         sub_destroy(sub_first(s));

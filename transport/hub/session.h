@@ -82,7 +82,7 @@ struct session {
     uint16_t pending_count;
     uint16_t waiting;  /* questions that wait for a barrier */
     uint16_t deferred; /* commands that the feature behind the hooks will answer later */
-    uint8_t sub_count;
+    uint16_t sub_count;
     uint8_t inputs; /* reads so far that completed a request or a frame, at most 255 */
     uint8_t phase;
     uint8_t refused_tokens;
@@ -96,7 +96,6 @@ struct session {
     bool certified : 1; /* the client has shown a certificate that this peer trusts */
     bool settled : 1;   /* accepted as a client, with a token or without need of one */
 };
-_Static_assert(DUN_CLIENT_CHANNELS_MAX <= UINT8_MAX, "sub_count is a byte");
 
 extern const struct session_extra session_no_extra;
 
@@ -187,10 +186,12 @@ static inline bool session_unread(const struct session *s)
 {
     return s->hub->replies.len + s->out_bytes + s->out_saved > session_out_room(s, SESSION_OUT_MAX);
 }
-/* Has the worker reached its limit of clients? */
+/* Has the worker or the peer reached its limit of clients? Workers that ask at the same moment may
+ * each take the peer's last place. */
 static inline bool hub_full(const struct hub *h)
 {
-    return h->client_count >= h->client_max;
+    return h->client_count >= h->client_max ||
+           (h->peer_clients != NULL && atomic_load(h->peer_clients) >= h->peer_client_max);
 }
 /* Counts a wrong key or token of the client in COUNTER_BAD_KEYS or COUNTER_BAD_TOKENS. */
 static inline void session_bad_secret(struct session *s, enum counter which)

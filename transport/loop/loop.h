@@ -36,6 +36,7 @@ struct loop_config {
     uint32_t max_per_address;      /* connections; 0: half of the peer's, but no more than
                                     * ADDR_CONNS_AUTO_MAX */
     uint32_t connects_per_address; /* a second; 0: ADDR_RATE_DEFAULT */
+    uint32_t connection_limit;     /* clients of this peer; 0: as many as open files allow */
     uint32_t max_per_user, connects_per_user; /* likewise for a user; 0: any number */
     const struct addr_net *trusted;           /* addresses without limits; must outlive the loop */
     uint32_t trusted_count;

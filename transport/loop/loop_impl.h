@@ -25,6 +25,7 @@ struct loop {
     atomic_ullong bad_keys, bad_tokens;
     char client_addr[DUN_ADDR_MAX + 1], admin_addr[DUN_ADDR_MAX + 1];
     uint64_t clients_max; /* of all workers */
+    atomic_uint clients;  /* likewise; counted only for config.connection_limit */
     struct process process;
     bool started;
     atomic_bool readable; /* the logs may be shown; changed before anything makes them unfit */

@@ -421,6 +421,8 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     uint32_t for_guests = conn_max / GUESTS_SHARE;
     w->hub.client_max =
         conn_max - (for_guests > WORKER_GUESTS_MIN ? for_guests : WORKER_GUESTS_MIN);
+    w->hub.peer_client_max = lc->connection_limit;
+    if (lc->connection_limit != 0) w->hub.peer_clients = &l->clients;
     w->conns.uv = &w->uv;
     w->conns.hub = &w->hub;
     w->conns.quota = &l->addrs;

@@ -8,6 +8,7 @@
 #include "transport/presence/join.h"
 #include "transport/presence/member.h"
 #include "transport/presence/query.h"
+#include "transport/presence/sole.h"
 #include "transport/presence/state.h"
 #include "transport/presence/webhook.h"
 
@@ -67,6 +68,7 @@ static void on_session_watched(struct session *s)
 {
     char id[HUB_CLIENT_ID_MAX];
     struct hub_client who;
+    sole_connected(s);
     if (!s->hub->options->backend.disconnect_events) return;
     s->proto->identify(s, id, &who);
     keep_fact(s->hub, s, census_add(s->hub, CENSUS_CLIENT, dun_slice("", 0), &who));
@@ -82,20 +84,23 @@ static void on_session_unmuted(struct session *s)
 static void on_session_closed(struct session *s)
 {
     query_forget(s);
+    sole_forget(s);
     client_index_remove(s);
     end_fact(s->hub, s);
 }
 
 static bool on_flush(struct hub *h)
 {
+    bool newcomers_wait = sole_flush(h);
     member_announce_joins(h);
     bool queries_wait = query_begin(h);
-    return census_flush(h) || queries_wait;
+    return census_flush(h) || queries_wait || newcomers_wait;
 }
 
 static void on_tick(struct hub *h)
 {
     query_tick(h);
+    sole_tick(h);
     census_tick(h);
 }
 
@@ -109,6 +114,7 @@ static void on_deinit(struct hub *h)
     dun_map_deinit(&p->members);
     dun_map_deinit(&p->freshness);
     dun_map_deinit(&p->facts);
+    dun_map_deinit(&p->newcomers);
     dun_free(p);
     h->hooks_ctx = NULL;
 }
@@ -136,4 +142,5 @@ void presence_attach(struct hub *h)
     bus_listen(h, BUS_CENSUS, census_heard);
     bus_listen(h, BUS_RECOUNT, census_recount);
     bus_listen(h, BUS_TOLD, webhook_heard);
+    bus_listen(h, BUS_SOLE, sole_heard);
 }

@@ -19,6 +19,8 @@ struct presence {
     struct dun_map freshness; /* side table of subscriptions; see freshness.c */
     size_t held_push_bytes;   /* of all subscriptions; see freshness_hold() */
     struct dun_map facts;     /* side table of channels and sessions that are in the census */
+    struct dun_map newcomers; /* side table of sessions; see sole.c */
+    struct dun_list sole_unannounced, sole_recent;
 };
 
 static inline struct presence *presence_of(const struct hub *h)

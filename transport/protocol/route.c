@@ -11,8 +11,8 @@
 
 static void route_api(struct session *s, const struct http_request *req, struct dun_slice rest)
 {
-    struct dun_slice method;
-    if (!http_next_segment(&rest, &method) || rest.len > 0) {
+    struct dun_slice method = dun_slice("", 0);
+    if (rest.len > 0 && (!http_next_segment(&rest, &method) || rest.len > 0 || method.len == 0)) {
         proto_http_text(s, 404, "use /api/{method}\n", NULL);
     } else if (dun_slice_is(method, "openapi.json") && dun_slice_is(req->method, "GET")) {
         proto_api_describe(s);
@@ -38,7 +38,7 @@ static bool admit_operator(struct session *s, const struct http_request *req)
     return false;
 }
 
-static void route(struct session *s, const struct http_request *req)
+static void route_plain(struct session *s, const struct http_request *req)
 {
     struct dun_slice rest = req->path, first;
     if (!(proto_admin_is_allowed(s, req) ? admit_operator(s, req) : proto_http_cors(s, req)))
@@ -51,7 +51,7 @@ static void route(struct session *s, const struct http_request *req)
         centrifuge_http_emulation(s, req);
     } else if (dun_slice_is(first, "events") || dun_slice_is(first, "poll")) {
         events_request(s, req, rest, dun_slice_is(first, "poll"));
-    } else if (dun_slice_is(first, "api") && rest.len > 0) {
+    } else if (dun_slice_is(first, "api")) {
         route_api(s, req, rest);
     } else if (!dun_slice_is(req->method, "GET") && !req->head_only) {
         proto_http_text(s, 405, "", "Allow: GET, HEAD\r\n");
@@ -61,6 +61,33 @@ static void route(struct session *s, const struct http_request *req)
     } else {
         proto_admin_request(s, req);
     }
+}
+
+/* A prefix may itself begin like one of our paths, so it counts only before one of these. */
+static bool is_route(struct dun_slice path)
+{
+    static const char *const firsts[] = {"connection", "emulation", "events", "poll", "api"};
+    struct dun_slice rest = path, first;
+    if (proto_admin_is_health(path) || dun_slice_is(path, "/metrics") || dun_slice_is(path, "/"))
+        return true;
+    if (path.len == 0 || path.data[0] != '/' || !http_next_segment(&rest, &first)) return false;
+    for (size_t i = 0; i < DUN_COUNT(firsts); i++)
+        if (dun_slice_is(first, firsts[i])) return true;
+    return false;
+}
+
+static void route(struct session *s, const struct http_request *req)
+{
+    const char *prefix = s->hub->options->path_prefix;
+    size_t len = prefix == NULL ? 0 : strlen(prefix);
+    if (len == 0 || req->path.len <= len || memcmp(req->path.data, prefix, len) != 0 ||
+        !is_route(dun_slice(req->path.data + len, req->path.len - len))) {
+        route_plain(s, req);
+        return;
+    }
+    struct http_request below = *req;
+    below.path = dun_slice(req->path.data + len, req->path.len - len);
+    route_plain(s, &below);
 }
 
 static void route_admin(struct session *s, const struct http_request *req)

@@ -218,10 +218,11 @@ static dun_err check_origin(const struct setting *s, const char *item)
     if (strcmp(item, "*") == 0 || strcmp(item, "null") == 0 || strcmp(item, "file://") == 0)
         return DUN_OK;
     if (config_parse_origin(item, sent) != DUN_OK)
-        return bad(
-            s, item,
-            "is no origin; write SCHEME://HOST[:PORT] for each host, or \"*\" alone for any");
+        return bad(s, item,
+                   "is no origin; write SCHEME://HOST[:PORT], in which * stands for any text");
     if (strcmp(item, sent) == 0) return DUN_OK;
+    if (item[0] == '*' && strcmp(item, strstr(sent, "://") + 3) == 0)
+        return DUN_OK; /* any scheme */
     snprintf(want, sizeof want, "is not what browsers send; write \"%s\"", sent);
     return bad(s, item, want);
 }

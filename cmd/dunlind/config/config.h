@@ -29,7 +29,7 @@ enum {
     CONFIG_WORKERS_MAX = 64,
     CONFIG_SECRET_MIN = 16,       /* bytes; shorter ones can be guessed */
     CONFIG_SECRET_MAX = 64 << 10, /* bytes of a secret's file, or of a key in PEM */
-    CONFIG_SETTINGS_MAX = 80,     /* keys, and options of a namespace */
+    CONFIG_SETTINGS_MAX = 112,    /* keys, and options of a namespace */
     CONFIG_FAULTS_MAX = 50        /* lines; a file of another program would cause thousands */
 };
 
@@ -109,10 +109,13 @@ struct config {
     char *client_proxied; /* client.proxy_protocol; NULL = none */
     bool insecure;
     bool compression;
-    bool personal_channels;
-    char *personal_namespace;  /* NULL: the default one */
-    char *assign;              /* client.assign: "ip" or "ip_port" */
-    uint64_t ping_ms, pong_ms; /* whole seconds when finished; pong 0 = not given */
+    bool anonymous_without_token, no_anonymous_tokens, server_time;
+    bool personal_channels, single_connection;
+    char *path_prefix;                        /* NULL = none */
+    uint64_t connection_limit, channel_limit; /* connection_limit 0 = none */
+    char *personal_namespace;                 /* NULL: the default one */
+    char *assign;                             /* client.assign: "ip" or "ip_port" */
+    uint64_t ping_ms, pong_ms;                /* whole seconds when finished; pong 0 = not given */
     uint64_t max_per_address, connects_per_address;                /* max_per_address 0 = auto */
     uint64_t max_per_user, connects_per_user, commands_per_second; /* 0 = no limit */
     uint64_t new_channels; /* a minute for each client; 0 = the default */

@@ -120,9 +120,27 @@ static void check_personal(struct config *c)
     bool found = !c->personal_channels;
     for (uint32_t i = 0; i < c->namespace_count; i++)
         found = found || strcmp(c->namespaces[i].store.name, name) == 0;
+    if (c->single_connection && !c->personal_channels) {
+        const char *single = "client.subscribe_to_user_personal_channel.single_connection";
+        config_fault(c, config_source_of(c, single),
+                     "%s: works only with `enabled: true` beside it; add that", single);
+    }
     if (!found)
         config_fault(c, config_source_of(c, key),
                      "%s: there is no namespace \"%s\"; add it to namespaces", key, name);
+}
+
+static void check_path_prefix(struct config *c)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~/";
+    const char *path = c->path_prefix;
+    if (path == NULL) return;
+    size_t len = strlen(path);
+    if (path[0] == '/' && path[len - 1] != '/' && strspn(path, allowed) == len) return;
+    config_fault(c, config_source_of(c, "client.path_prefix"),
+                 "client.path_prefix: write a path like /realtime: a slash first and none last, "
+                 "and only letters, digits and -._~ between slashes");
 }
 
 /* These options need a history, and a history needs both its size and its age. */
@@ -185,6 +203,7 @@ void config_finish(struct config *c)
     (void)config_namespace(c, "", (struct config_source){0});
     config_finish_kafka(c);
     check_personal(c);
+    check_path_prefix(c);
     for (uint32_t i = 0; i < c->namespace_count; i++)
         check_history(c, i);
     /* Without a key peers may talk over loopback only. */

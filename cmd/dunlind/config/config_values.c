@@ -154,7 +154,7 @@ static bool copy_host(const char *host, size_t len, const char *usual_port, char
     for (size_t i = 0; i < len; i++) {
         char ch = host[i];
         if (ch >= 'A' && ch <= 'Z') ch = (char)(ch + 32);
-        if (strchr("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]", ch) == NULL) return false;
+        if (strchr("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]*", ch) == NULL) return false;
         out[i] = ch;
     }
     out[len] = '\0';
@@ -176,7 +176,7 @@ dun_err config_parse_origin(const char *text, char out[CONFIG_ORIGIN_MAX + 1])
     for (size_t i = 0; i < n; i++) {
         char ch = scheme[i];
         if (ch >= 'A' && ch <= 'Z') ch = (char)(ch + 32);
-        if (strchr("abcdefghijklmnopqrstuvwxyz0123456789+-.", ch) == NULL) return DUN_E_CONFIG;
+        if (strchr("abcdefghijklmnopqrstuvwxyz0123456789+-.*", ch) == NULL) return DUN_E_CONFIG;
         out[i] = ch;
     }
     memcpy(out + n, "://", 4);

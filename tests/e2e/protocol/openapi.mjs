@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
 import { pick } from '../lib/env.mjs';
-import { api, request } from '../lib/http.mjs';
+import { request } from '../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 
@@ -15,11 +15,12 @@ const { peers: [peer] } = await startCluster({ peers: 1, extra: ['--set', `api.k
 const url = `${peer.url}/api/openapi.json`;
 
 story('it has every method, each with an example that works', async () => {
-  const operations = Object.values((await request(url)).json().paths).map(({ post }) => post);
+  const operations = Object.entries((await request(url)).json().paths).map(([path, { post }]) => ({ path, ...post }));
   const table = readFileSync(here('../../../transport/protocol/api/api_method.c'), 'utf8').matchAll(/\{"(\w+)", \1,/g);
-  assert.deepEqual(operations.map(({ operationId }) => operationId).sort(), ['batch', ...[...table].map(([, name]) => name)].sort());
-  for (const { operationId, requestBody } of operations) {
-    const res = await api(peer, operationId, requestBody.content['application/json'].example, { headers: { 'X-API-Key': KEY } });
+  assert.deepEqual(operations.map(({ operationId }) => operationId).sort(), ['batch', 'commands', ...[...table].map(([, name]) => name)].sort());
+  for (const { path, operationId, requestBody } of operations) {
+    const body = JSON.stringify(requestBody.content['application/json'].example);
+    const res = await request(peer.url + path, { method: 'POST', body, headers: { 'X-API-Key': KEY } });
     assert.equal(res.json().error?.code, operationId === 'voters_forget' ? 107 : undefined, operationId);
   }
 });

@@ -3,6 +3,7 @@
 #include "transport/protocol/api/api.h"
 
 #include "base/assert.h"
+#include "transport/centrifuge/api_lines.h"
 #include "transport/codec/json_obj.h"
 #include "transport/hub/options.h"
 #include "transport/hub/rights.h"
@@ -23,21 +24,36 @@ void proto_api_describe(struct session *s)
 static void end_batch(struct session *s, struct api_call *call)
 {
     struct dun_buf *b = api_call_body(s);
-    struct json_obj o = json_obj_begin(b);
-    struct json_arr replies = json_obj_array(&o, "replies");
+    if (!call->lines) dun_buf_str(b, "{\"replies\":[");
     dun_buf_slice(b, dun_buf_view(&call->replies));
-    json_arr_end(&replies);
-    json_obj_end(&o);
+    if (!call->lines) dun_buf_str(b, "]}");
     dun_buf_deinit(&session_extra(s)->backlog);
     call->batch = false;
     api_call_answer(s, 200);
+}
+
+/* The method of @command as the key, and its body as the value. Its form was checked before. */
+static struct json_member read_command(struct api_call *call, struct dun_slice command)
+{
+    struct json_iter members;
+    struct json_member m;
+    struct api_line line;
+    if (!call->lines) {
+        bool ok = json_object(command, &members) == DUN_OK && json_next_member(&members, &m);
+        DUN_ASSERT(ok);
+        return m;
+    }
+    const char *wrong = api_line_read(command, &line);
+    DUN_ASSERT(wrong == NULL);
+    call->line_id = line.id;
+    return (struct json_member){.key = dun_slice_str(line.method == NULL ? "" : line.method),
+                                .value = line.params};
 }
 
 /* One after the other, so that they take effect in their order. */
 static void run_batch(struct session *s)
 {
     struct api_call *call = api_call(s);
-    struct json_iter command;
     struct json_member m;
     while (call->running == NULL && !session_must_yield(s)) {
         if (!json_next_item(&call->commands, &m)) {
@@ -45,8 +61,7 @@ static void run_batch(struct session *s)
             return;
         }
         size_t replies_len = call->replies.len;
-        bool ok = json_object(m.value, &command) == DUN_OK && json_next_member(&command, &m);
-        DUN_ASSERT(ok); /* api_decode_batch() has looked */
+        m = read_command(call, m.value);
         if (call->replies.len <= REPLIES_MAX) {
             api_method_run(s, m.key, m.value);
         } else {
@@ -61,7 +76,10 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
 {
     struct dun_slice commands;
     struct api_refusal why;
-    dun_err e = api_decode_batch(body, session_buffer_empty(&s->hub->scratch), &commands, &why);
+    struct dun_buf *scratch = session_buffer_empty(&s->hub->scratch);
+    dun_err e = call->lines ? api_lines_decode(body, scratch, &why)
+                            : api_decode_batch(body, scratch, &commands, &why);
+    if (call->lines) commands = dun_buf_view(scratch);
     if (e != DUN_OK) {
         api_call_refuse(s, e, &why);
         return;
@@ -110,7 +128,7 @@ static uint32_t scopes_of(struct session *s, const struct http_request *req)
 void proto_api_request(struct session *s, const struct http_request *req, struct dun_slice method)
 {
     uint32_t scopes = scopes_of(s, req);
-    bool batch = dun_slice_is(method, "batch");
+    bool batch = dun_slice_is(method, "batch") || method.len == 0;
     if (scopes == 0) {
         session_bad_secret(s, COUNTER_BAD_KEYS);
         proto_http_answer(s, 401, NULL, dun_slice("", 0), NULL);
@@ -126,6 +144,7 @@ void proto_api_request(struct session *s, const struct http_request *req, struct
     if (!req->whole) return; /* called again when the body is complete */
     struct api_call *call = api_call_begin(s);
     call->scopes = scopes;
+    call->lines = method.len == 0;
     call->transport = http_has_token(&req->headers, "X-Centrifugo-Error-Mode", "transport");
     if (batch) {
         begin_batch(s, call, req->body);

@@ -5,7 +5,7 @@
 #include "transport/codec/http.h"
 #include "transport/hub/session.h"
 
-/* A proto_http_handler, but for @method. */
+/* A proto_http_handler, but for @method. It is empty for POST /api, whose body names methods. */
 void proto_api_request(struct session *s, const struct http_request *req, struct dun_slice method);
 /* Answers with its OpenAPI description. */
 void proto_api_describe(struct session *s);

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/centrifuge/api_lines.h"
 
 static void destroy(struct proto_http_call *http)
 {
@@ -35,13 +36,16 @@ struct dun_buf *api_call_body(struct session *s)
 static void add_reply(struct api_call *call, struct dun_slice body)
 {
     struct dun_slice rest = body;
-    if (call->replies.len > 0) dun_buf_byte(&call->replies, ',');
+    if (call->replies.len > 0) dun_buf_byte(&call->replies, call->lines ? '\n' : ',');
+    if (call->lines) {
+        api_line_write(&call->replies, call->line_id, body);
+        return;
+    }
     if (dun_slice_is(dun_slice_take(&rest, ':'), "{\"result\"")) {
         dun_buf_printf(&call->replies, "{\"%s\":", call->running);
         body = rest;
     }
     dun_buf_slice(&call->replies, body);
-    call->running = NULL;
 }
 
 void api_call_answer(struct session *s, int status)
@@ -54,6 +58,7 @@ void api_call_answer(struct session *s, int status)
         return;
     }
     add_reply(call, body);
+    call->running = NULL;
     session_buffer_empty(&s->hub->body);
     proto_http_wait(s, &call->http); /* there is progress, so extend the deadline */
 }

@@ -22,6 +22,8 @@ struct api_call {
     uint32_t count, outstanding;
     /* Of a batch, whose commands are in the session's backlog: */
     bool batch;
+    bool lines;       /* it came in the form of api_lines.h, */
+    uint32_t line_id; /* and this is the id of its current command */
     struct json_iter commands;
     struct dun_buf replies;
 };

@@ -437,8 +437,8 @@ static bool is_hasty(struct session *s, const struct cmd *c)
     if (rate == 0 || c->id == 0 || c->type == CMD_UNSUBSCRIBE || conn->extra->verdict != NULL)
         return false;
     uint64_t each_us = 1000000 / rate;
-    struct dun_rate_limit limit = {.interval_us = each_us,
-                                   .burst_us = (rate + DUN_CLIENT_CHANNELS_MAX) * each_us};
+    struct dun_rate_limit limit = {
+        .interval_us = each_us, .burst_us = (rate + hub_channel_limit(s->hub->options)) * each_us};
     return !dun_rate_take(&centrifuge_extra(conn)->command_rate, limit, now_us);
 }
 
@@ -456,6 +456,7 @@ void centrifuge_cmd_run(struct session *s, const struct cmd *c)
         fail(s, c->id, CMD_ERR_TOO_MANY_REQUESTS);
         return;
     }
+    if (s->sub_count > DUN_CLIENT_CHANNELS_MAX) session_charge(s, s->sub_count); /* sub_find() */
     switch (c->type) {
     case CMD_CONNECT: centrifuge_login_connect(s, c); return;
     case CMD_SUBSCRIBE: on_subscribe(s, c); return;

@@ -22,6 +22,7 @@ void centrifuge_login_accept(struct session *s, uint32_t id)
                            .connect = {.client = self.id,
                                        .version = dun_slice_str(o->version),
                                        .ping_s = o->ping_s,
+                                       .time_ms = o->server_time ? h->wall_ms : 0,
                                        .pong = !conn->framing->codec->one_way,
                                        .data = dun_blob_text(conn->extra->data),
                                        .expires = conn->who.expires_s != 0 && conn->renews}};
@@ -64,8 +65,9 @@ static bool authenticate(struct session *s, const struct cmd *c, struct jwt_clai
         if (v != NULL) *claims = v->grant;
         return v != NULL;
     }
-    if (!o->insecure) centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST);
-    return o->insecure;
+    if (o->insecure || o->anonymous_without_token) return true;
+    centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST);
+    return false;
 }
 
 void centrifuge_login_connect(struct session *s, const struct cmd *c)
@@ -79,6 +81,10 @@ void centrifuge_login_connect(struct session *s, const struct cmd *c)
     }
     centrifuge_backend_keep_emulated(s, &c->connect);
     if (!authenticate(s, c, &claims)) return;
+    if (h->options->no_anonymous_tokens && c->connect.token.len > 0 && claims.sub.len == 0) {
+        centrifuge_conn_close(s, CMD_CLOSE_PERMISSION_DENIED);
+        return;
+    }
     if (access_connection(h, ACCESS_LOGIN, &claims, &conn->who.expires_s) != DUN_OK) {
         centrifuge_conn_fail(s, c->id, CMD_ERR_EXPIRED);
         return;

@@ -175,6 +175,7 @@ bool centrifuge_subs_add(struct session *s, struct dun_slice channel, struct dun
 
 static enum cmd_error create(struct session *s, const struct grants *g)
 {
+    if (g->count > hub_channel_limit(s->hub->options)) return CMD_ERR_LIMIT_EXCEEDED;
     for (uint32_t i = 0; i < g->count; i++)
         if (hub_ns(s->hub, g->at[i].channel) == NULL) return CMD_ERR_UNKNOWN_CHANNEL;
     for (uint32_t i = 0; i < g->count; i++) {

@@ -33,6 +33,8 @@ static bool add_channel(struct session *s, struct dun_slice channel, struct even
     for (uint32_t i = 0; i < w->count; i++)
         if (dun_slice_eq(w->channels[i], channel)) return true;
     if (w->count == EVENTS_CHANNELS_MAX) return refuse(s, 400, "more than 32 channels\n");
+    if (w->count == hub_channel_limit(s->hub->options))
+        return refuse(s, 400, "more channels than client.channel_limit\n");
     w->channels[w->count++] = channel;
     return true;
 }
@@ -159,8 +161,13 @@ static bool check_rights(struct session *s, const struct http_request *req, stru
 {
     struct dun_slice token;
     struct jwt_claims claims = {0};
-    dun_err e = s->hub->options->insecure ? DUN_OK : DUN_E_DENIED;
-    if (token_of(req, scratch, &token)) e = proto_token(s, token, JWT_EITHER, &claims);
+    const struct hub_options *o = s->hub->options;
+    dun_err e = o->insecure || o->anonymous_without_token ? DUN_OK : DUN_E_DENIED;
+    if (token_of(req, scratch, &token)) {
+        e = proto_token(s, token, JWT_EITHER, &claims);
+        if (e == DUN_OK && o->no_anonymous_tokens && claims.sub.len + claims.channel.len == 0)
+            e = DUN_E_DENIED;
+    }
     uint32_t granted = 0;
     if (e == DUN_OK) e = access_connection(s->hub, ACCESS_LOGIN, &claims, &w->expires_s);
     while (e == DUN_OK && granted < w->count && grants(s, &claims, w, granted))
