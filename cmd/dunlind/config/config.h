@@ -207,6 +207,8 @@ void config_size_text(uint64_t bytes, char *out);
 /* Writes the origin in the form that browsers send. If @text differs from it, it never matches.
  * Errors: DUN_E_CONFIG it names no host. */
 dun_err config_parse_origin(const char *text, char out[CONFIG_ORIGIN_MAX + 1]) DUN_MUST_USE;
+/* Could anybody get a host that matches @pattern? So it is unless a * stays below a domain. */
+bool config_origin_is_open(const char *pattern);
 /* The edit distance: letters to add, remove, replace or swap to turn @a into @b. Ignores case, and
  * takes '_' and '.' as equal. At most 3. */
 uint32_t config_distance(const char *a, const char *b);

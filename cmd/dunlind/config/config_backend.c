@@ -68,10 +68,13 @@ void config_backend_check(struct config *c)
     if (b->key != NULL && strpbrk(b->key, "\r\n") != NULL)
         config_fault(c, config_source_of(c, "backend.key"),
                      "backend.key: this secret has a line break; remove it");
-    if (lists(&b->headers, "Cookie") && lists(&c->origins, "*"))
-        config_fault(c, config_source_of(c, "client.allowed_origins"),
-                     "client.allowed_origins: with \"*\", and Cookie in backend.headers, any page "
-                     "could log in as its visitor; name your origins");
+    for (uint32_t i = 0; i < c->origins.count && lists(&b->headers, "Cookie"); i++)
+        if (config_origin_is_open(c->origins.at[i]))
+            config_fault(
+                c, config_source_of(c, "client.allowed_origins"),
+                "client.allowed_origins: with \"%s\", and Cookie in backend.headers, any page "
+                "could log in as its visitor; name your origins",
+                c->origins.at[i]);
     if (b->disconnect_events)
         need_url(c, config_source_of(c, "backend.disconnect_events"), "backend.disconnect_events",
                  BACKEND_EVENTS);

@@ -161,6 +161,19 @@ static bool copy_host(const char *host, size_t len, const char *usual_port, char
     return host[0] != ':' && host[0] != '.';
 }
 
+bool config_origin_is_open(const char *pattern)
+{
+    const char *host = strstr(pattern, "://"), *star = NULL;
+    uint32_t dots = 0; /* after the last star */
+    host = host == NULL ? pattern : host + 3;
+    for (const char *p = host; *p != '\0' && *p != ':'; p++) {
+        if (*p == '*') star = p;
+        dots = *p == '*' ? 0 : dots + (*p == '.');
+    }
+    if (star == NULL || dots >= 2) return false;
+    return strcspn(star, ":") != strlen("*.localhost") || strncmp(star, "*.localhost", 11) != 0;
+}
+
 dun_err config_parse_origin(const char *text, char out[CONFIG_ORIGIN_MAX + 1])
 {
     const char *host = strstr(text, "://"), *scheme = "https";

@@ -30,7 +30,8 @@ async function refused(peer, config, fault) {
 story('a mix that --check forbids, or that locks everybody out, is refused', async () => {
   const cookies = 'backend: {headers: [Cookie]}\n';
   const peer = await start(WITH_KEY + WITH_SECRET + cookies);
-  await refused(peer, `${WITH_KEY}${WITH_SECRET}client: {allowed_origins: ["*"]}\n`, /Cookie in backend\.headers/);
+  for (const any of ['*', 'https://*', 'https://*example.com', 'https://*.com:*'])
+    await refused(peer, `${WITH_KEY}${WITH_SECRET}client: {allowed_origins: ["${any}"]}\n`, /Cookie in backend\.headers/);
   const certified = `api: {key: ${KEY}, client_ca: ${first.cert}}\nclient: {tls: {cert: ${tls.cert}, key: ${tls.key}}}\n`;
   await refused(peer, certified + WITH_SECRET, /api\.client_ca: .* only with TLS/);
   await refused(peer, `${WITH_SECRET}client: {insecure: true}\n`, /the API would refuse all/);
