@@ -253,6 +253,7 @@ static void voters_tick(struct node *n)
     if (due(n, &n->move_ms, NODE_MOVE_TICK_MS)) move_tick(n);
     if (due(n, &n->idle_ms, NODE_IDLE_TICK_MS / NODE_IDLE_PARTS)) idle_tick(n);
     node_submit_tick(n);
+    node_service_tick(n);
 }
 
 static void flush(struct node *n)
@@ -323,6 +324,8 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     dun_err e = swim_recv(n->swim, ev->now_ms, ev->packet.from_name, ev->packet.from_boot,
                           ev->packet.bytes, &so);
     if (e == DUN_OK) node_members_swim(n, so);
+    uint32_t from = roster_find(&n->shared.roster, ev->packet.from_name);
+    if (e == DUN_OK && from < n->shared.roster.count) n->voters[from].gossip_ms = ev->now_ms;
     if (e == DUN_E_MALFORMED) node_peer_foreign(n, ev->packet.from_name);
     return e;
 }
@@ -358,11 +361,20 @@ static void cast(struct node *n, const struct node_event *ev)
     node_drain(n);
 }
 
+/* No step came when the tick was due, so we did not run. */
+static void note_pause(struct node *n, uint64_t now_ms)
+{
+    uint64_t due_ms = n->tick_ms > n->shared.now_ms ? n->tick_ms : n->shared.now_ms;
+    if (n->tick_ms != 0 && now_ms > due_ms + NODE_LATE_MS && rules_own_pause_excuses())
+        pauses_add(&n->shared.pauses, due_ms, now_ms);
+}
+
 dun_err node_step(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(n->shared.applied_count == 0);
     DUN_ASSERT(n->shared.outbox.cut_count == 0);
     DUN_ASSERT(ev->now_ms >= n->shared.now_ms);
+    note_pause(n, ev->now_ms);
     n->shared.now_ms = ev->now_ms;
     n->shared.wall_ms = ev->wall_ms;
     switch (ev->type) {

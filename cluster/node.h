@@ -24,6 +24,7 @@
 
 enum node_plane { NODE_GOSSIP, NODE_REPLICATION };
 
+/* Its strings are borrowed for the life of the node, except the seeds. */
 struct node_config {
     const char *name;
     const char *voters[DUN_VOTERS_MAX]; /* names; any order, the same set on all peers */
@@ -42,6 +43,8 @@ struct node_config {
     /* If a group cannot continue without a silent voter: how long to wait before that voter's
      * memory is declared lost, as by NODE_EV_FORGET. 0: the operator decides. */
     uint64_t loss_timeout_ms;
+    /* How long an unready peer keeps its clients if it cannot tell whether another one is ready. */
+    uint64_t unready_grace_ms;
     uint32_t max_inflight;      /* per group; 0 = DUN_INFLIGHT_MAX */
     uint64_t log_bytes_max;     /* per group; 0 = DUN_LOG_BYTES_MAX */
     uint64_t submit_timeout_ms; /* 0 = 5000 */
@@ -184,8 +187,18 @@ struct node_missing {
     const char *cause;
 };
 
+/* What a peer does for clients. In all but the last it refuses new ones, and publishes. */
+enum node_service {
+    NODE_STARTS,       /* it has not been ready in this life, so nobody may read its logs */
+    NODE_SHEDS,        /* it sends its clients away, because another peer is ready */
+    NODE_SHEDS_SLOWLY, /* likewise, because another one may be */
+    NODE_KEEPS,        /* it keeps them: what its logs hold is committed, but may be old */
+    NODE_SERVES
+};
+
 struct node_status {
-    bool ready; /* may serve clients: a majority hears us, all groups are up to date */
+    bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
+    enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
      * "draining", "cluster_mismatch", "wire_version", "not_a_voter"; "" when ready. A static
      * string. */
@@ -201,9 +214,12 @@ struct node_status {
     uint64_t boot;
     uint32_t voters, voters_heard;
     uint32_t groups, groups_normal, groups_primary;
-    uint32_t pending; /* submits waiting */
+    uint32_t groups_behind;
+    bool lagging[DUN_GROUPS_MAX]; /* these: the log may lack what was committed a moment ago */
+    uint32_t pending;             /* submits waiting */
     uint64_t view_changes, transfers, snapshots_in, snapshots_out;
     uint64_t reforms; /* groups we started again after a majority had lost its memory */
+    uint64_t era_ms;  /* when the newest era of a group began, since 1970; 0: there is none */
     uint64_t ops_committed;
     bool drained; /* DRAIN was asked for and no group has us as primary */
 };

@@ -29,6 +29,9 @@ enum {
     NODE_IDLE_PARTS = 20,
     NODE_DROPS_MAX = 4, /* DROP operations proposed for a group each time */
     NODE_SUBMIT_TIMEOUT_MS = 5000,
+    NODE_BETTER_MS = 1000,       /* unready beside a ready voter for so long, we shed clients */
+    NODE_GOSSIP_FRESH_MS = 2000, /* a voter probes each of the others within this time */
+    NODE_LATE_MS = 30,           /* a step that is later than this ends a pause */
 };
 
 struct node_voter {
@@ -40,7 +43,9 @@ struct node_voter {
     uint64_t echo_ms;            /* by our clock: the newest packet of ours that it has answered */
     uint64_t hears, reaches;     /* bits per voter, as that packet says; see wire_header */
     uint64_t hello_ms;
-    uint64_t lost_ms; /* when the link last broke */
+    uint64_t lost_ms;        /* when the link last broke */
+    uint64_t gossip_ms;      /* its last packet on that plane; 0 = never */
+    bool ready, tells_ready; /* by its gossip; release 0.1.0 does not tell */
     bool hello_due, link_lost, suspect;
     bool features_known;
     uint64_t features, agreed; /* as in struct node_state, from its last gossip */
@@ -112,6 +117,9 @@ struct node {
     uint64_t packet_order; /* of the last one that was written */
     uint64_t forms_logged, reforms_logged;
     bool recovered; /* all groups have been normal once */
+    bool was_ready;
+    enum node_service unready_service; /* what we do when we are not ready */
+    uint64_t better_ms, doubt_ms;      /* since when another voter is ready, or may be; 0 = not */
     bool draining;
     bool outnumbered; /* at least half of the live peers have other voters than we */
 
@@ -160,6 +168,7 @@ uint32_t node_peer_missing(const struct node *n); /* voters that some group wait
 void node_peer_foreign(struct node *n, const char *name); /* its packets have an unknown version */
 void node_peer_link_lost(struct node *n, const char *addr);
 bool node_peer_in_contact(const struct node *n, uint32_t i); /* we hear it, and it hears us */
+bool node_peer_heard(const struct node *n, uint32_t i);      /* by us, or by a voter that we hear */
 void node_peer_refresh(struct node *n);    /* shared->fresh, usable, contact from the clock */
 void node_peer_flush_cuts(struct node *n); /* packets that are large enough to go */
 void node_peer_flush_all(struct node *n);
@@ -186,6 +195,12 @@ uint64_t node_features_agreed(const struct node *n); /* the value for node_state
 
 /* node_members.c */
 void node_members_swim(struct node *n, const struct swim_out *so); /* carries out a step of SWIM */
+
+/* node_status.c */
+bool node_ready(const struct node *n); /* as node_status.ready */
+
+/* node_service.c */
+void node_service_tick(struct node *n);
 
 /* node_seeds.c */
 dun_err node_seeds(struct node *n, const struct node_event *ev) DUN_MUST_USE;

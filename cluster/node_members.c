@@ -27,6 +27,8 @@ static void learn_member(struct node *n, const struct swim_member *m)
     memcpy(p->addr, meta.replication.data, meta.replication.len);
     p->addr[meta.replication.len] = '\0';
     p->absence = meta.cluster_hash == n->shared.roster.hash ? "no_replication" : "other_voters";
+    p->ready = meta.state.ready && meta.cluster_hash == n->shared.roster.hash;
+    p->tells_ready = meta.extended;
     p->hello_due = true;
     node_features_learn(n, i, &meta.state);
     node_peer_boot(n, i, m->boot);
@@ -68,8 +70,8 @@ static void swim_event(struct node *n, enum swim_event_type type, const struct s
     DUN_UNREACHABLE();
 }
 
-/* Peers with different `voters` form two clusters, and each would acknowledge messages that the
- * other never gets. So only the larger side may serve. One misconfigured newcomer stops nobody. */
+/* If we have no majority, is our list of voters the likely cause? With a majority we serve whatever
+ * others say, or any newcomer could stop a cluster. */
 static bool outnumbered(const struct node *n)
 {
     uint32_t ours = 0, others = 0, count = swim_count(n->swim);

@@ -89,9 +89,9 @@ static void forget(struct node *n, uint32_t voter)
     node_peer_boot(n, voter, gone_mark(n, voter));
 }
 
-/* Do we hear voter @i, or does a voter that we hear? */
-static bool still_heard(const struct vsr_shared *shared, uint32_t i)
+bool node_peer_heard(const struct node *n, uint32_t i)
 {
+    const struct vsr_shared *shared = &n->shared;
     DUN_ASSERT(i < shared->roster.count);
     for (uint32_t k = 0; k < shared->roster.count; k++)
         if (shared->fresh[k] && (k == i || (shared->hears[k] >> i & 1) != 0)) return true;
@@ -103,7 +103,7 @@ dun_err node_peer_forget(struct node *n, const char *name)
     uint32_t i = roster_find(&n->shared.roster, name);
     if (!n->is_voter || i == n->shared.roster.count || i == n->shared.roster.self)
         return DUN_E_DENIED;
-    if (still_heard(&n->shared, i)) return DUN_E_CONFLICT;
+    if (node_peer_heard(n, i)) return DUN_E_CONFLICT;
     forget(n, i);
     return DUN_OK;
 }
@@ -128,7 +128,7 @@ void node_peer_forget_missing(struct node *n)
     for (uint32_t i = 0; i < shared->roster.count; i++) {
         struct node_voter *p = &n->voters[i];
         bool missed =
-            (missing >> i & 1) != 0 && heard >= shared->roster.quorum && !still_heard(shared, i);
+            (missing >> i & 1) != 0 && heard >= shared->roster.quorum && !node_peer_heard(n, i);
         if (!missed || paused || p->missed_ms == 0) p->missed_ms = missed ? shared->now_ms : 0;
         if (n->config.loss_timeout_ms == 0 || p->missed_ms == 0) continue;
         if (shared->now_ms - p->missed_ms >= n->config.loss_timeout_ms) forget(n, i);

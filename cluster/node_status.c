@@ -8,21 +8,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* *@behind: groups whose log is not current; *@since_ms: when the worst of them last was. */
-static void count_groups(const struct node *n, struct node_status *s, uint32_t *behind,
-                         uint64_t *since_ms)
+/* Returns when the worst of the lagging groups last was current. */
+static uint64_t count_groups(const struct node *n, struct node_status *s)
 {
-    *behind = 0;
-    *since_ms = n->shared.now_ms;
+    uint64_t since_ms = n->shared.now_ms;
     for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++) {
         const struct vsr *v = n->groups[g];
         uint64_t since;
         if (vsr_status(v) == VSR_NORMAL) s->groups_normal++;
         if (vsr_is_primary(v)) s->groups_primary++;
-        if (vsr_current(v, &since)) continue;
-        (*behind)++;
-        if (since < *since_ms) *since_ms = since;
+        if (!rules_group_lags(vsr_current(v, &since))) continue;
+        s->lagging[g] = true;
+        s->groups_behind++;
+        if (since < since_ms) since_ms = since;
     }
+    return since_ms;
 }
 
 static void list_missing(const struct node *n, struct node_status *s)
@@ -58,15 +58,15 @@ static void largest_skew(const struct node *n, struct node_status *s)
     }
 }
 
-static const char *unready(const struct node *n, const struct node_status *s, uint32_t behind,
-                           uint64_t since_ms, char *why, size_t size)
+static const char *unready(const struct node *n, const struct node_status *s, uint64_t since_ms,
+                           char *why, size_t size)
 {
-    uint32_t waits = node_peer_missing(n);
+    uint32_t waits = node_peer_missing(n), behind = s->groups_behind;
     if (!n->is_voter) {
         snprintf(why, size, "%s is not in voters; it joined the gossip only", n->name);
         return "not_a_voter";
     }
-    if (n->outnumbered) {
+    if (!s->contact && n->outnumbered) {
         snprintf(why, size,
                  "as many live peers have other voters as have the same; make voters the same on "
                  "all peers; the log names them");
@@ -96,7 +96,8 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
                  s->groups);
         return "recovering";
     }
-    if (!rules_may_serve(behind)) {
+    /* A peer that starts has no clients to keep, so it may as well wait for all groups. */
+    if (n->was_ready ? !rules_may_serve(behind, s->groups) : behind != 0) {
         if (since_ms == 0)
             snprintf(why, size, "behind: %u of %u groups are not yet known to be up to date",
                      behind, s->groups);
@@ -128,12 +129,18 @@ void node_status(const struct node *n, struct node_status *s)
                               .snapshots_out = shared->snapshots_out,
                               .reforms = shared->reforms,
                               .ops_committed = shared->ops_committed};
-    uint64_t since_ms;
-    uint32_t behind;
-    count_groups(n, s, &behind, &since_ms);
+    uint64_t since_ms = count_groups(n, s);
     list_missing(n, s);
     s->drained = n->draining && s->groups_primary == 0;
-    s->code = unready(n, s, behind, since_ms, s->reason, sizeof s->reason);
+    s->code = unready(n, s, since_ms, s->reason, sizeof s->reason);
     s->ready = s->code[0] == '\0';
+    s->service = s->ready ? NODE_SERVES : n->unready_service;
     largest_skew(n, s);
+}
+
+bool node_ready(const struct node *n)
+{
+    struct node_status s;
+    node_status(n, &s);
+    return s.ready;
 }

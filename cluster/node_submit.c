@@ -145,8 +145,7 @@ static dun_err check(const struct node *n, const struct node_event *ev)
         ev->submit.data.len > DUN_PAYLOAD_MAX || ev->submit.tags.len > DUN_TAGS_MAX ||
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
-    if (!n->is_voter || !n->recovered || n->draining || !n->shared.contact || n->outnumbered)
-        return DUN_E_UNREADY;
+    if (!n->is_voter || !n->recovered || n->draining || !n->shared.contact) return DUN_E_UNREADY;
     if (n->pending_count >= DUN_PENDING_MAX || n->pending_bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     if (ev->submit.key.len != 0 && store_keys_full(n->config.store)) return DUN_E_OVERLOADED;

@@ -182,10 +182,28 @@ static inline uint64_t rules_contact_ms(uint64_t echo_ms, uint64_t heard_ms)
     return DUN_MUTATE(MUTATION_HALF_CONTACT) ? heard_ms : echo_ms;
 }
 
-/* A peer with groups that lag serves no clients: they would miss committed messages. */
-static inline bool rules_may_serve(uint32_t groups_behind)
+/* A log that is not current is known to lag, so that new subscriptions wait for it. */
+static inline bool rules_group_lags(bool current)
 {
-    return groups_behind == 0 || DUN_MUTATE(MUTATION_READY_BEHIND);
+    return !current && !DUN_MUTATE(MUTATION_READY_BEHIND);
+}
+
+/* A lagging group delays only its own channels. A peer is behind if most of its groups are. */
+static inline bool rules_may_serve(uint32_t groups_behind, uint32_t groups)
+{
+    return groups_behind <= groups / 2;
+}
+
+/* An unready peer sends its clients away only if there is a @better place for them. */
+static inline bool rules_sheds(bool better)
+{
+    return better;
+}
+
+/* Time in which we did not run counts against no other peer. */
+static inline bool rules_own_pause_excuses(void)
+{
+    return true;
 }
 
 /* Entries are stamped by the group's clock, which no wall clock can move on. */

@@ -33,6 +33,7 @@
 #include "base/log.h"
 #include "base/prng.h"
 #include "cluster/outbox.h"
+#include "cluster/pauses.h"
 #include "cluster/roster.h"
 #include "cluster/wire.h"
 #include "store/store.h"
@@ -49,6 +50,7 @@ struct vsr_applied {
 struct vsr_shared {
     struct roster roster;
     uint64_t now_ms, wall_ms;
+    struct pauses pauses;
     uint64_t boots[DUN_VOTERS_MAX]; /* newest known of each voter; our own at [roster.self] */
     bool fresh[DUN_VOTERS_MAX];     /* we received a packet of that boot lately */
     bool usable[DUN_VOTERS_MAX];    /* it hears us too, is linked, and in contact with a majority */
@@ -86,6 +88,12 @@ struct vsr_shared {
     struct vsr_applied *applied;
     uint32_t applied_count, applied_cap;
 };
+
+/* The time since @since_ms in which we ran. Every timeout that blames another peer uses it. */
+static inline uint64_t vsr_waited_ms(const struct vsr_shared *shared, uint64_t since_ms)
+{
+    return pauses_ran_ms(&shared->pauses, since_ms, shared->now_ms);
+}
 
 void vsr_shared_deinit(struct vsr_shared *shared);
 

@@ -300,6 +300,7 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
                             .version = DUN_VERSION "+" DUN_GIT_COMMIT,
                             .seeds_later = c->join.count != 0,
                             .loss_timeout_ms = c->loss_timeout_ms,
+                            .unready_grace_ms = c->unready_grace_ms,
                             .max_inflight = (uint32_t)c->max_inflight};
     for (uint32_t i = 0; i < c->voters.count; i++)
         n.voters[i] = c->voters.at[i];

@@ -1,7 +1,7 @@
 /* tests/sim/sim_ready.c: what "ready" promises, judged by what the simulator
  * knows and no peer does.
  *
- * (1) A peer does not say it is ready while another one has had operations for
+ * (1) A ready peer does not call a group current while another one has had operations for
  *     over two seconds that are missing in its log.
  * (2) Nor while too few voters for a majority have been connected with it, in
  *     both directions, for so long.
@@ -109,9 +109,9 @@ static void judge(struct sim *s, struct sim_peer *p)
         sim_fail(s, "%s says it is ready, but is connected with %u voters only for too long",
                  p->name, n);
     for (uint32_t g = 0; g < s->o.groups && !s->failed; g++)
-        if (behind(s, p, g))
+        if (!now.lagging[g] && behind(s, p, g))
             sim_fail(s,
-                     "%s says it is ready, but group %u is at op %" PRIu64
+                     "%s says group %u is current, but it is at op %" PRIu64
                      " and lacks what others had %" PRIu64 " ms ago",
                      p->name, g, p->had[g].commit, patience_us(p) / 1000);
 }

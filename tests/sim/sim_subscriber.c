@@ -1,9 +1,9 @@
 /* tests/sim/sim_subscriber.c: clients that read a channel by cursor, as
  * transport/hub does: they place it by the log of their peer, get what is
  * committed there, and come back by (epoch, seq), mostly to another peer. They
- * change peers when one dies or is not ready, and now and then for no reason.
+ * change peers when one dies or sends them away, and now and then for no reason.
  * A log that does not reach to what a client saw gives no answer: the client
- * waits, and if the peer stays ready all the while, its log counts as current.
+ * waits, and if the peer calls that log current all the while, it counts as such.
  *
  * Over its whole life a client must see
  * (1) what was committed at each position, seq by seq, without gap or repeat;
@@ -245,15 +245,16 @@ static void come(struct sim *s, struct sim_subscriber *u)
 static void look(struct sim *s, struct sim_subscriber *u)
 {
     struct sim_peer *p = &s->peers[u->peer];
-    if (!p->up || p->life != u->life || (!p->paused && !ready(p)) ||
+    struct node_status now = {0};
+    if (p->up) node_status(p->node, &now);
+    if (!p->up || p->life != u->life || (!p->paused && now.service < NODE_KEEPS) ||
         dun_prng_chance(&s->prng, MOVE_PPM)) {
         leave(s, u);
         return;
     }
-    if (p->paused) {
+    if (p->paused || !now.ready || now.lagging[s->channels[u->channel].group])
         u->waits_since_us = s->now_us;
-        return;
-    }
+    if (p->paused) return;
     if (u->state == SIM_SUB_LIVE)
         catch_up(s, u, p);
     else if (!resume(s, u, p) && p->runs_since_us <= u->waits_since_us &&

@@ -82,6 +82,7 @@ bool barrier_begin(struct hub *h)
         if (b->in_flight || dun_list_empty(&b->later)) continue;
         bool due = h->now_ms - b->sent_ms >= BARRIER_REST_MS;
         bool fed = g >= h->options->group_count;
+        if (h->stale && !fed) continue; /* it is sent when the peer is ready again */
         if (due && fed) look_at_feed(h, b);
         if (due && !fed) send_barrier(h, g);
         rests |= !due || fed;
@@ -93,7 +94,7 @@ dun_err barrier_wait(struct session *s, uint32_t group, struct barrier_waiter *w
 {
     struct hub *h = s->hub;
     DUN_ASSERT(!dun_list_linked(&w->node) && w->answer != NULL);
-    if (!h->serving) return DUN_E_UNREADY;
+    if (!h->serving && !h->stale) return DUN_E_UNREADY;
     if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX || h->waiting >= DUN_PENDING_MAX)
         return DUN_E_OVERLOADED;
     w->s = s;

@@ -60,9 +60,11 @@ struct hub_ops {
     void (*status)(void *ctx, struct hub_status *out);
     /* Appends what the peer @name has said of itself, a JSON object; nothing if it is silent. */
     void (*report)(void *ctx, const char *name, struct dun_buf *out);
-    /* May clients see the logs? False as soon as the peer is not ready. Ask under log_lock: then
-     * the answer is true of what you read. */
+    /* May clients see the logs? Then all in them is committed. False while the peer starts. Ask
+     * under log_lock: then the answer is true of what you read. */
     bool (*readable)(void *ctx);
+    /* May the log of a replicated group lack what was committed a moment ago? NULL: never. */
+    bool (*lags)(void *ctx, uint32_t group);
     /* Declares, for the operator, that the memory of the voter @name is gone for good. The answer
      * comes as for submit. Errors: DUN_E_OVERLOADED. */
     dun_err (*forget_voter)(void *ctx, uint64_t cookie, struct dun_slice name);
@@ -98,6 +100,7 @@ struct hub {
     struct bus bus;
     uint64_t now_ms, now_us, wall_ms;
     bool serving;  /* ready: clients may connect and publish */
+    bool stale;    /* not ready, but its clients go on reading the logs, which may be old */
     bool stopping; /* for good: each HTTP answer is the last of its connection */
     struct dun_prng prng;
     uint64_t last_bytes;    /* of all hub_channel.last */

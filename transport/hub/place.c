@@ -1,7 +1,8 @@
 /* transport/hub/place.c: where the cursor of a new subscription begins.
  * Why: a client comes with the position that it had, here or at another peer. The answer says
  * whether nothing after it is lost, and may hold the first messages.
- * (1) A position that the log cannot place waits for a read barrier (barrier.c).
+ * (1) A position that the log cannot place waits for a read barrier (barrier.c), and so does every
+ *     subscription to a log that lags.
  * (2) A source may still have old messages that a feed's log has let go. They are read from there
  *     once more, and the cursor gets them before it goes on in the log (struct sub_old). */
 #include "transport/hub/place.h"
@@ -22,7 +23,7 @@ struct sub_parked {
     uint64_t seq;
     uint64_t refill;   /* number under which it waits for the source's messages; 0: a barrier */
     uint64_t question; /* see hub_log_doubt() */
-    bool wants_messages;
+    bool recover, wants_messages;
     char epoch[SUB_EPOCH_MAX];
     struct dun_list_node in_refills;
 };
@@ -197,6 +198,12 @@ static void withhold(const struct sub_resume *r, const struct store_position *po
     out->recovered = false;
 }
 
+static bool lags(const struct hub *h, const struct hub_log *log)
+{
+    if (log->fed) return false;
+    return h->stale || (h->ops.lags != NULL && h->ops.lags(h->ops.ctx, log->group));
+}
+
 static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
                      struct sub_start *out)
 {
@@ -207,6 +214,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &source);
     dun_err e = h->ops.readable(h->ops.ctx) ? DUN_OK : DUN_E_UNREADY;
     if (e == DUN_OK && c->log.fed && pos.epoch == 0) e = DUN_E_IO;
+    if (e == DUN_OK && !current && lags(h, &c->log)) e = DUN_E_STALE;
     if (e == DUN_OK && r->recover) e = recover(sub, r, &pos, source.past_epoch, current, out);
     if (e == DUN_OK && r->recover && !sub->recoverable) {
         withhold(r, &pos, out);
@@ -230,7 +238,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
 /* The position that a parked subscribe came with. Its epoch is in @p. */
 static struct sub_resume position_of(const struct sub_parked *p)
 {
-    return (struct sub_resume){.recover = true,
+    return (struct sub_resume){.recover = p->recover,
                                .epoch = dun_slice_str(p->epoch),
                                .seq = p->seq,
                                .wants_messages = p->wants_messages};
@@ -238,12 +246,18 @@ static struct sub_resume position_of(const struct sub_parked *p)
 
 static struct sub_parked *parked_create(struct sub *sub, const struct sub_resume *r)
 {
-    DUN_ASSERT(r->epoch.len < SUB_EPOCH_MAX); /* a longer one is no position */
     struct sub_parked *p = dun_calloc(1, sizeof *p);
     p->sub = sub;
     p->seq = r->seq;
     p->wants_messages = r->wants_messages;
-    if (r->epoch.len > 0) memcpy(p->epoch, r->epoch.data, r->epoch.len);
+    p->recover = r->recover;
+    /* An epoch that does not fit, or holds a zero byte, must stay one that no log has. */
+    uint64_t epoch;
+    if (r->epoch.len == 0) return p;
+    if (r->epoch.len < SUB_EPOCH_MAX && sub_epoch_parse(r->epoch, &epoch))
+        memcpy(p->epoch, r->epoch.data, r->epoch.len);
+    else
+        p->epoch[0] = '?';
     return p;
 }
 

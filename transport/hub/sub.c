@@ -379,7 +379,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
         e = hub_log_read(&c->log, hub_channel_name(c), pos.epoch, sub->seq, msgs, max, &count);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     if (!readable) {
-        sub->behind = false; /* the client is about to be sent away */
+        sub->behind = false; /* the peer starts again, and sends the client away */
         return spent;
     }
     if (pos.epoch != sub->epoch || e != DUN_OK) {

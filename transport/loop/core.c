@@ -9,8 +9,7 @@
  * with the core's own thread.
  * (1) Every submit taken from the inbox is answered: by the node, at once when
  *     the node refuses it, or by WORKER_FAIL_PENDING when the node starts anew.
- * (2) WORKER_SERVING follows node_status().ready. loop.readable does so at once, and is
- *     false before anything makes the store unfit for reading.
+ * (2) The workers are told what to do for clients as the node decides it (core_service.h).
  * (3) However full the inbox is, the core's thread works on it for CORE_SLICE_MS at a time. In
  *     between it handles timers and gossip, which has an inbox of its own. */
 #include "transport/loop/core.h"
@@ -18,7 +17,7 @@
 #include "base/clock.h"
 #include "transport/loop/admin_loop.h"
 #include "transport/loop/batch.h"
-#include "transport/loop/core_report.h"
+#include "transport/loop/core_service.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/worker.h"
 
@@ -57,7 +56,7 @@ struct core {
     uint64_t phase_ms;
     uint32_t drained; /* workers without clients */
     enum core_phase phase;
-    bool serving, ended;
+    bool ended;
 };
 
 struct inbox *core_inbox(struct core *c)
@@ -104,33 +103,6 @@ static void to_workers(struct core *c, uint32_t type, uint32_t arg)
 {
     for (uint32_t i = 0; i < c->l->config.workers; i++)
         to_worker(c, i, (struct inbox_item){.type = type, .arg = arg});
-}
-
-static void set_serving(struct core *c, bool serving)
-{
-    atomic_store(&c->l->readable, serving);
-    if (c->serving == serving || c->phase != CORE_RUNNING) return;
-    c->serving = serving;
-    to_workers(c, WORKER_SERVING, serving);
-}
-
-/* ---- readiness ---- */
-
-static void look(struct core *c)
-{
-    struct node_status n;
-    bool running = c->phase == CORE_RUNNING;
-    node_status(c->node, &n);
-    if (running) core_report_log(&c->report, &n, c->serving);
-    atomic_store(&c->l->seeds_wanted, swim_seeds_wanted(node_swim(c->node)));
-    if (n.ready != c->serving && running) {
-        /* A client that reads in the status that the peer is ready must find workers that serve. */
-        if (n.ready) set_serving(c, true);
-        core_report_status(&c->report, c->node, &n, false);
-        if (!n.ready) set_serving(c, false);
-    } else {
-        core_report_refresh(&c->report, c->node, &n, !running);
-    }
 }
 
 /* ---- effects ---- */
@@ -310,7 +282,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
     snprintf(n.reason, sizeof n.reason, "starting again under a new boot id");
     core_report_status(&c->report, c->node, &n, c->phase != CORE_RUNNING);
     core_report_add_past(&c->report, &n);
-    set_serving(c, false);
+    core_service_set(c->l, NODE_STARTS, c->phase != CORE_RUNNING);
     to_workers(c, WORKER_FAIL_PENDING, (uint32_t)-DUN_E_TIMEOUT);
     node_destroy(c->node);
     for (uint32_t g = 0; g < lc->group_count; g++)
@@ -517,7 +489,7 @@ static void poll_owned(struct core *c)
     uint64_t now = dun_clock_mono_ms();
     if (node_deadline_ms(c->node) <= now)
         step_and_perform(c, NODE_EV_TICK); /* borrowers do not arm */
-    look(c);
+    core_service_look(&c->report, c->node, c->phase != CORE_RUNNING);
     if (c->phase == CORE_DRAINING) {
         struct node_status n;
         uint64_t spent = now - c->phase_ms;

@@ -29,7 +29,9 @@ struct loop {
     struct process process;
     bool started;
     atomic_bool readable; /* the logs may be shown; changed before anything makes them unfit */
-    atomic_uint shut;     /* workers that clients cannot connect to */
+    _Atomic enum node_service service;   /* as the workers were told last */
+    atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */
+    atomic_uint shut;                    /* workers that clients cannot connect to */
     atomic_bool seeds_wanted;
     struct reports reports; /* of the other peers */
     struct addr_quota addrs, users;

@@ -49,6 +49,7 @@ struct worker {
     uv_timer_t tick, drain, nap;
     uv_timer_t unready; /* active after the peer ceased to be ready, until all has been done */
     uint64_t unready_ms;
+    enum node_service service;
     struct hub hub;
     struct loop_settings *settings; /* that the hub uses; NULL: those of the start */
     struct worker_ops ops;
@@ -113,7 +114,7 @@ static void serve(struct worker *w)
  * been told by /readyz, and be here already. */
 static bool serves_soon(const struct worker *w)
 {
-    return !w->hub.serving && atomic_load(&w->l->readable);
+    return !w->hub.serving && atomic_load(&w->l->service) == NODE_SERVES;
 }
 
 /* Logs and connections take turns. Among connections, those that are here go before newcomers, so
@@ -197,28 +198,33 @@ static void on_unready(uv_timer_t *t)
 {
     struct worker *w = t->data;
     conns_time(&w->conns);
-    bool left = hub_dismiss(&w->hub, w->drain_each);
+    bool left = w->service != NODE_KEEPS && hub_dismiss(&w->hub, w->drain_each);
     if (w->hub.now_ms - w->unready_ms >= SHUT_MS) set_open(w, false);
     if (!left && !w->accept.open) uv_timer_stop(t);
 }
 
-/* The clients are sent away one after the other, so that the other peers do not get all at once.
- * Those that are still here when the peer is ready again stay, and compare their cursors with the
- * logs, which could not be read meanwhile. */
-static void set_serving(struct worker *w, bool serving)
+/* Clients are sent away one after the other, so that the other peers do not get all at once. Those
+ * that are still here when the peer is ready again stay. See core_service.h. */
+static void set_service(struct worker *w, enum node_service service)
 {
-    struct loop_groups all;
     if (w->draining) return;
-    w->hub.serving = serving;
-    if (serving) {
-        uv_timer_stop(&w->unready);
+    if (w->hub.serving) w->unready_ms = w->hub.now_ms;
+    /* The logs could not be read, so cursors that were behind have stood still. */
+    if (w->service == NODE_STARTS && w->hub.sub_count > 0) {
+        struct loop_groups all;
         memset(all.at, true, sizeof all.at);
-        if (w->hub.sub_count > 0) hub_resync(&w->hub, all.at);
+        hub_resync(&w->hub, all.at);
+    }
+    w->service = service;
+    w->hub.serving = service == NODE_SERVES;
+    w->hub.stale = service != NODE_SERVES && service != NODE_STARTS;
+    if (service == NODE_SERVES) {
+        uv_timer_stop(&w->unready);
         set_open(w, true);
         return;
     }
-    w->unready_ms = w->hub.now_ms;
-    w->drain_each = w->hub.client_count / DRAIN_STEPS + 1;
+    uint32_t steps = service == NODE_SHEDS_SLOWLY ? 2 * DRAIN_STEPS : DRAIN_STEPS;
+    w->drain_each = w->hub.client_count / steps + 1;
     uv_timer_start(&w->unready, on_unready, 0, DRAIN_STEP_MS);
 }
 
@@ -286,7 +292,7 @@ static void drop(struct inbox_item *item)
     case WORKER_REPLIES:
     case WORKER_RESYNC: dun_free(item->ptr); return;
     case WORKER_FEEDS_CHANGED:
-    case WORKER_SERVING:
+    case WORKER_SERVICE:
     case WORKER_FAIL_PENDING:
     case WORKER_DRAIN:
     case WORKER_STOP: return;
@@ -332,7 +338,7 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_REPLIES: on_replies(w, item->ptr); return;
     case WORKER_RESYNC: on_resync(w, item->ptr); return;
     case WORKER_FEEDS_CHANGED: hub_feeds_changed(&w->hub); return;
-    case WORKER_SERVING: set_serving(w, item->arg != 0); return;
+    case WORKER_SERVICE: set_service(w, (enum node_service)item->arg); return;
     case WORKER_FAIL_PENDING: hub_fail_pending(&w->hub, (dun_err)(-(int)item->arg)); return;
     case WORKER_HEARD: hub_heard(&w->hub, m->name, dun_slice(m->bytes, m->len)); return;
     case WORKER_SETTINGS: on_settings(w, item->ptr); return;

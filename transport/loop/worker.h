@@ -14,7 +14,7 @@ enum worker_item {
     WORKER_REPLIES, /* ptr: struct loop_replies */
     WORKER_RESYNC,  /* ptr: struct loop_groups; NULL: all */
     WORKER_FEEDS_CHANGED,
-    WORKER_SERVING,      /* arg: 0 or 1 */
+    WORKER_SERVICE,      /* arg: enum node_service */
     WORKER_FAIL_PENDING, /* arg: -dun_err */
     WORKER_HEARD,        /* ptr: struct loop_heard, one reference */
     WORKER_SETTINGS,     /* ptr: struct loop_settings, one reference */

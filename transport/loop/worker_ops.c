@@ -30,6 +30,11 @@ static bool ops_readable(void *ctx)
     return atomic_load(&((struct worker_ops *)ctx)->l->readable);
 }
 
+static bool ops_lags(void *ctx, uint32_t group)
+{
+    return atomic_load(&((struct worker_ops *)ctx)->l->lagging[group]);
+}
+
 static uint8_t *put(uint8_t *p, struct dun_slice s)
 {
     if (s.len > 0) memcpy(p, s.data, s.len);
@@ -145,6 +150,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .log_unlock = ops_unlock,
                             .submit = ops_submit,
                             .readable = ops_readable,
+                            .lags = ops_lags,
                             .feeds = o->l->config.feeds,
                             .forget_voter = ops_forget_voter,
                             .status = ops_status,

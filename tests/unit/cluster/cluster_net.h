@@ -24,6 +24,7 @@ struct net {
     uint32_t count, groups;
     uint32_t voters; /* the first ones; the others are guests */
     const char *names[NET_PEERS];
+    char addrs[NET_PEERS][2][32]; /* a node borrows them */
     const struct dun_log *log;
     dun_err refusal; /* of packets, that the story expects */
     uint64_t now_ms;
@@ -51,9 +52,9 @@ static inline void net_up(struct net *t, uint32_t i)
                               .max_memory = 64 << 20};
     dun_err e = store_create(&t->store[i], &sc);
     DUN_ASSERT(e == DUN_OK);
-    char gossip[32], replication[32], seed[NET_PEERS][32], why[256];
-    snprintf(gossip, sizeof gossip, "10.0.0.%u:1", i);
-    snprintf(replication, sizeof replication, "10.0.0.%u:2", i);
+    char *gossip = t->addrs[i][0], *replication = t->addrs[i][1], seed[NET_PEERS][32], why[256];
+    snprintf(gossip, sizeof t->addrs[i][0], "10.0.0.%u:1", i);
+    snprintf(replication, sizeof t->addrs[i][1], "10.0.0.%u:2", i);
     t->boot[i] = node_boot_next(t->boot[i], t->now_ms + 1000, 0);
     struct node_config c = {.name = t->names[i],
                             .voter_count = t->voters,
@@ -66,6 +67,7 @@ static inline void net_up(struct net *t, uint32_t i)
                             .group_count = t->groups,
                             .store = t->store[i],
                             .loss_timeout_ms = t->loss_timeout_ms,
+                            .unready_grace_ms = 5000,
                             .log = t->log};
     for (uint32_t k = 0; k < t->count; k++) {
         if (k < t->voters) c.voters[k] = t->names[k];

@@ -675,37 +675,31 @@ static void a_twin_is_told_that_its_name_is_taken(void **state)
     net_destroy(t);
 }
 
-/* Two peers, each its own only voter, would acknowledge publishes that the other never gets. */
-static void of_peers_with_other_voters_only_the_larger_side_is_ready(void **state)
+static void a_majority_of_its_own_voters_stays_ready_beside_strangers(void **state)
 {
     (void)state;
     struct net *t = net_create(3, 1, 0);
-    t->refusal = DUN_E_CONFLICT;
+    t->refusal = DUN_E_DENIED;
     t->voters = 1;
     net_up(t, 0);
     assert_true(net_until_ready(t, 5000));
-    t->names[0] = "n2"; /* the list that the second one is given */
+    t->voters = 3; /* the list that the second one is given */
     net_up(t, 1);
-    t->names[0] = "n1";
     net_run(t, 5000);
     struct node_status s;
-    for (uint32_t i = 0; i < 2; i++) {
-        node_status(t->node[i], &s);
-        assert_false(s.ready);
-        assert_string_equal(s.code, "cluster_mismatch");
-        assert_int_equal(net_publish(t, i, i, "c", "", "1"), DUN_E_UNREADY);
-    }
-    net_down(t, 1);
-    net_run(t, 60000);
     node_status(t->node[0], &s);
     assert_true(s.ready);
+    assert_int_equal(net_publish(t, 0, 0, "c", "", "1"), DUN_OK);
+    node_status(t->node[1], &s);
+    assert_string_equal(s.code, "cluster_mismatch");
+    assert_int_equal(net_publish(t, 1, 1, "c", "", "1"), DUN_E_UNREADY);
     net_destroy(t);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(of_peers_with_other_voters_only_the_larger_side_is_ready),
+        cmocka_unit_test(a_majority_of_its_own_voters_stays_ready_beside_strangers),
         cmocka_unit_test(a_bad_configuration_is_refused_with_the_reason),
         cmocka_unit_test(seven_voters_go_on_without_three_and_not_without_four),
         cmocka_unit_test(the_longest_names_of_all_voters_fit_the_metadata),

@@ -442,7 +442,8 @@ void api_method_run(struct session *s, struct dun_slice name, struct dun_slice b
         session_bad_secret(s, COUNTER_BAD_KEYS);
         api_call_error(s, CMD_ERR_PERMISSION_DENIED,
                        "api.scopes does not list this method for this key");
-    } else if (m->kind == WRITES ? !h->serving : m->kind == READS && !h->ops.readable(h->ops.ctx)) {
+    } else if (m->kind == WRITES ? !h->serving
+                                 : m->kind == READS && (h->stale || !h->ops.readable(h->ops.ctx))) {
         api_call_unready(s);
     } else {
         api_call(s)->running = m->name;

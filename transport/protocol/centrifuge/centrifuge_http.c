@@ -166,8 +166,9 @@ static dun_err hand_on(struct hub *h, const struct cmd_codec *codec, struct dun_
 void centrifuge_http_emulation(struct session *s, const struct http_request *req)
 {
     if (!proto_http_origin_ok(s) || !has_body(s, req, POST_MAX)) return;
-    dun_err e = s->hub->serving ? hand_on(s->hub, is_binary(req) ? &cmd_pb : &cmd_json, req->body)
-                                : DUN_E_UNREADY;
+    dun_err e = s->hub->serving || s->hub->stale
+                    ? hand_on(s->hub, is_binary(req) ? &cmd_pb : &cmd_json, req->body)
+                    : DUN_E_UNREADY;
     if (e == DUN_OK) {
         proto_http_answer(s, 204, NULL, dun_slice("", 0), NULL);
     } else if (e == DUN_E_MALFORMED) {

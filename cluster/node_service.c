@@ -1,0 +1,69 @@
+/* cluster/node_service.c: what a peer that is not ready does with its clients.
+ * Why: clients that are sent away come back as load. If the other peers are late too, that makes
+ * all of them later. So a peer refuses new work early, and disconnects only for a better place.
+ * (1) It sheds once it has known of a ready voter for NODE_BETTER_MS.
+ * (2) It keeps its clients while it knows that no voter is ready.
+ * (3) If it cannot know, as when a cut looks like a pause of all others, it sheds after the grace.
+ * Times are those in which this peer ran. */
+#include "cluster/node_internal.h"
+
+#include "base/assert.h"
+
+enum elsewhere { ELSEWHERE_UNREADY, ELSEWHERE_UNKNOWN, ELSEWHERE_READY };
+
+/* Gossip about a voter that has stopped still says that it is ready. */
+static bool lives(const struct node *n, uint32_t voter)
+{
+    const struct node_voter *p = &n->voters[voter];
+    return node_peer_heard(n, voter) ||
+           (p->gossip_ms != 0 && vsr_waited_ms(&n->shared, p->gossip_ms) < NODE_GOSSIP_FRESH_MS &&
+            !p->suspect);
+}
+
+static enum elsewhere look_elsewhere(const struct node *n)
+{
+    const struct vsr_shared *shared = &n->shared;
+    uint32_t silent = 0;
+    bool unknown = false;
+    for (uint32_t i = 0; i < shared->roster.count; i++) {
+        const struct node_voter *p = &n->voters[i];
+        if (i == shared->roster.self) continue;
+        /* Its packets may be newer than the gossip. */
+        bool cut_off = shared->fresh[i] && (p->reaches >> i & 1) == 0;
+        if (!lives(n, i))
+            silent++;
+        else if (!p->tells_ready)
+            unknown = true;
+        else if (p->ready && !cut_off)
+            return ELSEWHERE_READY;
+    }
+    /* The silent ones may be a majority of their own. */
+    return unknown || silent >= shared->roster.quorum ? ELSEWHERE_UNKNOWN : ELSEWHERE_UNREADY;
+}
+
+/* Has @holds been true for @ms? *@since_ms: 0 while it is not. */
+static bool lasts(const struct node *n, bool holds, uint64_t *since_ms, uint64_t ms)
+{
+    if (!holds || *since_ms == 0) *since_ms = holds ? n->shared.now_ms : 0;
+    return holds && vsr_waited_ms(&n->shared, *since_ms) >= ms;
+}
+
+void node_service_tick(struct node *n)
+{
+    DUN_ASSERT(n->is_voter);
+    bool ready = node_ready(n);
+    n->was_ready |= ready;
+    if (ready != n->state.ready) {
+        n->state.ready = ready;
+        node_meta_announce(n);
+    }
+    enum elsewhere others = ready ? ELSEWHERE_UNREADY : look_elsewhere(n);
+    bool better = lasts(n, others == ELSEWHERE_READY, &n->better_ms, NODE_BETTER_MS);
+    bool doubt = lasts(n, others != ELSEWHERE_UNREADY, &n->doubt_ms, n->config.unready_grace_ms);
+    if (!n->was_ready)
+        n->unready_service = NODE_STARTS;
+    else if (rules_sheds(better))
+        n->unready_service = NODE_SHEDS;
+    else
+        n->unready_service = doubt ? NODE_SHEDS_SLOWLY : NODE_KEEPS;
+}
