@@ -1,6 +1,7 @@
 /* transport/hub/barrier.c: read barriers, the proof that this peer's log is current.
  * Why: a client may come with a position that this peer's log cannot place. Either the log lags, or
  * the position is void. Only a log that holds everything committed before the question can tell.
+ * And only such a log gives a reader all that another peer has acknowledged.
  *
  * How: a barrier is a publish into the same group, to a channel that nobody can subscribe to. A
  * group's operations have one order. So once this peer has applied the barrier, it has applied all
@@ -11,7 +12,9 @@
  * (1) A group has one barrier in flight at most, however many clients wait for it, and then a rest.
  *     A client that comes after it was sent waits for the next one. Otherwise clients without the
  *     right to publish could keep the cluster writing, by sending positions that they made up.
+ *     Reads skip the rest; see barrier_wait_to_read().
  * (2) Every waiter is answered once, or forgotten with its session.
+ *     One call answers at most ANSWERS_MAX of those whose barrier was applied.
  * (3) hub->waiting counts the waiters. barrier_check() asserts it. */
 #include "transport/hub/barrier.h"
 
@@ -20,7 +23,13 @@
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
 
-enum { BARRIER_REST_MS = 20 /* from one to the next of a group */ };
+enum {
+    BARRIER_REST_MS = 20, /* from one to the next of a group */
+    ANSWERS_MAX = 128     /* each reads a log, and thousands may share a barrier */
+};
+
+/* Reads of a worker's clients that skip the rest: 2,000 a second. */
+static const struct dun_rate_limit prompt_limit = {.interval_us = 500, .burst_us = 100000};
 
 static struct barrier_waiter *oldest(const struct dun_list *q)
 {
@@ -47,18 +56,22 @@ static void answer_all(struct dun_list *q, bool current)
         answer(oldest(q), current);
 }
 
+static void answer_proven(struct hub *h)
+{
+    for (uint32_t i = 0; i < ANSWERS_MAX && oldest(&h->proven) != NULL; i++)
+        answer(oldest(&h->proven), true);
+}
+
 static void send_barrier(struct hub *h, uint32_t group)
 {
     struct barrier *b = &h->barriers[group];
     b->sent_ms = h->now_ms;
-    b->in_flight = h->serving && pending_barrier(h, group) == DUN_OK;
-    if (b->in_flight) {
-        dun_list_splice(&b->covered, &b->later);
-    } else {
-        struct dun_list failed = {0};
-        dun_list_splice(&failed, &b->later);
-        answer_all(&failed, false);
-    }
+    b->number = ++h->barrier_last;
+    b->in_flight = true;
+    b->prompt = false;
+    dun_list_splice(&b->covered, &b->later);
+    dun_err e = h->serving ? pending_barrier(h, group) : DUN_E_UNREADY;
+    if (e != DUN_OK) barrier_replied(h, group, e);
 }
 
 /* Nothing tells a worker that a feed has moved past the records of other channels, so it looks. */
@@ -77,17 +90,18 @@ static void look_at_feed(struct hub *h, struct barrier *b)
 bool barrier_begin(struct hub *h)
 {
     bool rests = false;
+    answer_proven(h);
     for (uint32_t g = 0; g < DUN_GROUPS_MAX && h->waiting > 0; g++) {
         struct barrier *b = &h->barriers[g];
         if (b->in_flight || dun_list_empty(&b->later)) continue;
-        bool due = h->now_ms - b->sent_ms >= BARRIER_REST_MS;
+        bool due = b->prompt || h->now_ms - b->sent_ms >= BARRIER_REST_MS;
         bool fed = g >= h->options->group_count;
         if (h->stale && !fed) continue; /* it is sent when the peer is ready again */
         if (due && fed) look_at_feed(h, b);
         if (due && !fed) send_barrier(h, g);
-        rests |= !due || fed;
+        rests |= !b->in_flight && !dun_list_empty(&b->later);
     }
-    return rests;
+    return rests || !dun_list_empty(&h->proven);
 }
 
 dun_err barrier_wait(struct session *s, uint32_t group, struct barrier_waiter *w)
@@ -105,14 +119,43 @@ dun_err barrier_wait(struct session *s, uint32_t group, struct barrier_waiter *w
     return DUN_OK;
 }
 
+dun_err barrier_wait_to_read(struct session *s, uint32_t group, struct barrier_waiter *w)
+{
+    struct hub *h = s->hub;
+    DUN_ASSERT(group < h->options->group_count);
+    dun_err e = barrier_wait(s, group, w);
+    if (e != DUN_OK) return e;
+    if (!s->proto->client || dun_rate_take(&h->prompt_rate, prompt_limit, h->now_us))
+        h->barriers[group].prompt = true;
+    return DUN_OK;
+}
+
+uint64_t barrier_next(const struct hub *h)
+{
+    return h->barrier_last + 1;
+}
+
+bool barrier_applied(const struct hub *h, uint32_t group, uint64_t number)
+{
+    return h->barriers[group].applied >= number;
+}
+
 void barrier_replied(struct hub *h, uint32_t group, dun_err e)
 {
     struct barrier *b = &h->barriers[group];
-    struct dun_list done = {0};
-    dun_list_splice(&done, &b->covered);
     b->in_flight = false;
     /* FULL: the store had no room for the channel. It was applied all the same. */
-    answer_all(&done, e == DUN_OK || e == DUN_E_FULL);
+    if (e == DUN_OK || e == DUN_E_FULL) {
+        b->applied = b->number;
+        dun_list_splice(&h->proven, &b->covered);
+        answer_proven(h);
+    } else if (e == DUN_E_OVERLOADED) { /* publishers fill the group: try again after a rest */
+        dun_list_splice(&b->covered, &b->later);
+        dun_list_splice(&b->later, &b->covered);
+        b->prompt = false;
+    } else {
+        answer_all(&b->covered, false);
+    }
 }
 
 static void expire(struct hub *h, struct dun_list *q, bool current)
@@ -140,7 +183,7 @@ static uint32_t count(const struct dun_list *q)
 
 void barrier_check(const struct hub *h)
 {
-    uint32_t waiting = 0;
+    uint32_t waiting = count(&h->proven);
     for (uint32_t g = 0; g < DUN_GROUPS_MAX; g++)
         waiting += count(&h->barriers[g].covered) + count(&h->barriers[g].later);
     DUN_ASSERT(waiting == h->waiting);
@@ -162,4 +205,5 @@ void barrier_forget(struct session *s)
         forget(&h->barriers[g].covered, s);
         forget(&h->barriers[g].later, s);
     }
+    if (s->waiting > 0) forget(&h->proven, s);
 }

@@ -14,7 +14,9 @@ struct session;
 struct barrier {
     struct dun_list covered, later; /* came before the one in flight was sent; after */
     uint64_t sent_ms;
+    uint64_t number, applied; /* of the last one that was sent; that was applied here */
     bool in_flight;
+    bool prompt; /* a read waits in `later`, so the next one follows without a rest */
 };
 
 enum { BARRIER_MS = 2000 /* a view change takes less; then the client goes elsewhere */ };
@@ -34,10 +36,18 @@ struct barrier_waiter {
 /* @w->answer is set; it is not called before this returns.
  * Errors, @w does not wait then: DUN_E_UNREADY, DUN_E_OVERLOADED. */
 dun_err barrier_wait(struct session *s, uint32_t group, struct barrier_waiter *w) DUN_MUST_USE;
+/* The same for a read that must see all acknowledged publishes. It skips the rest between two
+ * barriers: always for the server API, and for clients within a rate limit. */
+dun_err barrier_wait_to_read(struct session *s, uint32_t group,
+                             struct barrier_waiter *w) DUN_MUST_USE;
+/* The number of the next barrier, of any group; never 0. */
+uint64_t barrier_next(const struct hub *h);
+/* Has this peer applied a barrier of @group with this @number or a later one? */
+bool barrier_applied(const struct hub *h, uint32_t group, uint64_t number);
 void barrier_leave(struct barrier_waiter *w); /* it waits no more, if it did */
 void barrier_replied(struct hub *h, uint32_t group, dun_err e);
 /* Sends the barriers that clients wait for, after all input was processed. true: some must wait a
- * little; call again soon. */
+ * little, or have yet to be answered; call again soon. */
 bool barrier_begin(struct hub *h);
 void barrier_tick(struct hub *h);
 void barrier_check(const struct hub *h);

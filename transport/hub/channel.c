@@ -96,14 +96,16 @@ void hub_release(struct hub *h, struct hub_channel *c)
 
 /* ---- messages ---- */
 
-struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by)
+struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by, bool numbered)
 {
     size_t i = 0;
-    while (i < HUB_ENCODED_MAX - 1 && e->at[i].by != by && e->at[i].by != NULL)
-        i++;
-    if (e->at[i].by == by) return &e->at[i].blob;
+    for (;; i++) {
+        if (e->at[i].by == by && e->at[i].numbered == numbered) return &e->at[i].blob;
+        if (e->at[i].by == NULL || i == HUB_ENCODED_MAX - 1) break;
+    }
     dun_blob_unref(e->at[i].blob);
     e->at[i].by = by;
+    e->at[i].numbered = numbered;
     e->at[i].blob = NULL;
     return &e->at[i].blob;
 }

@@ -5,8 +5,8 @@
  * (1) The messages of a reply are contiguous and of one epoch. Reading ends at a step that finds
  *     another epoch, or that finds its place trimmed.
  * (2) Epoch and top are from the first step.
- * (3) A question after a position that the log cannot place waits for a read barrier
- *     (barrier.c), because a log that lags would answer with a lower position. */
+ * (3) A question waits for a read barrier (barrier.c) if other peers acknowledge publishes to the
+ *     channel, or if the log cannot place its position: a log that lags would miss messages. */
 #include "transport/hub/history.h"
 
 #include "base/alloc.h"
@@ -109,8 +109,10 @@ static dun_err check(const struct reading *r, const struct store_position *pos, 
     uint64_t epoch = pos->epoch;
     if (!ops->readable(ops->ctx)) return DUN_E_UNREADY;
     if (r->log.fed && pos->epoch == 0) return DUN_E_UNREADY; /* its source is not known yet */
+    if (q->has_since && q->since_epoch.len > 0 && !sub_epoch_parse(q->since_epoch, &epoch))
+        return DUN_E_GONE;
+    if (!current && hub_log_may_lag(r->hub, &r->log)) return DUN_E_STALE;
     if (!q->has_since) return DUN_OK;
-    if (q->since_epoch.len > 0 && !sub_epoch_parse(q->since_epoch, &epoch)) return DUN_E_GONE;
     /* Another peer may have read further in a feed, however long this one has waited. */
     if (r->log.fed && epoch == pos->epoch && ahead(q, pos)) return DUN_E_STALE;
     if (!current && (epoch != pos->epoch || ahead(q, pos))) return DUN_E_STALE;
@@ -144,8 +146,8 @@ static dun_err step(struct reading *r, uint32_t max, bool current, bool *more)
 }
 
 /* @current: the log is known to hold everything committed before the question.
- * Errors: DUN_E_GONE another epoch; DUN_E_MALFORMED reverse from 0; DUN_E_STALE the log cannot
- * place the position and is not known to be current; DUN_E_UNREADY. */
+ * Errors: DUN_E_GONE another epoch; DUN_E_MALFORMED reverse from 0; DUN_E_STALE the log has
+ * to be current for this, and is not known to be; DUN_E_UNREADY. */
 static dun_err read_log(struct hub *h, const struct history_query *q, uint32_t max, bool current,
                         struct history *out)
 {
@@ -190,7 +192,7 @@ static void on_barrier(struct barrier_waiter *w, bool current)
     struct session *s = w->s;
     current = current && hub_log_confirmed(s->hub, p->q.channel, p->question);
     if (s->phase == SESSION_OPEN && attempt(s, p->id, &p->q, p->max, current, p->done) != DUN_OK)
-        p->done(s, p->id, DUN_E_UNREADY, NULL);
+        p->done(s, p->id, DUN_E_STALE, NULL);
     dun_free(p);
 }
 
@@ -210,7 +212,8 @@ static dun_err park(struct session *s, uint32_t id, const struct history_query *
     p->q.since_epoch = dun_slice(p->text + q->channel.len, q->since_epoch.len);
     struct hub_log log = hub_log_of(s->hub, hub_ns(s->hub, q->channel), q->channel);
     p->question = hub_log_doubt(s->hub, &log, q->channel, q->since_epoch);
-    dun_err e = barrier_wait(s, log.group, &p->waiter);
+    dun_err e = hub_log_may_lag(s->hub, &log) ? barrier_wait_to_read(s, log.group, &p->waiter)
+                                              : barrier_wait(s, log.group, &p->waiter);
     if (e != DUN_OK) dun_free(p);
     return e;
 }
@@ -218,7 +221,9 @@ static dun_err park(struct session *s, uint32_t id, const struct history_query *
 void history_ask(struct session *s, uint32_t id, const struct history_query *q, uint32_t max,
                  history_answer_fn done)
 {
-    dun_err e = attempt(s, id, q, max, false, done);
+    struct hub_log log = hub_log_of(s->hub, hub_ns(s->hub, q->channel), q->channel);
+    bool current = q->barrier_min != 0 && barrier_applied(s->hub, log.group, q->barrier_min);
+    dun_err e = attempt(s, id, q, max, current, done);
     if (e == DUN_E_STALE) e = park(s, id, q, max, done);
     if (e != DUN_OK) done(s, id, e, NULL);
 }

@@ -11,6 +11,7 @@ struct history_query {
     bool has_since;
     uint64_t since_seq;           /* forward: after this message; reverse: before it */
     struct dun_slice since_epoch; /* empty = not checked */
+    uint64_t barrier_min;         /* barrier_next() when the request came; 0: it comes now */
 };
 
 struct history {
@@ -20,12 +21,14 @@ struct history {
 };
 
 /* DUN_OK: @got is the answer, borrowed. Errors: DUN_E_GONE the position is of another epoch;
- * DUN_E_MALFORMED; else temporary: this peer cannot tell, another one may. */
+ * DUN_E_MALFORMED; else temporary: this peer cannot tell, another one may. Of these, DUN_E_STALE:
+ * no read barrier came in time. */
 typedef void (*history_answer_fn)(struct session *s, uint32_t id, dun_err e,
                                   const struct history *got);
 /* Reads up to @max publications, so that the reply fits into DUN_CLIENT_REPLY_MAX bytes, but at
  * least one if there is any. They are contiguous in the log. Calls @done before this returns, or
- * later if the query has to wait for a read barrier. */
+ * later if the query has to wait for a read barrier. The answer for a replicated channel reflects
+ * every publish that any peer acknowledged before the request came. */
 void history_ask(struct session *s, uint32_t id, const struct history_query *q, uint32_t max,
                  history_answer_fn done);
 

@@ -137,9 +137,12 @@ struct hub {
     struct dun_rate_window relayed; /* bytes of long commands handed on, each second */
 
     struct barrier barriers[DUN_GROUPS_MAX];
-    uint32_t waiting;        /* questions that wait for a read barrier */
-    struct dun_list refills; /* subscribes that wait for hub_refilled() */
-    uint64_t refill_last;    /* the number of the last one */
+    uint64_t barrier_last;       /* the number of the last one that was sent */
+    struct dun_rate prompt_rate; /* see barrier_wait_to_read() */
+    struct dun_list proven;      /* questions whose barrier was applied, yet to be answered */
+    uint32_t waiting;            /* these, and those that wait for a read barrier */
+    struct dun_list refills;     /* subscribes that wait for hub_refilled() */
+    uint64_t refill_last;        /* the number of the last one */
 
     size_t held_bytes;      /* room that half-read input takes */
     uint64_t unread_bytes;  /* unsent output of blocked sessions */
@@ -161,8 +164,8 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
               const struct hub_ops *ops, uint8_t worker, uint64_t prng_seed);
 /* All sessions must be gone. */
 void hub_deinit(struct hub *h);
-/* Uses @options from now on; the earlier ones may be freed. The namespaces must have the same names
- * in the same order. What a client asks for next is judged by the new options; what it has, it
+/* Uses @options from now on; the earlier ones may be freed. The namespaces must begin with those
+ * in use, in the same order. What a client asks for next is judged by the new options; what it has, it
  * keeps. Call it between two events only. */
 void hub_set_options(struct hub *h, const struct hub_options *options);
 /* Asserts the invariants of this folder. Call it between two events only. */
@@ -232,7 +235,7 @@ struct hub_channel {
     struct hub_log log;
     uint32_t sub_count;
     uint32_t name_len;
-    bool history;           /* it keeps one, so publications bear offsets */
+    bool history;           /* it keeps one; a reload may change that */
     struct store_msg *last; /* delivered last, where messages may be told as changes */
     char name[];
 };
@@ -262,12 +265,14 @@ struct hub_encoded {
     struct {
         const struct hub_encoding *by;
         struct dun_blob *blob;
+        bool numbered;
     } at[HUB_ENCODED_MAX];
     struct filter_tags tags;
     bool has_tags; /* they are read */
 };
-/* Where the bytes in this encoding belong; NULL is there until the caller has made them. */
-struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by);
+/* Where the bytes in this encoding belong, with the message's position if @numbered. NULL is there
+ * until the caller has made them. */
+struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by, bool numbered);
 void hub_encoded_deinit(struct hub_encoded *e);
 
 #endif

@@ -14,6 +14,11 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                             true};
 }
 
+bool hub_log_may_lag(const struct hub *h, const struct hub_log *log)
+{
+    return h->options->replicated && !log->fed;
+}
+
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
                                        struct dun_slice channel, struct hub_feed *source)
 {

@@ -8,6 +8,9 @@
 /* @ns: the channel's; NULL: none of the configured ones. */
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel);
+/* May another peer have acknowledged a publish that @log does not hold yet? Not in a feed, whose
+ * publishes no peer's log acknowledges. */
+bool hub_log_may_lag(const struct hub *h, const struct hub_log *log);
 /* The position of @channel. Call it under ops.log_lock. In a feed, seq is where the source was read
  * up to, so it may be beyond the channel's newest message, and epoch 0 means that the source is not
  * known yet. *source, unless NULL: where the source is; zeroed if there is none. */

@@ -2,7 +2,7 @@
  * Why: a client comes with the position that it had, here or at another peer. The answer says
  * whether nothing after it is lost, and may hold the first messages.
  * (1) A position that the log cannot place waits for a read barrier (barrier.c), and so does every
- *     subscription to a log that lags.
+ *     subscription to a log that lags. Cache recovery always waits if other peers take publishes.
  * (2) A source may still have old messages that a feed's log has let go. They are read from there
  *     once more, and the cursor gets them before it goes on in the log (struct sub_old). */
 #include "transport/hub/place.h"
@@ -189,12 +189,15 @@ static void recover_newest(const struct sub *sub, const struct sub_resume *r,
 
 /* Changes the result of recover() for a subscription that is not recoverable: whatever the client
  * has missed becomes a gap. */
-static void withhold(const struct sub_resume *r, const struct store_position *pos,
-                     struct sub_start *out)
+static void withhold(const struct sub *sub, const struct sub_resume *r,
+                     const struct store_position *pos, struct sub_start *out)
 {
     if (out->recovered && r->seq == pos->seq) return;
     uint64_t from = out->recovered ? r->seq + 1 : out->gap.from;
-    out->gap = (struct sub_gap){HUB_GAP_NOT_ALLOWED, from, pos->seq, pos->epoch};
+    enum hub_gap why = out->recovered ? HUB_GAP_EXPIRED : out->gap.reason;
+    if (!sub->numbered) why = HUB_GAP_EPOCH_CHANGED; /* the channel has no positions any more */
+    if (sub->channel->history) why = HUB_GAP_NOT_ALLOWED;
+    out->gap = (struct sub_gap){why, from, pos->seq, pos->epoch};
     out->recovered = false;
 }
 
@@ -202,6 +205,14 @@ static bool lags(const struct hub *h, const struct hub_log *log)
 {
     if (log->fed) return false;
     return h->stale || (h->ops.lags != NULL && h->ops.lags(h->ops.ctx, log->group));
+}
+
+/* Does the client ask for the newest state, of a log that may not have it yet? */
+static bool reads_state(const struct sub *sub, const struct sub_resume *r)
+{
+    const struct hub_channel *c = sub->channel;
+    return r->recover && sub->recoverable && c->ns->force_recovery_mode != 0 &&
+           hub_log_may_lag(sub->owner->hub, &c->log);
 }
 
 static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
@@ -214,10 +225,10 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &source);
     dun_err e = h->ops.readable(h->ops.ctx) ? DUN_OK : DUN_E_UNREADY;
     if (e == DUN_OK && c->log.fed && pos.epoch == 0) e = DUN_E_IO;
-    if (e == DUN_OK && !current && lags(h, &c->log)) e = DUN_E_STALE;
+    if (e == DUN_OK && !current && (lags(h, &c->log) || reads_state(sub, r))) e = DUN_E_STALE;
     if (e == DUN_OK && r->recover) e = recover(sub, r, &pos, source.past_epoch, current, out);
     if (e == DUN_OK && r->recover && !sub->recoverable) {
-        withhold(r, &pos, out);
+        withhold(sub, r, &pos, out);
     } else if (e == DUN_OK && r->recover && sub_needs_only_newest(sub)) {
         recover_newest(sub, r, &pos, out);
     }
@@ -284,7 +295,9 @@ static dun_err await_barrier(struct sub *sub, const struct sub_resume *r)
     p->waiter.reached = feed_reached;
     p->question = hub_log_doubt(sub->owner->hub, &sub->channel->log, hub_channel_name(sub->channel),
                                 r->epoch);
-    dun_err e = barrier_wait(sub->owner, sub->channel->log.group, &p->waiter);
+    uint32_t group = sub->channel->log.group;
+    dun_err e = reads_state(sub, r) ? barrier_wait_to_read(sub->owner, group, &p->waiter)
+                                    : barrier_wait(sub->owner, group, &p->waiter);
     if (e == DUN_OK) {
         sub_extra(sub)->parked = p;
     } else {
@@ -339,7 +352,7 @@ static bool is_trimmed(const struct sub_gap *gap)
 static bool can_refill(const struct sub *sub, const struct sub_start *st)
 {
     const struct hub_feeds *f = sub->owner->hub->ops.feeds;
-    return sub->channel->log.fed && is_trimmed(&st->gap) &&
+    return sub->channel->log.fed && sub->channel->history && is_trimmed(&st->gap) &&
            sub->channel->ns->force_recovery_mode == 0 && f->refill != NULL;
 }
 
@@ -463,7 +476,18 @@ void sub_start(struct sub *sub, const struct sub_resume *r)
 {
     DUN_ASSERT(sub->extra->parked == NULL && sub->owner->encoding != NULL);
     struct sub_resume allowed = *r;
-    allowed.recover = r->recover && sub->channel->history;
+    const struct hub_channel *c = sub->channel;
+    uint64_t epoch;
+    bool positions;
+    /* Only a peer can have given out an epoch. The store counts the messages of every channel, so
+     * the client's position is judged, and kept up to date, even where none are retained. */
+    bool has_position = r->recover && sub_epoch_parse(r->epoch, &epoch);
+    sub->resumed = has_position &&
+                   hub_log_exists(sub->owner->hub, &c->log, hub_channel_name(c), &positions) &&
+                   positions;
+    if (sub->resumed) sub->numbered = true;
+    if (!sub->numbered) allowed.epoch = dun_slice_str("?"); /* no log can place it */
+    allowed.recover = has_position || (r->recover && sub->numbered);
     allowed.wants_messages = r->wants_messages && sub->recoverable;
     start(sub, &allowed, false);
 }

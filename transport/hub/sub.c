@@ -84,6 +84,7 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     sub->channel = c;
     sub->recoverable = o->recoverable;
     sub->positioned = o->positioned;
+    sub->numbered = c->history;
     sub->listed = o->listed;
     sub->announced = o->announced;
     sub->joins = o->joins;
@@ -158,7 +159,7 @@ static bool send(struct sub *sub, const struct store_msg *m, uint64_t epoch,
     if (*blob == NULL) {
         struct dun_buf b = {0};
         dun_blob_begin(&b, m->channel_len + m->data.len + m->tags.len + m->info.len + AROUND);
-        by->message(by, m, sub->channel->last, epoch, sub->channel->history, &b);
+        by->message(by, m, sub->channel->last, epoch, sub->numbered, &b);
         *blob = dun_blob_take(&b);
         h->encoded++;
     }
@@ -209,7 +210,7 @@ static void send_live(struct sub *sub, const struct store_msg *m, struct hub_enc
     if (by->changes != NULL && sub->based && last != NULL && last->seq == m->prev_seq &&
         last->epoch == m->epoch && sub->seq == last->seq)
         by = by->changes;
-    if (!send(sub, m, m->epoch, by, hub_encoded(encoded, by))) unsuited(sub->owner);
+    if (!send(sub, m, m->epoch, by, hub_encoded(encoded, by, sub->numbered))) unsuited(sub->owner);
 }
 
 bool sub_needs_only_newest(const struct sub *sub)
@@ -224,7 +225,7 @@ bool sub_missed_move(const struct sub *sub, uint64_t seq, const struct store_pos
 
 static bool tracked(const struct sub *sub)
 {
-    return sub->positioned || sub->channel->history;
+    return sub_gets_gaps(sub) || sub->numbered;
 }
 
 static void too_slow(struct session *s)
@@ -280,7 +281,7 @@ static void lose(struct sub *sub, const struct store_position *pos)
 {
     struct session *s = sub->owner;
     bool moved = pos->epoch != sub->epoch || sub_missed_move(sub, sub->seq, pos);
-    if (!sub->positioned) {
+    if (!sub_gets_gaps(sub)) {
         if (!moved) {
             too_slow(s);
             return;
@@ -301,7 +302,7 @@ static void step_over(struct sub *sub, const struct store_msg *hole)
 {
     struct sub_gap gap = sub_gap_at(hole, hole);
     skip_to(sub, hole->seq);
-    if (sub->positioned) tell_lost(sub, &gap);
+    if (sub_gets_gaps(sub)) tell_lost(sub, &gap);
 }
 
 /* A cursor that catches up indexes the tags of each message for itself. */

@@ -63,13 +63,22 @@ struct sub {
         const struct sub_extra *extra;
         struct sub_extra *own_extra;
     };
-    bool recoverable, positioned;
-    bool based;   /* the client has the message at seq, so the next one may be told as a change */
-    bool behind;  /* the log has more for it */
-    bool started; /* sub_start() has placed its cursor */
-    bool listed, announced; /* others see it in presence; they are told of its join and leave */
-    bool joins;             /* it gets joins and leaves of others; fixed by sub_create() */
+    bool recoverable : 1, positioned : 1;
+    bool numbered : 1; /* its messages bear their positions; a reload does not change that */
+    bool resumed : 1;  /* it came with a position, so it is told of gaps even if not positioned */
+    bool based : 1; /* the client has the message at seq, so the next one may be told as a change */
+    bool behind : 1;  /* the log has more for it */
+    bool started : 1; /* sub_start() has placed its cursor */
+    bool listed : 1,
+        announced : 1; /* others see it in presence; they are told of its join and leave */
+    bool joins : 1;    /* it gets joins and leaves of others; fixed by sub_create() */
 };
+
+/* Is the subscriber told when it misses messages? */
+static inline bool sub_gets_gaps(const struct sub *sub)
+{
+    return sub->positioned || sub->resumed;
+}
 
 /* The subscriptions of a session, newest first. NULL: there is none, or no further one. */
 static inline struct sub *sub_first(const struct session *s)
@@ -127,7 +136,8 @@ void sub_drop_data(struct sub *sub); /* the client has got it */
 void sub_identify(const struct sub *sub, char id[HUB_CLIENT_ID_MAX], struct hub_client *out);
 /* Places the cursor by this peer's own log. The answer goes to the protocol's started(): before
  * this returns, or later if the position has to wait for a read barrier (barrier.c).
- * A subscription that is not recoverable gets a gap in place of the messages that it missed. */
+ * A subscription that is not recoverable gets a gap in place of the messages that it missed. That
+ * holds without a history too: the position may be from a peer that keeps one. */
 void sub_start(struct sub *sub, const struct sub_resume *r);
 /* For started(): the reply holds @st's messages. Else the cursor goes back and sends them later. */
 void sub_reply_holds(struct sub *sub, const struct sub_start *st, bool holds);

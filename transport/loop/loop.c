@@ -250,6 +250,7 @@ const char *loop_admin_addr(const struct loop *l)
 dun_err loop_start(struct loop *l, const struct node_config *node, uint64_t boot, char *why,
                    size_t why_size)
 {
+    l->config.session.replicated = node->voter_count > 1;
     dun_err e = core_start(l->core, node, boot, why, why_size);
     if (e != DUN_OK) return e;
     if (l->admin != NULL) admin_loop_start(l->admin);

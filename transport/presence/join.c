@@ -23,7 +23,7 @@ static void push(struct hub *h, struct dun_slice channel, const struct hub_clien
         if (!join_is_present(sub) || s->quiet || s == except || s->out_bytes > JOIN_OUT_MAX ||
             s->encoding->joined == NULL)
             continue;
-        struct dun_blob **blob = hub_encoded(&encoded, s->encoding);
+        struct dun_blob **blob = hub_encoded(&encoded, s->encoding, false);
         if (*blob == NULL) {
             struct dun_buf b = {0};
             dun_blob_begin(&b, PUSH_SIZE);

@@ -19,7 +19,7 @@ void resume_write(const struct session *s, struct dun_buf *out)
     size_t start = out->len;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
         char epoch[SUB_EPOCH_MAX];
-        if (!sub->positioned || !sub->channel->history || sub->extra->parked != NULL) continue;
+        if (!sub_gets_gaps(sub) || !sub->numbered || sub->extra->parked != NULL) continue;
         if (out->len - start > RESUME_MAX) return;
         if (out->len > start) dun_buf_byte(out, ',');
         sub_epoch_text(sub->epoch, epoch);

@@ -17,6 +17,7 @@ struct api_call *api_call_begin(struct session *s)
 {
     struct api_call *call = dun_calloc(1, sizeof *call);
     call->http.destroy = destroy;
+    call->barrier_min = barrier_next(s->hub);
     proto_http_wait(s, &call->http);
     return call;
 }
@@ -71,11 +72,15 @@ void api_call_error(struct session *s, enum cmd_error code, const char *detail)
 }
 
 /* 503, so that balancers and clients that know nothing of our codes ask another peer. */
+void api_call_unavailable(struct session *s, const char *detail)
+{
+    api_write_error(api_call_body(s), CMD_ERR_INTERNAL, detail, api_call(s)->transport);
+    api_call_answer(s, 503);
+}
+
 void api_call_unready(struct session *s)
 {
-    api_write_error(api_call_body(s), CMD_ERR_INTERNAL,
-                    "refused: this peer is not ready; ask another one", api_call(s)->transport);
-    api_call_answer(s, 503);
+    api_call_unavailable(s, "refused: this peer is not ready; ask another one");
 }
 
 void api_call_refuse(struct session *s, dun_err e, const struct api_refusal *why)

@@ -14,9 +14,10 @@ struct api_outcome { /* of a publish */
 
 struct api_call {
     struct proto_http_call http;
-    uint32_t scopes;     /* of its key; see api_method_scope() */
-    bool transport;      /* an error is also told by the HTTP status */
-    const char *running; /* the method that has not answered yet; NULL: none */
+    uint32_t scopes;      /* of its key; see api_method_scope() */
+    bool transport;       /* an error is also told by the HTTP status */
+    const char *running;  /* the method that has not answered yet; NULL: none */
+    uint64_t barrier_min; /* barrier_next() when it came: a batch needs one barrier a group */
     /* Of a broadcast: */
     struct api_outcome *outcomes;
     uint32_t count, outstanding;
@@ -37,6 +38,8 @@ struct dun_buf *api_call_body(struct session *s);
 void api_call_answer(struct session *s, int status);
 /* @detail: what to correct; may be NULL. */
 void api_call_error(struct session *s, enum cmd_error code, const char *detail);
+/* A temporary error: another peer may be able to answer. */
+void api_call_unavailable(struct session *s, const char *detail);
 void api_call_unready(struct session *s);
 /* @e, @why: of an api_decode function. */
 void api_call_refuse(struct session *s, dun_err e, const struct api_refusal *why);

@@ -154,7 +154,10 @@ static dun_err check_channel(const struct session *s, struct dun_slice channel,
 static void history_done(struct session *s, uint32_t id, dun_err e, const struct history *got)
 {
     (void)id;
-    if (e != DUN_OK && cmd_error_of(e) == CMD_ERR_INTERNAL) {
+    if (e == DUN_E_STALE) {
+        api_call_unavailable(s, "refused: this peer could not confirm that its history is current; "
+                                "try again, or ask another one");
+    } else if (e != DUN_OK && cmd_error_of(e) == CMD_ERR_INTERNAL) {
         api_call_unready(s);
     } else if (e != DUN_OK) {
         api_call_error(s, cmd_error_of(e), NULL);
@@ -177,6 +180,7 @@ static dun_err history(struct session *s, struct dun_slice body, struct api_refu
     if (e == DUN_OK) e = check_channel(s, q.channel, RIGHTS_HISTORY, why);
     if (e != DUN_OK) return e;
     struct history_query query = convert_history(&q);
+    query.barrier_min = api_call(s)->barrier_min;
     history_ask(s, 0, &query, DUN_HISTORY_SIZE_MAX, history_done);
     return DUN_OK;
 }

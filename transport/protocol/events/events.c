@@ -286,7 +286,7 @@ static void started(struct session *s, struct sub *sub, const struct sub_start *
         struct sub_gap skipped = st->gap;
         if (skipped.to < sub->seq) skipped.to = sub->seq; /* it goes on at the newest message */
         send_gap(s, sub, &skipped);
-    } else if (e->form == EVENTS_ONE && sub->channel->history) {
+    } else if (e->form == EVENTS_ONE && sub->numbered) {
         send_position(s, write_id(id, sub->epoch, sub->seq));
     }
     if (--e->unbegun == 0) all_begun(s);

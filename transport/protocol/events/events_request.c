@@ -20,13 +20,23 @@ static bool refuse(struct session *s, int status, const char *text)
 
 /* ---- channels ---- */
 
+/* Then another peer keeps a history of @channel, and this one can at least report gaps. */
+static bool has_position(struct dun_slice id, struct dun_slice channel)
+{
+    struct sub_resume r = {0};
+    uint64_t epoch;
+    resume_find(id, channel, &r);
+    return r.recover && sub_epoch_parse(r.epoch, &epoch);
+}
+
 static bool add_channel(struct session *s, struct dun_slice channel, struct events_wanted *w)
 {
     if (!access_name_ok(channel))
         return refuse(s, 400, "the channel's name must have 1 to 255 bytes\n");
     const struct hub_namespace *ns = hub_ns(s->hub, channel);
     if (ns == NULL) return refuse(s, 404, "unknown channel: its namespace is not configured\n");
-    if (w->form == EVENTS_POLL && !hub_log_has_history(s->hub, ns, channel))
+    if (w->form == EVENTS_POLL && !hub_log_has_history(s->hub, ns, channel) &&
+        !has_position(w->id, channel))
         return refuse(s, 400,
                       "this channel has no history, so messages would be lost between two polls; "
                       "use /events\n");
@@ -196,6 +206,7 @@ void events_request(struct session *s, const struct http_request *req, struct du
     }
     dun_buf_reserve(scratch, 2 * req->target.len + 1); /* so that no decoded text moves */
     if (!proto_http_origin_ok(s)) return;
+    w.id = resume_of_request(req, scratch);
     if (rest.len > 0 ? !read_path(s, rest, scratch, &w) : !read_query(s, req->query, scratch, &w))
         return;
     if (poll && !read_wait(s, req->query, scratch, &w)) return;
@@ -204,6 +215,5 @@ void events_request(struct session *s, const struct http_request *req, struct du
         proto_http_later(s, req, "this user has too many connections, or connects too often\n");
         return;
     }
-    w.id = resume_of_request(req, scratch);
     events_begin(s, &w);
 }
