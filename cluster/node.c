@@ -126,6 +126,7 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     memcpy(n->name, c->name, strlen(c->name) + 1);
     for (uint32_t i = 0; i < c->voter_count; i++)
         n->voters[i].absence = "not_found";
+    n->state.namespaces = c->namespaces_hash;
     init_groups(n);
     n->state.features = c->as_first_release ? 0 : WIRE_FEATURES;
     n->state.agreed = node_features_agreed(n);
@@ -369,6 +370,15 @@ static void note_pause(struct node *n, uint64_t now_ms)
         pauses_add(&n->shared.pauses, due_ms, now_ms);
 }
 
+static dun_err set_namespaces(struct node *n, const struct node_event *ev)
+{
+    dun_err e = store_set_namespaces(n->config.store, ev->namespaces.at, ev->namespaces.count);
+    if (e != DUN_OK || n->state.namespaces == ev->namespaces.hash) return e;
+    n->state.namespaces = ev->namespaces.hash;
+    node_meta_announce(n);
+    return DUN_OK;
+}
+
 dun_err node_step(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(n->shared.applied_count == 0);
@@ -389,6 +399,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
         return DUN_OK;
     case NODE_EV_FORGET: return node_peer_forget(n, ev->forget.name);
     case NODE_EV_SEEDS: return node_seeds(n, ev);
+    case NODE_EV_NAMESPACES: return set_namespaces(n, ev);
     case NODE_EV_DRAIN: n->draining = n->shared.draining = true; return DUN_OK;
     case NODE_EV_LEAVE: {
         const struct swim_out *so;

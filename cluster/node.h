@@ -38,6 +38,7 @@ struct node_config {
     bool seeds_later; /* seeds are still being resolved and come with NODE_EV_SEEDS */
     uint64_t boot;    /* node_boot_next() */
     uint64_t prng_seed;
+    uint64_t namespaces_hash; /* gossiped, so that operators see a difference; 0: not known */
     uint32_t group_count;
     struct store *store; /* borrowed; this node is its only writer */
     /* If a group cannot continue without a silent voter: how long to wait before that voter's
@@ -55,14 +56,15 @@ struct node_config {
 enum node_event_type {
     NODE_EV_TICK,
     NODE_EV_FLUSH,
-    NODE_EV_PACKET,    /* an opened packet arrived */
-    NODE_EV_SUBMIT,    /* a local client publishes */
-    NODE_EV_LINK_LOST, /* a connection of ours to addr broke */
-    NODE_EV_CAST,      /* send an opaque message to other peers (presence and the like) */
-    NODE_EV_FORGET,    /* the operator declares a voter's memory lost for good */
-    NODE_EV_SEEDS,     /* new addresses to join by */
-    NODE_EV_DRAIN,     /* hand primaries over and accept no new ones (graceful stop) */
-    NODE_EV_LEAVE      /* tell the other peers that we leave; after DRAIN */
+    NODE_EV_PACKET,     /* an opened packet arrived */
+    NODE_EV_SUBMIT,     /* a local client publishes */
+    NODE_EV_LINK_LOST,  /* a connection of ours to addr broke */
+    NODE_EV_CAST,       /* send an opaque message to other peers (presence and the like) */
+    NODE_EV_FORGET,     /* the operator declares a voter's memory lost for good */
+    NODE_EV_SEEDS,      /* new addresses to join by */
+    NODE_EV_NAMESPACES, /* a reload: the store keeps these from now on */
+    NODE_EV_DRAIN,      /* hand primaries over and accept no new ones (graceful stop) */
+    NODE_EV_LEAVE       /* tell the other peers that we leave; after DRAIN */
 };
 
 struct node_event {
@@ -98,6 +100,11 @@ struct node_event {
              * the life of the node. */
             const char *gossip_addr, *replication_addr, *client_addr;
         } seeds;
+        struct {
+            const struct store_namespace *at; /* borrowed; see store_set_namespaces() */
+            uint32_t count;
+            uint64_t hash; /* as in node_config */
+        } namespaces;
     };
 };
 
@@ -170,6 +177,7 @@ void node_destroy(struct node *n);
  * SUBMIT: DUN_E_UNREADY (no majority in contact, recovering, draining), DUN_E_OVERLOADED (too many
  * waiting), DUN_E_TOO_BIG / DUN_E_MALFORMED (operation does not encode within limits).
  * PACKET: DUN_E_MALFORMED, DUN_E_STALE, DUN_E_VERSION, DUN_E_CONFLICT (other voters list).
+ * NAMESPACES: as store_set_namespaces().
  * SEEDS: DUN_E_CONFIG (an address does not parse).
  * FORGET: DUN_E_DENIED (no such voter, or we are none), DUN_E_CONFLICT (the voter is heard). */
 dun_err node_step(struct node *n, const struct node_event *ev) DUN_MUST_USE;
@@ -228,6 +236,8 @@ void node_status(const struct node *n, struct node_status *out);
 const struct swim *node_swim(const struct node *n);
 /* One member's client address from its metadata; "" when unknown. Borrowed. */
 struct dun_slice node_meta_client_addr(struct dun_slice meta);
+/* Its node_config.namespaces_hash; 0 when unknown. */
+uint64_t node_meta_namespaces(struct dun_slice meta);
 
 /* For tests and the simulator: where one group stands. */
 struct node_group {

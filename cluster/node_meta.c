@@ -75,3 +75,9 @@ struct dun_slice node_meta_client_addr(struct dun_slice bytes)
     struct node_meta m;
     return node_meta_read(bytes, &m) ? m.client : dun_slice("", 0);
 }
+
+uint64_t node_meta_namespaces(struct dun_slice meta)
+{
+    struct node_meta m;
+    return node_meta_read(meta, &m) ? m.state.namespaces : 0;
+}

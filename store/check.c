@@ -41,7 +41,7 @@ static uint64_t check_channel(const struct store *s, const struct store_group *g
     DUN_ASSERT(c->seq != 0);
     DUN_ASSERT(c->count <= c->seq);
     DUN_ASSERT(c->count <= c->ring_cap);
-    DUN_ASSERT(c->count <= store_history_size(s, c));
+    DUN_ASSERT(c->count <= store_history_size(s, c) || store_group_shrinks(s, g));
     DUN_ASSERT((c->count == 0) == (c->ring == NULL));
     DUN_ASSERT(store_group_channel_epoch(g, c) <= g->epoch);
     DUN_ASSERT(store_group_find(g, store_group_hash(s, store_channel_name(c)),

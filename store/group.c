@@ -7,10 +7,13 @@
 
 #include <sodium.h>
 
+enum { SHRINK_PER_PUBLISH = 4 /* more than a publish adds, so a busy channel shrinks too */ };
+
 void store_group_init(struct store_group *g, uint32_t namespace_count)
 {
+    DUN_ASSERT(namespace_count <= STORE_NAMESPACES_MAX);
     *g = (struct store_group){0};
-    g->fifos = dun_calloc(namespace_count, sizeof *g->fifos);
+    g->fifos = dun_calloc(STORE_NAMESPACES_MAX, sizeof *g->fifos);
 }
 
 void store_group_deinit(struct store_group *g)
@@ -93,15 +96,20 @@ struct store_channel *store_group_find(const struct store_group *g, uint64_t has
 static void order_unlink(struct store_group *g, struct store_channel *c)
 {
     if (g->idle_cursor == c) g->idle_cursor = store_channel_of(dun_list_next(&g->order, &c->order));
+    if (g->sweep.next == c) g->sweep.next = store_channel_of(dun_list_next(&g->order, &c->order));
     dun_list_remove(&c->order);
+}
+
+static uint8_t namespace_of(const struct store *s, struct dun_slice channel)
+{
+    const struct store_namespace *ns = store_ns(s, channel);
+    return ns == NULL ? STORE_NS_NONE : (uint8_t)(ns - s->namespaces);
 }
 
 struct store_channel *store_group_add(const struct store *s, struct store_group *g, uint64_t hash,
                                       struct dun_slice name)
 {
-    const struct store_namespace *ns = store_ns(s, name);
-    uint8_t index = ns == NULL ? STORE_NS_NONE : (uint8_t)(ns - s->namespaces);
-    struct store_channel *c = store_channel_create(name, index);
+    struct store_channel *c = store_channel_create(name, namespace_of(s, name));
     dun_map_insert(&g->channels, &c->node, hash);
     dun_list_append(&g->order, &c->order);
     g->bytes += store_channel_cost(c);
@@ -148,9 +156,13 @@ void store_group_append(struct store *s, struct store_group *g, struct store_cha
     c->seq = m->seq;
     c->active_ms = g->clock_ms;
     order_touch(g, c);
+    /* A reload may have added its namespace since. */
+    if (c->ns == STORE_NS_NONE) c->ns = namespace_of(s, store_channel_name(c));
+    if (store_group_shrinks(s, g)) store_retention_shrink(s, g, c, SHRINK_PER_PUBLISH);
     uint32_t history_size = store_history_size(s, c);
-    if (history_size == 0) return;
-    if (c->count >= history_size) store_retention_pop(g, c);
+    /* While a history that was turned off still drains, it must end with the newest message. */
+    if (history_size == 0 && c->count == 0) return;
+    if (history_size != 0 && c->count >= history_size) store_retention_pop(g, c);
     store_retention_add(g, c, store_msg_ref(m));
     store_retention_note(s, (uint32_t)(g - s->groups), c->ns);
 }

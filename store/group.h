@@ -18,6 +18,9 @@
  * position has room for as many again. */
 #define STORE_SEQ_MAX ((uint64_t)INT64_MAX / 2)
 
+/* Those of the configuration, and the peer's own. Tables have room for all, as a reload adds some. */
+enum { STORE_NAMESPACES_MAX = DUN_NAMESPACES_MAX + 1 };
+
 struct store_use {
     uint64_t bytes; /* all, including key_bytes */
     uint64_t messages, channels, keys, key_bytes;
@@ -34,6 +37,12 @@ static inline struct store_msg *store_fifo_head(const struct store_fifo *f)
     return DUN_ITEM(dun_list_first(&f->msgs), struct store_msg, fifo);
 }
 
+/* The pass over a group's channels after a history was shortened; see store_trim(). */
+struct store_sweep {
+    uint64_t begun, done;       /* store.shrinks when the last pass began; when one was completed */
+    struct store_channel *next; /* NULL: none is left */
+};
+
 struct store_group {
     uint64_t epoch;       /* the highest given to anything in the group */
     uint64_t epoch_floor; /* of the last EPOCH; holds for all channels without touching them */
@@ -42,8 +51,9 @@ struct store_group {
     struct dun_map channels;
     struct dun_list order;             /* channels by last publish, longest idle first */
     struct store_channel *idle_cursor; /* where store_idle() goes on; NULL = at the head */
-    struct store_parked parked;        /* dropped channels */
-    struct store_forgotten forgotten;  /* what had no more room in parked; for feeds */
+    struct store_sweep sweep;
+    struct store_parked parked;       /* dropped channels */
+    struct store_forgotten forgotten; /* what had no more room in parked; for feeds */
     struct store_parked *moves; /* of a feed: where channels last moved to; NULL: none has moved */
     struct store_idempotency keys;
     struct store_request *requests[DUN_VOTERS_MAX]; /* by origin; NULL until heard of */
@@ -53,7 +63,7 @@ struct store_group {
 
 /* The (group, namespace) lists by the age of their oldest message; see retention.c. */
 struct store_heap {
-    uint32_t *ids;  /* heap order; id = group * namespace_count + namespace */
+    uint32_t *ids;  /* heap order; id = group * STORE_NAMESPACES_MAX + namespace */
     uint32_t *pos;  /* by id: index in ids + 1, 0 = not in the heap */
     uint64_t *keys; /* by id: never above the time of the list's head */
     uint32_t count;
@@ -62,7 +72,8 @@ struct store_heap {
 struct store {
     uint32_t group_count, replicated_count; /* all groups; the first ones are replicated */
     uint32_t namespace_count;
-    struct store_namespace *namespaces;
+    struct store_namespace *namespaces; /* each keeps its index */
+    uint64_t shrinks;                   /* times that the history of one was shortened */
     uint64_t max_memory;
     uint32_t keys_max, channels_max; /* of a group */
     uint8_t hash_key[16];
@@ -141,6 +152,12 @@ static inline struct store_place store_group_last_move(const struct store_group 
                                                        struct dun_slice name)
 {
     return g->moves == NULL ? (struct store_place){0} : store_parked_place(g->moves, name);
+}
+
+/* May @g retain more than the namespaces allow, because they have changed? */
+static inline bool store_group_shrinks(const struct store *s, const struct store_group *g)
+{
+    return g->sweep.done != s->shrinks;
 }
 
 /* How many messages of @c this peer keeps. */

@@ -13,6 +13,7 @@
 enum {
     EVICT_BATCH = 16,            /* messages from one list per hold of a guard */
     TRIM_BATCH = 1000,           /* likewise, so a reader waits for microseconds only */
+    SWEEP_MAX = 8192,            /* channels and messages that one store_trim() spends on a sweep */
     EVICT_SLACK_SHARE = 1024,    /* evict this part of the budget more than needed, ... */
     EVICT_SLACK_MAX = 64 * 1024, /* ... at most this, so not every publish evicts */
     SORT_BINS = 32,              /* 2^32 messages */
@@ -104,7 +105,7 @@ void store_retention_sort(struct store_group *g, uint32_t namespace_count)
 
 void store_retention_init(struct store *s)
 {
-    size_t lists = (size_t)s->group_count * s->namespace_count;
+    size_t lists = (size_t)s->group_count * STORE_NAMESPACES_MAX;
     s->heap.ids = dun_calloc(lists, sizeof *s->heap.ids);
     s->heap.pos = dun_calloc(lists, sizeof *s->heap.pos);
     s->heap.keys = dun_calloc(lists, sizeof *s->heap.keys);
@@ -120,7 +121,7 @@ void store_retention_deinit(struct store *s)
 
 static struct store_fifo *list_of(const struct store *s, uint32_t id)
 {
-    return &s->groups[id / s->namespace_count].fifos[id % s->namespace_count];
+    return &s->groups[id / STORE_NAMESPACES_MAX].fifos[id % STORE_NAMESPACES_MAX];
 }
 
 static void heap_put(struct store_heap *h, uint32_t i, uint32_t id)
@@ -180,7 +181,7 @@ static void heap_remove(struct store_heap *h, uint32_t id)
 void store_retention_note(struct store *s, uint32_t group, uint8_t ns)
 {
     DUN_ASSERT(ns < s->namespace_count);
-    uint32_t id = group * s->namespace_count + ns;
+    uint32_t id = group * STORE_NAMESPACES_MAX + ns;
     DUN_ASSERT(store_fifo_head(list_of(s, id)) != NULL);
     if (s->heap.pos[id] == 0) heap_add(&s->heap, id, store_fifo_head(list_of(s, id))->time_ms);
 }
@@ -189,7 +190,7 @@ void store_retention_replaced(struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
-        uint32_t id = group * s->namespace_count + ns;
+        uint32_t id = group * STORE_NAMESPACES_MAX + ns;
         if (s->heap.pos[id] != 0) heap_remove(&s->heap, id);
         const struct store_msg *head = store_fifo_head(list_of(s, id));
         if (head != NULL) heap_add(&s->heap, id, head->time_ms);
@@ -222,7 +223,7 @@ void store_retention_evict(struct store *s)
     uint64_t slack = s->max_memory / EVICT_SLACK_SHARE;
     if (slack > EVICT_SLACK_MAX) slack = EVICT_SLACK_MAX;
     while (store_counted(s) > s->max_memory - slack && s->total.messages != 0) {
-        uint32_t id = oldest(s), group = id / s->namespace_count;
+        uint32_t id = oldest(s), group = id / STORE_NAMESPACES_MAX;
         struct store_group *g = &s->groups[group];
         struct store_fifo *f = list_of(s, id);
         struct store_use before = store_group_enter(s, group);
@@ -237,10 +238,63 @@ void store_retention_evict(struct store *s)
     }
 }
 
-static bool too_old(const struct store_fifo *f, uint64_t ttl_ms, uint64_t now_ms)
+static bool too_old(const struct store_msg *m, uint64_t ttl_ms, uint64_t now_ms)
 {
-    const struct store_msg *m = store_fifo_head(f);
     return m != NULL && now_ms >= m->time_ms && now_ms - m->time_ms >= ttl_ms;
+}
+
+static bool has_surplus(const struct store *s, const struct store_group *g,
+                        const struct store_channel *c)
+{
+    if (c->count == 0) return false;
+    return c->count > store_history_size(s, c) ||
+           too_old(store_channel_at(c, 0), s->namespaces[c->ns].history_ttl_ms, store_group_now(g));
+}
+
+uint32_t store_retention_shrink(const struct store *s, struct store_group *g,
+                                struct store_channel *c, uint32_t max)
+{
+    uint32_t n = 0;
+    for (; n < max && has_surplus(s, g, c); n++)
+        store_retention_pop(g, c);
+    if (n != 0) fit(g, c);
+    return n;
+}
+
+/* Takes the next step of the pass that fits the channels to shortened histories. A channel that is
+ * published to moves to the end of the order, so the pass misses none. */
+static void sweep(struct store *s, uint32_t group)
+{
+    struct store_group *g = &s->groups[group];
+    struct store_sweep *w = &g->sweep;
+    if (w->begun != s->shrinks) w->next = store_channel_of(dun_list_first(&g->order));
+    w->begun = s->shrinks;
+    for (uint32_t work = 0; w->next != NULL && work < SWEEP_MAX; work++) {
+        if (has_surplus(s, g, w->next)) {
+            struct store_use before = store_group_enter(s, group);
+            work += store_retention_shrink(s, g, w->next, TRIM_BATCH);
+            store_group_leave(s, group, before);
+        } else {
+            w->next = store_channel_of(dun_list_next(&g->order, &w->next->order));
+        }
+    }
+    if (w->next == NULL) w->done = w->begun;
+}
+
+/* Drops the messages of one list that are past their age, until about @max are gone. */
+static void expire(struct store *s, uint32_t group, uint32_t ns, uint64_t max)
+{
+    struct store_group *g = &s->groups[group];
+    struct store_fifo *f = &g->fifos[ns];
+    uint64_t ttl_ms = s->namespaces[ns].history_ttl_ms, first = s->expired;
+    while (s->expired - first < max && too_old(store_fifo_head(f), ttl_ms, g->trimmed_ms)) {
+        struct store_use before = store_group_enter(s, group);
+        for (int n = 0; n < TRIM_BATCH && too_old(store_fifo_head(f), ttl_ms, g->trimmed_ms); n++) {
+            pop_head(g, f, false);
+            s->expired++;
+        }
+        store_group_leave(s, group, before);
+    }
 }
 
 void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
@@ -248,18 +302,11 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
     DUN_ASSERT(group < s->group_count);
     struct store_group *g = &s->groups[group];
     g->trimmed_ms = now_ms;
-    for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
-        struct store_fifo *f = &g->fifos[ns];
-        uint64_t ttl_ms = s->namespaces[ns].history_ttl_ms;
-        while (too_old(f, ttl_ms, now_ms)) {
-            struct store_use before = store_group_enter(s, group);
-            for (int n = 0; n < TRIM_BATCH && too_old(f, ttl_ms, now_ms); n++) {
-                pop_head(g, f, false);
-                s->expired++;
-            }
-            store_group_leave(s, group, before);
-        }
-    }
+    /* With a shorter history_ttl, most of the store may expire at once. */
+    bool shrinks = store_group_shrinks(s, g);
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+        expire(s, group, ns, shrinks ? SWEEP_MAX : UINT64_MAX);
+    if (shrinks) sweep(s, group);
     if (group >= s->replicated_count) store_idle_drop(s, group, now_ms);
 }
 
@@ -270,7 +317,7 @@ void store_retention_check(const struct store *s, uint32_t group)
     uint64_t messages = 0;
     for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
         const struct store_fifo *f = &g->fifos[ns];
-        uint32_t id = group * s->namespace_count + ns;
+        uint32_t id = group * STORE_NAMESPACES_MAX + ns;
         const struct store_msg *prev = NULL;
         DUN_LIST_EACH (m, &f->msgs, const struct store_msg, fifo) {
             DUN_ASSERT(DUN_ITEM(dun_list_prev(&f->msgs, &m->fifo), struct store_msg, fifo) == prev);

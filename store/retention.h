@@ -11,6 +11,9 @@ void store_retention_add(struct store_group *g, struct store_channel *c, struct 
 /* Removes the oldest message of @c; the ring keeps its size. */
 void store_retention_pop(struct store_group *g, struct store_channel *c);
 void store_retention_clear(struct store_group *g, struct store_channel *c);
+/* Removes up to @max messages of @c that its namespace no longer allows; returns their number. */
+uint32_t store_retention_shrink(const struct store *s, struct store_group *g,
+                                struct store_channel *c, uint32_t max);
 /* Orders the lists of a group that was filled channel by channel. */
 void store_retention_sort(struct store_group *g, uint32_t namespace_count);
 

@@ -18,7 +18,7 @@ enum {
 static dun_err check_namespaces(const struct store_namespace *list, uint32_t count)
 {
     bool has_default = false;
-    if (count == 0 || count > DUN_NAMESPACES_MAX + 1) return DUN_E_CONFIG;
+    if (count == 0 || count > STORE_NAMESPACES_MAX) return DUN_E_CONFIG;
     for (uint32_t i = 0; i < count; i++) {
         if (memchr(list[i].name, '\0', sizeof list[i].name) == NULL) return DUN_E_CONFIG;
         if (list[i].history_size > DUN_HISTORY_SIZE_MAX) return DUN_E_CONFIG;
@@ -44,7 +44,7 @@ dun_err store_create(struct store **out, const struct store_config *c)
     s->replicated_count = c->group_count;
     s->group_count = c->group_count + c->feed_count;
     s->namespace_count = c->namespace_count;
-    s->namespaces = dun_calloc(c->namespace_count, sizeof *s->namespaces);
+    s->namespaces = dun_calloc(STORE_NAMESPACES_MAX, sizeof *s->namespaces);
     memcpy(s->namespaces, c->namespaces, c->namespace_count * sizeof *s->namespaces);
     s->max_memory = c->max_memory;
     s->keys_max = c->keys_max != 0 ? c->keys_max : DUN_IDEMPOTENCY_PER_GROUP_MAX;
@@ -87,6 +87,34 @@ uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
 const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel)
 {
     return store_namespace_find(s->namespaces, s->namespace_count, channel);
+}
+
+/* s->namespace_count if there is none. */
+static uint32_t namespace_index(const struct store *s, const char *name)
+{
+    uint32_t i = 0;
+    while (i < s->namespace_count && strcmp(s->namespaces[i].name, name) != 0)
+        i++;
+    return i;
+}
+
+dun_err store_set_namespaces(struct store *s, const struct store_namespace *list, uint32_t count)
+{
+    uint32_t total = s->namespace_count;
+    dun_err e = check_namespaces(list, count);
+    if (e != DUN_OK) return e;
+    for (uint32_t i = 0; i < count; i++)
+        total += namespace_index(s, list[i].name) == s->namespace_count;
+    if (total > STORE_NAMESPACES_MAX) return DUN_E_CONFIG;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t index = namespace_index(s, list[i].name);
+        struct store_namespace *ns = &s->namespaces[index];
+        if (index == s->namespace_count) s->namespace_count++;
+        if (list[i].history_size < ns->history_size || list[i].history_ttl_ms < ns->history_ttl_ms)
+            s->shrinks++;
+        *ns = list[i];
+    }
+    return DUN_OK;
 }
 
 /* Gives @c the message of @op, with the next seq. */

@@ -207,6 +207,25 @@ void ask_info(struct ask *asks, uint32_t count, const char *api_key)
     ask_once(asks, count, info, on_info);
 }
 
+bool ask_namespaces_differ(struct dun_slice status, struct dun_buf *out)
+{
+    struct json_member differ, voters, voter, name, hash;
+    struct json_iter it;
+    if (!json_find(status, "namespaces_differ", &differ) || !dun_slice_is(differ.value, "true") ||
+        !json_find(status, "voters", &voters) || json_array(voters.value, &it) != DUN_OK)
+        return false;
+    while (json_next_item(&it, &voter)) {
+        if (!json_find(voter.value, "name", &name) || name.type != JSON_STRING ||
+            !json_find(voter.value, "namespaces", &hash) || hash.type != JSON_STRING)
+            continue;
+        dun_buf_printf(out, "%s%.*s has %.*s", out->len > 0 ? ", " : "", (int)name.value.len - 2,
+                       (const char *)name.value.data + 1, (int)hash.value.len - 2,
+                       (const char *)hash.value.data + 1);
+    }
+    dun_buf_byte(out, 0);
+    return true;
+}
+
 void ask_free(struct ask *asks, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {

@@ -76,11 +76,22 @@ static void check_skew(struct doctor *d, struct dun_slice status)
                (long long)(skew_ms < 0 ? -skew_ms : skew_ms), name);
 }
 
+static void check_namespaces(struct doctor *d, struct dun_slice status)
+{
+    struct dun_buf list = {0};
+    if (ask_namespaces_differ(status, &list))
+        doctor_say(d, DOCTOR_WARN, "namespaces", ASK_NAMESPACES_REMEDY,
+                   "the peers' namespaces differ, so clients that move may get gaps or errors: %s",
+                   (const char *)list.data);
+    dun_buf_deinit(&list);
+}
+
 static void check_peers(struct doctor *d, struct dun_slice status)
 {
     struct json_member self, voters, voter, m;
     struct json_iter it;
     check_skew(d, status);
+    check_namespaces(d, status);
     if (!json_find(status, "name", &self) || !json_find(status, "voters", &voters) ||
         json_array(voters.value, &it) != DUN_OK)
         return;

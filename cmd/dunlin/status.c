@@ -178,6 +178,14 @@ static void print_kafka(struct dun_slice voter)
                (const char *)why.data);
 }
 
+static void print_namespaces(struct dun_slice status)
+{
+    struct dun_buf list = {0};
+    if (ask_namespaces_differ(status, &list))
+        printf("namespaces differ: %s; " ASK_NAMESPACES_REMEDY "\n", (const char *)list.data);
+    dun_buf_deinit(&list);
+}
+
 static void print_troubles(const struct ask *a)
 {
     struct dun_slice all = dun_buf_view(&a->status), voter, v;
@@ -196,6 +204,7 @@ static void print_troubles(const struct ask *a)
         print_missing(voter);
         print_kafka(voter);
     }
+    print_namespaces(all);
     v = value_of(all, "skew_ms");
     if (v.len > 0 && json_get_i64(v, &skew_ms) == DUN_OK &&
         (skew_ms > SKEW_MS || skew_ms < -SKEW_MS)) {

@@ -7,6 +7,7 @@
 #include "cmd/dunlind/config/config.h"
 #include "cmd/dunlind/config/config_api.h"
 #include "cmd/dunlind/config/config_backend.h"
+#include "cmd/dunlind/config/config_hash.h"
 #include "cmd/dunlind/config/config_listen.h"
 #include "cmd/dunlind/config/config_resources.h"
 #include "cmd/dunlind/config/config_tls.h"
@@ -172,6 +173,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
                                .connects_per_user = (uint32_t)c->connects_per_user,
                                .trusted = c->nets,
                                .trusted_count = c->trusted.count,
+                               .namespaces_hash = config_namespaces_hash(c),
                                .group_count = DUN_GROUPS_DEFAULT,
                                .store_memory = c->max_memory,
                                .feeds = feed_hub(&a->feed),
@@ -356,6 +358,7 @@ static void reload(struct app *a)
     atomic_store(&a->log_level, (int)c->log_level);
     warn_no_secrets(a, c);
     warn_any_audience(a, c);
+    warn_no_resume(a, c);
 }
 
 /* Returns on SIGTERM or SIGINT. SIGHUP reads the configuration again. */

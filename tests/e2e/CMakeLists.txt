@@ -54,6 +54,7 @@ dun_e2e_test(restart_cached 600 LOAD 4 FULL asan tsan)
 dun_e2e_test(minority 300 FULL asan tsan)
 dun_e2e_test(ping 200 FULL asan)
 dun_e2e_test(cut_off 120)
+dun_e2e_test(current_reads 200 FULL asan tsan)
 
 # Overload. These allow no view change and no disconnect.
 dun_e2e_test(overload_slow 300 ALONE FULL asan tsan)
@@ -94,6 +95,7 @@ dun_e2e_test(proxy_protocol 200 GATE asan FULL tsan)
 # Operating a cluster. `reload` allows no reconnect.
 dun_e2e_test(reload 200 LOAD 4 GATE asan tsan)
 dun_e2e_test(reload_states 200 GATE asan FULL tsan)
+dun_e2e_test(namespaces 200 FULL asan tsan)
 dun_e2e_test(bad_start 400 FULL asan)
 dun_e2e_test(tool 400 LOAD 2 FULL asan)
 dun_e2e_test(quickstart 200 FULL asan)

@@ -56,11 +56,12 @@ void hub_deinit(struct hub *h)
 void hub_set_options(struct hub *h, const struct hub_options *options)
 {
     const struct hub_namespace *old = h->options->namespaces;
-    DUN_ASSERT(options->namespace_count == h->options->namespace_count);
+    DUN_ASSERT(options->namespace_count >= h->options->namespace_count);
     for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
          n = dun_map_next(&h->channels, n)) {
         struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
         c->ns = options->namespaces + (c->ns - old);
+        if (!c->log.fed) c->history = hub_namespace_has_history(c->ns);
     }
     h->options = options;
 }

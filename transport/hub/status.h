@@ -13,6 +13,7 @@ struct hub_member {
     enum swim_state state;
     bool voter;
     uint64_t boot;
+    uint64_t namespaces; /* see node_meta_namespaces() */
 };
 
 static inline bool hub_member_live(const struct hub_member *m)

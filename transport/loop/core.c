@@ -356,6 +356,17 @@ static void on_forget(struct core *c, const struct loop_forget *m)
     add_reply(c, &r);
 }
 
+static void on_namespaces(struct core *c, struct loop_namespaces *list)
+{
+    struct node_event ev = {.type = NODE_EV_NAMESPACES};
+    ev.namespaces.at = list->at;
+    ev.namespaces.count = list->count;
+    ev.namespaces.hash = c->nc.namespaces_hash = list->hash;
+    dun_err e = step(c, &ev);
+    DUN_ASSERT(e == DUN_OK); /* they were checked, and include those in use */
+    dun_free(list);
+}
+
 static void begin_drain(struct core *c)
 {
     struct node_event ev = {.type = NODE_EV_DRAIN};
@@ -403,6 +414,7 @@ static void handle(struct core *c, struct inbox_item *item)
         dun_free(item->ptr);
         return;
     case CORE_SEEDS: on_seeds(c, item->ptr); return;
+    case CORE_NAMESPACES: on_namespaces(c, item->ptr); return;
     case CORE_DRAIN: begin_drain(c); return;
     case CORE_DRAINED: c->drained++; return;
     }
@@ -543,6 +555,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.store = c->l->store;
     c->nc.log = c->l->config.log;
     c->nc.group_count = c->l->config.group_count;
+    c->nc.namespaces_hash = c->l->config.namespaces_hash;
     c->nc.boot = boot;
     core_traffic_init(&c->report.traffic, &c->nc, dun_clock_mono_ms());
     pthread_mutex_lock(&c->own);

@@ -9,12 +9,13 @@
 #include "transport/loop/loop.h"
 
 enum core_item {
-    CORE_SUBMIT, /* ptr: struct loop_submit */
-    CORE_CAST,   /* ptr: struct loop_heard, one reference; arg: the worker that sent it */
-    CORE_PACKET, /* ptr: struct loop_packet */
-    CORE_LOST,   /* ptr: struct loop_packet, from_name holds the address */
-    CORE_FORGET, /* ptr: struct loop_forget */
-    CORE_SEEDS,  /* ptr: struct loop_seeds */
+    CORE_SUBMIT,     /* ptr: struct loop_submit */
+    CORE_CAST,       /* ptr: struct loop_heard, one reference; arg: the worker that sent it */
+    CORE_PACKET,     /* ptr: struct loop_packet */
+    CORE_LOST,       /* ptr: struct loop_packet, from_name holds the address */
+    CORE_FORGET,     /* ptr: struct loop_forget */
+    CORE_SEEDS,      /* ptr: struct loop_seeds */
+    CORE_NAMESPACES, /* ptr: struct loop_namespaces */
     CORE_DRAIN,
     CORE_DRAINED /* a worker has no clients any more */
 };
@@ -28,6 +29,13 @@ struct loop_submit {
 struct loop_forget {
     uint64_t cookie;
     char name[DUN_NAME_MAX + 1]; /* a voter's */
+};
+
+/* What the store keeps. */
+struct loop_namespaces {
+    uint64_t hash; /* loop_config.namespaces_hash */
+    uint32_t count;
+    struct store_namespace at[DUN_NAMESPACES_MAX + 1];
 };
 
 struct loop_packet {

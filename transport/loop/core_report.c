@@ -36,6 +36,7 @@ static void fill_members(const struct node_config *nc, const struct node *node,
         for (uint32_t v = 0; v < nc->voter_count; v++)
             if (strcmp(nc->voters[v], m.name) == 0) o->voter = true;
         o->boot = m.boot;
+        o->namespaces = node_meta_namespaces(m.meta);
     }
 }
 

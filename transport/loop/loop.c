@@ -72,17 +72,22 @@ dun_err loop_conn_max(uint32_t workers, const struct backend_options *backend, u
     return DUN_OK;
 }
 
+static void list_namespaces(const struct loop_config *c, struct loop_namespaces *out)
+{
+    const struct hub_options *o = &c->session;
+    out->hash = c->namespaces_hash;
+    for (out->count = 0; out->count < o->namespace_count; out->count++)
+        out->at[out->count] = hub_namespace_store(&o->namespaces[out->count]);
+    out->at[out->count++] = tickets_namespace; /* for the other peers, if this one has no TLS */
+}
+
 static dun_err create_store(struct loop *l)
 {
-    const struct hub_options *o = &l->config.session;
-    struct store_namespace namespaces[DUN_NAMESPACES_MAX + 1];
-    for (uint32_t i = 0; i < o->namespace_count; i++)
-        namespaces[i] = hub_namespace_store(&o->namespaces[i]);
-    namespaces[o->namespace_count] =
-        tickets_namespace; /* for the other peers, if this one has no TLS */
+    struct loop_namespaces namespaces;
+    list_namespaces(&l->config, &namespaces);
     struct store_config sc = {.group_count = l->config.group_count,
-                              .namespaces = namespaces,
-                              .namespace_count = o->namespace_count + 1,
+                              .namespaces = namespaces.at,
+                              .namespace_count = namespaces.count,
                               .max_memory = l->config.store_memory,
                               .guard = {loop_guard_begin, loop_guard_end, l}};
     for (size_t i = 0; i < sizeof sc.hash_key; i += sizeof(uint64_t)) {
@@ -188,9 +193,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     o->group_count = c->group_count;
     o->worker_count = c->workers;
     o->begun = l->begun;
-    o->census = o->backend.urls[BACKEND_EVENTS] != NULL;
-    for (uint32_t i = 0; i < o->namespace_count; i++)
-        o->census |= o->namespaces[i].join_leave || o->namespaces[i].force_push_join_leave;
+    o->census = settings_need_census(o);
     if (o->ping_s == 0) o->ping_s = DUN_PING_S_DEFAULT;
     if (o->pong_s == 0) o->pong_s = DUN_PONG_S_DEFAULT;
     if (o->stale_s == 0) o->stale_s = 10;
@@ -270,6 +273,11 @@ static void send_settings(struct inbox *to, struct loop_settings *s)
 void loop_reload(struct loop *l, const struct loop_config *c)
 {
     struct loop_settings *s = settings_create(&l->config.session, &c->session);
+    /* The core comes first, so that the store keeps the first publish to a new namespace. */
+    struct loop_namespaces *kept = dun_malloc(sizeof *kept);
+    list_namespaces(c, kept);
+    struct inbox_item item = {.type = CORE_NAMESPACES, .ptr = kept, .bytes = sizeof *kept};
+    if (inbox_force(core_inbox(l->core), item) != DUN_OK) dun_free(kept);
     for (uint32_t i = 0; i < l->config.workers; i++)
         send_settings(worker_inbox(l->workers[i]), s);
     if (l->admin != NULL) send_settings(admin_loop_inbox(l->admin), s);

@@ -40,6 +40,7 @@ struct loop_config {
     uint32_t max_per_user, connects_per_user; /* likewise for a user; 0: any number */
     const struct addr_net *trusted;           /* addresses without limits; must outlive the loop */
     uint32_t trusted_count;
+    uint64_t namespaces_hash; /* of all options of session.namespaces; 0: not known */
     uint32_t group_count;
     uint64_t store_memory;
     uint64_t worker_inbox_bytes; /* commits one worker has yet to deliver; beyond it its cursors are
@@ -122,9 +123,9 @@ bool loop_seeds_wanted(const struct loop *l); /* as swim_seeds_wanted(), a momen
  * It is ready only once clients can connect. The counters of the workers are not filled in. */
 uint64_t loop_status(struct loop *l, struct hub_status *out);
 /* Any thread, between loop_start() and loop_stop(). Applies what may change in a running peer: of
- * @c the secrets, origins, new_channels and namespaces in session, except what the store keeps of
- * them, max_per_address and connects_per_address. The namespaces must have the same names in the
- * same order. All is copied. */
+ * @c the secrets, origins, new_channels and namespaces in session, namespaces_hash, max_per_address
+ * and connects_per_address. The namespaces must begin with those in use, in the same order, and
+ * those of feeds must keep their history. All is copied. */
 void loop_reload(struct loop *l, const struct loop_config *c);
 /* Hands primaries over, spreads the clients, leaves, ends the threads. Blocks. */
 void loop_stop(struct loop *l);

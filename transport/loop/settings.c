@@ -26,11 +26,18 @@ static void copy_secrets(struct hub_options *to, const struct hub_options *from)
     }
 }
 
+bool settings_need_census(const struct hub_options *o)
+{
+    for (uint32_t i = 0; i < o->namespace_count; i++)
+        if (o->namespaces[i].join_leave || o->namespaces[i].force_push_join_leave) return true;
+    return o->backend.urls[BACKEND_EVENTS] != NULL;
+}
+
 struct loop_settings *settings_create(const struct hub_options *running,
                                       const struct hub_options *wanted)
 {
     struct loop_settings *s = dun_calloc(1, sizeof *s);
-    DUN_ASSERT(wanted->namespace_count == running->namespace_count);
+    DUN_ASSERT(wanted->namespace_count >= running->namespace_count);
     atomic_init(&s->refs, 1);
     s->options = *running;
     s->options.new_channels = wanted->new_channels;
@@ -41,13 +48,13 @@ struct loop_settings *settings_create(const struct hub_options *running,
     s->options.origin_count = wanted->origin_count;
     for (uint32_t i = 0; i < wanted->origin_count; i++)
         s->options.origins[i] = dun_strdup(wanted->origins[i]);
-    for (uint32_t i = 0; i < running->namespace_count; i++) {
-        const struct store_namespace *kept = &running->namespaces[i].store;
-        DUN_ASSERT(strcmp(kept->name, wanted->namespaces[i].store.name) == 0);
-        s->namespaces[i] = wanted->namespaces[i];
-        s->namespaces[i].store = *kept;
-    }
+    for (uint32_t i = 0; i < running->namespace_count; i++)
+        DUN_ASSERT(strcmp(running->namespaces[i].store.name, wanted->namespaces[i].store.name) ==
+                   0);
+    memcpy(s->namespaces, wanted->namespaces, wanted->namespace_count * sizeof s->namespaces[0]);
     s->options.namespaces = s->namespaces;
+    s->options.namespace_count = wanted->namespace_count;
+    s->options.census = settings_need_census(&s->options);
     return s;
 }
 

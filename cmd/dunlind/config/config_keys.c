@@ -113,20 +113,23 @@ static const struct key keys[] = {
 #undef AT
 
 #define AT(member) offsetof(struct hub_namespace, member)
-/* An option cannot be KEY_LIVE if the store uses it, or if it shapes existing subscriptions. */
+/* An option cannot be reloaded if existing subscriptions depend on its old value. */
 static const struct key ns_keys[] = {
-    {"history_size", COUNT, AT(store.history_size), 0, DUN_HISTORY_SIZE_MAX, NULL, 0, NULL},
-    {"history_ttl", DURATION, AT(store.history_ttl_ms), 0, 1ull << 40, NULL, 0, NULL},
-    {"history_meta_ttl", DURATION, AT(store.history_meta_ttl_ms), 0, 1ull << 40, "auto", 0, NULL},
+    {"history_size", COUNT, AT(store.history_size), 0, DUN_HISTORY_SIZE_MAX, NULL, KEY_HISTORY,
+     NULL},
+    {"history_ttl", DURATION, AT(store.history_ttl_ms), 0, 1ull << 40, NULL, KEY_HISTORY, NULL},
+    {"history_meta_ttl", DURATION, AT(store.history_meta_ttl_ms), 0, 1ull << 40, "auto",
+     KEY_HISTORY, NULL},
     {"new_channels_per_minute", COUNT, AT(new_channels), 0, UINT32_MAX, "auto", KEY_LIVE, NULL},
     {"allowed_delta_types", WORD, AT(allowed_delta_types), 0, 0, "none, fossil", 0, NULL},
     {"allow_tags_filter", BOOL, AT(allow_tags_filter), 0, 0, NULL, KEY_LIVE, NULL},
     {"publication_data_format", WORD, AT(publication_data_format), 0, 0, "json, binary", 0, NULL},
-    {"force_recovery", BOOL, AT(force_recovery), 0, 0, NULL, 0, NULL},
-    {"force_recovery_mode", WORD, AT(force_recovery_mode), 0, 0, "stream, cache", 0, NULL},
-    {"allow_recovery", BOOL, AT(allow_recovery), 0, 0, NULL, 0, NULL},
-    {"force_positioning", BOOL, AT(force_positioning), 0, 0, NULL, 0, NULL},
-    {"allow_positioning", BOOL, AT(allow_positioning), 0, 0, NULL, 0, NULL},
+    {"force_recovery", BOOL, AT(force_recovery), 0, 0, NULL, KEY_HISTORY, NULL},
+    {"force_recovery_mode", WORD, AT(force_recovery_mode), 0, 0, "stream, cache", KEY_HISTORY,
+     NULL},
+    {"allow_recovery", BOOL, AT(allow_recovery), 0, 0, NULL, KEY_HISTORY, NULL},
+    {"force_positioning", BOOL, AT(force_positioning), 0, 0, NULL, KEY_HISTORY, NULL},
+    {"allow_positioning", BOOL, AT(allow_positioning), 0, 0, NULL, KEY_HISTORY, NULL},
     {"presence", BOOL, AT(presence), 0, 0, NULL, 0, NULL},
     {"join_leave", BOOL, AT(join_leave), 0, 0, NULL, 0, NULL},
     {"force_push_join_leave", BOOL, AT(force_push_join_leave), 0, 0, NULL, 0, NULL},

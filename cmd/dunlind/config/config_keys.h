@@ -18,10 +18,11 @@ enum key_flag {
     KEY_LINES = 8,  /* key material with a parser of its own, which may have several lines */
     KEY_KAFKA = 16, /* refused by a build without Kafka; as an option it is in struct config_feed */
     KEY_ONE = 32,   /* a LIST whose only entry may be written without brackets */
-    KEY_PASSWORDS = 64, /* a MAP with some secret entries; see config_kafka_is_secret() */
-    KEY_TLS = 128,      /* KEY_LIVE does not hold for a reload that would turn TLS on or off */
-    KEY_CLUSTER = 256,  /* nor for one that would add the first cluster key or remove the last */
-    KEY_CHANNEL = 512,  /* a channel template, with braces of its own */
+    KEY_PASSWORDS = 64,    /* a MAP with some secret entries; see config_kafka_is_secret() */
+    KEY_TLS = 128,         /* KEY_LIVE does not hold for a reload that would turn TLS on or off */
+    KEY_CLUSTER = 256,     /* nor for one that would add the first cluster key or remove the last */
+    KEY_CHANNEL = 512,     /* a channel template, with braces of its own */
+    KEY_HISTORY = 1 << 16, /* an option that a reload applies, unless the namespace is Kafka's */
 };
 
 struct key {

@@ -59,25 +59,58 @@ static void copy_value(const struct key *k, void *to, const void *from, bool nar
         memcpy(to, from, config_size_of(k, narrow));
 }
 
-static void merge_namespace(const struct config *used, uint32_t place, const struct config *next,
-                            struct config *out)
+/* Copies the option at @index of config_options into the last namespace of @out. */
+static void copy_option(uint32_t index, const struct config *from, uint32_t place,
+                        struct config *out)
 {
-    const struct store_namespace *old = &used->namespaces[place].store;
-    uint32_t next_place = config_merge_place(next, old->name);
-    memcpy(out->namespaces[place].store.name, old->name, sizeof old->name);
-    out->namespaces_at[place] = used->namespaces_at[place];
+    const struct key *k = &config_options.at[index];
+    uint32_t last = out->namespace_count - 1;
+    copy_value(k, (void *)(uintptr_t)config_option_at(out, last, k),
+               config_option_at(from, place, k), true);
+    out->namespace_sources[last][index] = from->namespace_sources[place][index];
+}
+
+static void copy_namespace(const struct config *from, uint32_t place, struct config *out)
+{
+    const struct store_namespace *ns = &from->namespaces[place].store;
+    memcpy(out->namespaces[out->namespace_count].store.name, ns->name, sizeof ns->name);
+    out->namespaces_at[out->namespace_count++] = from->namespaces_at[place];
+    for (uint32_t i = 0; i < config_options.count; i++)
+        copy_option(i, from, place, out);
+}
+
+/* Sources such as Kafka, and their store, are set up at the start. */
+static bool is_replicated(const struct config *c, uint32_t place)
+{
+    return c->namespaces[place].source == HUB_SOURCE_CLUSTER;
+}
+
+static void merge_namespace(const struct config *used, uint32_t place, const struct config *next,
+                            bool reshape, struct config *out)
+{
+    uint32_t next_place = config_merge_place(next, used->namespaces[place].store.name);
+    copy_namespace(used, place, out);
+    if (next_place == next->namespace_count) return;
+    bool history = reshape && is_replicated(used, place) && is_replicated(next, next_place);
     for (uint32_t i = 0; i < config_options.count; i++) {
         const struct key *k = &config_options.at[i];
-        bool applies = next_place < next->namespace_count && config_merge_applies(k, used, next);
-        const struct config *from = applies ? next : used;
-        uint32_t from_place = applies ? next_place : place;
-        copy_value(k, (void *)(uintptr_t)config_option_at(out, place, k),
-                   config_option_at(from, from_place, k), true);
-        out->namespace_sources[place][i] = from->namespace_sources[from_place][i];
+        if ((k->flags & KEY_HISTORY) != 0 ? history : config_merge_applies(k, used, next))
+            copy_option(i, next, next_place, out);
     }
 }
 
-void config_merge(const struct config *used, const struct config *next, struct config *out)
+static void add_namespaces(const struct config *next, struct config *out)
+{
+    for (uint32_t i = 0; i < next->namespace_count; i++) {
+        bool is_new =
+            config_merge_place(out, next->namespaces[i].store.name) == out->namespace_count;
+        if (is_new && is_replicated(next, i) && out->namespace_count < DUN_NAMESPACES_MAX)
+            copy_namespace(next, i, out);
+    }
+}
+
+void config_merge(const struct config *used, const struct config *next, bool reshape,
+                  struct config *out)
 {
     out->dev = used->dev;
     out->reloading = true;
@@ -87,9 +120,9 @@ void config_merge(const struct config *used, const struct config *next, struct c
         copy_value(k, (char *)out + k->offset, (const char *)from + k->offset, false);
         out->sources[i] = from->sources[i];
     }
-    out->namespace_count = used->namespace_count;
     for (uint32_t i = 0; i < used->namespace_count; i++)
-        merge_namespace(used, i, next, out);
+        merge_namespace(used, i, next, reshape, out);
+    if (reshape) add_namespaces(next, out);
 }
 
 /* ---- states that neither configuration asks for ---- */

@@ -12,8 +12,10 @@ bool config_merge_applies(const struct key *k, const struct config *used,
 uint32_t config_merge_place(const struct config *c, const char *name);
 
 /* Fills @out, fresh from config_init(), with values and their sources; config_check() derives the
- * rest. It gets the namespaces of @used, in their places, because the store knows them by these. */
-void config_merge(const struct config *used, const struct config *next, struct config *out);
+ * rest. It gets the namespaces of @used, in their places, because the workers know them by these.
+ * With @reshape the new ones of @next follow, and KEY_HISTORY options apply; neither for Kafka. */
+void config_merge(const struct config *used, const struct config *next, bool reshape,
+                  struct config *out);
 /* Adds a fault to @merged where it would admit or lock out callers although neither @used nor
  * @next does. Such a state may be valid by itself, so config_check() does not find it. */
 void config_merge_check(const struct config *used, const struct config *next,

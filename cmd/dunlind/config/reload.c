@@ -89,7 +89,7 @@ static void compare_keys(const struct config *used, const struct config *next, s
 }
 
 static void compare_namespace(const struct config *used, uint32_t place, const struct config *next,
-                              struct changes *ch)
+                              const struct config *merged, struct changes *ch)
 {
     const char *name = used->namespaces[place].store.name;
     uint32_t next_place = config_merge_place(next, name);
@@ -99,22 +99,25 @@ static void compare_namespace(const struct config *used, uint32_t place, const s
     }
     for (uint32_t i = 0; i < config_options.count; i++) {
         const struct key *k = &config_options.at[i];
-        if (!same_value(k, config_option_at(used, place, k), config_option_at(next, next_place, k),
-                        true))
-            name_option(config_merge_applies(k, used, next) ? &ch->now : &ch->later, name, k->name);
+        const void *wanted = config_option_at(next, next_place, k);
+        if (same_value(k, config_option_at(used, place, k), wanted, true)) continue;
+        bool applied = same_value(k, config_option_at(merged, place, k), wanted, true);
+        name_option(applied ? &ch->now : &ch->later, name, k->name);
     }
 }
 
-static void compare(const struct config *used, const struct config *next, struct changes *ch)
+static void compare(const struct config *used, const struct config *next,
+                    const struct config *merged, struct changes *ch)
 {
     compare_keys(used, next, ch);
     for (uint32_t i = 0; i < next->namespace_count; i++) {
         const char *name = next->namespaces[i].store.name;
-        if (config_merge_place(used, name) == used->namespace_count)
-            name_option(&ch->later, name, NULL);
+        if (config_merge_place(used, name) < used->namespace_count) continue;
+        bool added = config_merge_place(merged, name) < merged->namespace_count;
+        name_option(added ? &ch->now : &ch->later, name, NULL);
     }
     for (uint32_t i = 0; i < used->namespace_count; i++)
-        compare_namespace(used, i, next, ch);
+        compare_namespace(used, i, next, merged, ch);
 }
 
 /* ---- the log ---- */
@@ -180,6 +183,17 @@ static void destroy(struct config *c)
     dun_free(c);
 }
 
+/* The result may have faults. */
+static struct config *merge(const struct config *used, const struct config *next, bool reshape)
+{
+    struct config *merged = dun_calloc(1, sizeof *merged);
+    config_init(merged);
+    config_merge(used, next, reshape, merged);
+    config_check(merged);
+    config_merge_check(used, next, merged);
+    return merged;
+}
+
 const struct config *reload_in_use(const struct reloader *r)
 {
     return r->latest == NULL ? r->running : r->latest;
@@ -194,12 +208,14 @@ struct config *reload_prepare(const struct reloader *r, const struct config *nex
         log_faults(next, log);
         return NULL;
     }
-    struct config *merged = dun_calloc(1, sizeof *merged);
-    config_init(merged);
-    config_merge(used, next, merged);
-    config_check(merged);
-    config_merge_check(used, next, merged);
-    compare(used, next, &ch);
+    struct config *merged = merge(used, next, true);
+    if (merged->fault_count != 0) {
+        /* A new namespace may need a key that waits for a restart, such as a URL of the backend.
+         * Then it waits too, and the rest of the reload still applies. */
+        destroy(merged);
+        merged = merge(used, next, false);
+    }
+    compare(used, next, merged, &ch);
     if (merged->fault_count == 0) {
         reload_log_warnings(next, log);
         log_changes(&ch, log);

@@ -62,7 +62,7 @@ story('keys, secrets and rights change; faults change nothing', async () => {
   const more = 'store: {max_memory: 64MiB}\nlog: {level: error}\n';
   const rest = text(next, ', allow_publish_for_client: true, presence: true', more, ['b', 'c']);
   const told = await reload(peer, rest, / restart_needed /);
-  const names = 'store.max_memory,namespaces.c,namespaces.a,namespaces..presence';
+  const names = 'store.max_memory,namespaces.a,namespaces..presence';
   assert.ok(told.includes(` keys=${names} why=`), told);
 
   // The level is `error` now, so of the next two only the second can be seen.

@@ -106,7 +106,7 @@ static void every_key_reloads_as_the_page_says(void **state)
     mark_all(&used, 0);
     mark_all(&next, 1);
     config_init(&merged);
-    config_merge(&used, &next, &merged);
+    config_merge(&used, &next, true, &merged);
     for (const struct key *k = config_keys.at; k < config_keys.at + config_keys.count; k++)
         expect(k, (const char *)&merged + k->offset);
     for (const struct key *k = config_options.at; k < config_options.at + config_options.count; k++)

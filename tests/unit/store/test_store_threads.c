@@ -37,7 +37,6 @@ static void read_once(struct shared *sh, uint32_t group, const char *channel)
     dun_err e =
         store_read(sh->s, group, dun_slice_str(channel), p.first_seq - 1, m, DUN_COUNT(m), &count);
     (void)store_group_epoch(sh->s, group);
-    DUN_ASSERT(store_ns(sh->s, dun_slice_str(channel)) != NULL);
     pthread_rwlock_unlock(&sh->locks[group]);
     DUN_ASSERT(e == DUN_OK);
     DUN_ASSERT(count == DUN_COUNT(m) || count == p.seq + 1 - p.first_seq);
@@ -58,6 +57,14 @@ static void *reader(void *arg)
     return NULL;
 }
 
+/* Turns the history of the default namespace off, and on again. */
+static void change_history(struct store *s, uint64_t round)
+{
+    struct store_namespace ns = fx_namespaces[0];
+    if (round % 2 == 1) ns.history_size = 0;
+    assert_int_equal(store_set_namespaces(s, &ns, 1), DUN_OK);
+}
+
 static void write_all(struct shared *sh)
 {
     struct dun_prng prng;
@@ -72,6 +79,7 @@ static void write_all(struct shared *sh)
         if (i % 500 == 0) fx_trim(sh->s, 1000 + i);
         if (i % 700 == 0) fx_drop(sh->s, group, 1000 + i, channel);
         if (i % 900 == 0) fx_epoch(sh->s, group, 0);
+        if (i % 1300 == 0) change_history(sh->s, i / 1300);
         if (i % 1100 == 0) {
             struct dun_buf b = {0};
             store_snapshot(sh->s, group, &b);

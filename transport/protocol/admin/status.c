@@ -6,6 +6,8 @@
 #include "transport/codec/json_obj.h"
 #include "transport/hub/options.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 const char *status_state_name(enum swim_state state)
@@ -119,11 +121,28 @@ static bool write_voter(const struct hub *h, const struct hub_status *st, const 
         json_obj_text(&o, "client", dun_slice_str(v->member->client_addr));
         json_obj_text(&o, "gossip", dun_slice_str(v->member->gossip_addr));
     }
+    if (lives && v->member->namespaces != 0) {
+        char hash[sizeof "0123456789abcdef"];
+        (void)snprintf(hash, sizeof hash, "%016" PRIx64, v->member->namespaces);
+        json_obj_str(&o, "namespaces", hash);
+    }
     if (report.len > 0) json_obj_raw(&o, "report", report);
     json_obj_end(&o);
     bool well = v->missing == NULL && is_well(report);
     dun_buf_deinit(&said);
     return well;
+}
+
+/* Among the live voters that tell theirs. */
+static bool namespaces_differ(const struct hub_status *st)
+{
+    uint64_t seen = 0;
+    for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++) {
+        if (!hub_member_live(m) || m->namespaces == 0) continue;
+        if (seen != 0 && seen != m->namespaces) return true;
+        seen = m->namespaces;
+    }
+    return false;
 }
 
 void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
@@ -140,6 +159,7 @@ void status_write(const struct hub *h, const struct hub_status *st, struct dun_b
     }
     json_arr_end(&list);
     json_obj_bool_always(&o, "whole", whole);
+    json_obj_bool(&o, "namespaces_differ", namespaces_differ(st));
     if (st->node.skew_peer[0] != '\0') {
         json_obj_text_always(&o, "skew_peer", dun_slice_str(st->node.skew_peer));
         json_obj_i64_always(&o, "skew_ms", st->node.skew_ms);
