@@ -120,8 +120,8 @@ dun_library(dun_client DIRS transport/client LINK dun_centrifuge dun_tls PkgConf
 
 file(GLOB dunlind_sources CONFIGURE_DEPENDS cmd/dunlind/*.c cmd/dunlind/config/*.c)
 add_executable(dunlind ${dunlind_sources})
-target_link_libraries(dunlind dun_loop dun_link dun_client $<TARGET_NAME_IF_EXISTS:dun_kafka> PkgConfig::YAML)
-dun_library(dun_args DIRS cmd LINK dun_tls)
+target_link_libraries(dunlind dun_loop dun_link dun_client $<TARGET_NAME_IF_EXISTS:dun_kafka> dun_args)
+dun_library(dun_args DIRS cmd LINK dun_tls PkgConfig::YAML)
 foreach(program dunlin dunlin-bench)
   file(GLOB sources CONFIGURE_DEPENDS cmd/${program}/*.c)
   add_executable(${program} ${sources})

@@ -46,7 +46,7 @@ if(DUN_KAFKA)
   dun_unit_tests(transport/kafka/produce dun_kafka)
 endif()
 dun_unit_tests(transport/client dun_client)
-dun_unit_tests(cmd dun_base)
+dun_unit_tests(cmd dun_args)
 if(TARGET unit_cmd_test_dunlin AND TARGET dunlin)
   add_dependencies(unit_cmd_test_dunlin dunlin dunlin-bench) # it runs what lies beside it
 endif()
@@ -56,7 +56,7 @@ target_link_libraries(unit_cmd_test_notify dun_loop)
 
 file(GLOB config_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config*.c)
 add_library(dun_test_config STATIC ${config_sources})
-target_link_libraries(dun_test_config dun_loop dun_client $<TARGET_NAME_IF_EXISTS:dun_kafka> PkgConfig::YAML)
+target_link_libraries(dun_test_config dun_loop dun_client $<TARGET_NAME_IF_EXISTS:dun_kafka> dun_args)
 target_link_libraries(unit_cmd_test_config_kafka dun_test_config)
 target_link_libraries(unit_cmd_test_config_merge dun_test_config)
 target_compile_definitions(unit_cmd_test_config_merge

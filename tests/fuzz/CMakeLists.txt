@@ -18,7 +18,7 @@ set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
     ${CMAKE_SOURCE_DIR}/transport/client/client_session_reply.c
     ${CMAKE_SOURCE_DIR}/transport/kafka/names.c ${CMAKE_SOURCE_DIR}/transport/kafka/value.c)
 set(fuzz_libraries dun_test_lib dun_protocol dun_link $<TARGET_NAME_IF_EXISTS:dun_kafka>
-    PkgConfig::YAML)
+    dun_args)
 
 add_library(dun_fuzz_parts STATIC ${fuzz_sources})
 target_link_libraries(dun_fuzz_parts PUBLIC ${fuzz_libraries})
