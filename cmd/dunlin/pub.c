@@ -31,14 +31,15 @@ struct pub_tool {
 /* The data as JSON in @b. */
 static int take_data(struct dun_slice raw, bool text, struct dun_buf *b)
 {
+    char place[JSON_PLACE_MAX];
     if (!utf8_valid(raw)) return args_fail(EXIT_USAGE, "pub: DATA is not UTF-8");
     if (text) {
         json_write_string(b, raw);
-    } else if (json_check(raw) != DUN_OK) {
+    } else if (json_error_place(raw, place)) {
         return args_fail(EXIT_USAGE,
                          "pub: DATA is not valid JSON: %.*s\n"
-                         "        To send it as a text, add --text.",
-                         (int)(raw.len < 60 ? raw.len : 60), (const char *)raw.data);
+                         "        (%s) To send it as a text, add --text.",
+                         (int)(raw.len < 60 ? raw.len : 60), (const char *)raw.data, place);
     } else {
         json_strip_newlines(b, raw);
     }

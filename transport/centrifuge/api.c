@@ -60,13 +60,20 @@ static const struct json_field since_fields[] = {
 
 static dun_err unreadable(struct api_refusal *why, const char *detail)
 {
-    *why = (struct api_refusal){CMD_ERR_BAD_REQUEST, detail};
+    *why = (struct api_refusal){.code = CMD_ERR_BAD_REQUEST, .detail = detail};
     return DUN_E_MALFORMED;
+}
+
+static dun_err no_object(struct api_refusal *why, struct dun_slice body)
+{
+    dun_err e = unreadable(why, "the body is not a JSON object");
+    why->invalid = body;
+    return e;
 }
 
 static dun_err refuse(struct api_refusal *why, const char *detail)
 {
-    *why = (struct api_refusal){CMD_ERR_BAD_REQUEST, detail};
+    *why = (struct api_refusal){.code = CMD_ERR_BAD_REQUEST, .detail = detail};
     return DUN_E_DENIED;
 }
 
@@ -77,7 +84,7 @@ static dun_err read_body(struct dun_slice text, struct dun_buf *scratch, struct 
     if (text.len == 0) text = dun_slice_str("{}");
     dun_err e = json_check_type(text, JSON_OBJECT);
     if (e == DUN_E_TOO_BIG) return unreadable(why, "the body has more than 56 nested levels");
-    if (e != DUN_OK) return unreadable(why, "the body is not a JSON object");
+    if (e != DUN_OK) return no_object(why, text);
     dun_buf_reserve(scratch, text.len); /* no slice below moves any more */
     if (json_obj_read(text, fields, DUN_COUNT(fields), scratch, out) != DUN_OK) {
         return unreadable(why, "a member of the body has the wrong type");
@@ -415,7 +422,7 @@ dun_err api_decode_name(struct dun_slice body, struct dun_buf *scratch, struct d
 dun_err api_decode_empty(struct dun_slice body, struct api_refusal *why)
 {
     if (body.len == 0 || json_check_type(body, JSON_OBJECT) == DUN_OK) return DUN_OK;
-    return unreadable(why, "the body is not a JSON object");
+    return no_object(why, body);
 }
 
 /* ---- answers ---- */

@@ -31,8 +31,10 @@ struct api_channel {
 
 /* Why a body was refused. */
 struct api_refusal {
-    enum cmd_error code; /* CMD_ERR_BAD_REQUEST, CMD_ERR_NOT_AVAILABLE, ... */
-    const char *detail;  /* static text: which field, what is wrong */
+    enum cmd_error code;      /* CMD_ERR_BAD_REQUEST, CMD_ERR_NOT_AVAILABLE, ... */
+    const char *detail;       /* static text: which field, what is wrong */
+    struct dun_slice invalid; /* the body, if it is no JSON object; for json_error_place() */
+    size_t invalid_from;      /* where that object should begin */
 };
 
 /* Decode a body.

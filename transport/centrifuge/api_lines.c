@@ -73,12 +73,14 @@ static size_t first_object_len(struct dun_slice text)
     return text.len;
 }
 
+static const char no_object[] = "a command is not a JSON object";
+
 static const char *add_command(struct dun_slice command, struct json_arr *to)
 {
     struct api_line line;
     dun_err e = json_check_type(command, JSON_OBJECT);
     if (e == DUN_E_TOO_BIG) return "a command has more than 56 nested levels";
-    if (e != DUN_OK) return "a command is not a JSON object";
+    if (e != DUN_OK) return no_object;
     json_arr_next(to);
     dun_buf_slice(to->b, command);
     return api_line_read(command, &line);
@@ -88,16 +90,22 @@ dun_err api_lines_decode(struct dun_slice body, struct dun_buf *out, struct api_
 {
     struct json_arr commands = json_arr_begin(out);
     struct dun_slice rest = body.len == 0 ? body : json_trim(body);
+    const uint8_t *last = rest.data;
     const char *wrong = rest.len == 0 ? "the body has no command" : NULL;
     for (uint32_t count = 0; wrong == NULL && rest.len > 0; count++) {
         size_t len = first_object_len(rest);
+        last = rest.data;
         wrong = count == API_LINES_MAX ? "more than 16384 commands"
                                        : add_command(dun_slice(rest.data, len), &commands);
         rest = dun_slice(rest.data + len, rest.len - len);
     }
     json_arr_end(&commands);
     if (wrong == NULL) return DUN_OK;
-    *why = (struct api_refusal){CMD_ERR_BAD_REQUEST, wrong};
+    *why = (struct api_refusal){.code = CMD_ERR_BAD_REQUEST, .detail = wrong};
+    if (wrong == no_object) {
+        why->invalid = body;
+        why->invalid_from = (size_t)(last - body.data);
+    }
     return DUN_E_MALFORMED;
 }
 

@@ -12,6 +12,7 @@
 #include "transport/codec/utf8.h"
 
 #include <endian.h>
+#include <stdio.h>
 
 struct checker {
     const uint8_t *p, *end;
@@ -63,9 +64,8 @@ static int32_t hex4(const uint8_t *p, const uint8_t *end)
 /* p is behind a backslash. */
 static bool check_escape(struct checker *c)
 {
-    if (c->p == c->end) return false;
-    uint8_t kind = *c->p++;
-    if (kind != 'u') return kind != 0 && strchr("\"\\/bfnrt", kind) != NULL;
+    if (c->p == c->end || *c->p == 0 || strchr("\"\\/bfnrtu", *c->p) == NULL) return false;
+    if (*c->p++ != 'u') return true;
     if (hex4(c->p, c->end) < 0) return false;
     c->p += 4;
     return true;
@@ -241,15 +241,39 @@ static dun_err check_close(struct checker *c, bool *more)
     while (c->depth > 0) {
         c->p = skip_space(c->p, c->end);
         if (c->p == c->end) return DUN_E_MALFORMED;
-        uint8_t ch = *c->p++;
+        uint8_t ch = *c->p;
+        if (ch != ',' && ch != (in_object(c) ? '}' : ']')) return DUN_E_MALFORMED;
+        c->p++;
         if (ch == ',') {
             *more = true;
             return in_object(c) && !check_key(c) ? DUN_E_MALFORMED : DUN_OK;
         }
-        if (ch != (in_object(c) ? '}' : ']')) return DUN_E_MALFORMED;
         c->depth--;
     }
     return DUN_OK;
+}
+
+/* After an error, c->p is where it was found. */
+static dun_err check_all(struct checker *c)
+{
+    bool more = true;
+    while (more) {
+        c->p = skip_space(c->p, c->end);
+        if (c->p == c->end) return DUN_E_MALFORMED;
+        if (*c->p == '{' || *c->p == '[') {
+            bool empty;
+            dun_err e = check_open(c, &empty);
+            if (e != DUN_OK) return e;
+            if (!empty) continue; /* its first value is next */
+        } else if (!check_scalar(c)) {
+            return DUN_E_MALFORMED;
+        }
+        dun_err e = check_close(c, &more);
+        if (e != DUN_OK) return e;
+    }
+    DUN_ASSERT(c->depth == 0);
+    c->p = skip_space(c->p, c->end);
+    return c->p == c->end ? DUN_OK : DUN_E_MALFORMED;
 }
 
 /* Flattened, so that the checker stays in registers. */
@@ -257,23 +281,33 @@ __attribute__((flatten)) static dun_err check(struct dun_slice text, unsigned de
 {
     if (text.len == 0) return DUN_E_MALFORMED;
     struct checker c = {.p = text.data, .end = text.data + text.len, .depth_max = depth_max};
-    bool more = true;
-    while (more) {
-        c.p = skip_space(c.p, c.end);
-        if (c.p == c.end) return DUN_E_MALFORMED;
-        if (*c.p == '{' || *c.p == '[') {
-            bool empty;
-            dun_err e = check_open(&c, &empty);
-            if (e != DUN_OK) return e;
-            if (!empty) continue; /* its first value is next */
-        } else if (!check_scalar(&c)) {
-            return DUN_E_MALFORMED;
-        }
-        dun_err e = check_close(&c, &more);
-        if (e != DUN_OK) return e;
+    return check_all(&c);
+}
+
+bool json_error_place(struct dun_slice text, char out[JSON_PLACE_MAX])
+{
+    return json_error_place_from(text, 0, out);
+}
+
+bool json_error_place_from(struct dun_slice text, size_t from, char out[JSON_PLACE_MAX])
+{
+    if (text.len == 0) text = dun_slice("", 0);
+    struct checker c = {
+        .p = text.data + from, .end = text.data + text.len, .depth_max = DUN_JSON_DEPTH_MAX};
+    size_t line = 1, column = 1;
+    out[0] = '\0';
+    dun_err e = check_all(&c);
+    if (e == DUN_OK) return false;
+    for (const uint8_t *p = text.data; p < c.p; p++) {
+        line += *p == '\n';
+        column = *p == '\n' ? 1 : column + ((*p & 0xc0) != 0x80);
     }
-    DUN_ASSERT(c.depth == 0);
-    return skip_space(c.p, c.end) == c.end ? DUN_OK : DUN_E_MALFORMED;
+    const char *what = e == DUN_E_TOO_BIG                    ? "JSON is nested too deeply"
+                       : c.p == c.end                        ? "JSON ends too early"
+                       : utf8_skip_bom(text).len != text.len ? "JSON has a byte order mark"
+                                                             : "invalid JSON";
+    (void)snprintf(out, JSON_PLACE_MAX, "%s at line %zu, column %zu", what, line, column);
+    return true;
 }
 
 dun_err json_check(struct dun_slice text)

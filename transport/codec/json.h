@@ -27,6 +27,14 @@ DUN_MUST_USE dun_err json_check_reply(struct dun_slice text);
 /* json_check, and the value must be of @type. */
 DUN_MUST_USE dun_err json_check_type(struct dun_slice text, enum json_type type);
 
+enum { JSON_PLACE_MAX = 96 };
+
+/* For a message: where json_check fails, as "invalid JSON at line 2, column 7". Columns count
+ * characters. false: it does not fail, and @out is "". */
+bool json_error_place(struct dun_slice text, char out[JSON_PLACE_MAX]);
+/* The same for what begins at byte @from; lines still count from the start of @text. */
+bool json_error_place_from(struct dun_slice text, size_t from, char out[JSON_PLACE_MAX]);
+
 /* Everything below takes VALIDATED text: what json_check accepted, or a slice
  * handed out by the iterators. */
 

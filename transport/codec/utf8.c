@@ -71,3 +71,19 @@ size_t utf8_encode(uint32_t cp, uint8_t out[4])
     out[3] = (uint8_t)(0x80 | (cp & 0x3f));
     return 4;
 }
+
+struct dun_slice utf8_skip_bom(struct dun_slice text)
+{
+    bool marked = text.len >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0;
+    return marked ? dun_slice(text.data + 3, text.len - 3) : text;
+}
+
+void utf8_for_log(struct dun_slice text, char *out, size_t size)
+{
+    size_t n = text.len < size ? text.len : size - 1;
+    for (size_t i = 0; i < n; i++) {
+        uint8_t c = text.data[i];
+        out[i] = c == '"' ? '\'' : c < ' ' || c > '~' || c == '\\' ? '?' : (char)c;
+    }
+    out[n] = '\0';
+}

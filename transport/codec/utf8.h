@@ -18,4 +18,9 @@ size_t utf8_char(const uint8_t *p, size_t len);
 /* Write code point @cp (not a surrogate, at most U+10FFFF); returns 1..4. */
 size_t utf8_encode(uint32_t cp, uint8_t out[4]);
 
+/* @text without the byte order mark that some editors put first. */
+struct dun_slice utf8_skip_bom(struct dun_slice text);
+/* Copies the start of @text for a message: printable ASCII without double quotes. */
+void utf8_for_log(struct dun_slice text, char *out, size_t size);
+
 #endif

@@ -87,6 +87,20 @@ story('a wrong or missing API key gets 401 and no body', async () => {
   assert.equal(query.status, 200);
 });
 
+story('invalid JSON gets its position', async () => {
+  const body = '{"channel": "a",\n "data": {x: 1}}';
+  for (const [path, text, place] of [
+    ['/api/publish', body, 'line 2, column 11'],
+    ['/api/info', body, 'line 2, column 11'],
+    ['/api', `{"method":"info"}\n${body}`, 'line 3, column 11'],
+    ['/emulation', body, 'line 2, column 11'],
+    ['/connection/uni_http_stream', body, 'line 2, column 11'],
+  ]) {
+    const res = await request(n1.url + path, { method: 'POST', headers, body: text });
+    assert.deepEqual([res.status, res.text.endsWith(`invalid JSON at ${place}\n`)], [400, true], `${path}: ${res.text}`);
+  }
+});
+
 story('what is not a JSON object gets 400', async () => {
   for (const body of [
     '{',

@@ -89,7 +89,11 @@ void api_call_refuse(struct session *s, dun_err e, const struct api_refusal *why
         api_call_error(s, why->code, why->detail);
         return;
     }
+    char place[JSON_PLACE_MAX];
+    bool placed =
+        why->invalid.len > 0 && json_error_place_from(why->invalid, why->invalid_from, place);
     struct dun_buf *b = api_call_body(s);
-    dun_buf_printf(b, "Bad Request: %s\n", why->detail);
+    dun_buf_printf(b, "Bad Request: %s%s%s\n", why->detail, placed ? ": " : "",
+                   placed ? place : "");
     proto_http_answer(s, 400, "text/plain; charset=utf-8", dun_buf_view(b), NULL);
 }

@@ -20,7 +20,7 @@
 
 static dun_err refuse(struct api_refusal *why, enum cmd_error code, const char *detail)
 {
-    *why = (struct api_refusal){code, detail};
+    *why = (struct api_refusal){.code = code, .detail = detail};
     return DUN_E_DENIED;
 }
 

@@ -1,6 +1,8 @@
 /* transport/protocol/centrifuge/centrifuge_http.c: see the header. */
 #include "transport/protocol/centrifuge/centrifuge_http.h"
 
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "transport/centrifuge/cmd_json.h"
 #include "transport/centrifuge/cmd_pb.h"
@@ -83,6 +85,15 @@ static bool changes_nothing(const struct cmd_codec *codec, struct dun_slice comm
     return safe;
 }
 
+/* @json: the input, if it had to be one JSON value; else empty. */
+static void bad_request(struct session *s, const char *what, struct dun_slice json)
+{
+    char place[JSON_PLACE_MAX], text[JSON_PLACE_MAX + 128];
+    bool placed = json.len > 0 && json_error_place(json, place);
+    (void)snprintf(text, sizeof text, "%s%s%s\n", what, placed ? ": " : "", placed ? place : "");
+    proto_http_text(s, 400, text, NULL);
+}
+
 static void open_stream(struct session *s, const struct http_request *req,
                         const struct cmd_codec *codec, enum centrifuge_carrier carrier)
 {
@@ -100,8 +111,8 @@ static void open_stream(struct session *s, const struct http_request *req,
     if (codec->one_way && commands.len == 0) commands = dun_slice_str("{}");
     if (e == DUN_E_MALFORMED || commands.len == 0 ||
         (codec->one_way && json_check_type(commands, JSON_OBJECT) != DUN_OK)) {
-        proto_http_text(
-            s, 400, "the connect, in the body or in ?cf_connect=, is missing or malformed\n", NULL);
+        bad_request(s, "the connect, in the body or in ?cf_connect=, is missing or malformed",
+                    commands);
         return;
     }
     if (dun_slice_is(req->method, "GET") && !changes_nothing(codec, commands)) {
@@ -172,7 +183,8 @@ void centrifuge_http_emulation(struct session *s, const struct http_request *req
     if (e == DUN_OK) {
         proto_http_answer(s, 204, NULL, dun_slice("", 0), NULL);
     } else if (e == DUN_E_MALFORMED) {
-        proto_http_text(s, 400, "send session and node of the connect's result, and data\n", NULL);
+        bad_request(s, "send session and node of the connect's result, and data",
+                    is_binary(req) ? dun_slice("", 0) : req->body);
     } else if (e == DUN_E_UNKNOWN) {
         proto_http_text(s, 404, "the peer of this session is gone; connect again\n", NULL);
     } else if (e == DUN_E_TOO_BIG) {

@@ -385,9 +385,31 @@ static void objects_write_commas_and_leave_zeros_out(void **state)
     dun_buf_deinit(&b);
 }
 
+static void an_error_has_a_place(void **state)
+{
+    (void)state;
+    static const char *const t[][2] = {
+        {"[1]", ""},
+        {"", "JSON ends too early at line 1, column 1"},
+        {"{\"a\":[1", "JSON ends too early at line 1, column 8"},
+        {"{'a':1}", "invalid JSON at line 1, column 2"},
+        {"{\n  \"a\": 1,\n}", "invalid JSON at line 3, column 1"},
+        {"[\"\xc3\xa4\" 2]", "invalid JSON at line 1, column 6"},
+        {"[\"\\x\"]", "invalid JSON at line 1, column 4"},
+        {"[1}", "invalid JSON at line 1, column 3"},
+        {"{} x", "invalid JSON at line 1, column 4"},
+        {"\xef\xbb\xbf{}", "JSON has a byte order mark at line 1, column 1"}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        char place[JSON_PLACE_MAX];
+        ROW(i, json_error_place(S(t[i][0]), place) == (t[i][1][0] != '\0'));
+        assert_string_equal(place, t[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_error_has_a_place),
         cmocka_unit_test(what_the_rfc_allows_is_accepted),
         cmocka_unit_test(what_the_rfc_forbids_is_refused),
         cmocka_unit_test(a_character_counts_wherever_it_is),
