@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 #include "transport/tls/tls_kernel.h"
 
 #include <openssl/core_names.h>
@@ -222,6 +223,8 @@ static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file, ch
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(file);
     SSL_CTX_set_client_CA_list(ctx, names);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, go_on_anyway);
+    /* What the file names is trusted, also if it is not a root; its own issuer is not. */
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);
     if (names != NULL && SSL_CTX_load_verify_file(ctx, file) == 1 && bind_tickets(ctx, p))
         return DUN_OK;
     describe(why, why_size, file, "of api.client_ca has no certificate in PEM that can be read");
@@ -260,6 +263,16 @@ static SSL_CTX *context(struct pairs *p)
     return ctx;
 }
 
+/* Would @ctx, if it has expired, replace certificates that are all still valid? */
+static bool is_step_back(struct tls_server *t, const SSL_CTX *ctx)
+{
+    uint64_t now_s = dun_clock_wall_s();
+    pthread_rwlock_rdlock(&t->lock);
+    bool valid = t->pairs != NULL && t->pairs->expires_s > now_s;
+    pthread_rwlock_unlock(&t->lock);
+    return valid && end_of(ctx) <= now_s;
+}
+
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
                         const char *client_ca, char *why, size_t why_size)
 {
@@ -272,6 +285,10 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
         dun_err e = use_files(p->at[i], &pairs[i], why, why_size);
         if (e == DUN_OK && client_ca != NULL)
             e = use_client_ca(p->at[i], p, client_ca, why, why_size);
+        if (e == DUN_OK && is_step_back(t, p->at[i])) {
+            snprintf(why, why_size, "%s has expired", pairs[i].cert);
+            e = DUN_E_CONFIG;
+        }
         if (e != DUN_OK) {
             pairs_unref(p);
             return e;

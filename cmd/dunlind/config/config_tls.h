@@ -5,7 +5,8 @@
 #include "cmd/dunlind/config/config.h"
 #include "transport/tls/tls_server.h"
 
-/* Adds a fault for files that do not belong together or cannot be used. */
+/* Adds a fault for files that do not belong together or cannot be used, and a warning for each
+ * certificate that is not valid now or expires within two weeks. */
 void tls_check(struct config *c);
 /* Loads them, which are checked. Errors: DUN_E_CONFIG, since they have changed meanwhile; @why says
  * how. */
