@@ -3,28 +3,57 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "base/clock.h"
+#include "base/rate.h"
+#include "cmd/dunlind/config/config_token.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
+#include "transport/codec/utf8.h"
 
+#include <sodium.h>
+#include <stdio.h>
 #include <string.h>
 
-enum { FRESH_MS = 5 * 60 * 1000, AGAIN_MS = 10 * 1000 };
+enum {
+    FRESH_MS = 5 * 60 * 1000,
+    AGAIN_MS = 10 * 1000,
+    REDIRECTS_MAX = 5,
+    SET_MAX = 1 << 20,   /* bytes */
+    SEEN_SLOTS = 1 << 16 /* a token that loses its slot only has to wait for another fetch */
+};
+
+/* Anybody can send tokens, and providers limit their callers. */
+static const struct dun_rate_limit token_fetches = {AGAIN_MS * 1000ull, 3 * AGAIN_MS * 1000ull};
+
+struct seen_token {
+    uint64_t hash;
+    uint64_t fetch; /* the first to begin after it was seen; 0: the slot is free */
+};
 
 struct jwks {
     struct jwks_config c;
-    struct client_servers servers;
+    struct client_servers servers; /* of the present request */
+    uint32_t redirects;            /* that led to it */
     struct dun_prng prng;
     uv_loop_t loop;
     uv_thread_t thread;
     uv_timer_t timer;
-    uv_async_t hurry, stop;
+    uv_async_t wake, stop;
     struct client_http *asking; /* NULL: not now */
     struct dun_buf last;        /* the answer in use */
+    struct dun_buf refused;     /* the last answer, if it was unusable */
     bool told;                  /* the log says that it fails */
+    char why[CLIENT_URL_MAX + 200];
+    struct dun_rate rate;
+    uint64_t next_ms; /* of the fetch that nobody asks for */
+    uint8_t hash_key[crypto_shorthash_KEYBYTES];
+
+    uv_mutex_t lock;           /* of the rest. Fetches are numbered from 1. */
+    uint64_t begun, succeeded; /* the last of each */
+    uint64_t wanted, demanded; /* the last that a token waits for; that a reload does */
+    struct seen_token *seen;   /* SEEN_SLOTS, by hash */
 };
 
-static void ask(uv_timer_t *t);
+static void on_timer(uv_timer_t *t);
 
 static void say_failure(struct jwks *j, const char *why)
 {
@@ -40,45 +69,139 @@ static void say_failure(struct jwks *j, const char *why)
 /* Returns why the answer is no good; NULL: it is. */
 static const char *use(struct jwks *j, const struct client_http_result *r)
 {
+    static const char no_set[] = "the answer is no JSON Web Key Set with a public key";
     if (r->e != DUN_OK) return r->why;
-    if (r->status != 200) return "its HTTP status is not 200";
-    bool same = j->last.len > 0 && dun_slice_eq(r->body, dun_buf_view(&j->last));
-    if (same) {
-        atomic_store(j->c.still_s, dun_clock_wall_s());
-    } else if (!j->c.found(j->c.ctx, r->body)) {
-        return "the answer is no JSON Web Key Set with a public key";
+    if (r->status != 200) {
+        (void)snprintf(j->why, sizeof j->why, "the HTTP status of %s is %d, not 200", r->url,
+                       r->status);
+        return j->why;
+    }
+    if (dun_slice_eq(r->body, dun_buf_view(&j->refused))) return no_set; /* and is logged */
+    bool same = dun_slice_eq(r->body, dun_buf_view(&j->last));
+    j->refused.len = 0;
+    if (!same && !j->c.found(j->c.ctx, r->body)) {
+        dun_buf_slice(&j->refused, r->body);
+        return no_set;
     }
     if (!same || j->told) dun_log(j->c.log, DUN_LOG_INFO, "jwks_loaded url=%s", j->c.url);
     j->told = false;
-    if (same) return NULL;
     j->last.len = 0;
     dun_buf_slice(&j->last, r->body);
     return NULL;
+}
+
+/* Resolves a reference against the address that was asked (RFC 3986, section 5.2). The server is
+ * left to resolve dots in the path. */
+static void resolve_location(const char *base, struct dun_slice location, struct dun_buf *out)
+{
+    char to[CLIENT_URL_MAX + 2];
+    utf8_for_log(location, to, sizeof to);
+    to[strcspn(to, "#")] = '\0';
+    size_t scheme = strcspn(base, ":") + 1, host = scheme + 2 + strcspn(base + scheme + 2, "/");
+    size_t path = strcspn(base, "?"), folder = path;
+    while (folder > host && base[folder - 1] != '/')
+        folder--;
+    if (to[strcspn(to, ":/?")] == ':')
+        dun_buf_str(out, to);
+    else if (to[0] == '/')
+        dun_buf_printf(out, "%.*s%s", (int)(to[1] == '/' ? scheme : host), base, to);
+    else if (to[0] == '?' && path > host)
+        dun_buf_printf(out, "%.*s%s", (int)path, base, to);
+    else
+        dun_buf_printf(out, "%.*s%s%s", (int)folder, base, folder == host ? "/" : "", to);
+    dun_buf_byte(out, '\0');
+}
+
+static void request(struct jwks *j);
+
+/* Returns why the redirect is not followed; NULL: the next request is under way. */
+static const char *follow(struct jwks *j, const struct client_http_result *r)
+{
+    struct dun_buf url = {0};
+    struct client_servers next;
+    resolve_location(r->url, r->location, &url);
+    const char *why = token_url_fault((const char *)url.data, &next);
+    if (j->servers.list[0].tls && strncmp((const char *)url.data, "http:", 5) == 0)
+        why = "that leads from https to http";
+    if (why == NULL && j->redirects == REDIRECTS_MAX) why = "that is one redirect too many";
+    if (why != NULL)
+        (void)snprintf(j->why, sizeof j->why, "it redirects to %s: %s", (const char *)url.data,
+                       why);
+    dun_buf_deinit(&url);
+    if (why != NULL) return j->why;
+    j->servers = next;
+    j->redirects++;
+    request(j);
+    return NULL;
+}
+
+static bool is_redirect(const struct client_http_result *r)
+{
+    return r->e == DUN_OK && r->location.len > 0 &&
+           ((r->status >= 301 && r->status <= 303) || r->status == 307 || r->status == 308);
+}
+
+/* Sets the timer for the next fetch. After a failure, tokens cannot bring that forward. */
+static void schedule(struct jwks *j)
+{
+    uint64_t now_ms = uv_now(&j->loop), wait_ms = j->next_ms > now_ms ? j->next_ms - now_ms : 0;
+    if (j->asking != NULL) return;
+    uv_mutex_lock(&j->lock);
+    bool wanted = j->wanted > j->begun && !j->told, demanded = j->demanded > j->begun;
+    uv_mutex_unlock(&j->lock);
+    if (demanded || (wanted && dun_rate_take(&j->rate, token_fetches, now_ms * 1000))) {
+        j->next_ms = now_ms;
+        wait_ms = 0;
+    } else if (wanted && wait_ms > 100) {
+        wait_ms = 100; /* then the rate is looked at again */
+    }
+    uv_timer_start(&j->timer, on_timer, wait_ms, 0);
 }
 
 static void on_answer(void *ctx, const struct client_http_result *r)
 {
     struct jwks *j = ctx;
     j->asking = NULL;
-    const char *why = use(j, r);
-    bool good = why == NULL;
-    if (!good) say_failure(j, why);
-    uv_timer_start(&j->timer, ask, good ? FRESH_MS : AGAIN_MS, 0);
+    const char *why = is_redirect(r) ? follow(j, r) : use(j, r);
+    if (j->asking != NULL) return;
+    if (why != NULL) say_failure(j, why);
+    uv_mutex_lock(&j->lock);
+    if (why == NULL) j->succeeded = j->begun;
+    uv_mutex_unlock(&j->lock);
+    j->next_ms = uv_now(&j->loop) + (why == NULL ? FRESH_MS : AGAIN_MS);
+    schedule(j);
 }
 
-static void ask(uv_timer_t *t)
+/* A cache on the way must not answer for the provider either. */
+static void request(struct jwks *j)
 {
-    struct jwks *j = t->data;
-    const struct client_http_options o = {.servers = &j->servers, .method = "GET", .path = ""};
+    const struct client_http_options o = {.servers = &j->servers,
+                                          .method = "GET",
+                                          .path = "",
+                                          .headers = dun_slice_str("Cache-Control: no-cache\r\n"),
+                                          .body_max = SET_MAX};
     j->asking = client_http_start(&j->loop, &o, &j->prng, on_answer, j);
 }
 
-/* After a failure it is tried again soon anyway. */
-static void on_hurry(uv_async_t *a)
+static void on_timer(uv_timer_t *t)
 {
-    struct jwks *j = a->data;
-    if (j->asking == NULL && uv_timer_get_due_in(&j->timer) > AGAIN_MS)
-        uv_timer_start(&j->timer, ask, 0, 0);
+    struct jwks *j = t->data;
+    if (uv_now(&j->loop) < j->next_ms) {
+        schedule(j);
+        return;
+    }
+    const char *why = token_url_fault(j->c.url, &j->servers);
+    DUN_ASSERT(why == NULL);
+    j->redirects = 0;
+    uv_mutex_lock(&j->lock);
+    j->begun++;
+    uv_mutex_unlock(&j->lock);
+    request(j);
+}
+
+static void on_wake(uv_async_t *a)
+{
+    schedule(a->data);
 }
 
 static void on_stop(uv_async_t *a)
@@ -86,7 +209,7 @@ static void on_stop(uv_async_t *a)
     struct jwks *j = a->data;
     if (j->asking != NULL) client_http_cancel(j->asking);
     uv_close((uv_handle_t *)&j->timer, NULL);
-    uv_close((uv_handle_t *)&j->hurry, NULL);
+    uv_close((uv_handle_t *)&j->wake, NULL);
     uv_close((uv_handle_t *)&j->stop, NULL);
 }
 
@@ -98,27 +221,47 @@ static void run(void *arg)
 
 struct jwks *jwks_start(const struct jwks_config *c)
 {
-    const char *why;
     struct jwks *j = dun_calloc(1, sizeof *j);
     j->c = *c;
-    dun_err parsed = client_servers_url(&j->servers, c->url, &why);
-    DUN_ASSERT(parsed == DUN_OK);
+    j->seen = dun_calloc(SEEN_SLOTS, sizeof *j->seen);
+    crypto_shorthash_keygen(j->hash_key);
     client_seed(&j->prng);
     int e = uv_loop_init(&j->loop);
     DUN_ASSERT(e == 0);
+    e = uv_mutex_init(&j->lock);
+    DUN_ASSERT(e == 0);
     uv_timer_init(&j->loop, &j->timer);
-    uv_async_init(&j->loop, &j->hurry, on_hurry);
+    uv_async_init(&j->loop, &j->wake, on_wake);
     uv_async_init(&j->loop, &j->stop, on_stop);
-    j->timer.data = j->hurry.data = j->stop.data = j;
-    uv_timer_start(&j->timer, ask, 0, 0);
+    j->timer.data = j->wake.data = j->stop.data = j;
+    uv_timer_start(&j->timer, on_timer, 0, 0);
     e = uv_thread_create(&j->thread, run, j);
     DUN_ASSERT(e == 0);
     return j;
 }
 
-void jwks_hurry(struct jwks *j)
+void jwks_fetch_now(struct jwks *j)
 {
-    uv_async_send(&j->hurry);
+    uv_mutex_lock(&j->lock);
+    j->demanded = j->begun + 1;
+    uv_mutex_unlock(&j->lock);
+    uv_async_send(&j->wake);
+}
+
+/* The token stands for its key: a `kid` may be missing, or may have been given to a new key. */
+bool jwks_fetched_since(struct jwks *j, struct dun_slice token)
+{
+    uint64_t hash;
+    _Static_assert(sizeof hash == crypto_shorthash_BYTES, "a hash is one number");
+    crypto_shorthash((uint8_t *)&hash, token.data, token.len, j->hash_key);
+    struct seen_token *seen = &j->seen[hash % SEEN_SLOTS];
+    uv_mutex_lock(&j->lock);
+    if (seen->fetch == 0 || seen->hash != hash) *seen = (struct seen_token){hash, j->begun + 1};
+    bool fetched = seen->fetch <= j->succeeded, news = seen->fetch > j->wanted;
+    if (news) j->wanted = seen->fetch;
+    uv_mutex_unlock(&j->lock);
+    if (news) uv_async_send(&j->wake);
+    return fetched;
 }
 
 void jwks_stop(struct jwks *j)
@@ -128,6 +271,9 @@ void jwks_stop(struct jwks *j)
     uv_thread_join(&j->thread);
     int e = uv_loop_close(&j->loop);
     DUN_ASSERT(e == 0);
+    uv_mutex_destroy(&j->lock);
     dun_buf_deinit(&j->last);
+    dun_buf_deinit(&j->refused);
+    dun_free(j->seen);
     dun_free(j);
 }

@@ -1,5 +1,7 @@
 /* cmd/dunlind/jwks.h: fetches the keys for tokens from token.jwks_url, again and again.
  * (1) Fetched keys stay in use until another set comes, since the provider may be down for a while.
+ * (2) They may be out of date at any moment. So a token that none of them signed is wrong only if a
+ *     fetch has succeeded that began after the token was first seen.
  * Threads: one of its own, which calls found(). */
 #ifndef DUN_CMD_DUNLIND_JWKS_H
 #define DUN_CMD_DUNLIND_JWKS_H
@@ -7,13 +9,10 @@
 #include "base/log.h"
 #include "base/slice.h"
 
-#include <stdatomic.h>
-
 struct jwks;
 
 struct jwks_config {
-    atomic_uint_least64_t *still_s; /* set when the answer is still the same; wall clock */
-    const char *url;                /* checked; outlives the rest */
+    const char *url; /* checked; outlives the rest */
     const struct dun_log *log;
     void *ctx;
     /* The answer has changed. false: it is unusable, and the old keys stay. */
@@ -21,8 +20,11 @@ struct jwks_config {
 };
 
 struct jwks *jwks_start(const struct jwks_config *c);
-/* Any thread. Fetches them now, unless that was tried AGAIN_MS ago or less. */
-void jwks_hurry(struct jwks *j);
+/* Any thread. Fetches the keys as soon as no other fetch is under way. */
+void jwks_fetch_now(struct jwks *j);
+/* Any thread. Has a fetch succeeded, found() included, that began after the first call with this
+ * @token? If not, one is begun, at a limited rate. */
+bool jwks_fetched_since(struct jwks *j, struct dun_slice token);
 void jwks_stop(struct jwks *j); /* NULL is fine */
 
 #endif

@@ -1,8 +1,6 @@
 /* cmd/dunlind/keys.c: see the header. */
 #include "cmd/dunlind/keys.h"
 
-#include "base/assert.h"
-#include "base/clock.h"
 #include "cmd/dunlind/config/config_tls.h"
 #include "cmd/dunlind/jwks.h"
 
@@ -13,13 +11,21 @@ static void set_jwks(struct keys *k, struct jwks *j)
     pthread_mutex_unlock(&k->jwks_lock);
 }
 
-/* A worker asks, perhaps before jwks.c has begun or after it has ended. */
-static void fetch_keys(void *ctx)
+/* A worker asks, perhaps before jwks.c has begun or after it has ended. The version is read last,
+ * because the fetch that has ended may have brought keys that have not reached the worker. */
+static bool key_may_come(void *ctx, struct dun_slice token, uint64_t set_version)
 {
     struct keys *k = ctx;
     pthread_mutex_lock(&k->jwks_lock);
-    if (k->jwks != NULL) jwks_hurry(k->jwks);
+    bool fetched = k->jwks != NULL && jwks_fetched_since(k->jwks, token);
     pthread_mutex_unlock(&k->jwks_lock);
+    return !fetched || set_version != atomic_load(&k->set_version);
+}
+
+static void on_refused(void *ctx, const struct jwt_refusal *refusal)
+{
+    struct keys *k = ctx;
+    token_log_refusal(&k->refusals, refusal, k->log);
 }
 
 /* Under settings_lock. Those of the set are used beside those of the configuration. */
@@ -27,44 +33,45 @@ static void apply_settings(struct keys *k, const struct config *c)
 {
     struct loop_config lc;
     struct hub_options *o = &lc.session;
-    struct dun_buf room = {0};
-    uint32_t count = 0;
+    const struct jwt_keyring *set = &k->key_set;
     k->wire(k->ctx, c, &lc);
-    uint32_t max = HUB_KEYS_MAX - o->token_key_count;
-    if (k->key_set.len > 0 &&
-        jwt_keys_of_set(dun_buf_view(&k->key_set), &room, o->token_keys + o->token_key_count, max,
-                        &count) != DUN_OK)
-        DUN_UNREACHABLE(); /* on_key_set() has read it */
-    o->token_key_count += count < max ? count : max;
-    if (count > max)
+    uint32_t room = JWT_KEYS_MAX - o->token_key_count;
+    for (uint32_t i = 0; i < set->count && i < room; i++)
+        o->token_keys[o->token_key_count++] = set->keys[i];
+    if (set->count + set->overflow > room)
         dun_log(k->log, DUN_LOG_ERROR,
-                "jwks_too_long keys=%u used=%u why=\"a peer takes %d keys, of which one of RSA "
-                "without alg is three\" remedy=\"remove old ones\"",
-                count, max, HUB_KEYS_MAX);
+                "jwks_too_long keys=%u used=%u why=\"a peer takes %d keys\" remedy=\"remove old "
+                "ones\"",
+                set->count + set->overflow, room, JWT_KEYS_MAX);
     loop_reload(k->loop, &lc);
-    dun_buf_deinit(&room);
+}
+
+static void log_left_out(void *ctx, const char *which, const char *why, bool routine)
+{
+    const struct keys *k = ctx;
+    dun_log(k->log, routine ? DUN_LOG_INFO : DUN_LOG_WARN,
+            "jwks_key_unused url=%s why=\"%s is left out: %s\" remedy=\"if it signs your tokens, "
+            "publish another key\"",
+            k->reloader.running->jwks_url, which, why);
 }
 
 /* The thread of jwks.c. */
 static bool on_key_set(void *ctx, struct dun_slice json)
 {
     struct keys *k = ctx;
-    struct jwt_key keys[HUB_KEYS_MAX];
-    struct dun_buf room = {0};
-    uint32_t count = 0;
-    dun_err e = jwt_keys_of_set(json, &room, keys, HUB_KEYS_MAX, &count);
-    dun_buf_deinit(&room);
+    struct jwt_keyring set = {0};
+    dun_err e = jwt_keyring_add_set(&set, json, (struct jwt_key_report){log_left_out, k});
     /* Before its first key a provider has nothing to withdraw; it is still starting. */
-    if (e != DUN_OK || (count == 0 && k->key_set_s == 0)) return false;
-    if (count == 0)
+    if (e != DUN_OK || (set.count == 0 && atomic_load(&k->set_version) == 0)) return false;
+    if (set.count == 0)
         dun_log(k->log, DUN_LOG_WARN,
                 "jwks_empty url=%s why=\"the provider has withdrawn its keys, so its tokens are "
                 "refused\" remedy=\"publish a signing key there\"",
                 k->reloader.running->jwks_url);
     pthread_mutex_lock(&k->settings_lock);
-    k->key_set_s = dun_clock_wall_s();
-    k->key_set.len = 0;
-    dun_buf_slice(&k->key_set, json);
+    jwt_keyring_deinit(&k->key_set);
+    k->key_set = set;
+    atomic_fetch_add(&k->set_version, 1);
     apply_settings(k, reload_in_use(&k->reloader));
     pthread_mutex_unlock(&k->settings_lock);
     return true;
@@ -89,12 +96,16 @@ void keys_init(struct keys *k, const struct config *c, const struct dun_log *log
     *k = (struct keys){.reloader = {.running = c}, .log = log, .wire = wire, .ctx = ctx};
     pthread_mutex_init(&k->settings_lock, NULL);
     pthread_mutex_init(&k->jwks_lock, NULL);
+    token_log_init(&k->refusals);
 }
 
-struct hub_key_set keys_fetched(struct keys *k)
+struct hub_token_ops keys_token_ops(struct keys *k)
 {
-    if (k->reloader.running->jwks_url == NULL) return (struct hub_key_set){0};
-    return (struct hub_key_set){k->key_set_s, &k->key_set_still_s, fetch_keys, k};
+    return (struct hub_token_ops){.key_may_come =
+                                      k->reloader.running->jwks_url != NULL ? key_may_come : NULL,
+                                  .refused = on_refused,
+                                  .ctx = k,
+                                  .set_version = atomic_load(&k->set_version)};
 }
 
 void keys_start(struct keys *k, struct loop *loop, struct link *link, struct tls_server *tls)
@@ -103,9 +114,7 @@ void keys_start(struct keys *k, struct loop *loop, struct link *link, struct tls
     k->loop = loop;
     k->link = link;
     k->tls = tls;
-    if (url != NULL)
-        set_jwks(
-            k, jwks_start(&(struct jwks_config){&k->key_set_still_s, url, k->log, k, on_key_set}));
+    if (url != NULL) set_jwks(k, jwks_start(&(struct jwks_config){url, k->log, k, on_key_set}));
 }
 
 const struct config *keys_reload(struct keys *k, const struct config *next)
@@ -118,7 +127,7 @@ const struct config *keys_reload(struct keys *k, const struct config *next)
     apply_settings(k, c);
     pthread_mutex_unlock(&k->settings_lock);
     load_certificates(k, c);
-    fetch_keys(k); /* the operator may be reacting to a leaked key */
+    if (k->jwks != NULL) jwks_fetch_now(k->jwks); /* the operator may be reacting to a leaked key */
     dun_err e = link_set_keys(k->link, c->keys, c->key_count);
     (void)e; /* it fails only for a link without keys, which stays so */
     return c;
@@ -134,7 +143,8 @@ void keys_stop(struct keys *k)
 void keys_deinit(struct keys *k)
 {
     reload_deinit(&k->reloader);
-    dun_buf_deinit(&k->key_set);
+    jwt_keyring_deinit(&k->key_set);
+    token_log_deinit(&k->refusals);
     pthread_mutex_destroy(&k->settings_lock);
     pthread_mutex_destroy(&k->jwks_lock);
 }

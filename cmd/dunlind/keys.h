@@ -6,6 +6,7 @@
 #define DUN_CMD_DUNLIND_KEYS_H
 
 #include "cmd/dunlind/config/reload.h"
+#include "cmd/dunlind/token_log.h"
 #include "transport/link/link.h"
 #include "transport/loop/loop.h"
 
@@ -24,18 +25,18 @@ struct keys {
     struct tls_server *tls;        /* NULL: clients speak plain HTTP */
     pthread_mutex_t jwks_lock;     /* of the next one */
     struct jwks *jwks;             /* NULL: there is no token.jwks_url, or not now */
-    pthread_mutex_t settings_lock; /* of the next three, and of what is applied */
+    pthread_mutex_t settings_lock; /* of the next two, and of what is applied */
     struct reloader reloader;
-    struct dun_buf key_set; /* from token.jwks_url; empty: none yet */
-    uint64_t key_set_s;     /* when it came; wall clock */
-    atomic_uint_least64_t key_set_still_s;
+    struct jwt_keyring key_set;        /* from token.jwks_url */
+    atomic_uint_least64_t set_version; /* counts the changes of key_set */
+    struct token_log refusals;
 };
 
 /* @c: the configuration of the start. It and @log outlive @k. */
 void keys_init(struct keys *k, const struct config *c, const struct dun_log *log, keys_wire wire,
                void *ctx);
-/* The state of the fetched set, for @wire to pass on. */
-struct hub_key_set keys_fetched(struct keys *k);
+/* For @wire to pass on. */
+struct hub_token_ops keys_token_ops(struct keys *k);
 /* Begins to fetch token.jwks_url, if there is one. */
 void keys_start(struct keys *k, struct loop *loop, struct link *link, struct tls_server *tls);
 /* Applies what is reloadable in @next. Returns the configuration now in use, valid until the next

@@ -205,12 +205,13 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->new_channels = (uint32_t)c->new_channels;
     o->commands_per_second = (uint32_t)c->commands_per_second;
     config_api(c, o);
-    memcpy(o->token_keys, c->token_keys, sizeof o->token_keys);
-    o->token_key_count = c->token_key_count;
+    memcpy(o->token_keys, c->token_keys.keys, sizeof o->token_keys);
+    o->token_key_count = c->token_keys.count;
+    o->token_leeway_s = (uint32_t)((c->token_leeway_ms + 999) / 1000);
     o->backend = config_backend(c);
     o->issuer = c->token_issuer;
     o->audience = c->token_audience;
-    o->key_set = keys_fetched(&a->keys);
+    o->token_ops = keys_token_ops(&a->keys);
     for (uint32_t i = 0; i < c->origins.count; i++)
         o->origins[o->origin_count++] = c->origins.at[i];
     o->namespaces = c->namespaces;
@@ -238,7 +239,7 @@ static dun_err open_link(struct app *a, uint64_t boot, char *why, size_t why_siz
 
 static bool has_no_secrets(const struct config *c)
 {
-    return !c->insecure && c->token_key_count == 0 && c->jwks_url == NULL && c->api_key == NULL &&
+    return !c->insecure && c->token_keys.count == 0 && c->jwks_url == NULL && c->api_key == NULL &&
            c->api_keys.count == 0 && !c->anonymous_without_token &&
            c->backend.urls[BACKEND_CONNECT] == NULL;
 }

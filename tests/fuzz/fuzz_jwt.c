@@ -43,8 +43,13 @@ static dun_err verify(struct dun_slice token, enum jwt_kind kind)
     struct dun_buf scratch = {0};
     struct jwt_claims c;
     struct dun_slice copy = fuzz_copy(token);
-    dun_err e = jwt_verify(copy, kind, keys, DUN_COUNT(keys), NOW_S, &scratch, &c);
+    const struct jwt_policy policy = {
+        .kind = kind, .keys = keys, .key_count = DUN_COUNT(keys), .now_s = NOW_S};
+    struct jwt_refusal refusal;
+    dun_err e = jwt_verify(copy, &policy, &scratch, &c, &refusal);
     fuzz_copy_free(copy); /* the claims borrow from scratch only */
+    fuzz_read(refusal.value);
+    DUN_ASSERT(e != DUN_OK || (refusal.claim == NULL && !refusal.needs_key && !refusal.early));
     if (e == DUN_OK) check_claims(&c, kind);
     dun_buf_deinit(&scratch);
     return e;

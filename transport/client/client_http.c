@@ -40,7 +40,7 @@ struct client_http {
     char address[INET6_ADDRSTRLEN];
     struct client_wire wire;
     uv_timer_t timer; /* answer deadline, or the wait before the next attempt */
-    struct dun_buf in, body, out;
+    struct dun_buf in, body, out, location;
     struct http_reader reader;
     struct http_response res;
     struct http_body body_state;
@@ -61,6 +61,7 @@ static void on_timer_closed(uv_handle_t *t)
     dun_buf_deinit(&h->in);
     dun_buf_deinit(&h->body);
     dun_buf_deinit(&h->out);
+    dun_buf_deinit(&h->location);
     dun_free(h->path);
     dun_free(h->api_key);
     dun_free(h);
@@ -78,6 +79,7 @@ static void finish(struct client_http *h, dun_err e)
     if (e == DUN_OK) {
         r.status = h->res.status;
         r.body = dun_buf_view(&h->body);
+        r.location = dun_buf_view(&h->location);
     } else {
         r.why = h->why;
     }
@@ -175,6 +177,10 @@ static bool take_input(struct client_http *h)
             return false;
         }
         h->away_ms = client_retry_after_ms(&h->res); /* its headers are in the buffer */
+        struct dun_slice location;
+        h->location.len = 0;
+        if (h->res.status / 100 == 3 && http_find(&h->res.headers, "Location", &location))
+            dun_buf_slice(&h->location, location);
         dun_buf_drop_front(&h->in, used);
         if (h->res.status < 200) continue;
         h->head_done = true;

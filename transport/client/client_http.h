@@ -48,11 +48,12 @@ struct client_http_options {
 };
 
 struct client_http_result {
-    dun_err e;             /* DUN_OK: some server answered, whatever the status */
-    int status;            /* HTTP status */
-    struct dun_slice body; /* borrowed */
-    const char *url;       /* the server asked last */
-    const char *address;   /* its address; "" if none was reached */
+    dun_err e;                 /* DUN_OK: some server answered, whatever the status */
+    int status;                /* HTTP status */
+    struct dun_slice body;     /* borrowed */
+    struct dun_slice location; /* that header, of a status 3xx; borrowed until the callback ends */
+    const char *url;           /* the server asked last */
+    const char *address;       /* its address; "" if none was reached */
     uint32_t attempts;
     /* An unconfirmed attempt may have taken effect, or may still. Without meaning when the last
      * answer is a success. */

@@ -25,6 +25,15 @@ static dun_err unbase64(struct dun_slice text, enum base64_kind kind, struct dun
     return DUN_OK;
 }
 
+/* A part of a token should have no padding, but some signers add it. */
+static dun_err read_part(struct dun_slice text, struct dun_buf *scratch, struct dun_slice *out)
+{
+    size_t least = text.len % 4 == 0 && text.len > 0 ? text.len - 2 : text.len;
+    while (text.len > least && text.data[text.len - 1] == '=')
+        text.len--;
+    return unbase64(text, BASE64_URL, scratch, out);
+}
+
 struct parts {
     struct dun_slice header, payload, signature, signed_text;
 };
@@ -45,204 +54,292 @@ static dun_err split(struct dun_slice token, struct parts *out)
 }
 
 struct header {
-    struct dun_slice alg, kid; /* kid: empty if it has none */
+    enum jwt_alg alg;     /* JWT_ALG_COUNT: none of ours */
+    struct dun_slice kid; /* empty if it has none */
 };
-
-static bool signed_by(const struct jwt_key *k, const struct header *h, const struct parts *p,
-                      struct dun_slice signature)
-{
-    return dun_slice_is(h->alg, jwt_alg_name(k->alg)) &&
-           jwt_key_signed(k, p->signed_text, signature);
-}
 
 /* Does one of the keys that the header allows make this signature? */
 static dun_err check_signature(const struct parts *p, const struct header *h,
-                               const struct jwt_key *keys, size_t key_count,
-                               struct dun_buf *scratch)
+                               const struct jwt_policy *policy, struct dun_buf *scratch)
 {
     struct dun_slice given;
     uint32_t tries = 0;
     bool named = false;
-    dun_err e = unbase64(p->signature, BASE64_URL, scratch, &given);
+    dun_err e = read_part(p->signature, scratch, &given);
     if (e != DUN_OK) return e;
-    for (size_t i = 0; i < key_count && h->kid.len > 0; i++) {
-        if (!dun_slice_eq(keys[i].id, h->kid)) continue;
-        if (signed_by(&keys[i], h, p, given)) return DUN_OK;
+    for (size_t i = 0; i < policy->key_count && h->kid.len > 0; i++) {
+        const struct jwt_key *k = &policy->keys[i];
+        if (!dun_slice_eq(k->id, h->kid)) continue;
+        if (jwt_key_signed(k, h->alg, p->signed_text, given)) return DUN_OK;
         named = true; /* for another algorithm it may be there once more */
     }
     if (named) return DUN_E_DENIED;
-    for (size_t i = 0; i < key_count && tries < JWT_TRIES_MAX; i++) {
-        const struct jwt_key *k = &keys[i];
+    for (size_t i = 0; i < policy->key_count && tries < JWT_TRIES_MAX; i++) {
+        const struct jwt_key *k = &policy->keys[i];
         if (k->id.len > 0 && h->kid.len > 0) continue; /* it is another */
-        if (!jwt_alg_is_secret(k->alg) && dun_slice_is(h->alg, jwt_alg_name(k->alg))) tries++;
-        if (signed_by(k, h, p, given)) return DUN_OK;
+        if (!jwt_alg_is_secret(h->alg) && jwt_key_has(k, h->alg)) tries++;
+        if (jwt_key_signed(k, h->alg, p->signed_text, given)) return DUN_OK;
     }
     return h->kid.len == 0 ? DUN_E_DENIED : DUN_E_UNKNOWN;
 }
 
 static dun_err check_header(struct dun_slice raw, struct dun_buf *scratch, struct header *out)
 {
+    struct members {
+        struct dun_slice alg, kid;
+    } m = {0};
     static const struct json_field fields[] = {
-        {"alg", JSON_FIELD_TEXT, offsetof(struct header, alg)},
-        {"kid", JSON_FIELD_TEXT, offsetof(struct header, kid)}};
+        {"alg", JSON_FIELD_TEXT, offsetof(struct members, alg)},
+        {"kid", JSON_FIELD_RAW, offsetof(struct members, kid)}};
     struct dun_slice header;
-    *out = (struct header){0};
-    dun_err e = unbase64(raw, BASE64_URL, scratch, &header);
+    dun_err e = read_part(raw, scratch, &header);
     if (e != DUN_OK) return e;
     if (json_check_type(header, JSON_OBJECT) != DUN_OK) return DUN_E_MALFORMED;
     if (json_find(header, "crit", &(struct json_member){0})) return DUN_E_DENIED; /* RFC 7515 */
-    e = json_obj_read(header, fields, DUN_COUNT(fields), scratch, out);
-    return e == DUN_OK && out->alg.len == 0 ? DUN_E_MALFORMED : e;
+    e = json_obj_read(header, fields, DUN_COUNT(fields), scratch, &m);
+    if (e != DUN_OK || m.alg.len == 0) return DUN_E_MALFORMED;
+    out->alg = jwt_alg_named(m.alg);
+    return jwt_key_read_id(m.kid, scratch, &out->kid);
 }
 
 /* ---- claims ---- */
 
-struct raw_claims { /* what needs a second look before it goes out */
-    struct jwt_claims c;
-    struct dun_slice exp, nbf, expire_at, sub, b64info, b64data, channel;
+/* The claims as JSON text; empty if absent. */
+struct raw_claims {
+    struct dun_slice sub, channel, client, exp, nbf, expire_at, info, b64info, data, b64data,
+        channels, subs, override, meta, iss, aud;
 };
 
-#define AT(member) offsetof(struct raw_claims, member)
-
+#define RAW(name)                                                \
+    {                                                            \
+#name, JSON_FIELD_RAW, offsetof(struct raw_claims, name) \
+    }
 static const struct json_field fields[] = {
-    {"sub", JSON_FIELD_RAW, AT(sub)},
-    {"channel", JSON_FIELD_RAW, AT(channel)},
-    {"client", JSON_FIELD_TEXT, AT(c.client)},
-    {"exp", JSON_FIELD_RAW, AT(exp)},
-    {"nbf", JSON_FIELD_RAW, AT(nbf)},
-    {"expire_at", JSON_FIELD_RAW, AT(expire_at)},
-    {"info", JSON_FIELD_RAW, AT(c.info)},
-    {"b64info", JSON_FIELD_TEXT, AT(b64info)},
-    {"data", JSON_FIELD_RAW, AT(c.data)},
-    {"b64data", JSON_FIELD_TEXT, AT(b64data)},
-    {"channels", JSON_FIELD_ARRAY, AT(c.channels)},
-    {"subs", JSON_FIELD_OBJECT, AT(c.subs)},
-    {"override", JSON_FIELD_OBJECT, AT(c.override)},
-    {"meta", JSON_FIELD_RAW, AT(c.meta)},
-    {"iss", JSON_FIELD_TEXT, AT(c.iss)},
-    {"aud", JSON_FIELD_RAW, AT(c.aud)},
-};
+    RAW(sub),      RAW(channel), RAW(client), RAW(exp),     RAW(nbf),      RAW(expire_at),
+    RAW(info),     RAW(b64info), RAW(data),   RAW(b64data), RAW(channels), RAW(subs),
+    RAW(override), RAW(meta),    RAW(iss),    RAW(aud)};
+#undef RAW
 
-/* A NumericDate (RFC 7519, section 2): seconds, as any JSON number; a fraction is cut off. Absent
- * or null: 0. */
-static dun_err read_date(struct dun_slice value, uint64_t *out)
+/* Libraries write null for a claim that was not set. */
+static bool is_absent(struct dun_slice value)
 {
-    char text[64], *end;
-    if (value.len == 0 || dun_slice_is(value, "null")) return DUN_OK;
-    if (json_get_u64(value, out) == DUN_OK) return DUN_OK;
-    if (json_type_of(value) != JSON_NUMBER || value.len >= sizeof text) return DUN_E_MALFORMED;
+    return value.len == 0 || dun_slice_is(value, "null");
+}
+
+/* PHP also writes an empty object as [], and Lua an empty array as {}. */
+static bool is_empty(struct dun_slice value)
+{
+    if (is_absent(value)) return true;
+    enum json_type type = json_type_of(value);
+    return (type == JSON_ARRAY || type == JSON_OBJECT) &&
+           json_trim(dun_slice(value.data + 1, value.len - 2)).len == 0;
+}
+
+static bool read_text(struct dun_slice value, struct dun_buf *scratch, struct dun_slice *out)
+{
+    return is_absent(value) || json_get_string(value, scratch, out) == DUN_OK;
+}
+
+/* A NumericDate (RFC 7519, section 2): seconds, as any JSON number, which some libraries put in
+ * quotes. A fraction is cut off. Absent, or before 1970: 0. */
+static bool read_date(struct dun_slice value, uint64_t *out)
+{
+    char text[64];
+    if (is_absent(value)) return true;
+    if (json_type_of(value) == JSON_STRING) value = dun_slice(value.data + 1, value.len - 2);
+    if (json_get_u64(value, out) == DUN_OK) return true;
+    if (value.len >= sizeof text || json_check_type(value, JSON_NUMBER) != DUN_OK) return false;
     memcpy(text, value.data, value.len);
     text[value.len] = '\0';
-    double seconds = strtod(text, &end);
-    if (*end != '\0' || seconds < 0 || seconds >= 0x1p63) return DUN_E_MALFORMED;
-    *out = (uint64_t)seconds;
-    return DUN_OK;
+    double seconds = strtod(text, NULL);
+    *out = seconds < 0 ? 0 : seconds >= 0x1p63 ? INT64_MAX : (uint64_t)seconds;
+    return true;
 }
 
-static dun_err take_base64(struct dun_slice text, struct dun_buf *scratch, struct dun_slice *out)
+/* Here 0 means "never", so a negative date must not pass for it. */
+static bool read_expire_at(struct dun_slice value, struct jwt_claims *c)
 {
-    if (text.len == 0) return DUN_OK;
-    dun_err e = unbase64(text, BASE64_PADDED, scratch, out);
-    return e == DUN_OK ? json_check(*out) : e;
+    c->has_expire_at = !is_absent(value);
+    if (!read_date(value, &c->expire_at_s)) return false;
+    return !c->has_expire_at || value.data[value.data[0] == '"'] != '-';
 }
 
-/* Every item of the array (member of the object) must be of @type. */
-static dun_err check_items(struct dun_slice list, enum json_type type)
+static bool read_base64(struct dun_slice value, struct dun_buf *scratch, struct dun_slice *out)
+{
+    struct dun_slice text = {0};
+    if (!read_text(value, scratch, &text)) return false;
+    return text.len == 0 ||
+           (unbase64(text, BASE64_PADDED, scratch, out) == DUN_OK && json_check(*out) == DUN_OK);
+}
+
+static bool read_channels(struct dun_slice value, struct dun_slice *out)
 {
     struct json_iter it;
     struct json_member m;
-    if (list.len == 0) return DUN_OK;
-    bool object = json_type_of(list) == JSON_OBJECT;
-    dun_err e = object ? json_object(list, &it) : json_array(list, &it);
-    if (e != DUN_OK) return e;
-    while (object ? json_next_member(&it, &m) : json_next_item(&it, &m)) {
-        if (m.type != type) return DUN_E_MALFORMED;
+    if (json_array(value, &it) != DUN_OK) return is_empty(value);
+    while (json_next_item(&it, &m))
+        if (m.type != JSON_STRING) return false;
+    *out = value;
+    return true;
+}
+
+static bool read_object(struct dun_slice value, struct dun_slice *out)
+{
+    if (value.len == 0 || json_type_of(value) != JSON_OBJECT) return is_empty(value);
+    *out = value;
+    return true;
+}
+
+/* Copies it into @scratch, with {} for each entry without terms; so it does not grow. */
+static bool read_subs(struct dun_slice value, struct dun_buf *scratch, struct dun_slice *out)
+{
+    struct json_iter it;
+    struct json_member m;
+    if (json_object(value, &it) != DUN_OK) return is_empty(value);
+    size_t from = scratch->len;
+    const uint8_t *copied = value.data;
+    DUN_ASSERT(scratch->cap - from >= value.len);
+    while (json_next_member(&it, &m)) {
+        if (m.type == JSON_OBJECT) continue;
+        if (!is_empty(m.value)) return false;
+        dun_buf_add(scratch, copied, (size_t)(m.value.data - copied));
+        dun_buf_str(scratch, "{}");
+        copied = m.value.data + m.value.len;
     }
+    dun_buf_add(scratch, copied, (size_t)(value.data + value.len - copied));
+    *out = dun_slice(scratch->data + from, scratch->len - from);
+    return true;
+}
+
+static dun_err refuse(struct jwt_refusal *r, dun_err e, const char *claim, const char *why)
+{
+    r->claim = claim;
+    r->why = why;
+    return e;
+}
+
+static dun_err wrong_type(struct jwt_refusal *r, const char *claim, const char *why)
+{
+    return refuse(r, DUN_E_MALFORMED, claim, why);
+}
+
+static dun_err read_claims(const struct raw_claims *raw, struct dun_buf *scratch,
+                           struct jwt_claims *c, struct jwt_refusal *r)
+{
+    static const char text[] = "it must be a string", date[] = "it must be seconds since 1970",
+                      base64[] = "it must be JSON in base64, with padding";
+    *c = (struct jwt_claims){
+        .info = raw->info, .data = raw->data, .meta = raw->meta, .aud = raw->aud};
+    if (!read_text(raw->sub, scratch, &c->sub))
+        return wrong_type(r, "sub", "it must be a string, also if your ids are numbers");
+    if (!read_text(raw->channel, scratch, &c->channel)) return wrong_type(r, "channel", text);
+    if (!read_text(raw->iss, scratch, &c->iss)) return wrong_type(r, "iss", text);
+    if (!read_date(raw->exp, &c->exp_s)) return wrong_type(r, "exp", date);
+    if (!read_date(raw->nbf, &c->nbf_s)) return wrong_type(r, "nbf", date);
+    if (!read_expire_at(raw->expire_at, c)) return wrong_type(r, "expire_at", date);
+    if (!read_base64(raw->b64info, scratch, &c->info)) return wrong_type(r, "b64info", base64);
+    if (!read_base64(raw->b64data, scratch, &c->data)) return wrong_type(r, "b64data", base64);
+    if (!read_channels(raw->channels, &c->channels))
+        return wrong_type(r, "channels", "it must be an array of strings");
+    if (!read_subs(raw->subs, scratch, &c->subs))
+        return wrong_type(r, "subs", "it must be an object of objects");
+    if (!read_object(raw->override, &c->override))
+        return wrong_type(r, "override", "it must be an object");
+    /* It has no meaning in a connection token, where providers use the name for their own ends. */
+    if (c->channel.len > 0 && !read_text(raw->client, scratch, &c->client))
+        return wrong_type(r, "client", text);
+    c->has_client = c->client.len > 0;
     return DUN_OK;
 }
 
-static dun_err read_claims(struct dun_slice payload, struct dun_buf *scratch, struct raw_claims *r)
+static dun_err find_claims(struct dun_slice json, struct dun_buf *scratch, struct raw_claims *raw)
 {
-    dun_err e = json_check_type(payload, JSON_OBJECT);
-    if (e == DUN_OK) e = json_obj_read(payload, fields, DUN_COUNT(fields), scratch, r);
-    r->c.has_sub = r->sub.len > 0;
-    r->c.has_client = r->c.client.len > 0;
-    r->c.has_expire_at = r->expire_at.len > 0 && !dun_slice_is(r->expire_at, "null");
-    if (e == DUN_OK && r->c.has_sub) e = json_get_string(r->sub, scratch, &r->c.sub);
-    if (e == DUN_OK && r->channel.len > 0) e = json_get_string(r->channel, scratch, &r->c.channel);
-    if (e == DUN_OK) e = read_date(r->exp, &r->c.exp_s);
-    if (e == DUN_OK) e = read_date(r->nbf, &r->c.nbf_s);
-    if (e == DUN_OK) e = read_date(r->expire_at, &r->c.expire_at_s);
-    if (e == DUN_OK) e = take_base64(r->b64info, scratch, &r->c.info);
-    if (e == DUN_OK) e = take_base64(r->b64data, scratch, &r->c.data);
-    if (e == DUN_OK) e = check_items(r->c.channels, JSON_STRING);
-    if (e == DUN_OK) e = check_items(r->c.subs, JSON_OBJECT);
-    return e == DUN_OK ? DUN_OK : DUN_E_MALFORMED;
+    *raw = (struct raw_claims){0};
+    if (json_check_type(json, JSON_OBJECT) != DUN_OK) return DUN_E_MALFORMED;
+    return json_obj_read(json, fields, DUN_COUNT(fields), scratch, raw);
 }
 
 dun_err jwt_read_claims(struct dun_slice json, struct dun_buf *scratch, struct jwt_claims *out)
 {
-    struct raw_claims r = {0};
+    struct raw_claims raw;
+    struct jwt_claims c;
     dun_buf_reserve(scratch, jwt_claims_room(json));
-    dun_err e = read_claims(json, scratch, &r);
-    if (r.c.info.len > DUN_TOKEN_MAX || r.c.meta.len > DUN_TOKEN_MAX) e = DUN_E_MALFORMED;
-    if (e == DUN_OK) *out = r.c;
-    return e;
-}
-
-/* An `exp` of 0 is as good as expired; only its absence means "never". */
-static bool in_time(const struct raw_claims *r, uint64_t now_s)
-{
-    bool has_exp = r->exp.len > 0 && !dun_slice_is(r->exp, "null");
-    return (!has_exp || r->c.exp_s > now_s) && r->c.nbf_s <= now_s;
-}
-
-dun_err jwt_verify(struct dun_slice token, enum jwt_kind kind, const struct jwt_key *keys,
-                   size_t key_count, uint64_t now_s, struct dun_buf *scratch,
-                   struct jwt_claims *out)
-{
-    struct parts p;
-    struct dun_slice payload;
-    struct header h;
-    struct raw_claims r = {0};
-    if (token.len > DUN_TOKEN_MAX) return DUN_E_TOO_BIG;
-    dun_err e = split(token, &p);
+    dun_err e = find_claims(json, scratch, &raw);
+    if (e == DUN_OK) e = read_claims(&raw, scratch, &c, &(struct jwt_refusal){0});
     if (e != DUN_OK) return e;
-    /* header, its texts and signature; payload, its decoded strings, their decoded base64 */
-    dun_buf_reserve(scratch, 5 * token.len + 64);
-    e = check_header(p.header, scratch, &h);
-    if (e == DUN_OK) e = check_signature(&p, &h, keys, key_count, scratch);
-    if (e != DUN_OK) return e;
-    e = unbase64(p.payload, BASE64_URL, scratch, &payload);
-    if (e == DUN_OK) e = read_claims(payload, scratch, &r);
-    if (e != DUN_OK) return e;
-    if (kind == JWT_EITHER) kind = r.channel.len > 0 ? JWT_SUBSCRIPTION : JWT_CONNECTION;
-    if (kind == JWT_CONNECTION && r.channel.len > 0) return DUN_E_DENIED;
-    if (kind == JWT_SUBSCRIPTION && r.c.channel.len == 0) return DUN_E_DENIED;
-    if (!in_time(&r, now_s)) return DUN_E_EXPIRED;
-    *out = r.c;
+    if (c.info.len > DUN_TOKEN_MAX || c.meta.len > DUN_TOKEN_MAX) return DUN_E_MALFORMED;
+    *out = c;
     return DUN_OK;
 }
 
 /* @value: raw, with its quotes. */
 static bool is_text(struct dun_slice value, const char *text)
 {
-    value = json_trim(value);
     return json_type_of(value) == JSON_STRING &&
            json_key_is(dun_slice(value.data + 1, value.len - 2), text);
 }
 
-bool jwt_is_for(const struct jwt_claims *c, const char *issuer, const char *audience)
+static bool has_audience(struct dun_slice aud, const char *audience)
 {
     struct json_iter it;
     struct json_member m;
-    if (issuer != NULL && !dun_slice_is(c->iss, issuer)) return false;
-    if (audience == NULL) return true;
-    if (c->aud.len == 0 || is_text(c->aud, audience)) return c->aud.len > 0;
-    if (json_array(c->aud, &it) != DUN_OK) return false;
+    if (json_array(aud, &it) != DUN_OK) return aud.len > 0 && is_text(aud, audience);
     while (json_next_item(&it, &m))
         if (is_text(m.value, audience)) return true;
     return false;
+}
+
+static dun_err check_claims(const struct raw_claims *raw, const struct jwt_claims *c,
+                            const struct jwt_policy *p, struct jwt_refusal *r)
+{
+    if (p->kind == JWT_CONNECTION && c->channel.len > 0)
+        return refuse(r, DUN_E_DENIED, "channel", "a subscription token was sent to connect");
+    if (p->kind == JWT_SUBSCRIPTION && c->channel.len == 0)
+        return refuse(r, DUN_E_DENIED, "channel", "a subscription token must have it");
+    r->value = raw->exp;
+    if (!is_absent(raw->exp) && c->exp_s <= p->now_s) /* only its absence means "never" */
+        return refuse(r, DUN_E_EXPIRED, "exp", JWT_PASSED);
+    r->value = raw->nbf;
+    r->early = c->nbf_s > p->now_s + p->leeway_s;
+    if (r->early) return refuse(r, DUN_E_EXPIRED, "nbf", "it is ahead by more than token.leeway");
+    r->value = raw->iss;
+    if (p->issuer != NULL && !dun_slice_is(c->iss, p->issuer))
+        return refuse(r, DUN_E_DENIED, "iss", "it must equal token.issuer");
+    r->value = raw->aud;
+    if (p->audience != NULL && !has_audience(raw->aud, p->audience))
+        return refuse(r, DUN_E_DENIED, "aud", "it must name token.audience");
+    return DUN_OK;
+}
+
+dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy, struct dun_buf *scratch,
+                   struct jwt_claims *out, struct jwt_refusal *refusal)
+{
+    struct parts p;
+    struct dun_slice payload;
+    struct header h;
+    struct raw_claims raw;
+    struct jwt_claims c;
+    *refusal = (struct jwt_refusal){0};
+    if (token.len > DUN_TOKEN_MAX) return DUN_E_TOO_BIG;
+    dun_err e = split(token, &p);
+    if (e != DUN_OK) return e;
+    /* header, its texts and signature; payload, its decoded strings, their decoded base64 */
+    dun_buf_reserve(scratch, 5 * token.len + 64);
+    e = check_header(p.header, scratch, &h);
+    if (e != DUN_OK) return e;
+    e = check_signature(&p, &h, policy, scratch);
+    if (e != DUN_OK) {
+        refusal->needs_key =
+            e != DUN_E_MALFORMED && h.alg != JWT_ALG_COUNT && !jwt_alg_is_secret(h.alg);
+        return e;
+    }
+    if (read_part(p.payload, scratch, &payload) != DUN_OK ||
+        find_claims(payload, scratch, &raw) != DUN_OK)
+        return wrong_type(refusal, "all", "the payload must be a JSON object");
+    e = read_claims(&raw, scratch, &c, refusal);
+    if (e == DUN_OK) e = check_claims(&raw, &c, policy, refusal);
+    if (e == DUN_OK) *out = c;
+    return e;
 }
 
 uint64_t jwt_expires_at_s(const struct jwt_claims *c)

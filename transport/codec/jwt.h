@@ -2,7 +2,7 @@
  * Source of the claims: the tokens of the Centrifuge client protocol, version 2.
  * Why so narrow: the classic holes are `alg: none`, a token choosing its own
  * key type, and lenient base64. Here the caller lists the keys, each with its
- * one algorithm, and a token whose `alg` none of them has is refused. */
+ * algorithms, and a token whose `alg` none of them has is refused. */
 #ifndef DUN_TRANSPORT_CODEC_JWT_H
 #define DUN_TRANSPORT_CODEC_JWT_H
 
@@ -18,7 +18,7 @@ enum {
 struct jwt_claims {
     struct dun_slice sub;
     struct dun_slice channel, client; /* subscription tokens */
-    bool has_client, has_sub;
+    bool has_client;
     uint64_t exp_s, nbf_s; /* 0 = absent */
     bool has_expire_at;
     uint64_t expire_at_s;      /* 0 = never, when has_expire_at */
@@ -29,20 +29,38 @@ struct jwt_claims {
     struct dun_slice override; /* raw object */
     struct dun_slice meta;     /* raw; never shown to clients */
     struct dun_slice iss;      /* text */
-    struct dun_slice aud;      /* raw string or array; for both see jwt_is_for() */
+    struct dun_slice aud;      /* raw string or array */
 };
 
-/* Verify @token with any of @keys that its `alg` and `kid` allow (rotation: new first, then old),
- * check times against @now_s (Unix seconds) and read the claims. Signature before claims. On DUN_OK
- * *out borrows from @scratch only; it is valid until @scratch is next written. Room is reserved
- * first. Errors: DUN_E_MALFORMED not a JWT, or claims of the wrong type (also a `sub` that is no
- * string); DUN_E_TOO_BIG over DUN_TOKEN_MAX; DUN_E_UNKNOWN it has a `kid`, and no key does;
- * DUN_E_DENIED wrong signature, a `crit` header, or a `channel` claim in a connection token (none
- * in a subscription token); DUN_E_EXPIRED `exp` at or before @now_s, or `nbf` after it: error 109.
- */
-DUN_MUST_USE dun_err jwt_verify(struct dun_slice token, enum jwt_kind kind,
-                                const struct jwt_key *keys, size_t key_count, uint64_t now_s,
-                                struct dun_buf *scratch, struct jwt_claims *out);
+/* What a token must satisfy. */
+struct jwt_policy {
+    enum jwt_kind kind;
+    const struct jwt_key *keys; /* tried in this order */
+    size_t key_count;
+    const char *issuer, *audience; /* NULL: any */
+    uint64_t now_s;                /* Unix seconds */
+    uint32_t leeway_s;             /* by which `nbf` may be ahead, as the signer's clock may be */
+};
+
+#define JWT_PASSED "it has passed" /* why a token that has only expired is refused */
+
+struct jwt_refusal {
+    const char *claim, *why; /* static texts, for a token that is well signed; else NULL */
+    struct dun_slice value;  /* of the claim, if that helps; borrows as the claims do */
+    bool needs_key;          /* a public key that we lack may have signed it */
+    bool early;              /* it will be valid later */
+};
+
+/* Verifies @token with any key that its `alg` and `kid` allow, and only then reads the claims. On
+ * DUN_OK *out borrows from @scratch only; it is valid until @scratch is next written. Room is
+ * reserved first. *refusal is always set.
+ * Errors: DUN_E_MALFORMED not a JWT, or claims of the wrong type (also a `sub` that is a number);
+ * DUN_E_TOO_BIG over DUN_TOKEN_MAX; DUN_E_UNKNOWN it has a `kid`, and no key does; DUN_E_DENIED
+ * wrong signature, issuer or audience, a `crit` header, or a `channel` claim in a connection token
+ * (none in a subscription token); DUN_E_EXPIRED `exp` has come, or `nbf` has not: error 109. */
+DUN_MUST_USE dun_err jwt_verify(struct dun_slice token, const struct jwt_policy *policy,
+                                struct dun_buf *scratch, struct jwt_claims *out,
+                                struct jwt_refusal *refusal);
 
 /* Reads claims that came from a trusted source without a token. *out borrows from @json and from
  * @scratch, where jwt_claims_room() bytes are reserved first. Errors: DUN_E_MALFORMED; also if
@@ -53,9 +71,6 @@ static inline size_t jwt_claims_room(struct dun_slice json)
 {
     return 2 * json.len + 8;
 }
-
-/* Was it issued by @issuer, and for @audience? NULL: that does not matter. */
-bool jwt_is_for(const struct jwt_claims *c, const char *issuer, const char *audience);
 
 /* When the connection or subscription ends: expire_at if given, else exp;
  * 0 = never. */

@@ -54,14 +54,23 @@ static dun_err check_subscribe(const struct hub *h, const struct access_request 
     return full ? DUN_E_FULL : DUN_OK;
 }
 
-static dun_err check_token(const struct access_request *q)
+static dun_err forged(const struct hub *h, const char *claim, const char *why)
+{
+    hub_token_refused(h->options, claim, why);
+    return DUN_E_FORGED;
+}
+
+static dun_err check_token(const struct hub *h, const struct access_request *q)
 {
     const struct jwt_claims *token = q->terms;
     if (token == NULL) return DUN_E_MORE;
-    if (!dun_slice_eq(token->channel, q->channel) || !dun_slice_eq(token->sub, q->user))
-        return DUN_E_FORGED;
-    if (!token->has_client) return DUN_OK;
-    return q->client.len > 0 && dun_slice_eq(token->client, q->client) ? DUN_OK : DUN_E_FORGED;
+    if (!dun_slice_eq(token->channel, q->channel))
+        return forged(h, "channel", "it must be the channel that the client subscribes to");
+    if (!dun_slice_eq(token->sub, q->user))
+        return forged(h, "sub", "in a subscription token it must be the user of the connection");
+    if (token->has_client && !dun_slice_eq(token->client, q->client))
+        return forged(h, "client", "it must be the id of the connection");
+    return DUN_OK;
 }
 
 static dun_err check_namespace(const struct hub *h, const struct access_request *q,
@@ -82,7 +91,7 @@ static dun_err check_basis(const struct hub *h, const struct access_request *q,
     switch (q->basis) {
     case ACCESS_BY_NAMESPACE: return check_namespace(h, q, ns);
     case ACCESS_BY_TOKEN:
-    case ACCESS_BY_RENEWAL: return check_token(q);
+    case ACCESS_BY_RENEWAL: return check_token(h, q);
     case ACCESS_BY_SERVER: return DUN_OK;
     }
     DUN_UNREACHABLE();

@@ -9,19 +9,20 @@
 #include <stdatomic.h>
 
 enum {
-    HUB_KEYS_MAX = 64, /* for tokens; one that is good for several algorithms is several */
     HUB_ORIGINS_MAX = 64,
     HUB_SCOPED_KEYS_MAX = 16,
     HUB_CHANNEL_LIMIT_MAX = 10000, /* a command looks through the subscriptions of its client */
 };
 
-/* Keys for tokens that are fetched from elsewhere. */
-struct hub_key_set {
-    uint64_t loaded_s;                    /* wall clock; 0: not yet */
-    const atomic_uint_least64_t *still_s; /* when they were found unchanged */
-    /* Any thread. Asks for them now, if that was not done a moment ago. NULL: there are none. */
-    void (*fetch)(void *ctx);
+/* What checking tokens needs from outside the hub. Any thread calls these; each may be NULL. */
+struct hub_token_ops {
+    /* None of the keys of @set_version signed @token. May an identity provider have published its
+     * key since? Then they are being fetched, and the client is to try again. */
+    bool (*key_may_come)(void *ctx, struct dun_slice token, uint64_t set_version);
+    /* A token was well signed, and is refused for one of its claims. */
+    void (*refused)(void *ctx, const struct jwt_refusal *refusal);
     void *ctx;
+    uint64_t set_version; /* of the fetched keys among token_keys; 0: none yet */
 };
 
 /* An API key that is good for some methods only. */
@@ -39,9 +40,10 @@ struct hub_options {
     struct hub_scoped_key scoped_keys[HUB_SCOPED_KEYS_MAX];
     uint32_t scoped_key_count;
     bool api_needs_certificate; /* see session.certified */
-    struct jwt_key token_keys[HUB_KEYS_MAX];
+    struct jwt_key token_keys[JWT_KEYS_MAX];
     uint32_t token_key_count;
-    struct hub_key_set key_set;           /* they are among token_keys */
+    struct hub_token_ops token_ops;
+    uint32_t token_leeway_s;              /* see struct jwt_policy */
     const char *issuer, *audience;        /* that a token must name; NULL: any */
     const char *origins[HUB_ORIGINS_MAX]; /* a * stands for any text */
     uint32_t origin_count;
@@ -70,6 +72,14 @@ struct hub_options {
 static inline uint32_t hub_channel_limit(const struct hub_options *o)
 {
     return o->channel_limit != 0 ? o->channel_limit : DUN_CLIENT_CHANNELS_MAX;
+}
+
+/* Reports a well-signed token that is refused for @claim. Both texts are static. */
+static inline void hub_token_refused(const struct hub_options *o, const char *claim,
+                                     const char *why)
+{
+    if (o->token_ops.refused != NULL)
+        o->token_ops.refused(o->token_ops.ctx, &(struct jwt_refusal){.claim = claim, .why = why});
 }
 
 #endif

@@ -16,14 +16,8 @@ static void copy_secrets(struct hub_options *to, const struct hub_options *from)
         to->scoped_keys[i] = (struct hub_scoped_key){dun_strdup(k->secret), k->scopes};
     }
     to->token_key_count = from->token_key_count;
-    for (uint32_t i = 0; i < from->token_key_count; i++) {
-        const struct jwt_key *k = &from->token_keys[i];
-        uint8_t *copy = dun_malloc(k->secret.len + k->id.len);
-        memcpy(copy, k->secret.data, k->secret.len);
-        if (k->id.len > 0) memcpy(copy + k->secret.len, k->id.data, k->id.len);
-        to->token_keys[i] = (struct jwt_key){k->alg, dun_slice(copy, k->secret.len),
-                                             dun_slice(copy + k->secret.len, k->id.len)};
-    }
+    for (uint32_t i = 0; i < from->token_key_count; i++)
+        to->token_keys[i] = jwt_key_copy(&from->token_keys[i]);
 }
 
 bool settings_need_census(const struct hub_options *o)
@@ -41,7 +35,8 @@ struct loop_settings *settings_create(const struct hub_options *running,
     atomic_init(&s->refs, 1);
     s->options = *running;
     s->options.new_channels = wanted->new_channels;
-    s->options.key_set = wanted->key_set;
+    s->options.token_ops = wanted->token_ops;
+    s->options.token_leeway_s = wanted->token_leeway_s;
     s->options.issuer = wanted->issuer == NULL ? NULL : dun_strdup(wanted->issuer);
     s->options.audience = wanted->audience == NULL ? NULL : dun_strdup(wanted->audience);
     copy_secrets(&s->options, wanted);
@@ -79,7 +74,7 @@ void settings_unref(struct loop_settings *s)
     for (uint32_t i = 0; i < o->scoped_key_count; i++)
         wipe(o->scoped_keys[i].secret, strlen(o->scoped_keys[i].secret));
     for (uint32_t i = 0; i < o->token_key_count; i++)
-        wipe(o->token_keys[i].secret.data, o->token_keys[i].secret.len);
+        jwt_key_free(&o->token_keys[i]);
     for (uint32_t i = 0; i < o->origin_count; i++)
         dun_free((char *)(uintptr_t)o->origins[i]);
     dun_free((char *)(uintptr_t)o->issuer);

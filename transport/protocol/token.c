@@ -1,11 +1,12 @@
 /* transport/protocol/token.c: see the header. */
 #include "transport/protocol/token.h"
 
+#include "transport/hub/access.h"
 #include "transport/hub/options.h"
 
 enum {
-    FRESH_S = 10,  /* what is not in a set of this age is unknown to the provider */
-    A_SECOND = 200 /* tokens of one client; each of its subscriptions may have one */
+    TTL_S_MAX = 365 * 24 * 3600, /* some SDKs keep it in a signed 32-bit number */
+    A_SECOND = 200               /* tokens of one client; each of its subscriptions may have one */
 };
 
 /* To check a signature takes long, and other clients wait meanwhile. */
@@ -15,44 +16,46 @@ static bool too_many(struct session *s)
 }
 _Static_assert(A_SECOND > DUN_CLIENT_CHANNELS_MAX + 1, "a client may come back with all of them");
 
-static dun_err verify(const struct session *s, struct dun_slice token, enum jwt_kind kind,
-                      struct jwt_claims *out)
+static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind kind,
+                      struct jwt_claims *out, struct jwt_refusal *refusal)
 {
     const struct hub_options *o = s->hub->options;
-    if (o->token_key_count == 0) return DUN_E_UNKNOWN;
+    const struct hub_token_ops *ops = &o->token_ops;
+    const struct jwt_policy policy = {.kind = kind,
+                                      .keys = o->token_keys,
+                                      .key_count = o->token_key_count,
+                                      .issuer = o->issuer,
+                                      .audience = o->audience,
+                                      .now_s = s->hub->wall_ms / 1000,
+                                      .leeway_s = o->token_leeway_s};
+    if (too_many(s)) return DUN_E_UNREADY;
+    session_charge(s, WORK_TOKEN);
     /* Not hub->scratch: the token itself may live there. */
-    dun_err e = jwt_verify(token, kind, o->token_keys, o->token_key_count, s->hub->wall_ms / 1000,
-                           session_buffer_empty(&s->hub->body), out);
-    return e == DUN_OK && !jwt_is_for(out, o->issuer, o->audience) ? DUN_E_DENIED : e;
-}
-
-/* A time in the future is not recent: the wall clock was set back since. */
-static bool is_recent(uint64_t at_s, uint64_t now_s)
-{
-    return at_s <= now_s && now_s - at_s < FRESH_S;
-}
-
-static bool is_fresh(const struct hub_key_set *set, uint64_t now_s)
-{
-    return is_recent(set->loaded_s, now_s) || is_recent(atomic_load(set->still_s), now_s);
+    dun_err e = jwt_verify(token, &policy, session_buffer_empty(&s->hub->body), out, refusal);
+    if (refusal->claim != NULL && ops->refused != NULL) ops->refused(ops->ctx, refusal);
+    if (e == DUN_OK && access_has_ended(s->hub, out)) /* the caller refuses it, with error 110 */
+        hub_token_refused(o, "expire_at", JWT_PASSED);
+    if (e == DUN_OK || e == DUN_E_EXPIRED) return e;
+    if (refusal->needs_key && ops->key_may_come != NULL &&
+        ops->key_may_come(ops->ctx, token, ops->set_version))
+        return DUN_E_UNREADY;
+    s->refused_tokens++;
+    session_bad_secret(s, COUNTER_BAD_TOKENS);
+    return e;
 }
 
 dun_err proto_token(struct session *s, struct dun_slice token, enum jwt_kind kind,
                     struct jwt_claims *out)
 {
-    const struct hub_key_set *set = &s->hub->options->key_set;
-    if (too_many(s)) return DUN_E_UNREADY;
-    session_charge(s, WORK_TOKEN);
-    dun_err e = verify(s, token, kind, out);
-    if (e == DUN_OK || e == DUN_E_EXPIRED) return e;
-    bool missing = e == DUN_E_UNKNOWN || (e == DUN_E_DENIED && set->loaded_s == 0);
-    if (set->fetch != NULL && missing && !is_fresh(set, s->hub->wall_ms / 1000)) {
-        set->fetch(set->ctx);
-        return DUN_E_UNREADY;
-    }
-    s->refused_tokens++;
-    session_bad_secret(s, COUNTER_BAD_TOKENS);
-    return e;
+    return verify(s, token, kind, out, &(struct jwt_refusal){0});
+}
+
+dun_err proto_token_renewal(struct session *s, struct dun_slice token, enum jwt_kind kind,
+                            struct jwt_claims *out)
+{
+    struct jwt_refusal refusal = {0};
+    dun_err e = verify(s, token, kind, out, &refusal);
+    return refusal.early ? DUN_E_UNREADY : e;
 }
 
 /* INTERNAL is temporary, so the client tries again. */
@@ -67,5 +70,5 @@ uint32_t proto_token_ttl(const struct hub *h, uint64_t expires_s)
 {
     uint64_t now_s = h->wall_ms / 1000;
     uint64_t ttl = expires_s > now_s ? expires_s - now_s : 1;
-    return ttl > UINT32_MAX ? UINT32_MAX : (uint32_t)ttl;
+    return ttl > TTL_S_MAX ? TTL_S_MAX : (uint32_t)ttl;
 }

@@ -13,9 +13,13 @@
  * counted. */
 dun_err proto_token(struct session *s, struct dun_slice token, enum jwt_kind kind,
                     struct jwt_claims *out) DUN_MUST_USE;
+/* The same for a refresh. A token that is not valid yet gives DUN_E_UNREADY, because the client
+ * still has its old one. */
+dun_err proto_token_renewal(struct session *s, struct dun_slice token, enum jwt_kind kind,
+                            struct jwt_claims *out) DUN_MUST_USE;
 /* The answer to a client whose token failed with @e. */
 enum cmd_error proto_token_error(dun_err e);
-/* The seconds until then, as clients are told: at least 1. */
+/* The seconds until then, as clients are told: at least 1, at most a year. */
 uint32_t proto_token_ttl(const struct hub *h, uint64_t expires_s);
 
 #endif

@@ -94,6 +94,17 @@ bool config_option_is_channel(const char *option)
     return k != NULL && (k->flags & KEY_CHANNEL) != 0;
 }
 
+bool config_is_path(const char *key)
+{
+    const struct key *k = find_key(key);
+    if (k == NULL) return false;
+    if (k->kind != MAP) return (k->flags & (KEY_FILE | KEY_PATH)) != 0;
+    const char *last = strrchr(key, '.');
+    if (config_is_kafka(k) && (strcmp(last, ".location") == 0 || strcmp(last, ".keytab") == 0))
+        return true;
+    return config_is_secret(key) && config_file_stem(key) != 0;
+}
+
 bool config_takes_one(const char *key)
 {
     const struct key *k = find_key(key);
@@ -315,6 +326,7 @@ static dun_err parse_count(const char *value, uint64_t *out)
     uint64_t v = 0;
     if (value[0] == '\0' || strlen(value) > 18) return DUN_E_CONFIG;
     for (const char *p = value; *p != '\0'; p++) {
+        if (*p == '_' && p > value) continue; /* 10_000 */
         if (*p < '0' || *p > '9') return DUN_E_CONFIG;
         v = v * 10 + (uint64_t)(*p - '0');
     }
@@ -440,7 +452,12 @@ static dun_err set_word(const struct setting *s, uint32_t *at, const char *value
     for (const char *p = words; *p != '\0'; p++)
         count += *p == ',';
     for (uint32_t i = 0; i < count; i++) {
-        if (!dun_slice_is(config_word(words, i), value)) continue;
+        struct dun_slice word = config_word(words, i);
+        /* Programs that read YAML 1.1 and write it again turn off into false. */
+        const char *given =
+            dun_slice_is(word, "off") && strcasecmp(value, "false") == 0 ? "off" : value;
+        if (strlen(given) != word.len || strncasecmp(given, (const char *)word.data, word.len) != 0)
+            continue;
         *at = i;
         return DUN_OK;
     }
@@ -512,12 +529,11 @@ static dun_err parse_value(const struct setting *s, void *at, const char *value,
     case MAP: return set_pair(s, at, value);
     case WORD: return set_word(s, at, value);
     case BOOL:
-        if (strcasecmp(value, "true") != 0 && strcasecmp(value, "false") != 0)
-            return bad(s, value, "is neither true nor false; write one of them");
-        *(bool *)at = strcasecmp(value, "true") == 0;
-        return DUN_OK;
+        return config_parse_bool(value, at) == DUN_OK
+                   ? DUN_OK
+                   : bad(s, value, "is neither true nor false; write one of them");
     case LEVEL:
-        return dun_log_level_parse(value, at) == DUN_OK
+        return config_parse_level(value, at) == DUN_OK
                    ? DUN_OK
                    : bad(s, value, "is no level; write error, warning, info or debug");
     case DURATION:
@@ -791,8 +807,7 @@ void config_deinit(struct config *c)
             config_free_value(&config_options.at[i],
                               option_at(c, &c->namespaces[n], &config_options.at[i]));
     dun_free(c->kafka.broker_list);
-    for (uint32_t i = 0; i < c->token_room_count; i++)
-        dun_buf_deinit(&c->token_rooms[i]);
+    jwt_keyring_deinit(&c->token_keys);
     dun_buf_deinit(&c->faults);
     dun_buf_deinit(&c->warnings);
     sodium_memzero(c, sizeof *c);

@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/log.h"
+#include "transport/codec/jwt_keyring.h"
 #include "transport/hub/hub.h"
 #include "transport/hub/namespace.h"
 #include "transport/hub/options.h"
@@ -106,6 +107,7 @@ struct config {
     struct config_list token_files;                                 /* public keys */
     char *jwks_file, *jwks_url;                                     /* NULL = none */
     char *token_issuer, *token_audience;                            /* NULL = any */
+    uint64_t token_leeway_ms;
     char *client_proxied; /* client.proxy_protocol; NULL = none */
     bool insecure;
     bool compression;
@@ -126,10 +128,7 @@ struct config {
     struct config_kafka kafka;
     struct config_backend backend;
     /* Made by token_check(): */
-    struct jwt_key token_keys[HUB_KEYS_MAX];
-    uint32_t token_key_count;
-    struct dun_buf token_rooms[CONFIG_LIST_MAX + 1]; /* which they borrow from */
-    uint32_t token_room_count;
+    struct jwt_keyring token_keys;
     uint8_t keys[CONFIG_KEYS_MAX][CONFIG_KEY_BYTES];
     uint32_t key_count;
     enum dun_log_level log_level;
@@ -178,6 +177,7 @@ enum config_form { CONFIG_NOTHING, CONFIG_VALUE, CONFIG_LIST, CONFIG_SECTION, CO
 enum config_form config_form_of(const char *key);
 bool config_option_is_list(const char *option);
 bool config_option_is_channel(const char *option); /* is its value a channel template? */
+bool config_is_path(const char *key);              /* does its value name files? */
 /* May a list of one entry be written without brackets? */
 bool config_takes_one(const char *key);
 /* The key most similar to the unknown @name, or NULL. @name is a key, or a variable without
@@ -198,8 +198,11 @@ void config_print(const struct config *c, struct dun_buf *out);
 
 /* ---- values ---- */
 
-dun_err config_parse_duration(const char *text, uint64_t *ms) DUN_MUST_USE; /* 500ms 30s 5m 1h 2d */
-dun_err config_parse_size(const char *text, uint64_t *bytes) DUN_MUST_USE;  /* 64KiB 512MiB 2GiB */
+dun_err config_parse_duration(const char *text, uint64_t *ms) DUN_MUST_USE; /* see cmd/units.h */
+dun_err config_parse_size(const char *text, uint64_t *bytes) DUN_MUST_USE;
+dun_err config_parse_bool(const char *text,
+                          bool *out) DUN_MUST_USE; /* true yes on 1, in any case */
+dun_err config_parse_level(const char *text, enum dun_log_level *out) DUN_MUST_USE;
 /* One line of a key file: 64 hex digits or base64. */
 dun_err config_parse_key(const char *line, uint8_t out[CONFIG_KEY_BYTES]) DUN_MUST_USE;
 /* The reverse; @out has room for CONFIG_NUMBER_MAX. */

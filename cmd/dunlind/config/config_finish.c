@@ -29,8 +29,35 @@ static void add_key(struct config *c, const struct config_source *at, const char
         c->key_count++;
 }
 
-/* A file has one key a line, and ignores what follows a blank. The value of cluster.key may also
- * separate keys by commas or blanks, as line breaks are awkward in a variable. */
+static bool begins_with_key(const char *text)
+{
+    char word[128];
+    uint8_t key[CONFIG_KEY_BYTES];
+    (void)snprintf(word, sizeof word, "%.*s", (int)strcspn(text, ", \t\r"), text);
+    bool is_key = config_parse_key(word, key) == DUN_OK;
+    sodium_memzero(word, sizeof word);
+    sodium_memzero(key, sizeof key);
+    return is_key;
+}
+
+/* Cuts the key out of a line of the file. What follows a blank is a comment, and so is an indented
+ * line that is no key. */
+static char *key_of_line(struct config *c, const struct config_source *at, char *line)
+{
+    char *word = line + strspn(line, " \t"), *end = word + strcspn(word, " \t\r");
+    if (word[0] == '#' || word == end) return word + strlen(word);
+    if (word != line && !begins_with_key(word)) {
+        config_warn(c, at, "this line is no key, and is left out; begin a comment with #");
+        return word + strlen(word);
+    }
+    if (begins_with_key(end + strspn(end, " \t\r")))
+        config_warn(c, at, "the second key of this line is left out; write one key a line");
+    *end = '\0';
+    return word;
+}
+
+/* A file has one key a line. The value of cluster.key may also separate keys by commas or blanks,
+ * as line breaks are awkward in a variable. */
 static void parse_cluster_key(struct config *c)
 {
     bool file = c->key_file != NULL;
@@ -42,7 +69,7 @@ static void parse_cluster_key(struct config *c)
         char *line = strsep(&rest, "\n");
         if (file) {
             at.line++;
-            line[strcspn(line, " \t\r")] = '\0';
+            line = key_of_line(c, &at, line);
         }
         for (char *word; (word = strsep(&line, ", \t\r")) != NULL && word[0] != '#';)
             if (word[0] != '\0') add_key(c, &at, word);

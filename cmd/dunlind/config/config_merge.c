@@ -144,8 +144,9 @@ static bool api_is_locked(const struct config *c)
 
 static bool admits_no_client(const struct config *c)
 {
-    return !c->insecure && c->token_key_count == 0 && c->jwks_url == NULL && c->jwks_file == NULL &&
-           !c->anonymous_without_token && c->backend.urls[BACKEND_CONNECT] == NULL;
+    return !c->insecure && c->token_keys.count == 0 && c->jwks_url == NULL &&
+           c->jwks_file == NULL && !c->anonymous_without_token &&
+           c->backend.urls[BACKEND_CONNECT] == NULL;
 }
 
 static bool admits_any_audience(const struct config *c)

@@ -2,73 +2,130 @@
 #include "cmd/dunlind/config/config_token.h"
 
 #include "base/addr.h"
-#include "transport/client/client_servers.h"
+#include "transport/codec/json.h"
+#include "transport/codec/utf8.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { FILE_MAX = 256 * 1024 };
+enum { FILE_MAX = 1 << 20 };
 
-static void add(struct config *c, const struct config_source *at, const struct jwt_key *keys,
-                uint32_t count)
+static void add_secret(struct config *c, const char *secret)
 {
-    if (count > HUB_KEYS_MAX - c->token_key_count) {
-        config_fault(c, at,
-                     "token: more than %d keys, of which one of RSA is three; remove old ones",
-                     HUB_KEYS_MAX);
-        return;
-    }
-    memcpy(c->token_keys + c->token_key_count, keys, count * sizeof *keys);
-    c->token_key_count += count;
-}
-
-static void add_secret(struct config *c, const char *key, const char *secret)
-{
-    struct jwt_key keys[JWT_KEY_ALGS_MAX];
-    uint32_t count;
     if (secret == NULL) return;
-    jwt_keys_of_secret(dun_slice_str(secret), keys, &count);
-    add(c, config_source_of(c, key), keys, count);
+    const struct jwt_key key = jwt_key_of_secret(dun_slice_str(secret));
+    jwt_keyring_add(&c->token_keys, &key);
 }
 
-static bool read_file(struct config *c, const char *key, const char *path, struct dun_buf *text)
+/* Where keys come from. */
+struct origin {
+    struct config *c;
+    const char *key, *name; /* of the setting; of the file, for messages */
+    struct dun_buf unused;  /* a line for each key that is left out */
+};
+
+static void note_left_out(void *ctx, const char *which, const char *why, bool routine)
 {
-    FILE *f = fopen(path, "re");
-    dun_buf_reserve(text, FILE_MAX);
-    if (f != NULL) text->len = fread(text->data, 1, FILE_MAX, f);
-    int error = f == NULL ? errno : ferror(f) != 0 ? EISDIR : 0;
+    struct origin *o = ctx;
+    (void)routine;
+    dun_buf_printf(&o->unused, "%s is left out: %s\n", which, why);
+}
+
+static void origin_fault(const struct origin *o, const char *what, struct dun_slice detail)
+{
+    config_fault(o->c, config_source_of(o->c, o->key), "%s: %.200s %s%s%.*s", o->key, o->name, what,
+                 detail.len > 0 ? "; " : "", (int)detail.len,
+                 detail.len > 0 ? (const char *)detail.data : "");
+}
+
+static bool read_file(const struct origin *o, struct dun_buf *text)
+{
+    FILE *f = fopen(o->name, "re");
+    dun_buf_reserve(text, FILE_MAX + 1);
+    if (f != NULL) text->len = fread(text->data, 1, FILE_MAX + 1, f);
+    int error = f == NULL ? errno : ferror(f) != 0 ? EISDIR : text->len > FILE_MAX ? EFBIG : 0;
     if (f != NULL) fclose(f);
     if (error != 0)
-        config_fault(c, config_source_of(c, key), "%s: cannot read %.200s: %s", key, path,
-                     strerror(error));
+        config_fault(o->c, config_source_of(o->c, o->key), "%s: cannot read %.200s: %s", o->key,
+                     o->name, strerror(error));
     return error == 0;
 }
 
-/* @is_set: a JSON Web Key Set; else one key in PEM. */
+static void refuse_keys(const struct origin *o, struct dun_slice text, bool is_set)
+{
+    char place[JSON_PLACE_MAX];
+    struct dun_slice unused = dun_buf_view(&o->unused), detail = {0};
+    if (unused.len > 0)
+        detail = dun_slice_take(&unused, '\n');
+    else if (text.len > 0 && memchr(text.data, '\0', text.len) != NULL)
+        detail = dun_slice_str("it is binary or UTF-16, so save it as UTF-8 text");
+    else if (is_set && json_error_place(utf8_skip_bom(text), place))
+        detail = dun_slice_str(place);
+    origin_fault(o,
+                 is_set ? "is no JSON Web Key Set with a public key"
+                        : "is no public key in PEM that can be used: RSA with 2048 bits or more, "
+                          "P-256, P-384, P-521 or Ed25519",
+                 detail);
+}
+
+/* @is_set: a JSON Web Key Set; else PEM. */
+static void add_keys(struct origin *o, struct dun_slice text, bool is_set)
+{
+    struct jwt_keyring *ring = &o->c->token_keys;
+    const struct config_source *at = config_source_of(o->c, o->key);
+    const struct jwt_key_report report = {note_left_out, o};
+    uint32_t before = ring->count + ring->overflow;
+    dun_err e =
+        is_set ? jwt_keyring_add_set(ring, text, report) : jwt_keyring_add_pem(ring, text, report);
+    if (e != DUN_OK) refuse_keys(o, text, is_set);
+    for (struct dun_slice rest = dun_buf_view(&o->unused); e == DUN_OK && rest.len > 0;) {
+        struct dun_slice line = dun_slice_take(&rest, '\n');
+        config_warn(o->c, at, "%s: %.200s: %.*s", o->key, o->name, (int)line.len,
+                    (const char *)line.data);
+    }
+    if (e == DUN_OK && ring->count + ring->overflow == before)
+        config_warn(o->c, at, "%s: %.200s has no key that can verify tokens", o->key, o->name);
+    if (ring->overflow > 0 && before <= JWT_KEYS_MAX)
+        config_fault(o->c, at, "token: more than %d keys; remove old ones", JWT_KEYS_MAX);
+    dun_buf_deinit(&o->unused);
+}
+
 static void add_file(struct config *c, const char *key, const char *path, bool is_set)
 {
-    struct jwt_key keys[HUB_KEYS_MAX];
+    struct origin o = {.c = c, .key = key, .name = path};
     struct dun_buf text = {0};
-    struct dun_buf *room = &c->token_rooms[c->token_room_count];
-    uint32_t count = 0;
-    if (read_file(c, key, path, &text)) {
-        dun_err e = is_set ? jwt_keys_of_set(dun_buf_view(&text), room, keys, HUB_KEYS_MAX, &count)
-                           : jwt_keys_of_pem(dun_buf_view(&text), room, keys, &count);
-        if (e == DUN_OK && count == 0)
-            config_warn(c, config_source_of(c, key), "%s: %.200s has no key that can verify tokens",
-                        key, path);
-        if (e != DUN_OK)
-            config_fault(c, config_source_of(c, key),
-                         is_set ? "%s: %.200s is no JSON Web Key Set with a public key"
-                                : "%s: %.200s is no public key in PEM that can be used: RSA with "
-                                  "2048 bits or more, P-256, "
-                                  "P-384, P-521 or Ed25519",
-                         key, path);
-        c->token_room_count++;
-        add(c, config_source_of(c, key), keys, count);
-    }
+    if (read_file(&o, &text)) add_keys(&o, dun_buf_view(&text), is_set);
     dun_buf_deinit(&text);
+}
+
+/* An entry is the name of a file, or the PEM itself. */
+static void add_public_keys(struct config *c, uint32_t index)
+{
+    char name[32];
+    const char *entry = c->token_files.at[index];
+    struct origin o = {.c = c, .key = "token.public_keys", .name = name};
+    (void)snprintf(name, sizeof name, "entry %u", index + 1);
+    if (strstr(entry, "-----BEGIN ") != NULL)
+        add_keys(&o, dun_slice_str(entry), false);
+    else
+        add_file(c, o.key, entry, false);
+}
+
+static void warn_untried(struct config *c)
+{
+    const struct jwt_keyring *ring = &c->token_keys;
+    for (enum jwt_alg alg = 0; alg < JWT_ALG_COUNT; alg++) {
+        uint32_t count = 0;
+        for (uint32_t i = 0; i < ring->count; i++)
+            count += ring->keys[i].id.len == 0 && jwt_key_has(&ring->keys[i], alg);
+        if (count <= JWT_TRIES_MAX) continue;
+        config_warn(c, config_source_of(c, "token.public_keys"),
+                    "token: %u keys for %s have no kid, and only the first %d are tried; remove "
+                    "old ones, or give them a kid in token.jwks_file",
+                    count, jwt_alg_name(alg), JWT_TRIES_MAX);
+        return;
+    }
 }
 
 static bool is_this_host(const char *host)
@@ -79,27 +136,25 @@ static bool is_this_host(const char *host)
 }
 
 /* Whoever can change the keys on their way can log in as anybody. */
-static void check_url(struct config *c)
+const char *token_url_fault(const char *url, struct client_servers *out)
 {
-    struct client_servers url;
     const char *why;
-    dun_err e = client_servers_url(&url, c->jwks_url, &why);
-    const struct client_server *at = &url.list[0];
-    if (e == DUN_OK && !at->tls && !is_this_host(at->host)) {
-        e = DUN_E_CONFIG;
-        why = "it must be https:// unless the host is this one";
-    }
-    if (e != DUN_OK)
-        config_fault(c, config_source_of(c, "token.jwks_url"), "token.jwks_url: \"%.200s\": %s",
-                     c->jwks_url, why);
+    if (client_servers_url(out, url, &why) != DUN_OK) return why;
+    if (out->list[0].tls || is_this_host(out->list[0].host)) return NULL;
+    return "it must be https:// unless the host is this one";
 }
 
 void token_check(struct config *c)
 {
-    add_secret(c, "token.hmac_secret", c->token_secret);
-    add_secret(c, "token.hmac_secret_previous", c->token_secret_old);
+    struct client_servers url;
+    add_secret(c, c->token_secret);
+    add_secret(c, c->token_secret_old);
     for (uint32_t i = 0; i < c->token_files.count; i++)
-        add_file(c, "token.public_keys", c->token_files.at[i], false);
+        add_public_keys(c, i);
     if (c->jwks_file != NULL) add_file(c, "token.jwks_file", c->jwks_file, true);
-    if (c->jwks_url != NULL) check_url(c);
+    warn_untried(c);
+    const char *why = c->jwks_url == NULL ? NULL : token_url_fault(c->jwks_url, &url);
+    if (why != NULL)
+        config_fault(c, config_source_of(c, "token.jwks_url"), "token.jwks_url: \"%.200s\": %s",
+                     c->jwks_url, why);
 }

@@ -4,8 +4,11 @@
 #define DUN_CMD_DUNLIND_CONFIG_TOKEN_H
 
 #include "cmd/dunlind/config/config.h"
+#include "transport/client/client_servers.h"
 
 /* Fills in token_keys, and adds a fault for each file that is malformed. */
 void token_check(struct config *c);
+/* Parses an address of a key set. Returns why keys must not be fetched from it, or NULL. */
+const char *token_url_fault(const char *url, struct client_servers *out);
 
 #endif

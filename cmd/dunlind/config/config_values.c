@@ -3,55 +3,56 @@
 #include "cmd/dunlind/config/config_keys.h"
 
 #include "base/assert.h"
+#include "cmd/units.h"
 #include "transport/codec/base64.h"
 
 #include <arpa/inet.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 struct unit {
     const char *name;
     uint64_t factor;
 };
 
+/* For printing; cmd/units.c reads many more. */
 static const struct unit durations[] = {
     {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
 static const struct unit sizes[] = {
     {"B", 1}, {"KiB", 1ull << 10}, {"MiB", 1ull << 20}, {"GiB", 1ull << 30}};
 
-/* Digits and one of the units; a bare 0 needs none. */
-static dun_err parse_with_unit(const char *text, const struct unit *units, size_t count,
-                               uint64_t *out)
+dun_err config_parse_duration(const char *text, uint64_t *ms)
 {
-    uint64_t v = 0;
-    const char *p = text;
-    for (; *p >= '0' && *p <= '9'; p++) {
-        if (v > (UINT64_MAX >> 4) / 10) return DUN_E_CONFIG;
-        v = v * 10 + (uint64_t)(*p - '0');
-    }
-    if (p == text) return DUN_E_CONFIG;
-    if (*p == '\0' && v == 0) {
-        *out = 0;
-        return DUN_OK;
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(p, units[i].name) != 0) continue;
-        if (v > (UINT64_MAX >> 1) / units[i].factor) return DUN_E_CONFIG;
-        *out = v * units[i].factor;
+    return units_parse_duration(text, ms) ? DUN_OK : DUN_E_CONFIG;
+}
+
+dun_err config_parse_size(const char *text, uint64_t *bytes)
+{
+    return units_parse_size(text, bytes) ? DUN_OK : DUN_E_CONFIG;
+}
+
+dun_err config_parse_bool(const char *text, bool *out)
+{
+    static const char *const words[] = {"false", "true", "no", "yes", "off", "on", "0", "1"};
+    for (size_t i = 0; i < DUN_COUNT(words); i++) {
+        if (strcasecmp(text, words[i]) != 0) continue;
+        *out = i % 2 == 1;
         return DUN_OK;
     }
     return DUN_E_CONFIG;
 }
 
-dun_err config_parse_duration(const char *text, uint64_t *ms)
+dun_err config_parse_level(const char *text, enum dun_log_level *out)
 {
-    return parse_with_unit(text, durations, sizeof durations / sizeof durations[0], ms);
-}
-
-dun_err config_parse_size(const char *text, uint64_t *bytes)
-{
-    return parse_with_unit(text, sizes, sizeof sizes / sizeof sizes[0], bytes);
+    if (strcasecmp(text, "warn") == 0) text = "warning";
+    for (enum dun_log_level level = DUN_LOG_DEBUG; level <= DUN_LOG_ERROR; level++) {
+        if (strcasecmp(text, dun_log_level_name(level)) != 0) continue;
+        *out = level;
+        return DUN_OK;
+    }
+    return DUN_E_CONFIG;
 }
 
 dun_err config_parse_key(const char *line, uint8_t out[CONFIG_KEY_BYTES])

@@ -8,12 +8,14 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "cmd/yaml_anchors.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
-#include <yaml.h>
+#include <unistd.h>
 
 enum { FILE_MAX = 128 << 10, KEY_TEXT_MAX = 128 };
 
@@ -23,6 +25,7 @@ struct file {
     const char *path;
     char *const *variables;
     bool *has_namespace; /* by the place in @c; --dev may have made one before */
+    bool *aliased;       /* by the number of a node; see yaml_anchors_used() */
 };
 
 static struct config_source source_at(const struct file *f, size_t line)
@@ -50,7 +53,8 @@ static bool is_nothing(const yaml_node_t *n)
 {
     const char *text = text_of(n);
     return text != NULL && n->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-           (text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0);
+           (text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0 ||
+            strcmp(text, "Null") == 0 || strcmp(text, "NULL") == 0);
 }
 
 /* How much of a key may be shown: with a blank missing behind the colon, a secret follows it. */
@@ -91,6 +95,23 @@ static void free_text(char *text)
 {
     if (text != NULL) sodium_memzero(text, strlen(text));
     dun_free(text);
+}
+
+/* Takes @path. One that is relative, and is not found from the working directory, may lie beside
+ * the file. */
+static char *found_path(const struct file *f, char *path)
+{
+    const char *slash = strrchr(f->path, '/');
+    struct dun_buf beside = {0};
+    if (slash == NULL || path[0] == '/' || path[0] == '\0' || access(path, F_OK) == 0) return path;
+    dun_buf_printf(&beside, "%.*s/%s", (int)(slash - f->path), f->path, path);
+    dun_buf_byte(&beside, '\0');
+    if (access((const char *)beside.data, F_OK) == 0) {
+        free_text(path);
+        path = dun_strdup((const char *)beside.data);
+    }
+    dun_buf_deinit(&beside);
+    return path;
 }
 
 /* The text of the scalar @n with its variables expanded, for free_text(). Sets at->literal.
@@ -142,6 +163,7 @@ static void take_value(const struct file *f, struct hub_namespace *ns, const cha
                        const yaml_node_t *n, struct config_source at)
 {
     char *value = one_value(f, key, n, &at);
+    if (value != NULL && ns == NULL && config_is_path(key)) value = found_path(f, value);
     if (value == NULL)
         refuse(f, ns, key, at);
     else if (ns == NULL)
@@ -166,6 +188,7 @@ static void take_items(const struct file *f, struct hub_namespace *ns, const cha
                          key);
         items[count] = text_of(item) == NULL ? NULL : expanded(f, key, item, &item_at);
         ok = items[count] != NULL;
+        if (ok && ns == NULL && config_is_path(key)) items[count] = found_path(f, items[count]);
         lines[count++] = item_at.line;
     }
     if (ok)
@@ -300,7 +323,7 @@ static void unknown_key(const struct file *f, const char *section, const char *n
         config_fault(f->c, &at, "unknown key \"%.80s\"; did you mean %s", name, meant);
 }
 
-/* @section: "" at the top. */
+/* @section: "" at the top. There a key of any name may hold anchors that are used elsewhere. */
 static void take_keys(const struct file *f, const char *section, const yaml_node_t *map)
 {
     for (const yaml_node_pair_t *p = map->data.mapping.pairs.start;
@@ -322,7 +345,7 @@ static void take_keys(const struct file *f, const char *section, const yaml_node
             take_list(f, NULL, key, n, at);
         else if (form == CONFIG_VALUE)
             take_value(f, NULL, key, n, at);
-        else if (form == CONFIG_NOTHING)
+        else if (form == CONFIG_NOTHING && (section[0] != '\0' || !f->aliased[p->value]))
             unknown_key(f, section, name, at);
     }
 }
@@ -407,26 +430,80 @@ static void refuse_more(const struct file *f, yaml_parser_t *parser, const char 
     yaml_document_delete(&doc);
 }
 
-static void take_document(const struct file *f)
+static void take_document(struct file *f)
 {
     const yaml_node_t *root = yaml_document_get_root_node(f->doc);
     const struct config_source at = {.from = dun_slice_str(f->path)};
-    if (root == NULL || is_nothing(root))
+    size_t line = 0;
+    f->aliased = yaml_anchors_used(f->doc);
+    const char *why = yaml_anchors_merge(f->doc, &line);
+    const struct config_source merge_at = source_at(f, line);
+    if (why != NULL)
+        config_fault(f->c, &merge_at, "%s", why);
+    else if (root == NULL || is_nothing(root))
         config_fault(f->c, &at, "is empty; is it the right file?");
     else if (root->type != YAML_MAPPING_NODE)
         config_fault(f->c, &at, "has no keys; write KEY: VALUE, as in docs/configuration.md");
     else
         take_keys(f, "", root);
+    dun_free(f->aliased);
+}
+
+/* Does @name stand in @text as a key of JSON, YAML or TOML? */
+static bool mentions_key(const char *text, const char *name)
+{
+    for (const char *p = strstr(text, name); p != NULL; p = strstr(p + 1, name)) {
+        const char *after = p + strlen(name);
+        after += strspn(after, "\"' \t");
+        bool begins = p == text || (!isalnum((unsigned char)p[-1]) && p[-1] != '_');
+        if (begins && *after != '\0' && strchr(":=].", *after) != NULL) return true;
+    }
+    return false;
+}
+
+/* Puts a line before the faults of the file, which begin at @from, as these would only mislead. */
+static void suggest_import(struct config *c, const char *path, const char *text, size_t from)
+{
+    static const char *const theirs[] = {"token_hmac_secret_key",
+                                         "hmac_secret_key",
+                                         "token_rsa_public_key",
+                                         "rsa_public_key",
+                                         "token_jwks_public_endpoint",
+                                         "jwks_public_endpoint",
+                                         "http_api",
+                                         "http_server",
+                                         "without_namespace",
+                                         "admin_password",
+                                         "admin_secret",
+                                         "client_insecure",
+                                         "api_insecure",
+                                         "proxy_connect_endpoint",
+                                         "redis_address",
+                                         "engine",
+                                         "api_key"};
+    struct dun_buf faults = {0};
+    size_t i = 0;
+    while (i < DUN_COUNT(theirs) && !mentions_key(text, theirs[i]))
+        i++;
+    if (i == DUN_COUNT(theirs)) return;
+    dun_buf_add(&faults, c->faults.data, from);
+    dun_buf_printf(&faults,
+                   "%s: %s is a key of Centrifugo; convert such a file with `dunlin "
+                   "import-centrifugo %s > dunlin.yaml`\n",
+                   path, theirs[i], path);
+    dun_buf_add(&faults, c->faults.data + from, c->faults.len - from);
+    dun_buf_deinit(&c->faults);
+    c->faults = faults;
 }
 
 void config_read_file(struct config *c, const char *path, char *const *environ_)
 {
     char *text;
-    size_t len;
+    size_t len, faults_before = c->faults.len;
     yaml_parser_t parser;
     yaml_document_t doc;
     bool has_namespace[DUN_NAMESPACES_MAX] = {false};
-    struct file f = {c, &doc, path, environ_, has_namespace};
+    struct file f = {c, &doc, path, environ_, has_namespace, NULL};
     if (!slurp(c, path, &text, &len)) return;
     if (!yaml_parser_initialize(&parser)) DUN_UNREACHABLE();
     yaml_parser_set_input_string(&parser, (const unsigned char *)text, len);
@@ -437,6 +514,7 @@ void config_read_file(struct config *c, const char *path, char *const *environ_)
         yaml_document_delete(&doc);
         refuse_more(&f, &parser, text, len);
     }
+    if (c->faults.len > faults_before) suggest_import(c, path, text, faults_before);
     yaml_parser_delete(&parser);
     dun_free(text);
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { dunlin, dunlind, patience } from '../lib/env.mjs';
 import { api } from '../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
@@ -52,6 +52,41 @@ story('variables are expanded in values, lists and namespaces', async () => {
 story('booleans have the spellings of YAML', async () => {
   const text = await printed('client: {compression: True, insecure: FALSE}\n');
   assert.match(text, /compression: true .*\n +insecure: false /);
+});
+
+story('values are written as other programs write them', async () => {
+  const text = await printed(
+    'client: {compression: yes, ping_interval: 0.5m, max_per_user: 10_000, metrics: All, tls: {ktls: false}}\n' +
+      'store: {max_memory: 1Gi}\nlog: {level: WARN}\ncluster: {loss_timeout: 1h30m}\n' +
+      'namespaces: [{name: a, history_size: 1, history_ttl: 1.5h}]\n',
+  );
+  const wanted = ['compression: true', 'ping_interval: 30s', 'max_per_user: 10000', 'metrics: all', 'max_memory: 1GiB'];
+  for (const part of [...wanted, 'level: warning', 'loss_timeout: 90m', 'history_ttl: 90m']) assert.ok(text.includes(`${part} `), part);
+  assert.match(await printed('store: {max_memory: 512MB}\n'), /max_memory: 500000KiB /);
+});
+
+story('merge keys and anchors share options', async () => {
+  const text = await printed(
+    'x-shared:\n  kept: &kept {history_size: 7, history_ttl: 1m}\n  open: &open {<<: *kept, history_size: 8, presence: true}\n' +
+      'namespaces:\n  - &a {name: a, <<: [*kept, *open]}\n  - <<: *a\n    name: b\n    history_ttl: 2m\n  - {name: c, <<: *open}\n',
+  );
+  const options = (name) => /history_size: (\w+)[^]*?history_ttl: (\w+)[^]*? presence: (\w+)/.exec(text.split(`- name: ${name}\n`)[1]).slice(1).join();
+  assert.deepEqual(['a', 'b', 'c'].map(options), ['7,1m,true', '7,2m,true', '8,1m,true']);
+  await refused(/:1: unknown key "x-shared"/, 'x-shared: &unused {presence: true}\nname: n1\n');
+  await refused(/:2: << takes keys/, 'client:\n  <<: 7\n');
+  await refused(/:1: << names keys that it is itself among/, 'client: &loop {<<: *loop}\n');
+  await refused(/:1: presnce: no namespace option/, 'x: &a {presnce: true}\nnamespaces: [{name: a, <<: *a}]\n');
+});
+
+story('a relative path is found beside the file, and an indented cluster key counts', async () => {
+  const key = () => randomBytes(32).toString('hex');
+  const keys = basename(file(`\ufeff  ${key()}\r\n\t${key()} ${key()}\r\n  rotated in May\r\n`));
+  const yaml = `cluster: {key_file: ${keys}}\napi: {keys: {shop_file: ${basename(file(secret()))}}, scopes: {shop: all}}\n`;
+  const { status, stdout, stderr } = await print(yaml);
+  assert.equal(status, 0, stderr);
+  assert.ok(stdout.includes(join(scratchDir(), keys)), stdout);
+  assert.match(stderr, /:2: the second key of this line is left out[^]*:3: this line is no key/);
+  await refused(/more than 4 keys/, `cluster: {key_file: ${file(`${key()}\n${` ${key()}\n`.repeat(4)}`)}}\n`);
 });
 
 story('placeholders are refused from every source', async () => {

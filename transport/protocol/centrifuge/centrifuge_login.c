@@ -117,7 +117,9 @@ void centrifuge_login_connect(struct session *s, const struct cmd *c)
 
 static bool same_user(const struct session *s, const struct jwt_claims *claims)
 {
-    return dun_slice_eq(dun_blob_text(centrifuge_conn(s)->who.user), claims->sub);
+    if (dun_slice_eq(dun_blob_text(centrifuge_conn(s)->who.user), claims->sub)) return true;
+    hub_token_refused(s->hub->options, "sub", "a refresh must keep the user of the connection");
+    return false;
 }
 
 static void reply_refreshed(struct session *s, const struct cmd *c, uint64_t expires_s)
@@ -135,7 +137,7 @@ void centrifuge_login_refresh(struct session *s, const struct cmd *c)
         centrifuge_conn_fail(s, c->id, CMD_ERR_BAD_REQUEST);
         return;
     }
-    dun_err e = proto_token(s, c->refresh.token, JWT_CONNECTION, &claims);
+    dun_err e = proto_token_renewal(s, c->refresh.token, JWT_CONNECTION, &claims);
     if (e == DUN_E_UNREADY) {
         centrifuge_conn_fail(s, c->id, proto_token_error(e));
         return;
@@ -171,7 +173,7 @@ void centrifuge_login_sub_refresh(struct session *s, const struct cmd *c)
         centrifuge_conn_fail(s, c->id, CMD_ERR_PERMISSION_DENIED);
         return;
     }
-    dun_err e = proto_token(s, c->sub_refresh.token, JWT_SUBSCRIPTION, &claims);
+    dun_err e = proto_token_renewal(s, c->sub_refresh.token, JWT_SUBSCRIPTION, &claims);
     if (e == DUN_E_EXPIRED || e == DUN_E_UNREADY) {
         centrifuge_conn_fail(s, c->id, proto_token_error(e));
         return;

@@ -14,6 +14,19 @@ static const struct jwt_key *key256(void)
     return &k;
 }
 
+static struct jwt_policy policy; /* check() sets the kind, the keys and the time */
+static struct jwt_refusal refusal;
+
+static dun_err check(struct dun_slice token, enum jwt_kind kind, const struct jwt_key *keys,
+                     size_t key_count, struct dun_buf *scratch, struct jwt_claims *out)
+{
+    policy.kind = kind;
+    policy.keys = keys;
+    policy.key_count = key_count;
+    policy.now_s = NOW;
+    return jwt_verify(token, &policy, scratch, out, &refusal);
+}
+
 /* Sign @claims, verify with @keys. */
 static dun_err verify(const char *claims, enum jwt_kind kind, struct dun_buf *scratch,
                       struct jwt_claims *out)
@@ -21,7 +34,7 @@ static dun_err verify(const char *claims, enum jwt_kind kind, struct dun_buf *sc
     struct dun_buf t = {0};
     jwt_sign(&t, key256(), S(claims));
     scratch->len = 0;
-    dun_err e = jwt_verify(dun_buf_view(&t), kind, key256(), 1, NOW, scratch, out);
+    dun_err e = check(dun_buf_view(&t), kind, key256(), 1, scratch, out);
     dun_buf_deinit(&t);
     return e;
 }
@@ -36,10 +49,10 @@ static void the_well_known_example_verifies(void **state)
     struct jwt_key k = {.alg = JWT_HS256, .secret = S("your-256-bit-secret")};
     struct dun_buf s = {0};
     struct jwt_claims c;
-    assert_int_equal(jwt_verify(S(token), JWT_CONNECTION, &k, 1, NOW, &s, &c), DUN_OK);
+    assert_int_equal(check(S(token), JWT_CONNECTION, &k, 1, &s, &c), DUN_OK);
     ASSERT_SLICE(c.sub, "1234567890");
     k.secret = S("your-256-bit-secreT");
-    assert_int_equal(jwt_verify(S(token), JWT_CONNECTION, &k, 1, NOW, &s, &c), DUN_E_DENIED);
+    assert_int_equal(check(S(token), JWT_CONNECTION, &k, 1, &s, &c), DUN_E_DENIED);
     dun_buf_deinit(&s);
 }
 
@@ -54,25 +67,34 @@ static void claims_decide(void **state)
         {"{}", JWT_CONNECTION, DUN_OK},
         {"{\"sub\":\"u\"}", JWT_CONNECTION, DUN_OK},
         {"{\"sub\":1}", JWT_CONNECTION, DUN_E_MALFORMED},
-        {"{\"sub\":null}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"sub\":null}", JWT_CONNECTION, DUN_OK},
+        {"{\"channel\":null,\"channels\":null,\"subs\":null,\"iss\":null}", JWT_CONNECTION, DUN_OK},
+        {"{\"channels\":{},\"subs\":[ ],\"override\":[]}", JWT_CONNECTION, DUN_OK},
+        {"{\"client\":{\"id\":7}}", JWT_CONNECTION, DUN_OK},
+        {"{\"channel\":\"c\",\"client\":7}", JWT_SUBSCRIPTION, DUN_E_MALFORMED},
+        {"{\"expire_at\":-1}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"exp\":\"soon\"}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"exp\":\"\"}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"exp\":\"999.5\"}", JWT_CONNECTION, DUN_E_EXPIRED},
+        {"{\"nbf\":-62135596800}", JWT_CONNECTION, DUN_OK}, /* the zero time of Go */
         {"{\"exp\":1001}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":1001.5}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":1000}", JWT_CONNECTION, DUN_E_EXPIRED},
         {"{\"exp\":0}", JWT_CONNECTION, DUN_E_EXPIRED},
-        {"{\"exp\":\"1001\"}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"exp\":\"1001\"}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":1e10}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":1.0015E+3}", JWT_CONNECTION, DUN_OK},
         {"{\"exp\":10009e-1}", JWT_CONNECTION, DUN_E_EXPIRED}, /* 1000 */
-        {"{\"exp\":1e30}", JWT_CONNECTION, DUN_E_MALFORMED},
-        {"{\"exp\":-1e3}", JWT_CONNECTION, DUN_E_MALFORMED},
-        {"{\"exp\":-1}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"exp\":1e30}", JWT_CONNECTION, DUN_OK},
+        {"{\"exp\":-1e3}", JWT_CONNECTION, DUN_E_EXPIRED},
+        {"{\"exp\":-1}", JWT_CONNECTION, DUN_E_EXPIRED},
         {"{\"nbf\":1000}", JWT_CONNECTION, DUN_OK},
         {"{}", JWT_EITHER, DUN_OK},
         {"{\"channel\":\"c\"}", JWT_EITHER, DUN_OK},
-        {"{\"channel\":\"\"}", JWT_EITHER, DUN_E_DENIED},
+        {"{\"channel\":\"\"}", JWT_EITHER, DUN_OK},
         {"{\"nbf\":1001}", JWT_CONNECTION, DUN_E_EXPIRED},
         {"{\"channel\":\"c\"}", JWT_CONNECTION, DUN_E_DENIED},
-        {"{\"channel\":\"\"}", JWT_CONNECTION, DUN_E_DENIED},
+        {"{\"channel\":\"\"}", JWT_CONNECTION, DUN_OK},
         {"{\"channel\":\"c\"}", JWT_SUBSCRIPTION, DUN_OK},
         {"{\"channel\":\"\"}", JWT_SUBSCRIPTION, DUN_E_DENIED},
         {"{\"sub\":\"u\"}", JWT_SUBSCRIPTION, DUN_E_DENIED},
@@ -87,6 +109,9 @@ static void claims_decide(void **state)
     struct jwt_claims c;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         ROW(i, verify(t[i].claims, t[i].kind, &s, &c) == t[i].want);
+        ROW(i, (refusal.claim == NULL) == (t[i].want == DUN_OK));
+        ROW(i, refusal.claim == NULL || t[i].kind == JWT_SUBSCRIPTION ||
+                   strstr(t[i].claims, refusal.claim) != NULL);
     }
     dun_buf_deinit(&s);
 }
@@ -109,7 +134,11 @@ static void claims_come_out(void **state)
     ASSERT_SLICE(c.aud, "[\"a\"]");
     assert_true(c.has_expire_at && jwt_expires_at_s(&c) == 0 && c.exp_s == 2000);
     assert_int_equal(verify("{\"exp\":2000}", JWT_CONNECTION, &s, &c), DUN_OK);
-    assert_true(jwt_expires_at_s(&c) == 2000 && !c.has_sub);
+    assert_true(jwt_expires_at_s(&c) == 2000 && c.sub.len == 0);
+    assert_int_equal(
+        verify("{\"subs\":{\"a\":[],\"b\":{\"info\":[]},\"c\":null}}", JWT_CONNECTION, &s, &c),
+        DUN_OK);
+    ASSERT_SLICE(c.subs, "{\"a\":{},\"b\":{\"info\":[]},\"c\":{}}");
     dun_buf_deinit(&s);
 }
 
@@ -123,17 +152,14 @@ static void every_key_of_a_rotation_and_only_its_algorithm_counts(void **state)
     for (size_t i = 0; i < 2; i++) {
         t.len = s.len = 0;
         jwt_sign(&t, &keys[i], S("{\"sub\":\"u\"}"));
-        assert_int_equal(jwt_verify(dun_buf_view(&t), JWT_CONNECTION, keys, 2, NOW, &s, &c),
-                         DUN_OK);
-        assert_int_equal(jwt_verify(dun_buf_view(&t), JWT_CONNECTION, &keys[1 - i], 1, NOW, &s, &c),
+        assert_int_equal(check(dun_buf_view(&t), JWT_CONNECTION, keys, 2, &s, &c), DUN_OK);
+        assert_int_equal(check(dun_buf_view(&t), JWT_CONNECTION, &keys[1 - i], 1, &s, &c),
                          DUN_E_DENIED);
         struct jwt_key other = {.alg = keys[1 - i].alg,
                                 .secret = keys[i].secret}; /* right secret, wrong alg */
-        assert_int_equal(jwt_verify(dun_buf_view(&t), JWT_CONNECTION, &other, 1, NOW, &s, &c),
-                         DUN_E_DENIED);
+        assert_int_equal(check(dun_buf_view(&t), JWT_CONNECTION, &other, 1, &s, &c), DUN_E_DENIED);
     }
-    assert_int_equal(jwt_verify(dun_buf_view(&t), JWT_CONNECTION, keys, 0, NOW, &s, &c),
-                     DUN_E_DENIED);
+    assert_int_equal(check(dun_buf_view(&t), JWT_CONNECTION, keys, 0, &s, &c), DUN_E_DENIED);
     dun_buf_deinit(&t);
     dun_buf_deinit(&s);
 }
@@ -147,16 +173,15 @@ static void tampering_and_truncation_never_verify(void **state)
     for (size_t n = 0; n < t.len; n++) {
         uint8_t *p = exact(dun_slice(t.data, n));
         s.len = 0;
-        assert_int_not_equal(jwt_verify(dun_slice(p, n), JWT_CONNECTION, key256(), 1, NOW, &s, &c),
-                             DUN_OK);
+        assert_int_not_equal(check(dun_slice(p, n), JWT_CONNECTION, key256(), 1, &s, &c), DUN_OK);
         free(p);
     }
     for (size_t i = 0; i < t.len; i++) {
         for (unsigned bit = 0; bit < 8; bit++) {
             t.data[i] ^= (uint8_t)(1u << bit);
             s.len = 0;
-            assert_int_not_equal(
-                jwt_verify(dun_buf_view(&t), JWT_CONNECTION, key256(), 1, NOW, &s, &c), DUN_OK);
+            assert_int_not_equal(check(dun_buf_view(&t), JWT_CONNECTION, key256(), 1, &s, &c),
+                                 DUN_OK);
             t.data[i] ^= (uint8_t)(1u << bit);
         }
     }
@@ -187,12 +212,11 @@ static void hostile_tokens_are_refused(void **state)
     struct jwt_claims c;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         s.len = 0;
-        ROW(i, jwt_verify(S(t[i].token), JWT_CONNECTION, key256(), 1, NOW, &s, &c) == t[i].want);
+        ROW(i, check(S(t[i].token), JWT_CONNECTION, key256(), 1, &s, &c) == t[i].want);
     }
     while (big.len <= DUN_TOKEN_MAX)
         dun_buf_byte(&big, 'a');
-    assert_int_equal(jwt_verify(dun_buf_view(&big), JWT_CONNECTION, key256(), 1, NOW, &s, &c),
-                     DUN_E_TOO_BIG);
+    assert_int_equal(check(dun_buf_view(&big), JWT_CONNECTION, key256(), 1, &s, &c), DUN_E_TOO_BIG);
     dun_buf_deinit(&s);
     dun_buf_deinit(&big);
 }
@@ -212,11 +236,36 @@ static void a_token_names_its_issuer_and_audience(void **state)
              {"[\"them\",7]", false},
              {"null", false},
              {"{\"a\":\"us\"}", false}};
+    struct dun_buf s = {0};
+    struct jwt_claims c;
+    char claims[96];
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
-        struct jwt_claims c = {.aud = S(t[i].aud), .iss = S("it")};
-        ROW(i, jwt_is_for(&c, NULL, "us") == t[i].ours);
-        ROW(i, jwt_is_for(&c, "it", NULL) && !jwt_is_for(&c, "other", NULL));
+        snprintf(claims, sizeof claims, "{\"iss\":\"it\"%s%s}", t[i].aud[0] ? ",\"aud\":" : "",
+                 t[i].aud);
+        policy = (struct jwt_policy){.issuer = "it", .audience = "us"};
+        ROW(i, verify(claims, JWT_CONNECTION, &s, &c) == (t[i].ours ? DUN_OK : DUN_E_DENIED));
+        ROW(i, t[i].ours || strcmp(refusal.claim, "aud") == 0);
+        policy = (struct jwt_policy){.issuer = "other"};
+        ROW(i, verify(claims, JWT_CONNECTION, &s, &c) == DUN_E_DENIED);
+        ROW(i, strcmp(refusal.claim, "iss") == 0 && dun_slice_is(refusal.value, "\"it\""));
     }
+    policy = (struct jwt_policy){0};
+    dun_buf_deinit(&s);
+}
+
+static void the_leeway_is_for_the_start_only(void **state)
+{
+    (void)state;
+    struct dun_buf s = {0};
+    struct jwt_claims c;
+    policy.leeway_s = 30;
+    assert_int_equal(verify("{\"nbf\":1030}", JWT_CONNECTION, &s, &c), DUN_OK);
+    assert_int_equal(verify("{\"nbf\":1031}", JWT_CONNECTION, &s, &c), DUN_E_EXPIRED);
+    assert_true(refusal.early);
+    assert_int_equal(verify("{\"exp\":1000}", JWT_CONNECTION, &s, &c), DUN_E_EXPIRED);
+    assert_false(refusal.early);
+    policy.leeway_s = 0;
+    dun_buf_deinit(&s);
 }
 
 int main(void)
@@ -226,6 +275,7 @@ int main(void)
         cmocka_unit_test(the_well_known_example_verifies),
         cmocka_unit_test(claims_decide),
         cmocka_unit_test(claims_come_out),
+        cmocka_unit_test(the_leeway_is_for_the_start_only),
         cmocka_unit_test(every_key_of_a_rotation_and_only_its_algorithm_counts),
         cmocka_unit_test(tampering_and_truncation_never_verify),
         cmocka_unit_test(hostile_tokens_are_refused),

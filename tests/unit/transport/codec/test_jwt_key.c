@@ -2,6 +2,7 @@
 
 #include "transport/codec/base64.h"
 #include "transport/codec/jwt.h"
+#include "transport/codec/jwt_keyring.h"
 
 #include <openssl/ec.h>
 #include <openssl/evp.h>
@@ -56,10 +57,23 @@ static dun_err verify(const struct dun_buf *t, const struct jwt_key *keys, uint3
 {
     struct dun_buf scratch = {0};
     struct jwt_claims claims;
-    dun_err e = jwt_verify(dun_buf_view(t), JWT_CONNECTION, keys, count, 1000, &scratch, &claims);
+    const struct jwt_policy policy = {.keys = keys, .key_count = count, .now_s = 1000};
+    dun_err e = jwt_verify(dun_buf_view(t), &policy, &scratch, &claims, &(struct jwt_refusal){0});
     dun_buf_deinit(&scratch);
     return e;
 }
+
+static uint32_t left_out;
+
+static void count_left_out(void *ctx, const char *which, const char *why, bool routine)
+{
+    (void)ctx;
+    (void)routine;
+    assert_true(strncmp(which, "key ", 4) == 0 && why[0] != '\0');
+    left_out++;
+}
+
+static const struct jwt_key_report report = {count_left_out, NULL};
 
 static struct dun_buf pem_of(EVP_PKEY *key)
 {
@@ -81,36 +95,34 @@ static void each_kind_of_public_key_verifies_its_tokens_only(void **state)
         EVP_PKEY *key;
         const EVP_MD *hash;
         size_t half;
-        uint32_t count;
-    } t[] = {{"RS256", EVP_RSA_gen(2048), EVP_sha256(), 0, 3},
-             {"RS512", EVP_RSA_gen(2048), EVP_sha512(), 0, 3},
-             {"ES256", EVP_EC_gen("P-256"), EVP_sha256(), 32, 1},
-             {"ES384", EVP_EC_gen("P-384"), EVP_sha384(), 48, 1},
-             {"ES512", EVP_EC_gen("P-521"), EVP_sha512(), 66, 1},
-             {"EdDSA", EVP_PKEY_Q_keygen(NULL, NULL, "ED25519"), NULL, 0, 1}};
-    struct jwt_key keys[DUN_COUNT(t)][JWT_KEY_ALGS_MAX];
-    struct dun_buf rooms[DUN_COUNT(t)] = {0}, pems[DUN_COUNT(t)];
-    uint32_t counts[DUN_COUNT(t)];
+    } t[] = {{"RS256", EVP_RSA_gen(2048), EVP_sha256(), 0},
+             {"RS512", EVP_RSA_gen(2048), EVP_sha512(), 0},
+             {"ES256", EVP_EC_gen("P-256"), EVP_sha256(), 32},
+             {"ES384", EVP_EC_gen("P-384"), EVP_sha384(), 48},
+             {"ES512", EVP_EC_gen("P-521"), EVP_sha512(), 66},
+             {"EdDSA", EVP_PKEY_Q_keygen(NULL, NULL, "ED25519"), NULL, 0}};
+    struct jwt_keyring rings[DUN_COUNT(t)] = {0};
+    struct dun_buf pems[DUN_COUNT(t)];
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         pems[i] = pem_of(t[i].key);
-        ROW(i, jwt_keys_of_pem(dun_buf_view(&pems[i]), &rooms[i], keys[i], &counts[i]) == DUN_OK);
-        ROW(i, counts[i] == t[i].count);
+        ROW(i, jwt_keyring_add_pem(&rings[i], dun_buf_view(&pems[i]), report) == DUN_OK);
+        ROW(i, rings[i].count == 1);
     }
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct dun_buf b = token(t[i].key, t[i].alg, t[i].hash, t[i].half);
         for (size_t k = 0; k < DUN_COUNT(t); k++)
-            ROW(i, verify(&b, keys[k], counts[k]) == (i == k ? DUN_OK : DUN_E_UNKNOWN));
+            ROW(i, verify(&b, rings[k].keys, 1) == (i == k ? DUN_OK : DUN_E_UNKNOWN));
         b.data[b.len - 9] = b.data[b.len - 9] == 'A' ? 'B' : 'A';
-        ROW(i, verify(&b, keys[i], counts[i]) == DUN_E_UNKNOWN);
+        ROW(i, verify(&b, rings[i].keys, 1) == DUN_E_UNKNOWN);
         dun_buf_deinit(&b);
         /* Who signs with HMAC and the public key, as it is known to all, gets nowhere. */
         const struct jwt_key forged = {.alg = JWT_HS256, .secret = dun_buf_view(&pems[i])};
         jwt_sign(&b, &forged, S("{\"sub\":\"u\"}"));
-        ROW(i, verify(&b, keys[i], counts[i]) == DUN_E_DENIED);
+        ROW(i, verify(&b, rings[i].keys, 1) == DUN_E_DENIED);
         dun_buf_deinit(&b);
     }
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
-        dun_buf_deinit(&rooms[i]);
+        jwt_keyring_deinit(&rings[i]);
         dun_buf_deinit(&pems[i]);
         EVP_PKEY_free(t[i].key);
     }
@@ -121,31 +133,26 @@ static void weak_and_unknown_keys_are_refused(void **state)
     (void)state;
     EVP_PKEY *bad[] = {EVP_RSA_gen(1024), EVP_EC_gen("secp256k1"),
                        EVP_PKEY_Q_keygen(NULL, NULL, "X25519")};
-    struct jwt_key keys[JWT_KEY_ALGS_MAX];
-    struct dun_buf room = {0};
-    uint32_t count;
+    struct jwt_keyring ring = {0};
+    left_out = 0;
     for (size_t i = 0; i < DUN_COUNT(bad); i++) {
         struct dun_buf pem = pem_of(bad[i]);
-        ROW(i, jwt_keys_of_pem(dun_buf_view(&pem), &room, keys, &count) == DUN_E_MALFORMED);
+        ROW(i, jwt_keyring_add_pem(&ring, dun_buf_view(&pem), report) == DUN_E_MALFORMED);
         dun_buf_deinit(&pem);
         EVP_PKEY_free(bad[i]);
     }
-    assert_int_equal(jwt_keys_of_pem(S("no PEM"), &room, keys, &count), DUN_E_MALFORMED);
-    dun_buf_deinit(&room);
+    assert_int_equal(jwt_keyring_add_pem(&ring, S("no PEM"), report), DUN_E_MALFORMED);
+    assert_true(ring.count == 0 && left_out == DUN_COUNT(bad));
 }
 
 static void a_secret_has_three_algorithms(void **state)
 {
     (void)state;
-    struct jwt_key keys[JWT_KEY_ALGS_MAX];
-    uint32_t count;
-    jwt_keys_of_secret(S("secret"), keys, &count);
-    assert_int_equal(count, 3);
-    for (uint32_t i = 0; i < count; i++) {
+    const struct jwt_key key = jwt_key_of_secret(S("secret"));
+    for (enum jwt_alg alg = JWT_HS256; alg <= JWT_HS512; alg++) {
         struct dun_buf b = {0};
-        jwt_sign(&b, &keys[i], S("{}"));
-        assert_int_equal(verify(&b, keys, count), DUN_OK);
-        assert_int_equal(verify(&b, &keys[(i + 1) % count], 1), DUN_E_DENIED);
+        jwt_sign(&b, &(struct jwt_key){.alg = alg, .secret = key.secret}, S("{}"));
+        assert_int_equal(verify(&b, &key, 1), DUN_OK);
         dun_buf_deinit(&b);
     }
 }
@@ -171,28 +178,29 @@ static void a_set_gives_the_keys_that_verify(void **state)
         "7TyWQHOg7hcvPapiMlrwIaaPcHURo\"},"
         "{\"kty\":\"oct\",\"k\":\"c2VjcmV0\"},{\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"AA\",\"y\":"
         "\"AA\"},7,{}]}";
-    struct jwt_key keys[8];
-    struct dun_buf room = {0};
-    uint32_t count;
-    assert_int_equal(jwt_keys_of_set(S(set), &room, keys, DUN_COUNT(keys), &count), DUN_OK);
-    assert_int_equal(count, 3);
+    struct jwt_keyring ring = {0};
+    const struct jwt_key *keys = ring.keys;
+    left_out = 0;
+    assert_int_equal(jwt_keyring_add_set(&ring, S(set), report), DUN_OK);
+    assert_true(ring.count == 3 && left_out == 5);
+    assert_false(jwt_key_has(&keys[1], JWT_PS256)); /* it names its algorithm */
     assert_true(keys[0].alg == JWT_ES256 && keys[1].alg == JWT_RS256 && keys[2].alg == JWT_EDDSA);
     ASSERT_SLICE(keys[0].id, "ec");
     ASSERT_SLICE(keys[1].id, "rsa");
     ASSERT_SLICE(keys[2].id, "");
-    assert_int_equal(jwt_keys_of_set(S("{}"), &room, keys, 8, &count), DUN_E_MALFORMED);
-    assert_int_equal(jwt_keys_of_set(S("[]"), &room, keys, 8, &count), DUN_E_MALFORMED);
-    dun_buf_deinit(&room);
+    assert_int_equal(jwt_keyring_add_set(&ring, S("{}"), report), DUN_E_MALFORMED);
+    assert_int_equal(jwt_keyring_add_set(&ring, S("[]"), report), DUN_E_MALFORMED);
+    jwt_keyring_deinit(&ring);
 }
 
 static void a_key_id_chooses_among_keys(void **state)
 {
     (void)state;
     EVP_PKEY *pair = EVP_EC_gen("P-256");
-    struct dun_buf pem = pem_of(pair), room = {0}, b = token(pair, "ES256", EVP_sha256(), 32);
-    struct jwt_key key[JWT_KEY_ALGS_MAX];
-    uint32_t count;
-    assert_int_equal(jwt_keys_of_pem(dun_buf_view(&pem), &room, key, &count), DUN_OK);
+    struct dun_buf pem = pem_of(pair), b = token(pair, "ES256", EVP_sha256(), 32);
+    struct jwt_keyring ring = {0};
+    assert_int_equal(jwt_keyring_add_pem(&ring, dun_buf_view(&pem), report), DUN_OK);
+    struct jwt_key key[] = {ring.keys[0]};
     key[0].id = S("one");
     assert_int_equal(verify(&b, key, 1), DUN_OK);
     key[0].id = S("two");
@@ -203,7 +211,7 @@ static void a_key_id_chooses_among_keys(void **state)
     EVP_PKEY_free(pair);
     dun_buf_deinit(&b);
     dun_buf_deinit(&pem);
-    dun_buf_deinit(&room);
+    jwt_keyring_deinit(&ring);
 }
 
 int main(void)

@@ -34,6 +34,8 @@ static void tokens_decide_who_connects(void **state)
         {"{\"sub\":\"u\",\"info\":\"cut \\ud83d\"}", "\"connect\":{\"client\""},
         {"{\"sub\":\"u\",\"exp\":1700000060}", "\"ttl\":60"},
         {"{\"sub\":\"u\",\"exp\":1600000000}", "\"code\":109"},
+        {"{\"sub\":\"u\",\"exp\":9999999999}", "\"ttl\":31536000"},
+        {"{\"sub\":null}", "\"connect\":{\"client\""},
         {"{\"sub\":7}", "close 3500 invalid token"},
         {"{\"sub\":\"u\",\"channel\":\"a\"}", "close 3500 invalid token"},
     };
@@ -283,40 +285,62 @@ static void without_the_right_to_subscribe_nothing_else_is_allowed(void **state)
     }
 }
 
-static void count_fetch(void *fetches)
+static bool may_come(void *answer, struct dun_slice token, uint64_t set_version)
 {
-    ++*(int *)fetches;
+    (void)token;
+    assert_int_equal(set_version, 7);
+    return *(bool *)answer;
 }
 
-static void an_unknown_key_is_fetched_unless_the_set_is_recent(void **state)
+static void only_a_token_that_needs_a_public_key_waits_for_one(void **state)
 {
     (void)state;
-    enum { NOW_S = 1700000000, AHEAD_S = NOW_S + 3600 }; /* the second: the clock was set back */
     static const struct {
-        uint64_t loaded_s, still_s;
-        int fetches;
-    } t[] = {{NOW_S, 0, 0},
-             {NOW_S - 60, 0, 1},
-             {AHEAD_S, 0, 1},
-             {NOW_S - 60, AHEAD_S, 1},
-             {AHEAD_S, NOW_S, 0}};
+        const char *header;
+        bool may_come;
+        const char *want;
+    } t[] = {{"eyJhbGciOiJSUzI1NiJ9", true, "\"temporary\":true"}, /* RS256 */
+             {"eyJhbGciOiJSUzI1NiJ9", false, "close 3500"},
+             {"eyJhbGciOiJIUzI1NiJ9", true, "close 3500"}, /* HS256 */
+             {"eyJhbGciOiJub25lIn0", true, "close 3500"}}; /* none */
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
-        int fetches = 0;
-        atomic_uint_least64_t still_s = t[i].still_s;
-        struct fx *f = fx_create();
-        f->options.insecure = false;
-        f->options.key_set = (struct hub_key_set){t[i].loaded_s, &still_s, count_fetch, &fetches};
-        fx_client_destroy(with_token(f, "{\"sub\":\"u\"}"));
-        if (fetches != t[i].fetches) fail_msg("row %zu: %d fetches", i, fetches);
+        char command[128];
+        bool answer = t[i].may_come;
+        struct fx *f = with_key();
+        f->options.token_ops =
+            (struct hub_token_ops){.key_may_come = may_come, .ctx = &answer, .set_version = 7};
+        struct fx_client *c = fx_ws(f, false);
+        snprintf(command, sizeof command, "{\"id\":1,\"connect\":{\"token\":\"%s.e30.AAAA\"}}",
+                 t[i].header);
+        fx_say(c, command);
+        fx_has(fx_text(c), t[i].want);
+        fx_client_destroy(c);
         fx_destroy(f);
     }
+}
+
+static void a_refresh_that_is_not_valid_yet_keeps_the_connection(void **state)
+{
+    (void)state;
+    struct fx *f = with_key();
+    f->options.token_leeway_s = 5;
+    struct fx_client *c = with_token(f, "{\"sub\":\"u\",\"nbf\":1700000002,\"exp\":1700000060}");
+    fx_has(fx_text(c), "\"ttl\":60");
+    say_signed(c, "{\"id\":2,\"refresh\":{", "{\"sub\":\"u\",\"nbf\":1700000009}");
+    fx_has(fx_text(c), "\"temporary\":true");
+    fx_time(f, 4000);
+    say_signed(c, "{\"id\":3,\"refresh\":{", "{\"sub\":\"u\",\"nbf\":1700000009}");
+    fx_has(fx_text(c), "{\"id\":3,\"refresh\":{");
+    fx_client_destroy(c);
+    fx_destroy(f);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tokens_decide_who_connects),
-        cmocka_unit_test(an_unknown_key_is_fetched_unless_the_set_is_recent),
+        cmocka_unit_test(only_a_token_that_needs_a_public_key_waits_for_one),
+        cmocka_unit_test(a_refresh_that_is_not_valid_yet_keeps_the_connection),
         cmocka_unit_test(a_token_ends_at_its_time_however_rare_the_pings),
         cmocka_unit_test(an_insecure_peer_keeps_a_client_whose_token_ends),
         cmocka_unit_test(an_api_refresh_moves_the_expiry_only_if_it_names_one),
