@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/name.h"
-#include "transport/link/link_err.h"
 #include "transport/link/link_impl.h"
+#include "transport/link/nng/link_err.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -9,8 +9,8 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "transport/link/link.h"
-#include "transport/link/link_gate.h"
 #include "transport/link/link_note.h"
+#include "transport/link/nng/link_gate.h"
 #include "transport/link/seal.h"
 
 #include <nng/nng.h>

@@ -1,4 +1,4 @@
-// The timers of the peer ports go on when the wall clock is set back (transport/link/link_clock.c).
+// The timers of the peer ports go on when the wall clock is set back (transport/link/nng/link_clock.c).
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { join } from 'node:path';

@@ -2,7 +2,7 @@
 #include "base/clock.h"
 #include "tests/unit/transport/link/peer.h"
 #include "transport/link/link_impl.h"
-#include "transport/link/link_replaced.h"
+#include "transport/link/nng/link_replaced.h"
 
 #include <nng/supplemental/util/platform.h>
 

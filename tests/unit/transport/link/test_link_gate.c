@@ -2,7 +2,7 @@
  */
 #include "tests/seal_buf.h"
 #include "tests/unit/transport/link/peer.h"
-#include "transport/link/link_gate.h"
+#include "transport/link/nng/link_gate.h"
 
 #include <poll.h>
 #include <sys/resource.h>

@@ -1,12 +1,12 @@
-/* transport/link/link_in.c: the listening side of a plane.
+/* transport/link/nng/link_in.c: the listening side of a plane.
  * Why one receive at a time: NNG may finish two receives of one connection on
  * two threads, and then a sender's packets change places. Opening a packet is
  * cheaper than carrying it, so one is enough. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
-#include "transport/link/link_err.h"
 #include "transport/link/link_impl.h"
+#include "transport/link/nng/link_err.h"
 
 #include <arpa/inet.h>
 #include <nng/protocol/pipeline0/pull.h>

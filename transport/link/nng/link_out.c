@@ -1,4 +1,4 @@
-/* transport/link/link_out.c: the connections we dial, one per (plane, address).
+/* transport/link/nng/link_out.c: the connections we dial, one per (plane, address).
  * NNG redials by itself. What it does not do for us:
  * (1) while unconnected only LINK_DOWN_QUEUE_MAX packets wait, and those that
  *     waited when a connection broke are dropped, so that a peer that returns
@@ -22,8 +22,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
-#include "transport/link/link_err.h"
 #include "transport/link/link_impl.h"
+#include "transport/link/nng/link_err.h"
 
 #include <nng/protocol/pipeline0/push.h>
 

@@ -1,4 +1,4 @@
-/* transport/link/link_replaced.h: finds a function of libc that this program defines too.
+/* transport/link/nng/link_replaced.h: finds a function of libc that this program defines too.
  * Why: link_err.c and link_clock.c correct what NNG gets from libc, and pass the calls on. */
 #ifndef DUN_TRANSPORT_LINK_REPLACED_H
 #define DUN_TRANSPORT_LINK_REPLACED_H

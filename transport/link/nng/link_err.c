@@ -1,7 +1,7 @@
-/* transport/link/link_err.c: see the header. */
-#include "transport/link/link_err.h"
+/* transport/link/nng/link_err.c: see the header. */
+#include "transport/link/nng/link_err.h"
 
-#include "transport/link/link_replaced.h"
+#include "transport/link/nng/link_replaced.h"
 
 #include <errno.h>
 #include <netdb.h>

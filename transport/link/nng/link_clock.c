@@ -1,4 +1,4 @@
-/* transport/link/link_clock.c: the monotonic clock, for the link and for NNG.
+/* transport/link/nng/link_clock.c: the monotonic clock, for the link and for NNG.
  * Why: NNG 1.5.2 runs its timers on the wall clock, and has no option for that. When the clock is
  * set back an hour, a timer that is running ends an hour late. A listener rests for 100 ms after a
  * failed greeting, and would take no peer for that hour. So this file replaces the two functions of
@@ -11,7 +11,7 @@
  * with 1.10), so (2) stays. That is only about latency, so with an older glibc the build goes
  * without. */
 #include "transport/link/link_impl.h"
-#include "transport/link/link_replaced.h"
+#include "transport/link/nng/link_replaced.h"
 
 #include <dlfcn.h>
 #include <link.h>

@@ -1,4 +1,4 @@
-/* transport/link/link_err.h: NNG's codes become ours here and nowhere else. */
+/* transport/link/nng/link_err.h: NNG's codes become ours here and nowhere else. */
 #ifndef DUN_TRANSPORT_LINK_ERR_H
 #define DUN_TRANSPORT_LINK_ERR_H
 

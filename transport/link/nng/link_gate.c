@@ -1,9 +1,9 @@
-/* transport/link/link_gate.c: see the header.
+/* transport/link/nng/link_gate.c: see the header.
  * How a connection is closed: NNG 1.5.2 must not close one that may be moving bytes
  * (link_out.c (3)), and a stranger decides himself when bytes move. What the other side
  * ends does no harm, so we make it look like that: shutdown() on the descriptor. NNG does
  * not tell which one that is, but the addresses at its two ends do. */
-#include "transport/link/link_gate.h"
+#include "transport/link/nng/link_gate.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* transport/link/link_gate.h: who may hold a connection to a peer port.
+/* transport/link/nng/link_gate.h: who may hold a connection to a peer port.
  * Why: anybody who reaches the port can connect, and each connection may hold one
  * unfinished message in memory. That must neither fill the memory nor keep a peer out.
  * (1) A connection is a stranger's until it delivers a valid packet, for which it has
