@@ -55,64 +55,6 @@ static void on_log(void *ctx, enum dun_log_level level, const char *line)
         dun_log_stderr.write(dun_log_stderr.ctx, level, line);
 }
 
-/* ---- between loop and link ---- */
-
-static enum link_plane to_link(enum node_plane plane)
-{
-    return plane == NODE_GOSSIP ? LINK_GOSSIP : LINK_REPLICATION;
-}
-
-static enum node_plane to_node(enum link_plane plane)
-{
-    return plane == LINK_GOSSIP ? NODE_GOSSIP : NODE_REPLICATION;
-}
-
-static void on_packet(void *ctx, enum link_plane plane, const char *from_name, uint64_t from_boot,
-                      struct dun_slice bytes)
-{
-    loop_packet(((struct app *)ctx)->loop, to_node(plane), from_name, from_boot, bytes);
-}
-
-static void on_lost(void *ctx, enum link_plane plane, const char *addr)
-{
-    loop_lost(((struct app *)ctx)->loop, to_node(plane), addr);
-}
-
-static void do_send(void *ctx, enum node_plane plane, const char *addr, const char *to_name,
-                    struct dun_slice bytes)
-{
-    dun_err e = link_send(((struct app *)ctx)->link, to_link(plane), addr, to_name, bytes);
-    (void)e; /* counted by the link; SWIM and VR repair losses */
-}
-
-static void do_forget(void *ctx, const char *addr)
-{
-    link_forget(((struct app *)ctx)->link, addr);
-}
-
-static void do_set_boot(void *ctx, uint64_t boot)
-{
-    link_set_boot(((struct app *)ctx)->link, boot);
-}
-
-static void do_link_stats(void *ctx, struct hub_links *out)
-{
-    struct link_stats s;
-    link_stats(((struct app *)ctx)->link, &s);
-    *out = (struct hub_links){.sent_packets = s.sent_packets,
-                              .sent_bytes = s.sent_bytes,
-                              .received_packets = s.received_packets,
-                              .received_bytes = s.received_bytes,
-                              .dropped = s.dropped_full,
-                              .refused = s.refused_seal + s.refused_replay + s.refused_malformed +
-                                         s.refused_name};
-}
-
-static bool is_other_key(void *ctx, const char *name)
-{
-    return link_other_key(((struct app *)ctx)->link, name);
-}
-
 static void on_name_taken(void *ctx, const char *addr)
 {
     struct app *a = ctx;
@@ -180,11 +122,6 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
                                .tls = a->tls,
                                .log = &a->log,
                                .ctx = a,
-                               .send = do_send,
-                               .forget = do_forget,
-                               .set_boot = do_set_boot,
-                               .link_stats = do_link_stats,
-                               .other_key = is_other_key,
                                .name_taken = on_name_taken};
     add_listeners(a, c, lc);
     o->name = c->name;
@@ -226,9 +163,7 @@ static dun_err open_link(struct app *a, uint64_t boot, char *why, size_t why_siz
                              .listen = {c->gossip_listen, c->replication_listen},
                              .key_count = c->key_count,
                              .log = &a->log,
-                             .ctx = a,
-                             .on_packet = on_packet,
-                             .on_lost = on_lost};
+                             .events = loop_link_events(a->loop)};
     _Static_assert(sizeof lk.keys == sizeof c->keys, "the same keys");
     memcpy(lk.keys, c->keys, sizeof lk.keys);
     dun_err e = link_create(&a->link, &lk, why, why_size);
@@ -311,8 +246,8 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
     dun_log(&a->log, DUN_LOG_INFO,
             "listening name=%s client=%s gossip=%s replication=%s admin=%s boot=%llu version=%s "
             "commit=%s workers=%u",
-            c->name, loop_client_addr(a->loop), link_addr(a->link, LINK_GOSSIP),
-            link_addr(a->link, LINK_REPLICATION), loop_admin_addr(a->loop),
+            c->name, loop_client_addr(a->loop), link_addr(a->link, NODE_GOSSIP),
+            link_addr(a->link, NODE_REPLICATION), loop_admin_addr(a->loop),
             (unsigned long long)boot, DUN_VERSION, DUN_GIT_COMMIT,
             resources_workers(c, a->available));
     if (c->insecure)
@@ -325,7 +260,8 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
     warn_any_audience(a, c);
     warn_no_resume(a, c);
     warn_memory_limit(a, c);
-    dun_err e = loop_start(a->loop, &n, boot, why, why_size);
+    struct link_ops link = link_ops(a->link);
+    dun_err e = loop_start(a->loop, &n, &link, boot, why, why_size);
     if (e == DUN_OK) seeker_start(&a->seeker);
     return e;
 }

@@ -86,8 +86,8 @@ void seeker_init(struct seeker *s, const struct config *c, const struct dun_log 
     *s = (struct seeker){.config = c,
                          .log = log,
                          .loop = loop,
-                         .gossip = link_addr(link, LINK_GOSSIP),
-                         .replication = link_addr(link, LINK_REPLICATION),
+                         .gossip = link_addr(link, NODE_GOSSIP),
+                         .replication = link_addr(link, NODE_REPLICATION),
                          .client = loop_client_addr(loop)};
     if (advertise(s, &s->now) == NULL) return;
     /* There is no address to advertise, so no other peer will see these either. */

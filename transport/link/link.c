@@ -3,44 +3,13 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/name.h"
-#include "transport/link/link_impl.h"
-#include "transport/link/nng/link_err.h"
+#include "transport/link/nng/link_nng.h"
+#include "transport/link/tcp/frame.h"
+#include "transport/link/tcp/tcp_in.h"
+#include "transport/link/tcp/tcp_out.h"
 
 #include <stdio.h>
 #include <time.h>
-
-_Thread_local enum link_callback link_callback;
-
-uint64_t link_hash(const struct link *l, uint8_t salt, const char *text)
-{
-    uint64_t h;
-    _Static_assert(sizeof h == crypto_shorthash_BYTES, "64 bits");
-    crypto_shorthash((unsigned char *)&h, (const unsigned char *)text, strlen(text), l->hash_key);
-    return h + salt;
-}
-
-const char *link_plane_name(enum link_plane plane)
-{
-    return plane == LINK_GOSSIP ? "gossip" : "replication";
-}
-
-void link_url(const struct dun_addr *a, char out[LINK_URL_MAX])
-{
-    static const char scheme[] = "tcp://";
-    strcpy(out, scheme);
-    dun_addr_print(a->host, a->port, out + sizeof scheme - 1, LINK_URL_MAX - (sizeof scheme - 1));
-}
-
-const struct seal_keyring *link_keys(struct link *l, struct link_keys *mine)
-{
-    if (atomic_load(&l->keys_version) != mine->version) {
-        pthread_mutex_lock(&l->keys_lock);
-        mine->ring = l->keyring;
-        mine->version = atomic_load(&l->keys_version);
-        pthread_mutex_unlock(&l->keys_lock);
-    }
-    return &mine->ring;
-}
 
 dun_err link_set_keys(struct link *l, const uint8_t (*keys)[LINK_KEY_BYTES], uint32_t count)
 {
@@ -54,7 +23,7 @@ dun_err link_set_keys(struct link *l, const uint8_t (*keys)[LINK_KEY_BYTES], uin
 
 static dun_err config_check(const struct link_config *c, char *why, size_t why_size)
 {
-    DUN_ASSERT(c->on_packet != NULL && c->on_lost != NULL);
+    DUN_ASSERT(c->events.packet != NULL && c->events.lost != NULL);
     if (!dun_name_ok(dun_slice_str(c->name))) {
         snprintf(why, why_size,
                  "name is not usable: set name to 1 to %d letters, digits or other printable "
@@ -70,6 +39,63 @@ static dun_err config_check(const struct link_config *c, char *why, size_t why_s
     return DUN_OK;
 }
 
+static dun_err parse_listen(const struct link *l, const char *plane, const char *listen,
+                            struct dun_addr *a, char *why, size_t why_size)
+{
+    if (listen == NULL || dun_addr_parse(listen, DUN_ADDR_LISTEN, a, NULL) != DUN_OK) {
+        snprintf(why, why_size,
+                 "%s.listen %.*s is not an address: write HOST:PORT, [IPV6]:PORT or :PORT", plane,
+                 DUN_ADDR_MAX, listen == NULL ? "(none)" : listen);
+        return DUN_E_CONFIG;
+    }
+    if (!l->sealed && !dun_addr_is_loopback(a)) {
+        snprintf(why, why_size,
+                 "%s.listen %s is reachable from outside but there is no cluster key: make one "
+                 "with `dunlin keygen` and set cluster.key_file on all peers, or listen on "
+                 "127.0.0.1",
+                 plane, listen);
+        return DUN_E_CONFIG;
+    }
+    return DUN_OK;
+}
+
+static dun_err listen_failed(const char *plane, const char *listen, dun_err e, const char *reason,
+                             char *why, size_t why_size)
+{
+    if (e == DUN_E_IN_USE)
+        snprintf(why, why_size,
+                 "%s address %s is already in use: stop what listens there (`ss -ltnp` shows it) "
+                 "or set %s.listen to another port",
+                 plane, listen, plane);
+    else if (e == DUN_E_CONFIG)
+        snprintf(why, why_size,
+                 "%s address %s is not one of this host's: set %s.listen to an address that "
+                 "`ip addr` shows",
+                 plane, listen, plane);
+    else if (e == DUN_E_DENIED)
+        snprintf(why, why_size, "%s", reason);
+    else
+        snprintf(why, why_size,
+                 "cannot listen on %s address %s: %s; set %s.listen, to [::]:PORT where there is "
+                 "no IPv4",
+                 plane, listen, reason, plane);
+    return e == DUN_E_IN_USE ? e : DUN_E_IO;
+}
+
+static dun_err open_plane(struct link *l, enum node_plane plane, const char *listen, char *why,
+                          size_t why_size)
+{
+    struct dun_addr a;
+    const char *reason = "";
+    dun_err e = parse_listen(l, link_plane_name(plane), listen, &a, why, why_size);
+    if (e != DUN_OK) return e;
+    e = plane == NODE_GOSSIP ? link_in_open(&l->gossip_in, l, &a, &reason)
+                             : tcp_in_open(&l->replication_in, l, &a, &reason);
+    if (e != DUN_OK) return listen_failed(link_plane_name(plane), listen, e, reason, why, why_size);
+    dun_addr_print(a.host, a.port, l->addr[plane], sizeof l->addr[plane]);
+    return DUN_OK;
+}
+
 dun_err link_create(struct link **out, const struct link_config *c, char *why, size_t why_size)
 {
     DUN_ASSERT(why_size >= 256);
@@ -82,9 +108,7 @@ dun_err link_create(struct link **out, const struct link_config *c, char *why, s
     struct link *l = dun_calloc(1, sizeof *l);
     strcpy(l->name, c->name);
     l->log = c->log;
-    l->ctx = c->ctx;
-    l->on_packet = c->on_packet;
-    l->on_lost = c->on_lost;
+    l->events = c->events;
     l->boot = c->boot;
     l->sealed = c->key_count != 0;
     pthread_mutex_init(&l->keys_lock, NULL);
@@ -93,8 +117,10 @@ dun_err link_create(struct link **out, const struct link_config *c, char *why, s
     randombytes_buf(l->hash_key, sizeof l->hash_key);
     randombytes_buf(l->nonce, sizeof l->nonce);
     link_notes_init(&l->notes);
+    l->gossip_out = link_out_create(l);
+    l->replication_out = tcp_out_create(l);
     for (int p = 0; p < LINK_PLANES; p++) {
-        e = link_in_open(&l->in[p], l, (enum link_plane)p, c->listen[p], why, why_size);
+        e = open_plane(l, (enum node_plane)p, c->listen[p], why, why_size);
         if (e != DUN_OK) goto fail;
     }
     if (c->key_count == 0)
@@ -109,17 +135,29 @@ fail:
     return e;
 }
 
+void link_attach(struct link *l, struct uv_loop_s *loop)
+{
+    tcp_in_attach(l->replication_in, loop);
+    tcp_out_attach(l->replication_out, loop);
+}
+
+void link_detach(struct link *l)
+{
+    tcp_out_detach(l->replication_out);
+    tcp_in_detach(l->replication_in);
+}
+
 static void *close_all(void *arg)
 {
     struct link *l = arg;
-    link_out_close_all(l);
-    for (int p = 0; p < LINK_PLANES; p++)
-        link_in_close(&l->in[p]);
+    link_out_destroy(l->gossip_out);
+    link_in_close(l->gossip_in);
+    tcp_out_destroy(l->replication_out);
+    tcp_in_destroy(l->replication_in);
+    dun_buf_deinit(&l->frame);
     link_notes_deinit(&l->notes);
     seal_keyring_deinit(&l->keyring);
     seal_keyring_deinit(&l->keys.ring);
-    for (int p = 0; p < LINK_PLANES; p++)
-        seal_keyring_deinit(&l->in[p].keys.ring);
     pthread_mutex_destroy(&l->keys_lock);
     dun_free(l);
     return NULL;
@@ -132,9 +170,8 @@ void link_destroy(struct link *l)
 {
     if (l == NULL) return;
     const struct dun_log *log = l->log;
-    link_out_stop(l);
-    for (int p = 0; p < LINK_PLANES; p++)
-        link_in_stop(&l->in[p]);
+    link_out_stop(l->gossip_out);
+    link_in_stop(l->gossip_in);
     struct timespec quiet = {0, LINK_QUIET_MS * 1000000L}, until;
     nanosleep(&quiet, NULL);
 
@@ -156,10 +193,10 @@ bool link_other_key(struct link *l, const char *name)
     return link_note_other_key(&l->notes, name, dun_clock_mono_ms());
 }
 
-const char *link_addr(const struct link *l, enum link_plane plane)
+const char *link_addr(const struct link *l, enum node_plane plane)
 {
-    DUN_ASSERT(plane < LINK_PLANES);
-    return l->in[plane].addr;
+    DUN_ASSERT((int)plane < LINK_PLANES);
+    return l->addr[plane];
 }
 
 static void enter(struct link *l)
@@ -174,28 +211,27 @@ static void leave(struct link *l)
     atomic_store(&l->busy, false);
 }
 
-static dun_err seal_and_send(struct link *l, enum link_plane plane, const char *addr,
+static dun_err seal_and_send(struct link *l, enum node_plane plane, const char *addr,
                              const char *to_name, struct dun_slice bytes)
 {
-    if (bytes.len > DUN_PACKET_MAX) return DUN_E_TOO_BIG;
+    if (bytes.len > link_packet_max(plane)) return DUN_E_TOO_BIG;
     if (to_name[0] != '\0' && !dun_name_ok(dun_slice_str(to_name))) return DUN_E_CONFIG;
-    struct link_end *end;
-    dun_err e = link_out_get(l, plane, addr, &end);
-    if (e != DUN_OK) return e;
-
     struct seal_header h = {
         .plane = (uint8_t)plane, .boot = l->boot, .counter = ++l->counter[plane]};
     strcpy(h.from, l->name);
     strcpy(h.to, to_name);
     sodium_increment(l->nonce + 16, sizeof l->nonce - 16);
     memcpy(h.nonce, l->nonce, sizeof h.nonce);
-    nng_msg *msg;
     const struct seal_keyring *keys = link_keys(l, &l->keys);
-    e = link_err(nng_msg_alloc(&msg, seal_size(keys, &h, bytes.len)));
-    if (e != DUN_OK) return e;
-    seal_close(keys, &h, bytes, nng_msg_body(msg));
+    size_t size = seal_size(keys, &h, bytes.len);
+    dun_buf_reserve(&l->frame, FRAME_HEAD_BYTES + size);
+    uint8_t *frame = l->frame.data, *packet = frame + FRAME_HEAD_BYTES;
+    frame_write_head(size, frame);
+    seal_close(keys, &h, bytes, packet);
 
-    e = link_out_send(end, msg);
+    dun_err e = plane == NODE_GOSSIP ? link_out_send(l->gossip_out, addr, dun_slice(packet, size))
+                                     : tcp_out_send(l->replication_out, addr,
+                                                    dun_slice(frame, FRAME_HEAD_BYTES + size));
     if (e == DUN_E_FULL) link_count(&l->stats.dropped_full, 1);
     if (e != DUN_OK) return e;
     link_count(&l->stats.sent_packets, 1);
@@ -203,10 +239,10 @@ static dun_err seal_and_send(struct link *l, enum link_plane plane, const char *
     return DUN_OK;
 }
 
-dun_err link_send(struct link *l, enum link_plane plane, const char *addr, const char *to_name,
+dun_err link_send(struct link *l, enum node_plane plane, const char *addr, const char *to_name,
                   struct dun_slice bytes)
 {
-    DUN_ASSERT(plane < LINK_PLANES);
+    DUN_ASSERT((int)plane < LINK_PLANES);
     enter(l);
     dun_err e = seal_and_send(l, plane, addr, to_name, bytes);
     leave(l);
@@ -216,8 +252,8 @@ dun_err link_send(struct link *l, enum link_plane plane, const char *addr, const
 void link_forget(struct link *l, const char *addr)
 {
     enter(l);
-    for (int p = 0; p < LINK_PLANES; p++)
-        link_out_forget(l, (enum link_plane)p, addr);
+    link_out_forget(l->gossip_out, addr);
+    tcp_out_forget(l->replication_out, addr);
     leave(l);
 }
 
@@ -239,4 +275,54 @@ void link_stats(const struct link *l, struct link_stats *out)
         READ(refused_replay), READ(refused_malformed), READ(refused_name),
     };
 #undef READ
+}
+
+/* ---- the table for the core ---- */
+
+static void ops_attach(void *ctx, struct uv_loop_s *loop)
+{
+    link_attach(ctx, loop);
+}
+
+static void ops_detach(void *ctx)
+{
+    link_detach(ctx);
+}
+
+static void ops_send(void *ctx, const struct node_packet *p)
+{
+    dun_err e = link_send(ctx, p->plane, p->addr, p->to_name, p->bytes);
+    (void)e; /* counted; SWIM and VR repair losses */
+}
+
+static void ops_forget(void *ctx, const char *addr)
+{
+    link_forget(ctx, addr);
+}
+
+static void ops_set_boot(void *ctx, uint64_t boot)
+{
+    link_set_boot(ctx, boot);
+}
+
+static void ops_stats(void *ctx, struct link_stats *out)
+{
+    link_stats(ctx, out);
+}
+
+static bool ops_other_key(void *ctx, const char *name)
+{
+    return link_other_key(ctx, name);
+}
+
+struct link_ops link_ops(struct link *l)
+{
+    return (struct link_ops){.ctx = l,
+                             .attach = ops_attach,
+                             .detach = ops_detach,
+                             .send = ops_send,
+                             .forget = ops_forget,
+                             .set_boot = ops_set_boot,
+                             .stats = ops_stats,
+                             .other_key = ops_other_key};
 }

@@ -1,18 +1,18 @@
-/* transport/link/link.h: sealed packets between peers, over NNG.
- * Why: two planes on two connections (gossip, replication), so bulk never
- * delays a probe. Each peer listens with one PULL socket per plane and keeps
- * one PUSH socket per (plane, address) it sends to.
+/* transport/link/link.h: sealed packets between peers.
+ * Why: two planes on two connections, so bulk never delays a probe. Gossip runs on NNG (nng/).
+ * Replication runs on the core's loop (tcp/), so one thread receives, steps and sends. Both speak
+ * NNG's PUSH/PULL framing: a connection carries packets only from the side that dialled it.
  *
  * (1) A packet is delivered whole, opened and checked for replay, or not at all.
  * (2) Packets may be lost (full queue, broken connection) and are never sent
  *     twice by us; SWIM and VR repair. Loss is counted.
- * (3) on_packet and on_lost run on NNG's threads; on_packet one at a time for each plane.
- *     link_send, link_forget and link_set_boot may run on any thread, but only one at a time: the
- *     caller has a lock. on_packet may call them, so a packet can be answered on the thread that
- *     received it. on_lost may not, since it runs under a lock that they take.
- * (4) At most LINK_ENDPOINTS_MAX outgoing endpoints, with LINK_QUEUE_MAX packets waiting in each.
- *     A further one replaces the least recently used.
+ * (3) link_send, link_forget and link_set_boot may run on any thread, but only one at a time: the
+ *     caller has a lock. events.packet may call them, so a packet can be answered on the thread that
+ *     received it. events.lost may not, since it runs under a lock that they take.
+ * (4) At most LINK_ENDPOINTS_MAX outgoing endpoints on a plane, with LINK_QUEUE_MAX packets waiting
+ *     in each. A further one replaces the least recently used.
  * (5) Without a key the link listens on, dials and accepts loopback addresses only.
+ * (6) Unauthenticated connections are limited as link_strangers.h says.
  * link_send and its siblings assert (3). */
 #ifndef DUN_TRANSPORT_LINK_H
 #define DUN_TRANSPORT_LINK_H
@@ -21,15 +21,25 @@
 #include "base/limits.h"
 #include "base/log.h"
 #include "base/slice.h"
-
-enum link_plane { LINK_GOSSIP, LINK_REPLICATION, LINK_PLANES };
+#include "transport/link/link_ops.h"
 
 enum {
+    LINK_PLANES = NODE_REPLICATION + 1,
     LINK_KEY_BYTES = 32,
     LINK_KEYS_MAX = 4, /* rotation: seal with the first, open with any */
-    LINK_ENDPOINTS_MAX = 2 * DUN_PEERS_MAX,
+    LINK_ENDPOINTS_MAX = DUN_PEERS_MAX,
     LINK_QUEUE_MAX = 1024,
+    LINK_QUEUE_BYTES_MAX = 64 << 20, /* on the replication plane; flow control stays far below */
+    /* NNG allocates what a connection announces, so this does not grow with DUN_PACKET_MAX. */
+    LINK_GOSSIP_MAX = 283 << 10,
 };
+
+_Static_assert(2 * DUN_PACKET_SOFT_MAX <= LINK_GOSSIP_MAX, "a part of SWIM's table fits");
+
+static inline size_t link_packet_max(enum node_plane plane)
+{
+    return plane == NODE_GOSSIP ? (size_t)LINK_GOSSIP_MAX : (size_t)DUN_PACKET_MAX;
+}
 
 struct link_config {
     const char *name; /* ours */
@@ -38,12 +48,7 @@ struct link_config {
     uint8_t keys[LINK_KEYS_MAX][LINK_KEY_BYTES];
     uint32_t key_count; /* 0 = no key: loopback only */
     const struct dun_log *log;
-    void *ctx;
-    /* See (3). @bytes borrowed; the cluster key vouches for @from_name. */
-    void (*on_packet)(void *ctx, enum link_plane plane, const char *from_name, uint64_t from_boot,
-                      struct dun_slice bytes);
-    /* See (3). An established outgoing connection to @addr broke. */
-    void (*on_lost)(void *ctx, enum link_plane plane, const char *addr);
+    struct link_events events;
 };
 
 struct link;
@@ -52,19 +57,25 @@ struct link;
  * and not loopback); the reason, with address and remedy, is written to @why (>= 256 bytes). */
 dun_err link_create(struct link **out, const struct link_config *c, char *why,
                     size_t why_size) DUN_MUST_USE;
-/* No callback runs once it returns. Takes at least 50 ms, during which queued packets still leave,
+/* Runs the replication plane on @loop, from which on packets can be sent there. Both functions run
+ * on the loop's thread, or before it starts. link_detach closes the plane for good. */
+void link_attach(struct link *l, struct uv_loop_s *loop);
+void link_detach(struct link *l);
+struct link_ops link_ops(struct link *l);
+/* If the link was attached: after link_detach, once the loop has ended.
+ * No callback runs once it returns. Takes at least 50 ms, during which queued packets still leave,
  * and 3 s at most. Here and in link_forget and link_send the caller must not hold a lock for which
  * a callback waits. */
 void link_destroy(struct link *l);
 
 /* The bound address ("host:port", with the real port). */
-const char *link_addr(const struct link *l, enum link_plane plane);
+const char *link_addr(const struct link *l, enum node_plane plane);
 
-/* Seals @bytes (<= DUN_PACKET_MAX) for @to_name ("" when not known) and queues it to @addr,
+/* Seals @bytes (<= link_packet_max()) for @to_name ("" when not known) and queues it to @addr,
  * dialling when needed. Never blocks.
  * Errors: DUN_E_FULL (queue full, packet dropped), DUN_E_TOO_BIG, DUN_E_DENIED (no key and not a
  * loopback address), DUN_E_CONFIG (address or name does not parse), DUN_E_IO (no socket). */
-dun_err link_send(struct link *l, enum link_plane plane, const char *addr, const char *to_name,
+dun_err link_send(struct link *l, enum node_plane plane, const char *addr, const char *to_name,
                   struct dun_slice bytes) DUN_MUST_USE;
 /* Closes the outgoing endpoints to @addr. */
 void link_forget(struct link *l, const char *addr);
@@ -76,10 +87,6 @@ void link_set_boot(struct link *l, uint64_t boot);
 dun_err link_set_keys(struct link *l, const uint8_t (*keys)[LINK_KEY_BYTES],
                       uint32_t count) DUN_MUST_USE;
 
-struct link_stats {
-    uint64_t sent_packets, sent_bytes, received_packets, received_bytes;
-    uint64_t dropped_full, refused_seal, refused_replay, refused_malformed, refused_name;
-};
 void link_stats(const struct link *l, struct link_stats *out); /* any thread */
 /* Any thread. Did a packet from a sender that calls itself @name arrive lately, sealed with an
  * unknown key, or unsealed though we have a key? Anybody can send one, so this is only for logs. */

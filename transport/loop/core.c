@@ -2,11 +2,10 @@
  * Why: one thread at a time orders everything that replication decides, so
  * neither needs locks; whatever arrived while it worked is taken as one batch,
  * and leaves as one packet per peer.
- * Waking an idle thread costs more than the work of one publish. So when the
- * core is idle and nothing waits, a worker with submits or a link's thread with
- * a replication packet borrows it (core.own) and does the step itself; else it
- * leaves the work in the inbox. Gossip, timers and all that closes links stay
- * with the core's own thread.
+ * The replication link runs on the core's loop, so its thread reads, steps and sends.
+ * Waking an idle thread costs more than the work of one publish. So when the core is idle and
+ * nothing waits, a worker with submits borrows it (core.own) and does the step itself; else it
+ * leaves them in the inbox. Packets, timers and all that closes links stay with the core's thread.
  * (1) Every submit taken from the inbox is answered: by the node, at once when
  *     the node refuses it, or by WORKER_FAIL_PENDING when the node starts anew.
  * (2) The workers are told what to do for clients as the node decides it (core_service.h).
@@ -47,6 +46,8 @@ struct core {
     pthread_mutex_t own; /* whoever holds it is the core */
     atomic_bool wanted;  /* by the core's own thread: others must not take it now */
     uv_timer_t deadline, poll;
+    uv_check_t turn; /* after each poll of the sockets and inboxes */
+    bool unflushed;  /* the core's own thread has stepped in this turn */
     struct node *node;
     struct node_config nc;
     struct loop_seeds *seeds; /* the last; the node reads its addresses. NULL: none came */
@@ -181,10 +182,11 @@ static void begin_again(struct core *c, uint64_t outlived_boot);
 static void perform(struct core *c)
 {
     const struct loop_config *lc = &c->l->config;
+    const struct link_ops *link = &c->l->link;
     const struct node_out *o = node_out(c->node);
     for (uint32_t i = 0; i < o->packet_count; i++) {
         const struct node_packet *p = &o->packets[i];
-        lc->send(lc->ctx, p->plane, p->addr, p->to_name, p->bytes);
+        link->send(link->ctx, p);
         core_traffic_sent(&c->report.traffic, p->plane, p->to_name, p->bytes.len);
     }
     send_commits(c, o);
@@ -196,7 +198,7 @@ static void perform(struct core *c)
                           dun_clock_mono_ms()))
             spread(c, o->casts[i].from_name, o->casts[i].bytes, UINT32_MAX);
     for (uint32_t i = 0; i < o->forgotten_count; i++)
-        lc->forget(lc->ctx, o->forgotten[i]);
+        link->forget(link->ctx, o->forgotten[i]);
     if (o->resync_any) send_resync(c, o);
     if (o->conflict[0] != '\0') lc->name_taken(lc->ctx, o->conflict);
     uint64_t outlived = o->outlived_boot;
@@ -293,7 +295,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
     c->nc.boot = node_boot_next(outlived_boot, dun_clock_wall_ms(), dun_prng_next(&prng));
     dun_log(lc->log, DUN_LOG_WARN, "boot_outlived name=%s known=%llu new=%llu", c->nc.name,
             (unsigned long long)outlived_boot, (unsigned long long)c->nc.boot);
-    lc->set_boot(lc->ctx, c->nc.boot);
+    c->l->link.set_boot(c->l->link.ctx, c->nc.boot);
     dun_err e = node_create(&c->node, &c->nc, why, sizeof why);
     DUN_ASSERT(e == DUN_OK); /* the same configuration was accepted before */
     if (c->seeds != NULL) apply_seeds(c);
@@ -438,7 +440,7 @@ static void on_inbox(void *ctx)
     while (c->item_at < c->item_count && dun_clock_mono_ns() < end_ns)
         handle(c, &c->items[c->item_at++]);
     if (!idle(c)) inbox_wake(&c->inbox); /* also for items that arrived meanwhile */
-    step_and_perform(c, NODE_EV_FLUSH);
+    c->unflushed = true;
     pthread_mutex_unlock(&c->own);
 }
 
@@ -454,6 +456,25 @@ static void on_gossip(void *ctx)
     pthread_mutex_unlock(&c->own);
 }
 
+void core_packet(struct core *c, const char *from_name, uint64_t from_boot, struct dun_slice bytes)
+{
+    own(c);
+    on_packet(c, NODE_REPLICATION, from_name, from_boot, bytes);
+    c->unflushed = true;
+    pthread_mutex_unlock(&c->own);
+}
+
+/* One flush for all packets and submits of a turn. */
+static void on_turn(uv_check_t *turn)
+{
+    struct core *c = turn->data;
+    if (!c->unflushed) return;
+    c->unflushed = false;
+    own(c);
+    step_and_perform(c, NODE_EV_FLUSH);
+    pthread_mutex_unlock(&c->own);
+}
+
 /* ---- borrowed ---- */
 
 /* True: this thread is the core until it gives @c->own back. What waits in the inbox goes first. */
@@ -463,15 +484,6 @@ static bool borrow(struct core *c)
     if (c->node != NULL && !c->ended && idle(c)) return true;
     pthread_mutex_unlock(&c->own);
     return false;
-}
-
-bool core_packet(struct core *c, const char *from_name, uint64_t from_boot, struct dun_slice bytes)
-{
-    if (!borrow(c)) return false;
-    on_packet(c, NODE_REPLICATION, from_name, from_boot, bytes);
-    step_and_perform_here(c, NODE_EV_FLUSH);
-    pthread_mutex_unlock(&c->own);
-    return true;
 }
 
 bool core_submits(struct core *c, struct inbox_item *items, uint32_t count)
@@ -486,13 +498,20 @@ bool core_submits(struct core *c, struct inbox_item *items, uint32_t count)
 
 /* ---- time, stop ---- */
 
-static void end(struct core *c)
+static void close_handles(struct core *c)
 {
-    to_workers(c, WORKER_STOP, 0);
+    uv_close((uv_handle_t *)&c->turn, NULL);
     uv_close((uv_handle_t *)&c->deadline, NULL);
     uv_close((uv_handle_t *)&c->poll, NULL);
     inbox_close(&c->inbox);
     inbox_close(&c->gossip);
+}
+
+static void end(struct core *c)
+{
+    to_workers(c, WORKER_STOP, 0);
+    c->l->link.detach(c->l->link.ctx);
+    close_handles(c);
     c->ended = true;
 }
 
@@ -543,7 +562,8 @@ struct core *core_create(struct loop *l)
     inbox_init(&c->gossip, &c->uv, on_gossip, c, CORE_ITEMS_MAX, CORE_GOSSIP_BYTES_MAX);
     uv_timer_init(&c->uv, &c->deadline);
     uv_timer_init(&c->uv, &c->poll);
-    c->deadline.data = c->poll.data = c;
+    uv_check_init(&c->uv, &c->turn);
+    c->deadline.data = c->poll.data = c->turn.data = c;
     core_report_init(&c->report, l, &c->nc);
     return c;
 }
@@ -564,6 +584,8 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     if (e != DUN_OK) return e;
     uv_timer_start(&c->deadline, on_deadline, 0, 0);
     uv_timer_start(&c->poll, on_poll, CORE_POLL_MS, CORE_POLL_MS);
+    uv_check_start(&c->turn, on_turn);
+    c->l->link.attach(c->l->link.ctx, &c->uv);
     int r = uv_thread_create(&c->thread, run, c);
     DUN_ASSERT(r == 0);
     return DUN_OK;
@@ -595,10 +617,7 @@ static void drop_all(struct inbox *b)
 void core_destroy(struct core *c)
 {
     if (c->node == NULL) { /* never started */
-        uv_close((uv_handle_t *)&c->deadline, NULL);
-        uv_close((uv_handle_t *)&c->poll, NULL);
-        inbox_close(&c->inbox);
-        inbox_close(&c->gossip);
+        close_handles(c);
         uv_run(&c->uv, UV_RUN_DEFAULT);
     } else {
         node_destroy(c->node);

@@ -1,7 +1,6 @@
 /* transport/loop/core.h: the core, which owns the node and writes the store, and what others ask of
  * it.
- * Threads: the inboxes, core_packet() and core_submits() are for any thread, the rest for the one
- * that runs struct loop. */
+ * Threads: unless a function says otherwise, the one that runs struct loop; any for the inboxes. */
 #ifndef DUN_TRANSPORT_LOOP_CORE_H
 #define DUN_TRANSPORT_LOOP_CORE_H
 
@@ -56,10 +55,11 @@ struct core *core_create(struct loop *l);
 dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot, char *why,
                    size_t why_size) DUN_MUST_USE;
 struct inbox *core_inbox(struct core *c);
-struct inbox *core_gossip(struct core *c); /* for gossip only, so that nothing else delays it */
-/* Any thread. Does the work at once as the core if that is idle; false: nothing done, use the
- * inbox. core_submits takes the items, all CORE_SUBMIT. */
-bool core_packet(struct core *c, const char *from_name, uint64_t from_boot, struct dun_slice bytes);
+struct inbox *core_gossip(struct core *c); /* for gossip and lost links: nothing else delays them */
+/* The core's own thread: a packet of the replication plane. */
+void core_packet(struct core *c, const char *from_name, uint64_t from_boot, struct dun_slice bytes);
+/* Any thread. If the core is idle, takes the items, all CORE_SUBMIT, and does their work at once.
+ * false: nothing done, use the inbox. */
 bool core_submits(struct core *c, struct inbox_item *items, uint32_t count);
 /* Any thread. Publishes for the peer itself; nobody learns whether it worked. @key: so that peers
  * that do the same do it once. */

@@ -69,6 +69,19 @@ static void fill_addrs(const struct node_config *nc, struct hub_addrs *a)
     snprintf(a->replication, sizeof a->replication, "%s", nc->replication_addr);
 }
 
+static void fill_links(const struct link_ops *link, struct hub_links *out)
+{
+    struct link_stats s;
+    link->stats(link->ctx, &s);
+    *out = (struct hub_links){.sent_packets = s.sent_packets,
+                              .sent_bytes = s.sent_bytes,
+                              .received_packets = s.received_packets,
+                              .received_bytes = s.received_bytes,
+                              .dropped = s.dropped_full,
+                              .refused = s.refused_seal + s.refused_replay + s.refused_malformed +
+                                         s.refused_name};
+}
+
 static void add_totals(struct node_status *to, const struct node_status *n)
 {
     to->view_changes += n->view_changes;
@@ -137,7 +150,7 @@ void core_report_status(struct core_report *r, const struct node *node, const st
     if (stopping) st.node.code = "draining";
     store_stats(l->store, &st.store);
     st.history_short = history_short(r, &st.store);
-    if (l->config.link_stats != NULL) l->config.link_stats(l->config.ctx, &st.links);
+    fill_links(&l->link, &st.links);
     if (l->config.tls != NULL) fill_tls(r, &st.tls);
     fill_members(r->nc, node, &st);
     fill_limits(r, &st.limits);
@@ -161,10 +174,10 @@ void core_report_refresh(struct core_report *r, const struct node *node,
 /* Only the links know of a peer with another cluster key: its packets get no further. */
 static void find_other_keys(const struct core_report *r, struct node_status *n)
 {
-    const struct loop_config *lc = &r->l->config;
+    const struct link_ops *link = &r->l->link;
     uint32_t count = 0;
-    for (uint32_t i = 0; lc->other_key != NULL && i < n->missing_count; i++) {
-        if (!lc->other_key(lc->ctx, n->missing[i].name)) continue;
+    for (uint32_t i = 0; i < n->missing_count; i++) {
+        if (!link->other_key(link->ctx, n->missing[i].name)) continue;
         n->missing[i].cause = "other_key";
         count++;
     }

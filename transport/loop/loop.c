@@ -250,10 +250,11 @@ const char *loop_admin_addr(const struct loop *l)
     return l->admin_addr;
 }
 
-dun_err loop_start(struct loop *l, const struct node_config *node, uint64_t boot, char *why,
-                   size_t why_size)
+dun_err loop_start(struct loop *l, const struct node_config *node, const struct link_ops *link,
+                   uint64_t boot, char *why, size_t why_size)
 {
     l->config.session.replicated = node->voter_count > 1;
+    l->link = *link;
     dun_err e = core_start(l->core, node, boot, why, why_size);
     if (e != DUN_OK) return e;
     if (l->admin != NULL) admin_loop_start(l->admin);
@@ -318,8 +319,9 @@ void loop_destroy(struct loop *l)
 
 /* ---- from the links ---- */
 
-static struct loop_packet *packet(enum node_plane plane, const char *name, uint64_t boot,
-                                  struct dun_slice bytes)
+/* Gossip and lost links share the inbox that submits cannot delay. */
+static void push_urgent(struct loop *l, enum core_item type, enum node_plane plane,
+                        const char *name, uint64_t boot, struct dun_slice bytes)
 {
     struct loop_packet *p = dun_malloc(sizeof *p + bytes.len);
     p->plane = plane;
@@ -327,28 +329,28 @@ static struct loop_packet *packet(enum node_plane plane, const char *name, uint6
     p->len = bytes.len;
     snprintf(p->from_name, sizeof p->from_name, "%s", name);
     if (bytes.len > 0) memcpy(p->bytes, bytes.data, bytes.len);
-    return p;
+    struct inbox_item item = {.type = type, .ptr = p, .bytes = sizeof *p + bytes.len};
+    if (inbox_push(core_gossip(l->core), item) != DUN_OK) dun_free(p);
 }
 
-static struct inbox *inbox_of(struct loop *l, enum node_plane plane)
+static void on_packet(void *ctx, enum node_plane plane, const char *from_name, uint64_t from_boot,
+                      struct dun_slice bytes)
 {
-    return plane == NODE_GOSSIP ? core_gossip(l->core) : core_inbox(l->core);
+    struct loop *l = ctx;
+    if (plane == NODE_REPLICATION)
+        core_packet(l->core, from_name, from_boot, bytes);
+    else
+        push_urgent(l, CORE_PACKET, plane, from_name, from_boot, bytes);
 }
 
-void loop_packet(struct loop *l, enum node_plane plane, const char *from_name, uint64_t from_boot,
-                 struct dun_slice bytes)
+static void on_lost(void *ctx, enum node_plane plane, const char *addr)
 {
-    if (plane == NODE_REPLICATION && core_packet(l->core, from_name, from_boot, bytes)) return;
-    struct loop_packet *p = packet(plane, from_name, from_boot, bytes);
-    struct inbox_item item = {.type = CORE_PACKET, .ptr = p, .bytes = sizeof *p + bytes.len};
-    if (inbox_push(inbox_of(l, plane), item) != DUN_OK) dun_free(p);
+    push_urgent(ctx, CORE_LOST, plane, addr, 0, dun_slice("", 0));
 }
 
-void loop_lost(struct loop *l, enum node_plane plane, const char *addr)
+struct link_events loop_link_events(struct loop *l)
 {
-    struct loop_packet *p = packet(plane, addr, 0, dun_slice("", 0));
-    struct inbox_item item = {.type = CORE_LOST, .ptr = p, .bytes = sizeof *p};
-    if (inbox_push(inbox_of(l, plane), item) != DUN_OK) dun_free(p);
+    return (struct link_events){.ctx = l, .packet = on_packet, .lost = on_lost};
 }
 
 /* ---- seeds ---- */

@@ -3,8 +3,7 @@
  * that is); each worker owns its connections. They share immutable messages, the store under one
  * lock per group, and nothing else; all else goes through bounded inboxes.
  *
- * Life: loop_create (binds), loop_start (threads), loop_packet and loop_lost
- * from any thread, loop_stop (graceful), loop_destroy.
+ * Life: loop_create (binds), loop_start (threads), loop_stop (graceful), loop_destroy.
  * (1) Commits of a group reach every worker in the order of its log; a worker
  *     that cannot take a batch compares all its cursors with the logs instead.
  * (2) A worker's publish gets exactly one answer. */
@@ -13,6 +12,7 @@
 
 #include "transport/hub/options.h"
 #include "transport/hub/session.h"
+#include "transport/link/link_ops.h"
 #include "transport/net/addr_quota.h"
 #include "transport/net/listen.h"
 #include "transport/net/stream.h"
@@ -49,16 +49,6 @@ struct loop_config {
     struct tls_server *tls; /* of the listeners that have it; must outlive the loop; NULL: none */
     const struct dun_log *log;
     void *ctx;
-    /* The core calls these, from one thread at a time. For gossip, and for forget(), that is always
-     * the core's own thread. send() may lose the packet. */
-    void (*send)(void *ctx, enum node_plane plane, const char *addr, const char *to_name,
-                 struct dun_slice bytes);
-    void (*forget)(void *ctx, const char *addr);
-    void (*set_boot)(void *ctx, uint64_t boot);
-    /* Fills in what the links counted. NULL: nothing to count. */
-    void (*link_stats)(void *ctx, struct hub_links *out);
-    /* Did a peer named @name lately send packets sealed with another cluster key? NULL: unknown. */
-    bool (*other_key)(void *ctx, const char *name);
     /* The core's own thread. A live peer at @addr has our name: end this process. */
     void (*name_taken)(void *ctx, const char *addr);
 };
@@ -109,13 +99,12 @@ const char *loop_client_addr(const struct loop *l);
 const char *loop_admin_addr(const struct loop *l); /* likewise; "none" */
 
 /* Starts all threads. @node: store, log, boot and group_count are filled in here; its strings
- * must outlive the loop. Errors: DUN_E_CONFIG. */
-dun_err loop_start(struct loop *l, const struct node_config *node, uint64_t boot, char *why,
-                   size_t why_size) DUN_MUST_USE;
-/* Any thread. What does not fit in is dropped: peers repeat it. */
-void loop_packet(struct loop *l, enum node_plane plane, const char *from_name, uint64_t from_boot,
-                 struct dun_slice bytes);
-void loop_lost(struct loop *l, enum node_plane plane, const char *addr);
+ * must outlive the loop. @link is copied; it runs on the core's loop until loop_stop().
+ * Errors: DUN_E_CONFIG. */
+dun_err loop_start(struct loop *l, const struct node_config *node, const struct link_ops *link,
+                   uint64_t boot, char *why, size_t why_size) DUN_MUST_USE;
+/* For the link. Gossip may come before loop_start(); what does not fit in is dropped. */
+struct link_events loop_link_events(struct loop *l);
 /* Any thread. For a node with seeds_later. */
 void loop_seeds(struct loop *l, const struct loop_seeds *seeds);
 bool loop_seeds_wanted(const struct loop *l); /* as swim_seeds_wanted(), a moment ago */

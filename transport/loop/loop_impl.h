@@ -16,6 +16,7 @@ struct admin_loop;
 
 struct loop {
     struct loop_config config;
+    struct link_ops link; /* from loop_start() on */
     struct store *store;
     pthread_rwlock_t locks[DUN_GROUPS_MAX];
     struct core *core;

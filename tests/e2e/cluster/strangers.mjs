@@ -29,16 +29,21 @@ function stranger(port, n) {
   });
 }
 
-story('messages that strangers never finish take little memory', async () => {
+async function crowd(plane) {
   const cluster = await startCluster();
   const [peer] = cluster.peers;
+  const port = peer.ports[plane];
   let begun = 0;
   const some = async () => {
-    while (begun < STRANGERS) await stranger(peer.ports.gossip, begun++);
+    while (begun < STRANGERS) await stranger(port, begun++);
   };
   await Promise.all(Array.from({ length: AT_ONCE }, some));
   const peak = peakMib(peer.process.pid);
   console.log(`${STRANGERS} strangers, peak memory ${peak.toFixed(0)} MiB`);
   assert.ok(peak < BASE_MIB + HALF_SENT_MIB, `${peak} MiB`);
   await peer.ready();
-});
+}
+
+for (const plane of ['gossip', 'replication']) {
+  story(`messages that strangers never finish take little memory: ${plane}`, () => crowd(plane));
+}

@@ -1,13 +1,4 @@
-/* transport/link/nng/link_gate.h: who may hold a connection to a peer port.
- * Why: anybody who reaches the port can connect, and each connection may hold one
- * unfinished message in memory. That must neither fill the memory nor keep a peer out.
- * (1) A connection is a stranger's until it delivers a valid packet, for which it has
- *     LINK_STRANGER_MS. One that delivers what no peer of this cluster sends is closed
- *     at once.
- * (2) At most LINK_STRANGERS_MAX strangers, LINK_STRANGERS_PER_HOST_MAX from one address:
- *     beyond that the oldest of them is closed, not the newcomer. So unfinished messages
- *     of strangers hold at most DUN_STRANGERS_BYTES_MAX.
- * (3) A connection that has delivered a valid packet is never closed here, however quiet.
+/* transport/link/nng/link_gate.h: enforces rules (1) to (3) of link_strangers.h at the gossip port.
  * (4) NNG does not report a connection before its greeting, but it takes a descriptor that a
  *     client could use. So each check also finds these connections. They too have
  *     LINK_STRANGER_MS, or LINK_HURRY_MS while there are more than LINK_STRANGERS_MAX of them.
@@ -21,7 +12,7 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/map.h"
-#include "transport/link/seal.h"
+#include "transport/link/link_strangers.h"
 
 #include <dirent.h>
 #include <nng/nng.h>
@@ -31,20 +22,10 @@
 #include <stdint.h>
 
 enum {
-    LINK_MESSAGE_MAX = DUN_PACKET_MAX + SEAL_OVERHEAD_MAX,
-    LINK_INBOUND_MAX = 2 * DUN_PEERS_MAX, /* connections to a plane: old ones may linger */
-    LINK_STRANGERS_MAX = DUN_STRANGERS_BYTES_MAX / LINK_MESSAGE_MAX,
-    LINK_STRANGERS_PER_HOST_MAX = 32, /* several peers may share an address */
-    LINK_STRANGER_MS = 3000,
-    LINK_HURRY_MS = 300, /* NNG may take 100 ms to report a connection that has greeted */
-    LINK_LOOK_MS = 100,
+    LINK_HURRY_MS = 300,           /* NNG may take 100 ms to report a connection that has greeted */
     LINK_LOOK_MS_MAX = 1000,       /* longest pause between two checks */
     LINK_LOOK_RARE_MS_MAX = 10000, /* the same while nothing has to be closed */
 };
-
-_Static_assert((int)LINK_STRANGERS_PER_HOST_MAX < (int)LINK_STRANGERS_MAX,
-               "one address must not take all places");
-_Static_assert((int)LINK_STRANGERS_MAX < (int)LINK_INBOUND_MAX, "peers need places too");
 
 struct link_gate {
     pthread_t thread; /* makes the checks, so that no thread of NNG is kept from packets */

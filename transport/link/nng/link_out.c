@@ -1,4 +1,4 @@
-/* transport/link/nng/link_out.c: the connections we dial, one per (plane, address).
+/* transport/link/nng/link_out.c: the gossip connections we dial, one per address.
  * NNG redials by itself. What it does not do for us:
  * (1) while unconnected only LINK_DOWN_QUEUE_MAX packets wait, and those that
  *     waited when a connection broke are dropped, so that a peer that returns
@@ -22,28 +22,46 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
-#include "transport/link/link_impl.h"
 #include "transport/link/nng/link_err.h"
+#include "transport/link/nng/link_nng.h"
 
 #include <nng/protocol/pipeline0/push.h>
 
-struct end_key {
-    enum link_plane plane;
-    const char *addr;
+/* One address we send to. Freed only after its socket is closed, so
+ * NNG's callbacks may hold it. */
+struct link_end {
+    struct dun_map_node node;
+    struct link_out *out;
+    nng_socket sock;
+    nng_dialer dialer;
+    atomic_bool spent;    /* its connection broke: not to be used again */
+    atomic_bool up;       /* connected; set by NNG's callbacks */
+    pthread_mutex_t lock; /* guards closing, and the loss is reported under it */
+    bool closing;         /* by us: its end is no loss */
+    uint64_t used;        /* tick of the last send */
+    uint64_t used_ms;     /* its time */
+    uint64_t dial_ms;     /* dialling since */
+    uint64_t retired_ms;  /* taken out of use */
+    struct dun_slist_node retired;
+    char addr[DUN_ADDR_MAX + 1]; /* as the caller wrote it */
+};
+
+struct link_out {
+    struct link *link;
+    struct dun_map ends;
+    struct dun_slist retired; /* oldest first; to be closed when quiet */
+    uint32_t retired_count;
+    uint64_t tick, sweep_ms; /* the next look for endpoints that nobody uses */
 };
 
 static bool end_eq(const struct dun_map_node *node, const void *key)
 {
-    const struct link_end *e = DUN_CONTAINER(node, struct link_end, node);
-    const struct end_key *k = key;
-    return e->plane == k->plane && strcmp(e->addr, k->addr) == 0;
+    return strcmp(DUN_CONTAINER(node, struct link_end, node)->addr, key) == 0;
 }
 
-static struct link_end *find(struct link *l, enum link_plane plane, const char *addr)
+static struct link_end *find(struct link_out *o, const char *addr)
 {
-    struct end_key key = {plane, addr};
-    struct dun_map_node *n =
-        dun_map_find(&l->ends, link_hash(l, (uint8_t)plane, addr), end_eq, &key);
+    struct dun_map_node *n = dun_map_find(&o->ends, link_hash(o->link, addr), end_eq, addr);
     return n == NULL ? NULL : DUN_CONTAINER(n, struct link_end, node);
 }
 
@@ -66,16 +84,14 @@ static void on_pipe(nng_pipe pipe, nng_pipe_ev ev, void *arg)
         pthread_mutex_unlock(&e->lock);
         atomic_store(&e->up, true);
     } else if (ev == NNG_PIPE_EV_REM_POST && atomic_load(&e->up)) {
-        /* A sender that sees `spent` retires the endpoint, for which it needs this lock. So on_lost
+        /* A sender that sees `spent` retires the endpoint, for which it needs this lock. So events.lost
          * runs before a new connection can be opened. */
         pthread_mutex_lock(&e->lock);
         atomic_store(&e->spent, true);
         atomic_store(&e->up, false);
         queue_set(e, 0);             /* drops what waits */
         nng_dialer_close(e->dialer); /* (4) */
-        link_callback = LINK_IN_LOST;
-        if (!e->closing) e->link->on_lost(e->link->ctx, e->plane, e->addr);
-        link_callback = LINK_OUTSIDE;
+        if (!e->closing) link_report_lost(e->out->link, NODE_GOSSIP, e->addr);
         pthread_mutex_unlock(&e->lock);
     }
 }
@@ -105,60 +121,60 @@ static void end_free(struct link_end *e)
 
 static void end_silence(struct link_end *e)
 {
-    pthread_mutex_lock(&e->lock); /* so that no on_lost is running once we return */
+    pthread_mutex_lock(&e->lock); /* so that no events.lost is running once we return */
     e->closing = true;
     pthread_mutex_unlock(&e->lock);
 }
 
 static void retire(struct link_end *e)
 {
-    struct link *l = e->link;
-    dun_map_remove(&l->ends, &e->node);
+    struct link_out *o = e->out;
+    dun_map_remove(&o->ends, &e->node);
     end_silence(e);
     queue_set(e, 0);
     e->retired_ms = dun_clock_mono_ms();
-    dun_slist_append(&l->retired, &e->retired);
-    l->retired_count++;
+    dun_slist_append(&o->retired, &e->retired);
+    o->retired_count++;
 }
 
-static struct link_end *retired_pop(struct link *l)
+static struct link_end *retired_pop(struct link_out *o)
 {
-    struct link_end *e = DUN_ITEM(dun_slist_pop(&l->retired), struct link_end, retired);
-    l->retired_count--;
+    struct link_end *e = DUN_ITEM(dun_slist_pop(&o->retired), struct link_end, retired);
+    o->retired_count--;
     return e;
 }
 
 /* Not in a callback: a close waits for callbacks to end, and NNG has few threads to run them. */
-static void reap(struct link *l)
+static void reap(struct link_out *o)
 {
     if (link_callback != LINK_OUTSIDE) return;
-    while (!dun_slist_empty(&l->retired)) {
+    while (!dun_slist_empty(&o->retired)) {
         const struct link_end *oldest =
-            DUN_ITEM(dun_slist_first(&l->retired), struct link_end, retired);
+            DUN_ITEM(dun_slist_first(&o->retired), struct link_end, retired);
         if (dun_clock_mono_ms() - oldest->retired_ms < LINK_QUIET_MS) break;
-        end_free(retired_pop(l));
+        end_free(retired_pop(o));
     }
 }
 
 /* (5) */
-static void sweep(struct link *l)
+static void sweep(struct link_out *o)
 {
     uint64_t now = dun_clock_mono_ms();
-    if (now < l->sweep_ms) return;
-    l->sweep_ms = now + LINK_IDLE_MS / 4;
-    for (struct dun_map_node *n = dun_map_next(&l->ends, NULL), *next; n != NULL; n = next) {
+    if (now < o->sweep_ms) return;
+    o->sweep_ms = now + LINK_IDLE_MS / 4;
+    for (struct dun_map_node *n = dun_map_next(&o->ends, NULL), *next; n != NULL; n = next) {
         struct link_end *e = DUN_CONTAINER(n, struct link_end, node);
-        next = dun_map_next(&l->ends, n);
+        next = dun_map_next(&o->ends, n);
         if (!atomic_load(&e->up) && now - e->used_ms >= LINK_IDLE_MS) retire(e);
     }
 }
 
-/* The map is at its bound rarely (a thousand peers on both planes), so a scan will do. */
-static void evict(struct link *l)
+/* The map is at its bound rarely (a thousand peers), so a scan will do. */
+static void evict(struct link_out *o)
 {
     struct link_end *oldest = NULL;
-    for (struct dun_map_node *n = dun_map_next(&l->ends, NULL); n != NULL;
-         n = dun_map_next(&l->ends, n)) {
+    for (struct dun_map_node *n = dun_map_next(&o->ends, NULL); n != NULL;
+         n = dun_map_next(&o->ends, n)) {
         struct link_end *e = DUN_CONTAINER(n, struct link_end, node);
         if (oldest == NULL || e->used < oldest->used) oldest = e;
     }
@@ -166,19 +182,16 @@ static void evict(struct link *l)
     retire(oldest);
 }
 
-static dun_err end_open(struct link *l, enum link_plane plane, const char *addr,
-                        struct link_end **out)
+static dun_err end_open(struct link_out *o, const char *addr, struct link_end **out)
 {
     struct dun_addr parsed;
-    dun_err err = dun_addr_parse(addr, DUN_ADDR_CONNECT, &parsed, NULL);
+    dun_err err = link_parse_dial(o->link, addr, &parsed);
     if (err != DUN_OK) return err;
-    if (!l->sealed && !dun_addr_is_loopback(&parsed)) return DUN_E_DENIED;
-    if (l->retired_count >= LINK_ENDPOINTS_MAX) return DUN_E_FULL; /* for LINK_QUIET_MS */
-    if (l->ends.count >= LINK_ENDPOINTS_MAX) evict(l);
+    if (o->retired_count >= LINK_ENDPOINTS_MAX) return DUN_E_FULL; /* for LINK_QUIET_MS */
+    if (o->ends.count >= LINK_ENDPOINTS_MAX) evict(o);
 
     struct link_end *e = dun_calloc(1, sizeof *e);
-    e->link = l;
-    e->plane = plane;
+    e->out = o;
     int rc = pthread_mutex_init(&e->lock, NULL);
     DUN_ASSERT(rc == 0);
     strcpy(e->addr, addr); /* parsed, so it is not too long */
@@ -197,7 +210,7 @@ static dun_err end_open(struct link *l, enum link_plane plane, const char *addr,
     }
     err = dial(e, url);
     if (err != DUN_OK) goto fail_sock;
-    dun_map_insert(&l->ends, &e->node, link_hash(l, (uint8_t)plane, addr));
+    dun_map_insert(&o->ends, &e->node, link_hash(o->link, addr));
     *out = e;
     return DUN_OK;
 fail_sock:
@@ -215,57 +228,68 @@ static bool stuck(const struct link_end *e)
     return !atomic_load(&e->up) && dun_clock_mono_ms() - e->dial_ms >= LINK_DIAL_MS_MAX;
 }
 
-dun_err link_out_get(struct link *l, enum link_plane plane, const char *addr, struct link_end **out)
+static dun_err end_get(struct link_out *o, const char *addr, struct link_end **out)
 {
-    /* Gossip leaves several times a second, which is often enough, and no client waits for it. */
-    if (plane == LINK_GOSSIP) {
-        sweep(l);
-        reap(l);
-    }
-    struct link_end *e = find(l, plane, addr);
+    sweep(o); /* gossip leaves several times a second, which is often enough */
+    reap(o);
+    struct link_end *e = find(o, addr);
     if (e != NULL && (atomic_load(&e->spent) || stuck(e))) {
         retire(e);
         e = NULL;
     }
     if (e == NULL) {
-        dun_err err = end_open(l, plane, addr, &e);
+        dun_err err = end_open(o, addr, &e);
         if (err != DUN_OK) return err;
     }
-    e->used = ++l->tick;
+    e->used = ++o->tick;
     e->used_ms = dun_clock_mono_ms();
     *out = e;
     return DUN_OK;
 }
 
-dun_err link_out_send(struct link_end *e, nng_msg *msg)
+dun_err link_out_send(struct link_out *o, const char *addr, struct dun_slice packet)
 {
-    dun_err err = link_err(nng_sendmsg(e->sock, msg, NNG_FLAG_NONBLOCK));
+    struct link_end *e;
+    nng_msg *msg;
+    dun_err err = end_get(o, addr, &e);
+    if (err == DUN_OK) err = link_err(nng_msg_alloc(&msg, packet.len));
+    if (err != DUN_OK) return err;
+    memcpy(nng_msg_body(msg), packet.data, packet.len);
+    err = link_err(nng_sendmsg(e->sock, msg, NNG_FLAG_NONBLOCK));
     if (err != DUN_OK) nng_msg_free(msg);
     return err;
 }
 
-void link_out_forget(struct link *l, enum link_plane plane, const char *addr)
+void link_out_forget(struct link_out *o, const char *addr)
 {
-    reap(l);
-    struct link_end *e = find(l, plane, addr);
+    reap(o);
+    struct link_end *e = find(o, addr);
     if (e != NULL) retire(e);
 }
 
-void link_out_stop(struct link *l)
+struct link_out *link_out_create(struct link *l)
 {
-    for (struct dun_map_node *n = dun_map_next(&l->ends, NULL); n != NULL;
-         n = dun_map_next(&l->ends, n))
+    struct link_out *o = dun_calloc(1, sizeof *o);
+    o->link = l;
+    return o;
+}
+
+void link_out_stop(struct link_out *o)
+{
+    for (struct dun_map_node *n = dun_map_next(&o->ends, NULL); n != NULL;
+         n = dun_map_next(&o->ends, n))
         end_silence(DUN_CONTAINER(n, struct link_end, node));
 }
 
-void link_out_close_all(struct link *l)
+void link_out_destroy(struct link_out *o)
 {
     struct dun_map_node *n;
-    while ((n = dun_map_next(&l->ends, NULL)) != NULL) {
-        dun_map_remove(&l->ends, n);
+    while ((n = dun_map_next(&o->ends, NULL)) != NULL) {
+        dun_map_remove(&o->ends, n);
         end_free(DUN_CONTAINER(n, struct link_end, node));
     }
-    while (!dun_slist_empty(&l->retired))
-        end_free(retired_pop(l));
-    dun_map_deinit(&l->ends);
+    while (!dun_slist_empty(&o->retired))
+        end_free(retired_pop(o));
+    dun_map_deinit(&o->ends);
+    dun_free(o);
 }

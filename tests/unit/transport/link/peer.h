@@ -22,12 +22,16 @@
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
+#include <uv.h>
 
 enum { DEADLINE_MS = 10000, LOG_MAX = 4096 };
 
-/* All fields below the lock are written by NNG's threads. */
+/* All fields below the lock are written by the link's threads. */
 struct peer {
     struct link *link;
+    uv_loop_t loop; /* in place of the core's */
+    uv_async_t stop;
+    pthread_t thread;
     struct dun_log log;
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -66,7 +70,7 @@ static inline bool filled(struct dun_slice b)
     return true;
 }
 
-static inline void peer_on_packet(void *ctx, enum link_plane plane, const char *from_name,
+static inline void peer_on_packet(void *ctx, enum node_plane plane, const char *from_name,
                                   uint64_t from_boot, struct dun_slice b)
 {
     struct peer *p = ctx;
@@ -87,7 +91,7 @@ static inline void peer_on_packet(void *ctx, enum link_plane plane, const char *
     pthread_mutex_unlock(&p->lock);
 }
 
-static inline void peer_on_lost(void *ctx, enum link_plane plane, const char *addr)
+static inline void peer_on_lost(void *ctx, enum node_plane plane, const char *addr)
 {
     struct peer *p = ctx;
     pthread_mutex_lock(&p->lock);
@@ -113,10 +117,22 @@ struct peer_options {
     const char *gossip, *replication; /* NULL = 127.0.0.1:0 */
     uint64_t boot;
     uint8_t key; /* 0 = none; else a key made of this byte */
-    void (*on_packet)(void *ctx, enum link_plane plane, const char *from_name, uint64_t from_boot,
+    void (*on_packet)(void *ctx, enum node_plane plane, const char *from_name, uint64_t from_boot,
                       struct dun_slice bytes);                           /* NULL = peer_on_packet */
-    void (*on_lost)(void *ctx, enum link_plane plane, const char *addr); /* NULL = peer_on_lost */
+    void (*on_lost)(void *ctx, enum node_plane plane, const char *addr); /* NULL = peer_on_lost */
 };
+
+static inline void peer_on_stop(uv_async_t *stop)
+{
+    link_detach(((struct peer *)stop->data)->link);
+    uv_close((uv_handle_t *)stop, NULL);
+}
+
+static inline void *peer_run(void *arg)
+{
+    uv_run(&((struct peer *)arg)->loop, UV_RUN_DEFAULT);
+    return NULL;
+}
 
 static inline dun_err peer_try(struct peer *p, const struct peer_options *o, char *why)
 {
@@ -131,12 +147,19 @@ static inline dun_err peer_try(struct peer *p, const struct peer_options *o, cha
                    o->replication == NULL ? "127.0.0.1:0" : o->replication},
         .key_count = o->key != 0,
         .log = &p->log,
-        .ctx = p,
-        .on_packet = o->on_packet == NULL ? peer_on_packet : o->on_packet,
-        .on_lost = o->on_lost == NULL ? peer_on_lost : o->on_lost,
+        .events = {.ctx = p,
+                   .packet = o->on_packet == NULL ? peer_on_packet : o->on_packet,
+                   .lost = o->on_lost == NULL ? peer_on_lost : o->on_lost},
     };
     memset(c.keys[0], o->key, sizeof c.keys[0]);
-    return link_create(&p->link, &c, why, 256);
+    dun_err e = link_create(&p->link, &c, why, 256);
+    if (e != DUN_OK) return e;
+    assert_int_equal(uv_loop_init(&p->loop), 0);
+    assert_int_equal(uv_async_init(&p->loop, &p->stop, peer_on_stop), 0);
+    p->stop.data = p;
+    link_attach(p->link, &p->loop);
+    assert_int_equal(pthread_create(&p->thread, NULL, peer_run, p), 0);
+    return DUN_OK;
 }
 
 static inline void peer_open(struct peer *p, const struct peer_options *o)
@@ -197,10 +220,16 @@ static inline bool peer_logged(struct peer *p, const char *text)
 
 static inline void peer_close(struct peer *p)
 {
+    uv_async_send(&p->stop);
+    pthread_join(p->thread, NULL);
+    assert_int_equal(uv_loop_close(&p->loop), 0);
     link_destroy(p->link);
     p->link = NULL;
     assert_false(peer_has_logged(p, "link_stuck"));
 }
+
+/* The plane of a test that runs on both. */
+static enum node_plane tested __attribute__((unused));
 
 /* Waits until the statistic at @offset of struct link_stats is at least @want. */
 static inline bool peer_stat_wait(struct peer *p, size_t offset, uint64_t want)
@@ -219,7 +248,7 @@ static inline bool peer_stat_wait(struct peer *p, size_t offset, uint64_t want)
 #define PEER_STAT(p, field, want) \
     assert_true(peer_stat_wait((p), offsetof(struct link_stats, field), (want)))
 
-static inline dun_err peer_send(struct peer *from, enum link_plane plane, const char *addr,
+static inline dun_err peer_send(struct peer *from, enum node_plane plane, const char *addr,
                                 const char *to, size_t len, uint64_t number)
 {
     static uint8_t bytes[DUN_PACKET_MAX + 1];
@@ -228,7 +257,7 @@ static inline dun_err peer_send(struct peer *from, enum link_plane plane, const 
 }
 
 /* Sends until @to has one more packet: the connection stands then. */
-static inline void peer_connect(struct peer *from, struct peer *to, enum link_plane plane)
+static inline void peer_connect(struct peer *from, struct peer *to, enum node_plane plane)
 {
     uint64_t had = peer_read(to, &to->packets[plane]);
     assert_int_equal(peer_send(from, plane, link_addr(to->link, plane), "", 4, 0), DUN_OK);

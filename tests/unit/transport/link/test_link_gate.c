@@ -8,14 +8,14 @@
 #include <sys/resource.h>
 
 static struct peer a, b;
-static const char *addr; /* of b's gossip port */
+static const char *addr; /* of b's port */
 
 static int setup(void **state)
 {
     (void)state;
     peer_open(&a, &(struct peer_options){.name = "a1", .boot = 1, .key = 1});
     peer_open(&b, &(struct peer_options){.name = "b2", .boot = 2, .key = 1});
-    addr = link_addr(b.link, LINK_GOSSIP);
+    addr = link_addr(b.link, tested);
     return 0;
 }
 
@@ -35,12 +35,12 @@ static void send_valid(int fd, uint64_t counter)
     struct seal_keyring ring;
     seal_keyring_init(&ring, (const uint8_t(*)[SEAL_KEY_BYTES])key, 1);
     struct seal_header h = {
-        .plane = LINK_GOSSIP, .from = "x9", .to = "b2", .boot = 5, .counter = counter};
+        .plane = tested, .from = "x9", .to = "b2", .boot = 5, .counter = counter};
     struct dun_buf packet = {0};
     seal_to_buf(&ring, &h, dun_slice("", 0), &packet);
     assert_true(raw_message(fd, packet.data, packet.len, packet.len));
     dun_buf_deinit(&packet);
-    assert_true(peer_wait(&b, &b.packets[LINK_GOSSIP], counter));
+    assert_true(peer_wait(&b, &b.packets[tested], counter));
 }
 
 static bool is_open(int fd)
@@ -55,7 +55,7 @@ static void a_connection_without_a_valid_packet_is_closed_and_a_quiet_peer_is_no
     uint64_t start = now_ms();
     int peer = raw_push_from(1, addr), idle = raw_push_from(1, addr), half = raw_push_from(1, addr);
     send_valid(peer, 1);
-    assert_true(raw_message(half, "half", 4, DUN_PACKET_MAX));
+    assert_true(raw_message(half, "half", 4, link_packet_max(tested)));
     assert_true(raw_closed(idle));
     assert_true(now_ms() - start >= LINK_STRANGER_MS - LINK_LOOK_MS);
     assert_true(raw_closed(half));
@@ -78,7 +78,7 @@ static void a_message_that_drips_in_is_cut_off(void **state)
     int fd[DRIPS], open = DRIPS;
     for (int i = 0; i < DRIPS; i++) {
         fd[i] = raw_push_from(1, addr);
-        assert_true(raw_message(fd[i], NULL, 0, DUN_PACKET_MAX));
+        assert_true(raw_message(fd[i], NULL, 0, link_packet_max(tested)));
     }
     for (uint64_t until = now_ms() + DEADLINE_MS; open > 0;) {
         assert_true(now_ms() < until);
@@ -89,7 +89,7 @@ static void a_message_that_drips_in_is_cut_off(void **state)
             open--;
         }
     }
-    peer_connect(&a, &b, LINK_GOSSIP);
+    peer_connect(&a, &b, tested);
 }
 
 static void a_refused_packet_ends_the_connection_at_once(void **state)
@@ -135,7 +135,7 @@ static void so_it_is_where_the_port_listens_on_all_addresses(void **state)
             o.gossip = NULL;
             peer_open(&b, &o);
         }
-        addr = link_addr(b.link, LINK_GOSSIP);
+        addr = link_addr(b.link, tested);
         a_connection_without_a_greeting_is_closed_too(state);
     }
 }
@@ -173,7 +173,7 @@ static void a_crowd_of_strangers_keeps_no_peer_out(void **state)
         fd[i] = raw_dial(addr);
         assert_true(raw_write(fd[i], hello_push, sizeof hello_push));
     }
-    peer_connect(&a, &b, LINK_GOSSIP);
+    peer_connect(&a, &b, tested);
     assert_true(peer_logged(&b, "strangers_closed"));
     for (int i = 0; i < CROWD; i++)
         close(fd[i]);
@@ -203,13 +203,60 @@ static void unfinished_messages_are_bounded_over_all_addresses(void **state)
     uint64_t start = now_ms();
     for (int i = 0; i < CROWD; i++) {
         fd[i] = raw_push_from((uint8_t)(2 + i / EACH), addr);
-        assert_true(raw_message(fd[i], "half", 4, DUN_PACKET_MAX));
+        assert_true(raw_message(fd[i], "half", 4, link_packet_max(tested)));
     }
     for (int i = 0; i < EACH; i++)
         assert_true(raw_closed(fd[i]));
     if (now_ms() - start < LINK_STRANGER_MS - LINK_LOOK_MS) assert_true(is_open(fd[EACH]));
     for (int i = 0; i < CROWD; i++)
         close(fd[i]);
+}
+
+/* Fewer connections than may stay, but with buffers that together exceed the limit. */
+static void unfinished_messages_are_bounded_in_bytes(void **state)
+{
+    (void)state;
+    enum { EACH = LINK_STRANGERS_PER_HOST_MAX / 2, CROWD = LINK_STRANGERS_MAX - 1 };
+    static uint8_t most[LINK_GOSSIP_MAX - 1];
+    static int fd[CROWD];
+    int peer = raw_push_from(1, addr);
+    send_valid(peer, 1);
+    for (int i = 0; i < CROWD; i++) {
+        fd[i] = raw_push_from((uint8_t)(2 + i / EACH), addr);
+        assert_true(raw_message(fd[i], most, sizeof most, DUN_PACKET_MAX));
+    }
+    assert_true(peer_logged(&b, "strangers_closed"));
+    assert_true(raw_closed(fd[0]));
+    send_valid(peer, 2);
+    close(peer);
+    for (int i = 0; i < CROWD; i++)
+        close(fd[i]);
+}
+
+static void a_port_without_free_descriptors_waits_and_recovers(void **state)
+{
+    (void)state;
+    struct rlimit old, none;
+    struct sockaddr_in sa = loopback(port_of(addr));
+    clockid_t loop_clock;
+    struct timespec before, after;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(pthread_getcpuclockid(b.thread, &loop_clock), 0);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &old), 0);
+    none = (struct rlimit){0, old.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
+    clock_gettime(loop_clock, &before);
+    int connected = connect(fd, (struct sockaddr *)&sa, sizeof sa);
+    pause_ms(500);
+    clock_gettime(loop_clock, &after);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &old), 0);
+    assert_int_equal(connected, 0);
+    long used_ms =
+        (after.tv_sec - before.tv_sec) * 1000 + (after.tv_nsec - before.tv_nsec) / 1000000;
+    assert_true(used_ms < 50); /* it did not spin */
+    assert_true(raw_write(fd, hello_push, sizeof hello_push));
+    send_valid(fd, 1);
+    close(fd);
 }
 
 int main(void)
@@ -220,13 +267,24 @@ int main(void)
         GATE_TEST(a_message_that_drips_in_is_cut_off),
         GATE_TEST(a_refused_packet_ends_the_connection_at_once),
         GATE_TEST(a_connection_without_a_greeting_is_closed_too),
-        GATE_TEST(so_it_is_where_the_port_listens_on_all_addresses),
         GATE_TEST(a_crowd_that_does_not_greet_has_less_time),
         GATE_TEST(a_crowd_of_strangers_keeps_no_peer_out),
         GATE_TEST(a_crowd_from_one_address_pushes_out_its_own_only),
         GATE_TEST(unfinished_messages_are_bounded_over_all_addresses),
     };
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    static const struct CMUnitTest gossip_only[] = {
+        GATE_TEST(so_it_is_where_the_port_listens_on_all_addresses),
+    };
+    static const struct CMUnitTest replication_only[] = {
+        GATE_TEST(unfinished_messages_are_bounded_in_bytes),
+        GATE_TEST(a_port_without_free_descriptors_waits_and_recovers),
+    };
+    tested = NODE_GOSSIP;
+    int failed = cmocka_run_group_tests_name("gossip", tests, NULL, NULL);
+    failed += cmocka_run_group_tests(gossip_only, NULL, NULL);
+    tested = NODE_REPLICATION;
+    failed += cmocka_run_group_tests_name("replication", tests, NULL, NULL);
+    failed += cmocka_run_group_tests(replication_only, NULL, NULL);
     nng_fini(); /* or the leak checker sees what NNG's reaper has not yet come to */
     return failed;
 }

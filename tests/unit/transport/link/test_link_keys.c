@@ -21,11 +21,11 @@ static void both_ways(uint64_t *number)
 {
     for (int plane = 0; plane < LINK_PLANES; plane++) {
         uint64_t had_a = peer_read(&a, &a.packets[plane]), had_b = peer_read(&b, &b.packets[plane]);
-        const char *to_a = link_addr(a.link, (enum link_plane)plane),
-                   *to_b = link_addr(b.link, (enum link_plane)plane);
+        const char *to_a = link_addr(a.link, (enum node_plane)plane),
+                   *to_b = link_addr(b.link, (enum node_plane)plane);
         ++*number;
-        assert_int_equal(peer_send(&a, (enum link_plane)plane, to_b, "b2", 40, *number), DUN_OK);
-        assert_int_equal(peer_send(&b, (enum link_plane)plane, to_a, "a1", 40, *number), DUN_OK);
+        assert_int_equal(peer_send(&a, (enum node_plane)plane, to_b, "b2", 40, *number), DUN_OK);
+        assert_int_equal(peer_send(&b, (enum node_plane)plane, to_a, "a1", 40, *number), DUN_OK);
         assert_true(peer_wait(&a, &a.packets[plane], had_a + 1));
         assert_true(peer_wait(&b, &b.packets[plane], had_b + 1));
     }
@@ -49,7 +49,7 @@ static void a_key_is_rotated_in_three_steps(void **state)
     link_stats(a.link, &s);
     assert_int_equal(s.refused_seal, 0);
     assert_int_equal(set(&a, "1"), DUN_OK); /* the old one alone is of no use any more */
-    assert_int_equal(peer_send(&a, LINK_GOSSIP, link_addr(b.link, LINK_GOSSIP), "b2", 40, 99),
+    assert_int_equal(peer_send(&a, NODE_GOSSIP, link_addr(b.link, NODE_GOSSIP), "b2", 40, 99),
                      DUN_OK);
     PEER_STAT(&b, refused_seal, 1);
     peer_close(&a);

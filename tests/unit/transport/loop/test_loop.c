@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "cluster/swim/swim_internal.h"
+#include "tests/unit/transport/loop/no_link.h"
 #include "transport/codec/ws.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop.h"
@@ -61,22 +62,6 @@ static void on_log(void *ctx, enum dun_log_level level, const char *line)
     atomic_fetch_add(&p->unready, 1);
 }
 
-static void on_send(void *ctx, enum node_plane plane, const char *addr, const char *to_name,
-                    struct dun_slice bytes)
-{
-    (void)ctx;
-    (void)plane;
-    (void)addr;
-    (void)to_name;
-    (void)bytes;
-}
-
-static void on_forget(void *ctx, const char *addr)
-{
-    (void)ctx;
-    (void)addr;
-}
-
 static void on_boot(void *ctx, uint64_t boot)
 {
     atomic_store(&((struct peer *)ctx)->boot, boot);
@@ -90,10 +75,10 @@ static void on_fatal(void *ctx, const char *addr)
 }
 
 /* The core asks for these at each status. */
-static void on_link_stats(void *ctx, struct hub_links *out)
+static void on_link_stats(void *ctx, struct link_stats *out)
 {
     struct peer *p = ctx;
-    *out = (struct hub_links){0};
+    *out = (struct link_stats){0};
     while (atomic_load(&p->held))
         usleep(1000);
 }
@@ -135,11 +120,6 @@ static struct peer *peer_start_with(uint32_t workers, uint64_t inbox_bytes, cons
                              .worker_inbox_bytes = inbox_bytes,
                              .log = &p->log,
                              .ctx = p,
-                             .send = on_send,
-                             .forget = on_forget,
-                             .set_boot = on_boot,
-                             .link_stats = on_link_stats,
-                             .other_key = has_other_key,
                              .name_taken = on_fatal};
     lc.admin.stream = &stream_tcp;
     lc.admin.protocol = &protocol_admin;
@@ -162,7 +142,12 @@ static struct peer *peer_start_with(uint32_t workers, uint64_t inbox_bytes, cons
     if (loop_create(&p->loop, &lc, why, sizeof why) != DUN_OK) fail_msg("%s", why);
     p->port = (uint16_t)atoi(strrchr(loop_client_addr(p->loop), ':') + 1);
     p->admin = (uint16_t)atoi(strrchr(loop_admin_addr(p->loop), ':') + 1);
-    if (loop_start(p->loop, &nc, BOOT, why, sizeof why) != DUN_OK) fail_msg("%s", why);
+    struct link_ops link = no_link;
+    link.ctx = p;
+    link.set_boot = on_boot;
+    link.stats = on_link_stats;
+    link.other_key = has_other_key;
+    if (loop_start(p->loop, &nc, &link, BOOT, why, sizeof why) != DUN_OK) fail_msg("%s", why);
     return p;
 }
 
@@ -407,7 +392,8 @@ static void gossip(struct peer *p, enum swim_packet_type type, const char *from_
     struct swim_packet packet = {
         .type = type, .from_addr = dun_slice_str(from_addr), .seq = 1, .joined = true};
     swim_wire_write(&b, &packet);
-    loop_packet(p->loop, NODE_GOSSIP, "n1", from_boot, dun_buf_view(&b));
+    struct link_events events = loop_link_events(p->loop);
+    events.packet(events.ctx, NODE_GOSSIP, "n1", from_boot, dun_buf_view(&b));
     dun_buf_deinit(&b);
 }
 

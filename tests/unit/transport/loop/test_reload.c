@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "tests/unit/transport/loop/no_link.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/protocol/route.h"
 
@@ -29,16 +30,6 @@ static void on_log(void *ctx, enum dun_log_level level, const char *line)
     (void)line;
 }
 
-static void on_send(void *ctx, enum node_plane plane, const char *addr, const char *to_name,
-                    struct dun_slice bytes)
-{
-    (void)ctx;
-    (void)plane;
-    (void)addr;
-    (void)to_name;
-    (void)bytes;
-}
-
 static struct loop *start(const struct dun_log *log)
 {
     struct loop *l;
@@ -52,8 +43,7 @@ static struct loop *start(const struct dun_log *log)
                              .connects_per_address = 100000,
                              .group_count = 1,
                              .store_memory = 1 << 20,
-                             .log = log,
-                             .send = on_send};
+                             .log = log};
     lc.admin.protocol = &protocol_admin;
     lc.session = (struct hub_options){.name = "n1",
                                       .version = "test",
@@ -68,7 +58,7 @@ static struct loop *start(const struct dun_log *log)
                                    .client_addr = "127.0.0.1:3",
                                    .version = "test"};
     if (loop_create(&l, &lc, why, sizeof why) != DUN_OK) fail_msg("%s", why);
-    if (loop_start(l, &nc, BOOT, why, sizeof why) != DUN_OK) fail_msg("%s", why);
+    if (loop_start(l, &nc, &no_link, BOOT, why, sizeof why) != DUN_OK) fail_msg("%s", why);
     return l;
 }
 
