@@ -23,10 +23,11 @@
 
 enum {
     POLL_MS = 100,
-    POLL_BOTH_MS = 5, /* while there is an old client too */
-    SETTLE_MS = 500,  /* at the end, brokers may acknowledge for so long, */
-    PURGE_MS = 200,   /* and then librdkafka may report what it gave up */
-    RENEW_MS = 1000,  /* first pause between two renewals; it doubles until a record is written */
+    POLL_BOTH_MS = 5,   /* while there is an old client too */
+    POLL_UNREAD_MS = 1, /* while answers wait for the reader */
+    SETTLE_MS = 500,    /* at the end, brokers may acknowledge for so long, */
+    PURGE_MS = 200,     /* and then librdkafka may report what it gave up */
+    RENEW_MS = 1000,    /* first pause between two renewals; it doubles until a record is written */
     RENEW_MS_MAX = 10000,
     RECORD_OVERHEAD = 512, /* librdkafka's bookkeeping for a record, and ours */
     LIVES = 2
@@ -44,6 +45,17 @@ struct flight {
     bool has_id;
     struct store_key_id id;
     struct dun_map_node node; /* in `flying` */
+    bool read_back;           /* its topic is read too */
+    uint64_t first_seq;       /* of an earlier record with its key; 0: the reader has seen none */
+};
+
+/* A record that Kafka has, and whose answer waits for the reader. */
+struct unread {
+    struct dun_list_node node;
+    uint32_t flight;
+    int32_t partition;
+    uint64_t seq, until_ms;
+    char topic[];
 };
 
 /* From one renewal to the next. */
@@ -60,6 +72,7 @@ struct producer {
     const struct dun_log *log;
     bool reads; /* some rule does. Then the reader tells of the connection. */
     producer_epoch_fn *epoch;
+    producer_position_fn *position;
     void *epoch_ctx;
     uint64_t bytes_max;
     pthread_t thread;
@@ -68,6 +81,7 @@ struct producer {
     /* of the thread */
     uint64_t renew_ms, pause_ms; /* no renewal before; pause after the last one */
     struct trouble renewals;
+    struct dun_list unread;
 
     pthread_mutex_t lock; /* guards all below */
     bool open;            /* takes records */
@@ -292,6 +306,52 @@ static void answer(struct producer *p, uint32_t i, struct kafka_reply reply)
     }
 }
 
+void producer_repeated(struct producer *p, struct dun_slice channel, struct dun_slice key,
+                       uint64_t first_seq)
+{
+    struct store_key_id id = store_key_id(channel, key);
+    pthread_mutex_lock(&p->lock);
+    struct dun_map_node *node = dun_map_find(&p->flying, hash_of(p, &id), has_id, &id);
+    if (node != NULL) DUN_CONTAINER(node, struct flight, node)->first_seq = first_seq;
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* false: the answer to the record need not wait. */
+static bool await_reader(struct producer *p, uint32_t i, const rd_kafka_message_t *m)
+{
+    const char *topic = rd_kafka_topic_name(m->rkt);
+    pthread_mutex_lock(&p->lock);
+    bool waits = p->flights[i].read_back && m->offset >= 0;
+    pthread_mutex_unlock(&p->lock);
+    if (!waits) return false;
+    size_t size = strlen(topic) + 1;
+    struct unread *u = dun_calloc(1, sizeof *u + size);
+    u->flight = i;
+    u->partition = m->partition;
+    u->seq = (uint64_t)m->offset + 1;
+    u->until_ms = now_ms(p) + PRODUCER_READ_MS;
+    memcpy(u->topic, topic, size);
+    dun_list_append(&p->unread, &u->node);
+    return true;
+}
+
+/* Answers the records that the reader has seen, and those whose wait ends by @by_ms. */
+static void answer_read(struct producer *p, uint64_t by_ms)
+{
+    DUN_LIST_EACH_SAFE (u, &p->unread, struct unread, node) {
+        bool read = p->position(p->epoch_ctx, u->topic, u->partition) >= u->seq;
+        if (!read && u->until_ms > by_ms) continue;
+        pthread_mutex_lock(&p->lock);
+        uint64_t seq = p->flights[u->flight].first_seq;
+        pthread_mutex_unlock(&p->lock);
+        if (seq == 0 && read) seq = u->seq;
+        uint64_t epoch = seq == 0 ? 0 : p->epoch(p->epoch_ctx, u->topic, u->partition);
+        answer(p, u->flight, (struct kafka_reply){.err = DUN_OK, .seq = seq, .epoch = epoch});
+        dun_list_remove(&u->node);
+        dun_free(u);
+    }
+}
+
 static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 {
     struct producer *p = DUN_CONTAINER(opaque, struct life, client)->p;
@@ -305,6 +365,7 @@ static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaqu
     } else {
         if (p->pause_ms != 0) trouble_clear(&p->renewals, "kafka_producer_works");
         p->renew_ms = p->pause_ms = 0;
+        if (await_reader(p, (uint32_t)(uintptr_t)m->_private, m)) return;
         if (m->offset >= 0) {
             reply.seq = (uint64_t)m->offset + 1;
             if (p->epoch != NULL) reply.epoch = p->epoch(p->epoch_ctx, topic, m->partition);
@@ -355,6 +416,7 @@ static int send_record(struct producer *p, uint64_t cookie, const struct produce
     rd_kafka_topic_destroy(topic);
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (id != NULL) note_flight(p, i, id);
+        p->flights[i].read_back = id != NULL && p->o->rules[r->rule].in && p->position != NULL;
         return code;
     }
     free_place(p, i);
@@ -411,6 +473,7 @@ static bool next_flight(struct producer *p, uint8_t life, uint32_t *i)
  * any more. */
 static void give_up(struct producer *p, uint8_t life)
 {
+    answer_read(p, UINT64_MAX);
     for (uint32_t i = 0; next_flight(p, life, &i);)
         answer(p, i, (struct kafka_reply){.err = DUN_E_TIMEOUT});
     DUN_ASSERT(in_flight(p, life) == 0);
@@ -460,8 +523,11 @@ static void renew(struct producer *p)
 static void read_reports(struct producer *p)
 {
     struct kafka_client *old = &p->lives[1 - p->now].client;
-    kafka_client_poll(&p->lives[p->now].client, old->rk == NULL ? POLL_MS : POLL_BOTH_MS);
+    int wait_ms = old->rk == NULL ? POLL_MS : POLL_BOTH_MS;
+    if (!dun_list_empty(&p->unread)) wait_ms = POLL_UNREAD_MS;
+    kafka_client_poll(&p->lives[p->now].client, wait_ms);
     if (old->rk != NULL) kafka_client_poll(old, 0);
+    answer_read(p, now_ms(p));
 }
 
 static void settle(struct producer *p, uint64_t ms)
@@ -518,6 +584,11 @@ void producer_set_epochs(struct producer *p, producer_epoch_fn *epoch, void *ctx
 {
     p->epoch = epoch;
     p->epoch_ctx = ctx;
+}
+
+void producer_set_positions(struct producer *p, producer_position_fn *position)
+{
+    p->position = position;
 }
 
 static void set_open(struct producer *p, bool open)

@@ -11,7 +11,10 @@
  *     max_memory. Beyond that, DUN_E_OVERLOADED.
  * (5) A publish with the idempotency key of an earlier one gets the answer of that one, and makes
  * no other record, unless that one failed. So clients that are less patient than Kafka is slow add
- *     no load, and get their answer in the end. A peer knows only what was published here. */
+ *     no load, and get their answer in the end. A peer knows only what was published here.
+ * (6) Where the topic is read too, a repeat from elsewhere makes a record that nobody receives. So
+ *     the answer to a publish with a key waits until the reader has seen its record, and names the
+ *     first record with that key. After PRODUCER_READ_MS it names none. */
 #ifndef DUN_TRANSPORT_KAFKA_PRODUCER_H
 #define DUN_TRANSPORT_KAFKA_PRODUCER_H
 
@@ -23,6 +26,7 @@ enum {
     PRODUCER_SHARE = 4,                     /* of max_memory: one fourth */
     PRODUCER_BYTES_MIN = 1 << 20,           /* but at least this much */
     PRODUCER_KEYS_MAX = 1 << 16,            /* of finished publishes that are remembered: 5 MB */
+    PRODUCER_READ_MS = 2000,
     PRODUCER_ANSWER_MS = 10000 /* a record without an acknowledgement is given up. When a leader
                                 * dies, Kafka may need 8 s for the next one. */
 };
@@ -47,12 +51,21 @@ struct producer;
 /* The epoch of a partition, 0 if it is not known. Called from the producer's thread. */
 typedef uint64_t producer_epoch_fn(void *ctx, const char *topic, int32_t partition);
 
+/* The seq up to which the reader has read a partition. Likewise. */
+typedef uint64_t producer_position_fn(void *ctx, const char *topic, int32_t partition);
+
 /* Connects in the background, whether there is a broker or not. @o, @ops and @log are borrowed
  * until producer_destroy(). NULL: @why says which setting is wrong. */
 struct producer *producer_create(const struct kafka_options *o, const struct kafka_ops *ops,
                                  const struct dun_log *log, char *why, size_t why_size);
 /* Without it, answers have no epoch. Before producer_start(). */
 void producer_set_epochs(struct producer *p, producer_epoch_fn *epoch, void *ctx);
+/* Switches (6) on; @position gets the ctx of producer_set_epochs(). Before producer_start(). */
+void producer_set_positions(struct producer *p, producer_position_fn *position);
+/* The reader has dropped a record of @channel, because the one at @first_seq has the same @key.
+ * Call it before the position passes the record. Any thread. */
+void producer_repeated(struct producer *p, struct dun_slice channel, struct dun_slice key,
+                       uint64_t first_seq);
 void producer_start(struct producer *p);
 /* Answers all that is on its way, and ends the thread. Blocks for less than a second. */
 void producer_stop(struct producer *p);
