@@ -3,6 +3,7 @@
  * so nothing here is logical state. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/feed_rules.h"
 #include "store/retention.h"
 
 /* What this store knows of a channel: where it is, or where it was when it was dropped. seq 0:
@@ -37,11 +38,12 @@ static void begin_anew(struct store_group *g, struct store_channel *c)
 }
 
 /* The table is bounded like that of dropped channels, and forgets the oldest move in a slot. */
-static void note_move(struct store_group *g, struct dun_slice name, const struct store_msg *m)
+static void note_move(struct store_group *g, struct dun_slice name, const struct store_msg *m,
+                      bool first)
 {
     if (g->moves == NULL) g->moves = dun_calloc(1, sizeof *g->moves);
     store_parked_take(g->moves, name);
-    struct store_place to = {.epoch = m->epoch, .seq = m->seq & STORE_SEQ_MAX};
+    struct store_place to = {.epoch = m->epoch, .seq = m->seq & STORE_SEQ_MAX, .evicted = first};
     store_parked_add(g->moves, name, to, 0);
 }
 
@@ -67,6 +69,9 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     struct store_place was = place.seq != 0 ? place : store_group_last_move(g, name);
     bool moves = was.seq != 0 && was.epoch != m->epoch && source != NULL &&
                  source->has_epoch(source->ctx, was.epoch);
+    bool first = !moves && (was.seq == 0 || was.epoch != m->epoch);
+    bool strays =
+        first && source != NULL && source->is_stray != NULL && source->is_stray(source->stray_ctx);
     if (moves) m->prev_seq = m->seq - 1;
     /* A channel that is new in this epoch may be one whose position was forgotten. */
     uint64_t last_seq = same_epoch ? place.seq : store_forgotten_seq(&g->forgotten, m->epoch);
@@ -78,7 +83,8 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     struct store_use before = store_group_enter(s, group);
     g->clock_ms = m->time_ms;
     if (g->epoch < m->epoch) g->epoch = m->epoch;
-    if (moves) note_move(g, name, m);
+    if (moves) note_move(g, name, m, DUN_MUTATE(MUTATION_MOVE_IS_FIRST));
+    if (strays) note_move(g, name, m, !DUN_MUTATE(MUTATION_FIRST_IS_MOVE));
     if (c == NULL) c = add(s, g, hash, name);
     if (!same_epoch || m->prev_seq != c->seq) begin_anew(g, c);
     if (m->prev_guessed) c->evicted = true;

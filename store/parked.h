@@ -8,7 +8,8 @@
  * (2) A forgotten channel never gets an earlier epoch again: the slot's floor is raised above it.
  *     Channels without a position begin with the floor of their slot. With many slots, forgetting
  *     one channel changes the epoch of few others.
- * A feed uses this type a second time, only as a bounded table of moves (ingest.c). */
+ * A feed uses this type a second time, only as a bounded table of moves (ingest.c). There,
+ * `evicted` marks a channel's first message, which is no move. */
 #ifndef DUN_STORE_PARKED_H
 #define DUN_STORE_PARKED_H
 

@@ -278,6 +278,7 @@ struct store_position store_position(const struct store *s, uint32_t group,
     const struct store_group *g = &s->groups[group];
     const struct store_channel *c = store_group_find(g, store_group_hash(s, channel), channel);
     struct store_place move = store_group_last_move(g, channel);
+    uint64_t moved_seq = move.evicted ? 0 : move.seq, stray_seq = move.evicted ? move.seq : 0;
     if (c == NULL) {
         struct store_place place = store_parked_place(&g->parked, channel);
         if (place.seq == 0 && move.seq != 0) place.epoch = move.epoch;
@@ -285,13 +286,15 @@ struct store_position store_position(const struct store *s, uint32_t group,
                                        .seq = place.seq,
                                        .first_seq = place.seq + 1u,
                                        .evicted = place.evicted,
-                                       .moved_seq = move.epoch == place.epoch ? move.seq : 0};
+                                       .moved_seq = move.epoch == place.epoch ? moved_seq : 0,
+                                       .stray_seq = move.epoch == place.epoch ? stray_seq : 0};
     }
     return (struct store_position){.epoch = store_group_channel_epoch(g, c),
                                    .seq = c->seq,
                                    .first_seq = store_channel_floor(c) + 1,
                                    .evicted = c->evicted,
-                                   .moved_seq = move.epoch == c->epoch ? move.seq : 0};
+                                   .moved_seq = move.epoch == c->epoch ? moved_seq : 0,
+                                   .stray_seq = move.epoch == c->epoch ? stray_seq : 0};
 }
 
 dun_err store_read(const struct store *s, uint32_t group, struct dun_slice channel,

@@ -87,6 +87,10 @@ void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_b
 struct store_source {
     bool (*has_epoch)(const void *ctx, uint64_t epoch); /* now; false for one that is over */
     const void *ctx;
+    /* Is the message in another log than where its channel would be looked for? Asked only for a
+     * channel's first one. NULL: never. */
+    bool (*is_stray)(void *stray_ctx);
+    void *stray_ctx;
 };
 
 /* Adds @m, to which the caller has the only reference, to a feed's @group. Nothing is copied: any
@@ -139,6 +143,9 @@ struct store_position {
      * reader below it has missed messages there. 0: no move is known. The store may know a move,
      * and so the epoch, though it has forgotten the channel's seq. */
     uint64_t moved_seq;
+    /* The seq of the channel's first message, if that was a stray (store_source) and the channel
+     * has not moved since. Else 0. */
+    uint64_t stray_seq;
 };
 
 /* Reader. The position of a channel, even if it was dropped. */
