@@ -39,10 +39,10 @@ static void replied(void *ctx, const struct kafka_reply *r)
     loop_replied(((struct feed *)ctx)->loop, &reply);
 }
 
-static void refilled(void *ctx, uint64_t cookie, dun_err e, struct store_msg *const *msgs,
-                     uint32_t count)
+static void refilled(void *ctx, uint64_t cookie, dun_err e, uint64_t reached,
+                     struct store_msg *const *msgs, uint32_t count)
 {
-    loop_refilled(((struct feed *)ctx)->loop, cookie, e, msgs, count);
+    loop_refilled(((struct feed *)ctx)->loop, cookie, e, reached, msgs, count);
 }
 
 static dun_err generation(void *ctx, struct dun_slice topic, uint64_t *out)
@@ -77,6 +77,8 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub
                              .past_epoch = at.past_epoch,
                              .from = at.from,
                              .position = at.position,
+                             .end = at.end,
+                             .unsure = at.unsure,
                              .confirmed = at.confirmed,
                              .positions = at.positions};
     return true;
@@ -88,9 +90,10 @@ static uint64_t confirm(void *ctx)
 }
 
 static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
-                      uint64_t after, uint64_t before)
+                      uint64_t after, uint64_t last, size_t bytes_max)
 {
-    return kafka_refill(((struct feed *)ctx)->kafka, id, channel, epoch, after, before);
+    const struct kafka_refill q = {id, channel, epoch, after, last, bytes_max};
+    return kafka_refill(((struct feed *)ctx)->kafka, &q);
 }
 
 static dun_err publish(void *ctx, uint64_t cookie, const struct hub_publish *p)

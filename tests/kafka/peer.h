@@ -34,10 +34,11 @@ struct peer {
     bool forgets;          /* what is delivered is not looked at */
     struct kafka_reply reply;
     dun_err refilled;
+    uint64_t reached;
     uint32_t replies, refills, refill_count;
     struct dun_log log;
     char events[4096]; /* names of what was logged */
-    struct got refill[KAFKA_REFILL_RECORDS_MAX];
+    struct got refill[10000];
 };
 
 static inline uint64_t peer_clock_ms(clockid_t clock)
@@ -122,13 +123,14 @@ static inline void peer_replied(void *ctx, const struct kafka_reply *r)
     pthread_mutex_unlock(&p->lock);
 }
 
-static inline void peer_refilled(void *ctx, uint64_t cookie, dun_err e,
+static inline void peer_refilled(void *ctx, uint64_t cookie, dun_err e, uint64_t reached,
                                  struct store_msg *const *msgs, uint32_t count)
 {
     struct peer *p = ctx;
     (void)cookie;
     pthread_mutex_lock(&p->lock);
     p->refilled = e;
+    p->reached = reached;
     p->refill_count = count;
     for (uint32_t i = 0; i < count; i++)
         p->refill[i] = got_of(msgs[i]);

@@ -574,8 +574,9 @@ static void keys_are_read_though_the_oldest_records_have_just_expired(void **sta
 static dun_err refill(struct peer *p, const char *channel, uint64_t after, uint64_t before)
 {
     uint32_t refills = p->refills;
-    dun_err e = kafka_refill(p->kafka, 1, dun_slice_str(channel), peer_place(p, channel).epoch,
-                             after, before);
+    const struct kafka_refill q = {
+        1, dun_slice_str(channel), peer_place(p, channel).epoch, after, before - 1, 64 << 10};
+    dun_err e = kafka_refill(p->kafka, &q);
     if (e != DUN_OK) return e;
     PEER_WAIT(p, p->refills == refills + 1);
     return p->refilled;
@@ -620,19 +621,23 @@ static void old_messages_are_read_again(void **state)
     assert_int_equal(p->refill_count, 3);
     for (uint32_t i = 0; i < 3; i++) {
         assert_int_equal(p->refill[i].seq, 24 + 10 * i);
-        assert_int_equal(p->refill[i].prev_seq, i == 0 ? 0 : 14 + 10 * i);
         assert_int_equal(p->refill[i].epoch, peer_place(p, channel).epoch);
         assert_int_equal(p->refill[i].number, 23 + 10 * i);
     }
     assert_int_equal(refill(p, channel, 14, 24), DUN_OK);
     assert_int_equal(p->refill_count, 0);
-    assert_int_equal(refill(p, channel, 14, 15), DUN_OK);
-    assert_int_equal(p->refill_count, 0);
-    assert_int_equal(refill(p, channel, 4, 29994), DUN_E_FULL);
-    assert_int_equal(p->refill_count, 0);
-    assert_int_equal(kafka_refill(p->kafka, 1, dun_slice_str(channel), 1, 4, 14), DUN_E_STALE);
+    uint32_t steps = 0, count = 0;
+    for (uint64_t at = 4; at < 29993; at = p->reached, steps++) {
+        assert_int_equal(refill(p, channel, at, 29994), DUN_OK);
+        for (uint32_t i = 0; i < p->refill_count; i++)
+            assert_int_equal(p->refill[i].seq, 14 + 10 * count++);
+    }
+    assert_true(steps > 1 && count == 2998);
+    const struct kafka_refill stale = {1, dun_slice_str(channel), 1, 4, 13, 1};
+    assert_int_equal(kafka_refill(p->kafka, &stale), DUN_E_STALE);
     broker_delete_records(&broker, topic, 20);
     assert_int_equal(refill(p, channel, 14, 54), DUN_E_GONE);
+    assert_int_equal(p->reached, 20);
     assert_int_equal(refill(p, channel, 20, 54), DUN_OK);
     assert_int_equal(p->refill_count, 3);
     peer_end(p);

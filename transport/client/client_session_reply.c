@@ -125,7 +125,9 @@ static void on_subscribed(struct client_session *s, struct client_sub *sub,
     }
     struct client_subscribed how = {r->was_recovering, r->recovered, 0};
     if (r->recovered) how.recovered_count = count_items(r->publications);
-    if (r->recovered && r->offset != before.seq && asked)
+    /* A sparse channel's position moves over the records of other keys, or to another partition. */
+    bool moved_on = r->sparse && (r->offset > before.seq || !dun_slice_is(r->epoch, before.epoch));
+    if (r->recovered && r->offset != before.seq && asked && !moved_on)
         report_gap(s, sub, r->offset > before.seq ? CLIENT_GAP_SKIPPED : CLIENT_GAP_REPEATED,
                    before.seq + 1, r->offset, dun_slice_str("it recovered from another position"));
     if (s->handlers.subscribed != NULL) s->handlers.subscribed(s->handlers.ctx, sub, &how);

@@ -6,7 +6,7 @@
  *     history has let go. So a cursor may lie at any position between the two, also when the
  *     channel is quiet.
  * (2) A cursor may be ahead of `position`: another peer has read further. This one will get there.
- */
+ * (3) What the history has let go, the source may still have; see backfill.h. */
 #ifndef DUN_TRANSPORT_HUB_FEED_H
 #define DUN_TRANSPORT_HUB_FEED_H
 
@@ -23,7 +23,9 @@ struct hub_feed {
     uint64_t epoch;          /* of the source; 0: not known yet, so nobody can subscribe */
     uint64_t past_epoch;     /* the one before, if this peer knew it; else 0 */
     uint64_t from, position; /* see (1) */
+    uint64_t end;            /* messages up to this seq are not new, though they may be unread */
     uint64_t confirmed;      /* the last confirm() after which the source still had this epoch */
+    bool unsure;    /* a channel without a message may yet prove to have old ones in another log */
     bool positions; /* clients may resume. false: sources mix in it, each with its own seq */
 };
 
@@ -38,11 +40,11 @@ struct hub_feeds {
     /* Has the sources asked whether their epochs are still the present ones. Returns a number that
      * rises with each call; see hub_feed.confirmed. */
     uint64_t (*confirm)(void *ctx);
-    /* Reads messages of @channel from the source once more, those with after < seq < before.
-     * hub_refilled() gives the answer for @id. NULL: it cannot. Errors: DUN_E_FULL too many at
-     * once, DUN_E_STALE @epoch is over. */
+    /* Reads messages of @channel from the source once more: the oldest with after < seq <= last,
+     * until they exceed @bytes_max. hub_refilled() gives the answer for @id. NULL: it cannot.
+     * Errors: it cannot now. */
     dun_err (*refill)(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
-                      uint64_t after, uint64_t before);
+                      uint64_t after, uint64_t last, size_t bytes_max);
     /* As submit in struct hub_ops. */
     dun_err (*publish)(void *ctx, uint64_t cookie, const struct hub_publish *p);
     /* ---- for operators; each appends to @out ---- */

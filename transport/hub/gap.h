@@ -5,7 +5,8 @@
 #include "transport/hub/hub.h"
 
 /* name, text. Why messages after a client's position cannot be had; each reason has one meaning:
- *   expired           the history let them go, by history_size, history_ttl or history_remove
+ *   expired           the history let them go, by history_size, history_ttl or history_remove.
+ *                     In a feed: the source has deleted them too
  *   evicted           this peer let them go early, to keep within store.max_memory
  *   epoch_changed     the position is of an earlier life of the channel: the channel and its place
  *                     were dropped, or a majority of the voters lost its memory. In a feed: the
@@ -13,7 +14,7 @@
  *   unknown_position  no peer gave out this position: it is malformed, or beyond the newest message
  *   unreadable        the source of the channel has a message that cannot be delivered; or its
  *                     payload is not JSON, and the client's protocol carries nothing else
- *   over_limit        the source has them, but reading them once more would take too much
+ *   over_limit        only from older peers: reading them from the source would take too much
  *   not_allowed       the subscription is not recoverable, so the client may not have them
  * Only a log that is known to be current gives epoch_changed or unknown_position. */
 #define HUB_GAP_MAP(X)                              \

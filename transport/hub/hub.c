@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/backfill.h"
 #include "transport/hub/broadcast.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
@@ -45,6 +46,7 @@ void hub_deinit(struct hub *h)
     broadcast_stop(h, DUN_E_UNREADY);
     dun_map_deinit(&h->channels);
     dun_map_deinit(&h->relays);
+    dun_map_deinit(&h->backfills.asked);
     dun_free(h->pending);
     dun_buf_deinit(&h->replies);
     dun_buf_deinit(&h->scratch);
@@ -83,6 +85,8 @@ void hub_tick(struct hub *h)
 {
     if (h->hooks.tick != NULL) h->hooks.tick(h);
     barrier_tick(h);
+    for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
+        hub_lag(b->sub->owner);
     session_tick(h);
 }
 
@@ -203,13 +207,18 @@ void hub_feeds_changed(struct hub *h)
 
 /* ---- catching up ---- */
 
+static bool can_catch_up(const struct sub *sub)
+{
+    return sub->behind && !backfill_waits(sub->extra->backfill);
+}
+
 /* One turn of a session: one read from the log for each of its cursors. */
 static uint32_t serve(struct session *s, uint32_t budget)
 {
     bool behind = false;
     for (struct sub *sub = sub_first(s), *next; sub != NULL; sub = next) {
         next = sub_next(sub);
-        if (!sub->behind) continue;
+        if (!can_catch_up(sub)) continue;
         if (budget == 0 || s->blocked || s->phase != SESSION_OPEN) {
             behind = true;
             break;
@@ -220,7 +229,7 @@ static uint32_t serve(struct session *s, uint32_t budget)
         if (s->phase != SESSION_OPEN) return budget; /* its end has freed @next too */
     }
     for (struct sub *sub = sub_first(s); sub != NULL && !behind; sub = sub_next(sub))
-        behind = sub->behind;
+        behind = can_catch_up(sub);
     if (behind) hub_lag(s);
     return budget;
 }

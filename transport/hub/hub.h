@@ -86,6 +86,15 @@ struct hub_log {
     bool fed;       /* its messages come from a source; see feed.h */
 };
 
+/* See backfill.h. */
+struct hub_backfills {
+    struct dun_map asked;    /* those that wait for hub_refilled(), by the id of their request */
+    struct dun_list holders; /* those that hold messages, the one filled longest ago first */
+    struct dun_list retries; /* those that ask again at the next tick */
+    size_t bytes, count;
+    uint64_t last_id;
+};
+
 struct hub_options;
 struct session;
 struct sub;
@@ -141,8 +150,8 @@ struct hub {
     struct dun_rate prompt_rate; /* see barrier_wait_to_read() */
     struct dun_list proven;      /* questions whose barrier was applied, yet to be answered */
     uint32_t waiting;            /* these, and those that wait for a read barrier */
-    struct dun_list refills;     /* subscribes that wait for hub_refilled() */
-    uint64_t refill_last;        /* the number of the last one */
+
+    struct hub_backfills backfills;
 
     size_t held_bytes;      /* room that half-read input takes */
     uint64_t unread_bytes;  /* unsent output of blocked sessions */
@@ -187,10 +196,10 @@ void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX]);
 void hub_feeds_changed(struct hub *h);
 /* The answer to a request that ops.submit or ops.forget_voter took. */
 void hub_replied(struct hub *h, const struct node_reply *r);
-/* The answer to hub_feeds.refill: @msgs, borrowed and in order. Errors: DUN_E_GONE the source no
- * longer has all; DUN_E_FULL a limit was reached; DUN_E_UNREADY it cannot be read now. */
-void hub_refilled(struct hub *h, uint64_t id, dun_err e, struct store_msg *const *msgs,
-                  uint32_t count);
+/* The answer to hub_feeds.refill: all messages up to @reached, borrowed and in order. Errors:
+ * DUN_E_GONE the source has deleted those up to @reached; any other: it cannot be read now. */
+void hub_refilled(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
+                  struct store_msg *const *msgs, uint32_t count);
 /* Answers all publishes in flight; their outcome is unknown. */
 void hub_fail_pending(struct hub *h, dun_err e);
 /* From another peer's cast. */

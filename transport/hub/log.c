@@ -1,6 +1,7 @@
 /* transport/hub/log.c: see the header. */
 #include "transport/hub/log.h"
 
+#include "store/feed_rules.h"
 #include "transport/hub/epoch.h"
 #include "transport/hub/options.h"
 
@@ -22,13 +23,25 @@ bool hub_log_may_lag(const struct hub *h, const struct hub_log *log)
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
                                        struct dun_slice channel, struct hub_feed *source)
 {
+    return hub_log_position_in(h, log, channel, 0, source);
+}
+
+struct store_position hub_log_position_in(const struct hub *h, const struct hub_log *log,
+                                          struct dun_slice channel, uint64_t epoch,
+                                          struct hub_feed *source)
+{
     struct store_position pos = store_position(log->store, log->group, channel);
     const struct hub_feeds *f = h->ops.feeds;
     struct hub_feed at;
     if (source != NULL) *source = (struct hub_feed){0};
     if (!log->fed) return pos;
-    bool known = pos.seq != 0 || pos.moved_seq != 0;
-    if (!f->find(f->ctx, channel, known ? pos.epoch : 0, &at)) return (struct store_position){0};
+    bool known = pos.seq != 0 || pos.moved_seq != 0 || pos.stray_seq != 0;
+    if (DUN_MUTATE(MUTATION_IGNORE_EPOCH)) epoch = 0;
+    if (!f->find(f->ctx, channel, known ? pos.epoch : epoch, &at))
+        return (struct store_position){0};
+    bool outdated = known && at.epoch != pos.epoch;
+    if (outdated && !f->find(f->ctx, channel, epoch, &at)) return (struct store_position){0};
+    if (known && !outdated) at.unsure = false;
     if (source != NULL) *source = at;
     if (pos.epoch == at.epoch && pos.seq > at.from) {
         if (pos.seq < at.position) pos.seq = at.position;
@@ -43,7 +56,28 @@ struct store_position hub_log_position(const struct hub *h, const struct hub_log
                                    .seq = at.position,
                                    .first_seq = (evicted ? forgotten : at.from) + 1,
                                    .evicted = evicted,
-                                   .moved_seq = moved_seq < at.position ? moved_seq : at.position};
+                                   .moved_seq = moved_seq < at.position ? moved_seq : at.position,
+                                   .stray_seq = pos.epoch == at.epoch ? pos.stray_seq : 0};
+}
+
+uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *source)
+{
+    return source->end > pos->seq && !DUN_MUTATE(MUTATION_HISTORY_IS_LIVE) ? source->end : pos->seq;
+}
+
+bool hub_log_guessed_wrong(const struct hub *h, struct dun_slice channel, uint64_t epoch,
+                           uint64_t seq, const struct store_position *pos)
+{
+    const struct hub_feeds *f = h->ops.feeds;
+    struct hub_feed guess;
+    /* Before guess.from, the channel may have had messages there that this peer has not read. */
+    return pos->stray_seq != 0 && pos->epoch != epoch && f->find(f->ctx, channel, 0, &guess) &&
+           guess.epoch == epoch && seq >= guess.from;
+}
+
+bool hub_log_can_backfill(const struct hub *h, const struct hub_feed *source)
+{
+    return source->positions && h->ops.feeds->refill != NULL;
 }
 
 /* The store of the feeds keeps a channel's old log until the channel has a message in @epoch. */
@@ -65,6 +99,14 @@ uint32_t hub_log_read_until(const struct hub_log *log, struct dun_slice channel,
 {
     if (is_outdated(log, channel, epoch)) return 0;
     return store_read_until(log->store, log->group, channel, last_seq, out, max);
+}
+
+bool hub_log_is_idle(const struct hub_log *log, struct dun_slice channel, uint64_t seq,
+                     const struct store_position *pos)
+{
+    if (!log->fed || seq + 1 < pos->first_seq || seq < pos->moved_seq) return false;
+    struct store_position stored = store_position(log->store, log->group, channel);
+    return stored.epoch != pos->epoch || stored.seq <= seq;
 }
 
 uint64_t hub_log_doubt(const struct hub *h, const struct hub_log *log, struct dun_slice channel,

@@ -16,6 +16,22 @@ bool hub_log_may_lag(const struct hub *h, const struct hub_log *log);
  * known yet. *source, unless NULL: where the source is; zeroed if there is none. */
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
                                        struct dun_slice channel, struct hub_feed *source);
+/* The same for a reader in @epoch. While this peer knows no message of a feed's channel, the reader
+ * knows better in which of the source's logs the channel is. */
+struct store_position hub_log_position_in(const struct hub *h, const struct hub_log *log,
+                                          struct dun_slice channel, uint64_t epoch,
+                                          struct hub_feed *source);
+/* Where a cursor without a position begins. Both arguments are from hub_log_position(). */
+uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *source);
+/* Was the position @epoch, @seq only a guess at the log of a channel that had no message yet, and
+ * has the first one come in another log? Then all from pos->stray_seq on is new to the reader. */
+bool hub_log_guessed_wrong(const struct hub *h, struct dun_slice channel, uint64_t epoch,
+                           uint64_t seq, const struct store_position *pos);
+/* Is it certain that a feed's channel has no message after @seq, up to @pos? Under the lock. */
+bool hub_log_is_idle(const struct hub_log *log, struct dun_slice channel, uint64_t seq,
+                     const struct store_position *pos);
+/* Can the messages that the log has dropped be read from @source? */
+bool hub_log_can_backfill(const struct hub *h, const struct hub_feed *source);
 /* As store_read() and store_read_until(), for the log of @epoch, which hub_log_position() gave. */
 dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
                      uint64_t after_seq, struct store_msg **out, uint32_t max,

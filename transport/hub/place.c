@@ -3,16 +3,19 @@
  * whether nothing after it is lost, and may hold the first messages.
  * (1) A position that the log cannot place waits for a read barrier (barrier.c), and so does every
  *     subscription to a log that lags. Cache recovery always waits if other peers take publishes.
- * (2) A source may still have old messages that a feed's log has let go. They are read from there
- *     once more, and the cursor gets them before it goes on in the log (struct sub_old). */
+ * (2) A position before a feed's log waits for the first step of a backfill (backfill.h), which
+ *     shows whether the source still has what follows. The cursor asks for the other steps.
+ * (3) A cursor without a position begins at the end of a feed's source, however far this peer has
+ *     read it. */
 #include "transport/hub/place.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/feed_rules.h"
+#include "transport/hub/backfill.h"
 #include "transport/hub/log.h"
 
 enum {
-    HELD_MAX = 1024,              /* messages of the log, during a refill */
     INLINE_BYTES_MAX = 512 * 1024 /* of recovered messages inside one answer */
 };
 
@@ -21,11 +24,9 @@ struct sub_parked {
     struct barrier_waiter waiter;
     struct sub *sub;
     uint64_t seq;
-    uint64_t refill;   /* number under which it waits for the source's messages; 0: a barrier */
     uint64_t question; /* see hub_log_doubt() */
     bool recover, wants_messages;
     char epoch[SUB_EPOCH_MAX];
-    struct dun_list_node in_refills;
 };
 
 void sub_unpark(struct sub *sub)
@@ -33,20 +34,16 @@ void sub_unpark(struct sub *sub)
     struct sub_parked *p = sub->extra->parked;
     if (p == NULL) return;
     barrier_leave(&p->waiter);
-    dun_list_remove(&p->in_refills);
     dun_free(p);
     sub_extra(sub)->parked = NULL;
     sub_trim(sub);
 }
 
-void sub_old_free(struct sub *sub)
+void sub_end_backfill(struct sub *sub)
 {
-    struct sub_old *old = sub->extra->old;
-    if (old == NULL) return;
-    while (old->at < old->count)
-        store_msg_unref(old->msgs[old->at++]);
-    dun_free(old);
-    sub_extra(sub)->old = NULL;
+    if (sub->extra->backfill == NULL) return;
+    backfill_destroy(sub->owner->hub, sub->extra->backfill);
+    sub_extra(sub)->backfill = NULL;
     sub_trim(sub);
 }
 
@@ -117,28 +114,27 @@ static void read_first(const struct sub *sub, const struct sub_resume *r, uint64
     keep_first(out, max == 0 || skipped ? 0 : hub_log_first_hole(out->msgs, out->count));
 }
 
-/* @past: an earlier epoch of the channel, or 0.
- * Errors: DUN_E_STALE the log cannot place the position, and is not known to be current; or
+/* Errors: DUN_E_STALE the log cannot place the position, and is not known to be current; or
  * the position is ahead of a feed. */
 static dun_err recover(const struct sub *sub, const struct sub_resume *r,
-                       const struct store_position *pos, uint64_t past, bool current,
-                       struct sub_start *out)
+                       const struct store_position *pos, const struct hub_feed *source,
+                       bool current, struct sub_start *out)
 {
     const struct hub_channel *c = sub->channel;
-    uint64_t epoch = pos->epoch;
+    uint64_t epoch = pos->epoch, past = source->past_epoch, end = hub_log_end(pos, source);
     bool possible = r->epoch.len == 0 || sub_epoch_parse(r->epoch, &epoch);
-    bool ahead = r->seq > pos->seq;
+    bool ahead = r->seq > end;
     /* Another peer may have read further, so the position is never known to be void. */
     if (c->log.fed && possible && epoch == pos->epoch && ahead) return DUN_E_STALE;
     if (!possible || epoch != pos->epoch || ahead) {
         if (possible && !current && (past == 0 || epoch != past)) return DUN_E_STALE;
         bool moved = possible && epoch != pos->epoch;
         out->gap = (struct sub_gap){moved ? HUB_GAP_EPOCH_CHANGED : HUB_GAP_UNKNOWN_POSITION, 1,
-                                    pos->seq, pos->epoch};
+                                    end, pos->epoch};
         return DUN_OK;
     }
     if (sub_missed_move(sub, r->seq, pos)) {
-        out->gap = (struct sub_gap){HUB_GAP_EPOCH_CHANGED, 1, pos->seq, pos->epoch};
+        out->gap = (struct sub_gap){HUB_GAP_EPOCH_CHANGED, 1, end, pos->epoch};
         return DUN_OK;
     }
     if (r->seq + 1 < pos->first_seq) {
@@ -148,7 +144,11 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
     }
     out->recovered = true;
     out->from = r->seq;
-    if (r->seq < pos->seq && r->wants_messages) read_first(sub, r, pos->epoch, out);
+    if (r->seq >= pos->seq) return DUN_OK;
+    if (hub_log_is_idle(&c->log, hub_channel_name(c), r->seq, pos))
+        out->from = pos->seq;
+    else if (r->wants_messages)
+        read_first(sub, r, pos->epoch, out);
     return DUN_OK;
 }
 
@@ -181,7 +181,7 @@ static void recover_newest(const struct sub *sub, const struct sub_resume *r,
         dun_free(out->msgs);
         *out = (struct sub_start){0};
         struct sub_resume last = {.seq = newest->seq - 1, .wants_messages = r->wants_messages};
-        dun_err e = recover(sub, &last, pos, 0, true, out);
+        dun_err e = recover(sub, &last, pos, &(struct hub_feed){0}, true, out);
         DUN_ASSERT(e == DUN_OK);
     }
     store_msg_unref(newest);
@@ -192,7 +192,7 @@ static void recover_newest(const struct sub *sub, const struct sub_resume *r,
 static void withhold(const struct sub *sub, const struct sub_resume *r,
                      const struct store_position *pos, struct sub_start *out)
 {
-    if (out->recovered && r->seq == pos->seq) return;
+    if (out->recovered && out->from >= pos->seq) return;
     uint64_t from = out->recovered ? r->seq + 1 : out->gap.from;
     enum hub_gap why = out->recovered ? HUB_GAP_EXPIRED : out->gap.reason;
     if (!sub->numbered) why = HUB_GAP_EPOCH_CHANGED; /* the channel has no positions any more */
@@ -215,6 +215,68 @@ static bool reads_state(const struct sub *sub, const struct sub_resume *r)
            hub_log_may_lag(sub->owner->hub, &c->log);
 }
 
+/* The epoch of @r; 0: it names none. */
+static uint64_t epoch_of(const struct sub_resume *r)
+{
+    uint64_t epoch;
+    return r->recover && sub_epoch_parse(r->epoch, &epoch) ? epoch : 0;
+}
+
+/* Fills in the answer to a client that has come with a position. Under the lock. Errors: as
+ * recover(). */
+static dun_err resume(const struct sub *sub, struct sub_resume r, const struct store_position *pos,
+                      const struct hub_feed *source, bool current, struct sub_start *out)
+{
+    if (hub_log_guessed_wrong(sub->owner->hub, hub_channel_name(sub->channel), epoch_of(&r), r.seq,
+                              pos)) {
+        r.epoch.len = 0;
+        r.seq = pos->stray_seq - 1;
+    }
+    dun_err e = recover(sub, &r, pos, source, current, out);
+    if (e != DUN_OK) return e;
+    if (!sub->recoverable) {
+        struct store_position end = *pos;
+        end.seq = hub_log_end(pos, source);
+        withhold(sub, &r, &end, out);
+    } else if (sub_needs_only_newest(sub)) {
+        recover_newest(sub, &r, pos, out);
+    }
+    return DUN_OK;
+}
+
+/* Is the gap in @st one that the source may fill? In cache mode, not for a client without a
+ * position: it would read a whole partition for one message. */
+static bool needs_backfill(const struct sub *sub, const struct sub_resume *r,
+                           const struct hub_feed *source, const struct sub_start *st)
+{
+    return (st->gap.reason == HUB_GAP_EXPIRED || st->gap.reason == HUB_GAP_EVICTED) &&
+           sub->recoverable && hub_log_can_backfill(sub->owner->hub, source) &&
+           (sub->channel->ns->force_recovery_mode == 0 || r->epoch.len > 0);
+}
+
+/* Changes the gap in @st by the first step of the backfill. Errors: DUN_E_IO there was none. */
+static dun_err resume_in_backfill(const struct sub *sub, struct sub_start *st)
+{
+    struct backfill *b = sub->extra->backfill;
+    uint64_t seq = st->gap.from - 1;
+    if (b->epoch != st->epoch || b->after != seq) return DUN_E_IO;
+    if (b->gone > seq) {
+        st->gap = (struct sub_gap){HUB_GAP_EXPIRED, seq + 1, b->gone, st->epoch};
+        st->from = DUN_MUTATE(MUTATION_GAP_TO_END) ? st->top : b->gone;
+        return DUN_OK;
+    }
+    if (!backfill_covers(b, seq)) return DUN_E_IO;
+    st->gap = (struct sub_gap){0};
+    st->recovered = true;
+    st->from = seq;
+    uint32_t skipped = b->count == 0 ? 0 : skip_first(sub, b->msgs + b->at, b->count - b->at, st);
+    while (skipped-- > 0)
+        backfill_pop(sub->owner->hub, b);
+    if (st->recovered && b->at == b->count) st->from = b->to;
+    return DUN_OK;
+}
+
+/* Errors: DUN_E_GONE the source has to be asked for the gap in @out; as in struct sub_start. */
 static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
                      struct sub_start *out)
 {
@@ -222,26 +284,29 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     const struct hub_channel *c = sub->channel;
     h->ops.log_lock(h->ops.ctx, c->log.group);
     struct hub_feed source;
-    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &source);
+    struct store_position pos =
+        hub_log_position_in(h, &c->log, hub_channel_name(c), epoch_of(r), &source);
     dun_err e = h->ops.readable(h->ops.ctx) ? DUN_OK : DUN_E_UNREADY;
-    if (e == DUN_OK && c->log.fed && pos.epoch == 0) e = DUN_E_IO;
+    if (e == DUN_OK && c->log.fed && (pos.epoch == 0 || (source.unsure && !r->recover)))
+        e = DUN_E_IO;
     if (e == DUN_OK && !current && (lags(h, &c->log) || reads_state(sub, r))) e = DUN_E_STALE;
-    if (e == DUN_OK && r->recover) e = recover(sub, r, &pos, source.past_epoch, current, out);
-    if (e == DUN_OK && r->recover && !sub->recoverable) {
-        withhold(sub, r, &pos, out);
-    } else if (e == DUN_OK && r->recover && sub_needs_only_newest(sub)) {
-        recover_newest(sub, r, &pos, out);
-    }
+    if (e == DUN_OK && r->recover) e = resume(sub, *r, &pos, &source, current, out);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     if (e != DUN_OK) return e;
     keep_bytes_max(out);
     h->inline_left -= out->count;
     out->epoch = pos.epoch;
-    out->top = pos.seq;
-    if (!out->recovered && out->gap.reason != HUB_GAP_UNREADABLE) out->from = pos.seq;
+    /* The newest state may be among the old messages that are yet to be read. */
+    out->top = r->recover && sub_needs_only_newest(sub) ? pos.seq : hub_log_end(&pos, &source);
+    if (!out->recovered && out->gap.reason != HUB_GAP_UNREADABLE) out->from = out->top;
+    if (!needs_backfill(sub, r, &source, out))
+        sub_end_backfill(sub);
+    else
+        e = sub->extra->backfill == NULL ? DUN_E_GONE : resume_in_backfill(sub, out);
+    if (e != DUN_OK) return e;
     sub->epoch = pos.epoch;
     sub->seq = out->count > 0 ? out->msgs[out->count - 1]->seq : out->from;
-    sub->behind = sub->seq < pos.seq;
+    sub->behind = sub->seq < pos.seq || sub->extra->backfill != NULL;
     if (sub->behind) hub_lag(sub->owner);
     return DUN_OK;
 }
@@ -279,12 +344,15 @@ static bool feed_reached(const struct barrier_waiter *w)
     const struct sub_parked *p = DUN_CONTAINER(w, struct sub_parked, waiter);
     const struct hub *h = w->s->hub;
     const struct hub_channel *c = p->sub->channel;
+    struct sub_resume r = position_of(p);
+    struct hub_feed source;
+    uint64_t epoch = epoch_of(&r);
     h->ops.log_lock(h->ops.ctx, c->log.group);
-    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), NULL);
+    struct store_position pos =
+        hub_log_position_in(h, &c->log, hub_channel_name(c), epoch, &source);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
-    uint64_t epoch = pos.epoch;
-    if (p->epoch[0] != '\0' && !sub_epoch_parse(dun_slice_str(p->epoch), &epoch)) return false;
-    return epoch == pos.epoch && p->seq <= pos.seq;
+    if (hub_log_guessed_wrong(h, hub_channel_name(c), epoch, p->seq, &pos)) return true;
+    return (r.epoch.len == 0 || epoch == pos.epoch) && p->seq <= hub_log_end(&pos, &source);
 }
 
 /* Errors: as barrier_wait(). */
@@ -306,54 +374,16 @@ static dun_err await_barrier(struct sub *sub, const struct sub_resume *r)
     return e;
 }
 
-/* Holds the log's messages after @seq. A live channel drops its oldest ones while the source
- * answers, and the answer would no longer adjoin the log. */
-static void hold_log(struct sub *sub, uint64_t seq)
-{
-    const struct hub *h = sub->owner->hub;
-    const struct hub_channel *c = sub->channel;
-    struct sub_old *old = dun_calloc(1, sizeof *old + HELD_MAX * sizeof(struct store_msg *));
-    struct sub_start held = {.msgs = old->msgs};
-    h->ops.log_lock(h->ops.ctx, c->log.group);
-    dun_err e = hub_log_read(&c->log, hub_channel_name(c), sub->epoch, seq, held.msgs, HELD_MAX,
-                             &held.count);
-    h->ops.log_unlock(h->ops.ctx, c->log.group);
-    DUN_ASSERT(e == DUN_OK || held.count == 0);
-    keep_first(&held, hub_log_first_hole(held.msgs, held.count));
-    keep_bytes_max(&held);
-    old->count = held.count;
-    old->before = (held.count > 0 ? held.msgs[held.count - 1]->seq : seq) + 1;
-    sub_extra(sub)->old = old;
-}
-
-/* Asks the source for the messages that @gap says are missing. Errors: as hub_feeds.refill. */
-static dun_err await_refill(struct sub *sub, const struct sub_resume *r, const struct sub_gap *gap)
+/* Asks the source for the messages that @gap says are missing. Errors: DUN_E_IO not now. */
+static dun_err await_backfill(struct sub *sub, const struct sub_resume *r,
+                              const struct sub_gap *gap)
 {
     struct hub *h = sub->owner->hub;
-    const struct hub_feeds *f = h->ops.feeds;
-    uint64_t id = (uint64_t)h->worker << 56 | (h->refill_last + 1);
-    dun_err e =
-        f->refill(f->ctx, id, hub_channel_name(sub->channel), gap->epoch, r->seq, gap->to + 1);
-    if (e != DUN_OK) return e;
-    h->refill_last++;
-    struct sub_parked *p = parked_create(sub, r);
-    p->refill = id;
-    hold_log(sub, gap->to);
-    dun_list_prepend(&h->refills, &p->in_refills);
-    sub_extra(sub)->parked = p;
+    struct backfill *b = backfill_create(h, sub);
+    sub_extra(sub)->backfill = b;
+    if (backfill_ask(h, b, sub->channel, gap->epoch, gap->from - 1) != DUN_OK) return DUN_E_IO;
+    if (sub->extra->parked == NULL) sub_extra(sub)->parked = parked_create(sub, r);
     return DUN_OK;
-}
-
-static bool is_trimmed(const struct sub_gap *gap)
-{
-    return gap->reason == HUB_GAP_EXPIRED || gap->reason == HUB_GAP_EVICTED;
-}
-
-static bool can_refill(const struct sub *sub, const struct sub_start *st)
-{
-    const struct hub_feeds *f = sub->owner->hub->ops.feeds;
-    return sub->channel->log.fed && sub->channel->history && is_trimmed(&st->gap) &&
-           sub->channel->ns->force_recovery_mode == 0 && f->refill != NULL;
 }
 
 static void answer(struct sub *sub, const struct sub_resume *r, struct sub_start *st)
@@ -381,12 +411,11 @@ static void start(struct sub *sub, const struct sub_resume *r, bool current)
         st.err = await_barrier(sub, r);
         if (st.err == DUN_OK) return;
     }
-    if (st.err == DUN_OK && can_refill(sub, &st)) {
-        sub_unpark(sub);
-        dun_err e = await_refill(sub, r, &st.gap);
-        if (e == DUN_OK) return;
-        if (e == DUN_E_FULL) st.gap.reason = HUB_GAP_OVER_LIMIT;
+    if (st.err == DUN_E_GONE) {
+        st.err = await_backfill(sub, r, &st.gap);
+        if (st.err == DUN_OK) return;
     }
+    if (st.err != DUN_OK) sub_end_backfill(sub);
     answer(sub, r, &st);
 }
 
@@ -399,77 +428,19 @@ static void on_barrier(struct barrier_waiter *w, bool current)
     start(p.sub, &r, current && hub_log_confirmed(p.sub->owner->hub, channel, p.question));
 }
 
-/* ---- old messages from the source ---- */
-
-/* The cursor begins at the client's position, with @msgs before those of hold_log(). */
-static void begin_with(struct sub *sub, uint64_t seq, struct store_msg *const *msgs, uint32_t count,
-                       struct sub_start *st)
+void hub_refilled(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
+                  struct store_msg *const *msgs, uint32_t count)
 {
-    size_t each = sizeof(struct store_msg *);
-    struct sub_old *old =
-        dun_realloc(sub->extra->old, sizeof *old + (sub->extra->old->count + count) * each);
-    memmove(old->msgs + count, old->msgs, old->count * each);
-    old->count += count;
-    for (uint32_t i = 0; i < count; i++)
-        old->msgs[i] = store_msg_ref(msgs[i]);
-    st->from = seq;
-    uint32_t skipped = skip_first(sub, old->msgs, old->count, st);
-    while (old->at < skipped)
-        store_msg_unref(old->msgs[old->at++]);
-    sub_extra(sub)->old = old;
-    sub->seq = st->from;
-    sub->behind = true;
-    hub_lag(sub->owner);
-}
-
-/* The source gave @msgs, all that lie between the client's position @r and the log. */
-static void join_old(struct sub *sub, const struct sub_resume *r, struct store_msg *const *msgs,
-                     uint32_t count, struct sub_start *st)
-{
-    bool any = count + sub->extra->old->count > 0;
-    struct sub_resume joint = *r; /* the log has to reach back to where they end */
-    joint.seq = sub->extra->old->before - 1;
-    joint.wants_messages = r->wants_messages && !any;
-    st->err = place(sub, &joint, true, st);
-    if (st->err == DUN_OK && st->recovered && any) {
-        begin_with(sub, r->seq, msgs, count, st);
+    const struct backfill *b = backfill_reply(h, id, e, reached, msgs, count);
+    if (b == NULL || b->sub->owner->phase != SESSION_OPEN) return; /* the client has gone */
+    struct sub *sub = b->sub;
+    if (sub->extra->parked == NULL) {
+        hub_lag(sub->owner);
         return;
     }
-    sub_old_free(sub);
-    if (st->recovered && st->from == joint.seq) st->from = r->seq;
-    if (is_trimmed(&st->gap)) st->gap.from = r->seq + 1;
-}
-
-/* The source gave no messages, because of @e. */
-static void miss_old(struct sub *sub, const struct sub_resume *r, dun_err e, struct sub_start *st)
-{
-    sub_old_free(sub);
-    st->err = place(sub, r, true, st);
-    if (st->err != DUN_OK || !is_trimmed(&st->gap)) return;
-    st->gap.reason = e == DUN_E_FULL ? HUB_GAP_OVER_LIMIT : HUB_GAP_EXPIRED;
-    if (e == DUN_E_UNREADY) st->err = DUN_E_IO; /* it did not answer, so it may still have them */
-}
-
-static const struct sub_parked *find_refill(const struct hub *h, uint64_t id)
-{
-    DUN_LIST_EACH (p, &h->refills, const struct sub_parked, in_refills)
-        if (p->refill == id) return p;
-    return NULL;
-}
-
-void hub_refilled(struct hub *h, uint64_t id, dun_err e, struct store_msg *const *msgs,
-                  uint32_t count)
-{
-    const struct sub_parked *found = find_refill(h, id);
-    if (found == NULL) return; /* the client has gone */
-    const struct sub_parked p = *found;
+    const struct sub_parked p = *sub->extra->parked; /* start() frees it */
     struct sub_resume r = position_of(&p);
-    struct sub_start st = {0};
-    if (e == DUN_OK)
-        join_old(p.sub, &r, msgs, count, &st);
-    else
-        miss_old(p.sub, &r, e, &st);
-    answer(p.sub, &r, &st);
+    start(sub, &r, true);
 }
 
 void sub_start(struct sub *sub, const struct sub_resume *r)

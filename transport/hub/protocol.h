@@ -74,6 +74,9 @@ struct protocol {
     void (*started)(struct session *s, struct sub *sub, const struct sub_start *st);
     /* Messages after the cursor are lost: tell the client, and end the subscription. */
     void (*lost)(struct session *s, struct sub *sub, const struct sub_gap *gap);
+    /* Ends the subscription so that the client resumes it, and learns another epoch. NULL: each
+     * message names its epoch. */
+    void (*restart)(struct session *s, struct sub *sub);
     /* Who the client is; @out may borrow from the session and from @id. NULL: its clients have no
      * identity, so presence does not list them. */
     void (*identify)(const struct session *s, char id[HUB_CLIENT_ID_MAX], struct hub_client *out);

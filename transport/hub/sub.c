@@ -11,7 +11,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/feed_rules.h"
 #include "transport/codec/filter.h"
+#include "transport/hub/backfill.h"
 #include "transport/hub/log.h"
 #include "transport/hub/place.h"
 
@@ -114,7 +116,7 @@ void sub_destroy(struct sub *sub)
     s->hub->sub_count--;
     hub_release(s->hub, sub->channel);
     sub_unpark(sub);
-    sub_old_free(sub);
+    sub_end_backfill(sub);
     dun_blob_unref(sub->extra->filter);
     dun_blob_unref(sub->extra->chan_info);
     dun_blob_unref(sub->extra->data);
@@ -228,6 +230,13 @@ static bool tracked(const struct sub *sub)
     return sub_gets_gaps(sub) || sub->numbered;
 }
 
+/* The client does not get the message at @seq. */
+static void skip_to(struct sub *sub, uint64_t seq)
+{
+    sub->seq = seq;
+    sub->based = false;
+}
+
 static void too_slow(struct session *s)
 {
     if (s->phase != SESSION_OPEN) return;
@@ -238,6 +247,7 @@ static void too_slow(struct session *s)
 void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
+    if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
     if (sub->behind || (m->epoch == sub->epoch && m->seq <= sub->seq)) return;
     if (!tracked(sub)) {
         if (hub_log_is_hole(m) || s->quiet) return;
@@ -258,15 +268,30 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
         send_live(sub, m, encoded);
         return;
     }
+    /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
+    if (sub->channel->log.fed && m->epoch == sub->epoch && adjoins) skip_to(sub, m->seq - 1);
     sub->behind = true;
     hub_lag(s);
 }
 
-/* The client does not get the message at @seq. */
-static void skip_to(struct sub *sub, uint64_t seq)
+bool sub_advance_idle(struct session *s)
 {
-    sub->seq = seq;
-    sub->based = false;
+    const struct hub *h = s->hub;
+    bool any = false;
+    for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
+        const struct hub_channel *c = sub->channel;
+        struct dun_slice name = hub_channel_name(c);
+        if (!c->log.fed || !sub->numbered || !sub->started) continue;
+        any = true;
+        if (sub->behind) continue;
+        h->ops.log_lock(h->ops.ctx, c->log.group);
+        struct store_position pos = hub_log_position_in(h, &c->log, name, sub->epoch, NULL);
+        bool idle =
+            hub_log_is_idle(&c->log, name, sub->seq, &pos) || DUN_MUTATE(MUTATION_IDLE_SKIPS);
+        h->ops.log_unlock(h->ops.ctx, c->log.group);
+        if (idle && pos.epoch == sub->epoch && pos.seq > sub->seq) skip_to(sub, pos.seq);
+    }
+    return any;
 }
 
 static void tell_lost(struct sub *sub, const struct sub_gap *gap)
@@ -276,10 +301,11 @@ static void tell_lost(struct sub *sub, const struct sub_gap *gap)
     s->proto->lost(s, sub, gap);
 }
 
-/* The log no longer holds the message after the cursor. */
-static void lose(struct sub *sub, const struct store_position *pos)
+/* The message after the cursor cannot be had. In another epoch, the cursor goes on at @end. */
+static void lose(struct sub *sub, const struct store_position *pos, uint64_t end)
 {
     struct session *s = sub->owner;
+    sub_end_backfill(sub);
     bool moved = pos->epoch != sub->epoch || sub_missed_move(sub, sub->seq, pos);
     if (!sub_gets_gaps(sub)) {
         if (!moved) {
@@ -287,13 +313,13 @@ static void lose(struct sub *sub, const struct store_position *pos)
             return;
         }
         sub->epoch = pos->epoch; /* nothing was promised across epochs */
-        skip_to(sub, pos->seq);
+        skip_to(sub, end);
         sub->behind = false;
         return;
     }
     struct sub_gap gap = {pos->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, sub->seq + 1,
                           pos->first_seq - 1, pos->epoch};
-    if (moved) gap = (struct sub_gap){HUB_GAP_EPOCH_CHANGED, 1, pos->seq, pos->epoch};
+    if (moved) gap = (struct sub_gap){HUB_GAP_EPOCH_CHANGED, 1, end, pos->epoch};
     tell_lost(sub, &gap);
 }
 
@@ -330,71 +356,106 @@ static uint32_t catch_up_by(struct sub *sub, const struct store_msg *m, uint64_t
     return spent;
 }
 
-/* Sends what was read from the source once more. Returns the work done. This may end the
- * subscription. */
-static uint32_t send_old(struct sub *sub, uint32_t max)
+/* ---- behind the log of a feed ---- */
+
+/* In cache mode, a later message makes up for this one. */
+static bool is_superseded(const struct sub *sub, const struct backfill *b)
+{
+    return sub_needs_only_newest(sub) && b->at + 1 < b->count &&
+           !hub_log_is_hole(b->msgs[b->at + 1]);
+}
+
+/* Sends what the backfill holds. Returns the work done. This may end the subscription. */
+static uint32_t send_backfill(struct sub *sub, uint32_t max)
 {
     struct session *s = sub->owner;
-    struct sub_old *old = sub->extra->old;
+    struct backfill *b = sub->extra->backfill;
     uint32_t spent = 1;
-    while (old->at < old->count && spent <= max &&
-           s->out_bytes < session_out_room(s, OUT_SOFT_MAX)) {
-        struct store_msg *m = old->msgs[old->at];
+    while (b->at < b->count && spent <= max && s->out_bytes < session_out_room(s, OUT_SOFT_MAX)) {
+        struct store_msg *m = b->msgs[b->at];
         if (hub_log_is_hole(m)) {
-            old->at++;
+            store_msg_ref(m);
+            backfill_pop(s->hub, b);
             step_over(sub, m);
             store_msg_unref(m);
             return spent;
         }
-        uint32_t more = catch_up_by(sub, m, sub->epoch);
+        uint32_t more = 1;
+        if (is_superseded(sub, b))
+            skip_to(sub, m->seq);
+        else
+            more = catch_up_by(sub, m, sub->epoch);
         if (more == 0) {
             unsuited(s);
             return spent;
         }
         spent += more;
-        store_msg_unref(old->msgs[old->at++]);
+        backfill_pop(s->hub, b);
     }
-    if (old->at < old->count) return spent;
-    skip_to(sub, old->before - 1);
-    sub_old_free(sub);
+    if (b->at < b->count) return spent;
+    if (sub->seq < b->to) skip_to(sub, b->to);
+    sub_end_backfill(sub);
     return spent;
 }
 
-uint32_t sub_catch_up(struct sub *sub, uint32_t max)
+/* The next message is not in the log, but the source may have it. Returns as send_backfill(). */
+static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
+{
+    struct hub *h = sub->owner->hub;
+    if (sub->extra->backfill == NULL) sub_extra(sub)->backfill = backfill_create(h, sub);
+    struct backfill *b = sub->extra->backfill;
+    if (backfill_covers(b, sub->seq)) return send_backfill(sub, max);
+    if (b->gone > sub->seq) {
+        lose(sub, &(struct store_position){.epoch = sub->epoch, .first_seq = b->gone + 1}, 0);
+        return 1;
+    }
+    dun_err e = backfill_ask(h, b, sub->channel, sub->epoch, sub->seq);
+    (void)e; /* the next tick tries again */
+    return 1;
+}
+
+/* The channel's first message has come in another log than was guessed; nothing is lost. This may
+ * end the subscription. */
+static void follow_stray(struct sub *sub, const struct store_position *pos)
 {
     struct session *s = sub->owner;
-    struct hub *h = s->hub;
-    struct hub_channel *c = sub->channel;
-    struct store_msg *msgs[HUB_PUMP_MAX];
-    uint32_t count = 0, spent = 1;
-    dun_err e = DUN_OK;
-    if (sub->extra->old != NULL) return send_old(sub, max);
-    if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
-    h->ops.log_lock(h->ops.ctx, c->log.group);
-    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), NULL);
-    bool readable = h->ops.readable(h->ops.ctx);
-    if (pos.epoch == sub->epoch && sub->seq + 1 < pos.moved_seq && sub_needs_only_newest(sub))
-        skip_to(sub, pos.moved_seq - 1);
-    if (sub->seq + 1 < pos.first_seq || sub_missed_move(sub, sub->seq, &pos)) e = DUN_E_GONE;
-    if (readable && e == DUN_OK && pos.epoch == sub->epoch && pos.seq > sub->seq)
-        e = hub_log_read(&c->log, hub_channel_name(c), pos.epoch, sub->seq, msgs, max, &count);
-    h->ops.log_unlock(h->ops.ctx, c->log.group);
-    if (!readable) {
-        sub->behind = false; /* the peer starts again, and sends the client away */
-        return spent;
+    sub_end_backfill(sub);
+    if (sub->recoverable && s->proto->restart != NULL) {
+        s->proto->restart(s, sub);
+        return;
     }
-    if (pos.epoch != sub->epoch || e != DUN_OK) {
-        lose(sub, &pos);
-        return spent;
-    }
-    if (count == 0 && sub->seq < pos.seq) skip_to(sub, pos.seq); /* a feed was read further */
-    uint32_t hole = hub_log_first_hole(msgs, count), i = 0, more = 1;
+    sub->epoch = pos->epoch;
+    skip_to(sub, pos->stray_seq - 1);
+}
+
+/* In cache mode, a feed's cursor needs nothing from before a move, or before a message that the log
+ * has. Under the lock. */
+static void skip_superseded(struct sub *sub, const struct store_position *pos)
+{
+    const struct hub_channel *c = sub->channel;
+    uint64_t seq = pos->moved_seq > 0 ? pos->moved_seq - 1 : 0, floor = pos->first_seq - 1;
+    if (!c->log.fed || pos->epoch != sub->epoch || !sub_needs_only_newest(sub)) return;
+    if (floor > seq && !hub_log_is_idle(&c->log, hub_channel_name(c), floor, pos)) seq = floor;
+    if (seq <= sub->seq) return;
+    sub_end_backfill(sub);
+    skip_to(sub, seq);
+}
+
+/* ---- catching up ---- */
+
+/* Sends @msgs, which the log has after the cursor; @pos is its position. Returns the work done.
+ * This may end the subscription. */
+static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
+                            struct store_msg *const *msgs, uint32_t count)
+{
+    struct session *s = sub->owner;
+    uint32_t hole = hub_log_first_hole(msgs, count), i = 0, more = 1, spent = 1;
+    if (count == 0 && sub->seq < pos->seq) skip_to(sub, pos->seq); /* a feed was read further */
     for (; i < hole && more > 0 && s->out_bytes < session_out_room(s, OUT_SOFT_MAX); i++) {
-        more = catch_up_by(sub, msgs[i], pos.epoch);
+        more = catch_up_by(sub, msgs[i], pos->epoch);
         spent += more;
     }
-    sub->behind = sub->seq < pos.seq;
-    /* Both may end the subscription. */
+    sub->behind = sub->seq < pos->seq;
     if (more == 0) {
         unsuited(s);
     } else if (i == hole && hole < count) {
@@ -403,4 +464,38 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     for (uint32_t k = 0; k < count; k++)
         store_msg_unref(msgs[k]);
     return spent;
+}
+
+uint32_t sub_catch_up(struct sub *sub, uint32_t max)
+{
+    struct hub *h = sub->owner->hub;
+    struct hub_channel *c = sub->channel;
+    struct dun_slice name = hub_channel_name(c);
+    struct store_msg *msgs[HUB_PUMP_MAX];
+    struct hub_feed source;
+    uint32_t count = 0;
+    if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
+    h->ops.log_lock(h->ops.ctx, c->log.group);
+    struct store_position pos = hub_log_position_in(h, &c->log, name, sub->epoch, &source);
+    bool readable = h->ops.readable(h->ops.ctx);
+    skip_superseded(sub, &pos);
+    bool moved = pos.epoch != sub->epoch || sub_missed_move(sub, sub->seq, &pos);
+    dun_err e = sub->seq + 1 < pos.first_seq ? DUN_E_GONE : DUN_OK;
+    if (readable && e == DUN_OK && !moved && pos.seq > sub->seq)
+        e = hub_log_read(&c->log, name, pos.epoch, sub->seq, msgs, max, &count);
+    h->ops.log_unlock(h->ops.ctx, c->log.group);
+    if (!readable) {
+        sub->behind = false; /* the peer starts again, and sends the client away */
+    } else if (!moved && e == DUN_OK) {
+        sub_end_backfill(sub);
+        return send_logged(sub, &pos, msgs, count);
+    } else if (!moved && hub_log_can_backfill(h, &source) &&
+               !DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) {
+        return catch_up_from_source(sub, max);
+    } else if (hub_log_guessed_wrong(h, name, sub->epoch, sub->seq, &pos)) {
+        follow_stray(sub, &pos);
+    } else {
+        lose(sub, &pos, hub_log_end(&pos, &source));
+    }
+    return 1;
 }

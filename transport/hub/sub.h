@@ -38,17 +38,17 @@ struct sub_options {
 };
 
 struct sub_parked;
-struct sub_old;
+struct backfill;
 
 /* The state that a plain subscription does not need. It is allocated while any of it is set. */
 struct sub_extra {
     uint64_t expires_s;                  /* wall clock; 0 = never */
     const struct hub_encoding *encoding; /* of its messages; NULL: that of the session */
     struct sub_parked *parked;           /* sub_start() has not answered yet */
-    struct sub_old *old;     /* what the cursor gets before it goes on in the log; NULL: nothing */
-    struct dun_blob *filter; /* of messages, see filter.h; NULL: it gets all */
-    struct dun_blob *chan_info; /* JSON of its token; NULL = none */
-    struct dun_blob *data;      /* JSON for the answer to its subscribe; likewise */
+    struct backfill *backfill;           /* what the cursor gets before it goes on in the log */
+    struct dun_blob *filter;             /* of messages, see filter.h; NULL: it gets all */
+    struct dun_blob *chan_info;          /* JSON of its token; NULL = none */
+    struct dun_blob *data;               /* JSON for the answer to its subscribe; likewise */
 };
 
 struct sub {
@@ -151,6 +151,9 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m, struct hub_enco
 bool sub_needs_only_newest(const struct sub *sub);
 /* Did the channel have messages in another partition after @seq, which the subscriber needs? */
 bool sub_missed_move(const struct sub *sub, uint64_t seq, const struct store_position *pos);
+/* Moves the cursors of @s that have all messages of a feed's channel to where the feed was read.
+ * false: it has no cursor in a feed whose position a client could be told. */
+bool sub_advance_idle(struct session *s);
 /* A message that may be the cursor's next. */
 void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded);
 /* Reads up to @max messages from the log, or until it is caught up or the client has enough to

@@ -12,7 +12,8 @@
 
 struct cover {
     uint64_t from, position;
-    uint64_t end; /* of the partition when reading began */
+    uint64_t end;         /* of the partition when reading began */
+    uint64_t backlog_end; /* of the partition, while the reader is far behind it; else 0 */
 };
 
 static inline void cover_begin(struct cover *c, uint64_t start, uint64_t end)
@@ -25,6 +26,12 @@ void cover_reach(struct cover *c, uint64_t position);
 
 /* The records below @low were deleted before they were read. */
 void cover_skip(struct cover *c, uint64_t low);
+
+/* Records below this offset are not new, though they may be yet to be read. */
+static inline uint64_t cover_end(const struct cover *c)
+{
+    return c->backlog_end > c->end ? c->backlog_end : c->end;
+}
 
 /* Has all been read that was there at the beginning? */
 static inline bool cover_filled(const struct cover *c)

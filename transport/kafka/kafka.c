@@ -72,11 +72,19 @@ static uint64_t epoch_of_record(void *ctx, const char *topic, int32_t partition)
     return topics_epoch(&k->topics, topic, partition);
 }
 
+static uint64_t position_of_reader(void *ctx, const char *topic, int32_t partition)
+{
+    struct kafka *k = ctx;
+    return topics_position(&k->topics, topic, partition);
+}
+
 static dun_err create_producer(struct kafka *k, const struct dun_log *log, char *why, size_t size)
 {
     k->producer = producer_create(&k->options, &k->ops, log, why, size);
     if (k->producer == NULL) return DUN_E_CONFIG;
     producer_set_epochs(k->producer, epoch_of_record, k);
+    producer_set_positions(k->producer, position_of_reader);
+    if (k->reader != NULL) reader_set_producer(k->reader, k->producer);
     return DUN_OK;
 }
 
@@ -158,11 +166,9 @@ uint64_t kafka_confirm(struct kafka *k)
     return atomic_fetch_add(&k->topics.questions, 1) + 1;
 }
 
-dun_err kafka_refill(struct kafka *k, uint64_t cookie, struct dun_slice channel, uint64_t epoch,
-                     uint64_t after, uint64_t before)
+dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q)
 {
-    if (k->refill == NULL) return DUN_E_UNKNOWN;
-    return refill_ask(k->refill, cookie, channel, epoch, after, before);
+    return k->refill == NULL ? DUN_E_UNKNOWN : refill_ask(k->refill, q);
 }
 
 dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel,

@@ -80,11 +80,11 @@ struct kafka_ops {
     /* Epochs have changed, or records expired unread: every subscriber compares its position. */
     void (*resync)(void *ctx);
     void (*replied)(void *ctx, const struct kafka_reply *r);
-    /* The answer to kafka_refill(). @msgs are borrowed, in order, the first with prev_seq 0.
-     * Errors: DUN_E_GONE Kafka no longer has all of them; DUN_E_FULL a limit was reached;
-     * DUN_E_UNREADY Kafka did not answer. */
-    void (*refilled)(void *ctx, uint64_t cookie, dun_err e, struct store_msg *const *msgs,
-                     uint32_t count);
+    /* The answer to kafka_refill(): all messages with after < seq <= @reached, borrowed and in
+     * order. Errors: DUN_E_GONE Kafka has deleted the records up to @reached; DUN_E_UNREADY it
+     * could not be read in time, so ask again. */
+    void (*refilled)(void *ctx, uint64_t cookie, dun_err e, uint64_t reached,
+                     struct store_msg *const *msgs, uint32_t count);
     /* The stream generation of a topic, which all peers agree on; 0 before the first raise. Errors:
      * DUN_E_UNREADY this peer's log is not current. */
     dun_err (*generation)(void *ctx, struct dun_slice topic, uint64_t *out);
@@ -114,7 +114,9 @@ struct kafka_place {
     uint64_t epoch;          /* 0: not known yet */
     uint64_t past_epoch;     /* the one before, if this peer knew it; else 0 */
     uint64_t from, position; /* every record with from < offset + 1 <= position has been read */
+    uint64_t end;            /* the partition is known to have records up to this seq */
     uint64_t confirmed;      /* see kafka_confirm() */
+    bool unsure;             /* old records that are yet to be read may name another partition */
     bool positions;          /* false: several partitions mix in this channel */
 };
 /* false: no rule of this configuration makes such a channel. @epoch: of the channel's last message
@@ -127,15 +129,20 @@ bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struc
 uint64_t kafka_confirm(struct kafka *k);
 
 enum {
-    KAFKA_REFILLS_MAX = 4, /* at a time */
-    KAFKA_REFILL_RECORDS_MAX = 10000,
-    KAFKA_REFILL_MS = 3500 /* clients wait for the answer for 5 s */
+    KAFKA_REFILLS_MAX = 1 << 16, /* that wait */
+    KAFKA_REFILL_MS = 3500       /* clients wait for the answer for 5 s */
 };
-/* Reads old messages of @channel from Kafka once more, those with after < seq < before, for a
- * client whose position is older than the feeds' store. Errors, without an answer then: DUN_E_FULL
- * too many at once; DUN_E_STALE the epoch is another one; DUN_E_UNKNOWN no such channel. */
-dun_err kafka_refill(struct kafka *k, uint64_t cookie, struct dun_slice channel, uint64_t epoch,
-                     uint64_t after, uint64_t before) DUN_MUST_USE;
+/* One step of a backfill: messages of @channel with after < seq <= last, from the oldest on. */
+struct kafka_refill {
+    uint64_t cookie;
+    struct dun_slice channel;
+    uint64_t epoch, after, last;
+    size_t bytes_max; /* the step ends with the message that exceeds this */
+};
+/* Reads old messages from Kafka once more, for a client that the feeds' store has left behind.
+ * Errors, without an answer then: DUN_E_FULL too many wait; DUN_E_STALE the epoch is another one;
+ * DUN_E_UNKNOWN no such channel. */
+dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q) DUN_MUST_USE;
 
 /* Sends a record to the topic of @channel's namespace. All is copied.
  * @key   idempotency key of the publish; empty: none
@@ -191,7 +198,7 @@ struct kafka_status {
     uint64_t out_sent, out_failed, out_unknown;
     struct store_stats store;       /* the feeds' */
     uint64_t store_max;             /* bytes */
-    uint64_t refills, refills_over; /* old records read again for a client; refused by a limit */
+    uint64_t refills, refills_over; /* steps of backfills; those that were put off */
     char why[512];                  /* what is wrong now, and what to do; empty: nothing */
     bool topics_known;              /* false: Kafka has yet to say which there are */
     uint32_t topic_count;

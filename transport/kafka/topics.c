@@ -179,6 +179,15 @@ bool topics_has_epoch(const void *topic, uint64_t epoch)
     return partition_with(topic, epoch) != TOPICS_NONE;
 }
 
+/* May the history that is yet to be read put a key elsewhere than the partitioner does? */
+static bool is_unsure(const struct topic *topic)
+{
+    if (topic->partition_count == 1 || (topic->records > 0 && !topic->has_strays)) return false;
+    for (uint32_t i = 0; i < topic->partition_count; i++)
+        if (!cover_filled(&topic->partitions[i].cover)) return true;
+    return false;
+}
+
 bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                  struct kafka_place *out)
 {
@@ -199,6 +208,8 @@ bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                                         .past_epoch = at->past_epoch,
                                         .from = at->cover.from,
                                         .position = at->cover.position,
+                                        .end = cover_end(&at->cover),
+                                        .unsure = is_unsure(topic),
                                         .positions = true};
         }
         out->confirmed = topic->confirmed;
@@ -257,6 +268,17 @@ uint64_t topics_epoch(struct topics *t, const char *topic, int32_t partition)
         epoch = found->partitions[partition].epoch;
     pthread_rwlock_unlock(&t->lock);
     return epoch;
+}
+
+uint64_t topics_position(struct topics *t, const char *topic, int32_t partition)
+{
+    uint64_t position = 0;
+    pthread_rwlock_rdlock(&t->lock);
+    const struct topic *found = get(t, dun_slice_str(topic));
+    if (found != NULL && partition >= 0 && (uint32_t)partition < found->partition_count)
+        position = found->partitions[partition].cover.position;
+    pthread_rwlock_unlock(&t->lock);
+    return position;
 }
 
 static void status_of(const struct topic *t, struct kafka_topic_status *s)

@@ -39,6 +39,7 @@ struct partition {
     /* The reader's own. */
     struct dun_slist_node moved; /* in the list of those that the present batch has moved */
     uint64_t reached;            /* by the present batch; 0: it is not in that list */
+    uint64_t backlog_end;        /* for the cover, by the present batch */
     uint64_t read_to;            /* the next offset; below cover.from while only keys are read */
     rd_kafka_message_t *last;    /* record of the present batch; NULL: none */
     bool fails;                  /* nothing good has come since its last fault */
@@ -57,7 +58,8 @@ struct topic {
     uint64_t generation;
     uint64_t plan; /* number of the last one that the reader has followed */
     bool read; /* false: the log has proved to be another one, and is not read until peers agree */
-    uint64_t confirmed; /* see kafka_confirm() */
+    uint64_t confirmed;     /* see kafka_confirm() */
+    atomic_bool has_strays; /* a key's first record was not where the partitioner puts it */
     /* Of channels in which partitions mix. */
     uint64_t mixed_epoch, mixed_seq;
     uint64_t records, bytes, dropped[KAFKA_DROPS], epoch_changes, lag;
@@ -130,6 +132,9 @@ uint32_t topics_target(struct topics *t, struct dun_slice channel, uint8_t room[
 
 /* Of a partition that is being read; else 0. */
 uint64_t topics_epoch(struct topics *t, const char *topic, int32_t partition);
+
+/* The seq up to which such a partition has been read; else 0. */
+uint64_t topics_position(struct topics *t, const char *topic, int32_t partition);
 
 void topics_status(struct topics *t, struct kafka_status *out);
 

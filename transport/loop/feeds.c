@@ -49,13 +49,13 @@ void loop_replied(struct loop *l, const struct node_reply *r)
     if (inbox_force(worker_inbox(l->workers[w]), item) != DUN_OK) dun_free(list);
 }
 
-void loop_refilled(struct loop *l, uint64_t id, dun_err e, struct store_msg *const *msgs,
-                   uint32_t count)
+void loop_refilled(struct loop *l, uint64_t id, dun_err e, uint64_t reached,
+                   struct store_msg *const *msgs, uint32_t count)
 {
     uint32_t w = (uint32_t)(id >> 56);
     DUN_ASSERT(w < l->config.workers);
     struct loop_refilled *r = dun_malloc(sizeof *r + count * sizeof(struct store_msg *));
-    *r = (struct loop_refilled){.id = id, .err = e, .count = count};
+    *r = (struct loop_refilled){.id = id, .err = e, .reached = reached, .count = count};
     for (uint32_t i = 0; i < count; i++)
         r->msgs[i] = store_msg_ref(msgs[i]);
     struct inbox_item item = {.type = WORKER_REFILLED, .ptr = r};

@@ -342,7 +342,9 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_FAIL_PENDING: hub_fail_pending(&w->hub, (dun_err)(-(int)item->arg)); return;
     case WORKER_HEARD: hub_heard(&w->hub, m->name, dun_slice(m->bytes, m->len)); return;
     case WORKER_SETTINGS: on_settings(w, item->ptr); return;
-    case WORKER_REFILLED: hub_refilled(&w->hub, r->id, r->err, r->msgs, r->count); return;
+    case WORKER_REFILLED:
+        hub_refilled(&w->hub, r->id, r->err, r->reached, r->msgs, r->count);
+        return;
     case WORKER_DRAIN: begin_drain(w); return;
     case WORKER_STOP: end(w); return;
     }

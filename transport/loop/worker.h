@@ -43,7 +43,7 @@ struct loop_replies {
 
 /* The answer to hub_feeds.refill. */
 struct loop_refilled {
-    uint64_t id;
+    uint64_t id, reached;
     dun_err err;
     uint32_t count;
     struct store_msg *msgs[]; /* one reference each */

@@ -9,6 +9,7 @@
 #include "transport/kafka/consume/seen.h"
 #include "transport/kafka/consume/spent.h"
 #include "transport/kafka/partitioner.h"
+#include "transport/kafka/produce/producer.h"
 
 #include <sodium.h>
 
@@ -45,9 +46,10 @@ struct reader {
     const struct kafka_ops *ops;
     const struct dun_log *log;
     rd_kafka_queue_t *queue;
-    struct seen *seen;   /* NULL: no rule needs it */
-    struct nudge *nudge; /* NULL: this librdkafka does not need it */
-    uint64_t read_bytes; /* by the present batch */
+    struct seen *seen;         /* NULL: no rule needs it */
+    struct nudge *nudge;       /* NULL: this librdkafka does not need it */
+    struct producer *producer; /* NULL: no rule sends */
+    uint64_t read_bytes;       /* by the present batch */
     pthread_t thread;
     atomic_bool ends;
 
@@ -101,6 +103,8 @@ static bool repeats(struct reader *r, const struct partition *p, const rd_kafka_
     bool repeated = record_publish_key(record, &key) &&
                     seen_add(r->seen, p->epoch, dun_slice(channel->text, channel->len), key,
                              (uint64_t)record->offset, time_ms, &first);
+    if (repeated && r->producer != NULL)
+        producer_repeated(r->producer, dun_slice(channel->text, channel->len), key, first + 1);
     if (had_room && seen_forgotten(r->seen) > 0)
         dun_log(r->log, DUN_LOG_WARN,
                 "kafka_keys_forgotten why=\"the idempotency keys of five minutes do not fit, so a "
@@ -149,6 +153,23 @@ static void check_partitioner(struct reader *r, struct topic *t, const struct pa
             t->name);
 }
 
+struct arrival {
+    struct topics *topics;
+    struct topic *topic;
+    const rd_kafka_message_t *record;
+};
+
+/* For store_source: would a subscriber have been given another partition for the channel? */
+static bool is_stray(void *ctx)
+{
+    const struct arrival *a = ctx;
+    const rd_kafka_message_t *record = a->record;
+    bool stray = partitioner_pick(a->topics->partitioner, dun_slice(record->key, record->key_len),
+                                  a->topic->partition_count) != (uint32_t)record->partition;
+    if (stray) a->topic->has_strays = true;
+    return stray;
+}
+
 static void take_record(struct reader *r, struct topic *t, struct partition *p,
                         const rd_kafka_message_t *record)
 {
@@ -182,7 +203,9 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
     bool mixed = t->partition_count > 1 && (record->key == NULL || !rule->by_key);
     uint32_t group = r->options->first_group +
                      store_group_of(dun_slice(channel.text, channel.len), KAFKA_FEED_GROUPS);
-    const struct store_source source = {topics_has_epoch, t};
+    struct arrival arrival = {r->topics, t, record};
+    bool keyed = !mixed && t->partition_count > 1;
+    const struct store_source source = {topics_has_epoch, t, keyed ? is_stray : NULL, &arrival};
     if (!place(t, p, record, mixed, m) || store_ingest(r->store, group, m, &source) != DUN_OK) {
         store_msg_unref(m); /* or it is read again, and known */
         return;
@@ -208,7 +231,8 @@ static void take_event(struct reader *r, struct topic *t, struct partition *p,
 {
     if (event->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
         if (p->fails) recover(r, t, p);
-        if ((uint64_t)event->offset > p->cover.position) move(r, p, (uint64_t)event->offset);
+        if ((uint64_t)event->offset > p->cover.position || p->cover.backlog_end != 0)
+            move(r, p, (uint64_t)event->offset);
         return;
     }
     enum partition_fault fault = PARTITION_FAILED;
@@ -243,11 +267,22 @@ static void take(struct reader *r, rd_kafka_message_t *record)
     }
 }
 
-/* Publishes how far the batch went. */
-static void commit(struct reader *r)
+/* Where the partition ended at the last fetch; 0: not known. */
+static uint64_t fetched_end(const struct reader *r, const struct partition *p)
+{
+    int64_t low, high;
+    rd_kafka_resp_err_t err = rd_kafka_get_watermark_offsets(r->client->rk, p->topic->name,
+                                                             p->last->partition, &low, &high);
+    return err == RD_KAFKA_RESP_ERR_NO_ERROR && high > 0 ? (uint64_t)high : 0;
+}
+
+/* Publishes how far the batch went. @full: more records wait. Only then does a partition's end
+ * count as a backlog, because it includes open transactions. */
+static void commit(struct reader *r, bool full)
 {
     if (dun_slist_empty(&r->moved)) return;
     DUN_SLIST_EACH (p, &r->moved, struct partition, moved) {
+        p->backlog_end = full && p->last != NULL ? fetched_end(r, p) : 0;
         if (p->last == NULL) continue;
         p->last_mark = mark_of(p->last);
         p->last = NULL;
@@ -257,6 +292,7 @@ static void commit(struct reader *r)
         struct partition *p = DUN_ITEM(dun_slist_pop(&r->moved), struct partition, moved);
         struct topic *t = p->topic;
         cover_reach(&p->cover, p->reached);
+        p->cover.backlog_end = p->backlog_end;
         p->read_to = p->reached;
         p->reached = 0;
         if (!p->mark.set) p->first_mark = p->last_mark;
@@ -294,7 +330,7 @@ static void read_batch(struct reader *r)
         more = read_part(r, READER_PART - count % READER_PART, 0);
         count += more;
     }
-    commit(r);
+    commit(r, more > 0);
     if (r->nudge != NULL) nudge_read(r->nudge, r->read_bytes);
     if (r->msg_count != 0) r->ops->deliver(r->ops->ctx, r->msgs, r->msg_count, r->msg_bytes);
     r->read_bytes = r->msg_bytes = r->msg_count = 0;
@@ -514,6 +550,11 @@ struct reader *reader_create(struct kafka_client *client, struct topics *topics,
         r->seen = seen_create(o->max_memory / READER_SEEN_SHARE, hash_key);
     }
     return r;
+}
+
+void reader_set_producer(struct reader *r, struct producer *p)
+{
+    r->producer = p;
 }
 
 void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t *partitions)

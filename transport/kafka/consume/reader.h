@@ -13,11 +13,14 @@
 #include "transport/kafka/topics.h"
 
 struct reader;
+struct producer;
 
 /* All are borrowed until reader_destroy(). */
 struct reader *reader_create(struct kafka_client *client, struct topics *topics,
                              struct store *store, const struct kafka_options *o,
                              const struct kafka_ops *ops, const struct dun_log *log);
+/* @p is told of the repeats that are dropped. Before reader_start(). */
+void reader_set_producer(struct reader *r, struct producer *p);
 void reader_start(struct reader *r);
 void reader_stop(struct reader *r);
 void reader_destroy(struct reader *r); /* not started, or stopped */

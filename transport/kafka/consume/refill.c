@@ -3,31 +3,33 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "base/list.h"
 #include "transport/kafka/consume/record.h"
+#include "transport/kafka/consume/scan.h"
 #include "transport/kafka/consume/seen.h"
+
+#include <sodium.h>
 
 enum {
     REFILL_BATCH = 256,
     REFILL_ASK_MS = 2000,
-    REFILL_WAIT_MS = 100,
-    REFILL_QUEUE_KB = 16 * 1024
+    REFILL_WAIT_MS = 10, /* for a record; a broker also holds a fetch this long at a log's end */
+    REFILL_RETRY_MS = 250,
+    REFILL_QUEUE_KB = 16 * 1024,
+    REFILL_FETCH_BYTES = 4 << 20,
+    REFILL_KEYS_BEFORE = 10000 /* records before a pass that are read for their idempotency keys */
 };
 
-struct job {
-    struct dun_list_node node;
-    bool reads; /* its records are coming; only one job of a partition at a time can have that */
-    uint64_t cookie;
+/* A partition, in one epoch, for which backfills wait. */
+struct lane {
+    struct dun_map_node node; /* its hash is the epoch */
+    struct dun_list_node in_turn;
     struct topics_source source;
-    uint64_t epoch, after, before, deadline_ms;
-    struct names_channel channel;
+    struct scan scan;
     rd_kafka_topic_t *handle;
-    struct seen *seen; /* NULL: the rule does not need it */
-    bool answered;     /* Kafka has sent a record, if only for its key */
-    uint32_t records;  /* from `after` on */
-    size_t bytes;
-    struct store_msg **msgs;
-    uint32_t count, cap;
+    struct seen *seen; /* of the present pass; NULL: the rule does not need it */
+    uint64_t low;      /* Kafka has deleted the records below */
+    uint64_t until_ms; /* the pass ends then; 0: it has yet to get a record */
+    uint64_t retry_ms; /* no pass begins before */
 };
 
 struct refill {
@@ -38,12 +40,14 @@ struct refill {
     pthread_mutex_t lock; /* guards what follows, up to `over` */
     pthread_cond_t wake;
     bool ends, connected;
-    struct dun_list asked; /* the thread has yet to take them over */
+    struct dun_list asked; /* jobs that the thread has yet to take over */
     uint32_t job_count;
     uint64_t total, over;
 
     /* The thread's own. */
-    struct dun_list jobs;
+    struct dun_map lanes;
+    struct dun_list waiting, reading; /* lanes; the first one that waits is read next */
+    uint32_t read_count;
     struct kafka_client client; /* anybody may read its numbers once `connected` is set */
     rd_kafka_queue_t *queue;
 };
@@ -53,21 +57,18 @@ static uint64_t now_ms(const struct refill *f)
     return f->ops->mono_ms(f->ops->ctx);
 }
 
-dun_err refill_ask(struct refill *f, uint64_t cookie, struct dun_slice channel, uint64_t epoch,
-                   uint64_t after, uint64_t before)
+dun_err refill_ask(struct refill *f, const struct kafka_refill *q)
 {
     struct topics_source source;
-    dun_err e = topics_source(f->topics, channel, epoch, &source);
+    dun_err e = topics_source(f->topics, q->channel, q->epoch, &source);
     if (e != DUN_OK) return e;
-    struct job *j = dun_calloc(1, sizeof *j);
-    *j = (struct job){.cookie = cookie,
-                      .source = source,
-                      .epoch = epoch,
-                      .after = after,
-                      .before = before,
-                      .deadline_ms = now_ms(f) + KAFKA_REFILL_MS,
-                      .channel.len = channel.len};
-    memcpy(j->channel.text, channel.data, channel.len);
+    struct scan_job *j = scan_job_create(q->channel);
+    j->cookie = q->cookie;
+    j->epoch = q->epoch;
+    j->after = q->after;
+    j->last = q->last;
+    j->bytes_max = q->bytes_max;
+    j->deadline_ms = now_ms(f) + KAFKA_REFILL_MS;
     pthread_mutex_lock(&f->lock);
     f->total++;
     bool room = f->job_count < KAFKA_REFILLS_MAX && !f->ends;
@@ -84,129 +85,207 @@ dun_err refill_ask(struct refill *f, uint64_t cookie, struct dun_slice channel, 
     return DUN_E_FULL;
 }
 
-/* ---- a job ---- */
-
-/* Answers @j, and frees it. */
-static void finish(struct refill *f, struct job *j, dun_err e)
+/* false: the log of the job's epoch was replaced, or is in doubt. */
+static bool find_source(struct refill *f, const struct scan_job *j, struct topics_source *out)
 {
-    dun_list_remove(&j->node);
-    if (j->reads) rd_kafka_consume_stop(j->handle, (int32_t)j->source.partition);
-    if (j->handle != NULL) rd_kafka_topic_destroy(j->handle);
-    if (j->seen != NULL) seen_destroy(j->seen);
-    /* What was read after the log was replaced is of another one. */
-    struct topics_source now;
-    if (e == DUN_OK && topics_source(f->topics, dun_slice(j->channel.text, j->channel.len),
-                                     j->epoch, &now) != DUN_OK)
-        e = DUN_E_GONE;
-    f->ops->refilled(f->ops->ctx, j->cookie, e, j->msgs, e == DUN_OK ? j->count : 0);
-    for (uint32_t i = 0; i < j->count; i++)
-        store_msg_unref(j->msgs[i]);
-    dun_free(j->msgs);
-    dun_free(j);
+    struct partition p;
+    return topics_source(f->topics, dun_slice(j->channel, j->channel_len), j->epoch, out) ==
+               DUN_OK &&
+           topics_look(f->topics, out->topic, out->partition, &p);
+}
+
+static void reply(void *ctx, const struct scan_job *j, dun_err e, uint64_t reached)
+{
+    struct refill *f = ctx;
+    struct topics_source source;
+    if (!find_source(f, j, &source)) e = DUN_E_UNREADY; /* what was read may be of another log */
     pthread_mutex_lock(&f->lock);
-    if (e == DUN_E_FULL) f->over++;
+    f->over += e == DUN_E_UNREADY;
     f->job_count--;
     pthread_mutex_unlock(&f->lock);
+    f->ops->refilled(f->ops->ctx, j->cookie, e, reached, j->msgs, e == DUN_OK ? j->count : 0);
 }
 
-static void keep(struct job *j, struct store_msg *m)
+/* ---- a pass ---- */
+
+static bool is_busy(const struct refill *f, const struct topics_source *s)
 {
-    if (j->count == j->cap) {
-        j->cap = j->cap == 0 ? 16 : 2 * j->cap;
-        j->msgs = dun_realloc(j->msgs, j->cap * sizeof(struct store_msg *));
+    DUN_LIST_EACH (l, &f->reading, const struct lane, in_turn)
+        if (l->source.topic == s->topic && l->source.partition == s->partition) return true;
+    return false;
+}
+
+/* Puts the lane at the end of the queue. */
+static void end_pass(struct refill *f, struct lane *l)
+{
+    scan_end(&l->scan);
+    if (l->handle != NULL) rd_kafka_consume_stop(l->handle, (int32_t)l->source.partition);
+    seen_destroy(l->seen);
+    l->seen = NULL;
+    dun_list_remove(&l->in_turn);
+    dun_list_append(&f->waiting, &l->in_turn);
+    f->read_count--;
+}
+
+static void fail_pass(struct refill *f, struct lane *l)
+{
+    end_pass(f, l);
+    l->retry_ms = now_ms(f) + REFILL_RETRY_MS;
+}
+
+static void begin_pass(struct refill *f, struct lane *l)
+{
+    const struct kafka_rule *rule = f->topics->rules[l->source.topic->rule].options;
+    uint64_t first = scan_begin(&l->scan);
+    dun_list_remove(&l->in_turn);
+    dun_list_append(&f->reading, &l->in_turn);
+    f->read_count++;
+    l->until_ms = 0;
+    if (rule->out) { /* a record may repeat one that the client already has */
+        l->seen = seen_create(2 * REFILL_KEYS_BEFORE * SEEN_BYTES_PER_KEY, l->scan.hash_key);
+        uint64_t kept = first > l->low ? first - l->low : 0;
+        first -= kept < REFILL_KEYS_BEFORE ? kept : REFILL_KEYS_BEFORE;
     }
-    m->epoch = j->epoch;
-    m->prev_seq = j->count == 0 ? 0 : j->msgs[j->count - 1]->seq;
-    j->bytes += store_msg_cost(m);
-    j->msgs[j->count++] = m;
+    if (l->handle == NULL)
+        l->handle = rd_kafka_topic_new(f->client.rk, l->source.topic->name, NULL);
+    if (l->handle == NULL || rd_kafka_consume_start_queue(l->handle, (int32_t)l->source.partition,
+                                                          (int64_t)first, f->queue) != 0)
+        fail_pass(f, l);
 }
 
-static bool repeats(struct job *j, const rd_kafka_message_t *record)
+/* Kafka has no record where the pass reads. Only its own word on the log's start proves a loss. */
+static void settle_range(struct refill *f, struct lane *l)
 {
-    struct dun_slice key;
-    uint64_t first;
-    return j->seen != NULL && record_publish_key(record, &key) &&
-           seen_add(j->seen, j->epoch, dun_slice(j->channel.text, j->channel.len), key,
-                    (uint64_t)record->offset, record_time_ms(record), &first);
-}
-
-static void take_record(struct refill *f, struct job *j, const rd_kafka_message_t *record)
-{
-    const struct topics_rule *rule = &f->topics->rules[j->source.topic->rule];
-    struct names_channel channel;
-    if (record_channel(rule, j->source.topic, record, &channel) != NAMES_OK ||
-        channel.len != j->channel.len || memcmp(channel.text, j->channel.text, channel.len) != 0 ||
-        repeats(j, record) || (uint64_t)record->offset < j->after)
+    int64_t low, high;
+    fail_pass(f, l);
+    if (rd_kafka_query_watermark_offsets(f->client.rk, l->source.topic->name,
+                                         (int32_t)l->source.partition, &low, &high,
+                                         REFILL_ASK_MS) != RD_KAFKA_RESP_ERR_NO_ERROR ||
+        low < 0)
         return;
+    if ((uint64_t)low > l->low) l->retry_ms = 0;
+    l->low = (uint64_t)low;
+    scan_deleted(&l->scan, l->low);
+}
+
+static void take_record(struct refill *f, struct lane *l, const rd_kafka_message_t *record)
+{
+    const struct topics_rule *rule = &f->topics->rules[l->source.topic->rule];
+    struct names_channel channel;
+    struct dun_slice key;
+    uint64_t offset = (uint64_t)record->offset, first;
+    if (record_channel(rule, l->source.topic, record, &channel) != NAMES_OK) return;
+    struct dun_slice name = dun_slice(channel.text, channel.len);
+    if (l->seen != NULL && record_publish_key(record, &key) &&
+        seen_add(l->seen, l->node.hash, name, key, offset, record_time_ms(record), &first))
+        return;
+    if (!scan_wants(&l->scan, name, offset)) return;
     enum kafka_drop dropped; /* the reader has counted it */
     struct store_msg *m = record_message(rule, record, &channel, &dropped);
     if (m == NULL) return;
+    m->epoch = l->node.hash;
     m->time_ms = record_time_ms(record);
-    keep(j, m);
+    scan_take(&l->scan, m);
+    store_msg_unref(m);
 }
 
-static void take(struct refill *f, struct job *j, const rd_kafka_message_t *record)
+static void take_event(struct refill *f, struct lane *l, const rd_kafka_message_t *record)
 {
-    /* Messages up to and including @last are asked for. */
-    uint64_t offset = (uint64_t)record->offset, last = j->before - 2;
-    if (record->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET ||
-        record->err == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
-        finish(f, j, DUN_E_GONE);
+    uint64_t offset = (uint64_t)record->offset;
+    if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        if (l->until_ms == 0 && offset >= l->scan.position)
+            l->until_ms = now_ms(f) + REFILL_PASS_MS;
+        take_record(f, l, record);
+        if (!scan_advance(&l->scan, offset + 1)) end_pass(f, l);
     } else if (record->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-        finish(f, j, offset > last ? DUN_OK : DUN_E_UNREADY);
-    } else if (record->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        finish(f, j, DUN_E_UNREADY);
+        bool stuck = l->until_ms == 0 && offset <= l->scan.position; /* a broker that lags */
+        scan_advance(&l->scan, offset);
+        (stuck ? fail_pass : end_pass)(f, l);
+    } else if (record->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET ||
+               record->err == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
+        settle_range(f, l);
     } else {
-        j->answered = true;
-        if (offset <= last) take_record(f, j, record);
-        if (offset >= last)
-            finish(f, j, DUN_OK);
-        else if (offset >= j->after &&
-                 (++j->records == KAFKA_REFILL_RECORDS_MAX || j->bytes > REFILL_BYTES_MAX))
-            finish(f, j, DUN_E_FULL);
+        fail_pass(f, l);
     }
 }
 
-static bool same_partition(const struct job *a, const struct job *b)
+/* NULL: its pass has ended. No pass begins within a batch, so a record is never of an earlier one. */
+static struct lane *lane_of(struct refill *f, const rd_kafka_message_t *record)
 {
-    return a->source.topic == b->source.topic && a->source.partition == b->source.partition;
+    DUN_LIST_EACH (l, &f->reading, struct lane, in_turn)
+        if ((int32_t)l->source.partition == record->partition && l->handle == record->rkt) return l;
+    return NULL;
 }
 
-/* Where to begin; -1: Kafka does not answer. A record may repeat one that the client already has,
- * so the keys of the records before its position are read too. */
-static int64_t first_offset(struct refill *f, const struct job *j)
+static void read_batch(struct refill *f)
 {
-    int64_t after = (int64_t)j->after, from = after - KAFKA_REFILL_RECORDS_MAX, low, high;
-    if (j->seen == NULL) return after;
-    if (rd_kafka_query_watermark_offsets(f->client.rk, j->source.topic->name,
-                                         (int32_t)j->source.partition, &low, &high,
-                                         REFILL_ASK_MS) != RD_KAFKA_RESP_ERR_NO_ERROR)
-        return -1;
-    if (from < low) from = low;
-    return from < after ? from : after;
+    rd_kafka_message_t *records[REFILL_BATCH];
+    ssize_t count = rd_kafka_consume_batch_queue(f->queue, REFILL_WAIT_MS, records, 1);
+    if (count <= 0) return;
+    ssize_t more = rd_kafka_consume_batch_queue(f->queue, 0, records + 1, REFILL_BATCH - 1);
+    if (more > 0) count += more;
+    for (ssize_t i = 0; i < count; i++) {
+        struct lane *l = lane_of(f, records[i]);
+        if (l != NULL) take_event(f, l, records[i]);
+        rd_kafka_message_destroy(records[i]);
+    }
 }
 
-static void begin(struct refill *f, struct job *j)
+/* ---- lanes ---- */
+
+static bool has_epoch(const struct dun_map_node *node, const void *epoch)
 {
-    if (j->before < j->after + 2) { /* there is nothing between */
-        finish(f, j, DUN_OK);
+    return node->hash == *(const uint64_t *)epoch;
+}
+
+static void queue_job(struct refill *f, struct scan_job *j)
+{
+    struct topics_source source;
+    struct partition p;
+    if (!find_source(f, j, &source)) {
+        reply(f, j, DUN_E_UNREADY, 0);
+        dun_free(j);
         return;
     }
-    DUN_LIST_EACH (other, &f->jobs, const struct job, node)
-        if (other->reads && same_partition(other, j)) return; /* after that one */
-    const struct kafka_rule *rule = f->topics->rules[j->source.topic->rule].options;
-    if (rule->in && rule->out && j->seen == NULL) {
-        static const uint8_t key[SEEN_HASH_KEY_SIZE]; /* for so few it does not matter */
-        j->seen = seen_create(2 * KAFKA_REFILL_RECORDS_MAX * SEEN_BYTES_PER_KEY, key);
+    struct lane *l =
+        DUN_ITEM(dun_map_find(&f->lanes, j->epoch, has_epoch, &j->epoch), struct lane, node);
+    if (l == NULL) {
+        l = dun_calloc(1, sizeof *l);
+        l->source = source;
+        l->scan = (struct scan){.reply = reply, .ctx = f};
+        randombytes_buf(l->scan.hash_key, sizeof l->scan.hash_key);
+        if (topics_look(f->topics, source.topic, source.partition, &p) && p.low > 0)
+            l->low = (uint64_t)p.low;
+        dun_map_insert(&f->lanes, &l->node, j->epoch);
+        dun_list_append(&f->waiting, &l->in_turn);
     }
-    if (j->handle == NULL)
-        j->handle = rd_kafka_topic_new(f->client.rk, j->source.topic->name, NULL);
-    int64_t from = first_offset(f, j);
-    if (j->handle != NULL && from >= 0 &&
-        rd_kafka_consume_start_queue(j->handle, (int32_t)j->source.partition, from, f->queue) == 0)
-        j->reads = true;
-    else
-        finish(f, j, DUN_E_UNREADY);
+    scan_add(&l->scan, j);
+}
+
+static void destroy_lane(struct refill *f, struct lane *l)
+{
+    scan_deinit(&l->scan);
+    if (l->handle != NULL) rd_kafka_topic_destroy(l->handle);
+    dun_map_remove(&f->lanes, &l->node);
+    dun_list_remove(&l->in_turn);
+    dun_free(l);
+}
+
+/* Ends the passes whose time is up, and begins others. */
+static void schedule(struct refill *f)
+{
+    uint64_t now = now_ms(f);
+    DUN_LIST_EACH_SAFE (l, &f->reading, struct lane, in_turn) {
+        scan_expire(&l->scan, now);
+        if (l->scan.channels.count == 0 || (l->until_ms != 0 && now >= l->until_ms)) end_pass(f, l);
+    }
+    DUN_LIST_EACH_SAFE (l, &f->waiting, struct lane, in_turn) {
+        scan_expire(&l->scan, now);
+        if (dun_list_empty(&l->scan.jobs))
+            destroy_lane(f, l);
+        else if (f->read_count < REFILL_READS_MAX && now >= l->retry_ms && !is_busy(f, &l->source))
+            begin_pass(f, l);
+    }
 }
 
 /* ---- the thread ---- */
@@ -218,6 +297,10 @@ static bool make_client(struct refill *f)
     rd_kafka_conf_t *conf = conf_create(f->options, why, sizeof why);
     if (conf == NULL) return false;
     conf_set_u64(conf, "queued.max.messages.kbytes", REFILL_QUEUE_KB);
+    conf_set_u64(conf, "fetch.max.bytes", REFILL_FETCH_BYTES);
+    conf_set_u64(conf, "fetch.wait.max.ms", REFILL_WAIT_MS);
+    if (rd_kafka_version() >= CONF_VERSION_QUEUE)
+        conf_set_u64(conf, "fetch.queue.backoff.ms", REFILL_WAIT_MS);
     conf_set(conf, "enable.partition.eof", "true");
     conf_set(conf, "auto.offset.reset", "error");
     /* Its log would only repeat the one of watch.c. */
@@ -230,59 +313,41 @@ static bool make_client(struct refill *f)
     return true;
 }
 
-static struct job *job_of(struct refill *f, const rd_kafka_message_t *record)
-{
-    DUN_LIST_EACH (j, &f->jobs, struct job, node)
-        if (j->reads && (int32_t)j->source.partition == record->partition && record->rkt != NULL &&
-            strcmp(rd_kafka_topic_name(record->rkt), j->source.topic->name) == 0)
-            return j;
-    return NULL;
-}
-
-static void read_batch(struct refill *f)
-{
-    rd_kafka_message_t *records[REFILL_BATCH];
-    ssize_t count = rd_kafka_consume_batch_queue(f->queue, REFILL_WAIT_MS, records, 1);
-    if (count <= 0) return;
-    ssize_t more = rd_kafka_consume_batch_queue(f->queue, 0, records + 1, REFILL_BATCH - 1);
-    if (more > 0) count += more;
-    for (ssize_t i = 0; i < count; i++) {
-        struct job *j = job_of(f, records[i]);
-        if (j != NULL) take(f, j, records[i]);
-        rd_kafka_message_destroy(records[i]);
-    }
-}
-
 /* Takes over what was asked for; waits if there is nothing to do. false: the thread is to end. */
 static bool take_jobs(struct refill *f)
 {
+    struct dun_list jobs = {0};
     pthread_mutex_lock(&f->lock);
-    while (dun_list_empty(&f->asked) && dun_list_empty(&f->jobs) && !f->ends)
+    while (dun_list_empty(&f->asked) && f->lanes.count == 0 && !f->ends)
         pthread_cond_wait(&f->wake, &f->lock);
-    dun_list_splice(&f->asked, &f->jobs); /* the new jobs go in front */
-    dun_list_splice(&f->jobs, &f->asked);
+    dun_list_splice(&jobs, &f->asked);
     bool ends = f->ends;
     pthread_mutex_unlock(&f->lock);
+    while (!dun_list_empty(&jobs))
+        queue_job(f, DUN_ITEM(dun_list_pop(&jobs), struct scan_job, node));
     return !ends;
+}
+
+static void give_up(struct refill *f)
+{
+    DUN_LIST_EACH_SAFE (l, &f->reading, struct lane, in_turn)
+        end_pass(f, l);
+    DUN_LIST_EACH_SAFE (l, &f->waiting, struct lane, in_turn)
+        destroy_lane(f, l);
 }
 
 static void *run(void *arg)
 {
     struct refill *f = arg;
     while (take_jobs(f)) {
-        bool can = make_client(f);
-        DUN_LIST_EACH_SAFE (j, &f->jobs, struct job, node) {
-            if (!can || now_ms(f) >= j->deadline_ms)
-                finish(f, j, j->answered ? DUN_E_FULL : DUN_E_UNREADY);
-            else if (!j->reads)
-                begin(f, j);
-        }
-        if (!can || dun_list_empty(&f->jobs)) continue;
+        if (!make_client(f)) give_up(f);
+        schedule(f);
+        if (f->lanes.count == 0) continue;
         kafka_client_poll(&f->client, 0);
         read_batch(f);
     }
-    DUN_LIST_EACH_SAFE (j, &f->jobs, struct job, node)
-        finish(f, j, DUN_E_UNREADY);
+    give_up(f);
+    dun_map_deinit(&f->lanes);
     return NULL;
 }
 

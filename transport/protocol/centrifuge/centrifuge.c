@@ -20,16 +20,22 @@ static void end_sub(struct session *s, struct sub *sub, enum cmd_unsub why)
     sub_destroy(sub);
 }
 
-/* The client subscribes again with its position, and that answer tells the gap. What the server
- * subscribed it to comes with a connect. */
-static void lost(struct session *s, struct sub *sub, const struct sub_gap *gap)
+/* The client subscribes again with its position. What the server subscribed it to comes with a
+ * connect. */
+static void restart(struct session *s, struct sub *sub)
 {
-    (void)gap;
     if ((sub->tag & CENTRIFUGE_BY_SERVER) != 0) {
         centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
     } else {
         end_sub(s, sub, CMD_UNSUB_INSUFFICIENT);
     }
+}
+
+/* Only the answer to a subscribe can name the gap. */
+static void lost(struct session *s, struct sub *sub, const struct sub_gap *gap)
+{
+    (void)gap;
+    restart(s, sub);
 }
 
 static void unsubscribe(struct session *s, struct sub *sub)
@@ -139,6 +145,13 @@ static void expire_subs(struct session *s)
     }
 }
 
+/* Where events have ids, a ping carries the positions of idle subscriptions forward. */
+static void ping(struct session *s)
+{
+    if (s->encoding->precede != NULL && sub_advance_idle(s)) s->encoding->precede(s);
+    centrifuge_conn_push(s, &(struct cmd_push){.type = CMD_PUSH_PING});
+}
+
 static void timer(struct session *s)
 {
     struct centrifuge_conn *c = centrifuge_conn(s);
@@ -164,8 +177,7 @@ static void timer(struct session *s)
     expire_subs(s);
     if (now_s >= c->ping_at_s) {
         c->awaits_pong = !c->framing->codec->one_way;
-        if (c->awaits_pong || proto_http_heartbeat(s))
-            centrifuge_conn_push(s, &(struct cmd_push){.type = CMD_PUSH_PING});
+        if (c->awaits_pong || proto_http_heartbeat(s)) ping(s);
         c->pong_due_s = (uint32_t)(now_s + h->options->pong_s);
         c->ping_at_s = (uint32_t)(now_s + h->options->ping_s);
     }
@@ -191,6 +203,7 @@ static const struct protocol protocol_centrifuge = {.client = true,
                                                     .replied = centrifuge_cmd_replied,
                                                     .started = centrifuge_cmd_started,
                                                     .lost = lost,
+                                                    .restart = restart,
                                                     .identify = centrifuge_conn_identify,
                                                     .disconnect = centrifuge_conn_end,
                                                     .unsubscribe = unsubscribe,

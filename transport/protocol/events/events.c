@@ -146,6 +146,29 @@ static void send_position(struct session *s, struct dun_slice id)
     session_out_move(s, &b);
 }
 
+/* Moves idle cursors forward, and returns the id for the event that follows. A position that is
+ * recent spares the next peer a read from the channel's source. */
+static struct dun_slice advance_id(struct session *s, char id[ID_MAX], bool *moved)
+{
+    const struct events *e = s->state;
+    const struct sub *sub = sub_first(s);
+    *moved = sub_advance_idle(s);
+    if (!*moved || e->form != EVENTS_ONE) return none;
+    return write_id(id, sub->epoch, sub->seq);
+}
+
+static void send_ping(struct session *s)
+{
+    struct dun_buf b = {0};
+    char text[ID_MAX];
+    bool moved;
+    struct dun_slice id = advance_id(s, text, &moved);
+    if (moved) precede(s);
+    sse_write_comment(&b, dun_slice_str("ping"));
+    sse_write_event(&b, id, dun_slice_str("ping"), dun_slice_str("{}"));
+    session_out_move(s, &b);
+}
+
 /* ---- the end ---- */
 
 /* @disconnect: JSON that says why the peer ends it; empty: for no special reason. */
@@ -154,6 +177,7 @@ static void end_poll(struct session *s, struct dun_slice disconnect)
     const struct events *e = s->state;
     struct dun_buf b = {0}, id = {0};
     struct json_obj o = {.b = &b, .any = true};
+    sub_advance_idle(s);
     if (!s->quiet) resume_write(s, &id);
     dun_buf_byte(&b, ']');
     json_obj_text_always(&o, "id", s->quiet ? dun_blob_text(e->came_with) : dun_buf_view(&id));
@@ -195,6 +219,11 @@ static void end(struct session *s, enum cmd_close why)
 
 static void close_session(struct session *s, enum hub_close why)
 {
+    const struct events *e = s->state;
+    char text[ID_MAX];
+    bool moved = false;
+    struct dun_slice id = e->form == EVENTS_POLL ? none : advance_id(s, text, &moved);
+    if (moved) send_position(s, id);
     end(s, convert_close(why));
 }
 
@@ -244,7 +273,6 @@ static void arm(struct session *s, uint32_t within_s)
 static void timer(struct session *s)
 {
     const struct events *e = s->state;
-    struct dun_buf b = {0};
     if (time_left_s(s) == 0) {
         end(s, CMD_CLOSE_EXPIRED);
         return;
@@ -253,11 +281,7 @@ static void timer(struct session *s)
         end_poll(s, none);
         return;
     }
-    if (proto_http_heartbeat(s)) {
-        sse_write_comment(&b, dun_slice_str("ping"));
-        sse_write_event(&b, none, dun_slice_str("ping"), dun_slice_str("{}"));
-        session_out_move(s, &b);
-    }
+    if (proto_http_heartbeat(s)) send_ping(s);
     arm(s, HEARTBEAT_S);
 }
 

@@ -1,5 +1,6 @@
 /* Claims of transport/hub about channels that are fed by a source (feed.h). */
 #include "../hub_fixture.h"
+#include "transport/hub/backfill.h"
 
 enum {
     FED = FX_GROUPS - 1,    /* the only group of the feeds */
@@ -333,20 +334,21 @@ static void an_unknown_epoch_is_void_only_if_the_source_confirms_ours(void **sta
 /* ---- old messages ---- */
 
 static struct {
-    uint64_t id, after, before;
+    uint64_t id, after, last;
     uint32_t count;
+    bool full;
 } asked;
 
 static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
-                      uint64_t after, uint64_t before)
+                      uint64_t after, uint64_t last, size_t bytes_max)
 {
-    (void)ctx;
+    (void)ctx, (void)bytes_max;
     assert_true(dun_slice_is(channel, "/t/k"));
     assert_true(epoch == FX_EPOCH);
-    if (asked.count == 2) return DUN_E_FULL;
+    if (asked.full) return DUN_E_FULL;
     asked.id = id;
     asked.after = after;
-    asked.before = before;
+    asked.last = last;
     asked.count++;
     return DUN_OK;
 }
@@ -372,10 +374,10 @@ static void messages_that_the_log_let_go_come_from_the_source(void **state)
         arrive(f, seq, "0");
     struct fx_client *c = fx_ws(f, true);
     assert_string_equal(resume(c, "abc", 150), "");
-    assert_true(asked.after == 150 && asked.before == 221);
+    assert_true(asked.after == 150 && asked.last == 220);
     arrive(f, 260, "0"); /* meanwhile */
     struct store_msg *old[] = {old_message(210, "1"), old_message(220, "2")};
-    hub_refilled(&f->hub, asked.id, DUN_OK, old, 2);
+    hub_refilled(&f->hub, asked.id, DUN_OK, 220, old, 2);
     hub_check(&f->hub);
     const char *got = fx_text(c);
     fx_has(got, "\"recovered\":true");
@@ -395,12 +397,16 @@ static void messages_that_the_log_let_go_come_from_the_source(void **state)
     assert_string_equal(resume(c, "abc", 150), "");
     for (uint64_t seq = 280; seq <= 310; seq += 10) /* more than the log keeps */
         arrive(f, seq, "0");
-    hub_refilled(&f->hub, asked.id, DUN_OK, old, 2);
-    fx_has(fx_text(c), "\"gap\":{\"from\":151,\"to\":280,");
+    hub_refilled(&f->hub, asked.id, DUN_OK, asked.last, old, 2);
+    got = fx_text(c);
+    fx_has(got, "\"offset\":270");
+    fx_lacks(got, "gap");
+    assert_true(asked.after == 270 && asked.last == 280); /* the next step */
     fx_client_destroy(c);
 
-    c = fx_ws(f, true); /* too many at once */
-    fx_has(resume(c, "abc", 150), "\"reason\":\"over_limit\"");
+    asked.full = true;
+    c = fx_ws(f, true);
+    fx_has(resume(c, "abc", 150), "\"temporary\":true");
     fx_client_destroy(c);
     for (size_t i = 0; i < DUN_COUNT(old); i++)
         store_msg_unref(old[i]);
@@ -414,7 +420,7 @@ static const char *refilled(struct fx *f, struct fx_client *c, int offset, dun_e
     memset(&asked, 0, sizeof asked);
     source.feeds.refill = refill;
     assert_string_equal(resume(c, "abc", offset), "");
-    hub_refilled(&f->hub, asked.id, e, msgs, count);
+    hub_refilled(&f->hub, asked.id, e, asked.last, msgs, count);
     hub_check(&f->hub);
     return fx_text(c);
 }
@@ -461,8 +467,8 @@ static void a_client_with_a_filter_gets_past_a_record_that_is_no_message(void **
                  "\"offset\":%d,\"tf\":{\"key\":\"x\",\"cmp\":\"ex\"}}}",
                  offset);
         fx_say(c, say);
-        if (offset < 100) hub_refilled(&f->hub, asked.id, DUN_OK, NULL, 0);
-        fx_has(fx_text(c), offset < 100 ? "\"offset\":210" : "\"offset\":220");
+        if (offset < 100) hub_refilled(&f->hub, asked.id, DUN_OK, asked.last, NULL, 0);
+        fx_has(fx_text(c), "\"offset\":220");
         fx_client_destroy(c);
         destroy(f);
     }
@@ -511,12 +517,82 @@ static void a_client_may_go_while_old_messages_are_read(void **state)
     struct fx_client *c = fx_ws(f, true);
     assert_string_equal(resume(c, "abc", 50), "");
     fx_client_destroy(c);
-    hub_refilled(&f->hub, asked.id, DUN_E_GONE, NULL, 0);
+    hub_refilled(&f->hub, asked.id, DUN_E_GONE, 70, NULL, 0);
     hub_check(&f->hub);
     c = fx_ws(f, true);
     assert_string_equal(resume(c, "abc", 50), "");
-    hub_refilled(&f->hub, asked.id, DUN_E_GONE, NULL, 0);
-    fx_has(fx_text(c), "\"reason\":\"expired\"");
+    hub_refilled(&f->hub, asked.id, DUN_E_GONE, 70, NULL, 0);
+    fx_has(fx_text(c), "\"gap\":{\"from\":51,\"to\":70,\"reason\":\"expired\"");
+    assert_int_equal(asked.after, 70); /* it gets what the source still has */
+    fx_client_destroy(c);
+    destroy(f);
+}
+
+static void clients_that_do_not_read_hold_a_bounded_amount_of_old_messages(void **state)
+{
+    (void)state;
+    enum { CLIENTS = 100, EACH = 32, SIZE = 60000 };
+    struct fx *f = create();
+    struct fx_client *clients[CLIENTS];
+    struct store_msg *old[EACH];
+    char *data = memset(dun_calloc(1, SIZE + 1), '1', SIZE);
+    for (uint32_t i = 0; i < EACH; i++)
+        old[i] = old_message(60 + i, data);
+    memset(&asked, 0, sizeof asked);
+    source.feeds.refill = refill;
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        clients[i] = fx_ws(f, true);
+        assert_string_equal(resume(clients[i], "abc", 50), "");
+        session_set_blocked(&clients[i]->s, true);
+        hub_refilled(&f->hub, asked.id, DUN_OK, asked.last, old, EACH);
+        assert_true(f->hub.backfills.bytes <= BACKFILL_BYTES_MAX + BACKFILL_STEP_MAX);
+    }
+    session_set_blocked(&clients[0]->s, false); /* its messages were let go, so it asks again */
+    fx_lacks(fx_text(clients[0]), "unsubscribe");
+    assert_true(asked.count == CLIENTS + 1 && asked.after == 50);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        fx_client_destroy(clients[i]);
+    assert_int_equal(f->hub.backfills.bytes, 0);
+    for (uint32_t i = 0; i < EACH; i++)
+        store_msg_unref(old[i]);
+    dun_free(data);
+    destroy(f);
+}
+
+static void an_idle_position_moves_with_the_pings_of_an_event_stream(void **state)
+{
+    (void)state;
+    static const char *const paths[] = {
+        "/events/%2Ft%2Fk", "/events?channel=%2Ft%2Fk",
+        "/connection/uni_sse?cf_connect=%7B%22subs%22:%7B%22/t/k%22:%7B%7D%7D%7D"};
+    for (size_t i = 0; i < DUN_COUNT(paths); i++) {
+        struct fx *f = create();
+        struct fx_client *c = fx_client(f);
+        char request[200];
+        snprintf(request, sizeof request, "GET %s HTTP/1.1\r\nHost: h\r\n\r\n", paths[i]);
+        fx_feed(c, request, strlen(request));
+        fx_has(fx_http(c), "abc:200\n");
+        source.at.position = 700; /* records of other channels */
+        pass(f, 26000);
+        fx_has(fx_http(c), "abc:700\n");
+        fx_client_destroy(c);
+        destroy(f);
+    }
+}
+
+static void a_cursor_in_cache_mode_skips_what_a_burst_has_overwritten(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    source.namespaces[1].force_recovery_mode = 1;
+    struct fx_client *c = subscribed(f);
+    session_set_blocked(&c->s, true);
+    for (uint64_t seq = 210; seq <= 250; seq += 10)
+        arrive(f, seq, "0");
+    session_set_blocked(&c->s, false);
+    const char *got = fx_text(c);
+    fx_has(got, "\"offset\":250");
+    fx_lacks(got, "unsubscribe");
     fx_client_destroy(c);
     destroy(f);
 }
@@ -727,6 +803,9 @@ int main(void)
         cmocka_unit_test(a_record_that_is_no_message_is_not_the_newest_state),
         cmocka_unit_test(a_source_that_does_not_answer_has_lost_nothing),
         cmocka_unit_test(a_client_may_go_while_old_messages_are_read),
+        cmocka_unit_test(clients_that_do_not_read_hold_a_bounded_amount_of_old_messages),
+        cmocka_unit_test(an_idle_position_moves_with_the_pings_of_an_event_stream),
+        cmocka_unit_test(a_cursor_in_cache_mode_skips_what_a_burst_has_overwritten),
         cmocka_unit_test(subscribers_are_told_when_the_source_is_another_one),
         cmocka_unit_test(nothing_of_an_earlier_epoch_is_read),
         cmocka_unit_test(a_record_in_another_partition_is_a_gap),

@@ -1,0 +1,195 @@
+/* transport/hub/backfill.c: see the header. */
+#include "transport/hub/backfill.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/feed_rules.h"
+#include "transport/hub/log.h"
+
+enum { TAIL_MAX = 1024 /* messages taken from the log with a request */ };
+
+/* A step and the messages held behind it each get this much, so all backfills fit. */
+static size_t step_bytes(const struct hub *h)
+{
+    size_t share = BACKFILL_BYTES_MAX / 2 / h->backfills.count;
+    if (share < BACKFILL_STEP_MIN) return BACKFILL_STEP_MIN;
+    return share < BACKFILL_STEP_MAX ? share : BACKFILL_STEP_MAX;
+}
+
+static void reserve(struct backfill *b, uint32_t more)
+{
+    size_t each = sizeof(struct store_msg *);
+    if (b->count + more <= b->cap) return;
+    if (b->at > 0) memmove(b->msgs, b->msgs + b->at, (b->count - b->at) * each);
+    b->count -= b->at;
+    b->at = 0;
+    b->cap = 2 * b->count + more;
+    b->msgs = dun_realloc(b->msgs, b->cap * each);
+}
+
+static struct store_msg *hold(struct hub *h, struct backfill *b, const struct store_msg *m)
+{
+    b->bytes += store_msg_cost(m);
+    h->backfills.bytes += store_msg_cost(m);
+    if (!dun_list_linked(&b->in_holders)) dun_list_append(&h->backfills.holders, &b->in_holders);
+    return store_msg_ref((struct store_msg *)(uintptr_t)m); /* writes to its count only */
+}
+
+static void append(struct hub *h, struct backfill *b, const struct store_msg *m)
+{
+    reserve(b, 1);
+    b->msgs[b->count++] = hold(h, b, m);
+    b->to = m->seq;
+}
+
+static void prepend(struct hub *h, struct backfill *b, struct store_msg *const *msgs,
+                    uint32_t count)
+{
+    if (count == 0) return;
+    reserve(b, count);
+    struct store_msg **first = b->msgs + b->at;
+    memmove(first + count, first, (b->count - b->at) * sizeof(struct store_msg *));
+    for (uint32_t i = 0; i < count; i++)
+        first[i] = hold(h, b, msgs[i]);
+    b->count += count;
+}
+
+void backfill_pop(struct hub *h, struct backfill *b)
+{
+    DUN_ASSERT(b->at < b->count);
+    struct store_msg *m = b->msgs[b->at++];
+    b->bytes -= store_msg_cost(m);
+    h->backfills.bytes -= store_msg_cost(m);
+    store_msg_unref(m);
+    if (b->at == b->count) dun_list_remove(&b->in_holders);
+}
+
+static void clear(struct hub *h, struct backfill *b)
+{
+    while (b->at < b->count)
+        backfill_pop(h, b);
+    dun_free(b->msgs);
+    b->msgs = NULL;
+    b->at = b->count = b->cap = 0;
+    b->from = b->to = 0;
+}
+
+static void make_room(struct hub *h)
+{
+    while (h->backfills.bytes > BACKFILL_BYTES_MAX)
+        clear(h, DUN_ITEM(dun_list_first(&h->backfills.holders), struct backfill, in_holders));
+}
+
+struct backfill *backfill_create(struct hub *h, struct sub *sub)
+{
+    struct backfill *b = dun_calloc(1, sizeof *b);
+    b->sub = sub;
+    h->backfills.count++;
+    return b;
+}
+
+void backfill_destroy(struct hub *h, struct backfill *b)
+{
+    clear(h, b);
+    if (b->asked) dun_map_remove(&h->backfills.asked, &b->node);
+    dun_list_remove(&b->in_retries);
+    h->backfills.count--;
+    dun_free(b);
+}
+
+/* Sets b->last to where the log begins, and holds its messages. A live channel drops its oldest
+ * ones while the source replies, and the reply would no longer adjoin the log.
+ * Errors: DUN_E_STALE the log has changed since the caller looked. */
+static dun_err hold_log(struct hub *h, struct backfill *b, const struct hub_channel *c)
+{
+    struct store_msg *msgs[TAIL_MAX];
+    struct dun_slice name = hub_channel_name(c);
+    uint32_t count = 0;
+    h->ops.log_lock(h->ops.ctx, c->log.group);
+    struct store_position pos = hub_log_position_in(h, &c->log, name, b->epoch, NULL);
+    b->last = pos.first_seq - 1;
+    dun_err e = pos.epoch == b->epoch && b->last > b->after ? DUN_OK : DUN_E_STALE;
+    if (e == DUN_OK) e = hub_log_read(&c->log, name, b->epoch, b->last, msgs, TAIL_MAX, &count);
+    h->ops.log_unlock(h->ops.ctx, c->log.group);
+    if (e != DUN_OK) return DUN_E_STALE;
+    b->from = b->to = b->last;
+    for (uint32_t i = 0; i < count && b->bytes + store_msg_cost(msgs[i]) <= step_bytes(h); i++)
+        append(h, b, msgs[i]);
+    for (uint32_t i = 0; i < count; i++)
+        store_msg_unref(msgs[i]);
+    return DUN_OK;
+}
+
+static void fail(struct hub *h, struct backfill *b)
+{
+    clear(h, b);
+    if (DUN_MUTATE(MUTATION_BUSY_IS_LOST)) b->gone = b->last;
+    dun_list_append(&h->backfills.retries, &b->in_retries);
+}
+
+dun_err backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c, uint64_t epoch,
+                     uint64_t after)
+{
+    const struct hub_feeds *f = h->ops.feeds;
+    uint64_t id = (uint64_t)h->worker << 56 | ++h->backfills.last_id;
+    DUN_ASSERT(!backfill_waits(b));
+    clear(h, b);
+    make_room(h);
+    b->epoch = epoch;
+    b->after = after;
+    dun_err e = hold_log(h, b, c);
+    if (e == DUN_OK)
+        e = f->refill(f->ctx, id, hub_channel_name(c), epoch, after, b->last, step_bytes(h));
+    if (e != DUN_OK) {
+        fail(h, b);
+        return e;
+    }
+    b->asked = true;
+    dun_map_insert(&h->backfills.asked, &b->node, id);
+    return DUN_OK;
+}
+
+static bool has_id(const struct dun_map_node *node, const void *id)
+{
+    return node->hash == *(const uint64_t *)id;
+}
+
+struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
+                                struct store_msg *const *msgs, uint32_t count)
+{
+    struct dun_map_node *node = dun_map_find(&h->backfills.asked, id, has_id, &id);
+    if (node == NULL) return NULL;
+    struct backfill *b = DUN_CONTAINER(node, struct backfill, node);
+    dun_map_remove(&h->backfills.asked, node);
+    b->asked = false;
+    if (e != DUN_OK && e != DUN_E_GONE) {
+        fail(h, b);
+        return b;
+    }
+    DUN_ASSERT(b->after < reached && reached <= b->last);
+    if (e == DUN_E_GONE) {
+        b->gone = reached;
+        return b;
+    }
+    if (DUN_MUTATE(MUTATION_STEP_IS_ALL)) reached = b->last;
+    make_room(h);
+    if (reached != b->from) { /* the reply does not adjoin what is held */
+        clear(h, b);
+        b->to = reached;
+    }
+    b->from = b->after;
+    prepend(h, b, msgs, count);
+    return b;
+}
+
+void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m)
+{
+    bool follows = m->prev_seq <= b->to || DUN_MUTATE(MUTATION_TAIL_SKIPS);
+    if (b->to == 0 || m->epoch != b->epoch || !follows || m->seq <= b->to) return;
+    if (b->bytes < 2 * step_bytes(h) && h->backfills.bytes < BACKFILL_BYTES_MAX) append(h, b, m);
+}
+
+struct backfill *backfill_next_retry(struct hub *h)
+{
+    return DUN_ITEM(dun_list_pop(&h->backfills.retries), struct backfill, in_retries);
+}
