@@ -87,6 +87,7 @@ endif()
 
 if(NOT DUN_SANITIZE MATCHES "thread") # it has none
   add_subdirectory(sim)
+  add_subdirectory(feed)
 endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/CMakeLists.txt)
   add_subdirectory(e2e)

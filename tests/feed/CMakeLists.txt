@@ -1,0 +1,19 @@
+# The model test of feeds. The files that have the seeded faults of store/feed_rules.h are compiled
+# a second time, and take the place of those in the libraries.
+file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
+foreach(file store/ingest.c transport/hub/backfill.c transport/hub/log.c transport/hub/place.c
+             transport/hub/sub.c transport/kafka/consume/scan.c)
+  list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
+endforeach()
+add_executable(feed_model ${sources})
+target_compile_definitions(feed_model PRIVATE DUN_SIM_MUTATIONS)
+target_link_libraries(feed_model dun_protocol)
+
+set(model $<TARGET_FILE:feed_model>)
+if(DUN_SANITIZE)
+  dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 10)
+else()
+  dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 100)
+  dun_test(feed/model_long sim 3600 COMPUTE LONG COMMAND ${model} 101 3000)
+  dun_test(feed/mutations sim 600 COMPUTE COMMAND ${model} 1 500 all)
+endif()

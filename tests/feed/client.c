@@ -1,0 +1,366 @@
+/* tests/feed/client.c: a client on each transport. It knows only what it reads from its socket, and
+ * resumes as the SDKs and an EventSource do. */
+#include "base/assert.h"
+#include "tests/feed/model.h"
+#include "transport/codec/json.h"
+#include "transport/codec/ws.h"
+#include "transport/hub/epoch.h"
+#include "transport/protocol/route.h"
+
+#include <stdio.h>
+
+struct transport {
+    const char *path;
+    enum { WEBSOCKET, LINES, EVENTS, BODY } framing;
+    enum { COMMANDS, ONE_WAY, ONE_CHANNEL, CHANNELS } form;
+};
+
+static const struct transport transports[] = {{"/connection/websocket", WEBSOCKET, COMMANDS},
+                                              {"/connection/sse", EVENTS, COMMANDS},
+                                              {"/connection/http_stream", LINES, COMMANDS},
+                                              {"/connection/uni_websocket", WEBSOCKET, ONE_WAY},
+                                              {"/connection/uni_sse", EVENTS, ONE_WAY},
+                                              {"/connection/uni_http_stream", LINES, ONE_WAY},
+                                              {"/events/", EVENTS, ONE_CHANNEL},
+                                              {"/events?", EVENTS, CHANNELS},
+                                              {"/poll?timeout=5&", BODY, CHANNELS}};
+
+const char *client_transport(const struct client *c)
+{
+    return c->transport->path;
+}
+
+/* ---- writing ---- */
+
+static void send_bytes(struct client *c, struct dun_buf *b)
+{
+    session_receive(&c->session, b->data, b->len);
+    dun_buf_deinit(b);
+}
+
+static void send_frame(struct client *c, struct dun_buf *text)
+{
+    static const uint8_t mask[4] = {1, 2, 3, 4};
+    struct dun_buf frame = {0};
+    ws_write(&frame, WS_TEXT, dun_buf_view(text), mask);
+    dun_buf_deinit(text);
+    send_bytes(c, &frame);
+}
+
+static void write_position(struct dun_buf *b, const struct cursor *at)
+{
+    dun_buf_printf(b, "\"channel\":\"k:%u\"", at->key);
+    if (at->placed)
+        dun_buf_printf(b, ",\"recover\":true,\"epoch\":\"%x\",\"offset\":%llu",
+                       FIRST_EPOCH + at->partition, (unsigned long long)at->seq);
+}
+
+static void write_subscribe(struct dun_buf *b, const struct cursor *at)
+{
+    dun_buf_str(b, "{\"id\":2,\"subscribe\":{");
+    write_position(b, at);
+    dun_buf_str(b, "}}");
+}
+
+static void write_connect(struct dun_buf *b, const struct client *c)
+{
+    if (c->transport->form == COMMANDS) {
+        dun_buf_str(b, "{\"id\":1,\"connect\":{}}\n");
+        write_subscribe(b, &c->cursors[0]);
+    } else if (c->transport->form == ONE_WAY) {
+        dun_buf_printf(b, "{\"subs\":{\"k:%u\":{", c->cursors[0].key);
+        write_position(b, &c->cursors[0]);
+        dun_buf_str(b, "}}}");
+    }
+}
+
+static void write_token(struct client *c)
+{
+    struct dun_buf b = {0};
+    for (const struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
+        if (!at->placed) continue;
+        if (b.len > 0) dun_buf_byte(&b, ',');
+        if (c->transport->form == CHANNELS) dun_buf_printf(&b, "k%%3A%u:", at->key);
+        dun_buf_printf(&b, "%x:%llu", FIRST_EPOCH + at->partition, (unsigned long long)at->seq);
+    }
+    dun_buf_byte(&b, 0);
+    snprintf(c->token, sizeof c->token, "%s", (const char *)b.data);
+    dun_buf_deinit(&b);
+}
+
+static void connect_to(struct client *c, struct peer *p)
+{
+    const struct transport *t = c->transport;
+    struct dun_buf b = {0}, body = {0};
+    c->peer = p;
+    c->has_head = false;
+    for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
+        at->gap_count = 0;
+        for (uint32_t i = 0; i < PARTITIONS; i++)
+            at->old_below[i] = peer_end(p, i);
+    }
+    session_init(&c->session, peer_hub(p), &protocol_http);
+    write_connect(&body, c);
+    if (t->framing == WEBSOCKET) {
+        dun_buf_printf(&b,
+                       "GET %s HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                       "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n\r\n",
+                       t->path, "dGhlIHNhbXBsZSBub25jZQ==");
+        send_bytes(c, &b);
+        send_frame(c, &body);
+        return;
+    }
+    if (body.len > 0) {
+        dun_buf_printf(&b, "POST %s HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n", t->path,
+                       body.len);
+        dun_buf_slice(&b, dun_buf_view(&body));
+    } else {
+        dun_buf_printf(&b, "GET %s", t->path);
+        for (uint32_t i = 0; i < c->cursor_count; i++)
+            dun_buf_printf(&b, "%s%sk:%u", i > 0 ? "&" : "", t->form == CHANNELS ? "channel=" : "",
+                           c->cursors[i].key);
+        write_token(c);
+        dun_buf_printf(&b, " HTTP/1.1\r\nHost: h\r\nLast-Event-ID: %s\r\n\r\n", c->token);
+    }
+    dun_buf_deinit(&body);
+    send_bytes(c, &b);
+}
+
+void client_disconnect(struct client *c)
+{
+    if (c->peer != NULL) session_deinit(&c->session);
+    c->peer = NULL;
+    dun_buf_deinit(&c->input);
+}
+
+/* ---- what it is told ---- */
+
+/* Empty if there is none; a string without its quotes. */
+static struct dun_slice member(struct dun_slice object, const char *name)
+{
+    struct json_member m;
+    if (object.len == 0 || !json_find(object, name, &m)) return dun_slice("", 0);
+    return m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
+}
+
+static uint64_t number(struct dun_slice text)
+{
+    uint64_t n = 0;
+    dun_err e = text.len == 0 ? DUN_OK : json_get_u64(text, &n);
+    DUN_ASSERT(e == DUN_OK);
+    return n;
+}
+
+static uint32_t partition_of(struct dun_slice epoch_text)
+{
+    uint64_t epoch = 0;
+    bool ok = sub_epoch_parse(epoch_text, &epoch);
+    DUN_ASSERT(ok);
+    return (uint32_t)(epoch - FIRST_EPOCH);
+}
+
+static struct cursor *cursor_of(struct client *c, struct dun_slice channel)
+{
+    bool second = c->cursor_count > 1 && channel.data[channel.len - 1] == '0' + c->cursors[1].key;
+    return &c->cursors[second];
+}
+
+static void take_gap(struct model *m, struct client *c, struct cursor *at, struct dun_slice gap)
+{
+    struct told_gap told = {.from = number(member(gap, "from")), .to = number(member(gap, "to"))};
+    struct dun_slice reason = member(gap, "reason");
+    snprintf(told.reason, sizeof told.reason, "%.*s", (int)reason.len, (const char *)reason.data);
+    oracle_gap(m, c, at, told);
+}
+
+static void take_payload(struct model *m, struct client *c, struct cursor *at,
+                         struct dun_slice data)
+{
+    oracle_message(m, c, at, (uint32_t)number(member(data, "partition")),
+                   number(member(data, "seq")));
+}
+
+/* An SDK keeps the epoch of the reply, and takes only offsets from publications. */
+static void take_publication(struct model *m, struct client *c, struct dun_slice pub)
+{
+    oracle_message(m, c, c->cursors, c->cursors->partition, number(member(pub, "offset")));
+    DUN_ASSERT(number(member(member(pub, "data"), "partition")) == c->cursors->partition);
+}
+
+static void take_subscribed(struct model *m, struct client *c, struct dun_slice result)
+{
+    struct json_iter it;
+    struct json_member pub;
+    struct dun_slice gap = member(result, "gap"), pubs = member(result, "publications");
+    DUN_ASSERT((member(result, "recovered").len > 0) == (c->cursors->placed && gap.len == 0));
+    if (gap.len > 0) take_gap(m, c, c->cursors, gap);
+    oracle_position(m, c, c->cursors, partition_of(member(result, "epoch")),
+                    number(member(result, "offset")));
+    if (pubs.len == 0 || json_array(pubs, &it) != DUN_OK) return;
+    while (json_next_item(&it, &pub))
+        take_publication(m, c, pub.value);
+}
+
+/* A reply or push of the Centrifuge protocol. false: the client connects again. */
+static bool take_reply(struct model *m, struct client *c, struct dun_slice reply)
+{
+    struct dun_buf b = {0};
+    char name[8];
+    snprintf(name, sizeof name, "k:%u", c->cursors->key);
+    bool talks = c->transport->form == COMMANDS && c->transport->framing == WEBSOCKET;
+    struct dun_slice push = c->transport->form == COMMANDS ? member(reply, "push") : reply;
+    struct dun_slice result = c->transport->form == COMMANDS
+                                  ? member(reply, "subscribe")
+                                  : member(member(member(reply, "connect"), "subs"), name);
+    if (result.len > 0) take_subscribed(m, c, result);
+    if (member(push, "pub").len > 0) take_publication(m, c, member(push, "pub"));
+    if (member(reply, "error").len > 0) return false;
+    if (member(push, "unsubscribe").len > 0) {
+        if (!talks) return false;
+        write_subscribe(&b, c->cursors);
+    }
+    if (talks && dun_slice_is(reply, "{}")) dun_buf_str(&b, "{}");
+    if (b.len > 0) send_frame(c, &b);
+    return true;
+}
+
+/* An id of events. While a stream of several channels begins, it repeats the client's own. */
+static void take_id(struct model *m, struct client *c, struct dun_slice id)
+{
+    if (c->transport->form == CHANNELS && dun_slice_is(id, c->token)) return;
+    while (id.len > 0) {
+        struct dun_slice entry = dun_slice_take(&id, ',');
+        struct cursor *at = c->cursors;
+        if (c->transport->form != ONE_CHANNEL) at = cursor_of(c, dun_slice_take(&entry, ':'));
+        uint32_t partition = partition_of(dun_slice_take(&entry, ':'));
+        oracle_position(m, c, at, partition, number(entry));
+    }
+}
+
+/* The data of an event of /events or /poll. */
+static void take_item(struct model *m, struct client *c, struct dun_slice item)
+{
+    struct dun_slice channel = member(item, "channel");
+    struct cursor *at = channel.len > 0 ? cursor_of(c, channel) : c->cursors;
+    struct dun_slice data = channel.len > 0 ? member(item, "data") : item;
+    if (member(item, "gap").len > 0) take_gap(m, c, at, member(item, "gap"));
+    if (member(data, "seq").len > 0) take_payload(m, c, at, data);
+}
+
+static bool take_event(struct model *m, struct client *c, struct dun_slice event)
+{
+    struct dun_slice id = {0};
+    bool stays = true;
+    while (event.len > 0) {
+        struct dun_slice line = dun_slice_take(&event, '\n'), field = dun_slice_take(&line, ' ');
+        if (dun_slice_is(field, "id:")) id = line;
+        if (!dun_slice_is(field, "data:")) continue;
+        if (c->transport->form >= ONE_CHANNEL)
+            take_item(m, c, line);
+        else
+            stays = take_reply(m, c, line);
+    }
+    take_id(m, c, id);
+    return stays;
+}
+
+static void take_poll(struct model *m, struct client *c, struct dun_slice body)
+{
+    struct json_iter it;
+    struct json_member item;
+    dun_err e = json_array(member(body, "events"), &it);
+    DUN_ASSERT(e == DUN_OK);
+    while (json_next_item(&it, &item))
+        take_item(m, c, item.value);
+    take_id(m, c, member(body, "id"));
+}
+
+/* ---- reading ---- */
+
+/* Takes the text before @end off *rest. false: it is not complete. */
+static bool take_until(struct dun_slice *rest, const char *end, struct dun_slice *out)
+{
+    const uint8_t *at = rest->len == 0 ? NULL : memmem(rest->data, rest->len, end, strlen(end));
+    if (at == NULL) return false;
+    *out = dun_slice(rest->data, (size_t)(at - rest->data));
+    *rest = dun_slice(at + strlen(end), rest->len - out->len - strlen(end));
+    return true;
+}
+
+static bool take_frames(struct model *m, struct client *c, struct dun_slice *rest)
+{
+    struct ws_frame frame;
+    size_t used;
+    while (ws_decode(c->input.data + c->input.len - rest->len, rest->len, WS_CLIENT, 1 << 24,
+                     &frame, &used) == DUN_OK) {
+        *rest = dun_slice(rest->data + used, rest->len - used);
+        while (frame.opcode == WS_TEXT && frame.payload.len > 0)
+            if (!take_reply(m, c, dun_slice_take(&frame.payload, '\n'))) return false;
+    }
+    return true;
+}
+
+/* false: the client connects again. */
+static bool take_input(struct model *m, struct client *c)
+{
+    struct dun_slice rest = dun_buf_view(&c->input), piece;
+    const struct transport *t = c->transport;
+    bool stays = true;
+    if (!c->has_head && !take_until(&rest, "\r\n\r\n", &piece)) return true;
+    c->has_head = true;
+    if (t->framing == WEBSOCKET) stays = take_frames(m, c, &rest);
+    while (t->framing != WEBSOCKET && stays &&
+           take_until(&rest, t->framing == EVENTS ? "\n\n" : "\n", &piece)) {
+        if (t->framing == LINES) stays = take_reply(m, c, piece);
+        if (t->framing == EVENTS) stays = take_event(m, c, piece);
+        if (t->framing == BODY) take_poll(m, c, piece);
+    }
+    dun_buf_drop_front(&c->input, c->input.len - rest.len);
+    return stays;
+}
+
+static void read_socket(struct client *c, size_t room)
+{
+    struct session *s = &c->session;
+    struct dun_slice piece;
+    while (room > 0 && session_out_peek(s, &piece, 1) > 0) {
+        size_t len = piece.len < room ? piece.len : room;
+        dun_buf_add(&c->input, piece.data, len);
+        session_out_consume(s, len);
+        room -= len;
+    }
+    session_set_blocked(s, s->out_bytes > 0);
+    if (s->held && !s->blocked) session_resume(s);
+}
+
+/* ---- life ---- */
+
+static void choose_channels(struct model *m, struct client *c)
+{
+    uint32_t key = one_in(m, 3) ? 0 : below(m, KEYS);
+    c->cursor_count = c->transport->form == CHANNELS ? CURSORS : 1;
+    for (uint32_t i = 0; i < c->cursor_count; i++, key = (key + 1 + below(m, KEYS - 1)) % KEYS)
+        c->cursors[i] = (struct cursor){.key = key, .excused = m->keys[key].blurred};
+}
+
+void client_init(struct model *m, struct client *c, uint32_t index)
+{
+    *c = (struct client){.transport = &transports[index % DUN_COUNT(transports)],
+                         .speed = one_in(m, 2) ? 200 + below(m, 2000) : 1 << 20};
+    choose_channels(m, c);
+}
+
+void client_step(struct model *m, struct client *c)
+{
+    if (!m->calm && one_in(m, 300)) c->wake_step = m->step + below(m, 300);
+    if (!m->calm && one_in(m, 150)) client_disconnect(c);
+    if (!m->calm && c->peer == NULL && one_in(m, 100)) choose_channels(m, c);
+    bool sleeps = !m->calm && m->step < c->wake_step;
+    if (c->peer == NULL && !sleeps) connect_to(c, m->peers[below(m, PEERS)]);
+    if (c->peer == NULL) return;
+    read_socket(c, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
+    const struct session *s = &c->session;
+    bool stays = sleeps || take_input(m, c);
+    if (!stays || s->phase == SESSION_ABORTED || (s->phase != SESSION_OPEN && s->out_bytes == 0))
+        client_disconnect(c);
+}

@@ -1,0 +1,184 @@
+/* tests/feed/main.c: runs the model; see model.h.
+ * Usage: feed_model FIRST_SEED LAST_SEED [MUTATION | all]
+ * With a mutation (store/feed_rules.h), it succeeds if one of the seeds finds that fault. */
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/feed_rules.h"
+#include "tests/feed/model.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000 };
+
+int dun_mutation;
+struct tally tally;
+
+static void write_record(struct model *m, uint32_t key)
+{
+    uint32_t partition = key < KEYS ? m->keys[key].partition : below(m, PARTITIONS);
+    struct partition *p = &m->partitions[partition];
+    if (p->end == RECORDS_MAX) return;
+    if (key < KEYS) m->keys[key].written = true;
+    p->records[p->end++] = (struct record){.key = key,
+                                           .padding = one_in(m, 100) ? 5000 : below(m, 40),
+                                           .step = m->step,
+                                           .unreadable = one_in(m, 150)};
+}
+
+/* Key 0 is busy, and each further one is quieter. */
+static void produce(struct model *m)
+{
+    for (uint32_t key = 0; key < KEYS; key++)
+        if (one_in(m, 3U << key)) write_record(m, key);
+    if (one_in(m, 5)) write_record(m, KEYS);
+    if (!one_in(m, 150)) return;
+    uint32_t key = one_in(m, 2) ? 0 : below(m, KEYS);
+    for (uint32_t n = below(m, 300); n > 0; n--)
+        write_record(m, key);
+}
+
+/* Peers read partitions at their own pace, so only a move after a pause has an order. */
+static void move_key(struct model *m)
+{
+    struct key *k = &m->keys[below(m, KEYS)];
+    for (uint32_t i = 0; i < PEERS; i++)
+        if (!peer_has_read_all(m->peers[i])) return;
+    if (k->moved || !k->written) return;
+    k->moved = true;
+    k->partition = (k->partition + 1 + below(m, PARTITIONS - 1)) % PARTITIONS;
+    write_record(m, (uint32_t)(k - m->keys));
+}
+
+static void start_peer(struct model *m, uint32_t i)
+{
+    m->peers[i] = peer_create(m, 1 + below(m, 30), one_in(m, 2) ? 0 : below(m, 400));
+}
+
+static void stop_peer(struct model *m, uint32_t i)
+{
+    bool orderly = one_in(m, 2);
+    if (orderly) hub_drain(peer_hub(m->peers[i]), UINT32_MAX);
+    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++) {
+        if (c->peer == m->peers[i] && orderly) client_step(m, c);
+        if (c->peer == m->peers[i]) client_disconnect(c);
+    }
+    peer_destroy(m->peers[i]);
+}
+
+static void disturb(struct model *m)
+{
+    if (one_in(m, m->kafka_down ? 60 : 600)) m->kafka_down = !m->kafka_down;
+    if (one_in(m, 250)) move_key(m);
+    if (one_in(m, 300)) {
+        struct partition *p = &m->partitions[below(m, PARTITIONS)];
+        p->low += below(m, p->end - p->low + 1);
+    }
+    if (one_in(m, 400)) {
+        uint32_t i = below(m, PEERS);
+        stop_peer(m, i);
+        start_peer(m, i);
+        oracle_restart(m);
+    }
+}
+
+static void step(struct model *m)
+{
+    m->step++;
+    if (!m->calm) disturb(m);
+    if (!m->calm) produce(m);
+    for (uint32_t i = 0; i < PEERS; i++)
+        peer_step(m->peers[i]);
+    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
+        client_step(m, c);
+}
+
+static void run_seed(uint64_t seed)
+{
+    struct model *m = dun_calloc(1, sizeof *m);
+    m->seed = seed;
+    dun_prng_seed(&m->prng, seed);
+    bool other_partitioner = one_in(m, 2);
+    for (uint32_t key = 0; key < KEYS; key++)
+        m->keys[key].partition = other_partitioner ? below(m, PARTITIONS) : key % PARTITIONS;
+    for (uint32_t i = 0; i < PEERS; i++)
+        start_peer(m, i);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        client_init(m, &m->clients[i], i);
+    while (m->step < FAULT_STEPS)
+        step(m);
+    m->calm = true;
+    m->kafka_down = false;
+    while (!oracle_complete(m, m->step == FAULT_STEPS + CALM_STEPS_MAX))
+        step(m);
+    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
+        client_disconnect(c);
+    for (uint32_t i = 0; i < PEERS; i++)
+        peer_destroy(m->peers[i]);
+    dun_free(m);
+}
+
+static void run_seeds(uint64_t first, uint64_t last)
+{
+    for (uint64_t seed = first; seed <= last; seed++)
+        run_seed(seed);
+}
+
+/* In a process of its own, which the oracle ends. */
+static bool is_found(int mutation, const char *name, uint64_t first, uint64_t last)
+{
+    int status = 0;
+    printf("%s: ", name);
+    fflush(stdout);
+    pid_t child = fork();
+    DUN_ASSERT(child >= 0);
+    if (child == 0) {
+        dun_mutation = mutation;
+        run_seeds(first, last);
+        _exit(0);
+    }
+    bool found =
+        waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 1;
+    if (!found) puts("NOT found");
+    return found;
+}
+
+static bool find_mutations(const char *which, uint64_t first, uint64_t last)
+{
+    bool known = false, found = true;
+#define X(constant, name, text)                                     \
+    if (strcmp(which, "all") == 0 || strcmp(which, #name) == 0) {   \
+        known = true;                                               \
+        found &= is_found(MUTATION_##constant, #name, first, last); \
+    }
+    FEED_MUTATION_MAP(X)
+#undef X
+    if (!known) printf("there is no mutation %s\n", which);
+    return known && found;
+}
+
+/* A run in which one of the cases never came up has not shown what it claims. */
+static bool report_tally(void)
+{
+    bool all = true;
+#define X(name)                                                 \
+    printf("%s %llu\n", #name, (unsigned long long)tally.name); \
+    all &= tally.name > 0;
+    TALLY_MAP(X)
+#undef X
+    return all;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc < 3 || argc > 4) {
+        fputs("usage: feed_model FIRST_SEED LAST_SEED [MUTATION | all]\n", stderr);
+        return 64;
+    }
+    uint64_t first = strtoull(argv[1], NULL, 10), last = strtoull(argv[2], NULL, 10);
+    if (argc == 4) return find_mutations(argv[3], first, last) ? 0 : 1;
+    run_seeds(first, last);
+    return report_tally() || first == last ? 0 : 1;
+}

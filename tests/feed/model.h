@@ -1,0 +1,133 @@
+/* tests/feed/model.h: a seeded model of Kafka, peers that read it, and their clients.
+ * The hub, the protocols, the feeds' store and the shared reads of backfills are the shipping code.
+ * Kafka, the reader and the sockets are the model's. oracle.c judges all that a client is told by
+ * one rule: it gets every record of its channels that Kafka still has, once and in order. */
+#ifndef DUN_TESTS_FEED_MODEL_H
+#define DUN_TESTS_FEED_MODEL_H
+
+#include "transport/hub/session.h"
+
+enum {
+    PARTITIONS = 3,
+    KEYS = 8,
+    PEERS = 2,
+    CLIENTS = 18,
+    CURSORS = 2,      /* of a client with several channels */
+    FIRST_EPOCH = 16, /* partition i has this epoch + i */
+    RECORDS_MAX = 1 << 14
+};
+
+struct record {
+    uint32_t key; /* KEYS: nobody's, like the end of a transaction */
+    uint32_t padding;
+    uint64_t step; /* when it was written */
+    bool unreadable;
+};
+
+/* Records that Kafka has deleted stay here, for the oracle. A record's seq is its index + 1. */
+struct partition {
+    struct record records[RECORDS_MAX];
+    uint64_t low, end;
+};
+
+struct key {
+    uint32_t partition; /* where its producer writes; the partitioner says key % PARTITIONS */
+    bool written, moved;
+    bool blurred; /* a peer has restarted since it moved, so the order of its partitions is lost */
+};
+
+struct told_gap {
+    char reason[24];
+    uint64_t from, to;
+};
+
+/* What a client knows of one channel. */
+struct cursor {
+    uint32_t key;
+    bool placed;
+    bool excused; /* a documented limit applies to it */
+    uint32_t partition;
+    uint64_t seq;
+    uint64_t since_step;            /* when it got its first position */
+    uint64_t old_below[PARTITIONS]; /* what its peer knew to be history when it subscribed */
+    struct told_gap gaps[4];        /* since its last position */
+    uint32_t gap_count;
+};
+
+struct peer;
+struct transport;
+
+struct client {
+    const struct transport *transport;
+    struct cursor cursors[CURSORS];
+    uint32_t cursor_count;
+    uint32_t speed;     /* bytes that it reads in a step */
+    uint64_t wake_step; /* it neither reads nor connects before */
+    struct peer *peer;  /* NULL: it is not connected */
+    struct session session;
+    struct dun_buf input;
+    bool has_head;
+    char token[128]; /* that it came with */
+};
+
+struct model {
+    uint64_t seed, step;
+    struct dun_prng prng;
+    bool calm, kafka_down;
+    struct partition partitions[PARTITIONS];
+    struct key keys[KEYS];
+    struct peer *peers[PEERS];
+    struct client clients[CLIENTS];
+};
+
+/* How often each case came up, over all seeds. */
+#define TALLY_MAP(X) \
+    X(messages)      \
+    X(backfills) X(shared_passes) X(put_off) X(expired) X(unreadable) X(moves) X(strays) X(restarts)
+struct tally {
+#define X(name) uint64_t name;
+    TALLY_MAP(X)
+#undef X
+};
+extern struct tally tally;
+
+static inline uint32_t below(struct model *m, uint64_t count)
+{
+    return (uint32_t)dun_prng_range(&m->prng, 0, count - 1);
+}
+
+static inline bool one_in(struct model *m, uint32_t count)
+{
+    return below(m, count) == 0;
+}
+
+/* ---- peer.c ---- */
+
+/* It begins to read each partition at the records that are at most @window steps old. */
+struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window);
+void peer_destroy(struct peer *p); /* its clients must be gone */
+void peer_step(struct peer *p);
+struct hub *peer_hub(struct peer *p);
+bool peer_has_read_all(const struct peer *p);
+uint64_t peer_from(const struct peer *p, uint32_t partition); /* where it has read from */
+uint64_t peer_end(const struct peer *p, uint32_t partition);  /* at its start */
+
+/* ---- client.c ---- */
+
+void client_init(struct model *m, struct client *c, uint32_t index);
+void client_step(struct model *m, struct client *c);
+void client_disconnect(struct client *c);
+const char *client_transport(const struct client *c);
+
+/* ---- oracle.c; each ends the process with status 1 if the rule is broken ---- */
+
+void oracle_gap(struct model *m, const struct client *c, struct cursor *at, struct told_gap gap);
+void oracle_position(struct model *m, const struct client *c, struct cursor *at, uint32_t partition,
+                     uint64_t seq);
+void oracle_message(struct model *m, const struct client *c, struct cursor *at, uint32_t partition,
+                    uint64_t seq);
+void oracle_restart(struct model *m); /* a peer has lost its memory */
+/* Has every client got all? If not, and @must, that breaks the rule. */
+bool oracle_complete(struct model *m, bool must);
+
+#endif

@@ -1,0 +1,323 @@
+/* tests/feed/peer.c: a peer with one worker. Its reader, its backfills and its worker each go at a
+ * pace of their own, so the hub sees every order in which the real threads can run. */
+#include "tests/feed/model.h"
+#include "tests/unit/transport/hub_fake.h"
+#include "transport/kafka/consume/scan.h"
+
+enum { FED = FX_GROUPS - 1, STEP_MS = 50, TTL_MS = 10000, REFILL_MS = 3500 };
+
+/* What the worker has yet to take from its inbox. */
+struct item {
+    struct dun_list_node node;
+    enum { MESSAGES, REFILLED, CHANGED } type;
+    uint64_t id, reached;
+    dun_err err;
+    uint32_t count;
+    struct store_msg *msgs[];
+};
+
+struct reading {
+    uint64_t from, position, end;
+    struct scan scan;
+};
+
+struct peer {
+    struct model *m;
+    struct fx fx;
+    struct store *store;
+    struct hub_feeds feeds;
+    struct hub_namespace namespaces[2];
+    struct reading partitions[PARTITIONS];
+    struct dun_list inbox;
+    uint64_t questions;
+    uint64_t stalled_until; /* the step until which its reader gets nothing */
+    bool has_read, has_strays;
+};
+
+static struct item *post(struct peer *p, uint32_t room)
+{
+    struct item *it = dun_calloc(1, sizeof *it + room * sizeof(struct store_msg *));
+    dun_list_append(&p->inbox, &it->node);
+    return it;
+}
+
+static void free_item(struct item *it)
+{
+    dun_list_remove(&it->node);
+    for (uint32_t i = 0; i < it->count; i++)
+        store_msg_unref(it->msgs[i]);
+    dun_free(it);
+}
+
+/* ---- records ---- */
+
+static struct dun_slice channel_of(uint32_t key, char out[4])
+{
+    snprintf(out, 4, "k:%c", '0' + (char)key);
+    return dun_slice_str(out);
+}
+
+static struct store_msg *message_of(const struct peer *p, uint32_t partition, uint64_t offset)
+{
+    const struct record *r = &p->m->partitions[partition].records[offset];
+    struct dun_buf b = {0};
+    char name[4];
+    store_msg_begin(&b, channel_of(r->key, name), r->padding);
+    if (!r->unreadable)
+        dun_buf_printf(&b, "{\"partition\":%u,\"seq\":%llu,\"padding\":\"%*s\"}", partition,
+                       (unsigned long long)offset + 1, (int)r->padding, "");
+    struct store_msg *msg = store_msg_take(&b);
+    msg->epoch = FIRST_EPOCH + partition;
+    msg->seq = offset + 1;
+    msg->time_ms = p->fx.wall_ms;
+    return msg;
+}
+
+static bool has_epoch(const void *ctx, uint64_t epoch)
+{
+    (void)ctx;
+    return epoch - FIRST_EPOCH < PARTITIONS;
+}
+
+static bool is_stray(void *stray)
+{
+    return *(bool *)stray;
+}
+
+static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
+{
+    const struct partition *log = &p->m->partitions[partition];
+    struct reading *at = &p->partitions[partition];
+    if (at->position < log->low) {
+        at->from = at->position = log->low;
+        post(p, 0)->type = CHANGED;
+    }
+    struct item *it = post(p, max);
+    for (; at->position < log->end && it->count < max; at->position++) {
+        uint32_t key = log->records[at->position].key;
+        if (key == KEYS) continue;
+        bool stray = key % PARTITIONS != partition;
+        struct store_msg *msg = message_of(p, partition, at->position);
+        msg->prev_seq = at->from;
+        dun_err e = store_ingest(p->store, FED, msg,
+                                 &(struct store_source){has_epoch, NULL, is_stray, &stray});
+        DUN_ASSERT(e == DUN_OK);
+        it->msgs[it->count++] = msg;
+        p->has_read = true;
+        p->has_strays |= stray;
+    }
+}
+
+/* ---- struct hub_feeds ---- */
+
+static bool is_filling(const struct peer *p)
+{
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        if (p->partitions[i].position < p->partitions[i].end) return true;
+    return false;
+}
+
+static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
+{
+    const struct peer *p = ctx;
+    if (!has_epoch(NULL, epoch))
+        epoch = FIRST_EPOCH + (uint64_t)(channel.data[2] - '0') % PARTITIONS;
+    const struct reading *at = &p->partitions[epoch - FIRST_EPOCH];
+    *out = (struct hub_feed){.epoch = epoch,
+                             .from = at->from,
+                             .position = at->position,
+                             .end = at->end,
+                             .confirmed = p->questions,
+                             .unsure = is_filling(p) && (!p->has_read || p->has_strays),
+                             .positions = true};
+    return true;
+}
+
+static uint64_t confirm(void *ctx)
+{
+    return ++((struct peer *)ctx)->questions;
+}
+
+static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
+                      uint64_t after, uint64_t last, size_t bytes_max)
+{
+    struct peer *p = ctx;
+    if (!p->m->calm && one_in(p->m, 20)) {
+        tally.put_off++;
+        return DUN_E_FULL;
+    }
+    struct scan_job *j = scan_job_create(channel);
+    j->cookie = id;
+    j->after = after;
+    j->last = last;
+    j->bytes_max = !p->m->calm && one_in(p->m, 2) ? 1 + below(p->m, 8000) : bytes_max;
+    j->deadline_ms = p->fx.now_ms + REFILL_MS;
+    scan_add(&p->partitions[epoch - FIRST_EPOCH].scan, j);
+    return DUN_OK;
+}
+
+/* ---- backfills, as refill.c drives them ---- */
+
+static void reply(void *ctx, const struct scan_job *j, dun_err e, uint64_t reached)
+{
+    struct item *it = post(ctx, j->count);
+    it->type = REFILLED;
+    it->id = j->cookie;
+    it->err = e;
+    it->reached = reached;
+    for (; e == DUN_OK && it->count < j->count; it->count++)
+        it->msgs[it->count] = store_msg_ref(j->msgs[it->count]);
+    tally.backfills += e == DUN_OK;
+    tally.put_off += e == DUN_E_UNREADY;
+}
+
+static void scan_some(struct peer *p, uint32_t partition, uint32_t count)
+{
+    const struct partition *log = &p->m->partitions[partition];
+    struct scan *s = &p->partitions[partition].scan;
+    if (!s->reads && dun_list_empty(&s->jobs)) return;
+    if (!s->reads) {
+        scan_begin(s);
+        tally.shared_passes += s->channels.count > 1;
+    }
+    if (s->position < log->low) {
+        scan_end(s);
+        scan_deleted(s, log->low);
+        return;
+    }
+    bool goes_on = true;
+    while (goes_on && count-- > 0 && s->position < log->end) {
+        char name[4];
+        if (scan_wants(s, channel_of(log->records[s->position].key, name), s->position)) {
+            struct store_msg *msg = message_of(p, partition, s->position);
+            scan_take(s, msg);
+            store_msg_unref(msg);
+        }
+        goes_on = scan_advance(s, s->position + 1);
+    }
+    if (!goes_on || s->position == log->end || one_in(p->m, 4)) scan_end(s);
+}
+
+/* ---- the worker ---- */
+
+static void take_inbox(struct peer *p)
+{
+    struct hub *h = &p->fx.hub;
+    DUN_LIST_EACH_SAFE (it, &p->inbox, struct item, node) {
+        if (it->type == MESSAGES) hub_deliver(h, it->msgs, it->count);
+        if (it->type == REFILLED)
+            hub_refilled(h, it->id, it->err, it->reached, it->msgs, it->count);
+        if (it->type == CHANGED) hub_feeds_changed(h);
+        free_item(it);
+    }
+}
+
+/* The inbox was full: its batches are lost, and all cursors are compared with their logs. */
+static void overflow(struct peer *p)
+{
+    const bool groups[DUN_GROUPS_MAX] = {[FED] = true};
+    DUN_LIST_EACH_SAFE (it, &p->inbox, struct item, node)
+        if (it->type == MESSAGES) free_item(it);
+    hub_resync(&p->fx.hub, groups);
+}
+
+void peer_step(struct peer *p)
+{
+    struct model *m = p->m;
+    struct fx *f = &p->fx;
+    if (!m->calm && one_in(m, 200)) p->stalled_until = m->step + below(m, 100);
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        if (!m->kafka_down && m->step >= p->stalled_until && !one_in(m, 3))
+            read_batch(p, i, 1 + below(m, 60));
+        if (!m->kafka_down && one_in(m, 2)) scan_some(p, i, 1 + below(m, 200));
+        scan_expire(&p->partitions[i].scan, f->now_ms);
+    }
+    if (!m->calm && one_in(m, 300)) overflow(p);
+    if (!one_in(m, 3)) take_inbox(p);
+    f->now_ms += STEP_MS;
+    f->wall_ms += STEP_MS;
+    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    if (f->now_ms % 1000 == 0) {
+        store_trim(p->store, FED, f->wall_ms);
+        store_check(p->store, FED);
+        hub_tick(&f->hub);
+        hub_check(&f->hub);
+    }
+    hub_barriers(&f->hub);
+    hub_pump(&f->hub);
+    while (hub_dirty(&f->hub) != NULL) /* the clients look at their sessions themselves */
+        ;
+}
+
+/* ---- life ---- */
+
+struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window)
+{
+    struct peer *p = dun_calloc(1, sizeof *p);
+    const struct store_namespace kept = {"", history_size, TTL_MS, 0};
+    const struct store_config config = {.group_count = FED,
+                                        .feed_count = 1,
+                                        .namespaces = &kept,
+                                        .namespace_count = 1,
+                                        .max_memory = one_in(m, 3) ? 16 << 10 : 16 << 20};
+    dun_err e = store_create(&p->store, &config);
+    DUN_ASSERT(e == DUN_OK);
+    p->m = m;
+    fx_init(&p->fx, true, 1 << 20);
+    p->namespaces[0] = fx_namespaces[0];
+    p->namespaces[1] = (struct hub_namespace){
+        .store = {"k", history_size, TTL_MS, 0}, .source = HUB_SOURCE_IN, .force_recovery = true};
+    p->fx.options.namespaces = p->namespaces;
+    p->fx.options.namespace_count = DUN_COUNT(p->namespaces);
+    p->fx.options.group_count = FED;
+    p->fx.options.ping_s = 10;
+    p->feeds = (struct hub_feeds){.store = p->store,
+                                  .first_group = FED,
+                                  .group_count = 1,
+                                  .ctx = p,
+                                  .find = find,
+                                  .confirm = confirm,
+                                  .refill = refill};
+    p->fx.hub.ops.feeds = &p->feeds;
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        const struct partition *log = &m->partitions[i];
+        uint64_t from = log->end;
+        while (from > log->low && log->records[from - 1].step + window > m->step)
+            from--;
+        p->partitions[i] = (struct reading){from, from, log->end, {.reply = reply, .ctx = p}};
+    }
+    return p;
+}
+
+void peer_destroy(struct peer *p)
+{
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        scan_deinit(&p->partitions[i].scan);
+    take_inbox(p);
+    DUN_ASSERT(p->fx.hub.backfills.count == 0 && p->fx.hub.backfills.bytes == 0);
+    fx_deinit(&p->fx);
+    store_destroy(p->store);
+    dun_free(p);
+}
+
+struct hub *peer_hub(struct peer *p)
+{
+    return &p->fx.hub;
+}
+
+bool peer_has_read_all(const struct peer *p)
+{
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        if (p->partitions[i].position < p->m->partitions[i].end) return false;
+    return true;
+}
+
+uint64_t peer_from(const struct peer *p, uint32_t partition)
+{
+    return p->partitions[partition].from;
+}
+
+uint64_t peer_end(const struct peer *p, uint32_t partition)
+{
+    return p->partitions[partition].end;
+}
