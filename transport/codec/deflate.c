@@ -54,9 +54,9 @@ static dun_err inflate_part(z_stream *z, struct dun_slice in, size_t end, struct
         size_t got = step + 1 - z->avail_out;
         if (got > left) return DUN_E_TOO_BIG;
         out->len += got;
-        if (e == Z_STREAM_END) /* a zero may follow (RFC 7692, 7.2.3.4) */
-            return z->avail_in == 0 || (z->avail_in == 1 && *z->next_in == 0) ? DUN_OK
-                                                                              : DUN_E_MALFORMED;
+        if (e == Z_STREAM_END && z->avail_in == 0) return DUN_OK;
+        /* More blocks may follow a final one, and refer to its text (RFC 7692, 7.2.1). */
+        if (e == Z_STREAM_END && inflateResetKeep(z) == Z_OK) continue;
         if (e != Z_OK && e != Z_BUF_ERROR) return DUN_E_MALFORMED;
         if (z->avail_out > 0) return z->avail_in == 0 ? DUN_E_MORE : DUN_E_MALFORMED;
     }

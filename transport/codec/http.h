@@ -122,6 +122,10 @@ void http_write_stream_head(struct dun_buf *b, int status, const char *content_t
  * the method is POST or PUT, extra header lines. */
 void http_write_request(struct dun_buf *b, const char *method, struct dun_slice target,
                         struct dun_slice host, const char *extra_headers, struct dun_slice body);
+/* Do @lines, header lines for the functions above, have one of this @name (any case)? */
+bool http_lines_have(struct dun_slice lines, struct dun_slice name);
+/* Append the Date line for @wall_s, seconds since 1970. */
+void http_write_date(struct dun_buf *b, uint64_t wall_s);
 /* Reason phrase; "Unknown" for a status without one. */
 const char *http_reason(int status);
 

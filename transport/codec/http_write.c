@@ -4,6 +4,7 @@
 #include "transport/codec/http.h"
 
 #include <http_parser.h>
+#include <strings.h>
 
 const char *http_reason(int status)
 {
@@ -79,6 +80,48 @@ void http_write_request(struct dun_buf *b, const char *method, struct dun_slice 
     if (extra_headers != NULL) dun_buf_str(b, extra_headers);
     dun_buf_str(b, "\r\n");
     dun_buf_slice(b, body);
+}
+
+bool http_lines_have(struct dun_slice lines, struct dun_slice name)
+{
+    while (lines.len > 0) {
+        struct dun_slice line = dun_slice_take(&lines, '\n');
+        if (line.len > name.len && line.data[name.len] == ':' &&
+            strncasecmp((const char *)line.data, (const char *)name.data, name.len) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void put_digits(char *to, uint64_t value, size_t digits)
+{
+    for (; digits > 0; value /= 10)
+        to[--digits] = (char)('0' + value % 10);
+}
+
+/* RFC 9110, 5.6.7. gmtime_r() would take a lock of the process for each response. */
+void http_write_date(struct dun_buf *b, uint64_t wall_s)
+{
+    enum { DAY_S = 86400, DAYS_400_YEARS = 146097, DAYS_YEAR_0_TO_1970 = 719468 };
+    static const char weekdays[] = "ThuFriSatSunMonTueWed";
+    static const char months[] = "MarAprMayJunJulAugSepOctNovDecJanFeb";
+    char line[] = "Date: Thu, 01 Jan 1970 00:00:00 GMT\r\n";
+    /* Years begin in March here, so that a leap day is the last of its year. */
+    uint64_t days = wall_s / DAY_S + DAYS_YEAR_0_TO_1970;
+    uint64_t century = (4 * days + 3) / DAYS_400_YEARS;
+    days -= century * DAYS_400_YEARS / 4;
+    uint64_t year = (4 * days + 3) / 1461;
+    days -= year * 1461 / 4;
+    uint64_t month = (5 * days + 2) / 153;
+    days -= (153 * month + 2) / 5;
+    memcpy(line + 6, &weekdays[wall_s / DAY_S % 7 * 3], 3);
+    put_digits(line + 11, days + 1, 2);
+    memcpy(line + 14, &months[month * 3], 3);
+    put_digits(line + 18, century * 100 + year + (month >= 10), 4);
+    put_digits(line + 23, wall_s / 3600 % 24, 2);
+    put_digits(line + 26, wall_s / 60 % 60, 2);
+    put_digits(line + 29, wall_s % 60, 2);
+    dun_buf_add(b, line, sizeof line - 1);
 }
 
 /* ---- response bodies ---- */

@@ -95,22 +95,49 @@ static struct dun_slice cut(struct dun_slice *rest, char at)
 
 #define AGREE "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 
-/* Our window has 12 bits (deflate.c). A client may ask for it, and expects to be told then. */
+enum { WINDOW_BITS = 12 /* of deflate.c */ };
+
+enum offer_parameter { SERVER_BITS, CLIENT_BITS, SERVER_FORGETS, CLIENT_FORGETS, PARAMETERS };
+
+static enum offer_parameter parameter_of(struct dun_slice name)
+{
+    static const char *const names[PARAMETERS] = {
+        "server_max_window_bits", "client_max_window_bits", "server_no_context_takeover",
+        "client_no_context_takeover"};
+    uint32_t i = 0;
+    while (i < PARAMETERS && !http_same(name, names[i]))
+        i++;
+    return (enum offer_parameter)i;
+}
+
+/* 8 to 15, perhaps in quotes. 0: @value is anything else. */
+static uint32_t window_bits(struct dun_slice value)
+{
+    static const char *const numbers[] = {"8", "9", "10", "11", "12", "13", "14", "15"};
+    if (value.len > 2 && value.data[0] == '"' && value.data[value.len - 1] == '"')
+        value = dun_slice(value.data + 1, value.len - 2);
+    for (uint32_t i = 0; i < DUN_COUNT(numbers); i++)
+        if (dun_slice_is(value, numbers[i])) return 8 + i;
+    return 0;
+}
+
+/* Declines an offer with an unknown, repeated or invalid parameter (RFC 7692, section 7). A client
+ * that limits our window expects to be told its size. */
 static const char *answer_offer(struct dun_slice offer)
 {
-    static const char *const windows[] = {"12", "13", "14", "15"};
-    const char *answer = AGREE;
+    bool seen[PARAMETERS] = {false};
     if (!http_same(cut(&offer, ';'), "permessage-deflate")) return NULL;
     while (offer.len > 0) {
-        struct dun_slice value = cut(&offer, ';'), name = cut(&value, '=');
-        bool fits = false;
-        if (!http_same(name, "server_max_window_bits")) continue;
-        for (size_t i = 0; i < DUN_COUNT(windows); i++)
-            fits = fits || dun_slice_is(value, windows[i]);
-        if (!fits) return NULL;
-        answer = AGREE "; server_max_window_bits=12";
+        struct dun_slice value = cut(&offer, ';');
+        bool has_value = memchr(value.data, '=', value.len) != NULL;
+        enum offer_parameter p = parameter_of(cut(&value, '='));
+        if (p == PARAMETERS || seen[p]) return NULL;
+        seen[p] = true;
+        if (p == SERVER_BITS && window_bits(value) < WINDOW_BITS) return NULL;
+        if (p == CLIENT_BITS && has_value && window_bits(value) == 0) return NULL;
+        if (p >= SERVER_FORGETS && has_value) return NULL;
     }
-    return answer;
+    return seen[SERVER_BITS] ? AGREE "; server_max_window_bits=12" : AGREE;
 }
 
 const char *ws_answer_deflate(const struct http_request *req)

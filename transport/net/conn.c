@@ -106,6 +106,7 @@ static void close_conn(struct conn *c)
     addr_quota_give(cs->quota, c->share, dun_clock_mono_ms());
     cs->count--;
     uv_close((uv_handle_t *)&c->poll, on_closed); /* polls no more from now on */
+    if (c->stream.begun && !c->shut) c->stream.ops->shut(&c->stream); /* TLS: close_notify */
     c->stream.ops->close(&c->stream);
 }
 

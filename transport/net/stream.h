@@ -14,12 +14,13 @@
 
 struct stream {
     const struct stream_ops *ops;
-    void *carrier;       /* the listener's; what the ops share */
-    void *state;         /* the ops' own; NULL at first */
-    int fd;              /* non-blocking */
-    bool begun, partial; /* the ops' own */
-    bool certified;      /* as in struct session */
-    bool holds;          /* it has input that did not fit in; the socket will not tell */
+    void *carrier;  /* the listener's; what the ops share */
+    void *state;    /* the ops' own; NULL at first */
+    int fd;         /* non-blocking */
+    bool begun;     /* the handshake of TLS is complete */
+    bool partial;   /* the ops' own */
+    bool certified; /* as in struct session */
+    bool holds;     /* it has input that did not fit in; the socket will not tell */
 };
 
 struct stream_ops {

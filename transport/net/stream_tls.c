@@ -11,9 +11,11 @@
 
 #include <errno.h>
 #include <openssl/err.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { RECORD_MAX = 16 * 1024 };
@@ -29,11 +31,13 @@ static SSL *ssl_of(const struct stream *s)
 static void answer_plain(int fd)
 {
     static const char text[] = "this port speaks TLS: write https:// or wss://\n";
-    char answer[256];
+    char answer[256], date[40];
+    struct tm now;
+    (void)strftime(date, sizeof date, "%a, %d %b %Y %T GMT", gmtime_r(&(time_t){time(NULL)}, &now));
     int len = snprintf(answer, sizeof answer,
                        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\n"
-                       "Connection: close\r\nContent-Length: %zu\r\n\r\n%s",
-                       sizeof text - 1, text);
+                       "Date: %s\r\nConnection: close\r\nContent-Length: %zu\r\n\r\n%s",
+                       date, sizeof text - 1, text);
     ssize_t n = send(fd, answer, (size_t)len, MSG_NOSIGNAL);
     (void)n; /* it is a courtesy */
 }
@@ -132,9 +136,16 @@ static dun_err tls_writev(struct stream *s, const struct iovec *pieces, uint32_t
 static void tls_shut(struct stream *s)
 {
     ERR_clear_error();
-    if (s->begun)
-        SSL_shutdown(ssl_of(s)); /* says goodbye; whether the client hears it does not matter */
+    /* Sends close_notify (RFC 8446, 6.1). OpenSSL does not after an error alert. */
+    if (s->begun) SSL_shutdown(ssl_of(s));
     (void)shutdown(s->fd, SHUT_WR);
+}
+
+/* A full socket would not take the close_notify. */
+static bool tls_congested(const struct stream *s)
+{
+    struct pollfd p = {.fd = s->fd, .events = POLLOUT};
+    return s->begun && poll(&p, 1, 0) == 0;
 }
 
 static void tls_rest(struct stream *s)
@@ -159,5 +170,9 @@ static void tls_close(struct stream *s)
     close(s->fd);
 }
 
-const struct stream_ops stream_tls = {
-    .read = tls_read, .writev = tls_writev, .shut = tls_shut, .rest = tls_rest, .close = tls_close};
+const struct stream_ops stream_tls = {.read = tls_read,
+                                      .writev = tls_writev,
+                                      .shut = tls_shut,
+                                      .congested = tls_congested,
+                                      .rest = tls_rest,
+                                      .close = tls_close};

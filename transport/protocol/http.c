@@ -46,11 +46,20 @@ static bool is_from_other_page(const struct http_request *req)
            !http_same(site, "none");
 }
 
-static void note_origin(struct session *s, const struct http_request *req)
+static void allow_origin(struct session *s, struct dun_slice origin, struct dun_slice host)
 {
     struct dun_buf *b = &http_of(s)->cors;
+    http_of(s)->foreign = !rights_origin_ok(s->hub->options, origin, host);
+    if (http_of(s)->foreign) return;
+    dun_buf_str(b, "Access-Control-Allow-Origin: ");
+    dun_buf_slice(b, origin);
+    dun_buf_str(b, "\r\nVary: Origin\r\nAccess-Control-Allow-Credentials: true\r\n");
+}
+
+static void note_origin(struct session *s, const struct http_request *req)
+{
     struct dun_slice origin = {0}, host = {0};
-    b->len = 0;
+    http_of(s)->cors.len = 0;
     if (!http_find(&req->headers, "Origin", &origin) || origin.len == 0) {
         /* "null" is the origin of an unknown page. */
         http_of(s)->foreign = is_from_other_page(req) &&
@@ -58,11 +67,49 @@ static void note_origin(struct session *s, const struct http_request *req)
         return;
     }
     http_find(&req->headers, "Host", &host);
-    http_of(s)->foreign = !rights_origin_ok(s->hub->options, origin, host);
-    if (http_of(s)->foreign) return;
-    dun_buf_str(b, "Access-Control-Allow-Origin: ");
-    dun_buf_slice(b, origin);
-    dun_buf_str(b, "\r\nVary: Origin\r\nAccess-Control-Allow-Credentials: true\r\n");
+    allow_origin(s, origin, host);
+}
+
+/* The value of a header in a head that may be malformed or incomplete. Empty unless its line is
+ * whole, and the value one word of visible ASCII, since it goes into the response. */
+static struct dun_slice salvage_header(struct dun_slice head, const char *name)
+{
+    if (head.len > 0) (void)dun_slice_take(&head, '\n'); /* the request line */
+    while (head.len > 0) {
+        struct dun_slice value = dun_slice_take(&head, '\n');
+        if (value.len <= 1) break;
+        if (value.data[--value.len] != '\r' || !http_same(dun_slice_take(&value, ':'), name))
+            continue;
+        while (value.len > 0 && value.data[0] == ' ')
+            value = dun_slice(value.data + 1, value.len - 1);
+        for (size_t i = 0; i < value.len; i++)
+            if (value.data[i] <= ' ' || value.data[i] >= 0x7f) return dun_slice("", 0);
+        return value;
+    }
+    return dun_slice("", 0);
+}
+
+/* Refuses a request that cannot be read, and that no handler may have seen. @bytes: what has
+ * arrived of it. */
+static void refuse_unread(struct session *s, struct dun_slice bytes, int status, const char *text)
+{
+    struct protocol_http *http = http_of(s);
+    struct dun_slice origin = salvage_header(bytes, "Origin");
+    if (http->cors.len == 0 && origin.len > 0 && origin.len <= DUN_HTTP_HEADER_MAX)
+        allow_origin(s, origin, salvage_header(bytes, "Host"));
+    http->keep_alive = http->head_only = false;
+    proto_http_text(s, status, text, NULL);
+}
+
+/* Adds the other header lines of a response to its CORS headers, and returns them all. */
+static const char *finish_headers(struct session *s, const char *extra_headers)
+{
+    struct dun_buf *lines = &http_of(s)->cors;
+    dun_buf_reserve(lines, 64);
+    if (extra_headers != NULL) dun_buf_str(lines, extra_headers);
+    http_write_date(lines, s->hub->wall_ms / 1000);
+    dun_buf_byte(lines, 0);
+    return (const char *)lines->data;
 }
 
 void proto_http_answer(struct session *s, int status, const char *content_type,
@@ -72,13 +119,8 @@ void proto_http_answer(struct session *s, int status, const char *content_type,
     struct dun_buf b = {0};
     /* The next request goes to another peer. */
     if (s->hub->stopping || !s->hub->serving) http->keep_alive = false;
-    if (http->cors.len > 0) {
-        if (extra_headers != NULL) dun_buf_str(&http->cors, extra_headers);
-        dun_buf_byte(&http->cors, 0);
-        extra_headers = (const char *)http->cors.data;
-    }
-    http_write_response(&b, status, content_type, body, extra_headers, http->keep_alive,
-                        http->head_only);
+    http_write_response(&b, status, content_type, body, finish_headers(s, extra_headers),
+                        http->keep_alive, http->head_only);
     session_out_move(s, &b);
     dun_buf_deinit(&http->cors);
     session_buffer_empty(&s->hub->body); /* @body may have been there */
@@ -132,13 +174,12 @@ bool proto_http_origin_ok(struct session *s)
 
 void proto_http_stream(struct session *s, const char *content_type)
 {
-    struct dun_buf b = {0}, extra = {0};
-    dun_buf_str(&extra, "Cache-Control: no-cache, no-store\r\nX-Accel-Buffering: no\r\n");
-    dun_buf_slice(&extra, dun_buf_view(&http_of(s)->cors));
-    dun_buf_byte(&extra, 0);
-    http_write_stream_head(&b, 200, content_type, (const char *)extra.data);
+    static const char unbuffered[] =
+        "Cache-Control: no-cache, no-store\r\nX-Accel-Buffering: no\r\n";
+    struct dun_buf b = {0};
+    http_write_stream_head(&b, 200, content_type, finish_headers(s, unbuffered));
     session_out_move(s, &b);
-    dun_buf_deinit(&extra);
+    dun_buf_deinit(&http_of(s)->cors);
 }
 
 static void turn_away(struct session *s, const struct http_request *req, const char *text,
@@ -280,8 +321,7 @@ size_t proto_http_input(struct session *s, uint8_t *data, size_t len, proto_http
         }
         if (e != DUN_OK) {
             int status = http->reader.status;
-            http->keep_alive = http->head_only = false;
-            proto_http_text(s, status, http_reason(status), NULL);
+            refuse_unread(s, dun_slice(data + used, len - used), status, http_reason(status));
             break;
         }
         used += n;
@@ -306,9 +346,9 @@ void proto_http_timer(struct session *s)
     } else if (comes_along(s) || pace_held(s)) { /* or we have not read it */
         give_time(s, s->extra->in.len);
     } else {
-        http->keep_alive = http->head_only = false;
         counter_add(&s->hub->counters, COUNTER_TOO_SLOW, 1);
-        proto_http_text(s, 408, "the request did not arrive completely in time\n", NULL);
+        refuse_unread(s, dun_buf_view(&s->extra->in), 408,
+                      "the request did not arrive completely in time\n");
     }
 }
 

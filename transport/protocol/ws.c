@@ -271,8 +271,9 @@ bool proto_ws_accept(struct session *s, const struct http_request *req, const ch
     if (!proto_http_has_room(s, req)) return false;
     dun_err e = ws_check_request(req, &key);
     if (e == DUN_E_STALE || e == DUN_E_UNKNOWN) {
-        proto_http_text(s, 426, "this path speaks WebSocket, version 13\n",
-                        "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\n");
+        proto_http_text(
+            s, 426, "this path speaks WebSocket, version 13\n",
+            "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n");
         return false;
     }
     if (e != DUN_OK) {

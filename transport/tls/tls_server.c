@@ -122,17 +122,17 @@ static int on_name(SSL *ssl, int *alert, void *arg)
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* Browsers offer HTTP/2 first. */
+/* Browsers offer HTTP/2 first. A client that offers nothing else is refused (RFC 7301, 3.2). */
 static int on_protocols(SSL *ssl, const unsigned char **out, unsigned char *out_len,
                         const unsigned char *in, unsigned int in_len, void *arg)
 {
-    static const unsigned char ours[] = "\x08http/1.1";
+    static const unsigned char ours[] = "\x08http/1.1\x08http/1.0";
     unsigned char *chosen;
     (void)ssl;
     (void)arg;
     int e = SSL_select_next_proto(&chosen, out_len, ours, sizeof ours - 1, in, in_len);
     *out = chosen;
-    return e == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+    return e == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
 /* A key that is encrypted would make OpenSSL ask for its passphrase on the terminal. */

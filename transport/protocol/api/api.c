@@ -131,7 +131,8 @@ void proto_api_request(struct session *s, const struct http_request *req, struct
     bool batch = dun_slice_is(method, "batch") || method.len == 0;
     if (scopes == 0) {
         session_bad_secret(s, COUNTER_BAD_KEYS);
-        proto_http_answer(s, 401, NULL, dun_slice("", 0), NULL);
+        proto_http_answer(s, 401, NULL, dun_slice("", 0),
+                          "WWW-Authenticate: apikey realm=\"dunlin\"\r\n");
         return;
     }
     /* Without a key, any web page that somebody opens could publish through the browser. */

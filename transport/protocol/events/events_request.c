@@ -14,7 +14,8 @@ enum { WAIT_S_DEFAULT = 25, WAIT_S_MAX = 30 /* deploy/nginx.conf waits for 35 */
 
 static bool refuse(struct session *s, int status, const char *text)
 {
-    proto_http_text(s, status, text, NULL);
+    proto_http_text(s, status, text,
+                    status == 401 ? "WWW-Authenticate: Bearer realm=\"dunlin\"\r\n" : NULL);
     return false;
 }
 

@@ -88,10 +88,24 @@ static void garbage_and_bombs_end_at_the_limit(void **state)
     dun_buf_deinit(&out);
 }
 
+static void blocks_may_follow_a_final_one(void **state)
+{
+    (void)state;
+    struct dun_buf out = {0};
+    /* "Hello" in a final block, then a block that refers back to it. */
+    struct dun_slice twice = dun_slice("\xf3\x48\xcd\xc9\xc9\x07\x00\xf2\x00\x11\x00\x00", 12);
+    assert_int_equal(deflate_read(twice, 9, &out), DUN_E_TOO_BIG);
+    assert_int_equal(deflate_read(twice, 10, &out), DUN_OK);
+    ASSERT_SLICE(dun_buf_view(&out), "HelloHello");
+    assert_int_equal(deflate_read(dun_slice("\x03\x00\xff", 3), 10, &out), DUN_E_MALFORMED);
+    dun_buf_deinit(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_written_is_read),
                                        cmocka_unit_test(what_does_not_shrink_stays),
+                                       cmocka_unit_test(blocks_may_follow_a_final_one),
                                        cmocka_unit_test(garbage_and_bombs_end_at_the_limit)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,8 @@
 
 #include "transport/codec/http.h"
 
+#include <time.h>
+
 static dun_err read_at_once(struct dun_slice in, struct http_request *out, int *status,
                             uint8_t **keep)
 {
@@ -425,9 +427,25 @@ static void written_messages_read_back(void **state)
     dun_buf_deinit(&body);
 }
 
+static void dates_are_those_of_the_c_library(void **state)
+{
+    (void)state;
+    struct dun_buf b = {0};
+    for (time_t at = 0; at < 4200000000; at += 86399) { /* every day up to 2103 */
+        char want[64];
+        struct tm tm;
+        strftime(want, sizeof want, "Date: %a, %d %b %Y %T GMT\r\n", gmtime_r(&at, &tm));
+        b.len = 0;
+        http_write_date(&b, (uint64_t)at);
+        assert_true(dun_slice_is(dun_buf_view(&b), want));
+    }
+    dun_buf_deinit(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(dates_are_those_of_the_c_library),
         cmocka_unit_test(a_request_is_read_one_byte_at_a_time),
         cmocka_unit_test(targets_are_split),
         cmocka_unit_test(connection_headers_are_understood),
