@@ -11,8 +11,8 @@
 #include "transport/presence/distinct.h"
 #include "transport/presence/join.h"
 
-#include <fnmatch.h>
 #include <sodium.h>
+#include <string.h>
 
 enum {
     TELL_SOFT_MAX = 8 * 1024, /* plus one more client, a part must fit into a packet */
@@ -71,14 +71,23 @@ static void list_presence(const struct hub_channel *c, struct list *l)
     }
 }
 
+/* Only `*` is special. The first match of each part between two of them leaves most for the rest. */
 static bool matches(struct dun_slice pattern, const struct hub_channel *c)
 {
-    char glob[DUN_CHANNEL_MAX + 1] = "", name[DUN_CHANNEL_MAX + 1] = "";
-    DUN_ASSERT(pattern.len < sizeof glob && c->name_len < sizeof name);
+    struct dun_slice name = hub_channel_name(c);
     if (pattern.len == 0) return true;
-    memcpy(glob, pattern.data, pattern.len);
-    memcpy(name, c->name, c->name_len);
-    return fnmatch(glob, name, 0) == 0;
+    if (memchr(pattern.data, '*', pattern.len) == NULL) return dun_slice_eq(pattern, name);
+    struct dun_slice part = dun_slice_take(&pattern, '*');
+    if (part.len > name.len || memcmp(name.data, part.data, part.len) != 0) return false;
+    size_t at = part.len;
+    while (memchr(pattern.data, '*', pattern.len) != NULL) {
+        part = dun_slice_take(&pattern, '*');
+        const uint8_t *found = memmem(name.data + at, name.len - at, part.data, part.len);
+        if (found == NULL) return false;
+        at = (size_t)(found - name.data) + part.len;
+    }
+    return pattern.len <= name.len - at &&
+           memcmp(name.data + name.len - pattern.len, pattern.data, pattern.len) == 0;
 }
 
 static void list_channels(const struct hub *h, struct dun_slice pattern, struct list *l)
