@@ -1,12 +1,12 @@
-// deploy/haproxy.cfg in front of a server that drops one connection request, as a busy host or
-// network does. Nobody else may notice: a peer that is taken for dead loses all its clients.
+// deploy/haproxy.cfg in front of a peer, and of a server that drops one connection request, as a busy
+// host or network does. Nobody else may notice: a peer that is taken for dead loses all its clients.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { request } from '../lib/http.mjs';
-import { freePort, run, scratchDir, story } from '../lib/peers.mjs';
+import { call, eventStream, request } from '../lib/http.mjs';
+import { freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { until } from '../lib/wait.mjs';
 
 // Answers at once, but /events goes on and on. Its listen queue holds two connections.
@@ -77,4 +77,19 @@ story('a lost connection request disconnects no other client', async () => {
   haproxy.child.kill();
   server.child.kill();
   await Promise.all([haproxy.exited, server.exited]);
+});
+
+story('a stream that its client has closed leaves presence before the next ping', async (t) => {
+  const { peers: [peer] } = await startCluster({ peers: 1, extra: ['--set', 'client.ping_interval=120s'] });
+  const front = await freePort();
+  const haproxy = run('/usr/sbin/haproxy', ['-db', '-f', configure(front, peer.ports.client, peer.ports.client)]);
+  t.after(() => haproxy.child.kill());
+  const url = `http://127.0.0.1:${front}`;
+  await until('HAProxy serves', 10_000, async () => (await request(`${url}/readyz`, { agent: false })).status === 200);
+  const present = async () => (await call(peer, 'presence_stats', { channel: 'room' })).num_clients;
+  const connect = encodeURIComponent(JSON.stringify({ subs: { room: {} } }));
+  const stream = await eventStream(`${url}/connection/uni_sse?cf_connect=${connect}`).opened;
+  await until('it is present', 10_000, async () => (await present()) === 1 && stream.text !== '');
+  stream.close();
+  await until('it has left', 20_000, async () => (await present()) === 0);
 });
