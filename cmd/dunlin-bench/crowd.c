@@ -486,7 +486,7 @@ static void on_connect(uv_connect_t *req, int status)
         return;
     }
     const struct client_server *server = &w->o.servers->list[index_of(c) % w->server_count];
-    if (server->tls) c->tls = tls_client_create(server->host);
+    if (server->tls) c->tls = tls_client_create(NULL, server->host);
     ws_make_key(random, key);
     (void)snprintf(target, sizeof target, "%s/connection/websocket", server->path);
     ws_write_request(&b, dun_slice_str(server_of(c)->host), dun_slice_str(target), key, NULL, NULL);

@@ -243,8 +243,7 @@ static void on_dialled(void *ctx, dun_err e, uv_tcp_t *tcp, const struct client_
     client_wire_open(&c->wire, tcp, server);
     c->phase = PHASE_OPEN;
     c->timer_at_ms = UINT64_MAX;
-    (void)uv_tcp_nodelay(tcp, 1); /* commands are batched already */
-    dun_addr_print(server->host, server->port, host, sizeof host);
+    client_server_authority(server, host);
     client_session_open(&c->session, uv_now(c->loop), host, server->path);
     int status = uv_read_start((uv_stream_t *)tcp, on_alloc, on_read);
     if (status != 0) client_session_fail(&c->session, uv_strerror(status));

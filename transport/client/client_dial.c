@@ -35,6 +35,7 @@ struct client_dial {
 
     /* of the present attempt */
     bool under_way;
+    bool only, asked_again;     /* see client_dial_start_only() */
     uint64_t begun_ms, next_ms; /* next_ms: when the next runner starts beside the others */
     int family;                 /* of the last runner; 0 before the first */
     struct runner *runners[CLIENT_RACE_MAX];
@@ -201,6 +202,16 @@ static uint64_t names_until_ms(const struct client_dial *d)
     return client_lookup_waits(&d->lookup, false) ? d->begun_ms + CLIENT_LOOKUP_OLD_MS : 0;
 }
 
+/* The name may have moved if its last address has failed, or is slow to answer. */
+static void ask_again(struct client_dial *d, uint64_t now)
+{
+    if (!d->only || d->asked_again || client_places_left(d->places, now)) return;
+    if (d->places->count == 0 || (d->runner_count > 0 && now < d->next_ms)) return;
+    d->asked_again = true;
+    client_places_outdate(d->places, d->begun_ms);
+    client_lookup_ask(&d->lookup);
+}
+
 static void on_timer(uv_timer_t *t)
 {
     advance(t->data);
@@ -217,14 +228,19 @@ static void advance(struct client_dial *d)
            (d->runner_count == 0 || now >= d->next_ms) &&
            client_places_next(d->places, now, d->family, d->prng, &to))
         start_runner(d, &to);
+    ask_again(d, now);
     if (d->runner_count == 0) {
+        if (d->asked_again && client_lookup_waits(&d->lookup, false) &&
+            !client_places_left(d->places, now))
+            at = d->begun_ms + CLIENT_LOOKUP_MS;
         if (now >= at) { /* else a name without an answer may have more */
             finish(d, NULL);
             return;
         }
     } else {
         at = UINT64_MAX;
-        if (d->runner_count < CLIENT_RACE_MAX && client_places_left(d->places, now))
+        if (client_places_left(d->places, now) ? d->runner_count < CLIENT_RACE_MAX
+                                               : d->only && !d->asked_again)
             at = d->next_ms;
         for (uint32_t i = 0; i < d->runner_count; i++)
             if (d->runners[i]->begun_ms + d->connect_ms < at)
@@ -264,12 +280,29 @@ void client_dial_start(struct client_dial *d)
 {
     DUN_ASSERT(!d->under_way);
     d->under_way = true;
+    d->only = d->asked_again = false;
     d->begun_ms = d->next_ms = uv_now(d->loop);
     d->family = 0;
     d->failure_count = 0;
     client_places_begin(d->places, d->begun_ms);
     client_lookup_ask(&d->lookup);
     uv_timer_start(&d->timer, on_timer, 0, 0);
+}
+
+void client_dial_start_only(struct client_dial *d)
+{
+    client_places_restart(d->places);
+    client_dial_start(d);
+    d->only = true;
+}
+
+void client_dial_reset(struct client_dial *d, void *ctx)
+{
+    while (d->runner_count > 0)
+        give_up(d, d->runners[0]);
+    uv_timer_stop(&d->timer);
+    d->under_way = false;
+    d->ctx = ctx;
 }
 
 static void on_timer_closed(uv_handle_t *h)
@@ -280,7 +313,6 @@ static void on_timer_closed(uv_handle_t *h)
 void client_dial_destroy(struct client_dial *d)
 {
     client_lookup_stop(&d->lookup);
-    while (d->runner_count > 0)
-        give_up(d, d->runners[0]);
+    client_dial_reset(d, NULL);
     uv_close((uv_handle_t *)&d->timer, on_timer_closed);
 }

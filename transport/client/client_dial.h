@@ -37,6 +37,12 @@ struct client_dial *client_dial_create(uv_loop_t *loop, struct client_places *pl
                                        client_dial_cb cb, void *ctx);
 /* Not while an attempt is under way. */
 void client_dial_start(struct client_dial *d);
+/* Likewise, for a caller that makes no second attempt. This one tries all addresses, whatever became
+ * of them before. Once none is left it asks the resolver again, and tries the new ones too. */
+void client_dial_start_only(struct client_dial *d);
+/* Ends the attempt, if one is under way, without a callback. A late answer of the resolver still
+ * serves the next attempt, whose callback gets @ctx. */
+void client_dial_reset(struct client_dial *d, void *ctx);
 /* Also while an attempt is under way, and from the callback. */
 void client_dial_destroy(struct client_dial *d);
 

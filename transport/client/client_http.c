@@ -11,7 +11,6 @@
 #include "transport/codec/http.h"
 #include "transport/codec/json_obj.h"
 
-#include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -28,7 +27,9 @@ struct client_http {
     char *path, *api_key;
     struct dun_buf headers, request_body;
     struct client_http_kept *kept;
-    uint32_t answer_ms, body_max;
+    bool last, repeatable;
+    bool only;                    /* it has one attempt */
+    uint32_t answer_ms, body_max; /* answer_ms 0: the timer runs from the start; see whole_ms */
     uint64_t give_up_ms;
     uint32_t attempts;
     bool unknown; /* see client_http_result */
@@ -45,6 +46,7 @@ struct client_http {
     struct http_response res;
     struct http_body body_state;
     bool head_done;
+    bool reused;      /* the connection is a kept one, and nothing of the answer has come */
     uint32_t away_ms; /* the answer's Retry-After */
     char why[CLIENT_WHY_MAX];
     char read_buf[16 * 1024];
@@ -67,6 +69,15 @@ static void on_timer_closed(uv_handle_t *t)
     dun_free(h);
 }
 
+static void end_dial(struct client_http *h)
+{
+    if (h->kept != NULL) {
+        client_dial_reset(h->dial, NULL);
+    } else {
+        client_dial_destroy(h->dial);
+    }
+}
+
 static void finish(struct client_http *h, dun_err e)
 {
     struct client_http_result r = {.e = e,
@@ -84,7 +95,7 @@ static void finish(struct client_http *h, dun_err e)
         r.why = h->why;
     }
     client_wire_close(&h->wire);
-    client_dial_destroy(h->dial);
+    end_dial(h);
     h->cb = NULL;
     cb(h->ctx, &r);
     uv_close((uv_handle_t *)&h->timer, on_timer_closed);
@@ -105,7 +116,7 @@ static void attempt_failed(struct client_http *h, bool has_answer)
     uint64_t away = client_places_away_ms(h->places, now);
     if (wait < away) wait = away;
     if (client_places_left(h->places, now)) wait = 0; /* first ask all, then wait */
-    if (now + wait >= h->give_up_ms) {
+    if (h->only || now + wait >= h->give_up_ms) {
         finish(h, has_answer ? DUN_OK : DUN_E_IO);
         return;
     }
@@ -134,10 +145,11 @@ static uint32_t api_error_code(struct dun_slice body)
 static void keep(struct client_http *h)
 {
     client_places_good(h->places, &h->target);
-    if (!h->res.keep_alive || !h->body_state.done || h->in.len > 0) return;
+    if (h->last || !h->res.keep_alive || !h->body_state.done || h->in.len > 0) return;
     uv_read_stop((uv_stream_t *)h->wire.tcp);
     h->wire.tcp->data = NULL;
-    *h->kept = (struct client_http_kept){{.tcp = h->wire.tcp, .tls = h->wire.tls}, h->target};
+    h->kept->wire = (struct client_wire){.tcp = h->wire.tcp, .tls = h->wire.tls};
+    h->kept->target = h->target;
     dun_buf_deinit(&h->wire.out);
     h->wire = (struct client_wire){.in = h->wire.in};
 }
@@ -173,7 +185,7 @@ static bool take_input(struct client_http *h)
         dun_err e = http_read_response(&h->reader, h->in.data, h->in.len, false, &h->res, &used);
         if (e == DUN_E_MORE) return true;
         if (e != DUN_OK) {
-            attempt_broken(h, "it does not speak HTTP; is this the client port?");
+            attempt_broken(h, "it does not speak HTTP; check the port, and http:// or https://");
             return false;
         }
         h->away_ms = client_retry_after_ms(&h->res); /* its headers are in the buffer */
@@ -209,6 +221,19 @@ static void on_alloc(uv_handle_t *t, size_t suggested, uv_buf_t *buf)
     *buf = h != NULL ? uv_buf_init(h->read_buf, sizeof h->read_buf) : uv_buf_init(NULL, 0);
 }
 
+/* Some servers close after each answer without saying so, and any may close an idle connection.
+ * true: the request is on its way again. */
+static bool repeat_after_close(struct client_http *h)
+{
+    h->kept->died = true;
+    if (!h->repeatable) return false;
+    h->unknown = true;
+    client_wire_close(&h->wire);
+    if (h->answer_ms != 0) uv_timer_stop(&h->timer);
+    attempt(h);
+    return true;
+}
+
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct client_http *h = stream->data;
@@ -216,7 +241,9 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (h == NULL || n == 0) return;
     const char *end = client_wire_read(&h->wire, n, buf->base, &bytes);
     dun_buf_slice(&h->in, bytes);
+    if (bytes.len > 0) h->reused = false;
     if (bytes.len > 0 && !take_input(h)) return;
+    if (end != NULL && h->reused && repeat_after_close(h)) return;
     if (end == CLIENT_WIRE_END && h->head_done && h->res.body_kind == HTTP_BODY_UNTIL_CLOSE)
         answered(h);
     else if (end != NULL)
@@ -226,7 +253,14 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 static void on_answer_timeout(uv_timer_t *t)
 {
-    attempt_broken(t->data, "no answer in time");
+    struct client_http *h = t->data;
+    if (h->wire.tcp != NULL) {
+        attempt_broken(h, "no answer in time");
+        return;
+    }
+    (void)snprintf(h->why, sizeof h->why, "cannot connect in time: %s",
+                   h->places->count > 0 ? "no address answers" : "the name server does not answer");
+    finish(h, DUN_E_IO);
 }
 
 static void write_request(struct client_http *h)
@@ -234,10 +268,12 @@ static void write_request(struct client_http *h)
     char host[DUN_HOST_PORT_MAX + 1];
     char target[CLIENT_PATH_MAX + 512];
     struct dun_buf extra = {0};
-    dun_addr_print(h->server->host, h->server->port, host, sizeof host);
+    client_server_authority(h->server, host);
     (void)snprintf(target, sizeof target, "%s%s", h->server->path, h->path);
     if (target[0] == '\0') strcpy(target, "/");
-    if (h->kept == NULL) dun_buf_str(&extra, "Connection: close\r\n");
+    if (h->kept == NULL || h->last) dun_buf_str(&extra, "Connection: close\r\n");
+    if (!http_lines_have(dun_buf_view(&h->headers), dun_slice_str("User-Agent")))
+        dun_buf_str(&extra, CLIENT_USER_AGENT);
     dun_buf_slice(&extra, dun_buf_view(&h->headers));
     if (h->request_body.len > 0) dun_buf_str(&extra, "Content-Type: application/json\r\n");
     if (h->api_key != NULL) dun_buf_printf(&extra, "X-API-Key: %s\r\n", h->api_key);
@@ -258,21 +294,19 @@ static int send_request(struct client_http *h, const struct client_target *to)
     write_request(h);
     int status = client_wire_write(&h->wire, dun_buf_view(&h->out));
     if (status == 0) status = uv_read_start((uv_stream_t *)h->wire.tcp, on_alloc, on_read);
-    if (status == 0) uv_timer_start(&h->timer, on_answer_timeout, h->answer_ms, 0);
+    if (status == 0 && h->answer_ms != 0)
+        uv_timer_start(&h->timer, on_answer_timeout, h->answer_ms, 0);
     return status;
 }
 
 /* false: there is no kept connection, or the server has closed it or spoken since. */
 static bool send_on_kept(struct client_http *h)
 {
-    uv_os_fd_t fd;
-    char byte;
     if (h->kept == NULL || h->kept->wire.tcp == NULL) return false;
     h->wire = h->kept->wire;
     h->kept->wire = (struct client_wire){0};
-    bool silent = uv_fileno((uv_handle_t *)h->wire.tcp, &fd) == 0 &&
-                  recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN;
-    if (silent && send_request(h, &h->kept->target) == 0) return true;
+    if (client_wire_is_silent(&h->wire) && send_request(h, &h->kept->target) == 0) return true;
+    h->kept->dropped = true;
     client_wire_close(&h->wire);
     return false;
 }
@@ -297,7 +331,30 @@ static void attempt(struct client_http *h)
     h->in.len = h->body.len = 0;
     h->head_done = false;
     memset(&h->reader, 0, sizeof h->reader);
-    if (!send_on_kept(h)) client_dial_start(h->dial);
+    h->reused = send_on_kept(h);
+    if (h->reused) return;
+    if (h->only) {
+        client_dial_start_only(h->dial);
+    } else {
+        client_dial_start(h->dial);
+    }
+}
+
+/* A kept dial outlives the request, so that a slow resolver's answer is not lost. */
+static struct client_dial *dial_for(struct client_http *h, uint32_t connect_ms)
+{
+    struct client_dial *d = h->kept != NULL ? h->kept->dial : NULL;
+    if (d == NULL) d = client_dial_create(h->loop, h->places, connect_ms, h->prng, on_dialled, h);
+    if (h->kept != NULL) h->kept->dial = d;
+    client_dial_reset(d, h);
+    return d;
+}
+
+void client_http_kept_deinit(struct client_http_kept *k)
+{
+    client_wire_close(&k->wire);
+    if (k->dial != NULL) client_dial_destroy(k->dial);
+    k->dial = NULL;
 }
 
 struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_options *o,
@@ -312,7 +369,6 @@ struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_
     h->places = o->places != NULL ? o->places : &h->own;
     if (o->places == NULL) client_places_init(&h->own, o->servers);
     DUN_ASSERT(h->places->servers == o->servers);
-    h->dial = client_dial_create(loop, h->places, o->connect_ms, p, on_dialled, h);
     h->prng = p;
     h->cb = cb;
     h->ctx = ctx;
@@ -321,7 +377,13 @@ struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_
     if (o->api_key != NULL) h->api_key = dun_strdup(o->api_key);
     dun_buf_slice(&h->headers, o->headers);
     dun_buf_slice(&h->request_body, o->body);
+    DUN_ASSERT(o->kept == NULL || o->places != NULL);
+    DUN_ASSERT(o->whole_ms == 0 || o->max_ms == 0);
     h->kept = o->kept;
+    h->dial = dial_for(h, o->connect_ms);
+    h->last = o->last;
+    h->repeatable = o->repeatable;
+    h->only = o->max_ms == 0;
     h->body_max = o->body_max != 0 ? o->body_max : CLIENT_HTTP_BODY_MAX;
     h->answer_ms = o->answer_ms != 0 ? o->answer_ms : CLIENT_HTTP_ANSWER_MS;
     h->give_up_ms = uv_now(loop) + o->max_ms;
@@ -330,6 +392,10 @@ struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_
     int status = uv_timer_init(loop, &h->timer);
     DUN_ASSERT(status == 0);
     h->timer.data = h;
+    if (o->whole_ms != 0) {
+        h->answer_ms = 0;
+        uv_timer_start(&h->timer, on_answer_timeout, o->whole_ms, 0);
+    }
     attempt(h);
     return h;
 }
@@ -338,7 +404,7 @@ void client_http_cancel(struct client_http *h)
 {
     DUN_ASSERT(h->cb != NULL);
     h->cb = NULL;
-    client_dial_destroy(h->dial);
+    end_dial(h);
     client_wire_close(&h->wire);
     uv_close((uv_handle_t *)&h->timer, on_timer_closed);
 }

@@ -22,11 +22,16 @@ enum {
     CLIENT_KEY_LEN = 32,             /* hex digits of a generated idempotency key */
 };
 
-/* A connection between two requests. Zero-initialise; end it with client_wire_close(). */
+/* What stays between two requests with the same `places`. Zero-initialise. */
 struct client_http_kept {
-    struct client_wire wire;
+    struct client_wire wire; /* the owner may close it, or take it away */
     struct client_target target;
+    struct client_dial *dial;
+    bool
+        dropped; /* the server has closed a kept connection while it was idle; the owner clears it */
+    bool died;   /* likewise with a request on it, before the first byte of the answer */
 };
+void client_http_kept_deinit(struct client_http_kept *k); /* while no request uses it */
 
 struct client_http_options {
     const struct client_servers *servers; /* borrowed until the end */
@@ -41,10 +46,14 @@ struct client_http_options {
     /* For servers that are no peers: uses this connection if it is open, and leaves one there. Any
      * status is an answer then. Borrowed until the end. NULL: the connection is closed. */
     struct client_http_kept *kept;
-    uint32_t body_max;   /* of the answer; 0 = CLIENT_HTTP_BODY_MAX */
+    bool last;         /* with `kept`: asks the server to close the connection after its answer */
+    bool repeatable;   /* with `kept`: if that connection dies, the request is sent on a new one */
+    uint32_t body_max; /* of the answer; 0 = CLIENT_HTTP_BODY_MAX */
     uint32_t connect_ms; /* per address; 0 = CLIENT_CONNECT_MS */
     uint32_t answer_ms;  /* one attempt; 0 = CLIENT_HTTP_ANSWER_MS */
     uint32_t max_ms;     /* all attempts; 0 = one attempt only */
+    uint32_t
+        whole_ms; /* instead of answer_ms and max_ms: for resolving, connecting and the answer */
 };
 
 struct client_http_result {

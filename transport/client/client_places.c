@@ -63,13 +63,23 @@ static struct client_place *find(struct client_places *p, const struct client_ta
 
 /* ---- names ---- */
 
+void client_places_restart(struct client_places *p)
+{
+    for (uint32_t i = 0; i < p->count; i++)
+        p->list[i].tried = false;
+}
+
+void client_places_outdate(struct client_places *p, uint64_t since_ms)
+{
+    for (uint32_t i = 0; i < p->servers->count; i++)
+        if (p->names[i].answered_ms < since_ms) p->names[i].outdated = true;
+}
+
 void client_places_begin(struct client_places *p, uint64_t now_ms)
 {
     if (client_places_left(p, now_ms)) return;
-    for (uint32_t i = 0; i < p->count; i++)
-        p->list[i].tried = false;
-    for (uint32_t i = 0; i < p->servers->count; i++)
-        p->names[i].outdated = true;
+    client_places_restart(p);
+    client_places_outdate(p, UINT64_MAX);
 }
 
 bool client_places_asks(const struct client_places *p, uint32_t server, uint64_t now_ms)
@@ -232,8 +242,7 @@ uint64_t client_places_away_ms(const struct client_places *p, uint64_t now_ms)
 void client_places_good(struct client_places *p, const struct client_target *t)
 {
     struct client_place *x = find(p, t);
-    for (uint32_t i = 0; i < p->count; i++)
-        p->list[i].tried = false;
+    client_places_restart(p);
     if (x == NULL) return;
     x->failures = 0;
     x->rest_ms = x->away_ms = 0;

@@ -68,6 +68,10 @@ void client_places_init(struct client_places *p, const struct client_servers *se
 
 /* An attempt begins. If all places were tried, so does a new round. */
 void client_places_begin(struct client_places *p, uint64_t now_ms);
+/* Begins a new round, also if this one has places left. */
+void client_places_restart(struct client_places *p);
+/* Outdates the answers that the resolver gave before @since_ms. */
+void client_places_outdate(struct client_places *p, uint64_t since_ms);
 /* Should the resolver be asked for the name of @server? */
 bool client_places_asks(const struct client_places *p, uint32_t server, uint64_t now_ms);
 /* The resolver's answer replaces the addresses of @server; their memory is kept. @list: with

@@ -1,9 +1,11 @@
 /* transport/client/client_pool.h: many POSTs to one URL over a few connections.
  * Why: when thousands of clients connect at once, a backend must not get thousands of connections.
- * (1) A request is sent at most once, in the order of arrival.
- * (2) It waits for a free connection for up to timeout_ms, and then gets its full time. Otherwise,
- *     in a long queue, each request would be sent just before its deadline, and none would succeed.
+ * (1) A request ends within timeout_ms, its time in the queue included.
+ * (2) Requests are sent in the order of arrival, but in a long queue the newest goes first.
+ *     Otherwise each would be sent just before its deadline, and none would succeed.
  * (3) Waiting requests take at most CLIENT_POOL_BYTES_MAX. Long ones are refused first.
+ * (4) A request that is not `repeatable` is sent at most once. It would fail on a connection that
+ *     the server is closing, so such a pool reuses connections only after it has seen one stay open.
  * Threads: that of the loop. */
 #ifndef DUN_TRANSPORT_CLIENT_CLIENT_POOL_H
 #define DUN_TRANSPORT_CLIENT_CLIENT_POOL_H
@@ -13,11 +15,14 @@
 enum { CLIENT_POOL_BYTES_MAX = 16 << 20 };
 
 struct client_pool_options {
-    const char *url;      /* one that client_servers_url() takes */
-    const char *api_key;  /* borrowed until the end; NULL: none */
-    uint32_t connections; /* at most */
-    uint32_t timeout_ms;  /* each for waiting, connecting, and the answer */
-    uint32_t body_max;    /* of an answer */
+    const char *url;               /* one that client_servers_url() takes */
+    const char *api_key;           /* borrowed until the end; NULL: none */
+    const struct tls_trust *trust; /* likewise */
+    struct dun_slice headers; /* likewise: lines for each request that has none of their name */
+    bool repeatable;          /* the server may get a request twice */
+    uint32_t connections;     /* at most; one more that is idle, for (4) */
+    uint32_t timeout_ms;
+    uint32_t body_max; /* of an answer */
     /* Once for each request that is not cancelled, from the loop. */
     void (*done)(void *ctx, void *tag, const struct client_http_result *r);
     void *ctx;

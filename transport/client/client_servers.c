@@ -110,3 +110,9 @@ dun_err client_servers_url(struct client_servers *s, const char *url, const char
     *why = parse_url(&s->list[0], url, strlen(url), true);
     return *why == NULL ? DUN_OK : DUN_E_USAGE;
 }
+
+void client_server_authority(const struct client_server *s, char out[DUN_HOST_PORT_MAX + 1])
+{
+    dun_addr_print(s->host, s->port, out, DUN_HOST_PORT_MAX + 1);
+    if (s->port == (s->tls ? PORT_HTTPS : PORT_HTTP)) *strrchr(out, ':') = '\0';
+}

@@ -16,6 +16,8 @@ enum {
     CLIENT_WEIGHT_MAX = 1000,
 };
 
+#define CLIENT_USER_AGENT "User-Agent: dunlin/" DUN_VERSION "\r\n"
+
 struct client_server {
     char url[CLIENT_URL_MAX + 1]; /* as given, without the weight; for messages to people */
     char host[DUN_HOST_MAX + 1];
@@ -23,6 +25,7 @@ struct client_server {
     uint32_t weight;
     uint16_t port;
     bool tls;
+    const struct tls_trust *trust; /* borrowed; NULL: see tls_client_trust() */
 };
 
 struct client_servers {
@@ -41,5 +44,9 @@ dun_err client_servers_parse(struct client_servers *s, const char *text, char *w
  * DUN_E_USAGE; *why then says what is wrong. */
 dun_err client_servers_url(struct client_servers *s, const char *url,
                            const char **why) DUN_MUST_USE;
+
+/* The value of the Host header. It leaves out the default port of the scheme, as browsers do:
+ * virtual hosts and lists of allowed hosts often compare the whole value. */
+void client_server_authority(const struct client_server *s, char out[DUN_HOST_PORT_MAX + 1]);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/client/client_servers.h"
 #include "transport/codec/utf8.h"
 
 #include <stdarg.h>
@@ -252,7 +253,8 @@ void client_session_open(struct client_session *s, uint64_t now_ms, const char *
     ws_make_key((const uint8_t *)random, s->key);
     char target[512];
     (void)snprintf(target, sizeof target, "%s/connection/websocket", path);
-    ws_write_request(&s->out, dun_slice_str(host), dun_slice_str(target), s->key, NULL, NULL);
+    ws_write_request(&s->out, dun_slice_str(host), dun_slice_str(target), s->key, NULL,
+                     CLIENT_USER_AGENT);
     state_set(s, CLIENT_UPGRADING);
 }
 

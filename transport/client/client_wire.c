@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "transport/tls/tls_client.h"
 
+#include <errno.h>
 #include <string.h>
 
 const char CLIENT_WIRE_END[] = "the server closed the connection";
@@ -66,8 +67,9 @@ const char *client_wire_read(struct client_wire *w, ssize_t n, const char *base,
 void client_wire_open(struct client_wire *w, uv_tcp_t *tcp, const struct client_server *server)
 {
     w->tcp = tcp;
+    (void)uv_tcp_nodelay(tcp, 1); /* callers batch what they write */
     if (!server->tls) return;
-    w->tls = tls_client_create(server->host);
+    w->tls = tls_client_create(server->trust, server->host);
     int status = client_wire_write(w, dun_slice("", 0));
     (void)status; /* shows as a failed read */
 }
@@ -75,6 +77,14 @@ void client_wire_open(struct client_wire *w, uv_tcp_t *tcp, const struct client_
 bool client_wire_sent(const struct client_wire *w)
 {
     return w->tls == NULL || tls_client_begun(w->tls);
+}
+
+bool client_wire_is_silent(const struct client_wire *w)
+{
+    uv_os_fd_t fd;
+    char byte;
+    return uv_fileno((uv_handle_t *)w->tcp, &fd) == 0 &&
+           recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN;
 }
 
 static void on_closed(uv_handle_t *h)
@@ -85,6 +95,11 @@ static void on_closed(uv_handle_t *h)
 void client_wire_close(struct client_wire *w)
 {
     if (w->tcp == NULL) return;
+    if (w->tls != NULL) {
+        w->out.len = 0;
+        tls_client_end(w->tls, &w->out);
+        (void)write_raw(w, dun_buf_view(&w->out));
+    }
     w->tcp->data = NULL;
     uv_close((uv_handle_t *)w->tcp, on_closed);
     tls_client_destroy(w->tls);

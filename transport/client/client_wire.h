@@ -28,6 +28,8 @@ const char *client_wire_read(struct client_wire *w, ssize_t n, const char *base,
                              struct dun_slice *out);
 /* May the server have got something of what was written? */
 bool client_wire_sent(const struct client_wire *w);
+/* For a connection that is not being read: false if the server has closed it, or sent something. */
+bool client_wire_is_silent(const struct client_wire *w);
 extern const char CLIENT_WIRE_END[]; /* the server has closed it in good order */
 
 #endif

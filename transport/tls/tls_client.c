@@ -8,6 +8,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -15,11 +16,20 @@ enum { PIECE = 16 * 1024, WHY_MAX = 300 };
 
 struct tls_client {
     SSL *ssl;
+    const char *setting;    /* of its struct tls_trust */
     struct dun_buf waiting; /* to be sent after the handshake */
     char why[WHY_MAX];
 };
 
-static SSL_CTX *context; /* of the process; NULL before the first use */
+struct tls_trust {
+    SSL_CTX *context;
+    const char *setting;
+};
+
+/* Reading the host's authorities takes long, so the process does it once. */
+static SSL_CTX *host_context;
+static pthread_once_t host_once = PTHREAD_ONCE_INIT;
+static SSL_CTX *tool_context; /* see tls_client_trust(); NULL: the host's */
 
 static SSL_CTX *make_context(void)
 {
@@ -31,21 +41,66 @@ static SSL_CTX *make_context(void)
     return ctx;
 }
 
-dun_err tls_client_trust(const char *file)
+static void make_host_context(void)
 {
-    if (context == NULL) context = make_context();
-    return SSL_CTX_load_verify_file(context, file) == 1 ? DUN_OK : DUN_E_CONFIG;
+    host_context = make_context();
+    SSL_CTX_set_default_verify_paths(host_context);
 }
 
-struct tls_client *tls_client_create(const char *host)
+static SSL_CTX *context_of_host(void)
+{
+    pthread_once(&host_once, make_host_context);
+    return host_context;
+}
+
+/* A certificate in @file is trusted even if it is no root. */
+static bool load_authorities(SSL_CTX *ctx, const char *file)
+{
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
+    bool loaded = SSL_CTX_load_verify_file(ctx, file) == 1;
+    ERR_clear_error();
+    return loaded;
+}
+
+struct tls_trust *tls_trust_create(const char *file, const char *setting)
+{
+    struct tls_trust *trust = dun_malloc(sizeof *trust);
+    *trust = (struct tls_trust){file == NULL ? context_of_host() : make_context(), setting};
+    if (file == NULL) {
+        SSL_CTX_up_ref(trust->context);
+    } else {
+        load_authorities(trust->context, file);
+    }
+    return trust;
+}
+
+void tls_trust_destroy(struct tls_trust *trust)
+{
+    if (trust != NULL) SSL_CTX_free(trust->context);
+    dun_free(trust);
+}
+
+bool tls_trust_is_readable(const char *file)
+{
+    SSL_CTX *ctx = make_context();
+    bool loaded = load_authorities(ctx, file);
+    SSL_CTX_free(ctx);
+    return loaded;
+}
+
+dun_err tls_client_trust(const char *file)
+{
+    if (tool_context == NULL) tool_context = make_context();
+    return load_authorities(tool_context, file) ? DUN_OK : DUN_E_CONFIG;
+}
+
+struct tls_client *tls_client_create(const struct tls_trust *trust, const char *host)
 {
     uint8_t address[16];
-    if (context == NULL) {
-        context = make_context();
-        SSL_CTX_set_default_verify_paths(context);
-    }
+    SSL_CTX *context = trust != NULL ? trust->context : tool_context;
     struct tls_client *t = dun_calloc(1, sizeof *t);
-    t->ssl = SSL_new(context);
+    t->setting = trust != NULL ? trust->setting : "--ca FILE";
+    t->ssl = SSL_new(context != NULL ? context : context_of_host());
     DUN_ASSERT(t->ssl != NULL);
     SSL_set_bio(t->ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
     SSL_set_connect_state(t->ssl);
@@ -66,14 +121,27 @@ void tls_client_destroy(struct tls_client *t)
     dun_free(t);
 }
 
+static bool is_signer_unknown(long verified)
+{
+    return verified == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT ||
+           verified == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
+           verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT ||
+           verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+           verified == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE ||
+           verified == X509_V_ERR_CERT_SIGNATURE_FAILURE;
+}
+
 static dun_err fail(struct tls_client *t)
 {
     if (t->why[0] != '\0') return DUN_E_IO; /* the first reason is the cause of the others */
     long verified = SSL_get_verify_result(t->ssl);
     const char *reason = ERR_reason_error_string(ERR_peek_error());
-    if (verified != X509_V_OK)
+    if (is_signer_unknown(verified))
         snprintf(t->why, sizeof t->why,
-                 "its certificate is refused: %s; name who signed it with --ca FILE",
+                 "its certificate is refused: %s; name who signed it with %s",
+                 X509_verify_cert_error_string(verified), t->setting);
+    else if (verified != X509_V_OK)
+        snprintf(t->why, sizeof t->why, "its certificate is refused: %s",
                  X509_verify_cert_error_string(verified));
     else
         snprintf(t->why, sizeof t->why, "no TLS: %s",
@@ -91,20 +159,32 @@ static dun_err shake(struct tls_client *t)
     return SSL_get_error(t->ssl, e) == SSL_ERROR_WANT_READ ? DUN_E_MORE : fail(t);
 }
 
-void tls_client_send(struct tls_client *t, struct dun_slice plain, struct dun_buf *out)
+static void take_output(struct tls_client *t, struct dun_buf *out)
 {
     char *bytes;
-    size_t n;
-    dun_buf_slice(&t->waiting, plain);
-    if (shake(t) == DUN_OK && t->waiting.len > 0) {
-        int e = SSL_write_ex(t->ssl, t->waiting.data, t->waiting.len, &n);
-        DUN_ASSERT(e == 1); /* memory takes it all */
-        t->waiting.len = 0;
-    }
     BIO *bio = SSL_get_wbio(t->ssl);
     long len = BIO_get_mem_data(bio, &bytes);
     dun_buf_add(out, bytes, (size_t)len);
     (void)BIO_reset(bio);
+}
+
+void tls_client_send(struct tls_client *t, struct dun_slice plain, struct dun_buf *out)
+{
+    size_t n;
+    dun_buf_slice(&t->waiting, plain);
+    if (shake(t) == DUN_OK && t->waiting.len > 0) {
+        /* Memory takes it all, so this fails only after an error that receive() reports. */
+        if (SSL_write_ex(t->ssl, t->waiting.data, t->waiting.len, &n) != 1) (void)fail(t);
+        t->waiting.len = 0;
+    }
+    take_output(t, out);
+}
+
+void tls_client_end(struct tls_client *t, struct dun_buf *out)
+{
+    if (!tls_client_begun(t) || t->why[0] != '\0') return;
+    SSL_shutdown(t->ssl);
+    take_output(t, out);
 }
 
 dun_err tls_client_receive(struct tls_client *t, struct dun_slice bytes, struct dun_buf *plain)

@@ -1,7 +1,8 @@
 /* transport/tls/tls_client.h: TLS of a client's connection, sans-I/O: bytes in, bytes out.
  * (1) A server has to have a certificate for the host that was asked for, signed by somebody whom
  * this process trusts. (2) What is sent before the handshake is complete waits here. Threads:
- * tls_client_trust() comes before all else; then each connection belongs to one thread. */
+ * tls_client_trust() comes before all else; then each connection belongs to one thread. Threads may
+ * share a struct tls_trust. */
 #ifndef DUN_TRANSPORT_TLS_CLIENT_H
 #define DUN_TRANSPORT_TLS_CLIENT_H
 
@@ -9,12 +10,20 @@
 #include "base/err.h"
 
 struct tls_client;
+struct tls_trust;
 
-/* Trusts whoever @file names, certificates in PEM, instead of those that this host trusts. Errors:
- * DUN_E_CONFIG. */
+/* The authorities that may sign a server's certificate: those in the PEM @file, or with NULL those
+ * of this host. An unreadable file trusts nobody. @setting: the flag or key that names such a file,
+ * for messages; borrowed. */
+struct tls_trust *tls_trust_create(const char *file, const char *setting);
+void tls_trust_destroy(struct tls_trust *trust); /* after its connections; NULL is fine */
+bool tls_trust_is_readable(const char *file);    /* does it hold a certificate? */
+
+/* For the tools' --ca: connections without a struct tls_trust use @file instead of the authorities
+ * of this host. Errors: DUN_E_CONFIG. */
 dun_err tls_client_trust(const char *file) DUN_MUST_USE;
 
-struct tls_client *tls_client_create(const char *host);
+struct tls_client *tls_client_create(const struct tls_trust *trust, const char *host);
 void tls_client_destroy(struct tls_client *t); /* NULL is fine */
 
 /* Sends @plain, which may be empty, and appends what the server is to get now to @out. Call it
@@ -24,6 +33,8 @@ void tls_client_send(struct tls_client *t, struct dun_slice plain, struct dun_bu
  * goodbye; DUN_E_IO the connection is of no use, see tls_client_why(). */
 dun_err tls_client_receive(struct tls_client *t, struct dun_slice bytes,
                            struct dun_buf *plain) DUN_MUST_USE;
+/* Appends close_notify to @out, unless the connection has failed or never begun. */
+void tls_client_end(struct tls_client *t, struct dun_buf *out);
 /* Is the handshake complete? Before it, the server has got nothing of what was sent. */
 bool tls_client_begun(const struct tls_client *t);
 /* Why it failed, and what to do. */
