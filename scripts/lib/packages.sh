@@ -35,6 +35,7 @@ packages_test=(
     clang clang-format clang-tidy libclang-rt-14-dev gcovr shellcheck spin
     curl dnsmasq-base faketime netcat-openbsd nftables procps
     haproxy nginx
+    uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
     "${packages_kafka[@]}"
     chromium
     protobuf-compiler python3-venv # for the SDKs, tests/e2e/sdk

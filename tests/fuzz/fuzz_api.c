@@ -100,7 +100,8 @@ static void verdict(struct dun_slice body, bool grants)
     struct dun_buf scratch = {0};
     struct verdict v;
     if (verdict_read(body, grants, &scratch, &v) == NULL) {
-        DUN_ASSERT(v.kind != VERDICT_DISCONNECT || (v.code >= 3000 && v.code < 5000));
+        DUN_ASSERT(v.kind != VERDICT_DISCONNECT || (v.code >= 1000 && v.code < 5000));
+        DUN_ASSERT(v.kind != VERDICT_ERROR || v.code != 0);
         DUN_ASSERT(utf8_valid(dun_slice_str(v.text)) && utf8_valid(v.grant.sub));
         if (v.grant.info.len > 0) DUN_ASSERT(json_check(v.grant.info) == DUN_OK);
         fuzz_read(v.payload);

@@ -1,13 +1,20 @@
 /* transport/centrifuge/verdict.h: what the application's backend answers when it is asked.
  * Source: the shape of Centrifugo's HTTP proxy. docs/backend.md has the members.
- * (1) Only a `result` grants anything. Whatever cannot be read is a failure. */
+ * (1) Whatever cannot be read is a failure, and grants nothing.
+ * (2) A refusal stays one, whatever its code and text are. What a client cannot be sent is replaced.
+ * (3) The names of members have any case, as in Go. */
 #ifndef DUN_TRANSPORT_CENTRIFUGE_VERDICT_H
 #define DUN_TRANSPORT_CENTRIFUGE_VERDICT_H
 
 #include "transport/centrifuge/cmd_codes.h"
 #include "transport/codec/jwt.h"
 
-enum verdict_kind { VERDICT_RESULT, VERDICT_ERROR, VERDICT_DISCONNECT };
+enum verdict_kind {
+    VERDICT_RESULT,
+    VERDICT_ERROR,
+    VERDICT_DISCONNECT,
+    VERDICT_EMPTY /* it has none of the three; the caller decides what that means */
+};
 
 enum { VERDICT_TEXT_MAX = 1024 };
 

@@ -42,6 +42,23 @@ dun_err backend_ask(struct hub *h, struct backend_request **slot, enum backend_k
     return DUN_OK;
 }
 
+void backend_move(struct backend_request **from, struct backend_request **to,
+                  backend_answer_fn done, void *owner)
+{
+    struct backend_request *r = *from;
+    DUN_ASSERT(r != NULL && *to == NULL);
+    *from = NULL;
+    *to = r;
+    r->slot = to;
+    r->done = done;
+    r->owner = owner;
+}
+
+enum backend_kind backend_kind_of(const struct backend_request *r)
+{
+    return r->kind;
+}
+
 void backend_cancel(struct backend_request **slot)
 {
     if (*slot == NULL) return;

@@ -70,9 +70,21 @@ bool rights_may(const struct rights_user *u, enum rights_right right,
     DUN_UNREACHABLE();
 }
 
-bool rights_backend_decides(const struct hub_namespace *ns, struct dun_slice channel)
+/* "#USER" or "NAMESPACE:#USER", which the peer gives to that user without asking. */
+static bool is_personal(const struct hub_options *o, struct dun_slice channel)
 {
-    return ns->subscribe_proxy_enabled && !is_private(channel);
+    const char *ns = o->personal_namespace;
+    if (ns == NULL || (ns[0] != '\0' && !dun_slice_is(dun_slice_take(&channel, ':'), ns)))
+        return false;
+    return channel.len > 0 && channel.data[0] == '#';
+}
+
+bool rights_backend_decides(const struct hub_options *o, const struct hub_namespace *ns,
+                            struct dun_slice channel)
+{
+    if (!ns->subscribe_proxy_enabled) return false;
+    if (!is_private(channel)) return true;
+    return channel.data[0] != '$' && !ns->allow_user_limited_channels && !is_personal(o, channel);
 }
 
 /* "https://app.example:8443" without its scheme; empty: not the origin of a web page. */

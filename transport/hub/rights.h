@@ -17,7 +17,8 @@ bool rights_may(const struct rights_user *u, enum rights_right right,
 /* Is @channel for its subscribers only, whatever the options say? */
 bool rights_is_closed(struct dun_slice channel, bool insecure);
 /* Can the backend grant a subscription that rights_may() does not? */
-bool rights_backend_decides(const struct hub_namespace *ns, struct dun_slice channel);
+bool rights_backend_decides(const struct hub_options *o, const struct hub_namespace *ns,
+                            struct dun_slice channel);
 /* May a web page of @origin use this peer? @host: as the browser names this peer. */
 bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, struct dun_slice host);
 bool rights_equal_secret(struct dun_slice given, const char *want); /* constant time */

@@ -12,6 +12,8 @@ struct backends {
     struct conns *conns;
     const struct dun_log *log;
     struct client_pool *pools[BACKEND_KINDS]; /* NULL: there is no URL */
+    struct tls_trust *trust;                  /* NULL: no URL needs one */
+    bool accept_2xx;
     struct dun_log_throttle failure_log;
 };
 

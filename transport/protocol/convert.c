@@ -72,6 +72,7 @@ const char *convert_verdict(enum backend_kind kind, dun_err e, struct dun_slice 
     bool may_be_done = kind == BACKEND_RPC && e != DUN_E_IO; /* all others only ask for leave */
     if (e != DUN_OK || wrong != NULL)
         verdict_fail(may_be_done ? CMD_ERR_OUTCOME_UNKNOWN : CMD_ERR_INTERNAL, out);
+    if (kind == BACKEND_RPC && out->kind == VERDICT_EMPTY) out->kind = VERDICT_RESULT;
     return wrong;
 }
 

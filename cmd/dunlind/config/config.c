@@ -10,6 +10,7 @@
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_template.h"
 
+#include <ctype.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,8 +25,10 @@ static bool is_in_map(const struct key *k, const char *name)
     if (k->kind != MAP || strncmp(name, k->name, n) != 0 || name[n] != '.') return false;
     const char *own = name + n + 1;
     size_t len = strlen(own);
+    static const char letters[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZ-abcdefghijklmnopqrstuvwxyz0123456789._";
     return len > 0 && len < CONFIG_VARIABLE_MAX &&
-           strspn(own, "abcdefghijklmnopqrstuvwxyz0123456789._") == len;
+           strspn(own, (k->flags & KEY_HEADERS) != 0 ? letters : strchr(letters, 'a')) == len;
 }
 
 static const struct key *find_key(const char *name)
@@ -402,6 +405,7 @@ static dun_err set_address(const struct setting *s, void *at, const char *value)
 static dun_err check_secret(const struct setting *s, const char *value)
 {
     size_t n = strlen(value);
+    if ((s->key->flags & KEY_HEADERS) != 0) return DUN_OK; /* see config_backend.c */
     if (strcmp(value, "...") == 0)
         return bad(s, value,
                    "is still the placeholder; make one with `dunlin keygen --secret`, the same for "
@@ -480,6 +484,17 @@ static dun_err check_kafka_pair(const struct setting *s, const char *name, const
 }
 
 /* Replaces the value of that name. */
+/* One spelling for each header, so that a later source replaces an earlier one. The name of a
+ * variable gives dots for its dashes. */
+static const char *header_name(const char *name, char out[CONFIG_VARIABLE_MAX])
+{
+    size_t stem = config_file_stem(name);
+    (void)snprintf(out, CONFIG_VARIABLE_MAX, "%s", name);
+    for (size_t i = 0; out[i] != '\0' && (stem == 0 || i < stem); i++)
+        out[i] = out[i] == '.' ? '-' : (char)tolower((unsigned char)out[i]);
+    return out;
+}
+
 static dun_err set_pair(const struct setting *s, struct config_map *m, const char *value)
 {
     size_t prefix = strlen(s->key->name) + 1;
@@ -488,7 +503,9 @@ static dun_err set_pair(const struct setting *s, struct config_map *m, const cha
                      s->name);
         return DUN_E_CONFIG;
     }
+    char header[CONFIG_VARIABLE_MAX];
     const char *name = s->name + prefix;
+    if ((s->key->flags & KEY_HEADERS) != 0) name = header_name(name, header);
     uint32_t i = 0;
     /* config_read_secrets() checks such an entry, when all sources have been read. */
     bool names_file = config_is_secret(s->name) && config_file_stem(name) != 0;
@@ -808,6 +825,7 @@ void config_deinit(struct config *c)
                               option_at(c, &c->namespaces[n], &config_options.at[i]));
     dun_free(c->kafka.broker_list);
     jwt_keyring_deinit(&c->token_keys);
+    dun_buf_deinit(&c->backend.static_lines);
     dun_buf_deinit(&c->faults);
     dun_buf_deinit(&c->warnings);
     sodium_memzero(c, sizeof *c);

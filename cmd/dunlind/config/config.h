@@ -30,7 +30,7 @@ enum {
     CONFIG_WORKERS_MAX = 64,
     CONFIG_SECRET_MIN = 16,       /* bytes; shorter ones can be guessed */
     CONFIG_SECRET_MAX = 64 << 10, /* bytes of a secret's file, or of a key in PEM */
-    CONFIG_SETTINGS_MAX = 112,    /* keys, and options of a namespace */
+    CONFIG_SETTINGS_MAX = 128,    /* keys, and options of a namespace */
     CONFIG_FAULTS_MAX = 50        /* lines; a file of another program would cause thousands */
 };
 
@@ -82,9 +82,13 @@ struct config_kafka {
 
 struct config_backend {
     char *urls[BACKEND_KINDS], *key, *key_file; /* NULL = none */
-    uint64_t timeout_ms, connections;
-    bool disconnect_events;
+    char *ca_file;
+    uint64_t timeout_ms, connections, concurrency, refresh_grace_ms;
+    uint32_t refresh_tokens; /* enum backend_refresh_tokens */
+    bool disconnect_events, accept_2xx, empty_answer_grants;
     struct config_list headers, emulated_headers;
+    struct config_map static_headers;
+    struct dun_buf static_lines; /* made of them by config_backend_check(), with a NUL */
 };
 
 struct config {

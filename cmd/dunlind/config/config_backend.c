@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "transport/client/client_servers.h"
+#include "transport/tls/tls_client.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -18,7 +19,7 @@ static void check_url(struct config *c, enum backend_kind kind)
 }
 
 /* With one of the peer's own headers, a client could make the backend misread the request. */
-static void check_headers(struct config *c, const char *key, const struct config_list *names)
+static bool is_free_header(const char *name)
 {
     static const char letters[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
@@ -32,15 +33,61 @@ static void check_headers(struct config *c, const char *key, const struct config
                                       "Accept-Encoding",
                                       "Transfer-Encoding",
                                       "X-API-Key"};
-    for (uint32_t i = 0; i < names->count; i++) {
-        const char *name = names->at[i];
-        bool ok = name[strspn(name, letters)] == '\0';
-        for (size_t k = 0; k < DUN_COUNT(own); k++)
-            ok = ok && strcasecmp(name, own[k]) != 0;
-        if (!ok)
+    bool ok = name[strspn(name, letters)] == '\0';
+    for (size_t k = 0; k < DUN_COUNT(own); k++)
+        ok = ok && strcasecmp(name, own[k]) != 0;
+    return ok;
+}
+
+static void check_headers(struct config *c, const char *key, const struct config_list *names)
+{
+    for (uint32_t i = 0; i < names->count; i++)
+        if (!is_free_header(names->at[i]))
             config_fault(c, config_source_of(c, key),
-                         "%s: \"%.80s\" is no header that can be passed on; remove it", key, name);
+                         "%s: \"%.80s\" is no header that can be passed on; remove it", key,
+                         names->at[i]);
+}
+
+static bool is_header_value(const char *value)
+{
+    for (; *value != '\0'; value++)
+        if (((uint8_t)*value < ' ' && *value != '\t') || *value == 0x7f) return false;
+    return true;
+}
+
+static void write_static_headers(struct config *c)
+{
+    struct config_backend *b = &c->backend;
+    b->static_lines.len = 0;
+    for (uint32_t i = 0; i < b->static_headers.count; i++) {
+        const struct config_pair *p = &b->static_headers.at[i];
+        if (!is_free_header(p->name) && (b->key != NULL || strcmp(p->name, "x-api-key") != 0))
+            config_fault(c, &p->source,
+                         "backend.static_headers.%s: the peer decides on this header; remove it",
+                         p->name);
+        if (!is_header_value(p->value))
+            config_fault(c, &p->source,
+                         "backend.static_headers.%s: has a line break or another control "
+                         "character; remove that",
+                         p->name);
+        dun_buf_printf(&b->static_lines, "%s: ", p->name);
+        dun_buf_str(&b->static_lines, p->value);
+        dun_buf_str(&b->static_lines, "\r\n");
     }
+    if (b->static_lines.len > DUN_HTTP_HEADER_MAX)
+        config_fault(c, &b->static_headers.at[0].source,
+                     "backend.static_headers: are over %d bytes together; remove some",
+                     DUN_HTTP_HEADER_MAX);
+    dun_buf_byte(&b->static_lines, 0);
+}
+
+void config_backend_check_authority(struct config *c, const char *key, const char *file)
+{
+    if (file != NULL && !tls_trust_is_readable(file))
+        config_fault(c, config_source_of(c, key),
+                     "%s: %.200s has no certificate in PEM that can be read; name the file of the "
+                     "authority that signed the server's certificate",
+                     key, file);
 }
 
 static bool lists(const struct config_list *l, const char *word)
@@ -65,6 +112,8 @@ void config_backend_check(struct config *c)
         check_url(c, (enum backend_kind)i);
     check_headers(c, "backend.headers", &b->headers);
     check_headers(c, "backend.emulated_headers", &b->emulated_headers);
+    write_static_headers(c);
+    config_backend_check_authority(c, "backend.ca_file", b->ca_file);
     if (b->key != NULL && strpbrk(b->key, "\r\n") != NULL)
         config_fault(c, config_source_of(c, "backend.key"),
                      "backend.key: this secret has a line break; remove it");
@@ -93,6 +142,14 @@ struct backend_options config_backend(const struct config *c)
     const struct config_backend *b = &c->backend;
     struct backend_options o = {
         .key = b->key,
+        .ca_file = b->ca_file,
+        .static_headers = (const char *)b->static_lines.data,
+        .concurrency =
+            (uint32_t)(b->concurrency < b->connections ? b->concurrency : b->connections),
+        .refresh_grace_s = (uint32_t)(b->refresh_grace_ms / 1000),
+        .refresh_tokens = (enum backend_refresh_tokens)b->refresh_tokens,
+        .accept_2xx = b->accept_2xx,
+        .empty_answer_grants = b->empty_answer_grants,
         .disconnect_events = b->disconnect_events,
         .timeout_ms = (uint32_t)b->timeout_ms,
         .connections = (uint32_t)b->connections,

@@ -24,6 +24,7 @@ enum key_flag {
     KEY_CHANNEL = 512,     /* a channel template, with braces of its own */
     KEY_PATH = 4096,       /* names files, as a KEY_FILE does, but these hold no secret */
     KEY_HISTORY = 1 << 16, /* an option that a reload applies, unless the namespace is Kafka's */
+    KEY_HEADERS = 1 << 14, /* a MAP of HTTP headers: names have any case, and values any length */
 };
 
 struct key {

@@ -6,9 +6,9 @@ import { json } from 'node:stream/consumers';
 import { freePort } from './peers.mjs';
 
 /** @answer(request, res) returns the body, or nothing if it sees to @res itself. @tls: { cert, key }, files. */
-export async function startBackend(answer, tls) {
-  const port = await freePort();
-  const it = { url: `${tls ? 'https' : 'http'}://127.0.0.1:${port}`, requests: [], connections: 0 };
+export async function startBackend(answer, tls, { host = '127.0.0.1', port } = {}) {
+  port ??= await freePort();
+  const it = { url: `${tls ? 'https' : 'http'}://${host}:${port}`, port, requests: [], connections: 0 };
   const server = tls ? https.createServer({ cert: readFileSync(tls.cert), key: readFileSync(tls.key) }) : http.createServer();
   server.on('connection', () => it.connections++);
   server.on('request', async (req, res) => {
@@ -18,7 +18,7 @@ export async function startBackend(answer, tls) {
     const body = await answer(request, res);
     if (body !== undefined) res.end(typeof body === 'string' ? body : JSON.stringify(body));
   });
-  it.start = () => new Promise((resolve) => server.listen(port, '127.0.0.1', resolve).unref());
+  it.start = () => new Promise((resolve) => server.listen(port, host, resolve).unref());
   it.stop = () => server.close().closeAllConnections();
   await it.start();
   return it;

@@ -55,7 +55,7 @@ story('the backend says who a client is, and gets only the headers that are list
   assert.deepEqual([raw.result.data, raw.result.subs.mine.data], [2, 4]);
   assert.deepEqual((await raw.ask({ rpc: { method: 'm', data: yes({ data: 5 }) } })).rpc, { data: 5 });
   assert.deepEqual(last().body, { ...about, user: 'anna', meta: { plan: 3 }, method: 'm', data: yes({ data: 5 }) });
-  const passed = Object.entries(last().headers).filter(([name]) => !/^(host|content-)/.test(name));
+  const passed = Object.entries(last().headers).filter(([name]) => !/^(host|content-|connection|user-agent)/.test(name));
   assert.deepEqual(Object.fromEntries(passed), { cookie: 'id=7', authorization: 'real', 'x-tenant': 'a', 'x-api-key': KEY });
 });
 
@@ -80,7 +80,7 @@ story('nothing but a result grants anything, on any transport', async () => {
   for (const type of ['subscribe', 'publish']) {
     const ask = async (data) => (await raw.ask({ [type]: { channel: 'd', data } })).error;
     assert.deepEqual(await ask({ error, result: {} }), error);
-    for (const wrong of [{}, '<html>', { result: [] }, { error: { code: 0 } }, { disconnect: { code: 1000 } }, yes({ user: 7 })])
+    for (const wrong of ['<html>', { result: [] }, { error: 'no' }, { disconnect: { code: '4501' } }, yes({ info: 1, b64data: '!' })])
       assert.deepEqual(await ask(wrong), { code: 100, message: 'internal server error', temporary: true });
   }
   await peer.logged(/backend_failed url=\S+\/subscribe why="its answer is no JSON object/);

@@ -71,6 +71,33 @@ static bool is_waiting(const struct session *s)
     return s->extra->asking != NULL || (conn->extra->joining != NULL && !conn->refused);
 }
 
+static bool is_busy(const struct session *s)
+{
+    return is_waiting(s) || centrifuge_conn(s)->extra->parked != NULL;
+}
+
+/* false: the command is malformed, and the session is closed. */
+static bool decode(struct session *s, struct dun_slice bytes, struct cmd *out)
+{
+    s->hub->scratch.len = 0;
+    session_charge(s, WORK_COMMAND);
+    if (centrifuge_conn(s)->framing->codec->decode(bytes, &s->hub->scratch, out) == DUN_OK)
+        return true;
+    centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST);
+    return false;
+}
+
+/* Runs the parked command whose verdict has come, if there is one. */
+static void run_unparked(struct session *s)
+{
+    struct dun_slice bytes = centrifuge_backend_unparked(s);
+    struct cmd c;
+    if (bytes.len == 0) return;
+    if (decode(s, bytes, &c)) centrifuge_cmd_run(s, &c);
+    centrifuge_extra(centrifuge_conn(s))->verdict = NULL;
+    centrifuge_conn_flush(s);
+}
+
 /* Takes one command off *commands and carries it out. false: none can follow now. */
 static bool run_next(struct session *s, struct dun_slice *commands)
 {
@@ -81,15 +108,15 @@ static bool run_next(struct session *s, struct dun_slice *commands)
     if (s->phase != SESSION_OPEN || conn->refused || (codec->one_way && conn->connected))
         commands->len = 0;
     if (is_waiting(s) || !codec->next(commands, &one)) return false;
-    s->hub->scratch.len = 0;
-    session_charge(s, WORK_COMMAND);
-    if (codec->decode(one, &s->hub->scratch, &c) == DUN_OK) {
-        centrifuge_cmd_run(s, &c);
-    } else {
-        centrifuge_conn_close(s, CMD_CLOSE_BAD_REQUEST);
+    if (!decode(s, one, &c)) return true;
+    if (!centrifuge_backend_may_pass(s, &c)) {
+        *commands = all;
+        return false;
     }
+    centrifuge_cmd_run(s, &c);
     if (conn->extra->verdict != NULL) centrifuge_extra(conn)->verdict = NULL;
-    if (s->extra->asking != NULL) *commands = all; /* it runs again with the answer */
+    if (s->extra->asking != NULL && !centrifuge_backend_park(s, &c, one))
+        *commands = all; /* it runs again with the answer */
     /* The timer never finds its turn if the client keeps the backend busy. */
     if (conn->connected && s->phase == SESSION_OPEN) centrifuge_backend_refresh(s);
     return true;
@@ -122,6 +149,7 @@ static void run_backlog(struct session *s)
 static size_t input(struct session *s, uint8_t *data, size_t len)
 {
     s->out_saved = 0;
+    run_unparked(s);
     if (s->extra->backlog.len > 0) run_backlog(s);
     bool ws = centrifuge_framing_is_ws(centrifuge_conn(s)->framing);
     size_t used = ws ? proto_ws_input(s, data, len, on_message) : len; /* a stream has said all */
@@ -163,13 +191,13 @@ static void timer(struct session *s)
         centrifuge_conn_close(s, CMD_CLOSE_STALE);
         return;
     }
-    if (c->awaits_pong && now_s >= c->pong_due_s && (pace_held(s) || is_waiting(s))) {
+    if (c->awaits_pong && now_s >= c->pong_due_s && (pace_held(s) || is_busy(s))) {
         c->pong_due_s = (uint32_t)now_s + 1; /* it may be behind input that we have not read yet */
     } else if (c->awaits_pong && now_s >= c->pong_due_s) {
         centrifuge_conn_close(s, CMD_CLOSE_NO_PONG);
         return;
     }
-    if (session_left_s(h, c->who.expires_s) == 0) {
+    if (centrifuge_conn_left_s(s) == 0) {
         centrifuge_conn_close(s, CMD_CLOSE_EXPIRED);
         return;
     }
@@ -190,13 +218,14 @@ static void deinit(struct session *s)
 {
     struct centrifuge_conn *c = centrifuge_conn(s);
     if (c->extra->joining != NULL) dun_buf_deinit(&c->extra->joining->subs);
+    centrifuge_backend_drop_parked(s);
     centrifuge_conn_destroy(c);
 }
 
 static const struct protocol protocol_centrifuge = {.client = true,
                                                     .input = input,
                                                     .wants_read = wants_read,
-                                                    .busy = is_waiting,
+                                                    .busy = is_busy,
                                                     .timer = timer,
                                                     .close = close_session,
                                                     .deinit = deinit,

@@ -1,24 +1,29 @@
 /* transport/protocol/centrifuge/centrifuge_backend.c: see the header. */
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 
+#include "base/alloc.h"
 #include "transport/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/convert.h"
 
-enum { REFRESH_AGAIN_S = 3 /* from one request to the next, at least */ };
+#include <stdio.h>
+
+enum {
+    REFRESH_AGAIN_S = 3,      /* from one request to the next, at least */
+    REFRESH_AGAIN_S_MAX = 60, /* in a long outage */
+    PARKED_BYTES_MAX = 2048   /* a longer command stays in the backlog, whose bytes are limited */
+};
+
+struct centrifuge_parked {
+    struct centrifuge_parked *next;
+    struct session *s;
+    struct backend_request *asking; /* NULL: its verdict has come */
+    size_t len, channel_len;
+    uint8_t bytes[]; /* the command, then its channel */
+};
 
 /* ---- headers ---- */
-
-/* @lines: as add_header() wrote them. */
-static bool has_header(struct dun_slice lines, const char *name)
-{
-    while (lines.len > 0) {
-        struct dun_slice line = dun_slice_take(&lines, '\n');
-        if (http_same(dun_slice_take(&line, ':'), name)) return true;
-    }
-    return false;
-}
 
 /* With a line break in a value, a client could write any header. */
 static void add_header(struct dun_buf *lines, const char *name, struct dun_slice value)
@@ -53,7 +58,7 @@ void centrifuge_backend_keep_emulated(struct session *s, const struct cmd_connec
     if (names->count == 0) return;
     dun_buf_slice(&lines, dun_blob_text(conn->extra->headers));
     for (uint32_t i = 0; i < names->count; i++)
-        if (!has_header(dun_buf_view(&lines), names->at[i]) &&
+        if (!http_lines_have(dun_buf_view(&lines), dun_slice_str(names->at[i])) &&
             conn->framing->codec->find_header(c->headers, names->at[i], &scratch, &value))
             add_header(&lines, names->at[i], value);
     dun_blob_set(&centrifuge_extra(conn)->headers, dun_buf_view(&lines));
@@ -63,19 +68,74 @@ void centrifuge_backend_keep_emulated(struct session *s, const struct cmd_connec
 
 /* ---- the answer ---- */
 
+/* The longer an outage lasts, the more clients have expired. So they ask less often, and not all at
+ * the same time. */
+static void delay_refresh(struct session *s)
+{
+    struct centrifuge_conn *conn = centrifuge_conn(s);
+    uint64_t wall_s = s->hub->wall_ms / 1000;
+    uint64_t overdue_s = wall_s > conn->who.expires_s ? wall_s - conn->who.expires_s : 0;
+    if (conn->who.expires_s == 0 || overdue_s <= SESSION_EXPIRE_GRACE_S) return;
+    uint64_t max_s = overdue_s / 4 < REFRESH_AGAIN_S_MAX ? overdue_s / 4 : REFRESH_AGAIN_S_MAX;
+    conn->refresh_at_s =
+        (uint32_t)(session_now_s(s->hub) + dun_prng_range(&s->hub->prng, max_s / 2, max_s));
+}
+
+static void end_with(struct session *s, const struct verdict *v)
+{
+    centrifuge_conn_end(s, (uint16_t)v->code, dun_slice_str(v->text));
+}
+
+/* A client that renews its token keeps its grace period, whatever the backend says. */
+static void refuse_refresh(struct session *s, const struct verdict *v)
+{
+    struct centrifuge_conn *conn = centrifuge_conn(s);
+    if (conn->renews) {
+        conn->refresh_at_s = (uint32_t)session_now_s(s->hub) + SESSION_EXPIRE_GRACE_S;
+    } else if (v->kind == VERDICT_DISCONNECT) {
+        end_with(s, v);
+    } else {
+        centrifuge_conn_close(s, CMD_CLOSE_EXPIRED);
+    }
+}
+
 /* After a temporary error the timer asks again, until the grace is over. */
 static void take_refresh(struct session *s, const struct verdict *v)
 {
     struct centrifuge_conn *conn = centrifuge_conn(s);
-    if (v->kind == VERDICT_ERROR && v->temporary) return;
-    if (v->kind == VERDICT_ERROR || access_connection(s->hub, ACCESS_BACKEND_REFRESH, &v->grant,
-                                                      &conn->who.expires_s) != DUN_OK) {
-        centrifuge_conn_close(s, CMD_CLOSE_EXPIRED);
+    if (v->kind == VERDICT_ERROR && v->temporary) {
+        delay_refresh(s);
+        return;
+    }
+    if (v->kind != VERDICT_RESULT || access_connection(s->hub, ACCESS_BACKEND_REFRESH, &v->grant,
+                                                       &conn->who.expires_s) != DUN_OK) {
+        refuse_refresh(s, v);
         return;
     }
     if (v->grant.info.len > 0) dun_blob_set(&conn->who.info, v->grant.info);
     if (v->grant.meta.len > 0) dun_blob_set(&centrifuge_extra(conn)->meta, v->grant.meta);
     centrifuge_conn_arm(s);
+}
+
+/* Gives an answer without result, error or disconnect its meaning. Returns a text for the log. */
+static const char *interpret_empty(const struct hub_options *o, enum backend_kind kind,
+                                   struct verdict *v)
+{
+    if (kind == BACKEND_REFRESH) return NULL;
+    bool anonymous = o->insecure || o->anonymous_without_token;
+    if (kind == BACKEND_CONNECT ? anonymous : o->backend.empty_answer_grants) {
+        v->kind = VERDICT_RESULT;
+        return NULL;
+    }
+    if (kind == BACKEND_CONNECT) { /* like a client without any credentials */
+        *v = (struct verdict){.kind = VERDICT_DISCONNECT, .code = CMD_CLOSE_BAD_REQUEST};
+        (void)snprintf(v->text, sizeof v->text, "%s", cmd_close_text(CMD_CLOSE_BAD_REQUEST));
+        return NULL;
+    }
+    verdict_fail(CMD_ERR_PERMISSION_DENIED, v);
+    return "its answer has no result, error or disconnect, so it refuses; respond with one of "
+           "them, "
+           "or set backend.empty_answer_grants";
 }
 
 static const char *answered(void *owner, enum backend_kind kind, dun_err e, struct dun_slice body)
@@ -85,10 +145,11 @@ static const char *answered(void *owner, enum backend_kind kind, dun_err e, stru
     struct dun_buf scratch = {0};
     struct verdict v;
     const char *wrong = convert_verdict(kind, e, body, &scratch, &v);
-    if (v.kind == VERDICT_DISCONNECT) {
-        centrifuge_conn_end(s, (uint16_t)v.code, dun_slice_str(v.text));
-    } else if (kind == BACKEND_REFRESH) {
+    if (v.kind == VERDICT_EMPTY) wrong = interpret_empty(s->hub->options, kind, &v);
+    if (kind == BACKEND_REFRESH) {
         take_refresh(s, &v);
+    } else if (v.kind == VERDICT_DISCONNECT) {
+        end_with(s, &v);
     } else {
         centrifuge_extra(conn)->verdict = &v;
     }
@@ -98,6 +159,73 @@ static const char *answered(void *owner, enum backend_kind kind, dun_err e, stru
     centrifuge_conn_trim(conn);
     dun_buf_deinit(&scratch);
     return wrong;
+}
+
+/* ---- parked subscribes ---- */
+
+static void remove_parked(struct centrifuge_parked *p)
+{
+    struct centrifuge_parked **link = &centrifuge_extra(centrifuge_conn(p->s))->parked;
+    while (*link != p)
+        link = &(*link)->next;
+    *link = p->next;
+    backend_cancel(&p->asking);
+    dun_free(p);
+}
+
+static const char *answered_parked(void *owner, enum backend_kind kind, dun_err e,
+                                   struct dun_slice body)
+{
+    struct centrifuge_parked *p = owner;
+    struct session *s = p->s;
+    session_wake(s); /* so that input() runs although the backlog may be empty */
+    const char *wrong = answered(s, kind, e, body);
+    remove_parked(p);
+    centrifuge_conn_trim(centrifuge_conn(s));
+    session_resume(s); /* commands may have waited for it */
+    return wrong;
+}
+
+bool centrifuge_backend_may_pass(const struct session *s, const struct cmd *c)
+{
+    const struct centrifuge_parked *p = centrifuge_conn(s)->extra->parked;
+    uint32_t count = 0;
+    if (p == NULL || c->type == CMD_PONG) return true;
+    if (c->type != CMD_SUBSCRIBE) return false;
+    for (; p != NULL; p = p->next, count++)
+        if (dun_slice_eq(dun_slice(p->bytes + p->len, p->channel_len), c->subscribe.channel))
+            return false;
+    return count < s->hub->options->backend.concurrency;
+}
+
+bool centrifuge_backend_park(struct session *s, const struct cmd *c, struct dun_slice bytes)
+{
+    if (c->type != CMD_SUBSCRIBE || bytes.len > PARKED_BYTES_MAX) return false;
+    struct centrifuge_extra *x = centrifuge_extra(centrifuge_conn(s));
+    struct dun_slice channel = c->subscribe.channel;
+    struct centrifuge_parked *p = dun_malloc(sizeof *p + bytes.len + channel.len);
+    *p = (struct centrifuge_parked){
+        .next = x->parked, .s = s, .len = bytes.len, .channel_len = channel.len};
+    memcpy(p->bytes, bytes.data, bytes.len);
+    memcpy(p->bytes + bytes.len, channel.data, channel.len);
+    x->parked = p;
+    backend_move(&session_extra(s)->asking, &p->asking, answered_parked, p);
+    return true;
+}
+
+struct dun_slice centrifuge_backend_unparked(const struct session *s)
+{
+    const struct centrifuge_extra *x = centrifuge_conn(s)->extra;
+    for (const struct centrifuge_parked *p = x->parked; p != NULL && x->verdict != NULL;
+         p = p->next)
+        if (p->asking == NULL) return dun_slice(p->bytes, p->len);
+    return dun_slice("", 0);
+}
+
+void centrifuge_backend_drop_parked(struct session *s)
+{
+    while (centrifuge_conn(s)->extra->parked != NULL)
+        remove_parked(centrifuge_conn(s)->extra->parked);
 }
 
 /* ---- the request ---- */
@@ -178,13 +306,18 @@ const struct verdict *centrifuge_backend_result(struct session *s, enum backend_
     return NULL;
 }
 
+bool centrifuge_backend_leaves_renewal(const struct session *s)
+{
+    const struct backend_options *o = &s->hub->options->backend;
+    if (centrifuge_conn(s)->framing->codec->one_way) return false;
+    return o->urls[BACKEND_REFRESH] == NULL || o->refresh_tokens != BACKEND_TOKENS_ALWAYS;
+}
+
 void centrifuge_backend_refresh(struct session *s)
 {
     struct centrifuge_conn *conn = centrifuge_conn(s);
     uint32_t now_s = (uint32_t)session_now_s(s->hub);
-    if (s->extra->asking != NULL || centrifuge_conn_refresh_in_s(s) > 0 ||
-        now_s < conn->refresh_at_s)
-        return;
+    if (s->extra->asking != NULL || centrifuge_conn_refresh_in_s(s) > 0) return;
     conn->refresh_at_s = now_s + REFRESH_AGAIN_S;
     dun_err e = ask(s, BACKEND_REFRESH, &(struct cmd){.type = CMD_REFRESH});
     (void)e; /* the timer asks again */

@@ -1,8 +1,10 @@
 /* transport/protocol/centrifuge/centrifuge_backend.h: asks the application's backend about a client.
  * How: a command that needs the backend stays at the head of the session's backlog, and those
  * behind it wait. When the answer comes, the command runs again, now with a verdict. So commands
- * keep their order, every check is made on the present state, and a client has one request at a
- * time. */
+ * keep their order, and every check is made on the present state.
+ * The exception: subscribes to different channels do not depend on each other, and an SDK sends all
+ * of them at once and waits only 5 s. So a subscribe is parked until its answer comes, and further
+ * subscribes and pongs pass it. All other commands wait until none is parked. */
 #ifndef DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_BACKEND_H
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_BACKEND_H
 
@@ -18,6 +20,16 @@ void centrifuge_backend_keep_emulated(struct session *s, const struct cmd_connec
  * backend is being asked, or the client was told its refusal. */
 const struct verdict *centrifuge_backend_result(struct session *s, enum backend_kind kind,
                                                 const struct cmd *c);
+/* May @c run now, although commands before it are parked? */
+bool centrifuge_backend_may_pass(const struct session *s, const struct cmd *c);
+/* @c, decoded from @bytes, has just asked the backend. false: it has to stay in the backlog. */
+bool centrifuge_backend_park(struct session *s, const struct cmd *c, struct dun_slice bytes);
+/* The bytes of the parked command whose verdict has just come; empty: there is none. */
+struct dun_slice centrifuge_backend_unparked(const struct session *s);
+void centrifuge_backend_drop_parked(struct session *s);
+
+/* Is this client to renew its token itself? */
+bool centrifuge_backend_leaves_renewal(const struct session *s);
 /* If the client's time is over, asks whether it may stay. */
 void centrifuge_backend_refresh(struct session *s);
 

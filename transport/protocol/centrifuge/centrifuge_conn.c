@@ -9,6 +9,7 @@
 #include "transport/protocol/http.h"
 
 enum {
+    TOKEN_LATE_S = 5,        /* an SDK has brought its new token by then */
     REPLIES_MAX = 64 * 1024, /* packed into one message */
     DEAD_S = 5               /* for a client to close after its connect was refused */
 };
@@ -68,17 +69,35 @@ struct access_request centrifuge_conn_request(const struct session *s, enum righ
 uint32_t centrifuge_conn_refresh_in_s(const struct session *s)
 {
     const struct centrifuge_conn *c = centrifuge_conn(s);
-    uint32_t left_s = session_left_s(s->hub, c->who.expires_s),
-             grace_s = SESSION_EXPIRE_GRACE_S + 1;
-    if (c->renews || s->hub->options->backend.urls[BACKEND_REFRESH] == NULL) return UINT32_MAX;
-    return left_s > grace_s ? left_s - grace_s : 0;
+    const struct backend_options *o = &s->hub->options->backend;
+    uint32_t left_s = session_left_s(s->hub, c->who.expires_s);
+    uint32_t now_s = (uint32_t)session_now_s(s->hub);
+    uint32_t ahead_s = SESSION_EXPIRE_GRACE_S + 1 - (c->renews ? TOKEN_LATE_S : 0);
+    if (o->urls[BACKEND_REFRESH] == NULL || left_s == UINT32_MAX ||
+        (c->renews && o->refresh_tokens == BACKEND_TOKENS_NEVER))
+        return UINT32_MAX;
+    uint32_t due_s = left_s > ahead_s ? left_s - ahead_s : 0;
+    return c->refresh_at_s > now_s && c->refresh_at_s - now_s > due_s ? c->refresh_at_s - now_s
+                                                                      : due_s;
+}
+
+/* A refusal of the backend closes at once, so the longer grace only covers its failures. */
+uint32_t centrifuge_conn_left_s(const struct session *s)
+{
+    const struct centrifuge_conn *c = centrifuge_conn(s);
+    const struct backend_options *o = &s->hub->options->backend;
+    uint64_t expires_s = c->who.expires_s;
+    if (expires_s != 0 && expires_s < INT64_MAX && !c->renews && o->urls[BACKEND_REFRESH] != NULL &&
+        o->refresh_grace_s > SESSION_EXPIRE_GRACE_S)
+        expires_s += o->refresh_grace_s - SESSION_EXPIRE_GRACE_S;
+    return session_left_s(s->hub, expires_s);
 }
 
 void centrifuge_conn_arm(struct session *s)
 {
     const struct centrifuge_conn *c = centrifuge_conn(s);
     uint64_t at_s = c->ping_at_s;
-    uint32_t left_s = session_left_s(s->hub, c->who.expires_s);
+    uint32_t left_s = centrifuge_conn_left_s(s);
     uint32_t refresh_s = centrifuge_conn_refresh_in_s(s);
     if (refresh_s == 0 || c->ws.throttled) refresh_s = 1; /* see proto_ws_tick() */
     if (refresh_s < left_s) left_s = refresh_s;

@@ -21,6 +21,7 @@ struct centrifuge_extra {
     uint64_t granted; /* the channels of its token, as a sum; see centrifuge_subs.c */
     struct centrifuge_joining *joining; /* see centrifuge_subs.h; NULL: connect is answered */
     struct dun_rate command_rate;
+    struct centrifuge_parked *parked; /* a chain; see centrifuge_backend.h */
 };
 
 struct centrifuge_conn {
@@ -37,7 +38,7 @@ struct centrifuge_conn {
     bool connected;
     bool refused; /* connect was answered with an error, so the client has to close */
     bool awaits_pong;
-    bool renews; /* the client can bring a new token; else the backend is asked, if there is one */
+    bool renews; /* the client is told to bring a new token; else the backend is asked, if any */
 };
 
 struct centrifuge_conn *centrifuge_conn_create(void);
@@ -67,6 +68,8 @@ struct access_request centrifuge_conn_request(const struct session *s, enum righ
                                               struct dun_slice channel);
 /* Seconds until the backend is to be asked for more time; UINT32_MAX: never. */
 uint32_t centrifuge_conn_refresh_in_s(const struct session *s);
+/* Seconds until the connection is closed as expired; UINT32_MAX: never. */
+uint32_t centrifuge_conn_left_s(const struct session *s);
 /* Sets the next deadline: a ping, its pong, or the end of a token. */
 void centrifuge_conn_arm(struct session *s);
 

@@ -93,7 +93,7 @@ void centrifuge_login_connect(struct session *s, const struct cmd *c)
     dun_blob_set(&conn->who.info, claims.info);
     dun_blob_set(&centrifuge_extra(conn)->meta, claims.meta);
     dun_blob_set(&centrifuge_extra(conn)->data, claims.data);
-    conn->renews = c->connect.token.len > 0 && !conn->framing->codec->one_way;
+    conn->renews = c->connect.token.len > 0 && centrifuge_backend_leaves_renewal(s);
     if (hub_full(h)) { /* since the handshake */
         h->refused++;
         centrifuge_conn_close(s, CMD_CLOSE_FORCE_RECONNECT);

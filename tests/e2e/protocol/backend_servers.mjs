@@ -1,0 +1,167 @@
+// The way to a backend: real servers, TLS, names with several addresses, headers and deadlines.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { startBackend } from '../lib/backend.mjs';
+import { dunlind } from '../lib/env.mjs';
+import { request } from '../lib/http.mjs';
+import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
+import { connected } from '../lib/raw.mjs';
+import { makeCertificate } from '../lib/tls.mjs';
+import { sleep, until } from '../lib/wait.mjs';
+
+const dir = scratchDir();
+const admit = () => ({ result: { user: 'anna' } });
+const times = (n, fn) => Promise.all(Array.from({ length: n }, (_, i) => fn(i)));
+const isRoot = process.getuid() === 0;
+
+function configOf(url, backend = {}, workers = 1) {
+  const urls = ['connect', 'subscribe', 'publish', 'rpc'].map((kind) => [`${kind}_url`, `${url}/${kind}`]);
+  return JSON.stringify({
+    workers,
+    backend: { timeout: '20s', ...Object.fromEntries(urls), ...backend },
+    namespaces: [{ name: '', subscribe_proxy_enabled: true, publish_proxy_enabled: true }],
+  });
+}
+
+async function startPeer(config, env) {
+  return (await startCluster({ peers: 1, config, env })).peers[0];
+}
+
+function check(backend) {
+  const file = join(dir, 'checked.yaml');
+  writeFileSync(file, JSON.stringify({ backend }));
+  const { stdout, stderr } = spawnSync(dunlind, ['--dev', '--config', file, '--print-config'], { encoding: 'utf8' });
+  return stdout + stderr;
+}
+
+story('Django under uWSGI answers every request, and runs no call or publish twice', async (t) => {
+  const address = `127.0.0.1:${await freePort()}`;
+  const app = fileURLToPath(new URL('../lib/django_backend.py', import.meta.url));
+  const uwsgi = run('uwsgi', ['--plugin', 'python3', '--http-socket', address, '--wsgi-file', app, '--threads', '4', '--need-app']);
+  t.after(() => uwsgi.child.kill('SIGKILL'));
+  const ask = () => request(`http://${address}/rpc`, { method: 'POST', body: '{}', agent: false });
+  const { headers } = await until('uWSGI serves', 60_000, ask, { every: 200 });
+  assert.deepEqual([headers.connection, 'content-length' in headers], [undefined, true], 'it looks like keep-alive');
+
+  const peer = await startPeer(configOf(`http://${address}`, { headers: ['Cookie'], connections: 4 }));
+  await times(6, async (i) => {
+    for (let n = i * 100; n < i * 100 + 20; n++) {
+      const raw = await connected(peer, {}, { headers: { Cookie: 'user=anna' } });
+      const ids = raw.batch({ subscribe: { channel: `c${n}` } }, { publish: { channel: `c${n}`, data: n } }, { rpc: { data: n } });
+      const replies = await Promise.all(ids.map((id) => raw.reply(id)));
+      assert.deepEqual(replies.filter(({ error }) => error), []);
+      assert.deepEqual(replies[2].rpc.data, { sent: n, runs: 1 });
+      assert.deepEqual((await until('the publication', 5000, () => raw.pubs(`c${n}`)[0])).data, { sent: n, runs: 1 });
+      raw.close();
+    }
+  });
+  assert.doesNotMatch(await peer.metrics(), /^dunlin_backend_failures_total\S* [1-9]/m);
+});
+
+story('calls share connections that stay open, until that has cost a call', async () => {
+  let drops = false;
+  const backend = await startBackend((_, res) => {
+    res.socket.served = (res.socket.served ?? 0) + 1;
+    return drops && res.socket.served > 1 ? void res.destroy() : { result: { data: res.socket.served } };
+  });
+  const peer = await startPeer(configOf(backend.url));
+  const raw = await connected(peer);
+  const call = (data) => raw.ask({ rpc: { data } });
+  await until('a connection is reused', 20_000, async () => (await call(0)).rpc.data > 1);
+  drops = true;
+  let id = 0;
+  await until('a call is lost', 20_000, async () => (await call(++id)).error?.code === 1000);
+  assert.equal(backend.requests.filter(({ body }) => body.data === id).length, 1);
+  for (const end = Date.now() + 1000; Date.now() < end; ) assert.equal((await call(0)).rpc.data, 1);
+  for (let i = 0; i < 5; i++) await connected(peer); // these are sent again
+});
+
+story('the first requests of many workers reach an https backend', async () => {
+  const tls = makeCertificate(dir, 'public');
+  const backend = await startBackend(admit, tls);
+  for (let start = 0; start < 3; start++) {
+    const peer = await startPeer(configOf(backend.url, {}, 4), { SSL_CERT_FILE: tls.cert });
+    await times(16, () => connected(peer));
+    await peer.kill();
+  }
+});
+
+story('backend.ca_file names a private authority, and the log advises it', async () => {
+  const [tls, other] = [makeCertificate(dir, 'private'), makeCertificate(dir, 'other')];
+  const backend = await startBackend(admit, tls);
+  await connected(await startPeer(configOf(backend.url, { ca_file: tls.cert })));
+  const wary = await startPeer(configOf(backend.url, { ca_file: other.cert }), { SSL_CERT_FILE: tls.cert });
+  await assert.rejects(connected(wary), /"code":100/);
+  await wary.logged(/backend_failed .*certificate is refused: .*; name who signed it with backend\.ca_file"/);
+  assert.match(check({ ca_file: tls.key }), /backend\.ca_file: \S+ has no certificate in PEM/);
+});
+
+story('a name is tried at all its addresses, and resolved again when it moves', async () => {
+  if (!isRoot) return console.log('skipped: only root may replace /etc/hosts for a process');
+  let crashes = false;
+  const answer = (_, res) => (crashes ? void res.destroy() : void res.setHeader('Connection', 'close').end(JSON.stringify(admit())));
+  const first = await startBackend(answer);
+  const [hosts, program] = [join(dir, 'hosts'), join(dir, 'with_hosts')];
+  writeFileSync(hosts, '::1 app.test\n127.0.0.1 app.test\n');
+  const inner = `mount --bind ${hosts} /etc/hosts && exec ${dunlind} "$@"`;
+  writeFileSync(program, `#!/bin/sh\nexec unshare --mount sh -c '${inner}' sh "$@"\n`, { mode: 0o755 });
+  const cluster = await new Cluster({ peers: 1, config: configOf(`http://app.test:${first.port}`) }).plan();
+  const [peer] = cluster.peers;
+  peer.program = program;
+  await cluster.start();
+  for (let i = 0; i < 5; i++) { // a failure at one address must not leave only the other one
+    crashes = true;
+    await assert.rejects(connected(peer), /"code":100/);
+    crashes = false;
+    await connected(peer);
+  }
+  const second = await startBackend(answer, undefined, { host: '127.0.0.2', port: first.port });
+  writeFileSync(hosts, '127.0.0.2 app.test\n');
+  first.stop();
+  await connected(peer);
+  assert.equal(second.requests.length, 1);
+});
+
+story('requests have a User-Agent, the static headers, and no default port in Host', async () => {
+  const tls = makeCertificate(dir, 'usual');
+  const backend = await startBackend(admit, tls, isRoot ? { port: 443 } : {});
+  writeFileSync(join(dir, 'bearer'), 'Bearer 1\n', { mode: 0o600 });
+  const static_headers = { 'X-Tenant': 'ours', 'X-Stage': 'file', Authorization_file: join(dir, 'bearer') };
+  const config = configOf(backend.url.replace(/:443$/, ''), { ca_file: tls.cert, static_headers, headers: ['X-Tenant', 'User-Agent'] });
+  const peer = await startPeer(config, { DUNLIN_BACKEND_STATIC_HEADERS_X_STAGE: 'variable' });
+  await connected(peer);
+  const { headers } = backend.requests.at(-1);
+  assert.match(headers['user-agent'], /^dunlin\/\d+\.\d+\.\d+$/);
+  assert.equal(headers.host, isRoot ? '127.0.0.1' : `127.0.0.1:${backend.port}`);
+  assert.deepEqual([headers['x-tenant'], headers['x-stage'], headers.authorization], ['ours', 'variable', 'Bearer 1']);
+  await connected(peer, {}, { headers: { 'X-Tenant': 'theirs', 'User-Agent': 'a browser' } });
+  const passed = backend.requests.at(-1).headers;
+  assert.deepEqual([passed['x-tenant'], passed['user-agent']], ['theirs', 'a browser']);
+
+  assert.match(check({ static_headers: { 'X-Token': 'not shown' } }), /# x-token: hidden/);
+  assert.match(check({ static_headers: { Host: 'a' } }), /static_headers\.host: the peer decides on this header/);
+  assert.match(check({ static_headers: { A: 'b\r\nC: d' } }), /static_headers\.a: has a line break/);
+});
+
+story('the time in the queue counts towards backend.timeout, and a long queue still gets answers', async () => {
+  const backend = await startBackend(({ kind, body }) => (kind === 'rpc' ? sleep(body.data, { result: {} }) : admit()));
+  const peer = await startPeer(configOf(backend.url, { timeout: '2s', connections: 1 }));
+  const raws = [];
+  for (let i = 0; i < 12; i++) raws.push(await connected(peer));
+  const call = async (raw, ms) => (await raw.ask({ rpc: { data: ms } })).error?.code;
+  const calls = () => backend.requests.filter(({ kind }) => kind === 'rpc');
+  // The second is sent after 1.1 s or more, so that its answer would come after 2.2 s.
+  const outcomes = await Promise.all([call(raws[0], 1100), call(raws[1], 1100)]);
+  assert.ok(outcomes.some((code) => code === 1000 || code === 100), `${outcomes}`);
+
+  const before = calls().length;
+  const waiting = [call(raws[0], 1000)];
+  await until('it is sent', 5000, () => calls().length > before);
+  for (const raw of raws.slice(1, -1)) waiting.push(call(raw, 1000));
+  await sleep(300); // so that the next one is the newest
+  await Promise.all([...waiting, call(raws.at(-1), 0)]);
+  assert.equal(calls()[before + 1].body.client, raws.at(-1).result.client);
+});
