@@ -8,6 +8,7 @@
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/utf8.h"
+#include "transport/tls/tls_client.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -33,6 +34,7 @@ struct jwks {
     struct jwks_config c;
     struct client_servers servers; /* of the present request */
     uint32_t redirects;            /* that led to it */
+    struct tls_trust *trust;
     struct dun_prng prng;
     uv_loop_t loop;
     uv_thread_t thread;
@@ -180,6 +182,7 @@ static void request(struct jwks *j)
                                           .path = "",
                                           .headers = dun_slice_str("Cache-Control: no-cache\r\n"),
                                           .body_max = SET_MAX};
+    j->servers.list[0].trust = j->trust;
     j->asking = client_http_start(&j->loop, &o, &j->prng, on_answer, j);
 }
 
@@ -223,6 +226,7 @@ struct jwks *jwks_start(const struct jwks_config *c)
 {
     struct jwks *j = dun_calloc(1, sizeof *j);
     j->c = *c;
+    j->trust = tls_trust_create(c->ca_file, "token.jwks_ca_file");
     j->seen = dun_calloc(SEEN_SLOTS, sizeof *j->seen);
     crypto_shorthash_keygen(j->hash_key);
     client_seed(&j->prng);
@@ -274,6 +278,7 @@ void jwks_stop(struct jwks *j)
     uv_mutex_destroy(&j->lock);
     dun_buf_deinit(&j->last);
     dun_buf_deinit(&j->refused);
+    tls_trust_destroy(j->trust);
     dun_free(j->seen);
     dun_free(j);
 }

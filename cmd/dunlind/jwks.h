@@ -17,6 +17,7 @@ struct jwks_config {
     void *ctx;
     /* The answer has changed. false: it is unusable, and the old keys stay. */
     bool (*found)(void *ctx, struct dun_slice json);
+    const char *ca_file; /* NULL: the authorities of this host */
 };
 
 struct jwks *jwks_start(const struct jwks_config *c);

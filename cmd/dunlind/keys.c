@@ -114,7 +114,8 @@ void keys_start(struct keys *k, struct loop *loop, struct link *link, struct tls
     k->loop = loop;
     k->link = link;
     k->tls = tls;
-    if (url != NULL) set_jwks(k, jwks_start(&(struct jwks_config){url, k->log, k, on_key_set}));
+    const struct jwks_config c = {url, k->log, k, on_key_set, k->reloader.running->jwks_ca_file};
+    if (url != NULL) set_jwks(k, jwks_start(&c));
 }
 
 const struct config *keys_reload(struct keys *k, const struct config *next)

@@ -109,7 +109,7 @@ struct config {
     struct config_map api_keys, api_scopes;                         /* by the name of a key */
     char *api_client_ca;                                            /* a file; NULL = none */
     struct config_list token_files;                                 /* public keys */
-    char *jwks_file, *jwks_url;                                     /* NULL = none */
+    char *jwks_file, *jwks_url, *jwks_ca_file;                      /* NULL = none */
     char *token_issuer, *token_audience;                            /* NULL = any */
     uint64_t token_leeway_ms;
     char *client_proxied; /* client.proxy_protocol; NULL = none */

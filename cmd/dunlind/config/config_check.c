@@ -15,4 +15,5 @@ void config_check(struct config *c)
     token_check(c);
     config_api_check(c);
     config_backend_check(c);
+    config_backend_check_authority(c, "token.jwks_ca_file", c->jwks_ca_file);
 }

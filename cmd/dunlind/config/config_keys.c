@@ -81,6 +81,7 @@ static const struct key keys[] = {
      KEY_PATH | KEY_LIVE | KEY_ONE, NULL},
     {"token.jwks_file", TEXT, AT(jwks_file), 1, 4095, NULL, KEY_PATH | KEY_LIVE, NULL},
     {"token.jwks_url", TEXT, AT(jwks_url), 1, 600, NULL, 0, NULL},
+    {"token.jwks_ca_file", TEXT, AT(jwks_ca_file), 1, 4095, NULL, KEY_PATH, NULL},
     {"token.issuer", TEXT, AT(token_issuer), 1, 1024, NULL, KEY_LIVE, NULL},
     {"token.audience", TEXT, AT(token_audience), 1, 1024, NULL, KEY_LIVE, NULL},
     {"token.leeway", DURATION, AT(token_leeway_ms), 0, 3600000, NULL, KEY_LIVE, "30s"},

@@ -1,7 +1,9 @@
 // The way to a backend: real servers, TLS, names with several addresses, headers and deadlines.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { generateKeyPairSync } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import https from 'node:https';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
@@ -97,6 +99,18 @@ story('backend.ca_file names a private authority, and the log advises it', async
   await assert.rejects(connected(wary), /"code":100/);
   await wary.logged(/backend_failed .*certificate is refused: .*; name who signed it with backend\.ca_file"/);
   assert.match(check({ ca_file: tls.key }), /backend\.ca_file: \S+ has no certificate in PEM/);
+});
+
+story('token.jwks_ca_file does the same for token.jwks_url', async (t) => {
+  const tls = makeCertificate(dir, 'provider');
+  const keys = [generateKeyPairSync('ed25519').publicKey.export({ format: 'jwk' })];
+  const server = https.createServer({ cert: readFileSync(tls.cert), key: readFileSync(tls.key) }, (_, res) => res.end(JSON.stringify({ keys })));
+  const port = await freePort();
+  server.listen(port, '127.0.0.1');
+  t.after(() => server.close());
+  const start = (more) => startPeer(JSON.stringify({ token: { jwks_url: `https://127.0.0.1:${port}/keys`, ...more } }));
+  await (await start({ jwks_ca_file: tls.cert })).logged(/jwks_loaded/);
+  await (await start({})).logged(/jwks_failed .*name who signed it with token\.jwks_ca_file"/);
 });
 
 story('a name is tried at all its addresses, and resolved again when it moves', async () => {
