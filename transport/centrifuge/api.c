@@ -77,20 +77,27 @@ static dun_err refuse(struct api_refusal *why, const char *detail)
     return DUN_E_DENIED;
 }
 
+/* Go writes null for a body without members. */
+static bool is_absent(struct dun_slice body)
+{
+    return body.len == 0 || dun_slice_is(json_trim(body), "null");
+}
+
 static dun_err read_body(struct dun_slice text, struct dun_buf *scratch, struct body *out,
                          struct api_refusal *why)
 {
     *out = (struct body){0};
-    if (text.len == 0) text = dun_slice_str("{}");
+    if (is_absent(text)) text = dun_slice_str("{}");
     dun_err e = json_check_type(text, JSON_OBJECT);
     if (e == DUN_E_TOO_BIG) return unreadable(why, "the body has more than 56 nested levels");
     if (e != DUN_OK) return no_object(why, text);
     dun_buf_reserve(scratch, text.len); /* no slice below moves any more */
-    if (json_obj_read(text, fields, DUN_COUNT(fields), scratch, out) != DUN_OK) {
+    if (json_obj_read_any_case(text, fields, DUN_COUNT(fields), scratch, out) != DUN_OK) {
         return unreadable(why, "a member of the body has the wrong type");
     }
     if (out->since.len > 0 &&
-        json_obj_read(out->since, since_fields, DUN_COUNT(since_fields), scratch, out) != DUN_OK) {
+        json_obj_read_any_case(out->since, since_fields, DUN_COUNT(since_fields), scratch, out) !=
+            DUN_OK) {
         return unreadable(why, "since must be {\"offset\": integer, \"epoch\": string}");
     }
     return DUN_OK;
@@ -282,8 +289,9 @@ static dun_err pack_whitelist(struct dun_slice array, struct dun_buf *out, struc
 static dun_err check_close(struct body *b, struct dun_buf *scratch, struct api_refusal *why)
 {
     b->code = CMD_CLOSE_FORCE_DISCONNECT;
-    if (b->disconnect.len > 0 && json_obj_read(b->disconnect, disconnect_fields,
-                                               DUN_COUNT(disconnect_fields), scratch, b) != DUN_OK)
+    if (b->disconnect.len > 0 &&
+        json_obj_read_any_case(b->disconnect, disconnect_fields, DUN_COUNT(disconnect_fields),
+                               scratch, b) != DUN_OK)
         return unreadable(why, "disconnect must be {\"code\": integer, \"reason\": string}");
     if (b->reason.len == 0) b->reason = dun_slice_str(cmd_close_text(CMD_CLOSE_FORCE_DISCONNECT));
     if (b->code < 3000 || b->code > 4999)
@@ -315,7 +323,7 @@ dun_err api_recover_since(struct dun_slice terms, struct dun_buf *scratch, struc
     struct json_member m;
     struct body b = {0};
     if (!json_find(terms, "recover_since", &m) || m.type == JSON_NULL) return DUN_E_UNKNOWN;
-    dun_err e = json_obj_read(m.value, since_fields, DUN_COUNT(since_fields), scratch, &b);
+    dun_err e = json_obj_read_any_case(m.value, since_fields, DUN_COUNT(since_fields), scratch, &b);
     *epoch = b.since_epoch;
     *offset = b.since_offset;
     return e;
@@ -387,11 +395,26 @@ dun_err api_decode_rpc(struct dun_slice body, struct dun_buf *scratch, struct cm
     return DUN_OK;
 }
 
+/* Generated clients write null for all the other methods, and older ones add an id. */
+bool api_batch_command(struct dun_slice command, struct json_member *out)
+{
+    struct json_iter it;
+    struct json_member m;
+    uint32_t objects = 0;
+    *out = (struct json_member){.key = dun_slice("", 0), .value = dun_slice("", 0)};
+    if (json_object(command, &it) != DUN_OK) return false;
+    while (json_next_member(&it, &m)) {
+        objects += m.type == JSON_OBJECT;
+        if (m.type == JSON_OBJECT || (out->key.len == 0 && m.type != JSON_NULL)) *out = m;
+    }
+    return objects <= 1;
+}
+
 dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch, struct dun_slice *commands,
                          struct api_refusal *why)
 {
     struct body b;
-    struct json_iter all, one;
+    struct json_iter all;
     struct json_member m;
     dun_err e = read_body(body, scratch, &b, why);
     if (e != DUN_OK) return e;
@@ -399,8 +422,7 @@ dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch, struct 
         return refuse(why, "commands is required");
     for (uint32_t count = 0; json_next_item(&all, &m); count++) {
         if (count == DUN_API_BATCH_MAX) return refuse(why, "more than 1024 commands");
-        if (json_object(m.value, &one) != DUN_OK || !json_next_member(&one, &m) ||
-            json_next_member(&one, &m))
+        if (!api_batch_command(m.value, &m))
             return unreadable(why, "each command must be {\"METHOD\": {...}}");
     }
     *commands = b.commands;
@@ -421,7 +443,7 @@ dun_err api_decode_name(struct dun_slice body, struct dun_buf *scratch, struct d
 
 dun_err api_decode_empty(struct dun_slice body, struct api_refusal *why)
 {
-    if (body.len == 0 || json_check_type(body, JSON_OBJECT) == DUN_OK) return DUN_OK;
+    if (is_absent(body) || json_check_type(body, JSON_OBJECT) == DUN_OK) return DUN_OK;
     return no_object(why, body);
 }
 

@@ -81,7 +81,9 @@ DUN_MUST_USE dun_err api_decode_search(struct dun_slice body, struct dun_buf *sc
                                        struct api_search *out, struct api_refusal *why);
 DUN_MUST_USE dun_err api_decode_rpc(struct dun_slice body, struct dun_buf *scratch,
                                     struct cmd_rpc *out, struct api_refusal *why);
-/* *commands: a JSON array of objects, each with one member: the method and its body. */
+/* *out: the method of one command of a batch, and its body. false: it is no object, or has two. */
+bool api_batch_command(struct dun_slice command, struct json_member *out);
+/* *commands: a JSON array; api_batch_command() accepts each item. */
 DUN_MUST_USE dun_err api_decode_batch(struct dun_slice body, struct dun_buf *scratch,
                                       struct dun_slice *commands, struct api_refusal *why);
 /* voters_forget: @name has 1..DUN_NAME_MAX bytes. */

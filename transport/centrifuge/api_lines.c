@@ -40,7 +40,7 @@ const char *api_line_read(struct dun_slice command, struct api_line *out)
     struct members m = {.method = dun_slice_str("0")};
     struct dun_buf no_texts = {0};
     uint32_t number = 0;
-    if (json_obj_read(command, fields, DUN_COUNT(fields), &no_texts, &m) != DUN_OK)
+    if (json_obj_read_any_case(command, fields, DUN_COUNT(fields), &no_texts, &m) != DUN_OK)
         return "each command must be {\"method\": string, \"params\": {...}}, and its id an "
                "integer";
     *out = (struct api_line){.id = m.id, .params = m.params};

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 
 #include <math.h>
+#include <strings.h>
 
 static dun_err read_raw(const struct json_member *m, enum json_type want, struct dun_slice *out)
 {
@@ -38,8 +39,15 @@ static dun_err read_field(const struct json_field *f, const struct json_member *
     DUN_UNREACHABLE();
 }
 
-dun_err json_obj_read(struct dun_slice object, const struct json_field *fields, size_t count,
-                      struct dun_buf *scratch, void *out)
+static bool is_named(struct dun_slice key, const char *name, bool any_case)
+{
+    if (json_key_is(key, name)) return true;
+    return any_case && key.len > 0 && (key.data[0] | 0x20) == (uint8_t)name[0] &&
+           strlen(name) == key.len && strncasecmp(name, (const char *)key.data, key.len) == 0;
+}
+
+static dun_err read_object(struct dun_slice object, const struct json_field *fields, size_t count,
+                           bool any_case, struct dun_buf *scratch, void *out)
 {
     struct json_iter it;
     struct json_member m;
@@ -47,13 +55,25 @@ dun_err json_obj_read(struct dun_slice object, const struct json_field *fields, 
     if (e != DUN_OK) return e;
     while (json_next_member(&it, &m)) {
         size_t i = 0;
-        while (i < count && !json_key_is(m.key, fields[i].name))
+        while (i < count && !is_named(m.key, fields[i].name, any_case))
             i++;
         if (i == count || (m.type == JSON_NULL && fields[i].kind != JSON_FIELD_RAW)) continue;
         e = read_field(&fields[i], &m, scratch, (char *)out + fields[i].at);
         if (e != DUN_OK) return e;
     }
     return DUN_OK;
+}
+
+dun_err json_obj_read(struct dun_slice object, const struct json_field *fields, size_t count,
+                      struct dun_buf *scratch, void *out)
+{
+    return read_object(object, fields, count, false, scratch, out);
+}
+
+dun_err json_obj_read_any_case(struct dun_slice object, const struct json_field *fields,
+                               size_t count, struct dun_buf *scratch, void *out)
+{
+    return read_object(object, fields, count, true, scratch, out);
 }
 
 struct json_obj json_obj_begin(struct dun_buf *b)

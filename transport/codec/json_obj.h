@@ -35,6 +35,10 @@ struct json_field {
  * member of the wrong type; *out may then be half filled. */
 DUN_MUST_USE dun_err json_obj_read(struct dun_slice object, const struct json_field *fields,
                                    size_t count, struct dun_buf *scratch, void *out);
+/* The same, but "Name" counts as "name", as in Go. The names in @fields begin with a small letter. */
+DUN_MUST_USE dun_err json_obj_read_any_case(struct dun_slice object,
+                                            const struct json_field *fields, size_t count,
+                                            struct dun_buf *scratch, void *out);
 
 /* ---- writing ---- */
 

@@ -35,11 +35,10 @@ static void end_batch(struct session *s, struct api_call *call)
 /* The method of @command as the key, and its body as the value. Its form was checked before. */
 static struct json_member read_command(struct api_call *call, struct dun_slice command)
 {
-    struct json_iter members;
     struct json_member m;
     struct api_line line;
     if (!call->lines) {
-        bool ok = json_object(command, &members) == DUN_OK && json_next_member(&members, &m);
+        bool ok = api_batch_command(command, &m);
         DUN_ASSERT(ok);
         return m;
     }
@@ -106,9 +105,13 @@ static bool has_keys(const struct hub_options *o)
 
 static bool key_of(struct session *s, const struct http_request *req, struct dun_slice *key)
 {
-    if (http_find(&req->headers, "X-API-Key", key)) return true;
-    if (http_find(&req->headers, "Authorization", key))
-        return http_same(dun_slice_take(key, ' '), "apikey");
+    if (http_find(&req->headers, "X-API-Key", key) && key->len > 0) return true;
+    /* Another scheme may be meant for a proxy. */
+    if (http_find(&req->headers, "Authorization", key) &&
+        http_same(dun_slice_take(key, ' '), "apikey")) {
+        *key = json_trim(*key);
+        return true;
+    }
     return http_query(req->query, "api_key", session_buffer_empty(&s->hub->scratch), key) == DUN_OK;
 }
 
