@@ -140,6 +140,7 @@ struct cmd_history_result {
     size_t publication_count;
     struct dun_slice epoch;
     uint64_t offset;
+    bool more; /* ours: there is more of what was asked for */
 };
 
 /* The reply to a command: an error, or the result of its type. */

@@ -182,6 +182,7 @@ static void write_history(struct dun_buf *b, const struct cmd_history_result *r)
     write_publications(b, 1, r->publications, r->publication_count);
     pb_write_bytes(b, 2, r->epoch);
     pb_write_u64(b, 3, r->offset);
+    pb_write_bool(b, 100, r->more);
 }
 
 /* Of refresh, `client` and `version` come first. */

@@ -28,6 +28,7 @@ struct reading {
     size_t bytes;
     uint32_t cap;
     bool started;
+    bool capped; /* `left` is the caller's maximum, and the question asks for more */
 };
 
 static void deinit(struct history *o)
@@ -56,6 +57,7 @@ static void begin(struct reading *r, const struct store_position *pos, uint32_t 
     r->at = q->reverse ? to : from;
     r->left = from < to ? to - from : 0; /* at most so many: there may be holes */
     uint32_t limit = q->limit < 0 || (uint32_t)q->limit > max ? max : (uint32_t)q->limit;
+    r->capped = r->left > limit && limit != (uint32_t)q->limit;
     if (r->left > limit) r->left = limit;
     r->out->epoch = pos->epoch;
     r->out->top = pos->seq;
@@ -68,7 +70,10 @@ static uint32_t read_some(struct reading *r, const struct store_position *pos,
 {
     uint32_t n = r->left < HUB_PUMP_MAX ? (uint32_t)r->left : HUB_PUMP_MAX, count = 0;
     struct dun_slice channel = r->q->channel;
-    if (n == 0 || pos->epoch != r->out->epoch) return 0;
+    if (n == 0) return 0;
+    /* The log may have changed between two steps. */
+    r->out->more = pos->epoch != r->out->epoch || (!r->q->reverse && r->at + 1 < pos->first_seq);
+    if (r->out->more) return 0;
     if (r->q->reverse) return hub_log_read_until(&r->log, channel, pos->epoch, r->at, msgs, n);
     if (hub_log_read(&r->log, channel, pos->epoch, r->at, msgs, n, &count) != DUN_OK) return 0;
     while (count > 0 && msgs[count - 1]->seq > r->out->top) /* came after the first step */
@@ -86,7 +91,9 @@ static bool take(struct reading *r, struct store_msg *m)
         return true;
     }
     size_t bytes = PUBLICATION_BYTES + m->data.len + m->tags.len + m->info.len;
-    if (o->count > 0 && REPLY_BYTES + r->bytes + bytes > DUN_CLIENT_REPLY_MAX) {
+    size_t bytes_max = r->q->bytes_max != 0 ? r->q->bytes_max : DUN_CLIENT_REPLY_MAX;
+    if (o->count > 0 && REPLY_BYTES + r->bytes + bytes > bytes_max) {
+        o->more = true;
         store_msg_unref(m);
         return false;
     }
@@ -160,6 +167,7 @@ static dun_err read_log(struct hub *h, const struct history_query *q, uint32_t m
         dun_err e = step(&r, max, current, &more);
         if (e != DUN_OK) return e; /* only the first step can fail */
     }
+    out->more = out->more || (r.capped && r.left == 0);
     return DUN_OK;
 }
 

@@ -11,6 +11,7 @@ struct history_query {
     bool has_since;
     uint64_t since_seq;           /* forward: after this message; reverse: before it */
     struct dun_slice since_epoch; /* empty = not checked */
+    uint32_t bytes_max;           /* of the reply; 0: DUN_CLIENT_REPLY_MAX */
     uint64_t barrier_min;         /* barrier_next() when the request came; 0: it comes now */
 };
 
@@ -18,6 +19,7 @@ struct history {
     struct store_msg **msgs;
     uint32_t count;
     uint64_t epoch, top;
+    bool more; /* it ends before all that was asked for: ask again from its last message */
 };
 
 /* DUN_OK: @got is the answer, borrowed. Errors: DUN_E_GONE the position is of another epoch;
@@ -25,7 +27,7 @@ struct history {
  * no read barrier came in time. */
 typedef void (*history_answer_fn)(struct session *s, uint32_t id, dun_err e,
                                   const struct history *got);
-/* Reads up to @max publications, so that the reply fits into DUN_CLIENT_REPLY_MAX bytes, but at
+/* Reads up to @max publications, so that the reply fits into q->bytes_max, but at
  * least one if there is any. They are contiguous in the log. Calls @done before this returns, or
  * later if the query has to wait for a read barrier. The answer for a replicated channel reflects
  * every publish that any peer acknowledged before the request came. */

@@ -152,16 +152,22 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
     return DUN_OK;
 }
 
-/* The newest message that is no hole, with a reference; NULL: none among the last ones. */
-static struct store_msg *newest_state(const struct hub_channel *c, const struct store_position *pos)
+/* The newest message that is no hole and passes the filter, with a reference; NULL: none among the
+ * last ones. */
+static struct store_msg *newest_state(const struct sub *sub, const struct store_position *pos)
 {
-    struct store_msg *msgs[HUB_PUMP_MAX], *newest = NULL;
+    const struct hub_channel *c = sub->channel;
+    struct store_msg *msgs[DUN_CLIENT_HISTORY_MAX], *newest = NULL;
     uint32_t look = c->log.fed ? HUB_PUMP_MAX : 1; /* only a feed has holes */
+    if (sub->extra->filter != NULL) look = DUN_CLIENT_HISTORY_MAX;
     uint32_t count =
         hub_log_read_until(&c->log, hub_channel_name(c), pos->epoch, pos->seq, msgs, look);
     while (count > 0) {
         struct store_msg *m = msgs[--count];
-        if (newest == NULL && m->seq >= pos->first_seq && !hub_log_is_hole(m))
+        if (newest == NULL && sub->extra->filter != NULL)
+            session_charge(sub->owner, sub->extra->filter->len + m->tags.len);
+        if (newest == NULL && m->seq >= pos->first_seq && !hub_log_is_hole(m) &&
+            !is_filtered_out(sub, m))
             newest = m;
         else
             store_msg_unref(m);
@@ -173,7 +179,7 @@ static struct store_msg *newest_state(const struct hub_channel *c, const struct 
 static void recover_newest(const struct sub *sub, const struct sub_resume *r,
                            const struct store_position *pos, struct sub_start *out)
 {
-    struct store_msg *newest = newest_state(sub->channel, pos);
+    struct store_msg *newest = newest_state(sub, pos);
     if (newest == NULL) return;
     bool placed = out->recovered || out->gap.reason == HUB_GAP_UNREADABLE;
     if (!placed || newest->seq > r->seq) {
@@ -238,7 +244,7 @@ static dun_err resume(const struct sub *sub, struct sub_resume r, const struct s
         struct store_position end = *pos;
         end.seq = hub_log_end(pos, source);
         withhold(sub, &r, &end, out);
-    } else if (sub_needs_only_newest(sub)) {
+    } else if (sub->channel->ns->force_recovery_mode != 0) {
         recover_newest(sub, &r, pos, out);
     }
     return DUN_OK;
@@ -297,7 +303,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     h->inline_left -= out->count;
     out->epoch = pos.epoch;
     /* The newest state may be among the old messages that are yet to be read. */
-    out->top = r->recover && sub_needs_only_newest(sub) ? pos.seq : hub_log_end(&pos, &source);
+    out->top = r->recover && c->ns->force_recovery_mode != 0 ? pos.seq : hub_log_end(&pos, &source);
     if (!out->recovered && out->gap.reason != HUB_GAP_UNREADABLE) out->from = out->top;
     if (!needs_backfill(sub, r, &source, out))
         sub_end_backfill(sub);

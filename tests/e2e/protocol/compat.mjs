@@ -1,7 +1,7 @@
 // What users of Centrifugo bring along: the older form of its server API, and its client options.
 // tests/e2e/centrifugo compares the answers with those of Centrifugo itself.
 import assert from 'node:assert/strict';
-import { call, eventStream, request } from '../lib/http.mjs';
+import { api, call, eventStream, request } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected, jwt, Raw } from '../lib/raw.mjs';
 import { until } from '../lib/wait.mjs';
@@ -16,6 +16,8 @@ api: {key: ${headers['X-API-Key']}, keys: {reader: ${READER_KEY}}, scopes: {read
 token: {hmac_secret: ${SECRET}}
 namespaces:
   - {name: feed, history_size: 10, history_ttl: 5m, allow_subscribe_for_client: true, allow_subscribe_for_anonymous: true}
+  - {name: state, history_size: 2000, history_ttl: 5m, force_recovery: true, force_recovery_mode: cache,
+     allow_tags_filter: true, allow_subscribe_for_client: true, allow_history_for_client: true}
   - {name: members, allow_subscribe_for_client: true}
 `;
 const startPeer = async (client) => (await startCluster({ peers: 1, config: config(client) })).peers[0];
@@ -44,6 +46,53 @@ story('POST /api runs one command a line', async () => {
   const [denied, read] = await replies(`${good}\n${history}`, { 'X-API-Key': READER_KEY });
   assert.equal(denied.error.code, 103);
   assert.equal(read.result.offset, 2, 'no refused request has published anything');
+});
+
+story('the API takes what other libraries write', async () => {
+  const peer = await startPeer({});
+  const key = headers['X-API-Key'];
+  for (const [query, own] of [[`?api_key=${key}`, { Authorization: 'Basic YTpi' }], ['', { 'X-API-Key': '', Authorization: `apikey  ${key}` }]])
+    assert.equal((await api(peer, `info${query}`, 'null', { headers: own })).status, 200);
+  const commands = [{ id: 1, broadcast: null, publish: { Channel: 'feed:a', Data: 1 }, history: null }, {}];
+  const { replies } = (await api(peer, 'batch', { commands }, { headers })).json();
+  assert.deepEqual([replies[0].publish.offset, replies[1].error.code], [1, 104]);
+  const client = await connected(peer, as('ann'));
+  await call(peer, 'disconnect', { user: 'ann', Disconnect: { code: 4000, reason: 'why' } }, { headers });
+  assert.deepEqual(await client.end(), { code: 4000, reason: 'why' });
+});
+
+story('a history that is cut says so, and cache recovery applies the filter', async () => {
+  const peer = await startPeer({});
+  const fill = async (channel, count, message) => {
+    const commands = Array.from({ length: count }, (_, i) => ({ publish: { channel, ...message(i + 1) } }));
+    while (commands.length > 0) await api(peer, 'batch', { commands: commands.splice(0, 15) }, { headers });
+  };
+  const summary = ({ publications, more }) => [publications.length, more];
+  await fill('state:large', 150, () => ({ data: 'x'.repeat(60_000) }));
+  for (const reverse of [false, true]) {
+    const query = { channel: 'state:large', limit: -1, reverse };
+    const first = await call(peer, 'history', query, { headers });
+    assert.deepEqual(summary(first), [139, true]);
+    const since = { epoch: first.epoch, offset: first.publications.at(-1).offset };
+    assert.deepEqual(summary(await call(peer, 'history', { ...query, since }, { headers })), [11, undefined]);
+  }
+
+  const channel = 'state:small';
+  await fill(channel, 301, (n) => ({ data: n, tags: { kind: n === 100 || n === 200 ? 'rare' : 'usual' } }));
+  const client = await connected(peer, as('ann'));
+  const read = async (query) => summary((await client.ask({ history: { channel, ...query } })).history);
+  assert.deepEqual(await read({ limit: -1 }), [300, true]);
+  assert.deepEqual(await read({ limit: 300 }), [300, undefined]);
+  assert.deepEqual(await read({ limit: -1, since: { offset: 1 } }), [300, undefined]);
+  assert.deepEqual(await read({ channel: 'state:large', limit: 20 }), [17, true]);
+
+  const { epoch } = await call(peer, 'history', { channel }, { headers });
+  for (const [from, want] of [[{}, [200]], [{ epoch: 'abc', offset: 7 }, [200]], [{ epoch, offset: 99 }, [200]], [{ epoch, offset: 200 }, []]]) {
+    const { subscribe } = await client.ask({ subscribe: { channel, recover: true, ...from, tf: { key: 'kind', cmp: 'eq', val: 'rare' } } });
+    assert.deepEqual([subscribe.recovered, (subscribe.publications ?? []).map((p) => p.data)], [true, want]);
+    await client.ask({ unsubscribe: { channel } });
+  }
+  assert.deepEqual(client.pushes, []);
 });
 
 story('anonymous clients, origins with wildcards, a path prefix and the time', async () => {

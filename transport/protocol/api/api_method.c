@@ -142,6 +142,9 @@ static dun_err broadcast(struct session *s, struct dun_slice body, struct api_re
 
 /* ---- history ---- */
 
+/* Libraries expect the whole history in one reply. It is written at once, while clients wait. */
+enum { HISTORY_BYTES_MAX = 8 << 20 };
+
 static dun_err check_channel(const struct session *s, struct dun_slice channel,
                              enum rights_right right, struct api_refusal *why)
 {
@@ -165,7 +168,7 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
         char epoch[SUB_EPOCH_MAX];
         struct cmd_publication *pubs = convert_publications(got->msgs, got->count);
         sub_epoch_text(got->epoch, epoch);
-        struct cmd_history_result r = {pubs, got->count, dun_slice_str(epoch), got->top};
+        struct cmd_history_result r = {pubs, got->count, dun_slice_str(epoch), got->top, got->more};
         api_write_history(api_call_body(s), &r);
         dun_free(pubs);
         api_call_answer(s, 200);
@@ -181,6 +184,8 @@ static dun_err history(struct session *s, struct dun_slice body, struct api_refu
     if (e != DUN_OK) return e;
     struct history_query query = convert_history(&q);
     query.barrier_min = api_call(s)->barrier_min;
+    /* The replies of a batch share 4 MiB. */
+    if (!api_call(s)->batch || api_call(s)->lines) query.bytes_max = HISTORY_BYTES_MAX;
     history_ask(s, 0, &query, DUN_HISTORY_SIZE_MAX, history_done);
     return DUN_OK;
 }

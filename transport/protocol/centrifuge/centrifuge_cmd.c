@@ -355,7 +355,8 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
         struct cmd_history_result r = {.publications = pubs,
                                        .publication_count = got->count,
                                        .epoch = dun_slice_str(epoch),
-                                       .offset = got->top};
+                                       .offset = got->top,
+                                       .more = got->more};
         centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .type = CMD_HISTORY, .history = r});
         dun_free(pubs);
     }
