@@ -44,13 +44,12 @@ enum {
 
     /* replication, per group */
     DUN_INFLIGHT_MAX = 1024,          /* ops prepared, not yet committed; also the request window */
-    DUN_LOG_SLOTS = 4096,             /* committed ops kept for laggards */
-    DUN_LOG_BYTES_MAX = 4 << 20,      /* and their bytes; beyond it a laggard gets a snapshot */
+    DUN_LOG_BYTES_MAX = 4 << 20,      /* each group's share of the one budget for all logs */
     DUN_REQUEST_WINDOW = 4096,        /* request numbers of one origin remembered */
     DUN_PENDING_MAX = 1 << 16,        /* publishes that wait at one peer, in all groups, */
     DUN_PENDING_BYTES_MAX = 64 << 20, /* and their bytes; of one group no more than its log holds */
     DUN_SNAPSHOT_CHUNK = 48 * 1024,
-    DUN_SNAPSHOTS_OUT_MAX = 8, /* groups one peer serves at a time */
+    DUN_SNAPSHOTS_OUT_MAX = 8, /* groups that a peer sends to another at a time */
 
     /* clients */
     DUN_CLIENT_FRAME_MAX = 64 * 1024, /* one WebSocket message from a client */
@@ -81,8 +80,6 @@ enum {
     DUN_API_BATCH_MAX = 1024,    /* commands of one batch */
 };
 
-_Static_assert(2 * DUN_INFLIGHT_MAX <= DUN_LOG_SLOTS,
-               "a new view may refill the pipeline before old slots commit");
 _Static_assert(DUN_INFLIGHT_MAX <= DUN_REQUEST_WINDOW,
                "a request outstanding at its origin must still be in the window");
 

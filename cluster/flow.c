@@ -3,13 +3,23 @@
 
 #include "base/assert.h"
 
-bool flow_room(const struct flow *f, uint64_t unsent)
+static uint64_t window(const struct flow *f)
 {
     DUN_ASSERT(f->taken <= f->sent);
     uint64_t most = 2 * f->past;
     if (most < FLOW_MIN) most = FLOW_MIN;
     if (most > FLOW_MAX) most = FLOW_MAX;
-    return f->sent + unsent - f->taken < most;
+    return most;
+}
+
+bool flow_room(const struct flow *f, uint64_t unsent)
+{
+    return f->sent + unsent - f->taken < window(f);
+}
+
+bool flow_spare_room(const struct flow *f, uint64_t unsent)
+{
+    return f->sent + unsent - f->taken < window(f) / 4 * 3;
 }
 
 void flow_took(struct flow *f, uint64_t now_ms, uint64_t sum)

@@ -29,6 +29,8 @@ struct flow {
 };
 
 bool flow_room(const struct flow *f, uint64_t unsent); /* may we write more, after @unsent? */
+/* The same for snapshots, which leave a quarter of the room to publishes. */
+bool flow_spare_room(const struct flow *f, uint64_t unsent);
 void flow_took(struct flow *f, uint64_t now_ms, uint64_t sum); /* the peer has received @sum */
 void flow_lost(struct flow *f); /* the connection broke: nothing is in flight */
 /* Must we send a packet now, just to acknowledge what we have received? */

@@ -79,6 +79,8 @@ static void init_groups(struct node *n)
     if (n->is_voter) shared->boots[shared->roster.self] = c->boot;
     shared->max_inflight = c->max_inflight;
     shared->log_bytes_max = c->log_bytes_max;
+    shared->log_budget = c->log_bytes_max * c->group_count;
+    shared->streams_off = c->as_first_release;
     shared->store = c->store;
     shared->log = c->log;
     dun_prng_seed(&shared->prng, c->prng_seed);
@@ -277,6 +279,8 @@ static void flush(struct node *n)
         n->recovered = true;
         dun_log(n->config.log, DUN_LOG_INFO, "recovered groups=%u", normal);
     }
+    vsr_streams_flush(&n->shared);
+    node_drain(n);
     node_peer_flush_all(n);
 }
 

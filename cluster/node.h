@@ -47,7 +47,7 @@ struct node_config {
     /* How long an unready peer keeps its clients if it cannot tell whether another one is ready. */
     uint64_t unready_grace_ms;
     uint32_t max_inflight;      /* per group; 0 = DUN_INFLIGHT_MAX */
-    uint64_t log_bytes_max;     /* per group; 0 = DUN_LOG_BYTES_MAX */
+    uint64_t log_bytes_max;     /* each group's share; 0 = DUN_LOG_BYTES_MAX */
     uint64_t submit_timeout_ms; /* 0 = 5000 */
     bool as_first_release;      /* for tests: use only the formats of release 0.1.0 */
     const struct dun_log *log;
@@ -229,7 +229,8 @@ struct node_status {
     uint64_t reforms; /* groups we started again after a majority had lost its memory */
     uint64_t era_ms;  /* when the newest era of a group began, since 1970; 0: there is none */
     uint64_t ops_committed;
-    bool drained; /* DRAIN was asked for and no group has us as primary */
+    uint64_t snapshot_bytes; /* of streams, encoded or read */
+    bool drained;            /* DRAIN was asked for and no group has us as primary */
 };
 void node_status(const struct node *n, struct node_status *out);
 /* Membership as SWIM sees it (read only). */

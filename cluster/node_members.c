@@ -102,3 +102,12 @@ void node_members_swim(struct node *n, const struct swim_out *so)
     n->state.agreed = agreed;
     node_meta_announce(n);
 }
+
+void node_meta_announce(struct node *n)
+{
+    const struct swim_out *so;
+    n->scratch.len = 0;
+    node_meta_write(n, &n->scratch);
+    swim_set_self(n->swim, n->shared.now_ms, n->config.gossip_addr, dun_buf_view(&n->scratch), &so);
+    node_members_swim(n, so);
+}

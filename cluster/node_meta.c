@@ -41,15 +41,6 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
     mp_write_uint(out, n->state.namespaces);
 }
 
-void node_meta_announce(struct node *n)
-{
-    const struct swim_out *so;
-    n->scratch.len = 0;
-    node_meta_write(n, &n->scratch);
-    swim_set_self(n->swim, n->shared.now_ms, n->config.gossip_addr, dun_buf_view(&n->scratch), &so);
-    node_members_swim(n, so);
-}
-
 bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
 {
     struct mp_reader r = mp_reader(bytes);

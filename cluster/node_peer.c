@@ -309,6 +309,8 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
     case WIRE_GET_STATE:
     case WIRE_NEW_STATE:
     case WIRE_SNAPSHOT:
+    case WIRE_CHUNK:
+    case WIRE_CHUNK_OK:
         *e = vsr_recv(n->groups[f->group], from, f);
         node_drain(n);
         return;

@@ -127,6 +127,7 @@ void node_status(const struct node *n, struct node_status *s)
                               .transfers = shared->transfers,
                               .snapshots_in = shared->snapshots_in,
                               .snapshots_out = shared->snapshots_out,
+                              .snapshot_bytes = shared->snapshot_bytes,
                               .reforms = shared->reforms,
                               .ops_committed = shared->ops_committed};
     uint64_t since_ms = count_groups(n, s);

@@ -32,6 +32,12 @@ bool outbox_room(const struct outbox *o, uint32_t to)
     return flow_room(&o->flows[to], o->frames[to].len);
 }
 
+bool outbox_spare_room(const struct outbox *o, uint32_t to)
+{
+    DUN_ASSERT(to < DUN_VOTERS_MAX);
+    return flow_spare_room(&o->flows[to], o->frames[to].len);
+}
+
 uint64_t outbox_written(const struct outbox *o, uint32_t to)
 {
     DUN_ASSERT(to < DUN_VOTERS_MAX);

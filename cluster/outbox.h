@@ -39,6 +39,7 @@ void outbox_wrote(struct outbox *o, uint32_t to);
 
 /* Does flow control allow bulk data to @to? See flow.h. */
 bool outbox_room(const struct outbox *o, uint32_t to);
+bool outbox_spare_room(const struct outbox *o, uint32_t to);
 /* The number of bytes ever written to @to. outbox_arrived(): have so many arrived, or been lost? */
 uint64_t outbox_written(const struct outbox *o, uint32_t to);
 bool outbox_arrived(const struct outbox *o, uint32_t to, uint64_t written);

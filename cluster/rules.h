@@ -32,6 +32,8 @@
     X(SAME_MARK, same_mark, "the mark of a gone voter holds no chance")                         \
     X(KEEP_MARK, keep_mark, "an era begins with a mark that may be out of date")                \
     X(GONE_MARKS, gone_marks, "a voter that is gone may declare another one gone")              \
+    X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")        \
+    X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")     \
     X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -91,6 +93,20 @@ static inline bool rules_better_log(struct vsr_view a_view, uint64_t a_head, str
 static inline bool rules_log_comes_whole(void)
 {
     return !DUN_MUTATE(MUTATION_SKIP_STAGING);
+}
+
+/* ---- state transfer: vsr_stream.h ---- */
+
+/* A donor encodes a chunk at a time. One long step would stop its other groups and its heartbeats. */
+static inline bool rules_stream_in_steps(void)
+{
+    return !DUN_MUTATE(MUTATION_SNAPSHOT_IN_ONE_STEP);
+}
+
+/* A stream carries the operations that commit meanwhile. The log may not hold them to its end. */
+static inline bool rules_stream_has_log(void)
+{
+    return !DUN_MUTATE(MUTATION_NO_LOG_DURING_SNAPSHOT);
 }
 
 /* ---- lives of a peer ---- */

@@ -118,7 +118,11 @@ static void read_summary(struct mp_reader *r, struct wire_frame *f)
     f->clock_ms = mp_read_uint(r);
 }
 
-enum { SUMMARY_FIELDS = 14 };
+enum {
+    SUMMARY_FIELDS = 14,
+    CHUNK_MAX = DUN_SNAPSHOT_CHUNK + DUN_OP_MAX + 64, /* one record more, and the checksum */
+};
+_Static_assert(DUN_PACKET_SOFT_MAX + CHUNK_MAX + 1024 <= DUN_PACKET_MAX, "a chunk fits a packet");
 
 void wire_write_hello(struct dun_buf *b)
 {
@@ -200,11 +204,44 @@ void wire_write_snapshot(struct dun_buf *b, const struct wire_frame *f)
     mp_write_bytes(b, f->bytes);
 }
 
+void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f)
+{
+    DUN_ASSERT(f->bytes.len <= CHUNK_MAX);
+    begin(b, 8, WIRE_CHUNK);
+    mp_write_uint(b, f->group);
+    write_view(b, f->view);
+    mp_write_uint(b, f->first_op);
+    mp_write_uint(b, f->stream);
+    mp_write_uint(b, f->chunk);
+    mp_write_bytes(b, f->bytes);
+}
+
+void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f)
+{
+    begin(b, 4, WIRE_CHUNK_OK);
+    mp_write_uint(b, f->group);
+    mp_write_uint(b, f->stream);
+    mp_write_uint(b, f->chunk);
+}
+
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes)
 {
     DUN_ASSERT(bytes.len <= DUN_PACKET_SOFT_MAX);
     begin(b, 2, WIRE_CAST);
     mp_write_bytes(b, bytes);
+}
+
+static void read_chunk(struct mp_reader *r, struct wire_frame *f)
+{
+    bool ack = f->type == WIRE_CHUNK_OK;
+    f->group = (uint32_t)mp_read_uint(r);
+    if (!ack) {
+        f->view = read_view(r);
+        f->first_op = mp_read_uint(r);
+    }
+    f->stream = mp_read_uint(r);
+    f->chunk = mp_read_uint(r);
+    if (!ack) f->bytes = mp_read_bytes(r, CHUNK_MAX);
 }
 
 static void read_body(struct mp_reader *r, struct wire_frame *f)
@@ -255,6 +292,8 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
         f->total = mp_read_uint(r);
         f->bytes = mp_read_bytes(r, DUN_SNAPSHOT_CHUNK);
         break;
+    case WIRE_CHUNK:
+    case WIRE_CHUNK_OK: read_chunk(r, f); break;
     case WIRE_CAST: f->bytes = mp_read_bytes(r, DUN_PACKET_SOFT_MAX); break;
     }
 }
@@ -273,6 +312,8 @@ static uint32_t field_count(uint64_t type)
     case WIRE_NEW_STATE: return 1 + SUMMARY_FIELDS + 2;
     case WIRE_SNAPSHOT: return 1 + SUMMARY_FIELDS + 4;
     case WIRE_CAST: return 2;
+    case WIRE_CHUNK: return 8;
+    case WIRE_CHUNK_OK: return 4;
     }
     return 0;
 }
@@ -282,7 +323,7 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
     if (mp_at_end(r)) return DUN_E_MORE;
     uint32_t fields = mp_read_array(r, 32);
     uint64_t type = mp_read_uint(r);
-    if (!mp_ok(r) || type > WIRE_CAST || field_count(type) != fields || fields == 0)
+    if (!mp_ok(r) || type > WIRE_CHUNK_OK || field_count(type) != fields || fields == 0)
         return DUN_E_MALFORMED;
     memset(out, 0, offsetof(struct wire_frame, entries));
     out->type = (enum wire_type)type;

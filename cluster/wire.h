@@ -70,8 +70,15 @@ enum wire_type {
     WIRE_GET_STATE, /* log from first_op on, or snapshot chunk at offset */
     WIRE_NEW_STATE, /* its answer with log entries */
     WIRE_SNAPSHOT,  /* its answer with a chunk */
-    WIRE_CAST       /* opaque to the cluster */
+    WIRE_CAST,      /* opaque to the cluster */
+    WIRE_CHUNK,     /* a part of a streamed snapshot; without bytes: the stream is queued */
+    WIRE_CHUNK_OK   /* the next chunk that the receiver needs, or WIRE_CHUNK_STOP */
 };
+
+/* The offset of a GET_STATE that continues no snapshot (snap_op 0), if its sender reads streams.
+ * Release 0.1.0 sends 0 and ignores it. The gossip could say the same, but may come later. */
+enum { WIRE_OFFSET_STREAMS = 1 };
+#define WIRE_CHUNK_STOP UINT64_MAX
 
 struct wire_entry {
     uint64_t time_ms;
@@ -91,6 +98,7 @@ struct wire_frame {
     uint64_t clock_ms; /* the group's clock as the sender has it */
     uint64_t first_op; /* of entries; wanted, in GET_STATE */
     uint64_t snap_op, offset, total;
+    uint64_t stream, chunk; /* their numbers */
     uint64_t request;
     int64_t err;
     struct dun_slice bytes; /* op, chunk or cast */
@@ -125,6 +133,10 @@ void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f);
 void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f);
 /* its summary, snap_op offset total bytes */
 void wire_write_snapshot(struct dun_buf *b, const struct wire_frame *f);
+/* group view first_op stream chunk bytes */
+void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f);
+/* group stream chunk */
+void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f);
 /* bytes */
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes);
 

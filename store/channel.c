@@ -63,6 +63,16 @@ void store_channel_push(struct store_channel *c, struct store_msg *m)
     c->count++;
 }
 
+void store_channel_push_oldest(struct store_channel *c, struct store_msg *m)
+{
+    DUN_ASSERT(c->count < DUN_HISTORY_SIZE_MAX);
+    DUN_ASSERT(m->seq == store_channel_floor(c));
+    if (c->count == c->ring_cap) resize(c, c->ring_cap == 0 ? RING_CAP_MIN : c->ring_cap * 2);
+    c->ring_start = (c->ring_start - 1) & (c->ring_cap - 1);
+    c->ring[c->ring_start] = m;
+    c->count++;
+}
+
 struct store_msg *store_channel_pop(struct store_channel *c)
 {
     DUN_ASSERT(c->count != 0);

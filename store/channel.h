@@ -40,6 +40,8 @@ size_t store_channel_cost(const struct store_channel *c);
 
 /* Appends; takes over the caller's reference. */
 void store_channel_push(struct store_channel *c, struct store_msg *m);
+/* The same for a message that is older than all others. */
+void store_channel_push_oldest(struct store_channel *c, struct store_msg *m);
 /* Removes the oldest (there must be one) and gives its reference to the caller. */
 struct store_msg *store_channel_pop(struct store_channel *c);
 /* Frees unused memory after pops. Pop does not do it, because a publish to a full ring pops too. */

@@ -8,6 +8,12 @@
 #include <sodium.h>
 
 enum { SHRINK_PER_PUBLISH = 4 /* more than a publish adds, so a busy channel shrinks too */ };
+enum { FREE_ITEMS = 8192, FREE_BYTES = 16 << 20 };
+
+struct discarded {
+    struct dun_slist_node link;
+    struct store_group group;
+};
 
 void store_group_init(struct store_group *g, uint32_t namespace_count)
 {
@@ -36,7 +42,9 @@ void store_group_deinit(struct store_group *g)
 
 void store_group_move(struct store_group *to, struct store_group *from)
 {
+    DUN_ASSERT(dun_list_empty(&from->walks));
     *to = *from;
+    to->walks = (struct dun_list){0};
     to->order = (struct dun_list){0};
     dun_list_splice(&to->order, &from->order);
 }
@@ -164,5 +172,46 @@ void store_group_append(struct store *s, struct store_group *g, struct store_cha
     if (history_size == 0 && c->count == 0) return;
     if (history_size != 0 && c->count >= history_size) store_retention_pop(g, c);
     store_retention_add(g, c, store_msg_ref(m));
-    store_retention_note(s, (uint32_t)(g - s->groups), c->ns);
+    if (!g->aside) store_retention_note(s, (uint32_t)(g - s->groups), c->ns);
+}
+
+void store_group_replace(struct store *s, uint32_t group, struct store_group *fresh)
+{
+    struct store_group old;
+    store_msg_unref(s->last);
+    s->last = NULL;
+    struct store_use before = store_group_enter(s, group);
+    store_group_move(&old, &s->groups[group]);
+    store_group_move(&s->groups[group], fresh);
+    store_group_leave(s, group, before);
+    store_retention_replaced(s, group);
+    store_group_discard(s, &old);
+    store_retention_evict(s);
+}
+
+void store_group_discard(struct store *s, struct store_group *g)
+{
+    struct discarded *d = dun_calloc(1, sizeof *d);
+    store_group_move(&d->group, g);
+    dun_slist_prepend(&s->discarded, &d->link);
+    store_group_free_discarded(s);
+}
+
+void store_group_free_discarded(struct store *s)
+{
+    struct discarded *d = DUN_ITEM(dun_slist_first(&s->discarded), struct discarded, link);
+    if (d == NULL) return;
+    struct store_group *g = &d->group;
+    uint64_t before = g->bytes;
+    for (uint32_t n = 0; !dun_list_empty(&g->order); n++) {
+        if (n == FREE_ITEMS || before - g->bytes >= FREE_BYTES) return;
+        struct store_channel *c = store_channel_of(dun_list_first(&g->order));
+        if (c->count != 0)
+            store_retention_pop(g, c);
+        else
+            store_group_remove(g, c);
+    }
+    (void)dun_slist_pop(&s->discarded);
+    store_group_deinit(g);
+    dun_free(d);
 }

@@ -59,6 +59,8 @@ struct store_group {
     struct store_request *requests[DUN_VOTERS_MAX]; /* by origin; NULL until heard of */
     struct store_fifo *fifos;                       /* by namespace */
     uint64_t bytes, messages; /* of channels and messages; the other tables count their own */
+    struct dun_list walks;    /* struct store_walk; see retention.h */
+    bool aside;               /* being built from a stream, and not yet in the store */
 };
 
 /* The (group, namespace) lists by the age of their oldest message; see retention.c. */
@@ -82,8 +84,10 @@ struct store {
     struct store_heap heap;
     struct store_use total;
     uint64_t evicted, expired, evicted_age_ms;
-    uint64_t key_window_ms; /* a primary drops older keys; see store_fit_keys() */
-    struct store_msg *last; /* keeps the last result's message alive */
+    uint64_t key_window_ms;     /* a primary drops older keys; see store_fit_keys() */
+    struct store_msg *last;     /* keeps the last result's message alive */
+    uint64_t aside_bytes;       /* of the groups that are being built from streams */
+    struct dun_slist discarded; /* groups that are being freed; see store_group_discard() */
 };
 
 /* Part of max_memory that keys may take from the messages. */
@@ -104,6 +108,14 @@ void store_group_deinit(struct store_group *g);
 /* Use it instead of an assignment, because the channels point at their group's list. @to needs no
  * init, and @from no deinit afterwards. */
 void store_group_move(struct store_group *to, struct store_group *from);
+/* Swaps @fresh in and discards what was there. */
+void store_group_replace(struct store *s, uint32_t group, struct store_group *fresh);
+/* Takes @g over and frees it: a part at once, and the rest in calls of store_group_free_discarded(). */
+void store_group_discard(struct store *s, struct store_group *g);
+void store_group_free_discarded(struct store *s); /* a few milliseconds of that work */
+/* As store_apply(), for a group that is aside. */
+void store_group_apply(struct store *s, struct store_group *g, uint64_t time_ms,
+                       struct dun_blob *op);
 struct store_use store_group_use(const struct store_group *g);
 
 struct store_use store_group_enter(struct store *s, uint32_t group);

@@ -31,10 +31,60 @@ void store_retention_add(struct store_group *g, struct store_channel *c, struct 
     dun_list_append(&g->fifos[c->ns].msgs, &m->fifo);
 }
 
+bool store_retention_fits_before(const struct store_group *g, const struct store_channel *c,
+                                 uint64_t time_ms)
+{
+    const struct store_msg *head = store_fifo_head(&g->fifos[c->ns]);
+    return head == NULL || time_ms <= head->time_ms;
+}
+
+void store_retention_add_oldest(struct store_group *g, struct store_channel *c, struct store_msg *m)
+{
+    DUN_ASSERT(g->aside);
+    DUN_ASSERT(m->owner == NULL);
+    g->bytes -= store_channel_cost(c);
+    store_channel_push_oldest(c, m);
+    g->bytes += store_channel_cost(c) + store_msg_cost(m);
+    g->messages++;
+    m->owner = c;
+    dun_list_prepend(&g->fifos[c->ns].msgs, &m->fifo);
+}
+
+static struct store_msg *older(const struct store_group *g, uint32_t ns, const struct store_msg *m)
+{
+    return DUN_ITEM(dun_list_prev(&g->fifos[ns].msgs, &m->fifo), struct store_msg, fifo);
+}
+
+void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count)
+{
+    DUN_ASSERT(namespace_count <= DUN_COUNT(w->next));
+    *w = (struct store_walk){.group = g};
+    for (uint32_t ns = 0; ns < namespace_count; ns++)
+        w->next[ns] = DUN_ITEM(dun_list_last(&g->fifos[ns].msgs), struct store_msg, fifo);
+    dun_list_append(&g->walks, &w->link);
+}
+
+const struct store_msg *store_walk_next(struct store_walk *w)
+{
+    while (w->ns < DUN_COUNT(w->next) && w->next[w->ns] == NULL)
+        w->ns++;
+    if (w->ns == DUN_COUNT(w->next)) return NULL;
+    const struct store_msg *m = w->next[w->ns];
+    w->next[w->ns] = older(w->group, w->ns, m);
+    return m;
+}
+
+void store_walk_end(struct store_walk *w)
+{
+    dun_list_remove(&w->link);
+}
+
 void store_retention_pop(struct store_group *g, struct store_channel *c)
 {
     struct store_msg *m = store_channel_pop(c);
     DUN_ASSERT(m->owner == c);
+    DUN_LIST_EACH (w, &g->walks, struct store_walk, link)
+        if (w->next[c->ns] == m) w->next[c->ns] = older(g, c->ns, m);
     dun_list_remove(&m->fifo);
     m->owner = NULL;
     g->bytes -= store_msg_cost(m);
@@ -65,6 +115,19 @@ static void pop_head(struct store_group *g, struct store_fifo *f, bool evicted)
     store_retention_pop(g, c);
     c->evicted = evicted;
     fit(g, c);
+}
+
+bool store_retention_evict_aside(const struct store *s, struct store_group *g)
+{
+    DUN_ASSERT(g->aside);
+    struct store_fifo *oldest = NULL;
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++) {
+        const struct store_msg *head = store_fifo_head(&g->fifos[ns]);
+        if (head != NULL && (oldest == NULL || head->time_ms < store_fifo_head(oldest)->time_ms))
+            oldest = &g->fifos[ns];
+    }
+    if (oldest != NULL) pop_head(g, oldest, true);
+    return oldest != NULL;
 }
 
 /* Merges @earlier into @f, and leaves it empty. Of two equal times, that of @earlier is first. */
@@ -302,6 +365,7 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
     DUN_ASSERT(group < s->group_count);
     struct store_group *g = &s->groups[group];
     g->trimmed_ms = now_ms;
+    store_group_free_discarded(s);
     /* With a shorter history_ttl, most of the store may expire at once. */
     bool shrinks = store_group_shrinks(s, g);
     for (uint32_t ns = 0; ns < s->namespace_count; ns++)

@@ -17,6 +17,27 @@ uint32_t store_retention_shrink(const struct store *s, struct store_group *g,
 /* Orders the lists of a group that was filled channel by channel. */
 void store_retention_sort(struct store_group *g, uint32_t namespace_count);
 
+/* For a group that is aside. May a message of @c from @time_ms go before all of its namespace? */
+bool store_retention_fits_before(const struct store_group *g, const struct store_channel *c,
+                                 uint64_t time_ms);
+/* Keeps @m there, as the oldest of @c; takes over the caller's reference. */
+void store_retention_add_oldest(struct store_group *g, struct store_channel *c,
+                                struct store_msg *m);
+/* Removes the oldest message of a group that is aside. false: it has none. */
+bool store_retention_evict_aside(const struct store *s, struct store_group *g);
+
+/* A walk over the messages that a group retains now, newest first in each namespace. The group may
+ * change between two steps: the walk leaves out what was added or removed. */
+struct store_walk {
+    struct dun_list_node link; /* in the group's walks */
+    struct store_group *group;
+    struct store_msg *next[STORE_NAMESPACES_MAX];
+    uint32_t ns; /* those below it are done */
+};
+void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count);
+const struct store_msg *store_walk_next(struct store_walk *w); /* NULL at the end */
+void store_walk_end(struct store_walk *w);
+
 void store_retention_init(struct store *s);
 void store_retention_deinit(struct store *s);
 /* Call after store_retention_add() for a group of the store. */

@@ -66,6 +66,8 @@ void store_destroy(struct store *s)
     store_msg_unref(s->last);
     for (uint32_t i = 0; i < s->group_count; i++)
         store_group_deinit(&s->groups[i]);
+    while (!dun_slist_empty(&s->discarded))
+        store_group_free_discarded(s);
     store_retention_deinit(s);
     dun_free(s->groups);
     dun_free(s->namespaces);
@@ -248,27 +250,39 @@ static void apply_once(struct store *s, struct store_group *g, const struct stor
     store_request_record(*w, op->origin_boot, op->request, position);
 }
 
-void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_blob *op,
-                 struct store_result *out)
+static void apply(struct store *s, struct store_group *g, uint64_t time_ms, struct dun_blob *op,
+                  struct store_result *out)
 {
     struct store_op decoded;
     dun_err e = store_op_decode(dun_blob_slice(op), &decoded);
     DUN_ASSERT(e == DUN_OK);
-    DUN_ASSERT(group < s->replicated_count);
-    struct store_group *g = &s->groups[group];
     *out = (struct store_result){.type = decoded.type,
                                  .origin = decoded.origin,
                                  .origin_boot = decoded.origin_boot,
                                  .request = decoded.request};
     store_msg_unref(s->last);
     s->last = NULL;
-
-    struct store_use before = store_group_enter(s, group);
     if (g->clock_ms < time_ms) g->clock_ms = time_ms;
     store_idempotency_expire(&g->keys, g->clock_ms, KEYS_EXPIRE_MAX);
     apply_once(s, g, &decoded, op, out);
+}
+
+void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_blob *op,
+                 struct store_result *out)
+{
+    DUN_ASSERT(group < s->replicated_count);
+    struct store_use before = store_group_enter(s, group);
+    apply(s, &s->groups[group], time_ms, op, out);
     store_group_leave(s, group, before);
     store_retention_evict(s);
+}
+
+void store_group_apply(struct store *s, struct store_group *g, uint64_t time_ms,
+                       struct dun_blob *op)
+{
+    DUN_ASSERT(g->aside);
+    struct store_result result;
+    apply(s, g, time_ms, op, &result);
 }
 
 struct store_position store_position(const struct store *s, uint32_t group,

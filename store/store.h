@@ -166,7 +166,7 @@ dun_err store_read(const struct store *s, uint32_t group, struct dun_slice chann
 uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
                           uint64_t last_seq, struct store_msg **out, uint32_t max);
 
-/* Snapshot of one replicated group in msgpack, retained messages included. */
+/* Snapshot of one replicated group in one piece, for peers of release 0.1.0; see stream.h. */
 void store_snapshot(const struct store *s, uint32_t group, struct dun_buf *out);
 /* Replaces the group by a snapshot. Errors: DUN_E_MALFORMED, DUN_E_TOO_BIG; nothing changed. */
 dun_err store_restore(struct store *s, uint32_t group, struct dun_slice snapshot) DUN_MUST_USE;

@@ -20,10 +20,11 @@ static const uint64_t op_max = (uint64_t)1 << 56;
 void vsr_init(struct vsr *v, struct vsr_shared *shared, uint32_t group)
 {
     DUN_ASSERT(roster_votes(&shared->roster));
-    DUN_ASSERT(shared->log_bytes_max > 0);
+    DUN_ASSERT(shared->log_bytes_max > 0 && shared->log_budget >= shared->log_bytes_max);
     *v = (struct vsr){.shared = shared, .group = group, .status = VSR_RECOVERING};
     roster_order(&shared->roster, group, v->order);
     vsr_log_reset(&v->log, 0);
+    v->log.total = &shared->log_bytes;
     vsr_log_reset(&v->fetch.stage, 0);
     v->handover_to = v->broken.peer = shared->roster.count;
     v->handover_wait_ms = VSR_HANDOVER_WAIT_MS;
@@ -38,7 +39,8 @@ void vsr_deinit(struct vsr *v)
     vsr_log_deinit(&v->fetch.stage);
     dun_buf_deinit(&v->fetch.snap);
     vsr_fetch_forget(v);
-    dun_buf_deinit(&v->snap_out);
+    vsr_stream_in_drop(v);
+    vsr_snapshots_drop(v);
 }
 
 struct vsr *vsr_create(struct vsr_shared *shared, uint32_t group)
@@ -177,33 +179,11 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->clock_ms = vsr_clock(v);
 }
 
-/* While we serve a snapshot, we keep more of the log: the receiver needs the entries after it. */
-static uint64_t log_bytes_max(const struct vsr *v)
-{
-    return v->shared->log_bytes_max * (v->snap_out.len != 0 ? VSR_SERVING_LOGS : 1);
-}
-
-static void log_trim(struct vsr *v)
-{
-    DUN_ASSERT(v->log.first <= v->commit + 1);
-    DUN_ASSERT(v->commit <= v->log.head);
-    uint64_t first = v->log.first;
-    uint64_t bytes = v->log.bytes;
-    uint64_t count = v->log.head + 1 - first;
-    /* Keep room for a full pipeline, so that appending never has to wait. */
-    while (first <= v->commit &&
-           (count > DUN_LOG_SLOTS - DUN_INFLIGHT_MAX || bytes > log_bytes_max(v))) {
-        bytes -= vsr_log_at(&v->log, first)->op->len;
-        count--;
-        first++;
-    }
-    vsr_log_drop_front(&v->log, first);
-}
-
 void vsr_commit_to(struct vsr *v, uint64_t op)
 {
     DUN_ASSERT(op <= v->log.head);
-    while (v->commit < op) {
+    if (op > v->decided) v->decided = op;
+    for (uint32_t n = 0; v->commit < v->decided && n < VSR_STEP_OPS; n++) {
         v->commit++;
         const struct vsr_entry *e = vsr_log_at(&v->log, v->commit);
         struct store_result r;
@@ -211,22 +191,7 @@ void vsr_commit_to(struct vsr *v, uint64_t op)
         v->shared->ops_committed++;
         add_applied(v, &r);
     }
-    log_trim(v);
-}
-
-/* Drops operations that every voter has committed, since no voter will ask for them again. */
-static void log_forget(struct vsr *v)
-{
-    uint64_t held = v->commit;
-    if (v->log.bytes <= v->shared->log_bytes_max / VSR_LOG_KEEP_PART || v->status != VSR_NORMAL)
-        return;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
-        const struct vsr_peer *p = &v->peers[i];
-        if (i == v->shared->roster.self) continue;
-        if (p->status != VSR_NORMAL || vsr_view_cmp(p->view, v->view) != 0) return;
-        if (p->commit < held) held = p->commit;
-    }
-    if (held >= v->log.first) vsr_log_drop_front(&v->log, held + 1);
+    vsr_log_trim(v);
 }
 
 /* ---- how far behind ---- */
@@ -278,6 +243,7 @@ void vsr_view_left(struct vsr *v)
 {
     v->current_ms = marked(v);
     v->mark_op = v->mark_ms = 0;
+    v->decided = 0; /* the log may be cut back to commit */
 }
 
 void vsr_view_led(struct vsr *v)
@@ -294,9 +260,8 @@ dun_err vsr_submit(struct vsr *v, struct dun_blob *op)
     DUN_ASSERT(op->len > 0);
     struct vsr_shared *shared = v->shared;
     if (!vsr_is_primary(v) || vsr_handover_pending(v) || !shared->contact) return DUN_E_NOTPRIMARY;
-    uint64_t inflight = v->log.head - v->commit;
-    if (inflight >= shared->max_inflight || vsr_log_full(&v->log)) return DUN_E_OVERLOADED;
-    if (inflight > 0 && v->log.bytes > shared->log_bytes_max + log_bytes_max(v))
+    if (v->log.head - vsr_decided(v) >= shared->max_inflight ||
+        vsr_log_bytes_after(&v->log, vsr_decided(v)) > 2 * shared->log_bytes_max)
         return DUN_E_OVERLOADED;
     vsr_log_append(&v->log, vsr_clock_stamp(v), dun_blob_ref(op));
     if (rules_primary_commits_alone(shared->roster.quorum)) vsr_commit_to(v, v->log.head);
@@ -309,7 +274,9 @@ void vsr_tick(struct vsr *v)
     struct vsr_shared *shared = v->shared;
     if (shared->now_ms - v->snap_out_ms > VSR_SNAPSHOT_KEEP_MS) vsr_snapshot_drop(v);
     vsr_fetch_tick(v);
-    log_forget(v);
+    vsr_stream_out_tick(v);
+    vsr_commit_to(v, v->commit);
+    vsr_log_forget(v);
     switch (v->status) {
     case VSR_RECOVERING: vsr_recover_try(v); break;
     case VSR_VIEW_CHANGE: vsr_view_tick(v); break;
@@ -401,6 +368,7 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     /* A later packet overtook this one. Its old status must not look like a loss of memory. */
     if (f->order < p->order) return DUN_OK;
     take_summary(v, p, f);
+    if (p->status == VSR_RECOVERING) v->shared->recovering_ms[from] = v->shared->now_ms;
     int order = vsr_view_cmp(p->view, v->view);
     bool leads = p->status == VSR_NORMAL && v->order[p->view.num % v->shared->roster.count] == from;
     if (leads && order >= 0) vsr_clock_follow(v, f->clock_ms);
@@ -452,6 +420,8 @@ dun_err vsr_recv(struct vsr *v, uint32_t from, const struct wire_frame *f)
     case WIRE_GET_STATE: vsr_recv_get_state(v, from, f); return DUN_OK;
     case WIRE_NEW_STATE: return vsr_recv_new_state(v, from, f);
     case WIRE_SNAPSHOT: return vsr_recv_snapshot(v, from, f);
+    case WIRE_CHUNK: vsr_recv_chunk(v, from, f); return DUN_OK;
+    case WIRE_CHUNK_OK: vsr_stream_acked(v, from, f); return DUN_OK;
     case WIRE_HELLO:
     case WIRE_FORWARD:
     case WIRE_REFUSE:
@@ -472,12 +442,14 @@ void vsr_peer_reset(struct vsr *v, uint32_t voter)
     /* The view that we are about to start may rest on a vote of its earlier life: count again. */
     if (v->fetch.kind == VSR_FETCH_START || v->fetch.peer == voter) vsr_fetch_stop(v);
     if (v->broken.peer == voter) vsr_fetch_forget(v);
+    if (v->stream_in != NULL && v->stream_in->peer == voter) vsr_stream_in_drop(v);
+    vsr_stream_out_drop(v, voter);
     v->state_due = true;
 }
 
 void vsr_check(const struct vsr *v)
 {
-    DUN_ASSERT(v->commit <= v->log.head);
+    DUN_ASSERT(vsr_decided(v) <= v->log.head);
     DUN_ASSERT(v->log.first <= v->commit + 1);
     DUN_ASSERT((v->snap_out.len == 0) == (v->snap_out_takers == 0));
     if (v->status == VSR_NORMAL) {

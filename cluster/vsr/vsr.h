@@ -30,6 +30,7 @@
 #ifndef DUN_CLUSTER_VSR_VSR_H
 #define DUN_CLUSTER_VSR_VSR_H
 
+#include "base/list.h"
 #include "base/log.h"
 #include "base/prng.h"
 #include "cluster/outbox.h"
@@ -64,8 +65,11 @@ struct vsr_shared {
     uint64_t echo_ms; /* it was sent after this time by our clock; 0: nothing known */
     bool majority;    /* its sender is in contact with a majority */
     bool draining;
-    uint32_t max_inflight;  /* operations of a group that are prepared and not yet committed */
-    uint64_t log_bytes_max; /* of a group's log; a voter that needs more gets a snapshot */
+    uint32_t max_inflight; /* operations of a group that are prepared and not yet committed */
+    /* The logs of all groups have one budget; a voter that needs more gets a snapshot. A log is
+     * trimmed for it only down to its share, log_bytes_max. */
+    uint64_t log_budget, log_bytes_max;
+    bool streams_off; /* for tests: behave as release 0.1.0 */
     struct store *store;
     struct dun_prng prng;
     const struct dun_log *log;
@@ -76,13 +80,18 @@ struct vsr_shared {
 
     /* The groups write the rest. */
     bool diverged; /* a group's history contradicts the others': the peer must start again */
-    struct wire_frame scratch; /* for writing frames with entries: 24 KiB */
-    uint32_t snapshots_serving;
+    struct wire_frame scratch;               /* for writing frames with entries: 24 KiB */
+    uint32_t snapshots_serving;              /* in one piece */
+    struct dun_list streams[DUN_VOTERS_MAX]; /* of all groups to each voter; see vsr_stream.h */
+    uint64_t stream_id;                      /* the last one given */
+    uint64_t snapshot_bytes;                 /* encoded or read so far */
+    uint64_t log_bytes;                      /* of all groups */
+    uint64_t recovering_ms[DUN_VOTERS_MAX];  /* when it last said that a group has no state */
     uint64_t view_changes, transfers, snapshots_in, snapshots_out, ops_committed;
     uint64_t forms;   /* groups started empty under us */
     uint64_t reforms; /* groups started from a surviving log under us: a possible loss */
     /* Effects. The node carries them out, in order, and removes them after each call into a group.
-     * One call applies no more operations than two logs hold. A snapshot that replaced the group's
+     * One call applies a bounded number of operations. A snapshot that replaced the group's
      * state appears as an operation whose result only says `resync`. */
     struct outbox outbox;
     struct vsr_applied *applied;
@@ -96,6 +105,9 @@ static inline uint64_t vsr_waited_ms(const struct vsr_shared *shared, uint64_t s
 }
 
 void vsr_shared_deinit(struct vsr_shared *shared);
+/* Writes the next chunks of all groups' snapshots. Call it last in a flush: they take the room that
+ * is left. */
+void vsr_streams_flush(struct vsr_shared *shared);
 
 struct vsr; /* one group */
 

@@ -91,6 +91,9 @@ static uint32_t better_primary(const struct vsr *v)
             continue;
         }
         const struct vsr_peer *p = &v->peers[i];
+        /* Publishes would wait behind the snapshots that it is receiving. */
+        uint64_t recovering_ms = shared->recovering_ms[i];
+        if (recovering_ms != 0 && shared->now_ms - recovering_ms < VSR_RECOVERING_MS) continue;
         if (shared->usable[i] && well_connected(shared, i) && p->valid && p->status == VSR_NORMAL &&
             vsr_view_cmp(p->view, v->view) == 0 && v->log.head - p->head < shared->max_inflight)
             return i;

@@ -14,6 +14,7 @@
 #include "cluster/rules.h"
 #include "cluster/vsr/vsr.h"
 #include "cluster/vsr/vsr_log.h"
+#include "cluster/vsr/vsr_stream.h"
 
 enum {
     VSR_RESEND_MS = 100,      /* unacknowledged PREPAREs go out again */
@@ -31,8 +32,12 @@ enum {
     VSR_HANDOVER_FORGET_MS = 60000, /* in a view this old, the wait starts at its minimum again */
     VSR_SNAPSHOT_KEEP_MS = 2000,    /* a snapshot that nobody has asked for lately is freed */
     VSR_LOG_KEEP_PART = 64,         /* a log that no voter needs any more keeps 1/64 of its bytes */
-    VSR_SNAPSHOT_BYTES_MAX = 1 << 30,
-    VSR_SERVING_LOGS = 4, /* the log's limit grows by this factor while we serve a snapshot */
+    VSR_LOG_KEEP_MS = 30000,        /* a voter that lags for longer gets a snapshot */
+    VSR_STEP_OPS = 4096,            /* applied in one call; the rest follows in the next ones */
+    VSR_UNCOMMITTED_MAX = 4 * DUN_INFLIGHT_MAX, /* a new view may refill the pipeline */
+    VSR_RECOVERING_MS = 500, /* no group is handed to a voter that was recovering so lately */
+    VSR_V5_SNAPSHOT_BYTES_MAX = 1 << 30,
+    VSR_V5_FETCH_OPS_MAX = 3072, /* release 0.1.0 cannot fetch a longer log */
 };
 
 /* The last STATE of a voter under its newest boot, and what it acknowledged. */
@@ -50,9 +55,11 @@ struct vsr_peer {
     uint64_t progress_ms;
     struct vsr_view view, log_view, start_view;
     uint64_t head, commit, start_op;
-    uint64_t state_ms; /* when that STATE arrived */
-    uint64_t echo_ms;  /* it was sent after this time, by our clock */
-    uint64_t order;    /* of its packet */
+    uint64_t state_ms;           /* when that STATE arrived */
+    uint64_t echo_ms;            /* it was sent after this time, by our clock */
+    uint64_t order;              /* of its packet */
+    uint64_t given, given_bytes; /* as sent and sent_bytes, for the log that it fetches */
+    uint64_t stream_id;          /* the newest stream that it offered */
 };
 
 enum vsr_fetch_kind {
@@ -70,8 +77,9 @@ struct vsr_fetch {
     uint64_t target;                /* head to reach */
     struct vsr_log stage;           /* what was fetched so far; it follows the part we keep */
     uint64_t source_commit, source_clock_ms;
-    bool snapshot; /* snap holds a whole snapshot; the stage goes on from snap_op */
-    bool resumed;  /* snap comes from an interrupted fetch, and the peer has not continued it yet */
+    bool snapshot; /* snap or the group's stream has a whole one; the stage goes on from snap_op */
+    uint64_t asked_head; /* of our log, when we last asked */
+    bool resumed; /* snap comes from an interrupted fetch, and the peer has not continued it yet */
     uint64_t snap_op, snap_total;
     struct dun_buf snap;
     uint64_t sent_ms;
@@ -96,6 +104,7 @@ struct vsr {
     struct vsr_view view;
     struct vsr_log log;
     uint64_t commit;
+    uint64_t decided; /* our log is committed up to here, if that is above commit */
     uint32_t group;
     struct vsr_view log_view;   /* last view entered; {0,0}: no state */
     struct vsr_view start_view; /* log_view of the log that `view` started from, */
@@ -106,6 +115,8 @@ struct vsr {
     uint64_t entry_ms; /* time of the newest entry */
     struct vsr_peer peers[DUN_VOTERS_MAX];
     struct vsr_fetch fetch;
+    struct vsr_stream_in *stream_in;                    /* NULL: none */
+    struct vsr_stream_out *streams_out[DUN_VOTERS_MAX]; /* by voter; NULL: none */
     struct vsr_broken broken;
     uint64_t entered_ms;      /* the present status and view */
     uint64_t era_ms;          /* since when view.era is what it is */
@@ -141,11 +152,25 @@ static inline bool vsr_hears_us(const struct vsr_shared *shared, uint32_t voter)
     return shared->fresh[voter] && (shared->hears[voter] >> shared->roster.self & 1) != 0;
 }
 
+/* The last operation of our log that we know to be committed. */
+static inline uint64_t vsr_decided(const struct vsr *v)
+{
+    return v->decided > v->commit ? v->decided : v->commit;
+}
+
+static inline void vsr_log_bad_snapshot(const struct vsr *v, uint32_t from, dun_err e)
+{
+    dun_log(v->shared->log, DUN_LOG_ERROR,
+            "bad_snapshot group=%u peer=%s why=\"%s\" remedy=\"run the same version on all peers\"",
+            v->group, v->shared->roster.names[from], dun_err_text(e));
+}
+
 void vsr_enter(struct vsr *v, enum vsr_status to); /* only writer of status */
 /* We start to lead. The votes may hold committed operations that we have not applied yet. */
 void vsr_view_led(struct vsr *v);
 void vsr_view_left(struct vsr *v); /* before a view change: notes how current the log is */
-void vsr_commit_to(struct vsr *v, uint64_t op); /* applies all up to @op, which a quorum holds */
+/* A quorum holds all up to @op. Applies VSR_STEP_OPS of them, and later calls apply the rest. */
+void vsr_commit_to(struct vsr *v, uint64_t op);
 void vsr_summary(const struct vsr *v, struct wire_frame *f); /* fills in the fields of a STATE */
 void vsr_resync(struct vsr *v); /* tells the node that the group's state was replaced */
 
@@ -201,12 +226,31 @@ uint32_t vsr_form_memory(const struct vsr *v);
 void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uint64_t kept,
                      uint64_t target);
 void vsr_fetch_stop(struct vsr *v);
-void vsr_fetch_forget(struct vsr *v); /* drops the part left by an interrupted fetch */
 void vsr_fetch_tick(struct vsr *v);
-void vsr_snapshot_taken(struct vsr *v, uint32_t voter); /* @voter does not need ours any more */
-void vsr_snapshot_drop(struct vsr *v);
 void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f);
 dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame *f) DUN_MUST_USE;
 dun_err vsr_recv_snapshot(struct vsr *v, uint32_t from, const struct wire_frame *f) DUN_MUST_USE;
+void vsr_recv_chunk(struct vsr *v, uint32_t from, const struct wire_frame *f);
+void vsr_snapshots_drop(
+    struct vsr *v); /* all that we serve; before the group's state is replaced */
+
+/* vsr_retention.c */
+void vsr_log_trim(struct vsr *v);   /* keeps the budget of all logs */
+void vsr_log_forget(struct vsr *v); /* drops what no voter will ask for */
+
+/* vsr_snapshot_v5.c */
+static inline bool vsr_v5_needs_snapshot(const struct vsr *v, uint64_t first_op)
+{
+    return first_op < v->log.first || first_op + VSR_V5_FETCH_OPS_MAX <= v->commit;
+}
+/* Answers the GET_STATE @q with a chunk. @f has our summary. */
+void vsr_snapshot_give(struct vsr *v, uint32_t to, const struct wire_frame *q,
+                       struct wire_frame *f);
+void vsr_snapshot_taken(struct vsr *v, uint32_t voter); /* @voter does not need ours any more */
+void vsr_snapshot_drop(struct vsr *v);
+bool vsr_snapshot_add(struct vsr *v, const struct wire_frame *f); /* false: it does not fit on */
+void vsr_snapshot_suspend(struct vsr *v); /* the fetch stops: keeps the part that has arrived */
+void vsr_snapshot_resume(struct vsr *v);  /* a fetch starts: continues that part, if it can */
+void vsr_fetch_forget(struct vsr *v);     /* drops that part */
 
 #endif

@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
-enum { LOG_CAPACITY_MIN = 16 };
+enum { LOG_CAPACITY_MIN = 16, LOG_CAPACITY_KEEP = 4096 };
 
 static struct vsr_entry *slot(const struct vsr_log *l, uint64_t op)
 {
@@ -31,29 +31,55 @@ void vsr_log_deinit(struct vsr_log *l)
     *l = (struct vsr_log){0};
 }
 
-static void grow(struct vsr_log *l)
+static void resize(struct vsr_log *l, uint32_t capacity)
 {
+    DUN_ASSERT(capacity >= count(l));
     struct vsr_log old = *l;
-    l->capacity = old.capacity == 0 ? LOG_CAPACITY_MIN : old.capacity * 2;
-    DUN_ASSERT(l->capacity <= DUN_LOG_SLOTS);
+    l->capacity = capacity;
     l->slots = dun_calloc(l->capacity, sizeof *l->slots);
     for (uint64_t op = old.first; op <= old.head; op++)
         *slot(l, op) = *slot(&old, op);
     dun_free(old.slots);
 }
 
-bool vsr_log_full(const struct vsr_log *l)
+static uint64_t cost(const struct dun_blob *op)
 {
-    return count(l) >= DUN_LOG_SLOTS;
+    return (uint64_t)op->len + VSR_ENTRY_OVERHEAD;
+}
+
+static void release(struct vsr_log *l, uint64_t op)
+{
+    struct vsr_entry *e = slot(l, op);
+    l->bytes -= cost(e->op);
+    if (l->total != NULL) *l->total -= cost(e->op);
+    dun_blob_unref(e->op);
+    e->op = NULL;
+}
+
+/* A ring that grew for a burst gives its memory back. A small one stays, for the next publishes. */
+static void fit(struct vsr_log *l)
+{
+    uint32_t capacity = l->capacity;
+    while (capacity > LOG_CAPACITY_KEEP && count(l) < capacity / 8)
+        capacity /= 2;
+    if (capacity != l->capacity) resize(l, capacity);
 }
 
 void vsr_log_append(struct vsr_log *l, uint64_t time_ms, struct dun_blob *op)
 {
-    DUN_ASSERT(!vsr_log_full(l));
-    if (count(l) == l->capacity) grow(l);
+    if (count(l) == l->capacity) resize(l, l->capacity == 0 ? LOG_CAPACITY_MIN : l->capacity * 2);
+    uint64_t start = count(l) == 0 ? 0 : slot(l, l->head)->end;
     l->head++;
-    *slot(l, l->head) = (struct vsr_entry){time_ms, op};
-    l->bytes += op->len;
+    *slot(l, l->head) = (struct vsr_entry){time_ms, op, start + cost(op)};
+    l->bytes += cost(op);
+    if (l->total != NULL) *l->total += cost(op);
+}
+
+uint64_t vsr_log_bytes_after(const struct vsr_log *l, uint64_t op)
+{
+    DUN_ASSERT(op + 1 >= l->first);
+    DUN_ASSERT(op <= l->head);
+    return op < l->first ? l->bytes : slot(l, l->head)->end - slot(l, op)->end;
 }
 
 const struct vsr_entry *vsr_log_at(const struct vsr_log *l, uint64_t op)
@@ -66,21 +92,15 @@ const struct vsr_entry *vsr_log_at(const struct vsr_log *l, uint64_t op)
 void vsr_log_truncate(struct vsr_log *l, uint64_t head)
 {
     DUN_ASSERT(head + 1 >= l->first);
-    for (; l->head > head; l->head--) {
-        struct vsr_entry *e = slot(l, l->head);
-        l->bytes -= e->op->len;
-        dun_blob_unref(e->op);
-        e->op = NULL;
-    }
+    for (; l->head > head; l->head--)
+        release(l, l->head);
+    fit(l);
 }
 
 void vsr_log_drop_front(struct vsr_log *l, uint64_t first)
 {
     DUN_ASSERT(first <= l->head + 1);
-    for (; l->first < first; l->first++) {
-        struct vsr_entry *e = slot(l, l->first);
-        l->bytes -= e->op->len;
-        dun_blob_unref(e->op);
-        e->op = NULL;
-    }
+    for (; l->first < first; l->first++)
+        release(l, l->first);
+    fit(l);
 }

@@ -75,7 +75,7 @@ dun_err vsr_recv_prepare(struct vsr *v, uint32_t from, const struct wire_frame *
     }
     for (uint32_t i = 0; i < f->entry_count; i++) {
         if (f->first_op + i <= v->log.head) continue;
-        if (vsr_log_full(&v->log)) break; /* the primary sends the rest again */
+        if (v->log.head - vsr_decided(v) >= VSR_UNCOMMITTED_MAX) break; /* it comes again */
         const struct wire_entry *w = &f->entries[i];
         vsr_log_append(&v->log, w->time_ms, dun_blob_copy(w->op.data, w->op.len));
         vsr_clock_entry(v, w->time_ms);

@@ -59,11 +59,15 @@ static uint32_t best_normal(const struct vsr *v)
     const uint32_t none = shared->roster.count;
     uint32_t best = none, alone = none, count = 0;
     uint32_t needed = rules_recovery_quorum(shared->roster.recovery_quorum);
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
+    /* Among equals the first one wins. Each group has its own order, so all donors are asked. */
+    for (uint32_t k = 0; k < shared->roster.count; k++) {
+        uint32_t i = v->order[k];
         const struct vsr_peer *p = &v->peers[i];
         if (i == shared->roster.self || !p->valid || !shared->fresh[i] || p->status != VSR_NORMAL)
             continue;
-        if (answers_for_all(v, p) && (alone == none || only_hears_us(v, i, alone))) alone = i;
+        if (answers_for_all(v, p) &&
+            (alone == none || i == vsr_stream_donor(v) || only_hears_us(v, i, alone)))
+            alone = i;
         if (best == none || better_source(v, i, best)) best = i;
         count++;
     }
@@ -79,10 +83,10 @@ void vsr_recover_again(struct vsr *v)
     uint32_t best = best_normal(v);
     if (best == v->shared->roster.count || vsr_view_cmp(v->peers[best].view, v->view) >= 0) return;
     vsr_fetch_stop(v);
-    vsr_snapshot_drop(v);
+    vsr_snapshots_drop(v);
     v->status = VSR_RECOVERING;
     v->view = v->log_view = v->start_view = (struct vsr_view){0, 0};
-    v->commit = v->start_op = v->mark_op = 0;
+    v->commit = v->decided = v->start_op = v->mark_op = 0;
     vsr_log_reset(&v->log, 0);
     store_reset(v->shared->store, v->group);
     vsr_resync(v);

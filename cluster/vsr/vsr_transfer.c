@@ -1,29 +1,19 @@
-/* cluster/vsr/vsr_transfer.c: state transfer (VRR section 5.3): the log after some
- * operation, or a snapshot in chunks and the log after it.
- * Why one piece at a time: it needs no window, survives loss, and leaves room on the link for live
- * traffic in between.
- * (1) The pieces are put together in vsr_fetch, and replace our own state only when complete.
- * (2) All pieces come from one peer in one view. If that changes, the fetch starts over. */
+/* cluster/vsr/vsr_transfer.c: state transfer (VRR section 5.3): the log after some operation, or a
+ * snapshot and the log after it. The snapshot is a stream (vsr_stream.h), unless one of the two peers
+ * is of release 0.1.0 (vsr_snapshot_v5.c).
+ * (1) The pieces are put together in vsr_fetch, and replace our own state only when complete. Only
+ *     a backup that fills a hole in the log of its own view takes each piece at once.
+ * (2) The log comes from one peer in one view. If that changes, the fetch starts over. The snapshot
+ *     comes from the same peer, in that view or an earlier one. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
-
-void vsr_fetch_forget(struct vsr *v)
-{
-    dun_buf_deinit(&v->broken.snap);
-    v->broken = (struct vsr_broken){.peer = v->shared->roster.count};
-}
 
 void vsr_fetch_stop(struct vsr *v)
 {
     struct vsr_fetch *t = &v->fetch;
     vsr_log_reset(&t->stage, 0);
-    if (t->snap.len > v->broken.snap.len && !t->snapshot) {
-        vsr_fetch_forget(v);
-        v->broken = (struct vsr_broken){t->peer, t->snap_op, t->snap_total, t->snap};
-        t->snap = (struct dun_buf){0};
-    }
-    dun_buf_deinit(&t->snap);
+    vsr_snapshot_suspend(v);
     struct vsr_log stage = t->stage;
     *t = (struct vsr_fetch){.kind = VSR_FETCH_NONE, .stage = stage};
 }
@@ -38,10 +28,39 @@ static void ask(struct vsr *v)
     f.view = t->view;
     f.first_op = t->stage.head + 1;
     f.snap_op = !t->snapshot && t->snap.len != 0 ? t->snap_op : 0;
-    f.offset = f.snap_op != 0 ? t->snap.len : 0;
+    f.offset = f.snap_op != 0 ? t->snap.len : v->shared->streams_off ? 0 : WIRE_OFFSET_STREAMS;
     wire_write_get_state(outbox_frames(&v->shared->outbox, t->peer), &f);
     outbox_wrote(&v->shared->outbox, t->peer);
     t->sent_ms = v->shared->now_ms;
+    t->asked_head = v->log.head;
+}
+
+/* Have the operations up to @op arrived in another way? Then a snapshot of them must not replace
+ * our log: we may have acknowledged later operations, which the log would lose. */
+static bool overtaken(const struct vsr *v, uint64_t op)
+{
+    return v->fetch.kind == VSR_FETCH_APPEND && op <= v->log.head;
+}
+
+/* Makes a stream that has ended the snapshot of our fetch. false: there is none that fits. */
+static bool adopt_stream(struct vsr *v)
+{
+    struct vsr_fetch *t = &v->fetch;
+    const struct vsr_stream_in *in = v->stream_in;
+    if (t->kind == VSR_FETCH_NONE || t->snapshot || t->snap.len != 0 || in == NULL ||
+        in->peer != t->peer || !store_stream_in_ended(in->reader) ||
+        vsr_view_cmp(in->view, t->view) > 0)
+        return false;
+    uint64_t op = store_stream_in_op(in->reader);
+    if (op <= t->stage.head || op < v->commit || overtaken(v, op)) {
+        vsr_stream_in_drop(v);
+        return false;
+    }
+    t->snapshot = true;
+    t->snap_op = op;
+    t->snap_total = 0;
+    vsr_log_reset(&t->stage, op);
+    return true;
 }
 
 /* Only for the fault skip_staging: enters the view before its log has arrived. */
@@ -62,20 +81,19 @@ void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uin
     DUN_ASSERT(t->kind == VSR_FETCH_NONE && kind != VSR_FETCH_NONE);
     DUN_ASSERT(peer < v->shared->roster.count && peer != v->shared->roster.self);
     DUN_ASSERT(kept <= v->log.head);
+    /* Another donor would start from nothing. Ours will soon be in this view too. */
+    uint32_t donor = vsr_stream_donor(v);
+    if (donor != peer && donor != v->shared->roster.count &&
+        (kind == VSR_FETCH_JOIN || kind == VSR_FETCH_RECOVER))
+        return;
     t->kind = kind;
     t->peer = peer;
     t->view = v->peers[peer].valid && kind != VSR_FETCH_APPEND ? v->peers[peer].view : v->view;
     t->log_view = v->peers[peer].log_view;
     t->target = target;
     vsr_log_reset(&t->stage, kept);
-    if (v->broken.peer == peer && v->broken.snap_op > kept) {
-        t->resumed = true;
-        t->snap = v->broken.snap;
-        t->snap_op = v->broken.snap_op;
-        t->snap_total = v->broken.snap_total;
-        v->broken.snap = (struct dun_buf){0};
-        vsr_fetch_forget(v);
-    }
+    vsr_snapshot_resume(v);
+    (void)adopt_stream(v);
     v->shared->transfers++;
     if (skip_staging(v, kept)) return;
     ask(v);
@@ -86,7 +104,23 @@ void vsr_fetch_tick(struct vsr *v)
     struct vsr_fetch *t = &v->fetch;
     if (v->broken.snap.len != 0 && v->commit >= v->broken.snap_op)
         vsr_fetch_forget(v); /* we have committed all of it in another way */
+    struct vsr_stream_in *in = v->stream_in;
+    if (in != NULL && t->kind != VSR_FETCH_NONE && t->peer == in->peer)
+        in->wanted_ms = v->shared->now_ms;
+    else if (in != NULL && v->shared->now_ms - in->wanted_ms > VSR_STREAM_KEEP_MS)
+        vsr_stream_in_drop(v);
+    if (t->kind == VSR_FETCH_APPEND && v->log.head >= t->target) {
+        vsr_fetch_stop(v); /* PREPAREs have filled the hole */
+        vsr_stream_in_drop(v);
+    }
     if (t->kind == VSR_FETCH_NONE || v->shared->now_ms - t->sent_ms < VSR_FETCH_MS) return;
+    if (t->kind == VSR_FETCH_APPEND && v->log.head > t->asked_head && !t->snapshot) {
+        vsr_log_reset(&t->stage,
+                      v->log.head); /* they are filling it: a copy would only delay them */
+        t->sent_ms = v->shared->now_ms;
+        t->asked_head = v->log.head;
+        return;
+    }
     if (++t->tries > VSR_FETCH_TRIES_MAX || !vsr_hears_us(v->shared, t->peer)) {
         bool elect = t->kind == VSR_FETCH_START;
         vsr_fetch_stop(v);
@@ -98,58 +132,15 @@ void vsr_fetch_tick(struct vsr *v)
 
 /* ---- the giving side ---- */
 
-void vsr_snapshot_drop(struct vsr *v)
+void vsr_snapshots_drop(struct vsr *v)
 {
-    DUN_ASSERT(v->snap_out.len == 0 || v->shared->snapshots_serving > 0);
-    if (v->snap_out.len == 0) return;
-    dun_buf_deinit(&v->snap_out);
-    v->snap_out_takers = 0;
-    v->shared->snapshots_serving--;
+    vsr_snapshot_drop(v);
+    for (uint32_t i = 0; i < v->shared->roster.count; i++)
+        vsr_stream_out_drop(v, i);
 }
 
-/* Frees our snapshot once nobody needs it: few are kept at a time, and other groups wait. */
-void vsr_snapshot_taken(struct vsr *v, uint32_t voter)
-{
-    DUN_ASSERT(voter < v->shared->roster.count);
-    v->snap_out_takers &= ~(1u << voter);
-    if (v->snap_out_takers == 0) vsr_snapshot_drop(v);
-}
-
-static bool give_snapshot(struct vsr *v, uint32_t to, const struct wire_frame *q)
-{
-    DUN_ASSERT(v->status != VSR_RECOVERING);
-    DUN_ASSERT(q->first_op < v->log.first);
-    struct vsr_shared *shared = v->shared;
-    bool have = v->snap_out.len != 0;
-    bool going_on = have && q->snap_op == v->snap_out_op && q->offset <= v->snap_out.len;
-    if (!going_on && have && v->snap_out_op + 1 < v->log.first) {
-        vsr_snapshot_drop(v); /* the log no longer reaches back to it */
-        have = false;
-    }
-    if (!have) {
-        if (shared->snapshots_serving >= DUN_SNAPSHOTS_OUT_MAX)
-            return false; /* the peer will ask again */
-        shared->snapshots_serving++;
-        shared->snapshots_out++;
-        store_snapshot(shared->store, v->group, &v->snap_out);
-        v->snap_out_op = v->commit;
-    }
-    v->snap_out_ms = shared->now_ms;
-    v->snap_out_takers |= 1u << to;
-    struct wire_frame f;
-    vsr_summary(v, &f);
-    f.snap_op = v->snap_out_op;
-    f.offset = going_on ? q->offset : 0;
-    f.total = v->snap_out.len;
-    size_t rest = v->snap_out.len - (size_t)f.offset;
-    if (rest > DUN_SNAPSHOT_CHUNK) rest = DUN_SNAPSHOT_CHUNK;
-    f.bytes = dun_slice(v->snap_out.data + f.offset, rest);
-    wire_write_snapshot(outbox_frames(&v->shared->outbox, to), &f);
-    outbox_wrote(&v->shared->outbox, to);
-    return true;
-}
-
-static void give_log(struct vsr *v, uint32_t to, uint64_t first_op)
+/* Writes one NEW_STATE of up to a packet's size. Returns the number of its operations. */
+static uint32_t give_log(struct vsr *v, uint32_t to, uint64_t first_op)
 {
     DUN_ASSERT(v->status != VSR_RECOVERING);
     DUN_ASSERT(first_op >= v->log.first);
@@ -166,6 +157,36 @@ static void give_log(struct vsr *v, uint32_t to, uint64_t first_op)
     }
     wire_write_new_state(outbox_frames(&v->shared->outbox, to), f);
     outbox_wrote(&v->shared->outbox, to);
+    return f->entry_count;
+}
+
+/* Sends as much of the log as flow control allows. The peer asks again for each frame that arrives,
+ * so the link stays full. Only what is neither in flight nor asked for is sent twice. */
+static void give_log_ahead(struct vsr *v, uint32_t to, uint64_t first_op)
+{
+    struct outbox *outbox = &v->shared->outbox;
+    struct vsr_peer *p = &v->peers[to];
+    bool in_flight = p->given >= first_op && !outbox_arrived(outbox, to, p->given_bytes);
+    if (in_flight && p->given >= v->log.head) return;
+    if (!in_flight) p->given = first_op - 1;
+    uint64_t start = outbox_written(outbox, to);
+    do {
+        p->given += give_log(v, to, p->given + 1);
+        p->given_bytes = outbox_written(outbox, to);
+    } while (p->given < v->log.head && p->given_bytes - start < VSR_STREAM_STEP_BYTES &&
+             outbox_spare_room(outbox, to));
+}
+
+static void give_to_v5(struct vsr *v, uint32_t to, const struct wire_frame *q)
+{
+    if (vsr_v5_needs_snapshot(v, q->first_op)) {
+        struct wire_frame f;
+        vsr_summary(v, &f);
+        vsr_snapshot_give(v, to, q, &f);
+        return;
+    }
+    if (q->first_op > v->snap_out_op) vsr_snapshot_taken(v, to);
+    (void)give_log(v, to, q->first_op);
 }
 
 void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f)
@@ -175,14 +196,22 @@ void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f
         vsr_announce(v); /* our STATE shows @from that it must ask another peer */
         return;
     }
-    if (f->first_op == 0 || !outbox_room(&v->shared->outbox, from))
-        return; /* the peer will ask again */
-    if (f->first_op < v->log.first) {
-        (void)give_snapshot(v, from, f);
-    } else {
-        if (f->first_op > v->snap_out_op) vsr_snapshot_taken(v, from);
-        give_log(v, from, f->first_op);
+    if (f->first_op == 0) return;
+    bool streams = f->snap_op == 0 && f->offset == WIRE_OFFSET_STREAMS && !v->shared->streams_off;
+    /* A peer without state would have to apply all of a long log, even what has been trimmed. */
+    bool long_log = f->first_op == 1 && v->commit > VSR_STEP_OPS;
+    if (streams && (f->first_op < v->log.first || long_log)) {
+        vsr_stream_offer(v, from, f->first_op);
+        return;
     }
+    if (!outbox_room(&v->shared->outbox, from)) return; /* the peer will ask again */
+    const struct vsr_peer *p = &v->peers[from];
+    if (!streams)
+        give_to_v5(v, from, f);
+    else if (vsr_is_primary(v) && p->status == VSR_NORMAL && vsr_view_cmp(p->view, v->view) == 0)
+        (void)give_log(v, from, f->first_op); /* our PREPAREs bring it the rest */
+    else
+        give_log_ahead(v, from, f->first_op);
 }
 
 /* ---- the taking side ---- */
@@ -206,28 +235,23 @@ static bool answers(struct vsr *v, uint32_t from, const struct wire_frame *f)
     return true;
 }
 
-/* Have the operations up to @op arrived in another way? Then a snapshot of them must not replace
- * our log: we may have acknowledged later operations, which the log would lose. */
-static bool overtaken(const struct vsr *v, uint64_t op)
-{
-    return v->fetch.kind == VSR_FETCH_APPEND && op <= v->log.head;
-}
-
 static bool take_snapshot(struct vsr *v)
 {
     DUN_ASSERT(v->fetch.snapshot);
     DUN_ASSERT(v->fetch.snap.len == v->fetch.snap_total);
     struct vsr_fetch *t = &v->fetch;
-    dun_err e = store_restore(v->shared->store, v->group, dun_buf_view(&t->snap));
+    dun_err e = DUN_OK;
+    vsr_snapshots_drop(v);
+    if (t->snap.len == 0)
+        vsr_stream_install(v);
+    else
+        e = store_restore(v->shared->store, v->group, dun_buf_view(&t->snap));
     if (e != DUN_OK) {
-        dun_log(v->shared->log, DUN_LOG_ERROR,
-                "bad_snapshot group=%u peer=%s why=\"%s\" remedy=\"run the same version on all "
-                "peers\"",
-                v->group, v->shared->roster.names[t->peer], dun_err_text(e));
+        vsr_log_bad_snapshot(v, t->peer, e);
         return false;
     }
     DUN_ASSERT(t->snap_op >= v->commit);
-    v->commit = t->snap_op;
+    v->commit = v->decided = t->snap_op;
     vsr_clock_entry(v, store_group_clock(v->shared->store, v->group));
     vsr_log_reset(&v->log, t->snap_op);
     v->shared->snapshots_in++;
@@ -235,22 +259,16 @@ static bool take_snapshot(struct vsr *v)
     return true;
 }
 
-/* false: there are more uncommitted operations than a log may hold; nothing changed. */
-static bool take_entries(struct vsr *v)
+/* Moves the stage into the log. */
+static void take_entries(struct vsr *v)
 {
     struct vsr_fetch *t = &v->fetch;
-    uint64_t known = t->source_commit > v->commit ? t->source_commit : v->commit;
-    if (t->stage.head > known + DUN_LOG_SLOTS) return false;
     if (!t->snapshot && t->kind != VSR_FETCH_APPEND) vsr_log_truncate(&v->log, t->stage.first - 1);
-    for (uint64_t op = t->stage.first; op <= t->stage.head; op++) {
-        if (op <= v->log.head) continue;
+    for (uint64_t op = v->log.head + 1; op <= t->stage.head; op++) {
         const struct vsr_entry *e = vsr_log_at(&t->stage, op);
-        /* Only committed operations may leave a full log. */
-        if (vsr_log_full(&v->log)) vsr_commit_to(v, known < v->log.head ? known : v->log.head);
         vsr_log_append(&v->log, e->time_ms, dun_blob_ref(e->op));
         vsr_clock_entry(v, e->time_ms);
     }
-    return true;
 }
 
 static void finish(struct vsr *v)
@@ -259,10 +277,12 @@ static void finish(struct vsr *v)
     DUN_ASSERT(v->fetch.stage.head >= v->fetch.target);
     struct vsr_fetch *t = &v->fetch;
     bool snapshot = t->snapshot && !overtaken(v, t->snap_op);
-    if ((snapshot && !take_snapshot(v)) || !take_entries(v)) {
+    if (snapshot && !take_snapshot(v)) {
         vsr_fetch_stop(v);
         return;
     }
+    take_entries(v);
+    vsr_stream_in_drop(v);
     /* The last entry may be hours old, and no STATE of the primary may have reached us. */
     if (t->source_clock_ms > vsr_clock(v)) vsr_clock_follow(v, t->source_clock_ms);
     enum vsr_fetch_kind kind = t->kind;
@@ -284,11 +304,33 @@ static void finish(struct vsr *v)
 
 static void go_on(struct vsr *v)
 {
-    v->fetch.tries = 0;
-    if (v->fetch.stage.head >= v->fetch.target)
+    struct vsr_fetch *t = &v->fetch;
+    t->tries = 0;
+    if (!t->snapshot && t->stage.first > v->log.head + 1) {
+        vsr_fetch_stop(v); /* the peer withdrew the snapshot that the stage follows */
+        return;
+    }
+    if (t->stage.head >= t->target) {
         finish(v);
-    else
-        ask(v);
+        return;
+    }
+    if (t->kind == VSR_FETCH_APPEND && !t->snapshot) {
+        bool news = t->stage.head > v->log.head;
+        take_entries(v);
+        vsr_log_reset(&t->stage, v->log.head);
+        v->ack_due = true;
+        vsr_backup_commit(v, t->source_commit);
+        if (!news) return; /* PREPAREs were quicker; see vsr_fetch_tick() */
+    }
+    ask(v);
+}
+
+/* Is the stage longer than any log of a correct peer? */
+static bool stage_too_long(const struct vsr *v)
+{
+    const struct vsr_fetch *t = &v->fetch;
+    const struct vsr_shared *shared = v->shared;
+    return t->stage.bytes > 2 * (shared->log_budget + 4 * shared->log_bytes_max + DUN_PACKET_MAX);
 }
 
 dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame *f)
@@ -298,11 +340,12 @@ dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame
     if (e != DUN_OK) return e;
     if (!answers(v, from, f)) return DUN_OK;
     if (t->snap.len != 0 && !t->snapshot && !t->resumed)
-        return DUN_OK; /* the answer to an earlier question */
+        return DUN_OK;                           /* the answer to an earlier question */
+    if (f->first_op > t->stage.head + 1) ask(v); /* one before it is lost, or late */
     if (f->first_op != t->stage.head + 1) return DUN_OK;
     if (t->resumed) dun_buf_deinit(&t->snap); /* the log is enough */
     t->resumed = false;
-    for (uint32_t i = 0; i < f->entry_count && !vsr_log_full(&t->stage); i++) {
+    for (uint32_t i = 0; i < f->entry_count; i++) {
         const struct wire_entry *w = &f->entries[i];
         vsr_log_append(&t->stage, w->time_ms, dun_blob_copy(w->op.data, w->op.len));
     }
@@ -310,7 +353,7 @@ dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame
         vsr_fetch_stop(v); /* the peer has less than its STATE said: choose again */
         return DUN_OK;
     }
-    if (vsr_log_full(&t->stage) && t->stage.head < t->target) {
+    if (stage_too_long(v) && t->stage.head < t->target) {
         vsr_fetch_stop(v); /* the log outgrew the stage: the next fetch gets a snapshot */
         return DUN_OK;
     }
@@ -321,30 +364,13 @@ dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame
 dun_err vsr_recv_snapshot(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     struct vsr_fetch *t = &v->fetch;
-    if (f->total > VSR_SNAPSHOT_BYTES_MAX || f->total == 0) return DUN_E_MALFORMED;
+    if (f->total > VSR_V5_SNAPSHOT_BYTES_MAX || f->total == 0) return DUN_E_MALFORMED;
     if (!answers(v, from, f)) return DUN_OK;
     if (overtaken(v, f->snap_op) || f->snap_op < v->commit) {
         vsr_fetch_stop(v);
         return DUN_OK;
     }
-    if (f->snap_op <= t->stage.head) return DUN_OK;
-    /* The peer has made a new snapshot meanwhile, and our part does not belong to it. */
-    if (t->resumed && (f->total != t->snap_total || f->offset != t->snap.len)) {
-        dun_buf_deinit(&t->snap);
-        t->resumed = false;
-    }
-    /* The first snapshot, or a newer one: the peer dropped the last one. */
-    if (f->offset == 0 && (t->snap.len == 0 || f->snap_op != t->snap_op)) {
-        dun_buf_deinit(&t->snap);
-        t->snapshot = false;
-        t->snap_op = f->snap_op;
-        t->snap_total = f->total;
-    }
-    if (f->snap_op != t->snap_op || f->total != t->snap_total || f->offset != t->snap.len ||
-        f->bytes.len == 0 || f->bytes.len > t->snap_total - t->snap.len)
-        return DUN_OK; /* a repeat, or a part of an older snapshot */
-    dun_buf_slice(&t->snap, f->bytes);
-    t->resumed = false;
+    if (!vsr_snapshot_add(v, f)) return DUN_OK;
     t->tries = 0;
     if (t->snap.len < t->snap_total) {
         ask(v);
@@ -354,4 +380,26 @@ dun_err vsr_recv_snapshot(struct vsr *v, uint32_t from, const struct wire_frame 
     vsr_log_reset(&t->stage, t->snap_op);
     go_on(v);
     return DUN_OK;
+}
+
+void vsr_recv_chunk(struct vsr *v, uint32_t from, const struct wire_frame *f)
+{
+    struct vsr_fetch *t = &v->fetch;
+    bool asked = t->kind != VSR_FETCH_NONE && t->peer == from;
+    bool begins = asked && f->first_op == t->stage.head + 1 && f->stream > v->peers[from].stream_id;
+    if (begins && t->snapshot) {
+        /* The donor's log no longer reaches back to the snapshot that we have. */
+        uint64_t kept = t->kind == VSR_FETCH_APPEND ? v->log.head : v->commit;
+        t->snapshot = false;
+        vsr_log_reset(&t->stage, kept);
+    }
+    vsr_stream_recv(v, from, f, begins);
+    if (!asked) return;
+    if (vsr_view_cmp(f->view, t->view) > 0 || (t->snapshot && v->stream_in == NULL)) {
+        vsr_fetch_stop(v);
+        return;
+    }
+    if (t->snapshot) return;
+    t->tries = 0;
+    if (adopt_stream(v)) ask(v); /* the answer shows that the donor is still in this view */
 }

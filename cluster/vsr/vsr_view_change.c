@@ -187,7 +187,8 @@ void vsr_view_start(struct vsr *v)
     else
         vsr_view_enter(v, v->view, v->log_view, v->log.head);
     v->whole = whole;
-    if (v->loss) vsr_commit_to(v, known); /* makes room for the EPOCH operation in a full log */
+    while (v->loss && v->commit < known) /* the EPOCH operation goes after these */
+        vsr_commit_to(v, known);
     for (uint32_t i = 0; i < shared->roster.count; i++) {
         struct vsr_peer *p = &v->peers[i];
         p->ack = 0;

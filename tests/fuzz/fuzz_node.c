@@ -212,6 +212,8 @@ static void write_frame(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_GET_STATE: wire_write_get_state(b, f); return;
     case WIRE_NEW_STATE: wire_write_new_state(b, f); return;
     case WIRE_SNAPSHOT: wire_write_snapshot(b, f); return;
+    case WIRE_CHUNK: wire_write_chunk(b, f); return;
+    case WIRE_CHUNK_OK: wire_write_chunk_ok(b, f); return;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return;
     }
     DUN_UNREACHABLE();
@@ -223,7 +225,7 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
     struct wire_frame *f = dun_calloc(1, sizeof *f);
     struct node_group g;
     struct dun_buf op = {0};
-    f->type = (enum wire_type)(WIRE_HELLO + fuzz_u8(in) % WIRE_CAST);
+    f->type = (enum wire_type)(WIRE_HELLO + fuzz_u8(in) % WIRE_CHUNK_OK);
     f->group = fuzz_u8(in) % GROUPS;
     node_group(p->t->node[0], f->group, &g);
     f->status = fuzz_u8(in) % (VSR_STATUS_COUNT + 1);
@@ -236,7 +238,8 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
     f->first_op = near(in, g.op);
     f->snap_op = near(in, g.commit);
     f->offset = near(in, 0);
-    f->request = near(in, 1);
+    f->request = f->stream = near(in, 1);
+    f->chunk = f->offset;
     f->err = -(int64_t)fuzz_u8(in);
     fill_op(in, &op);
     f->bytes = dun_buf_view(&op);

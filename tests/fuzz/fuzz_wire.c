@@ -16,6 +16,8 @@ static bool write_again(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_GET_STATE: wire_write_get_state(b, f); return true;
     case WIRE_NEW_STATE: wire_write_new_state(b, f); return true;
     case WIRE_SNAPSHOT: wire_write_snapshot(b, f); return true;
+    case WIRE_CHUNK: wire_write_chunk(b, f); return true;
+    case WIRE_CHUNK_OK: wire_write_chunk_ok(b, f); return true;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return true;
     }
     return false;

@@ -71,23 +71,22 @@ void sim_log_init(struct sim *s, struct sim_peer *p)
     if (!s->trace) p->log.write = NULL;
 }
 
-static const char *const frame_names[] = {[WIRE_HELLO] = "HELLO",
-                                          [WIRE_STATE] = "STATE",
-                                          [WIRE_PREPARE] = "PREPARE",
-                                          [WIRE_PREPARE_OK] = "PREPARE_OK",
-                                          [WIRE_COMMIT] = "COMMIT",
-                                          [WIRE_FORWARD] = "FORWARD",
-                                          [WIRE_REFUSE] = "REFUSE",
-                                          [WIRE_GET_STATE] = "GET_STATE",
-                                          [WIRE_NEW_STATE] = "NEW_STATE",
-                                          [WIRE_SNAPSHOT] = "SNAPSHOT",
-                                          [WIRE_CAST] = "CAST"};
+static const char *const frame_names[] = {
+    [WIRE_HELLO] = "HELLO",         [WIRE_STATE] = "STATE",
+    [WIRE_PREPARE] = "PREPARE",     [WIRE_PREPARE_OK] = "PREPARE_OK",
+    [WIRE_COMMIT] = "COMMIT",       [WIRE_FORWARD] = "FORWARD",
+    [WIRE_REFUSE] = "REFUSE",       [WIRE_GET_STATE] = "GET_STATE",
+    [WIRE_NEW_STATE] = "NEW_STATE", [WIRE_SNAPSHOT] = "SNAPSHOT",
+    [WIRE_CAST] = "CAST",           [WIRE_CHUNK] = "CHUNK",
+    [WIRE_CHUNK_OK] = "CHUNK_OK"};
 
 static void trace_frame(struct sim *s, const char *from, const char *to, const struct wire_frame *f)
 {
     static const char *const status[] = {"RECOVERING", "VIEW_CHANGE", "NORMAL"};
     bool standing = f->type == WIRE_STATE || f->type == WIRE_NEW_STATE || f->type == WIRE_SNAPSHOT;
     char text[256] = "";
+    if (f->type == WIRE_CHUNK || f->type == WIRE_CHUNK_OK)
+        snprintf(text, sizeof text, " stream=%" PRIu64 " chunk=%" PRIu64, f->stream, f->chunk);
     if (standing)
         snprintf(text, sizeof text,
                  " %s log_view=%" PRIu64 ".%" PRIu64 " start=%" PRIu64 ".%" PRIu64 "@%" PRIu64,

@@ -46,6 +46,8 @@ static void write_all(struct dun_buf *b, const struct wire_frame *f)
     wire_write_new_state(b, f);
     wire_write_snapshot(b, f);
     wire_write_cast(b, f->bytes);
+    wire_write_chunk(b, f);
+    wire_write_chunk_ok(b, f);
 }
 
 static void every_frame_survives_the_trip(void **state)
@@ -53,9 +55,11 @@ static void every_frame_survives_the_trip(void **state)
     (void)state;
     struct wire_frame *in = sample(), *out = calloc(1, sizeof *out);
     struct dun_buf b = {0};
+    in->stream = 7;
+    in->chunk = 8;
     write_all(&b, in);
     struct mp_reader r = mp_reader(dun_buf_view(&b));
-    for (int type = WIRE_HELLO; type <= WIRE_CAST; type++) {
+    for (int type = WIRE_HELLO; type <= WIRE_CHUNK_OK; type++) {
         assert_int_equal(wire_read_frame(&r, out), DUN_OK);
         assert_int_equal(out->type, type);
         if (type != WIRE_HELLO && type != WIRE_CAST) assert_int_equal(out->group, in->group);
@@ -84,7 +88,9 @@ static void every_frame_survives_the_trip(void **state)
             assert_int_equal(out->offset, in->offset);
             assert_int_equal(out->total, in->total);
         }
-        if (type == WIRE_FORWARD || type == WIRE_SNAPSHOT || type == WIRE_CAST)
+        if (type >= WIRE_CHUNK) assert_true(out->stream == 7 && out->chunk == 8);
+        if (type == WIRE_FORWARD || type == WIRE_SNAPSHOT || type == WIRE_CHUNK ||
+            type == WIRE_CAST)
             assert_true(dun_slice_eq(out->bytes, in->bytes));
     }
     assert_int_equal(wire_read_frame(&r, out), DUN_E_MORE);

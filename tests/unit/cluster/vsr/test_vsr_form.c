@@ -210,14 +210,14 @@ static void a_state_that_was_overtaken_says_nothing(void **state)
 }
 
 /* We lead, and the others are lost while the pipeline is full. */
-static void a_full_log_has_room_for_the_epoch(void **state)
+static void a_full_pipeline_has_room_for_the_epoch(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
     one_backup(o);
     struct vsr_view view = one_elected(o, o->v.view.num);
     struct dun_blob *op = dun_blob_copy(o->op.data, o->op.len);
-    for (uint32_t left = DUN_LOG_SLOTS / DUN_INFLIGHT_MAX; left != 0; left--) {
+    for (uint32_t left = 4; left != 0; left--) {
         while (vsr_submit(&o->v, op) == DUN_OK)
             continue;
         if (left == 1) break;
@@ -225,7 +225,6 @@ static void a_full_log_has_room_for_the_epoch(void **state)
         assert_int_equal(one_recv(o, 1), DUN_OK);
     }
     dun_blob_unref(op);
-    assert_true(vsr_log_full(&o->v.log));
     for (uint32_t i = 1; i < 3; i++) {
         o->shared.boots[i] += 2;
         vsr_peer_reset(&o->v, i);
@@ -253,7 +252,7 @@ int main(void)
         cmocka_unit_test(one_answer_brings_us_back_only_where_everybody_voted),
         cmocka_unit_test(a_newer_era_is_followed_with_all_we_know),
         cmocka_unit_test(a_state_that_was_overtaken_says_nothing),
-        cmocka_unit_test(a_full_log_has_room_for_the_epoch),
+        cmocka_unit_test(a_full_pipeline_has_room_for_the_epoch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+enum { COST = sizeof(uint64_t) + VSR_ENTRY_OVERHEAD };
+
 static void put(struct vsr_log *l)
 {
     uint64_t op = l->head + 1;
@@ -21,21 +23,26 @@ static void holds(const struct vsr_log *l)
         assert_int_equal(e->time_ms, op * 10);
         assert_memory_equal(e->op->data, &op, sizeof op);
     }
-    assert_int_equal(l->bytes, (l->head + 1 - l->first) * sizeof(uint64_t));
+    assert_int_equal(l->bytes, (l->head + 1 - l->first) * COST);
+    for (uint64_t op = l->first - 1; op <= l->head; op++)
+        assert_int_equal(vsr_log_bytes_after(l, op), (l->head - op) * COST);
 }
 
-static void it_grows_to_its_limit_and_says_so(void **state)
+static void it_grows_for_a_burst_and_shrinks_after_it(void **state)
 {
     (void)state;
-    struct vsr_log l = {0};
+    uint64_t total = 0;
+    struct vsr_log l = {.total = &total};
     vsr_log_reset(&l, 1000);
-    for (uint32_t i = 0; i < DUN_LOG_SLOTS; i++) {
-        assert_false(vsr_log_full(&l));
+    for (uint32_t i = 0; i < 100000; i++)
         put(&l);
-    }
-    assert_true(vsr_log_full(&l));
     assert_int_equal(l.first, 1001);
     holds(&l);
+    assert_int_equal(total, l.bytes);
+    vsr_log_drop_front(&l, l.head - 9);
+    holds(&l);
+    assert_int_equal(total, 10 * COST);
+    assert_true(l.capacity <= 4096);
     vsr_log_deinit(&l);
 }
 
@@ -48,7 +55,7 @@ static void random_cuts_at_both_ends_keep_the_rest(void **state)
     vsr_log_reset(&l, 0);
     for (int round = 0; round < 20000; round++) {
         uint64_t what = dun_prng_range(&p, 0, 99);
-        if (what < 80 && !vsr_log_full(&l))
+        if (what < 80)
             put(&l);
         else if (what < 90)
             vsr_log_truncate(&l, dun_prng_range(&p, l.first - 1, l.head));
@@ -64,7 +71,7 @@ static void random_cuts_at_both_ends_keep_the_rest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_grows_to_its_limit_and_says_so),
+        cmocka_unit_test(it_grows_for_a_burst_and_shrinks_after_it),
         cmocka_unit_test(random_cuts_at_both_ends_keep_the_rest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -102,17 +102,18 @@ static void a_backup_holds_no_more_than_its_window(void **state)
     (void)state;
     struct one *o = one_create(5); /* a quorum of three: appending does not commit */
     struct vsr_view view = one_backup(o);
-    for (uint64_t op = 1; op < DUN_LOG_SLOTS + DUN_INFLIGHT_MAX; op += DUN_INFLIGHT_MAX) {
+    for (uint64_t op = 1; op < VSR_UNCOMMITTED_MAX + DUN_INFLIGHT_MAX; op += DUN_INFLIGHT_MAX) {
         one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
         one_entries(o, op, DUN_INFLIGHT_MAX);
         assert_int_equal(one_recv(o, 1), DUN_OK);
     }
-    assert_int_equal(o->v.log.head, DUN_LOG_SLOTS);
+    assert_int_equal(o->v.log.head, VSR_UNCOMMITTED_MAX);
     assert_int_equal(o->applied, 0);
     outbox_clear(&o->shared.outbox, 1);
     one_flush(o);
     assert_int_equal(one_sent(o, 1, WIRE_PREPARE_OK), 1);
-    assert_int_equal(o->out.head, DUN_LOG_SLOTS); /* the rest is sent again, then acknowledged */
+    assert_int_equal(o->out.head,
+                     VSR_UNCOMMITTED_MAX); /* the rest is sent again, then acknowledged */
     one_frame(o, WIRE_COMMIT, VSR_NORMAL, view)->commit = 10;
     assert_int_equal(one_recv(o, 1), DUN_OK);
     assert_int_equal(o->applied, 10);
@@ -166,7 +167,7 @@ static void a_primary_takes_no_more_bytes_than_its_log_may_hold(void **state)
     o->op.len = 0;
     one_write_op(&o->op, DUN_PAYLOAD_MAX);
     const uint64_t bytes_max = 2 * DUN_LOG_BYTES_MAX;
-    for (uint64_t bytes = 0; bytes <= bytes_max; bytes += o->op.len)
+    for (uint64_t bytes = 0; bytes <= bytes_max; bytes += o->op.len + VSR_ENTRY_OVERHEAD)
         one_submit(o, DUN_OK);
     one_submit(o, DUN_E_OVERLOADED);
     one_destroy(o);

@@ -60,7 +60,7 @@ static void of_equal_peers_one_that_hears_us_gives_the_state(void **state)
     for (uint64_t vouched = 0; vouched <= 2; vouched += 2) { /* with 2 one answer is enough */
         struct one *o = one_create(5);
         struct vsr_view view = one_view(o, 0, 1);
-        o->shared.hears[1] = 0;
+        o->shared.hears[1] = o->shared.hears[3] = 0;
         o->shared.fresh[1] = o->shared.fresh[2] = false; /* their answers do not count yet */
         for (uint32_t i = 1; i < 4; i++) {
             one_frame(o, WIRE_STATE, VSR_NORMAL, view)->head = 3;
@@ -128,46 +128,56 @@ static void a_giver_with_less_than_it_said_is_left(void **state)
     one_destroy(o);
 }
 
-static void a_log_longer_than_a_window_is_given_up(void **state)
+static void a_log_far_beyond_the_budget_is_given_up(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
-    struct vsr_view view = one_recovering(o, DUN_LOG_SLOTS + 1);
-    one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view);
-    for (uint64_t op = 1; op < DUN_LOG_SLOTS; op += WIRE_ENTRIES_MAX) {
-        assert_int_equal(o->v.fetch.stage.head, op - 1);
-        one_entries(o, op, WIRE_ENTRIES_MAX);
+    struct vsr_view view = one_recovering(o, 1000000);
+    o->op.len = 0;
+    one_write_op(&o->op, 60000);
+    while (o->v.fetch.kind != VSR_FETCH_NONE) {
+        assert_true(o->v.fetch.stage.bytes < 20 * o->shared.log_budget);
+        one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view);
+        one_entries(o, o->v.fetch.stage.head + 1, 10);
         assert_int_equal(one_recv(o, 1), DUN_OK);
     }
-    assert_int_equal(o->v.fetch.kind, VSR_FETCH_NONE);
     assert_int_equal(o->v.status, VSR_RECOVERING);
     one_destroy(o);
 }
 
-/* Of five voters a backup holds much that it does not know to be committed, and then misses almost
- * a window: together that is more than one. */
-static void a_full_window_makes_room_by_applying(void **state)
+static void a_long_log_is_applied_in_several_steps(void **state)
 {
     (void)state;
-    for (uint32_t known = 0; known <= 1; known++) {
-        struct one *o = one_create(5);
-        struct vsr_view view = one_backup(o);
-        one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
-        one_entries(o, 1, DUN_INFLIGHT_MAX);
+    enum { OPS = 3 * VSR_STEP_OPS };
+    struct one *o = one_create(3);
+    struct vsr_view view = one_recovering(o, OPS);
+    while (o->v.fetch.kind != VSR_FETCH_NONE) {
+        one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view)->commit = OPS;
+        one_entries(o, o->v.fetch.stage.head + 1, WIRE_ENTRIES_MAX);
         assert_int_equal(one_recv(o, 1), DUN_OK);
-        one_normal(o, 1, view, DUN_LOG_SLOTS + 100);
-        assert_int_equal(o->v.fetch.kind, VSR_FETCH_APPEND);
-        while (o->v.fetch.kind != VSR_FETCH_NONE) {
-            one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view)->commit = known * DUN_LOG_SLOTS;
-            one_entries(o, o->v.fetch.stage.head + 1, 100);
-            assert_int_equal(one_recv(o, 1), DUN_OK);
-        }
-        /* A primary never has so many that are not committed. */
-        assert_int_equal(o->v.commit, known * DUN_LOG_SLOTS);
-        assert_true(known != 0 ? o->v.log.head >= DUN_LOG_SLOTS + 100
-                               : o->v.log.head == DUN_INFLIGHT_MAX);
-        one_destroy(o);
     }
+    for (uint32_t steps = 1; steps <= 3; steps++) {
+        assert_int_equal(o->applied, steps * VSR_STEP_OPS);
+        one_tick(o);
+    }
+    one_destroy(o);
+}
+
+static void a_backup_takes_each_piece_of_a_hole_at_once(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    struct vsr_view view = one_backup(o);
+    one_normal(o, 1, view, 300);
+    for (uint64_t head = 100; head <= 300; head += 100) {
+        assert_int_equal(o->v.fetch.kind, VSR_FETCH_APPEND);
+        one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view);
+        one_entries(o, head - 99, 100);
+        assert_int_equal(one_recv(o, 1), DUN_OK);
+        assert_int_equal(o->applied, head);
+    }
+    assert_int_equal(o->v.fetch.kind, VSR_FETCH_NONE);
+    one_destroy(o);
 }
 
 /* A chunk of a snapshot at operation 9. */
@@ -438,7 +448,7 @@ static void a_snapshot_ahead_of_the_log_is_taken_over(void **state)
 static void a_snapshot_of_no_size_or_a_huge_one_is_malformed(void **state)
 {
     (void)state;
-    static const uint64_t totals[] = {0, (uint64_t)VSR_SNAPSHOT_BYTES_MAX + 1};
+    static const uint64_t totals[] = {0, (uint64_t)VSR_V5_SNAPSHOT_BYTES_MAX + 1};
     struct one *o = one_create(3);
     struct vsr_view view = one_recovering(o, 9);
     for (size_t k = 0; k < DUN_COUNT(totals); k++) {
@@ -465,7 +475,9 @@ static void a_snapshot_that_does_not_restore_is_reported_and_changes_nothing(voi
     one_destroy(o);
 }
 
-/* A backup with @count operations, of which the first are no longer in the log. */
+enum { LONG_OPS = 4096 };
+
+/* A backup with @count operations, more than a peer of release 0.1.0 can fetch. */
 static struct vsr_view long_backup(struct one *o, uint64_t count)
 {
     struct vsr_view view = one_backup(o);
@@ -475,7 +487,6 @@ static struct vsr_view long_backup(struct one *o, uint64_t count)
         assert_int_equal(one_recv(o, 1), DUN_OK);
     }
     assert_int_equal(o->v.commit, count);
-    assert_true(o->v.log.first > 1);
     return view;
 }
 
@@ -493,9 +504,9 @@ static void the_log_is_given_a_packet_at_a_time(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
-    struct vsr_view view = long_backup(o, DUN_LOG_SLOTS);
+    struct vsr_view view = long_backup(o, LONG_OPS);
     uint64_t head = o->v.log.head;
-    ask(o, view, o->v.log.first, 0, 0);
+    ask(o, view, head - 2000, 0, 0);
     assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 1);
     assert_int_equal(o->out.entry_count, WIRE_ENTRIES_MAX);
     ask(o, view, head, 0, 0);
@@ -542,20 +553,20 @@ static void snapshots_served_at_a_time_are_bounded_and_let_go(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
-    struct vsr_view view = long_backup(o, DUN_LOG_SLOTS);
+    struct vsr_view view = long_backup(o, LONG_OPS);
     o->shared.snapshots_serving = DUN_SNAPSHOTS_OUT_MAX; /* other groups' */
     ask(o, view, 1, 0, 0);
     assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 0);
     o->shared.snapshots_serving--;
     ask(o, view, 1, 0, 0);
     assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1);
-    assert_int_equal(o->out.snap_op, DUN_LOG_SLOTS);
+    assert_int_equal(o->out.snap_op, LONG_OPS);
     assert_int_equal(o->shared.snapshots_serving, DUN_SNAPSHOTS_OUT_MAX);
     uint64_t total = o->out.total;
-    ask(o, view, 1, DUN_LOG_SLOTS, 1); /* goes on where it says */
+    ask(o, view, 1, LONG_OPS, 1); /* goes on where it says */
     assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1);
     assert_int_equal(o->out.offset, 1);
-    ask(o, view, 1, DUN_LOG_SLOTS, total + 1); /* past the end: from the start */
+    ask(o, view, 1, LONG_OPS, total + 1); /* past the end: from the start */
     assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1);
     assert_int_equal(o->out.offset, 0);
     o->shared.now_ms += VSR_SNAPSHOT_KEEP_MS + 1;
@@ -565,25 +576,53 @@ static void snapshots_served_at_a_time_are_bounded_and_let_go(void **state)
     one_destroy(o);
 }
 
-static void while_a_snapshot_is_served_the_log_after_it_is_kept(void **state)
+static void the_log_is_kept_for_a_while_and_for_snapshots(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
-    struct vsr_view view = long_backup(o, DUN_LOG_SLOTS);
+    struct vsr_view view = long_backup(o, LONG_OPS);
+    one_tick(o);
+    assert_int_equal(o->v.log.first, 1);
     ask(o, view, 1, 0, 0);
-    uint64_t snap_op = o->v.snap_out_op;
-    o->op.len = 0;
-    one_write_op(&o->op, DUN_PAYLOAD_MAX);
-    for (int end = 0; end < 2; end++) {
-        for (uint64_t bytes = 0; bytes <= DUN_LOG_BYTES_MAX; bytes += o->op.len) {
-            one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
-            one_entries(o, o->v.log.head + 1, 1);
-            assert_int_equal(one_recv(o, 1), DUN_OK);
-        }
-        assert_true(end == 0 ? o->v.log.first <= snap_op + 1 : o->v.log.first > snap_op + 1);
-        assert_true(o->v.log.bytes <= DUN_LOG_BYTES_MAX * (end == 0 ? VSR_SERVING_LOGS : 1));
-        vsr_snapshot_drop(&o->v); /* nobody asked for long */
-    }
+    one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
+    one_entries(o, LONG_OPS + 1, DUN_INFLIGHT_MAX);
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    o->shared.now_ms += VSR_LOG_KEEP_MS + 1;
+    vsr_log_forget(&o->v);
+    assert_int_equal(o->v.log.first, LONG_OPS + 1);
+    vsr_snapshot_drop(&o->v);
+    vsr_log_forget(&o->v);
+    assert_int_equal(o->v.log.bytes, 0);
+    one_destroy(o);
+}
+
+static void one_log_may_use_the_budget_of_all(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    o->shared.log_bytes_max = 20000;
+    o->shared.log_budget = 200000;
+    (void)long_backup(o, LONG_OPS);
+    assert_in_range(o->v.log.bytes, 199000, 200000);
+    o->shared.log_bytes += 190000; /* other groups become busy */
+    one_tick(o);
+    assert_in_range(o->v.log.bytes, 19000, 20000);
+    one_destroy(o);
+}
+
+static void a_peer_that_joins_is_sent_the_log_ahead_of_its_questions(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    struct vsr_view view = long_backup(o, LONG_OPS);
+    ask(o, view, 2, 0, WIRE_OFFSET_STREAMS);
+    assert_int_equal(o->v.peers[2].given, LONG_OPS);
+    o->shared.outbox.flows[2].sent = o->v.peers[2].given_bytes;
+    ask(o, view, 1026, 0, WIRE_OFFSET_STREAMS); /* the rest is in flight */
+    assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 0);
+    o->shared.outbox.flows[2].taken = o->shared.outbox.flows[2].sent;
+    ask(o, view, LONG_OPS, 0, WIRE_OFFSET_STREAMS); /* it was lost */
+    assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 1);
     one_destroy(o);
 }
 
@@ -618,8 +657,9 @@ int main(void)
         cmocka_unit_test(an_elect_takes_only_the_log_it_chose),
         cmocka_unit_test(an_operation_that_does_not_decode_is_malformed),
         cmocka_unit_test(a_giver_with_less_than_it_said_is_left),
-        cmocka_unit_test(a_log_longer_than_a_window_is_given_up),
-        cmocka_unit_test(a_full_window_makes_room_by_applying),
+        cmocka_unit_test(a_log_far_beyond_the_budget_is_given_up),
+        cmocka_unit_test(a_long_log_is_applied_in_several_steps),
+        cmocka_unit_test(a_backup_takes_each_piece_of_a_hole_at_once),
         cmocka_unit_test(a_chunk_that_does_not_go_on_is_not_taken),
         cmocka_unit_test(a_broken_snapshot_goes_on_in_the_next_view),
         cmocka_unit_test(the_longest_part_of_a_snapshot_outlives_a_fetch_from_another),
@@ -632,7 +672,9 @@ int main(void)
         cmocka_unit_test(a_snapshot_that_does_not_restore_is_reported_and_changes_nothing),
         cmocka_unit_test(the_log_is_given_a_packet_at_a_time),
         cmocka_unit_test(a_question_that_does_not_fit_is_answered_with_where_we_stand),
-        cmocka_unit_test(while_a_snapshot_is_served_the_log_after_it_is_kept),
+        cmocka_unit_test(the_log_is_kept_for_a_while_and_for_snapshots),
+        cmocka_unit_test(one_log_may_use_the_budget_of_all),
+        cmocka_unit_test(a_peer_that_joins_is_sent_the_log_ahead_of_its_questions),
         cmocka_unit_test(snapshots_served_at_a_time_are_bounded_and_let_go),
         cmocka_unit_test(a_silent_giver_is_asked_again_and_then_left),
     };

@@ -1,0 +1,49 @@
+/* cluster/vsr/vsr_retention.c: how much of its log a group keeps for voters that lag.
+ * Why one budget for all groups: load is uneven. A busy group may use all of it, so a voter that
+ * paused for some seconds needs no snapshot.
+ * (1) Only applied operations are dropped.
+ * (2) While the logs are over their budget, each is trimmed to its share: a busy one at once, and
+ *     the others at their next tick. */
+#include "cluster/vsr/vsr_internal.h"
+
+#include "base/assert.h"
+
+enum { FORGET_OPS = 4 * VSR_STEP_OPS }; /* dropped in one tick */
+
+void vsr_log_trim(struct vsr *v)
+{
+    DUN_ASSERT(v->log.first <= v->commit + 1);
+    DUN_ASSERT(v->commit <= v->log.head);
+    const struct vsr_shared *shared = v->shared;
+    while (shared->log_bytes > shared->log_budget && v->log.bytes > shared->log_bytes_max &&
+           v->log.first <= v->commit)
+        vsr_log_drop_front(&v->log, v->log.first + 1);
+}
+
+/* The last operation that every voter has committed; 0 if we do not know. */
+static uint64_t held_by_all(const struct vsr *v)
+{
+    uint64_t held = v->commit;
+    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
+        const struct vsr_peer *p = &v->peers[i];
+        if (i == v->shared->roster.self) continue;
+        if (p->status != VSR_NORMAL || vsr_view_cmp(p->view, v->view) != 0) return 0;
+        if (p->commit < held) held = p->commit;
+    }
+    return held;
+}
+
+void vsr_log_forget(struct vsr *v)
+{
+    if (v->log.bytes <= v->shared->log_bytes_max / VSR_LOG_KEEP_PART || v->status != VSR_NORMAL)
+        return;
+    uint64_t held = held_by_all(v), now_ms = vsr_clock(v), first = v->log.first;
+    uint64_t end = vsr_stream_out_needs(v);
+    if (v->snap_out.len != 0 && v->snap_out_op + 1 < end) end = v->snap_out_op + 1;
+    if (v->commit + 1 < end) end = v->commit + 1;
+    if (first + FORGET_OPS < end) end = first + FORGET_OPS;
+    while (first < end &&
+           (first <= held || vsr_log_at(&v->log, first)->time_ms + VSR_LOG_KEEP_MS < now_ms))
+        first++;
+    vsr_log_drop_front(&v->log, first);
+}

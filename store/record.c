@@ -1,0 +1,210 @@
+/* store/record.c: see the header. */
+#include "store/record.h"
+
+#include "base/alloc.h"
+
+#include <sodium.h>
+
+enum {
+    SLOT_ELEMENTS = 3,
+    PLACE_ELEMENTS = 4, /* of each position (parked.h) in the list of its slot */
+    BITS_SIZE = DUN_REQUEST_WINDOW / 8,
+};
+
+_Static_assert(STORE_CHECKSUM_SIZE == crypto_shorthash_BYTES, "one word");
+
+uint64_t store_fixed_hash(const void *data, size_t len, uint8_t out[STORE_CHECKSUM_SIZE])
+{
+    static const uint8_t fixed_key[crypto_shorthash_KEYBYTES];
+    uint64_t h = 0;
+    crypto_shorthash(out, data, len, fixed_key);
+    for (size_t i = STORE_CHECKSUM_SIZE; i-- != 0;)
+        h = h << 8 | out[i];
+    return h;
+}
+
+void store_checksum_append(struct dun_buf *b, size_t from)
+{
+    uint8_t checksum[STORE_CHECKSUM_SIZE];
+    store_fixed_hash(b->data + from, b->len - from, checksum);
+    mp_write_bytes(b, dun_slice(checksum, sizeof checksum));
+}
+
+bool store_checksum_matches(struct dun_slice bytes)
+{
+    uint8_t checksum[STORE_CHECKSUM_SIZE];
+    if (bytes.len < STORE_CHECKSUM_ENCODED_SIZE) return false;
+    store_fixed_hash(bytes.data, bytes.len - STORE_CHECKSUM_ENCODED_SIZE, checksum);
+    return memcmp(checksum, bytes.data + bytes.len - STORE_CHECKSUM_SIZE, STORE_CHECKSUM_SIZE) == 0;
+}
+
+void store_write_origin(struct dun_buf *b, uint32_t origin, const struct store_request *w)
+{
+    uint8_t bits[BITS_SIZE];
+    uint32_t count = 0;
+    for (size_t i = 0; i < sizeof bits; i++)
+        bits[i] = (uint8_t)(w->bits[i / 8] >> (i % 8 * 8));
+    mp_write_uint(b, origin);
+    mp_write_uint(b, w->boot);
+    mp_write_uint(b, w->max);
+    mp_write_bytes(b, dun_slice(bits, sizeof bits));
+    uint64_t first = store_request_first_result(w);
+    for (uint64_t i = 0; i <= w->max - first; i++)
+        count += store_request_has(w, first + i);
+    mp_write_array(b, 2 * count);
+    for (uint64_t i = 0; i <= w->max - first; i++) {
+        if (!store_request_has(w, first + i)) continue;
+        const struct store_request_result *p = &w->results[(first + i) % DUN_INFLIGHT_MAX];
+        mp_write_uint(b, p->seq);
+        mp_write_uint(b, p->epoch);
+    }
+}
+
+void store_write_key(struct dun_buf *b, const struct store_key *k)
+{
+    mp_write_bytes(b, dun_slice(k->id.bytes, sizeof k->id.bytes));
+    mp_write_uint(b, k->seq);
+    mp_write_uint(b, k->epoch);
+    mp_write_uint(b, k->time_ms);
+}
+
+/* The logical part of a channel. */
+void store_write_channel(struct dun_buf *b, const struct store_group *g,
+                         const struct store_channel *c)
+{
+    mp_write_bytes(b, store_channel_name(c));
+    mp_write_uint(b, store_group_channel_epoch(g, c));
+    mp_write_uint(b, c->seq);
+    mp_write_uint(b, c->active_ms);
+}
+
+void store_write_slot(struct dun_buf *b, const struct store_group *g, uint32_t i, bool all)
+{
+    const struct store_parked_slot *slot = &g->parked.slots[i];
+    mp_write_array(b, SLOT_ELEMENTS);
+    mp_write_uint(b, i);
+    mp_write_uint(b, slot->floor);
+    mp_write_array(b, PLACE_ELEMENTS * slot->count);
+    for (uint32_t k = 0; k < slot->count; k++) {
+        mp_write_uint(b, slot->at[k].tag);
+        mp_write_uint(b, store_group_epoch_now(g, slot->at[k].epoch));
+        mp_write_uint(b, slot->at[k].seq);
+        mp_write_bool(b, all && slot->at[k].evicted);
+    }
+}
+
+dun_err store_read_slot(struct mp_reader *r, struct store_group *g, uint32_t *next)
+{
+    if (mp_read_array(r, SLOT_ELEMENTS) != SLOT_ELEMENTS) return DUN_E_MALFORMED;
+    uint64_t slot = mp_read_uint(r), floor = mp_read_uint(r);
+    uint32_t count = mp_read_array(r, PLACE_ELEMENTS * STORE_PARKED_PER_SLOT);
+    if (!mp_ok(r) || slot < *next || slot >= STORE_PARKED_SLOTS || floor > g->epoch ||
+        (floor == 0 && count == 0) || count % PLACE_ELEMENTS != 0)
+        return DUN_E_MALFORMED;
+    *next = (uint32_t)slot + 1;
+    g->parked.slots[slot].floor = floor;
+    for (uint32_t i = 0; i < count / PLACE_ELEMENTS; i++) {
+        struct store_place place = {.tag = mp_read_uint(r), .epoch = mp_read_uint(r)};
+        uint64_t seq = mp_read_uint(r);
+        place.seq = seq & STORE_SEQ_MAX;
+        place.evicted = mp_read_bool(r);
+        if (!mp_ok(r) || seq == 0 || seq > STORE_SEQ_MAX || place.epoch > g->epoch ||
+            !store_parked_load(&g->parked, (uint32_t)slot, place))
+            return DUN_E_MALFORMED;
+    }
+    return DUN_OK;
+}
+
+/* The bit of the highest number must be set, and none outside of the window. */
+static bool bits_valid(const struct store_request *w)
+{
+    uint32_t set = 0, within = 0;
+    for (size_t i = 0; i < DUN_COUNT(w->bits); i++)
+        set += (uint32_t)__builtin_popcountll(w->bits[i]);
+    uint64_t first = store_request_first(w);
+    for (uint64_t i = 0; i <= w->max - first; i++)
+        within += store_request_has(w, first + i);
+    return set == within && store_request_has(w, w->max);
+}
+
+dun_err store_read_origin(struct mp_reader *r, struct store_group *g)
+{
+    if (mp_read_array(r, STORE_ORIGIN_ELEMENTS) != STORE_ORIGIN_ELEMENTS) return DUN_E_MALFORMED;
+    uint64_t origin = mp_read_uint(r), boot = mp_read_uint(r), max = mp_read_uint(r);
+    struct dun_slice bits = mp_read_bytes(r, BITS_SIZE);
+    uint32_t left = mp_read_array(r, 2 * DUN_INFLIGHT_MAX);
+    if (!mp_ok(r) || origin >= DUN_VOTERS_MAX || g->requests[origin] != NULL || max == 0 ||
+        bits.len != BITS_SIZE)
+        return DUN_E_MALFORMED;
+    struct store_request *w = dun_calloc(1, sizeof *w);
+    g->requests[origin] = w;
+    w->boot = boot;
+    w->max = max;
+    for (size_t i = 0; i < bits.len; i++)
+        w->bits[i / 8] |= (uint64_t)bits.data[i] << (i % 8 * 8);
+    if (!bits_valid(w)) return DUN_E_MALFORMED;
+    uint64_t first = store_request_first_result(w);
+    for (uint64_t i = 0; i <= max - first; i++) {
+        if (!store_request_has(w, first + i)) continue;
+        if (left < 2) return DUN_E_MALFORMED;
+        left -= 2;
+        struct store_request_result *p = &w->results[(first + i) % DUN_INFLIGHT_MAX];
+        p->seq = mp_read_uint(r);
+        p->epoch = mp_read_uint(r);
+    }
+    return mp_ok(r) && left == 0 ? DUN_OK : DUN_E_MALFORMED;
+}
+
+dun_err store_read_key(struct mp_reader *r, const struct store *s, struct store_group *g)
+{
+    if (mp_read_array(r, STORE_KEY_ELEMENTS) != STORE_KEY_ELEMENTS) return DUN_E_MALFORMED;
+    struct store_key_id id;
+    struct dun_slice bytes = mp_read_bytes(r, sizeof id);
+    uint64_t seq = mp_read_uint(r), epoch = mp_read_uint(r), time_ms = mp_read_uint(r);
+    uint64_t after_ms = store_idempotency_newest_ms(&g->keys);
+    if (!mp_ok(r) || bytes.len != sizeof id || seq == 0 || epoch > g->epoch ||
+        time_ms > g->clock_ms || time_ms < after_ms)
+        return DUN_E_MALFORMED;
+    memcpy(&id, bytes.data, sizeof id);
+    if (store_idempotency_has(&g->keys, s->hash_key, &id)) return DUN_E_MALFORMED;
+    store_idempotency_add(&g->keys, s->hash_key, &id, seq, epoch, time_ms);
+    return DUN_OK;
+}
+
+/* Gives the message a body of its own. One body for all would live as long as any of them. */
+struct store_msg *store_copy_message(struct dun_slice channel, struct dun_slice data,
+                                     struct dun_slice tags, struct dun_slice info)
+{
+    struct dun_blob *body = dun_blob_create(data.len + tags.len + info.len);
+    uint8_t *p = body->data;
+    struct store_msg *m = store_msg_create(channel, body);
+    dun_blob_unref(body);
+    m->data = dun_slice(p, data.len);
+    m->tags = dun_slice(p + data.len, tags.len);
+    m->info = dun_slice(p + data.len + tags.len, info.len);
+    memcpy(p, data.data, data.len);
+    if (tags.len != 0) memcpy(p + data.len, tags.data, tags.len);
+    if (info.len != 0) memcpy(p + data.len + tags.len, info.data, info.len);
+    return m;
+}
+
+struct store_channel *store_read_channel(struct mp_reader *r, const struct store *s,
+                                         struct store_group *g)
+{
+    struct dun_slice name = mp_read_bytes(r, DUN_CHANNEL_MAX);
+    uint64_t epoch = mp_read_uint(r), seq = mp_read_uint(r), active_ms = mp_read_uint(r);
+    bool evicted = mp_read_bool(r);
+    const struct store_channel *last = store_channel_of(dun_list_last(&g->order));
+    uint64_t after_ms = last != NULL ? last->active_ms : 0;
+    if (!mp_ok(r) || name.len == 0 || seq == 0 || seq > STORE_SEQ_MAX || epoch > g->epoch ||
+        active_ms > g->clock_ms || active_ms < after_ms)
+        return NULL;
+    uint64_t hash = store_group_hash(s, name);
+    if (store_group_find(g, hash, name) != NULL) return NULL;
+    struct store_channel *c = store_group_add(s, g, hash, name);
+    c->epoch = epoch;
+    c->seq = seq;
+    c->active_ms = active_ms;
+    c->evicted = evicted;
+    return c;
+}

@@ -1,0 +1,45 @@
+/* store/record.h: the entries of a group's tables in msgpack.
+ * Why: snapshots, streams and the digest write the same records; snapshot.c lists their fields.
+ * Each reader checks every value, and adds the entry to a group that is not yet in the store.
+ * Only the files of store/ may include it. */
+#ifndef DUN_STORE_RECORD_H
+#define DUN_STORE_RECORD_H
+
+#include "base/mp.h"
+#include "store/group.h"
+
+enum {
+    STORE_ORIGIN_ELEMENTS = 5,
+    STORE_KEY_ELEMENTS = 4,
+    STORE_CHANNEL_ELEMENTS = 5, /* in a stream, as the next */
+    STORE_MESSAGE_ELEMENTS = 7,
+    STORE_CHECKSUM_SIZE = 8,
+    STORE_CHECKSUM_ENCODED_SIZE = 2 + STORE_CHECKSUM_SIZE, /* bin 8: tag, length, bytes */
+};
+
+/* An unkeyed hash, the same on every peer. It finds damage, not forgery. */
+uint64_t store_fixed_hash(const void *data, size_t len, uint8_t out[STORE_CHECKSUM_SIZE]);
+void store_checksum_append(struct dun_buf *b, size_t from); /* of the bytes from @from on */
+bool store_checksum_matches(struct dun_slice bytes);
+
+/* These three write the fields only; the caller writes the array around them. */
+void store_write_origin(struct dun_buf *b, uint32_t origin, const struct store_request *w);
+void store_write_key(struct dun_buf *b, const struct store_key *k);
+void store_write_channel(struct dun_buf *b, const struct store_group *g,
+                         const struct store_channel *c);
+/* @all: include what is local to this peer. */
+void store_write_slot(struct dun_buf *b, const struct store_group *g, uint32_t i, bool all);
+
+/* Errors: DUN_E_MALFORMED. *@next: the lowest slot that may follow. */
+dun_err store_read_slot(struct mp_reader *r, struct store_group *g, uint32_t *next) DUN_MUST_USE;
+dun_err store_read_origin(struct mp_reader *r, struct store_group *g) DUN_MUST_USE;
+dun_err store_read_key(struct mp_reader *r, const struct store *s,
+                       struct store_group *g) DUN_MUST_USE;
+/* The fields of store_write_channel(), then `evicted`. NULL: malformed. */
+struct store_channel *store_read_channel(struct mp_reader *r, const struct store *s,
+                                         struct store_group *g);
+
+struct store_msg *store_copy_message(struct dun_slice channel, struct dun_slice data,
+                                     struct dun_slice tags, struct dun_slice info);
+
+#endif

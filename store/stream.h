@@ -1,0 +1,70 @@
+/* store/stream.h: a replicated group as a stream of chunks, to copy it while it changes.
+ * Why: a group may hold gigabytes, so neither side can stop for it or keep a second copy. Retained
+ * messages are no logical state. So only the tables are encoded at one moment. After them the stream
+ * has the operations that the donor applies meanwhile, and between those the old messages, newest
+ * first. The reader builds the group beside the one in its store, and applies each operation at once.
+ *
+ * (1) At the end the reader has the donor's logical state after the last operation of the stream, and
+ *     the messages that the donor retained then.
+ * (2) No call takes time in proportion to the group's messages. The writer holds none of them: one
+ *     that is trimmed before its turn is left out.
+ *
+ * A chunk is records, then a checksum (record.h). A record is its type, then one msgpack array:
+ *   HEAD     [version, operation number, epoch, epoch floor, clock, forget]    first
+ *   SLOT, ORIGIN, KEY   as in snapshot.c                                       the tables
+ *   CHANNEL  [name, epoch, seq, active, evicted]                               longest idle first
+ *   OP       [time, operation]                                                 in any mix, after
+ *   MESSAGE  [channel, seq, epoch, time, data, tags, info]                     the tables
+ *   END      []                                                                last
+ * All calls belong to the store's writer. */
+#ifndef DUN_STORE_STREAM_H
+#define DUN_STORE_STREAM_H
+
+#include "store/store.h"
+
+enum { STORE_STREAM_VERSION = 1 };
+
+enum store_record {
+    STORE_RECORD_HEAD = 1,
+    STORE_RECORD_SLOT,
+    STORE_RECORD_ORIGIN,
+    STORE_RECORD_KEY,
+    STORE_RECORD_CHANNEL,
+    STORE_RECORD_OP,
+    STORE_RECORD_MESSAGE,
+    STORE_RECORD_END
+};
+
+/* The operations that were applied to the group since the stream began. */
+struct store_stream_log {
+    /* The next one; it is borrowed. false: the stream has all of them. */
+    bool (*next)(void *ctx, uint64_t *time_ms, struct dun_slice *op);
+    void *ctx;
+};
+
+struct store_stream_out;
+
+/* Encodes the tables of @group, to which @op operations have been applied. Destroy the stream
+ * before the group is replaced or reset. */
+struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group, uint64_t op);
+void store_stream_out_destroy(struct store_stream_out *o); /* NULL is fine */
+/* The next chunk, with a reference for the caller. It ends with the record that takes it past
+ * DUN_SNAPSHOT_CHUNK. The stream must not have ended. */
+struct dun_blob *store_stream_out_next(struct store_stream_out *o,
+                                       const struct store_stream_log *log);
+bool store_stream_out_ended(const struct store_stream_out *o);
+
+struct store_stream_in;
+
+/* The groups of all readers together take up to max_memory beside the store; they leave out the
+ * oldest messages beyond that. */
+struct store_stream_in *store_stream_in_create(struct store *s);
+void store_stream_in_destroy(struct store_stream_in *in); /* NULL is fine */
+/* Errors: DUN_E_MALFORMED, DUN_E_VERSION, DUN_E_TOO_BIG; the reader can then only be destroyed. */
+dun_err store_stream_in_add(struct store_stream_in *in, struct dun_slice chunk) DUN_MUST_USE;
+bool store_stream_in_ended(const struct store_stream_in *in);
+uint64_t store_stream_in_op(const struct store_stream_in *in); /* the last one applied */
+/* Replaces @group by what was read, and destroys the reader. The stream must have ended. */
+void store_stream_in_install(struct store_stream_in *in, uint32_t group);
+
+#endif

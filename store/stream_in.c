@@ -1,0 +1,179 @@
+/* store/stream_in.c: builds a group from a stream; see stream.h. */
+#include "store/stream.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/record.h"
+#include "store/retention.h"
+
+enum { HEAD_ELEMENTS = 6 };
+
+/* No group applies so many operations, so the count cannot overflow. */
+static const uint64_t op_max = (uint64_t)1 << 56;
+
+struct store_stream_in {
+    struct store *store;
+    struct store_group group;
+    uint64_t op;
+    uint64_t counted;   /* its part of store.aside_bytes */
+    uint64_t last_type; /* of a record; 0: none yet */
+    uint32_t next_slot;
+};
+
+struct store_stream_in *store_stream_in_create(struct store *s)
+{
+    struct store_stream_in *in = dun_calloc(1, sizeof *in);
+    in->store = s;
+    store_group_init(&in->group, s->namespace_count);
+    in->group.aside = true;
+    return in;
+}
+
+void store_stream_in_destroy(struct store_stream_in *in)
+{
+    if (in == NULL) return;
+    in->store->aside_bytes -= in->counted;
+    store_group_discard(in->store, &in->group);
+    dun_free(in);
+}
+
+/* Do the groups beside the store take more than they may? */
+static bool over_budget(struct store_stream_in *in)
+{
+    in->store->aside_bytes += in->group.bytes - in->counted;
+    in->counted = in->group.bytes;
+    return in->store->aside_bytes > in->store->max_memory;
+}
+
+static dun_err read_head(struct store_stream_in *in, struct mp_reader *r)
+{
+    struct store_group *g = &in->group;
+    uint32_t count = mp_read_array(r, UINT8_MAX);
+    if (mp_read_uint(r) != STORE_STREAM_VERSION) return mp_ok(r) ? DUN_E_VERSION : DUN_E_MALFORMED;
+    in->op = mp_read_uint(r);
+    g->epoch = mp_read_uint(r);
+    g->epoch_floor = mp_read_uint(r);
+    g->clock_ms = mp_read_uint(r);
+    uint64_t forget_ms = mp_read_uint(r);
+    if (!mp_ok(r) || count != HEAD_ELEMENTS || in->op >= op_max || g->epoch_floor > g->epoch ||
+        forget_ms > g->clock_ms)
+        return DUN_E_MALFORMED;
+    store_idempotency_forget(&g->keys, forget_ms);
+    return DUN_OK;
+}
+
+static dun_err read_channel(struct store_stream_in *in, struct mp_reader *r)
+{
+    if (in->group.channels.count >= DUN_CHANNELS_PER_GROUP_MAX) return DUN_E_TOO_BIG;
+    if (mp_read_array(r, STORE_CHANNEL_ELEMENTS) != STORE_CHANNEL_ELEMENTS) return DUN_E_MALFORMED;
+    return store_read_channel(r, in->store, &in->group) != NULL ? DUN_OK : DUN_E_MALFORMED;
+}
+
+static dun_err read_op(struct store_stream_in *in, struct mp_reader *r)
+{
+    struct store_op op;
+    if (mp_read_array(r, 2) != 2) return DUN_E_MALFORMED;
+    uint64_t time_ms = mp_read_uint(r);
+    struct dun_slice bytes = mp_read_bytes(r, DUN_OP_MAX);
+    if (!mp_ok(r) || store_op_decode(bytes, &op) != DUN_OK) return DUN_E_MALFORMED;
+    struct dun_blob *body = dun_blob_copy(bytes.data, bytes.len);
+    store_group_apply(in->store, &in->group, time_ms, body);
+    dun_blob_unref(body);
+    in->op++;
+    while (over_budget(in) && store_retention_evict_aside(in->store, &in->group))
+        continue;
+    return DUN_OK;
+}
+
+static dun_err read_message(struct store_stream_in *in, struct mp_reader *r)
+{
+    struct store_group *g = &in->group;
+    if (mp_read_array(r, STORE_MESSAGE_ELEMENTS) != STORE_MESSAGE_ELEMENTS) return DUN_E_MALFORMED;
+    struct dun_slice name = mp_read_bytes(r, DUN_CHANNEL_MAX);
+    uint64_t seq = mp_read_uint(r), epoch = mp_read_uint(r), time_ms = mp_read_uint(r);
+    struct dun_slice data = mp_read_bytes(r, DUN_PAYLOAD_MAX);
+    struct dun_slice tags = mp_read_bytes(r, DUN_TAGS_MAX);
+    struct dun_slice info = mp_read_bytes(r, DUN_INFO_MAX);
+    if (!mp_ok(r) || name.len == 0 || seq == 0 || data.len == 0) return DUN_E_MALFORMED;
+    struct store_channel *c = store_group_find(g, store_group_hash(in->store, name), name);
+    if (c == NULL || seq > c->seq) return DUN_E_MALFORMED;
+    /* Once a message was left out, no older one of its channel can follow. */
+    if (seq != store_channel_floor(c)) return DUN_OK;
+    const struct store_msg *newer = c->count != 0 ? store_channel_at(c, 0) : NULL;
+    if (time_ms > (newer != NULL ? newer->time_ms : c->active_ms) ||
+        epoch > (newer != NULL ? newer->epoch : c->epoch))
+        return DUN_E_MALFORMED;
+    bool wanted = c->count < store_history_size(in->store, c);
+    if (!wanted || over_budget(in) || !store_retention_fits_before(g, c, time_ms)) {
+        c->evicted = wanted;
+        return DUN_OK;
+    }
+    struct store_msg *m = store_copy_message(name, data, tags, info);
+    m->seq = seq;
+    m->prev_seq = seq - 1;
+    m->epoch = epoch;
+    m->time_ms = time_ms;
+    store_retention_add_oldest(g, c, m);
+    return DUN_OK;
+}
+
+/* Types ascend, except that operations and messages mix. */
+static bool in_order(uint64_t last, uint64_t type)
+{
+    if (last == 0 || type == STORE_RECORD_HEAD) return last == 0 && type == STORE_RECORD_HEAD;
+    if (last == STORE_RECORD_END || type > STORE_RECORD_END) return false;
+    return type >= last || type == STORE_RECORD_OP;
+}
+
+static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
+{
+    struct store_group *g = &in->group;
+    uint64_t type = mp_read_uint(r);
+    if (!mp_ok(r) || !in_order(in->last_type, type)) return DUN_E_MALFORMED;
+    in->last_type = type;
+    switch ((enum store_record)type) {
+    case STORE_RECORD_HEAD: return read_head(in, r);
+    case STORE_RECORD_SLOT: return store_read_slot(r, g, &in->next_slot);
+    case STORE_RECORD_ORIGIN: return store_read_origin(r, g);
+    case STORE_RECORD_KEY:
+        if (g->keys.map.count >= DUN_IDEMPOTENCY_PER_GROUP_MAX) return DUN_E_TOO_BIG;
+        return store_read_key(r, in->store, g);
+    case STORE_RECORD_CHANNEL: return read_channel(in, r);
+    case STORE_RECORD_OP: return read_op(in, r);
+    case STORE_RECORD_MESSAGE: return read_message(in, r);
+    case STORE_RECORD_END:
+        (void)mp_read_array(r, 0);
+        return mp_at_end(r) ? DUN_OK : DUN_E_MALFORMED;
+    }
+    DUN_UNREACHABLE();
+}
+
+dun_err store_stream_in_add(struct store_stream_in *in, struct dun_slice chunk)
+{
+    if (!store_checksum_matches(chunk)) return DUN_E_MALFORMED;
+    struct mp_reader r = mp_reader(dun_slice(chunk.data, chunk.len - STORE_CHECKSUM_ENCODED_SIZE));
+    dun_err e = DUN_OK;
+    while (e == DUN_OK && !mp_at_end(&r))
+        e = read_record(in, &r);
+    return e;
+}
+
+bool store_stream_in_ended(const struct store_stream_in *in)
+{
+    return in->last_type == STORE_RECORD_END;
+}
+
+uint64_t store_stream_in_op(const struct store_stream_in *in)
+{
+    return in->op;
+}
+
+void store_stream_in_install(struct store_stream_in *in, uint32_t group)
+{
+    DUN_ASSERT(group < in->store->replicated_count);
+    DUN_ASSERT(store_stream_in_ended(in));
+    in->store->aside_bytes -= in->counted;
+    in->group.aside = false;
+    store_group_replace(in->store, group, &in->group);
+    dun_free(in);
+}

@@ -1,0 +1,161 @@
+/* store/stream_out.c: writes a group as a stream; see stream.h. */
+#include "store/stream.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/record.h"
+#include "store/retention.h"
+#include "store/rules.h"
+
+enum { CHUNK_SPARE = 4096 }; /* for the record that fills a chunk, so that most need no realloc */
+
+struct table_chunk {
+    struct dun_slist_node link;
+    struct dun_blob *bytes;
+};
+
+struct store_stream_out {
+    struct dun_slist tables; /* chunks that were not asked for yet */
+    struct dun_buf chunk;    /* being written, as a blob */
+    struct store_walk walk;  /* over the messages that were there at the start */
+    bool ended;
+};
+
+static size_t chunk_size(const struct store_stream_out *o)
+{
+    return o->chunk.len - sizeof(struct dun_blob);
+}
+
+static struct dun_buf *record(struct store_stream_out *o, enum store_record type)
+{
+    mp_write_uint(&o->chunk, type);
+    return &o->chunk;
+}
+
+static void begin_chunk(struct store_stream_out *o)
+{
+    dun_blob_begin(&o->chunk, DUN_SNAPSHOT_CHUNK + CHUNK_SPARE);
+}
+
+static struct dun_blob *end_chunk(struct store_stream_out *o)
+{
+    store_checksum_append(&o->chunk, sizeof(struct dun_blob));
+    return dun_blob_take(&o->chunk);
+}
+
+/* Starts a record of the tables, in a new chunk if the present one is full. */
+static struct dun_buf *table_record(struct store_stream_out *o, enum store_record type)
+{
+    if (chunk_size(o) >= DUN_SNAPSHOT_CHUNK) {
+        struct table_chunk *t = dun_calloc(1, sizeof *t);
+        t->bytes = end_chunk(o);
+        dun_slist_append(&o->tables, &t->link);
+        begin_chunk(o);
+    }
+    return record(o, type);
+}
+
+static void write_tables(struct store_stream_out *o, const struct store_group *g, uint64_t op)
+{
+    const uint64_t head[] = {STORE_STREAM_VERSION, op,          g->epoch,
+                             g->epoch_floor,       g->clock_ms, g->keys.forget_ms};
+    struct dun_buf *b = record(o, STORE_RECORD_HEAD);
+    mp_write_array(b, DUN_COUNT(head));
+    for (size_t i = 0; i < DUN_COUNT(head); i++)
+        mp_write_uint(b, head[i]);
+    for (uint32_t i = 0; i < STORE_PARKED_SLOTS; i++)
+        if (g->parked.slots[i].floor != 0 || g->parked.slots[i].count != 0)
+            store_write_slot(table_record(o, STORE_RECORD_SLOT), g, i, true);
+    for (uint32_t i = 0; i < DUN_VOTERS_MAX; i++) {
+        if (g->requests[i] == NULL) continue;
+        mp_write_array(table_record(o, STORE_RECORD_ORIGIN), STORE_ORIGIN_ELEMENTS);
+        store_write_origin(b, i, g->requests[i]);
+    }
+    struct store_key_walk w = store_key_walk(&g->keys);
+    for (const struct store_key *k;
+         rules_snapshot_has_keys() && (k = store_key_next(&w)) != NULL;) {
+        mp_write_array(table_record(o, STORE_RECORD_KEY), STORE_KEY_ELEMENTS);
+        store_write_key(b, k);
+    }
+    DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
+        mp_write_array(table_record(o, STORE_RECORD_CHANNEL), STORE_CHANNEL_ELEMENTS);
+        store_write_channel(b, g, c);
+        mp_write_bool(b, c->evicted);
+    }
+}
+
+struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group, uint64_t op)
+{
+    DUN_ASSERT(group < s->replicated_count);
+    struct store_stream_out *o = dun_calloc(1, sizeof *o);
+    begin_chunk(o);
+    write_tables(o, &s->groups[group], op);
+    store_walk_begin(&o->walk, &s->groups[group], s->namespace_count);
+    return o;
+}
+
+static struct dun_blob *pop_table_chunk(struct store_stream_out *o)
+{
+    struct table_chunk *t = DUN_ITEM(dun_slist_pop(&o->tables), struct table_chunk, link);
+    struct dun_blob *bytes = t->bytes;
+    dun_free(t);
+    return bytes;
+}
+
+void store_stream_out_destroy(struct store_stream_out *o)
+{
+    if (o == NULL) return;
+    while (!dun_slist_empty(&o->tables))
+        dun_blob_unref(pop_table_chunk(o));
+    store_walk_end(&o->walk);
+    dun_buf_deinit(&o->chunk);
+    dun_free(o);
+}
+
+static void write_message(struct dun_buf *b, const struct store_msg *m)
+{
+    mp_write_array(b, STORE_MESSAGE_ELEMENTS);
+    mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
+    mp_write_uint(b, m->seq);
+    mp_write_uint(b, m->epoch);
+    mp_write_uint(b, m->time_ms);
+    mp_write_bytes(b, m->data);
+    mp_write_bytes(b, m->tags);
+    mp_write_bytes(b, m->info);
+}
+
+/* Operations go first, because the caller must keep them until they are written. */
+static void write_record(struct store_stream_out *o, const struct store_stream_log *log)
+{
+    uint64_t time_ms = 0;
+    struct dun_slice op;
+    if (log->next(log->ctx, &time_ms, &op)) {
+        mp_write_array(record(o, STORE_RECORD_OP), 2);
+        mp_write_uint(&o->chunk, time_ms);
+        mp_write_bytes(&o->chunk, op);
+        return;
+    }
+    const struct store_msg *m = store_walk_next(&o->walk);
+    if (m != NULL) {
+        write_message(record(o, STORE_RECORD_MESSAGE), m);
+        return;
+    }
+    mp_write_array(record(o, STORE_RECORD_END), 0);
+    o->ended = true;
+}
+
+struct dun_blob *store_stream_out_next(struct store_stream_out *o,
+                                       const struct store_stream_log *log)
+{
+    DUN_ASSERT(!o->ended);
+    if (!dun_slist_empty(&o->tables)) return pop_table_chunk(o);
+    if (o->chunk.data == NULL) begin_chunk(o); /* otherwise it has the end of the tables */
+    while (!o->ended && chunk_size(o) < DUN_SNAPSHOT_CHUNK)
+        write_record(o, log);
+    return end_chunk(o);
+}
+
+bool store_stream_out_ended(const struct store_stream_out *o)
+{
+    return o->ended;
+}
