@@ -83,7 +83,7 @@ struct store {
     struct store_group *groups;
     struct store_heap heap;
     struct store_use total;
-    uint64_t evicted, expired, evicted_age_ms;
+    uint64_t evicted, evicted_last, expired, evicted_age_ms;
     uint64_t key_window_ms;     /* a primary drops older keys; see store_fit_keys() */
     struct store_msg *last;     /* keeps the last result's message alive */
     uint64_t aside_bytes;       /* of the groups that are being built from streams */

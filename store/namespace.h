@@ -12,6 +12,7 @@ struct store_namespace {
     uint32_t history_size;        /* messages kept per channel; 0 = none */
     uint64_t history_ttl_ms;      /* 0 = none kept */
     uint64_t history_meta_ttl_ms; /* an idle channel is dropped after it; 0 = STORE_META_TTL_MS */
+    bool evicted_last; /* when memory is short, the messages of other namespaces go first */
 };
 
 /* Channels that begin with it are in the namespace of this name if there is one; see

@@ -187,6 +187,13 @@ static struct store_fifo *list_of(const struct store *s, uint32_t id)
     return &s->groups[id / STORE_NAMESPACES_MAX].fifos[id % STORE_NAMESPACES_MAX];
 }
 
+/* Orders the lists for eviction. The list must have a message. */
+static uint64_t key_of(const struct store *s, uint32_t id)
+{
+    uint64_t rank = s->namespaces[id % s->namespace_count].evicted_last ? 1ull << 62 : 0;
+    return rank + store_fifo_head(list_of(s, id))->time_ms;
+}
+
 static void heap_put(struct store_heap *h, uint32_t i, uint32_t id)
 {
     h->ids[i] = id;
@@ -246,7 +253,7 @@ void store_retention_note(struct store *s, uint32_t group, uint8_t ns)
     DUN_ASSERT(ns < s->namespace_count);
     uint32_t id = group * STORE_NAMESPACES_MAX + ns;
     DUN_ASSERT(store_fifo_head(list_of(s, id)) != NULL);
-    if (s->heap.pos[id] == 0) heap_add(&s->heap, id, store_fifo_head(list_of(s, id))->time_ms);
+    if (s->heap.pos[id] == 0) heap_add(&s->heap, id, key_of(s, id));
 }
 
 void store_retention_replaced(struct store *s, uint32_t group)
@@ -256,7 +263,7 @@ void store_retention_replaced(struct store *s, uint32_t group)
         uint32_t id = group * STORE_NAMESPACES_MAX + ns;
         if (s->heap.pos[id] != 0) heap_remove(&s->heap, id);
         const struct store_msg *head = store_fifo_head(list_of(s, id));
-        if (head != NULL) heap_add(&s->heap, id, head->time_ms);
+        if (head != NULL) heap_add(&s->heap, id, key_of(s, id));
     }
 }
 
@@ -270,9 +277,9 @@ static uint32_t oldest(struct store *s)
         const struct store_msg *head = store_fifo_head(list_of(s, id));
         if (head == NULL) {
             heap_remove(h, id);
-        } else if (head->time_ms != h->keys[id]) {
-            DUN_ASSERT(head->time_ms > h->keys[id]);
-            h->keys[id] = head->time_ms;
+        } else if (key_of(s, id) != h->keys[id]) {
+            DUN_ASSERT(key_of(s, id) > h->keys[id]);
+            h->keys[id] = key_of(s, id);
             heap_down(h, 0);
         } else {
             return id;
@@ -295,6 +302,7 @@ void store_retention_evict(struct store *s)
         for (int n = 0; n < EVICT_BATCH && store_fifo_head(f) != NULL && freed < over; n++) {
             pop_head(g, f, true);
             s->evicted++;
+            s->evicted_last += s->namespaces[id % s->namespace_count].evicted_last;
             freed = before.bytes - store_group_use(g).bytes;
         }
         store_group_leave(s, group, before);
@@ -397,7 +405,7 @@ void store_retention_check(const struct store *s, uint32_t group)
         DUN_ASSERT(i < s->heap.count);
         DUN_ASSERT(s->heap.ids[i] == id);
         DUN_ASSERT(i == 0 || s->heap.keys[s->heap.ids[(i - 1) / 2]] <= s->heap.keys[id]);
-        DUN_ASSERT(s->heap.keys[id] <= store_fifo_head(f)->time_ms);
+        DUN_ASSERT(s->heap.keys[id] <= key_of(s, id));
     }
     DUN_ASSERT(messages == g->messages);
 }

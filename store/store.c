@@ -362,6 +362,7 @@ void store_stats(const struct store *s, struct store_stats *out)
                                 .key_bytes = s->total.key_bytes,
                                 .key_window_ms = s->key_window_ms,
                                 .evicted = s->evicted,
+                                .evicted_last = s->evicted_last,
                                 .evicted_age_ms = s->evicted_age_ms,
                                 .expired = s->expired};
     uint64_t counted = store_counted(s);

@@ -183,6 +183,7 @@ struct store_stats {
     uint64_t channels, messages, bytes, keys, key_bytes;
     uint64_t key_window_ms;    /* keys are remembered for this long */
     uint64_t evicted, expired; /* messages so far, by memory and by age */
+    uint64_t evicted_last;     /* the part of `evicted` from namespaces with that option */
     uint64_t evicted_age_ms;   /* age of the last message dropped for lack of memory */
     uint64_t over_bytes; /* channels and keys alone exceed max_memory by this; no history is kept */
 };

@@ -98,7 +98,8 @@ static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t
 
 static dun_err publish(void *ctx, uint64_t cookie, const struct hub_publish *p)
 {
-    return kafka_publish(((struct feed *)ctx)->kafka, cookie, p->channel, p->key, p->data, p->tags);
+    return kafka_publish(((struct feed *)ctx)->kafka, cookie, p->channel, p->key, p->data, p->tags,
+                         p->from_client ? &p->user : NULL);
 }
 
 /* ---- what operators ask ---- */
@@ -174,6 +175,19 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
     return DUN_OK;
 }
 
+dun_err feed_check(const struct config *c, char *why, size_t why_size)
+{
+    struct kafka_options *o = dun_calloc(1, sizeof *o);
+    const struct kafka_ops ops = {.mono_ms = mono_ms, .wall_ms = wall_ms};
+    dun_err e = DUN_OK;
+    if (config_kafka(c, o)) {
+        o->first_group = DUN_GROUPS_DEFAULT;
+        e = kafka_check(o, &ops, why, why_size);
+    }
+    dun_free(o);
+    return e;
+}
+
 const struct hub_feeds *feed_hub(const struct feed *f)
 {
     return f->kafka == NULL ? NULL : &f->feeds;
@@ -203,6 +217,12 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
     (void)c, (void)log, (void)why, (void)why_size;
     *f = (struct feed){0};
     return DUN_OK; /* the configuration has refused Kafka */
+}
+
+dun_err feed_check(const struct config *c, char *why, size_t why_size)
+{
+    (void)c, (void)why, (void)why_size;
+    return DUN_OK;
 }
 
 const struct hub_feeds *feed_hub(const struct feed *f)

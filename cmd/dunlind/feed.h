@@ -18,6 +18,8 @@ struct feed {
 /* Before loop_create(), which gets feed_hub(). Errors: DUN_E_CONFIG. */
 dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log *log, char *why,
                     size_t why_size) DUN_MUST_USE;
+/* For --check: would it start, and could it log in? Errors: DUN_E_CONFIG. */
+dun_err feed_check(const struct config *c, char *why, size_t why_size) DUN_MUST_USE;
 const struct hub_feeds *feed_hub(const struct feed *f); /* NULL: there are none */
 void feed_start(struct feed *f, struct loop *loop);     /* after loop_start() */
 /* After loop_stop(), as the last clients wait for Kafka's answers. */

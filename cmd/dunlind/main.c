@@ -396,6 +396,13 @@ static void print(const struct config *c)
     dun_buf_deinit(&out);
 }
 
+static int check_feed(const struct config *c)
+{
+    char why[CONFIG_WHY_MAX];
+    dun_err e = feed_check(c, why, sizeof why);
+    return e == DUN_OK ? -1 : fail(e, why);
+}
+
 /* Finds the errors that only a start on this host would show. */
 static int check_host(struct config *c, struct dun_cgroup_limits available)
 {
@@ -440,6 +447,7 @@ static int run_program(int argc, char **argv)
     if (cl.check) options_tell_checked_file(&app.config, cl.file);
     if (cl.check || cl.print) tell("warning: ", &app.config.warnings); /* a start logs them */
     if (status == -1 && cl.print) print(&app.config);
+    if (status == -1 && cl.check) status = check_feed(&app.config);
     if (status == -1 && cl.check) {
         status = check_host(&app.config, app.available);
         if (!cl.print)

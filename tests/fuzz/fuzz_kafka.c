@@ -5,6 +5,7 @@
  * template, the key, a header, a channel's name, and the value. */
 #include "tests/fuzz/fuzz.h"
 #include "transport/codec/json.h"
+#include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
 #include "transport/kafka/names.h"
 #include "transport/kafka/value.h"
@@ -28,7 +29,7 @@ static void check_record(const struct names *n, const char *ns, struct dun_slice
     DUN_ASSERT(dun_slice_is(store_namespace_of(dun_slice(c.text, c.len), true), ns));
     DUN_ASSERT(names_read(n, dun_slice(c.text, c.len), room, &s));
     DUN_ASSERT(dun_slice_eq(s.topic, topic));
-    DUN_ASSERT(s.key.data == NULL || dun_slice_eq(s.key, key));
+    DUN_ASSERT(s.key.data == NULL || n->key.kind == KAFKA_KEY_JSON || dun_slice_eq(s.key, key));
 }
 
 static void check_channel(const struct names *n, struct dun_slice channel, bool has_headers)
@@ -37,6 +38,7 @@ static void check_channel(const struct names *n, struct dun_slice channel, bool 
     struct names_channel c;
     struct names_source s;
     if (!names_read(n, channel, room, &s) || has_headers) return;
+    if (n->key.kind == KAFKA_KEY_JSON && s.key.len == DUN_CHANNEL_MAX) return; /* it was cut off */
     struct dun_slice key = s.key; /* a template without {key} has channels for any key */
     DUN_ASSERT(names_write(n, s.topic, key, NULL, &c) == NAMES_OK);
     DUN_ASSERT(dun_slice_eq(dun_slice(c.text, c.len), channel));
@@ -56,11 +58,16 @@ static void check_value(const struct kafka_rule *r, struct dun_slice value,
     }
     struct dun_slice data = {b.data, parts.data_len}, tags = {b.data + data.len, parts.tags_len};
     DUN_ASSERT(data.len + tags.len == b.len);
-    DUN_ASSERT(data.len <= DUN_PAYLOAD_MAX && json_check(data) == DUN_OK);
+    DUN_ASSERT(data.len <= DUN_PAYLOAD_MAX &&
+               (r->payload > KAFKA_REGISTRY_JSON && value.data != NULL
+                    ? payload_is_binary(data)
+                    : json_check(data) == DUN_OK));
     DUN_ASSERT(tags.len <= DUN_TAGS_MAX);
     DUN_ASSERT(tags.len == 0 || json_check_type(tags, JSON_OBJECT) == DUN_OK);
     dun_err e = value_read(r, data, tags, &scratch, &back);
-    if (value.data == NULL)
+    if (r->payload >= KAFKA_REGISTRY_JSON)
+        DUN_ASSERT(e == DUN_E_MALFORMED);
+    else if (value.data == NULL)
         DUN_ASSERT(e == DUN_OK && back.data == NULL);
     else if (r->payload == KAFKA_TEXT && memchr(value.data, 0, value.len) != NULL)
         DUN_ASSERT(e == DUN_E_MALFORMED);
@@ -100,7 +107,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                            .ns = namespaces[flags >> 1 & 3],
                            .encode_keys = flags & 8,
                            .out = flags & 16,
-                           .payload = (enum kafka_payload)(flags2 % 3),
+                           .payload = (enum kafka_payload)(flags2 % 6),
+                           .key = {(enum kafka_key_kind)(flags >> 6), flags2 & 8 ? "a.b" : NULL},
                            .drop_tombstones = flags & 32,
                            .tags = {"a", "deleted", "x"},
                            .tag_count = flags2 >> 6};

@@ -502,7 +502,7 @@ static void a_publish_counts_once(void **state)
     peer_start(p);
     PEER_WAIT(p, peer_topic(p).filled);
     assert_int_equal(kafka_publish(p->kafka, 1, dun_slice_str(channel), dun_slice_str("once"),
-                                   dun_slice_str("5"), dun_slice_str("")),
+                                   dun_slice_str("5"), dun_slice_str(""), NULL),
                      DUN_OK);
     PEER_WAIT(p, p->replies == 1 && p->count == 1);
     assert_int_equal(p->reply.err, DUN_OK);

@@ -78,8 +78,8 @@ static dun_err check_namespace(const struct hub *h, const struct access_request 
 {
     bool subscribed = is_subscribed(q);
     if (q->right == RIGHTS_PUBLISH && ns->publish_proxy_enabled)
-        return subscribed || !rights_is_closed(q->channel, h->options->insecure) ? DUN_E_MORE
-                                                                                 : DUN_E_DENIED;
+        return subscribed || !rights_is_closed(ns, q->channel, h->options->insecure) ? DUN_E_MORE
+                                                                                     : DUN_E_DENIED;
     if (namespace_allows(h, q, ns, q->right, subscribed)) return DUN_OK;
     return q->right == RIGHTS_SUBSCRIBE && rights_backend_decides(h->options, ns, q->channel)
                ? DUN_E_MORE

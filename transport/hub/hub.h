@@ -44,6 +44,7 @@ enum {
 
 struct hub_publish {
     struct dun_slice channel, key, data, tags, info;
+    struct dun_slice user;          /* of that client, if `from_client` */
     const struct hub_namespace *ns; /* of the channel; NULL: none of the configured ones */
     bool from_client;               /* a client that may create only so many channels */
     /* @data came as bytes and has the mark (payload.h), but it would do as JSON. */

@@ -21,6 +21,8 @@ struct hub_namespace {
     bool presence, join_leave, force_push_join_leave;
     bool allow_subscribe_for_client, allow_subscribe_for_anonymous;
     bool allow_user_limited_channels; /* "...#USER,USER" is open to these users */
+    bool plain_hash; /* '#' makes no channel private: a source's keys may hold one */
+    bool latest;     /* a subscriber without a position begins with the newest message */
     bool allow_publish_for_client, allow_publish_for_subscriber, allow_publish_for_anonymous;
     bool allow_history_for_client, allow_history_for_subscriber, allow_history_for_anonymous;
     bool allow_presence_for_client, allow_presence_for_subscriber, allow_presence_for_anonymous;

@@ -26,6 +26,7 @@ static dun_err choose_data(struct hub_publish *pub)
 dun_err publish_submit(struct hub *h, const struct publish_request *q)
 {
     struct hub_publish p = q->message;
+    p.user = q->user;
     struct access_grant grant;
     struct access_request request = {.right = RIGHTS_PUBLISH,
                                      .basis = p.from_client && !q->approved ? ACCESS_BY_NAMESPACE

@@ -6,12 +6,13 @@
 #include "transport/hub/session.h"
 
 struct publish_request {
-    struct hub_publish message; /* `ns` is ignored; without `from_client` it is the operator's */
-    struct session *session;    /* gets the result; NULL only for a part of a broadcast */
-    uint32_t tag;               /* comes back with the result, in the protocol's replied() */
-    struct dun_slice user;      /* of a client */
-    bool approved;              /* the backend has allowed it */
-    uint32_t bulk_bytes;        /* not 0: a part of a broadcast, which takes this much memory */
+    struct hub_publish
+        message; /* `ns`, `user` are ignored; without `from_client` it is the operator's */
+    struct session *session; /* gets the result; NULL only for a part of a broadcast */
+    uint32_t tag;            /* comes back with the result, in the protocol's replied() */
+    struct dun_slice user;   /* of a client */
+    bool approved;           /* the backend has allowed it */
+    uint32_t bulk_bytes;     /* not 0: a part of a broadcast, which takes this much memory */
 };
 
 /* Errors, in the order of the checks; there will be no result then:

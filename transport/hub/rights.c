@@ -11,16 +11,17 @@
 enum { ORIGIN_MAX = 300 /* scheme, host name and port; bounds the work for a pattern */ };
 
 /* Channels that need a subscription token. Only their subscribers may publish or read there. */
-static bool is_private(struct dun_slice channel)
+static bool is_private(const struct hub_namespace *ns, struct dun_slice channel)
 {
     if (channel.len == 0) return false;
     /* '$' needs a token; '#' limits it to users, if an option allows these to come without one. */
-    return channel.data[0] == '$' || memchr(channel.data, '#', channel.len) != NULL;
+    return channel.data[0] == '$' ||
+           (!ns->plain_hash && memchr(channel.data, '#', channel.len) != NULL);
 }
 
-bool rights_is_closed(struct dun_slice channel, bool insecure)
+bool rights_is_closed(const struct hub_namespace *ns, struct dun_slice channel, bool insecure)
 {
-    return is_private(channel) && (!insecure || channel.data[0] == '$');
+    return is_private(ns, channel) && (!insecure || channel.data[0] == '$');
 }
 
 /* Is @user one of those that the channel's name ends with, as 7 and 8 of "chat#7,8"? */
@@ -51,7 +52,7 @@ bool rights_may(const struct rights_user *u, enum rights_right right,
     if (right == RIGHTS_SUBSCRIBE && ns->allow_user_limited_channels && is_listed(u->user, channel))
         return true;
     if (right == RIGHTS_SUBSCRIBE && ns->subscribe_proxy_enabled) return false;
-    if (!subscribed && rights_is_closed(channel, u->insecure)) return false;
+    if (!subscribed && rights_is_closed(ns, channel, u->insecure)) return false;
     if (u->insecure) return true;
     switch (right) {
     case RIGHTS_SUBSCRIBE:
@@ -83,7 +84,7 @@ bool rights_backend_decides(const struct hub_options *o, const struct hub_namesp
                             struct dun_slice channel)
 {
     if (!ns->subscribe_proxy_enabled) return false;
-    if (!is_private(channel)) return true;
+    if (!is_private(ns, channel)) return true;
     return channel.data[0] != '$' && !ns->allow_user_limited_channels && !is_personal(o, channel);
 }
 

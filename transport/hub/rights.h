@@ -15,7 +15,7 @@ enum rights_right { RIGHTS_SUBSCRIBE, RIGHTS_PUBLISH, RIGHTS_HISTORY, RIGHTS_PRE
 bool rights_may(const struct rights_user *u, enum rights_right right,
                 const struct hub_namespace *ns, struct dun_slice channel, bool subscribed);
 /* Is @channel for its subscribers only, whatever the options say? */
-bool rights_is_closed(struct dun_slice channel, bool insecure);
+bool rights_is_closed(const struct hub_namespace *ns, struct dun_slice channel, bool insecure);
 /* Can the backend grant a subscription that rights_may() does not? */
 bool rights_backend_decides(const struct hub_options *o, const struct hub_namespace *ns,
                             struct dun_slice channel);

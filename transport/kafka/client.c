@@ -3,9 +3,9 @@
 
 #include "base/assert.h"
 #include "transport/codec/json.h"
+#include "transport/kafka/login.h"
 
 #include <stdio.h>
-#include <strings.h>
 
 enum { REFUSAL_MS = 10000 }; /* more than between two attempts to connect */
 
@@ -28,7 +28,10 @@ static void on_log(const rd_kafka_t *rk, int level, const char *facility, const 
 
 static const char *remedy_of_login(const struct kafka_client *c)
 {
-    if (c->scram && rd_kafka_version() < CONF_VERSION_SCRAM)
+    if (login_uses(c->options, "OAUTHBEARER"))
+        return "supply a token that the brokers accept, by kafka.oauth_token_file or by "
+               "sasl.oauthbearer.method: oidc under kafka.librdkafka";
+    if (login_uses(c->options, "SCRAM") && rd_kafka_version() < CONF_VERSION_SCRAM)
         return "correct sasl.username and sasl.password; if they are right: SCRAM works with "
                "Kafka 4 only from librdkafka 2.6.1 on, so update it, or use PLAIN over TLS";
     return "correct sasl.mechanisms, sasl.username and sasl.password under kafka.librdkafka";
@@ -113,13 +116,11 @@ static int on_stats(rd_kafka_t *rk, char *json, size_t len, void *opaque)
     return 0; /* librdkafka frees the text */
 }
 
-static bool wants_scram(const struct kafka_options *o)
+static void on_token_due(rd_kafka_t *rk, const char *config, void *opaque)
 {
-    for (uint32_t i = 0; i < o->setting_count; i++)
-        if (strncasecmp(o->settings[i].name, "sasl.mechanism", 14) == 0 &&
-            strncasecmp(o->settings[i].value, "SCRAM", 5) == 0)
-            return true;
-    return false;
+    (void)config;
+    const struct kafka_client *c = opaque;
+    login_refresh(rk, c->options);
 }
 
 static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t *conf,
@@ -129,12 +130,16 @@ static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t
     memset(c, 0, sizeof *c);
     c->ops = ops;
     c->log = log;
-    c->scram = wants_scram(o);
+    c->options = o;
     conf_set(conf, "statistics.interval.ms", "1000");
     rd_kafka_conf_set_opaque(conf, c);
     rd_kafka_conf_set_log_cb(conf, on_log);
     rd_kafka_conf_set_error_cb(conf, on_error);
     rd_kafka_conf_set_stats_cb(conf, on_stats);
+    /* The callback also keeps librdkafka from asking an OIDC provider. */
+    if (login_needs_token(o) ||
+        (o->offline && conf_setting(o, "sasl.oauthbearer.client.id") != NULL))
+        rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_due);
     trouble_init(&c->trouble, log);
     int no = pthread_mutex_init(&c->lock, NULL);
     DUN_ASSERT(no == 0);

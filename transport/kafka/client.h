@@ -20,11 +20,11 @@ enum { CLIENT_SILENT_MS = 3000 };
 struct kafka_client {
     rd_kafka_t *rk;
     const struct dun_log *log;
+    const struct kafka_options *options;
     const struct kafka_ops *ops;
     struct trouble trouble;
     uint64_t refused_ms;   /* when a broker last refused us; only for the thread that polls */
     char lost[128];        /* why a broker was last lost; likewise */
-    bool scram;            /* the user's settings ask for it */
     atomic_bool disturbed; /* a broker was lost since this was last cleared */
     uint64_t silent_ms;    /* the first request without an answer; 0: the last one had one. Only
                             * for the thread that polls */
@@ -32,7 +32,7 @@ struct kafka_client {
     struct kafka_client_stats stats;
 };
 
-/* A consumer. Takes @conf. @ops and @log are borrowed until kafka_client_destroy(). false: @why
+/* A consumer. Takes @conf. @o, @ops and @log are borrowed until kafka_client_destroy(). false: @why
  * says why.
  */
 bool kafka_client_create(struct kafka_client *c, rd_kafka_conf_t *conf,

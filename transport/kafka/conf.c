@@ -67,16 +67,24 @@ rd_kafka_conf_t *conf_create(const struct kafka_options *o, char *why, size_t wh
     /* One that hangs is left at about the time when Kafka puts another in its place. */
     conf_set(conf, "socket.timeout.ms", "10000");
     char text[256];
-    if (rd_kafka_conf_set(conf, "bootstrap.servers", o->brokers, text, sizeof text) !=
-        RD_KAFKA_CONF_OK) {
+    if (!o->offline && rd_kafka_conf_set(conf, "bootstrap.servers", o->brokers, text,
+                                         sizeof text) != RD_KAFKA_CONF_OK) {
         snprintf(why, why_size, "kafka.brokers: %s", text);
         goto fail;
     }
     for (uint32_t i = 0; i < o->setting_count; i++)
         if (!set(conf, &o->settings[i], why, why_size)) goto fail;
+    if (o->offline) conf_set(conf, "sasl.kerberos.min.time.before.relogin", "0"); /* no kinit */
     return conf;
 fail:
     rd_kafka_conf_destroy(conf);
+    return NULL;
+}
+
+const char *conf_setting(const struct kafka_options *o, const char *name)
+{
+    for (uint32_t i = o->setting_count; i > 0; i--)
+        if (strcmp(o->settings[i - 1].name, name) == 0) return o->settings[i - 1].value;
     return NULL;
 }
 

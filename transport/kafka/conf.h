@@ -18,6 +18,9 @@ enum {
  * NULL: @why says which setting is wrong, and what to do. */
 rd_kafka_conf_t *conf_create(const struct kafka_options *o, char *why, size_t why_size);
 
+/* The user's value for a setting; NULL: none. */
+const char *conf_setting(const struct kafka_options *o, const char *name);
+
 /* For settings that this version of librdkafka must know. */
 void conf_set(rd_kafka_conf_t *conf, const char *name, const char *value);
 void conf_set_u64(rd_kafka_conf_t *conf, const char *name, uint64_t value);

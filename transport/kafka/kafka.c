@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "transport/kafka/consume/refill.h"
 #include "transport/kafka/consume/watch.h"
+#include "transport/kafka/login.h"
 #include "transport/kafka/produce/producer.h"
 #include "transport/kafka/value.h"
 
@@ -96,6 +97,9 @@ dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const st
         reads |= o->rules[i].in;
         sends |= o->rules[i].out;
     }
+    /* A token file may appear later, and the peer has more to serve than Kafka. */
+    bool token_may_come = login_needs_token(o);
+    if (!token_may_come && !login_check(o, why, why_size)) return DUN_E_CONFIG;
     struct kafka *k = dun_calloc(1, sizeof *k);
     k->options = *o;
     k->ops = *ops;
@@ -120,6 +124,20 @@ fail_topics:
     topics_deinit(&k->topics);
 fail:
     dun_free(k);
+    return e;
+}
+
+dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, char *why,
+                    size_t why_size)
+{
+    if (!login_check(o, why, why_size)) return DUN_E_CONFIG;
+    struct kafka *k;
+    struct kafka_options *offline = dun_malloc(sizeof *offline); /* too large for the stack */
+    *offline = *o;
+    offline->offline = true;
+    dun_err e = kafka_create(&k, offline, ops, NULL, why, why_size);
+    if (e == DUN_OK) kafka_destroy(k);
+    dun_free(offline);
     return e;
 }
 
@@ -172,7 +190,8 @@ dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q)
 }
 
 dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel,
-                      struct dun_slice key, struct dun_slice data, struct dun_slice tags)
+                      struct dun_slice key, struct dun_slice data, struct dun_slice tags,
+                      const struct dun_slice *user)
 {
     uint8_t room[DUN_CHANNEL_MAX];
     struct names_source target;
@@ -187,6 +206,7 @@ dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel
                                 .key = target.key,
                                 .channel = channel,
                                 .publisher = key,
+                                .user = user,
                                 .tags = tags};
     dun_err e = value_read(&k->options.rules[rule], data, tags, &scratch, &r.value);
     if (e == DUN_OK) e = producer_publish(k->producer, cookie, &r);

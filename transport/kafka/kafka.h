@@ -21,13 +21,28 @@ enum {
     KAFKA_RULES_MAX = 64,
     KAFKA_TAGS_MAX = 16,
     KAFKA_SETTINGS_MAX = 64,
+    KAFKA_KEY_FIELD_MAX = 128,
     KAFKA_FEED_GROUPS = 32 /* of the feeds' store; see store_group_of() */
 };
 
-enum kafka_payload { KAFKA_JSON, KAFKA_TEXT, KAFKA_BASE64 };
+enum kafka_payload {
+    KAFKA_JSON,
+    KAFKA_TEXT,
+    KAFKA_BASE64,
+    KAFKA_REGISTRY_JSON, /* this and the next two: behind the framing of a Schema Registry */
+    KAFKA_REGISTRY_AVRO,
+    KAFKA_REGISTRY_PROTOBUF
+};
 enum kafka_partitioner {
     KAFKA_MURMUR2, /* Java's default */
-    KAFKA_CRC32    /* librdkafka's default, "consistent" */
+    KAFKA_CRC32,   /* librdkafka's default, "consistent" */
+    KAFKA_FNV1A    /* Sarama's default */
+};
+
+/* How the keys of a topic are written; see key.h. */
+struct kafka_key {
+    enum kafka_key_kind { KAFKA_KEY_TEXT, KAFKA_KEY_JSON, KAFKA_KEY_INT32, KAFKA_KEY_INT64 } kind;
+    const char *field; /* of a JSON key, as "payload.id"; NULL: the whole key */
 };
 
 /* One entry of kafka.topics, or one namespace with kafka_topic. Strings are borrowed. */
@@ -37,6 +52,10 @@ struct kafka_rule {
     const char *ns;      /* their namespace */
     bool in, out;        /* records become messages; publishes become records */
     enum kafka_payload payload;
+    enum kafka_partitioner partitioner;
+    struct kafka_key key;
+    bool latest;          /* read from the beginning, for the newest record of every key */
+    bool warn_private;    /* nobody has said that a '#' in a key is to make its channel private */
     bool drop_tombstones; /* else published as null, with the tag deleted=true */
     bool encode_keys;     /* a key that cannot be in a channel's name: base64url, else dropped */
     const char *tags[KAFKA_TAGS_MAX]; /* headers that become tags */
@@ -54,7 +73,8 @@ struct kafka_options {
     uint32_t rule_count;
     struct kafka_setting settings[KAFKA_SETTINGS_MAX];
     uint32_t setting_count;
-    enum kafka_partitioner partitioner;
+    const char *token_file; /* holds an OAUTHBEARER token; NULL: none */
+    bool offline;           /* for kafka_check(): the clients contact nobody */
     uint64_t max_memory; /* bytes of fetched records that wait, and of records on their way out */
     const struct store_namespace *namespaces; /* what the feeds' store keeps; see store_config */
     uint32_t namespace_count;
@@ -100,6 +120,10 @@ struct kafka;
 /* Errors: DUN_E_CONFIG; @why says which setting is wrong, and what to do. */
 dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const struct kafka_ops *ops,
                      const struct dun_log *log, char *why, size_t why_size) DUN_MUST_USE;
+/* Finds what kafka_create() would refuse, and logins that cannot work, without a connection.
+ * Errors: as kafka_create(). */
+dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, char *why,
+                    size_t why_size) DUN_MUST_USE;
 void kafka_start(struct kafka *k);
 /* Ends the threads. Publishes in flight are answered: their outcome is unknown. Blocks for at most
  * a second. */
@@ -146,13 +170,14 @@ dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q) DUN_MUST_USE
 
 /* Sends a record to the topic of @channel's namespace. All is copied.
  * @key   idempotency key of the publish; empty: none
+ * @user  of the client that publishes, empty if it is anonymous; NULL: the server API publishes
  * @data  valid JSON, and so is @tags, if it is not empty
  * Errors, without an answer then: DUN_E_OVERLOADED; DUN_E_UNKNOWN no rule sends this channel
  * anywhere, or Kafka has no such topic; DUN_E_DENIED Kafka refuses all records of this topic;
  * DUN_E_MALFORMED @data does not fit the payload of the rule. */
 dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel,
-                      struct dun_slice key, struct dun_slice data,
-                      struct dun_slice tags) DUN_MUST_USE;
+                      struct dun_slice key, struct dun_slice data, struct dun_slice tags,
+                      const struct dun_slice *user) DUN_MUST_USE;
 
 /* ---- status ---- */
 
@@ -160,6 +185,7 @@ dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel
 #define KAFKA_DROP_MAP(X)                    \
     X(KAFKA_DROP_NO_JSON, "no_json")         \
     X(KAFKA_DROP_NO_TEXT, "no_text")         \
+    X(KAFKA_DROP_NO_SCHEMA, "no_schema")     \
     X(KAFKA_DROP_TOO_BIG, "too_big")         \
     X(KAFKA_DROP_BAD_KEY, "bad_key")         \
     X(KAFKA_DROP_BAD_CHANNEL, "bad_channel") \

@@ -9,6 +9,7 @@
 #include "store/namespace.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/utf8.h"
+#include "transport/kafka/key.h"
 
 #include <sodium.h>
 #include <stdarg.h>
@@ -247,7 +248,7 @@ dun_err names_compile(struct names *n, const struct kafka_rule *r, char *why, si
                          .p = r->channel,
                          .why = why,
                          .why_size = why_size};
-    *n = (struct names){.encode_keys = r->encode_keys};
+    *n = (struct names){.key = r->key, .encode_keys = r->encode_keys};
     if (!utf8_valid(dun_slice_str(r->channel))) return fail(&c, c.p, "it is not UTF-8");
     if (strncmp(r->topic, "re:", 3) != 0) {
         n->topic = dun_slice_str(r->topic);
@@ -314,6 +315,7 @@ enum names_result names_write(const struct names *n, struct dun_slice topic, str
 {
     const struct names_form *f = key.data != NULL ? &n->keyed : &n->keyless;
     char code[CODE_MAX];
+    uint8_t room[DUN_CHANNEL_MAX];
     if (f->count == 0) return NAMES_BAD_KEY;
     out->len = 0;
     for (uint32_t i = 0; i < f->count; i++) {
@@ -322,6 +324,8 @@ enum names_result names_write(const struct names *n, struct dun_slice topic, str
         if (part->type == NAMES_TOPIC) {
             value = topic;
         } else if (part->type == NAMES_KEY) {
+            if (n->key.kind != KAFKA_KEY_TEXT && !key_to_text(&n->key, key, room, &key))
+                return NAMES_BAD_KEY;
             if (key.len > DUN_CHANNEL_MAX) return NAMES_TOO_LONG;
             value = key;
             if (!is_plain_key(n, key)) {
@@ -384,6 +388,15 @@ static bool decode(const struct names *n, struct dun_slice text, uint8_t room[DU
     return !is_plain_key(n, *key) && dun_slice_eq(encode(*key, code), text);
 }
 
+static bool read_key(const struct names *n, struct dun_slice part, uint8_t room[DUN_CHANNEL_MAX],
+                     struct dun_slice *key)
+{
+    if (n->key.kind == KAFKA_KEY_TEXT) return decode(n, part, room, key);
+    uint8_t text_room[DUN_CHANNEL_MAX];
+    struct dun_slice text;
+    return decode(n, part, text_room, &text) && key_from_text(&n->key, text, room, key);
+}
+
 static bool read_form(const struct names *n, const struct names_form *f, struct dun_slice rest,
                       uint8_t room[DUN_CHANNEL_MAX], struct names_source *out)
 {
@@ -401,7 +414,7 @@ static bool read_form(const struct names *n, const struct names_form *f, struct 
         const struct names_part *part = &f->parts[i];
         if (part->type == NAMES_TOPIC) out->topic = values[i];
         if (part->type == NAMES_HEADER && !is_header(n, part, values[i])) return false;
-        if (part->type == NAMES_KEY && !decode(n, values[i], room, &out->key)) return false;
+        if (part->type == NAMES_KEY && !read_key(n, values[i], room, &out->key)) return false;
     }
     return is_topic(out->topic);
 }

@@ -44,12 +44,13 @@ struct names_form {
 struct names {
     struct names_form keyed, keyless; /* for records with and without a key */
     struct dun_slice topic;           /* the rule's only one; empty: {topic} tells */
+    struct kafka_key key;
     bool encode_keys;
     bool colons; /* values may contain ':' without changing the namespace */
     char text[NAMES_TEXT_MAX];
 };
 
-/* Compiles the template of @r. Uses channel, topic, ns, encode_keys and out of it.
+/* Compiles the template of @r. Uses channel, topic, ns, key, encode_keys and out of it.
  * Errors: DUN_E_CONFIG; @why says what is wrong, at which character, and what to write instead. */
 dun_err names_compile(struct names *n, const struct kafka_rule *r, char *why,
                       size_t why_size) DUN_MUST_USE;
@@ -65,7 +66,7 @@ struct names_headers {
 
 enum names_result {
     NAMES_OK,
-    NAMES_BAD_KEY,    /* the template needs one; or it is no text, and encode_keys is off */
+    NAMES_BAD_KEY, /* the template needs one; it has another format; or it is no text, and encode_keys is off */
     NAMES_BAD_HEADER, /* missing, no text, or it contains its separator */
     NAMES_TOO_LONG    /* more than DUN_CHANNEL_MAX bytes */
 };
@@ -76,7 +77,7 @@ struct names_channel {
     uint8_t text[DUN_CHANNEL_MAX];
 };
 
-/* Names the channel of a record. A key must be UTF-8 without NUL, and without ':' where that would
+/* Names the channel of a record. Its key, as key_to_text() gives it, must be UTF-8 without NUL, and without ':' where that would
  * put the channel into another namespace. With encode_keys, any other key becomes '~' and its bytes
  * in base64url, and so does a key that begins with '~'.
  * @key      data == NULL: the record has none. A key may be empty

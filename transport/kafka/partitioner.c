@@ -47,12 +47,22 @@ static uint32_t crc32(struct dun_slice key)
     return ~crc;
 }
 
+/* FNV-1a. Sarama takes the hash as a signed number, and drops the sign. */
+static uint32_t fnv1a(struct dun_slice key)
+{
+    uint32_t h = 0x811c9dc5;
+    for (size_t i = 0; i < key.len; i++)
+        h = (h ^ key.data[i]) * 0x01000193;
+    return h > INT32_MAX ? 0U - h : h;
+}
+
 uint32_t partitioner_pick(enum kafka_partitioner p, struct dun_slice key, uint32_t count)
 {
     DUN_ASSERT(count > 0);
     switch (p) {
     case KAFKA_MURMUR2: return (murmur2(key) & INT32_MAX) % count;
     case KAFKA_CRC32: return crc32(key) % count;
+    case KAFKA_FNV1A: return fnv1a(key) % count;
     }
     DUN_UNREACHABLE();
 }

@@ -37,7 +37,6 @@ static dun_err rule_init(struct topics_rule *r, const struct kafka_rule *o, char
 dun_err topics_init(struct topics *t, const struct kafka_options *o, char *why, size_t why_size)
 {
     memset(t, 0, sizeof *t);
-    t->partitioner = o->partitioner;
     pthread_rwlockattr_t attr;
     pthread_rwlockattr_init(&attr);
     /* Workers ask in turns without a pause, and the reader has to get in between. */
@@ -145,7 +144,8 @@ static uint32_t partition_of(const struct topics *t, const struct topic *topic,
 {
     if (topic->partition_count == 1) return 0;
     if (s->key.data == NULL) return TOPICS_NONE;
-    return partitioner_pick(t->partitioner, s->key, topic->partition_count);
+    return partitioner_pick(t->rules[topic->rule].options->partitioner, s->key,
+                            topic->partition_count);
 }
 
 bool topics_look(struct topics *t, const struct topic *topic, uint32_t partition,

@@ -82,7 +82,6 @@ struct topics_rule {
 };
 
 struct topics {
-    enum kafka_partitioner partitioner;
     struct topics_rule rules[KAFKA_RULES_MAX];
     uint32_t rule_count;
     pthread_rwlock_t lock;

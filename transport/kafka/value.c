@@ -6,6 +6,9 @@
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
+#include "transport/kafka/registry.h"
+
+#include <stdio.h>
 
 /* ---- from a record to a message ---- */
 
@@ -17,6 +20,7 @@ static bool write_data(enum kafka_payload payload, struct dun_slice value, struc
     if (value.len > DUN_PAYLOAD_MAX) return false; /* before it is read */
     switch (payload) {
     case KAFKA_JSON:
+    case KAFKA_REGISTRY_JSON:
         *why = KAFKA_DROP_NO_JSON;
         if (json_check(value) != DUN_OK) return false;
         dun_buf_slice(b, json_trim(value));
@@ -34,6 +38,11 @@ static bool write_data(enum kafka_payload payload, struct dun_slice value, struc
         base64_write(b, value);
         dun_buf_byte(b, '"');
         return true;
+    case KAFKA_REGISTRY_AVRO:
+    case KAFKA_REGISTRY_PROTOBUF:
+        dun_buf_byte(b, PAYLOAD_MARK);
+        dun_buf_slice(b, value);
+        return b->len - from <= DUN_PAYLOAD_MAX;
     }
     DUN_UNREACHABLE();
 }
@@ -44,13 +53,27 @@ static void write_tag(struct json_obj *o, const char *name, struct dun_slice val
     json_write_string(o->b, value);
 }
 
-static void write_tags(const struct kafka_rule *r, bool deleted,
+static void write_schema_tags(struct json_obj *o, const struct registry_frame *frame)
+{
+    char text[REGISTRY_DEPTH_MAX * sizeof ".4294967295"];
+    snprintf(text, sizeof text, "%u", frame->schema_id);
+    write_tag(o, "schema_id", dun_slice_str(text));
+    size_t len = 0;
+    for (uint32_t i = 0; i < frame->index_count; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%s%u", i > 0 ? "." : "",
+                                frame->indexes[i]);
+    if (len > 0) write_tag(o, "schema_message", dun_slice(text, len));
+}
+
+/* @frame  NULL: the value has none */
+static void write_tags(const struct kafka_rule *r, bool deleted, const struct registry_frame *frame,
                        const struct names_headers *headers, struct dun_buf *b,
                        struct value_parts *out)
 {
     size_t from = b->len;
     struct json_obj o = json_obj_begin(b);
     if (deleted) write_tag(&o, "deleted", dun_slice_str("true"));
+    if (frame != NULL) write_schema_tags(&o, frame);
     for (uint32_t i = 0; i < r->tag_count; i++) {
         struct dun_slice value;
         size_t before = b->len;
@@ -81,6 +104,13 @@ bool value_write(const struct kafka_rule *r, struct dun_slice value,
         *why = KAFKA_DROP_TOMBSTONE;
         return false;
     }
+    struct registry_frame frame;
+    bool framed = !deleted && r->payload >= KAFKA_REGISTRY_JSON;
+    if (framed && !registry_read(value, r->payload == KAFKA_REGISTRY_PROTOBUF, &frame)) {
+        *why = KAFKA_DROP_NO_SCHEMA;
+        return false;
+    }
+    if (framed) value = frame.body;
     if (deleted) {
         dun_buf_str(b, "null");
     } else if (!write_data(r->payload, value, b, why)) {
@@ -88,7 +118,8 @@ bool value_write(const struct kafka_rule *r, struct dun_slice value,
         return false;
     }
     *out = (struct value_parts){.data_len = b->len - from};
-    if (deleted || r->tag_count > 0) write_tags(r, deleted, headers, b, out);
+    if (deleted || framed || r->tag_count > 0)
+        write_tags(r, deleted, framed ? &frame : NULL, headers, b, out);
     return true;
 }
 
@@ -97,7 +128,7 @@ size_t value_room(const struct kafka_rule *r, struct dun_slice value)
     enum { TAG_ROOM = 32 };
     size_t data = r->payload == KAFKA_BASE64 ? base64_len(value.len) : value.len;
     if (data > DUN_PAYLOAD_MAX) data = 0; /* it will be dropped */
-    return data + 2 + r->tag_count * TAG_ROOM;
+    return data + 2 + (r->tag_count + (r->payload >= KAFKA_REGISTRY_JSON)) * TAG_ROOM;
 }
 
 /* ---- and back ---- */
@@ -113,6 +144,7 @@ dun_err value_read(const struct kafka_rule *r, struct dun_slice data, struct dun
                    struct dun_buf *scratch, struct dun_slice *out)
 {
     struct dun_slice text;
+    if (r->payload >= KAFKA_REGISTRY_JSON) return DUN_E_MALFORMED; /* it would need a schema */
     *out = payload_bytes(data);
     if (payload_is_binary(data)) return r->payload == KAFKA_BASE64 ? DUN_OK : DUN_E_MALFORMED;
     if (is_tombstone(data, tags)) {

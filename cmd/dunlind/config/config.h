@@ -65,12 +65,17 @@ struct config_feed {
     uint32_t direction;    /* HUB_SOURCE_IN + this */
     uint32_t payload;      /* enum kafka_payload */
     uint32_t drop_tombstones, encode_keys;
+    uint32_t partitioner; /* 0: that of kafka.partitioner; else enum kafka_partitioner + 1 */
+    uint32_t key;         /* enum kafka_key_kind */
+    char *key_field;
+    bool latest, private_keys;
     struct config_list tags;
 };
 
 struct config_kafka {
     struct config_list brokers, topics;
     struct config_map librdkafka;
+    char *oauth_token_file;
     uint64_t max_memory, history_memory;
     uint32_t partitioner; /* enum kafka_partitioner */
     struct config_feed feeds[DUN_NAMESPACES_MAX];

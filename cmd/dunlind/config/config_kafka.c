@@ -77,7 +77,86 @@ static void check_direction(struct config *c, uint32_t n)
         check_idle(c, n, writing, DUN_COUNT(writing), "only reads from Kafka");
 }
 
+/* Adds a fault at @option, which namespace @n has been given. */
+static void refuse(struct config *c, uint32_t n, const char *option, const char *why)
+{
+    config_fault(c, option_source(c, n, option), "%s: namespace \"%s\" %s", option,
+                 c->namespaces[n].store.name, why);
+}
+
+/* One record a key, for as long as there is memory. */
+static void finish_latest(struct config *c, uint32_t n)
+{
+    static const uint64_t forever_ms = 1ull << 40; /* the most that history_ttl takes */
+    struct hub_namespace *ns = &c->namespaces[n];
+    if (!c->kafka.feeds[n].latest) return;
+    if (ns->source == HUB_SOURCE_OUT) {
+        refuse(c, n, "kafka_latest", "only writes to Kafka; write kafka_direction: both");
+        return;
+    }
+    if (is_given(c, n, "history_size") && ns->store.history_size != 1)
+        refuse(c, n, "history_size", "keeps one record a key, by kafka_latest; remove this");
+    if (is_given(c, n, "history_ttl") && ns->store.history_ttl_ms != forever_ms)
+        refuse(c, n, "history_ttl", "keeps records of any age, by kafka_latest; remove this");
+    if (is_given(c, n, "force_recovery_mode") && ns->force_recovery_mode == 0)
+        refuse(c, n, "force_recovery_mode",
+               "has only newest records, by kafka_latest; remove this");
+    if (c->kafka.feeds[n].drop_tombstones != 0)
+        refuse(c, n, "kafka_tombstones",
+               "would serve the values of deleted keys, by kafka_latest; remove this");
+    ns->latest = ns->store.evicted_last = true;
+    ns->store.history_size = 1;
+    ns->store.history_ttl_ms = forever_ms;
+    ns->force_recovery_mode = 1;
+    if (!is_given(c, n, "force_recovery")) ns->force_recovery = true;
+}
+
+static void finish_payload(struct config *c, uint32_t n)
+{
+    const struct config_feed *f = &c->kafka.feeds[n];
+    if (f->payload < KAFKA_REGISTRY_JSON) return;
+    if (hub_source_takes(c->namespaces[n].source))
+        refuse(c, n, "kafka_payload",
+               "cannot write records for a Schema Registry; write kafka_direction: in");
+    for (uint32_t i = 0; i < f->tags.count; i++)
+        if (strcmp(f->tags.at[i], "schema_id") == 0 || strcmp(f->tags.at[i], "schema_message") == 0)
+            refuse(c, n, "kafka_tags", "takes the schema's tags from the value; remove that name");
+}
+
+static void finish_keys(struct config *c, uint32_t n)
+{
+    struct hub_namespace *ns = &c->namespaces[n];
+    struct config_feed *f = &c->kafka.feeds[n];
+    if (f->key_field != NULL && !is_given(c, n, "kafka_key")) f->key = KAFKA_KEY_JSON;
+    if (f->key_field != NULL && f->key != KAFKA_KEY_JSON)
+        refuse(c, n, "kafka_key_field", "has keys without fields; write kafka_key: json");
+    if (f->key == KAFKA_KEY_JSON && hub_source_takes(ns->source))
+        refuse(c, n, f->key_field != NULL ? "kafka_key_field" : "kafka_key",
+               "cannot make a JSON key from a channel's name; write kafka_direction: in");
+    /* Whoever relies on private channels must not have them opened by an upgrade. */
+    if (!is_given(c, n, "kafka_private_keys")) f->private_keys = true;
+    ns->plain_hash = !f->private_keys;
+    if (ns->plain_hash && (ns->allow_user_limited_channels ||
+                           (f->channel != NULL && strchr(f->channel, '#') != NULL)))
+        refuse(c, n, "kafka_private_keys",
+               "has private channels by allow_user_limited_channels or a '#' in kafka_channel; "
+               "remove one of the two");
+}
+
+static void finish_records(struct config *c, uint32_t n)
+{
+    finish_latest(c, n);
+    finish_payload(c, n);
+    finish_keys(c, n);
+}
+
 /* ---- rules ---- */
+
+static enum kafka_partitioner partitioner_of(const struct config *c, uint32_t n)
+{
+    uint32_t own = c->kafka.feeds[n].partitioner;
+    return (enum kafka_partitioner)(own != 0 ? own - 1 : c->kafka.partitioner);
+}
 
 static struct kafka_rule rule_of(const struct config *c, uint32_t n, const char *topic,
                                  const char *channel)
@@ -90,6 +169,11 @@ static struct kafka_rule rule_of(const struct config *c, uint32_t n, const char 
                            .in = hub_source_feeds(ns->source),
                            .out = hub_source_takes(ns->source),
                            .payload = (enum kafka_payload)f->payload,
+                           .partitioner = partitioner_of(c, n),
+                           .key = {(enum kafka_key_kind)f->key, f->key_field},
+                           .latest = f->latest,
+                           .warn_private = !is_given(c, n, "kafka_private_keys") &&
+                                           !ns->allow_user_limited_channels,
                            .drop_tombstones = f->drop_tombstones != 0,
                            .encode_keys = f->encode_keys != 0,
                            .tag_count = f->tags.count,
@@ -155,6 +239,7 @@ static void finish_root(struct config *c, uint32_t n)
                          own[i]);
     c->namespaces[n].source = HUB_SOURCE_IN + c->kafka.feeds[n].direction;
     set_root_defaults(c, n);
+    finish_records(c, n);
     check_direction(c, n);
 }
 
@@ -174,6 +259,7 @@ static void finish_namespace(struct config *c, uint32_t n)
     }
     c->namespaces[n].source = HUB_SOURCE_IN + c->kafka.feeds[n].direction;
     set_default_channel(&c->kafka.feeds[n], c->namespaces[n].store.name);
+    finish_records(c, n);
     check_channel(c, n);
     check_direction(c, n);
 }
@@ -201,6 +287,47 @@ static void check_readers(struct config *c)
                 "of the two",
                 first, topic);
     }
+}
+
+static bool names_topic(const struct config *c, uint32_t n, const char *topic)
+{
+    for (uint32_t i = 0; is_root(c, n) && i < c->kafka.topics.count; i++)
+        if (strcmp(topic, c->kafka.topics.at[i]) == 0) return true;
+    return c->kafka.feeds[n].topic != NULL && strcmp(topic, c->kafka.feeds[n].topic) == 0;
+}
+
+/* Otherwise a key would be written to one partition, and looked for in another. */
+static void check_partitioners(struct config *c)
+{
+    for (uint32_t n = 0; n < c->namespace_count; n++) {
+        const char *topic = c->kafka.feeds[n].topic;
+        for (uint32_t m = 0; topic != NULL && m < c->namespace_count; m++)
+            if ((m < n || is_root(c, m)) && names_topic(c, m, topic) &&
+                partitioner_of(c, m) != partitioner_of(c, n))
+                refuse(c, n, "kafka_topic",
+                       "shares it with one that has another partitioner; give both the same "
+                       "kafka_partitioner");
+    }
+}
+
+static void warn_unanchored(struct config *c, const struct config_source *at, const char *key,
+                            const char *topic)
+{
+    if (topic == NULL || is_name(topic) || config_kafka_is_anchored(topic + 3)) return;
+    config_warn(c, at,
+                "%s: \"%.80s\" also matches inside longer names, such as those of internal topics; "
+                "begin each alternative with ^, or with .* if that is meant",
+                key, topic);
+}
+
+static void check_patterns(struct config *c)
+{
+    for (uint32_t i = 0; i < c->kafka.topics.count; i++)
+        warn_unanchored(c, config_source_of(c, "kafka.topics"), "kafka.topics",
+                        c->kafka.topics.at[i]);
+    for (uint32_t n = 0; n < c->namespace_count; n++)
+        warn_unanchored(c, option_source(c, n, "kafka_topic"), "kafka_topic",
+                        c->kafka.feeds[n].topic);
 }
 
 static void check_brokers(struct config *c)
@@ -261,6 +388,8 @@ void config_finish_kafka(struct config *c)
     }
     check_brokers(c);
     check_readers(c);
+    check_partitioners(c);
+    check_patterns(c);
     join_brokers(c);
     fill_kept(c);
 }
@@ -286,7 +415,7 @@ bool config_kafka(const struct config *c, struct kafka_options *out)
     const struct config_kafka *k = &c->kafka;
     *out = (struct kafka_options){.brokers = k->broker_list,
                                   .setting_count = k->librdkafka.count,
-                                  .partitioner = (enum kafka_partitioner)k->partitioner,
+                                  .token_file = k->oauth_token_file,
                                   .max_memory = k->max_memory,
                                   .namespaces = k->kept,
                                   .namespace_count = k->kept_count,

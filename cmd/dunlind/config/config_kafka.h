@@ -20,6 +20,8 @@ void config_finish_kafka(struct config *c);
 /* What is wrong with one value of @key, and what to write instead; NULL: nothing. Of a list, with
  * one entry. */
 const char *config_kafka_fault(const char *key, const char *value);
+/* Does every alternative of the expression begin with ^ or .*, or end with $? */
+bool config_kafka_is_anchored(const char *pattern);
 /* Does librdkafka, and the module, take this setting? false: @why names it, with the reason. */
 bool config_kafka_setting_ok(const char *name, const char *value, char *why, size_t size);
 /* Is the setting @name of librdkafka a secret, which is never printed? */

@@ -52,12 +52,44 @@ static const char *topic_fault(const char *topic)
     return NULL;
 }
 
+/* The end of the alternative that begins at @p: a '|' or ')' of its own level, or the text's end. */
+static const char *alternative_end(const char *p)
+{
+    for (int depth = 0; *p != '\0' && (depth > 0 || (*p != '|' && *p != ')')); p++) {
+        if (*p == '\\' && p[1] != '\0')
+            p++;
+        else
+            depth += (*p == '(') - (*p == ')');
+    }
+    return p;
+}
+
+bool config_kafka_is_anchored(const char *pattern)
+{
+    for (const char *p = pattern;; p++) {
+        const char *end = alternative_end(p), *first = p + strspn(p, "(");
+        if (*first != '^' && strncmp(first, ".*", 2) != 0 && (end == p || end[-1] != '$'))
+            return false;
+        if (*end != '|') return true;
+        p = end;
+    }
+}
+
+static const char *field_fault(const char *path)
+{
+    bool ok = path[0] != '.' && strstr(path, "..") == NULL && strpbrk(path, "\"\\") == NULL;
+    for (const char *p = path; ok && *p != '\0'; p++)
+        ok = *p >= ' ' && *p <= '~' && (*p != '.' || p[1] != '\0');
+    return ok ? NULL : "is no field; write ASCII names with dots between them, as payload.id";
+}
+
 const char *config_kafka_fault(const char *key, const char *value)
 {
     struct dun_addr a;
     if (!utf8_valid(dun_slice_str(value))) return "is not UTF-8; write it in a UTF-8 file";
     if (strcmp(key, "kafka.topics") == 0 || strcmp(key, "kafka_topic") == 0)
         return topic_fault(value);
+    if (strcmp(key, "kafka_key_field") == 0) return field_fault(value);
     if (strcmp(key, "kafka.brokers") != 0) return NULL;
     return dun_addr_parse(value, DUN_ADDR_CONNECT, &a, NULL) == DUN_OK
                ? NULL

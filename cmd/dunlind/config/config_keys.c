@@ -114,7 +114,9 @@ static const struct key keys[] = {
     {"kafka.topics", LIST, AT(kafka.topics), 0, KAFKA_RULES_MAX, NULL, KEY_KAFKA, NULL},
     {"kafka.librdkafka", MAP, AT(kafka.librdkafka), 0, KAFKA_SETTINGS_MAX, NULL,
      KEY_KAFKA | KEY_PASSWORDS, NULL},
-    {"kafka.partitioner", WORD, AT(kafka.partitioner), 0, 0, "murmur2, crc32", KEY_KAFKA, NULL},
+    {"kafka.partitioner", WORD, AT(kafka.partitioner), 0, 0, "murmur2, crc32, fnv1a", KEY_KAFKA,
+     NULL},
+    {"kafka.oauth_token_file", TEXT, AT(kafka.oauth_token_file), 1, 4096, NULL, KEY_KAFKA, NULL},
     {"kafka.max_memory", SIZE, AT(kafka.max_memory), 16 << 20, 1ull << 50, NULL, KEY_KAFKA,
      "256MiB"},
     {"kafka.history_memory", SIZE, AT(kafka.history_memory), 1 << 20, 1ull << 50, NULL, KEY_KAFKA,
@@ -175,9 +177,16 @@ static const struct key ns_keys[] = {
     {"kafka_channel", TEXT, AT(channel), 1, DUN_CHANNEL_MAX, NULL, KEY_KAFKA | KEY_CHANNEL, NULL},
     {"kafka_direction", WORD, AT(direction), 0, 0, "in, out, both", KEY_KAFKA, NULL},
     {"kafka_tags", LIST, AT(tags), 0, KAFKA_TAGS_MAX, NULL, KEY_KAFKA, NULL},
-    {"kafka_payload", WORD, AT(payload), 0, 0, "json, text, base64", KEY_KAFKA, NULL},
+    {"kafka_payload", WORD, AT(payload), 0, 0,
+     "json, text, base64, registry_json, registry_avro, registry_protobuf", KEY_KAFKA, NULL},
     {"kafka_tombstones", WORD, AT(drop_tombstones), 0, 0, "publish, drop", KEY_KAFKA, NULL},
     {"kafka_bad_keys", WORD, AT(encode_keys), 0, 0, "drop, base64url", KEY_KAFKA, NULL},
+    {"kafka_key", WORD, AT(key), 0, 0, "text, json, int32, int64", KEY_KAFKA, NULL},
+    {"kafka_key_field", TEXT, AT(key_field), 1, KAFKA_KEY_FIELD_MAX, NULL, KEY_KAFKA, NULL},
+    {"kafka_private_keys", BOOL, AT(private_keys), 0, 0, NULL, KEY_KAFKA, NULL},
+    {"kafka_partitioner", WORD, AT(partitioner), 0, 0, "auto, murmur2, crc32, fnv1a", KEY_KAFKA,
+     NULL},
+    {"kafka_latest", BOOL, AT(latest), 0, 0, NULL, KEY_KAFKA, NULL},
 };
 #undef AT
 
@@ -186,5 +195,6 @@ const struct key_table config_options = {ns_keys, DUN_COUNT(ns_keys)};
 _Static_assert(DUN_COUNT(keys) <= CONFIG_SETTINGS_MAX && DUN_COUNT(ns_keys) <= CONFIG_SETTINGS_MAX,
                "each has a source");
 _Static_assert((int)KAFKA_MURMUR2 == 0 && (int)KAFKA_CRC32 == 1 && (int)KAFKA_JSON == 0 &&
-                   (int)KAFKA_TEXT == 1 && (int)KAFKA_BASE64 == 2,
+                   (int)KAFKA_TEXT == 1 && (int)KAFKA_BASE64 == 2 && (int)KAFKA_FNV1A == 2 &&
+                   (int)KAFKA_REGISTRY_PROTOBUF == 5 && (int)KAFKA_KEY_INT64 == 3,
                "a WORD is the place of a word");

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_kafka.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static struct config c;
@@ -71,7 +72,7 @@ static void topics_have_channels_that_can_be_resumed(void **state)
     assert_string_equal(o.brokers, "k1:9092,k2:9093");
     assert_int_equal(o.max_memory, 32 << 20);
     assert_int_equal(o.store_memory, 64 << 20);
-    assert_int_equal(o.partitioner, KAFKA_CRC32);
+    assert_int_equal(o.rules[0].partitioner, KAFKA_CRC32);
     assert_int_equal(o.setting_count, 2);
     assert_string_equal(o.settings[0].name, "linger.ms");
     assert_string_equal(o.settings[0].value, "7");
@@ -121,6 +122,77 @@ static void without_history_topics_cannot_be_resumed(void **state)
     assert_true(kafka_of(t, DUN_COUNT(t)));
     const struct hub_namespace *root = namespace_of("/");
     assert_true(!hub_namespace_has_history(root) && !root->force_recovery);
+}
+
+static void a_namespace_has_its_own_kind_of_records(void **state)
+{
+    (void)state;
+    static const char *const t[][2] = {{"kafka.brokers", "k:1"},
+                                       {"kafka.partitioner", "crc32"},
+                                       {"kafka.topics", "a"},
+                                       {"namespaces.db.kafka_topic", "b"},
+                                       {"namespaces.db.kafka_partitioner", "fnv1a"},
+                                       {"namespaces.db.kafka_key_field", "payload.id"},
+                                       {"namespaces.db.kafka_private_keys", "false"},
+                                       {"namespaces.db.kafka_latest", "true"}};
+    assert_true(kafka_of(t, DUN_COUNT(t)));
+    const struct kafka_rule *db = &o.rules[0], *root = &o.rules[1];
+    assert_true(db->partitioner == KAFKA_FNV1A && root->partitioner == KAFKA_CRC32);
+    assert_true(db->key.kind == KAFKA_KEY_JSON && root->key.kind == KAFKA_KEY_TEXT);
+    assert_true(db->latest && !db->warn_private && root->warn_private);
+    const struct hub_namespace *ns = namespace_of("db");
+    assert_true(ns->latest && ns->force_recovery && ns->store.history_size == 1);
+    assert_true(ns->plain_hash && !namespace_of("/")->plain_hash);
+}
+
+static void options_that_contradict_each_other_are_refused(void **state)
+{
+    (void)state;
+    static const char *const t[][5] = {
+        {"kafka_latest", "true", "history_size", "5", "one record a key"},
+        {"kafka_latest", "true", "history_ttl", "5m", "any age"},
+        {"kafka_latest", "true", "kafka_tombstones", "drop", "deleted keys"},
+        {"kafka_latest", "true", "kafka_direction", "out", "only writes"},
+        {"kafka_payload", "registry_avro", "kafka_direction", "both", "cannot write"},
+        {"kafka_payload", "registry_json", "kafka_tags", "schema_id", "schema's tags"},
+        {"kafka_key_field", "id", "kafka_direction", "both", "JSON key"},
+        {"kafka_key_field", "id", "kafka_key", "int32", "without fields"},
+        {"kafka_key_field", "a..b", "kafka_key", "json", "is no field"},
+        {"kafka_private_keys", "false", "kafka_channel", "n:#{key}", "private channels"},
+        {"kafka_private_keys", "false", "allow_user_limited_channels", "true", "private channels"},
+    };
+    const struct config_source at = {.from = dun_slice_str("--set")};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        char key[64];
+        config_init(&c);
+        config_set(&c, "name", "n1", at);
+        config_set(&c, "kafka.brokers", "k:1", at);
+        config_set(&c, "namespaces.n.kafka_topic", "t", at);
+        for (size_t k = 0; k < 4; k += 2) {
+            snprintf(key, sizeof key, "namespaces.n.%s", t[i][k]);
+            config_set(&c, key, t[i][k + 1], at);
+        }
+        config_finish(&c);
+        if (c.fault_count != 1 ||
+            memmem(c.faults.data, c.faults.len, t[i][4], strlen(t[i][4])) == NULL)
+            fail_msg("row %zu: %.*s", i, (int)c.faults.len, (const char *)c.faults.data);
+        if (i + 1 < DUN_COUNT(t)) config_deinit(&c);
+    }
+}
+
+static void a_pattern_without_anchors_gets_a_warning(void **state)
+{
+    (void)state;
+    static const char *const anchored[] = {"^px", "^(a|b)$", "^a|^b", "[.]v1$", ".*px", "(^a)"};
+    static const char *const loose[] = {"px", "^a|b", "(a|b)", "a\\|^b", "^a|"};
+    static const char *const t[][2] = {{"kafka.brokers", "k:1"}, {"kafka.topics", "re:^a,re:px"}};
+    for (size_t i = 0; i < DUN_COUNT(anchored); i++)
+        assert_true(config_kafka_is_anchored(anchored[i]));
+    for (size_t i = 0; i < DUN_COUNT(loose); i++)
+        assert_false(config_kafka_is_anchored(loose[i]));
+    assert_true(kafka_of(t, DUN_COUNT(t)));
+    assert_non_null(memmem(c.warnings.data, c.warnings.len, "re:px", 5));
+    assert_null(memmem(c.warnings.data, c.warnings.len, "re:^a", 5));
 }
 
 static void a_namespace_has_a_topic_of_its_own(void **state)
@@ -194,6 +266,9 @@ int main(void)
         cmocka_unit_test_teardown(topics_have_channels_that_can_be_resumed, tear_down),
         cmocka_unit_test_teardown(what_is_written_replaces_the_defaults_of_topics, tear_down),
         cmocka_unit_test_teardown(without_history_topics_cannot_be_resumed, tear_down),
+        cmocka_unit_test_teardown(a_namespace_has_its_own_kind_of_records, tear_down),
+        cmocka_unit_test_teardown(options_that_contradict_each_other_are_refused, tear_down),
+        cmocka_unit_test_teardown(a_pattern_without_anchors_gets_a_warning, tear_down),
         cmocka_unit_test_teardown(a_namespace_has_a_topic_of_its_own, tear_down),
         cmocka_unit_test_teardown(names_come_before_expressions, tear_down),
 #endif

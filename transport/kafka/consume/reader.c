@@ -141,15 +141,16 @@ static void check_partitioner(struct reader *r, struct topic *t, const struct pa
 {
     if (t->misplaced >= READER_MISPLACED_MAX || record->key == NULL ||
         (uint64_t)record->offset < p->cover.end || !r->topics->rules[t->rule].by_key ||
-        partitioner_pick(r->topics->partitioner, dun_slice(record->key, record->key_len),
+        partitioner_pick(r->topics->rules[t->rule].options->partitioner,
+                         dun_slice(record->key, record->key_len),
                          t->partition_count) == (uint32_t)record->partition ||
         ++t->misplaced < READER_MISPLACED_MAX)
         return;
     dun_log(r->log, DUN_LOG_WARN,
             "kafka_partitioner_differs topic=%s why=\"its records are in other partitions than "
             "kafka.partitioner gives, so the first one of a channel ends its subscriptions\" "
-            "remedy=\"set kafka.partitioner to that of the producers: murmur2 for Java, crc32 for "
-            "librdkafka\"",
+            "remedy=\"set kafka.partitioner or kafka_partitioner to that of the producers: murmur2 "
+            "for Java, crc32 for librdkafka, fnv1a for Sarama\"",
             t->name);
 }
 
@@ -164,7 +165,8 @@ static bool is_stray(void *ctx)
 {
     const struct arrival *a = ctx;
     const rd_kafka_message_t *record = a->record;
-    bool stray = partitioner_pick(a->topics->partitioner, dun_slice(record->key, record->key_len),
+    bool stray = partitioner_pick(a->topics->rules[a->topic->rule].options->partitioner,
+                                  dun_slice(record->key, record->key_len),
                                   a->topic->partition_count) != (uint32_t)record->partition;
     if (stray) a->topic->has_strays = true;
     return stray;

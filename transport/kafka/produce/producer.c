@@ -71,6 +71,7 @@ struct producer {
     const struct kafka_ops *ops;
     const struct dun_log *log;
     bool reads; /* some rule does. Then the reader tells of the connection. */
+    enum kafka_partitioner partitioner; /* the clients' default; other rules cost a little more */
     producer_epoch_fn *epoch;
     producer_position_fn *position;
     void *epoch_ctx;
@@ -126,27 +127,37 @@ static const struct {
     {"allow.auto.create.topics", "", "false"}, /* a typing error must not create one */
 };
 
-static bool is_set(const struct kafka_options *o, const char *name)
-{
-    for (uint32_t i = 0; i < o->setting_count; i++)
-        if (strcmp(o->settings[i].name, name) == 0) return true;
-    return false;
-}
+static const char *const partitioners[] = {[KAFKA_MURMUR2] = "murmur2_random",
+                                           [KAFKA_CRC32] = "consistent_random",
+                                           [KAFKA_FNV1A] = "fnv1a_random"};
 
 static rd_kafka_conf_t *configure(const struct producer *p, char *why, size_t size)
 {
     rd_kafka_conf_t *conf = conf_create(p->o, why, size);
     if (conf == NULL) return NULL;
     for (size_t i = 0; i < DUN_COUNT(defaults); i++)
-        if (!is_set(p->o, defaults[i].name) && !is_set(p->o, defaults[i].alias))
+        if (conf_setting(p->o, defaults[i].name) == NULL &&
+            conf_setting(p->o, defaults[i].alias) == NULL)
             conf_set(conf, defaults[i].name, defaults[i].value);
     conf_set(conf, "enable.idempotence", "true"); /* implies acks=all */
-    conf_set(conf, "partitioner",
-             p->o->partitioner == KAFKA_MURMUR2 ? "murmur2_random" : "consistent_random");
+    conf_set(conf, "partitioner", partitioners[p->partitioner]);
     conf_set_u64(conf, "queue.buffering.max.kbytes", p->bytes_max / 1024);
     conf_set_u64(conf, "queue.buffering.max.messages", PRODUCER_RECORDS_MAX);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     return conf;
+}
+
+/* librdkafka keeps the settings with which a topic was first opened. */
+static rd_kafka_topic_t *open_topic(const struct producer *p, rd_kafka_t *rk, uint32_t rule,
+                                    const char *name)
+{
+    enum kafka_partitioner partitioner = p->o->rules[rule].partitioner;
+    if (partitioner == p->partitioner) return rd_kafka_topic_new(rk, name, NULL);
+    rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(rk);
+    rd_kafka_conf_res_t e =
+        rd_kafka_topic_conf_set(conf, "partitioner", partitioners[partitioner], NULL, 0);
+    DUN_ASSERT(e == RD_KAFKA_CONF_OK);
+    return rd_kafka_topic_new(rk, name, conf);
 }
 
 static bool open_life(struct producer *p, uint8_t i, char *why, size_t size)
@@ -163,7 +174,7 @@ static bool open_life(struct producer *p, uint8_t i, char *why, size_t size)
     for (uint32_t k = 0; k < p->o->rule_count; k++) {
         const struct kafka_rule *r = &p->o->rules[k];
         if (!r->out || strncmp(r->topic, "re:", 3) == 0) continue;
-        rd_kafka_topic_t *topic = rd_kafka_topic_new(l->client.rk, r->topic, NULL);
+        rd_kafka_topic_t *topic = open_topic(p, l->client.rk, k, r->topic);
         if (topic != NULL) rd_kafka_topic_destroy(topic);
     }
     return true;
@@ -376,18 +387,28 @@ static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaqu
 
 /* ---- publish ---- */
 
+static bool is_own_header(const char *name)
+{
+    return strcmp(name, PRODUCER_USER_HEADER) == 0 || strcmp(name, PRODUCER_KEY_HEADER) == 0;
+}
+
 static rd_kafka_headers_t *headers_of(const struct producer *p, const struct producer_record *r)
 {
     const struct kafka_rule *rule = &p->o->rules[r->rule];
-    rd_kafka_headers_t *h = rd_kafka_headers_new(1 + rule->tag_count);
+    rd_kafka_headers_t *h = rd_kafka_headers_new(2 + rule->tag_count);
     struct dun_buf scratch = {0};
     if (r->publisher.len > 0)
         rd_kafka_header_add(h, PRODUCER_KEY_HEADER, -1, r->publisher.data,
                             (ssize_t)r->publisher.len);
+    if (r->user != NULL)
+        rd_kafka_header_add(h, PRODUCER_USER_HEADER, -1,
+                            r->user->len > 0 ? (const void *)r->user->data : "",
+                            (ssize_t)r->user->len);
     for (uint32_t i = 0; r->tags.len > 0 && i < rule->tag_count; i++) {
         struct json_member m;
         struct dun_slice text;
         scratch.len = 0;
+        if (r->user != NULL && is_own_header(rule->tags[i])) continue; /* it would be forged */
         if (!json_find(r->tags, rule->tags[i], &m)) continue;
         if (json_get_string(m.value, &scratch, &text) != DUN_OK) continue;
         rd_kafka_header_add(h, rule->tags[i], -1, text.data, (ssize_t)text.len);
@@ -403,9 +424,10 @@ static int send_record(struct producer *p, uint64_t cookie, const struct produce
 {
     rd_kafka_t *rk = p->lives[p->now].client.rk;
     size_t bytes = RECORD_OVERHEAD + r->key.len + r->value.len + r->publisher.len + r->tags.len;
+    if (r->user != NULL) bytes += r->user->len;
     if (!p->open) return RD_KAFKA_RESP_ERR__DESTROY;
     if (p->bytes + bytes > p->bytes_max || !has_place(p)) return RD_KAFKA_RESP_ERR__QUEUE_FULL;
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, r->topic, NULL);
+    rd_kafka_topic_t *topic = open_topic(p, rk, r->rule, r->topic);
     if (topic == NULL) return rd_kafka_last_error();
     uint32_t i = take_place(p, cookie, (uint32_t)bytes, p->now);
     rd_kafka_resp_err_t code = rd_kafka_producev(
@@ -566,8 +588,10 @@ struct producer *producer_create(const struct kafka_options *o, const struct kaf
     p->o = o;
     p->ops = ops;
     p->log = log;
-    for (uint32_t i = 0; i < o->rule_count; i++)
+    for (uint32_t i = 0; i < o->rule_count; i++) {
         p->reads |= o->rules[i].in;
+        if (o->rules[i].out) p->partitioner = o->rules[i].partitioner;
+    }
     p->bytes_max = o->max_memory / PRODUCER_SHARE;
     if (p->bytes_max < PRODUCER_BYTES_MIN) p->bytes_max = PRODUCER_BYTES_MIN;
     int no = pthread_mutex_init(&p->lock, NULL);

@@ -33,17 +33,20 @@ enum {
 
 /* Header with the idempotency key of a publish. */
 #define PRODUCER_KEY_HEADER "dunlin-key"
+/* Header with the user of the client that published; empty if that is anonymous. */
+#define PRODUCER_USER_HEADER "dunlin-user"
 
 /* Slices without data (NULL) are absent, which is not the same as empty. */
 struct producer_record {
-    uint32_t rule;              /* index; its tags become headers */
-    const char *topic;          /* exists, or the configuration names it: librdkafka keeps each
+    uint32_t rule;                /* index; its tags become headers */
+    const char *topic;            /* exists, or the configuration names it: librdkafka keeps each
                                  * topic's state for ever, so clients must not choose freely */
-    struct dun_slice key;       /* of the record; decides on the partition */
-    struct dun_slice value;     /* absent: a tombstone */
-    struct dun_slice channel;   /* where it was published */
-    struct dun_slice publisher; /* idempotency key of the publish; absent or empty: none */
-    struct dun_slice tags;      /* valid JSON object, or empty */
+    struct dun_slice key;         /* of the record; decides on the partition */
+    struct dun_slice value;       /* absent: a tombstone */
+    struct dun_slice channel;     /* where it was published */
+    struct dun_slice publisher;   /* idempotency key of the publish; absent or empty: none */
+    const struct dun_slice *user; /* NULL: no client published it */
+    struct dun_slice tags;        /* valid JSON object, or empty */
 };
 
 struct producer;

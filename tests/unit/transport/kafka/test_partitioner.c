@@ -35,7 +35,28 @@ static void murmur2_is_what_java_does(void **state)
     }
 }
 
-static void both_are_what_librdkafka_does(void **state)
+/* What the default partitioner of Sarama 1.50.2 returned. */
+static void fnv1a_is_what_sarama_does(void **state)
+{
+    (void)state;
+    static const struct {
+        struct dun_slice key;
+        uint32_t of_12, of_1000003;
+    } t[] = {
+        ROW_OF("", 3, 824651),
+        ROW_OF("a", 0, 963672),
+        ROW_OF("EURUSD", 7, 519218),
+        ROW_OF("USER#42", 1, 543630),
+        ROW_OF("1468509572224", 8, 477207), /* its hash is the lowest int32_t */
+        ROW_OF("\xff\x00\x80 long key with high bytes", 4, 796552),
+    };
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        ROW(i, partitioner_pick(KAFKA_FNV1A, t[i].key, 12) == t[i].of_12);
+        ROW(i, partitioner_pick(KAFKA_FNV1A, t[i].key, 1000003) == t[i].of_1000003);
+    }
+}
+
+static void all_are_what_librdkafka_does(void **state)
 {
     (void)state;
     struct dun_prng chance;
@@ -48,6 +69,8 @@ static void both_are_what_librdkafka_does(void **state)
         int32_t n = (int32_t)dun_prng_range(&chance, 1, 100000);
         int32_t crc = rd_kafka_msg_partitioner_consistent(NULL, key, s.len, n, NULL, NULL);
         int32_t murmur = rd_kafka_msg_partitioner_murmur2(NULL, key, s.len, n, NULL, NULL);
+        int32_t fnv = rd_kafka_msg_partitioner_fnv1a(NULL, key, s.len, n, NULL, NULL);
+        ROW(i, partitioner_pick(KAFKA_FNV1A, s, (uint32_t)n) == (uint32_t)fnv);
         ROW(i, partitioner_pick(KAFKA_CRC32, s, (uint32_t)n) == (uint32_t)crc);
         ROW(i, partitioner_pick(KAFKA_MURMUR2, s, (uint32_t)n) == (uint32_t)murmur);
     }
@@ -57,7 +80,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(murmur2_is_what_java_does),
-        cmocka_unit_test(both_are_what_librdkafka_does),
+        cmocka_unit_test(fnv1a_is_what_sarama_does),
+        cmocka_unit_test(all_are_what_librdkafka_does),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,22 @@
+/* transport/kafka/registry.h: the framing that a Schema Registry's serializers put before a key or
+ * value: a zero byte, and the schema's id in four bytes, big-endian. For Protocol Buffers a list of
+ * zigzag varints follows, which says which message type of the schema it is. */
+#ifndef DUN_TRANSPORT_KAFKA_REGISTRY_H
+#define DUN_TRANSPORT_KAFKA_REGISTRY_H
+
+#include "base/err.h"
+#include "base/slice.h"
+
+enum { REGISTRY_DEPTH_MAX = 16 }; /* of nested message types */
+
+struct registry_frame {
+    uint32_t schema_id;
+    uint32_t indexes[REGISTRY_DEPTH_MAX]; /* path to the message type, outermost first */
+    uint32_t index_count;                 /* 0 unless @protobuf */
+    struct dun_slice body;                /* borrowed */
+};
+
+/* false: @bytes have no such framing. */
+bool registry_read(struct dun_slice bytes, bool protobuf, struct registry_frame *out) DUN_MUST_USE;
+
+#endif
