@@ -227,7 +227,7 @@ struct node_status {
     uint32_t pending;             /* submits waiting */
     uint64_t view_changes, transfers, snapshots_in, snapshots_out;
     uint64_t reforms; /* groups we started again after a majority had lost its memory */
-    uint64_t era_ms;  /* when the newest era of a group began, since 1970; 0: there is none */
+    uint64_t era_ms;  /* when the present history began, since 1970; 0: not known yet */
     uint64_t ops_committed;
     uint64_t snapshot_bytes; /* of streams, encoded or read */
     bool drained;            /* DRAIN was asked for and no group has us as primary */

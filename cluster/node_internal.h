@@ -9,7 +9,8 @@
 enum {
     NODE_TICK_MS = 20, /* while submits wait or a group is not at rest */
     NODE_TICK_IDLE_MS = 50,
-    NODE_STATE_MS = 200,    /* STATE of every group to every voter */
+    NODE_STATE_MS = 200, /* STATE of every group to every voter */
+    /* The next three are the least; they grow with the round trips (vsr_patience_ms). */
     NODE_FRESH_MS = 1000,   /* a voter not heard for this long is not counted on */
     NODE_SUSPECT_MS = 400,  /* the same while SWIM suspects it */
     NODE_CONTACT_MS = 1200, /* without a majority for this long we are cut off */
@@ -29,6 +30,9 @@ enum {
     NODE_IDLE_PARTS = 20,
     NODE_DROPS_MAX = 4, /* DROP operations proposed for a group each time */
     NODE_SUBMIT_TIMEOUT_MS = 5000,
+    NODE_TRIPS_MS = 30000, /* round trips count for one or two such spans */
+    NODE_BACKLOG_MS = 200, /* an operation that waits for longer holds up new ones of its group, */
+    NODE_BACKLOG_MS_MAX = 1000,  /* or for a few round trips, up to this */
     NODE_BETTER_MS = 1000,       /* unready beside a ready voter for so long, we shed clients */
     NODE_GOSSIP_FRESH_MS = 2000, /* a voter probes each of the others within this time */
     NODE_LATE_MS = 30,           /* a step that is later than this ends a pause */
@@ -42,6 +46,9 @@ struct node_voter {
     uint64_t sent_ms;            /* by its clock: when the newest of its packets was sent */
     uint64_t echo_ms;            /* by our clock: the newest packet of ours that it has answered */
     uint64_t hears, reaches;     /* bits per voter, as that packet says; see wire_header */
+    /* The worst round trips of the span since trips_since_ms, and of the span before. */
+    uint64_t trip_ms, trip_past_ms, trips_since_ms;
+    uint64_t back_ms; /* when we heard it again after it had been given up */
     uint64_t hello_ms;
     uint64_t lost_ms;        /* when the link last broke */
     uint64_t gossip_ms;      /* its last packet on that plane; 0 = never */
@@ -61,12 +68,25 @@ struct node_voter {
 /* A submit waiting for its operation to be applied here. */
 struct node_pending {
     uint64_t cookie, request;
-    uint64_t deadline_ms, sent_ms; /* sent_ms 0: not sent yet */
-    uint64_t written;              /* bytes written to the primary by then; see outbox.h */
-    struct vsr_view sent_view;
-    uint64_t era; /* when it was first sent */
-    uint32_t sends;
+    uint64_t deadline_ms, sent_ms;
+    uint64_t era;        /* when it was first sent */
+    uint32_t sends;      /* copies that were not refused */
     struct dun_blob *op; /* NULL: answered; the slot is freed after those before it */
+};
+
+/* A publish as the primary sees it. */
+struct node_request {
+    uint32_t origin;
+    uint64_t boot, number;
+    bool ordered;   /* false: from release 0.1.0 */
+    uint64_t after; /* the request before it for which the origin still waits; 0: none */
+};
+
+/* The highest request of one boot of an origin in the log that we lead in @view. */
+struct node_taken {
+    uint64_t boot;
+    struct vsr_view view;
+    uint64_t request;
 };
 
 /* One group's submits, in a ring: a request has the slot of its number modulo the capacity. */
@@ -74,9 +94,13 @@ struct node_queue {
     struct node_pending *slots;
     uint32_t capacity;    /* 0 or a power of two, <= DUN_INFLIGHT_MAX */
     uint64_t first, next; /* request numbers first .. next - 1 */
-    uint64_t unsent;      /* from here on not sent yet: they wait for room to the primary */
+    uint64_t unsent;      /* from here on they wait to be sent, for the first time or again */
     uint64_t bytes;       /* of their operations */
-    uint64_t taken[DUN_VOTERS_MAX]; /* as primary: highest request taken of each origin's boot */
+    uint64_t written;     /* bytes written to the primary with the last one; see outbox.h */
+    uint64_t refused_ms;  /* when the primary refused one; 0: we have sent since */
+    uint64_t applied_ms;  /* when the last one was applied, */
+    uint32_t retries;     /* and how often all were sent again since */
+    struct node_taken taken[DUN_VOTERS_MAX]; /* by origin */
     struct vsr_view view; /* in which they were last sent; in another view all are sent again */
 };
 
@@ -117,6 +141,9 @@ struct node {
     uint64_t packet_order; /* of the last one that was written */
     uint64_t forms_logged, reforms_logged;
     bool recovered; /* all groups have been normal once */
+    /* A majority has answered within NODE_CONTACT_MS of real time. Clients go by this, and the
+     * groups by shared.contact, which has more patience. */
+    bool contact;
     bool was_ready;
     enum node_service unready_service; /* what we do when we are not ready */
     uint64_t better_ms, doubt_ms;      /* since when another voter is ready, or may be; 0 = not */
@@ -205,11 +232,18 @@ void node_service_tick(struct node *n);
 /* node_seeds.c */
 dun_err node_seeds(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 
+/* node_take.c: publishes at the primary */
+/* DUN_OK: it is in the log now, or no copy is needed. Errors, nothing taken: DUN_E_NOTPRIMARY;
+ * DUN_E_OVERLOADED not now; DUN_E_MORE an earlier request is missing. Call node_drain() after it. */
+dun_err node_take(struct node *n, uint32_t group, const struct node_request *r,
+                  struct dun_blob *op) DUN_MUST_USE;
+void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame *f);
+uint64_t node_take_backlog_ms(const struct node *n); /* see NODE_BACKLOG_MS */
+
 /* node_submit.c: publishes of local clients */
 dun_err node_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 void node_submit_applied(struct node *n, const struct vsr_applied *a);
 void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err);
-void node_submit_forwarded(struct node *n, uint32_t from, uint32_t group, struct dun_slice op);
 void node_submit_tick(struct node *n);
 void node_submit_flush(struct node *n);
 void node_submit_deinit(struct node *n);

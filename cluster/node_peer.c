@@ -8,6 +8,8 @@
  * (3) A voter is in contact with us if it lately answered a packet that we had sent lately
  *     (echo_ms). A link that works in one direction is no contact. Neither are packets that were on
  *     their way while one of us was suspended.
+ * (4) Before we give a voter up, we wait for a few of its worst round trips, and count only the time
+ *     in which we ran. So peers that are all slow do not depose each other.
  * Boots of real lives are even. An odd one says that the memory of all lives below it was declared
  * lost, by the operator or after loss_timeout; it spreads with the boots like any other. */
 #include "cluster/node_internal.h"
@@ -33,6 +35,7 @@ void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
     if (!n->is_voter) return;
     struct node_voter *p = &n->voters[voter];
     p->heard_ms = p->hears = p->reaches = p->sent_ms = p->echo_ms = 0;
+    p->trip_ms = p->trip_past_ms = 0;
     p->hello_due = true;
     shared->fresh[voter] = shared->usable[voter] = false;
     shared->reaches[voter] = 0;
@@ -40,7 +43,8 @@ void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
     shared->outbox.flows[voter] = (struct flow){0};
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         vsr_peer_reset(n->groups[g], voter);
-        n->queues[g].taken[voter] = 0; /* its new life counts its requests anew */
+        n->queues[g].taken[voter] =
+            (struct node_taken){0}; /* its new life counts its requests anew */
     }
 }
 
@@ -146,6 +150,45 @@ bool node_peer_in_contact(const struct node *n, uint32_t i)
     return at_ms != 0 && n->shared.now_ms - at_ms < NODE_CONTACT_MS;
 }
 
+static uint64_t round_trip_ms(const struct node_voter *p)
+{
+    return p->trip_ms > p->trip_past_ms ? p->trip_ms : p->trip_past_ms;
+}
+
+/* Is @at_ms recent enough to count on @p? */
+static bool lately(const struct node *n, const struct node_voter *p, uint64_t at_ms,
+                   uint64_t least_ms)
+{
+    return at_ms != 0 &&
+           vsr_waited_ms(&n->shared, at_ms) < vsr_patience_ms(round_trip_ms(p), least_ms);
+}
+
+static uint64_t beyond(uint64_t ms, uint64_t usual_ms)
+{
+    return ms > usual_ms ? ms - usual_ms : 0;
+}
+
+/* Call it before @p takes the header. The voter may have held our timestamp since its last packet,
+ * which is no delay up to one heartbeat. An outage says nothing about the next answer, and must not
+ * slow down the next failover. */
+static void time_round_trip(const struct node *n, struct node_voter *p, const struct wire_header *h)
+{
+    const uint64_t heartbeat_ms = NODE_STATE_MS + NODE_TICK_IDLE_MS, now_ms = n->shared.now_ms;
+    if (now_ms - p->trips_since_ms >= NODE_TRIPS_MS) {
+        p->trip_past_ms = now_ms - p->trips_since_ms < 2 * NODE_TRIPS_MS ? p->trip_ms : 0;
+        p->trip_ms = 0;
+        p->trips_since_ms = now_ms;
+    }
+    if (!lately(n, p, p->heard_ms, NODE_FRESH_MS)) p->back_ms = now_ms;
+    if (h->echo_ms <= p->echo_ms || h->echo_ms <= p->back_ms || h->echo_ms > now_ms) return;
+    uint64_t held_ms = beyond(h->sent_ms, p->sent_ms);
+    if (held_ms > heartbeat_ms) held_ms = heartbeat_ms;
+    uint64_t trip_ms = beyond(vsr_waited_ms(&n->shared, h->echo_ms), held_ms);
+    uint64_t late_ms = beyond(vsr_waited_ms(&n->shared, p->heard_ms), heartbeat_ms);
+    if (late_ms > trip_ms) trip_ms = late_ms;
+    if (trip_ms > p->trip_ms && trip_ms < VSR_PATIENCE_MS_MAX) p->trip_ms = trip_ms;
+}
+
 /* After a loss of packets TCP repeats them at ever longer intervals, even when the network has long
  * recovered. So a voter that we hear, but that does not answer us, gets a new connection. */
 void node_peer_redial(struct node *n)
@@ -155,11 +198,11 @@ void node_peer_redial(struct node *n)
     for (uint32_t i = 0; i < n->shared.roster.count; i++) {
         struct node_voter *p = &n->voters[i];
         if (i == n->shared.roster.self || !n->shared.fresh[i] ||
-            now_ms - p->echo_ms < NODE_FRESH_MS) {
+            lately(n, p, p->echo_ms, NODE_FRESH_MS)) {
             p->unanswered_ms = 0;
         } else if (p->unanswered_ms == 0) {
             p->unanswered_ms = now_ms;
-        } else if (now_ms - p->unanswered_ms >= NODE_REDIAL_MS) {
+        } else if (vsr_waited_ms(&n->shared, p->unanswered_ms) >= NODE_REDIAL_MS) {
             p->unanswered_ms = now_ms;
             node_out_forget(n, p->addr);
         }
@@ -170,23 +213,27 @@ void node_peer_refresh(struct node *n)
 {
     DUN_ASSERT(n->is_voter);
     struct vsr_shared *shared = &n->shared;
-    uint32_t heard = 1;
+    uint32_t heard = 1, prompt = 1;
     uint64_t reaches = 0;
+    shared->round_trip_ms = 0;
     for (uint32_t i = 0; i < shared->roster.count; i++) {
         const struct node_voter *p = &n->voters[i];
         if (i == shared->roster.self) continue;
-        uint64_t patience = p->suspect ? NODE_SUSPECT_MS : NODE_FRESH_MS;
-        uint64_t silent = shared->now_ms - p->heard_ms;
-        shared->fresh[i] = p->heard_ms != 0 && silent < NODE_FRESH_MS;
+        shared->fresh[i] = lately(n, p, p->heard_ms, NODE_FRESH_MS);
         shared->hears[i] = p->hears;
-        bool contact = node_peer_in_contact(n, i);
+        bool contact = lately(n, p, rules_contact_ms(p->echo_ms, p->heard_ms), NODE_CONTACT_MS);
+        bool silent = p->suspect ? !lately(n, p, p->heard_ms, NODE_SUSPECT_MS) : !shared->fresh[i];
         shared->reaches[i] = shared->fresh[i] ? p->reaches : 0;
         shared->usable[i] =
-            contact && silent < patience && !p->link_lost && (shared->reaches[i] >> i & 1) != 0;
+            contact && !silent && !p->link_lost && (shared->reaches[i] >> i & 1) != 0;
         reaches |= (uint64_t)shared->usable[i] << i;
         heard += contact;
+        prompt += node_peer_in_contact(n, i);
+        if (shared->usable[i] && round_trip_ms(p) > shared->round_trip_ms)
+            shared->round_trip_ms = round_trip_ms(p);
     }
     shared->contact = heard >= shared->roster.quorum;
+    n->contact = prompt >= shared->roster.quorum;
     shared->reaches[shared->roster.self] = reaches | (uint64_t)shared->contact
                                                          << shared->roster.self;
 }
@@ -300,7 +347,7 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
         return;
     }
     switch (f->type) {
-    case WIRE_FORWARD: node_submit_forwarded(n, from, f->group, f->bytes); return;
+    case WIRE_FORWARD: node_take_forwarded(n, from, f); return;
     case WIRE_REFUSE: node_submit_refused(n, f->group, f->request, (dun_err)f->err); return;
     case WIRE_STATE:
     case WIRE_PREPARE:
@@ -388,6 +435,7 @@ dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_bo
         p->hello_due = true; /* it does not know our boot; the header of our hello says it */
         return DUN_OK;
     }
+    time_round_trip(n, p, &h);
     p->heard_ms = node_stamp(n);
     /* A packet that arrives so soon may have been on its way when the link broke. It does not show
      * that the peer lives. */

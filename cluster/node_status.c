@@ -17,6 +17,7 @@ static uint64_t count_groups(const struct node *n, struct node_status *s)
         uint64_t since;
         if (vsr_status(v) == VSR_NORMAL) s->groups_normal++;
         if (vsr_is_primary(v)) s->groups_primary++;
+        if (n->was_ready && vsr_era_began_ms(v) > s->era_ms) s->era_ms = vsr_era_began_ms(v);
         if (!rules_group_lags(vsr_current(v, &since))) continue;
         s->lagging[g] = true;
         s->groups_behind++;
@@ -118,7 +119,7 @@ void node_status(const struct node *n, struct node_status *s)
     DUN_ASSERT(n->pending_count <= DUN_PENDING_MAX);
     const struct vsr_shared *shared = &n->shared;
     *s = (struct node_status){.voter = n->is_voter,
-                              .contact = n->is_voter && shared->contact,
+                              .contact = n->contact,
                               .boot = n->config.boot,
                               .voters = n->shared.roster.count,
                               .groups = n->config.group_count,

@@ -7,7 +7,9 @@
  *     than log_bytes_max for a group and DUN_PENDING_BYTES_MAX.
  * (2) Every accepted submit is answered once: applied, refused or timed out.
  * (3) It is answered as refused only if no copy of it can be in any log.
- * (4) A submit waits here until there is room for it to the primary; see flow.h. */
+ * (4) A submit waits here until there is room for it to the primary (flow.h), and while the group
+ *     has a backlog (node_take.c).
+ * (5) Submits are sent in order. If one has to be sent again, so are all after it. */
 #include "cluster/node_internal.h"
 
 #include "base/alloc.h"
@@ -58,82 +60,99 @@ static void answer(struct node *n, uint32_t group, struct node_pending *p, struc
     if (q->unsent < q->first) q->unsent = q->first;
 }
 
-/* The primary refused the last copy. An earlier copy may still commit: then do not report
- * OVERLOADED, but wait for the result or the timeout. */
-static void not_taken(struct node *n, uint32_t group, struct node_pending *p, dun_err err)
-{
-    DUN_ASSERT(p->op != NULL);
-    DUN_ASSERT(p->sends > 0);
-    p->sends--;
-    if (err != DUN_E_OVERLOADED)
-        p->sent_ms = 0; /* it is not the primary: the next tick sends to the one known then */
-    else if (p->sends == 0)
-        answer(n, group, p, (struct node_reply){.err = DUN_E_OVERLOADED});
-    else
-        p->sent_ms = node_stamp(n);
-}
-
 /* We wait no longer. If no primary has a copy, the submit is refused; otherwise its outcome is
  * unknown. */
 static void give_up(struct node *n, uint32_t group, struct node_pending *p)
 {
     DUN_ASSERT(p->op != NULL);
-    dun_err err = p->sends == 0 ? DUN_E_UNREADY : DUN_E_TIMEOUT;
+    bool busy = n->contact && !vsr_moving(n->groups[group]);
+    dun_err err = p->sends != 0 ? DUN_E_TIMEOUT : busy ? DUN_E_OVERLOADED : DUN_E_UNREADY;
     answer(n, group, p, (struct node_reply){.err = err});
 }
 
-static void count_send(struct node *n, const struct vsr *v, struct node_pending *p)
+/* The last request before @request that still waits; 0: none. */
+static uint64_t waiting_before(const struct node_queue *q, uint64_t request)
 {
-    DUN_ASSERT(p->op != NULL);
-    if (p->sends++ == 0) p->era = vsr_view(v).era;
-    p->sent_ms = node_stamp(n);
+    while (request > q->first)
+        if (slot(q, --request)->op != NULL) return request;
+    return 0;
 }
 
-static void submit_here(struct node *n, uint32_t group, struct node_pending *p)
+static bool forward(struct node *n, uint32_t group, const struct node_request *r,
+                    const struct dun_blob *op)
 {
-    DUN_ASSERT(vsr_is_primary(n->groups[group]));
-    struct vsr *v = n->groups[group];
-    if (p->sent_ms != 0 && vsr_view_cmp(p->sent_view, vsr_view(v)) == 0)
-        return; /* already in our log */
-    p->sent_view = vsr_view(v);
-    count_send(n, v, p);
-    dun_err e = vsr_submit(v, p->op);
-    if (e != DUN_OK) not_taken(n, group, p, e);
-}
-
-/* Sends one waiting submit to the group's primary. false: there is no primary, or no room. */
-static bool dispatch(struct node *n, uint32_t group, struct node_pending *p)
-{
-    DUN_ASSERT(p->op != NULL);
-    struct vsr *v = n->groups[group];
-    if (vsr_status(v) != VSR_NORMAL) return false;
-    uint32_t primary = vsr_primary(v);
-    if (primary == n->shared.roster.self) {
-        submit_here(n, group, p);
-        return true;
-    }
-    if (n->shared.boots[primary] == 0 || !outbox_room(&n->shared.outbox, primary)) return false;
+    struct outbox *o = &n->shared.outbox;
+    uint32_t primary = vsr_primary(n->groups[group]);
+    if (n->shared.boots[primary] == 0 || !outbox_room(o, primary)) return false;
     struct wire_frame f;
     f.group = group;
-    f.bytes = dun_blob_slice(p->op);
-    wire_write_forward(outbox_frames(&n->shared.outbox, primary), &f);
-    p->written = outbox_written(&n->shared.outbox, primary);
-    outbox_wrote(&n->shared.outbox, primary);
-    count_send(n, v, p);
+    f.bytes = dun_blob_slice(op);
+    f.ordered = r->ordered && (n->voters[primary].features & WIRE_ORDERED_FORWARD) != 0;
+    f.request = r->after;
+    wire_write_forward(outbox_frames(o, primary), &f);
+    n->queues[group].written = outbox_written(o, primary);
+    outbox_wrote(o, primary);
     return true;
 }
 
-/* Sends waiting submits in order, as long as there is room. */
+/* Hands one submit to the group's primary. false: it has to wait. */
+static bool dispatch(struct node *n, uint32_t group, struct node_pending *p)
+{
+    DUN_ASSERT(p->op != NULL);
+    const struct vsr *v = n->groups[group];
+    uint32_t self = n->shared.roster.self;
+    struct node_request r = {self, n->shared.boots[self], p->request,
+                             (n->state.features & WIRE_ORDERED_FORWARD) != 0,
+                             waiting_before(&n->queues[group], p->request)};
+    if (vsr_is_primary(v) ? node_take(n, group, &r, p->op) != DUN_OK
+                          : !forward(n, group, &r, p->op))
+        return false;
+    if (p->sends++ == 0) p->era = vsr_view(v).era;
+    p->sent_ms = n->shared.now_ms;
+    return true;
+}
+
+static bool arrived(const struct node *n, uint32_t group)
+{
+    return outbox_arrived(&n->shared.outbox, vsr_primary(n->groups[group]),
+                          n->queues[group].written);
+}
+
+/* Would the primary refuse more? After one refusal, those of the copies behind it come first. */
+static bool pushed_back(const struct node *n, uint32_t group)
+{
+    const struct node_queue *q = &n->queues[group];
+    uint64_t now_ms = n->shared.now_ms;
+    if (q->refused_ms != 0 && (now_ms - q->refused_ms < NODE_TICK_MS || !arrived(n, group)))
+        return true;
+    return q->first < q->unsent && now_ms - slot(q, q->first)->sent_ms > node_take_backlog_ms(n);
+}
+
+/* Sends waiting submits in order, as long as the primary takes them. */
 static void feed(struct node *n, uint32_t group)
 {
     DUN_ASSERT(n->queues[group].unsent >= n->queues[group].first);
     DUN_ASSERT(n->queues[group].unsent <= n->queues[group].next);
     struct node_queue *q = &n->queues[group];
+    const struct vsr *v = n->groups[group];
+    if (vsr_status(v) != VSR_NORMAL) return;
+    if (vsr_view_cmp(vsr_view(v), q->view) != 0) {
+        q->view = vsr_view(v);
+        q->unsent = q->first;
+        q->refused_ms = q->retries = 0;
+    }
+    if (q->unsent == q->next || pushed_back(n, group)) return;
+    q->refused_ms = 0;
     while (q->unsent < q->next) {
         struct node_pending *p = slot(q, q->unsent++);
-        if (p->op == NULL || dispatch(n, group, p)) continue;
-        q->unsent--;
-        break;
+        if (p->op == NULL) continue;
+        /* So near to its deadline it would cost the work, and its outcome would be unknown. */
+        if (p->sends == 0 && n->shared.now_ms + n->config.submit_timeout_ms / 5 > p->deadline_ms) {
+            give_up(n, group, p);
+        } else if (!dispatch(n, group, p)) {
+            q->unsent--;
+            break;
+        }
     }
     node_drain(n);
 }
@@ -145,7 +164,7 @@ static dun_err check(const struct node *n, const struct node_event *ev)
         ev->submit.data.len > DUN_PAYLOAD_MAX || ev->submit.tags.len > DUN_TAGS_MAX ||
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
-    if (!n->is_voter || !n->recovered || n->draining || !n->shared.contact) return DUN_E_UNREADY;
+    if (!n->is_voter || !n->recovered || n->draining || !n->contact) return DUN_E_UNREADY;
     if (n->pending_count >= DUN_PENDING_MAX || n->pending_bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     if (ev->submit.key.len != 0 && store_keys_full(n->config.store)) return DUN_E_OVERLOADED;
@@ -194,6 +213,8 @@ void node_submit_applied(struct node *n, const struct vsr_applied *a)
         return;
     struct node_pending *p = find(n, a->group, r->request);
     if (p == NULL) return;
+    n->queues[a->group].applied_ms = n->shared.now_ms;
+    n->queues[a->group].retries = 0;
     /* STALE: applied before, through a snapshot or an earlier copy; its position may be known. */
     dun_err err = r->err == DUN_E_STALE ? DUN_OK : r->err;
     /* This era refused it. But an earlier copy may have been published and delivered in the last
@@ -207,78 +228,41 @@ void node_submit_applied(struct node *n, const struct vsr_applied *a)
 void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err)
 {
     DUN_ASSERT(group < n->config.group_count);
+    struct node_queue *q = &n->queues[group];
     struct node_pending *p = find(n, group, request);
-    if (p != NULL && p->sends != 0) not_taken(n, group, p, err);
+    if (p == NULL || p->sends == 0) return;
+    /* If an earlier copy may still commit, the client must not be told of a refusal. */
+    if (--p->sends == 0 && err == DUN_E_OVERLOADED) {
+        answer(n, group, p, (struct node_reply){.err = err});
+    } else if (request < q->unsent && !vsr_is_primary(n->groups[group])) {
+        q->unsent = err == DUN_E_MORE ? q->first : request;
+        q->refused_ms = node_stamp(n);
+    }
 }
 
-void node_submit_forwarded(struct node *n, uint32_t from, uint32_t group, struct dun_slice bytes)
+/* Has the oldest submit been lost on its way? Not while others are applied, or copies are still on
+ * their way. Nor while we fetch the log: the result may be in the part that is missing. */
+static bool retry_due(const struct node *n, uint32_t group)
 {
-    DUN_ASSERT(group < n->config.group_count);
-    DUN_ASSERT(from != n->shared.roster.self);
-    struct store_op op;
-    struct vsr *v = n->groups[group];
-    if (store_op_decode(bytes, &op) != DUN_OK || op.type != STORE_OP_PUBLISH || op.origin != from ||
-        store_group_of(op.publish.channel, n->config.group_count) != group)
-        return; /* only a broken peer sends this; its client gets a timeout */
-    uint64_t *taken = &n->queues[group].taken[from];
-    if (op.request <= *taken && vsr_is_primary(v) && vsr_in_flight(v, &op)) return;
-    struct dun_blob *blob = dun_blob_copy(bytes.data, bytes.len);
-    dun_err e = vsr_submit(v, blob);
-    dun_blob_unref(blob);
-    node_drain(n);
-    if (e == DUN_OK && op.request > *taken) *taken = op.request;
-    /* We took an earlier copy, which may yet commit: do not refuse this one. */
-    if (e == DUN_OK || op.request <= *taken) return;
-    struct wire_frame f;
-    f.group = group;
-    f.request = op.request;
-    f.err = e;
-    wire_write_refuse(outbox_frames(&n->shared.outbox, from), &f);
-    outbox_wrote(&n->shared.outbox, from);
-    node_drain(n);
-}
-
-/* Has the group entered another view since its submits were last sent? */
-static bool new_view(const struct node *n, uint32_t group)
-{
+    const struct node_queue *q = &n->queues[group];
     const struct vsr *v = n->groups[group];
-    return vsr_status(v) == VSR_NORMAL && vsr_view_cmp(vsr_view(v), n->queues[group].view) != 0;
-}
-
-/* Not while the last copy is still on its way: a second one would only delay both. */
-static bool retry_due(const struct node *n, uint32_t group, const struct node_pending *p)
-{
-    DUN_ASSERT(p->sent_ms != 0);
-    const struct vsr *v = n->groups[group];
-    uint32_t primary = vsr_primary(v), steps = p->sends > 0 ? p->sends - 1 : 0;
-    if (steps > NODE_RETRY_STEPS) steps = NODE_RETRY_STEPS;
-    if (n->shared.now_ms - p->sent_ms < (uint64_t)NODE_RETRY_MS << steps) return false;
-    return primary == n->shared.roster.self ||
-           outbox_arrived(&n->shared.outbox, primary, p->written);
+    if (q->first == q->unsent || vsr_status(v) != VSR_NORMAL || vsr_fetching(v)) return false;
+    uint64_t since_ms = slot(q, q->first)->sent_ms;
+    if (since_ms < q->applied_ms) since_ms = q->applied_ms;
+    uint64_t wait_ms = (uint64_t)NODE_RETRY_MS << q->retries;
+    return !vsr_is_primary(v) && arrived(n, group) &&
+           vsr_waited_ms(&n->shared, since_ms) >= wait_ms;
 }
 
 static void queue_tick(struct node *n, uint32_t group)
 {
     struct node_queue *q = &n->queues[group];
-    const struct vsr *v = n->groups[group];
-    bool anew = new_view(n, group);
-    /* While we fetch the log, do not send again: the result may be in the part that is still
-     * missing, and copies would lengthen the log faster than we fetch it. */
-    bool lags = vsr_fetching(v);
-    if (anew) q->unsent = q->first;
-    for (uint64_t r = q->first; r < q->next; r++) {
-        struct node_pending *p = slot(q, r);
-        if (p->op == NULL) continue;
-        if (n->shared.now_ms >= p->deadline_ms || !n->shared.contact) {
-            give_up(n, group, p);
-            continue;
-        }
-        if (anew) p->sent_ms = 0;
-        if (r >= q->unsent) continue;
-        if (p->sent_ms == 0 || (!lags && retry_due(n, group, p))) (void)dispatch(n, group, p);
-    }
-    node_drain(n);
-    if (anew) q->view = vsr_view(v);
+    while (q->first < q->next &&
+           (n->shared.now_ms >= slot(q, q->first)->deadline_ms || !n->shared.contact))
+        give_up(n, group, slot(q, q->first));
+    if (!retry_due(n, group)) return;
+    q->unsent = q->first;
+    if (q->retries < NODE_RETRY_STEPS) q->retries++;
 }
 
 void node_submit_tick(struct node *n)
@@ -295,8 +279,7 @@ void node_submit_flush(struct node *n)
         uint32_t g = next;
         const struct node_queue *q = &n->queues[g];
         if (++next == n->config.group_count) next = 0;
-        if (q->first != q->next && new_view(n, g)) queue_tick(n, g);
-        if (q->unsent != q->next) feed(n, g);
+        if (q->first != q->next) feed(n, g);
     }
 }
 

@@ -25,7 +25,11 @@
     X(FORM_WITHOUT_ALL, form_without_all, "an era starts without voters that are not reached")  \
     X(GIVE_UP_MEMORY, give_up_memory, "a voter forgets a group and keeps its boot id")          \
     X(HALF_CONTACT, half_contact, "a peer that we hear is taken to hear us")                    \
-    X(READY_BEHIND, ready_behind, "a peer whose log lags says that it is ready")                \
+    X(READY_BEHIND, ready_behind, "a peer says of a lagging log that it is current")            \
+    X(SHED_AT_ONCE, shed_at_once, "an unready peer closes its clients, though none is better")  \
+    X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")       \
+    X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")   \
+    X(REQUESTS_OVERTAKE, requests_overtake, "a primary takes requests in any order")            \
     X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")             \
     X(TRUST_MARK, trust_mark, "any life above the mark of a gone voter is taken for a new one") \
     X(OLD_MARK, old_mark, "a packet to an earlier life declares a voter gone")                  \
@@ -207,19 +211,25 @@ static inline bool rules_group_lags(bool current)
 /* A lagging group delays only its own channels. A peer is behind if most of its groups are. */
 static inline bool rules_may_serve(uint32_t groups_behind, uint32_t groups)
 {
-    return groups_behind <= groups / 2;
+    return groups_behind <= (DUN_MUTATE(MUTATION_ONE_GROUP_SHEDS_ALL) ? 0 : groups / 2);
 }
 
 /* An unready peer sends its clients away only if there is a @better place for them. */
 static inline bool rules_sheds(bool better)
 {
-    return better;
+    return better || DUN_MUTATE(MUTATION_SHED_AT_ONCE);
 }
 
 /* Time in which we did not run counts against no other peer. */
 static inline bool rules_own_pause_excuses(void)
 {
-    return true;
+    return !DUN_MUTATE(MUTATION_OWN_PAUSE_BLAMES_OTHERS);
+}
+
+/* The requests of one origin enter a log in the order of their numbers: node_take.c. */
+static inline bool rules_requests_keep_order(void)
+{
+    return !DUN_MUTATE(MUTATION_REQUESTS_OVERTAKE);
 }
 
 /* Entries are stamped by the group's clock, which no wall clock can move on. */

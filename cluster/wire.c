@@ -163,9 +163,10 @@ void wire_write_commit(struct dun_buf *b, const struct wire_frame *f)
 void wire_write_forward(struct dun_buf *b, const struct wire_frame *f)
 {
     DUN_ASSERT(f->bytes.len <= DUN_OP_MAX);
-    begin(b, 3, WIRE_FORWARD);
+    begin(b, f->ordered ? 4 : 3, WIRE_FORWARD);
     mp_write_uint(b, f->group);
     mp_write_bytes(b, f->bytes);
+    if (f->ordered) mp_write_uint(b, f->request);
 }
 
 void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f)
@@ -268,6 +269,7 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
     case WIRE_FORWARD:
         f->group = (uint32_t)mp_read_uint(r);
         f->bytes = mp_read_bytes(r, DUN_OP_MAX);
+        if (f->ordered) f->request = mp_read_uint(r);
         break;
     case WIRE_REFUSE:
         f->group = (uint32_t)mp_read_uint(r);
@@ -323,10 +325,13 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
     if (mp_at_end(r)) return DUN_E_MORE;
     uint32_t fields = mp_read_array(r, 32);
     uint64_t type = mp_read_uint(r);
+    bool ordered = type == WIRE_FORWARD && fields == field_count(type) + 1;
+    fields -= ordered;
     if (!mp_ok(r) || type > WIRE_CHUNK_OK || field_count(type) != fields || fields == 0)
         return DUN_E_MALFORMED;
     memset(out, 0, offsetof(struct wire_frame, entries));
     out->type = (enum wire_type)type;
+    out->ordered = ordered;
     read_body(r, out);
     return mp_ok(r) ? DUN_OK : DUN_E_MALFORMED;
 }

@@ -33,7 +33,10 @@ _Static_assert(WIRE_VERSION_OLDEST <= WIRE_VERSION && WIRE_VERSION <= WIRE_VERSI
 
 /* Formats that came after release 0.1.0, a bit each. A peer gossips those that it reads, and is sent
  * no others. */
-enum wire_feature { WIRE_FEATURES = 0 };
+enum wire_feature {
+    WIRE_ORDERED_FORWARD = 1 << 6, /* a FORWARD names the request that must go before it */
+    WIRE_FEATURES = WIRE_ORDERED_FORWARD
+};
 
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The
  * time may be some years ahead. Ids from WIRE_BOOT_MAX (the year 2527) are invalid. */
@@ -99,7 +102,10 @@ struct wire_frame {
     uint64_t first_op; /* of entries; wanted, in GET_STATE */
     uint64_t snap_op, offset, total;
     uint64_t stream, chunk; /* their numbers */
-    uint64_t request;
+    uint64_t request;       /* refused; in a FORWARD the one before it that still waits, 0: none */
+    bool ordered;           /* the FORWARD has that field */
+    /* Of a REFUSE. DUN_E_OVERLOADED is for the client. After the others the origin sends again:
+     * DUN_E_NOTPRIMARY; DUN_E_FULL not now; DUN_E_MORE an earlier request is missing. */
     int64_t err;
     struct dun_slice bytes; /* op, chunk or cast */
     uint32_t entry_count;
@@ -123,7 +129,7 @@ void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f);
 void wire_write_prepare_ok(struct dun_buf *b, const struct wire_frame *f);
 /* group view commit */
 void wire_write_commit(struct dun_buf *b, const struct wire_frame *f);
-/* group bytes */
+/* group bytes ordered request */
 void wire_write_forward(struct dun_buf *b, const struct wire_frame *f);
 /* group request err */
 void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f);

@@ -17,7 +17,11 @@ groups:
           runbook: docs/troubleshooting.md#a-peer-runs-but-is-not-ready-readyz-is-503
 
       - alert: DunlinHistoryLost
-        expr: increase(dunlin_reforms_total[10m]) > 0
+        # If all peers restart, none is left to count a reform. They may be down for up to a day.
+        expr: >-
+          sum(increase(dunlin_reforms_total[10m])) > 0
+          or max(dunlin_era_start_time_seconds > 0)
+          != last_over_time(max(dunlin_era_start_time_seconds > 0)[1d:1m] offset 10m)
         labels: {severity: critical}
         annotations:
           summary: A majority of the voters lost its memory, and with it perhaps acknowledged messages.

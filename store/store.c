@@ -341,6 +341,28 @@ uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slic
     return count;
 }
 
+uint64_t store_group_first_epoch(const struct store *s, uint32_t group)
+{
+    DUN_ASSERT(group < s->group_count);
+    return s->groups[group].epoch_floor;
+}
+
+uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot)
+{
+    DUN_ASSERT(group < s->group_count && origin < DUN_VOTERS_MAX);
+    const struct store_request *w = s->groups[group].requests[origin];
+    return w != NULL && w->boot == boot ? w->max : 0;
+}
+
+bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot,
+                       uint64_t request)
+{
+    DUN_ASSERT(group < s->group_count && origin < DUN_VOTERS_MAX);
+    const struct store_request *w = s->groups[group].requests[origin];
+    struct store_request_result result;
+    return w != NULL && store_request_check(w, boot, request, &result) != DUN_OK;
+}
+
 uint64_t store_group_epoch(const struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);

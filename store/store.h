@@ -175,6 +175,13 @@ void store_reset(struct store *s, uint32_t group);
 
 uint64_t store_group_epoch(const struct store *s,
                            uint32_t group); /* reader; 0 before the first EPOCH */
+/* Reader. The epoch that the last EPOCH operation gave; 0 before the first. */
+uint64_t store_group_first_epoch(const struct store *s, uint32_t group);
+/* Reader. The highest request applied of that boot of @origin; 0: none. */
+uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot);
+/* Reader. Would an operation with this @request, which is not 0, be taken for a repeat? */
+bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot,
+                       uint64_t request);
 /* Reader. Newest time_ms applied; 0 = none. */
 uint64_t store_group_clock(const struct store *s, uint32_t group);
 uint64_t store_digest(const struct store *s, uint32_t group);

@@ -105,17 +105,17 @@ uint32_t vsr_missing(const struct vsr *v, uint64_t for_ms)
     return v->shared->now_ms - v->form_since_ms >= for_ms ? v->missing : 0;
 }
 
-bool vsr_in_flight(const struct vsr *v, const struct store_op *op)
+uint64_t vsr_last_request(const struct vsr *v, uint32_t origin, uint64_t boot, uint64_t max)
 {
-    struct store_op other;
+    struct store_op op;
+    uint64_t last = 0;
     for (uint64_t at = v->commit + 1; at <= v->log.head; at++) {
-        dun_err e = store_op_decode(dun_blob_slice(vsr_log_at(&v->log, at)->op), &other);
+        dun_err e = store_op_decode(dun_blob_slice(vsr_log_at(&v->log, at)->op), &op);
         DUN_ASSERT(e == DUN_OK); /* operations are checked before they enter the log */
-        if (other.request == op->request && other.origin == op->origin &&
-            other.origin_boot == op->origin_boot)
-            return true;
+        if (op.origin == origin && op.origin_boot == boot && op.request <= max && op.request > last)
+            last = op.request;
     }
-    return false;
+    return last;
 }
 
 uint32_t vsr_primary(const struct vsr *v)

@@ -59,7 +59,8 @@ struct vsr_shared {
     /* Bit per voter that it finds usable, and its own if it is in contact with a majority. 0 if we
      * do not hear it. */
     uint64_t reaches[DUN_VOTERS_MAX];
-    bool contact; /* a majority hears us, and we hear it */
+    bool contact;           /* a majority hears us, and we hear it */
+    uint64_t round_trip_ms; /* the worst lately, to any usable voter */
     /* Of the packet being read: */
     bool same_boots;  /* its sender knows the same boots as we do */
     uint64_t echo_ms; /* it was sent after this time by our clock; 0: nothing known */
@@ -104,6 +105,15 @@ static inline uint64_t vsr_waited_ms(const struct vsr_shared *shared, uint64_t s
     return pauses_ran_ms(&shared->pauses, since_ms, shared->now_ms);
 }
 
+enum { VSR_PATIENCE_MS_MAX = 5000 };
+
+/* How long to wait for a peer whose answers have taken up to @round_trip_ms. */
+static inline uint64_t vsr_patience_ms(uint64_t round_trip_ms, uint64_t least_ms)
+{
+    uint64_t ms = 4 * round_trip_ms < VSR_PATIENCE_MS_MAX ? 4 * round_trip_ms : VSR_PATIENCE_MS_MAX;
+    return ms > least_ms ? ms : least_ms;
+}
+
 void vsr_shared_deinit(struct vsr_shared *shared);
 /* Writes the next chunks of all groups' snapshots. Call it last in a flush: they take the room that
  * is left. */
@@ -145,8 +155,13 @@ bool vsr_moving(const struct vsr *v);              /* the primary is about to ch
 bool vsr_fetching(const struct vsr *v); /* it lacks operations and asks another peer for them */
 /* Slots, a bit each, that a new era has waited for during the last @for_ms or longer. */
 uint32_t vsr_missing(const struct vsr *v, uint64_t for_ms);
-/* Is the request of @op in the log, and not committed yet? */
-bool vsr_in_flight(const struct vsr *v, const struct store_op *op);
+/* The highest request of that boot of @origin, up to @max, that is in the log and not applied yet.
+ * 0: none. */
+uint64_t vsr_last_request(const struct vsr *v, uint32_t origin, uint64_t boot, uint64_t max);
+/* Primary: for how long its oldest uncommitted operation has waited in this view; 0: none does. */
+uint64_t vsr_backlog_ms(const struct vsr *v);
+/* When the group's history began, since 1970, by the boot ids of that time. 0: it has none. */
+uint64_t vsr_era_began_ms(const struct vsr *v);
 /* The group's clock. It goes at the pace of monotonic clocks, whatever any wall clock does, so ages
  * measured by it are true on every peer and across failovers. */
 uint64_t vsr_clock(const struct vsr *v);

@@ -135,6 +135,12 @@ static uint64_t new_era(const struct vsr *v)
     return (millis + 1) << ERA_LOW_BITS | chance << ERA_SELF_BITS | shared->roster.self;
 }
 
+/* Not from the view: a needless proposal gives that a new era, although nothing was lost. */
+uint64_t vsr_era_began_ms(const struct vsr *v)
+{
+    return store_group_first_epoch(v->shared->store, v->group) >> ERA_LOW_BITS;
+}
+
 uint64_t vsr_mark_above(struct vsr_shared *shared, uint64_t boot)
 {
     DUN_ASSERT(boot < WIRE_BOOT_MAX);

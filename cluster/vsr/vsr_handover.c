@@ -107,7 +107,8 @@ void vsr_handover_tick(struct vsr *v)
     DUN_ASSERT(vsr_is_primary(v));
     if (!vsr_handover_pending(v)) return;
     struct vsr_peer *p = &v->peers[v->handover_to];
-    if (!shared->usable[v->handover_to] || shared->now_ms - v->handover_ms > VSR_HANDOVER_MS) {
+    if (!shared->usable[v->handover_to] ||
+        vsr_waited_ms(shared, v->handover_ms) > VSR_HANDOVER_MS) {
         v->handover_to = shared->roster.count;
         return;
     }

@@ -50,6 +50,15 @@ void vsr_recv_prepare_ok(struct vsr *v, uint32_t from, uint64_t head)
     vsr_handover_tick(v);
 }
 
+uint64_t vsr_backlog_ms(const struct vsr *v)
+{
+    DUN_ASSERT(vsr_is_primary(v));
+    if (v->commit == v->log.head) return 0;
+    uint64_t age_ms = vsr_clock(v) - vsr_log_at(&v->log, v->commit + 1)->time_ms;
+    uint64_t led_ms = v->shared->now_ms - v->entered_ms;
+    return age_ms < led_ms ? age_ms : led_ms;
+}
+
 void vsr_backup_commit(struct vsr *v, uint64_t known)
 {
     DUN_ASSERT(v->status == VSR_NORMAL);
@@ -166,7 +175,7 @@ static void primary_resend(struct vsr *v)
     for (uint32_t i = 0; i < shared->roster.count; i++) {
         struct vsr_peer *p = &v->peers[i];
         if (i == shared->roster.self || p->sent == acked(p)) continue;
-        if (shared->now_ms - p->progress_ms < VSR_RESEND_MS) continue;
+        if (vsr_waited_ms(shared, p->progress_ms) < VSR_RESEND_MS) continue;
         if (!outbox_arrived(&shared->outbox, i, p->sent_bytes)) continue;
         p->sent = acked(p);
         if (p->sent + 1 < v->log.first)

@@ -267,7 +267,9 @@ void vsr_view_tick(struct vsr *v)
         return;
     }
     if (vsr_form_memory(v) < shared->roster.quorum) return; /* only a new era helps: vsr_form.c */
+    uint64_t waited_ms = vsr_waited_ms(shared, v->entered_ms);
     bool hopeless = p != shared->roster.self && !shared->usable[p] &&
-                    p != vsr_handover_centre(shared) && shared->now_ms - v->entered_ms > 50;
-    if (hopeless || shared->now_ms - v->entered_ms > v->change_ms) vsr_view_next(v, "no_progress");
+                    p != vsr_handover_centre(shared) && waited_ms > 50;
+    if (hopeless || waited_ms > vsr_patience_ms(shared->round_trip_ms, v->change_ms))
+        vsr_view_next(v, "no_progress");
 }

@@ -32,7 +32,7 @@ static void check_same(const struct wire_frame *a, const struct wire_frame *b)
     DUN_ASSERT(a->head == b->head && a->commit == b->commit && a->start_op == b->start_op);
     DUN_ASSERT(a->first_op == b->first_op && a->snap_op == b->snap_op);
     DUN_ASSERT(a->offset == b->offset && a->total == b->total);
-    DUN_ASSERT(a->request == b->request && a->err == b->err);
+    DUN_ASSERT(a->request == b->request && a->ordered == b->ordered && a->err == b->err);
     DUN_ASSERT(dun_slice_eq(a->bytes, b->bytes) && a->entry_count == b->entry_count);
     for (uint32_t i = 0; i < a->entry_count; i++) {
         DUN_ASSERT(a->entries[i].time_ms == b->entries[i].time_ms);

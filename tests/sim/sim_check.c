@@ -130,6 +130,7 @@ static void position_new(struct sim *s, uint32_t channel, const struct store_msg
     }
     pos->attempts[m->seq] = attempt + 1;
     if (m->seq > pos->seq_max) pos->seq_max = m->seq;
+    sim_order_check(s, pos, m->seq);
     struct sim_attempt *a = &s->attempts[attempt];
     struct sim_publish *pub = &s->publishes[a->publish];
     a->committed++;

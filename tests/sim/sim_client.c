@@ -85,6 +85,7 @@ static void submit(struct sim *s, uint32_t attempt)
     if (p->paused) return;
     DUN_ASSERT(!a->submitted);
     a->submitted = true;
+    a->turn = ++s->submits;
     a->at_us = s->now_us;
     dun_err e = DUN_OK;
     bool ok = sim_peer_submit(s, a->peer, attempt, &e);

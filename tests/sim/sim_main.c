@@ -46,11 +46,11 @@ _Static_assert(sizeof(struct record) <= 512, "a pipe takes so much at once (PIPE
 
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
-    "                  [--profile default|loss|any] [--swarm 1..4] [--jobs N]\n"
+    "                  [--profile default|loss|any] [--swarm 1..5] [--jobs N]\n"
     "                  [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
-    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..3:\n"
+    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..4:\n"
     "what a seed meant before later swarms added dimensions (sim_options.c).\n"
     "--replay runs each seed twice and compares; --find ends well at the first violation.\n"
     "exit status: 0 clean, 1 violation, 64 bad usage\n";

@@ -87,6 +87,7 @@ static void transmit(struct sim *s, struct sim_packet *p)
     if (!s->o.reorder) {
         if (at < l->last_at_us[p->plane]) at = l->last_at_us[p->plane];
         if (s->o.bytes_per_ms != 0) at += p->bytes->len * 1000ull / s->o.bytes_per_ms;
+        if (b->in_bytes_per_ms != 0) at += p->bytes->len * 1000 / b->in_bytes_per_ms;
         l->last_at_us[p->plane] = at;
     }
     bool late = s->o.late_ppm != 0 && dun_prng_chance(&s->prng, s->o.late_ppm);

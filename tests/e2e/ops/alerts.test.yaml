@@ -15,6 +15,8 @@ tests:
       - {series: 'dunlin_peer_in_contact{instance="c",peer="b"}', values: '1x19 0x5 1x3 _x2 0x1 1x20'}
       - {series: 'dunlin_peer_in_contact{instance="a",peer="c"}', values: '1x9 _x2 0x1 1x16 0x5 1x18'}
       - {series: 'dunlin_reforms_total{instance="a"}', values: '0x9 _x2 0x42'}
+      - {series: 'dunlin_era_start_time_seconds{instance="a"}', values: '1000x9 _x2 0x1 1000x40'}
+      - {series: 'dunlin_era_start_time_seconds{instance="b"}', values: '1000x19 _x2 0x1 1000x30'}
       - {series: 'dunlin_published_total{instance="b"}', values: '0+3000x19 _x2 0+3000x32'}
       - {series: 'dunlin_publish_errors_total{instance="b"}', values: '0x18 6000 _x2 0x32'}
       - {series: 'dunlin_clients{instance="a"}', values: '500x53'}
@@ -55,6 +57,22 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: 'ALERTS{alertname="DunlinNoPeerServes",alertstate="firing",severity="critical"}', value: 1}
+
+  - name: all peers come back without memory, half an hour later and under other labels
+    interval: 1m
+    input_series:
+      - {series: 'dunlin_ready{instance="a"}', values: '1x14'}
+      - {series: 'dunlin_era_start_time_seconds{instance="a"}', values: '1000x14'}
+      - {series: 'dunlin_ready{instance="b"}', values: '_x45 0 1x30'}
+      - {series: 'dunlin_reforms_total{instance="b"}', values: '_x45 0x31'}
+      - {series: 'dunlin_era_start_time_seconds{instance="b"}', values: '_x45 0 3700x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="DunlinHistoryLost"}', eval_time: 14m}
+      - expr: 'ALERTS{alertname="DunlinHistoryLost"}'
+        eval_time: 48m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DunlinHistoryLost",alertstate="firing",severity="critical"}', value: 1}
+      - {expr: 'ALERTS{alertname="DunlinHistoryLost"}', eval_time: 60m}
 
   - name: the other alerts fire
     interval: 30s

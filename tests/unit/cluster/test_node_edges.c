@@ -492,6 +492,7 @@ static void a_request_of_a_new_life_is_no_repeat(void **state)
         struct dun_buf bytes = {0}, b = {0};
         h.to_boot = t->boot[leader];
         if (k == 2) h.boots[sender] += 2;
+        op.origin_boot = h.boots[sender];
         op.publish.channel = op.publish.data = dun_slice_str("1");
         store_op_encode(&op, &bytes);
         f->group = 0;

@@ -50,6 +50,26 @@ static void write_all(struct dun_buf *b, const struct wire_frame *f)
     wire_write_chunk_ok(b, f);
 }
 
+static void a_forward_may_name_the_request_before_it(void **state)
+{
+    (void)state;
+    struct wire_frame *in = sample(), *out = calloc(1, sizeof *out);
+    struct dun_buf b = {0};
+    wire_write_forward(&b, in);
+    in->ordered = true;
+    wire_write_forward(&b, in);
+    struct mp_reader r = mp_reader(dun_buf_view(&b));
+    for (int ordered = 0; ordered < 2; ordered++) {
+        assert_int_equal(wire_read_frame(&r, out), DUN_OK);
+        assert_int_equal(out->ordered, ordered);
+        assert_int_equal(out->request, ordered ? in->request : 0);
+        assert_true(dun_slice_eq(out->bytes, in->bytes));
+    }
+    dun_buf_deinit(&b);
+    free(in);
+    free(out);
+}
+
 static void every_frame_survives_the_trip(void **state)
 {
     (void)state;
@@ -189,6 +209,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_frame_survives_the_trip),
+        cmocka_unit_test(a_forward_may_name_the_request_before_it),
         cmocka_unit_test(every_truncation_is_malformed_or_a_clean_end),
         cmocka_unit_test(types_and_lengths_that_do_not_exist_are_malformed),
         cmocka_unit_test(random_damage_never_reads_outside),

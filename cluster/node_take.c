@@ -1,0 +1,96 @@
+/* cluster/node_take.c: which publishes a primary takes into its log.
+ * Why: origins send a request again after a loss, a refusal or a view change. The store applies it
+ * once, but in the order of the log. So the order of publishes is decided here.
+ * (1) A request is appended only if the log has no later one of its origin. Every primary looks at
+ *     the log that it leads, so this holds across view changes.
+ * (2) Nor is it appended before the one that its origin still waits for. By (1) that one could
+ *     never follow.
+ * (3) The payload of a request that is applied is not replicated again.
+ * (4) While the group's oldest uncommitted operation is old, new requests wait at their origins.
+ * Release 0.1.0 keeps none of these rules. For its requests only (3) holds. */
+#include "cluster/node_internal.h"
+
+#include "base/assert.h"
+
+/* The highest request of that origin in our log, applied or not. */
+static uint64_t *newest(struct node *n, uint32_t group, const struct node_request *r)
+{
+    const struct vsr *v = n->groups[group];
+    struct node_taken *t = &n->queues[group].taken[r->origin];
+    if (t->boot != r->boot || vsr_view_cmp(t->view, vsr_view(v)) != 0) {
+        uint64_t applied = store_last_request(n->config.store, group, r->origin, r->boot);
+        uint64_t logged = vsr_last_request(v, r->origin, r->boot, UINT64_MAX);
+        *t = (struct node_taken){r->boot, vsr_view(v), applied > logged ? applied : logged};
+    }
+    return &t->request;
+}
+
+/* The origin may have got that part of the log as a snapshot, without the result. A repeat gives it
+ * the result, and the store ignores all of a repeat but its number. */
+static dun_err repeat(struct node *n, uint32_t group, const struct node_request *r)
+{
+    struct store_op op = {.type = STORE_OP_PUBLISH,
+                          .origin = r->origin,
+                          .origin_boot = r->boot,
+                          .request = r->number};
+    op.publish.channel = dun_slice_str("~");
+    op.publish.data = dun_slice_str("0");
+    n->scratch.len = 0;
+    store_op_encode(&op, &n->scratch);
+    struct dun_blob *b = dun_blob_copy(n->scratch.data, n->scratch.len);
+    dun_err e = vsr_submit(n->groups[group], b);
+    dun_blob_unref(b);
+    return e;
+}
+
+uint64_t node_take_backlog_ms(const struct node *n)
+{
+    uint64_t ms = vsr_patience_ms(n->shared.round_trip_ms, NODE_BACKLOG_MS);
+    return ms < NODE_BACKLOG_MS_MAX ? ms : NODE_BACKLOG_MS_MAX;
+}
+
+dun_err node_take(struct node *n, uint32_t group, const struct node_request *r, struct dun_blob *op)
+{
+    DUN_ASSERT(r->origin < n->shared.roster.count);
+    struct vsr *v = n->groups[group];
+    if (!vsr_is_primary(v)) return DUN_E_NOTPRIMARY;
+    uint64_t *last = newest(n, group, r);
+    bool in_order = r->ordered && rules_requests_keep_order();
+    if (r->number <= *last && r->number != 0) {
+        if (store_has_request(n->config.store, group, r->origin, r->boot, r->number))
+            return repeat(n, group, r);
+        /* Either it is in the log, or its origin has given it up. */
+        if (in_order || vsr_last_request(v, r->origin, r->boot, r->number) == r->number)
+            return DUN_OK;
+    }
+    if (r->ordered && vsr_backlog_ms(v) > node_take_backlog_ms(n)) return DUN_E_OVERLOADED;
+    if (in_order && r->after > *last) return DUN_E_MORE;
+    dun_err e = vsr_submit(v, op);
+    if (e == DUN_OK && r->number > *last) *last = r->number;
+    return e;
+}
+
+void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame *f)
+{
+    DUN_ASSERT(f->group < n->config.group_count);
+    DUN_ASSERT(from != n->shared.roster.self);
+    struct store_op op;
+    if (store_op_decode(f->bytes, &op) != DUN_OK || op.type != STORE_OP_PUBLISH ||
+        op.origin != from || store_group_of(op.publish.channel, n->config.group_count) != f->group)
+        return; /* only a broken peer sends this; its client gets a timeout */
+    struct node_request r = {from, op.origin_boot, op.request, f->ordered, f->request};
+    struct dun_blob *blob = dun_blob_copy(f->bytes.data, f->bytes.len);
+    dun_err e = node_take(n, f->group, &r, blob);
+    dun_blob_unref(blob);
+    node_drain(n);
+    /* We took an earlier copy, which may yet commit: do not refuse this one. */
+    const struct node_taken *t = &n->queues[f->group].taken[from];
+    if (e == DUN_OK || (t->boot == r.boot && r.number <= t->request)) return;
+    struct wire_frame refusal;
+    refusal.group = f->group;
+    refusal.request = r.number;
+    refusal.err = e == DUN_E_OVERLOADED && r.ordered ? DUN_E_FULL : e;
+    wire_write_refuse(outbox_frames(&n->shared.outbox, from), &refusal);
+    outbox_wrote(&n->shared.outbox, from);
+    node_drain(n);
+}
