@@ -417,6 +417,9 @@ static void start(struct sub *sub, const struct sub_resume *r, bool current)
         st.err = await_barrier(sub, r);
         if (st.err == DUN_OK) return;
     }
+    /* One late log is no reason to close the connection: the node knows if others are better. */
+    bool unproven = st.err == DUN_E_STALE || st.err == DUN_E_OVERLOADED;
+    if (unproven && lags(sub->owner->hub, &sub->channel->log)) st.err = DUN_E_IO;
     if (st.err == DUN_E_GONE) {
         st.err = await_backfill(sub, r, &st.gap);
         if (st.err == DUN_OK) return;

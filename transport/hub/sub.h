@@ -20,7 +20,7 @@ struct sub_resume {
 /* The answer to sub_start(). */
 struct sub_start {
     dun_err err; /* else this peer cannot tell, but another one may: end the subscription. DUN_E_IO:
-                  * the source of the channel does not answer, so the client tries again later */
+                  * the channel's source or log is late, so the client tries again here */
     uint64_t epoch, top;
     uint64_t from;           /* the client continues after this message */
     bool recovered;          /* nothing after the position it came with is lost */

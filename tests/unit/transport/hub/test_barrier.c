@@ -300,6 +300,52 @@ static void nothing_is_said_from_a_log_that_is_not_readable(void **state)
     fx_destroy(f);
 }
 
+static bool always_lags(void *ctx, uint32_t group)
+{
+    (void)ctx, (void)group;
+    return true;
+}
+
+static void a_subscription_to_a_lagging_log_begins_after_a_barrier(void **state)
+{
+    (void)state;
+    struct fx *f = fx_create();
+    struct fx_client *c = fx_ws(f, true);
+    f->hub.ops.lags = always_lags;
+    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"a\"}}");
+    fx_publish(f, "a", "\"old\"");
+    assert_string_equal(fx_text(c), "");
+    fx_barrier(f, DUN_OK);
+    const char *t = fx_text(c);
+    fx_has(t, "{\"id\":2,\"subscribe\"");
+    fx_lacks(t, "old");
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
+static void an_unready_peer_delivers_and_keeps_a_client_whose_subscribe_fails(void **state)
+{
+    (void)state;
+    struct fx *f = fx_create();
+    struct fx_client *c = fx_ws(f, true);
+    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"a\"}}");
+    fx_has(fx_text(c), "\"subscribe\"");
+    f->hub.serving = false;
+    f->hub.stale = true;
+    fx_say(c, "{\"id\":3,\"subscribe\":{\"channel\":\"b\"}}");
+    hub_barriers(&f->hub);
+    assert_string_equal(fx_text(c), "");
+    hub_time(&f->hub, f->now_ms += BARRIER_MS, f->wall_ms);
+    hub_tick(&f->hub);
+    fx_publish(f, "a", "\"committed\"");
+    const char *t = fx_text(c);
+    fx_has(t, "{\"id\":3,\"error\":{\"code\":100,");
+    fx_has(t, "committed");
+    fx_lacks(t, "close");
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -313,6 +359,8 @@ int main(void)
         cmocka_unit_test(answers_that_waited_together_are_bounded_together),
         cmocka_unit_test(waiting_questions_are_bounded_for_a_client_and_in_all),
         cmocka_unit_test(unsubscribing_a_waiting_subscribe_answers_both),
+        cmocka_unit_test(a_subscription_to_a_lagging_log_begins_after_a_barrier),
+        cmocka_unit_test(an_unready_peer_delivers_and_keeps_a_client_whose_subscribe_fails),
         cmocka_unit_test(nothing_is_said_from_a_log_that_is_not_readable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
