@@ -126,7 +126,7 @@ static void run_seeds(uint64_t first, uint64_t last)
         run_seed(seed);
 }
 
-/* In a process of its own, which the oracle ends. */
+/* In a process of its own, which the oracle ends, or an assertion of the hub. */
 static bool is_found(int mutation, const char *name, uint64_t first, uint64_t last)
 {
     int status = 0;
@@ -139,8 +139,7 @@ static bool is_found(int mutation, const char *name, uint64_t first, uint64_t la
         run_seeds(first, last);
         _exit(0);
     }
-    bool found =
-        waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 1;
+    bool found = waitpid(child, &status, 0) == child && status != 0;
     if (!found) puts("NOT found");
     return found;
 }
