@@ -1,6 +1,8 @@
 // Kafka beside the peers: scripts/chaos --kafka. What its clients publish goes into a topic, and every peer reads it.
 // (1) Kafka keeps what peers forget: so here no epoch ever ends, and nothing acknowledged is lost, whatever is killed.
-// (2) What subscribers got is compared with what the topic holds.
+// (2) Peers keep hardly any history, and still no client may be told of a gap: Kafka has every record.
+// (3) A publish is acknowledged at the offset that subscribers get it at, also after a retry at another peer.
+// (4) What subscribers got is compared with what the topic holds.
 import { join } from 'node:path';
 import { call } from '../e2e/lib/http.mjs';
 import { startKafka } from '../e2e/lib/kafka.mjs';
@@ -21,6 +23,7 @@ const MACHINE = `${NETWORK}.26`;
 const RATE = 40; // publishes a second
 const SDK_EACH = 2; // channels of one SDK client
 const NODES = 3;
+const HISTORY = 5; // messages of a channel: half a second's, so a client that was away needs a backfill
 const GOES_ON_MS = 60_000; // a broker that is killed may lead partitions until its session ends
 const SETTLE_MS = 90_000;
 
@@ -39,7 +42,7 @@ export class KafkaSide {
     await this.cluster.createTopic(NAME, { partitions: 3, replicas: NODES, config });
     this.config = {
       top: `kafka: {brokers: [${this.cluster.bootstrap}]}`,
-      namespace: `{name: ${NAME}, kafka_topic: ${NAME}, kafka_direction: both, history_size: 20000, history_ttl: 1h, force_recovery: true}`,
+      namespace: `{name: ${NAME}, kafka_topic: ${NAME}, kafka_direction: both, history_size: ${HISTORY}, history_ttl: 5s, force_recovery: true}`,
     };
   }
 
@@ -71,9 +74,7 @@ export class KafkaSide {
   }
 
   #event(event) {
-    // A retry may be acknowledged at the record that it made, which subscribers do not get: the first one counts.
-    const heard = event.e === 'ack' ? { ...event, offset: undefined } : event;
-    testify(heard, { checker: this.checker, report: this.report, roams });
+    testify(event, { checker: this.checker, report: this.report, roams });
     if (event.e === 'fault') this.run.problem(`Kafka's clients: ${event.text}`);
     if (event.e !== 'pub' && event.e !== 'ack') this.run.note('kafka client', JSON.stringify(event));
   }

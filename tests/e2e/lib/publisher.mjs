@@ -19,6 +19,7 @@ export class Publisher {
     this.agents = peers.map(() => new http.Agent({ keepAlive: true, maxSockets: 256 }));
     this.acks = []; // { at, channel }
     this.logs = new Map(channels.map((c) => [c, new Map()])); // offset -> id
+    this.unplaced = []; // [channel, id]: Kafka has it, but the peer could not tell where
     this.epochs = new Map(channels.map((c) => [c, new Set()]));
     this.faults = [];
     this.retries = 0;
@@ -116,6 +117,10 @@ export class Publisher {
     this.acked++;
     this.acks.push({ at: now, channel });
     this.latencies.push(now - begun);
+    if (offset === undefined) {
+      this.unplaced.push([channel, id]);
+      return;
+    }
     if (log.has(offset))
       this.faults.push(`${channel}: ${offset} given to ${log.get(offset)} and ${id}`);
     log.set(offset, id);

@@ -144,9 +144,9 @@ export class Readers {
   }
 }
 
-/** What @publisher was told is in the topic; @keyOf: of a channel. */
-export function checkAcknowledged(publisher, { logs, repeated }, keyOf) {
-  const marks = new Map(repeated.map(([key, offset, mark]) => [`${key} ${offset}`, mark]));
+/** What @publisher was told is in the topic, and is no repeat; @keyOf: of a channel. */
+export function checkAcknowledged(publisher, { logs }, keyOf) {
+  const marks = new Map();
   for (const [key, log] of logs) log.offsets.forEach((at, i) => marks.set(`${key} ${at}`, log.marks[i]));
   const problems = [];
   for (const channel of publisher.channels)
@@ -154,6 +154,8 @@ export function checkAcknowledged(publisher, { logs, repeated }, keyOf) {
       const mark = marks.get(`${keyOf(channel)} ${offset}`);
       if (mark !== id) problems.push(`${channel}: ${id} was acknowledged at ${offset}, where Kafka has ${mark}`);
     }
+  for (const [channel, id] of publisher.unplaced)
+    if (!logs.get(keyOf(channel))?.marks.includes(id)) problems.push(`${channel}: ${id} is not in Kafka`);
   failOn(problems);
 }
 
