@@ -119,6 +119,14 @@ static const char *state(void *ctx)
     return word;
 }
 
+static struct hub_reading reading(void *ctx)
+{
+    struct kafka_status *s = status(ctx);
+    struct hub_reading r = {.logs = s->partitions_read, .failing = s->topics_failing};
+    dun_free(s);
+    return r;
+}
+
 static void report(void *ctx, bool all, struct dun_buf *out)
 {
     struct kafka_status *s = status(ctx);
@@ -168,6 +176,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                                   .confirm = confirm,
                                   .refill = refill,
                                   .publish = publish,
+                                  .reading = reading,
                                   .name = "kafka",
                                   .state = state,
                                   .report = report,

@@ -96,7 +96,9 @@ bool barrier_begin(struct hub *h)
         if (b->in_flight || dun_list_empty(&b->later)) continue;
         bool due = b->prompt || h->now_ms - b->sent_ms >= BARRIER_REST_MS;
         bool fed = g >= h->options->group_count;
-        if (h->stale && !fed) continue; /* it is sent when the peer is ready again */
+        /* It is sent when the peer is ready again. A client that came to a peer of the feeds alone
+         * is refused at once, so that it can go elsewhere. */
+        if (h->stale && !fed && !(h->feeds_only && h->sheds)) continue;
         if (due && fed) look_at_feed(h, b);
         if (due && !fed) send_barrier(h, g);
         rests |= !b->in_flight && !dun_list_empty(&b->later);

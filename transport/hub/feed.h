@@ -29,6 +29,12 @@ struct hub_feed {
     bool positions; /* clients may resume. false: sources mix in it, each with its own seq */
 };
 
+/* How well a peer reads its sources. */
+struct hub_reading {
+    uint32_t logs;    /* that it is reading */
+    uint32_t failing; /* sources that it cannot read in full */
+};
+
 /* All sources of a peer. */
 struct hub_feeds {
     const struct store *store;         /* the logs of their channels; NULL: there are no sources */
@@ -47,6 +53,7 @@ struct hub_feeds {
                       uint64_t after, uint64_t last, size_t bytes_max);
     /* As submit in struct hub_ops. */
     dun_err (*publish)(void *ctx, uint64_t cookie, const struct hub_publish *p);
+    struct hub_reading (*reading)(void *ctx); /* report() has the same, as "reading" */
     /* ---- for operators; each appends to @out ---- */
     const char *name; /* "kafka", under which they are told */
     /* A word for how the sources are, as "ok". Clients can read it, too. */

@@ -114,7 +114,7 @@ static dun_err check(const struct reading *r, const struct store_position *pos, 
     const struct hub_ops *ops = &r->hub->ops;
     const struct history_query *q = r->q;
     uint64_t epoch = pos->epoch;
-    if (!ops->readable(ops->ctx)) return DUN_E_UNREADY;
+    if (!ops->readable(ops->ctx) || (r->hub->stale && !r->log.fed)) return DUN_E_UNREADY;
     if (r->log.fed && pos->epoch == 0) return DUN_E_UNREADY; /* its source is not known yet */
     if (q->has_since && q->since_epoch.len > 0 && !sub_epoch_parse(q->since_epoch, &epoch))
         return DUN_E_GONE;

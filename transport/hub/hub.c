@@ -250,11 +250,18 @@ bool hub_pump(struct hub *h)
 
 /* ---- all sessions ---- */
 
+static bool must_leave(const struct session *s)
+{
+    const struct hub *h = s->hub;
+    if (!h->serving && !h->feeds_only) return true;
+    return s->unserved || sub_any_in(s, h->serving);
+}
+
 bool hub_dismiss(struct hub *h, uint32_t max)
 {
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
         DUN_LIST_EACH_SAFE (s, &h->wheel[i], struct session, in_wheel) {
-            if (!s->proto->client || s->phase != SESSION_OPEN) continue;
+            if (!s->proto->client || s->phase != SESSION_OPEN || !must_leave(s)) continue;
             if (max-- == 0) return true;
             session_close(s, HUB_CLOSE_UNREADY);
         }

@@ -109,9 +109,12 @@ struct hub {
     void *hooks_ctx;
     struct bus bus;
     uint64_t now_ms, now_us, wall_ms;
-    bool serving;  /* ready: clients may connect and publish */
-    bool stale;    /* not ready, but its clients go on reading the logs, which may be old */
-    bool stopping; /* for good: each HTTP answer is the last of its connection */
+    bool serving;    /* ready: clients may connect and publish */
+    bool stale;      /* not ready, but its clients go on reading the logs, which may be old */
+    bool feeds_only; /* stale, but it takes clients for the feeds, which need no majority */
+    bool starved;    /* other peers read the feeds and this one cannot, so their clients must go */
+    bool sheds;      /* another peer is, or may be, better for those who need what this one lacks */
+    bool stopping;   /* for good: each HTTP answer is the last of its connection */
     struct dun_prng prng;
     uint64_t last_bytes;    /* of all hub_channel.last */
     struct dun_ip bad_from; /* who sent the last wrong key or token */
@@ -207,7 +210,8 @@ void hub_fail_pending(struct hub *h, dun_err e);
 void hub_heard(struct hub *h, const char *from_name, struct dun_slice bytes);
 /* Is this peer ready? If not, every client is sent to another one. */
 void hub_serving(struct hub *h, bool serving);
-/* Sends up to @max clients to other peers, because this one is not ready. false: none is left. */
+/* Sends up to @max clients to other peers, because this one is not ready, or starved. Those that it
+ * can still serve in full stay. false: none is left to send. */
 bool hub_dismiss(struct hub *h, uint32_t max);
 /* Closes up to @max clients because this peer stops. Clients with publishes in flight stay until
  * they have the answers. false: no client is left. */

@@ -124,7 +124,9 @@ bool hub_log_confirmed(const struct hub *h, struct dun_slice channel, uint64_t q
 {
     const struct hub_feeds *f = h->ops.feeds;
     struct hub_feed at;
-    return question == 0 || (f->find(f->ctx, channel, 0, &at) && at.confirmed >= question);
+    /* Without a majority, this peer does not learn of a new epoch that the others agree on. */
+    return question == 0 ||
+           (!h->stale && f->find(f->ctx, channel, 0, &at) && at.confirmed >= question);
 }
 
 bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_slice channel,

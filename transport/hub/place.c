@@ -292,7 +292,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     struct hub_feed source;
     struct store_position pos =
         hub_log_position_in(h, &c->log, hub_channel_name(c), epoch_of(r), &source);
-    dun_err e = h->ops.readable(h->ops.ctx) ? DUN_OK : DUN_E_UNREADY;
+    dun_err e = h->ops.readable(h->ops.ctx) && !(c->log.fed && h->starved) ? DUN_OK : DUN_E_UNREADY;
     if (e == DUN_OK && c->log.fed && (pos.epoch == 0 || (source.unsure && !r->recover)))
         e = DUN_E_IO;
     if (e == DUN_OK && !current && (lags(h, &c->log) || reads_state(sub, r))) e = DUN_E_STALE;
@@ -411,6 +411,7 @@ static void answer(struct sub *sub, const struct sub_resume *r, struct sub_start
 /* @current: this peer's log is known to hold everything committed before the subscribe came. */
 static void start(struct sub *sub, const struct sub_resume *r, bool current)
 {
+    struct session *s = sub->owner;
     struct sub_start st = {0};
     st.err = place(sub, r, current, &st);
     if (st.err == DUN_E_STALE && sub->extra->parked == NULL) {
@@ -425,6 +426,11 @@ static void start(struct sub *sub, const struct sub_resume *r, bool current)
         if (st.err == DUN_OK) return;
     }
     if (st.err != DUN_OK) sub_end_backfill(sub);
+    /* Any other error ends the connection, and with it the subscriptions that work. */
+    if (st.err != DUN_OK && s->hub->feeds_only && !sub->channel->log.fed && sub_any_in(s, true)) {
+        st.err = DUN_E_IO;
+        s->unserved = true;
+    }
     answer(sub, r, &st);
 }
 

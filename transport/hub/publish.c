@@ -6,10 +6,16 @@
 #include "transport/hub/pending.h"
 #include "transport/hub/quota.h"
 
+/* A source takes publishes without a majority, but not from a peer that has lost it. */
+static bool is_out_of_reach(const struct hub *h, const struct hub_publish *p)
+{
+    return p->ns->source == HUB_SOURCE_CLUSTER ? h->feeds_only : h->starved;
+}
+
 static dun_err check_client_limits(struct session *s, const struct hub_publish *p)
 {
     if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX) return DUN_E_OVERLOADED;
-    if (!s->hub->serving) return DUN_E_UNREADY;
+    if (!s->hub->serving && !s->hub->feeds_only) return DUN_E_UNREADY;
     if (!quota_allows(s, p->ns, p->channel)) return DUN_E_FULL;
     return p->info.len > DUN_INFO_MAX ? DUN_E_TOO_BIG : DUN_OK;
 }
@@ -37,6 +43,10 @@ dun_err publish_submit(struct hub *h, const struct publish_request *q)
     dun_err access = access_decide(h, &request, &grant);
     if (access != DUN_OK && access != DUN_E_MORE) return access;
     p.ns = access == DUN_OK ? grant.ns : hub_ns(h, p.channel);
+    if (is_out_of_reach(h, &p)) {
+        if (p.from_client) q->session->unserved = true;
+        return DUN_E_UNREADY;
+    }
     /* The limits come before the backend, which is not asked about what would be refused anyway. */
     dun_err e = p.from_client ? check_client_limits(q->session, &p) : DUN_OK;
     if (e == DUN_OK) e = access;

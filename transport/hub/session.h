@@ -94,6 +94,7 @@ struct session {
     bool held : 1;      /* input waits until output is sent; then call session_resume() */
     bool yielded : 1;   /* it is held because its last turn used up the work budget */
     bool certified : 1; /* the client has shown a certificate that this peer trusts */
+    bool unserved : 1;  /* it was refused what another peer may give; see hub_dismiss() */
     bool settled : 1;   /* accepted as a client, with a token or without need of one */
 };
 

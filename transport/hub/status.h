@@ -70,6 +70,7 @@ struct hub_worker {
 /* The state of the whole peer, as the core published it last. */
 struct hub_status {
     bool ready;
+    bool serves_cluster, serves_feeds; /* their channels; if it is not ready, one of the two */
     char reason[160];
     struct node_status node;
     struct store_stats store;

@@ -66,6 +66,13 @@ struct sub *sub_find(const struct session *s, struct dun_slice channel)
     return NULL;
 }
 
+bool sub_any_in(const struct session *s, bool fed)
+{
+    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
+        if (sub->channel->log.fed == fed) return true;
+    return false;
+}
+
 bool sub_state_fits(const struct session *s, size_t bytes, const struct sub *renewed)
 {
     if (bytes == 0) return true;

@@ -119,6 +119,8 @@ static inline struct sub *sub_next_with_joins(const struct sub *sub)
 
 /* NULL: @s is not subscribed to it. */
 struct sub *sub_find(const struct session *s, struct dun_slice channel);
+/* Is @s subscribed to a feed's channel (@fed), or to a replicated one? */
+bool sub_any_in(const struct session *s, bool fed);
 /* Whether @s stays within SUB_STATE_BYTES_MAX with @bytes more of filters and chan_info.
  * @renewed: the subscription whose chan_info they replace, or NULL. */
 bool sub_state_fits(const struct session *s, size_t bytes, const struct sub *renewed);

@@ -229,6 +229,15 @@ static void status_of_reader(struct kafka *k, struct kafka_status *out)
     out->round_trip_us = asking.round_trip_us;
     trouble_text(&k->asking.trouble, out->why);
     topics_status(&k->topics, out);
+    bool reached = out->why[0] == '\0';
+    out->topics_failing = !reached;
+    for (const struct kafka_topic_status *t = out->topics; t < out->topics + out->topic_count;
+         t++) {
+        if (reached && t->why[0] == '\0')
+            out->partitions_read += t->partitions;
+        else
+            out->topics_failing++;
+    }
 }
 
 void kafka_status(struct kafka *k, struct kafka_status *out)

@@ -226,6 +226,8 @@ struct kafka_status {
     uint64_t store_max;             /* bytes */
     uint64_t refills, refills_over; /* steps of backfills; those that were put off */
     char why[512];                  /* what is wrong now, and what to do; empty: nothing */
+    uint32_t partitions_read;       /* in topics that have no problem */
+    uint32_t topics_failing;        /* one more than all, if no broker is reached */
     bool topics_known;              /* false: Kafka has yet to say which there are */
     uint32_t topic_count;
     struct kafka_topic_status topics[KAFKA_TOPICS_MAX];

@@ -176,6 +176,7 @@ static void write_state(const struct kafka_status *s, struct json_obj *o)
     if (why[0] != '\0') write_text(o, "why", why);
     json_obj_u64_always(o, "lag", lag);
     NUMBERS(o, "topics", {"all", s->topic_count}, {"filled", filled});
+    NUMBERS(o, "reading", {"partitions", s->partitions_read}, {"failing", s->topics_failing});
     NUMBERS(o, "brokers", {"all", s->brokers}, {"up", s->brokers_up});
 }
 

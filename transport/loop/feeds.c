@@ -89,7 +89,9 @@ dun_err loop_generation(struct loop *l, struct dun_slice feed, uint64_t *out)
     struct dun_slice channel = channel_of(feed, name);
     uint32_t group = store_group_of(channel, l->config.group_count);
     pthread_rwlock_rdlock(&l->locks[group]);
-    bool readable = atomic_load(&l->readable);
+    /* A log that lags may lack a raise, and an epoch from it would be a guess. */
+    bool readable = atomic_load(&l->readable) && atomic_load(&l->service) == NODE_SERVES &&
+                    !atomic_load(&l->lagging[group]);
     struct store_position pos = store_position(l->store, group, channel);
     pthread_rwlock_unlock(&l->locks[group]);
     if (!readable) return DUN_E_UNREADY;

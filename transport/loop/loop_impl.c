@@ -44,6 +44,18 @@ static void await_listeners(const struct loop *l, struct hub_status *st)
     snprintf(st->reason, sizeof st->reason, "about to open client.listen");
 }
 
+static void add_feed_health(const struct loop *l, struct hub_status *st)
+{
+    bool stale = st->node.service != NODE_STARTS && st->node.service != NODE_SERVES;
+    st->serves_feeds = stale && atomic_load(&l->feed_health.works) && atomic_load(&l->shut) == 0 &&
+                       strcmp(st->node.code, "draining") != 0;
+    if (!st->ready || !atomic_load(&l->feed_health.starved)) return;
+    st->ready = false;
+    st->serves_cluster = true;
+    st->node.code = "kafka_lost";
+    snprintf(st->reason, sizeof st->reason, "other peers read from Kafka what this one cannot");
+}
+
 uint64_t loop_status(struct loop *l, struct hub_status *out)
 {
     pthread_mutex_lock(&l->status_lock);
@@ -51,5 +63,6 @@ uint64_t loop_status(struct loop *l, struct hub_status *out)
     uint64_t then = l->status_ms;
     pthread_mutex_unlock(&l->status_lock);
     await_listeners(l, out);
+    add_feed_health(l, out);
     return dun_clock_mono_ms() - then;
 }

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/loop/feed_health.h"
 #include "transport/loop/loop.h"
 #include "transport/loop/process.h"
 #include "transport/loop/reports.h"
@@ -34,6 +35,7 @@ struct loop {
     atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */
     atomic_uint shut;                    /* workers that clients cannot connect to */
     atomic_bool seeds_wanted;
+    struct feed_health feed_health;
     struct reports reports; /* of the other peers */
     struct addr_quota addrs, users;
     uint32_t addr_conns_auto; /* connections of one address, unless configured */

@@ -32,6 +32,8 @@ enum {
     TICK_MS = 1000,
     DRAIN_STEP_MS = 50, /* clients are spread over DRAIN_STEPS of these */
     DRAIN_STEPS = 20,
+    SWEEP_MS =
+        10000, /* a client that comes back to a peer that is only perhaps worse stays so long */
     SHUT_MS =
         2000 /* unready for so long, a peer refuses connections; shorter lapses do not count */
 };
@@ -48,7 +50,7 @@ struct worker {
     uv_idle_t spin; /* active while there is more to do at once */
     uv_timer_t tick, drain, nap;
     uv_timer_t unready; /* active after the peer ceased to be ready, until all has been done */
-    uint64_t unready_ms;
+    uint64_t unready_ms, swept_ms;
     enum node_service service;
     struct hub hub;
     struct loop_settings *settings; /* that the hub uses; NULL: those of the start */
@@ -63,6 +65,7 @@ struct worker {
 };
 
 static void take_inbox(struct worker *w);
+static void follow_feeds(struct worker *w);
 
 /* ---- a turn ---- */
 
@@ -161,6 +164,7 @@ static void send_report(struct worker *w)
     struct dun_buf text = {0}, message = {0};
     const struct hub_ops *ops = &w->hub.ops;
     ops->status(ops->ctx, &st);
+    if (ops->feeds != NULL) feed_health_look(&w->l->feed_health, &w->hub, &st, w->l->config.log);
     status_write_report(&w->hub, &st, &text);
     reports_write(&message, dun_buf_view(&text));
     dun_err e = ops->cast(ops->ctx, NULL, dun_buf_view(&message));
@@ -177,6 +181,7 @@ static void on_tick(uv_timer_t *t)
     accept_tick(&w->accept);
     conns_tick(&w->conns);
     if (w->index == 0) send_report(w);
+    if (w->hub.ops.feeds != NULL && !w->draining) follow_feeds(w);
     if (w->tickets.tls != NULL) tickets_tick(&w->tickets);
 }
 
@@ -198,9 +203,39 @@ static void on_unready(uv_timer_t *t)
 {
     struct worker *w = t->data;
     conns_time(&w->conns);
-    bool left = w->service != NODE_KEEPS && hub_dismiss(&w->hub, w->drain_each);
-    if (w->hub.now_ms - w->unready_ms >= SHUT_MS) set_open(w, false);
-    if (!left && !w->accept.open) uv_timer_stop(t);
+    bool left = w->hub.sheds && hub_dismiss(&w->hub, w->drain_each);
+    bool open = w->hub.serving || w->hub.feeds_only;
+    if (open || w->hub.now_ms - w->unready_ms >= SHUT_MS) set_open(w, open);
+    if (!left && w->accept.open == open) uv_timer_stop(t);
+}
+
+static void begin_sweep(struct worker *w)
+{
+    uint32_t steps = w->service == NODE_SHEDS_SLOWLY ? 2 * DRAIN_STEPS : DRAIN_STEPS;
+    w->drain_each = w->hub.client_count / steps + 1;
+    w->swept_ms = w->hub.now_ms;
+    uv_timer_start(&w->unready, on_unready, 0, DRAIN_STEP_MS);
+}
+
+/* Tells the hub what the feeds add to the node's service, or take from it. true: that has changed. */
+static bool take_feed_health(struct worker *w)
+{
+    struct hub *h = &w->hub;
+    bool was_starved = h->starved, was_feeds_only = h->feeds_only;
+    h->starved = atomic_load(&w->l->feed_health.starved);
+    h->feeds_only = h->stale && atomic_load(&w->l->feed_health.works);
+    h->sheds = h->serving ? h->starved : w->service != NODE_KEEPS;
+    return h->starved != was_starved || h->feeds_only != was_feeds_only;
+}
+
+/* A peer that serves one kind of channels takes new clients, and these may ask for the other. */
+static void follow_feeds(struct worker *w)
+{
+    const struct hub *h = &w->hub;
+    bool changed = take_feed_health(w);
+    bool due = w->service != NODE_SHEDS_SLOWLY || h->now_ms - w->swept_ms >= SWEEP_MS;
+    bool partial = h->sheds && (h->feeds_only || h->serving);
+    if (changed || (partial && due && !uv_is_active((uv_handle_t *)&w->unready))) begin_sweep(w);
 }
 
 /* Clients are sent away one after the other, so that the other peers do not get all at once. Those
@@ -218,14 +253,13 @@ static void set_service(struct worker *w, enum node_service service)
     w->service = service;
     w->hub.serving = service == NODE_SERVES;
     w->hub.stale = service != NODE_SERVES && service != NODE_STARTS;
+    take_feed_health(w);
     if (service == NODE_SERVES) {
         uv_timer_stop(&w->unready);
         set_open(w, true);
         return;
     }
-    uint32_t steps = service == NODE_SHEDS_SLOWLY ? 2 * DRAIN_STEPS : DRAIN_STEPS;
-    w->drain_each = w->hub.client_count / steps + 1;
-    uv_timer_start(&w->unready, on_unready, 0, DRAIN_STEP_MS);
+    begin_sweep(w);
 }
 
 /* ---- stop ---- */
@@ -246,7 +280,8 @@ static void begin_drain(struct worker *w)
     w->draining = true;
     uv_timer_stop(&w->unready);
     accept_stop(&w->accept);
-    w->hub.serving = false; /* no new clients; those here are spread over time */
+    w->hub.serving = w->hub.feeds_only =
+        false; /* no new clients; those here are spread over time */
     w->hub.stopping = true;
     w->drain_each = w->hub.client_count / DRAIN_STEPS + 1;
     uv_timer_start(&w->drain, on_drain, 0, DRAIN_STEP_MS);
@@ -267,7 +302,7 @@ static void end(struct worker *w)
 {
     w->stopping = true;
     accept_stop(&w->accept);
-    w->hub.serving = false;
+    w->hub.serving = w->hub.feeds_only = false;
     say_goodbye(w);
     uv_close((uv_handle_t *)&w->prepare, NULL);
     uv_close((uv_handle_t *)&w->spin, NULL);

@@ -205,7 +205,7 @@ void proto_http_later(struct session *s, const struct http_request *req, const c
 
 bool proto_http_has_room(struct session *s, const struct http_request *req)
 {
-    if (!s->hub->serving) {
+    if (!s->hub->serving && !s->hub->feeds_only) {
         proto_http_later(s, req, "this peer is not ready; try another\n");
         return false;
     }

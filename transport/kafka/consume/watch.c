@@ -307,12 +307,26 @@ static void follow_partitions(struct watch *w, struct watched *d)
         begin_anew(d);
 }
 
+/* The topic is to begin anew, and its next epoch is not known. Until then the reader must not go
+ * on, or it would deliver another log under the old epoch. */
+static void halt_old_log(struct watch *w, struct watched *d)
+{
+    pthread_rwlock_rdlock(&w->topics->lock);
+    bool reads = d->topic->read && d->topic->plan == d->plan;
+    pthread_rwlock_unlock(&w->topics->lock);
+    if (!reads) return;
+    struct reader_plan *plan = plan_for(d, 0);
+    plan->what = READER_HALT;
+    reader_submit(w->reader, plan);
+}
+
 static void follow_generation(struct watch *w, struct watched *d)
 {
     uint64_t generation;
     if (w->ops->generation(w->ops->ctx, dun_slice_str(d->topic->name), &generation) != DUN_OK) {
-        if (d->read_count == 0 && d->partition_count != 0)
-            say(w, d->topic, "this peer is not in contact with a majority");
+        if (d->read_count != 0 || d->partition_count == 0) return;
+        say(w, d->topic, "this peer is not in contact with a majority");
+        halt_old_log(w, d);
         return;
     }
     if (d->read_count != 0 && generation == d->generation) {

@@ -30,9 +30,10 @@ static void write_ready(const struct hub *h, const struct hub_status *st, struct
     if (!st->ready) {
         json_obj_str(&o, "code", st->node.code);
         json_obj_str(&o, "reason", st->reason);
+        if (st->serves_cluster) json_obj_str(&o, "serves", "cluster");
+        if (st->serves_feeds) json_obj_str(&o, "serves", h->ops.feeds->name);
     }
     write_missing(&o, &st->node);
-    /* Only the word. It changes nothing of `ready`: what was read before is still served. */
     if (h->ops.feeds != NULL)
         json_obj_str(&o, h->ops.feeds->name, h->ops.feeds->state(h->ops.feeds->ctx));
     struct dun_addr admin; /* only the port: clients can read this, and the address is not theirs */
@@ -53,6 +54,16 @@ static void write_ready(const struct hub *h, const struct hub_status *st, struct
     json_obj_u64_always(&o, "groups_primary", st->node.groups_primary);
     json_obj_end(&o);
     dun_buf_byte(b, '\n');
+}
+
+/* A balancer whose clients use one kind of channels asks with ?for=, and the word of "serves". */
+static bool is_ready_for(struct hub *h, const struct hub_status *st, struct dun_slice query)
+{
+    struct dun_slice kind;
+    if (st->ready || http_query(query, "for", session_buffer_empty(&h->scratch), &kind) != DUN_OK)
+        return st->ready;
+    if (st->serves_feeds) return dun_slice_is(kind, h->ops.feeds->name);
+    return st->serves_cluster && dun_slice_is(kind, "cluster");
 }
 
 static bool is_alive(struct dun_slice path)
@@ -95,7 +106,7 @@ void proto_admin_request(struct session *s, const struct http_request *req)
         dun_buf_str(b, "{}\n");
     } else if (dun_slice_is(req->path, "/readyz")) {
         h->ops.status(h->ops.ctx, &st);
-        if (!st.ready) status = 503;
+        if (!is_ready_for(h, &st, req->query)) status = 503;
         write_ready(h, &st, b);
     } else if (dun_slice_is(req->path, "/status")) {
         h->ops.status(h->ops.ctx, &st);

@@ -440,6 +440,15 @@ uint32_t api_method_scope(struct dun_slice name)
     return m == NULL ? 0 : 1u << (m - methods);
 }
 
+static bool is_available(const struct hub *h, const struct method *m)
+{
+    /* The hub refuses these for the channels that need a majority. */
+    if (h->feeds_only && (m->run == publish || m->run == broadcast || m->run == history))
+        return true;
+    if (m->kind == WRITES) return h->serving;
+    return m->kind != READS || (!h->stale && h->ops.readable(h->ops.ctx));
+}
+
 void api_method_run(struct session *s, struct dun_slice name, struct dun_slice body)
 {
     const struct method *m = find(name);
@@ -451,8 +460,7 @@ void api_method_run(struct session *s, struct dun_slice name, struct dun_slice b
         session_bad_secret(s, COUNTER_BAD_KEYS);
         api_call_error(s, CMD_ERR_PERMISSION_DENIED,
                        "api.scopes does not list this method for this key");
-    } else if (m->kind == WRITES ? !h->serving
-                                 : m->kind == READS && (h->stale || !h->ops.readable(h->ops.ctx))) {
+    } else if (!is_available(h, m)) {
         api_call_unready(s);
     } else {
         api_call(s)->running = m->name;

@@ -338,7 +338,10 @@ static enum cmd_error check_read(struct session *s, struct dun_slice channel,
     if (!access_name_ok(channel)) return CMD_ERR_BAD_REQUEST;
     dun_err e = access_decide(s->hub, &q, &grant);
     if (e != DUN_OK) return convert_error(e);
-    if (s->hub->stale || !s->hub->ops.readable(s->hub->ops.ctx)) return CMD_ERR_INTERNAL;
+    bool local = right == RIGHTS_HISTORY && hub_source_feeds(grant.ns->source);
+    if (s->hub->feeds_only && !local) s->unserved = true;
+    if ((s->hub->stale && !local) || !s->hub->ops.readable(s->hub->ops.ctx))
+        return CMD_ERR_INTERNAL;
     return session_unread(s) ? CMD_ERR_TOO_MANY_REQUESTS : 0;
 }
 

@@ -1,0 +1,65 @@
+/* transport/loop/feed_health.c: see the header. */
+#include "transport/loop/feed_health.h"
+
+#include "transport/codec/json.h"
+#include "transport/hub/options.h"
+
+static bool find_u32(struct dun_slice object, const char *name, uint32_t *out)
+{
+    struct json_member m;
+    return json_find(object, name, &m) && json_get_u32(m.value, out) == DUN_OK;
+}
+
+/* @report: what another peer says of itself; see status_write_report(). */
+static bool is_better(struct dun_slice report, const char *feeds, struct hub_reading mine)
+{
+    struct json_member ready, feed, m;
+    struct hub_reading theirs;
+    if (report.len == 0 || !json_find(report, "ready", &ready) ||
+        !dun_slice_is(ready.value, "true") || !json_find(report, feeds, &feed))
+        return false;
+    if (!json_find(feed.value, "reading", &m)) /* an older peer */
+        return mine.logs == 0 && json_find(feed.value, "state", &m) &&
+               dun_slice_is(m.value, "\"ok\"");
+    return find_u32(m.value, "partitions", &theirs.logs) &&
+           find_u32(m.value, "failing", &theirs.failing) && theirs.logs > mine.logs &&
+           theirs.failing < mine.failing;
+}
+
+/* NULL: there is none. */
+static const char *find_better_peer(const struct hub *h, const struct hub_status *st,
+                                    struct hub_reading mine)
+{
+    struct dun_buf report = {0};
+    const char *better = NULL;
+    for (uint32_t i = 0; i < st->member_count && mine.failing > 0 && better == NULL; i++) {
+        const struct hub_member *m = &st->members[i];
+        if (!hub_member_live(m) || strcmp(m->name, h->options->name) == 0) continue;
+        report.len = 0;
+        h->ops.report(h->ops.ctx, m->name, &report);
+        if (is_better(dun_buf_view(&report), h->ops.feeds->name, mine)) better = m->name;
+    }
+    dun_buf_deinit(&report);
+    return better;
+}
+
+void feed_health_look(struct feed_health *f, const struct hub *h, const struct hub_status *st,
+                      const struct dun_log *log)
+{
+    const struct hub_feeds *feeds = h->ops.feeds;
+    struct hub_reading mine = feeds->reading(feeds->ctx);
+    const char *better = find_better_peer(h, st, mine);
+    if (better == NULL)
+        f->worse_looks = 0;
+    else if (f->worse_looks < FEED_STARVED_LOOKS)
+        f->worse_looks++;
+    if (h->serving || mine.failing < f->failing) f->failing = mine.failing;
+    bool starved = f->worse_looks == FEED_STARVED_LOOKS;
+    atomic_store(&f->works, !starved && mine.logs > 0 && mine.failing <= f->failing);
+    if (atomic_exchange(&f->starved, starved) || !starved) return;
+    dun_log(
+        log, DUN_LOG_WARN,
+        "kafka_lost better=%s why=\"that peer reads what this one cannot, so this one is not "
+        "ready, and sends Kafka's clients away\" remedy=\"check this host's way to the brokers\"",
+        better);
+}
