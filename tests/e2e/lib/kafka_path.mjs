@@ -1,0 +1,91 @@
+// The way of one peer to a broker, which a test can cut or stall while the other peers go on reading.
+// A broker names its own address in its replies, so the path puts its own there.
+import net from 'node:net';
+
+const FETCH = 1; // API keys
+const METADATA = 3;
+
+/** Calls @take with each request or response of @socket, length included. */
+function onFrames(socket, take) {
+  let rest = Buffer.alloc(0);
+  socket.on('data', (bytes) => {
+    rest = Buffer.concat([rest, bytes]);
+    while (rest.length >= 4 && rest.length >= 4 + rest.readUInt32BE()) {
+      const size = 4 + rest.readUInt32BE();
+      take(rest.subarray(0, size));
+      rest = rest.subarray(size);
+    }
+  });
+}
+
+function addressBytes(host, port) {
+  const bytes = Buffer.concat([Buffer.from(host), Buffer.alloc(4)]);
+  bytes.writeUInt32BE(port, host.length);
+  return bytes;
+}
+
+export class KafkaPath {
+  #sockets = new Set();
+  #held = []; // fetches that wait, each a function that sends it
+  #state = 'open';
+
+  /** @bootstrap: of a Kafka with one node on this host. Sets .bootstrap, for the peer. */
+  async start(bootstrap) {
+    const [host, port] = bootstrap.split(':');
+    const server = net.createServer({ noDelay: true }, (peer) => this.#accept(peer, host, Number(port)));
+    await new Promise((resolve) => {
+      server.listen(0, host, resolve);
+    });
+    server.unref();
+    this.port = server.address().port;
+    this.bootstrap = `${host}:${this.port}`;
+    return this;
+  }
+
+  /** Ends all connections, and each new one. */
+  cut() {
+    this.#state = 'cut';
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  /** Holds back further fetches. The broker still answers all else. */
+  stall() {
+    this.#state = 'stalled';
+  }
+
+  open() {
+    this.#state = 'open';
+    for (const send of this.#held.splice(0)) send();
+  }
+
+  #accept(peer, host, port) {
+    if (this.#state === 'cut') {
+      peer.destroy();
+      return;
+    }
+    const broker = net.connect({ host, port, noDelay: true });
+    const asked = new Map(); // correlation id -> API key
+    for (const socket of [peer, broker]) {
+      this.#sockets.add(socket.unref());
+      socket.on('error', () => {});
+      socket.on('close', () => {
+        this.#sockets.delete(socket);
+        peer.destroy();
+        broker.destroy();
+      });
+    }
+    onFrames(peer, (request) => {
+      const key = request.readInt16BE(4);
+      asked.set(request.readInt32BE(8), key);
+      if (key === FETCH && this.#state === 'stalled') this.#held.push(() => broker.write(request));
+      else broker.write(request);
+    });
+    onFrames(broker, (response) => {
+      const id = response.readInt32BE(4);
+      const at = asked.get(id) === METADATA ? response.indexOf(addressBytes(host, port)) : -1;
+      if (at >= 0) addressBytes(host, this.port).copy(response, at);
+      asked.delete(id);
+      peer.write(response);
+    });
+  }
+}
