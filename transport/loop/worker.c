@@ -106,6 +106,8 @@ static void serve(struct worker *w)
 {
     take_inbox(w);
     if (w->stopping) return;
+    /* A client may have been told by /readyz, before this worker's next tick. */
+    if (w->hub.starved && !w->draining && !atomic_load(&w->l->feed_health.starved)) follow_feeds(w);
     submit(w); /* after the answers, which let paused input go on */
     conns_write(&w->conns);
     count(w);
