@@ -254,7 +254,7 @@ void peer_step(struct peer *p)
 struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window)
 {
     struct peer *p = dun_calloc(1, sizeof *p);
-    const struct store_namespace kept = {"", history_size, TTL_MS, 0};
+    const struct store_namespace kept = {.history_size = history_size, .history_ttl_ms = TTL_MS};
     const struct store_config config = {.group_count = FED,
                                         .feed_count = 1,
                                         .namespaces = &kept,

@@ -39,7 +39,7 @@ static uint64_t confirm(void *ctx)
 static struct fx *create(void)
 {
     struct fx *f = fx_create();
-    const struct store_namespace kept = {"", 3, 300000, 0};
+    const struct store_namespace kept = {.history_size = 3, .history_ttl_ms = 300000};
     struct store_config sc = {.group_count = FED,
                               .feed_count = 1,
                               .namespaces = &kept,
