@@ -768,6 +768,57 @@ static void a_channel_whose_source_is_not_known_yet_is_refused_for_now(void **st
     destroy(f);
 }
 
+/* ---- apart from the cluster ---- */
+
+static void lose_majority(struct fx *f)
+{
+    f->hub.serving = false;
+    f->hub.stale = f->hub.feeds_only = f->hub.sheds = true;
+}
+
+static void a_peer_without_a_majority_keeps_only_the_clients_of_feeds(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *stays = subscribed(f), *mixed = subscribed(f), *writer = subscribed(f);
+    fx_say(mixed, "{\"id\":3,\"subscribe\":{\"channel\":\"a\"}}");
+    lose_majority(f);
+    fx_say(writer, "{\"id\":3,\"publish\":{\"channel\":\"a\",\"data\":1}}");
+    fx_has(fx_text(writer), "\"temporary\":true");
+    assert_false(hub_dismiss(&f->hub, 9));
+    fx_has(fx_text(mixed), "close 3011");
+    fx_has(fx_text(writer), "close 3011");
+
+    struct fx_client *late = subscribed(f);
+    fx_say(late, "{\"id\":3,\"subscribe\":{\"channel\":\"a\"}}");
+    pass(f, 20);
+    fx_has(fx_text(late), "\"temporary\":true");
+    arrive(f, 210, "1");
+    fx_has(fx_text(stays), "\"offset\":210");
+    fx_has(fx_text(late), "\"offset\":210");
+    fx_has(history_since(stays, "abc", 200), "\"offset\":210");
+    assert_int_equal(f->submit_count, 0);
+    struct fx_client *all[] = {stays, mixed, writer, late};
+    for (size_t i = 0; i < DUN_COUNT(all); i++)
+        fx_client_destroy(all[i]);
+    destroy(f);
+}
+
+/* The others may have agreed on it meanwhile. */
+static void a_peer_without_a_majority_calls_no_epoch_void(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *c = fx_ws(f, true);
+    lose_majority(f);
+    assert_string_equal(resume(c, "def", 100), "");
+    source.at.confirmed = source.questions;
+    pass(f, BARRIER_MS);
+    fx_has(fx_text(c), "\"temporary\":true");
+    fx_client_destroy(c);
+    destroy(f);
+}
+
 static void mixed_partitions_are_live_only(void **state)
 {
     (void)state;
@@ -814,6 +865,8 @@ int main(void)
         cmocka_unit_test(a_cursor_in_cache_mode_goes_on_after_a_move),
         cmocka_unit_test(a_move_is_told_though_the_channel_was_forgotten),
         cmocka_unit_test(a_channel_whose_source_is_not_known_yet_is_refused_for_now),
+        cmocka_unit_test(a_peer_without_a_majority_keeps_only_the_clients_of_feeds),
+        cmocka_unit_test(a_peer_without_a_majority_calls_no_epoch_void),
         cmocka_unit_test(mixed_partitions_are_live_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

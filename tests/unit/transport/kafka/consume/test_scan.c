@@ -1,0 +1,123 @@
+/* Claims of transport/kafka/consume/scan.h about sharing and fairness. The model test of feeds
+ * checks what the replies hold. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "transport/kafka/consume/scan.h"
+
+enum { JOBS_MAX = 5000 };
+
+static struct {
+    dun_err err;
+    uint64_t reached; /* 0: not answered */
+    uint32_t count;
+} replies[JOBS_MAX];
+
+static void reply(void *ctx, const struct scan_job *j, dun_err e, uint64_t reached)
+{
+    (void)ctx;
+    assert_int_equal(replies[j->cookie].reached, 0);
+    replies[j->cookie].err = e;
+    replies[j->cookie].reached = reached;
+    replies[j->cookie].count = j->count;
+}
+
+static struct scan create(void)
+{
+    memset(replies, 0, sizeof replies);
+    return (struct scan){.reply = reply};
+}
+
+static struct dun_slice name_of(uint64_t number, char out[24])
+{
+    return dun_slice(out, (size_t)snprintf(out, 24, "k%llu", (unsigned long long)number));
+}
+
+/* The job of the channel with that number. */
+static void add_job(struct scan *s, uint64_t number, uint64_t after, uint64_t last)
+{
+    char name[24];
+    struct scan_job *j = scan_job_create(name_of(number, name));
+    j->cookie = number;
+    j->after = after;
+    j->last = last;
+    j->bytes_max = SIZE_MAX;
+    scan_add(s, j);
+}
+
+/* One pass over a partition whose records of @size bytes go round @keys channels. Returns how many
+ * it has read. */
+static uint64_t run_pass(struct scan *s, uint64_t keys, size_t size)
+{
+    uint64_t first = scan_begin(s), offset = first;
+    do {
+        char name[24];
+        struct dun_slice channel = name_of(offset % keys, name);
+        if (!scan_wants(s, channel, offset)) continue;
+        struct dun_buf b = {0};
+        store_msg_begin(&b, channel, size);
+        dun_buf_printf(&b, "%*s", (int)size, "");
+        struct store_msg *m = store_msg_take(&b);
+        m->seq = offset + 1;
+        scan_take(s, m);
+        store_msg_unref(m);
+    } while (scan_advance(s, ++offset));
+    scan_end(s);
+    return offset - first;
+}
+
+static void one_pass_serves_thousands(void **state)
+{
+    (void)state;
+    struct scan s = create();
+    for (uint64_t i = JOBS_MAX; i-- > 0;)
+        add_job(&s, i, i, (uint64_t)2 * JOBS_MAX);
+    assert_int_equal(run_pass(&s, JOBS_MAX, 1), 2 * JOBS_MAX);
+    for (uint64_t i = 0; i < JOBS_MAX; i++)
+        assert_true(replies[i].reached == (uint64_t)2 * JOBS_MAX && replies[i].count == 2);
+    scan_deinit(&s);
+}
+
+static void a_pass_does_not_read_far_for_nobody(void **state)
+{
+    (void)state;
+    struct scan s = create();
+    add_job(&s, 0, 0, 10);
+    add_job(&s, 1, 1000000, 1000010);
+    assert_int_equal(run_pass(&s, 2, 1), 10);
+    assert_int_equal(run_pass(&s, 2, 1), 10);
+    assert_int_equal(replies[1].count, 5);
+    scan_deinit(&s);
+}
+
+static void a_job_with_much_to_read_holds_up_another_for_one_pass(void **state)
+{
+    (void)state;
+    struct scan s = create();
+    add_job(&s, 1, 50000, 50010);
+    add_job(&s, 0, 0, 50010);
+    run_pass(&s, 2, 60000);
+    assert_in_range(replies[0].count, 1, SCAN_BYTES_MAX / 60000 + 1);
+    assert_int_equal(replies[1].reached, 0);
+    uint64_t reached = replies[0].reached;
+    replies[0].reached = 0;
+    add_job(&s, 0, reached, 50010);
+    run_pass(&s, 2, 60000);
+    assert_int_equal(replies[1].reached, 50010);
+    scan_deinit(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_pass_serves_thousands),
+        cmocka_unit_test(a_pass_does_not_read_far_for_nobody),
+        cmocka_unit_test(a_job_with_much_to_read_holds_up_another_for_one_pass),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
