@@ -90,6 +90,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     DUN_ASSERT(c->sub_count == 0);
     dun_map_remove(&h->channels, &c->node);
     if (h->hooks.channel_closed != NULL) h->hooks.channel_closed(h, c);
+    coalesce_forget(&h->coalesce, c);
     drop_last(h, c);
     dun_free(c);
 }

@@ -127,11 +127,13 @@ void hub_heard(struct hub *h, const char *from_name, struct dun_slice bytes)
 
 struct session *hub_dirty(struct hub *h)
 {
+    h->coalesce.written += !dun_slist_empty(&h->dirty);
     return DUN_ITEM(dun_slist_pop(&h->dirty), struct session, in_dirty);
 }
 
 void hub_written(struct hub *h, uint64_t now_us)
 {
+    if (coalesce_written(h, now_us)) return;
     for (uint32_t i = 0; i < h->timed_count; i++)
         counter_time(&h->counters, COUNTER_DELIVER, now_us - h->timed_us[i]);
     h->timed_count = 0;
@@ -144,10 +146,12 @@ static void deliver(struct hub *h, const struct store_msg *m)
     struct hub_channel *c = hub_find(h, dun_slice(m->channel, m->channel_len));
     if (c == NULL) return;
     struct hub_encoded encoded = {0};
+    coalesce_message(h, c, m->data.len + m->tags.len + m->info.len);
     /* An offer may end this subscription, never another. */
     DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel) {
         if (sub->extra->parked == NULL) sub_offer(sub, m, &encoded);
     }
+    h->coalesce.holding = false;
     hub_encoded_deinit(&encoded);
     c = hub_find(h, dun_slice(m->channel, m->channel_len)); /* it ends with its subscriptions */
     if (c != NULL && c->ns->allowed_delta_types != 0) hub_channel_keep_last(h, c, m);

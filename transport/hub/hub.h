@@ -26,6 +26,7 @@
 #include "transport/hub/backend.h"
 #include "transport/hub/barrier.h"
 #include "transport/hub/bus.h"
+#include "transport/hub/coalesce.h"
 #include "transport/hub/counters.h"
 #include "transport/hub/hooks.h"
 #include "transport/hub/namespace.h"
@@ -124,6 +125,7 @@ struct hub {
     struct dun_list wheel[HUB_WHEEL_SLOTS]; /* every session is in one slot */
     uint64_t wheel_s;                       /* slots up to this second are done */
     struct dun_slist dirty;   /* sessions with output or a state change for the worker */
+    struct coalesce coalesce; /* output that waits for more */
     struct dun_slist lagging; /* have a cursor that is behind; served in turn */
     struct dun_slist chunks;  /* free ones */
     uint32_t chunk_count;

@@ -172,7 +172,26 @@ void session_out_add(struct session *s, struct dun_blob *blob)
     s->out_bytes += blob->len;
     s->out_count++;
     if (s->blocked) s->hub->unread_bytes += blob->len;
-    session_mark_dirty(s);
+    if (!s->hub->coalesce.holding) session_mark_dirty(s);
+}
+
+/* A fan-out counts each blob up and down once for every subscriber. No other thread has an output
+ * blob, so that needs no atomic instruction, which would wait for all earlier stores. */
+void session_out_share(struct session *s, struct dun_blob *blob)
+{
+    unsigned refs = atomic_load_explicit(&blob->refs, memory_order_relaxed);
+    atomic_store_explicit(&blob->refs, refs + 1, memory_order_relaxed);
+    session_out_add(s, blob);
+}
+
+static void unref_output(struct dun_blob *blob)
+{
+    unsigned refs = atomic_load_explicit(&blob->refs, memory_order_relaxed);
+    if (refs > 1) {
+        atomic_store_explicit(&blob->refs, refs - 1, memory_order_relaxed);
+    } else {
+        dun_blob_unref(blob);
+    }
 }
 
 void session_out_copy(struct session *s, struct dun_slice bytes)
@@ -216,7 +235,7 @@ void session_out_consume(struct session *s, size_t bytes)
         bytes -= left;
         c->skip = 0;
         s->out_count--;
-        dun_blob_unref(b);
+        unref_output(b);
         if (++c->first < c->end) continue;
         chunk_give(s->hub, chunk_of(dun_slist_pop(&s->out)));
     }

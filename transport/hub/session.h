@@ -8,7 +8,7 @@
 #include "transport/hub/hub.h"
 
 enum {
-    SESSION_IOV_MAX = 64,      /* pieces of one gathered write */
+    SESSION_IOV_MAX = 256,     /* pieces of one gathered write */
     SESSION_OUT_MAX = 1 << 20, /* unsent replies of one client; beyond it we stop reading from it */
     SESSION_OUT_PIECES_MAX = 8192,  /* likewise in pieces, since each costs memory of its own */
     SESSION_POSTED_MAX = 512 << 10, /* see session_post() */
@@ -165,8 +165,9 @@ void session_set_blocked(struct session *s, bool blocked);
 
 /* Empties a buffer of the hub and returns it. */
 struct dun_buf *session_buffer_empty(struct dun_buf *b);
-/* Takes the reference. */
+/* Takes the reference. Only the hub's thread may have references to @blob. */
 void session_out_add(struct session *s, struct dun_blob *blob);
+void session_out_share(struct session *s, struct dun_blob *blob); /* likewise, but adds its own */
 void session_out_copy(struct session *s, struct dun_slice bytes);
 void session_out_move(struct session *s, struct dun_buf *b); /* @b is freed */
 void session_arm(struct session *s, uint64_t at_s);          /* monotonic seconds */

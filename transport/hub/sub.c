@@ -116,6 +116,7 @@ void sub_destroy(struct sub *sub)
 {
     struct session *s = sub->owner;
     if (sub->started && s->hub->hooks.unsubscribed != NULL) s->hub->hooks.unsubscribed(sub);
+    if (s->out_bytes > 0) session_mark_dirty(s); /* it may be held; see coalesce.c */
     dun_slist_remove(&s->subs, &sub->in_session);
     s->sub_count--;
     dun_list_remove(&sub->in_channel);
@@ -177,7 +178,7 @@ static bool send(struct sub *sub, const struct store_msg *m, uint64_t epoch,
     sub->epoch = epoch;
     sub->based = true;
     if (by->precede != NULL) by->precede(s);
-    session_out_add(s, dun_blob_ref(*blob));
+    session_out_share(s, *blob);
     counter_add(&h->counters, COUNTER_DELIVERED, 1);
     return true;
 }

@@ -49,6 +49,7 @@ struct worker {
     uv_prepare_t prepare;
     uv_idle_t spin; /* active while there is more to do at once */
     uv_timer_t tick, drain, nap;
+    uv_timer_t batch;   /* active while output waits for more; see coalesce.c */
     uv_timer_t unready; /* active after the peer ceased to be ready, until all has been done */
     uint64_t unready_ms, swept_ms;
     enum node_service service;
@@ -102,6 +103,18 @@ static void submit(struct worker *w)
     worker_ops_submit(&w->ops, &w->hub);
 }
 
+static void release_batches(struct worker *w)
+{
+    conns_time(&w->conns);
+    uint64_t wait_us = coalesce_release(&w->hub);
+    if (wait_us == 0) {
+        uv_timer_stop(&w->batch);
+        return;
+    }
+    uv_update_time(&w->uv);
+    uv_timer_start(&w->batch, on_wake, (wait_us + 999) / 1000, 0);
+}
+
 static void serve(struct worker *w)
 {
     take_inbox(w);
@@ -109,6 +122,7 @@ static void serve(struct worker *w)
     /* A client may have been told by /readyz, before this worker's next tick. */
     if (w->hub.starved && !w->draining && !atomic_load(&w->l->feed_health.starved)) follow_feeds(w);
     submit(w); /* after the answers, which let paused input go on */
+    release_batches(w);
     conns_write(&w->conns);
     count(w);
     w->served_ns = dun_clock_mono_ns();
@@ -311,6 +325,7 @@ static void end(struct worker *w)
     uv_close((uv_handle_t *)&w->tick, NULL);
     uv_close((uv_handle_t *)&w->drain, NULL);
     uv_close((uv_handle_t *)&w->nap, NULL);
+    uv_close((uv_handle_t *)&w->batch, NULL);
     uv_close((uv_handle_t *)&w->unready, NULL);
     inbox_close(&w->inbox);
     conns_close(&w->conns);
@@ -441,6 +456,7 @@ static void init_handles(struct worker *w)
     uv_timer_init(&w->uv, &w->tick);
     uv_timer_init(&w->uv, &w->drain);
     uv_timer_init(&w->uv, &w->nap);
+    uv_timer_init(&w->uv, &w->batch);
     uv_timer_init(&w->uv, &w->unready);
     w->prepare.data = w->tick.data = w->drain.data = w->unready.data = w;
 }

@@ -2,8 +2,11 @@
 #include "transport/net/stream.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+enum { JOINED_MAX = 32 << 10, SHORT_PIECE = 1024 /* on average */ };
 
 static dun_err err_of(int code)
 {
@@ -18,10 +21,29 @@ static dun_err tcp_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
     return n == 0 ? DUN_E_CLOSED : DUN_OK;
 }
 
+/* The kernel spends more on each piece of a gathered write than it takes to copy a short one. */
+static ssize_t send_pieces(int fd, const struct iovec *pieces, uint32_t count)
+{
+    uint8_t joined[JOINED_MAX];
+    size_t len = 0;
+    if (count == 1) return send(fd, pieces[0].iov_base, pieces[0].iov_len, MSG_NOSIGNAL);
+    for (uint32_t i = 0; i < count; i++)
+        len += pieces[i].iov_len;
+    if (len > sizeof joined || len > (size_t)count * SHORT_PIECE) {
+        const struct msghdr m = {.msg_iov = (struct iovec *)(uintptr_t)pieces, .msg_iovlen = count};
+        return sendmsg(fd, &m, MSG_NOSIGNAL);
+    }
+    len = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        memcpy(joined + len, pieces[i].iov_base, pieces[i].iov_len);
+        len += pieces[i].iov_len;
+    }
+    return send(fd, joined, len, MSG_NOSIGNAL);
+}
+
 static dun_err tcp_writev(struct stream *s, const struct iovec *pieces, uint32_t count, size_t *len)
 {
-    const struct msghdr m = {.msg_iov = (struct iovec *)(uintptr_t)pieces, .msg_iovlen = count};
-    ssize_t n = sendmsg(s->fd, &m, MSG_NOSIGNAL);
+    ssize_t n = send_pieces(s->fd, pieces, count);
     *len = n < 0 ? 0 : (size_t)n;
     return n < 0 && err_of(errno) != DUN_E_MORE ? DUN_E_IO : DUN_OK;
 }

@@ -64,7 +64,7 @@ static void take_held(struct freshness *state, uint32_t count, bool send)
         struct held_push *push = DUN_ITEM(dun_slist_pop(&hold->pushes), struct held_push, node);
         DUN_ASSERT(push != NULL);
         presence_of(s->hub)->held_push_bytes -= push->blob->len;
-        if (send) session_out_add(s, dun_blob_ref(push->blob));
+        if (send) session_out_share(s, push->blob);
         dun_blob_unref(push->blob);
         dun_free(push);
     }
@@ -96,7 +96,7 @@ void freshness_push(struct sub *sub, struct dun_blob *push)
         return;
     }
     if (hold != NULL) take_held(state, hold->count, true);
-    session_out_add(sub->owner, dun_blob_ref(push));
+    session_out_share(sub->owner, push);
 }
 
 void freshness_hold(struct sub *sub, bool stats)

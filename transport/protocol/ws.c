@@ -63,7 +63,7 @@ void proto_ws_share(struct session *s, struct dun_slice head, struct dun_blob *r
     memcpy(b->data + n, head.data, head.len);
     proto_ws_flush(s);
     session_out_add(s, b);
-    session_out_add(s, dun_blob_ref(rest));
+    session_out_share(s, rest);
 }
 
 /* The length of the header depends on that of the message. Nearly all have one of USUAL bytes, so
