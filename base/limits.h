@@ -17,16 +17,17 @@ enum {
     DUN_SEEDS_MAX = 64, /* addresses that these names have; a few that answer are enough */
 
     /* messages */
-    DUN_CHANNEL_MAX = 255,       /* channel name, bytes */
-    DUN_PAYLOAD_MAX = 64 * 1024, /* data of one publication */
-    DUN_KEY_MAX = 128,           /* idempotency key */
-    DUN_TAGS_MAX = 4 * 1024,     /* tags of one publication as JSON */
-    DUN_INFO_MAX = 4 * 1024,     /* publisher info as JSON */
+    DUN_CHANNEL_MAX = 255,     /* channel name, bytes */
+    DUN_PAYLOAD_MAX = 1 << 20, /* data of one publication: the highest store.max_message_size */
+    DUN_PAYLOAD_DEFAULT = 64 << 10, /* its default, and the limit of release 0.1.0 */
+    DUN_KEY_MAX = 128,              /* idempotency key */
+    DUN_TAGS_MAX = 4 * 1024,        /* tags of one publication as JSON */
+    DUN_INFO_MAX = 4 * 1024,        /* publisher info as JSON */
     DUN_OP_MAX = DUN_PAYLOAD_MAX + DUN_TAGS_MAX + DUN_INFO_MAX + 1024, /* one encoded operation */
 
     /* peer frames */
     DUN_PACKET_SOFT_MAX = 64 * 1024,                       /* flush a packet beyond this */
-    DUN_PACKET_MAX = DUN_PACKET_SOFT_MAX + 3 * DUN_OP_MAX, /* NNG refuses larger ones */
+    DUN_PACKET_MAX = 3 * DUN_PACKET_SOFT_MAX + DUN_OP_MAX, /* of the replication plane */
     /* Unfinished packets at one peer port, from connections that have not shown the cluster key. */
     DUN_STRANGERS_BYTES_MAX = 64 << 20,
 
@@ -54,7 +55,7 @@ enum {
     /* clients */
     DUN_CLIENT_FRAME_MAX = 64 * 1024, /* one WebSocket message from a client */
     DUN_HTTP_HEADER_MAX = 16 * 1024,
-    DUN_HTTP_BODY_MAX = 1 << 20,
+    DUN_HTTP_BODY_MAX = 1 << 20,     /* this and the frame grow with store.max_message_size */
     DUN_HTTP_CHUNKS_MAX = 64 * 1024, /* chunk headers of one request body; 7 bytes a chunk */
     DUN_CLIENT_CHANNELS_MAX = 128,
     DUN_CLIENT_HISTORY_MAX = 300,   /* publications in one reply */

@@ -229,6 +229,7 @@ struct node_status {
     uint64_t reforms; /* groups we started again after a majority had lost its memory */
     uint64_t era_ms;  /* when the present history began, since 1970; 0: not known yet */
     uint64_t ops_committed;
+    uint32_t payload_max;    /* that all voters can replicate */
     uint64_t snapshot_bytes; /* of streams, encoded or read */
     bool drained;            /* DRAIN was asked for and no group has us as primary */
 };

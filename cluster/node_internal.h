@@ -217,6 +217,10 @@ static inline bool node_all_have(const struct node *n, enum wire_feature feature
 {
     return (n->state.agreed & feature) == feature;
 }
+static inline uint32_t node_payload_max(const struct node *n)
+{
+    return node_all_have(n, WIRE_LARGE_MESSAGES) ? DUN_PAYLOAD_MAX : DUN_PAYLOAD_DEFAULT;
+}
 void node_features_learn(struct node *n, uint32_t voter, const struct node_state *state);
 uint64_t node_features_agreed(const struct node *n); /* the value for node_state.agreed */
 

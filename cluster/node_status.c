@@ -129,6 +129,7 @@ void node_status(const struct node *n, struct node_status *s)
                               .snapshots_in = shared->snapshots_in,
                               .snapshots_out = shared->snapshots_out,
                               .snapshot_bytes = shared->snapshot_bytes,
+                              .payload_max = node_payload_max(n),
                               .reforms = shared->reforms,
                               .ops_committed = shared->ops_committed};
     uint64_t since_ms = count_groups(n, s);

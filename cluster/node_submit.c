@@ -161,7 +161,7 @@ static dun_err check(const struct node *n, const struct node_event *ev)
 {
     if (ev->submit.channel.len == 0 || ev->submit.data.len == 0) return DUN_E_MALFORMED;
     if (ev->submit.channel.len > DUN_CHANNEL_MAX || ev->submit.key.len > DUN_KEY_MAX ||
-        ev->submit.data.len > DUN_PAYLOAD_MAX || ev->submit.tags.len > DUN_TAGS_MAX ||
+        ev->submit.data.len > node_payload_max(n) || ev->submit.tags.len > DUN_TAGS_MAX ||
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
     if (!n->is_voter || !n->recovered || n->draining || !n->contact) return DUN_E_UNREADY;

@@ -140,6 +140,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->ping_s = (uint32_t)(c->ping_ms / 1000);
     o->pong_s = (uint32_t)(c->pong_ms / 1000);
     o->new_channels = (uint32_t)c->new_channels;
+    o->max_message_size = (uint32_t)c->max_message_size;
     o->commands_per_second = (uint32_t)c->commands_per_second;
     config_api(c, o);
     memcpy(o->token_keys, c->token_keys.keys, sizeof o->token_keys);

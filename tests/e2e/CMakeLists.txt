@@ -72,6 +72,7 @@ dun_e2e_test(limits 300 FULL asan)
 # Protocols and features.
 dun_e2e_test(protocol 300 GATE asan)
 dun_e2e_test(compat 200 GATE asan FULL tsan)
+dun_e2e_test(message_size 200 LOAD 2 GATE asan)
 dun_e2e_test(corners 200 FULL asan)
 dun_e2e_test(http_api 300 GATE asan FULL tsan)
 dun_e2e_test(presence 200 LOAD 2 GATE tsan FULL asan)

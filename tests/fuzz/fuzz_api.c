@@ -21,7 +21,7 @@ static void refused(dun_err e, const struct api_refusal *why)
 
 static void check_payload(const struct api_publish *p)
 {
-    DUN_ASSERT(p->data.len > 0 && p->data.len <= DUN_PAYLOAD_MAX + 1);
+    DUN_ASSERT(p->data.len > 0);
     if (!payload_is_binary(p->data) || p->reads_as_json)
         DUN_ASSERT(json_check(payload_bytes(p->data)) == DUN_OK);
     DUN_ASSERT(p->idempotency_key.len <= DUN_KEY_MAX && p->tags.len <= DUN_TAGS_MAX);

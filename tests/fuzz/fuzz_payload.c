@@ -97,7 +97,7 @@ static uint32_t check_sse(struct fw *f, uint32_t i, struct dun_slice want)
     struct sse_event ev;
     uint32_t count = 0;
     struct dun_slice rest = http_body(f, i);
-    sse_init(&p, 2 * DUN_PAYLOAD_MAX);
+    sse_init(&p, 2 * DUN_PAYLOAD_DEFAULT);
     for (size_t used; rest.len > 0; rest = dun_slice(rest.data + used, rest.len - used)) {
         if (sse_next(&p, rest.data, rest.len, &used, &ev) != DUN_OK) break;
         if (dun_slice_is(ev.event, "position")) continue;
@@ -212,14 +212,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct dun_slice payload = {data, size};
     struct dun_buf spelled = {0};
-    if (size > DUN_PAYLOAD_MAX) return 0;
+    if (size > DUN_PAYLOAD_DEFAULT) return 0;
     if (json_check(payload) != DUN_OK) {
         struct fuzz_in in = {data, size};
         fuzz_json_spell(&in, &spelled, DUN_JSON_DEPTH_MAX - ENVELOPE_DEPTH);
         payload = dun_buf_view(&spelled);
         DUN_ASSERT(json_check(payload) == DUN_OK);
     }
-    if (payload.len <= DUN_PAYLOAD_MAX &&
+    if (payload.len <= DUN_PAYLOAD_DEFAULT &&
         fuzz_json_depth(payload) + ENVELOPE_DEPTH <= DUN_JSON_DEPTH_MAX)
         run(payload);
     dun_buf_deinit(&spelled);

@@ -32,7 +32,7 @@ static void check_stream(struct dun_slice stream, bool known, uint64_t seq)
     struct sse_event ev;
     uint64_t last = 0;
     bool gap = false, any = false;
-    sse_init(&p, DUN_PAYLOAD_MAX);
+    sse_init(&p, DUN_PAYLOAD_DEFAULT);
     while (stream.len > 0) {
         size_t used;
         if (sse_next(&p, stream.data, stream.len, &used, &ev) != DUN_OK) break;

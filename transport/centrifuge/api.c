@@ -152,10 +152,6 @@ static dun_err decode_publish(struct dun_slice text, struct dun_buf *scratch, st
     if (e == DUN_OK) e = check_tags(body->tags, why);
     if (e != DUN_OK) return e;
     if (body->data.len == 0) return refuse(why, "data is required");
-    if (body->data.len - body->reads_as_json > DUN_PAYLOAD_MAX)
-        return refuse(why, body->b64data.len > 0 && !body->reads_as_json
-                               ? "b64data is over 65535 bytes, the limit for binary data"
-                               : "data is over 65536 bytes");
     if (body->key.len > DUN_KEY_MAX) return refuse(why, "idempotency_key is over 128 bytes");
     *out = (struct api_publish){.data = body->data,
                                 .tags = body->tags,
@@ -389,7 +385,7 @@ dun_err api_decode_rpc(struct dun_slice body, struct dun_buf *scratch, struct cm
     dun_err e = read_body(body, scratch, &b, why);
     if (e != DUN_OK) return e;
     if (b.method.len == 0) return refuse(why, "method is required");
-    if (b.method.len + b.params.len > DUN_PAYLOAD_MAX)
+    if (b.method.len + b.params.len > DUN_PAYLOAD_DEFAULT)
         return refuse(why, "method and params are over 65536 bytes");
     *out = (struct cmd_rpc){b.method, b.params};
     return DUN_OK;

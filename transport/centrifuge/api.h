@@ -10,7 +10,7 @@
 /* What publish and broadcast share. */
 struct api_publish {
     struct dun_slice channel;         /* decoded, 1..DUN_CHANNEL_MAX bytes; empty for broadcast */
-    struct dun_slice data;            /* raw JSON, 1..DUN_PAYLOAD_MAX bytes */
+    struct dun_slice data;            /* raw JSON; the caller checks its size */
     struct dun_slice tags;            /* raw JSON object of strings; empty = none */
     struct dun_slice idempotency_key; /* up to DUN_KEY_MAX bytes; empty = none */
     bool skip_history;

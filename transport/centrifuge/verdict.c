@@ -87,7 +87,7 @@ static const char *read_grant(const struct members *m, struct dun_buf *scratch, 
 {
     if (m->user.len > DUN_TOKEN_MAX || jwt_read_claims(m->result, scratch, &out->grant) != DUN_OK)
         return "a member of result has the wrong type, or user, info or meta is over 16 KiB";
-    if (out->grant.data.len + out->grant.subs.len > DUN_PAYLOAD_MAX)
+    if (out->grant.data.len + out->grant.subs.len > DUN_PAYLOAD_DEFAULT)
         return "data and subs are over 64 KiB";
     out->grant.sub = m->user;
     if (m->expired) { /* the same as an expiry long ago */

@@ -18,6 +18,11 @@ struct head { /* what the callbacks collect */
     bool complete, overflow, keep_alive, upgrade;
 };
 
+static uint32_t body_max(const struct http_reader *r)
+{
+    return r->body_max != 0 ? r->body_max : DUN_HTTP_BODY_MAX;
+}
+
 static dun_err refuse(struct http_reader *r, dun_err e, int status)
 {
     r->status = (uint16_t)status;
@@ -248,7 +253,7 @@ static dun_err check_body(struct http_reader *r, struct http_request *out)
     if (r->chunked && check_chunked(r, out) != DUN_OK) return DUN_E_MALFORMED;
     out->has_body = r->chunked || out->content_length > 0;
     out->whole = !out->has_body;
-    if (out->content_length > DUN_HTTP_BODY_MAX) {
+    if (out->content_length > body_max(r)) {
         return refuse(r, DUN_E_TOO_BIG, HTTP_STATUS_PAYLOAD_TOO_LARGE);
     }
     if (http_find(&out->headers, "expect", &expect)) {
@@ -284,7 +289,7 @@ static dun_err parse_request(struct http_reader *r, const uint8_t *buf, struct h
 static dun_err join_chunks(struct http_reader *r, uint8_t *buf, size_t len)
 {
     uint8_t *body = buf + r->head_len;
-    uint32_t max = r->chunked_max != 0 ? r->chunked_max : DUN_HTTP_BODY_MAX;
+    uint32_t max = r->chunked_max != 0 ? r->chunked_max : body_max(r);
     while (!r->chunks.done) {
         struct dun_slice piece;
         size_t used, at = r->head_len + r->chunked_len;
@@ -323,7 +328,7 @@ dun_err http_read(struct http_reader *r, uint8_t *buf, size_t len, struct http_r
         dun_err e = join_chunks(r, buf, len);
         if (e != DUN_OK) return e;
     }
-    DUN_ASSERT(r->body_len <= DUN_HTTP_BODY_MAX);
+    DUN_ASSERT(r->body_len <= body_max(r));
     size_t whole = (size_t)r->head_len + (r->chunked ? r->chunked_len : r->body_len);
     if (len < whole) return DUN_E_MORE;
     if (!parsed) { /* the buffer may have moved since: take the slices anew */

@@ -67,7 +67,29 @@ struct hub_options {
     bool census; /* something needs census.h: joins and leaves, or events for the backend */
     /* Counters of quota.c by namespace, for all workers. NULL: namespaces have no limit. */
     atomic_uint_least64_t *begun;
+    uint32_t max_message_size;              /* 0 = DUN_PAYLOAD_DEFAULT */
+    const atomic_uint *cluster_payload_max; /* what all voters can replicate; NULL: any size */
 };
+
+static inline uint32_t hub_max_message_size(const struct hub_options *o)
+{
+    return o->max_message_size != 0 ? o->max_message_size : DUN_PAYLOAD_DEFAULT;
+}
+
+/* The size of data that may be published now. An older voter limits it. */
+static inline uint32_t hub_payload_max(const struct hub_options *o)
+{
+    uint32_t size = hub_max_message_size(o);
+    if (size <= DUN_PAYLOAD_DEFAULT || o->cluster_payload_max == NULL) return size;
+    return size <= atomic_load(o->cluster_payload_max) ? size : DUN_PAYLOAD_DEFAULT;
+}
+
+/* A limit on input, raised from @usual if a message needs more: in base64, and with its envelope. */
+static inline uint32_t hub_input_max(const struct hub_options *o, uint32_t usual)
+{
+    uint32_t size = hub_max_message_size(o), needed = size / 3 * 4 + DUN_CLIENT_FRAME_MAX / 4;
+    return size > DUN_PAYLOAD_DEFAULT && needed > usual ? needed : usual;
+}
 
 static inline uint32_t hub_channel_limit(const struct hub_options *o)
 {

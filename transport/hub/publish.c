@@ -3,6 +3,7 @@
 
 #include "transport/codec/payload.h"
 #include "transport/hub/access.h"
+#include "transport/hub/options.h"
 #include "transport/hub/pending.h"
 #include "transport/hub/quota.h"
 
@@ -21,12 +22,12 @@ static dun_err check_client_limits(struct session *s, const struct hub_publish *
 }
 
 /* Brings the payload into the form that the namespace stores. */
-static dun_err choose_data(struct hub_publish *pub)
+static dun_err choose_data(const struct hub *h, struct hub_publish *pub)
 {
     bool binary = pub->ns->publication_data_format != 0;
     if (pub->reads_as_json && !binary) pub->data = payload_bytes(pub->data);
     if (payload_is_binary(pub->data) && !binary) return DUN_E_MALFORMED;
-    return pub->data.len > DUN_PAYLOAD_MAX ? DUN_E_TOO_BIG : DUN_OK;
+    return pub->data.len > hub_payload_max(h->options) ? DUN_E_TOO_BIG : DUN_OK;
 }
 
 dun_err publish_submit(struct hub *h, const struct publish_request *q)
@@ -50,7 +51,7 @@ dun_err publish_submit(struct hub *h, const struct publish_request *q)
     /* The limits come before the backend, which is not asked about what would be refused anyway. */
     dun_err e = p.from_client ? check_client_limits(q->session, &p) : DUN_OK;
     if (e == DUN_OK) e = access;
-    if (e == DUN_OK) e = choose_data(&p);
+    if (e == DUN_OK) e = choose_data(h, &p);
     if (e != DUN_OK) return e;
     if (q->bulk_bytes > 0) return pending_publish_bulk(h, q->session, q->tag, &p, q->bulk_bytes);
     return pending_publish(q->session, q->tag, &p);

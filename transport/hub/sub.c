@@ -15,6 +15,7 @@
 #include "transport/codec/filter.h"
 #include "transport/hub/backfill.h"
 #include "transport/hub/log.h"
+#include "transport/hub/options.h"
 #include "transport/hub/place.h"
 
 enum {
@@ -252,6 +253,13 @@ static void too_slow(struct session *s)
     session_close(s, HUB_CLOSE_SLOW);
 }
 
+/* No log holds such messages for a client, so it gets room for as many large ones as usual ones. */
+static uint32_t room_without_history(const struct session *s)
+{
+    uint32_t times = hub_max_message_size(s->hub->options) / DUN_PAYLOAD_DEFAULT;
+    return session_out_room(s, SESSION_OUT_MAX) * (times > 1 ? times : 1);
+}
+
 void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
@@ -259,7 +267,7 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
     if (sub->behind || (m->epoch == sub->epoch && m->seq <= sub->seq)) return;
     if (!tracked(sub)) {
         if (hub_log_is_hole(m) || s->quiet) return;
-        if (s->blocked && s->out_bytes > session_out_room(s, SESSION_OUT_MAX)) {
+        if (s->blocked && s->out_bytes > room_without_history(s)) {
             too_slow(s);
         } else {
             send_live(sub, m, encoded);
@@ -269,9 +277,9 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
     bool adjoins = m->prev_seq <= sub->seq || m->prev_guessed;
     bool next = m->epoch == sub->epoch && adjoins && !hub_log_is_hole(m);
-    uint32_t max = sub->channel->history ? OUT_SOFT_MAX : SESSION_OUT_MAX;
-    bool room = !s->quiet && s->out_bytes < session_out_room(s, max) &&
-                (!s->blocked || !sub->channel->history);
+    uint32_t max =
+        sub->channel->history ? session_out_room(s, OUT_SOFT_MAX) : room_without_history(s);
+    bool room = !s->quiet && s->out_bytes < max && (!s->blocked || !sub->channel->history);
     if (next && room) {
         send_live(sub, m, encoded);
         return;

@@ -60,6 +60,7 @@ struct kafka_rule {
     bool encode_keys;     /* a key that cannot be in a channel's name: base64url, else dropped */
     const char *tags[KAFKA_TAGS_MAX]; /* headers that become tags */
     uint32_t tag_count;
+    uint32_t max_size;       /* of the data of a message; 0 = DUN_PAYLOAD_DEFAULT */
     uint64_t history_ttl_ms; /* at the start, records are read from so long ago */
 };
 

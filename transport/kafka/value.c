@@ -12,13 +12,18 @@
 
 /* ---- from a record to a message ---- */
 
-static bool write_data(enum kafka_payload payload, struct dun_slice value, struct dun_buf *b,
+static size_t max_size(const struct kafka_rule *r)
+{
+    return r->max_size != 0 ? r->max_size : DUN_PAYLOAD_DEFAULT;
+}
+
+static bool write_data(const struct kafka_rule *r, struct dun_slice value, struct dun_buf *b,
                        enum kafka_drop *why)
 {
     size_t from = b->len;
     *why = KAFKA_DROP_TOO_BIG;
-    if (value.len > DUN_PAYLOAD_MAX) return false; /* before it is read */
-    switch (payload) {
+    if (value.len > max_size(r)) return false; /* before it is read */
+    switch (r->payload) {
     case KAFKA_JSON:
     case KAFKA_REGISTRY_JSON:
         *why = KAFKA_DROP_NO_JSON;
@@ -31,9 +36,9 @@ static bool write_data(enum kafka_payload payload, struct dun_slice value, struc
             return false;
         }
         json_write_string(b, value);
-        return b->len - from <= DUN_PAYLOAD_MAX;
+        return b->len - from <= max_size(r);
     case KAFKA_BASE64:
-        if (base64_len(value.len) + 2 > DUN_PAYLOAD_MAX) return false;
+        if (base64_len(value.len) + 2 > max_size(r)) return false;
         dun_buf_byte(b, '"');
         base64_write(b, value);
         dun_buf_byte(b, '"');
@@ -42,7 +47,7 @@ static bool write_data(enum kafka_payload payload, struct dun_slice value, struc
     case KAFKA_REGISTRY_PROTOBUF:
         dun_buf_byte(b, PAYLOAD_MARK);
         dun_buf_slice(b, value);
-        return b->len - from <= DUN_PAYLOAD_MAX;
+        return b->len - from <= max_size(r);
     }
     DUN_UNREACHABLE();
 }
@@ -113,7 +118,7 @@ bool value_write(const struct kafka_rule *r, struct dun_slice value,
     if (framed) value = frame.body;
     if (deleted) {
         dun_buf_str(b, "null");
-    } else if (!write_data(r->payload, value, b, why)) {
+    } else if (!write_data(r, value, b, why)) {
         b->len = from;
         return false;
     }
@@ -127,7 +132,7 @@ size_t value_room(const struct kafka_rule *r, struct dun_slice value)
 {
     enum { TAG_ROOM = 32 };
     size_t data = r->payload == KAFKA_BASE64 ? base64_len(value.len) : value.len;
-    if (data > DUN_PAYLOAD_MAX) data = 0; /* it will be dropped */
+    if (data > max_size(r)) data = 0; /* it will be dropped */
     return data + 2 + (r->tag_count + (r->payload >= KAFKA_REGISTRY_JSON)) * TAG_ROOM;
 }
 

@@ -10,7 +10,7 @@
 
 /* What value_write() appended: the data, and behind it the tags. */
 struct value_parts {
-    size_t data_len;  /* at most DUN_PAYLOAD_MAX */
+    size_t data_len;  /* at most the rule's max_size */
     size_t tags_len;  /* at most DUN_TAGS_MAX; 0: none */
     uint32_t skipped; /* headers that are no tags, because they are no text, or too long */
 };

@@ -39,6 +39,7 @@ void core_service_look(struct core_report *r, const struct node *node, bool stop
     node_status(node, &n);
     atomic_store(&l->seeds_wanted, swim_seeds_wanted(node_swim(node)));
     tell_lagging(l, &n);
+    atomic_store(&l->payload_max, n.payload_max);
     if (!stopping) core_report_log(r, &n, was == NODE_SERVES);
     if (stopping || n.service == was) {
         core_report_refresh(r, node, &n, stopping);

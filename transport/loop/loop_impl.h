@@ -32,6 +32,7 @@ struct loop {
     bool started;
     atomic_bool readable; /* the logs may be shown; changed before anything makes them unfit */
     _Atomic enum node_service service;   /* as the workers were told last */
+    atomic_uint payload_max;             /* as node_status.payload_max, a moment ago */
     atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */
     atomic_uint shut;                    /* workers that clients cannot connect to */
     atomic_bool seeds_wanted;

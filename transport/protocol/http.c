@@ -305,6 +305,7 @@ size_t proto_http_input(struct session *s, uint8_t *data, size_t len, proto_http
         size_t n;
         if (http->busy) break;
         bool had_head = http->reader.has_head;
+        http->reader.body_max = hub_input_max(s->hub->options, DUN_HTTP_BODY_MAX);
         dun_err e = http_read(&http->reader, data + used, len - used, &req, &n);
         bool got_head = e != DUN_OK && !had_head && http->reader.has_head;
         if (got_head && take_request(s, &req, route)) return len;

@@ -5,14 +5,11 @@
 #include "base/assert.h"
 #include "transport/centrifuge/cmd_codes.h"
 #include "transport/codec/deflate.h"
+#include "transport/hub/options.h"
 #include "transport/protocol/admin/metrics.h"
 #include "transport/protocol/http.h"
 
-enum {
-    CLOSE_WAIT_S = 5,
-    /* Deflate makes random bytes longer: by an eighth at most, and the headers of its blocks. */
-    PACKED_MAX = DUN_CLIENT_FRAME_MAX + DUN_CLIENT_FRAME_MAX / 8 + 1024
-};
+enum { CLOSE_WAIT_S = 5 };
 
 /* Bytes that the compressed messages of one connection may expand to. */
 enum {
@@ -151,11 +148,17 @@ void proto_ws_tick(struct session *s)
     session_wake(s);
 }
 
+/* Only a client that has connected may send a large message. */
+static uint32_t message_max(const struct session *s)
+{
+    return s->settled ? hub_input_max(s->hub->options, DUN_CLIENT_FRAME_MAX) : DUN_CLIENT_FRAME_MAX;
+}
+
 static void on_compressed(struct session *s, struct dun_slice packed, proto_ws_handler on_message)
 {
     struct dun_buf whole = {0};
     session_charge(s, WORK_INFLATE + packed.len * WORK_INFLATE_BYTE);
-    dun_err e = deflate_read(packed, DUN_CLIENT_FRAME_MAX, &whole);
+    dun_err e = deflate_read(packed, message_max(s), &whole);
     if (e == DUN_OK && !charge_inflated(s, whole.len)) {
         proto_ws_close(s, (uint16_t)CMD_CLOSE_TOO_MANY_REQUESTS,
                        cmd_close_text(CMD_CLOSE_TOO_MANY_REQUESTS));
@@ -180,9 +183,11 @@ static void on_whole(struct session *s, struct dun_slice message, proto_ws_handl
 }
 
 /* The longest message on the wire. The limit of a compressed one applies after inflating. */
-static size_t wire_max(bool compressed)
+static size_t wire_max(const struct session *s, bool compressed)
 {
-    return compressed ? PACKED_MAX : DUN_CLIENT_FRAME_MAX;
+    /* Deflate makes random bytes longer: by an eighth at most, and the headers of its blocks. */
+    size_t max = message_max(s);
+    return compressed ? max + max / 8 + 1024 : max;
 }
 
 static void on_data(struct session *s, const struct ws_frame *f, proto_ws_handler on_message)
@@ -198,7 +203,7 @@ static void on_data(struct session *s, const struct ws_frame *f, proto_ws_handle
         on_whole(s, f->payload, on_message);
         return;
     }
-    if (s->extra->fragments.len + f->payload.len > wire_max(ws->inflate)) {
+    if (s->extra->fragments.len + f->payload.len > wire_max(s, ws->inflate)) {
         proto_ws_close(s, WS_CLOSE_TOO_BIG, "message too big");
         return;
     }
@@ -237,7 +242,7 @@ size_t proto_ws_input(struct session *s, uint8_t *data, size_t len, proto_ws_han
         struct ws_frame f;
         size_t n;
         bool compressed = ws->in_message ? ws->inflate : (data[used] & WS_COMPRESSED) != 0;
-        dun_err e = ws_decode(data + used, len - used, role, wire_max(compressed), &f, &n);
+        dun_err e = ws_decode(data + used, len - used, role, wire_max(s, compressed), &f, &n);
         if (e == DUN_E_MORE) break;
         if (e == DUN_E_TOO_BIG) {
             proto_ws_close(s, WS_CLOSE_TOO_BIG, "message too big");

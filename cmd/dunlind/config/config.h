@@ -131,6 +131,7 @@ struct config {
     uint64_t max_per_address, connects_per_address;                /* max_per_address 0 = auto */
     uint64_t max_per_user, connects_per_user, commands_per_second; /* 0 = no limit */
     uint64_t new_channels; /* a minute for each client; 0 = the default */
+    uint64_t max_message_size;
     uint64_t loss_timeout_ms, max_inflight, max_memory, workers; /* workers 0 = auto */
     struct hub_namespace namespaces[DUN_NAMESPACES_MAX];
     uint32_t namespace_count;

@@ -177,6 +177,7 @@ static struct kafka_rule rule_of(const struct config *c, uint32_t n, const char 
                            .drop_tombstones = f->drop_tombstones != 0,
                            .encode_keys = f->encode_keys != 0,
                            .tag_count = f->tags.count,
+                           .max_size = (uint32_t)c->max_message_size,
                            .history_ttl_ms = ns->store.history_ttl_ms};
     for (uint32_t i = 0; i < f->tags.count; i++)
         r.tags[i] = f->tags.at[i];

@@ -110,6 +110,8 @@ static const struct key keys[] = {
     {"backend.refresh_grace", DURATION, AT(backend.refresh_grace_ms), 25000, 1ull << 40, NULL, 0,
      "25s"},
     {"store.max_memory", SIZE, AT(max_memory), 1 << 20, 1ull << 50, NULL, 0, "512MiB"},
+    {"store.max_message_size", SIZE, AT(max_message_size), 1 << 10, DUN_PAYLOAD_MAX, NULL, 0,
+     "64KiB"},
     {"kafka.brokers", LIST, AT(kafka.brokers), 0, CONFIG_LIST_MAX, NULL, KEY_KAFKA, NULL},
     {"kafka.topics", LIST, AT(kafka.topics), 0, KAFKA_RULES_MAX, NULL, KEY_KAFKA, NULL},
     {"kafka.librdkafka", MAP, AT(kafka.librdkafka), 0, KAFKA_SETTINGS_MAX, NULL,

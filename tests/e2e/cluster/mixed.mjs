@@ -5,7 +5,7 @@ import { checkComplete } from '../lib/check.mjs';
 import { disconnectAll } from '../lib/client.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { back, subscribeAll } from '../lib/fleet.mjs';
-import { call, eventStream } from '../lib/http.mjs';
+import { api, call, eventStream } from '../lib/http.mjs';
 import { Cluster, run, story } from '../lib/peers.mjs';
 import { previousRelease } from '../lib/previous.mjs';
 import { Publisher } from '../lib/publisher.mjs';
@@ -90,6 +90,24 @@ story('a call that names a session hits no other connection at a peer of the pre
   // Calls without a session work in both directions.
   assert.deepEqual(await call(old, 'subscribe', anna, options), { num_clients: 2 });
   assert.deepEqual(await call(current, 'disconnect', anna, options), { num_clients: 2 });
+});
+
+story('large messages wait until no peer of the previous release is left', async () => {
+  const cluster = await new Cluster({ config }).plan();
+  const [n1, n2, n3] = cluster.peers;
+  const large = ['--set', 'store.max_message_size=1MiB'];
+  n1.extra = n2.extra = large;
+  n3.program = previous;
+  await whole(await cluster.start());
+  const publish = async (peer) => (await api(peer, 'publish', { channel: 'a', data: 'x'.repeat(100_000) })).json();
+  assert.match((await publish(n1)).error.message, /until no peer of release 0.1.0 is left/);
+  await n3.kill();
+  assert.match((await publish(n1)).error.message, /until no peer of release 0.1.0 is left/);
+  n3.program = dunlind;
+  n3.extra = large;
+  n3.start();
+  await whole(cluster);
+  await until('a large message is taken', 10_000, async () => (await publish(n1)).result);
 });
 
 story('a release with packets that nobody here can read is named, and stops no other', async () => {

@@ -116,6 +116,7 @@ static const struct {
     /* A batch that is too big for the topic is refused as a whole. So it is hardly larger than the
      * largest record. */
     {"batch.size", "", "65536"},
+    {"message.max.bytes", "", "1100000"}, /* the largest message, with its key and headers */
     {"message.timeout.ms", "delivery.timeout.ms", "10000"}, /* PRODUCER_ANSWER_MS */
     /* Of one request. A broker that hangs is left for the next leader while there is time. */
     {"socket.timeout.ms", "", "5000"},

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/centrifuge/cmd_json.h"
+#include "transport/codec/payload.h"
 #include "transport/hub/access.h"
 #include "transport/hub/broadcast.h"
 #include "transport/hub/options.h"
@@ -59,16 +60,32 @@ static void not_published(struct session *s, dun_err e)
     }
 }
 
-/* Every publication is in the log that subscribers read from, so none can be left out of it. */
-static dun_err to_publish(const struct api_publish *q, struct hub_publish *out,
+static dun_err check_size(const struct hub_options *o, const struct api_publish *q,
                           struct api_refusal *why)
+{
+    size_t size = q->data.len - q->reads_as_json;
+    if (size <= hub_payload_max(o)) return DUN_OK;
+    if (size <= hub_max_message_size(o))
+        return refuse(why, CMD_ERR_BAD_REQUEST,
+                      "data is over 65536 bytes, the limit until no peer of release 0.1.0 is left");
+    bool binary = payload_is_binary(q->data) && !q->reads_as_json;
+    if (hub_max_message_size(o) != DUN_PAYLOAD_DEFAULT)
+        return refuse(why, CMD_ERR_BAD_REQUEST, "data is over store.max_message_size");
+    return refuse(why, CMD_ERR_BAD_REQUEST,
+                  binary ? "b64data is over 65535 bytes, the limit for binary data"
+                         : "data is over 65536 bytes; see store.max_message_size");
+}
+
+/* Every publication is in the log that subscribers read from, so none can be left out of it. */
+static dun_err to_publish(const struct session *s, const struct api_publish *q,
+                          struct hub_publish *out, struct api_refusal *why)
 {
     *out = (struct hub_publish){.channel = q->channel,
                                 .key = q->idempotency_key,
                                 .data = q->data,
                                 .reads_as_json = q->reads_as_json,
                                 .tags = q->tags};
-    if (!q->skip_history) return DUN_OK;
+    if (!q->skip_history) return check_size(s->hub->options, q, why);
     return refuse(why, CMD_ERR_NOT_AVAILABLE,
                   "skip_history is not supported: publish into a namespace without history");
 }
@@ -91,7 +108,7 @@ static dun_err publish(struct session *s, struct dun_slice body, struct api_refu
     struct api_publish q;
     struct hub_publish p;
     dun_err e = api_decode_publish(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = to_publish(&q, &p, why);
+    if (e == DUN_OK) e = to_publish(s, &q, &p, why);
     if (e != DUN_OK) return e;
     api_call(s)->http.replied = published;
     e = publish_submit(s->hub, &(struct publish_request){.message = p, .session = s});
@@ -130,7 +147,7 @@ static dun_err broadcast(struct session *s, struct dun_slice body, struct api_re
     struct api_broadcast q;
     struct hub_publish p;
     dun_err e = api_decode_broadcast(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = to_publish(&q.publish, &p, why);
+    if (e == DUN_OK) e = to_publish(s, &q.publish, &p, why);
     if (e != DUN_OK) return e;
     call->http.replied = published_one;
     call->count = call->outstanding = q.channel_count;

@@ -308,6 +308,8 @@ static void on_publish(struct session *s, const struct cmd *c)
         refuse_publish(s, c->id,
                        "bad request: user and info of your tokens are too long to publish with, "
                        "over 4096 bytes");
+    } else if (e == DUN_E_TOO_BIG) {
+        refuse_publish(s, c->id, "bad request: data is larger than the server allows");
     } else if (e == DUN_E_MALFORMED) {
         refuse_publish(s, c->id, "bad request: " PROTO_NO_JSON_TEXT);
     } else if (e == DUN_E_UNKNOWN && hub_ns(s->hub, q->channel) != NULL) {

@@ -126,7 +126,7 @@ static void what_gathered_beyond_a_packet_goes_out_in_several(void **state)
     struct one *o = one_create(3);
     struct vsr_view view = one_elected(o, one_backup(o).num);
     o->op.len = 0;
-    one_write_op(&o->op, DUN_PAYLOAD_MAX / 2);
+    one_write_op(&o->op, DUN_PAYLOAD_DEFAULT / 2);
     for (uint32_t k = 0; k < 5; k++)
         one_submit(o, DUN_OK);
     one_flush(o);
@@ -165,7 +165,7 @@ static void a_primary_takes_no_more_bytes_than_its_log_may_hold(void **state)
     struct one *o = one_create(3);
     (void)one_elected(o, one_backup(o).num);
     o->op.len = 0;
-    one_write_op(&o->op, DUN_PAYLOAD_MAX);
+    one_write_op(&o->op, DUN_PAYLOAD_DEFAULT);
     const uint64_t bytes_max = 2 * DUN_LOG_BYTES_MAX;
     for (uint64_t bytes = 0; bytes <= bytes_max; bytes += o->op.len + VSR_ENTRY_OVERHEAD)
         one_submit(o, DUN_OK);

@@ -517,7 +517,7 @@ static void the_log_is_given_a_packet_at_a_time(void **state)
     assert_int_equal(o->out.entry_count, 0);
 
     o->op.len = 0;
-    one_write_op(&o->op, DUN_PAYLOAD_MAX);
+    one_write_op(&o->op, DUN_PAYLOAD_DEFAULT);
     one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
     one_entries(o, head + 1, 3);
     assert_int_equal(one_recv(o, 1), DUN_OK);

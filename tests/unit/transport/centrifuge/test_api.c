@@ -83,12 +83,6 @@ static void sizes_are_held_to_their_limits(void **state)
         dun_buf_str(&b, "\",\"data\":1}");
         assert_int_equal(api_decode_publish(dun_buf_view(&b), &s, &p, &why), want);
         b.len = s.len = 0;
-        dun_buf_str(&b, "{\"channel\":\"c\",\"data\":\"");
-        for (size_t i = 0; i < DUN_PAYLOAD_MAX - 2 + over; i++)
-            dun_buf_byte(&b, 'd');
-        dun_buf_str(&b, "\"}");
-        assert_int_equal(api_decode_publish(dun_buf_view(&b), &s, &p, &why), want);
-        b.len = s.len = 0;
         dun_buf_str(&b, "{\"channel\":\"c\",\"data\":1,\"idempotency_key\":\"");
         for (size_t i = 0; i < DUN_KEY_MAX + over; i++)
             dun_buf_byte(&b, 'k');

@@ -28,7 +28,7 @@ static bool find(void *ctx, const char *name, struct dun_slice *value)
 static const char *write(const struct kafka_rule *r, struct dun_slice value, struct header *h,
                          uint32_t *skipped)
 {
-    static char text[2 * DUN_PAYLOAD_MAX];
+    static char text[2 * DUN_PAYLOAD_DEFAULT];
     struct dun_buf b = {0};
     struct value_parts parts;
     enum kafka_drop why;
@@ -91,21 +91,22 @@ static void a_value_is_what_the_configuration_says(void **state)
 static void no_data_is_larger_than_a_message_may_be(void **state)
 {
     (void)state;
-    static uint8_t value[DUN_PAYLOAD_MAX + 1];
+    static uint8_t value[DUN_PAYLOAD_DEFAULT + 1];
     static const struct {
         enum kafka_payload payload;
         uint8_t fill;
         size_t len_max;
     } t[] = {
-        {KAFKA_JSON, '1', DUN_PAYLOAD_MAX},
-        {KAFKA_TEXT, 'a', DUN_PAYLOAD_MAX - 2},
-        {KAFKA_TEXT, '"', DUN_PAYLOAD_MAX / 2 - 1},
-        {KAFKA_BASE64, 'a', (DUN_PAYLOAD_MAX - 2) / 4 * 3},
+        {KAFKA_JSON, '1', DUN_PAYLOAD_DEFAULT},
+        {KAFKA_TEXT, 'a', DUN_PAYLOAD_DEFAULT - 2},
+        {KAFKA_TEXT, '"', DUN_PAYLOAD_DEFAULT / 2 - 1},
+        {KAFKA_BASE64, 'a', (DUN_PAYLOAD_DEFAULT - 2) / 4 * 3},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct kafka_rule r = {.payload = t[i].payload};
         memset(value, t[i].fill, sizeof value);
-        ROW(i, strlen(write(&r, dun_slice(value, t[i].len_max), NULL, NULL)) > DUN_PAYLOAD_MAX - 4);
+        ROW(i, strlen(write(&r, dun_slice(value, t[i].len_max), NULL, NULL)) >
+                   DUN_PAYLOAD_DEFAULT - 4);
         assert_string_equal(write(&r, dun_slice(value, t[i].len_max + 1), NULL, NULL), "too_big");
         assert_string_equal(write(&r, dun_slice(value, sizeof value), NULL, NULL), "too_big");
     }

@@ -220,7 +220,7 @@ static void the_end_answers_all(void **state)
 static void memory_is_bounded(void **state)
 {
     (void)state;
-    static const char big[DUN_PAYLOAD_MAX];
+    static const char big[DUN_PAYLOAD_DEFAULT];
     struct fixture *f = fixture_create("127.0.0.1:1", "t"); /* nobody is there */
     f->o.max_memory = 8 << 20;
     fixture_start(f);
