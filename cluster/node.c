@@ -209,6 +209,15 @@ static void idle_tick(struct node *n)
     if (n->idle_part == 0) store_fit_keys(n->config.store);
 }
 
+/* At rest a tick stands for several. */
+static void idle_parts(struct node *n, uint64_t since_ms)
+{
+    uint64_t parts = since_ms / NODE_IDLE_PART_MS;
+    if (parts == 0 || n->shared.now_ms - n->active_ms < NODE_REST_MS) parts = 1;
+    for (uint64_t i = 0; i < parts && i < NODE_STATE_MS / NODE_IDLE_PART_MS; i++)
+        idle_tick(n);
+}
+
 static bool due(struct node *n, uint64_t *at_ms, uint64_t every_ms)
 {
     if (n->shared.now_ms < *at_ms) return false;
@@ -243,6 +252,7 @@ static void voters_tick(struct node *n)
         if (i == shared->roster.self || shared->fresh[i] || p->addr[0] == '\0') continue;
         if (shared->now_ms - p->hello_ms >= NODE_HELLO_MS) p->hello_due = true;
     }
+    node_touch_all(n);
     bool announce = due(n, &n->state_ms, NODE_STATE_MS);
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         if (announce) vsr_announce(n->groups[g]);
@@ -252,33 +262,109 @@ static void voters_tick(struct node *n)
     log_forming(n);
     node_peer_forget_missing(n);
     node_peer_redial(n);
+    uint64_t since_ms = shared->now_ms - n->ticked_ms;
     n->ticked_ms = shared->now_ms;
     if (due(n, &n->move_ms, NODE_MOVE_TICK_MS)) move_tick(n);
-    if (due(n, &n->idle_ms, NODE_IDLE_TICK_MS / NODE_IDLE_PARTS)) idle_tick(n);
+    if (due(n, &n->idle_ms, NODE_IDLE_PART_MS)) idle_parts(n, since_ms);
     node_submit_tick(n);
     node_service_tick(n);
+}
+
+static bool group_busy(const struct vsr *v)
+{
+    return vsr_moving(v) || vsr_head(v) != vsr_commit(v) || vsr_fetching(v);
+}
+
+/* Empties the set of touched groups into @out, from first_group on and around the end. */
+static uint32_t take_touched(struct node *n, uint32_t out[DUN_GROUPS_MAX])
+{
+    uint32_t early[DUN_GROUPS_MAX], early_count = 0, count = 0;
+    for (uint32_t word = 0; word < DUN_COUNT(n->touched); word++) {
+        for (uint64_t bits = n->touched[word]; bits != 0; bits &= bits - 1) {
+            uint32_t g = word * 64 + (uint32_t)__builtin_ctzll(bits);
+            if (g < n->first_group)
+                early[early_count++] = g;
+            else
+                out[count++] = g;
+        }
+        n->touched[word] = 0;
+    }
+    memcpy(out + count, early, early_count * sizeof *early);
+    return count + early_count;
+}
+
+static bool lacks_room(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->shared.roster.count; i++)
+        if (n->shared.fresh[i] && !outbox_room(&n->shared.outbox, i)) return true;
+    return false;
+}
+
+static void flush_groups(struct node *n)
+{
+    uint32_t groups[DUN_GROUPS_MAX];
+    if (memcmp(n->flushed_fresh, n->shared.fresh, sizeof n->flushed_fresh) != 0) {
+        memcpy(n->flushed_fresh, n->shared.fresh, sizeof n->flushed_fresh);
+        node_touch_all(n); /* a primary sends only to voters that it hears */
+    }
+    uint32_t count = take_touched(n, groups);
+    /* PREPAREs and forwarded publishes take turns to be first, or one kind would take all room. */
+    bool prepares_first = n->first_group % 2 != 0;
+    for (uint32_t i = 0; i < count && !prepares_first; i++)
+        node_submit_flush(n, groups[i]);
+    for (uint32_t i = 0; i < count; i++) {
+        vsr_flush(n->groups[groups[i]]);
+        node_drain(n);
+        if (group_busy(n->groups[groups[i]])) n->active_ms = n->shared.now_ms;
+    }
+    for (uint32_t i = 0; i < count && prepares_first; i++) {
+        struct vsr *v = n->groups[groups[i]];
+        uint64_t head = vsr_head(v);
+        node_submit_flush(n, groups[i]);
+        if (vsr_head(v) != head) vsr_flush(v);
+        node_drain(n);
+    }
+    /* Any of them may have more to send when room returns. */
+    for (uint32_t i = lacks_room(n) ? 0 : count; i < count; i++)
+        node_touch(n, groups[i]);
+    if (++n->first_group == n->config.group_count) n->first_group = 0;
+}
+
+static void note_recovery(struct node *n)
+{
+    for (uint32_t g = 0; g < n->config.group_count; g++)
+        if (vsr_status(n->groups[g]) != VSR_NORMAL) return;
+    n->recovered = true;
+    dun_log(n->config.log, DUN_LOG_INFO, "recovered groups=%u", n->config.group_count);
+}
+
+/* Then no timeout can end before the next STATE is due. */
+static bool all_is_well(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->shared.roster.count; i++) {
+        const struct node_voter *p = &n->voters[i];
+        bool late = n->shared.now_ms - p->heard_ms >= NODE_STATE_MS + NODE_TICK_IDLE_MS;
+        if (i != n->shared.roster.self && (!n->shared.usable[i] || p->suspect || late))
+            return false;
+    }
+    return n->state.ready && !n->draining && n->pending_count == 0;
+}
+
+static void end_rest_if_needed(struct node *n)
+{
+    uint64_t now_ms = n->shared.now_ms;
+    if (!all_is_well(n)) n->active_ms = now_ms;
+    if (now_ms - n->active_ms < NODE_REST_MS && n->tick_ms > now_ms + NODE_TICK_IDLE_MS)
+        n->tick_ms = now_ms + NODE_TICK_MS;
 }
 
 static void flush(struct node *n)
 {
     if (!n->is_voter) return;
     if (n->shared.diverged) n->out.outlived_boot = n->config.boot;
-    /* PREPAREs and forwarded publishes take turns to be first, or one kind would take all room. */
-    bool prepares_first = n->first_group % 2 != 0;
-    if (!prepares_first) node_submit_flush(n);
-    uint32_t normal = 0;
-    for (uint32_t i = 0, g = n->first_group; i < n->config.group_count; i++) {
-        vsr_flush(n->groups[g]);
-        node_drain(n);
-        if (vsr_status(n->groups[g]) == VSR_NORMAL) normal++;
-        if (++g == n->config.group_count) g = 0;
-    }
-    if (prepares_first) node_submit_flush(n);
-    if (++n->first_group == n->config.group_count) n->first_group = 0;
-    if (normal == n->config.group_count && !n->recovered) {
-        n->recovered = true;
-        dun_log(n->config.log, DUN_LOG_INFO, "recovered groups=%u", normal);
-    }
+    flush_groups(n);
+    if (!n->recovered) note_recovery(n);
+    end_rest_if_needed(n);
     vsr_streams_flush(&n->shared);
     node_drain(n);
     node_peer_flush_all(n);
@@ -287,10 +373,8 @@ static void flush(struct node *n)
 static bool busy(const struct node *n)
 {
     if (n->pending_count != 0) return true;
-    for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++) {
-        const struct vsr *v = n->groups[g];
-        if (vsr_moving(v) || vsr_head(v) != vsr_commit(v) || vsr_fetching(v)) return true;
-    }
+    for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++)
+        if (group_busy(n->groups[g])) return true;
     return false;
 }
 
@@ -304,6 +388,7 @@ static void tick(struct node *n)
     if (n->shared.now_ms >= n->tick_ms && n->is_voter) {
         voters_tick(n);
         n->tick_ms = n->shared.now_ms + (busy(n) ? NODE_TICK_MS : NODE_TICK_IDLE_MS);
+        if (n->shared.now_ms - n->active_ms >= NODE_REST_MS) n->tick_ms = n->state_ms;
     }
     flush(n);
 }
@@ -311,11 +396,7 @@ static void tick(struct node *n)
 uint64_t node_deadline_ms(const struct node *n)
 {
     uint64_t swim = swim_deadline_ms(n->swim);
-    if (!n->is_voter) return swim;
-    uint64_t ours = n->tick_ms;
-    if (n->pending_count != 0 && ours > n->shared.now_ms + NODE_TICK_MS)
-        ours = n->shared.now_ms + NODE_TICK_MS;
-    return swim < ours ? swim : ours;
+    return n->is_voter && n->tick_ms < swim ? n->tick_ms : swim;
 }
 
 /* ---- events ---- */
@@ -346,6 +427,7 @@ static void link_lost(struct node *n, const struct node_event *ev)
     }
     if (!n->is_voter) return;
     node_peer_link_lost(n, ev->link.addr);
+    node_touch_all(n);
     node_peer_refresh(n);
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         vsr_tick(n->groups[g]);

@@ -9,6 +9,7 @@
 enum {
     NODE_TICK_MS = 20, /* while submits wait or a group is not at rest */
     NODE_TICK_IDLE_MS = 50,
+    NODE_REST_MS = 1000, /* after so long at rest, the only tick is the one that sends STATE */
     NODE_STATE_MS = 200, /* STATE of every group to every voter */
     /* The next three are the least; they grow with the round trips (vsr_patience_ms). */
     NODE_FRESH_MS = 1000,   /* a voter not heard for this long is not counted on */
@@ -28,6 +29,7 @@ enum {
     NODE_MOVE_TICK_MS = 100,
     NODE_IDLE_TICK_MS = 1000, /* between looks for idle channels and old messages */
     NODE_IDLE_PARTS = 20,
+    NODE_IDLE_PART_MS = NODE_IDLE_TICK_MS / NODE_IDLE_PARTS,
     NODE_DROPS_MAX = 4, /* DROP operations proposed for a group each time */
     NODE_SUBMIT_TIMEOUT_MS = 5000,
     NODE_TRIPS_MS = 30000, /* round trips count for one or two such spans */
@@ -131,6 +133,10 @@ struct node {
     uint32_t pending_count;
     uint64_t pending_bytes;
     uint32_t first_group; /* first in the next flush, so that groups take turns */
+    /* A bit for each group that the next flush must visit; see node_touch(). */
+    uint64_t touched[DUN_GROUPS_MAX / 64];
+    bool flushed_fresh[DUN_VOTERS_MAX]; /* shared.fresh at the last flush */
+    uint64_t active_ms;                 /* when the peer last was not at rest */
     struct swim *swim;
     struct wire_frame frame; /* the one being decoded */
     struct dun_buf scratch;
@@ -165,6 +171,18 @@ struct node {
 static inline uint64_t node_stamp(const struct node *n)
 {
     return n->shared.now_ms == 0 ? 1 : n->shared.now_ms;
+}
+
+/* Call it with each event for a group: a flush visits no others. */
+static inline void node_touch(struct node *n, uint32_t group)
+{
+    n->touched[group / 64] |= (uint64_t)1 << group % 64;
+}
+
+static inline void node_touch_all(struct node *n)
+{
+    for (uint32_t g = 0; g < n->config.group_count; g++)
+        node_touch(n, g);
 }
 
 /* node.c */
@@ -249,7 +267,7 @@ dun_err node_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 void node_submit_applied(struct node *n, const struct vsr_applied *a);
 void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err);
 void node_submit_tick(struct node *n);
-void node_submit_flush(struct node *n);
+void node_submit_flush(struct node *n, uint32_t group);
 void node_submit_deinit(struct node *n);
 
 #endif

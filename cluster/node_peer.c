@@ -41,6 +41,7 @@ void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
     shared->reaches[voter] = 0;
     outbox_clear(&shared->outbox, voter); /* written for its earlier life */
     shared->outbox.flows[voter] = (struct flow){0};
+    node_touch_all(n);
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         vsr_peer_reset(n->groups[g], voter);
         n->queues[g].taken[voter] =
@@ -346,6 +347,8 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
         *e = DUN_E_MALFORMED;
         return;
     }
+    node_touch(n, f->group);
+    if (f->type != WIRE_STATE) n->active_ms = n->shared.now_ms;
     switch (f->type) {
     case WIRE_FORWARD: node_take_forwarded(n, from, f); return;
     case WIRE_REFUSE: node_submit_refused(n, f->group, f->request, (dun_err)f->err); return;
@@ -376,6 +379,7 @@ static dun_err frames(struct node *n, uint32_t from, uint64_t order, struct mp_r
         if (e != DUN_OK) return e;
         f->order = order;
         if (f->type == WIRE_HELLO) {
+            node_touch_all(n);
             for (uint32_t g = 0; g < n->config.group_count; g++)
                 vsr_announce(n->groups[g]);
         } else if (f->type == WIRE_CAST) {

@@ -200,6 +200,8 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     q->bytes += p->op->len;
     n->pending_bytes += p->op->len;
     n->pending_count++;
+    n->active_ms = n->shared.now_ms;
+    node_touch(n, group);
     feed(n, group);
     return DUN_OK;
 }
@@ -272,15 +274,9 @@ void node_submit_tick(struct node *n)
         if (n->queues[g].first != n->queues[g].next) queue_tick(n, g);
 }
 
-void node_submit_flush(struct node *n)
+void node_submit_flush(struct node *n, uint32_t group)
 {
-    if (n->pending_count == 0) return;
-    for (uint32_t i = 0, next = n->first_group; i < n->config.group_count; i++) {
-        uint32_t g = next;
-        const struct node_queue *q = &n->queues[g];
-        if (++next == n->config.group_count) next = 0;
-        if (q->first != q->next) feed(n, g);
-    }
+    if (n->queues[group].first != n->queues[group].next) feed(n, group);
 }
 
 void node_submit_deinit(struct node *n)
