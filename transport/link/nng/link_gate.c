@@ -186,6 +186,8 @@ enum link_gate_entry link_gate_enter(struct link_gate *g, nng_pipe pipe)
         c->number = ++g->entered;
         c->state = STRANGER;
         g->strangers++;
+        g->roused = true;
+        pthread_cond_signal(&g->wake);
         dun_map_insert(&g->conns, &c->node, c->id);
         dun_map_insert(&g->ends, &c->by_ends, ends_hash(g, &ends));
     }
@@ -308,12 +310,24 @@ static void look(struct link_gate *g)
     if (due) g->next_ms = end + between(LINK_LOOK_MS_MAX, 200 * took, LINK_LOOK_RARE_MS_MAX);
 }
 
+/* Under the lock. Without strangers, nothing is due before the next check for (4). */
+static void pause_until_look(struct link_gate *g)
+{
+    uint64_t now_ms = dun_clock_mono_ms();
+    g->roused = g->stopping;
+    if (g->strangers + g->doomed == 0 && g->silent <= LINK_STRANGERS_MAX && now_ms < g->next_ms) {
+        link_pause(&g->wake, &g->lock, &g->roused, (uint32_t)(g->next_ms - now_ms));
+        if (!g->roused) return;
+    }
+    link_pause(&g->wake, &g->lock, &g->stopping, g->pause_ms);
+}
+
 static void *run(void *arg)
 {
     struct link_gate *g = arg;
     for (;;) {
         pthread_mutex_lock(&g->lock);
-        link_pause(&g->wake, &g->lock, &g->stopping, g->pause_ms);
+        pause_until_look(g);
         bool stopping = g->stopping;
         pthread_mutex_unlock(&g->lock);
         if (stopping) return NULL;
@@ -351,7 +365,7 @@ void link_gate_stop(struct link_gate *g)
 {
     if (!g->started) return;
     pthread_mutex_lock(&g->lock);
-    g->stopping = true;
+    g->stopping = g->roused = true;
     pthread_cond_signal(&g->wake);
     pthread_mutex_unlock(&g->lock);
     pthread_join(g->thread, NULL);

@@ -41,6 +41,7 @@ struct link_gate {
     pthread_mutex_t lock; /* guards all below */
     pthread_cond_t wake;
     bool stopping;
+    bool roused;          /* ends a long pause: a connection has come, or the gate stops */
     struct dun_map conns; /* by pipe id */
     struct dun_map ends;  /* the same by addresses */
     uint32_t strangers;   /* without a valid packet so far; not counting the doomed */
