@@ -67,6 +67,7 @@ struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
                               .history = hub_log_has_history(h, ns, channel)};
     memcpy(c->name, channel.data, channel.len);
     dun_map_insert(&h->channels, &c->node, hash);
+    if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
     if (h->hooks.channel_opened != NULL) h->hooks.channel_opened(h, c);
     return c;
 }
@@ -89,6 +90,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     if (!dun_list_empty(&c->subs)) return;
     DUN_ASSERT(c->sub_count == 0);
     dun_map_remove(&h->channels, &c->node);
+    if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, false);
     if (h->hooks.channel_closed != NULL) h->hooks.channel_closed(h, c);
     coalesce_forget(&h->coalesce, c);
     drop_last(h, c);

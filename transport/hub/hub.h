@@ -56,6 +56,9 @@ struct hub_ops {
     void *ctx;
     void (*log_lock)(void *ctx, uint32_t group);
     void (*log_unlock)(void *ctx, uint32_t group);
+    /* A channel of @group got its first subscriber here, or lost its last. Only groups with such
+     * channels need hub_deliver(). May be NULL. */
+    void (*listen)(void *ctx, uint32_t group, bool opened);
     /* Hands a publish on; hub_replied() gives the answer for @cookie. All borrowed.
      * Errors: DUN_E_OVERLOADED. */
     dun_err (*submit)(void *ctx, uint64_t cookie, const struct hub_publish *p);

@@ -18,10 +18,11 @@ void loop_batch_add(struct loop_batch *b, struct store_msg *m)
     b->bytes += store_msg_cost(m);
 }
 
-void loop_batch_send(struct loop *l, struct loop_batch *b)
+void loop_batch_send(struct loop *l, struct loop_batch *b, uint64_t workers)
 {
     struct inbox_item item = {.type = WORKER_COMMITS, .ptr = b, .bytes = b->bytes};
     for (uint32_t i = 0; i < l->config.workers && b->count > 0; i++) {
+        if ((workers >> i & 1) == 0) continue;
         atomic_fetch_add(&b->refs, 1);
         if (inbox_push(worker_inbox(l->workers[i]), item) == DUN_OK) continue;
         worker_overflow(l->workers[i]);

@@ -27,7 +27,7 @@ enum {
     CORE_BYTES_MAX = 64 << 20, /* and as many that are being worked on */
     CORE_GOSSIP_BYTES_MAX = 16 << 20,
     CORE_SLICE_MS = 2,
-    CORE_POLL_MS = 20, /* readiness is looked at this often */
+    CORE_LOOK_MS = 20, /* between looks at readiness; a peer that serves is not woken for one */
     DRAIN_CLIENTS_MS = 2000,
     DRAIN_PRIMARIES_MS = 3000,
     LEAVE_MS = 150, /* for the last packets to go out */
@@ -45,9 +45,11 @@ struct core {
     uint32_t item_at, item_count;
     pthread_mutex_t own; /* whoever holds it is the core */
     atomic_bool wanted;  /* by the core's own thread: others must not take it now */
-    uv_timer_t deadline, poll;
-    uv_check_t turn; /* after each poll of the sockets and inboxes */
-    bool unflushed;  /* the core's own thread has stepped in this turn */
+    uv_timer_t deadline;
+    uv_idle_t hurry;            /* the deadline has passed, so the poll must not wait */
+    uv_check_t turn;            /* after each poll of the sockets and inboxes */
+    bool unflushed;             /* the core's own thread has stepped in this turn */
+    uint64_t armed_ms, look_ms; /* the deadline; the next look at readiness */
     struct node *node;
     struct node_config nc;
     struct loop_seeds *seeds; /* the last; the node reads its addresses. NULL: none came */
@@ -110,11 +112,16 @@ static void to_workers(struct core *c, uint32_t type, uint32_t arg)
 
 static void send_commits(struct core *c, const struct node_out *o)
 {
-    if (o->commit_count == 0) return;
-    struct loop_batch *b = loop_batch_create(o->commit_count);
-    for (uint32_t i = 0; i < o->commit_count; i++)
-        if (o->commits[i].msg != NULL) loop_batch_add(b, o->commits[i].msg);
-    loop_batch_send(c->l, b);
+    struct loop_batch *b = NULL;
+    uint64_t workers = 0;
+    for (uint32_t i = 0; i < o->commit_count; i++) {
+        uint64_t listeners = atomic_load(&c->l->listeners[o->commits[i].group]);
+        if (o->commits[i].msg == NULL || listeners == 0) continue;
+        if (b == NULL) b = loop_batch_create(o->commit_count - i);
+        loop_batch_add(b, o->commits[i].msg);
+        workers |= listeners;
+    }
+    if (b != NULL) loop_batch_send(c->l, b, workers);
 }
 
 /* The thread with this number in its cookies: a worker, or after them the admin listener. */
@@ -213,16 +220,7 @@ static dun_err step(struct core *c, struct node_event *ev)
     return node_step(c->node, ev);
 }
 
-static void on_deadline(uv_timer_t *t);
-
-static void arm(struct core *c)
-{
-    uint64_t now = dun_clock_mono_ms(), at = node_deadline_ms(c->node);
-    uv_update_time(&c->uv);
-    uv_timer_start(&c->deadline, on_deadline, at > now ? at - now : 0, 0);
-}
-
-static void step_and_perform_here(struct core *c, enum node_event_type type)
+static void step_and_perform(struct core *c, enum node_event_type type)
 {
     struct node_event ev = {.type = type};
     dun_err e = step(c, &ev);
@@ -230,21 +228,6 @@ static void step_and_perform_here(struct core *c, enum node_event_type type)
         dun_log(c->l->config.log, DUN_LOG_WARN, "step_failed type=%d why=\"%s\"", (int)type,
                 dun_err_text(e));
     perform(c);
-}
-
-/* The core's own thread only. */
-static void step_and_perform(struct core *c, enum node_event_type type)
-{
-    step_and_perform_here(c, type);
-    arm(c);
-}
-
-static void on_deadline(uv_timer_t *t)
-{
-    struct core *c = t->data;
-    own(c);
-    step_and_perform(c, NODE_EV_TICK);
-    pthread_mutex_unlock(&c->own);
 }
 
 /* Names lead elsewhere now, or a new node has to be told. */
@@ -452,7 +435,8 @@ static void on_gossip(void *ctx)
     uint32_t n = inbox_take(&c->gossip, &items);
     for (uint32_t i = 0; i < n; i++)
         handle(c, &items[i]);
-    step_and_perform(c, NODE_EV_FLUSH);
+    step_and_perform(c, NODE_EV_FLUSH); /* now, or a worker might send the gossip */
+    c->unflushed = true;
     pthread_mutex_unlock(&c->own);
 }
 
@@ -461,17 +445,6 @@ void core_packet(struct core *c, const char *from_name, uint64_t from_boot, stru
     own(c);
     on_packet(c, NODE_REPLICATION, from_name, from_boot, bytes);
     c->unflushed = true;
-    pthread_mutex_unlock(&c->own);
-}
-
-/* One flush for all packets and submits of a turn. */
-static void on_turn(uv_check_t *turn)
-{
-    struct core *c = turn->data;
-    if (!c->unflushed) return;
-    c->unflushed = false;
-    own(c);
-    step_and_perform(c, NODE_EV_FLUSH);
     pthread_mutex_unlock(&c->own);
 }
 
@@ -491,8 +464,10 @@ bool core_submits(struct core *c, struct inbox_item *items, uint32_t count)
     if (!borrow(c)) return false;
     for (uint32_t i = 0; i < count; i++)
         handle(c, &items[i]);
-    step_and_perform_here(c, NODE_EV_FLUSH);
+    step_and_perform(c, NODE_EV_FLUSH);
+    bool sooner = node_deadline_ms(c->node) < c->armed_ms; /* the peer was at rest */
     pthread_mutex_unlock(&c->own);
+    if (sooner) inbox_wake(&c->inbox);
     return true;
 }
 
@@ -502,7 +477,7 @@ static void close_handles(struct core *c)
 {
     uv_close((uv_handle_t *)&c->turn, NULL);
     uv_close((uv_handle_t *)&c->deadline, NULL);
-    uv_close((uv_handle_t *)&c->poll, NULL);
+    uv_close((uv_handle_t *)&c->hurry, NULL);
     inbox_close(&c->inbox);
     inbox_close(&c->gossip);
 }
@@ -515,11 +490,9 @@ static void end(struct core *c)
     c->ended = true;
 }
 
-static void poll_owned(struct core *c)
+static void look(struct core *c, uint64_t now)
 {
-    uint64_t now = dun_clock_mono_ms();
-    if (node_deadline_ms(c->node) <= now)
-        step_and_perform(c, NODE_EV_TICK); /* borrowers do not arm */
+    c->look_ms = now + CORE_LOOK_MS;
     core_service_look(&c->report, c->node, c->phase != CORE_RUNNING);
     if (c->phase == CORE_DRAINING) {
         struct node_status n;
@@ -537,11 +510,41 @@ static void poll_owned(struct core *c)
     }
 }
 
-static void on_poll(uv_timer_t *t)
+static void on_hurry(uv_idle_t *hurry)
+{
+    (void)hurry; /* the turn that follows does the work */
+}
+
+static void on_deadline(uv_timer_t *t)
 {
     struct core *c = t->data;
+    c->unflushed = true;
+    uv_idle_start(&c->hurry, on_hurry);
+}
+
+static void arm(struct core *c)
+{
+    uint64_t at = node_deadline_ms(c->node);
+    bool serves = c->phase == CORE_RUNNING && atomic_load(&c->l->service) == NODE_SERVES;
+    c->armed_ms = serves || at < c->look_ms ? at : c->look_ms;
+    uv_update_time(&c->uv);
+    uint64_t now = dun_clock_mono_ms();
+    uv_timer_start(&c->deadline, on_deadline, c->armed_ms > now ? c->armed_ms - now : 0, 0);
+}
+
+/* One flush for all packets and submits of a turn. A tick comes after them, so that it does not
+ * take a peer for silent whose packet waits in a socket. */
+static void on_turn(uv_check_t *turn)
+{
+    struct core *c = turn->data;
+    if (!c->unflushed && dun_clock_mono_ms() < c->armed_ms) return;
+    c->unflushed = false;
+    uv_idle_stop(&c->hurry);
     own(c);
-    poll_owned(c);
+    uint64_t now = dun_clock_mono_ms();
+    step_and_perform(c, node_deadline_ms(c->node) <= now ? NODE_EV_TICK : NODE_EV_FLUSH);
+    if (now >= c->look_ms) look(c, now);
+    if (!c->ended) arm(c);
     pthread_mutex_unlock(&c->own);
 }
 
@@ -561,9 +564,9 @@ struct core *core_create(struct loop *l)
     inbox_init(&c->inbox, &c->uv, on_inbox, c, CORE_ITEMS_MAX, CORE_BYTES_MAX);
     inbox_init(&c->gossip, &c->uv, on_gossip, c, CORE_ITEMS_MAX, CORE_GOSSIP_BYTES_MAX);
     uv_timer_init(&c->uv, &c->deadline);
-    uv_timer_init(&c->uv, &c->poll);
+    uv_idle_init(&c->uv, &c->hurry);
     uv_check_init(&c->uv, &c->turn);
-    c->deadline.data = c->poll.data = c->turn.data = c;
+    c->deadline.data = c->turn.data = c;
     core_report_init(&c->report, l, &c->nc);
     return c;
 }
@@ -583,7 +586,6 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     pthread_mutex_unlock(&c->own);
     if (e != DUN_OK) return e;
     uv_timer_start(&c->deadline, on_deadline, 0, 0);
-    uv_timer_start(&c->poll, on_poll, CORE_POLL_MS, CORE_POLL_MS);
     uv_check_start(&c->turn, on_turn);
     c->l->link.attach(c->l->link.ctx, &c->uv);
     int r = uv_thread_create(&c->thread, run, c);

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum {
-    STATUS_MS = 200,
+    STATUS_MS = 180,          /* below the 200 ms between the ticks of a peer at rest */
     UNREADY_AGAIN_MS = 30000, /* while it lasts, the log says it again this often */
     UNREADY_CHANGE_MS = 1000, /* and another reason not sooner than this */
     SHORT_OVER_MS = 10000,    /* history counts as whole after this time without an eviction */

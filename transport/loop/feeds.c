@@ -26,7 +26,7 @@ void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, si
     memcpy(b->msgs, msgs, count * sizeof(struct store_msg *));
     b->count = count;
     b->bytes = bytes;
-    loop_batch_send(l, b);
+    loop_batch_send(l, b, atomic_load(&l->any_listeners));
 }
 
 void loop_feed_changed(struct loop *l)

@@ -4,7 +4,7 @@
  * lock per group, and nothing else; all else goes through bounded inboxes.
  *
  * Life: loop_create (binds), loop_start (threads), loop_stop (graceful), loop_destroy.
- * (1) Commits of a group reach every worker in the order of its log; a worker
+ * (1) Commits of a group reach each worker with a subscriber there in the order of its log; a worker
  *     that cannot take a batch compares all its cursors with the logs instead.
  * (2) A worker's publish gets exactly one answer. */
 #ifndef DUN_TRANSPORT_LOOP_H

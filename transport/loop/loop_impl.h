@@ -35,6 +35,9 @@ struct loop {
     atomic_uint payload_max;             /* as node_status.payload_max, a moment ago */
     atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */
     atomic_uint shut;                    /* workers that clients cannot connect to */
+    /* A bit for each worker that has a subscriber in the group, or in any. It is set before the
+     * worker reads the log for a cursor, so a message that it is not sent is one that it finds. */
+    _Atomic uint64_t listeners[DUN_GROUPS_MAX], any_listeners;
     atomic_bool seeds_wanted;
     struct feed_health feed_health;
     struct reports reports; /* of the other peers */

@@ -35,6 +35,22 @@ static bool ops_lags(void *ctx, uint32_t group)
     return atomic_load(&((struct worker_ops *)ctx)->l->lagging[group]);
 }
 
+_Static_assert(LOOP_WORKERS_MAX <= 64, "each has a bit in loop.listeners");
+
+static void count_listener(_Atomic uint64_t *workers, uint32_t index, uint32_t *count, bool opened)
+{
+    uint64_t bit = (uint64_t)1 << index;
+    if (opened && (*count)++ == 0) atomic_fetch_or(workers, bit);
+    if (!opened && --*count == 0) atomic_fetch_and(workers, ~bit);
+}
+
+static void ops_listen(void *ctx, uint32_t group, bool opened)
+{
+    struct worker_ops *o = ctx;
+    count_listener(&o->l->listeners[group], o->index, &o->channels[group], opened);
+    count_listener(&o->l->any_listeners, o->index, &o->channel_count, opened);
+}
+
 static uint8_t *put(uint8_t *p, struct dun_slice s)
 {
     if (s.len > 0) memcpy(p, s.data, s.len);
@@ -148,6 +164,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
     return (struct hub_ops){.ctx = o,
                             .log_lock = ops_lock,
                             .log_unlock = ops_unlock,
+                            .listen = ops_listen,
                             .submit = ops_submit,
                             .readable = ops_readable,
                             .lags = ops_lags,

@@ -13,6 +13,7 @@ struct worker_ops {
     uint32_t index;             /* of the worker */
     struct inbox_item *submits; /* this turn's publishes; at most DUN_PENDING_MAX */
     uint32_t submit_count, submit_cap;
+    uint32_t channels[DUN_GROUPS_MAX], channel_count; /* that have subscribers here */
     uint64_t bad_keys, bad_tokens; /* of its hub, as far as they are in the loop's totals */
 };
 

@@ -23,6 +23,7 @@
 #include "transport/protocol/route.h"
 
 #include <arpa/inet.h>
+#include <dirent.h>
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -444,6 +445,51 @@ static void a_name_that_is_taken_is_fatal_and_says_by_whom(void **state)
 /* ---- overflow ---- */
 
 /* Reads @fd until event @last; every id from @first on comes once and in order. */
+enum { THREADS_MAX = 64 };
+
+/* How often each thread of this process has gone to sleep, in the order of their creation. */
+static uint32_t count_sleeps(unsigned long out[THREADS_MAX])
+{
+    uint32_t count = 0;
+    DIR *tasks = opendir("/proc/self/task");
+    for (const struct dirent *e; (e = readdir(tasks)) != NULL && count < THREADS_MAX;) {
+        char line[300];
+        snprintf(line, sizeof line, "/proc/self/task/%s/status", e->d_name);
+        FILE *f = e->d_name[0] == '.' ? NULL : fopen(line, "re");
+        if (f == NULL) continue;
+        while (fgets(line, sizeof line, f) != NULL)
+            count += sscanf(line, "voluntary_ctxt_switches: %lu", &out[count]) == 1;
+        fclose(f);
+    }
+    closedir(tasks);
+    return count;
+}
+
+static void a_publish_wakes_no_worker_without_a_subscriber(void **state)
+{
+    (void)state;
+    enum { PUBLISHES = 400 };
+    unsigned long before[THREADS_MAX], after[THREADS_MAX];
+    struct dun_buf got = {0};
+    struct peer *p = peer_start(8, 0, NULL);
+    await_ready(p->admin);
+    int fd = dial_ws(p->port);
+    uint32_t threads = count_sleeps(before), woken = 0;
+    for (int i = 0; i < PUBLISHES; i++) {
+        say_ws_text(fd, "{\"id\":2,\"publish\":{\"channel\":\"a\",\"data\":1}}");
+        assert_true(hear_until(fd, &got, "\"publish\":"));
+        got.len = 0;
+        usleep(500); /* so that the workers sleep */
+    }
+    assert_int_equal(count_sleeps(after), threads);
+    for (uint32_t i = 0; i < threads; i++)
+        woken += after[i] - before[i] > PUBLISHES / 2;
+    assert_in_range(woken, 1, 3); /* this thread, the publisher's worker, perhaps the core */
+    close(fd);
+    dun_buf_deinit(&got);
+    peer_stop(p);
+}
+
 static void expect_events(int fd, uint64_t first, uint64_t last)
 {
     struct dun_buf b = {0};
@@ -949,6 +995,7 @@ int main(void)
         cmocka_unit_test(who_ends_its_half_still_gets_its_answers),
         cmocka_unit_test(an_outlived_boot_begins_again_above_it_and_serves),
         cmocka_unit_test(a_name_that_is_taken_is_fatal_and_says_by_whom),
+        cmocka_unit_test(a_publish_wakes_no_worker_without_a_subscriber),
         cmocka_unit_test(subscribers_get_everything_in_order_when_inboxes_overflow),
         cmocka_unit_test(connections_may_go_while_they_wait_for_their_turn),
         cmocka_unit_test(a_peer_that_was_never_ready_says_why_at_once),
