@@ -46,7 +46,8 @@ struct client_http {
     struct http_response res;
     struct http_body body_state;
     bool head_done;
-    bool reused;      /* the connection is a kept one, and nothing of the answer has come */
+    bool reused;      /* the connection is a kept one */
+    bool heard;       /* a byte of the answer has come */
     uint32_t away_ms; /* the answer's Retry-After */
     char why[CLIENT_WHY_MAX];
     char read_buf[16 * 1024];
@@ -124,11 +125,16 @@ static void attempt_failed(struct client_http *h, bool has_answer)
 }
 
 /* The server was reached, but gave no whole answer. */
-static void attempt_broken(struct client_http *h, const char *text)
+static void note_broken(struct client_http *h, const char *text)
 {
     (void)snprintf(h->why, sizeof h->why, "%.150s (%s): %.200s", h->server->url, h->address, text);
     h->unknown |= client_wire_sent(&h->wire);
     client_places_failed(h->places, &h->target, uv_now(h->loop));
+}
+
+static void attempt_broken(struct client_http *h, const char *text)
+{
+    note_broken(h, text);
     attempt_failed(h, false);
 }
 
@@ -234,6 +240,19 @@ static bool repeat_after_close(struct client_http *h)
     return true;
 }
 
+/* A port forwarder accepts connections also in an address family that its server lacks, and closes
+ * them. true: the request goes to another address of the name. */
+static bool try_next_address(struct client_http *h, const char *end)
+{
+    if (h->answer_ms != 0 || (!h->repeatable && client_wire_sent(&h->wire)) ||
+        !client_places_left(h->places, uv_now(h->loop)))
+        return false;
+    note_broken(h, end);
+    client_wire_close(&h->wire);
+    client_dial_start(h->dial);
+    return true;
+}
+
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct client_http *h = stream->data;
@@ -241,9 +260,10 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     if (h == NULL || n == 0) return;
     const char *end = client_wire_read(&h->wire, n, buf->base, &bytes);
     dun_buf_slice(&h->in, bytes);
-    if (bytes.len > 0) h->reused = false;
+    h->heard |= bytes.len > 0;
     if (bytes.len > 0 && !take_input(h)) return;
-    if (end != NULL && h->reused && repeat_after_close(h)) return;
+    if (end != NULL && !h->heard && (h->reused ? repeat_after_close(h) : try_next_address(h, end)))
+        return;
     if (end == CLIENT_WIRE_END && h->head_done && h->res.body_kind == HTTP_BODY_UNTIL_CLOSE)
         answered(h);
     else if (end != NULL)
@@ -316,20 +336,22 @@ static void on_dialled(void *ctx, dun_err e, uv_tcp_t *tcp, const struct client_
 {
     struct client_http *h = ctx;
     if (e != DUN_OK) {
-        (void)snprintf(h->why, sizeof h->why, "cannot connect: %s", why);
+        if (!h->only || h->why[0] == '\0') /* else another address was reached, which says more */
+            (void)snprintf(h->why, sizeof h->why, "cannot connect: %s", why);
         attempt_failed(h, false);
         return;
     }
     client_wire_open(&h->wire, tcp, &h->servers->list[to->server]);
     int status = send_request(h, to);
-    if (status != 0) attempt_broken(h, uv_strerror(status));
+    if (status != 0 && !try_next_address(h, uv_strerror(status)))
+        attempt_broken(h, uv_strerror(status));
 }
 
 static void attempt(struct client_http *h)
 {
     h->attempts++;
     h->in.len = h->body.len = 0;
-    h->head_done = false;
+    h->head_done = h->heard = false;
     memset(&h->reader, 0, sizeof h->reader);
     h->reused = send_on_kept(h);
     if (h->reused) return;

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import https from 'node:https';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
@@ -132,6 +134,12 @@ story('a name is tried at all its addresses, and resolved again when it moves', 
     crashes = false;
     await connected(peer);
   }
+  // As a container's port forwarder does whose server has only IPv4.
+  const forwarder = createServer((socket) => socket.destroy()).listen(first.port, '::1');
+  await once(forwarder, 'listening');
+  await times(32, () => connected(peer));
+  forwarder.close();
+
   const second = await startBackend(answer, undefined, { host: '127.0.0.2', port: first.port });
   writeFileSync(hosts, '127.0.0.2 app.test\n');
   first.stop();
