@@ -13,11 +13,11 @@ enum {
      * the shortest patience of common servers is 2 s. */
     IDLE_MS = 1000,
     PROBE_MS = 300,              /* a server that closes after each answer has done so by then */
+    DOUBTS = 3,                  /* once it has closed one, since it is sometimes later than that */
     DISTRUST_MS = 5 * 60 * 1000, /* no reuse after it has cost a request */
-    LONG_QUEUE_PART =
-        4,              /* the queue is long if its oldest request has used this part of its time */
-    TOO_LATE_PART = 10, /* with only this part of its time left, a request is not sent */
-    SHORT_MAX = 4096    /* longer requests get half of the room */
+    LONG_QUEUE_PART = 4,         /* of its time, used by the oldest request of a long queue */
+    TOO_LATE_PART = 10,          /* with only this part of its time left, a request is not sent */
+    SHORT_MAX = 4096             /* longer requests get half of the room */
 };
 
 struct client_pool_request {
@@ -42,9 +42,9 @@ struct client_pool {
     struct client_servers servers;
     struct dun_prng prng;
     uv_timer_t timer;
-    struct dun_list waiting;  /* requests, oldest first */
-    size_t bytes;             /* of these */
-    bool reuses;              /* see (4) */
+    struct dun_list waiting; /* requests, oldest first */
+    size_t bytes;            /* of these */
+    uint32_t doubts; /* probes that have to stay open before connections are reused; see (4) */
     struct client_wire probe; /* an idle connection that shows whether the server keeps them */
     uint64_t probe_ms;        /* with one: when to look at it; without: none is taken before */
     struct line lines[];
@@ -89,7 +89,7 @@ static struct client_pool_request *take_next(struct client_pool *p, uint64_t now
 
 static bool wants_probe(const struct client_pool *p, uint64_t now_ms)
 {
-    return !p->reuses && p->probe.tcp == NULL && now_ms >= p->probe_ms;
+    return p->doubts > 0 && p->probe.tcp == NULL && now_ms >= p->probe_ms;
 }
 
 /* Learns from the request that @l has just ended. */
@@ -97,7 +97,7 @@ static void review_reuse(struct client_pool *p, struct line *l, uint64_t now_ms)
 {
     struct client_http_kept *k = &l->kept;
     if (p->o.repeatable) return;
-    if (k->died || k->dropped) p->reuses = false;
+    if (k->died || k->dropped) p->doubts = DOUBTS;
     if (k->died) {
         client_wire_close(&p->probe);
         p->probe_ms = now_ms + DISTRUST_MS;
@@ -112,7 +112,7 @@ static void review_reuse(struct client_pool *p, struct line *l, uint64_t now_ms)
 static void review_probe(struct client_pool *p, uint64_t now_ms)
 {
     if (p->probe.tcp == NULL || now_ms < p->probe_ms) return;
-    p->reuses = client_wire_is_silent(&p->probe);
+    p->doubts = client_wire_is_silent(&p->probe) ? p->doubts - 1 : DOUBTS;
     client_wire_close(&p->probe);
 }
 
@@ -134,7 +134,7 @@ static void on_answer(void *ctx, const struct client_http_result *result)
     l->request = NULL;
     l->used_ms = uv_now(l->pool->timer.loop);
     review_reuse(l->pool, l, l->used_ms);
-    if (!l->pool->reuses) client_wire_close(&l->kept.wire);
+    if (l->pool->doubts > 0) client_wire_close(&l->kept.wire);
     send_next(l);
     finish(l->pool, r, result);
 }
@@ -158,7 +158,7 @@ static void send_next(struct line *l)
     struct client_pool_request *r = l->request = take_next(p, now_ms);
     struct dun_buf headers = {0};
     if (r == NULL) return;
-    if (!p->reuses) client_wire_close(&l->kept.wire);
+    if (p->doubts > 0) client_wire_close(&l->kept.wire);
     write_headers(p, dun_slice(r->bytes, r->headers_len), &headers);
     struct client_http_options o = {.servers = &p->servers,
                                     .places = &l->places,
@@ -168,7 +168,7 @@ static void send_next(struct line *l)
                                     .body = dun_slice(r->bytes + r->headers_len, r->body_len),
                                     .api_key = p->o.api_key,
                                     .kept = &l->kept,
-                                    .last = !p->reuses && !wants_probe(p, now_ms),
+                                    .last = p->doubts > 0 && !wants_probe(p, now_ms),
                                     .repeatable = p->o.repeatable,
                                     .body_max = p->o.body_max,
                                     .connect_ms = p->o.timeout_ms,
@@ -244,7 +244,7 @@ struct client_pool *client_pool_create(uv_loop_t *loop, const struct client_pool
     DUN_ASSERT(e == DUN_OK && o->connections > 0);
     p->o = *o;
     p->servers.list[0].trust = o->trust;
-    p->reuses = o->repeatable;
+    p->doubts = o->repeatable ? 0 : 1;
     client_seed(&p->prng);
     uv_timer_init(loop, &p->timer);
     p->timer.data = p;

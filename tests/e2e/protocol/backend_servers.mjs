@@ -7,12 +7,13 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import https from 'node:https';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
 import { dunlind } from '../lib/env.mjs';
 import { request } from '../lib/http.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
-import { connected } from '../lib/raw.mjs';
+import { Raw, connected } from '../lib/raw.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
 import { sleep, until } from '../lib/wait.mjs';
 
@@ -86,9 +87,13 @@ story('calls share connections that stay open, until that has cost a call', asyn
 story('the first requests of many workers reach an https backend', async () => {
   const tls = makeCertificate(dir, 'public');
   const backend = await startBackend(admit, tls);
-  for (let start = 0; start < 3; start++) {
-    const peer = await startPeer(configOf(backend.url, {}, 4), { SSL_CERT_FILE: tls.cert });
-    await times(16, () => connected(peer));
+  const bundle = join(dir, 'bundle.pem'); // as long as a host's, so that reading it takes a while
+  writeFileSync(bundle, [...rootCertificates, readFileSync(tls.cert)].join('\n'));
+  for (let start = 0; start < 2; start++) {
+    const peer = await startPeer(configOf(backend.url, {}, 4), { SSL_CERT_FILE: bundle });
+    const raws = await times(16, () => new Raw(peer).opened);
+    const replies = await Promise.all(raws.map((raw, i) => sleep(i * 15).then(() => raw.ask({ connect: {} })))); // some while one reads it
+    assert.deepEqual(replies.filter(({ error }) => error), []);
     await peer.kill();
   }
 });
