@@ -306,7 +306,7 @@ static void print_commands(const struct args_program *p, FILE *to)
 {
     fprintf(to, "Usage: %s COMMAND [OPTION]...\n\n", p->name);
     for (uint32_t i = 0; i < p->command_count; i++)
-        fprintf(to, "  %-12s %s\n", p->commands[i].name, p->commands[i].help);
+        fprintf(to, "  %-11s  %s\n", p->commands[i].name, p->commands[i].help);
     fprintf(to, "\n%s COMMAND --help tells more. %s --version prints the version.\n%s", p->name,
             p->name, p->more);
 }

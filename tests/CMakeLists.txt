@@ -52,6 +52,10 @@ if(TARGET unit_cmd_test_dunlin AND TARGET dunlin)
   add_dependencies(unit_cmd_test_dunlin dunlin dunlin-bench) # it runs what lies beside it
 endif()
 
+target_sources(unit_cmd_test_import_toml PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlin/import_toml.c
+               ${CMAKE_SOURCE_DIR}/cmd/dunlin/import_tree.c)
+target_link_libraries(unit_cmd_test_import_toml dun_codec)
+
 target_sources(unit_cmd_test_notify PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlind/notify.c)
 target_link_libraries(unit_cmd_test_notify dun_loop)
 

@@ -14,5 +14,6 @@ int dunlin_voters(int argc, char **argv);
 int dunlin_bench(int argc, char **argv);
 int dunlin_token(int argc, char **argv);
 int dunlin_keygen(int argc, char **argv);
+int dunlin_import(int argc, char **argv);
 
 #endif

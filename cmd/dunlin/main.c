@@ -15,6 +15,8 @@ int main(int argc, char **argv)
         {"bench", "measure a running cluster; runs dunlin-bench", dunlin_bench},
         {"token", "make a JWT for a client", dunlin_token},
         {"keygen", "make a cluster key, or a secret for the API or tokens", dunlin_keygen},
+        {"import-centrifugo", "print a dunlin.yaml for a configuration of Centrifugo",
+         dunlin_import},
     };
     const struct args_program program = {
         .name = "dunlin",

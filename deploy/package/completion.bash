@@ -39,12 +39,13 @@ _dunlin() {
             at=2
         fi
         if [[ $COMP_CWORD -eq $at ]]; then
-            words=$("${command[@]}" --help 2>/dev/null | sed -n 's/^  \([a-z]*\)  .*/\1/p')
+            words=$("${command[@]}" --help 2>/dev/null | sed -n 's/^  \([a-z][a-z-]*\)  .*/\1/p')
             COMPREPLY=($(compgen -W "$words --help --version" -- "$current"))
             return
         fi
         command+=("${COMP_WORDS[at]}")
     fi
+    [[ ${COMP_WORDS[1]} != import-centrifugo ]] || compopt -o default
     [[ $current == -* ]] || return
     words=$("${command[@]}" --help 2>/dev/null | grep -oE '^  -[^ ].*' | grep -oE '(^| )--[a-z][a-z-]*')
     COMPREPLY=($(compgen -W "$words" -- "$current"))

@@ -18,11 +18,15 @@ if [[ ${words[1]:t} != dunlind ]]; then
         at=3
     fi
     if ((CURRENT == at)); then
-        found=(${(f)"$($command --help 2>/dev/null | sed -n 's/^  \([a-z]*\)  *\(.*\)/\1:\2/p')"})
+        found=(${(f)"$($command --help 2>/dev/null | sed -n 's/^  \([a-z][a-z-]*\)  *\(.*\)/\1:\2/p')"})
         _describe command found
         return
     fi
     command+=($words[at])
+fi
+if [[ $words[2] == import-centrifugo && $PREFIX != -* ]]; then
+    _files
+    return
 fi
 [[ $PREFIX == -* ]] || return 1
 found=(${(f)"$($command --help 2>/dev/null |

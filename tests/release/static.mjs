@@ -28,7 +28,7 @@ function addCommand(facts, build, words) {
   if (/^Usage: .* (COMMAND|NAME) \[OPTION/.test(help)) {
     if (words.length === 1 && run(build, [...words, '--version']).status === 0)
       facts.add(`flag ${name} --version`);
-    for (const [, command] of help.matchAll(/^ {2}([a-z]+) {2}/gm))
+    for (const [, command] of help.matchAll(/^ {2}([a-z][a-z-]*) {2}/gm))
       addCommand(facts, build, [...words, command]);
     return;
   }
