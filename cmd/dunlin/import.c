@@ -50,7 +50,8 @@ static struct tree_node *parse(struct tree *t, const char *path, struct dun_slic
     text = json_trim(text).len == 0 ? dun_slice("", 0) : utf8_skip_bom(text);
     bool yaml = fnmatch("*.y?(a)ml", path, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
     struct dun_slice trimmed = json_trim(text);
-    if (!yaml && trimmed.len > 0 && trimmed.data[0] == '{')
+    if (!yaml && trimmed.len > 0 &&
+        (trimmed.data[0] == '{' || fnmatch("*.json", path, FNM_CASEFOLD) == 0))
         return tree_read_json(t, NULL, dun_slice("", 0), text);
     if (!yaml && (fnmatch("*.toml", path, FNM_CASEFOLD) == 0 || looks_like_toml(text)))
         return tree_read_toml(t, text);

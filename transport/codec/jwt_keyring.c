@@ -124,7 +124,12 @@ static const char pem_begin[] = "-----BEGIN ";
 static void tidy_pem(struct dun_slice pem, struct dun_buf *out)
 {
     while (pem.len > 0) {
-        struct dun_slice line = json_trim(utf8_skip_bom(dun_slice_take(&pem, '\n')));
+        size_t len = 0;
+        while (len < pem.len && pem.data[len] != '\n' && pem.data[len] != '\r')
+            len++;
+        struct dun_slice line = json_trim(utf8_skip_bom(dun_slice(pem.data, len)));
+        len += len < pem.len;
+        pem = dun_slice(pem.data + len, pem.len - len);
         if (line.len == 0) continue;
         dun_buf_slice(out, line);
         dun_buf_byte(out, '\n');

@@ -203,7 +203,7 @@ story('every key of a PEM file counts', async () => {
   const [ec, inline] = [await newEc(), await newEc()];
   const pss = generateKeyPairSync('rsa-pss', { modulusLength: 2048, hashAlgorithm: 'sha256' });
   const blocks = [
-    await exportSPKI(rsa.publicKey),
+    (await exportSPKI(rsa.publicKey)).replaceAll('\n', '\r'),
     '-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n',
     otherRsa.publicKey.export({ type: 'pkcs1', format: 'pem' }).replaceAll('\n', '\r\n'),
     (await exportSPKI(ec.publicKey)).replace(/^/gm, '    '),
