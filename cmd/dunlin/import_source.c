@@ -20,6 +20,7 @@ void source_note(struct source *s, enum note_kind kind, const char *name, const 
     char text[1024];
     va_list args;
     va_start(args, fmt);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it misses the va_start */
     (void)vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     struct dun_buf line = {0}, *notes = &s->notes[kind];
@@ -96,6 +97,7 @@ static const char *entry_name(const struct tree_node *entry)
 static void name_settings(struct source *s)
 {
     s->settings = dun_calloc(s->tree.count, sizeof *s->settings);
+    DUN_ASSERT(s->settings != NULL);
     for (uint32_t i = 0; i < s->tree.count; i++) {
         const struct tree_node *n = s->tree.nodes[i];
         const struct setting *above = n->parent == NULL ? NULL : &s->settings[n->parent->number];

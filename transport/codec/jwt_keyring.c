@@ -237,7 +237,7 @@ struct jwk {
 #define AT(member) offsetof(struct jwk, member)
 static const struct json_field fields[] = {
     {"kid", JSON_FIELD_RAW, AT(kid)},  {"kty", JSON_FIELD_TEXT, AT(kty)},
-    {"use", JSON_FIELD_TEXT, AT(use)}, {"key_ops", JSON_FIELD_ARRAY, AT(key_ops)},
+    {"use", JSON_FIELD_TEXT, AT(use)}, {"key_ops", JSON_FIELD_RAW, AT(key_ops)},
     {"alg", JSON_FIELD_TEXT, AT(alg)}, {"crv", JSON_FIELD_TEXT, AT(crv)},
     {"n", JSON_FIELD_TEXT, AT(n)},     {"e", JSON_FIELD_TEXT, AT(e)},
     {"x", JSON_FIELD_TEXT, AT(x)},     {"y", JSON_FIELD_TEXT, AT(y)}};
@@ -331,7 +331,8 @@ static bool is_for_signatures(const struct jwk *m)
     if (starts_with(m->alg, "RSA-OAEP") || starts_with(m->alg, "ECDH-ES") ||
         dun_slice_is(m->alg, "RSA1_5"))
         return false;
-    if (json_array(m->key_ops, &it) != DUN_OK) return true;
+    if (json_array(m->key_ops, &it) != DUN_OK) /* one word in place of the list */
+        return !dun_slice_is(m->key_ops, "\"encrypt\"") && !dun_slice_is(m->key_ops, "\"wrapKey\"");
     while (json_next_item(&it, &op)) {
         listed = true;
         signs |= dun_slice_is(op.value, "\"verify\"") || dun_slice_is(op.value, "\"sign\"");

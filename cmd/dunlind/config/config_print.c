@@ -30,8 +30,8 @@ static void print_text(struct dun_buf *out, const char *text)
 {
     static const char plain[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./";
-    bool quotes = text[0] == '\0' || strchr("-.", text[0]) != NULL ||
-                  strcasecmp(text, "null") == 0 || text[strspn(text, plain)] != '\0';
+    bool quotes = text[0] == '\0' || strchr("-.", text[0]) != NULL || strcmp(text, "null") == 0 ||
+                  text[strspn(text, plain)] != '\0';
     if (strstr(text, "${") != NULL || template_occurs(text, false))
         dun_buf_str(out, TEMPLATE_LITERAL_TAG " ");
     if (quotes) dun_buf_byte(out, '"');

@@ -53,8 +53,7 @@ static bool is_nothing(const yaml_node_t *n)
 {
     const char *text = text_of(n);
     return text != NULL && n->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
-           (text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0 ||
-            strcmp(text, "Null") == 0 || strcmp(text, "NULL") == 0);
+           (text[0] == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0);
 }
 
 /* How much of a key may be shown: with a blank missing behind the colon, a secret follows it. */
