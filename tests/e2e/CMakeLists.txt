@@ -55,6 +55,10 @@ dun_e2e_test(transfer 1200 LOAD 4 GATE asan FULL tsan)
 dun_e2e_test(minority 300 FULL asan tsan)
 dun_e2e_test(ping 200 FULL asan)
 dun_e2e_test(cut_off 120)
+dun_e2e_test(late 200 FULL tsan)
+dun_e2e_test(narrow 200)
+dun_e2e_test(in_order 400 LOAD 2 FULL asan)
+dun_e2e_test(eras 200)
 dun_e2e_test(current_reads 200 FULL asan tsan)
 
 # Overload. These allow no view change and no disconnect.

@@ -1,0 +1,85 @@
+/* tests/unit/cluster/test_node_service.c: when a peer that is not ready sends its clients away. */
+#include "cluster_net.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+static struct net *formed(uint32_t voters)
+{
+    struct net *t = net_create(voters, 4, 0);
+    for (uint32_t i = 0; i < voters; i++)
+        net_up(t, i);
+    assert_true(net_until_ready(t, 10000));
+    net_run(t, 1000);
+    return t;
+}
+
+static enum node_service service_after(struct net *t, uint64_t ms)
+{
+    struct node_status s;
+    net_run(t, ms);
+    node_status(t->node[0], &s);
+    return s.service;
+}
+
+/* Between the first @count peers and the others. */
+static void split(struct net *t, uint32_t count, bool on)
+{
+    for (uint32_t i = 0; i < count; i++)
+        for (uint32_t k = count; k < t->count; k++)
+            t->cut[i][k] = t->cut[k][i] = on;
+}
+
+/* With five voters it still hears an unready peer, but the others are a majority. */
+static void a_minority_waits_for_the_grace(void **state)
+{
+    (void)state;
+    for (uint32_t voters = 3; voters <= 5; voters += 2) {
+        struct net *t = formed(voters);
+        split(t, voters / 2, true);
+        assert_int_equal(service_after(t, 1400), NODE_KEEPS);
+        assert_int_equal(net_publish(t, 0, 0, "c", "", "1"), DUN_E_UNREADY);
+        assert_int_equal(service_after(t, 4200), NODE_KEEPS);
+        assert_int_equal(service_after(t, 1000), NODE_SHEDS_SLOWLY);
+        split(t, voters / 2, false);
+        assert_int_equal(service_after(t, 1000), NODE_SERVES);
+        net_destroy(t);
+    }
+}
+
+static void a_peer_that_hears_a_ready_one_sheds_after_a_second(void **state)
+{
+    (void)state;
+    struct net *t = formed(3);
+    t->cut[0][1] = t->cut[0][2] = true;
+    assert_int_equal(service_after(t, 1400), NODE_KEEPS);
+    assert_int_equal(service_after(t, 1100), NODE_SHEDS);
+    net_destroy(t);
+}
+
+static void a_peer_that_hears_only_unready_ones_keeps_its_clients(void **state)
+{
+    (void)state;
+    struct net *t = formed(3);
+    net_down(t, 1);
+    net_down(t, 2);
+    net_up(t, 1); /* both wait for the third */
+    assert_int_equal(service_after(t, 20000), NODE_KEEPS);
+    struct node_status s;
+    node_status(t->node[1], &s);
+    assert_int_equal(s.service, NODE_STARTS);
+    net_destroy(t);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_minority_waits_for_the_grace),
+        cmocka_unit_test(a_peer_that_hears_a_ready_one_sheds_after_a_second),
+        cmocka_unit_test(a_peer_that_hears_only_unready_ones_keeps_its_clients),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
