@@ -162,7 +162,7 @@ static void take(struct swim *s, struct swim_node *n, const struct swim_claim *c
     DUN_ASSERT(n != s->self);
     struct swim_claim was = n->claim;
     bool was_up = swim_up(was.state), again = !was_up || was.boot != c->boot;
-    bool changed = identity_set(n, e);
+    bool moved = e->full && !dun_slice_is(e->addr, n->addr), changed = identity_set(n, e);
     claim_set(s, n, c);
     if (c->state == SWIM_SUSPECT) swim_suspicion_start(s, n, origin);
     if (was.state != c->state || was.boot != c->boot) log_state(s, n, from);
@@ -170,7 +170,9 @@ static void take(struct swim *s, struct swim_node *n, const struct swim_claim *c
         bool was_suspect = !again && was.state == SWIM_SUSPECT;
         if (again) swim_out_event(s, SWIM_EV_JOINED, n);
         if (changed && !again) {
-            dun_log(&s->log, DUN_LOG_INFO, "swim_member_updated peer=%s addr=%s", n->name, n->addr);
+            /* Metadata changes whenever a peer turns ready or unready. */
+            dun_log(&s->log, moved ? DUN_LOG_INFO : DUN_LOG_DEBUG,
+                    "swim_member_updated peer=%s addr=%s", n->name, n->addr);
             swim_out_event(s, SWIM_EV_UPDATED, n);
         }
         if (c->state == SWIM_ALIVE && was_suspect) swim_out_event(s, SWIM_EV_ALIVE, n);

@@ -100,9 +100,9 @@ story('large messages wait until no peer of the previous release is left', async
   n3.program = previous;
   await whole(await cluster.start());
   const publish = async (peer) => (await api(peer, 'publish', { channel: 'a', data: 'x'.repeat(100_000) })).json();
-  assert.match((await publish(n1)).error.message, /until no peer of release 0.1.0 is left/);
+  assert.match((await publish(n1)).error.detail, /until no peer of release 0.1.0 is left/);
   await n3.kill();
-  assert.match((await publish(n1)).error.message, /until no peer of release 0.1.0 is left/);
+  assert.match((await publish(n1)).error.detail, /until no peer of release 0.1.0 is left/);
   n3.program = dunlind;
   n3.extra = large;
   n3.start();

@@ -13,6 +13,12 @@ const configOf = (size) =>
   '  - {name: "", history_size: 100, history_ttl: 1h, force_recovery: true}\n  - {name: plain}\n' +
   '  - {name: bytes, history_size: 1, history_ttl: 1h, publication_data_format: binary}\n';
 
+function subscribe(peer, channel, options) {
+  const client = sdkClient([peer]);
+  client.connect();
+  return new Record(client, channel, options);
+}
+
 const errorOf = async (peer, body) => (await api(peer, 'publish', body)).json().error;
 const publishWhenAgreed = (peer, body) =>
   until('all voters take large messages', 10_000, async () => (await errorOf(peer, body)) === undefined);
@@ -21,7 +27,7 @@ story('messages of 1 MiB reach every peer and client, and a restarted peer', asy
   t.after(disconnectAll);
   const { peers } = await startCluster({ config: configOf('1MiB') });
   const [n1, n2, n3] = peers;
-  const [kept, plain] = ['big', 'plain:big'].map((channel) => new Record(sdkClient([n2]), channel));
+  const [kept, plain] = ['big', 'plain:big'].map((channel) => subscribe(n2, channel));
   const stream = await eventStream(`${n2.url}/events/big`).opened;
   await until('they are subscribed', 10_000, () => kept.subscribed && plain.subscribed);
   for (const peer of peers) await publishWhenAgreed(peer, { channel: 'other', data: text(MIB) });
@@ -36,11 +42,11 @@ story('messages of 1 MiB reach every peer and client, and a restarted peer', asy
   await until('the event stream has them', 20_000, () => stream.events.some(({ data }) => data?.includes(sent[2])));
   const b64data = Buffer.alloc(MIB - 1, 0xfe).toString('base64');
   await call(n1, 'publish', { channel: 'bytes:a', b64data });
-  assert.match((await errorOf(n1, { channel: 'big', data: text(MIB + 1) })).message, /store.max_message_size/);
+  assert.match((await errorOf(n1, { channel: 'big', data: text(MIB + 1) })).detail, /store.max_message_size/);
 
   await n1.kill();
   await n1.start().ready();
-  const late = new Record(sdkClient([n1]), 'big', { since: { offset: 0, epoch: kept.epoch } });
+  const late = subscribe(n1, 'big', { since: { offset: 0, epoch: kept.epoch } });
   await until('a client recovers them there', 20_000, () => late.got.length === 3);
   assert.ok(late.got.every(([offset, data]) => data === sent[offset - 1]));
 });
