@@ -11,7 +11,7 @@ import { dunlin } from '../e2e/lib/env.mjs';
 import { call, caughtUp, eventStream } from '../e2e/lib/http.mjs';
 import { sleep, until } from '../e2e/lib/wait.mjs';
 import { Checker } from './checker.mjs';
-import { BULK, Clients, roams } from './clients.mjs';
+import { BULK, channelsOf, Clients, roams, UNEVEN } from './clients.mjs';
 import { Chance, now } from './clock.mjs';
 import { FAULTS, possible } from './faults.mjs';
 import { Honest } from './honest.mjs';
@@ -26,7 +26,6 @@ import { Visitor } from './visitor.mjs';
 import { testify } from './witness.mjs';
 
 const CHANNELS = Array.from({ length: 8 }, (_, i) => `price-${i + 1}`);
-const ALL_CHANNELS = [...CHANNELS, ...BULK.channels];
 const SKEW_S = 600; // by so much at most the peers' clocks differ at rest
 const READY_MS = 60_000;
 const GOES_ON_MS = 30_000;
@@ -39,12 +38,12 @@ const FRESH_MS = 10_000; // for one channel
 const AGAIN_MS = 50; // before a stream that ended is opened again
 const STANDS_MS = 5000; // that long publishing may stand still at most, if a majority is well
 
-const isBulk = (channel) => BULK.channels.includes(channel);
-
 class Run {
   constructor(options) {
     this.options = options;
     this.dir = options.dir;
+    this.bulk = options.uneven ? UNEVEN : BULK;
+    this.allChannels = [...CHANNELS, ...channelsOf(this.bulk)];
     this.net = new Net(options.prefix);
     this.chance = new Chance(options.seed);
     this.peers = [];
@@ -83,7 +82,7 @@ class Run {
   event(event) {
     const { e } = event;
     const { checker, report } = this;
-    testify(event, { checker, report, roams, often: (channel) => !isBulk(channel) });
+    testify(event, { checker, report, roams, often: (channel) => CHANNELS.includes(channel) });
     if (e === 'fault') this.problem(event.text);
     if (e !== 'pub' && e !== 'ack' && e !== 'read') this.note('client', JSON.stringify(event));
   }
@@ -233,7 +232,7 @@ class Run {
     }
     if (this.checker.losing) await this.clients.fill();
     // In every round, because the acknowledgement of an epoch's first message may come late.
-    await Promise.all(ALL_CHANNELS.map((channel) => this.readUnseen(channel)));
+    await Promise.all(this.allChannels.map((channel) => this.readUnseen(channel)));
     this.checker.calm();
     for (const { checker } of this.#sides()) checker.during = 'at rest';
     this.clients.home();
@@ -296,7 +295,7 @@ class Run {
     await this.clients.quiet();
     await this.everyoneHasAll();
     // One message more in each channel: what would come again or too late has come before it.
-    await Promise.all(ALL_CHANNELS.map((channel) => this.endOf(channel)));
+    await Promise.all(this.allChannels.map((channel) => this.endOf(channel)));
     await this.everyoneHasAll();
     await this.fresh();
     this.checker.finish();
@@ -335,7 +334,7 @@ class Run {
   /** What newcomers at each peer get of the last messages must be what the others saw. */
   async fresh() {
     for (const peer of this.peers.filter((one) => one.child !== undefined)) {
-      for (const channel of ALL_CHANNELS)
+      for (const channel of this.allChannels)
         await this.freshAt(peer, channel).catch((error) =>
           this.problem(`newcomer at ${peer.name}, ${channel}: ${error.message}`),
         );
@@ -448,6 +447,7 @@ function options() {
       only: { type: 'string', multiple: true },
       json: { type: 'boolean', default: false },
       kafka: { type: 'boolean', default: false },
+      uneven: { type: 'boolean', default: false },
       'list-faults': { type: 'boolean', default: false },
     },
   });

@@ -33,6 +33,11 @@ export const BULK = {
   rate: 0.5, // a second: the peers' links may be slow
 };
 
+/** Uneven load: one channel of 190 MB, and one that gets 1,000 more messages a second. */
+export const UNEVEN = { ...BULK, channels: ['bulk-1'], first: 4000, busy: { channel: 'busy-1', rate: 1000 } };
+
+export const channelsOf = (bulk) => [...bulk.channels, ...(bulk.busy ? [bulk.busy.channel] : [])];
+
 /** Whether @who changes peers all the time; then no fault is to blame for its absences. */
 export const roams = (who) => who.startsWith(ROAM);
 
@@ -61,7 +66,7 @@ export class Clients extends Workers {
 
   subscribe() {
     const n = this.run.peers.length;
-    const all = [...this.channels, ...BULK.channels];
+    const all = [...this.channels, ...channelsOf(this.run.bulk)];
     const streams = Math.max(2 * n, all.length);
     const sdkTask = { who: 'sdk', count: 2 * n, each: SDK_EACH, rate: SDK_RATE };
     const sdk = this.#worker('sdk', 'sdk', sdkTask);
@@ -89,7 +94,7 @@ export class Clients extends Workers {
   }
 
   publish() {
-    const publishing = { rate: this.rate, headers: API_HEADERS, bulk: BULK };
+    const publishing = { rate: this.rate, headers: API_HEADERS, bulk: this.run.bulk };
     this.publisher = this.#worker('publish', 'publish', publishing);
     this.quietable.push(this.publisher);
     this.tool = this.#toolPubs();

@@ -47,7 +47,8 @@ export class Peer {
   }
 
   start() {
-    const program = [dunlind, '--config', this.file];
+    const room = ['--set', 'store.max_memory=1GiB', '--set', 'namespaces..history_size=200000'];
+    const program = [dunlind, '--config', this.file, ...(this.run.options.uneven ? room : [])];
     const timed = this.clockFile === undefined ? program : skewed(this.clockFile, ...program);
     const words = this.run.net.words(this.port, ...timed);
     const stdio = ['ignore', this.log, this.log];

@@ -18,10 +18,10 @@ const COLUMNS = [
   ['ready again', (r) => medianAndMax(r.ready_ms)],
 ];
 
-function command({ peers, minutes, seed, rate, slackMs, only, kafka }) {
+function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven }) {
   const kinds = (only ?? []).map((kind) => ` --only ${kind}`).join('');
   const slack = slackMs > 0 ? ` --slack ${slackMs}` : '';
-  return `scripts/chaos --peers ${peers} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${kinds}`;
+  return `scripts/chaos --peers ${peers} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${uneven ? ' --uneven' : ''}${kinds}`;
 }
 
 /** The faults that did not run, and those that this kernel could only imitate. */

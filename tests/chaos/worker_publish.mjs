@@ -10,6 +10,7 @@ import { listen, say, task } from './say.mjs';
 const ANSWER_MS = 1500; // then another peer is asked
 const WAITING_MAX = task.waitingMax ?? 600; // messages without an answer; beyond it the rate falls
 const WAITING_BULK_MAX = 20;
+const WAITING_BUSY_MAX = 100;
 const FILLING = 8; // large messages at once at the start
 const SLOW_MS = 10_000; // an acknowledgement that takes longer is noted in the log of the run
 const GIVE_UP_MS = 90_000;
@@ -36,6 +37,7 @@ const fill = 'x'.repeat(bulk?.bytes ?? 0);
 
 const small = (n) => send(n, task.channels[n % task.channels.length], { id: `m${n}` });
 const large = (n) => send(n, bulk.channels[n % bulk.channels.length], { id: `bulk-${n}`, fill });
+const busy = (n) => send(n, bulk.busy.channel, { id: `busy-${n}` });
 
 async function send(n, channel, data) {
   const { id } = data;
@@ -96,6 +98,7 @@ async function fillUp() {
 async function run() {
   const sending = [keepSending(small, task.rate, WAITING_MAX)];
   if (bulk !== undefined) sending.push(keepSending(nextLarge, bulk.rate, WAITING_BULK_MAX));
+  if (bulk?.busy !== undefined) sending.push(keepSending(busy, bulk.busy.rate, WAITING_BUSY_MAX));
   await Promise.all(sending);
   say('end', {});
 }
