@@ -204,6 +204,7 @@ static void idle_tick(struct node *n)
     for (uint32_t g = n->idle_part; g < n->config.group_count; g += NODE_IDLE_PARTS) {
         store_trim(n->config.store, g, vsr_clock(n->groups[g]));
         drop_idle(n, g);
+        node_submit_clear_versions(n, g);
     }
     n->idle_part = (n->idle_part + 1) % NODE_IDLE_PARTS;
     if (n->idle_part == 0) store_fit_keys(n->config.store);

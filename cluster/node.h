@@ -67,6 +67,8 @@ enum node_event_type {
     NODE_EV_LEAVE       /* tell the other peers that we leave; after DRAIN */
 };
 
+#define NODE_COOKIE_NONE UINT64_MAX /* of a submit that wants no reply */
+
 struct node_event {
     uint64_t now_ms;  /* monotonic, never goes back */
     uint64_t wall_ms; /* wall clock; may jump */
@@ -81,6 +83,10 @@ struct node_event {
         struct {
             uint64_t cookie;                                 /* comes back in the reply */
             struct dun_slice channel, key, data, tags, info; /* as in store_op publish; borrowed */
+            /* While a voter cannot apply them, they are ignored. With must_skip_history the submit is
+             * refused then, with DUN_E_CONFIG. */
+            struct store_publish_options options;
+            bool must_skip_history;
         } submit;
         struct {
             enum node_plane plane;
@@ -128,8 +134,9 @@ struct node_reply {
      * refused, it is not published and never will be: DUN_E_OVERLOADED, DUN_E_UNREADY (temporary),
      * DUN_E_FULL (a table is at its limit). */
     dun_err err;
-    bool duplicate;      /* the idempotency key was known; position of the first publish */
-    uint64_t seq, epoch; /* seq 0: committed, position unknown */
+    bool
+        duplicate; /* a known idempotency key: position of the first publish; an outdated version: the newest one */
+    uint64_t seq, epoch; /* seq 0: committed, position unknown or none */
 };
 
 struct node_cast {

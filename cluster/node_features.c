@@ -12,6 +12,14 @@ void node_features_learn(struct node *n, uint32_t voter, const struct node_state
     p->agreed = state->agreed;
 }
 
+bool node_any_lacks(const struct node *n, enum wire_feature feature)
+{
+    for (uint32_t i = 0; i < n->shared.roster.count; i++)
+        if (n->voters[i].features_known && (n->voters[i].features & feature) != feature)
+            return true;
+    return false;
+}
+
 uint64_t node_features_agreed(const struct node *n)
 {
     uint64_t common = n->state.features, vouched = 0;

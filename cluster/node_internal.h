@@ -139,6 +139,7 @@ struct node {
     uint64_t active_ms;                 /* when the peer last was not at rest */
     struct swim *swim;
     struct wire_frame frame; /* the one being decoded */
+    struct dun_log_throttle options_warned;
     struct dun_buf scratch;
 
     uint64_t tick_ms, state_ms, move_ms, idle_ms; /* next time for each */
@@ -239,6 +240,8 @@ static inline uint32_t node_payload_max(const struct node *n)
 {
     return node_all_have(n, WIRE_LARGE_MESSAGES) ? DUN_PAYLOAD_MAX : DUN_PAYLOAD_DEFAULT;
 }
+/* Is a voter known not to read it? Until we have heard of all voters, both may be false. */
+bool node_any_lacks(const struct node *n, enum wire_feature feature);
 void node_features_learn(struct node *n, uint32_t voter, const struct node_state *state);
 uint64_t node_features_agreed(const struct node *n); /* the value for node_state.agreed */
 
@@ -266,6 +269,7 @@ uint64_t node_take_backlog_ms(const struct node *n); /* see NODE_BACKLOG_MS */
 dun_err node_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 void node_submit_applied(struct node *n, const struct vsr_applied *a);
 void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err);
+void node_submit_clear_versions(struct node *n, uint32_t group); /* if a voter cannot keep them */
 void node_submit_tick(struct node *n);
 void node_submit_flush(struct node *n, uint32_t group);
 void node_submit_deinit(struct node *n);

@@ -14,6 +14,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/internal_channels.h"
+
+#include <stdio.h>
 
 static struct node_pending *slot(const struct node_queue *q, uint64_t request)
 {
@@ -48,7 +51,7 @@ static void answer(struct node *n, uint32_t group, struct node_pending *p, struc
     DUN_ASSERT(n->queues[group].bytes >= p->op->len);
     struct node_queue *q = &n->queues[group];
     reply.cookie = p->cookie;
-    node_out_reply(n, &reply);
+    if (p->cookie != NODE_COOKIE_NONE) node_out_reply(n, &reply);
     q->bytes -= p->op->len;
     n->pending_bytes -= p->op->len;
     dun_blob_unref(p->op);
@@ -188,6 +191,14 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     op.publish.data = ev->submit.data;
     op.publish.tags = ev->submit.tags;
     op.publish.info = ev->submit.info;
+    if (node_all_have(n, WIRE_PUBLISH_OPTIONS)) {
+        op.publish.options = ev->submit.options;
+    } else if (!store_publish_is_plain(&ev->submit.options)) {
+        if (ev->submit.must_skip_history) return DUN_E_CONFIG;
+        node_warn(n, &n->options_warned,
+                  "publish_option_ignored why=\"a voter runs a release without version and "
+                  "skip_history\" remedy=\"upgrade all voters\"");
+    }
     n->scratch.len = 0;
     store_op_encode(&op, &n->scratch);
     if (q->next - q->first == q->capacity) queue_grow(q);
@@ -206,6 +217,26 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
+/* A voter that goes back to release 0.1.0 gets no versions with its state, and may pass this state
+ * on. After the next upgrade, peers would disagree on which publishes are outdated. So each peer that
+ * has versions submits a publish that clears them everywhere. Any primary takes it, also the older one. */
+void node_submit_clear_versions(struct node *n, uint32_t group)
+{
+    char name[32];
+    uint32_t number = 0;
+    if (!store_has_versions(n->config.store, group) || !node_any_lacks(n, WIRE_PUBLISH_OPTIONS))
+        return;
+    do {
+        (void)snprintf(name, sizeof name, "%s%u", STORE_CLEAR_VERSIONS_PREFIX, number++);
+    } while (store_group_of(dun_slice_str(name), n->config.group_count) != group);
+    struct node_event ev = {.type = NODE_EV_SUBMIT, .now_ms = n->shared.now_ms};
+    ev.submit.cookie = NODE_COOKIE_NONE;
+    ev.submit.channel = dun_slice_str(name);
+    ev.submit.data = dun_slice_str("0");
+    dun_err e = node_submit(n, &ev);
+    (void)e; /* the next tick tries again */
+}
+
 void node_submit_applied(struct node *n, const struct vsr_applied *a)
 {
     DUN_ASSERT(a->group < n->config.group_count);
@@ -222,9 +253,10 @@ void node_submit_applied(struct node *n, const struct vsr_applied *a)
     /* This era refused it. But an earlier copy may have been published and delivered in the last
      * era, before a majority lost its memory. */
     if (err != DUN_OK && p->era != a->era) err = DUN_E_TIMEOUT;
-    answer(n, a->group, p,
-           (struct node_reply){
-               .err = err, .duplicate = r->duplicate, .seq = r->seq, .epoch = r->epoch});
+    uint64_t seq = r->seq == STORE_SEQ_SKIPPED ? 0 : r->seq;
+    answer(
+        n, a->group, p,
+        (struct node_reply){.err = err, .duplicate = r->duplicate, .seq = seq, .epoch = r->epoch});
 }
 
 void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err)

@@ -35,8 +35,9 @@ _Static_assert(WIRE_VERSION_OLDEST <= WIRE_VERSION && WIRE_VERSION <= WIRE_VERSI
  * no others. */
 enum wire_feature {
     WIRE_ORDERED_FORWARD = 1 << 6, /* a FORWARD names the request that must go before it */
+    WIRE_PUBLISH_OPTIONS = 1 << 4, /* struct store_publish_options in an operation */
     WIRE_LARGE_MESSAGES = 1 << 0,  /* data of over DUN_PAYLOAD_DEFAULT bytes */
-    WIRE_FEATURES = WIRE_ORDERED_FORWARD | WIRE_LARGE_MESSAGES
+    WIRE_FEATURES = WIRE_ORDERED_FORWARD | WIRE_LARGE_MESSAGES | WIRE_PUBLISH_OPTIONS
 };
 
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The

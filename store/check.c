@@ -64,7 +64,7 @@ void store_check(const struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
-    uint64_t bytes = 0, channels = 0;
+    uint64_t bytes = 0, channels = 0, versions = 0;
     const struct store_channel *prev = NULL;
     DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
         DUN_ASSERT(store_channel_of(dun_list_prev(&g->order, &c->order)) == prev);
@@ -72,12 +72,14 @@ void store_check(const struct store *s, uint32_t group)
         DUN_ASSERT(c->active_ms <= g->clock_ms);
         bytes += check_channel(s, g, c);
         channels++;
+        versions += store_version_get(&g->versions, c).number != 0;
         prev = c;
     }
     DUN_ASSERT(store_channel_of(dun_list_last(&g->order)) == prev);
     DUN_ASSERT(channels == g->channels.count);
     DUN_ASSERT(channels <= DUN_CHANNELS_PER_GROUP_MAX);
     DUN_ASSERT(bytes == g->bytes);
+    DUN_ASSERT(versions == g->versions.map.count);
     check_parked(g);
     check_keys(g);
     store_retention_check(s, group);

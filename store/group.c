@@ -29,6 +29,7 @@ void store_group_deinit(struct store_group *g)
     DUN_ASSERT(g->messages == 0);
     DUN_ASSERT(g->bytes == 0);
     dun_map_deinit(&g->channels);
+    store_versions_clear(&g->versions);
     store_parked_deinit(&g->parked);
     store_forgotten_deinit(&g->forgotten);
     if (g->moves != NULL) store_parked_deinit(g->moves);
@@ -53,7 +54,8 @@ struct store_use store_group_use(const struct store_group *g)
 {
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
-    return (struct store_use){.bytes = g->bytes + g->parked.bytes + move_bytes + key_bytes,
+    return (struct store_use){.bytes = g->bytes + g->parked.bytes + move_bytes + key_bytes +
+                                       store_versions_bytes(&g->versions),
                               .messages = g->messages,
                               .channels = g->channels.count,
                               .keys = g->keys.map.count,
@@ -127,6 +129,7 @@ struct store_channel *store_group_add(const struct store *s, struct store_group 
 void store_group_remove(struct store_group *g, struct store_channel *c)
 {
     store_retention_clear(g, c);
+    store_version_set(&g->versions, c, (struct store_version){0});
     g->bytes -= store_channel_cost(c);
     order_unlink(g, c);
     dun_map_remove(&g->channels, &c->node);

@@ -13,6 +13,7 @@
 #include "store/parked.h"
 #include "store/request.h"
 #include "store/store.h"
+#include "store/version.h"
 
 /* The highest seq taken from a snapshot or a feed. No channel gets there by publishes, and a parked
  * position has room for as many again. */
@@ -56,6 +57,7 @@ struct store_group {
     struct store_forgotten forgotten; /* what had no more room in parked; for feeds */
     struct store_parked *moves; /* of a feed: where channels last moved to; NULL: none has moved */
     struct store_idempotency keys;
+    struct store_versions versions;
     struct store_request *requests[DUN_VOTERS_MAX]; /* by origin; NULL until heard of */
     struct store_fifo *fifos;                       /* by namespace */
     uint64_t bytes, messages; /* of channels and messages; the other tables count their own */

@@ -18,6 +18,10 @@
  * if that were forgotten, an old epoch would name a new log. No namespace may have this name. */
 #define STORE_GENERATION_PREFIX "~f:"
 
+/* A publish to a channel that begins with this clears the versions of all channels of its group; see
+ * cluster/node_submit.c. For release 0.1.0 it is a publish like any other. */
+#define STORE_CLEAR_VERSIONS_PREFIX "~versions:"
+
 /* The namespace of the keys for TLS session tickets; see transport/loop/tickets.c. */
 #define STORE_TLS_NAMESPACE "~tls"
 
@@ -33,6 +37,7 @@ static inline const struct store_internal_channel *store_internal_channel(struct
     static const struct store_internal_channel table[] = {
         {STORE_BARRIER_PREFIX, .may_persist = true, .may_forward = false},
         {STORE_REMOVE_PREFIX, .may_persist = true, .may_forward = true},
+        {STORE_CLEAR_VERSIONS_PREFIX, .may_persist = true, .may_forward = false},
         {STORE_GENERATION_PREFIX, .may_persist = true, .may_forward = true},
         /* Ticket keys on a disk would let its reader decrypt recorded sessions. */
         {STORE_TLS_NAMESPACE ":", .may_persist = false, .may_forward = true},

@@ -13,7 +13,7 @@ struct store_msg {
     uint16_t channel_len;
     /* The store had forgotten the channel, or never known it, so prev_seq may be too high. */
     bool prev_guessed;
-    uint64_t seq;      /* rises within a channel; may leave holes */
+    uint64_t seq;      /* rises within a channel; may leave holes. 0: it is in no log */
     uint64_t prev_seq; /* of the message before it in the channel; 0 = it is the first */
     uint64_t epoch;
     uint64_t time_ms;                  /* the group's clock when it was published */

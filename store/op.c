@@ -1,5 +1,5 @@
 /* store/op.c: see the header. Per type, after the four common elements:
- *   PUBLISH  channel, key, data, tags, info
+ *   PUBLISH  channel, key, data, tags, info; unless it is plain, also skip, version, its epoch
  *   DROP     until, keys before, [channel, ...]
  *   EPOCH    epoch */
 #include "store/op.h"
@@ -7,11 +7,14 @@
 #include "base/assert.h"
 #include "base/mp.h"
 
+#include <sodium.h>
+
 enum {
     OP_PUBLISH_ELEMENTS = 9,
+    OP_OPTIONS_ELEMENTS = 3,
     OP_DROP_ELEMENTS = 7,
     OP_EPOCH_ELEMENTS = 5,
-    OP_ELEMENTS_MAX = 9,
+    OP_ELEMENTS_MAX = 12,
     OP_HEAD_MAX = 64, /* tags and integers of the longest head */
 };
 
@@ -27,20 +30,41 @@ static void write_head(const struct store_op *op, uint32_t elements, struct dun_
     mp_write_uint(out, op->request);
 }
 
+uint64_t store_version_epoch(struct dun_slice name)
+{
+    static const uint8_t fixed_key[crypto_shorthash_KEYBYTES]; /* zero: every peer must agree */
+    uint8_t hash[crypto_shorthash_BYTES];
+    uint64_t number = 0;
+    if (name.len == 0) return 0;
+    crypto_shorthash(hash, name.data, name.len, fixed_key);
+    for (size_t i = 0; i < sizeof hash; i++)
+        number = number << 8 | hash[i];
+    return number == 0 ? 1 : number;
+}
+
+static void encode_publish(const struct store_op *op, struct dun_buf *out)
+{
+    const struct store_publish_options *o = &op->publish.options;
+    bool plain = store_publish_is_plain(o);
+    DUN_ASSERT(op->publish.channel.len != 0);
+    DUN_ASSERT(op->publish.channel.len <= DUN_CHANNEL_MAX);
+    write_head(op, OP_PUBLISH_ELEMENTS + (plain ? 0 : OP_OPTIONS_ELEMENTS), out);
+    mp_write_bytes(out, op->publish.channel);
+    mp_write_bytes(out, op->publish.key);
+    mp_write_bytes(out, op->publish.data);
+    mp_write_bytes(out, op->publish.tags);
+    mp_write_bytes(out, op->publish.info);
+    if (plain) return;
+    mp_write_uint(out, o->skip_history);
+    mp_write_uint(out, o->version);
+    mp_write_uint(out, o->version_epoch);
+}
+
 void store_op_encode(const struct store_op *op, struct dun_buf *out)
 {
     DUN_ASSERT(op->origin < DUN_VOTERS_MAX);
     switch (op->type) {
-    case STORE_OP_PUBLISH:
-        DUN_ASSERT(op->publish.channel.len != 0);
-        DUN_ASSERT(op->publish.channel.len <= DUN_CHANNEL_MAX);
-        write_head(op, OP_PUBLISH_ELEMENTS, out);
-        mp_write_bytes(out, op->publish.channel);
-        mp_write_bytes(out, op->publish.key);
-        mp_write_bytes(out, op->publish.data);
-        mp_write_bytes(out, op->publish.tags);
-        mp_write_bytes(out, op->publish.info);
-        return;
+    case STORE_OP_PUBLISH: encode_publish(op, out); return;
     case STORE_OP_DROP:
         DUN_ASSERT(op->drop.count <= STORE_DROP_MAX);
         write_head(op, OP_DROP_ELEMENTS, out);
@@ -67,7 +91,7 @@ static struct dun_slice take(struct mp_reader *r, size_t min, size_t max, dun_er
     return s;
 }
 
-static dun_err decode_publish(struct mp_reader *r, struct store_op *out)
+static dun_err decode_publish(struct mp_reader *r, bool has_options, struct store_op *out)
 {
     dun_err e = DUN_OK;
     out->publish.channel = take(r, 1, DUN_CHANNEL_MAX, &e);
@@ -75,7 +99,15 @@ static dun_err decode_publish(struct mp_reader *r, struct store_op *out)
     out->publish.data = take(r, 1, DUN_PAYLOAD_MAX, &e);
     out->publish.tags = take(r, 0, DUN_TAGS_MAX, &e);
     out->publish.info = take(r, 0, DUN_INFO_MAX, &e);
-    return e;
+    struct store_publish_options *o = &out->publish.options;
+    *o = (struct store_publish_options){0};
+    if (!has_options) return e;
+    uint64_t skip = mp_read_uint(r);
+    o->skip_history = skip != 0;
+    o->version = mp_read_uint(r);
+    o->version_epoch = mp_read_uint(r);
+    bool valid = skip == 0 ? o->version != 0 : skip == 1 && (o->version | o->version_epoch) == 0;
+    return valid ? e : DUN_E_MALFORMED;
 }
 
 static dun_err decode_drop(struct mp_reader *r, struct store_op *out)
@@ -106,8 +138,8 @@ dun_err store_op_decode(struct dun_slice bytes, struct store_op *out)
     switch (type) {
     case STORE_OP_PUBLISH:
         out->type = STORE_OP_PUBLISH;
-        want = OP_PUBLISH_ELEMENTS;
-        e = decode_publish(&r, out);
+        want = OP_PUBLISH_ELEMENTS + (elements > OP_PUBLISH_ELEMENTS ? OP_OPTIONS_ELEMENTS : 0);
+        e = decode_publish(&r, want > OP_PUBLISH_ELEMENTS, out);
         break;
     case STORE_OP_DROP:
         out->type = STORE_OP_DROP;

@@ -18,6 +18,23 @@ enum store_op_type {
 
 enum { STORE_DROP_MAX = 256 /* channels in one DROP */ };
 
+/* Release 0.1.0 cannot decode a publish that has any of these set. */
+struct store_publish_options {
+    bool skip_history; /* it goes to subscribers, but gets no position and is not retained */
+    /* Not 0: it is published only if this is above the channel's last version, or if version_epoch
+     * is neither 0 nor that of the last version. Not with skip_history. */
+    uint64_t version;
+    uint64_t version_epoch; /* see store_version_epoch(); 0 without a version */
+};
+
+static inline bool store_publish_is_plain(const struct store_publish_options *o)
+{
+    return !o->skip_history && o->version == 0;
+}
+
+/* The number that stands for the publisher's name of an epoch; 0 only for the empty one. */
+uint64_t store_version_epoch(struct dun_slice name);
+
 struct store_op {
     enum store_op_type type;
     /* The request that a peer submitted, so that a repeat of it is not applied again. request 0: an
@@ -32,6 +49,7 @@ struct store_op {
             struct dun_slice data;    /* a payload, <= DUN_PAYLOAD_MAX */
             struct dun_slice tags;    /* JSON object or empty, <= DUN_TAGS_MAX */
             struct dun_slice info;    /* publisher's ClientInfo JSON or empty, <= DUN_INFO_MAX */
+            struct store_publish_options options;
         } publish;
         struct {
             uint64_t until_ms;       /* keep channels with a later publish */

@@ -78,6 +78,15 @@ void store_write_channel(struct dun_buf *b, const struct store_group *g,
     mp_write_uint(b, c->active_ms);
 }
 
+void store_write_version(struct dun_buf *b, const struct store_group *g,
+                         const struct store_channel *c)
+{
+    struct store_version v = store_version_get(&g->versions, c);
+    if (v.number == 0) return;
+    mp_write_uint(b, v.number);
+    mp_write_uint(b, v.epoch);
+}
+
 void store_write_slot(struct dun_buf *b, const struct store_group *g, uint32_t i, bool all)
 {
     const struct store_parked_slot *slot = &g->parked.slots[i];

@@ -13,6 +13,7 @@ enum {
     STORE_KEY_ELEMENTS = 4,
     STORE_CHANNEL_ELEMENTS = 5, /* in a stream, as the next */
     STORE_MESSAGE_ELEMENTS = 7,
+    STORE_VERSION_ELEMENTS = 2, /* that a channel with a version has more */
     STORE_CHECKSUM_SIZE = 8,
     STORE_CHECKSUM_ENCODED_SIZE = 2 + STORE_CHECKSUM_SIZE, /* bin 8: tag, length, bytes */
 };
@@ -26,6 +27,9 @@ bool store_checksum_matches(struct dun_slice bytes);
 void store_write_origin(struct dun_buf *b, uint32_t origin, const struct store_request *w);
 void store_write_key(struct dun_buf *b, const struct store_key *k);
 void store_write_channel(struct dun_buf *b, const struct store_group *g,
+                         const struct store_channel *c);
+/* The same; nothing if @c has no version. The format of release 0.1.0 has no place for it. */
+void store_write_version(struct dun_buf *b, const struct store_group *g,
                          const struct store_channel *c);
 /* @all: include what is local to this peer. */
 void store_write_slot(struct dun_buf *b, const struct store_group *g, uint32_t i, bool all);

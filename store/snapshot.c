@@ -113,6 +113,7 @@ uint64_t store_digest(const struct store *s, uint32_t group)
     DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
         b.len = 0;
         store_write_channel(&b, g, c);
+        store_write_version(&b, g, c);
         channels += store_fixed_hash(b.data, b.len, hash);
     }
     struct store_key_walk w = store_key_walk(&g->keys);

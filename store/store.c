@@ -119,30 +119,80 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
     return DUN_OK;
 }
 
-/* Gives @c the message of @op, with the next seq. */
-static void append(struct store *s, struct store_group *g, struct store_channel *c,
-                   const struct store_op *op, struct dun_blob *body)
+/* The message of @op, without a position. It lives until the next operation. */
+static struct store_msg *create_message(struct store *s, const struct store_group *g,
+                                        const struct store_op *op, struct dun_blob *body)
 {
     struct store_msg *m = store_msg_create(op->publish.channel, body);
-    m->prev_seq = c->seq;
-    m->seq = c->seq + 1;
-    m->epoch = store_group_channel_epoch(g, c);
     m->time_ms = g->clock_ms;
     m->data = op->publish.data;
     m->tags = op->publish.tags;
     m->info = op->publish.info;
     s->last = m;
+    return m;
+}
+
+/* Gives @c the message of @op, with the next seq. */
+static void append(struct store *s, struct store_group *g, struct store_channel *c,
+                   const struct store_op *op, struct dun_blob *body)
+{
+    struct store_msg *m = create_message(s, g, op, body);
+    m->prev_seq = c->seq;
+    m->seq = c->seq + 1;
+    m->epoch = store_group_channel_epoch(g, c);
     store_group_append(s, g, c, m);
+    const struct store_publish_options *o = &op->publish.options;
+    if (o->version != 0)
+        store_version_set(&g->versions, c, (struct store_version){o->version, o->version_epoch});
+}
+
+static bool is_outdated(struct store_version last, const struct store_publish_options *o)
+{
+    return o->version != 0 && o->version <= last.number &&
+           (o->version_epoch == 0 || o->version_epoch == last.epoch);
+}
+
+static bool has_prefix(struct dun_slice name, const char *prefix)
+{
+    size_t n = strlen(prefix);
+    return name.len >= n && memcmp(name.data, prefix, n) == 0;
 }
 
 /* See STORE_REMOVE_PREFIX. */
 static void remove_history(const struct store *s, struct store_group *g, const struct store_op *op)
 {
-    struct dun_slice to = op->publish.channel, name = op->publish.data;
-    size_t n = strlen(STORE_REMOVE_PREFIX);
-    if (to.len < n || memcmp(to.data, STORE_REMOVE_PREFIX, n) != 0) return;
+    struct dun_slice name = op->publish.data;
+    if (!has_prefix(op->publish.channel, STORE_REMOVE_PREFIX)) return;
     struct store_channel *c = store_group_find(g, store_group_hash(s, name), name);
     if (c != NULL) store_retention_clear(g, c);
+}
+
+static void publish_to_log(struct store *s, struct store_group *g, const struct store_op *op,
+                           struct dun_blob *body, struct store_result *out)
+{
+    struct dun_slice name = op->publish.channel;
+    uint64_t hash = store_group_hash(s, name);
+    struct store_channel *c = store_group_find(g, hash, name);
+    if (c == NULL) {
+        if (g->channels.count >= s->channels_max) {
+            out->err = DUN_E_FULL;
+            return;
+        }
+        c = store_group_add(s, g, hash, name);
+        struct store_place place = store_parked_take(&g->parked, name);
+        c->epoch = place.epoch;
+        c->seq = place.seq;
+        c->evicted = place.evicted;
+    }
+    out->duplicate = is_outdated(store_version_get(&g->versions, c), &op->publish.options);
+    if (!out->duplicate) {
+        append(s, g, c, op, body);
+        remove_history(s, g, op);
+        if (has_prefix(name, STORE_CLEAR_VERSIONS_PREFIX)) store_versions_clear(&g->versions);
+        out->msg = s->last;
+    }
+    out->seq = c->seq;
+    out->epoch = store_group_channel_epoch(g, c);
 }
 
 static void apply_publish(struct store *s, struct store_group *g, const struct store_op *op,
@@ -165,26 +215,21 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
             return;
         }
     }
-    uint64_t hash = store_group_hash(s, name);
-    struct store_channel *c = store_group_find(g, hash, name);
-    if (c == NULL) {
-        if (g->channels.count >= s->channels_max) {
-            out->err = DUN_E_FULL;
-            return;
-        }
-        c = store_group_add(s, g, hash, name);
-        struct store_place place = store_parked_take(&g->parked, name);
-        c->epoch = place.epoch;
-        c->seq = place.seq;
-        c->evicted = place.evicted;
+    if (op->publish.options.skip_history) {
+        out->msg = create_message(s, g, op, body);
+        out->seq = STORE_SEQ_SKIPPED;
+        out->epoch = g->epoch;
+    } else {
+        publish_to_log(s, g, op, body, out);
     }
-    append(s, g, c, op, body);
-    remove_history(s, g, op);
-    out->msg = s->last;
-    out->seq = out->msg->seq;
-    out->epoch = out->msg->epoch;
-    if (key.len != 0)
+    if (key.len != 0 && out->msg != NULL)
         store_idempotency_add(&g->keys, s->hash_key, &id, out->seq, out->epoch, g->clock_ms);
+}
+
+bool store_has_versions(const struct store *s, uint32_t group)
+{
+    DUN_ASSERT(group < s->group_count);
+    return s->groups[group].versions.map.count != 0;
 }
 
 static void apply_drop(const struct store *s, struct store_group *g, const struct store_op *op,

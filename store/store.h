@@ -63,6 +63,9 @@ const struct store_namespace *store_ns(const struct store *s, struct dun_slice c
 dun_err store_set_namespaces(struct store *s, const struct store_namespace *list,
                              uint32_t count) DUN_MUST_USE;
 
+/* The seq in the result of a publish with skip_history. 0 would mean that it was refused. */
+#define STORE_SEQ_SKIPPED UINT64_MAX
+
 struct store_result {
     enum store_op_type type;
     dun_err err; /* DUN_OK; DUN_E_FULL: a table of the group is at its limit, nothing published, nor
@@ -172,6 +175,8 @@ void store_snapshot(const struct store *s, uint32_t group, struct dun_buf *out);
 dun_err store_restore(struct store *s, uint32_t group, struct dun_slice snapshot) DUN_MUST_USE;
 /* Empties a group: a recovering peer starts from nothing, or a feed reads its source anew. */
 void store_reset(struct store *s, uint32_t group);
+
+bool store_has_versions(const struct store *s, uint32_t group); /* does any of its channels? */
 
 uint64_t store_group_epoch(const struct store *s,
                            uint32_t group); /* reader; 0 before the first EPOCH */

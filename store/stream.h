@@ -12,7 +12,7 @@
  * A chunk is records, then a checksum (record.h). A record is its type, then one msgpack array:
  *   HEAD     [version, operation number, epoch, epoch floor, clock, forget]    first
  *   SLOT, ORIGIN, KEY   as in snapshot.c                                       the tables
- *   CHANNEL  [name, epoch, seq, active, evicted]                               longest idle first
+ *   CHANNEL  [name, epoch, seq, active, evicted, (version, its epoch)]         longest idle first
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info]                     the tables
  *   END      []                                                                last

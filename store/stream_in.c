@@ -65,8 +65,17 @@ static dun_err read_head(struct store_stream_in *in, struct mp_reader *r)
 static dun_err read_channel(struct store_stream_in *in, struct mp_reader *r)
 {
     if (in->group.channels.count >= DUN_CHANNELS_PER_GROUP_MAX) return DUN_E_TOO_BIG;
-    if (mp_read_array(r, STORE_CHANNEL_ELEMENTS) != STORE_CHANNEL_ELEMENTS) return DUN_E_MALFORMED;
-    return store_read_channel(r, in->store, &in->group) != NULL ? DUN_OK : DUN_E_MALFORMED;
+    enum { WITH_VERSION = STORE_CHANNEL_ELEMENTS + STORE_VERSION_ELEMENTS };
+    uint32_t count = mp_read_array(r, WITH_VERSION);
+    if (count != STORE_CHANNEL_ELEMENTS && count != WITH_VERSION) return DUN_E_MALFORMED;
+    struct store_channel *c = store_read_channel(r, in->store, &in->group);
+    if (c == NULL) return DUN_E_MALFORMED;
+    if (count != WITH_VERSION) return DUN_OK;
+    struct store_version v = {.number = mp_read_uint(r)};
+    v.epoch = mp_read_uint(r);
+    if (!mp_ok(r) || v.number == 0) return DUN_E_MALFORMED;
+    store_version_set(&in->group.versions, c, v);
+    return DUN_OK;
 }
 
 static dun_err read_op(struct store_stream_in *in, struct mp_reader *r)

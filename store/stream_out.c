@@ -78,9 +78,11 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
         store_write_key(b, k);
     }
     DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
-        mp_write_array(table_record(o, STORE_RECORD_CHANNEL), STORE_CHANNEL_ELEMENTS);
+        mp_write_array(table_record(o, STORE_RECORD_CHANNEL),
+                       STORE_CHANNEL_ELEMENTS + (c->versioned ? STORE_VERSION_ELEMENTS : 0));
         store_write_channel(b, g, c);
         mp_write_bool(b, c->evicted);
+        store_write_version(b, g, c);
     }
 }
 

@@ -105,8 +105,9 @@ class Stream {
     }
   }
 
-  /** From now on, the stream is that of @source. Returns what to call when it was heard. */
-  #follow(source, server) {
+  /** From now on, the stream is that of @source. Returns what to call when it was heard.
+   *  @before: the id of its last event. */
+  #follow(source, server, before) {
     this.#source = source;
     const lost = (why) => {
       if (source === this.#source) this.#lost(why, server);
@@ -122,7 +123,9 @@ class Stream {
       on(type, (event) => {
         this.#served(server);
         const { lastEventId: id } = event;
-        const position = positionOf(id);
+        // A message with skip_history has no id, and an EventSource then repeats the one before.
+        const position = type === 'message' && id === before ? {} : positionOf(id);
+        before = id;
         if (type !== 'gap' && this.#had(position)) return;
         this.lastEventId = id || this.lastEventId;
         handle?.(JSON.parse(event.data), position);
@@ -163,11 +166,11 @@ class Stream {
       return false; // no token now, or an address that is not for this page
     }
     return new Promise((resolve) => {
-      const end = (serves) => {
+      const end = (serves, id) => {
         clearTimeout(timer);
         this.#endVisit = undefined;
         // At once: messages may follow in the same piece of data.
-        if (serves) this.#replace(source, home);
+        if (serves) this.#replace(source, home, id);
         else source.close();
         resolve(serves);
       };
@@ -177,13 +180,13 @@ class Stream {
       source.addEventListener('gap', () => this.#endVisit?.(), { once: true });
       // A channel without history has no positions.
       const first = this.lastEventId === '' ? 'open' : 'position';
-      source.addEventListener(first, () => this.#endVisit && end(true), { once: true });
+      source.addEventListener(first, (event) => this.#endVisit && end(true, event.lastEventId), { once: true });
     });
   }
 
-  #replace(source, home) {
+  #replace(source, home, id) {
     this.#source.close();
-    this.#follow(source, home)();
+    this.#follow(source, home, id)();
     this.#served(home);
   }
 

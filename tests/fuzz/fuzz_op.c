@@ -18,6 +18,9 @@ static void check_same(const struct store_op *a, const struct store_op *b)
         DUN_ASSERT(dun_slice_eq(a->publish.data, b->publish.data));
         DUN_ASSERT(dun_slice_eq(a->publish.tags, b->publish.tags));
         DUN_ASSERT(dun_slice_eq(a->publish.info, b->publish.info));
+        DUN_ASSERT(a->publish.options.skip_history == b->publish.options.skip_history);
+        DUN_ASSERT(a->publish.options.version == b->publish.options.version);
+        DUN_ASSERT(a->publish.options.version_epoch == b->publish.options.version_epoch);
         break;
     case STORE_OP_DROP:
         DUN_ASSERT(a->drop.until_ms == b->drop.until_ms);

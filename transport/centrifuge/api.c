@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "transport/centrifuge/cmd_json.h"
+#include "transport/centrifuge/verdict_names.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/jwt.h"
@@ -16,6 +17,7 @@ struct body { /* every member that some method knows */
     struct dun_slice channel, data, b64data, tags, key, channels, since, since_epoch, name;
     struct dun_slice user, client, session, whitelist, disconnect, reason;
     struct dun_slice pattern, method, params, commands;
+    struct dun_slice version, version_epoch; /* raw */
     uint64_t since_offset, code;
     int32_t limit;
     bool skip_history, reverse, expired;
@@ -32,6 +34,8 @@ static const struct json_field fields[] = {
     {"idempotency_key", JSON_FIELD_TEXT, AT(key)},
     {"channels", JSON_FIELD_ARRAY, AT(channels)},
     {"skip_history", JSON_FIELD_BOOL, AT(skip_history)},
+    {"version", JSON_FIELD_RAW, AT(version)},
+    {"version_epoch", JSON_FIELD_RAW, AT(version_epoch)},
     {"limit", JSON_FIELD_I32, AT(limit)},
     {"reverse", JSON_FIELD_BOOL, AT(reverse)},
     {"since", JSON_FIELD_OBJECT, AT(since)},
@@ -141,6 +145,20 @@ static dun_err check_tags(struct dun_slice tags, struct api_refusal *why)
     return DUN_OK;
 }
 
+/* Release 0.1.0 took any value for these two, so none is refused. A number in quotes is how Protocol
+ * Buffers write 64 bits in JSON. */
+static void read_version(const struct body *body, struct dun_buf *scratch, struct api_publish *out)
+{
+    struct dun_slice number = body->version;
+    if (number.len == 0 || dun_slice_is(number, "null")) return;
+    if (number.data[0] == '"') number = dun_slice(number.data + 1, number.len - 2);
+    out->bad_option |= json_check_type(number, JSON_NUMBER) != DUN_OK ||
+                       json_get_u64(number, &out->version) != DUN_OK;
+    if (body->version_epoch.len == 0 || dun_slice_is(body->version_epoch, "null")) return;
+    if (json_get_string(body->version_epoch, scratch, &out->version_epoch) != DUN_OK)
+        out->version_epoch = body->version_epoch;
+}
+
 /* What publish and broadcast share, all but the channel. */
 static dun_err decode_publish(struct dun_slice text, struct dun_buf *scratch, struct body *body,
                               struct api_publish *out, struct api_refusal *why)
@@ -158,6 +176,7 @@ static dun_err decode_publish(struct dun_slice text, struct dun_buf *scratch, st
                                 .idempotency_key = body->key,
                                 .skip_history = body->skip_history,
                                 .reads_as_json = body->reads_as_json};
+    read_version(body, scratch, out);
     return DUN_OK;
 }
 
@@ -172,6 +191,29 @@ dun_err api_decode_publish(struct dun_slice body, struct dun_buf *scratch, struc
     *out = p;
     out->channel = b.channel;
     return DUN_OK;
+}
+
+/* Release 0.1.0 ignored these members, so a bad one must not fail the publish. */
+void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
+                              struct api_publish *out)
+{
+    static const struct json_field options[] = {
+        {"version", JSON_FIELD_RAW, AT(version)},
+        {"version_epoch", JSON_FIELD_RAW, AT(version_epoch)},
+        {"tags", JSON_FIELD_OBJECT, AT(tags)},
+        {"idempotency_key", JSON_FIELD_TEXT, AT(key)},
+        {"skip_history", JSON_FIELD_BOOL, AT(skip_history)},
+    };
+    struct body b = {0};
+    struct api_refusal why;
+    *out = (struct api_publish){0};
+    for (size_t i = 0; i < DUN_COUNT(options); i++)
+        out->bad_option |= json_obj_read(result, &options[i], 1, scratch, &b) != DUN_OK;
+    if (check_tags(b.tags, &why) == DUN_OK) out->tags = b.tags;
+    if (b.key.len <= DUN_KEY_MAX) out->idempotency_key = b.key;
+    out->bad_option |= out->tags.len != b.tags.len || out->idempotency_key.len != b.key.len;
+    out->skip_history = b.skip_history;
+    read_version(&b, scratch, out);
 }
 
 /* Appends the name behind its length. The room is reserved: a name in JSON has two quotes more. */
@@ -325,13 +367,15 @@ dun_err api_recover_since(struct dun_slice terms, struct dun_buf *scratch, struc
     return e;
 }
 
-static dun_err take_terms(struct dun_slice body, struct api_order *out, struct api_refusal *why)
+static dun_err take_terms(struct dun_slice body, struct dun_buf *room, struct api_order *out,
+                          struct api_refusal *why)
 {
     struct dun_buf scratch = {0};
     struct jwt_claims claims;
     struct dun_slice epoch;
     uint64_t offset;
     if (body.len > TERMS_MAX) return refuse(why, "the body is over 4096 bytes");
+    body = verdict_names_normalize_terms(body, room);
     bool ok = jwt_read_claims(body, &scratch, &claims) == DUN_OK &&
               api_recover_since(body, &scratch, &epoch, &offset) != DUN_E_MALFORMED;
     dun_buf_deinit(&scratch);
@@ -345,23 +389,25 @@ dun_err api_decode_subscribe(struct dun_slice body, struct dun_buf *scratch, str
                              struct api_refusal *why)
 {
     struct body b;
+    dun_buf_reserve(scratch, 2 * body.len); /* texts, and the terms */
     dun_err e = read_body(body, scratch, &b, why);
     if (e == DUN_OK) e = check_channel(b.channel, why);
     if (e == DUN_OK) e = check_whose(&b, out, why);
     out->channel = b.channel;
-    return e == DUN_OK ? take_terms(body, out, why) : e;
+    return e == DUN_OK ? take_terms(body, scratch, out, why) : e;
 }
 
 dun_err api_decode_refresh(struct dun_slice body, struct dun_buf *scratch, struct api_order *out,
                            struct api_refusal *why)
 {
     struct body b;
+    dun_buf_reserve(scratch, 2 * body.len); /* texts, and the terms */
     dun_err e = read_body(body, scratch, &b, why);
     if (e == DUN_OK) e = check_whose(&b, out, why);
     out->expired = b.expired;
     out->code = CMD_CLOSE_EXPIRED;
     out->reason = dun_slice_str(cmd_close_text(CMD_CLOSE_EXPIRED));
-    return e == DUN_OK ? take_terms(body, out, why) : e;
+    return e == DUN_OK ? take_terms(body, scratch, out, why) : e;
 }
 
 /* ---- others ---- */

@@ -14,6 +14,9 @@ struct api_publish {
     struct dun_slice tags;            /* raw JSON object of strings; empty = none */
     struct dun_slice idempotency_key; /* up to DUN_KEY_MAX bytes; empty = none */
     bool skip_history;
+    bool bad_option;  /* one was left out, because its value is not valid */
+    uint64_t version; /* 0 = none */
+    struct dun_slice version_epoch;
     bool reads_as_json; /* see struct hub_publish */
 };
 
@@ -49,6 +52,10 @@ DUN_MUST_USE dun_err api_decode_broadcast(struct dun_slice body, struct dun_buf 
                                           struct api_broadcast *out, struct api_refusal *why);
 DUN_MUST_USE dun_err api_decode_history(struct dun_slice body, struct dun_buf *scratch,
                                         struct cmd_history *out, struct api_refusal *why);
+/* What the `result` of a publish backend says beside the data. It is a valid JSON object, and
+ * @scratch has room for it. */
+void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
+                              struct api_publish *out);
 /* presence, presence_stats, history_remove */
 DUN_MUST_USE dun_err api_decode_channel(struct dun_slice body, struct dun_buf *scratch,
                                         struct api_channel *out, struct api_refusal *why);

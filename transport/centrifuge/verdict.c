@@ -100,6 +100,7 @@ static const char *read_grant(const struct members *m, struct dun_buf *scratch, 
 static const char *read_payload(const struct members *m, struct dun_buf *scratch,
                                 struct verdict *out)
 {
+    api_read_publish_options(m->result, scratch, &out->options);
     uint8_t *to = scratch->data + scratch->len;
     size_t n;
     if (!dun_slice_is(m->data, "null")) out->payload = m->data;

@@ -6,6 +6,7 @@
 #ifndef DUN_TRANSPORT_CENTRIFUGE_VERDICT_H
 #define DUN_TRANSPORT_CENTRIFUGE_VERDICT_H
 
+#include "transport/centrifuge/api.h"
 #include "transport/centrifuge/cmd_codes.h"
 #include "transport/codec/jwt.h"
 
@@ -27,7 +28,8 @@ struct verdict {
     /* RESULT of a connect, refresh or subscribe: what a token would say, with `user` as its sub. */
     struct jwt_claims grant;
     /* RESULT of a publish or call: */
-    struct dun_slice payload; /* empty: none */
+    struct dun_slice payload;   /* empty: none */
+    struct api_publish options; /* of a publish; without channel and data */
 };
 
 /* @grants: which of the two results is expected. *out borrows from @body and @scratch.

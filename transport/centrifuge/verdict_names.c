@@ -97,6 +97,14 @@ static void normalize_terms(struct dun_slice terms)
     }
 }
 
+struct dun_slice verdict_names_normalize_terms(struct dun_slice terms, struct dun_buf *scratch)
+{
+    dun_buf_slice(scratch, terms);
+    terms = dun_slice(scratch->data + scratch->len - terms.len, terms.len);
+    normalize_terms(terms);
+    return terms;
+}
+
 struct dun_slice verdict_names_normalize(struct dun_slice body, struct dun_buf *scratch)
 {
     struct json_member m;

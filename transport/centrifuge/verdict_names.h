@@ -10,5 +10,7 @@
 /* Appends the valid JSON @body to @scratch, at the same length, and returns that copy. The
  * application's own data, and the names of channels, stay as they are. */
 struct dun_slice verdict_names_normalize(struct dun_slice body, struct dun_buf *scratch);
+/* The same for a grant by itself, such as the body of the server API's `subscribe`. */
+struct dun_slice verdict_names_normalize_terms(struct dun_slice terms, struct dun_buf *scratch);
 
 #endif

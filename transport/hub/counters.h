@@ -24,6 +24,8 @@
     X(PUBLISHED, "published_total", "Publishes of local clients committed.", ONE, SINGLE)          \
     X(PUBLISH_ERRORS, "publish_errors_total", "Publishes of local clients that failed.", ONE,      \
       SINGLE)                                                                                      \
+    X(OPTIONS_IGNORED, "publish_options_ignored_total",                                            \
+      "Publishes with an option that is invalid, or does not apply to the channel.", ONE, SINGLE)  \
     X(DELIVERED, "delivered_total", "Messages handed to subscribers.", ONE, SINGLE)                \
     X(CHANNELS_REFUSED, "channels_refused_total",                                                  \
       "Publishes refused because a client or namespace created too many channels.", ONE, SINGLE)   \

@@ -154,7 +154,7 @@ static void deliver(struct hub *h, const struct store_msg *m)
     h->coalesce.holding = false;
     hub_encoded_deinit(&encoded);
     c = hub_find(h, dun_slice(m->channel, m->channel_len)); /* it ends with its subscriptions */
-    if (c != NULL && c->ns->allowed_delta_types != 0) hub_channel_keep_last(h, c, m);
+    if (c != NULL && c->ns->allowed_delta_types != 0 && m->seq != 0) hub_channel_keep_last(h, c, m);
 }
 
 void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)

@@ -50,6 +50,7 @@ struct hub_publish {
     bool from_client;               /* a client that may create only so many channels */
     /* @data came as bytes and has the mark (payload.h), but it would do as JSON. */
     bool reads_as_json;
+    struct store_publish_options options;
 };
 
 struct hub_ops {

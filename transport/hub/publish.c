@@ -30,6 +30,22 @@ static dun_err choose_data(const struct hub *h, struct hub_publish *pub)
     return pub->data.len > hub_payload_max(h->options) ? DUN_E_TOO_BIG : DUN_OK;
 }
 
+/* Keeps the options that apply. Only a message that is stored has a version. Where skip_history is
+ * impossible, the operator gets an error. A backend's wish is ignored, as release 0.1.0 did. */
+static dun_err choose_options(struct hub *h, struct hub_publish *pub)
+{
+    struct store_publish_options *o = &pub->options;
+    bool replicated = pub->ns->source == HUB_SOURCE_CLUSTER;
+    bool stored = replicated && hub_namespace_has_history(pub->ns);
+    if (o->skip_history && !replicated && !pub->from_client) return DUN_E_CONFIG;
+    bool loses_version = o->version != 0 && (!stored || o->skip_history);
+    if (loses_version || (o->skip_history && !replicated))
+        counter_add(&h->counters, COUNTER_OPTIONS_IGNORED, 1);
+    if (loses_version || o->version == 0) o->version = o->version_epoch = 0;
+    o->skip_history = o->skip_history && stored;
+    return DUN_OK;
+}
+
 dun_err publish_submit(struct hub *h, const struct publish_request *q)
 {
     struct hub_publish p = q->message;
@@ -52,6 +68,7 @@ dun_err publish_submit(struct hub *h, const struct publish_request *q)
     dun_err e = p.from_client ? check_client_limits(q->session, &p) : DUN_OK;
     if (e == DUN_OK) e = access;
     if (e == DUN_OK) e = choose_data(h, &p);
+    if (e == DUN_OK) e = choose_options(h, &p);
     if (e != DUN_OK) return e;
     if (q->bulk_bytes > 0) return pending_publish_bulk(h, q->session, q->tag, &p, q->bulk_bytes);
     return pending_publish(q->session, q->tag, &p);

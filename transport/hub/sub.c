@@ -170,14 +170,14 @@ static bool send(struct sub *sub, const struct store_msg *m, uint64_t epoch,
     if (*blob == NULL) {
         struct dun_buf b = {0};
         dun_blob_begin(&b, m->channel_len + m->data.len + m->tags.len + m->info.len + AROUND);
-        by->message(by, m, sub->channel->last, epoch, sub->numbered, &b);
+        by->message(by, m, sub->channel->last, epoch, sub->numbered && m->seq != 0, &b);
         *blob = dun_blob_take(&b);
         h->encoded++;
     }
     if ((*blob)->len == 0) return false;
-    sub->seq = m->seq;
+    if (m->seq != 0) sub->seq = m->seq;
     sub->epoch = epoch;
-    sub->based = true;
+    sub->based = m->seq != 0;
     if (by->precede != NULL) by->precede(s);
     session_out_share(s, *blob);
     counter_add(&h->counters, COUNTER_DELIVERED, 1);
@@ -260,9 +260,27 @@ static uint32_t room_without_history(const struct session *s)
     return session_out_room(s, SESSION_OUT_MAX) * (times > 1 ? times : 1);
 }
 
+/* A message with skip_history is in no log, so it cannot wait there; see (3). It leaves the cursor
+ * where it is, and overtakes the messages that a slow client has yet to read from the log. */
+static void offer_unlogged(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
+{
+    struct session *s = sub->owner;
+    const struct hub_encoding *by = encoding_of(sub);
+    if (s->quiet || !sub_wants(sub, m, encoded)) return;
+    if (s->blocked && s->out_bytes > room_without_history(s)) {
+        too_slow(s);
+    } else if (!send(sub, m, sub->epoch, by, hub_encoded(encoded, by, false))) {
+        unsuited(s);
+    }
+}
+
 void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
+    if (m->seq == 0) {
+        offer_unlogged(sub, m, encoded);
+        return;
+    }
     if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
     if (sub->behind || (m->epoch == sub->epoch && m->seq <= sub->seq)) return;
     if (!tracked(sub)) {

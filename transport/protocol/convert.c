@@ -54,6 +54,18 @@ enum cmd_close convert_close(enum hub_close why)
     DUN_UNREACHABLE();
 }
 
+struct hub_publish convert_publish(struct hub *h, const struct api_publish *q)
+{
+    if (q->bad_option) counter_add(&h->counters, COUNTER_OPTIONS_IGNORED, 1);
+    return (struct hub_publish){
+        .channel = q->channel,
+        .key = q->idempotency_key,
+        .data = q->data,
+        .reads_as_json = q->reads_as_json,
+        .tags = q->tags,
+        .options = {q->skip_history, q->version, store_version_epoch(q->version_epoch)}};
+}
+
 struct history_query convert_history(const struct cmd_history *q)
 {
     return (struct history_query){.channel = q->channel,

@@ -3,6 +3,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_CONVERT_H
 #define DUN_TRANSPORT_PROTOCOL_CONVERT_H
 
+#include "transport/centrifuge/api.h"
 #include "transport/centrifuge/cmd.h"
 #include "transport/centrifuge/verdict.h"
 #include "transport/hub/history.h"
@@ -16,6 +17,7 @@ struct cmd_client_info convert_client(const struct hub_client *c);
 /* For the errors of access_decide() and publish_submit(). */
 enum cmd_error convert_error(dun_err e);
 enum cmd_close convert_close(enum hub_close why);
+struct hub_publish convert_publish(struct hub *h, const struct api_publish *q);
 struct history_query convert_history(const struct cmd_history *q);
 /* For a backend_answer_fn, and returns what that does. Without a usable answer *out is an error. */
 const char *convert_verdict(enum backend_kind kind, dun_err e, struct dun_slice body,

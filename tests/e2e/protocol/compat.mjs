@@ -1,6 +1,10 @@
 // What users of Centrifugo bring along: the older form of its server API, and its client options.
 // tests/e2e/centrifugo compares the answers with those of Centrifugo itself.
 import assert from 'node:assert/strict';
+import { EventSource } from 'eventsource';
+import { events } from '../../../clients/js/index.js';
+import { startBackend } from '../lib/backend.mjs';
+import { disconnectAll, sdkClient } from '../lib/client.mjs';
 import { api, call, eventStream, request } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected, jwt, Raw } from '../lib/raw.mjs';
@@ -22,6 +26,16 @@ namespaces:
 `;
 const startPeer = async (client) => (await startCluster({ peers: 1, config: config(client) })).peers[0];
 const as = (user) => ({ token: jwt(SECRET, { sub: user }) });
+
+/** A browser gives an event without an id that of the event before. */
+class BrowserLikeEventSource extends EventSource {
+  #id = '';
+
+  addEventListener(type, listener, options) {
+    const withId = ({ data, lastEventId }) => listener({ data, lastEventId: (this.#id = lastEventId || this.#id) });
+    super.addEventListener(type, withId, options);
+  }
+}
 
 story('POST /api runs one command a line', async () => {
   const peer = await startPeer({});
@@ -93,6 +107,55 @@ story('a history that is cut says so, and cache recovery applies the filter', as
     await client.ask({ unsubscribe: { channel } });
   }
   assert.deepEqual(client.pushes, []);
+});
+
+story('version and skip_history, from the API and from the backend', async () => {
+  const backend = await startBackend(({ body }) => ({ result: body.data }));
+  const { peers } = await startCluster({
+    config: `${config({})}  - {name: doc, history_size: 10, history_ttl: 5m, force_recovery: true, allowed_delta_types: fossil,
+     allow_subscribe_for_client: true, publish_proxy_enabled: true}
+backend: {publish_url: "${backend.url}", timeout: 10s}`,
+  });
+  const channel = 'doc:a';
+  const { token } = as('ann');
+  const publish = async (data, more) => (await call(peers[0], 'publish', { channel, data, ...more }, { headers })).offset;
+  const raw = await connected(peers[1], { token });
+  const { epoch } = (await raw.ask({ subscribe: { channel } })).subscribe;
+
+  // The SDK applies deltas, so a skipped message must not spoil the base of the next one.
+  const [bySdk, byEvents, gaps] = [[], [], []];
+  const sdk = sdkClient([peers[2]], { token });
+  const subscription = sdk.newSubscription(channel, { delta: 'fossil' });
+  subscription.on('publication', ({ data, offset }) => bySdk.push([data.n, offset])).subscribe();
+  sdk.connect();
+  await subscription.ready(10_000);
+  const stream = events([peers[2].url], channel, { message: ({ data, offset }) => byEvents.push([data.n, offset]), gap: (gap) => gaps.push(gap) },
+    { token, eventsource: BrowserLikeEventSource });
+  await until('the stream has its position', 10_000, () => stream.lastEventId);
+
+  const state = (n) => ({ n, text: `${n % 2} is the same text again and again, `.repeat(9) });
+  const skip = { skip_history: true, idempotency_key: 'once' };
+  const steps = [[1, { version: 5 }], [2, skip], [2, skip], [0, { version: 5 }], [3, { version: 6 }], [5, { version: 1, version_epoch: 'new' }]];
+  const offsets = [];
+  for (const [n, more] of steps) offsets.push(await publish(state(n), more));
+  assert.deepEqual(offsets, [1, undefined, undefined, 1, 2, 3]);
+  const tagged = { data: state(6), tags: { a: 'b' }, idempotency_key: 'twice' };
+  for (const data of [tagged, tagged, { data: state(0), version: 1 }, { data: state(7), skip_history: true }, { data: state(8), tags: 1 }])
+    assert.deepEqual((await raw.ask({ publish: { channel, data } })).publish, {});
+
+  const want = [[1, 1], [2, undefined], [3, 2], [5, 3], [6, 4], [7, undefined], [8, 5]];
+  await until('all have the last message', 10_000, () => [bySdk, byEvents].every((got) => got.at(-1)?.[0] === 8));
+  assert.deepEqual([raw.pubs(channel).map(({ data, offset }) => [data.n, offset]), bySdk, byEvents, gaps], [want, want, want, []]);
+  assert.deepEqual(raw.pubs(channel)[4].tags, { a: 'b' });
+  assert.match(await peers[1].metrics(), /^dunlin_publish_options_ignored_total 1$/m);
+  stream.close();
+  disconnectAll();
+
+  await peers[0].kill();
+  await peers[0].start().ready();
+  assert.equal(await publish(0, { version: 1 }), 5, 'the restarted peer knows the version');
+  const { subscribe } = await (await connected(peers[0], { token })).ask({ subscribe: { channel, recover: true, epoch, offset: 0 } });
+  assert.deepEqual([subscribe.recovered, subscribe.publications.map(({ data }) => data.n)], [true, [1, 3, 5, 6, 8]]);
 });
 
 story('anonymous clients, origins with wildcards, a path prefix and the time', async () => {

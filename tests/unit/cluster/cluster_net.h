@@ -31,6 +31,7 @@ struct net {
     uint64_t boot[NET_PEERS], loss_timeout_ms;
     struct node *node[NET_PEERS]; /* NULL: down */
     struct store *store[NET_PEERS];
+    bool as_first_release[NET_PEERS];
     bool cut[NET_PEERS][NET_PEERS]; /* [from][to] */
     struct net_packet packets[NET_PACKETS];
     uint32_t packet_count;
@@ -68,6 +69,7 @@ static inline void net_up(struct net *t, uint32_t i)
                             .store = t->store[i],
                             .loss_timeout_ms = t->loss_timeout_ms,
                             .unready_grace_ms = 5000,
+                            .as_first_release = t->as_first_release[i],
                             .log = t->log};
     for (uint32_t k = 0; k < t->count; k++) {
         if (k < t->voters) c.voters[k] = t->names[k];

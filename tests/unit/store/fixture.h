@@ -77,6 +77,7 @@ static inline void fx_publish_op(struct store_op *op, const char *channel, const
     op->publish.channel = dun_slice_str(channel);
     op->publish.data = dun_slice_str(data);
     op->publish.key = op->publish.tags = op->publish.info = dun_slice("", 0);
+    op->publish.options = (struct store_publish_options){0};
 }
 
 static inline struct store_result fx_publish(struct store *s, uint32_t group, uint64_t time_ms,

@@ -6,12 +6,16 @@
  * says so only where it must. */
 #include "fixture.h"
 
+#include "store/internal_channels.h"
+#include "store/stream.h"
+
 #include <stdlib.h>
 
 enum { CHANNELS = 40, KEYS = 60, LOG_MAX = 20000, ORIGINS = 3, REQUESTS = 20000, HISTORY = 10 };
 
 struct model_channel {
     uint64_t seq, epoch;
+    uint64_t version, version_epoch;
 };
 
 struct model_entry {
@@ -118,6 +122,13 @@ static void step_publish(struct run *r)
         snprintf(key, sizeof key, "k%d", k);
         op.publish.key = dun_slice_str(key);
     }
+    struct store_publish_options *o = &op.publish.options;
+    if (dun_prng_chance(&r->prng, 200000)) {
+        o->version = dun_prng_range(&r->prng, 1, 8);
+        o->version_epoch = dun_prng_range(&r->prng, 0, 2);
+    } else {
+        o->skip_history = dun_prng_chance(&r->prng, 100000);
+    }
     struct store_result got = apply_both(r, &op);
     if (!model_admits(m, &op)) {
         check_result(&got, DUN_E_STALE, false, 0, 0);
@@ -129,6 +140,22 @@ static void step_publish(struct run *r)
         return;
     }
     struct model_channel *c = &m->channels[channel];
+    if (o->skip_history) {
+        check_result(&got, DUN_OK, false, STORE_SEQ_SKIPPED, m->epoch);
+        assert_true(got.msg->seq == 0 && dun_slice_is(got.msg->data, data));
+        if (mk != NULL) *mk = (struct model_key){true, STORE_SEQ_SKIPPED, m->epoch, m->clock_ms};
+        return;
+    }
+    if (o->version != 0) {
+        bool other_epoch = o->version_epoch != 0 && o->version_epoch != c->version_epoch;
+        if (o->version <= c->version && !other_epoch) {
+            check_result(&got, DUN_OK, true, c->seq, c->epoch);
+            assert_null(got.msg);
+            return;
+        }
+        c->version = o->version;
+        c->version_epoch = o->version_epoch;
+    }
     c->seq++;
     check_result(&got, DUN_OK, false, c->seq, c->epoch);
     assert_true(dun_slice_is(got.msg->data, data));
@@ -153,6 +180,17 @@ static void step_drop(struct run *r)
     for (uint32_t i = 0; i < op.drop.count; i++)
         for (uint32_t k = 0; k < m->log_count; k++)
             if (m->log[k].channel == chosen[i]) m->log[k].gone = true;
+    for (uint32_t i = 0; i < op.drop.count; i++)
+        m->channels[chosen[i]].version = m->channels[chosen[i]].version_epoch = 0;
+}
+
+static void step_forget_versions(struct run *r)
+{
+    struct store_op op;
+    fx_publish_op(&op, STORE_CLEAR_VERSIONS_PREFIX "0", "0");
+    apply_both(r, &op);
+    for (int i = 0; i < CHANNELS; i++)
+        r->m->channels[i].version = r->m->channels[i].version_epoch = 0;
 }
 
 static void step_epoch(struct run *r)
@@ -204,8 +242,33 @@ static void compare(const struct run *r)
     store_check(r->b, 0);
 }
 
+static bool no_operation(void *ctx, uint64_t *time_ms, struct dun_slice *op)
+{
+    (void)ctx;
+    (void)time_ms;
+    (void)op;
+    return false;
+}
+
+static void step_stream(struct store *s)
+{
+    uint64_t digest = store_digest(s, 0);
+    struct store_stream_out *out = store_stream_out_create(s, 0, 0);
+    struct store_stream_in *in = store_stream_in_create(s);
+    while (!store_stream_out_ended(out)) {
+        struct dun_blob *chunk =
+            store_stream_out_next(out, &(struct store_stream_log){no_operation, NULL});
+        assert_int_equal(store_stream_in_add(in, dun_blob_slice(chunk)), DUN_OK);
+        dun_blob_unref(chunk);
+    }
+    store_stream_out_destroy(out);
+    store_stream_in_install(in, 0);
+    assert_true(store_digest(s, 0) == digest);
+}
+
 static void step_snapshot(struct run *r, struct store *s)
 {
+    step_forget_versions(r); /* this format has none */
     struct dun_buf b = {0};
     uint64_t digest = store_digest(s, 0), messages = fx_stats(s).messages;
     store_snapshot(s, 0, &b);
@@ -243,6 +306,10 @@ static void run_one(uint64_t seed, uint32_t steps)
             r.now_ms += dun_prng_range(&r.prng, 0, 2000);
         else if (dice == 990)
             r.now_ms += DUN_IDEMPOTENCY_TTL_MS / 2;
+        else if (dice == 991)
+            step_forget_versions(&r);
+        else if (dice < 998)
+            step_stream(dice < 995 ? r.a : r.b);
         if (i % 50 != 0) continue;
         fx_trim(r.a, r.now_ms);
         fx_trim(r.b, r.now_ms);

@@ -94,6 +94,7 @@ static dun_err fx_submit(void *ctx, uint64_t cookie, const struct hub_publish *p
     op.publish.data = p->data;
     op.publish.tags = p->tags;
     op.publish.info = p->info;
+    op.publish.options = p->options;
     struct dun_blob *blob = fx_encode(&op);
     dun_err e = store_op_decode(dun_blob_slice(blob), &again);
     DUN_ASSERT(e == DUN_OK && blob->len <= DUN_OP_MAX); /* every peer must be able to apply it */
@@ -205,7 +206,7 @@ static inline void fx_commit(struct fx *f)
         struct node_reply reply = {.cookie = f->cookies[i],
                                    .err = r.err,
                                    .duplicate = r.duplicate,
-                                   .seq = r.seq,
+                                   .seq = r.seq == STORE_SEQ_SKIPPED ? 0 : r.seq,
                                    .epoch = r.epoch};
         hub_replied(&f->hub, &reply);
         dun_blob_unref(f->ops[i]);

@@ -50,6 +50,10 @@ static void not_published(struct session *s, dun_err e)
     char detail[160];
     if (e == DUN_E_UNREADY) {
         api_call_unready(s);
+    } else if (e == DUN_E_CONFIG) {
+        api_call_error(s, convert_error(e),
+                       "skip_history needs a channel that is not in Kafka, and no voter of release "
+                       "0.1.0; not published");
     } else if (e == DUN_E_TIMEOUT) {
         api_call_error(s, convert_error(e),
                        "it may be published, or yet be; repeat it with the same idempotency_key");
@@ -76,20 +80,6 @@ static dun_err check_size(const struct hub_options *o, const struct api_publish 
                          : "data is over 65536 bytes; see store.max_message_size");
 }
 
-/* Every publication is in the log that subscribers read from, so none can be left out of it. */
-static dun_err to_publish(const struct session *s, const struct api_publish *q,
-                          struct hub_publish *out, struct api_refusal *why)
-{
-    *out = (struct hub_publish){.channel = q->channel,
-                                .key = q->idempotency_key,
-                                .data = q->data,
-                                .reads_as_json = q->reads_as_json,
-                                .tags = q->tags};
-    if (!q->skip_history) return check_size(s->hub->options, q, why);
-    return refuse(why, CMD_ERR_NOT_AVAILABLE,
-                  "skip_history is not supported: publish into a namespace without history");
-}
-
 static void published(struct session *s, uint32_t tag, const struct node_reply *r)
 {
     char epoch[SUB_EPOCH_MAX];
@@ -106,10 +96,10 @@ static void published(struct session *s, uint32_t tag, const struct node_reply *
 static dun_err publish(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
     struct api_publish q;
-    struct hub_publish p;
     dun_err e = api_decode_publish(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = to_publish(s, &q, &p, why);
+    if (e == DUN_OK) e = check_size(s->hub->options, &q, why);
     if (e != DUN_OK) return e;
+    struct hub_publish p = convert_publish(s->hub, &q);
     api_call(s)->http.replied = published;
     e = publish_submit(s->hub, &(struct publish_request){.message = p, .session = s});
     if (e != DUN_OK) not_published(s, e);
@@ -145,10 +135,10 @@ static dun_err broadcast(struct session *s, struct dun_slice body, struct api_re
 {
     struct api_call *call = api_call(s);
     struct api_broadcast q;
-    struct hub_publish p;
     dun_err e = api_decode_broadcast(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = to_publish(s, &q.publish, &p, why);
+    if (e == DUN_OK) e = check_size(s->hub->options, &q.publish, why);
     if (e != DUN_OK) return e;
+    struct hub_publish p = convert_publish(s->hub, &q.publish);
     call->http.replied = published_one;
     call->count = call->outstanding = q.channel_count;
     call->outcomes = dun_realloc(call->outcomes, call->count * sizeof *call->outcomes);

@@ -256,11 +256,16 @@ static void refuse_publish(struct session *s, uint32_t id, const char *text)
     centrifuge_conn_reply(s, &r);
 }
 
-/* The backend may replace the data. */
+/* The backend may replace the data, and add what the server API takes with a publish. */
 static bool backend_allows(struct session *s, const struct cmd *c, struct hub_publish *p)
 {
     const struct verdict *v = centrifuge_backend_result(s, BACKEND_PUBLISH, c);
-    if (v == NULL || v->payload.len == 0) return v != NULL;
+    if (v == NULL) return false;
+    struct hub_publish added = convert_publish(s->hub, &v->options);
+    p->key = added.key;
+    p->tags = added.tags;
+    p->options = added.options;
+    if (v->payload.len == 0) return true;
     p->data = v->payload;
     p->reads_as_json = payload_is_binary(p->data) && json_check(payload_bytes(p->data)) == DUN_OK;
     return true;
