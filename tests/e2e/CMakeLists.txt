@@ -126,6 +126,7 @@ dun_e2e_test(browser 200 LOAD 4)
 dun_e2e_test(node_client 200)
 dun_e2e_test(sdks 400 LOAD 4)
 dun_e2e_test(examples 200 LOAD 2)
+dun_e2e_test(differential 1800 LOAD 2 LONG ONLINE) # builds Centrifugo
 dun_e2e_test(openapi 1800 LOAD 4)
 
 # Sanitizers take memory of their own, bear no preloaded library or false clock, and are too slow for
