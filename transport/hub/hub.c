@@ -18,7 +18,12 @@
 enum {
     /* Messages and HUB_PUMP_UNITs of bytes that one call of hub_pump() encodes from the logs, and
      * once more as many inside answers to subscribes. It is a fraction of a millisecond. */
-    PUMP_BUDGET = 128
+    PUMP_BUDGET = 128,
+    /* Messages that follow each other in a channel are encoded into one piece, and cost each
+     * subscriber as much as one. */
+    RUN_MAX = 64,
+    RUN_BYTES_MAX = 16 << 10,
+    RUN_SUBSCRIBERS_MIN = 4
 };
 
 void hub_init(struct hub *h, const struct hub_options *options, const struct store *store,
@@ -141,27 +146,74 @@ void hub_written(struct hub *h, uint64_t now_us)
 
 /* ---- delivery ---- */
 
-static void deliver(struct hub *h, const struct store_msg *m)
+static void offer_to_each(struct hub_channel *c, const struct store_msg *m)
 {
-    struct hub_channel *c = hub_find(h, dun_slice(m->channel, m->channel_len));
-    if (c == NULL) return;
     struct hub_encoded encoded = {0};
-    coalesce_message(h, c, m->data.len + m->tags.len + m->info.len);
     /* An offer may end this subscription, never another. */
     DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel) {
         if (sub->extra->parked == NULL) sub_offer(sub, m, &encoded);
     }
-    h->coalesce.holding = false;
     hub_encoded_deinit(&encoded);
-    c = hub_find(h, dun_slice(m->channel, m->channel_len)); /* it ends with its subscriptions */
-    if (c != NULL && c->ns->allowed_delta_types != 0 && m->seq != 0) hub_channel_keep_last(h, c, m);
+}
+
+static struct dun_slice channel_of(const struct store_msg *m)
+{
+    return dun_slice(m->channel, m->channel_len);
+}
+
+static size_t bytes_of(const struct store_msg *m)
+{
+    return m->data.len + m->tags.len + m->info.len;
+}
+
+/* Not a hole, nor a message that is in no log. */
+static bool moves_cursor(const struct store_msg *m)
+{
+    return m->seq != 0 && !hub_log_is_hole(m);
+}
+
+/* How many of @msgs form a run, see sub_offer_run(); 1: the first stands alone. */
+static uint32_t run_length(struct store_msg *const *msgs, uint32_t count)
+{
+    size_t bytes = bytes_of(msgs[0]);
+    uint32_t n = 1;
+    if (!moves_cursor(msgs[0])) return 1;
+    for (; n < count && n < RUN_MAX; n++) {
+        const struct store_msg *m = msgs[n], *before = msgs[n - 1];
+        bytes += bytes_of(m);
+        if (bytes > RUN_BYTES_MAX || !moves_cursor(m) || m->epoch != before->epoch ||
+            m->prev_seq != before->seq || !dun_slice_eq(channel_of(m), channel_of(before)))
+            break;
+    }
+    return n;
+}
+
+/* Delivers the first of @msgs, or a run from there on. Returns their number. */
+static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
+{
+    struct hub_channel *c = hub_find(h, channel_of(msgs[0]));
+    if (c == NULL) return 1;
+    uint32_t n = c->sub_count < RUN_SUBSCRIBERS_MIN ? 1 : run_length(msgs, count);
+    for (uint32_t i = 0; i < n; i++)
+        coalesce_message(h, c, bytes_of(msgs[i]));
+    bool done = n > 1 && sub_offer_run(c, msgs, n);
+    for (uint32_t i = 0; i < n && c != NULL; i++) {
+        if (!done) {
+            offer_to_each(c, msgs[i]);
+            c = hub_find(h, channel_of(msgs[i])); /* it ends with its subscriptions */
+        }
+        if (c != NULL && c->ns->allowed_delta_types != 0 && msgs[i]->seq != 0)
+            hub_channel_keep_last(h, c, msgs[i]);
+    }
+    h->coalesce.holding = false;
+    return n;
 }
 
 void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
 {
     if (h->channels.count == 0) return;
-    for (uint32_t i = 0; i < count; i++)
-        deliver(h, msgs[i]);
+    for (uint32_t i = 0; i < count;)
+        i += deliver(h, msgs + i, count - i);
 }
 
 static void compare_all(struct hub *h, struct hub_channel *c)

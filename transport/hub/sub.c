@@ -274,6 +274,62 @@ static void offer_unlogged(struct sub *sub, const struct store_msg *m, struct hu
     }
 }
 
+/* Would sub_offer() send every message of a run from @first on, in the bytes that others get? */
+static bool takes_run(const struct sub *sub, const struct store_msg *first)
+{
+    const struct session *s = sub->owner;
+    const struct sub_extra *x = sub->extra;
+    const struct hub_encoding *by = encoding_of(sub);
+    if (x->parked != NULL || x->backfill != NULL || x->filter != NULL) return false;
+    if (by->precede != NULL || by->changes != NULL || s->quiet || s->blocked) return false;
+    return !sub->behind && sub->epoch == first->epoch && first->prev_seq <= sub->seq &&
+           sub->seq < first->seq;
+}
+
+/* Empty if the encoding cannot carry one of the messages. */
+static struct dun_blob *encode_run(const struct sub *sub, struct store_msg *const *run,
+                                   uint32_t count)
+{
+    const struct hub_encoding *by = encoding_of(sub);
+    struct dun_buf b = {0};
+    dun_blob_begin(&b, count * (run[0]->channel_len + run[0]->data.len + AROUND));
+    size_t empty = b.len;
+    for (uint32_t i = 0; i < count; i++) {
+        size_t before = b.len;
+        by->message(by, run[i], NULL, run[i]->epoch, sub->numbered, &b);
+        sub->owner->hub->encoded++;
+        if (b.len > before) continue;
+        b.len = empty;
+        break;
+    }
+    return dun_blob_take(&b);
+}
+
+static bool send_run(struct sub *sub, struct store_msg *const *run, uint32_t count,
+                     struct hub_encoded *encoded)
+{
+    struct session *s = sub->owner;
+    struct dun_blob **blob = hub_encoded(encoded, encoding_of(sub), sub->numbered);
+    if (*blob == NULL) *blob = encode_run(sub, run, count);
+    uint32_t len = (*blob)->len;
+    if (len == 0 || s->out_bytes + len > session_out_room(s, OUT_SOFT_MAX)) return false;
+    sub->seq = run[count - 1]->seq;
+    sub->based = true;
+    session_out_share(s, *blob);
+    counter_add(&s->hub->counters, COUNTER_DELIVERED, count);
+    return true;
+}
+
+bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t count)
+{
+    struct hub_encoded encoded = {0};
+    bool all = true;
+    DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel)
+        if (!takes_run(sub, run[0]) || !send_run(sub, run, count, &encoded)) all = false;
+    hub_encoded_deinit(&encoded);
+    return all;
+}
+
 void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;

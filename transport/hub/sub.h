@@ -158,6 +158,10 @@ bool sub_missed_move(const struct sub *sub, uint64_t seq, const struct store_pos
 bool sub_advance_idle(struct session *s);
 /* A message that may be the cursor's next. */
 void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded);
+/* A run: messages of one channel and epoch, each the next after the one before, and no holes. Gives
+ * it as one piece to the subscribers of @c that take all of it as it is. false: there are others,
+ * so offer each message too; those that have the run ignore it. */
+bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t count);
 /* Reads up to @max messages from the log, or until it is caught up or the client has enough to
  * read; returns the work done: messages and HUB_PUMP_UNITs of bytes, at least 1. The
  * subscription may be gone afterwards. */
