@@ -77,7 +77,7 @@ story('each command of a batch sees those before it, and has its own answer', as
   assert.deepEqual(await batch([]), []);
   await admin('publish', { channel, data: 'x'.repeat(60_000) });
   assert.equal((await batch(Array(1024).fill({ history: { channel, limit: -1 } }))).at(-1).error.code, 106);
-  assert.equal((await api(n1, 'batch', { commands: [{ publish: { channel, data: 4 } }, {}] }, keyed('admin'))).status, 400);
+  assert.equal((await api(n1, 'batch', { commands: [{ publish: { channel, data: 4 } }, 'info'] }, keyed('admin'))).status, 400);
   assert.equal((await admin('history', { channel })).offset, 3, 'a malformed batch does nothing');
 });
 
