@@ -108,7 +108,7 @@ dun_library(dun_net DIRS transport/net LINK dun_hub dun_tls PkgConfig::UV Thread
 dun_library(dun_loop DIRS transport/loop LINK dun_protocol dun_net dun_client PkgConfig::UV
             Threads::Threads)
 dun_library(dun_link DIRS transport/link transport/link/nng transport/link/tcp
-            LINK dun_cluster nng::nng PkgConfig::UV Threads::Threads)
+            LINK dun_cluster nng::nng PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
 if(DUN_KAFKA)
   dun_library(dun_kafka DIRS transport/kafka transport/kafka/consume transport/kafka/produce
               LINK dun_store dun_codec PkgConfig::RDKAFKA Threads::Threads)

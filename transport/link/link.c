@@ -157,7 +157,7 @@ static void *close_all(void *arg)
     dun_buf_deinit(&l->frame);
     link_notes_deinit(&l->notes);
     seal_keyring_deinit(&l->keyring);
-    seal_keyring_deinit(&l->keys.ring);
+    link_keys_deinit(&l->keys);
     pthread_mutex_destroy(&l->keys_lock);
     dun_free(l);
     return NULL;

@@ -19,12 +19,20 @@ const char *link_plane_name(enum node_plane plane)
 const struct seal_keyring *link_keys(struct link *l, struct link_keys *mine)
 {
     if (atomic_load(&l->keys_version) != mine->version) {
+        struct aead *aead = mine->version == 0 && l->sealed ? aead_create() : mine->ring.aead;
         pthread_mutex_lock(&l->keys_lock);
         mine->ring = l->keyring;
+        mine->ring.aead = aead;
         mine->version = atomic_load(&l->keys_version);
         pthread_mutex_unlock(&l->keys_lock);
     }
     return &mine->ring;
+}
+
+void link_keys_deinit(struct link_keys *mine)
+{
+    aead_destroy(mine->ring.aead);
+    seal_keyring_deinit(&mine->ring);
 }
 
 dun_err link_parse_dial(const struct link *l, const char *addr, struct dun_addr *out)

@@ -70,6 +70,7 @@ extern _Thread_local enum link_callback link_callback;
 
 /* @mine belongs to this thread; copies the keys first if they have changed. */
 const struct seal_keyring *link_keys(struct link *l, struct link_keys *mine);
+void link_keys_deinit(struct link_keys *mine);
 /* Waits @ms, or until *stopping is set and @wake is signalled. The caller holds @lock. */
 void link_pause(pthread_cond_t *wake, pthread_mutex_t *lock, const bool *stopping, uint32_t ms);
 uint64_t link_hash(const struct link *l, const char *text);

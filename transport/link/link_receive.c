@@ -162,5 +162,5 @@ void link_receiver_deinit(struct link_receiver *r)
         dun_free(DUN_CONTAINER(n, struct link_peer, node));
     }
     dun_map_deinit(&r->senders);
-    seal_keyring_deinit(&r->keys.ring);
+    link_keys_deinit(&r->keys);
 }

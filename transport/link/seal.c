@@ -22,9 +22,6 @@ enum {
 
 static const uint8_t magic[4] = {'D', 'u', 'n', 'L'};
 
-_Static_assert(SEAL_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "key");
-_Static_assert(SEAL_NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "nonce");
-_Static_assert(SEAL_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES, "tag");
 _Static_assert(OFF_NONCE + SEAL_NONCE_BYTES == SEAL_FIXED_BYTES, "layout");
 _Static_assert(DUN_NAME_MAX <= UINT8_MAX, "a name's length is one byte");
 
@@ -95,9 +92,8 @@ void seal_close(const struct seal_keyring *k, const struct seal_header *h, struc
     }
     memcpy(out + OFF_KEY_ID, k->keys[0].id, SEAL_KEY_ID_BYTES);
     memcpy(out + OFF_NONCE, h->nonce, SEAL_NONCE_BYTES);
-    int rc = crypto_aead_xchacha20poly1305_ietf_encrypt(out + head, NULL, payload.data, payload.len,
-                                                        out, head, NULL, h->nonce, k->keys[0].key);
-    DUN_ASSERT(rc == 0);
+    struct aead_params params = {k->keys[0].key, h->nonce, dun_slice(out, head)};
+    aead_encrypt(k->aead, &params, payload, out + head);
 }
 
 /* Every byte of a header means something or is refused: a plain packet has no
@@ -139,15 +135,13 @@ dun_err seal_peek(struct dun_slice packet, struct seal_header *h)
     return e;
 }
 
-/* @out has room for the payload; it may be the packet's own payload. */
-static dun_err open_to(const struct seal_keyring *k, const struct seal_header *h,
-                       struct dun_slice packet, size_t head, uint8_t *out)
+static dun_err open_in_place(const struct seal_keyring *k, const struct seal_header *h,
+                             uint8_t *packet, size_t len, size_t head)
 {
     for (uint32_t i = 0; i < k->count; i++) {
-        if (memcmp(packet.data + OFF_KEY_ID, k->keys[i].id, SEAL_KEY_ID_BYTES) != 0) continue;
-        if (crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, packet.data + head,
-                                                       packet.len - head, packet.data, head,
-                                                       h->nonce, k->keys[i].key) == 0)
+        if (memcmp(packet + OFF_KEY_ID, k->keys[i].id, SEAL_KEY_ID_BYTES) != 0) continue;
+        struct aead_params params = {k->keys[i].key, h->nonce, dun_slice(packet, head)};
+        if (aead_decrypt(k->aead, &params, packet + head, len - head - SEAL_TAG_BYTES))
             return DUN_OK;
     }
     return DUN_E_FORGED;
@@ -173,7 +167,7 @@ dun_err seal_open(const struct seal_keyring *k, const char *our_name, uint8_t *p
     if (e != DUN_OK) return e;
     size_t payload_len = len - head;
     if (got.sealed) {
-        e = open_to(k, &got, dun_slice(packet, len), head, packet + head);
+        e = open_in_place(k, &got, packet, len, head);
         if (e != DUN_OK) return e;
         payload_len -= SEAL_TAG_BYTES;
     }

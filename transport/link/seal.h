@@ -1,6 +1,6 @@
 /* transport/link/seal.h: the envelope around every packet between peers.
  * Why: whoever reaches a peer's port must not be able to read, forge, redirect
- * or repeat a packet. XChaCha20-Poly1305 (libsodium) under the cluster key.
+ * or repeat a packet. XChaCha20-Poly1305 (aead.h) under the cluster key.
  * Its 24-byte nonce is long enough to be random, so no state survives a restart.
  *
  * Pure: no clock, no chance, no allocation but into a passed dun_buf. The
@@ -24,13 +24,14 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/slice.h"
+#include "transport/link/aead.h"
 
 enum {
-    SEAL_KEY_BYTES = 32,
+    SEAL_KEY_BYTES = AEAD_KEY_BYTES,
     SEAL_KEYS_MAX = 4, /* rotation: old, new and two to spare */
     SEAL_KEY_ID_BYTES = 8,
-    SEAL_NONCE_BYTES = 24,
-    SEAL_TAG_BYTES = 16,
+    SEAL_NONCE_BYTES = AEAD_NONCE_BYTES,
+    SEAL_TAG_BYTES = AEAD_TAG_BYTES,
     SEAL_FIXED_BYTES = 57,
     SEAL_OVERHEAD_MAX = SEAL_FIXED_BYTES + 2 * DUN_NAME_MAX + SEAL_TAG_BYTES,
     SEAL_WINDOW_BITS = 1024, /* two connections to one peer may race by this many packets */
@@ -39,6 +40,7 @@ enum {
 /* Seal with keys[0], open with any; count 0 means plain packets. */
 struct seal_keyring {
     uint32_t count;
+    struct aead *aead; /* borrowed, and NULL after init; makes large packets cheaper */
     struct {
         uint8_t id[SEAL_KEY_ID_BYTES]; /* generichash of the key, so it tells nothing of it */
         uint8_t key[SEAL_KEY_BYTES];
