@@ -356,11 +356,14 @@ enum json_type json_type_of(struct dun_slice value)
 /* p is behind an opening quote; returns the place of the closing one, or end. */
 static const uint8_t *string_end(const uint8_t *p, const uint8_t *end)
 {
-    while (p < end && *p != '"') {
-        if (*p == '\\' && end - p > 1) p++;
-        p++;
+    for (const uint8_t *quote; p < end && (quote = memchr(p, '"', (size_t)(end - p))) != NULL;) {
+        const uint8_t *slashes = quote;
+        while (slashes > p && slashes[-1] == '\\')
+            slashes--;
+        if ((quote - slashes) % 2 == 0) return quote;
+        p = quote + 1;
     }
-    return p;
+    return end;
 }
 
 static const uint8_t *skip_value(const uint8_t *p, const uint8_t *end)
