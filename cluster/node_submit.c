@@ -174,6 +174,23 @@ static dun_err check(const struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
+/* The store keeps this blob. If the estimate of its size would waste much, it is copied to fit. */
+static struct dun_blob *encode(struct node *n, const struct store_op *op)
+{
+    enum { SMALL_BYTES = 256, FIELDS_BYTES = 48 /* numbers and lengths, at most */ };
+    size_t len = op->publish.channel.len + op->publish.key.len + op->publish.data.len +
+                 op->publish.tags.len + op->publish.info.len;
+    if (len < SMALL_BYTES || !store_publish_is_plain(&op->publish.options)) {
+        n->scratch.len = 0;
+        store_op_encode(op, &n->scratch);
+        return dun_blob_copy(n->scratch.data, n->scratch.len);
+    }
+    struct dun_buf b = {0};
+    dun_blob_begin(&b, len + FIELDS_BYTES);
+    store_op_encode(op, &b);
+    return dun_blob_take(&b);
+}
+
 dun_err node_submit(struct node *n, const struct node_event *ev)
 {
     dun_err e = check(n, ev);
@@ -199,14 +216,12 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
                   "publish_option_ignored why=\"a voter runs a release without version and "
                   "skip_history\" remedy=\"upgrade all voters\"");
     }
-    n->scratch.len = 0;
-    store_op_encode(&op, &n->scratch);
     if (q->next - q->first == q->capacity) queue_grow(q);
     struct node_pending *p = slot(q, q->next);
     *p = (struct node_pending){.cookie = ev->submit.cookie,
                                .request = q->next,
                                .deadline_ms = ev->now_ms + n->config.submit_timeout_ms,
-                               .op = dun_blob_copy(n->scratch.data, n->scratch.len)};
+                               .op = encode(n, &op)};
     q->next++;
     q->bytes += p->op->len;
     n->pending_bytes += p->op->len;
