@@ -339,6 +339,14 @@ void node_peer_flush_all(struct node *n)
 
 /* ---- incoming ---- */
 
+/* Peers at rest fall into step: one that is woken by a STATE sends its own early. */
+static void join_heartbeat(struct node *n)
+{
+    uint64_t now_ms = n->shared.now_ms;
+    if (now_ms - n->active_ms >= NODE_REST_MS && n->state_ms < now_ms + NODE_STATE_MS / 2)
+        n->tick_ms = n->state_ms = now_ms;
+}
+
 static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f, dun_err *e)
 {
     DUN_ASSERT(n->is_voter);
@@ -349,6 +357,7 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
     }
     node_touch(n, f->group);
     if (f->type != WIRE_STATE) n->active_ms = n->shared.now_ms;
+    join_heartbeat(n);
     switch (f->type) {
     case WIRE_FORWARD: node_take_forwarded(n, from, f); return;
     case WIRE_REFUSE: node_submit_refused(n, f->group, f->request, (dun_err)f->err); return;

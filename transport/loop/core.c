@@ -27,7 +27,7 @@ enum {
     CORE_BYTES_MAX = 64 << 20, /* and as many that are being worked on */
     CORE_GOSSIP_BYTES_MAX = 16 << 20,
     CORE_SLICE_MS = 2,
-    CORE_LOOK_MS = 20, /* between looks at readiness; a peer that serves is not woken for one */
+    CORE_LOOK_MS = 20, /* between looks at readiness; a peer that serves looks only on ticks */
     DRAIN_CLIENTS_MS = 2000,
     DRAIN_PRIMARIES_MS = 3000,
     LEAVE_MS = 150, /* for the last packets to go out */
@@ -524,11 +524,15 @@ static void on_deadline(uv_timer_t *t)
     uv_idle_start(&c->hurry, on_hurry);
 }
 
+static bool serves(const struct core *c)
+{
+    return c->phase == CORE_RUNNING && atomic_load(&c->l->service) == NODE_SERVES;
+}
+
 static void arm(struct core *c)
 {
     uint64_t at = node_deadline_ms(c->node);
-    bool serves = c->phase == CORE_RUNNING && atomic_load(&c->l->service) == NODE_SERVES;
-    c->armed_ms = serves || at < c->look_ms ? at : c->look_ms;
+    c->armed_ms = serves(c) || at < c->look_ms ? at : c->look_ms;
     uv_update_time(&c->uv);
     uint64_t now = dun_clock_mono_ms();
     uv_timer_start(&c->deadline, on_deadline, c->armed_ms > now ? c->armed_ms - now : 0, 0);
@@ -544,8 +548,9 @@ static void on_turn(uv_check_t *turn)
     uv_idle_stop(&c->hurry);
     own(c);
     uint64_t now = dun_clock_mono_ms();
-    step_and_perform(c, node_deadline_ms(c->node) <= now ? NODE_EV_TICK : NODE_EV_FLUSH);
-    if (now >= c->look_ms) look(c, now);
+    bool tick = node_deadline_ms(c->node) <= now;
+    step_and_perform(c, tick ? NODE_EV_TICK : NODE_EV_FLUSH);
+    if (now >= c->look_ms && (tick || !serves(c))) look(c, now);
     if (!c->ended) arm(c);
     pthread_mutex_unlock(&c->own);
 }

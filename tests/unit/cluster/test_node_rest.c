@@ -36,6 +36,8 @@ static void a_peer_at_rest_ticks_only_to_send_its_state(void **state)
     (void)state;
     struct net *t = at_rest(3);
     assert_int_equal(ticks_within(t, 2000), 2000 / NODE_STATE_MS);
+    for (uint32_t i = 1; i < 3; i++) /* they are in step, but for a packet's 1 ms */
+        assert_in_range(t->node[i]->state_ms, t->node[0]->state_ms - 1, t->node[0]->state_ms + 1);
     assert_int_equal(net_publish(t, 1, 0, "a", "", "x"), DUN_OK);
     assert_true(ticks_within(t, 500) >= 500 / NODE_TICK_IDLE_MS - 1);
     net_run(t, NODE_REST_MS);
