@@ -190,7 +190,7 @@ static struct store_fifo *list_of(const struct store *s, uint32_t id)
 /* Orders the lists for eviction. The list must have a message. */
 static uint64_t key_of(const struct store *s, uint32_t id)
 {
-    uint64_t rank = s->namespaces[id % s->namespace_count].evicted_last ? 1ull << 62 : 0;
+    uint64_t rank = s->namespaces[id % STORE_NAMESPACES_MAX].evicted_last ? 1ull << 62 : 0;
     return rank + store_fifo_head(list_of(s, id))->time_ms;
 }
 
@@ -302,7 +302,7 @@ void store_retention_evict(struct store *s)
         for (int n = 0; n < EVICT_BATCH && store_fifo_head(f) != NULL && freed < over; n++) {
             pop_head(g, f, true);
             s->evicted++;
-            s->evicted_last += s->namespaces[id % s->namespace_count].evicted_last;
+            s->evicted_last += s->namespaces[id % STORE_NAMESPACES_MAX].evicted_last;
             freed = before.bytes - store_group_use(g).bytes;
         }
         store_group_leave(s, group, before);

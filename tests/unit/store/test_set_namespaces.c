@@ -118,6 +118,29 @@ static void too_many_namespaces_change_nothing(void **state)
     store_destroy(s);
 }
 
+static void what_is_evicted_last_stays_so_in_every_group(void **state)
+{
+    (void)state;
+    struct store_namespace list[] = {fx_namespaces[0], fx_namespaces[4], fx_namespaces[1]};
+    list[2].evicted_last = true;
+    struct store_config config = fx_config();
+    config.namespaces = list;
+    config.namespace_count = DUN_COUNT(list);
+    config.max_memory = 50000;
+    for (uint32_t group = 0; group < config.group_count; group++) {
+        struct store *s = fx_create(&config);
+        fx_publish(s, group, NOW_MS, "one:a", "1");
+        for (uint32_t i = 1; i <= 2000; i++) {
+            if (i == 1000) set_one(s, "new", 5, LONG_TTL_MS);
+            fx_publish(s, group, NOW_MS + i, "long:a", "1");
+        }
+        store_check(s, group);
+        assert_int_equal(fx_read(s, group, "one:a", 0, 9), 1);
+        assert_true(fx_stats(s).evicted > 1000 && fx_stats(s).evicted_last == 0);
+        store_destroy(s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +149,7 @@ int main(void)
         cmocka_unit_test(a_history_that_drains_has_no_hole),
         cmocka_unit_test(channels_come_and_go_during_a_sweep),
         cmocka_unit_test(too_many_namespaces_change_nothing),
+        cmocka_unit_test(what_is_evicted_last_stays_so_in_every_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
