@@ -167,19 +167,24 @@ void vsr_normal_flush(struct vsr *v)
     v->ack_due = false;
 }
 
-/* Sends lost operations again, but none that is still in flight: copies would only delay it. */
+static bool follows(const struct vsr *v, const struct vsr_peer *p)
+{
+    return p->ack != 0 || (p->status == VSR_NORMAL && vsr_view_cmp(p->view, v->view) == 0);
+}
+
+/* Sends lost operations again, but none that is still in flight: copies would only delay it.
+ * A voter that has not entered our view, or that our log no longer reaches, learns from our STATE
+ * that it must fetch. It would discard the copies, and they would take the room of what it fetches. */
 static void primary_resend(struct vsr *v)
 {
     DUN_ASSERT(vsr_is_primary(v));
     struct vsr_shared *shared = v->shared;
     for (uint32_t i = 0; i < shared->roster.count; i++) {
         struct vsr_peer *p = &v->peers[i];
-        if (i == shared->roster.self || p->sent == acked(p)) continue;
+        if (i == shared->roster.self || p->sent == acked(p) || !follows(v, p)) continue;
         if (vsr_waited_ms(shared, p->progress_ms) < VSR_RESEND_MS) continue;
         if (!outbox_arrived(&shared->outbox, i, p->sent_bytes)) continue;
         p->sent = acked(p);
-        if (p->sent + 1 < v->log.first)
-            p->sent = v->log.first - 1; /* it notices the hole and fetches */
         p->progress_ms = shared->now_ms;
     }
 }

@@ -190,6 +190,38 @@ static void a_log_is_current_by_the_word_of_a_quorum_not_of_its_primary(void **s
     one_destroy(o);
 }
 
+/* All that we sent has arrived, and voter 2 has not acknowledged it. The PREPAREs that it gets now. */
+static uint32_t repeats(struct one *o)
+{
+    struct outbox *outbox = &o->shared.outbox;
+    outbox->flows[2].taken = outbox->flows[2].sent += outbox->frames[2].len;
+    outbox_clear(outbox, 2);
+    o->shared.now_ms += VSR_RESEND_MS;
+    one_tick(o);
+    one_flush(o);
+    return one_sent(o, 2, WIRE_PREPARE);
+}
+
+static void a_voter_that_must_fetch_gets_no_repeats(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    struct vsr_view view = one_elected(o, one_backup(o).num);
+    for (uint32_t k = 0; k < 10; k++)
+        one_submit(o, DUN_OK);
+    one_normal(o, 1, view, 10);
+    assert_int_equal(repeats(o), 1);
+    assert_int_equal(repeats(o), 0); /* it is not in our view yet */
+    one_normal(o, 2, view, 0);
+    assert_int_equal(repeats(o), 1);
+    vsr_log_drop_front(&o->v.log, 5);
+    assert_int_equal(repeats(o), 0); /* it needs a snapshot */
+    one_normal(o, 2, view, 7);
+    assert_int_equal(repeats(o), 1);
+    assert_int_equal(o->out.first_op, 8);
+    one_destroy(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -202,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_primary_takes_no_more_than_it_may_have_in_flight),
         cmocka_unit_test(a_primary_takes_no_more_bytes_than_its_log_may_hold),
         cmocka_unit_test(a_log_is_current_by_the_word_of_a_quorum_not_of_its_primary),
+        cmocka_unit_test(a_voter_that_must_fetch_gets_no_repeats),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
