@@ -239,10 +239,8 @@ void vsr_log_trim(struct vsr *v);   /* keeps the budget of all logs */
 void vsr_log_forget(struct vsr *v); /* drops what no voter will ask for */
 
 /* vsr_snapshot_v5.c */
-static inline bool vsr_v5_needs_snapshot(const struct vsr *v, uint64_t first_op)
-{
-    return first_op < v->log.first || first_op + VSR_V5_FETCH_OPS_MAX <= v->commit;
-}
+/* Is our log from @first_op on of no use to release 0.1.0: gone, too long, or in a later format? */
+bool vsr_v5_needs_snapshot(const struct vsr *v, uint64_t first_op);
 /* Answers the GET_STATE @q with a chunk. @f has our summary. */
 void vsr_snapshot_give(struct vsr *v, uint32_t to, const struct wire_frame *q,
                        struct wire_frame *f);

@@ -52,6 +52,21 @@ void vsr_snapshot_taken(struct vsr *v, uint32_t voter)
     if (v->snap_out_takers == 0) vsr_snapshot_drop(v);
 }
 
+bool vsr_v5_needs_snapshot(const struct vsr *v, uint64_t first_op)
+{
+    struct store_op op;
+    if (first_op < v->log.first || first_op + VSR_V5_FETCH_OPS_MAX <= v->commit) return true;
+    /* The voter may have gone back to that release after all voters had a later one. */
+    for (uint64_t at = first_op; at <= v->commit; at++) {
+        dun_err e = store_op_decode(dun_blob_slice(vsr_log_at(&v->log, at)->op), &op);
+        DUN_ASSERT(e == DUN_OK); /* operations are checked before they enter the log */
+        if (op.type == STORE_OP_PUBLISH && (!store_publish_is_plain(&op.publish.options) ||
+                                            op.publish.data.len > DUN_PAYLOAD_DEFAULT))
+            return true;
+    }
+    return false;
+}
+
 void vsr_snapshot_give(struct vsr *v, uint32_t to, const struct wire_frame *q, struct wire_frame *f)
 {
     DUN_ASSERT(v->status != VSR_RECOVERING);

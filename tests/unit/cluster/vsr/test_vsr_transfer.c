@@ -647,6 +647,35 @@ static void a_silent_giver_is_asked_again_and_then_left(void **state)
     }
 }
 
+static void the_first_release_gets_no_operation_that_it_cannot_read(void **state)
+{
+    (void)state;
+    for (uint32_t kind = 0; kind < 3; kind++) {
+        struct one *o = one_create(3);
+        struct vsr_view view = one_backup(o);
+        struct store_op op = {.type = STORE_OP_PUBLISH};
+        op.publish.channel = op.publish.data = dun_slice_str("1");
+        op.publish.options = (struct store_publish_options){.version = kind, .skip_history = !kind};
+        for (uint64_t head = 1; head <= 4; head++) {
+            o->op.len = 0;
+            if (head % 2 != 0)
+                one_write_op(&o->op, 1);
+            else if (kind == 2)
+                one_write_op(&o->op, DUN_PAYLOAD_DEFAULT + 1);
+            else
+                store_op_encode(&op, &o->op);
+            one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
+            one_entries(o, head, 1);
+            assert_int_equal(one_recv(o, 1), DUN_OK);
+            ask(o, view, head, 0, 0);
+            assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), head % 2);
+            assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1 - head % 2);
+            if (head % 2 == 0) assert_int_equal(o->out.snap_op, head);
+        }
+        one_destroy(o);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -677,6 +706,7 @@ int main(void)
         cmocka_unit_test(a_peer_that_joins_is_sent_the_log_ahead_of_its_questions),
         cmocka_unit_test(snapshots_served_at_a_time_are_bounded_and_let_go),
         cmocka_unit_test(a_silent_giver_is_asked_again_and_then_left),
+        cmocka_unit_test(the_first_release_gets_no_operation_that_it_cannot_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
