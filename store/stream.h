@@ -48,6 +48,8 @@ struct store_stream_out;
  * before the group is replaced or reset. */
 struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group, uint64_t op);
 void store_stream_out_destroy(struct store_stream_out *o); /* NULL is fine */
+/* About the bytes that store_stream_out_create() has encoded. */
+size_t store_stream_out_table_bytes(const struct store_stream_out *o);
 /* The next chunk, with a reference for the caller. It ends with the record that takes it past
  * DUN_SNAPSHOT_CHUNK. The stream must not have ended. */
 struct dun_blob *store_stream_out_next(struct store_stream_out *o,

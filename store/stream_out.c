@@ -18,6 +18,7 @@ struct store_stream_out {
     struct dun_slist tables; /* chunks that were not asked for yet */
     struct dun_buf chunk;    /* being written, as a blob */
     struct store_walk walk;  /* over the messages that were there at the start */
+    size_t table_bytes;
     bool ended;
 };
 
@@ -49,6 +50,7 @@ static struct dun_buf *table_record(struct store_stream_out *o, enum store_recor
     if (chunk_size(o) >= DUN_SNAPSHOT_CHUNK) {
         struct table_chunk *t = dun_calloc(1, sizeof *t);
         t->bytes = end_chunk(o);
+        o->table_bytes += t->bytes->len;
         dun_slist_append(&o->tables, &t->link);
         begin_chunk(o);
     }
@@ -94,6 +96,11 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     write_tables(o, &s->groups[group], op);
     store_walk_begin(&o->walk, &s->groups[group], s->namespace_count);
     return o;
+}
+
+size_t store_stream_out_table_bytes(const struct store_stream_out *o)
+{
+    return o->table_bytes;
 }
 
 static struct dun_blob *pop_table_chunk(struct store_stream_out *o)

@@ -3,7 +3,9 @@
  * paused for some seconds needs no snapshot.
  * (1) Only applied operations are dropped.
  * (2) While the logs are over their budget, each is trimmed to its share: a busy one at once, and
- *     the others at their next tick. */
+ *     the others at their next tick.
+ * (3) What a stream still has to send goes only when they are a quarter over it. So the other logs
+ *     make room first, and the stream need not start again. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -16,8 +18,11 @@ void vsr_log_trim(struct vsr *v)
     DUN_ASSERT(v->commit <= v->log.head);
     const struct vsr_shared *shared = v->shared;
     while (shared->log_bytes > shared->log_budget && v->log.bytes > shared->log_bytes_max &&
-           v->log.first <= v->commit)
+           v->log.first <= v->commit) {
+        bool needed = v->log.first == vsr_stream_out_needs(v);
+        if (needed && shared->log_bytes - shared->log_budget <= shared->log_budget / 4) return;
         vsr_log_drop_front(&v->log, v->log.first + 1);
+    }
 }
 
 /* The last operation that every voter has committed; 0 if we do not know. */

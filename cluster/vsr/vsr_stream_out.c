@@ -128,13 +128,15 @@ static bool next_op(void *ctx, uint64_t *time_ms, struct dun_slice *op)
     return true;
 }
 
-static void begin(struct vsr_stream_out *o)
+/* Returns the bytes of tables that it has encoded. */
+static size_t begin(struct vsr_stream_out *o)
 {
     struct vsr *v = o->group;
     o->writer = store_stream_out_create(v->shared->store, v->group, v->commit);
     o->window = dun_calloc(VSR_STREAM_WINDOW, sizeof(struct dun_blob *));
     o->next_op = v->commit + 1;
     v->shared->snapshots_out++;
+    return store_stream_out_table_bytes(o->writer);
 }
 
 /* false: the log has been trimmed past the stream. The receiver will ask for a new one. */
@@ -151,11 +153,11 @@ static bool make_chunks(struct vsr_stream_out *o)
     return true;
 }
 
-/* Writes the next chunk, and returns its size. 0: the stream was dropped. */
+/* Writes the next chunk, and returns the bytes that this took. 0: the stream was dropped. */
 static size_t send_chunk(struct vsr_stream_out *o)
 {
     struct vsr_shared *shared = o->group->shared;
-    if (o->writer == NULL) begin(o);
+    size_t tables = o->writer == NULL ? begin(o) : 0;
     if (o->sent == o->made && !make_chunks(o)) {
         vsr_stream_out_drop(o->group, o->to);
         return 0;
@@ -164,7 +166,7 @@ static size_t send_chunk(struct vsr_stream_out *o)
     const struct dun_blob *b = *slot(o, o->sent);
     write_chunk(o, o->sent++, dun_blob_slice(b));
     o->written = outbox_written(&shared->outbox, o->to);
-    return b->len;
+    return tables + b->len;
 }
 
 /* Of the first streams to @to, the one that has waited longest with something to send. */

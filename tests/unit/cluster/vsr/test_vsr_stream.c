@@ -2,6 +2,8 @@
  * voter 0 to itself. The donor is voter 2 to the receiver, and the other way round. */
 #include "tests/unit/cluster/vsr/vsr_one.h"
 
+#include <stdio.h>
+
 enum { OTHER = 2, OPS = 100, ALL = 1000 };
 
 struct pair {
@@ -162,6 +164,47 @@ static void a_chunk_that_does_not_decode_is_reported(void **state)
     finish(&p, 0, 2);
 }
 
+static void a_stream_keeps_its_log_while_other_groups_fill_the_budget(void **state)
+{
+    (void)state;
+    struct pair p = asking();
+    struct vsr_shared *shared = &p.donor->shared;
+    round_trip(&p, ALL);
+    shared->log_budget = 64 * shared->log_bytes_max;
+    shared->log_bytes += shared->log_budget;
+    commit(&p, OPS / 2);
+    finish(&p, 0, 1);
+}
+
+static void large_tables_are_encoded_one_in_a_flush(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    struct vsr *other = vsr_create(&o->shared, 0);
+    struct store_result result;
+    char name[DUN_CHANNEL_MAX];
+    (void)one_backup(o);
+    other->status = VSR_NORMAL;
+    for (uint32_t i = 0; i < VSR_STREAM_STEP_BYTES / 200; i++) {
+        struct store_op op = {.type = STORE_OP_PUBLISH};
+        (void)snprintf(name, sizeof name, "%0250u", i);
+        op.publish.channel = op.publish.data = dun_slice_str(name);
+        o->op.len = 0;
+        store_op_encode(&op, &o->op);
+        struct dun_blob *b = dun_blob_copy(o->op.data, o->op.len);
+        store_apply(o->store, 0, 1, b, &result);
+        dun_blob_unref(b);
+    }
+    vsr_stream_offer(&o->v, OTHER, 1);
+    vsr_stream_offer(other, OTHER, 1);
+    for (uint32_t flushes = 1; flushes <= 2; flushes++) {
+        vsr_streams_flush(&o->shared);
+        assert_int_equal(o->shared.snapshots_out, flushes);
+    }
+    vsr_destroy(other);
+    one_destroy(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +214,8 @@ int main(void)
         cmocka_unit_test(a_stream_that_the_log_outran_starts_anew),
         cmocka_unit_test(a_stream_that_nobody_wants_is_dropped),
         cmocka_unit_test(a_chunk_that_does_not_decode_is_reported),
+        cmocka_unit_test(a_stream_keeps_its_log_while_other_groups_fill_the_budget),
+        cmocka_unit_test(large_tables_are_encoded_one_in_a_flush),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
