@@ -84,6 +84,11 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub
     return true;
 }
 
+static void subscribed(void *ctx, struct dun_slice channel, bool force_recovery)
+{
+    kafka_subscribed(((struct feed *)ctx)->kafka, channel, force_recovery);
+}
+
 static uint64_t confirm(void *ctx)
 {
     return kafka_confirm(((struct feed *)ctx)->kafka);
@@ -174,6 +179,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                                   .ctx = f,
                                   .find = find,
                                   .confirm = confirm,
+                                  .subscribed = subscribed,
                                   .refill = refill,
                                   .publish = publish,
                                   .reading = reading,

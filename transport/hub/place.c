@@ -250,6 +250,18 @@ static dun_err resume(const struct sub *sub, struct sub_resume r, const struct s
     return DUN_OK;
 }
 
+/* Where a cursor without a position begins in a namespace that keeps the latest values: before the
+ * newest message. UINT64_MAX: at the end, as elsewhere. Under the lock. */
+static uint64_t before_latest(const struct sub *sub, const struct store_position *pos)
+{
+    const struct hub_channel *c = sub->channel;
+    struct store_msg *newest = c->ns->latest && c->history ? newest_state(sub, pos) : NULL;
+    if (newest == NULL) return UINT64_MAX;
+    uint64_t seq = newest->seq - 1;
+    store_msg_unref(newest);
+    return seq;
+}
+
 /* Is the gap in @st one that the source may fill? In cache mode, not for a client without a
  * position: it would read a whole partition for one message. */
 static bool needs_backfill(const struct sub *sub, const struct sub_resume *r,
@@ -297,6 +309,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
         e = DUN_E_IO;
     if (e == DUN_OK && !current && (lags(h, &c->log) || reads_state(sub, r))) e = DUN_E_STALE;
     if (e == DUN_OK && r->recover) e = resume(sub, *r, &pos, &source, current, out);
+    uint64_t latest = e == DUN_OK && !r->recover ? before_latest(sub, &pos) : UINT64_MAX;
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     if (e != DUN_OK) return e;
     keep_bytes_max(out);
@@ -305,6 +318,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     /* The newest state may be among the old messages that are yet to be read. */
     out->top = r->recover && c->ns->force_recovery_mode != 0 ? pos.seq : hub_log_end(&pos, &source);
     if (!out->recovered && out->gap.reason != HUB_GAP_UNREADABLE) out->from = out->top;
+    if (latest != UINT64_MAX) out->from = latest;
     if (!needs_backfill(sub, r, &source, out))
         sub_end_backfill(sub);
     else
@@ -400,6 +414,9 @@ static void answer(struct sub *sub, const struct sub_resume *r, struct sub_start
         if (r->recover) sub_count_gap(s->hub, COUNTER_RESUMED, st->gap.reason);
         DUN_ASSERT(!sub->started);
         sub->started = true;
+        const struct hub_feeds *f = s->hub->ops.feeds;
+        if (sub->channel->log.fed && f->subscribed != NULL)
+            f->subscribed(f->ctx, hub_channel_name(sub->channel), sub->channel->ns->force_recovery);
         if (s->hub->hooks.subscribed != NULL) s->hub->hooks.subscribed(sub);
     }
     s->proto->started(s, sub, st);

@@ -576,6 +576,8 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     h->ops.log_unlock(h->ops.ctx, c->log.group);
     if (!readable) {
         sub->behind = false; /* the peer starts again, and sends the client away */
+    } else if (c->log.fed && pos.epoch == 0) {
+        sub->behind = false; /* hub_feeds_changed() comes once the source's next log is known */
     } else if (!moved && e == DUN_OK) {
         sub_end_backfill(sub);
         return send_logged(sub, &pos, msgs, count);

@@ -7,7 +7,13 @@
 
 #include <stdio.h>
 
-enum { REFUSAL_MS = 10000 }; /* more than between two attempts to connect */
+enum {
+    REFUSAL_MS = 10000,  /* more than between two attempts to connect */
+    SLOW_MS = 10000,     /* a slow response is remembered for so long */
+    LATE_MS = 1000,      /* a fetch is overdue so long after its wait */
+    API_KEY_OFFSETS = 2, /* in Kafka's protocol */
+    API_KEY_METADATA = 3
+};
 
 static uint64_t now_ms(const struct kafka_client *c)
 {
@@ -93,6 +99,29 @@ static void add_broker(struct kafka_client_stats *s, struct dun_slice broker, ui
     (*round_trips)++;
 }
 
+static bool is_stalled(const struct kafka_client *c, struct dun_slice broker)
+{
+    struct json_member state;
+    if (!json_find(broker, "state", &state) || dun_slice_is(state.value, "\"INIT\"")) return false;
+    if (!dun_slice_is(state.value, "\"UP\"")) return true; /* INIT: nothing is wanted of it */
+    return number_at(broker, "waitresp_cnt", NULL) > 0 &&
+           number_at(broker, "rxidle", NULL) / 1000 > c->fetch_wait_ms + LATE_MS;
+}
+
+static void report_stalled(const struct kafka_client *c, struct dun_slice broker)
+{
+    struct json_member m, topic;
+    struct json_iter it;
+    if (!is_stalled(c, broker) || !json_find(broker, "toppars", &m) ||
+        json_object(m.value, &it) != DUN_OK)
+        return;
+    while (json_next_member(&it, &m))
+        if (json_find(m.value, "topic", &topic) && topic.type == JSON_STRING) /* never escaped */
+            c->stalled(c->stalled_ctx, dun_slice(topic.value.data + 1, topic.value.len - 2),
+                       (uint32_t)number_at(m.value, "partition", NULL),
+                       (int32_t)number_at(broker, "nodeid", NULL));
+}
+
 static int on_stats(rd_kafka_t *rk, char *json, size_t len, void *opaque)
 {
     (void)rk;
@@ -105,8 +134,11 @@ static int on_stats(rd_kafka_t *rk, char *json, size_t len, void *opaque)
     if (json_check(text) != DUN_OK || !json_find(text, "brokers", &m) ||
         json_object(m.value, &it) != DUN_OK)
         return 0;
-    while (json_next_member(&it, &m))
+    c->stats_round++;
+    while (json_next_member(&it, &m)) {
         add_broker(&s, m.value, &round_trips);
+        if (c->stalled != NULL) report_stalled(c, m.value);
+    }
     pthread_mutex_lock(&c->lock);
     s.round_trip_us = round_trips != 0 ? s.round_trip_us / round_trips : c->stats.round_trip_us;
     c->stats = s;
@@ -114,6 +146,42 @@ static int on_stats(rd_kafka_t *rk, char *json, size_t len, void *opaque)
     /* A broker that hangs is "up". */
     if (s.brokers_up != 0 && c->silent_ms == 0) trouble_clear(&c->trouble, "kafka_up");
     return 0; /* librdkafka frees the text */
+}
+
+/* This also sees the responses for which nobody waits any more. */
+static rd_kafka_resp_err_t on_response(rd_kafka_t *rk, int fd, const char *broker,
+                                       int32_t broker_id, int16_t api_key, int16_t version,
+                                       int32_t id, size_t size, int64_t rtt_us,
+                                       rd_kafka_resp_err_t err, void *ctx)
+{
+    (void)rk, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)size;
+    struct kafka_client *c = ctx;
+    if (err != RD_KAFKA_RESP_ERR_NO_ERROR || rtt_us < 0 ||
+        (api_key != API_KEY_OFFSETS && api_key != API_KEY_METADATA))
+        return RD_KAFKA_RESP_ERR_NO_ERROR;
+    uint64_t now = now_ms(c), took_ms = (uint64_t)rtt_us / 1000;
+    pthread_mutex_lock(&c->lock);
+    if (took_ms >= c->slowest_ms || now > c->slowest_at_ms + SLOW_MS) {
+        c->slowest_ms = took_ms;
+        c->slowest_at_ms = now;
+    }
+    pthread_mutex_unlock(&c->lock);
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+static rd_kafka_resp_err_t on_new(rd_kafka_t *rk, const rd_kafka_conf_t *conf, void *ctx, char *why,
+                                  size_t why_size)
+{
+    (void)conf, (void)why, (void)why_size;
+    return rd_kafka_interceptor_add_on_response_received(rk, "dunlin-client", on_response, ctx);
+}
+
+int kafka_client_wait_ms(struct kafka_client *c)
+{
+    pthread_mutex_lock(&c->lock);
+    uint64_t wait_ms = CLIENT_WAIT_MS + 2 * c->slowest_ms;
+    pthread_mutex_unlock(&c->lock);
+    return wait_ms < CLIENT_WAIT_MS_MAX ? (int)wait_ms : CLIENT_WAIT_MS_MAX;
 }
 
 static void on_token_due(rd_kafka_t *rk, const char *config, void *opaque)
@@ -136,6 +204,8 @@ static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t
     rd_kafka_conf_set_log_cb(conf, on_log);
     rd_kafka_conf_set_error_cb(conf, on_error);
     rd_kafka_conf_set_stats_cb(conf, on_stats);
+    rd_kafka_resp_err_t e = rd_kafka_conf_interceptor_add_on_new(conf, "dunlin-client", on_new, c);
+    DUN_ASSERT(e == RD_KAFKA_RESP_ERR_NO_ERROR);
     /* The callback also keeps librdkafka from asking an OIDC provider. */
     if (login_needs_token(o) ||
         (o->offline && conf_setting(o, "sasl.oauthbearer.client.id") != NULL))

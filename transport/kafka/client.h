@@ -15,7 +15,12 @@ struct kafka_client_stats {
     uint64_t requests, reconnects, throttled_ms, round_trip_us;
 };
 
-enum { CLIENT_SILENT_MS = 3000 };
+enum {
+    CLIENT_SILENT_MS = 3000,
+    CLIENT_WAIT_MS =
+        800, /* for a response of a broker that is not slow; the peer may have to stop */
+    CLIENT_WAIT_MS_MAX = 10000
+};
 
 struct kafka_client {
     rd_kafka_t *rk;
@@ -28,7 +33,14 @@ struct kafka_client {
     atomic_bool disturbed; /* a broker was lost since this was last cleared */
     uint64_t silent_ms;    /* the first request without an answer; 0: the last one had one. Only
                             * for the thread that polls */
-    pthread_mutex_t lock;  /* guards the rest */
+    /* For the thread that polls. Unless it is NULL, each round of statistics calls stalled() for the
+     * partitions whose broker is not connected, or has not ended a fetch in time. */
+    void (*stalled)(void *ctx, struct dun_slice topic, uint32_t partition, int32_t broker);
+    void *stalled_ctx;
+    uint64_t stats_round;
+    uint64_t fetch_wait_ms;             /* the longest that a broker may hold a fetch */
+    pthread_mutex_t lock;               /* guards the rest */
+    uint64_t slowest_ms, slowest_at_ms; /* of the recent responses with metadata or offsets */
     struct kafka_client_stats stats;
 };
 
@@ -50,6 +62,9 @@ void kafka_client_poll(struct kafka_client *c, int wait_ms);
 /* Whether the last request was answered. A broker that hangs causes no error for long. Only for the
  * thread that polls. */
 void kafka_client_heard(struct kafka_client *c, bool answered);
+
+/* How long to wait for metadata or offsets: more while the brokers are slow. Any thread. */
+int kafka_client_wait_ms(struct kafka_client *c);
 
 void kafka_client_stats(struct kafka_client *c, struct kafka_client_stats *out);
 

@@ -21,6 +21,7 @@ struct kafka {
     struct watch *watch;
     struct refill *refill;
     struct kafka_client reading, asking;
+    struct fetch fetch;        /* of `reading` */
     struct producer *producer; /* NULL: no rule sends */
 };
 
@@ -45,10 +46,12 @@ static dun_err create_reader(struct kafka *k, const struct dun_log *log, char *w
         return DUN_E_CONFIG;
     conf = conf_create(&k->options, why, size);
     if (conf == NULL) goto fail;
-    reader_conf(conf, &k->options);
+    reader_conf(conf, &k->fetch, &k->options);
     /* It would only repeat the other one's log. */
     if (!kafka_client_create(&k->reading, conf, &k->options, &k->ops, NULL, why, size)) goto fail;
-    k->reader = reader_create(&k->reading, &k->topics, k->store, &k->options, &k->ops, log);
+    fetch_attach(&k->fetch, k->reading.rk, &k->options);
+    k->reader =
+        reader_create(&k->reading, &k->fetch, &k->topics, k->store, &k->options, &k->ops, log);
     k->watch = watch_create(&k->asking, &k->reading, &k->topics, k->reader, &k->ops, log);
     k->refill = refill_create(&k->topics, &k->options, &k->ops);
     return DUN_OK;
@@ -177,6 +180,11 @@ const struct store *kafka_store(const struct kafka *k)
 bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct kafka_place *out)
 {
     return topics_find(&k->topics, channel, epoch, out);
+}
+
+void kafka_subscribed(struct kafka *k, struct dun_slice channel, bool force_recovery)
+{
+    topics_subscribed(&k->topics, channel, force_recovery);
 }
 
 uint64_t kafka_confirm(struct kafka *k)

@@ -10,7 +10,7 @@
  *
  * Threads: one reads (reader.c) and is the only writer of the feeds' store; one looks after the
  * topics (watch.c); one reads old records again (refill.c); one waits for delivery reports
- * (producer.c). The functions below are for any thread, unless they say otherwise. */
+ * (producer.c); short-lived ones ask for offsets (offsets.c). The functions below are for any thread, unless they say otherwise. */
 #ifndef DUN_TRANSPORT_KAFKA_KAFKA_H
 #define DUN_TRANSPORT_KAFKA_KAFKA_H
 
@@ -127,7 +127,7 @@ dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, 
                     size_t why_size) DUN_MUST_USE;
 void kafka_start(struct kafka *k);
 /* Ends the threads. Publishes in flight are answered: their outcome is unknown. Blocks for at most
- * a second. */
+ * a second, or for one response of a broker that is slow. */
 void kafka_stop(struct kafka *k);
 void kafka_destroy(struct kafka *k); /* not started, or stopped */
 
@@ -149,6 +149,8 @@ struct kafka_place {
  * this partition, else about the one that the partitioner gives. Call it under the lock of the
  * channel's group: then no message of the channel is between the store and the position. */
 bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct kafka_place *out);
+/* A client has subscribed to @channel; see advice.h. @force_recovery: of its namespace. */
+void kafka_subscribed(struct kafka *k, struct dun_slice channel, bool force_recovery);
 /* Has the partitions of all topics looked up soon; twice a second at most. Returns a rising number.
  * A place's `confirmed` reaches it once Kafka has answered, and the epoch is up to date. */
 uint64_t kafka_confirm(struct kafka *k);
@@ -202,6 +204,26 @@ enum kafka_drop {
 
 const char *kafka_drop_text(enum kafka_drop drop);
 
+/* name, text. Why a partition is not being read. */
+#define KAFKA_UNREAD_MAP(X)                    \
+    X(KAFKA_UNREAD_MISSING, "missing")         \
+    X(KAFKA_UNREAD_NO_EPOCH, "no_epoch")       \
+    X(KAFKA_UNREAD_NO_LEADER, "no_leader")     \
+    X(KAFKA_UNREAD_NO_OFFSETS, "no_offsets")   \
+    X(KAFKA_UNREAD_UNREACHABLE, "unreachable") \
+    X(KAFKA_UNREAD_REFUSED, "refused")
+
+enum kafka_unread {
+#define X(name, text) name,
+    KAFKA_UNREAD_MAP(X)
+#undef X
+        KAFKA_UNREADS
+};
+
+const char *kafka_unread_text(enum kafka_unread reason);
+
+enum { KAFKA_WHY_MAX = 200 };
+
 struct kafka_topic_status {
     char name[250];
     uint32_t partitions;
@@ -212,8 +234,10 @@ struct kafka_topic_status {
     uint64_t position;       /* sum over the partitions */
     uint64_t dropped[KAFKA_DROPS];
     uint64_t epoch_changes;
-    bool filled;   /* all partitions have reached the end that they had at the start */
-    char why[160]; /* why it is not being read; empty: it is */
+    bool filled; /* all partitions have reached the end that they had at the start */
+    uint32_t unread[KAFKA_UNREADS]; /* partitions; a missing topic counts as one */
+    uint64_t silent_subscriptions, unrecoverable_subscriptions; /* see advice.h */
+    char why[KAFKA_WHY_MAX]; /* why some partition is not being read; empty: all are */
 };
 
 enum { KAFKA_TOPICS_MAX = 256 };
@@ -230,6 +254,8 @@ struct kafka_status {
     uint32_t partitions_read;       /* in topics that have no problem */
     uint32_t topics_failing;        /* one more than all, if no broker is reached */
     bool topics_known;              /* false: Kafka has yet to say which there are */
+    uint32_t topics_ignored;        /* patterns match them, but KAFKA_TOPICS_MAX are being read */
+    uint32_t patterns_unmatched;
     uint32_t topic_count;
     struct kafka_topic_status topics[KAFKA_TOPICS_MAX];
 };

@@ -29,6 +29,12 @@ static const struct prom_row metrics[] = {
     {"kafka_history_bytes_max", "At this size the oldest are dropped: kafka.history_memory.",
      AT(store_max), PROM_ONE},
     {"kafka_history_evicted_total", "Messages dropped for memory.", AT(store.evicted), PROM_ONE},
+    {"kafka_latest_evicted_total",
+     "Of these, newest records of keys that kafka_latest was to keep.", AT(store.evicted_last),
+     PROM_ONE},
+    {"kafka_topics_ignored", "Topics that a pattern matches, but for which there is no room.",
+     AT(topics_ignored), PROM_ONE},
+    {"kafka_patterns_unmatched", "Patterns that match no topic.", AT(patterns_unmatched), PROM_ONE},
     {"kafka_refills_total", "Steps of backfills, for clients that are behind the history.",
      AT(refills), PROM_ONE},
     {"kafka_refills_refused_total", "The same, but put off; the client waits.", AT(refills_over),
@@ -62,6 +68,12 @@ static const struct prom_row topic_metrics[] = {
      AT(epoch_changes), PROM_ONE},
     {"kafka_records_total", "Records read.", AT(records), PROM_ONE},
     {"kafka_record_bytes_total", "Bytes of the values read.", AT(bytes), PROM_ONE},
+    {"kafka_silent_subscriptions_total",
+     "Subscriptions to a wildcard, or to the whole of a topic whose records have keys.",
+     AT(silent_subscriptions), PROM_ONE},
+    {"kafka_unrecoverable_subscriptions_total",
+     "Subscriptions with force_recovery to a channel that has no positions.",
+     AT(unrecoverable_subscriptions), PROM_ONE},
 };
 
 /* ---- Prometheus ---- */
@@ -74,6 +86,18 @@ static void write_dropped(struct prom *p, const struct kafka_status *s)
             prom_label(p, "topic", s->topics[i].name);
             prom_label(p, "reason", kafka_drop_text((enum kafka_drop)drop));
             prom_value(p, s->topics[i].dropped[drop], PROM_ONE);
+        }
+    }
+}
+
+static void write_unread(struct prom *p, const struct kafka_status *s)
+{
+    prom_family(p, "kafka_unread_partitions", "Partitions that are not being read, by reason.");
+    for (uint32_t i = 0; i < s->topic_count; i++) {
+        for (uint32_t reason = 0; reason < KAFKA_UNREADS; reason++) {
+            prom_label(p, "topic", s->topics[i].name);
+            prom_label(p, "reason", kafka_unread_text((enum kafka_unread)reason));
+            prom_value(p, s->topics[i].unread[reason], PROM_ONE);
         }
     }
 }
@@ -93,6 +117,7 @@ void report_metrics(const struct kafka_status *s, struct dun_buf *out)
         }
     }
     write_dropped(&p, s);
+    write_unread(&p, s);
 }
 
 /* ---- what is wrong ---- */
@@ -102,10 +127,20 @@ static bool topic_fails(const struct kafka_topic_status *t)
     return t->why[0] != '\0';
 }
 
+/* NULL: there is room for all that is wanted. */
+static const char *why_short_of_room(const struct kafka_status *s)
+{
+    if (s->topics_ignored > 0)
+        return "some topics are ignored, as too many match; make the patterns match fewer";
+    if (s->store.evicted_last > 0)
+        return "the newest records of some keys were dropped; raise kafka.history_memory";
+    return NULL;
+}
+
 const char *report_state(const struct kafka_status *s)
 {
     bool filled = s->topics_known;
-    if (s->why[0] != '\0') return "failing";
+    if (s->why[0] != '\0' || why_short_of_room(s) != NULL) return "failing";
     for (uint32_t i = 0; i < s->topic_count; i++) {
         if (topic_fails(&s->topics[i])) return "failing";
         if (!s->topics[i].filled) filled = false;
@@ -123,6 +158,8 @@ static void why_of(const struct kafka_status *s, char *out, size_t size)
         if (failing++ == 0 && out[0] == '\0')
             snprintf(out, size, "topic %s: %s", s->topics[i].name, s->topics[i].why);
     }
+    if (out[0] == '\0' && why_short_of_room(s) != NULL)
+        snprintf(out, size, "%s", why_short_of_room(s));
     size_t len = strlen(out);
     if (failing > 1) snprintf(out + len, size - len, " (%u topics are not read)", failing);
 }
@@ -208,6 +245,10 @@ static void write_topic(const struct kafka_topic_status *t, struct json_arr *lis
     for (uint32_t drop = 0; drop < KAFKA_DROPS; drop++)
         json_obj_u64(&dropped, kafka_drop_text((enum kafka_drop)drop), t->dropped[drop]);
     json_obj_end(&dropped);
+    struct json_obj unread = json_obj_object(&o, "unread");
+    for (uint32_t reason = 0; reason < KAFKA_UNREADS; reason++)
+        json_obj_u64(&unread, kafka_unread_text((enum kafka_unread)reason), t->unread[reason]);
+    json_obj_end(&unread);
     json_obj_u64_always(&o, "new_epochs", t->epoch_changes);
     /* The generation is a hash, which is more than a number of JSON can be trusted with. */
     char generation[17];

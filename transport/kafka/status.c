@@ -13,3 +13,15 @@ const char *kafka_drop_text(enum kafka_drop drop)
     }
     DUN_UNREACHABLE();
 }
+
+const char *kafka_unread_text(enum kafka_unread reason)
+{
+    switch (reason) {
+#define X(name, text) \
+    case name: return text;
+        KAFKA_UNREAD_MAP(X)
+#undef X
+    case KAFKA_UNREADS: break;
+    }
+    DUN_UNREACHABLE();
+}

@@ -59,9 +59,11 @@ void topics_deinit(struct topics *t)
 {
     for (uint32_t i = 0; i < t->rule_count; i++)
         if (t->rules[i].has_pattern) regfree(&t->rules[i].pattern);
-    for (uint32_t i = 0; i < t->count; i++) {
-        dun_free(t->list[i]->partitions);
-        dun_free(t->list[i]);
+    for (struct dun_map_node *node = dun_map_next(&t->names, NULL); node != NULL;) {
+        struct topic *topic = DUN_CONTAINER(node, struct topic, node);
+        node = dun_map_next(&t->names, node);
+        dun_free(topic->partitions);
+        dun_free(topic);
     }
     dun_map_deinit(&t->names);
     pthread_rwlock_destroy(&t->lock);
@@ -106,17 +108,31 @@ struct topic *topics_add(struct topics *t, const char *name, uint32_t rule)
 {
     struct dun_slice s = dun_slice_str(name);
     struct topic *topic = get(t, s);
-    if (topic != NULL) return topic;
+    if (topic != NULL && !topic->removed) return topic;
     if (t->count == KAFKA_TOPICS_MAX || s.len > NAMES_TOPIC_MAX) return NULL;
-    topic = dun_calloc(1, sizeof *topic);
-    memcpy(topic->name, name, s.len + 1);
-    topic->name_len = s.len;
-    topic->rule = rule;
     pthread_rwlock_wrlock(&t->lock);
+    if (topic == NULL) {
+        topic = dun_calloc(1, sizeof *topic);
+        memcpy(topic->name, name, s.len + 1);
+        topic->name_len = s.len;
+        topic->rule = rule;
+        dun_map_insert(&t->names, &topic->node, hash(s));
+    }
+    topic->removed = false;
     t->list[t->count++] = topic;
-    dun_map_insert(&t->names, &topic->node, hash(s));
     pthread_rwlock_unlock(&t->lock);
     return topic;
+}
+
+void topics_remove(struct topics *t, struct topic *topic)
+{
+    uint32_t i = 0;
+    while (t->list[i] != topic)
+        i++;
+    pthread_rwlock_wrlock(&t->lock);
+    topic->removed = true;
+    t->list[i] = t->list[--t->count];
+    pthread_rwlock_unlock(&t->lock);
 }
 
 static bool copy_name(char out[NAMES_TOPIC_MAX + 1], struct dun_slice name)
@@ -188,6 +204,12 @@ static bool is_unsure(const struct topic *topic)
     return false;
 }
 
+/* Can clients be placed in it? The newest record of a key is known only once all has been read. */
+static bool is_open(const struct topics *t, const struct topic *topic, const struct partition *p)
+{
+    return !p->waits && (!t->rules[topic->rule].options->latest || cover_filled(&p->cover));
+}
+
 bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                  struct kafka_place *out)
 {
@@ -202,7 +224,7 @@ bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
         if (p != TOPICS_NONE && real != TOPICS_NONE) p = real;
         if (p == TOPICS_NONE) {
             *out = (struct kafka_place){.epoch = topic->mixed_epoch, .position = topic->mixed_seq};
-        } else {
+        } else if (is_open(t, topic, &topic->partitions[p])) {
             const struct partition *at = &topic->partitions[p];
             *out = (struct kafka_place){.epoch = at->epoch,
                                         .past_epoch = at->past_epoch,
@@ -216,6 +238,32 @@ bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
     }
     pthread_rwlock_unlock(&t->lock);
     return true;
+}
+
+void topics_subscribed(struct topics *t, struct dun_slice channel, bool force_recovery)
+{
+    uint8_t room[DUN_CHANNEL_MAX];
+    struct names_source source;
+    if (!find_source(t, channel, room, &source)) return;
+    pthread_rwlock_rdlock(&t->lock);
+    struct topic *topic = get(t, source.topic);
+    if (topic != NULL && topic->partition_count != 0) {
+        const struct topics_rule *rule = &t->rules[topic->rule];
+        bool mixed = partition_of(t, topic, &source) == TOPICS_NONE;
+        /* The bytes of a number may look like anything. */
+        bool number = rule->options->key.kind >= KAFKA_KEY_INT32 && source.key.data != NULL;
+        if (!number)
+            advice_subscribed(&topic->advice, source.key, rule->by_key, force_recovery && mixed);
+    }
+    pthread_rwlock_unlock(&t->lock);
+}
+
+uint32_t topics_guess(const struct topics *t, const struct topic *topic, struct dun_slice channel)
+{
+    uint8_t room[DUN_CHANNEL_MAX];
+    struct names_source source;
+    if (!names_read(&t->rules[topic->rule].names, channel, room, &source)) return TOPICS_NONE;
+    return partition_of(t, topic, &source);
 }
 
 dun_err topics_source(struct topics *t, struct dun_slice channel, uint64_t epoch,
@@ -252,7 +300,8 @@ uint32_t topics_target(struct topics *t, struct dun_slice channel, uint8_t room[
         if (!r->has_pattern) return i;
         /* Of a pattern, only topics that Kafka has: clients must not invent them. */
         pthread_rwlock_rdlock(&t->lock);
-        bool known = get(t, out->topic) != NULL;
+        const struct topic *topic = get(t, out->topic);
+        bool known = topic != NULL && !topic->removed;
         pthread_rwlock_unlock(&t->lock);
         if (known) return i;
     }
@@ -289,7 +338,12 @@ static void status_of(const struct topic *t, struct kafka_topic_status *s)
                                      .bytes = t->bytes,
                                      .lag = t->lag,
                                      .epoch_changes = t->epoch_changes,
-                                     .filled = t->partition_count != 0 && t->read};
+                                     .silent_subscriptions = t->advice.count[ADVICE_WHOLE_TOPIC] +
+                                                             t->advice.count[ADVICE_WILDCARD],
+                                     .unrecoverable_subscriptions =
+                                         t->advice.count[ADVICE_NO_POSITIONS],
+                                     .filled = t->partition_count != 0 && t->read && !t->starting};
+    memcpy(s->unread, t->unread, sizeof t->unread);
     memcpy(s->name, t->name, sizeof t->name);
     memcpy(s->why, t->why, sizeof t->why);
     memcpy(s->dropped, t->dropped, sizeof t->dropped);
@@ -297,7 +351,7 @@ static void status_of(const struct topic *t, struct kafka_topic_status *s)
         const struct cover *c = &t->partitions[i].cover;
         s->covered += c->position - c->from;
         s->position += c->position;
-        if (!cover_filled(c)) s->filled = false;
+        if (t->partitions[i].waits || !cover_filled(c)) s->filled = false;
     }
 }
 
@@ -305,6 +359,8 @@ void topics_status(struct topics *t, struct kafka_status *out)
 {
     pthread_rwlock_rdlock(&t->lock);
     out->topics_known = t->known;
+    out->topics_ignored = t->ignored;
+    out->patterns_unmatched = t->unmatched;
     out->topic_count = t->count;
     for (uint32_t i = 0; i < t->count; i++)
         status_of(t->list[i], &out->topics[i]);

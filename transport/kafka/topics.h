@@ -1,8 +1,8 @@
 /* transport/kafka/topics.h: the topics that are being read, and how far.
  * Why: workers ask where a channel is in its source, for each subscribe, and must not wait for
  * Kafka. So all that they need lies here, under a lock that nobody holds for long.
- * (1) A topic stays in the table until the end, also when Kafka has lost it. So a pointer to one
- *     stays valid.
+ * (1) A topic that is removed leaves the list, but its struct stays until the end and is used again
+ *     if the name comes back. So a pointer to one stays valid, also in librdkafka.
  * (2) The first rule that matches a topic's name is the only one that reads it.
  * (3) The reader alone changes how far a topic was read, so it may look without the lock. */
 #ifndef DUN_TRANSPORT_KAFKA_TOPICS_H
@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "transport/kafka/advice.h"
 #include "transport/kafka/cover.h"
 #include "transport/kafka/mark.h"
 #include "transport/kafka/names.h"
@@ -32,7 +33,9 @@ struct partition {
     struct topic *topic;
     uint64_t epoch, past_epoch; /* the second: of its last plan; 0: this is the first */
     struct cover cover;
+    bool waits; /* for its offsets: the cover is not known, and nothing is read */
     enum partition_fault fault;
+    bool fails;             /* nothing good has come since its last fault */
     struct mark mark;       /* of the last record that was read */
     struct mark first_mark; /* the first of these, in this epoch */
     int64_t low;            /* where the log began when it was last looked at */
@@ -42,7 +45,6 @@ struct partition {
     uint64_t backlog_end;        /* for the cover, by the present batch */
     uint64_t read_to;            /* the next offset; below cover.from while only keys are read */
     rd_kafka_message_t *last;    /* record of the present batch; NULL: none */
-    bool fails;                  /* nothing good has come since its last fault */
     struct mark last_mark;
 };
 
@@ -63,13 +65,22 @@ struct topic {
     /* Of channels in which partitions mix. */
     uint64_t mixed_epoch, mixed_seq;
     uint64_t records, bytes, dropped[KAFKA_DROPS], epoch_changes, lag;
-    char why[160];
+    bool removed;
+    char fault[160]; /* the last one of a partition, as librdkafka has it */
+    /* Likewise, and written by health.c. */
+    bool starting; /* the reader has yet to get the first plan of its present life */
+    uint32_t unread[KAFKA_UNREADS];
+    char why[KAFKA_WHY_MAX];
 
-    bool has_id; /* Kafka says when the topic is another one. Only for the thread of watch.c */
+    struct advice advice;
+
+    /* Only for the thread of watch.c. */
+    bool has_id;      /* Kafka says when the topic is another one */
+    uint64_t planned; /* number of the last plan */
     /* The reader's own. */
     uint64_t mixed_next, batch_records, batch_bytes;
     struct dun_log_throttle drop_log;
-    uint32_t failing;   /* partitions of which `fails` is set */
+    bool was_read;      /* in some epoch, so it may have subscribers */
     uint32_t misplaced; /* records in another partition than the partitioner gives */
 };
 
@@ -87,9 +98,10 @@ struct topics {
     pthread_rwlock_t lock;
     struct topic *list[KAFKA_TOPICS_MAX];
     uint32_t count;
-    struct dun_map names;       /* the same topics */
-    bool known;                 /* Kafka has said which there are */
-    _Atomic uint64_t questions; /* calls of kafka_confirm() */
+    struct dun_map names;        /* the same topics, and those that were removed */
+    bool known;                  /* Kafka has said which there are */
+    uint32_t ignored, unmatched; /* see struct kafka_status */
+    _Atomic uint64_t questions;  /* calls of kafka_confirm() */
 };
 
 /* @o must live as long. Errors: DUN_E_CONFIG; @why says what is wrong, and what to do. */
@@ -101,6 +113,8 @@ void topics_deinit(struct topics *t);
 uint32_t topics_match(const struct topics *t, const char *name);
 /* The topic, which is added if it is new. NULL: the table is full. One thread only. */
 struct topic *topics_add(struct topics *t, const char *name, uint32_t rule);
+/* Frees its place in the list. The same thread only. */
+void topics_remove(struct topics *t, struct topic *topic);
 
 /* Copies what the lock guards of a partition. false: the topic has no such partition now, or is not
  * being read. */
@@ -114,6 +128,13 @@ bool topics_has_epoch(const void *topic, uint64_t epoch);
 /* See kafka_find(). */
 bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                  struct kafka_place *out);
+
+/* See kafka_subscribed(). */
+void topics_subscribed(struct topics *t, struct dun_slice channel, bool force_recovery);
+
+/* The partition in which topics_find() looks for a channel that has had no message. Only for the
+ * reader. */
+uint32_t topics_guess(const struct topics *t, const struct topic *topic, struct dun_slice channel);
 
 struct topics_source {
     struct topic *topic;

@@ -6,8 +6,6 @@
 #include <dlfcn.h>
 #include <string.h>
 
-enum { IDS_WAIT_MS = 2000 };
-
 struct ids {
     rd_kafka_t *rk;
     rd_kafka_queue_t *queue;
@@ -58,9 +56,7 @@ struct ids *ids_create(rd_kafka_t *rk)
     }
     s->rk = rk;
     s->queue = rd_kafka_queue_new(rk);
-    char text[256];
     s->options = rd_kafka_AdminOptions_new(rk, RD_KAFKA_ADMIN_OP_ANY);
-    rd_kafka_AdminOptions_set_request_timeout(s->options, IDS_WAIT_MS, text, sizeof text);
     return s;
 }
 
@@ -72,10 +68,12 @@ void ids_destroy(struct ids *s)
     dun_free(s);
 }
 
-bool ids_ask(struct ids *s, const char **topics, uint32_t count)
+bool ids_ask(struct ids *s, const char **topics, uint32_t count, int wait_ms)
 {
+    char text[256];
     if (s->asked || count == 0) return false;
     s->asked = true;
+    rd_kafka_AdminOptions_set_request_timeout(s->options, wait_ms, text, sizeof text);
     void *collection = s->collection(topics, count);
     s->describe(s->rk, collection, s->options, s->queue);
     s->collection_destroy(collection);

@@ -17,7 +17,7 @@ struct ids *ids_create(rd_kafka_t *rk);
 void ids_destroy(struct ids *s); /* NULL is fine */
 
 /* Asks for all of them. false: the answer to an earlier question is outstanding. */
-bool ids_ask(struct ids *s, const char **topics, uint32_t count);
+bool ids_ask(struct ids *s, const char **topics, uint32_t count, int wait_ms);
 
 /* Calls @found for each topic of an answer that has come; does not wait for one.
  * @id  NULL: the brokers are too old to have one */

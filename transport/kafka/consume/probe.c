@@ -5,235 +5,244 @@
 #include "base/assert.h"
 
 enum {
-    PROBE_BATCH = 64,
-    PROBE_WAIT_MS = 500,
-    PROBE_QUEUE_KB = 16 * 1024,
-    PROBE_FETCH = 64 * 1024,
-    PROBE_FETCH_WAIT_MS = 10 /* other questions wait behind it */
+    READS_MAX = 8, /* at a time; each may unpack a whole batch */
+    ROUND_MAX = KAFKA_TOPICS_MAX,
+    DUE_MAX = ROUND_MAX + KAFKA_TOPICS_MAX, /* a round, and what (3) adds to it */
+    IDLE_POLLS_MAX = 8, /* topics in a round, while the reader's fetches say that nothing happens */
+    FETCH_BYTES = 4096,
+    FETCH_WAIT_BRIEF_MS = 10 /* other questions wait behind it */
 };
 
-struct probed_partition {
-    uint64_t epoch;
-    struct mark known;  /* the next comparison is with this record; it is of the log that we know */
-    struct mark before; /* the one that was compared last */
-    struct mark next;   /* becomes `known` if the present comparison finds the same log */
-    bool asked, again;  /* again: with `before`, as `known` is gone */
+struct target {
+    uint64_t life;
+    uint32_t partition;
+    bool odd; /* the reason is probe_marks.odd */
 };
 
-struct probed {
-    rd_kafka_topic_t *handle;
-    struct probed_partition *partitions;
-    uint32_t count;
-    bool disproved;
+struct read {
+    struct target target;
+    rd_kafka_topic_t *handle; /* NULL: this one is free */
+    rd_kafka_queue_t *queue;
+    struct mark next; /* becomes `known` if the log is the same */
+    bool again;       /* with `before`, as `known` is gone */
+    uint64_t until_ms;
 };
 
 struct probe {
-    rd_kafka_t *rk;
-    struct topics *topics;
-    rd_kafka_queue_t *queue;
-    uint64_t round_ms; /* when the present round began, or the last one */
-    uint32_t turn;     /* rounds so far: each begins with another partition */
-    uint32_t asked;    /* without an answer yet */
-    bool hurry;
-    struct probed probed[KAFKA_TOPICS_MAX]; /* as in topics->list */
+    struct read reads[READS_MAX];
+    struct target due[DUE_MAX]; /* the last one is next */
+    uint32_t due_count;
+    uint64_t round_ms, poll_ms;
+    uint32_t round;     /* each begins with another partition */
+    uint32_t poll_next; /* counts the topics that were polled */
 };
 
 void probe_conf(rd_kafka_conf_t *conf)
 {
-    conf_set_u64(conf, "queued.max.messages.kbytes", PROBE_QUEUE_KB);
-    conf_set_u64(conf, "fetch.message.max.bytes", PROBE_FETCH);
-    conf_set_u64(conf, "fetch.wait.max.ms", PROBE_FETCH_WAIT_MS);
+    conf_set(conf, "queued.min.messages", "1"); /* so one fetch is made, and no second one */
+    conf_set_u64(conf, "fetch.message.max.bytes", FETCH_BYTES);
+    conf_set_u64(conf, "fetch.wait.max.ms", FETCH_WAIT_BRIEF_MS);
     conf_set(conf, "enable.partition.eof", "true");
     conf_set(conf, "auto.offset.reset", "error");
 }
 
-struct probe *probe_create(rd_kafka_t *rk, struct topics *topics)
+struct probe *probe_create(void)
 {
-    struct probe *p = dun_calloc(1, sizeof *p);
-    p->rk = rk;
-    p->topics = topics;
-    p->queue = rd_kafka_queue_new(rk);
-    return p;
+    return dun_calloc(1, sizeof(struct probe));
 }
 
-/* ---- questions ---- */
-
-static void ask(struct probe *p, struct probed *d, uint32_t i)
+static bool needs_probe(struct watch *w, const struct watched *d)
 {
-    struct probed_partition *s = &d->partitions[i];
-    const struct mark *m = s->again ? &s->before : &s->known;
-    if (rd_kafka_consume_start_queue(d->handle, (int32_t)i, m->offset, p->queue) != 0) return;
-    s->asked = true;
-    p->asked++;
+    return !d->topic->has_id && d->doubt == NULL && !d->missing && watched_is_current(w, d);
 }
 
-static void stop(struct probe *p, struct probed *d, uint32_t i)
+/* Finds the last record that the reader has read. false: the partition cannot be compared now. */
+static bool last_read(struct watch *w, struct watched *d, uint32_t i, struct mark *out)
 {
-    rd_kafka_consume_stop(d->handle, (int32_t)i);
-    d->partitions[i].asked = false;
-    p->asked--;
+    struct probe_marks *marks = &d->partitions[i].probe;
+    struct partition now;
+    if (watched_leader(d, i) < 0 || watched_is_stalled(w, &d->partitions[i]) ||
+        !topics_look(w->topics, d->topic, i, &now) || !now.mark.set || now.fault != PARTITION_OK)
+        return false;
+    if (!marks->known.set) marks->known = now.first_mark;
+    if (now.low > marks->known.offset) *marks = (struct probe_marks){.known = now.mark};
+    *out = now.mark;
+    return now.low <= now.mark.offset;
 }
 
-/* What the reader read last is of the log that we know only if a comparison confirms it later. */
-static void consider(struct probe *p, struct probed *d, const struct partition *now, uint32_t i)
+/* ---- reading a record again ---- */
+
+static void start_read(struct watch *w, struct read *r, const struct mark *m)
 {
-    struct probed_partition *s = &d->partitions[i];
-    if (!now->mark.set || now->fault != PARTITION_OK) return;
-    if (s->epoch != now->epoch)
-        *s = (struct probed_partition){.epoch = now->epoch, .known = now->first_mark};
-    s->next = now->mark;
-    s->again = false;
-    ask(p, d, i);
+    r->queue = rd_kafka_queue_new(w->asking->rk);
+    r->until_ms = w->now_ms + 2 * (uint64_t)kafka_client_wait_ms(w->asking);
+    /* If this fails, nothing comes, and a later round asks again. */
+    rd_kafka_consume_start_queue(r->handle, (int32_t)r->target.partition, m->offset, r->queue);
 }
 
-/* Brings the table up to the reader's. false: the topic is not being read. */
-static bool prepare(struct probe *p, uint32_t topic)
+static void stop_read(struct read *r)
 {
-    struct probed *d = &p->probed[topic];
-    struct topic *t = p->topics->list[topic];
-    pthread_rwlock_rdlock(&p->topics->lock);
-    uint32_t count = t->read ? t->partition_count : 0;
-    pthread_rwlock_unlock(&p->topics->lock);
-    if (count != 0 && count != d->count) {
-        dun_free(d->partitions);
-        d->partitions = dun_calloc(count, sizeof *d->partitions);
-        d->count = count;
+    rd_kafka_consume_stop(r->handle, (int32_t)r->target.partition);
+    rd_kafka_queue_destroy(r->queue); /* and with it the rest of the batch */
+}
+
+static void free_read(struct read *r)
+{
+    rd_kafka_topic_destroy(r->handle);
+    r->handle = NULL;
+}
+
+static void begin_read(struct watch *w, struct read *r, struct target target)
+{
+    struct watched *d = watched_by_life(w, target.life);
+    struct mark last;
+    if (d == NULL || !needs_probe(w, d) || !last_read(w, d, target.partition, &last)) return;
+    for (const struct read *other = w->probe->reads; other < w->probe->reads + READS_MAX; other++)
+        if (other->handle == d->known && other->target.partition == target.partition) return;
+    *r = (struct read){.target = target,
+                       .handle = rd_kafka_topic_new(w->asking->rk, d->topic->name, NULL),
+                       .next = last};
+    DUN_ASSERT(r->handle != NULL);
+    start_read(w, r, &d->partitions[target.partition].probe.known);
+}
+
+/* true: another read has begun in @r. */
+static bool compare_record(struct watch *w, struct read *r, const struct mark *found)
+{
+    struct watched *d = watched_by_life(w, r->target.life);
+    if (d == NULL) return false;
+    struct probe_marks *marks = &d->partitions[r->target.partition].probe;
+    enum mark_verdict verdict = mark_compare(r->again ? &marks->before : &marks->known, found);
+    if (verdict == MARK_OTHER) {
+        watched_doubt(w, d, "an old record is no longer what it was");
+        return false;
     }
-    if (d->handle == NULL) d->handle = rd_kafka_topic_new(p->rk, t->name, NULL);
-    return count != 0 && !d->disproved && d->handle != NULL;
-}
-
-static void begin_round(struct probe *p, uint64_t now_ms)
-{
-    p->round_ms = now_ms;
-    p->hurry = false;
-    p->turn++;
-    uint32_t largest = 0;
-    bool read[KAFKA_TOPICS_MAX];
-    for (uint32_t t = 0; t < p->topics->count; t++) {
-        read[t] = !p->topics->list[t]->has_id && prepare(p, t);
-        if (read[t] && largest < p->probed[t].count) largest = p->probed[t].count;
+    /* Compaction removed it, or a new log has the end of a transaction there. An older record is
+     * hardly missing too unless it was compaction. */
+    if (verdict == MARK_UNKNOWN && !r->again && marks->before.set) {
+        r->again = true;
+        start_read(w, r, &marks->before);
+        return true;
     }
-    for (uint32_t k = 0; k < largest; k++)
-        for (uint32_t t = 0; t < p->topics->count && p->asked < PROBE_PARTITIONS_MAX; t++) {
-            struct probed *d = &p->probed[t];
-            if (!read[t] || k >= d->count) continue;
-            uint32_t i = (p->turn + k) % d->count;
-            struct partition now;
-            if (topics_look(p->topics, p->topics->list[t], i, &now)) consider(p, d, &now, i);
-        }
+    marks->odd_explained |= r->target.odd;
+    if (r->next.offset != marks->known.offset)
+        *marks = (struct probe_marks){.before = marks->known, .known = r->next};
+    return false;
 }
 
-/* ---- answers ---- */
-
-static void confirm(struct probed_partition *s)
+static void continue_read(struct watch *w, struct read *r)
 {
-    s->before = s->known;
-    s->known = s->next;
+    rd_kafka_message_t *record = rd_kafka_consume_queue(r->queue, 0);
+    if (record == NULL && w->now_ms < r->until_ms) return;
+    struct mark found = {0};
+    /* If the log is too short, the reader gets the same error, and partitions.c makes sure. */
+    if (record != NULL && record->err == RD_KAFKA_RESP_ERR_NO_ERROR) found = mark_of(record);
+    if (record != NULL) rd_kafka_message_destroy(record);
+    stop_read(r);
+    if (!found.set || !compare_record(w, r, &found)) free_read(r);
 }
 
-/* Kafka has no record at the place: has it deleted old ones? If the log is too short, the reader
- * gets the same answer, and watch.c makes sure of it. */
-static void settle_range(struct probe *p, struct probed *d, const char *name, uint32_t i)
+/* Adds up to @max partitions of @d in which the reader has moved. With @always at least one. */
+static void add_moved(struct watch *w, struct watched *d, uint32_t max, bool always)
 {
-    struct probed_partition *s = &d->partitions[i];
-    int64_t low, high;
-    if (rd_kafka_query_watermark_offsets(p->rk, name, (int32_t)i, &low, &high, PROBE_WAIT_MS) !=
-        RD_KAFKA_RESP_ERR_NO_ERROR)
-        return;
-    if (low > s->known.offset) confirm(s);
-}
-
-static void settle(struct probe *p, struct probed *d, const char *name,
-                   const rd_kafka_message_t *found)
-{
-    uint32_t i = (uint32_t)found->partition;
-    struct probed_partition *s = &d->partitions[i];
-    if (found->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET ||
-        found->err == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE)
-        settle_range(p, d, name, i);
-    if (found->err != RD_KAFKA_RESP_ERR_NO_ERROR) return; /* else the next round asks again */
-    struct mark m = mark_of(found);
-    switch (mark_compare(s->again ? &s->before : &s->known, &m)) {
-    case MARK_SAME: confirm(s); return;
-    case MARK_OTHER: d->disproved = true; return;
-    case MARK_UNKNOWN:
-        /* Compaction removed it, or a new log has the end of a transaction there. An older record
-         * is hardly missing too unless it was compaction. */
-        if (s->again || !s->before.set) {
-            confirm(s);
-            return;
-        }
-        s->again = true;
-        ask(p, d, i);
-        return;
+    struct probe *p = w->probe;
+    struct mark last;
+    uint32_t end = p->due_count + max;
+    for (uint32_t k = 0; k < d->read_count && p->due_count < end; k++) {
+        uint32_t i = (uint32_t)(((uint64_t)p->round * max + k) % d->read_count);
+        if (!last_read(w, d, i, &last)) continue;
+        if (!always && last.offset == d->partitions[i].probe.known.offset) continue;
+        p->due[p->due_count++] = (struct target){.life = d->life, .partition = i};
+        always = false;
     }
-    DUN_UNREACHABLE();
 }
 
-static void take_answer(struct probe *p, const rd_kafka_message_t *found)
+static void begin_round(struct watch *w)
 {
-    for (uint32_t t = 0; t < p->topics->count && found->rkt != NULL; t++) {
-        struct probed *d = &p->probed[t];
-        if (d->handle == NULL || strcmp(rd_kafka_topic_name(found->rkt), p->topics->list[t]->name))
+    struct probe *p = w->probe;
+    p->round_ms = w->now_ms;
+    p->round++;
+    for (uint32_t i = 0; i < w->count; i++) {
+        /* Each topic gets an equal part of what the others have left. */
+        uint32_t share = (ROUND_MAX - p->due_count) / (w->count - i);
+        if (needs_probe(w, &w->watched[i])) add_moved(w, &w->watched[i], share, w->probe_all);
+    }
+    w->probe_all = false;
+}
+
+/* ---- asking where a time is ---- */
+
+static void poll_topic(struct watch *w, struct watched *d)
+{
+    struct mark last;
+    for (uint32_t k = 0; k < d->read_count; k++) {
+        uint32_t i = (w->probe->round + k) % d->read_count;
+        if (!last_read(w, d, i, &last) || last.offset != d->partitions[i].probe.known.offset ||
+            last.time_ms <= 0 || last.time_ms == INT64_MAX)
             continue;
-        uint32_t i = (uint32_t)found->partition;
-        if (i >= d->count || !d->partitions[i].asked) return; /* a record after the one we want */
-        stop(p, d, i);
-        settle(p, d, p->topics->list[t]->name, found);
+        d->polled = true;
+        offsets_ask(w->offsets,
+                    &(struct offsets_query){.topic = d->topic,
+                                            .partition = (int32_t)i,
+                                            .leader = watched_leader(d, i),
+                                            .count = 2,
+                                            .questions = {last.time_ms, last.time_ms + 1},
+                                            .purpose = OFFSETS_FOR_PROBE,
+                                            .life = d->life});
         return;
     }
 }
 
-static void take_answers(struct probe *p)
+static void poll_topics(struct watch *w)
 {
-    rd_kafka_message_t *found[PROBE_BATCH];
-    ssize_t count;
-    do {
-        count = rd_kafka_consume_batch_queue(p->queue, 0, found, PROBE_BATCH);
-        for (ssize_t i = 0; i < count; i++) {
-            take_answer(p, found[i]);
-            rd_kafka_message_destroy(found[i]);
-        }
-    } while (count == PROBE_BATCH);
-}
-
-static void give_up(struct probe *p)
-{
-    for (uint32_t t = 0; t < p->topics->count; t++)
-        for (uint32_t i = 0; i < p->probed[t].count; i++)
-            if (p->probed[t].partitions[i].asked) stop(p, &p->probed[t], i);
-}
-
-void probe_turn(struct probe *p, uint64_t now_ms)
-{
-    if (p->asked != 0) take_answers(p);
-    if (p->asked != 0 && now_ms - p->round_ms >= PROBE_ANSWER_MS) give_up(p);
-    if (p->asked == 0 && (p->hurry || now_ms - p->round_ms >= PROBE_MS)) begin_round(p, now_ms);
-}
-
-void probe_hurry(struct probe *p)
-{
-    p->hurry = true;
-}
-
-struct topic *probe_disproved(struct probe *p)
-{
-    for (uint32_t t = 0; t < p->topics->count; t++) {
-        if (!p->probed[t].disproved) continue;
-        p->probed[t].disproved = false;
-        return p->topics->list[t];
+    struct probe *p = w->probe;
+    uint32_t count =
+        fetch_is_idle(w->fetch) && w->count > IDLE_POLLS_MAX ? IDLE_POLLS_MAX : w->count;
+    p->poll_ms = w->now_ms;
+    for (uint32_t k = 0; k < count; k++) {
+        struct watched *d = &w->watched[p->poll_next++ % w->count];
+        if (!d->polled && needs_probe(w, d)) poll_topic(w, d);
     }
-    return NULL;
+}
+
+void probe_answered(struct watch *w, struct watched *d, const struct offsets_query *q)
+{
+    struct probe *p = w->probe;
+    struct probe_marks *marks = &d->partitions[q->partition].probe;
+    int64_t at = q->answers[0], after = q->answers[1], offset = marks->known.offset;
+    d->polled = false;
+    if (q->err != RD_KAFKA_RESP_ERR_NO_ERROR || q->questions[0] != marks->known.time_ms) return;
+    if (at >= 0 && at <= offset && (after < 0 || after > offset)) return;
+    /* Times need not rise with the offsets, so only the record itself can tell. */
+    if (marks->odd_explained && marks->odd[0] == at && marks->odd[1] == after) return;
+    marks->odd[0] = at;
+    marks->odd[1] = after;
+    marks->odd_explained = false;
+    if (p->due_count < DUE_MAX)
+        p->due[p->due_count++] = (struct target){d->life, (uint32_t)q->partition, true};
+}
+
+bool probe_turn(struct watch *w)
+{
+    struct probe *p = w->probe;
+    bool reading = false;
+    if (w->now_ms - p->poll_ms >= PROBE_MS) poll_topics(w);
+    if (p->due_count == 0 && (w->probe_all || w->now_ms - p->round_ms >= PROBE_MS)) begin_round(w);
+    for (struct read *r = p->reads; r < p->reads + READS_MAX; r++) {
+        if (r->handle != NULL) continue_read(w, r);
+        while (r->handle == NULL && p->due_count > 0)
+            begin_read(w, r, p->due[--p->due_count]);
+        reading |= r->handle != NULL;
+    }
+    return reading;
 }
 
 void probe_destroy(struct probe *p)
 {
-    give_up(p);
-    for (uint32_t t = 0; t < KAFKA_TOPICS_MAX; t++) {
-        if (p->probed[t].handle != NULL) rd_kafka_topic_destroy(p->probed[t].handle);
-        dun_free(p->probed[t].partitions);
+    for (struct read *r = p->reads; r < p->reads + READS_MAX; r++) {
+        if (r->handle == NULL) continue;
+        stop_read(r);
+        free_read(r);
     }
-    rd_kafka_queue_destroy(p->queue);
     dun_free(p);
 }

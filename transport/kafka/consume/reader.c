@@ -8,6 +8,7 @@
 #include "transport/kafka/consume/room.h"
 #include "transport/kafka/consume/seen.h"
 #include "transport/kafka/consume/spent.h"
+#include "transport/kafka/key.h"
 #include "transport/kafka/partitioner.h"
 #include "transport/kafka/produce/producer.h"
 
@@ -40,6 +41,7 @@ _Static_assert(READER_BATCH % READER_PART == 0, "the last part ends with the bat
 
 struct reader {
     struct kafka_client *client;
+    struct fetch *fetch;
     struct topics *topics;
     struct store *store;
     const struct kafka_options *options;
@@ -61,6 +63,8 @@ struct reader {
     uint64_t clock_base_ms; /* the feeds' clock is a time of day that is never set */
     uint64_t now_ms, wall_ms, trimmed_ms;
     struct dun_slist moved; /* partitions, by the present batch */
+    bool resync_due;
+    struct dun_log_throttle latest_log;
     struct spent spent;
     struct store_msg *msgs[READER_BATCH];
     uint32_t msg_count;
@@ -154,10 +158,23 @@ static void check_partitioner(struct reader *r, struct topic *t, const struct pa
             t->name);
 }
 
+/* For what only warnings need, the first record of a batch will do. */
+static void sample_record(struct reader *r, struct topic *t, const struct partition *p,
+                          const rd_kafka_message_t *record)
+{
+    const struct topics_rule *rule = &r->topics->rules[t->rule];
+    uint8_t room[DUN_CHANNEL_MAX];
+    struct dun_slice key = dun_slice(record->key, record->key_len);
+    check_partitioner(r, t, p, record);
+    if (key.data == NULL || key_to_text(&rule->options->key, key, room, &key))
+        advice_see_key(&t->advice, key, rule->options->warn_private && rule->by_key);
+}
+
 struct arrival {
     struct topics *topics;
     struct topic *topic;
     const rd_kafka_message_t *record;
+    const struct names_channel *channel;
 };
 
 /* For store_source: would a subscriber have been given another partition for the channel? */
@@ -165,9 +182,13 @@ static bool is_stray(void *ctx)
 {
     const struct arrival *a = ctx;
     const rd_kafka_message_t *record = a->record;
-    bool stray = partitioner_pick(a->topics->rules[a->topic->rule].options->partitioner,
-                                  dun_slice(record->key, record->key_len),
-                                  a->topic->partition_count) != (uint32_t)record->partition;
+    const struct kafka_rule *rule = a->topics->rules[a->topic->rule].options;
+    uint32_t guess =
+        rule->key.kind == KAFKA_KEY_JSON /* its bytes do not follow from the channel */
+            ? topics_guess(a->topics, a->topic, dun_slice(a->channel->text, a->channel->len))
+            : partitioner_pick(rule->partitioner, dun_slice(record->key, record->key_len),
+                               a->topic->partition_count);
+    bool stray = guess != (uint32_t)record->partition;
     if (stray) a->topic->has_strays = true;
     return stray;
 }
@@ -176,7 +197,7 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
                         const rd_kafka_message_t *record)
 {
     const struct topics_rule *rule = &r->topics->rules[t->rule];
-    if (p->reached == 0) check_partitioner(r, t, p, record); /* one of a batch will do */
+    if (p->reached == 0 || record->key == NULL) sample_record(r, t, p, record);
     move(r, p, (uint64_t)record->offset + 1);
     t->batch_records++;
     t->batch_bytes += record->len;
@@ -205,7 +226,7 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
     bool mixed = t->partition_count > 1 && (record->key == NULL || !rule->by_key);
     uint32_t group = r->options->first_group +
                      store_group_of(dun_slice(channel.text, channel.len), KAFKA_FEED_GROUPS);
-    struct arrival arrival = {r->topics, t, record};
+    struct arrival arrival = {r->topics, t, record, &channel};
     bool keyed = !mixed && t->partition_count > 1;
     const struct store_source source = {topics_has_epoch, t, keyed ? is_stray : NULL, &arrival};
     if (!place(t, p, record, mixed, m) || store_ingest(r->store, group, m, &source) != DUN_OK) {
@@ -219,12 +240,10 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
 /* ---- a batch ---- */
 
 /* Something good has come from a partition that failed. */
-static void recover(struct reader *r, struct topic *t, struct partition *p)
+static void recover(struct reader *r, struct partition *p)
 {
-    p->fails = false;
-    if (--t->failing != 0) return;
     pthread_rwlock_wrlock(&r->topics->lock);
-    t->why[0] = '\0';
+    p->fails = false;
     pthread_rwlock_unlock(&r->topics->lock);
 }
 
@@ -232,7 +251,7 @@ static void take_event(struct reader *r, struct topic *t, struct partition *p,
                        const rd_kafka_message_t *event)
 {
     if (event->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-        if (p->fails) recover(r, t, p);
+        if (p->fails) recover(r, p);
         if ((uint64_t)event->offset > p->cover.position || p->cover.backlog_end != 0)
             move(r, p, (uint64_t)event->offset);
         return;
@@ -245,11 +264,10 @@ static void take_event(struct reader *r, struct topic *t, struct partition *p,
     /* The position was lost, and the reason is only in the text. Older versions do not know it. */
     if (strstr(text, rd_kafka_err2str((rd_kafka_resp_err_t)READER_ERR_TRUNCATION)) != NULL)
         fault = PARTITION_TRUNCATED;
-    t->failing += !p->fails;
-    p->fails = true;
     pthread_rwlock_wrlock(&r->topics->lock);
+    p->fails = true;
     p->fault = fault;
-    trouble_quote(t->why, sizeof t->why, text);
+    trouble_quote(t->fault, sizeof t->fault, text);
     pthread_rwlock_unlock(&r->topics->lock);
 }
 
@@ -257,12 +275,13 @@ static void take(struct reader *r, rd_kafka_message_t *record)
 {
     struct topic *t = record->rkt == NULL ? NULL : rd_kafka_topic_opaque(record->rkt);
     if (t != NULL && t->read && record->partition >= 0 &&
-        (uint32_t)record->partition < t->partition_count) {
+        (uint32_t)record->partition < t->partition_count &&
+        !t->partitions[record->partition].waits) {
         struct partition *p = &t->partitions[record->partition];
         if (record->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
             take_event(r, t, p, record);
         } else {
-            if (p->fails) recover(r, t, p);
+            if (p->fails) recover(r, p);
             take_record(r, t, p, record);
             p->last = record;
         }
@@ -293,7 +312,11 @@ static void commit(struct reader *r, bool full)
     while (!dun_slist_empty(&r->moved)) {
         struct partition *p = DUN_ITEM(dun_slist_pop(&r->moved), struct partition, moved);
         struct topic *t = p->topic;
+        bool filled = cover_filled(&p->cover);
         cover_reach(&p->cover, p->reached);
+        /* Its subscribers have been waiting for this; see topics_find(). */
+        if (!filled && cover_filled(&p->cover) && r->topics->rules[t->rule].options->latest)
+            r->resync_due = true;
         p->cover.backlog_end = p->backlog_end;
         p->read_to = p->reached;
         p->reached = 0;
@@ -333,6 +356,7 @@ static void read_batch(struct reader *r)
         count += more;
     }
     commit(r, more > 0);
+    fetch_took(r->fetch, r->queue, count, r->read_bytes);
     if (r->nudge != NULL) nudge_read(r->nudge, r->read_bytes);
     if (r->msg_count != 0) r->ops->deliver(r->ops->ctx, r->msgs, r->msg_count, r->msg_bytes);
     r->read_bytes = r->msg_bytes = r->msg_count = 0;
@@ -348,6 +372,13 @@ static void trim(struct reader *r)
         store_trim(r->store, r->options->first_group + i, now_ms);
     struct store_stats stats;
     store_stats(r->store, &stats);
+    if (stats.evicted_last > r->stats.evicted_last &&
+        dun_log_due(&r->latest_log, now_ms, TROUBLE_REPEAT_MS))
+        dun_log(
+            r->log, DUN_LOG_WARN,
+            "kafka_latest_evicted count=%llu why=\"the newest records of all keys do not fit, so "
+            "subscribers of the oldest keys get none\" remedy=\"raise kafka.history_memory\"",
+            (unsigned long long)stats.evicted_last);
     pthread_mutex_lock(&r->lock);
     r->stats = stats;
     pthread_mutex_unlock(&r->lock);
@@ -364,8 +395,8 @@ void reader_stats(struct reader *r, struct store_stats *out)
 
 static void stop_partitions(struct topic *t, rd_kafka_topic_t *handle)
 {
-    for (uint32_t i = 0; i < t->partition_count; i++)
-        rd_kafka_consume_stop(handle, (int32_t)i); /* fails if it has stopped already */
+    for (uint32_t i = 0; t->read && i < t->partition_count; i++)
+        if (!t->partitions[i].waits) rd_kafka_consume_stop(handle, (int32_t)i);
 }
 
 static void start_partition(struct reader *r, const struct reader_plan *plan, uint32_t i,
@@ -375,20 +406,47 @@ static void start_partition(struct reader *r, const struct reader_plan *plan, ui
         return;
     pthread_rwlock_wrlock(&r->topics->lock);
     plan->topic->partitions[i].fault = PARTITION_FAILED;
+    plan->topic->partitions[i].fails = true;
+    trouble_quote(plan->topic->fault, sizeof plan->topic->fault,
+                  rd_kafka_err2str(rd_kafka_last_error()));
     pthread_rwlock_unlock(&r->topics->lock);
+}
+
+/* Under the lock. */
+static void take_offsets(struct partition *p, const struct reader_start *s)
+{
+    if (!s->known) return;
+    p->waits = false;
+    p->read_to = s->first;
+    cover_begin(&p->cover, s->from, s->end);
+}
+
+static void start_all(struct reader *r, const struct reader_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->partition_count; i++)
+        if (plan->starts[i].known) start_partition(r, plan, i, plan->starts[i].first);
+    if (plan->topic->epoch_changes > 0) r->ops->resync(r->ops->ctx);
+}
+
+static void start_known(struct reader *r, const struct reader_plan *plan)
+{
+    DUN_ASSERT(plan->partition_count == plan->topic->partition_count);
+    pthread_rwlock_wrlock(&r->topics->lock);
+    for (uint32_t i = 0; i < plan->partition_count; i++)
+        take_offsets(&plan->topic->partitions[i], &plan->starts[i]);
+    pthread_rwlock_unlock(&r->topics->lock);
+    start_all(r, plan);
 }
 
 static void begin(struct reader *r, const struct reader_plan *plan)
 {
     struct topic *t = plan->topic;
-    stop_partitions(t, plan->handle);
+    DUN_ASSERT(!t->read); /* it is new, or has been halted */
     struct partition *partitions = dun_calloc(plan->partition_count, sizeof *partitions);
     for (uint32_t i = 0; i < plan->partition_count; i++) {
-        const struct reader_start *s = &plan->starts[i];
-        partitions[i].topic = t;
-        partitions[i].epoch = s->epoch;
-        partitions[i].read_to = s->first;
-        cover_begin(&partitions[i].cover, s->from, s->end);
+        partitions[i] =
+            (struct partition){.topic = t, .epoch = plan->starts[i].epoch, .waits = true};
+        take_offsets(&partitions[i], &plan->starts[i]);
     }
     uint64_t mixed_epoch;
     do
@@ -404,15 +462,11 @@ static void begin(struct reader *r, const struct reader_plan *plan)
     t->generation = plan->generation;
     t->mixed_epoch = mixed_epoch;
     t->mixed_seq = t->mixed_next = 0;
-    t->read = true;
-    t->failing = 0;
-    t->why[0] = '\0';
-    if (old != NULL) t->epoch_changes++;
+    t->epoch_changes += t->was_read;
+    t->read = t->was_read = true;
     pthread_rwlock_unlock(&r->topics->lock);
     dun_free(old);
-    for (uint32_t i = 0; i < plan->partition_count; i++)
-        start_partition(r, plan, i, plan->starts[i].first);
-    if (old != NULL) r->ops->resync(r->ops->ctx);
+    start_all(r, plan);
 }
 
 static void halt(struct reader *r, const struct reader_plan *plan)
@@ -421,6 +475,18 @@ static void halt(struct reader *r, const struct reader_plan *plan)
     pthread_rwlock_wrlock(&r->topics->lock);
     plan->topic->read = false;
     pthread_rwlock_unlock(&r->topics->lock);
+}
+
+static void forget(struct reader *r, const struct reader_plan *plan)
+{
+    struct topic *t = plan->topic;
+    halt(r, plan);
+    pthread_rwlock_wrlock(&r->topics->lock);
+    dun_free(t->partitions);
+    t->partitions = NULL;
+    t->partition_count = 0;
+    pthread_rwlock_unlock(&r->topics->lock);
+    rd_kafka_topic_destroy(plan->handle);
 }
 
 static void resume(struct reader *r, const struct reader_plan *plan)
@@ -441,7 +507,9 @@ static void follow(struct reader *r, const struct reader_plan *plan)
 {
     switch (plan->what) {
     case READER_BEGIN: begin(r, plan); break;
+    case READER_START: start_known(r, plan); break;
     case READER_HALT: halt(r, plan); break;
+    case READER_FORGET: forget(r, plan); break;
     case READER_RESUME: resume(r, plan); break;
     }
     pthread_rwlock_wrlock(&r->topics->lock);
@@ -462,9 +530,10 @@ static void follow_plans(struct reader *r)
     }
 }
 
-struct reader_plan *reader_plan_create(uint32_t partition_count)
+struct reader_plan *reader_plan_create(enum reader_action what, uint32_t partition_count)
 {
     struct reader_plan *plan = dun_calloc(1, sizeof *plan + partition_count * sizeof *plan->starts);
+    plan->what = what;
     plan->partition_count = partition_count;
     return plan;
 }
@@ -485,6 +554,8 @@ static void *run(void *arg)
     while (!atomic_load(&r->ends)) {
         follow_plans(r);
         read_batch(r);
+        if (r->resync_due) r->ops->resync(r->ops->ctx);
+        r->resync_due = false;
         trim(r);
     }
     return NULL;
@@ -501,15 +572,15 @@ static uint64_t queue_bytes(const struct kafka_options *o)
     return clamp(o->max_memory / READER_QUEUE_SHARE, READER_QUEUE_MIN, READER_QUEUE_MAX);
 }
 
-void reader_conf(rd_kafka_conf_t *conf, const struct kafka_options *o)
+void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_options *o)
 {
     /* librdkafka counts the bytes of records, and records, but not its own cost for each. With half
      * for either of them the sum is kept, however small the records are. */
     uint64_t half = (queue_bytes(o) - queue_bytes(o) / READER_SPENT_SHARE) / 2;
     conf_set_u64(conf, "queued.max.messages.kbytes", half / 1024);
     conf_set_u64(conf, "queued.min.messages", half / SPENT_RECORD_COST);
-    conf_set_u64(conf, "fetch.max.bytes",
-                 clamp(o->max_memory / READER_FETCH_SHARE, READER_FETCH_MIN, READER_FETCH_MAX));
+    fetch_init(fetch, conf,
+               clamp(o->max_memory / READER_FETCH_SHARE, READER_FETCH_MIN, READER_FETCH_MAX));
     if (rd_kafka_version() >= CONF_VERSION_QUEUE)
         conf_set_u64(conf, "fetch.queue.backoff.ms", READER_BACKOFF_MS);
     conf_set_u64(conf, "topic.metadata.refresh.interval.ms", READER_METADATA_MS);
@@ -528,12 +599,14 @@ static bool needs_seen(const struct kafka_options *o)
     return false;
 }
 
-struct reader *reader_create(struct kafka_client *client, struct topics *topics,
-                             struct store *store, const struct kafka_options *o,
-                             const struct kafka_ops *ops, const struct dun_log *log)
+struct reader *reader_create(struct kafka_client *client, struct fetch *fetch,
+                             struct topics *topics, struct store *store,
+                             const struct kafka_options *o, const struct kafka_ops *ops,
+                             const struct dun_log *log)
 {
     struct reader *r = dun_calloc(1, sizeof *r);
     r->client = client;
+    r->fetch = fetch;
     r->topics = topics;
     r->store = store;
     r->options = o;
@@ -559,6 +632,11 @@ void reader_set_producer(struct reader *r, struct producer *p)
     r->producer = p;
 }
 
+struct fetch *reader_fetch(const struct reader *r)
+{
+    return r->fetch;
+}
+
 void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t *partitions)
 {
     if (r->nudge != NULL) nudge_set(r->nudge, partitions);
@@ -579,8 +657,11 @@ void reader_stop(struct reader *r)
 
 void reader_destroy(struct reader *r)
 {
-    while (!dun_slist_empty(&r->plans))
-        dun_free(DUN_ITEM(dun_slist_pop(&r->plans), struct reader_plan, node));
+    while (!dun_slist_empty(&r->plans)) {
+        struct reader_plan *plan = DUN_ITEM(dun_slist_pop(&r->plans), struct reader_plan, node);
+        if (plan->what == READER_FORGET) rd_kafka_topic_destroy(plan->handle);
+        dun_free(plan);
+    }
     if (r->seen != NULL) seen_destroy(r->seen);
     spent_deinit(&r->spent);
     nudge_destroy(r->nudge);

@@ -10,15 +10,17 @@
 
 #include "base/list.h"
 #include "transport/kafka/client.h"
+#include "transport/kafka/consume/fetch.h"
 #include "transport/kafka/topics.h"
 
 struct reader;
 struct producer;
 
 /* All are borrowed until reader_destroy(). */
-struct reader *reader_create(struct kafka_client *client, struct topics *topics,
-                             struct store *store, const struct kafka_options *o,
-                             const struct kafka_ops *ops, const struct dun_log *log);
+struct reader *reader_create(struct kafka_client *client, struct fetch *fetch,
+                             struct topics *topics, struct store *store,
+                             const struct kafka_options *o, const struct kafka_ops *ops,
+                             const struct dun_log *log);
 /* @p is told of the repeats that are dropped. Before reader_start(). */
 void reader_set_producer(struct reader *r, struct producer *p);
 void reader_start(struct reader *r);
@@ -28,26 +30,34 @@ void reader_destroy(struct reader *r); /* not started, or stopped */
 /* Of the store, as it was a second ago. */
 void reader_stats(struct reader *r, struct store_stats *out);
 
-/* The settings of the client that a reader needs. */
-void reader_conf(rd_kafka_conf_t *conf, const struct kafka_options *o);
+struct fetch *reader_fetch(const struct reader *r);
+
+/* The settings of the client that a reader needs. Initialises @fetch. */
+void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_options *o);
 
 /* One partition for each broker that leads some, see nudge.h. */
 void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t *partitions);
 
 struct reader_start {
-    uint64_t epoch, from, end; /* see struct cover */
-    uint64_t first;            /* reading begins here; records before `from` are not delivered */
+    uint64_t epoch;
+    bool known;         /* the offsets below; else the partition does not start yet */
+    uint64_t from, end; /* see struct cover */
+    uint64_t first;     /* reading begins here; records before `from` are not delivered */
+};
+
+enum reader_action {
+    READER_BEGIN,  /* read the topic anew, by `generation` and `starts` */
+    READER_START,  /* start more partitions of it, by `starts` */
+    READER_HALT,   /* stop reading it */
+    READER_RESUME, /* one partition goes on where it was, or at `low` if that is later */
+    READER_FORGET  /* it was deleted: free its partitions, and destroy `handle` */
 };
 
 struct reader_plan {
     struct dun_slist_node node;
     struct topic *topic;
     rd_kafka_topic_t *handle; /* of the reader's client; its opaque is @topic */
-    enum {
-        READER_BEGIN, /* read the topic anew: all of the below */
-        READER_HALT,  /* stop reading it */
-        READER_RESUME /* one partition goes on where it was, or at `low` if that is later */
-    } what;
+    enum reader_action what;
     uint64_t number; /* of the topic's plans; appears as topic->plan once this one is followed */
     uint64_t generation;
     uint64_t low;             /* RESUME: the records before it were deleted */
@@ -56,7 +66,7 @@ struct reader_plan {
     struct reader_start starts[];
 };
 
-struct reader_plan *reader_plan_create(uint32_t partition_count);
+struct reader_plan *reader_plan_create(enum reader_action what, uint32_t partition_count);
 /* Hands @plan to the thread, which frees it. */
 void reader_submit(struct reader *r, struct reader_plan *plan);
 

@@ -3,9 +3,11 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/kafka/consume/fetch.h"
 #include "transport/kafka/consume/record.h"
 #include "transport/kafka/consume/scan.h"
 #include "transport/kafka/consume/seen.h"
+#include "transport/kafka/consume/spent.h"
 
 #include <sodium.h>
 
@@ -15,7 +17,7 @@ enum {
     REFILL_WAIT_MS = 10, /* for a record; a broker also holds a fetch this long at a log's end */
     REFILL_RETRY_MS = 250,
     REFILL_QUEUE_KB = 16 * 1024,
-    REFILL_FETCH_BYTES = 4 << 20,
+    REFILL_FETCH_BYTES = 8 << 20, /* once unpacked */
     REFILL_KEYS_BEFORE = 10000 /* records before a pass that are read for their idempotency keys */
 };
 
@@ -49,6 +51,7 @@ struct refill {
     struct dun_list waiting, reading; /* lanes; the first one that waits is read next */
     uint32_t read_count;
     struct kafka_client client; /* anybody may read its numbers once `connected` is set */
+    struct fetch fetch;
     rd_kafka_queue_t *queue;
 };
 
@@ -221,14 +224,18 @@ static void read_batch(struct refill *f)
 {
     rd_kafka_message_t *records[REFILL_BATCH];
     ssize_t count = rd_kafka_consume_batch_queue(f->queue, REFILL_WAIT_MS, records, 1);
-    if (count <= 0) return;
-    ssize_t more = rd_kafka_consume_batch_queue(f->queue, 0, records + 1, REFILL_BATCH - 1);
+    if (count < 0) return;
+    ssize_t more =
+        count == 0 ? 0 : rd_kafka_consume_batch_queue(f->queue, 0, records + 1, REFILL_BATCH - 1);
     if (more > 0) count += more;
+    uint64_t bytes = 0;
     for (ssize_t i = 0; i < count; i++) {
         struct lane *l = lane_of(f, records[i]);
         if (l != NULL) take_event(f, l, records[i]);
+        bytes += spent_cost(records[i]);
         rd_kafka_message_destroy(records[i]);
     }
+    fetch_took(&f->fetch, f->queue, (size_t)count, bytes);
 }
 
 /* ---- lanes ---- */
@@ -297,7 +304,7 @@ static bool make_client(struct refill *f)
     rd_kafka_conf_t *conf = conf_create(f->options, why, sizeof why);
     if (conf == NULL) return false;
     conf_set_u64(conf, "queued.max.messages.kbytes", REFILL_QUEUE_KB);
-    conf_set_u64(conf, "fetch.max.bytes", REFILL_FETCH_BYTES);
+    fetch_init(&f->fetch, conf, REFILL_FETCH_BYTES);
     conf_set_u64(conf, "fetch.wait.max.ms", REFILL_WAIT_MS);
     if (rd_kafka_version() >= CONF_VERSION_QUEUE)
         conf_set_u64(conf, "fetch.queue.backoff.ms", REFILL_WAIT_MS);
@@ -306,6 +313,7 @@ static bool make_client(struct refill *f)
     /* Its log would only repeat the one of watch.c. */
     if (!kafka_client_create(&f->client, conf, f->options, f->ops, NULL, why, sizeof why))
         return false;
+    fetch_attach(&f->fetch, f->client.rk, f->options);
     f->queue = rd_kafka_queue_new(f->client.rk);
     pthread_mutex_lock(&f->lock);
     f->connected = true;

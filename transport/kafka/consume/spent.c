@@ -4,11 +4,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
-static size_t cost_of(const rd_kafka_message_t *record)
-{
-    return record->len + record->key_len + SPENT_RECORD_COST;
-}
-
 void spent_init(struct spent *s, size_t bytes_max, size_t batch_max)
 {
     *s = (struct spent){.cap = bytes_max / SPENT_RECORD_COST + batch_max, .bytes_max = bytes_max};
@@ -24,7 +19,7 @@ void spent_deinit(struct spent *s)
 size_t spent_add(struct spent *s, rd_kafka_message_t *record)
 {
     DUN_ASSERT(s->count < s->cap);
-    size_t at = s->start + s->count++, cost = cost_of(record);
+    size_t at = s->start + s->count++, cost = spent_cost(record);
     s->ring[at < s->cap ? at : at - s->cap] = record;
     s->bytes += cost;
     return cost;
@@ -36,7 +31,7 @@ void spent_free(struct spent *s, bool (*busy)(void))
         rd_kafka_message_t *record = s->ring[s->start];
         if (++s->start == s->cap) s->start = 0;
         s->count--;
-        s->bytes -= cost_of(record);
+        s->bytes -= spent_cost(record);
         rd_kafka_message_destroy(record);
     }
     DUN_ASSERT(s->bytes <= s->bytes_max);

@@ -14,6 +14,11 @@
 
 enum { SPENT_RECORD_COST = 340 }; /* bytes that librdkafka adds to each record */
 
+static inline size_t spent_cost(const rd_kafka_message_t *record)
+{
+    return record->len + record->key_len + SPENT_RECORD_COST;
+}
+
 struct spent {
     rd_kafka_message_t **ring;
     size_t cap, start, count;

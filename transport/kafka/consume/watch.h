@@ -16,7 +16,7 @@ enum {
     WATCH_RETRY_MS = 500,
     WATCH_RAISE_MS = 1000,
     WATCH_SURE_MS = 1500, /* subscribers of a log that was replaced are told within 3 s */
-    WATCH_WAIT_MS = 800   /* for an answer of a broker; the peer may have to stop */
+    WATCH_DELETED_MS = 3000
 };
 
 struct watch;

@@ -1,0 +1,57 @@
+/* transport/kafka/consume/fetch.h: adapts the size and the wait of a consumer's fetches.
+ * Why the size: librdkafka limits the bytes that a broker sends, and then unpacks all of them.
+ * Compressed or tiny records take twenty times that much memory, or more.
+ * Why the wait: every fetch lists all partitions, about 70 bytes each, even if none has a record.
+ * (1) The responses of all brokers to one fetch each unpack to about the budget, or less. A broker
+ *     always sends at least one whole batch, however large that is.
+ * (2) The wait is long only while all fetches come back empty at its end. A record, or an error
+ *     such as a deleted topic, ends a fetch at once, so a long wait delays neither.
+ * librdkafka has no call that changes these two settings of a running client. It reads them anew
+ * for each fetch, so they are written into the client's configuration, which it calls read-only.
+ * tests/e2e/kafka/kafka_partitions.mjs fails with a version that ignores this. */
+#ifndef DUN_TRANSPORT_KAFKA_FETCH_H
+#define DUN_TRANSPORT_KAFKA_FETCH_H
+
+#include "transport/kafka/conf.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum { FETCH_WAIT_MS = 500, FETCH_WAIT_MS_MAX = 5000 };
+
+struct fetch {
+    rd_kafka_t *rk;
+    uint64_t budget;
+    bool fixed_wait; /* the user has set one */
+    _Atomic uint32_t brokers, idle_wait_ms, wait_ms;
+    _Atomic uint64_t long_ms;  /* until when a fetch with a long wait may be under way */
+    _Atomic uint64_t busy_ms;  /* when a fetch last ended early */
+    _Atomic uint64_t unpacked; /* bytes of responses whose records have been queued */
+    pthread_mutex_t lock;      /* for writing a setting */
+    /* For the consumer's thread. */
+    uint64_t bytes_max, expansion;
+    uint64_t taken;                      /* cost of all records so far */
+    uint64_t last_unpacked, last_queued; /* at the last measurement */
+    uint64_t measured_ms;
+};
+
+/* Observes the consumer that will be made from @conf. @f must outlive that consumer.
+ * @budget  bytes of memory */
+void fetch_init(struct fetch *f, rd_kafka_conf_t *conf, uint64_t budget);
+/* Once the consumer is made, and before it reads. */
+void fetch_attach(struct fetch *f, rd_kafka_t *rk, const struct kafka_options *o);
+
+/* The consumer has taken @count records, which cost @bytes of memory, from @queue. Call it after
+ * each batch, even an empty one, from one thread. */
+void fetch_took(struct fetch *f, rd_kafka_queue_t *queue, size_t count, uint64_t bytes);
+
+/* Any thread. @idle_bytes: of one empty fetch from each of the @brokers; 0: wait briefly. */
+void fetch_set_load(struct fetch *f, uint32_t brokers, uint64_t idle_bytes);
+/* Any thread. Partitions are about to join the fetches, so the wait becomes short. */
+void fetch_stir(struct fetch *f);
+/* Any thread. The longest wait that a fetch may have. */
+uint32_t fetch_wait_ms_max(const struct fetch *f);
+/* Any thread. Is the wait long now? */
+bool fetch_is_idle(const struct fetch *f);
+
+#endif

@@ -1,0 +1,225 @@
+/* transport/kafka/consume/partitions.c: see the header. */
+#include "transport/kafka/consume/partitions.h"
+
+#include "transport/kafka/consume/metadata.h"
+#include "transport/kafka/epoch.h"
+
+enum {
+    GATHER_MS = 1000, /* a partition that can start waits so long for the answers of the others */
+    CALM_MS = 5000,
+    FAILURES_MAX = 4
+};
+
+_Static_assert((int)IDS_SIZE == (int)EPOCH_TOPIC_ID_SIZE, "both are Kafka's");
+
+/* What a partition is asked, in this order. The end comes first: a record that is written between
+ * two questions is then read. */
+enum question {
+    ASK_END,
+    ASK_LOW,
+    ASK_HISTORY, /* its first record */
+    ASK_KEYS     /* the first record that one of the history may repeat */
+};
+
+static int64_t time_ago(const struct watch *w, uint64_t age_ms)
+{
+    uint64_t wall_ms = w->ops->wall_ms(w->ops->ctx);
+    return age_ms < wall_ms ? (int64_t)(wall_ms - age_ms) : 0;
+}
+
+static void ask_offsets(struct watch *w, struct watched *d, uint32_t partition)
+{
+    const struct kafka_rule *r = w->topics->rules[d->topic->rule].options;
+    struct watched_partition *p = &d->partitions[partition];
+    struct offsets_query q = {
+        .topic = d->topic,
+        .partition = (int32_t)partition,
+        .leader = watched_leader(d, partition),
+        .count = ASK_LOW + 1,
+        .questions = {RD_KAFKA_OFFSET_END, RD_KAFKA_OFFSET_BEGINNING,
+                      time_ago(w, r->history_ttl_ms),
+                      time_ago(w, r->history_ttl_ms + DUN_IDEMPOTENCY_TTL_MS)},
+        .purpose = p->started ? OFFSETS_FOR_RANGE : OFFSETS_FOR_START,
+        .life = d->life};
+    if (q.leader < 0) return;
+    if (!p->started && !r->latest) q.count = (r->out ? ASK_KEYS : ASK_HISTORY) + 1;
+    p->asked = true;
+    offsets_ask(w->offsets, &q);
+}
+
+/* ---- starting ---- */
+
+/* The answer to a question by time; @otherwise if that was not asked. */
+static uint64_t offset_by_time(const struct offsets_query *q, enum question question,
+                               uint64_t otherwise)
+{
+    if (question >= q->count) return otherwise;
+    /* No record is that young: begin with what comes after the end. */
+    return (uint64_t)q->answers[q->answers[question] < 0 ? ASK_END : question];
+}
+
+static void take_start(struct watch *w, struct watched *d, const struct offsets_query *q)
+{
+    uint64_t end = (uint64_t)q->answers[ASK_END], low = (uint64_t)q->answers[ASK_LOW];
+    uint64_t from = offset_by_time(q, ASK_HISTORY, low), keys = offset_by_time(q, ASK_KEYS, from);
+    uint64_t first = keys < from ? keys : from;
+    /* The probe needs a record to recognise the log by, also in a quiet partition. The last offset
+     * may be the end of a transaction, so two are read. */
+    if (first >= end && first > low) first = first - low > 2 ? first - 2 : low;
+    if (d->starting == NULL) {
+        d->starting = reader_plan_create(d->begun ? READER_START : READER_BEGIN, d->read_count);
+        d->starting_ms = w->now_ms;
+    }
+    d->starting->starts[q->partition] =
+        (struct reader_start){.known = true, .from = from, .end = end, .first = first};
+    d->partitions[q->partition].started = true;
+}
+
+static void submit_starts(struct watch *w, struct watched *d)
+{
+    for (uint32_t i = 0; i < d->read_count && !d->begun; i++) {
+        const struct epoch_source source = {.cluster = dun_slice_str(w->cluster),
+                                            .topic = dun_slice_str(d->topic->name),
+                                            .topic_id = d->topic->has_id ? d->id : NULL,
+                                            .partition_count = d->read_count,
+                                            .partition = i,
+                                            .generation = d->generation};
+        d->starting->starts[i].epoch = epoch_of(&source);
+    }
+    watched_submit(w, d, d->starting);
+    d->starting = NULL;
+    d->begun = true;
+}
+
+/* ---- faults ---- */
+
+static void resume_partition(struct watch *w, struct watched *d, uint32_t partition, uint64_t low)
+{
+    struct reader_plan *plan = reader_plan_create(READER_RESUME, 0);
+    plan->partition = partition;
+    plan->low = low;
+    watched_submit(w, d, plan);
+}
+
+/* Kafka has no record at our position: either it has deleted old ones, or the log is another one.
+ * Its beginning only ever rises. So if it is not above the position now, it was not then. */
+static void take_range(struct watch *w, struct watched *d, const struct offsets_query *q)
+{
+    uint32_t partition = (uint32_t)q->partition;
+    uint64_t end = (uint64_t)q->answers[ASK_END], low = (uint64_t)q->answers[ASK_LOW];
+    uint64_t *short_ms = &d->partitions[partition].short_ms;
+    struct partition now;
+    if (!topics_look(w->topics, d->topic, partition, &now)) return;
+    /* A broker that hung still believes for a moment that it leads the partition, and its log lacks
+     * what was written meanwhile. */
+    if (watched_lasts(w, short_ms, end < now.cover.position, WATCH_SURE_MS))
+        watched_doubt(w, d, "it ends before a record that was read");
+    if (*short_ms != 0) return; /* so it is asked again */
+    if (low > now.cover.position)
+        dun_log(w->log, DUN_LOG_WARN,
+                "kafka_records_expired topic=%s partition=%u from=%llu to=%llu why=\"Kafka deleted "
+                "them before they were read\" remedy=\"raise the topic's retention\"",
+                d->topic->name, partition, (unsigned long long)now.cover.position,
+                (unsigned long long)low);
+    resume_partition(w, d, partition, low);
+}
+
+/* A broker refuses to hand out records. That may pass, as when a topic is being deleted. */
+static void retry_failed(struct watch *w, struct watched *d, uint32_t partition)
+{
+    struct watched_partition *p = &d->partitions[partition];
+    if (w->now_ms - p->failed_ms > CALM_MS) p->failures = 0;
+    p->failed_ms = w->now_ms;
+    if (++p->failures == FAILURES_MAX &&
+        dun_log_due(&d->failed_log, w->now_ms, TROUBLE_REPEAT_MS)) {
+        char why[sizeof d->topic->fault];
+        pthread_rwlock_rdlock(&w->topics->lock);
+        memcpy(why, d->topic->fault, sizeof why);
+        pthread_rwlock_unlock(&w->topics->lock);
+        dun_log(w->log, DUN_LOG_WARN,
+                "kafka_read_failed topic=%s partition=%u why=\"%s\" remedy=\"allow this user to "
+                "READ the topic, or see the broker's log; it is tried again all the time\"",
+                d->topic->name, partition, why);
+    }
+    resume_partition(w, d, partition, 0);
+}
+
+static void settle_fault(struct watch *w, struct watched *d, uint32_t partition)
+{
+    struct partition now;
+    if (!topics_look(w->topics, d->topic, partition, &now) || now.fault == PARTITION_OK) return;
+    d->partitions[partition].retry_ms = w->now_ms + WATCH_RETRY_MS;
+    atomic_store(&w->reading->disturbed, true); /* so the metadata is asked for soon */
+    if (now.fault == PARTITION_TRUNCATED)
+        watched_doubt(w, d, "Kafka lost records that were read");
+    else if (now.fault == PARTITION_OUT_OF_RANGE)
+        ask_offsets(w, d, partition);
+    else
+        retry_failed(w, d, partition);
+}
+
+void partitions_answered(struct watch *w, struct watched *d, const struct offsets_query *q)
+{
+    struct watched_partition *p = &d->partitions[q->partition];
+    p->asked = false;
+    p->offsets_err = q->err;
+    if (q->err == RD_KAFKA_RESP_ERR_NO_ERROR &&
+        (q->answers[ASK_END] < 0 || q->answers[ASK_LOW] < 0))
+        p->offsets_err = RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE;
+    if (p->offsets_err != RD_KAFKA_RESP_ERR_NO_ERROR || d->doubt != NULL)
+        p->retry_ms = w->now_ms + WATCH_RETRY_MS;
+    else if (q->purpose == OFFSETS_FOR_START)
+        take_start(w, d, q);
+    else
+        take_range(w, d, q);
+}
+
+void partitions_turn(struct watch *w, struct watched *d)
+{
+    bool current = watched_is_current(w, d), waiting = false;
+    for (uint32_t i = 0; i < d->read_count && d->doubt == NULL; i++) {
+        const struct watched_partition *p = &d->partitions[i];
+        bool due = !p->asked && w->now_ms >= p->retry_ms;
+        if (due && !p->started) ask_offsets(w, d, i);
+        if (due && p->started && current) settle_fault(w, d, i);
+        waiting |= p->asked && !p->started;
+    }
+    if (d->doubt != NULL) return;
+    if (d->begun || d->starting != NULL) metadata_tell_reader(w, d);
+    if (d->starting != NULL && (!waiting || w->now_ms - d->starting_ms >= GATHER_MS))
+        submit_starts(w, d);
+}
+
+/* ---- lag ---- */
+
+/* @sinks: the partition begins earlier than it did. */
+static uint64_t lag_of(struct watch *w, struct watched *d, uint32_t i, bool *sinks)
+{
+    int64_t low, high;
+    struct partition p;
+    if (rd_kafka_get_watermark_offsets(w->reading->rk, d->topic->name, (int32_t)i, &low, &high) !=
+            RD_KAFKA_RESP_ERR_NO_ERROR ||
+        !topics_look(w->topics, d->topic, i, &p))
+        return 0;
+    if (low >= 0 && low < p.low) *sinks = true;
+    if (low > p.low) {
+        pthread_rwlock_wrlock(&w->topics->lock);
+        if (i < d->topic->partition_count) d->topic->partitions[i].low = low;
+        pthread_rwlock_unlock(&w->topics->lock);
+    }
+    return high > 0 && p.cover.position < (uint64_t)high ? (uint64_t)high - p.cover.position : 0;
+}
+
+void partitions_measure(struct watch *w, struct watched *d)
+{
+    uint64_t lag = 0;
+    bool sinks = false;
+    if (d->begun && !watched_is_current(w, d)) return;
+    for (uint32_t i = 0; d->begun && i < d->read_count; i++)
+        lag += lag_of(w, d, i, &sinks);
+    if (watched_lasts(w, &d->low_ms, sinks, WATCH_SURE_MS))
+        watched_doubt(w, d, "it begins with records that had been deleted");
+    pthread_rwlock_wrlock(&w->topics->lock);
+    d->topic->lag = lag;
+    pthread_rwlock_unlock(&w->topics->lock);
+}
