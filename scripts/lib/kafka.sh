@@ -132,6 +132,7 @@ kafka_plan() {
             cat <<END
 process.roles=broker,controller
 node.id=$n
+broker.rack=rack$n
 controller.quorum.voters=$voters
 controller.listener.names=CONTROLLER
 listeners=${listen[$n]},${listen[controller$n]}

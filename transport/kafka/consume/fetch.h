@@ -8,7 +8,7 @@
  *     such as a deleted topic, ends a fetch at once, so a long wait delays neither.
  * librdkafka has no call that changes these two settings of a running client. It reads them anew
  * for each fetch, so they are written into the client's configuration, which it calls read-only.
- * tests/e2e/kafka/kafka_partitions.mjs fails with a version that ignores this. */
+ * tests/e2e/kafka/kafka_topics.mjs fails with a version that ignores this. */
 #ifndef DUN_TRANSPORT_KAFKA_FETCH_H
 #define DUN_TRANSPORT_KAFKA_FETCH_H
 

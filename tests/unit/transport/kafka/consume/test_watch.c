@@ -3,7 +3,7 @@
 
 #include <librdkafka/rdkafka_mock.h>
 
-enum { FETCH = 1 }; /* Kafka's number of the request */
+enum { FETCH = 1, LIST_OFFSETS = 2 }; /* Kafka's numbers of the requests */
 
 static struct broker broker;
 static rd_kafka_mock_cluster_t *cluster;
@@ -31,14 +31,81 @@ static void a_log_that_is_too_short_for_a_moment_is_the_same_one(void **state)
     peer_end(p);
 }
 
+/* Partition 0 at the first broker, and partition 1 at @leader. */
+static void create_pair(const char *topic, int32_t leader)
+{
+    rd_kafka_mock_topic_create(cluster, topic, 2, 1);
+    rd_kafka_mock_partition_set_leader(cluster, topic, 0, 1);
+    rd_kafka_mock_partition_set_leader(cluster, topic, 1, leader);
+}
+
+/* murmur2 puts the key "a" into the first of two partitions, and "abc" into the second. */
+static void a_partition_without_a_leader_holds_up_no_other(void **state)
+{
+    (void)state;
+    create_pair("u", -1);
+    struct peer *p = peer_create(&broker, "u");
+    peer_start(p);
+    PEER_WAIT(p, peer_place(p, "/u/a").epoch != 0);
+    PEER_WAIT(p, peer_topic(p).unread[KAFKA_UNREAD_NO_LEADER] == 1);
+    assert_non_null(strstr(peer_topic(p).why, "partition 1 has no leader"));
+    assert_true(peer_place(p, "/u/abc").epoch == 0 && !peer_topic(p).filled);
+    rd_kafka_mock_partition_set_leader(cluster, "u", 1, 2);
+    PEER_WAIT(p, peer_topic(p).filled && peer_topic(p).why[0] == '\0');
+    broker_send(&broker, "u", "abc", "1");
+    PEER_WAIT(p, p->count == 1);
+
+    rd_kafka_mock_partition_set_leader(cluster, "u", 1, -1); /* and while the peer runs */
+    PEER_WAIT(p, strstr(p->events, "kafka_partitions_unread") != NULL &&
+                     peer_topic(p).unread[KAFKA_UNREAD_NO_LEADER] == 1);
+    assert_int_equal(p->resyncs, 0);
+    peer_end(p);
+}
+
+/* The metadata still names it as the leader. */
+static void a_broker_that_does_not_respond_is_named(void **state)
+{
+    (void)state;
+    create_pair("v", 2);
+    struct peer *p = peer_create(&broker, "v");
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled);
+    rd_kafka_mock_broker_set_rtt(cluster, 2, 8000);
+    PEER_WAIT(p, peer_topic(p).unread[KAFKA_UNREAD_UNREACHABLE] == 1);
+    assert_non_null(strstr(peer_topic(p).why, "broker 2 does not respond for partition 1"));
+    rd_kafka_mock_broker_set_rtt(cluster, 2, 0);
+    PEER_WAIT(p, peer_topic(p).why[0] == '\0');
+    peer_end(p);
+}
+
+static void a_request_for_offsets_that_fails_is_halved(void **state)
+{
+    (void)state;
+    create_pair("w", 1);
+    /* For both partitions, and then for the first alone. */
+    rd_kafka_mock_push_request_errors(cluster, LIST_OFFSETS, 2,
+                                      RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR,
+                                      RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR);
+    struct peer *p = peer_create(&broker, "w");
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled);
+    broker_send(&broker, "w", "a", "1");
+    broker_send(&broker, "w", "abc", "2");
+    PEER_WAIT(p, p->count == 2);
+    peer_end(p);
+}
+
 int main(void)
 {
     char why[256];
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_log_that_is_too_short_for_a_moment_is_the_same_one),
+        cmocka_unit_test(a_partition_without_a_leader_holds_up_no_other),
+        cmocka_unit_test(a_request_for_offsets_that_fails_is_halved),
+        cmocka_unit_test(a_broker_that_does_not_respond_is_named),
     };
     rd_kafka_t *rk = rd_kafka_new(RD_KAFKA_PRODUCER, rd_kafka_conf_new(), why, sizeof why);
-    cluster = rd_kafka_mock_cluster_new(rk, 1);
+    cluster = rd_kafka_mock_cluster_new(rk, 2);
     broker.addresses = rd_kafka_mock_cluster_bootstraps(cluster);
     broker.rk = broker_producer(&broker, NULL);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
