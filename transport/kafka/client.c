@@ -191,6 +191,36 @@ static void on_token_due(rd_kafka_t *rk, const char *config, void *opaque)
     login_refresh(rk, c->options);
 }
 
+/* Takes @conf, which has no interceptors. */
+static rd_kafka_t *new_handle(rd_kafka_type_t type, rd_kafka_conf_t *conf, char *why, size_t size)
+{
+    rd_kafka_t *rk = rd_kafka_new(type, conf, why, size);
+    if (rk == NULL) rd_kafka_conf_destroy(conf);
+    return rk;
+}
+
+/* Takes @conf. An rd_kafka_new() that fails may have freed the interceptors of @conf, which then
+ * cannot be destroyed. So that this leaks only once, later attempts first try a copy, as copies
+ * have no interceptors. */
+static rd_kafka_t *new_consumer(struct kafka_client *c, rd_kafka_conf_t *conf, char *why,
+                                size_t size)
+{
+    static rd_kafka_conf_t *_Atomic spoiled;
+    if (atomic_load(&spoiled) != NULL) {
+        rd_kafka_t *trial = new_handle(RD_KAFKA_CONSUMER, rd_kafka_conf_dup(conf), why, size);
+        if (trial == NULL) {
+            rd_kafka_conf_destroy(conf);
+            return NULL;
+        }
+        rd_kafka_destroy(trial);
+    }
+    rd_kafka_resp_err_t e = rd_kafka_conf_interceptor_add_on_new(conf, "dunlin-client", on_new, c);
+    DUN_ASSERT(e == RD_KAFKA_RESP_ERR_NO_ERROR);
+    rd_kafka_t *rk = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, size);
+    if (rk == NULL) atomic_store(&spoiled, conf);
+    return rk;
+}
+
 static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t *conf,
                    const struct kafka_options *o, const struct kafka_ops *ops,
                    const struct dun_log *log, char *why, size_t why_size)
@@ -204,8 +234,6 @@ static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t
     rd_kafka_conf_set_log_cb(conf, on_log);
     rd_kafka_conf_set_error_cb(conf, on_error);
     rd_kafka_conf_set_stats_cb(conf, on_stats);
-    rd_kafka_resp_err_t e = rd_kafka_conf_interceptor_add_on_new(conf, "dunlin-client", on_new, c);
-    DUN_ASSERT(e == RD_KAFKA_RESP_ERR_NO_ERROR);
     /* The callback also keeps librdkafka from asking an OIDC provider. */
     if (login_needs_token(o) ||
         (o->offline && conf_setting(o, "sasl.oauthbearer.client.id") != NULL))
@@ -214,10 +242,10 @@ static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t
     int no = pthread_mutex_init(&c->lock, NULL);
     DUN_ASSERT(no == 0);
     char text[256];
-    c->rk = rd_kafka_new(type, conf, text, sizeof text);
+    c->rk = type == RD_KAFKA_CONSUMER ? new_consumer(c, conf, text, sizeof text)
+                                      : new_handle(type, conf, text, sizeof text);
     if (c->rk != NULL) return true;
     snprintf(why, why_size, "kafka.librdkafka: %s", text);
-    rd_kafka_conf_destroy(conf);
     kafka_client_destroy(c);
     return false;
 }

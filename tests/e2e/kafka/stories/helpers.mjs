@@ -5,7 +5,7 @@ import { request } from '../../lib/http.mjs';
 import { startCluster } from '../../lib/peers.mjs';
 import { until } from '../../lib/wait.mjs';
 
-export const SOON = 60_000;
+export const SOON = 30_000;
 
 /** One peer with this configuration, which lets every client in. */
 export async function startPeer(config) {
@@ -14,7 +14,7 @@ export async function startPeer(config) {
 
 /** The Kafka part of the peer's status. */
 export async function statusOf(peer) {
-  return (await request(peer.statusUrl)).json().kafka;
+  return (await request(`${peer.statusUrl}/status`)).json().voters[0].report.kafka;
 }
 
 export function becomes(peer, state, why = /^/) {

@@ -10,6 +10,8 @@ import { SOON, becomes, brokerProxy, listen, metric, reaches, startPeer, statusO
 
 const TOPICS_MAX = 256;
 const MIB = 1 << 20;
+// A new partition refuses records for a moment, and would then take a later request before the repeat of the first.
+const IN_ORDER = { 'max.in.flight.requests.per.connection': 1 };
 const range = (count) => Array.from({ length: count }, (_, i) => i);
 
 async function slowBroker(kafka) {
@@ -49,8 +51,9 @@ async function deletedTopics(kafka) {
   await kafka.createTopic('day.0');
   await until('the stream is told', SOON, () => stream.text.includes('epoch_changed'));
   await kafka.produce('day.0', [{ key: 'k', value: '2' }]);
-  await until('it gets the new record', SOON, () => stream.text.includes('"data":2'));
-  stream.close();
+  const again = eventStream(`${peer.url}/events?channel=/day.0/k`, { lastEventId: stream.id });
+  await until('it gets the new record', SOON, () => again.text.includes('"data":2'));
+  again.close();
 }
 
 /** Replaces @topic by one with the same number of records, while the peer cannot see it happen. */
@@ -75,7 +78,8 @@ async function idlePartitions(kafka, topicCount) {
   const value = JSON.stringify('x'.repeat(1000));
   for (const topic of topics) {
     await kafka.createTopic(topic, { partitions });
-    await kafka.produce(topic, range(partitions * 8).map((i) => ({ key: `k${i}`, value, partition: i % partitions })));
+    const some = range(partitions * 8).map((i) => ({ key: `k${i}`, value, partition: i % partitions }));
+    await kafka.produce(topic, some, { set: IN_ORDER });
   }
   const small = `idle${topicCount}.small`;
   const records = [{ key: 'k', value: '1' }];
@@ -105,7 +109,7 @@ async function compressed(kafka, codec) {
   const count = 150_000;
   const topic = `packed.${codec}`;
   await kafka.createTopic(topic, { partitions: 8 });
-  await kafka.generate(topic, { count, keys: 1000, size: 1000, set: { 'compression.type': codec } });
+  await kafka.generate(topic, { count, keys: 1000, size: 1000, set: { ...IN_ORDER, 'compression.type': codec } });
   const budget = 'max_memory: 64MiB, history_memory: 16MiB';
   const peer = await startPeer(`kafka: {brokers: [${kafka.bootstrap}], topics: [${topic}], ${budget}}`);
   await reaches(peer, `position{topic="${topic}"}`, count);
