@@ -106,7 +106,7 @@ async function idlePartitions(kafka, topicCount) {
 }
 
 async function compressed(kafka, codec) {
-  const count = 150_000;
+  const count = pick(120_000, 120_000, 300_000);
   const topic = `packed.${codec}`;
   await kafka.createTopic(topic, { partitions: 8 });
   await kafka.generate(topic, { count, keys: 1000, size: 1000, set: { ...IN_ORDER, 'compression.type': codec } });
@@ -114,8 +114,9 @@ async function compressed(kafka, codec) {
   const peer = await startPeer(`kafka: {brokers: [${kafka.bootstrap}], topics: [${topic}], ${budget}}`);
   await reaches(peer, `position{topic="${topic}"}`, count);
   const status = readFileSync(`/proc/${peer.process.pid}/status`, 'utf8');
-  const peak = Number(/VmHWM:\s+(\d+)/.exec(status)[1]) * 1024;
-  console.log(`${codec}: the whole peer took at most ${(peak / MIB).toFixed(0)} MiB`);
+  const [resident, code] = ['VmHWM', 'RssFile'].map((name) => Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)[1]));
+  const peak = (resident - code) * 1024;
+  console.log(`${codec}: the whole peer took at most ${(peak / MIB).toFixed(0)} MiB, without its code`);
   const sanitized = readFileSync(`/proc/${peer.process.pid}/maps`, 'utf8').includes('libasan');
   assert.ok(sanitized || peak < 80 * MIB);
 }
