@@ -13,6 +13,7 @@ import { KNOWN } from './known.mjs';
 import { centrifugoProgram, KEY, mustRun, root, Side, startBoth, VERSION } from './servers.mjs';
 
 const AT_ONCE = 4;
+const centrifugo = await centrifugoProgram();
 const selected = new RegExp(process.env.DUN_CASES ?? '');
 
 async function libraryCase() {
@@ -38,11 +39,10 @@ async function observe(server, { run, number }) {
 
 /** Lines like `NAME | .error.code: 107 / 102`. */
 async function compareAll(cases) {
-  const program = await centrifugoProgram();
   const backends = { theirs: await startObedientBackend(), ours: await startObedientBackend() };
   const found = [];
   for (const settings of new Set(cases.map((c) => c.settings))) {
-    const { theirs, ours, stop } = await startBoth(program, settings ?? {}, backends);
+    const { theirs, ours, stop } = await startBoth(centrifugo, settings ?? {}, backends);
     const waiting = cases.filter((c) => c.settings === settings);
     const work = async () => {
       for (let c; (c = waiting.shift()); ) {
