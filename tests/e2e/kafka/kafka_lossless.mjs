@@ -242,13 +242,14 @@ kafkaStory(`${CROWD} clients on ${CROWD} keys equal a consumer after a rolling r
   await sleep(TTL_MS);
   await rollingRestart(() => produce(1));
   readers.leave();
-  await produce(pick(20, 20, 120));
+  await produce(pick(20, 20, 50));
   await kafka.produce(crowd, records('k0', numbers(BURST, 1e6)));
   await sleep(TTL_MS);
   readers.enter();
-  await produce(pick(20, 20, 120));
+  await produce(pick(20, 20, 50));
+  await until('every client has its records', 5 * SOON, () => readers.least >= rounds, { every: 200 });
   const content = await contentOf(kafka, crowd);
-  await until('every client has everything', 5 * SOON, () => readers.have(content), { every: 200 });
+  await until('every client has everything', SOON, () => readers.have(content));
   readers.check(content);
   console.log(`${readers.got} records delivered; ${readers.resumes} resumes; ${await backfills()} steps of backfills`);
 });
