@@ -266,7 +266,9 @@ struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window
     fx_init(&p->fx, true, 1 << 20);
     p->namespaces[0] = fx_namespaces[0];
     p->namespaces[1] = (struct hub_namespace){
-        .store = {"k", history_size, TTL_MS, 0}, .source = HUB_SOURCE_IN, .force_recovery = true};
+        .store = {.name = "k", .history_size = history_size, .history_ttl_ms = TTL_MS},
+        .source = HUB_SOURCE_IN,
+        .force_recovery = true};
     p->fx.options.namespaces = p->namespaces;
     p->fx.options.namespace_count = DUN_COUNT(p->namespaces);
     p->fx.options.group_count = FED;
