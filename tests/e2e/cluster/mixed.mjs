@@ -110,6 +110,17 @@ story('large messages wait until no peer of the previous release is left', async
   await until('a large message is taken', 10_000, async () => (await publish(n1)).result);
 });
 
+story('a peer goes back to the previous release after publishes with options', async () => {
+  const cluster = await startWith(dunlind);
+  const [n1, , n3] = cluster.peers;
+  await whole(cluster);
+  for (const options of [{ version: 7 }, { skip_history: true }])
+    await call(n1, 'publish', { channel: Object.keys(options)[0], data: 1, ...options });
+  await replace(n3, previous);
+  await whole(cluster);
+  assert.equal((await call(n3, 'history', { channel: 'version' })).offset, 1);
+});
+
 story('a release with packets that nobody here can read is named, and stops no other', async () => {
   const cluster = await startWith(dunlind);
   const [n1, n2] = cluster.peers;
