@@ -34,10 +34,10 @@ enum {
     NODE_SUBMIT_TIMEOUT_MS = 5000,
     NODE_TRIPS_MS = 30000, /* round trips count for one or two such spans */
     NODE_BACKLOG_MS = 200, /* an operation that waits for longer holds up new ones of its group, */
-    NODE_BACKLOG_MS_MAX = 1000,  /* or for a few round trips, up to this */
-    NODE_BETTER_MS = 1000,       /* unready beside a ready voter for so long, we shed clients */
-    NODE_GOSSIP_FRESH_MS = 2000, /* a voter probes each of the others within this time */
-    NODE_LATE_MS = 30,           /* a step that is later than this ends a pause */
+    NODE_BACKLOG_MS_MAX = 1000, /* or for a few round trips, up to this */
+    NODE_BETTER_MS = 1000,      /* unready beside a ready voter for so long, we shed clients */
+    NODE_SPEAKS_MS = 2000,      /* a voter probes each of the others within this time */
+    NODE_LATE_MS = 30,          /* a step that is later than this ends a pause */
 };
 
 struct node_voter {
@@ -152,6 +152,7 @@ struct node {
      * groups by shared.contact, which has more patience. */
     bool contact;
     bool was_ready;
+    uint64_t ready_ms;                 /* when it last was */
     enum node_service unready_service; /* what we do when we are not ready */
     uint64_t better_ms, doubt_ms;      /* since when another voter is ready, or may be; 0 = not */
     bool draining;

@@ -11,13 +11,12 @@
 
 enum elsewhere { ELSEWHERE_UNREADY, ELSEWHERE_UNKNOWN, ELSEWHERE_READY };
 
-/* Gossip about a voter that has stopped still says that it is ready. */
-static bool lives(const struct node *n, uint32_t voter)
+/* Gossip about a voter that has stopped still says that it is ready. So we believe it only if the
+ * voter itself has spoken since we were last ready. */
+static bool speaks(const struct node *n, const struct node_voter *p)
 {
-    const struct node_voter *p = &n->voters[voter];
-    return node_peer_heard(n, voter) ||
-           (p->gossip_ms != 0 && vsr_waited_ms(&n->shared, p->gossip_ms) < NODE_GOSSIP_FRESH_MS &&
-            !p->suspect);
+    uint64_t at_ms = p->heard_ms > p->gossip_ms ? p->heard_ms : p->gossip_ms;
+    return at_ms > n->ready_ms && vsr_waited_ms(&n->shared, at_ms) < NODE_SPEAKS_MS;
 }
 
 static enum elsewhere look_elsewhere(const struct node *n)
@@ -30,12 +29,12 @@ static enum elsewhere look_elsewhere(const struct node *n)
         if (i == shared->roster.self) continue;
         /* Its packets may be newer than the gossip. */
         bool cut_off = shared->fresh[i] && (p->reaches >> i & 1) == 0;
-        if (!lives(n, i))
+        bool ready = p->ready && !cut_off;
+        if (ready && speaks(n, p)) return ELSEWHERE_READY;
+        if (!speaks(n, p) && !node_peer_heard(n, i))
             silent++;
-        else if (!p->tells_ready)
+        else if (ready || !p->tells_ready)
             unknown = true;
-        else if (p->ready && !cut_off)
-            return ELSEWHERE_READY;
     }
     /* The silent ones may be a majority of their own. */
     return unknown || silent >= shared->roster.quorum ? ELSEWHERE_UNKNOWN : ELSEWHERE_UNREADY;
@@ -53,6 +52,7 @@ void node_service_tick(struct node *n)
     DUN_ASSERT(n->is_voter);
     bool ready = node_ready(n);
     n->was_ready |= ready;
+    if (ready) n->ready_ms = n->shared.now_ms;
     if (ready != n->state.ready) {
         n->state.ready = ready;
         node_meta_announce(n);

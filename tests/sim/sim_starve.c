@@ -95,10 +95,12 @@ static void watch_clients(struct sim *s)
 /* Publishes through each peer in turn. Returns how many were committed meanwhile. */
 static uint64_t load(struct sim *s, uint64_t ms)
 {
+    const uint32_t voters = s->o.voters;
+    DUN_ASSERT(voters > 0);
     uint64_t commits = s->commits, end_us = s->now_us + ms * 1000;
     uint64_t every_us = s->o.shortage == SIM_NARROW ? NARROW_PUBLISH_US : STARVE_PUBLISH_US;
     for (uint32_t turn = 0; s->now_us < end_us && !s->failed; turn++) {
-        uint32_t peer = turn % s->o.voters;
+        uint32_t peer = turn % voters;
         uint32_t channel = (uint32_t)dun_prng_range(&s->prng, 0, s->o.channels - 1);
         if (peer != s->starve.cut && s->clients[peer].open < WINDOW)
             sim_client_publish(s, peer, channel, true, (int)peer, false);
@@ -124,7 +126,7 @@ static void starve(struct sim *s, uint64_t usual)
 {
     static const uint64_t periods_us[] = {SHORT_PERIOD_US, SHORT_PERIOD_US, 700000, 2000000};
     struct sim_starve *t = &s->starve;
-    uint64_t need_us = 0, changes = view_changes(s), ms = dun_prng_range(&s->prng, 6000, 12000);
+    uint64_t need_us = 1, changes = view_changes(s), ms = dun_prng_range(&s->prng, 6000, 12000);
     bool together = dun_prng_chance(&s->prng, 500000);
     t->period_us = periods_us[dun_prng_range(&s->prng, 0, DUN_COUNT(periods_us) - 1)];
     for (uint32_t i = 0; i < s->o.voters; i++) {

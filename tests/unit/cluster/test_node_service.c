@@ -50,6 +50,24 @@ static void a_minority_waits_for_the_grace(void **state)
     }
 }
 
+/* After a short stall we wait longer for them. What they said before is no news of a better place. */
+static void silent_peers_are_not_taken_for_ready_ones(void **state)
+{
+    (void)state;
+    struct net *t = formed(3);
+    for (uint64_t ms = 700; ms <= 1400; ms += 700) {
+        split(t, 1, true);
+        net_run(t, ms);
+        split(t, 1, false);
+        assert_int_equal(service_after(t, 3000), NODE_SERVES);
+    }
+    split(t, 1, true);
+    net_run(t, 1300);
+    for (int i = 0; i < 40; i++)
+        assert_int_equal(service_after(t, 100), NODE_KEEPS);
+    net_destroy(t);
+}
+
 static void a_peer_that_hears_a_ready_one_sheds_after_a_second(void **state)
 {
     (void)state;
@@ -78,6 +96,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_minority_waits_for_the_grace),
+        cmocka_unit_test(silent_peers_are_not_taken_for_ready_ones),
         cmocka_unit_test(a_peer_that_hears_a_ready_one_sheds_after_a_second),
         cmocka_unit_test(a_peer_that_hears_only_unready_ones_keeps_its_clients),
     };

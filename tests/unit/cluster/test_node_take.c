@@ -66,7 +66,8 @@ static size_t bytes_from(const struct net *t, uint32_t from)
 {
     size_t bytes = 0;
     for (uint32_t k = 0; k < t->packet_count; k++)
-        if (t->packets[k].from == from) bytes += t->packets[k].bytes->len;
+        if (t->packets[k].from == from && t->packets[k].bytes != NULL)
+            bytes += t->packets[k].bytes->len;
     return bytes;
 }
 
