@@ -7,6 +7,7 @@
 #include "cmd/dunlind/config/config_token.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
+#include "transport/codec/json.h"
 #include "transport/codec/utf8.h"
 #include "transport/tls/tls_client.h"
 
@@ -68,22 +69,31 @@ static void say_failure(struct jwks *j, const char *why)
     j->told = true;
 }
 
+/* Other programs take the address of the provider's description, so it is often given here. */
+static const char *no_set(struct dun_slice body)
+{
+    if (json_check_type(body, JSON_OBJECT) == DUN_OK &&
+        json_find(body, "jwks_uri", &(struct json_member){0}))
+        return "the answer only describes the provider; set token.jwks_url to its jwks_uri";
+    return "the answer is no JSON Web Key Set with a public key";
+}
+
 /* Returns why the answer is no good; NULL: it is. */
 static const char *use(struct jwks *j, const struct client_http_result *r)
 {
-    static const char no_set[] = "the answer is no JSON Web Key Set with a public key";
     if (r->e != DUN_OK) return r->why;
     if (r->status != 200) {
         (void)snprintf(j->why, sizeof j->why, "the HTTP status of %s is %d, not 200", r->url,
                        r->status);
         return j->why;
     }
-    if (dun_slice_eq(r->body, dun_buf_view(&j->refused))) return no_set; /* and is logged */
+    if (dun_slice_eq(r->body, dun_buf_view(&j->refused)))
+        return no_set(r->body); /* and is logged */
     bool same = dun_slice_eq(r->body, dun_buf_view(&j->last));
     j->refused.len = 0;
     if (!same && !j->c.found(j->c.ctx, r->body)) {
         dun_buf_slice(&j->refused, r->body);
-        return no_set;
+        return no_set(r->body);
     }
     if (!same || j->told) dun_log(j->c.log, DUN_LOG_INFO, "jwks_loaded url=%s", j->c.url);
     j->told = false;

@@ -28,6 +28,9 @@ enum {
 static const char other_kind[] = "it is not RSA, P-256, P-384, P-521 or Ed25519";
 static const char for_encryption[] = "it is not for signatures";
 static const char for_issuing[] = "it is that of an authority in a chain";
+static const char is_private[] =
+    "it is a private key; give its public half, from `openssl pkey -pubout`";
+static const char no_key[] = "it is neither a public key nor a certificate";
 static const char damaged[] = "it is damaged or incomplete";
 
 static const struct curve {
@@ -61,6 +64,7 @@ struct reading {
     struct jwt_key_report report;
     uint32_t seen, taken;
     bool any_damaged;
+    bool any_public; /* a public key or a certificate has come, even a useless one */
 };
 
 /* Counts the next key of the text. @why it is left out; NULL: it was taken. */
@@ -70,6 +74,7 @@ static void count_key(struct reading *r, struct dun_slice kid, const char *why)
     r->seen++;
     r->taken += why == NULL;
     r->any_damaged |= why == damaged;
+    r->any_public |= why != is_private && why != no_key;
     ERR_clear_error();
     uint32_t reports = r->seen - r->taken;
     if (why == NULL || reports > REPORTS_MAX) return;
@@ -120,7 +125,40 @@ static const char *add_public(struct reading *r, EVP_PKEY *public, struct dun_sl
 
 static const char pem_begin[] = "-----BEGIN ";
 
-/* Copies the lines of @pem that are not empty, without indentation and byte order marks. */
+static bool starts_with(struct dun_slice text, const char *prefix)
+{
+    return text.len >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
+}
+
+static void end_line(struct dun_buf *b)
+{
+    if (b->len > 0 && b->data[b->len - 1] != '\n') dun_buf_byte(b, '\n');
+}
+
+/* To fit into a variable, a key is written on one line: with \n, a blank or nothing for each break.
+ * OpenSSL wants its two markers on lines of their own, and no empty line. */
+static void unfold_line(struct dun_slice line, struct dun_buf *out)
+{
+    bool in_marker = false;
+    while (line.len > 0) {
+        bool dashes = starts_with(line, "-----");
+        bool breaks = starts_with(line, "\\n") || starts_with(line, "\\r") ||
+                      (!in_marker && line.data[0] == ' ');
+        size_t len = dashes ? 5 : breaks && line.data[0] == '\\' ? 2 : 1;
+        if (starts_with(line, pem_begin) || starts_with(line, "-----END ")) {
+            in_marker = true;
+            end_line(out);
+        } else if (dashes) {
+            in_marker = false;
+        }
+        if (!breaks) dun_buf_add(out, line.data, len);
+        if (dashes && !in_marker) end_line(out);
+        line = dun_slice(line.data + len, line.len - len);
+    }
+    end_line(out);
+}
+
+/* Copies the lines of @pem, without indentation, byte order marks and comments. */
 static void tidy_pem(struct dun_slice pem, struct dun_buf *out)
 {
     while (pem.len > 0) {
@@ -130,9 +168,7 @@ static void tidy_pem(struct dun_slice pem, struct dun_buf *out)
         struct dun_slice line = json_trim(utf8_skip_bom(dun_slice(pem.data, len)));
         len += len < pem.len;
         pem = dun_slice(pem.data + len, pem.len - len);
-        if (line.len == 0) continue;
-        dun_buf_slice(out, line);
-        dun_buf_byte(out, '\n');
+        if (!starts_with(line, "#")) unfold_line(line, out);
     }
 }
 
@@ -173,7 +209,7 @@ static const char *add_certificate(struct reading *r, X509 *cert, STACK_OF(X509)
     bool self_issued = X509_NAME_cmp(X509_get_issuer_name(cert), X509_get_subject_name(cert)) == 0;
     bool issues = usage != UINT32_MAX ? (usage & KU_KEY_CERT_SIGN) != 0
                                       : !self_issued && X509_check_ca(cert) != 0;
-    if (r->seen > 0 && issues) return for_issuing;
+    if (r->any_public && issues) return for_issuing;
     for (int i = 0; i < sk_X509_num(earlier); i++) {
         X509 *other = sk_X509_value(earlier, i);
         if (X509_NAME_cmp(X509_get_issuer_name(other), X509_get_subject_name(cert)) == 0 &&
@@ -187,8 +223,7 @@ static const char *add_block(struct reading *r, const struct block *b, STACK_OF(
 {
     const uint8_t *der = b->der;
     if (b->label == NULL) return damaged;
-    if (strstr(b->label, "PRIVATE KEY") != NULL)
-        return "it is a private key; give its public half, from `openssl pkey -pubout`";
+    if (strstr(b->label, "PRIVATE KEY") != NULL) return is_private;
     if (strcmp(b->label, PEM_STRING_X509) == 0 || strcmp(b->label, PEM_STRING_X509_OLD) == 0) {
         if (sk_X509_num(certs) == 2 * JWT_KEYS_MAX) return "the file has too many certificates";
         X509 *cert = d2i_X509(NULL, &der, b->len);
@@ -198,8 +233,7 @@ static const char *add_block(struct reading *r, const struct block *b, STACK_OF(
         return why;
     }
     bool pkcs1 = strcmp(b->label, PEM_STRING_RSA_PUBLIC) == 0;
-    if (!pkcs1 && strcmp(b->label, PEM_STRING_PUBLIC) != 0)
-        return "it is neither a public key nor a certificate";
+    if (!pkcs1 && strcmp(b->label, PEM_STRING_PUBLIC) != 0) return no_key;
     /* Some libraries write one form under the label of the other. */
     EVP_PKEY *public = d2i_PUBKEY(NULL, &der, b->len);
     der = b->der;
@@ -314,11 +348,6 @@ static EVP_PKEY *ed25519_key(const struct jwk *m)
     uint8_t x[NUMBER_MAX];
     if (read_bytes(m->x, x) != ED25519_BYTES) return NULL;
     return EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x, ED25519_BYTES);
-}
-
-static bool starts_with(struct dun_slice text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
 }
 
 /* Three members can say what a key is for. A set that was made from private keys says "sign". */

@@ -59,9 +59,14 @@ static void refuse_keys(const struct origin *o, struct dun_slice text, bool is_s
     if (unused.len > 0)
         detail = dun_slice_take(&unused, '\n');
     else if (text.len > 0 && memchr(text.data, '\0', text.len) != NULL)
-        detail = dun_slice_str("it is binary or UTF-16, so save it as UTF-8 text");
+        detail = dun_slice_str(
+            "it is binary or UTF-16; save it as UTF-8 text, or convert DER with openssl");
     else if (is_set && json_error_place(utf8_skip_bom(text), place))
         detail = dun_slice_str(place);
+    else
+        detail = dun_slice_str(is_set ? "write {\"keys\": [KEY, ...]}"
+                                      : "it needs the lines -----BEGIN PUBLIC KEY----- and "
+                                        "-----END PUBLIC KEY----- around it");
     origin_fault(o,
                  is_set ? "is no JSON Web Key Set with a public key"
                         : "is no public key in PEM that can be used: RSA with 2048 bits or more, "

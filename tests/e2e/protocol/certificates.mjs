@@ -24,7 +24,7 @@ writeFileSync(
   join(dir, 'ca.conf'),
   '[ca]\ndefault_ca=all\n[all]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=names\n' +
     '[names]\ncommonName=supplied\n[authority]\nbasicConstraints=critical,CA:TRUE\n' +
-    '[leaf]\nsubjectAltName=IP:127.0.0.1\n[cipher]\nkeyUsage=keyAgreement\n',
+    '[leaf]\nsubjectAltName=IP:127.0.0.1\n[cipher]\nkeyUsage=keyAgreement\n[both]\nkeyUsage=digitalSignature,keyCertSign\n',
 );
 
 /** Makes NAME.pem and NAME.key. It is valid from day @from to day @to. */
@@ -101,4 +101,12 @@ story('of a chain in token.public_keys, the authorities sign no tokens', async (
     raw.close();
   }
   for (const number of [2, 3, 5]) await peer.logged(new RegExp(`signers.pem: key ${number} is left out`));
+});
+
+story('the only certificate of a file counts, also behind its private key', async () => {
+  issue('alone', 'root', 'both');
+  writeFileSync(join(dir, 'pair.pem'), read('alone.key') + chain('alone'));
+  const { status, stderr } = await run(dunlind, ['--print-config', '--set', `token.public_keys=${join(dir, 'pair.pem')}`]).exited;
+  assert.equal(status, 0, stderr);
+  assert.doesNotMatch(stderr, /key 2/);
 });

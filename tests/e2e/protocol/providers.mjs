@@ -222,6 +222,19 @@ story('every key of a PEM file counts', async () => {
   assert.match(await check('jwks_file', 'comma.json', '{"keys": [\n{},]}'), /invalid JSON at line 2, column 4/);
 });
 
+story('a key may stand on one line, and one that is commented out signs nothing', async () => {
+  const pairs = await Promise.all(Array.from({ length: 5 }, newEc));
+  const pems = await Promise.all(pairs.map((pair) => exportSPKI(pair.publicKey)));
+  const lines = ['\\r\\n', ' ', ''].map((end, i) => pems[i].replaceAll('\n', end));
+  const peer = await startPeer({ public_keys: [file('lines.pem', [...lines, `#${pems[3]}`, `# ${pems[4].replaceAll('\n', '\\n')}`].join('\n'))] });
+  for (const [i, pair] of pairs.entries()) assert.equal(await outcome(peer, token(pair, 'ES256')), i < 3 ? 'ok' : 3500, `key ${i}`);
+});
+
+story('the description of a provider is told from its keys', async () => {
+  const url = await listen(http.createServer((_, res) => res.end('{"jwks_uri":"https://login.example/keys"}')));
+  await (await startPeer({ jwks_url: url })).logged(/ jwks_failed .*set token.jwks_url to its jwks_uri/);
+});
+
 story('claims come as libraries write them, and the log names a wrong one', async () => {
   const peer = await startPeer({ public_keys: [await exportSPKI(rsa.publicKey)], audience: 'app', issuer: 'login' });
   const of = (claims) =>
