@@ -53,7 +53,6 @@ static const struct {
     {"client.pong_timeout", "pong_timeout", NULL, DURATION},
     {PERSONAL "enabled", "user_subscribe_to_personal", NULL, FLAG},
     {PERSONAL "personal_channel_namespace", "user_personal_channel_namespace", NULL, TEXT},
-    {PERSONAL "single_connection", "user_personal_single_connection", NULL, FLAG},
     {"websocket.compression", "websocket_compression", "client.compression", FLAG},
     {"client.token.issuer", "token_issuer", "token.issuer", TEXT},
     {"client.token.audience", "token_audience", "token.audience", TEXT},
@@ -73,6 +72,17 @@ static void import_renamed(struct import *im)
         if (form == DURATION && source_duration_ms(s, n) != 0)
             result_duration(&im->result, key, source_duration_ms(s, n));
     }
+}
+
+static void import_single_connection(struct import *im)
+{
+    const struct tree_node *n =
+        find_top(im, PERSONAL "single_connection", "user_personal_single_connection");
+    if (!source_bool(&im->source, n)) return;
+    if (source_bool(&im->source, find_top(im, PERSONAL "enabled", "user_subscribe_to_personal")))
+        result_true(&im->result, PERSONAL "single_connection");
+    else
+        note_at(im, NOTE_UNNEEDED, n, "personal channels are off");
 }
 
 static void import_node(struct import *im)
@@ -103,7 +113,8 @@ static void add_listener(struct import *im, const char *host, uint64_t port)
     result_item(&im->result, "client.listen", dun_slice_str(address));
 }
 
-static void import_listeners(struct import *im)
+/* Returns whether there is an internal port. */
+static bool import_listeners(struct import *im)
 {
     struct source *s = &im->source;
     const char *host = top_text(im, "http_server.address", "address");
@@ -113,10 +124,11 @@ static void import_listeners(struct import *im)
     uint64_t inner_port = source_number(s, inner);
     if (port == 0) port = 8000;
     add_listener(im, host, port);
-    if (inner_port == 0 || inner_port == port) return;
+    if (inner_port == 0 || inner_port == port) return false;
     add_listener(im, inner_host != NULL ? inner_host : host, inner_port);
     note_at(im, NOTE_DIFFERS, inner,
             "both ports serve clients and the API, with the same TLS; only its key guards the API");
+    return true;
 }
 
 /* Each handler that is moved must be moved below the same prefix. */
@@ -279,8 +291,9 @@ static void make_api_key(struct import *im)
     result_text(&im->result, "api.key", sodium_bin2hex(key, sizeof key, bytes, sizeof bytes));
 }
 
-/* Here the API is open exactly if client.insecure is set and there is no key. */
-static void import_api(struct import *im)
+/* Here the API is open exactly if client.insecure is set and there is no key. It is served at every
+ * port, so one that was open only at the internal port needs a key. */
+static void import_api(struct import *im, bool internal_port)
 {
     struct source *s = &im->source;
     const struct tree_node *key = find_top(im, "http_api.key", "api_key");
@@ -289,15 +302,18 @@ static void import_api(struct import *im)
     const struct tree_node *clients = find_top(im, "client.insecure", "client_insecure");
     bool is_off = source_bool(s, off), is_open = source_bool(s, open) && !is_off;
     bool clients_open = source_bool(s, clients);
-    if (key != NULL && (is_off || (is_open && clients_open))) {
+    bool stays_open =
+        is_open && clients_open &&
+        (!internal_port || source_bool(s, find_top(im, "http_api.external", "api_external")));
+    if (key != NULL && (is_off || stays_open)) {
         note_at(im, NOTE_UNNEEDED, key,
                 "Centrifugo does not use it while the API is disabled or insecure");
         key = NULL;
     }
     import_secret(im, key, "api.key");
-    if (is_open && !clients_open)
+    if (is_open && !stays_open)
         note_at(im, NOTE_FIX, open, "the API needs a key; send api.key in the header X-API-Key");
-    if (key != NULL || is_open == clients_open) return;
+    if (key != NULL || stays_open || (!is_open && !clients_open)) return;
     make_api_key(im);
     if (clients_open)
         note_at(im, NOTE_DIFFERS, clients,
@@ -306,12 +322,13 @@ static void import_api(struct import *im)
 
 void import_server(struct import *im)
 {
-    import_listeners(im);
+    bool internal_port = import_listeners(im);
     import_path_prefix(im);
     import_tls(im);
     import_origins(im);
     import_tokens(im);
     import_renamed(im);
-    import_api(im);
+    import_single_connection(im);
+    import_api(im, internal_port);
     import_node(im);
 }

@@ -131,7 +131,8 @@ static int guess_version(const struct source *s)
         if (at->scope == s->top.node &&
             fnmatch(sections, at->path, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
             return 6;
-        flat |= s->tree.nodes[i]->parent == s->top.node && s->tree.nodes[i]->kind != TREE_MAP;
+        flat |= s->tree.nodes[i]->parent == s->top.node && s->tree.nodes[i]->kind != TREE_MAP &&
+                fnmatch("@(proxies|consumers|$schema)", at->path, FNM_EXTMATCH) != 0; /* of both */
         new_variables |=
             at->scope == s->variables && fnmatch(variables, at->path, FNM_EXTMATCH) == 0;
     }

@@ -146,6 +146,7 @@ story('variables alone, and named proxies of version 5', async () => {
     assert.ok(old.yaml.includes(part), `${part} in ${old.yaml}`);
   const env = { CENTRIFUGO_CHANNEL_NAMESPACES: 'one my-two', CENTRIFUGO_CHANNEL_NAMESPACES_MY_TWO_PRESENCE: '1' };
   assert.match((await imported([], { env })).yaml, /- name: one\n {2}- name: my-two\n {4}presence: true\n$/);
+  assert.match((await importedJson({ proxies: [] }, env)).yaml, /- name: one\n/); // a key of both versions
   assert.match((await imported(['--from', '5'], { env })).notes, /CENTRIFUGO_CHANNEL_NAMESPACES: version 5 ignores/);
 });
 
@@ -174,6 +175,9 @@ story('what needs a change gives status 1, and is named', async () => {
     [{ token_issuer_regex: '^a' }, /token_issuer_regex: /],
     [{ channel_private_prefix: '!' }, /channel_private_prefix: /],
     [{ api_insecure: true }, /api_insecure: the API needs a key/],
+    [{ client: { proxy: { connect: { http: { status_to_code_transforms: [{ status_code: 401 }] } } } } }, /status_code: any status but 200/],
+    [{ proxies: [{ name: 'a', http: { tls: { cert_pem: 'a.pem' } } }], client: { insecure: false } }, /cert_pem: a peer shows the backend no/],
+    [{ config: { client: { allowed_origins: ['*'] } } }, /values of a Helm chart/],
     [{ history_size: 'many' }, /history_size: is left out, because it is not a whole number/],
     [{ websocket_handler_prefix: '/ws' }, /websocket_handler_prefix: only one prefix/],
     [{ tls: true, tls_cert_pem: '-----BEGIN CERTIFICATE-----' }, /tls_cert_pem: save the certificate/],
@@ -188,6 +192,10 @@ story('what needs a change gives status 1, and is named', async () => {
 
 story('the result admits nobody whom the original refused', async () => {
   assert.match((await importedJson({ client_insecure: true })).yaml, /^api:\n {2}key: "?[0-9a-f]{48}/m);
+  const inside = await importedJson({ client_insecure: true, api_insecure: true, internal_port: 9000 });
+  assert.deepEqual([inside.status, /^api:\n {2}key: /m.test(inside.yaml)], [1, true]);
+  assert.doesNotMatch((await importedJson({ client_insecure: true, api_insecure: true })).yaml, /^api:/m);
+  assert.doesNotMatch((await importedJson({ user_personal_single_connection: true })).yaml, /single_connection/);
   assert.doesNotMatch((await importedJson({ api_key: KEY, api_disable: true })).yaml, /^api:/m);
   const jwks = await importedJson({ token_jwks_public_endpoint: 'https://login.example/keys', token_hmac_secret_key: SECRET });
   assert.doesNotMatch(jwks.yaml, /hmac_secret/);
