@@ -322,6 +322,25 @@ static void unknown_key(const struct file *f, const char *section, const char *n
         config_fault(f->c, &at, "unknown key \"%.80s\"; did you mean %s", name, meant);
 }
 
+/* The key @name is at the top and unknown, and is left out because it holds an anchor. */
+static void warn_misspelt(const struct file *f, const char *name, const yaml_node_t *map,
+                          struct config_source at)
+{
+    char top[KEY_TEXT_MAX], key[2 * KEY_TEXT_MAX];
+    if (map->type != YAML_MAPPING_NODE || top_like(name, top) == NULL) return;
+    for (const yaml_node_pair_t *p = map->data.mapping.pairs.start; p < map->data.mapping.pairs.top;
+         p++) {
+        const char *inner = text_of(yaml_document_get_node(f->doc, p->key));
+        snprintf(key, sizeof key, "%s.%.100s", top, inner != NULL ? inner : "");
+        if (inner == NULL || config_form_of(key) == CONFIG_NOTHING) continue;
+        config_warn(f->c, &at,
+                    "\"%.80s\" only holds anchors, and sets nothing; did you mean %s? If not, "
+                    "begin its name with x-",
+                    name, top);
+        return;
+    }
+}
+
 /* @section: "" at the top. There a key of any name may hold anchors that are used elsewhere. */
 static void take_keys(const struct file *f, const char *section, const yaml_node_t *map)
 {
@@ -346,6 +365,8 @@ static void take_keys(const struct file *f, const char *section, const yaml_node
             take_value(f, NULL, key, n, at);
         else if (form == CONFIG_NOTHING && (section[0] != '\0' || !f->aliased[p->value]))
             unknown_key(f, section, name, at);
+        else if (form == CONFIG_NOTHING && strncmp(name, "x-", 2) != 0)
+            warn_misspelt(f, name, n, at);
     }
 }
 

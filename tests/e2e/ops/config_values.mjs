@@ -73,6 +73,8 @@ story('merge keys and anchors share options', async () => {
   const options = (name) => /history_size: (\w+)[^]*?history_ttl: (\w+)[^]*? presence: (\w+)/.exec(text.split(`- name: ${name}\n`)[1]).slice(1).join();
   assert.deepEqual(['a', 'b', 'c'].map(options), ['7,1m,true', '7,2m,true', '8,1m,true']);
   await refused(/:1: unknown key "x-shared"/, 'x-shared: &unused {presence: true}\nname: n1\n');
+  assert.match((await print('tokens: {issuer: &a n1, audience: b}\nname: *a\n')).stderr, /:1: "tokens" only holds anchors.*did you mean token\?/);
+  assert.doesNotMatch((await print('base: {peer: &a n1}\nname: *a\n')).stderr, /anchors/);
   await refused(/:2: << takes keys/, 'client:\n  <<: 7\n');
   await refused(/:1: << names keys that it is itself among/, 'client: &loop {<<: *loop}\n');
   await refused(/:1: presnce: no namespace option/, 'x: &a {presnce: true}\nnamespaces: [{name: a, <<: *a}]\n');
