@@ -191,7 +191,10 @@ static bool take_input(struct client_http *h)
         dun_err e = http_read_response(&h->reader, h->in.data, h->in.len, false, &h->res, &used);
         if (e == DUN_E_MORE) return true;
         if (e != DUN_OK) {
-            attempt_broken(h, "it does not speak HTTP; check the port, and http:// or https://");
+            attempt_broken(h,
+                           e == DUN_E_TOO_BIG
+                               ? "its answer has more than 64 headers, or 16 KiB of them"
+                               : "it does not speak HTTP; check the port, and http:// or https://");
             return false;
         }
         h->away_ms = client_retry_after_ms(&h->res); /* its headers are in the buffer */

@@ -14,7 +14,13 @@ static void check_url(struct config *c, enum backend_kind kind)
     const char *url = c->backend.urls[kind], *why;
     char key[CONFIG_VARIABLE_MAX];
     snprintf(key, sizeof key, "backend.%s_url", backend_name(kind));
-    if (url != NULL && client_servers_url(&parsed, url, &why) != DUN_OK)
+    if (url == NULL || client_servers_url(&parsed, url, &why) == DUN_OK) return;
+    if (strchr(url, '@') != NULL) /* the message must not show the password */
+        config_fault(c, config_source_of(c, key),
+                     "%s: write https://HOST/PATH; a user and password go into "
+                     "backend.static_headers, as Authorization",
+                     key);
+    else
         config_fault(c, config_source_of(c, key), "%s: \"%.200s\": %s", key, url, why);
 }
 

@@ -171,6 +171,14 @@ story('requests have a User-Agent, the static headers, and no default port in Ho
   assert.match(check({ static_headers: { 'X-Token': 'not shown' } }), /# x-token: hidden/);
   assert.match(check({ static_headers: { Host: 'a' } }), /static_headers\.host: the peer decides on this header/);
   assert.match(check({ static_headers: { A: 'b\r\nC: d' } }), /static_headers\.a: has a line break/);
+  assert.match(check({ connect_url: 'https://ann:hunter2@app.example/' }), /^(?![^]*hunter2)[^]*go into backend\.static_headers/);
+});
+
+story('the log says when an answer has too many headers', async () => {
+  const many = Object.fromEntries(Array.from({ length: 70 }, (_, i) => [`X-${i}`, 'a']));
+  const peer = await startPeer(configOf((await startBackend((_, res) => void res.writeHead(200, many).end())).url));
+  await assert.rejects(connected(peer), /"code":100/);
+  await peer.logged(/backend_failed .*more than 64 headers/);
 });
 
 story('the time in the queue counts towards backend.timeout, and a long queue still gets answers', async () => {
