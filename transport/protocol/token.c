@@ -6,7 +6,8 @@
 
 enum {
     TTL_S_MAX = 365 * 24 * 3600, /* some SDKs keep it in a signed 32-bit number */
-    A_SECOND = 200               /* tokens of one client; each of its subscriptions may have one */
+    A_SECOND = 200,              /* tokens of one client; each of its subscriptions may have one */
+    WAITING_COST = A_SECOND / 8 /* of these, for one that may be forged but cannot be refused yet */
 };
 
 /* To check a signature takes long, and other clients wait meanwhile. */
@@ -37,8 +38,11 @@ static dun_err verify(struct session *s, struct dun_slice token, enum jwt_kind k
         hub_token_refused(o, "expire_at", JWT_PASSED);
     if (e == DUN_OK || e == DUN_E_EXPIRED) return e;
     if (refusal->needs_key && ops->key_may_come != NULL &&
-        ops->key_may_come(ops->ctx, token, ops->set_version))
+        ops->key_may_come(ops->ctx, token, ops->set_version)) {
+        for (int cost = 1; cost < WAITING_COST && !too_many(s); cost++)
+            ;
         return DUN_E_UNREADY;
+    }
     s->refused_tokens++;
     session_bad_secret(s, COUNTER_BAD_TOKENS);
     return e;

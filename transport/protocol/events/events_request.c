@@ -173,7 +173,9 @@ static bool check_rights(struct session *s, const struct http_request *req, stru
     struct dun_slice token;
     struct jwt_claims claims = {0};
     const struct hub_options *o = s->hub->options;
-    dun_err e = o->insecure || o->anonymous_without_token ? DUN_OK : DUN_E_DENIED;
+    /* A stream cannot ask the backend, which may refuse the client. */
+    bool anonymous = o->anonymous_without_token && o->backend.urls[BACKEND_CONNECT] == NULL;
+    dun_err e = o->insecure || anonymous ? DUN_OK : DUN_E_DENIED;
     if (token_of(req, scratch, &token)) {
         e = proto_token(s, token, JWT_EITHER, &claims);
         if (e == DUN_OK && o->no_anonymous_tokens && claims.sub.len + claims.channel.len == 0)

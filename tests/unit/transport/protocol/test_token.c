@@ -319,6 +319,49 @@ static void only_a_token_that_needs_a_public_key_waits_for_one(void **state)
     }
 }
 
+static bool count_waiting(void *count, struct dun_slice token, uint64_t set_version)
+{
+    (void)token;
+    (void)set_version;
+    ++*(int *)count;
+    return true;
+}
+
+static void few_tokens_of_a_client_wait_for_a_key_in_a_second(void **state)
+{
+    (void)state;
+    int checked = 0;
+    struct fx *f = with_key();
+    f->options.token_ops = (struct hub_token_ops){.key_may_come = count_waiting, .ctx = &checked};
+    struct fx_client *c = with_token(f, "{\"sub\":\"u\"}");
+    for (int i = 0; i < 50; i++) {
+        fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"a\","
+                  "\"token\":\"eyJhbGciOiJSUzI1NiJ9.e30.AAAA\"}}");
+        fx_has(fx_text(c), "\"temporary\":true");
+    }
+    assert_in_range(checked, 1, 8);
+    fx_time(f, 1000);
+    subscribe_with_token(c, "{\"sub\":\"u\",\"channel\":\"a\"}");
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
+static void a_stream_without_a_token_does_not_get_round_the_backend(void **state)
+{
+    (void)state;
+    static const char get[] = "GET /events/a HTTP/1.1\r\nHost: h\r\n\r\n";
+    for (int decides = 0; decides < 2; decides++) {
+        struct fx *f = with_key();
+        f->options.anonymous_without_token = true;
+        f->options.backend.urls[BACKEND_CONNECT] = decides ? "http://app/connect" : NULL;
+        struct fx_client *c = fx_client(f);
+        fx_feed(c, get, sizeof get - 1);
+        fx_has(fx_http(c), decides ? "HTTP/1.1 401" : "HTTP/1.1 403"); /* 403: only the channel */
+        fx_client_destroy(c);
+        fx_destroy(f);
+    }
+}
+
 static void a_refresh_that_is_not_valid_yet_keeps_the_connection(void **state)
 {
     (void)state;
@@ -340,6 +383,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tokens_decide_who_connects),
         cmocka_unit_test(only_a_token_that_needs_a_public_key_waits_for_one),
+        cmocka_unit_test(few_tokens_of_a_client_wait_for_a_key_in_a_second),
+        cmocka_unit_test(a_stream_without_a_token_does_not_get_round_the_backend),
         cmocka_unit_test(a_refresh_that_is_not_valid_yet_keeps_the_connection),
         cmocka_unit_test(a_token_ends_at_its_time_however_rare_the_pings),
         cmocka_unit_test(an_insecure_peer_keeps_a_client_whose_token_ends),
