@@ -101,7 +101,11 @@ static void check_switch(const struct model *m, const struct client *c, const st
     const struct partition *old = &m->partitions[at->partition];
     uint64_t missed =
         first_missed(m, at, at->partition, at->seq > old->low ? at->seq : old->low, old->end);
-    if (missed != 0) broken(m, c, at, "leaves its partition without", at->partition, missed);
+    /* The key may just have moved here, unknown to this peer. Then the client is told later, or
+     * oracle_complete() finds that it lacks the record. */
+    bool moved_here = m->keys[at->key].partition == at->partition;
+    if (missed != 0 && !moved_here)
+        broken(m, c, at, "leaves its partition without", at->partition, missed);
     missed = first_missed(m, at, partition, m->partitions[partition].low, seq);
     if (missed != 0) broken(m, c, at, "comes to a partition after", partition, missed);
     tally.strays++;
