@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "base/clock.h"
 
+#include <stdio.h>
+
 /* What a plane has received from one sender. */
 struct link_peer {
     struct dun_map_node node;
@@ -45,7 +47,7 @@ static struct link_peer *peer_get(struct link_receiver *r, const char *name)
     } else {
         if (r->senders.count >= LINK_WINDOWS_MAX) peers_evict(r);
         p = dun_calloc(1, sizeof *p);
-        strcpy(p->name, name);
+        snprintf(p->name, sizeof p->name, "%s", name);
         dun_map_insert(&r->senders, &p->node, hash);
     }
     p->used = ++r->tick;
