@@ -31,6 +31,15 @@ static uint32_t ticks_within(struct net *t, uint64_t ms)
     return ticks;
 }
 
+static void run_without_ticks(struct net *t, uint32_t ms)
+{
+    while (ms-- > 0) {
+        for (uint32_t i = 0; i < t->count; i++)
+            if (t->node[i] != NULL) t->node[i]->tick_ms = t->now_ms + NODE_TICK_MS;
+        net_run(t, 1);
+    }
+}
+
 static void a_peer_at_rest_ticks_only_to_send_its_state(void **state)
 {
     (void)state;
@@ -92,11 +101,30 @@ static void groups_that_wait_for_room_wait_for_no_tick(void **state)
         snprintf(channel, sizeof channel, "c%u", k);
         assert_int_equal(net_publish(t, 0, k, channel, "", data), DUN_OK);
     }
-    for (uint32_t ms = 0; ms < 40; ms++) {
-        for (uint32_t i = 0; i < 3; i++)
-            t->node[i]->tick_ms = t->now_ms + NODE_TICK_MS;
-        net_run(t, 1);
+    run_without_ticks(t, 40);
+    for (uint32_t k = 0; k < COUNT; k++)
+        assert_true(t->replied[k] && t->replies[k].err == DUN_OK);
+    net_destroy(t);
+}
+
+static void a_failover_from_rest_waits_for_no_tick(void **state)
+{
+    (void)state;
+    enum { COUNT = 32 };
+    struct net *t = at_rest(3);
+    net_down(t, 2);
+    for (uint32_t k = 0; k < COUNT; k++) {
+        char channel[16];
+        snprintf(channel, sizeof channel, "c%u", k);
+        assert_int_equal(net_publish(t, k % 2, k, channel, "", "x"), DUN_OK);
     }
+    for (uint32_t i = 0; i < 2; i++) {
+        struct node_event lost = {.type = NODE_EV_LINK_LOST};
+        lost.link.plane = NODE_REPLICATION;
+        lost.link.addr = t->addrs[2][NODE_REPLICATION];
+        assert_int_equal(net_event(t, i, lost), DUN_OK);
+    }
+    run_without_ticks(t, 10);
     for (uint32_t k = 0; k < COUNT; k++)
         assert_true(t->replied[k] && t->replies[k].err == DUN_OK);
     net_destroy(t);
@@ -109,6 +137,7 @@ int main(void)
         cmocka_unit_test(silence_ends_the_rest_before_any_timeout),
         cmocka_unit_test(a_publish_waits_for_no_tick),
         cmocka_unit_test(groups_that_wait_for_room_wait_for_no_tick),
+        cmocka_unit_test(a_failover_from_rest_waits_for_no_tick),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
