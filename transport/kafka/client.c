@@ -221,14 +221,9 @@ static rd_kafka_t *new_consumer(struct kafka_client *c, rd_kafka_conf_t *conf, c
     return rk;
 }
 
-static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t *conf,
-                   const struct kafka_options *o, const struct kafka_ops *ops,
-                   const struct dun_log *log, char *why, size_t why_size)
+static void set_callbacks(struct kafka_client *c, rd_kafka_conf_t *conf)
 {
-    memset(c, 0, sizeof *c);
-    c->ops = ops;
-    c->log = log;
-    c->options = o;
+    const struct kafka_options *o = c->options;
     conf_set(conf, "statistics.interval.ms", "1000");
     rd_kafka_conf_set_opaque(conf, c);
     rd_kafka_conf_set_log_cb(conf, on_log);
@@ -238,6 +233,17 @@ static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t
     if (login_needs_token(o) ||
         (o->offline && conf_setting(o, "sasl.oauthbearer.client.id") != NULL))
         rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_due);
+}
+
+static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t *conf,
+                   const struct kafka_options *o, const struct kafka_ops *ops,
+                   const struct dun_log *log, char *why, size_t why_size)
+{
+    memset(c, 0, sizeof *c);
+    c->ops = ops;
+    c->log = log;
+    c->options = o;
+    set_callbacks(c, conf);
     trouble_init(&c->trouble, log);
     int no = pthread_mutex_init(&c->lock, NULL);
     DUN_ASSERT(no == 0);
@@ -262,6 +268,19 @@ bool kafka_client_create_producer(struct kafka_client *c, rd_kafka_conf_t *conf,
                                   const struct dun_log *log, char *why, size_t why_size)
 {
     return create(c, RD_KAFKA_PRODUCER, conf, o, ops, log, why, why_size);
+}
+
+rd_kafka_t *kafka_client_successor(struct kafka_client *c, rd_kafka_conf_t *conf, char *why,
+                                   size_t why_size)
+{
+    set_callbacks(c, conf);
+    return new_consumer(c, conf, why, why_size);
+}
+
+void kafka_client_replace(struct kafka_client *c, rd_kafka_t *successor)
+{
+    rd_kafka_destroy(c->rk);
+    c->rk = successor;
 }
 
 void kafka_client_destroy(struct kafka_client *c)

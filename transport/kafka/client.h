@@ -56,6 +56,12 @@ bool kafka_client_create_producer(struct kafka_client *c, rd_kafka_conf_t *conf,
                                   const struct dun_log *log, char *why, size_t why_size);
 void kafka_client_destroy(struct kafka_client *c);
 
+/* Makes a consumer that can take the place of the one of @c. Takes @conf. NULL: @why says why. */
+rd_kafka_t *kafka_client_successor(struct kafka_client *c, rd_kafka_conf_t *conf, char *why,
+                                   size_t why_size);
+/* Destroys the consumer of @c, which nobody may be using, and takes @successor. */
+void kafka_client_replace(struct kafka_client *c, rd_kafka_t *successor);
+
 /* Runs callbacks that are due; waits for the first for at most @wait_ms. */
 void kafka_client_poll(struct kafka_client *c, int wait_ms);
 

@@ -46,6 +46,7 @@ static dun_err create_reader(struct kafka *k, const struct dun_log *log, char *w
         return DUN_E_CONFIG;
     conf = conf_create(&k->options, why, size);
     if (conf == NULL) goto fail;
+    fetch_init(&k->fetch);
     reader_conf(conf, &k->fetch, &k->options);
     /* It would only repeat the other one's log. */
     if (!kafka_client_create(&k->reading, conf, &k->options, &k->ops, NULL, why, size)) goto fail;

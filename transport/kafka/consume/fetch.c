@@ -138,13 +138,15 @@ static rd_kafka_resp_err_t on_new(rd_kafka_t *rk, const rd_kafka_conf_t *conf, v
     return rd_kafka_interceptor_add_on_response_received(rk, name, on_received, ctx);
 }
 
-void fetch_init(struct fetch *f, rd_kafka_conf_t *conf, uint64_t budget)
+void fetch_init(struct fetch *f)
 {
-    *f = (struct fetch){.budget = budget,
-                        .brokers = 1,
-                        .idle_wait_ms = FETCH_WAIT_MS,
-                        .wait_ms = FETCH_WAIT_MS,
-                        .lock = PTHREAD_MUTEX_INITIALIZER};
+    *f = (struct fetch){
+        .brokers = 1, .idle_wait_ms = FETCH_WAIT_MS, .lock = PTHREAD_MUTEX_INITIALIZER};
+}
+
+void fetch_conf(struct fetch *f, rd_kafka_conf_t *conf, uint64_t budget)
+{
+    f->budget = budget;
     conf_set_u64(conf, "fetch.max.bytes", budget); /* librdkafka sizes its receive limit by it */
     rd_kafka_resp_err_t e = rd_kafka_conf_interceptor_add_on_new(conf, name, on_new, f);
     DUN_ASSERT(e == RD_KAFKA_RESP_ERR_NO_ERROR);
@@ -155,6 +157,8 @@ void fetch_attach(struct fetch *f, rd_kafka_t *rk, const struct kafka_options *o
     const char *wait = conf_setting(o, "fetch.wait.max.ms");
     f->rk = rk;
     f->fixed_wait = wait != NULL;
-    if (wait != NULL) atomic_store(&f->wait_ms, (uint32_t)strtoul(wait, NULL, 0));
+    atomic_store(&f->wait_ms, wait != NULL ? (uint32_t)strtoul(wait, NULL, 0) : FETCH_WAIT_MS);
+    f->bytes_max = 0;
+    f->last_queued = f->taken;
     set_size(f, BYTES_FIRST);
 }

@@ -35,10 +35,11 @@ struct fetch {
     uint64_t measured_ms;
 };
 
+void fetch_init(struct fetch *f);
 /* Observes the consumer that will be made from @conf. @f must outlive that consumer.
  * @budget  bytes of memory */
-void fetch_init(struct fetch *f, rd_kafka_conf_t *conf, uint64_t budget);
-/* Once the consumer is made, and before it reads. */
+void fetch_conf(struct fetch *f, rd_kafka_conf_t *conf, uint64_t budget);
+/* Once the consumer is made and any earlier one is destroyed, and before it reads. */
 void fetch_attach(struct fetch *f, rd_kafka_t *rk, const struct kafka_options *o);
 
 /* The consumer has taken @count records, which cost @bytes of memory, from @queue. Call it after

@@ -13,6 +13,15 @@ enum {
 
 /* ---- the list of topics ---- */
 
+rd_kafka_topic_t *metadata_open_for_reader(struct watch *w, struct topic *t)
+{
+    rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(w->reading->rk);
+    rd_kafka_topic_conf_set_opaque(conf, t);
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(w->reading->rk, t->name, conf);
+    DUN_ASSERT(handle != NULL);
+    return handle;
+}
+
 /* NULL: there is no room for it. */
 static struct watched *add_topic(struct watch *w, const char *name, uint32_t rule)
 {
@@ -20,14 +29,12 @@ static struct watched *add_topic(struct watch *w, const char *name, uint32_t rul
     if (d != NULL) return d;
     struct topic *t = topics_add(w->topics, name, rule);
     if (t == NULL) return NULL;
-    rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(w->reading->rk);
-    rd_kafka_topic_conf_set_opaque(conf, t);
     d = &w->watched[w->count++];
     *d = (struct watched){.topic = t,
-                          .handle = rd_kafka_topic_new(w->reading->rk, name, conf),
+                          .handle = metadata_open_for_reader(w, t),
                           /* Metadata are asked for the topics that the client knows. */
                           .known = rd_kafka_topic_new(w->asking->rk, name, NULL)};
-    DUN_ASSERT(d->handle != NULL && d->known != NULL);
+    DUN_ASSERT(d->known != NULL);
     return d;
 }
 

@@ -10,6 +10,9 @@
 /* Begins to watch the topics that rules name. */
 void metadata_add_named(struct watch *w);
 
+/* A handle of the reader's client for @t, which the caller owns. */
+rd_kafka_topic_t *metadata_open_for_reader(struct watch *w, struct topic *t);
+
 /* Asks Kafka if that is due, and waits for the response. */
 void metadata_refresh(struct watch *w);
 

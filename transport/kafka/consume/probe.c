@@ -42,6 +42,7 @@ void probe_conf(rd_kafka_conf_t *conf)
     conf_set(conf, "queued.min.messages", "1"); /* so one fetch is made, and no second one */
     conf_set_u64(conf, "fetch.message.max.bytes", FETCH_BYTES);
     conf_set_u64(conf, "fetch.wait.max.ms", FETCH_WAIT_BRIEF_MS);
+    conf_set(conf, "client.rack", ""); /* a follower may lag, or be dead */
     conf_set(conf, "enable.partition.eof", "true");
     conf_set(conf, "auto.offset.reset", "error");
 }

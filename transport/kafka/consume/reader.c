@@ -393,7 +393,7 @@ void reader_stats(struct reader *r, struct store_stats *out)
 
 /* ---- plans ---- */
 
-static void stop_partitions(struct topic *t, rd_kafka_topic_t *handle)
+void reader_detach_topic(struct topic *t, rd_kafka_topic_t *handle)
 {
     for (uint32_t i = 0; t->read && i < t->partition_count; i++)
         if (!t->partitions[i].waits) rd_kafka_consume_stop(handle, (int32_t)i);
@@ -471,7 +471,7 @@ static void begin(struct reader *r, const struct reader_plan *plan)
 
 static void halt(struct reader *r, const struct reader_plan *plan)
 {
-    stop_partitions(plan->topic, plan->handle);
+    reader_detach_topic(plan->topic, plan->handle);
     pthread_rwlock_wrlock(&r->topics->lock);
     plan->topic->read = false;
     pthread_rwlock_unlock(&r->topics->lock);
@@ -579,7 +579,7 @@ void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_
     uint64_t half = (queue_bytes(o) - queue_bytes(o) / READER_SPENT_SHARE) / 2;
     conf_set_u64(conf, "queued.max.messages.kbytes", half / 1024);
     conf_set_u64(conf, "queued.min.messages", half / SPENT_RECORD_COST);
-    fetch_init(fetch, conf,
+    fetch_conf(fetch, conf,
                clamp(o->max_memory / READER_FETCH_SHARE, READER_FETCH_MIN, READER_FETCH_MAX));
     if (rd_kafka_version() >= CONF_VERSION_QUEUE)
         conf_set_u64(conf, "fetch.queue.backoff.ms", READER_BACKOFF_MS);
@@ -599,6 +599,29 @@ static bool needs_seen(const struct kafka_options *o)
     return false;
 }
 
+void reader_attach(struct reader *r)
+{
+    r->queue = rd_kafka_queue_new(r->client->rk);
+    if (rd_kafka_version() < CONF_VERSION_QUEUE)
+        r->nudge = nudge_create(r->client->rk, queue_bytes(r->options) / READER_NUDGE_SHARE);
+}
+
+void reader_attach_topic(struct reader *r, struct topic *t, rd_kafka_topic_t *handle)
+{
+    const struct reader_plan plan = {.topic = t, .handle = handle};
+    for (uint32_t i = 0; t->read && i < t->partition_count; i++)
+        if (!t->partitions[i].waits) start_partition(r, &plan, i, t->partitions[i].read_to);
+}
+
+void reader_detach(struct reader *r)
+{
+    reader_stop(r);
+    follow_plans(r); /* they have handles of this client */
+    spent_free(&r->spent, NULL);
+    nudge_destroy(r->nudge);
+    rd_kafka_queue_destroy(r->queue);
+}
+
 struct reader *reader_create(struct kafka_client *client, struct fetch *fetch,
                              struct topics *topics, struct store *store,
                              const struct kafka_options *o, const struct kafka_ops *ops,
@@ -613,10 +636,8 @@ struct reader *reader_create(struct kafka_client *client, struct fetch *fetch,
     r->ops = ops;
     r->log = log;
     r->clock_base_ms = ops->wall_ms(ops->ctx) - ops->mono_ms(ops->ctx);
-    r->queue = rd_kafka_queue_new(client->rk);
     spent_init(&r->spent, queue_bytes(o) / READER_SPENT_SHARE, READER_BATCH);
-    if (rd_kafka_version() < CONF_VERSION_QUEUE)
-        r->nudge = nudge_create(client->rk, queue_bytes(o) / READER_NUDGE_SHARE);
+    reader_attach(r);
     int no = pthread_mutex_init(&r->lock, NULL);
     DUN_ASSERT(no == 0);
     if (needs_seen(o)) {
@@ -644,6 +665,7 @@ void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t 
 
 void reader_start(struct reader *r)
 {
+    atomic_store(&r->ends, false);
     int no = pthread_create(&r->thread, NULL, run, r);
     DUN_ASSERT(no == 0);
 }

@@ -27,12 +27,20 @@ void reader_start(struct reader *r);
 void reader_stop(struct reader *r);
 void reader_destroy(struct reader *r); /* not started, or stopped */
 
+/* To give the reader another client: reader_detach(), which ends the thread, then
+ * reader_detach_topic() for each topic; replace the client; reader_attach(), reader_attach_topic()
+ * for each topic with its new handle, and reader_start(). */
+void reader_detach(struct reader *r);
+void reader_detach_topic(struct topic *t, rd_kafka_topic_t *handle);
+void reader_attach(struct reader *r);
+void reader_attach_topic(struct reader *r, struct topic *t, rd_kafka_topic_t *handle);
+
 /* Of the store, as it was a second ago. */
 void reader_stats(struct reader *r, struct store_stats *out);
 
 struct fetch *reader_fetch(const struct reader *r);
 
-/* The settings of the client that a reader needs. Initialises @fetch. */
+/* The settings of the client that a reader needs. */
 void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_options *o);
 
 /* One partition for each broker that leads some, see nudge.h. */

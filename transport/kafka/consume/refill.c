@@ -304,10 +304,11 @@ static bool make_client(struct refill *f)
     rd_kafka_conf_t *conf = conf_create(f->options, why, sizeof why);
     if (conf == NULL) return false;
     conf_set_u64(conf, "queued.max.messages.kbytes", REFILL_QUEUE_KB);
-    fetch_init(&f->fetch, conf, REFILL_FETCH_BYTES);
+    fetch_conf(&f->fetch, conf, REFILL_FETCH_BYTES);
     conf_set_u64(conf, "fetch.wait.max.ms", REFILL_WAIT_MS);
     if (rd_kafka_version() >= CONF_VERSION_QUEUE)
         conf_set_u64(conf, "fetch.queue.backoff.ms", REFILL_WAIT_MS);
+    conf_set(conf, "client.rack", ""); /* see follower.h */
     conf_set(conf, "enable.partition.eof", "true");
     conf_set(conf, "auto.offset.reset", "error");
     /* Its log would only repeat the one of watch.c. */
@@ -366,6 +367,7 @@ struct refill *refill_create(struct topics *topics, const struct kafka_options *
     f->topics = topics;
     f->options = o;
     f->ops = ops;
+    fetch_init(&f->fetch);
     int no = pthread_mutex_init(&f->lock, NULL);
     if (no == 0) no = pthread_cond_init(&f->wake, NULL);
     DUN_ASSERT(no == 0);

@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/kafka/advice.h"
+#include "transport/kafka/consume/follower.h"
 #include "transport/kafka/consume/health.h"
 #include "transport/kafka/consume/metadata.h"
 #include "transport/kafka/consume/partitions.h"
@@ -146,6 +147,7 @@ static void turn(struct watch *w)
     w->turn_ms = w->now_ms;
     metadata_refresh(w);
     if (find_cluster(w)) follow_topics(w);
+    follower_turn(w);
     for (struct watched *d = w->watched; d < w->watched + w->count; d++) {
         health_update(w, d);
         advice_log(&d->topic->advice, d->topic->name, w->log);

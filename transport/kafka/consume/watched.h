@@ -93,8 +93,10 @@ struct watch {
     struct probe *probe;
     bool probe_all; /* every topic is to be compared at once */
     uint64_t turn, lives, now_ms, turn_ms, metadata_ms, lag_ms, tell_ms;
-    uint64_t answered;               /* topics->questions before the last metadata */
-    uint64_t ids_ms, ids_turn;       /* of the last question */
+    uint64_t answered;                      /* topics->questions before the last metadata */
+    uint64_t ids_ms, ids_turn;              /* of the last question */
+    bool leaders_only;                      /* see follower.h */
+    uint64_t follower_ms, dead_follower_ms; /* nothing changes before; since when there is one */
     bool unmatched[KAFKA_RULES_MAX]; /* the log has said that this pattern matches no topic */
     struct dun_log_throttle ignored_log;
 };
