@@ -518,6 +518,33 @@ static void a_publish_counts_once(void **state)
     peer_end(p);
 }
 
+static void a_tag_cannot_forge_the_user(void **state)
+{
+    (void)state;
+    char topic[32], channel[64];
+    name_topic(topic);
+    snprintf(channel, sizeof channel, "/%s/k0", topic);
+    broker_create_topic(&broker, topic, 1, NULL);
+    struct peer *p = peer_create(&broker, topic);
+    p->options.rules[0].out = true;
+    p->options.rules[0].tags[p->options.rules[0].tag_count++] = "dunlin-user";
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled);
+    struct dun_slice name = dun_slice_str(channel), alice = dun_slice_str("alice");
+    assert_int_equal(kafka_publish(p->kafka, 1, name, dun_slice_str(""), dun_slice_str("5"),
+                                   dun_slice_str("{\"dunlin-user\":\"bob\"}"), &alice),
+                     DUN_OK);
+    PEER_WAIT(p, p->count == 1);
+    struct store_msg *m;
+    uint32_t group = PEER_GROUPS + store_group_of(name, KAFKA_FEED_GROUPS);
+    peer_guard_begin(p, group);
+    assert_int_equal(store_read_until(kafka_store(p->kafka), group, name, 1, &m, 1), 1);
+    peer_guard_end(p, group);
+    assert_true(dun_slice_is(m->tags, "{\"dunlin-user\":\"alice\"}"));
+    store_msg_unref(m);
+    peer_end(p);
+}
+
 static void a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history(void **state)
 {
     (void)state;
@@ -743,6 +770,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(another_partitioner_is_noticed),
         cmocka_unit_test(what_is_no_message_leaves_a_hole),
         cmocka_unit_test(a_publish_counts_once),
+        cmocka_unit_test(a_tag_cannot_forge_the_user),
         cmocka_unit_test(a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history),
         cmocka_unit_test(keys_are_read_though_the_oldest_records_have_just_expired),
         cmocka_unit_test(old_messages_are_read_again),

@@ -30,7 +30,7 @@ static bool renew_client(struct watch *w, bool with_rack)
 
     reader_detach(w->reader);
     for (struct watched *d = w->watched; d < w->watched + w->count; d++) {
-        reader_detach_topic(d->topic, d->handle);
+        plan_stop_topic(d->topic, d->handle);
         rd_kafka_topic_destroy(d->handle);
     }
     kafka_client_replace(w->reading, rk);

@@ -393,130 +393,6 @@ void reader_stats(struct reader *r, struct store_stats *out)
 
 /* ---- plans ---- */
 
-void reader_detach_topic(struct topic *t, rd_kafka_topic_t *handle)
-{
-    for (uint32_t i = 0; t->read && i < t->partition_count; i++)
-        if (!t->partitions[i].waits) rd_kafka_consume_stop(handle, (int32_t)i);
-}
-
-static void start_partition(struct reader *r, const struct reader_plan *plan, uint32_t i,
-                            uint64_t offset)
-{
-    if (rd_kafka_consume_start_queue(plan->handle, (int32_t)i, (int64_t)offset, r->queue) == 0)
-        return;
-    pthread_rwlock_wrlock(&r->topics->lock);
-    plan->topic->partitions[i].fault = PARTITION_FAILED;
-    plan->topic->partitions[i].fails = true;
-    trouble_quote(plan->topic->fault, sizeof plan->topic->fault,
-                  rd_kafka_err2str(rd_kafka_last_error()));
-    pthread_rwlock_unlock(&r->topics->lock);
-}
-
-/* Under the lock. */
-static void take_offsets(struct partition *p, const struct reader_start *s)
-{
-    if (!s->known) return;
-    p->waits = false;
-    p->read_to = s->first;
-    cover_begin(&p->cover, s->from, s->end);
-}
-
-static void start_all(struct reader *r, const struct reader_plan *plan)
-{
-    for (uint32_t i = 0; i < plan->partition_count; i++)
-        if (plan->starts[i].known) start_partition(r, plan, i, plan->starts[i].first);
-    if (plan->topic->epoch_changes > 0) r->ops->resync(r->ops->ctx);
-}
-
-static void start_known(struct reader *r, const struct reader_plan *plan)
-{
-    DUN_ASSERT(plan->partition_count == plan->topic->partition_count);
-    pthread_rwlock_wrlock(&r->topics->lock);
-    for (uint32_t i = 0; i < plan->partition_count; i++)
-        take_offsets(&plan->topic->partitions[i], &plan->starts[i]);
-    pthread_rwlock_unlock(&r->topics->lock);
-    start_all(r, plan);
-}
-
-static void begin(struct reader *r, const struct reader_plan *plan)
-{
-    struct topic *t = plan->topic;
-    DUN_ASSERT(!t->read); /* it is new, or has been halted */
-    struct partition *partitions = dun_calloc(plan->partition_count, sizeof *partitions);
-    for (uint32_t i = 0; i < plan->partition_count; i++) {
-        partitions[i] =
-            (struct partition){.topic = t, .epoch = plan->starts[i].epoch, .waits = true};
-        take_offsets(&partitions[i], &plan->starts[i]);
-    }
-    uint64_t mixed_epoch;
-    do
-        randombytes_buf(&mixed_epoch, sizeof mixed_epoch);
-    while (mixed_epoch == 0);
-
-    pthread_rwlock_wrlock(&r->topics->lock);
-    struct partition *old = t->partitions;
-    for (uint32_t i = 0; i < t->partition_count && i < plan->partition_count; i++)
-        partitions[i].past_epoch = old[i].epoch;
-    t->partitions = partitions;
-    t->partition_count = plan->partition_count;
-    t->generation = plan->generation;
-    t->mixed_epoch = mixed_epoch;
-    t->mixed_seq = t->mixed_next = 0;
-    t->epoch_changes += t->was_read;
-    t->read = t->was_read = true;
-    pthread_rwlock_unlock(&r->topics->lock);
-    dun_free(old);
-    start_all(r, plan);
-}
-
-static void halt(struct reader *r, const struct reader_plan *plan)
-{
-    reader_detach_topic(plan->topic, plan->handle);
-    pthread_rwlock_wrlock(&r->topics->lock);
-    plan->topic->read = false;
-    pthread_rwlock_unlock(&r->topics->lock);
-}
-
-static void forget(struct reader *r, const struct reader_plan *plan)
-{
-    struct topic *t = plan->topic;
-    halt(r, plan);
-    pthread_rwlock_wrlock(&r->topics->lock);
-    dun_free(t->partitions);
-    t->partitions = NULL;
-    t->partition_count = 0;
-    pthread_rwlock_unlock(&r->topics->lock);
-    rd_kafka_topic_destroy(plan->handle);
-}
-
-static void resume(struct reader *r, const struct reader_plan *plan)
-{
-    struct partition *p = &plan->topic->partitions[plan->partition];
-    rd_kafka_consume_stop(plan->handle, (int32_t)plan->partition);
-    bool skips = plan->low > p->cover.position;
-    pthread_rwlock_wrlock(&r->topics->lock);
-    cover_skip(&p->cover, plan->low);
-    if (p->read_to < plan->low) p->read_to = plan->low;
-    p->fault = PARTITION_OK;
-    pthread_rwlock_unlock(&r->topics->lock);
-    start_partition(r, plan, plan->partition, p->read_to);
-    if (skips) r->ops->resync(r->ops->ctx);
-}
-
-static void follow(struct reader *r, const struct reader_plan *plan)
-{
-    switch (plan->what) {
-    case READER_BEGIN: begin(r, plan); break;
-    case READER_START: start_known(r, plan); break;
-    case READER_HALT: halt(r, plan); break;
-    case READER_FORGET: forget(r, plan); break;
-    case READER_RESUME: resume(r, plan); break;
-    }
-    pthread_rwlock_wrlock(&r->topics->lock);
-    plan->topic->plan = plan->number;
-    pthread_rwlock_unlock(&r->topics->lock);
-}
-
 static void follow_plans(struct reader *r)
 {
     pthread_mutex_lock(&r->lock);
@@ -525,17 +401,9 @@ static void follow_plans(struct reader *r)
     pthread_mutex_unlock(&r->lock);
     while (!dun_slist_empty(&plans)) {
         struct reader_plan *plan = DUN_ITEM(dun_slist_pop(&plans), struct reader_plan, node);
-        follow(r, plan);
+        plan_follow(&(struct plan_context){r->topics, r->ops, r->queue}, plan);
         dun_free(plan);
     }
-}
-
-struct reader_plan *reader_plan_create(enum reader_action what, uint32_t partition_count)
-{
-    struct reader_plan *plan = dun_calloc(1, sizeof *plan + partition_count * sizeof *plan->starts);
-    plan->what = what;
-    plan->partition_count = partition_count;
-    return plan;
 }
 
 void reader_submit(struct reader *r, struct reader_plan *plan)
@@ -608,9 +476,7 @@ void reader_attach(struct reader *r)
 
 void reader_attach_topic(struct reader *r, struct topic *t, rd_kafka_topic_t *handle)
 {
-    const struct reader_plan plan = {.topic = t, .handle = handle};
-    for (uint32_t i = 0; t->read && i < t->partition_count; i++)
-        if (!t->partitions[i].waits) start_partition(r, &plan, i, t->partitions[i].read_to);
+    plan_continue_topic(&(struct plan_context){r->topics, r->ops, r->queue}, t, handle);
 }
 
 void reader_detach(struct reader *r)

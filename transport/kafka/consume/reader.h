@@ -11,7 +11,7 @@
 #include "base/list.h"
 #include "transport/kafka/client.h"
 #include "transport/kafka/consume/fetch.h"
-#include "transport/kafka/topics.h"
+#include "transport/kafka/consume/plan.h"
 
 struct reader;
 struct producer;
@@ -28,10 +28,9 @@ void reader_stop(struct reader *r);
 void reader_destroy(struct reader *r); /* not started, or stopped */
 
 /* To give the reader another client: reader_detach(), which ends the thread, then
- * reader_detach_topic() for each topic; replace the client; reader_attach(), reader_attach_topic()
+ * plan_stop_topic() for each topic; replace the client; reader_attach(), reader_attach_topic()
  * for each topic with its new handle, and reader_start(). */
 void reader_detach(struct reader *r);
-void reader_detach_topic(struct topic *t, rd_kafka_topic_t *handle);
 void reader_attach(struct reader *r);
 void reader_attach_topic(struct reader *r, struct topic *t, rd_kafka_topic_t *handle);
 
@@ -46,35 +45,6 @@ void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_
 /* One partition for each broker that leads some, see nudge.h. */
 void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t *partitions);
 
-struct reader_start {
-    uint64_t epoch;
-    bool known;         /* the offsets below; else the partition does not start yet */
-    uint64_t from, end; /* see struct cover */
-    uint64_t first;     /* reading begins here; records before `from` are not delivered */
-};
-
-enum reader_action {
-    READER_BEGIN,  /* read the topic anew, by `generation` and `starts` */
-    READER_START,  /* start more partitions of it, by `starts` */
-    READER_HALT,   /* stop reading it */
-    READER_RESUME, /* one partition goes on where it was, or at `low` if that is later */
-    READER_FORGET  /* it was deleted: free its partitions, and destroy `handle` */
-};
-
-struct reader_plan {
-    struct dun_slist_node node;
-    struct topic *topic;
-    rd_kafka_topic_t *handle; /* of the reader's client; its opaque is @topic */
-    enum reader_action what;
-    uint64_t number; /* of the topic's plans; appears as topic->plan once this one is followed */
-    uint64_t generation;
-    uint64_t low;             /* RESUME: the records before it were deleted */
-    uint32_t partition;       /* RESUME */
-    uint32_t partition_count; /* of `starts` */
-    struct reader_start starts[];
-};
-
-struct reader_plan *reader_plan_create(enum reader_action what, uint32_t partition_count);
 /* Hands @plan to the thread, which frees it. */
 void reader_submit(struct reader *r, struct reader_plan *plan);
 
