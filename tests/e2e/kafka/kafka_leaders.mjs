@@ -47,12 +47,21 @@ story('no record is lost or repeated when leaders change, at leaders and at foll
   assert.ok((await leadersOf('prices')).some((leader) => leader !== 2));
 
   // Node 2 is the follower that the second peer reads from.
-  for (const [node, fault, cure] of [[2, 'kill', 'restart'], [1, 'kill', 'restart'], [3, 'freeze', 'thaw']]) {
-    await during(() => kafka[fault](node));
-    if (fault === 'kill') assert.ok(!(await leadersOf('prices')).includes(node)); // the tool might ask a frozen one
-    assert.ok(near.log.some((line) => / kafka_follower_left broker=2 /.test(line)), 'it has not read from the follower');
-    await during(() => kafka[cure](node).then(() => inSync('prices')));
+  for (const node of [2, 1]) {
+    await during(() => kafka.kill(node));
+    await until(`node ${node} leads nothing`, SOON, async () => !(await leadersOf('prices')).includes(node));
+    await during(() => kafka.restart(node).then(() => inSync('prices')));
   }
+  await near.logged(/ kafka_follower_left broker=2 /);
+
+  // Nothing is produced while a leader hangs, as the tool would wait for it too.
+  const [hanging] = await leadersOf('prices');
+  await kafka.freeze(hanging);
+  await becomes(plain, 'failing');
+  await becomes(plain, 'ok');
+  await kafka.thaw(hanging);
+  await inSync('prices');
+  await during(() => inSync('prices'));
   const numbers = Array.from({ length: rounds }, (_, i) => i + 1);
   for (const it of listeners) assert.deepEqual([it.lost, it.data().map(({ n }) => n)], [0, numbers]);
   for (const peer of [plain, near]) {
