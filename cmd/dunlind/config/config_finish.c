@@ -56,23 +56,40 @@ static char *key_of_line(struct config *c, const struct config_source *at, char 
     return word;
 }
 
+/* Release 0.1.0 skips indented lines. Its peers must be able to read what we encrypt. */
+static void encrypt_with_last_key(struct config *c, const struct config_source *at)
+{
+    uint8_t key[CONFIG_KEY_BYTES];
+    memcpy(key, c->keys[c->key_count - 1], sizeof key);
+    memmove(c->keys[1], c->keys[0], (c->key_count - 1) * sizeof key);
+    memcpy(c->keys[0], key, sizeof key);
+    sodium_memzero(key, sizeof key);
+    config_warn(
+        c, at, "this key encrypts, because those before it are indented; remove their indentation");
+}
+
 /* A file has one key a line. The value of cluster.key may also separate keys by commas or blanks,
  * as line breaks are awkward in a variable. */
 static void parse_cluster_key(struct config *c)
 {
-    bool file = c->key_file != NULL;
+    bool file = c->key_file != NULL, only_indented = true;
     struct config_source at = *config_source_of(c, "cluster.key");
     uint32_t faults = c->fault_count;
     char *copy = dun_strdup(c->cluster_key), *rest = copy;
     if (file) at = (struct config_source){.from = dun_slice_str(c->key_file)};
     while (rest != NULL && !config_is_full(c)) {
         char *line = strsep(&rest, "\n");
+        bool indented = line[0] == ' ' || line[0] == '\t';
+        uint32_t before = c->key_count;
         if (file) {
             at.line++;
             line = key_of_line(c, &at, line);
         }
         for (char *word; (word = strsep(&line, ", \t\r")) != NULL && word[0] != '#';)
             if (word[0] != '\0') add_key(c, &at, word);
+        if (!file || indented || c->key_count == before) continue;
+        if (before != 0 && only_indented) encrypt_with_last_key(c, &at);
+        only_indented = false;
     }
     sodium_memzero(copy, strlen(c->cluster_key));
     dun_free(copy);

@@ -88,6 +88,8 @@ story('a relative path is found beside the file, and an indented cluster key cou
   assert.equal(status, 0, stderr);
   assert.ok(stdout.includes(join(scratchDir(), keys)), stdout);
   assert.match(stderr, /:2: the second key of this line is left out[^]*:3: this line is no key/);
+  const mixed = await print(`cluster: {key_file: ${file(` ${key()}\n${key()}\n`)}}\n`);
+  assert.match(mixed.stderr, /:2: this key encrypts, because those before it are indented/);
   await refused(/more than 4 keys/, `cluster: {key_file: ${file(`${key()}\n${` ${key()}\n`.repeat(4)}`)}}\n`);
 });
 
