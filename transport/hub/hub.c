@@ -52,6 +52,7 @@ void hub_deinit(struct hub *h)
     dun_map_deinit(&h->channels);
     dun_map_deinit(&h->relays);
     dun_map_deinit(&h->backfills.asked);
+    large_trim(&h->large);
     dun_free(h->pending);
     dun_buf_deinit(&h->replies);
     dun_buf_deinit(&h->scratch);
@@ -93,6 +94,7 @@ void hub_tick(struct hub *h)
     for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
         hub_lag(b->sub->owner);
     session_tick(h);
+    large_trim(&h->large);
 }
 
 bool hub_barriers(struct hub *h)

@@ -29,6 +29,7 @@
 #include "transport/hub/coalesce.h"
 #include "transport/hub/counters.h"
 #include "transport/hub/hooks.h"
+#include "transport/hub/large.h"
 #include "transport/hub/namespace.h"
 #include "transport/hub/pace.h"
 #include "transport/hub/protocol.h"
@@ -162,6 +163,7 @@ struct hub {
     uint32_t waiting;            /* these, and those that wait for a read barrier */
 
     struct hub_backfills backfills;
+    struct large large;
 
     size_t held_bytes;      /* room that half-read input takes */
     uint64_t unread_bytes;  /* unsent output of blocked sessions */

@@ -54,12 +54,13 @@ static void keep_first(struct sub_start *st, uint32_t keep)
     st->count = keep;
 }
 
-/* One answer holds a bounded number of bytes; the cursor brings the rest. */
+/* One answer holds a bounded number of bytes; the cursor brings the rest. That includes a large
+ * message, which it shares with other clients. */
 static void keep_bytes_max(struct sub_start *st)
 {
     size_t bytes = 0;
     uint32_t keep = 0;
-    while (keep < st->count && (keep == 0 || bytes <= INLINE_BYTES_MAX))
+    while (keep < st->count && bytes <= INLINE_BYTES_MAX && !large_is(st->msgs[keep]))
         bytes += store_msg_cost(st->msgs[keep++]);
     keep_first(st, keep);
 }

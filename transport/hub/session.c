@@ -20,6 +20,7 @@
 enum {
     CHUNK_BLOBS = 14,
     CHUNKS_FREE_MAX = 4096,
+    SHARED_MIN = 2 * DUN_PAYLOAD_DEFAULT,      /* bytes of a piece; see own_bytes() */
     HALF_PATIENCE_S = 2,                       /* see bound_half_read */
     HELD_LOW = HUB_HELD_MAX - HUB_HELD_MAX / 8 /* so that it is not done often */
 };
@@ -258,15 +259,30 @@ static void block(struct session *s, bool blocked)
     }
 }
 
+/* The unsent bytes of @s, with only its share of each large message. */
+static uint64_t own_bytes(const struct session *s)
+{
+    uint64_t bytes = s->out_bytes;
+    DUN_SLIST_EACH (c, &s->out, const struct session_chunk, node) {
+        for (uint16_t i = c->first; i < c->end; i++) {
+            uint32_t len = c->at[i]->len - (i == c->first ? c->skip : 0);
+            if (c->at[i]->len > SHARED_MIN) bytes -= len - len / atomic_load(&c->at[i]->refs);
+        }
+    }
+    return bytes;
+}
+
 static uint64_t shed_above(struct hub *h, uint64_t bytes, uint64_t excess)
 {
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
         DUN_LIST_EACH (s, &h->wheel[i], struct session, in_wheel) {
             if (excess == 0) return 0;
-            if (!s->blocked || s->phase != SESSION_OPEN || s->out_bytes < bytes) continue;
+            if (!s->blocked || s->phase != SESSION_OPEN) continue;
+            uint64_t own = own_bytes(s);
+            if (own < bytes) continue;
             session_abort(s); /* a close frame would wait behind what it does not read */
             counter_add(&h->counters, COUNTER_SHED, 1);
-            excess -= s->out_bytes < excess ? s->out_bytes : excess;
+            excess -= own < excess ? own : excess;
         }
     }
     return excess;
@@ -276,9 +292,13 @@ static uint64_t shed_above(struct hub *h, uint64_t bytes, uint64_t excess)
  * together. Then the ones with the most unread bytes have to go. */
 static void shed(struct hub *h)
 {
-    if (h->unread_bytes <= HUB_UNREAD_MAX) return;
-    uint64_t excess = h->unread_bytes - HUB_UNREAD_MAX;
-    uint64_t average = h->unread_bytes / h->blocked_count;
+    uint64_t unread = h->unread_bytes;
+    for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && unread > HUB_UNREAD_MAX; i++)
+        DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel)
+            if (s->blocked) unread -= s->out_bytes - own_bytes(s);
+    if (unread <= HUB_UNREAD_MAX) return;
+    uint64_t excess = unread - HUB_UNREAD_MAX;
+    uint64_t average = unread / h->blocked_count;
     for (uint64_t times = 4; times > 0 && excess > 0; times /= 2)
         excess = shed_above(h, times * average, excess);
 }

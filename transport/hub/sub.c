@@ -157,6 +157,22 @@ void sub_skip_gap(struct sub *sub, const struct sub_gap *gap)
 
 /* ---- live ---- */
 
+static struct dun_blob *encode(const struct sub *sub, const struct store_msg *m, uint64_t epoch,
+                               const struct hub_encoding *by)
+{
+    struct hub *h = sub->owner->hub;
+    const struct large_key key = {m, by, epoch, sub->numbered && m->seq != 0};
+    struct dun_blob *blob = large_is(m) ? large_find(&h->large, &key) : NULL;
+    struct dun_buf b = {0};
+    if (blob != NULL) return blob;
+    dun_blob_begin(&b, m->channel_len + m->data.len + m->tags.len + m->info.len + AROUND);
+    by->message(by, m, sub->channel->last, epoch, key.numbered, &b);
+    blob = dun_blob_take(&b);
+    h->encoded++;
+    if (large_is(m)) large_keep(&h->large, &key, blob);
+    return blob;
+}
+
 /* @epoch: of the log where it holds @m. After a loss the log continues in a new epoch, and the
  * remaining messages of the old one belong to both: a client that reads them now resumes with the
  * new epoch.
@@ -167,13 +183,7 @@ static bool send(struct sub *sub, const struct store_msg *m, uint64_t epoch,
 {
     struct session *s = sub->owner;
     struct hub *h = s->hub;
-    if (*blob == NULL) {
-        struct dun_buf b = {0};
-        dun_blob_begin(&b, m->channel_len + m->data.len + m->tags.len + m->info.len + AROUND);
-        by->message(by, m, sub->channel->last, epoch, sub->numbered && m->seq != 0, &b);
-        *blob = dun_blob_take(&b);
-        h->encoded++;
-    }
+    if (*blob == NULL) *blob = encode(sub, m, epoch, by);
     if ((*blob)->len == 0) return false;
     if (m->seq != 0) sub->seq = m->seq;
     sub->epoch = epoch;

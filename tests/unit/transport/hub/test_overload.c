@@ -68,6 +68,58 @@ static void what_slow_clients_leave_unread_is_bounded_together(void **state)
     fx_destroy(f);
 }
 
+/* The bytes of the distinct pieces with which the output of the clients ends. */
+static size_t last_pieces_bytes(struct fx_client *const *c, int count)
+{
+    const uint8_t *seen[CROWD];
+    size_t bytes = 0;
+    for (int i = 0; i < count; i++) {
+        struct dun_slice out[2];
+        uint32_t pieces = session_out_peek(&c[i]->s, out, DUN_COUNT(out));
+        struct dun_slice last = out[pieces - 1];
+        bool known = false;
+        for (int k = 0; k < i; k++)
+            known |= seen[k] == last.data;
+        seen[i] = last.data;
+        bytes += known ? 0 : last.len;
+    }
+    return bytes;
+}
+
+/* No socket takes such a message at once, so every client is blocked for a while. */
+static void a_crowd_shares_a_large_message_and_is_not_closed_for_it(void **state)
+{
+    (void)state;
+    enum { READERS = 100, SIZE = 1000000 };
+    enum { LIVE, CATCHING_UP, RESUMING };
+    char *large = memset(dun_calloc(1, SIZE + 1), '7', SIZE);
+    for (int way = LIVE; way <= RESUMING; way++) {
+        struct fx *f = fx_create();
+        struct fx_client *c[READERS];
+        for (int i = 0; i < READERS; i++) {
+            c[i] = fx_ws(f, true);
+            if (way != RESUMING) fx_say(c[i], "{\"id\":2,\"subscribe\":{\"channel\":\"a\"}}");
+            fx_text(c[i]);
+            session_set_blocked(&c[i]->s, way == CATCHING_UP);
+        }
+        fx_publish(f, "a", large);
+        for (int i = 0; i < READERS; i++) {
+            if (way == RESUMING)
+                fx_say(c[i], "{\"id\":2,\"subscribe\":{\"channel\":\"a\",\"recover\":true,"
+                             "\"epoch\":\"abc\",\"offset\":0}}");
+            catch_up_unread(c[i]);
+            assert_true(c[i]->s.out_bytes > SIZE);
+        }
+        assert_true(last_pieces_bytes(c, READERS) < 2 * SIZE);
+        fx_time(f, 1000);
+        assert_int_equal(counter_get(&f->hub.counters, COUNTER_SHED), 0);
+        for (int i = 0; i < READERS; i++)
+            fx_client_destroy(c[i]);
+        fx_destroy(f);
+    }
+    dun_free(large);
+}
+
 static void slow_clients_get_everything_when_they_read(void **state)
 {
     (void)state;
@@ -369,6 +421,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(refused_tokens_take_no_room),
         cmocka_unit_test(what_slow_clients_leave_unread_is_bounded_together),
+        cmocka_unit_test(a_crowd_shares_a_large_message_and_is_not_closed_for_it),
         cmocka_unit_test(slow_clients_get_everything_when_they_read),
         cmocka_unit_test(input_goes_on_when_others_have_read_meanwhile),
         cmocka_unit_test(an_encoded_message_takes_no_spare_room),
