@@ -116,7 +116,10 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
 void sub_destroy(struct sub *sub)
 {
     struct session *s = sub->owner;
+    bool holding = s->hub->coalesce.holding;
+    s->hub->coalesce.holding = false; /* its leave may go to clients that no batch will write to */
     if (sub->started && s->hub->hooks.unsubscribed != NULL) s->hub->hooks.unsubscribed(sub);
+    s->hub->coalesce.holding = holding;
     if (s->out_bytes > 0) session_mark_dirty(s); /* it may be held; see coalesce.c */
     dun_slist_remove(&s->subs, &sub->in_session);
     s->sub_count--;

@@ -1,5 +1,6 @@
 /* Claims of transport/hub/coalesce.c: when the messages of a large channel are written. */
 #include "tests/unit/transport/hub_fixture.h"
+#include "transport/codec/payload.h"
 #include "transport/hub/sub.h"
 
 enum { SUBS = 64, WRITE_US = 50, ROUND_US = SUBS * WRITE_US };
@@ -128,6 +129,29 @@ static void other_output_does_not_wait(void **state)
     assert_int_equal(turn(a), SUBS - 3);
 }
 
+/* Nothing would write it later: its receiver is no subscriber of the batch's channel. */
+static void the_leave_of_a_client_that_a_batch_ends_does_not_wait(void **state)
+{
+    static const char join[] = "{\"id\":3,\"subscribe\":{\"channel\":\"who:a\"}}";
+    static const uint8_t binary[] = {PAYLOAD_MARK};
+    struct audience *a = *state;
+    struct fx_client *watcher = fx_ws(a->f, true);
+    fx_say(watcher, join);
+    fx_say(a->clients[0], join);
+    turn(a);
+    assert_int_equal(publish_and_turn(a, 4), SUBS);
+    struct store_msg *m = fx_log(a->f, "a", "1");
+    struct dun_slice json = m->data;
+    m->data = dun_slice(binary, sizeof binary); /* which no JSON client can take */
+    hub_deliver(&a->f->hub, &m, 1);
+    m->data = json;
+    store_msg_unref(m);
+    assert_true(watcher->s.out_bytes > 0);
+    turn(a);
+    assert_int_equal(watcher->s.out_bytes, 0);
+    fx_client_destroy(watcher);
+}
+
 static void a_channel_may_end_while_its_batch_waits(void **state)
 {
     struct audience *a = *state;
@@ -150,6 +174,7 @@ int main(void)
         TEST(halves_are_joined_and_then_leave_at_once),
         TEST(a_large_batch_does_not_wait),
         TEST(other_output_does_not_wait),
+        TEST(the_leave_of_a_client_that_a_batch_ends_does_not_wait),
         TEST(a_channel_may_end_while_its_batch_waits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
