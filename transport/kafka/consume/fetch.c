@@ -138,6 +138,27 @@ static rd_kafka_resp_err_t on_new(rd_kafka_t *rk, const rd_kafka_conf_t *conf, v
     return rd_kafka_interceptor_add_on_response_received(rk, name, on_received, ctx);
 }
 
+static uint64_t setting_of(const rd_kafka_conf_t *conf, const char *setting)
+{
+    char text[24];
+    size_t size = sizeof text;
+    rd_kafka_conf_res_t e = rd_kafka_conf_get(conf, setting, text, &size);
+    DUN_ASSERT(e == RD_KAFKA_CONF_OK);
+    return strtoull(text, NULL, 10);
+}
+
+/* librdkafka makes no consumer whose fetches are smaller than message.max.bytes, or do not fit into
+ * receive.message.max.bytes. The user's values need not suit the budget of each consumer. */
+static void fit_limits(rd_kafka_conf_t *conf, uint64_t budget)
+{
+    enum { RESPONSE_HEAD = 512 };
+    if (setting_of(conf, "message.max.bytes") > budget) /* it limits only what a client sends */
+        conf_set_u64(conf, "message.max.bytes", budget);
+    if (setting_of(conf, "receive.message.max.bytes") < budget + RESPONSE_HEAD)
+        conf_set_u64(conf, "receive.message.max.bytes", budget + RESPONSE_HEAD);
+    conf_set_u64(conf, "fetch.max.bytes", budget);
+}
+
 void fetch_init(struct fetch *f)
 {
     *f = (struct fetch){
@@ -147,7 +168,7 @@ void fetch_init(struct fetch *f)
 void fetch_conf(struct fetch *f, rd_kafka_conf_t *conf, uint64_t budget)
 {
     f->budget = budget;
-    conf_set_u64(conf, "fetch.max.bytes", budget); /* librdkafka sizes its receive limit by it */
+    fit_limits(conf, budget);
     rd_kafka_resp_err_t e = rd_kafka_conf_interceptor_add_on_new(conf, name, on_new, f);
     DUN_ASSERT(e == RD_KAFKA_RESP_ERR_NO_ERROR);
 }
