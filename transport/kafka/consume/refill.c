@@ -18,7 +18,9 @@ enum {
     REFILL_RETRY_MS = 250,
     REFILL_QUEUE_KB = 16 * 1024,
     REFILL_FETCH_BYTES = 8 << 20, /* once unpacked */
-    REFILL_KEYS_BEFORE = 10000 /* records before a pass that are read for their idempotency keys */
+    REFILL_KEYS_BEFORE =
+        10000, /* records before a pass that are read for their idempotency keys, */
+    REFILL_KEYS_BYTES = 16 << 20 /* if they have no more bytes than this */
 };
 
 /* A partition, in one epoch, for which backfills wait. */
@@ -28,10 +30,12 @@ struct lane {
     struct topics_source source;
     struct scan scan;
     rd_kafka_topic_t *handle;
-    struct seen *seen; /* of the present pass; NULL: the rule does not need it */
-    uint64_t low;      /* Kafka has deleted the records below */
-    uint64_t until_ms; /* the pass ends then; 0: it has yet to get a record */
-    uint64_t retry_ms; /* no pass begins before */
+    struct seen *seen;             /* of the present pass; NULL: the rule does not need it */
+    uint64_t keys_before;          /* how many records a pass reads for their keys */
+    uint64_t keys_from, key_bytes; /* the first of them in the present pass; their bytes so far */
+    uint64_t low;                  /* Kafka has deleted the records below */
+    uint64_t until_ms;             /* the pass ends then; 0: it has yet to get a record */
+    uint64_t retry_ms;             /* no pass begins before */
 };
 
 struct refill {
@@ -147,8 +151,10 @@ static void begin_pass(struct refill *f, struct lane *l)
     if (rule->out) { /* a record may repeat one that the client already has */
         l->seen = seen_create(2 * REFILL_KEYS_BEFORE * SEEN_BYTES_PER_KEY, l->scan.hash_key);
         uint64_t kept = first > l->low ? first - l->low : 0;
-        first -= kept < REFILL_KEYS_BEFORE ? kept : REFILL_KEYS_BEFORE;
+        first -= kept < l->keys_before ? kept : l->keys_before;
     }
+    l->keys_from = first;
+    l->key_bytes = 0;
     if (l->handle == NULL)
         l->handle = rd_kafka_topic_new(f->client.rk, l->source.topic->name, NULL);
     if (l->handle == NULL || rd_kafka_consume_start_queue(l->handle, (int32_t)l->source.partition,
@@ -192,6 +198,20 @@ static void take_record(struct refill *f, struct lane *l, const rd_kafka_message
     store_msg_unref(m);
 }
 
+/* Large records before a pass would outlast its backfills, at every try. true: so the next pass
+ * reads fewer of them. */
+static bool shorten_keys(struct lane *l, const rd_kafka_message_t *record)
+{
+    uint64_t offset = (uint64_t)record->offset;
+    if (offset >= l->scan.position || offset < l->keys_from) return false;
+    l->key_bytes += record->key_len + record->len;
+    if (l->key_bytes < REFILL_KEYS_BYTES / 4) return false; /* too few to tell */
+    uint64_t fit = (offset + 1 - l->keys_from) * REFILL_KEYS_BYTES / l->key_bytes;
+    if (fit >= l->scan.position - l->keys_from) return false;
+    l->keys_before = fit / 2;
+    return true;
+}
+
 static void take_event(struct refill *f, struct lane *l, const rd_kafka_message_t *record)
 {
     uint64_t offset = (uint64_t)record->offset;
@@ -199,7 +219,7 @@ static void take_event(struct refill *f, struct lane *l, const rd_kafka_message_
         if (l->until_ms == 0 && offset >= l->scan.position)
             l->until_ms = now_ms(f) + REFILL_PASS_MS;
         take_record(f, l, record);
-        if (!scan_advance(&l->scan, offset + 1)) end_pass(f, l);
+        if (shorten_keys(l, record) || !scan_advance(&l->scan, offset + 1)) end_pass(f, l);
     } else if (record->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
         bool stuck = l->until_ms == 0 && offset <= l->scan.position; /* a broker that lags */
         scan_advance(&l->scan, offset);
@@ -259,6 +279,7 @@ static void queue_job(struct refill *f, struct scan_job *j)
     if (l == NULL) {
         l = dun_calloc(1, sizeof *l);
         l->source = source;
+        l->keys_before = REFILL_KEYS_BEFORE;
         l->scan = (struct scan){.reply = reply, .ctx = f};
         randombytes_buf(l->scan.hash_key, sizeof l->scan.hash_key);
         if (topics_look(f->topics, source.topic, source.partition, &p) && p.low > 0)

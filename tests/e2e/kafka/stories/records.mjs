@@ -10,7 +10,7 @@ import { dunlind } from '../../lib/env.mjs';
 import { call, eventStream } from '../../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../../lib/peers.mjs';
 import { until } from '../../lib/wait.mjs';
-import { SOON, becomes, listen, metric, reaches, startPeer } from './helpers.mjs';
+import { SOON, becomes, brokerProxy, listen, metric, reaches, startPeer } from './helpers.mjs';
 
 const SECRET = 'c4f1d0a97be2481f9d35a6e07c18b2f4';
 const API_KEY = '7b1e90c3d58a4f26b0e7a1c49d3f8256';
@@ -136,6 +136,35 @@ namespaces:
   disconnectAll();
 }
 
+async function largeRecords(kafka) {
+  const SIZE = 500_000;
+  const large = (n) => ({ n, pad: 'x'.repeat(SIZE) });
+  await kafka.createTopic('large');
+  await kafka.generate('large', { count: 120, keys: 1, size: SIZE });
+  const [{ offset }] = await kafka.produce('large', [1, 2].map((n) => ({ key: 'k', value: JSON.stringify(large(n)) })));
+  const proxy = await brokerProxy(kafka.bootstrap);
+  const peer = await startPeer(`
+store: {max_message_size: 1MiB}
+kafka: {brokers: [${proxy.address}], librdkafka: {message.max.bytes: 10485760}}
+namespaces:
+  - {name: large, kafka_topic: large, kafka_direction: both, history_size: 1, history_ttl: 5m, force_recovery: true}`);
+  await becomes(peer, 'ok');
+  const { epoch } = await call(peer, 'history', { channel: 'large:k' });
+  proxy.bytes = 0;
+  const it = listen(peer, 'large:k', { since: { epoch, offset } });
+  await it.gets(2);
+  assert.ok(proxy.bytes < 80 * SIZE, `the search for duplicates has read ${proxy.bytes} bytes`);
+
+  await it.sub.publish(large(3));
+  await call(peer, 'publish', { channel: 'large:k', data: large(4) });
+  await it.gets(4);
+  assert.deepEqual(it.data(), [1, 2, 3, 4].map(large));
+  assert.equal(it.lost, 0);
+  const written = await kafka.consume('large', { from: offset + 2 });
+  assert.deepEqual(written.map(({ value }) => JSON.parse(value)), [3, 4].map(large));
+  disconnectAll();
+}
+
 async function tokenFile(kafka) {
   const path = join(scratchDir(), 'kafka-token');
   const now = Math.floor(Date.now() / 1000);
@@ -186,6 +215,7 @@ export function recordStories(kafka) {
   story('a subscriber gets the newest record of its key, however old', () => latestValues(kafka));
   story('framed values, JSON keys and integer keys reach their channels', () => schemasAndKeys(kafka));
   story('records carry their user, and channels that cannot work are reported', () => usersAndWarnings(kafka));
+  story('records of 500 KB are read, backfilled and published', () => largeRecords(kafka));
   story('a token is read from its file again', () => tokenFile(kafka));
   story('--check refuses logins that cannot work, and what a start would refuse', check);
 }
