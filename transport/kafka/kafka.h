@@ -1,7 +1,7 @@
 /* transport/kafka/kafka.h: Kafka as a source of messages, and as their destination.
  * Why: every peer reads all partitions of its topics by itself, with the simple consumer: no group,
  * no commits, no state that peers share. Position and epoch come from Kafka, so a client can resume
- * at any peer, and Kafka is never asked for it.
+ * at any peer. Kafka is asked only for a client that is behind the history.
  * (1) seq is the record's offset + 1. A channel's messages are in the order of its partition.
  * (2) epoch names one life of a partition's log (epoch.h). When the log proves to be another one,
  *     all peers change it, by one operation of the cluster.

@@ -152,7 +152,7 @@ static void check_partitioner(struct reader *r, struct topic *t, const struct pa
         return;
     dun_log(r->log, DUN_LOG_WARN,
             "kafka_partitioner_differs topic=%s why=\"its records are in other partitions than "
-            "kafka.partitioner gives, so the first one of a channel ends its subscriptions\" "
+            "kafka.partitioner gives, so clients resubscribe for the first one of a key\" "
             "remedy=\"set kafka.partitioner or kafka_partitioner to that of the producers: murmur2 "
             "for Java, crc32 for librdkafka, fnv1a for Sarama\"",
             t->name);
