@@ -156,6 +156,11 @@ static rd_kafka_resp_err_t on_response(rd_kafka_t *rk, int fd, const char *broke
 {
     (void)rk, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id, (void)size;
     struct kafka_client *c = ctx;
+    /* Newer versions give up a request for offsets with its caller, so no response is ever seen. */
+    if (api_key == API_KEY_OFFSETS && err == RD_KAFKA_RESP_ERR__TIMED_OUT) {
+        rtt_us = (int64_t)kafka_client_wait_ms(c) * 1000;
+        err = RD_KAFKA_RESP_ERR_NO_ERROR;
+    }
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR || rtt_us < 0 ||
         (api_key != API_KEY_OFFSETS && api_key != API_KEY_METADATA))
         return RD_KAFKA_RESP_ERR_NO_ERROR;

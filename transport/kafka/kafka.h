@@ -127,7 +127,7 @@ dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, 
                     size_t why_size) DUN_MUST_USE;
 void kafka_start(struct kafka *k);
 /* Ends the threads. Publishes in flight are answered: their outcome is unknown. Blocks for at most
- * a second, or for one response of a broker that is slow. */
+ * 1.5 s, or for one response of a broker that is slow. */
 void kafka_stop(struct kafka *k);
 void kafka_destroy(struct kafka *k); /* not started, or stopped */
 

@@ -7,7 +7,8 @@
 enum {
     BATCH_MAX = 1024, /* librdkafka's work on a list grows with the square of its length */
     THREADS_MAX = 16,
-    PAUSE_MS = 50 /* after an error, at which librdkafka asks for metadata */
+    EXTRA_WAIT_MS = 700, /* at a timeout, newer versions of librdkafka drop the connection */
+    PAUSE_MS = 50        /* after an error, at which librdkafka asks for metadata */
 };
 
 /* The queries for one broker. */
@@ -47,7 +48,8 @@ static rd_kafka_resp_err_t ask_question(struct leader *l, uint32_t question)
                 q->questions[question];
     rd_kafka_resp_err_t err = RD_KAFKA_RESP_ERR_NO_ERROR;
     if (list->cnt > 0)
-        err = rd_kafka_offsets_for_times(client->rk, list, kafka_client_wait_ms(client));
+        err = rd_kafka_offsets_for_times(client->rk, list,
+                                         kafka_client_wait_ms(client) + EXTRA_WAIT_MS);
     const rd_kafka_topic_partition_t *answer = list->elems;
     DUN_LIST_EACH (q, &l->batch, struct offsets_query, node) {
         if (err != RD_KAFKA_RESP_ERR_NO_ERROR) break;
@@ -168,15 +170,23 @@ struct offsets *offsets_create(struct kafka_client *client)
     return o;
 }
 
-void offsets_destroy(struct offsets *o)
+void offsets_abort(struct offsets *o)
 {
     atomic_store(&o->ends, true);
     DUN_LIST_EACH_SAFE (l, &o->leaders, struct leader, node) {
         if (l->running) end_batch(l, 0);
+        DUN_LIST_EACH (q, &l->waiting, struct offsets_query, node)
+            q->err = RD_KAFKA_RESP_ERR__DESTROY;
         dun_list_splice(&o->answered, &l->waiting);
         dun_list_remove(&l->node);
         dun_free(l);
     }
+    atomic_store(&o->ends, false);
+}
+
+void offsets_destroy(struct offsets *o)
+{
+    offsets_abort(o);
     while (!dun_list_empty(&o->answered))
         dun_free(DUN_ITEM(dun_list_pop(&o->answered), struct offsets_query, node));
     dun_free(o);

@@ -38,6 +38,9 @@ void offsets_ask(struct offsets *o, const struct offsets_query *q);
  * under way. */
 bool offsets_turn(struct offsets *o, uint64_t now_ms);
 
+/* Waits for the requests under way, and answers all other queries with an error. */
+void offsets_abort(struct offsets *o);
+
 /* Takes the next answered query. false: there is none. */
 bool offsets_take(struct offsets *o, struct offsets_query *out);
 

@@ -32,16 +32,43 @@ static void take_id(void *ctx, const char *topic, const uint8_t *id)
                 "kafka_topic_replaced topic=%s why=\"it was deleted and created again\" "
                 "remedy=\"none is needed: its subscribers are told, and the topic is read anew\"",
                 topic);
+    w->id_changed |= d->topic->has_id;
     d->id_told = true;
     d->topic->has_id = id != NULL;
     if (id != NULL) memcpy(d->id, id, IDS_SIZE);
     watched_end_life(w, d);
 }
 
+/* When a topic's id changes, librdkafka 2.8 corrupts its cache of metadata, and may never find the
+ * topic's leaders again. */
+static void renew_asking(struct watch *w)
+{
+    char why[TROUBLE_TEXT_MAX];
+    w->id_changed = false;
+    rd_kafka_conf_t *conf = conf_create(w->asking->options, why, sizeof why);
+    if (conf == NULL) return;
+    watch_conf(conf);
+    rd_kafka_t *rk = kafka_client_successor(w->asking, conf, why, sizeof why);
+    if (rk == NULL) return;
+    offsets_abort(w->offsets);
+    probe_destroy(w->probe);
+    ids_destroy(w->ids);
+    for (struct watched *d = w->watched; d < w->watched + w->count; d++) {
+        rd_kafka_topic_destroy(d->known);
+        d->known = rd_kafka_topic_new(rk, d->topic->name, NULL);
+        DUN_ASSERT(d->known != NULL);
+    }
+    kafka_client_replace(w->asking, rk);
+    kafka_client_poll(w->asking, 0); /* it may need a token before it connects */
+    w->ids = ids_create(rk);
+    w->probe = probe_create();
+}
+
 static void ask_ids(struct watch *w)
 {
     if (w->ids == NULL) return;
     ids_answers(w->ids, take_id, w);
+    if (w->id_changed) renew_asking(w);
     /* The response lists all partitions, and a deleted topic would end the idle fetches. */
     uint64_t wait_ms = fetch_is_idle(w->fetch) ? 2 * WATCH_METADATA_MS : WATCH_IDS_MS;
     if (w->ids_ms != 0 && w->now_ms - w->ids_ms < wait_ms) return;

@@ -91,7 +91,8 @@ struct watch {
     struct ids *ids; /* NULL: this librdkafka cannot ask for them */
     struct offsets *offsets;
     struct probe *probe;
-    bool probe_all; /* every topic is to be compared at once */
+    bool id_changed; /* since `asking` was made */
+    bool probe_all;  /* every topic is to be compared at once */
     uint64_t turn, lives, now_ms, turn_ms, metadata_ms, lag_ms, tell_ms;
     uint64_t answered;                      /* topics->questions before the last metadata */
     uint64_t ids_ms, ids_turn;              /* of the last question */
