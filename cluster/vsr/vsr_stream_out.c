@@ -98,7 +98,7 @@ void vsr_stream_out_tick(struct vsr *v)
     for (uint32_t i = 0; i < shared->roster.count; i++) {
         struct vsr_stream_out *o = v->streams_out[i];
         if (o == NULL) continue;
-        if (shared->now_ms - o->asked_ms > VSR_STREAM_KEEP_MS) {
+        if (vsr_waited_ms(shared, o->asked_ms) > VSR_STREAM_KEEP_MS) {
             vsr_stream_out_drop(v, i);
         } else if (o->acked != o->sent && shared->now_ms - o->progress_ms >= VSR_RESEND_MS &&
                    outbox_arrived(&shared->outbox, i, o->written)) {

@@ -107,13 +107,13 @@ void vsr_fetch_tick(struct vsr *v)
     struct vsr_stream_in *in = v->stream_in;
     if (in != NULL && t->kind != VSR_FETCH_NONE && t->peer == in->peer)
         in->wanted_ms = v->shared->now_ms;
-    else if (in != NULL && v->shared->now_ms - in->wanted_ms > VSR_STREAM_KEEP_MS)
+    else if (in != NULL && vsr_waited_ms(v->shared, in->wanted_ms) > VSR_STREAM_KEEP_MS)
         vsr_stream_in_drop(v);
     if (t->kind == VSR_FETCH_APPEND && v->log.head >= t->target) {
         vsr_fetch_stop(v); /* PREPAREs have filled the hole */
         vsr_stream_in_drop(v);
     }
-    if (t->kind == VSR_FETCH_NONE || v->shared->now_ms - t->sent_ms < VSR_FETCH_MS) return;
+    if (t->kind == VSR_FETCH_NONE || vsr_waited_ms(v->shared, t->sent_ms) < VSR_FETCH_MS) return;
     if (t->kind == VSR_FETCH_APPEND && v->log.head > t->asked_head && !t->snapshot) {
         vsr_log_reset(&t->stage,
                       v->log.head); /* they are filling it: a copy would only delay them */
