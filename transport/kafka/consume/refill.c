@@ -16,11 +16,12 @@ enum {
     REFILL_ASK_MS = 2000,
     REFILL_WAIT_MS = 10, /* for a record; a broker also holds a fetch this long at a log's end */
     REFILL_RETRY_MS = 250,
+    REFILL_SILENT_MS = 500, /* without a record for so long, a pass lets another one begin */
     REFILL_QUEUE_KB = 16 * 1024,
     REFILL_FETCH_BYTES = 8 << 20, /* once unpacked */
-    REFILL_KEYS_BEFORE =
-        10000, /* records before a pass that are read for their idempotency keys, */
-    REFILL_KEYS_BYTES = 16 << 20 /* if they have no more bytes than this */
+    /* Records before a pass that are read for their idempotency keys, and their bytes. */
+    REFILL_KEYS_BEFORE = 10000,
+    REFILL_KEYS_BYTES = 16 << 20
 };
 
 /* A partition, in one epoch, for which backfills wait. */
@@ -36,6 +37,8 @@ struct lane {
     uint64_t low;                  /* Kafka has deleted the records below */
     uint64_t until_ms;             /* the pass ends then; 0: it has yet to get a record */
     uint64_t retry_ms;             /* no pass begins before */
+    uint64_t begun_ms;             /* of the present pass */
+    bool flows;                    /* it has got a record, and counts in read_count */
 };
 
 struct refill {
@@ -131,7 +134,8 @@ static void end_pass(struct refill *f, struct lane *l)
     l->seen = NULL;
     dun_list_remove(&l->in_turn);
     dun_list_append(&f->waiting, &l->in_turn);
-    f->read_count--;
+    f->read_count -= l->flows;
+    l->flows = false;
 }
 
 static void fail_pass(struct refill *f, struct lane *l)
@@ -146,10 +150,9 @@ static void begin_pass(struct refill *f, struct lane *l)
     uint64_t first = scan_begin(&l->scan);
     dun_list_remove(&l->in_turn);
     dun_list_append(&f->reading, &l->in_turn);
-    f->read_count++;
+    l->begun_ms = now_ms(f);
     l->until_ms = 0;
     if (rule->out) { /* a record may repeat one that the client already has */
-        l->seen = seen_create(2 * REFILL_KEYS_BEFORE * SEEN_BYTES_PER_KEY, l->scan.hash_key);
         uint64_t kept = first > l->low ? first - l->low : 0;
         first -= kept < l->keys_before ? kept : l->keys_before;
     }
@@ -160,6 +163,19 @@ static void begin_pass(struct refill *f, struct lane *l)
     if (l->handle == NULL || rd_kafka_consume_start_queue(l->handle, (int32_t)l->source.partition,
                                                           (int64_t)first, f->queue) != 0)
         fail_pass(f, l);
+}
+
+/* The first record of a pass has come. false: others have taken its place meanwhile. */
+static bool begin_flow(struct refill *f, struct lane *l)
+{
+    if (f->read_count == REFILL_READS_MAX) return false;
+    f->read_count++;
+    l->flows = true;
+    if (f->topics->rules[l->source.topic->rule].options->out)
+        l->seen = seen_create(2 * REFILL_KEYS_BEFORE * SEEN_BYTES_PER_KEY, l->scan.hash_key);
+    dun_list_remove(&l->in_turn); /* before the silent ones, for lane_of() */
+    dun_list_prepend(&f->reading, &l->in_turn);
+    return true;
 }
 
 /* Kafka has no record where the pass reads. Only its own word on the log's start proves a loss. */
@@ -215,7 +231,9 @@ static bool shorten_keys(struct lane *l, const rd_kafka_message_t *record)
 static void take_event(struct refill *f, struct lane *l, const rd_kafka_message_t *record)
 {
     uint64_t offset = (uint64_t)record->offset;
-    if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+    if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR && !l->flows && !begin_flow(f, l)) {
+        end_pass(f, l);
+    } else if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (l->until_ms == 0 && offset >= l->scan.position)
             l->until_ms = now_ms(f) + REFILL_PASS_MS;
         take_record(f, l, record);
@@ -303,16 +321,22 @@ static void destroy_lane(struct refill *f, struct lane *l)
 static void schedule(struct refill *f)
 {
     uint64_t now = now_ms(f);
+    uint32_t places = 0; /* that passes take */
     DUN_LIST_EACH_SAFE (l, &f->reading, struct lane, in_turn) {
         scan_expire(&l->scan, now);
-        if (l->scan.channels.count == 0 || (l->until_ms != 0 && now >= l->until_ms)) end_pass(f, l);
+        if (l->scan.channels.count == 0 || (l->until_ms != 0 && now >= l->until_ms))
+            end_pass(f, l);
+        else
+            places += l->flows || now < l->begun_ms + REFILL_SILENT_MS;
     }
     DUN_LIST_EACH_SAFE (l, &f->waiting, struct lane, in_turn) {
         scan_expire(&l->scan, now);
-        if (dun_list_empty(&l->scan.jobs))
+        if (dun_list_empty(&l->scan.jobs)) {
             destroy_lane(f, l);
-        else if (f->read_count < REFILL_READS_MAX && now >= l->retry_ms && !is_busy(f, &l->source))
+        } else if (places < REFILL_READS_MAX && now >= l->retry_ms && !is_busy(f, &l->source)) {
             begin_pass(f, l);
+            places++;
+        }
     }
 }
 

@@ -2,7 +2,8 @@
  * the feeds' store has left behind.
  * Why a thread and a connection of its own: this may take long, and new records must not wait.
  * (1) Backfills of one partition share their reads (scan.h). At most REFILL_READS_MAX partitions
- *     are read at a time, each for at most REFILL_PASS_MS; the others wait their turn.
+ *     are read at a time, each for at most REFILL_PASS_MS; the others wait their turn. A partition
+ *     that gives no record, as without a leader, does not count.
  * (2) Each backfill that refill_ask() accepts is answered once, within about KAFKA_REFILL_MS. */
 #ifndef DUN_TRANSPORT_KAFKA_REFILL_H
 #define DUN_TRANSPORT_KAFKA_REFILL_H

@@ -1,5 +1,7 @@
 /* Claims of transport/kafka/consume/watch.h, with brokers that lie. Real ones are in tests/kafka. */
 #include "tests/kafka/peer.h"
+#include "transport/kafka/consume/refill.h"
+#include "transport/kafka/partitioner.h"
 
 #include <librdkafka/rdkafka_mock.h>
 
@@ -95,12 +97,55 @@ static void a_request_for_offsets_that_fails_is_halved(void **state)
     peer_end(p);
 }
 
+static void key_in(uint32_t partition, uint32_t count, char key[16])
+{
+    int i = 0;
+    do
+        snprintf(key, 16, "k%d", i++);
+    while (partitioner_pick(KAFKA_MURMUR2, dun_slice_str(key), count) != partition);
+}
+
+/* Asks for the first record of each partition of "x". true: one has come. */
+static bool backfill_each(struct peer *p, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        char key[16], channel[32];
+        key_in(i, count, key);
+        snprintf(channel, sizeof channel, "/x/%s", key);
+        const struct kafka_refill q = {.channel = dun_slice_str(channel),
+                                       .epoch = peer_place(p, channel).epoch,
+                                       .last = 1,
+                                       .bytes_max = 1000};
+        assert_int_equal(kafka_refill(p->kafka, &q), DUN_OK);
+    }
+    return p->refill[0].seq == 1;
+}
+
+static void backfills_without_a_leader_hold_up_no_other(void **state)
+{
+    (void)state;
+    enum { DEAD = REFILL_READS_MAX };
+    char key[16];
+    rd_kafka_mock_topic_create(cluster, "x", DEAD + 1, 1);
+    struct peer *p = peer_create(&broker, "x");
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled);
+    key_in(DEAD, DEAD + 1, key);
+    broker_send(&broker, "x", key, "1");
+    PEER_WAIT(p, p->count == 1);
+    for (int32_t i = 0; i < DEAD; i++)
+        rd_kafka_mock_partition_set_leader(cluster, "x", i, -1);
+    PEER_WAIT(p, backfill_each(p, DEAD + 1));
+    peer_end(p);
+}
+
 int main(void)
 {
     char why[256];
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_log_that_is_too_short_for_a_moment_is_the_same_one),
         cmocka_unit_test(a_partition_without_a_leader_holds_up_no_other),
+        cmocka_unit_test(backfills_without_a_leader_hold_up_no_other),
         cmocka_unit_test(a_request_for_offsets_that_fails_is_halved),
         cmocka_unit_test(a_broker_that_does_not_respond_is_named),
     };
