@@ -16,7 +16,7 @@ static const char *const lines[ADVICE_KINDS] = {
 
 static bool has_byte(struct dun_slice s, int byte)
 {
-    return s.len > 0 && memchr(s.data, byte, s.len) != NULL;
+    return s.data != NULL && memchr(s.data, byte, s.len) != NULL;
 }
 
 void advice_see_key(struct advice *a, struct dun_slice key, bool warn_private)

@@ -206,7 +206,7 @@ static void ask_for_unlisted(struct watch *w)
 /* Tells the reader which brokers it fetches from, and what that costs while they have nothing. */
 static void share_leaders(struct watch *w)
 {
-    int32_t leaders[LEADERS_MAX];
+    int32_t leaders[LEADERS_MAX] = {0};
     uint64_t idle_bytes = 0;
     bool complete = true;
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(0);

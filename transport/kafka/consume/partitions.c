@@ -89,6 +89,7 @@ static void submit_starts(struct watch *w, struct watched *d)
     watched_submit(w, d, d->starting);
     d->starting = NULL;
     d->begun = true;
+    d->past_count = d->read_count;
 }
 
 /* ---- faults ---- */
@@ -185,7 +186,9 @@ void partitions_turn(struct watch *w, struct watched *d)
         waiting |= p->asked && !p->started;
     }
     if (d->doubt != NULL) return;
-    if (d->begun || d->starting != NULL) metadata_tell_reader(w, d);
+    /* This may wait behind an idle fetch, so a new epoch comes first unless partitions are new. */
+    if (d->begun || (d->starting != NULL && d->read_count > d->past_count))
+        metadata_tell_reader(w, d);
     if (d->starting != NULL && (!waiting || w->now_ms - d->starting_ms >= GATHER_MS))
         submit_starts(w, d);
 }

@@ -15,7 +15,7 @@
 
 #include "transport/kafka/consume/watched.h"
 
-enum { PROBE_MS = 1500 }; /* so that subscribers are told within 3 s */
+enum { PROBE_MS = 1200 }; /* so that subscribers are told within 3 s */
 
 /* The settings of its client, with which nobody else may consume. */
 void probe_conf(rd_kafka_conf_t *conf);

@@ -48,6 +48,7 @@ struct watched {
     uint64_t deleted_ms;         /* since when a pattern's topic is unknown; 0: it is not */
     uint64_t fewer_ms;           /* since when it seems to have fewer partitions; likewise */
     uint32_t reader_count;       /* partitions that the reader's client knows */
+    uint32_t past_count;         /* partitions in the last life that began */
     bool id_told;                /* Kafka has said what id the topic has, or that it has none */
     uint8_t id[IDS_SIZE];
 

@@ -17,9 +17,10 @@ const range = (count) => Array.from({ length: count }, (_, i) => i);
 async function slowBroker(kafka) {
   await kafka.createTopic('slow', { partitions: 3 });
   const proxy = await brokerProxy(kafka.bootstrap);
-  proxy.offsetsMs = 1000;
+  proxy.offsetsMs = 2000;
   const peer = await startPeer(`kafka: {brokers: [${proxy.address}], topics: [slow]}`);
   await becomes(peer, 'failing', /broker 1 has not listed the offsets of partition 0/);
+  proxy.offsetsMs = 1000;
   await becomes(peer, 'ok');
   const it = listen(peer, '/slow/k');
   await it.subscribed();
