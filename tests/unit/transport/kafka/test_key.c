@@ -34,7 +34,7 @@ static void a_key_becomes_text(void **state)
         struct dun_slice text;
         bool ok = key_to_text(&t[i].format, t[i].key, room, &text);
         ROW(i, ok == (t[i].text != NULL));
-        ROW(i, !ok || dun_slice_is(text, t[i].text));
+        ROW(i, t[i].text == NULL || dun_slice_is(text, t[i].text));
     }
 }
 
