@@ -101,6 +101,11 @@ static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t
     return kafka_refill(((struct feed *)ctx)->kafka, &q);
 }
 
+static void cancel_refill(void *ctx, uint64_t id)
+{
+    kafka_cancel_refill(((struct feed *)ctx)->kafka, id);
+}
+
 static dun_err publish(void *ctx, uint64_t cookie, const struct hub_publish *p)
 {
     return kafka_publish(((struct feed *)ctx)->kafka, cookie, p->channel, p->key, p->data, p->tags,
@@ -181,6 +186,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                                   .confirm = confirm,
                                   .subscribed = subscribed,
                                   .refill = refill,
+                                  .cancel_refill = cancel_refill,
                                   .publish = publish,
                                   .reading = reading,
                                   .name = "kafka",

@@ -158,7 +158,15 @@ static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t
 
 /* ---- backfills, as refill.c drives them ---- */
 
-static void reply(void *ctx, const struct scan_job *j, dun_err e, uint64_t reached)
+static void cancel_refill(void *ctx, uint64_t id)
+{
+    struct peer *p = ctx;
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        DUN_LIST_EACH_SAFE (j, &p->partitions[i].scan.jobs, struct scan_job, node)
+            if (j->cookie == id) scan_cancel(&p->partitions[i].scan, j);
+}
+
+static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
 {
     struct item *it = post(ctx, j->count);
     it->type = REFILLED;
@@ -279,7 +287,8 @@ struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window
                                   .ctx = p,
                                   .find = find,
                                   .confirm = confirm,
-                                  .refill = refill};
+                                  .refill = refill,
+                                  .cancel_refill = cancel_refill};
     p->fx.hub.ops.feeds = &p->feeds;
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         const struct partition *log = &m->partitions[i];

@@ -90,7 +90,9 @@ struct backfill *backfill_create(struct hub *h, struct sub *sub)
 
 void backfill_destroy(struct hub *h, struct backfill *b)
 {
+    const struct hub_feeds *f = h->ops.feeds;
     clear(h, b);
+    if (b->asked && f->cancel_refill != NULL) f->cancel_refill(f->ctx, b->node.hash);
     if (b->asked) dun_map_remove(&h->backfills.asked, &b->node);
     dun_list_remove(&b->in_retries);
     h->backfills.count--;

@@ -51,6 +51,8 @@ struct hub_feeds {
      * Errors: it cannot now. */
     dun_err (*refill)(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
                       uint64_t after, uint64_t last, size_t bytes_max);
+    /* Nobody waits for the answer to refill() @id any more; it may still come. May be NULL. */
+    void (*cancel_refill)(void *ctx, uint64_t id);
     /* A client has subscribed to @channel, so that operators can be warned of one that will not
      * work as expected. @force_recovery: of its namespace. May be NULL. */
     void (*subscribed)(void *ctx, struct dun_slice channel, bool force_recovery);

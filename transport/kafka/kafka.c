@@ -54,7 +54,7 @@ static dun_err create_reader(struct kafka *k, const struct dun_log *log, char *w
     k->reader =
         reader_create(&k->reading, &k->fetch, &k->topics, k->store, &k->options, &k->ops, log);
     k->watch = watch_create(&k->asking, &k->reading, &k->topics, k->reader, &k->ops, log);
-    k->refill = refill_create(&k->topics, &k->options, &k->ops);
+    k->refill = refill_create(&k->topics, &k->options, &k->ops, log);
     return DUN_OK;
 fail:
     kafka_client_destroy(&k->asking);
@@ -196,6 +196,11 @@ uint64_t kafka_confirm(struct kafka *k)
 dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q)
 {
     return k->refill == NULL ? DUN_E_UNKNOWN : refill_ask(k->refill, q);
+}
+
+void kafka_cancel_refill(struct kafka *k, uint64_t cookie)
+{
+    if (k->refill != NULL) refill_cancel(k->refill, cookie);
 }
 
 dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel,

@@ -170,6 +170,8 @@ struct kafka_refill {
  * Errors, without an answer then: DUN_E_FULL too many wait; DUN_E_STALE the epoch is another one;
  * DUN_E_UNKNOWN no such channel. */
 dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q) DUN_MUST_USE;
+/* Frees the place of the step with @cookie. It gets no answer, unless that is under way. */
+void kafka_cancel_refill(struct kafka *k, uint64_t cookie);
 
 /* Sends a record to the topic of @channel's namespace. All is copied.
  * @key   idempotency key of the publish; empty: none

@@ -49,8 +49,9 @@ struct refill {
     pthread_mutex_t lock; /* guards what follows, up to `over` */
     pthread_cond_t wake;
     bool ends, connected;
-    struct dun_list asked; /* jobs that the thread has yet to take over */
-    uint32_t job_count;
+    struct dun_list asked;     /* jobs that the thread has yet to take over */
+    struct dun_list cancelled; /* jobs that it has taken over, and has yet to drop */
+    struct dun_map jobs;       /* all but those, by cookie */
     uint64_t total, over;
 
     /* The thread's own. */
@@ -60,6 +61,7 @@ struct refill {
     struct kafka_client client; /* anybody may read its numbers once `connected` is set */
     struct fetch fetch;
     rd_kafka_queue_t *queue;
+    struct trouble trouble; /* with making the client */
 };
 
 static uint64_t now_ms(const struct refill *f)
@@ -81,10 +83,10 @@ dun_err refill_ask(struct refill *f, const struct kafka_refill *q)
     j->deadline_ms = now_ms(f) + KAFKA_REFILL_MS;
     pthread_mutex_lock(&f->lock);
     f->total++;
-    bool room = f->job_count < KAFKA_REFILLS_MAX && !f->ends;
+    bool room = f->jobs.count < KAFKA_REFILLS_MAX && !f->ends;
     if (room) {
         dun_list_append(&f->asked, &j->node);
-        f->job_count++;
+        dun_map_insert(&f->jobs, &j->caller.by_cookie, j->cookie);
         pthread_cond_signal(&f->wake);
     } else {
         f->over++;
@@ -93,6 +95,28 @@ dun_err refill_ask(struct refill *f, const struct kafka_refill *q)
     if (room) return DUN_OK;
     dun_free(j);
     return DUN_E_FULL;
+}
+
+static bool has_hash(const struct dun_map_node *node, const void *hash)
+{
+    return node->hash == *(const uint64_t *)hash;
+}
+
+void refill_cancel(struct refill *f, uint64_t cookie)
+{
+    pthread_mutex_lock(&f->lock);
+    struct dun_map_node *node = dun_map_find(&f->jobs, cookie, has_hash, &cookie);
+    if (node != NULL) {
+        struct scan_job *j = DUN_CONTAINER(node, struct scan_job, caller.by_cookie);
+        dun_map_remove(&f->jobs, node);
+        if (j->caller.taken) {
+            dun_list_append(&f->cancelled, &j->caller.in_cancelled);
+        } else {
+            dun_list_remove(&j->node);
+            dun_free(j);
+        }
+    }
+    pthread_mutex_unlock(&f->lock);
 }
 
 /* false: the log of the job's epoch was replaced, or is in doubt. */
@@ -104,15 +128,21 @@ static bool find_source(struct refill *f, const struct scan_job *j, struct topic
            topics_look(f->topics, out->topic, out->partition, &p);
 }
 
-static void reply(void *ctx, const struct scan_job *j, dun_err e, uint64_t reached)
+static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
 {
     struct refill *f = ctx;
     struct topics_source source;
     if (!find_source(f, j, &source)) e = DUN_E_UNREADY; /* what was read may be of another log */
     pthread_mutex_lock(&f->lock);
-    f->over += e == DUN_E_UNREADY;
-    f->job_count--;
+    bool cancelled = dun_list_linked(&j->caller.in_cancelled);
+    if (cancelled) {
+        dun_list_remove(&j->caller.in_cancelled);
+    } else {
+        f->over += e == DUN_E_UNREADY;
+        dun_map_remove(&f->jobs, &j->caller.by_cookie);
+    }
     pthread_mutex_unlock(&f->lock);
+    if (cancelled) return;
     f->ops->refilled(f->ops->ctx, j->cookie, e, reached, j->msgs, e == DUN_OK ? j->count : 0);
 }
 
@@ -235,7 +265,7 @@ static void take_event(struct refill *f, struct lane *l, const rd_kafka_message_
         end_pass(f, l);
     } else if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (l->until_ms == 0 && offset >= l->scan.position)
-            l->until_ms = now_ms(f) + REFILL_PASS_MS;
+            l->until_ms = scan_until_ms(&l->scan, now_ms(f));
         take_record(f, l, record);
         if (shorten_keys(l, record) || !scan_advance(&l->scan, offset + 1)) end_pass(f, l);
     } else if (record->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
@@ -278,9 +308,9 @@ static void read_batch(struct refill *f)
 
 /* ---- lanes ---- */
 
-static bool has_epoch(const struct dun_map_node *node, const void *epoch)
+static struct lane *find_lane(const struct refill *f, uint64_t epoch)
 {
-    return node->hash == *(const uint64_t *)epoch;
+    return DUN_ITEM(dun_map_find(&f->lanes, epoch, has_hash, &epoch), struct lane, node);
 }
 
 static void queue_job(struct refill *f, struct scan_job *j)
@@ -292,8 +322,7 @@ static void queue_job(struct refill *f, struct scan_job *j)
         dun_free(j);
         return;
     }
-    struct lane *l =
-        DUN_ITEM(dun_map_find(&f->lanes, j->epoch, has_epoch, &j->epoch), struct lane, node);
+    struct lane *l = find_lane(f, j->epoch);
     if (l == NULL) {
         l = dun_calloc(1, sizeof *l);
         l->source = source;
@@ -342,11 +371,9 @@ static void schedule(struct refill *f)
 
 /* ---- the thread ---- */
 
-static bool make_client(struct refill *f)
+static bool make_client(struct refill *f, char *why, size_t size)
 {
-    if (f->connected) return true;
-    char why[256];
-    rd_kafka_conf_t *conf = conf_create(f->options, why, sizeof why);
+    rd_kafka_conf_t *conf = conf_create(f->options, why, size);
     if (conf == NULL) return false;
     conf_set_u64(conf, "queued.max.messages.kbytes", REFILL_QUEUE_KB);
     fetch_conf(&f->fetch, conf, REFILL_FETCH_BYTES);
@@ -357,8 +384,7 @@ static bool make_client(struct refill *f)
     conf_set(conf, "enable.partition.eof", "true");
     conf_set(conf, "auto.offset.reset", "error");
     /* Its log would only repeat the one of watch.c. */
-    if (!kafka_client_create(&f->client, conf, f->options, f->ops, NULL, why, sizeof why))
-        return false;
+    if (!kafka_client_create(&f->client, conf, f->options, f->ops, NULL, why, size)) return false;
     fetch_attach(&f->fetch, f->client.rk, f->options);
     f->queue = rd_kafka_queue_new(f->client.rk);
     pthread_mutex_lock(&f->lock);
@@ -367,16 +393,31 @@ static bool make_client(struct refill *f)
     return true;
 }
 
+static bool ensure_client(struct refill *f)
+{
+    char why[256];
+    if (f->connected || make_client(f, why, sizeof why)) return true;
+    trouble_set(&f->trouble, now_ms(f), "kafka_backfill_failed", why,
+                "check the files named under kafka.librdkafka, and the limits on threads and open "
+                "files; clients that are behind the history wait meanwhile");
+    return false;
+}
+
 /* Takes over what was asked for; waits if there is nothing to do. false: the thread is to end. */
 static bool take_jobs(struct refill *f)
 {
-    struct dun_list jobs = {0};
+    struct dun_list jobs = {0}, cancelled = {0};
     pthread_mutex_lock(&f->lock);
     while (dun_list_empty(&f->asked) && f->lanes.count == 0 && !f->ends)
         pthread_cond_wait(&f->wake, &f->lock);
+    DUN_LIST_EACH (j, &f->asked, struct scan_job, node)
+        j->caller.taken = true;
     dun_list_splice(&jobs, &f->asked);
+    dun_list_splice(&cancelled, &f->cancelled);
     bool ends = f->ends;
     pthread_mutex_unlock(&f->lock);
+    DUN_LIST_EACH_SAFE (j, &cancelled, struct scan_job, caller.in_cancelled)
+        scan_cancel(&find_lane(f, j->epoch)->scan, j);
     while (!dun_list_empty(&jobs))
         queue_job(f, DUN_ITEM(dun_list_pop(&jobs), struct scan_job, node));
     return !ends;
@@ -394,7 +435,7 @@ static void *run(void *arg)
 {
     struct refill *f = arg;
     while (take_jobs(f)) {
-        if (!make_client(f)) give_up(f);
+        if (!ensure_client(f)) give_up(f);
         schedule(f);
         if (f->lanes.count == 0) continue;
         kafka_client_poll(&f->client, 0);
@@ -406,13 +447,14 @@ static void *run(void *arg)
 }
 
 struct refill *refill_create(struct topics *topics, const struct kafka_options *o,
-                             const struct kafka_ops *ops)
+                             const struct kafka_ops *ops, const struct dun_log *log)
 {
     struct refill *f = dun_calloc(1, sizeof *f);
     f->topics = topics;
     f->options = o;
     f->ops = ops;
     fetch_init(&f->fetch);
+    trouble_init(&f->trouble, log);
     int no = pthread_mutex_init(&f->lock, NULL);
     if (no == 0) no = pthread_cond_init(&f->wake, NULL);
     DUN_ASSERT(no == 0);
@@ -440,6 +482,8 @@ void refill_destroy(struct refill *f)
         rd_kafka_queue_destroy(f->queue);
         kafka_client_destroy(&f->client);
     }
+    trouble_deinit(&f->trouble);
+    dun_map_deinit(&f->jobs);
     pthread_cond_destroy(&f->wake);
     pthread_mutex_destroy(&f->lock);
     dun_free(f);

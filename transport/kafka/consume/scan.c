@@ -94,6 +94,11 @@ void scan_add(struct scan *s, struct scan_job *j)
     if (s->reads) join_pass(s, j);
 }
 
+void scan_cancel(struct scan *s, struct scan_job *j)
+{
+    finish_job(s, j, DUN_E_CLOSED, 0);
+}
+
 uint64_t scan_begin(struct scan *s)
 {
     struct scan_job *oldest = DUN_ITEM(dun_list_first(&s->jobs), struct scan_job, node);
@@ -109,6 +114,17 @@ uint64_t scan_begin(struct scan *s)
     DUN_LIST_EACH (j, &s->jobs, struct scan_job, node)
         join_pass(s, j);
     return s->position;
+}
+
+uint64_t scan_until_ms(const struct scan *s, uint64_t now_ms)
+{
+    DUN_LIST_EACH (j, &s->jobs, const struct scan_job, node) {
+        if (j->deadline_ms >= now_ms + SCAN_PASS_MS + SCAN_URGENT_MS) break;
+        if (j->joined != NULL && j->after <= s->position + SCAN_DETOUR) continue;
+        bool urgent = j->deadline_ms < now_ms + SCAN_PASS_MS_MIN + SCAN_URGENT_MS;
+        return urgent ? now_ms + SCAN_PASS_MS_MIN : j->deadline_ms - SCAN_URGENT_MS;
+    }
+    return now_ms + SCAN_PASS_MS;
 }
 
 static bool needs(const struct scan_job *j, uint64_t seq)

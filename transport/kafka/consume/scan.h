@@ -18,6 +18,9 @@
 enum {
     SCAN_BYTES_MAX = 8 << 20,
     SCAN_DETOUR = 100000, /* records that a pass may read for nobody, to serve one backfill more */
+    SCAN_PASS_MS = 1000,
+    SCAN_PASS_MS_MIN = 100,
+    SCAN_URGENT_MS = 2000, /* so long before a job's deadline, passes for others get short */
     SCAN_HASH_KEY_SIZE = 16
 };
 
@@ -31,6 +34,11 @@ struct scan_job {
     size_t bytes, bytes_max;
     struct store_msg **msgs;
     uint32_t count, cap;
+    struct {
+        struct dun_map_node by_cookie;
+        struct dun_list_node in_cancelled;
+        bool taken;
+    } caller; /* for its use */
     size_t channel_len;
     char channel[];
 };
@@ -38,7 +46,7 @@ struct scan_job {
 /* Zero-initialise, and set the first three members. */
 struct scan {
     /* As kafka_ops.refilled. The job is freed afterwards. */
-    void (*reply)(void *ctx, const struct scan_job *j, dun_err e, uint64_t reached);
+    void (*reply)(void *ctx, struct scan_job *j, dun_err e, uint64_t reached);
     void *ctx;
     uint8_t hash_key[SCAN_HASH_KEY_SIZE];
 
@@ -54,9 +62,14 @@ struct scan {
 struct scan_job *scan_job_create(struct dun_slice channel);
 /* Takes @j. It joins the pass under way, unless that is beyond its position. */
 void scan_add(struct scan *s, struct scan_job *j);
+/* Answers @j, which @s has taken, with DUN_E_CLOSED. */
+void scan_cancel(struct scan *s, struct scan_job *j);
 
 /* Begins a pass; there must be a job. Returns the first offset that it needs. */
 uint64_t scan_begin(struct scan *s);
+/* When to end the pass whose first record comes at @now_ms, so that jobs at other positions get
+ * their turns before their deadlines. */
+uint64_t scan_until_ms(const struct scan *s, uint64_t now_ms);
 /* Does a job need the record of @channel at @offset? */
 bool scan_wants(const struct scan *s, struct dun_slice channel, uint64_t offset);
 /* The message of such a record; borrowed. */

@@ -17,7 +17,9 @@ static const struct prom_row metrics[] = {
     {"uptime_seconds", "Seconds since the start.", AT(uptime_s), PROM_ONE},
     {"clients_max", "Clients this peer can have at once, as open files allow.", AT(limits.clients),
      PROM_ONE},
-    {"unread_bytes_max", "At this much unread output, clients with the most are disconnected.",
+    {"unread_bytes_max",
+     "At this much unread output, clients with the most are disconnected. A shared large "
+     "message counts once here, but once per client in dunlin_unread_bytes.",
      AT(limits.unread_bytes), PROM_ONE},
     {"tls_handshakes_total", "TLS connections begun by clients.", AT(tls.handshakes), PROM_ONE},
     {"tls_resumed_total", "Those with a ticket, of this peer or another.", AT(tls.resumed),

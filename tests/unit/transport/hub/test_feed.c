@@ -334,7 +334,7 @@ static void an_unknown_epoch_is_void_only_if_the_source_confirms_ours(void **sta
 /* ---- old messages ---- */
 
 static struct {
-    uint64_t id, after, last;
+    uint64_t id, after, last, cancelled;
     uint32_t count;
     bool full;
 } asked;
@@ -494,6 +494,26 @@ static void a_record_that_is_no_message_is_not_the_newest_state(void **state)
     fx_has(got, "\"reason\":\"unreadable\"");
     assert_null(strstr(got, "\"data\""));
     fx_client_destroy(c);
+    destroy(f);
+}
+
+static void cancel_refill(void *ctx, uint64_t id)
+{
+    (void)ctx;
+    asked.cancelled = id;
+}
+
+static void a_client_that_goes_frees_its_place_at_the_source(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    source.feeds.cancel_refill = cancel_refill;
+    struct fx_client *c = fx_ws(f, true);
+    fx_has(refilled(f, c, 50, DUN_E_UNREADY, NULL, 0), "\"temporary\":true");
+    assert_string_equal(resume(c, "abc", 50), "");
+    assert_int_equal(asked.cancelled, 0); /* the first request was answered */
+    fx_client_destroy(c);
+    assert_int_equal(asked.cancelled, asked.id);
     destroy(f);
 }
 
@@ -853,6 +873,7 @@ int main(void)
         cmocka_unit_test(a_client_with_a_filter_gets_past_a_record_that_is_no_message),
         cmocka_unit_test(a_record_that_is_no_message_is_not_the_newest_state),
         cmocka_unit_test(a_source_that_does_not_answer_has_lost_nothing),
+        cmocka_unit_test(a_client_that_goes_frees_its_place_at_the_source),
         cmocka_unit_test(a_client_may_go_while_old_messages_are_read),
         cmocka_unit_test(clients_that_do_not_read_hold_a_bounded_amount_of_old_messages),
         cmocka_unit_test(an_idle_position_moves_with_the_pings_of_an_event_stream),

@@ -18,7 +18,7 @@ static struct {
     uint32_t count;
 } replies[JOBS_MAX];
 
-static void reply(void *ctx, const struct scan_job *j, dun_err e, uint64_t reached)
+static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
 {
     (void)ctx;
     assert_int_equal(replies[j->cookie].reached, 0);
@@ -39,7 +39,7 @@ static struct dun_slice name_of(uint64_t number, char out[24])
 }
 
 /* The job of the channel with that number. */
-static void add_job(struct scan *s, uint64_t number, uint64_t after, uint64_t last)
+static struct scan_job *add_job(struct scan *s, uint64_t number, uint64_t after, uint64_t last)
 {
     char name[24];
     struct scan_job *j = scan_job_create(name_of(number, name));
@@ -48,6 +48,7 @@ static void add_job(struct scan *s, uint64_t number, uint64_t after, uint64_t la
     j->last = last;
     j->bytes_max = SIZE_MAX;
     scan_add(s, j);
+    return j;
 }
 
 /* One pass over a partition whose records of @size bytes go round @keys channels. Returns how many
@@ -112,12 +113,49 @@ static void a_job_with_much_to_read_holds_up_another_for_one_pass(void **state)
     scan_deinit(&s);
 }
 
+/* Each has more to read than a pass brings, and asks again at once. */
+static void jobs_far_apart_all_get_a_turn_in_time(void **state)
+{
+    (void)state;
+    enum { JOBS = 12, FAR = 10 * SCAN_DETOUR, WAIT_MS = 3500, FETCH_MS = 20 };
+    struct scan s = create();
+    for (uint64_t i = 0; i < JOBS; i++)
+        add_job(&s, i, i * FAR, UINT32_MAX)->deadline_ms = WAIT_MS;
+    for (uint64_t now = 0; now < 60000;) {
+        uint64_t first = scan_begin(&s);
+        now = scan_until_ms(&s, now + FETCH_MS);
+        assert_true(scan_advance(&s, first + 1));
+        scan_end(&s);
+        scan_expire(&s, now);
+        for (uint64_t i = 0; i < JOBS; i++) {
+            assert_int_equal(replies[i].err, DUN_OK);
+            if (replies[i].reached == 0) continue;
+            add_job(&s, i, replies[i].reached, UINT32_MAX)->deadline_ms = now + WAIT_MS;
+            replies[i].reached = 0;
+        }
+    }
+    scan_deinit(&s);
+}
+
+static void a_pass_that_serves_all_takes_its_time(void **state)
+{
+    (void)state;
+    struct scan s = create();
+    add_job(&s, 0, 0, 1000);
+    add_job(&s, 1, 500, 1000);
+    scan_begin(&s);
+    assert_int_equal(scan_until_ms(&s, 0), SCAN_PASS_MS);
+    scan_deinit(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_pass_serves_thousands),
         cmocka_unit_test(a_pass_does_not_read_far_for_nobody),
         cmocka_unit_test(a_job_with_much_to_read_holds_up_another_for_one_pass),
+        cmocka_unit_test(jobs_far_apart_all_get_a_turn_in_time),
+        cmocka_unit_test(a_pass_that_serves_all_takes_its_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -139,6 +139,62 @@ static void backfills_without_a_leader_hold_up_no_other(void **state)
     peer_end(p);
 }
 
+/* A peer that has read the one record of @topic. @q asks for it again. */
+static void start_with_record(struct peer *p, const char *topic, const char *channel,
+                              struct kafka_refill *q)
+{
+    rd_kafka_mock_topic_create(cluster, topic, 1, 1);
+    peer_start(p);
+    PEER_WAIT(p, peer_topic(p).filled);
+    broker_send(&broker, topic, "a", "1");
+    PEER_WAIT(p, p->count == 1);
+    *q = (struct kafka_refill){.channel = dun_slice_str(channel),
+                               .epoch = peer_place(p, channel).epoch,
+                               .last = 1,
+                               .bytes_max = 1000};
+}
+
+static void cancelled_backfills_take_no_place(void **state)
+{
+    (void)state;
+    struct kafka_refill q;
+    struct peer *p = peer_create(&broker, "gone");
+    start_with_record(p, "gone", "/gone/a", &q);
+    rd_kafka_mock_partition_set_leader(cluster, "gone", 0, -1);
+    for (q.cookie = 1; q.cookie <= (uint64_t)2 * KAFKA_REFILLS_MAX; q.cookie++) {
+        assert_int_equal(kafka_refill(p->kafka, &q), DUN_OK);
+        kafka_cancel_refill(p->kafka, q.cookie - 1);
+    }
+    PEER_WAIT(p, p->refills > 0);
+    assert_int_equal(p->refills, 1); /* the last one */
+    peer_end(p);
+}
+
+static void a_consumer_for_backfills_that_cannot_be_made_is_logged(void **state)
+{
+    (void)state;
+    char number[] = "1000";
+    struct kafka_refill q;
+    struct peer *p = peer_create(&broker, "made");
+    p->options.settings[p->options.setting_count++] =
+        (struct kafka_setting){.name = "reconnect.backoff.max.ms", .value = number};
+    start_with_record(p, "made", "/made/a", &q);
+    number[0] = 'x'; /* as if a certificate had been removed since the start */
+    for (uint32_t i = 1; i <= 2; i++) {
+        assert_int_equal(kafka_refill(p->kafka, &q), DUN_OK);
+        PEER_WAIT(p, p->refills == i && p->refilled == DUN_E_UNREADY);
+    }
+    number[0] = '1';
+    assert_int_equal(kafka_refill(p->kafka, &q), DUN_OK);
+    PEER_WAIT(p, p->refills == 3);
+    const char *first = strstr(p->events, "kafka_backfill_failed");
+    assert_non_null(first);
+    assert_null(strstr(first + 1, "kafka_backfill_failed"));
+    PEER_WAIT(p, p->refill[0].seq == 1 || kafka_refill(p->kafka, &q) != DUN_OK);
+    assert_int_equal(p->refill[0].seq, 1);
+    peer_end(p);
+}
+
 int main(void)
 {
     char why[256];
@@ -146,6 +202,8 @@ int main(void)
         cmocka_unit_test(a_log_that_is_too_short_for_a_moment_is_the_same_one),
         cmocka_unit_test(a_partition_without_a_leader_holds_up_no_other),
         cmocka_unit_test(backfills_without_a_leader_hold_up_no_other),
+        cmocka_unit_test(cancelled_backfills_take_no_place),
+        cmocka_unit_test(a_consumer_for_backfills_that_cannot_be_made_is_logged),
         cmocka_unit_test(a_request_for_offsets_that_fails_is_halved),
         cmocka_unit_test(a_broker_that_does_not_respond_is_named),
     };
