@@ -50,6 +50,17 @@ groups:
           description: "`code` and `reason` in its /readyz say why, and what to do."
           runbook: docs/troubleshooting.md#a-peer-runs-but-is-not-ready-readyz-is-503
 
+      - alert: DunlinGroupsBehind
+        expr: dunlin_groups_behind > 0 and on (instance) dunlin_ready == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is ready, but some of its channels lag."
+          description: >-
+            A channel gets more than the link to this peer or its processor can carry. Its subscribers there are late,
+            and new ones wait.
+          runbook: docs/troubleshooting.md#some-channels-lag
+
       - alert: DunlinPublishesFail
         expr: >-
           sum(rate(dunlin_publish_errors_total[5m]))

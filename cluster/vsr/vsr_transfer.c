@@ -115,8 +115,8 @@ void vsr_fetch_tick(struct vsr *v)
     }
     if (t->kind == VSR_FETCH_NONE || vsr_waited_ms(v->shared, t->sent_ms) < VSR_FETCH_MS) return;
     if (t->kind == VSR_FETCH_APPEND && v->log.head > t->asked_head && !t->snapshot) {
-        vsr_log_reset(&t->stage,
-                      v->log.head); /* they are filling it: a copy would only delay them */
+        /* PREPAREs are filling it, and a copy would only delay them. */
+        vsr_log_reset(&t->stage, v->log.head);
         t->sent_ms = v->shared->now_ms;
         t->asked_head = v->log.head;
         return;

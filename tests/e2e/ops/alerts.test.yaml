@@ -49,6 +49,17 @@ tests:
           - {labels: 'ALERTS{alertname="DunlinPeerMissing",alertstate="firing",severity="warning",peer="c"}', value: 1}
           - {labels: 'ALERTS{alertname="DunlinPeerNotReady",alertstate="firing",severity="warning",instance="c"}', value: 1}
 
+  - name: a group that keeps lagging at a ready peer
+    interval: 30s
+    input_series:
+      - {series: 'dunlin_ready{instance="a"}', values: '1x30'}
+      - {series: 'dunlin_groups_behind{instance="a"}', values: '0x2 1x28'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DunlinGroupsBehind",alertstate="firing",severity="warning",instance="a"}', value: 1}
+
   - name: all peers are gone
     interval: 30s
     input_series: [{series: 'dunlin_ready{instance="a"}', values: '1x5 _x40'}]
