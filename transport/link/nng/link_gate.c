@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 /* Bytes only, so that it can be hashed and compared as a whole. IPv4 as ::ffff:a.b.c.d. */
@@ -298,14 +299,21 @@ static uint32_t between(uint32_t min, uint64_t v, uint32_t max)
     return v < min ? min : v > max ? max : (uint32_t)v;
 }
 
+static uint64_t thread_cpu_ms(void)
+{
+    struct timespec t = {0};
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
 static void look(struct link_gate *g)
 {
-    uint64_t start = dun_clock_mono_ms();
+    uint64_t start = dun_clock_mono_ms(), cpu_ms = thread_cpu_ms();
     bool due = judge(g) || g->silent > LINK_STRANGERS_MAX || start >= g->next_ms;
     if (due) look_around(g);
-    /* With 100,000 clients a check takes some 100 ms, so a longer pause follows. It is limited, in
-     * case the process was suspended during the check. */
-    uint64_t end = dun_clock_mono_ms(), took = end - start;
+    /* With 100,000 clients a check takes some 100 ms, so a longer pause follows. Only processor time
+     * counts, or a busy host would look less often. */
+    uint64_t end = dun_clock_mono_ms(), took = thread_cpu_ms() - cpu_ms;
     g->pause_ms = between(LINK_LOOK_MS, 3 * took, LINK_LOOK_MS_MAX);
     if (due) g->next_ms = end + between(LINK_LOOK_MS_MAX, 200 * took, LINK_LOOK_RARE_MS_MAX);
 }
