@@ -233,7 +233,7 @@ story('pub reads one message or many from standard input', async () => {
   assert.deepEqual(await data('broken'), [1, 2, 3, 4], 'no line counts twice');
 
   assert.equal((await pub('1\n', 'a', '2', '--lines')).status, 64);
-  assert.equal((await pub(' '.repeat(300_000), 'a', '--lines')).status, 64);
+  assert.equal((await pub(' '.repeat(5_000_000), 'a', '--lines')).status, 64);
 });
 
 story('an answer that was lost is unknown, whatever another server says of the key', async () => {
