@@ -28,7 +28,7 @@ if(DUN_SANITIZE)
   set(sim_mutation_seeds 0) # a fault is found or not; no need to find it under sanitizers again
 else()
   set(sim_seeds 2000)
-  set(sim_mutation_seeds 2000)
+  set(sim_mutation_seeds 5000)
 endif()
 
 function(sim_test name)
@@ -69,10 +69,16 @@ sim_test(swim_usage sh -c "${crowd} --peers 2 && exit 1 || test $? -eq 64 && ${c
 file(READ ${CMAKE_SOURCE_DIR}/store/rules.h store_rules)
 file(READ ${CMAKE_SOURCE_DIR}/cluster/rules.h cluster_rules)
 string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries "${store_rules}${cluster_rules}")
+file(READ mutations.txt first_seeds)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS mutations.txt)
 foreach(entry ${mutation_entries})
   string(REGEX REPLACE "^X\\([A-Z_]+, ([a-z_]+),$" "\\1" mutation "${entry}")
+  set(first 1)
+  if(first_seeds MATCHES "\n${mutation} ([0-9]+)")
+    set(first ${CMAKE_MATCH_1})
+  endif()
   if(sim_mutation_seeds GREATER 0)
-    sim_test(mutation_${mutation} ${sim} --jobs 2 --mutate ${mutation} --find --seeds
+    sim_test(mutation_${mutation} ${sim} --jobs 1 --mutate ${mutation} --find --seed ${first} --seeds
              ${sim_mutation_seeds})
   endif()
 endforeach()
