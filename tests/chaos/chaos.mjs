@@ -208,7 +208,7 @@ class Run {
     if (fault.honest)
       return harmed.map((peer) => {
         const watch = new Honest(this, peer);
-        return { stop: () => watch.stop((ms) => this.report.silentAt(peer.name, ms)) };
+        return { stop: () => watch.stop((ms) => this.report.silentAt(peer.name, ms), fault.hearsNobody) };
       });
     if (!fault.minority) return [];
     return harmed.map((peer) => {

@@ -4,7 +4,7 @@
 // (2) end() undoes what begin() did, whatever happened in between.
 // @run: { net, peers, chance, kafka, note() }. Members of a kind: minority: it cuts its peers off from the
 // majority; honest: they may reach one; clientsReach: clients see them meanwhile; takes(f): how many
-// of 2f+1 peers it harms, alone; forgets: a majority loses its memory.
+// of 2f+1 peers it harms, alone; forgets: a majority loses its memory; hearsNobody: TCP stalls both ways.
 
 import { sleep } from '../e2e/lib/wait.mjs';
 import { inWords } from './skew.mjs';
@@ -172,7 +172,7 @@ export const FAULTS = {
     },
   },
   cut: dropping('full partition: peers see no others, clients see all', {
-    ms: [6000, 10_000],
+    ms: [9500, 12_000],
     minority: true,
     clientsReach: true,
     begin(run, harmed, memo) {
@@ -196,8 +196,9 @@ export const FAULTS = {
     end: (run, harmed, memo) => each(harmed, (peer) => run.net.heal(`${memo.owner}-${peer.name}`)),
   }),
   deaf: dropping('one-way partition: a peer hears no others, they hear it', {
-    ms: [4000, 9000],
+    ms: [4000, 12_000],
     honest: true,
+    hearsNobody: true,
     begin(run, harmed, memo) {
       const to = others(run, harmed);
       run.net.drop(
@@ -207,8 +208,9 @@ export const FAULTS = {
     },
   }),
   mute: dropping('one-way partition: a peer hears all others, none hears it', {
-    ms: [4000, 9000],
+    ms: [4000, 12_000],
     honest: true,
+    hearsNobody: true,
     begin(run, harmed, memo) {
       const to = others(run, harmed);
       run.net.drop(

@@ -6,6 +6,7 @@ import { now } from './clock.mjs';
 
 export const NOTICES_MS = 2000; // that long a peer may not know that it is cut off
 const MOVES_MS = 1000; // and so long its clients may need to go elsewhere
+const GRACE_MS = 5500; // more if it hears nobody: client.unready_grace, and a slower pace
 const EVERY_MS = 250;
 const PATIENCE_MS = 5000;
 
@@ -71,11 +72,11 @@ export class Honest {
   }
 
   /** Judged just before the fault ends; @silent(ms): its clients that got nothing for so long. */
-  async stop(silent) {
+  async stop(silent, hearsNobody) {
     this.running = false;
     if (this.worstMs > this.limit(NOTICES_MS))
       this.broken(`said it was ready, but took no publish for ${this.worstMs.toFixed(0)} ms`);
-    const left = silent(this.limit(NOTICES_MS + MOVES_MS));
+    const left = silent(this.limit(NOTICES_MS + MOVES_MS + (hearsNobody ? GRACE_MS : 0)));
     if (left.length > 0) this.broken(`kept clients that got nothing: ${left.join(', ')}`);
     await this.done;
   }
