@@ -89,7 +89,7 @@ story('a peer restarts beside a large, busy channel, over a long link', () =>
 
 story('a peer that was stopped for seconds catches up from the log', async () => {
   const load = await startLoaded({ megabytes: 2, size: 1000 });
-  const { healthy, away, busy } = load;
+  const { away, busy } = load;
   await away.pause();
   await publishMore(busy, 4 * RATE);
   away.resume();
