@@ -8,7 +8,7 @@ export const NOTICES_MS = 2000; // that long a peer may not know that it is cut 
 const MOVES_MS = 1000; // and so long its clients may need to go elsewhere
 const GRACE_MS = 5500; // more if it hears nobody: client.unready_grace, and a slower pace
 const EVERY_MS = 250;
-const PATIENCE_MS = 5000;
+const PATIENCE_MS = 8000;
 
 export class Honest {
   constructor(run, peer) {

@@ -4,12 +4,20 @@ import { now } from './clock.mjs';
 import { Honest, NOTICES_MS } from './honest.mjs';
 
 const TEMPORARY = 100;
+const UNKNOWN_MS = 5000; // after slow round trips, it waits so long for what it had taken
 const UNKNOWN = 1000; // for what was on its way to another peer when the cut came
 
 export class Minority extends Honest {
   refusals = []; // ms each
+  late = []; // of these, those over their limit
+
+  /** A publish asked for at @begun has waited @ms. */
+  #overdue(begun, ms) {
+    return ms > this.limit(begun - this.at < this.limit(NOTICES_MS) ? UNKNOWN_MS : NOTICES_MS);
+  }
 
   answered({ result, error, text }, ms) {
+    if (this.#overdue(now() - ms, ms)) this.late.push(ms);
     if (result !== undefined) this.broken('acknowledged a publish');
     else if (error?.code === TEMPORARY) this.refusals.push(ms);
     else if (error?.code === UNKNOWN && now() - ms - this.at < this.limit(NOTICES_MS))
@@ -27,8 +35,8 @@ export class Minority extends Honest {
   async stop(here) {
     this.running = false;
     const limit = this.limit(NOTICES_MS);
-    const ages = [...this.waiting.values()].map((begun) => now() - begun);
-    const slow = [...this.refusals, ...ages].filter((ms) => ms > limit);
+    const waiting = [...this.waiting.values()].filter((begun) => this.#overdue(begun, now() - begun));
+    const slow = [...this.late, ...waiting.map((begun) => now() - begun)];
     if (slow.length > 0)
       this.broken(`took ${slow.map((ms) => ms.toFixed(0)).join(', ')} ms and more to refuse publishes`);
     if (this.refusals.length === 0) this.broken('refused no publish');

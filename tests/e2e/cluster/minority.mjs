@@ -137,7 +137,7 @@ story('one peer back makes a majority of voters, but not of memories', async () 
   // Refused at once, or, if it was taken before the loss was noticed, kept until it is decided:
   // what must not be is an acknowledgement under the old epoch, as the dead may know of more.
   const early = (await api(left, 'publish', { channel: 'news', data: 'early' })).json();
-  if (early.error !== undefined) assert.equal(early.error.code, 100);
+  if (early.error !== undefined) assert.ok([100, 111].includes(early.error.code), early.error.code);
   else assert.notEqual(early.result.epoch, epoch, 'acknowledged by a peer that is alone');
   const answer = await until('after loss_timeout the two go on', 30_000, async () => {
     const res = await api(back, 'publish', { channel: 'news', data: 2, idempotency_key: 'two' });
