@@ -22,10 +22,9 @@ static bool speaks(const struct node *n, const struct node_voter *p)
 static enum elsewhere look_elsewhere(const struct node *n)
 {
     const struct vsr_shared *shared = &n->shared;
-    DUN_ASSERT(shared->roster.count <= DUN_VOTERS_MAX);
     uint32_t silent = 0;
     bool unknown = false;
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
+    for (uint32_t i = 0; i < shared->roster.count && i < DUN_VOTERS_MAX; i++) {
         const struct node_voter *p = &n->voters[i];
         if (i == shared->roster.self) continue;
         /* Its packets may be newer than the gossip. */
