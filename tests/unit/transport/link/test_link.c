@@ -463,8 +463,9 @@ static void a_packet_can_be_answered_on_the_thread_that_received_it(void **state
     for (uint64_t i = 1; i <= 200; i++) {
         assert_int_equal(peer_send(&a, tested, link_addr(b.link, tested), "", 10, i), DUN_OK);
         assert_true(peer_wait(&b, &b.packets[tested], i));
+        /* Forgetting drops what is queued: only an answer that is waited for must arrive. */
+        if (i <= 100) assert_true(peer_wait(&a, &a.packets[tested], i));
     }
-    assert_true(peer_wait(&a, &a.packets[tested], 100)); /* forgetting may drop some */
     close_pair();
 }
 
