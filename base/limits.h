@@ -6,11 +6,13 @@
 
 enum {
     /* cluster */
-    DUN_VOTERS_MAX = 7,   /* quorums beyond 7 only cost latency */
-    DUN_PEERS_MAX = 1024, /* members SWIM tracks, voters and others */
-    DUN_GROUPS_MAX = 256, /* fixed when the cluster forms */
+    DUN_VOTERS_MAX = 7,    /* quorums beyond 7 only cost latency */
+    DUN_REPLICAS_MAX = 32, /* peers that hold all groups: voters and learners */
+    DUN_PEERS_MAX = 1024,  /* members SWIM tracks, voters and others */
+    DUN_GROUPS_MAX = 256,  /* fixed when the cluster forms */
     DUN_GROUPS_DEFAULT = 64,
     DUN_NAME_MAX = 63,  /* a peer's name, bytes */
+    DUN_ZONE_MAX = 31,  /* the name of its zone, bytes */
     DUN_ADDR_MAX = 127, /* "host:port", bytes */
     DUN_META_MAX = 512, /* SWIM metadata of one peer, bytes */
     DUN_JOIN_MAX = 16,  /* entries of `join`, addresses or names */

@@ -17,7 +17,9 @@
 #define DUN_CLUSTER_NODE_H
 
 #include "base/err.h"
+#include "base/id.h"
 #include "base/log.h"
+#include "cluster/change.h"
 #include "cluster/swim/swim.h"
 #include "cluster/view.h"
 #include "store/store.h"
@@ -27,9 +29,15 @@ enum node_plane { NODE_GOSSIP, NODE_REPLICATION };
 /* Its strings are borrowed for the life of the node, except the seeds. */
 struct node_config {
     const char *name;
-    const char *voters[DUN_VOTERS_MAX]; /* names; any order, the same set on all peers */
-    uint32_t voter_count;               /* odd sizes are useful; 1..DUN_VOTERS_MAX */
-    const char *gossip_addr;            /* advertised "host:port" */
+    const char *voters[DUN_VOTERS_MAX]; /* who founds a cluster, in any order */
+    uint32_t voter_count;               /* 0: no list */
+    /* Not 0: without a list, this peer is a candidate for a cluster of so many voters. */
+    uint32_t voters_wanted;
+    uint32_t bootstrap_expect; /* candidates that must agree to found one; 0 = voters_wanted */
+    uint64_t replace_after_ms; /* a candidate replaces a voter that is dead for so long; 0: never */
+    const char *zone;          /* at most DUN_ZONE_MAX bytes; NULL: none */
+    struct dun_id id;          /* random; none: drawn from prng_seed and boot */
+    const char *gossip_addr;   /* advertised "host:port" */
     const char *replication_addr;
     const char *client_addr;
     const char *version; /* "VERSION+COMMIT", at most DUN_NAME_MAX bytes; peers only log it */
@@ -50,6 +58,7 @@ struct node_config {
     uint64_t log_bytes_max;     /* each group's share; 0 = DUN_LOG_BYTES_MAX */
     uint64_t submit_timeout_ms; /* 0 = 5000 */
     bool as_first_release;      /* for tests: use only the formats of release 0.1.0 */
+    bool found_as_v5; /* for tests: a new cluster needs an upgrade, as that release's does */
     const struct dun_log *log;
 };
 
@@ -61,6 +70,7 @@ enum node_event_type {
     NODE_EV_LINK_LOST,  /* a connection of ours to addr broke */
     NODE_EV_CAST,       /* send an opaque message to other peers (presence and the like) */
     NODE_EV_FORGET,     /* the operator declares a voter's memory lost for good */
+    NODE_EV_CHANGE,     /* the operator changes the voters, or upgrades the cluster */
     NODE_EV_SEEDS,      /* new addresses to join by */
     NODE_EV_NAMESPACES, /* a reload: the store keeps these from now on */
     NODE_EV_DRAIN,      /* hand primaries over and accept no new ones (graceful stop) */
@@ -99,6 +109,10 @@ struct node_event {
         struct {
             const char *name; /* a voter that is not heard */
         } forget;
+        struct {
+            const struct change *asked;     /* borrowed */
+            struct change_verdict *verdict; /* written */
+        } change;
         struct {
             const struct swim_seed_addr *at; /* borrowed */
             uint32_t count;                  /* <= DUN_SEEDS_MAX */
@@ -224,7 +238,8 @@ struct node_status {
     /* The voter whose wall clock differs most from ours, and by how much (it is ahead: > 0). */
     int64_t skew_ms;
     char skew_peer[DUN_NAME_MAX + 1];
-    bool voter;
+    bool voter; /* its name is among the voters */
+    struct change_status change;
     bool contact; /* we hear a majority and it hears us */
     uint64_t boot;
     uint32_t voters, voters_heard;
@@ -247,6 +262,8 @@ const struct swim *node_swim(const struct node *n);
 struct dun_slice node_meta_client_addr(struct dun_slice meta);
 /* Its node_config.namespaces_hash; 0 when unknown. */
 uint64_t node_meta_namespaces(struct dun_slice meta);
+/* Its node_config.zone; "" when it has none. Borrowed. */
+struct dun_slice node_meta_zone(struct dun_slice meta);
 
 /* For tests and the simulator: where one group stands. */
 struct node_group {

@@ -67,6 +67,12 @@ struct dun_slice node_meta_client_addr(struct dun_slice bytes)
     return node_meta_read(bytes, &m) ? m.client : dun_slice("", 0);
 }
 
+struct dun_slice node_meta_zone(struct dun_slice meta)
+{
+    (void)meta;
+    return dun_slice("", 0);
+}
+
 uint64_t node_meta_namespaces(struct dun_slice meta)
 {
     struct node_meta m;

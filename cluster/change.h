@@ -1,0 +1,49 @@
+/* cluster/change.h: what an operator may ask of the voters, and what a peer reports about them. */
+#ifndef DUN_CLUSTER_CHANGE_H
+#define DUN_CLUSTER_CHANGE_H
+
+#include "base/err.h"
+#include "base/limits.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct voter_names {
+    uint32_t count;
+    char at[DUN_VOTERS_MAX][DUN_NAME_MAX + 1];
+};
+
+/* Repeating a change is harmless. */
+struct change {
+    enum {
+        CHANGE_VOTERS, /* to @names, which are valid and distinct, in any order */
+        CHANGE_UPGRADE /* from wire version 5; there is no way back */
+    } type;
+    struct voter_names names;
+    /* Without a majority: give up the voters that nobody hears, and all that only they hold. */
+    bool force;
+    bool dry_run;
+};
+
+struct change_verdict {
+    /* A static string. "": accepted. Refusals: "not_upgraded", "no_majority" (now),
+     * "would_lose_majority", "unknown_peer", "voter_absent" (one that stays), "busy" (another change
+     * is under way), "old_voter" and "voter_not_ready" (these two of an upgrade). */
+    const char *code;
+    char reason[256]; /* of a refusal, with its remedy */
+    bool done;        /* all groups are as asked */
+};
+
+/* The voters as the running cluster has them, whatever the configuration file says. */
+struct change_status {
+    struct voter_names names; /* sorted; empty: not known yet */
+    bool upgraded;            /* every group is past wire version 5 */
+    bool changing;            /* a change of names or an upgrade is under way */
+    uint32_t groups_done;     /* groups that have @names and are past wire version 5 */
+    bool file_differs;        /* node_config.voters is another list */
+    int32_t spare;            /* further voters that can fail; below 0: a group has no majority */
+    uint64_t seals;           /* configurations that this peer has entered, in all groups */
+    char other_cluster[DUN_NAME_MAX + 1]; /* a peer with an unrelated history; "": none */
+};
+
+#endif
