@@ -82,6 +82,7 @@ void store_check(const struct store *s, uint32_t group)
     DUN_ASSERT(versions == g->versions.map.count);
     check_parked(g);
     check_keys(g);
+    store_origins_check(g->origins, g->clock_ms);
     store_retention_check(s, group);
 
     struct store_use total = {0};

@@ -20,6 +20,7 @@ void store_group_init(struct store_group *g, uint32_t namespace_count)
     DUN_ASSERT(namespace_count <= STORE_NAMESPACES_MAX);
     *g = (struct store_group){0};
     g->fifos = dun_calloc(STORE_NAMESPACES_MAX, sizeof *g->fifos);
+    g->origins = dun_calloc(1, sizeof *g->origins);
 }
 
 void store_group_deinit(struct store_group *g)
@@ -37,6 +38,8 @@ void store_group_deinit(struct store_group *g)
     store_idempotency_deinit(&g->keys);
     for (size_t i = 0; i < DUN_COUNT(g->requests); i++)
         dun_free(g->requests[i]);
+    store_origins_deinit(g->origins);
+    dun_free(g->origins);
     dun_free(g->fifos);
     *g = (struct store_group){0};
 }

@@ -10,6 +10,7 @@
 #include "store/channel.h"
 #include "store/forgotten.h"
 #include "store/idempotency.h"
+#include "store/origins.h"
 #include "store/parked.h"
 #include "store/request.h"
 #include "store/store.h"
@@ -58,7 +59,8 @@ struct store_group {
     struct store_parked *moves; /* of a feed: where channels last moved to; NULL: none has moved */
     struct store_idempotency keys;
     struct store_versions versions;
-    struct store_request *requests[DUN_VOTERS_MAX]; /* by origin; NULL until heard of */
+    struct store_request *requests[DUN_VOTERS_MAX]; /* by voter index; NULL until heard of */
+    struct store_origins *origins;                  /* requests by id */
     struct store_fifo *fifos;                       /* by namespace */
     uint64_t bytes, messages; /* of channels and messages; the other tables count their own */
     struct dun_list walks;    /* struct store_walk; see retention.h */
@@ -79,7 +81,7 @@ struct store {
     struct store_namespace *namespaces; /* each keeps its index */
     uint64_t shrinks;                   /* times that the history of one was shortened */
     uint64_t max_memory;
-    uint32_t keys_max, channels_max; /* of a group */
+    uint32_t keys_max, channels_max, origins_max; /* of a group */
     uint8_t hash_key[16];
     struct store_guard guard;
     struct store_group *groups;

@@ -1,11 +1,14 @@
 /* store/op.c: see the header. Per type, after the four common elements:
- *   PUBLISH  channel, key, data, tags, info; unless it is plain, also skip, version, its epoch
+ *   PUBLISH  by id: unanswered, born; channel, key, data, tags, info; unless it is plain, also
+ *            skip, version, its epoch
  *   DROP     until, keys before, [channel, ...]
- *   EPOCH    epoch */
+ *   EPOCH    epoch
+ *   SEAL     era, view, [name, id high, id low, ...] */
 #include "store/op.h"
 
 #include "base/assert.h"
 #include "base/mp.h"
+#include "base/name.h"
 
 #include <sodium.h>
 
@@ -14,7 +17,10 @@ enum {
     OP_OPTIONS_ELEMENTS = 3,
     OP_DROP_ELEMENTS = 7,
     OP_EPOCH_ELEMENTS = 5,
-    OP_ELEMENTS_MAX = 12,
+    OP_BY_ID_ELEMENTS = 2,
+    OP_SEAL_ELEMENTS = 7,
+    OP_MEMBER_ELEMENTS = 3,
+    OP_ELEMENTS_MAX = 14,
     OP_HEAD_MAX = 64, /* tags and integers of the longest head */
 };
 
@@ -42,13 +48,22 @@ uint64_t store_version_epoch(struct dun_slice name)
     return number == 0 ? 1 : number;
 }
 
+static uint32_t plain_publish_elements(const struct store_op *op)
+{
+    return OP_PUBLISH_ELEMENTS + (op->origin == STORE_ORIGIN_BY_ID ? OP_BY_ID_ELEMENTS : 0);
+}
+
 static void encode_publish(const struct store_op *op, struct dun_buf *out)
 {
     const struct store_publish_options *o = &op->publish.options;
     bool plain = store_publish_is_plain(o);
     DUN_ASSERT(op->publish.channel.len != 0);
     DUN_ASSERT(op->publish.channel.len <= DUN_CHANNEL_MAX);
-    write_head(op, OP_PUBLISH_ELEMENTS + (plain ? 0 : OP_OPTIONS_ELEMENTS), out);
+    write_head(op, plain_publish_elements(op) + (plain ? 0 : OP_OPTIONS_ELEMENTS), out);
+    if (op->origin == STORE_ORIGIN_BY_ID) {
+        mp_write_uint(out, op->unanswered);
+        mp_write_uint(out, op->born_ms);
+    }
     mp_write_bytes(out, op->publish.channel);
     mp_write_bytes(out, op->publish.key);
     mp_write_bytes(out, op->publish.data);
@@ -60,9 +75,23 @@ static void encode_publish(const struct store_op *op, struct dun_buf *out)
     mp_write_uint(out, o->version_epoch);
 }
 
+static void encode_seal(const struct store_op *op, struct dun_buf *out)
+{
+    DUN_ASSERT(op->seal.count <= DUN_VOTERS_MAX);
+    write_head(op, OP_SEAL_ELEMENTS, out);
+    mp_write_uint(out, op->seal.era);
+    mp_write_uint(out, op->seal.num);
+    mp_write_array(out, OP_MEMBER_ELEMENTS * op->seal.count);
+    for (uint32_t i = 0; i < op->seal.count; i++) {
+        mp_write_bytes(out, op->seal.members[i].name);
+        mp_write_uint(out, op->seal.members[i].id.hi);
+        mp_write_uint(out, op->seal.members[i].id.lo);
+    }
+}
+
 void store_op_encode(const struct store_op *op, struct dun_buf *out)
 {
-    DUN_ASSERT(op->origin < DUN_VOTERS_MAX);
+    DUN_ASSERT(op->origin <= STORE_ORIGIN_BY_ID);
     switch (op->type) {
     case STORE_OP_PUBLISH: encode_publish(op, out); return;
     case STORE_OP_DROP:
@@ -78,6 +107,7 @@ void store_op_encode(const struct store_op *op, struct dun_buf *out)
         write_head(op, OP_EPOCH_ELEMENTS, out);
         mp_write_uint(out, op->epoch.epoch);
         return;
+    case STORE_OP_SEAL: encode_seal(op, out); return;
     }
     DUN_UNREACHABLE();
 }
@@ -94,6 +124,11 @@ static struct dun_slice take(struct mp_reader *r, size_t min, size_t max, dun_er
 static dun_err decode_publish(struct mp_reader *r, bool has_options, struct store_op *out)
 {
     dun_err e = DUN_OK;
+    if (out->origin == STORE_ORIGIN_BY_ID) {
+        out->unanswered = mp_read_uint(r);
+        out->born_ms = mp_read_uint(r);
+        if (out->unanswered > out->request || out->born_ms > STORE_BORN_MS_MAX) e = DUN_E_MALFORMED;
+    }
     out->publish.channel = take(r, 1, DUN_CHANNEL_MAX, &e);
     out->publish.key = take(r, 0, DUN_KEY_MAX, &e);
     out->publish.data = take(r, 1, DUN_PAYLOAD_MAX, &e);
@@ -121,6 +156,32 @@ static dun_err decode_drop(struct mp_reader *r, struct store_op *out)
     return e;
 }
 
+static bool sorts_before(struct dun_slice a, struct dun_slice b)
+{
+    int order = memcmp(a.data, b.data, a.len < b.len ? a.len : b.len);
+    return order != 0 ? order < 0 : a.len < b.len;
+}
+
+static dun_err decode_seal(struct mp_reader *r, struct store_op *out)
+{
+    out->seal.era = mp_read_uint(r);
+    out->seal.num = mp_read_uint(r);
+    uint32_t elements = mp_read_array(r, OP_MEMBER_ELEMENTS * DUN_VOTERS_MAX);
+    out->seal.count = elements / OP_MEMBER_ELEMENTS;
+    if (out->request != 0 || out->seal.era == 0 || out->seal.era > INT64_MAX ||
+        out->seal.num <= UINT32_MAX || elements == 0 || elements % OP_MEMBER_ELEMENTS != 0)
+        return DUN_E_MALFORMED;
+    for (uint32_t i = 0; i < out->seal.count; i++) {
+        struct store_member *m = &out->seal.members[i];
+        m->name = mp_read_bytes(r, DUN_NAME_MAX);
+        m->id.hi = mp_read_uint(r);
+        m->id.lo = mp_read_uint(r);
+        if (!mp_ok(r) || !dun_name_ok(m->name)) return DUN_E_MALFORMED;
+        if (i != 0 && !sorts_before(out->seal.members[i - 1].name, m->name)) return DUN_E_MALFORMED;
+    }
+    return DUN_OK;
+}
+
 /* Sets only the fields of the type: zeroing all of @out would cost more than decoding a publish. */
 dun_err store_op_decode(struct dun_slice bytes, struct store_op *out)
 {
@@ -131,15 +192,19 @@ dun_err store_op_decode(struct dun_slice bytes, struct store_op *out)
     uint64_t origin = mp_read_uint(&r);
     out->origin_boot = mp_read_uint(&r);
     out->request = mp_read_uint(&r);
-    if (!mp_ok(&r) || origin >= DUN_VOTERS_MAX) return DUN_E_MALFORMED;
+    if (!mp_ok(&r) || origin > STORE_ORIGIN_BY_ID) return DUN_E_MALFORMED;
+    if (origin == STORE_ORIGIN_BY_ID && type != STORE_OP_PUBLISH && out->request != 0)
+        return DUN_E_MALFORMED;
+    out->unanswered = out->born_ms = 0;
     out->origin = (uint32_t)origin;
 
     dun_err e = DUN_OK;
     switch (type) {
     case STORE_OP_PUBLISH:
         out->type = STORE_OP_PUBLISH;
-        want = OP_PUBLISH_ELEMENTS + (elements > OP_PUBLISH_ELEMENTS ? OP_OPTIONS_ELEMENTS : 0);
-        e = decode_publish(&r, want > OP_PUBLISH_ELEMENTS, out);
+        want = plain_publish_elements(out);
+        e = decode_publish(&r, elements > want, out);
+        if (elements > want) want += OP_OPTIONS_ELEMENTS;
         break;
     case STORE_OP_DROP:
         out->type = STORE_OP_DROP;
@@ -150,6 +215,11 @@ dun_err store_op_decode(struct dun_slice bytes, struct store_op *out)
         out->type = STORE_OP_EPOCH;
         want = OP_EPOCH_ELEMENTS;
         out->epoch.epoch = mp_read_uint(&r);
+        break;
+    case STORE_OP_SEAL:
+        out->type = STORE_OP_SEAL;
+        want = OP_SEAL_ELEMENTS;
+        e = decode_seal(&r, out);
         break;
     default: return DUN_E_MALFORMED;
     }

@@ -8,15 +8,22 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/id.h"
 #include "base/limits.h"
 
 enum store_op_type {
     STORE_OP_PUBLISH = 1,
-    STORE_OP_DROP = 2, /* drop idle channels, except for their positions, and old keys */
-    STORE_OP_EPOCH = 3 /* first operation of a new era: every channel gets this epoch */
+    STORE_OP_DROP = 2,  /* drop idle channels, except for their positions, and old keys */
+    STORE_OP_EPOCH = 3, /* first operation of a new era: every channel gets this epoch */
+    STORE_OP_SEAL = 4   /* last operation of a configuration; the store only validates it */
 };
 
 enum { STORE_DROP_MAX = 256 /* channels in one DROP */ };
+
+/* As store_op.origin: the origin is known by a random id. Not in wire version 5, nor is SEAL. */
+enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
+
+#define STORE_BORN_MS_MAX ((uint64_t)INT64_MAX)
 
 /* Release 0.1.0 cannot decode a publish that has any of these set. */
 struct store_publish_options {
@@ -35,13 +42,21 @@ static inline bool store_publish_is_plain(const struct store_publish_options *o)
 /* The number that stands for the publisher's name of an epoch; 0 only for the empty one. */
 uint64_t store_version_epoch(struct dun_slice name);
 
+struct store_member {
+    struct dun_slice name;
+    struct dun_id id; /* none: the seat is vacant */
+};
+
 struct store_op {
     enum store_op_type type;
     /* The request that a peer submitted, so that a repeat of it is not applied again. request 0: an
      * operation that a primary makes itself, applied each time. */
-    uint32_t origin; /* voter index */
-    uint64_t origin_boot;
-    uint64_t request;
+    uint32_t origin;      /* voter index, or STORE_ORIGIN_BY_ID */
+    uint64_t origin_boot; /* or the origin's id */
+    uint64_t request;     /* by id, only a PUBLISH has one */
+    /* Only in a PUBLISH by id, else 0; see origins.h. */
+    uint64_t unanswered; /* the origin's lowest request without an answer; <= request */
+    uint64_t born_ms;    /* the group's clock as the origin knew it; the same in each copy */
     union {
         struct {
             struct dun_slice channel; /* 1..DUN_CHANNEL_MAX */
@@ -60,6 +75,11 @@ struct store_op {
         struct {
             uint64_t epoch;
         } epoch;
+        struct {
+            uint64_t era, num; /* the first view of the next configuration */
+            uint32_t count;    /* at least 1 */
+            struct store_member members[DUN_VOTERS_MAX]; /* by rising name */
+        } seal;
     };
 };
 

@@ -1,7 +1,8 @@
 /* store/snapshot.c: a group as bytes, and the digest of its logical state.
  * Why one file: both write the same records with the same functions, so a snapshot carries all that
  * the digest covers. Neither depends on this peer's hash key. This snapshot in one piece is for peers
- * of release 0.1.0; others get a stream (stream.h).
+ * of release 0.1.0; others get a stream (stream.h). It lacks the requests by id, which no group
+ * has while there are such peers.
  *
  * Snapshot: [version, epoch, epoch floor, parked, clock, origins, forget, keys, channels, checksum]
  *   parked   [slot, epoch, [tag, epoch, seq, evicted, ...]]  slots that are not empty, ascending
@@ -128,6 +129,13 @@ uint64_t store_digest(const struct store *s, uint32_t group)
         store_write_origin(&b, i, g->requests[i]);
         origins += store_fixed_hash(b.data, b.len, hash);
     }
+    DUN_LIST_EACH (o, &g->origins->order, const struct store_origin, order) {
+        b.len = 0;
+        mp_write_uint(&b, origins); /* a chain, because their order decides which is removed */
+        store_origin_write(o, &b);
+        origins = store_fixed_hash(b.data, b.len, hash);
+    }
+    origins += g->origins->born_min;
     const uint64_t all[] = {g->epoch,          g->epoch_floor,    g->clock_ms,
                             g->channels.count, channels,          keys,
                             g->keys.map.count, g->keys.forget_ms, origins};

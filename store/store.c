@@ -38,6 +38,7 @@ dun_err store_create(struct store **out, const struct store_config *c)
     if (c->feed_count > DUN_GROUPS_MAX - c->group_count) return DUN_E_CONFIG;
     if (c->keys_max > DUN_IDEMPOTENCY_PER_GROUP_MAX || c->channels_max > DUN_CHANNELS_PER_GROUP_MAX)
         return DUN_E_CONFIG;
+    if (c->origins_max > STORE_ORIGINS_MAX) return DUN_E_CONFIG;
     dun_err e = check_namespaces(c->namespaces, c->namespace_count);
     if (e != DUN_OK) return e;
     struct store *s = dun_calloc(1, sizeof *s);
@@ -50,6 +51,7 @@ dun_err store_create(struct store **out, const struct store_config *c)
     s->keys_max = c->keys_max != 0 ? c->keys_max : DUN_IDEMPOTENCY_PER_GROUP_MAX;
     s->key_window_ms = DUN_IDEMPOTENCY_TTL_MS;
     s->channels_max = c->channels_max != 0 ? c->channels_max : DUN_CHANNELS_PER_GROUP_MAX;
+    s->origins_max = c->origins_max != 0 ? c->origins_max : STORE_ORIGINS_MAX;
     memcpy(s->hash_key, c->hash_key, sizeof s->hash_key);
     s->guard = c->guard;
     s->groups = dun_calloc(s->group_count, sizeof *s->groups);
@@ -263,11 +265,22 @@ static void apply_new(struct store *s, struct store_group *g, const struct store
     case STORE_OP_PUBLISH: apply_publish(s, g, op, body, out); return;
     case STORE_OP_DROP: apply_drop(s, g, op, out); return;
     case STORE_OP_EPOCH: apply_epoch(g, op, out); return;
+    case STORE_OP_SEAL: return;
     }
     DUN_UNREACHABLE();
 }
 
-/* Applies @op unless its origin's request window has it. A refused request counts as applied: its
+static dun_err admit(const struct store *s, struct store_group *g, const struct store_op *op,
+                     struct store_request_result *position)
+{
+    if (op->origin == STORE_ORIGIN_BY_ID)
+        return store_origins_admit(g->origins, op, s->origins_max, g->clock_ms, position);
+    struct store_request **w = &g->requests[op->origin];
+    if (*w == NULL) *w = dun_calloc(1, sizeof **w);
+    return store_request_check(*w, op->origin_boot, op->request, position);
+}
+
+/* Applies @op unless its origin's request table has it. A refused request counts as applied: its
  * origin was told so, and a repeat must not succeed later. */
 static void apply_once(struct store *s, struct store_group *g, const struct store_op *op,
                        struct dun_blob *body, struct store_result *out)
@@ -276,10 +289,8 @@ static void apply_once(struct store *s, struct store_group *g, const struct stor
         apply_new(s, g, op, body, out);
         return;
     }
-    struct store_request **w = &g->requests[op->origin];
-    if (*w == NULL) *w = dun_calloc(1, sizeof **w);
     struct store_request_result position;
-    out->err = store_request_check(*w, op->origin_boot, op->request, &position);
+    out->err = admit(s, g, op, &position);
     if (out->err != DUN_OK && !rules_requests_count_once()) {
         out->err = DUN_OK;
         apply_new(s, g, op, body, out);
@@ -292,7 +303,10 @@ static void apply_once(struct store *s, struct store_group *g, const struct stor
     }
     apply_new(s, g, op, body, out);
     position = (struct store_request_result){out->seq, out->epoch};
-    store_request_record(*w, op->origin_boot, op->request, position);
+    if (op->origin == STORE_ORIGIN_BY_ID)
+        store_origins_record(g->origins, op, g->clock_ms, position);
+    else
+        store_request_record(g->requests[op->origin], op->origin_boot, op->request, position);
 }
 
 static void apply(struct store *s, struct store_group *g, uint64_t time_ms, struct dun_blob *op,
@@ -310,6 +324,7 @@ static void apply(struct store *s, struct store_group *g, uint64_t time_ms, stru
     if (g->clock_ms < time_ms) g->clock_ms = time_ms;
     store_idempotency_expire(&g->keys, g->clock_ms, KEYS_EXPIRE_MAX);
     apply_once(s, g, &decoded, op, out);
+    store_origins_expire(g->origins, g->clock_ms);
 }
 
 void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_blob *op,
@@ -394,7 +409,8 @@ uint64_t store_group_first_epoch(const struct store *s, uint32_t group)
 
 uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot)
 {
-    DUN_ASSERT(group < s->group_count && origin < DUN_VOTERS_MAX);
+    DUN_ASSERT(group < s->group_count && origin <= STORE_ORIGIN_BY_ID);
+    if (origin == STORE_ORIGIN_BY_ID) return store_origins_last(s->groups[group].origins, boot);
     const struct store_request *w = s->groups[group].requests[origin];
     return w != NULL && w->boot == boot ? w->max : 0;
 }
@@ -402,7 +418,8 @@ uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t orig
 bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot,
                        uint64_t request)
 {
-    DUN_ASSERT(group < s->group_count && origin < DUN_VOTERS_MAX);
+    DUN_ASSERT(group < s->group_count && origin <= STORE_ORIGIN_BY_ID);
+    if (origin == STORE_ORIGIN_BY_ID) return request <= store_last_request(s, group, origin, boot);
     const struct store_request *w = s->groups[group].requests[origin];
     struct store_request_result result;
     return w != NULL && store_request_check(w, boot, request, &result) != DUN_OK;

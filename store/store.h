@@ -7,7 +7,7 @@
  * a Kafka topic, and adds with store_ingest().
  *
  * (1) The logical state of a replicated group (channels with epoch and seq, live and parked,
- *     idempotency table, request windows, group epoch, clock) depends only on the operations
+ *     idempotency table, request tables, group epoch, clock) depends only on the operations
  *     applied, in order; store_digest() hashes exactly that.
  * (2) seq rises within a channel. Operations number messages 1, 2, 3, ...; a feed leaves holes.
  * (3) A channel retains its newest messages, each linked by prev_seq to the one before it. So a
@@ -42,9 +42,9 @@ struct store_config {
     uint32_t namespace_count;
     uint64_t max_memory;  /* bytes of retained messages, channels and keys */
     uint8_t hash_key[16]; /* keys the tables against flooding; any value */
-    /* Entries of a group's tables, the same on every peer; 0: as in base/limits.h. Lower in the
+    /* Entries of a group's tables, the same on every peer; 0: the most. Lower in the
      * simulator, whose short runs must fill them. */
-    uint32_t keys_max, channels_max;
+    uint32_t keys_max, channels_max, origins_max;
     struct store_guard guard;
 };
 
@@ -69,7 +69,8 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
 struct store_result {
     enum store_op_type type;
     dun_err err; /* DUN_OK; DUN_E_FULL: a table of the group is at its limit, nothing published, nor
-                  * will be by a repeat; DUN_E_STALE: repeat of a request that was published */
+                  * will be by a repeat; DUN_E_STALE: repeat of a request that was published;
+                  * DUN_E_TIMEOUT: a request by id, not applied now, whose outcome is unknown */
     bool duplicate; /* the idempotency key was known: seq and epoch of the first publish */
     uint32_t origin;
     uint64_t origin_boot, request;
@@ -182,7 +183,8 @@ uint64_t store_group_epoch(const struct store *s,
                            uint32_t group); /* reader; 0 before the first EPOCH */
 /* Reader. The epoch that the last EPOCH operation gave; 0 before the first. */
 uint64_t store_group_first_epoch(const struct store *s, uint32_t group);
-/* Reader. The highest request applied of that boot of @origin; 0: none. */
+/* Reader. The highest request applied of that boot of @origin; 0: none. With STORE_ORIGIN_BY_ID,
+ * @boot is the id, here and below. */
 uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot);
 /* Reader. Would an operation with this @request, which is not 0, be taken for a repeat? */
 bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot,

@@ -13,6 +13,8 @@
  *   HEAD     [version, operation number, epoch, epoch floor, clock, forget]    first
  *   SLOT, ORIGIN, KEY   as in snapshot.c                                       the tables
  *   CHANNEL  [name, epoch, seq, active, evicted, (version, its epoch)]         longest idle first
+ *   BORN_MIN [time]     only if an origin was removed; see origins.h           these two are not in
+ *   BY_ID    as in origins.h, longest idle first                               wire version 5
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info]                     the tables
  *   END      []                                                                last
@@ -32,7 +34,9 @@ enum store_record {
     STORE_RECORD_CHANNEL,
     STORE_RECORD_OP,
     STORE_RECORD_MESSAGE,
-    STORE_RECORD_END
+    STORE_RECORD_END,
+    STORE_RECORD_BORN_MIN,
+    STORE_RECORD_BY_ID
 };
 
 /* The operations that were applied to the group since the stream began. */

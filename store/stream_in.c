@@ -126,12 +126,30 @@ static dun_err read_message(struct store_stream_in *in, struct mp_reader *r)
     return DUN_OK;
 }
 
-/* Types ascend, except that operations and messages mix. */
+static dun_err read_born_min(struct store_group *g, struct mp_reader *r)
+{
+    uint32_t count = mp_read_array(r, 1);
+    uint64_t born_min = mp_read_uint(r);
+    if (!mp_ok(r) || count != 1 || g->origins->born_min != 0 || born_min == 0 ||
+        born_min - 1 > g->clock_ms)
+        return DUN_E_MALFORMED;
+    g->origins->born_min = born_min;
+    return DUN_OK;
+}
+
+/* Records come in the order of their ranks. */
+static const uint8_t ranks[] = {
+    [STORE_RECORD_HEAD] = 1,  [STORE_RECORD_SLOT] = 2,    [STORE_RECORD_ORIGIN] = 3,
+    [STORE_RECORD_KEY] = 4,   [STORE_RECORD_CHANNEL] = 5, [STORE_RECORD_BORN_MIN] = 6,
+    [STORE_RECORD_BY_ID] = 7, [STORE_RECORD_OP] = 8,      [STORE_RECORD_MESSAGE] = 8,
+    [STORE_RECORD_END] = 9,
+};
+
 static bool in_order(uint64_t last, uint64_t type)
 {
     if (last == 0 || type == STORE_RECORD_HEAD) return last == 0 && type == STORE_RECORD_HEAD;
-    if (last == STORE_RECORD_END || type > STORE_RECORD_END) return false;
-    return type >= last || type == STORE_RECORD_OP;
+    if (last == STORE_RECORD_END || type >= DUN_COUNT(ranks)) return false;
+    return ranks[type] >= ranks[last];
 }
 
 static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
@@ -148,6 +166,8 @@ static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
         if (g->keys.map.count >= DUN_IDEMPOTENCY_PER_GROUP_MAX) return DUN_E_TOO_BIG;
         return store_read_key(r, in->store, g);
     case STORE_RECORD_CHANNEL: return read_channel(in, r);
+    case STORE_RECORD_BORN_MIN: return read_born_min(g, r);
+    case STORE_RECORD_BY_ID: return store_origins_read(g->origins, r, g->clock_ms);
     case STORE_RECORD_OP: return read_op(in, r);
     case STORE_RECORD_MESSAGE: return read_message(in, r);
     case STORE_RECORD_END:

@@ -86,6 +86,12 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
         mp_write_bool(b, c->evicted);
         store_write_version(b, g, c);
     }
+    if (g->origins->born_min != 0) {
+        mp_write_array(table_record(o, STORE_RECORD_BORN_MIN), 1);
+        mp_write_uint(b, g->origins->born_min);
+    }
+    DUN_LIST_EACH (origin, &g->origins->order, const struct store_origin, order)
+        store_origin_write(origin, table_record(o, STORE_RECORD_BY_ID));
 }
 
 struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group, uint64_t op)

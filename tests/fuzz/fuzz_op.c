@@ -30,6 +30,14 @@ static void check_same(const struct store_op *a, const struct store_op *b)
             DUN_ASSERT(dun_slice_eq(a->drop.channels[i], b->drop.channels[i]));
         break;
     case STORE_OP_EPOCH: DUN_ASSERT(a->epoch.epoch == b->epoch.epoch); break;
+    case STORE_OP_SEAL:
+        DUN_ASSERT(a->seal.era == b->seal.era && a->seal.num == b->seal.num);
+        DUN_ASSERT(a->seal.count == b->seal.count);
+        for (uint32_t i = 0; i < a->seal.count; i++) {
+            DUN_ASSERT(dun_slice_eq(a->seal.members[i].name, b->seal.members[i].name));
+            DUN_ASSERT(dun_id_equal(a->seal.members[i].id, b->seal.members[i].id));
+        }
+        break;
     }
 }
 

@@ -122,7 +122,7 @@ static void unknown_types_wrong_counts_and_foreign_origins_are_malformed(void **
         dun_err want;
     } t[] = {
         {5, STORE_OP_EPOCH, DUN_VOTERS_MAX - 1, DUN_OK},
-        {5, STORE_OP_EPOCH, DUN_VOTERS_MAX, DUN_E_MALFORMED},
+        {5, STORE_OP_EPOCH, STORE_ORIGIN_BY_ID + 1, DUN_E_MALFORMED},
         {5, STORE_OP_EPOCH, (uint64_t)1 << 32, DUN_E_MALFORMED},
         {5, 0, 0, DUN_E_MALFORMED},
         {5, 4, 0, DUN_E_MALFORMED},
