@@ -488,6 +488,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_CHANGE: return DUN_E_DENIED;
     case NODE_EV_SEEDS: return node_seeds(n, ev);
     case NODE_EV_NAMESPACES: return set_namespaces(n, ev);
+    case NODE_EV_EDGE: return node_edge_request(n, ev->edge);
     case NODE_EV_DRAIN: n->draining = n->shared.draining = true; return DUN_OK;
     case NODE_EV_LEAVE: {
         const struct swim_out *so;

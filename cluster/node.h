@@ -20,6 +20,7 @@
 #include "base/id.h"
 #include "base/log.h"
 #include "cluster/change.h"
+#include "cluster/edge/edge.h"
 #include "cluster/swim/swim.h"
 #include "cluster/view.h"
 #include "store/store.h"
@@ -60,6 +61,8 @@ struct node_config {
     bool as_first_release;      /* for tests: use only the formats of release 0.1.0 */
     bool found_as_v5; /* for tests: a new cluster needs an upgrade, as that release's does */
     const struct dun_log *log;
+    uint64_t cache_bytes;           /* of messages at an edge; 0 = the store's max_memory */
+    const struct edge_feeds *feeds; /* borrowed; NULL: edges get no feeds from this peer */
 };
 
 enum node_event_type {
@@ -73,6 +76,7 @@ enum node_event_type {
     NODE_EV_CHANGE,     /* the operator changes the voters, or upgrades the cluster */
     NODE_EV_SEEDS,      /* new addresses to join by */
     NODE_EV_NAMESPACES, /* a reload: the store keeps these from now on */
+    NODE_EV_EDGE,       /* a local client needs a channel that an edge may not have */
     NODE_EV_DRAIN,      /* hand primaries over and accept no new ones (graceful stop) */
     NODE_EV_LEAVE       /* tell the other peers that we leave; after DRAIN */
 };
@@ -105,7 +109,11 @@ struct node_event {
         struct {
             const char *to_name;    /* NULL: all other voters */
             struct dun_slice bytes; /* <= DUN_PACKET_SOFT_MAX */
+            /* Over an edge's session instead: to our voter if to_name is NULL, else to that edge of
+             * ours. Up to EDGE_CAST_MAX bytes. Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
+            bool by_session;
         } cast;
+        const struct edge_request *edge; /* borrowed */
         struct {
             const char *name; /* a voter that is not heard */
         } forget;
@@ -156,6 +164,7 @@ struct node_reply {
 struct node_cast {
     const char *from_name;
     struct dun_slice bytes;
+    enum edge_hop hop;
 };
 
 struct node_out {
@@ -167,6 +176,8 @@ struct node_out {
     uint32_t reply_count;
     struct node_cast *casts;
     uint32_t cast_count;
+    struct edge_page *pages;
+    uint32_t page_count;
     const char *
         *forgotten; /* addresses whose connections are to be closed; the next packet dials */
     uint32_t forgotten_count;
@@ -254,6 +265,7 @@ struct node_status {
     uint32_t payload_max;    /* that all voters can replicate */
     uint64_t snapshot_bytes; /* of streams, encoded or read */
     bool drained;            /* DRAIN was asked for and no group has us as primary */
+    struct edge_status edge;
 };
 void node_status(const struct node *n, struct node_status *out);
 /* Membership as SWIM sees it (read only). */
@@ -264,6 +276,13 @@ struct dun_slice node_meta_client_addr(struct dun_slice meta);
 uint64_t node_meta_namespaces(struct dun_slice meta);
 /* Its node_config.zone; "" when it has none. Borrowed. */
 struct dun_slice node_meta_zone(struct dun_slice meta);
+
+bool node_meta_is_edge(struct dun_slice meta);  /* as its edge_status.cached */
+bool node_meta_is_ready(struct dun_slice meta); /* as its node_status.ready */
+/* The edges of this voter; if @channel is not empty, those that have it open, and those that
+ * may because they are resuming. Returns their number, at most @max. */
+uint32_t node_edges(const struct node *n, struct dun_slice channel, struct edge_attached *out,
+                    uint32_t max);
 
 /* For tests and the simulator: where one group stands. */
 struct node_group {

@@ -255,6 +255,9 @@ bool node_ready(const struct node *n); /* as node_status.ready */
 /* node_service.c */
 void node_service_tick(struct node *n);
 
+/* node_edge.c */
+dun_err node_edge_request(struct node *n, const struct edge_request *r) DUN_MUST_USE;
+
 /* node_seeds.c */
 dun_err node_seeds(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 

@@ -92,7 +92,7 @@ const struct node_out *node_out(struct node *n)
         o->casts = dun_realloc(o->casts, n->cast_cap * sizeof *o->casts);
         for (uint32_t i = 0; i < o->cast_count; i++)
             o->casts[i] = (struct node_cast){n->cast_slots[i].from_name,
-                                             dun_buf_view(&n->cast_slots[i].bytes)};
+                                             dun_buf_view(&n->cast_slots[i].bytes), EDGE_HOP_NONE};
     }
     if (o->forgotten_count != 0) {
         o->forgotten = dun_realloc(o->forgotten, n->forgotten_cap * sizeof *o->forgotten);

@@ -150,6 +150,9 @@ struct store_position {
     /* The seq of the channel's first message, if that was a stray (store_source) and the channel
      * has not moved since. Else 0. */
     uint64_t stray_seq;
+    bool
+        cached; /* it is that of an edge's cache; epoch 0: the channel is not open, or not loaded */
+    bool partial; /* the edge's voter may have messages below first_seq */
 };
 
 /* Reader. The position of a channel, even if it was dropped. */

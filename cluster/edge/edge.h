@@ -1,0 +1,100 @@
+/* cluster/edge/edge.h: what the users of a node ask of it when it is an edge, and what they get.
+ * An edge holds only the channels that are open, in a cache (store/cache.h) that the store's readers
+ * see in place of the groups. It reports commits, replies, casts and resync as a voter does.
+ * (1) In one epoch, the cache of a channel is an unbroken piece of the committed log.
+ * (2) What the cache lacks is a miss. Only a page can say that a message is gone.
+ * (3) Before the reply to a submit, the open channels of its group have all that was committed
+ *     before it. So a read barrier proves at an edge what it proves at a voter. */
+#ifndef DUN_CLUSTER_EDGE_EDGE_H
+#define DUN_CLUSTER_EDGE_EDGE_H
+
+#include "store/store.h"
+
+enum {
+    EDGE_PAGE_BYTES_MAX = 2 << 20,
+    EDGE_PAGE_COUNT_MAX = 16384,
+    EDGE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512,
+    EDGE_READ_MS = 4000, /* a read outlasts the move from a silent voter */
+};
+
+/* Messages of a channel from the voter's log: those with after < seq <= last. */
+struct edge_range {
+    uint64_t epoch;       /* 0: any. If the log has another, the page has no messages. */
+    uint64_t after, last; /* last: UINT64_MAX for the end of the log */
+    uint32_t count_max;   /* may be 0, for the position alone */
+    uint32_t bytes_max;   /* the message that exceeds it is the last one taken */
+    bool newest;          /* if not all fit, the newest; else the oldest */
+    bool current;         /* the log must hold all that was committed before the question */
+};
+
+enum edge_request_type {
+    /* One more user of the channel. A node_reply with the cookie follows when the cache has the
+     * channel's position; from then on its messages are commits. Error: DUN_E_FULL. */
+    EDGE_OPEN,
+    EDGE_CLOSE,  /* that user has gone; if its cookie has had no reply, it gets none */
+    EDGE_OPENED, /* all channels that were in use when the turn began have been opened */
+    /* One page with the cookie follows. The channel need not be open. If it is, the page ends no
+     * later than the cache, and joins it if it reaches there.
+     * Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
+    EDGE_READ,
+    EDGE_FED /* at a voter: a feed has new messages, or with none, its logs have changed */
+};
+
+struct edge_request {
+    enum edge_request_type type;
+    /* Of OPEN, CLOSE and OPENED: edge_status.turn. With another one they have no effect, and an OPEN
+     * is answered at once. */
+    uint64_t turn;
+    uint64_t cookie; /* NODE_COOKIE_NONE: an OPEN that wants no reply */
+    struct dun_slice channel;
+    struct edge_range range;
+    struct store_msg *const *msgs; /* of FED; borrowed */
+    uint32_t count;
+};
+
+struct edge_page {
+    uint64_t cookie;
+    dun_err err;                    /* DUN_E_TIMEOUT: no voter has answered */
+    struct store_position position; /* of the voter's log; what is below first_seq is gone */
+    struct store_msg **msgs;        /* ascending, unbroken; node_out_clear() drops them */
+    uint32_t count;
+};
+
+/* The channels of feeds, for edges that do not read the sources themselves. */
+struct edge_feeds {
+    void *ctx;
+    /* For a reader in @epoch, which may be 0. false: no feed has the channel. */
+    bool (*position)(void *ctx, struct dun_slice channel, uint64_t epoch,
+                     struct store_position *out);
+    /* As store_read() and store_read_until(). */
+    dun_err (*read)(void *ctx, struct dun_slice channel, uint64_t epoch, uint64_t after_seq,
+                    struct store_msg **out, uint32_t max, uint32_t *count);
+    uint32_t (*read_until)(void *ctx, struct dun_slice channel, uint64_t epoch, uint64_t last_seq,
+                           struct store_msg **out, uint32_t max);
+};
+
+/* How a cast has come. */
+enum edge_hop { EDGE_HOP_NONE, EDGE_HOP_FROM_EDGE, EDGE_HOP_FROM_VOTER };
+
+struct edge_attached {
+    const char *name; /* valid until the next step */
+    bool resuming;    /* it has just come, and is still opening its channels */
+};
+
+struct edge_status {
+    /* Not 0: the node must be told of the channels in use. Each time that it becomes an edge, this
+     * is a new number, and no channel is open. */
+    uint64_t turn;
+    bool cached;                  /* the store's readers see the cache: this peer is an edge */
+    char voter[DUN_NAME_MAX + 1]; /* that serves it; "": none */
+    uint64_t behind_ms;           /* it has all that its voter had so long ago */
+    uint64_t channels, cache_bytes;
+    uint64_t moves, reads; /* sessions begun after the first; pages asked of a voter */
+    /* As a voter: */
+    uint32_t edges;
+    uint64_t cursors, cursor_bytes;
+    uint64_t recent_bytes; /* of the messages that it keeps for edges only */
+    uint64_t casts_dropped;
+};
+
+#endif
