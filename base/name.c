@@ -12,3 +12,13 @@ bool dun_name_ok(struct dun_slice name)
     }
     return true;
 }
+
+uint64_t dun_name_hash(const char *name)
+{
+    uint64_t h = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+    for (; *name != '\0'; name++)
+        h = (h ^ (uint8_t)*name) * UINT64_C(0x100000001b3);
+    /* Mixed, so that sums of the hashes of similar names differ too. */
+    h = (h ^ h >> 32U) * UINT64_C(0x9e3779b97f4a7c15);
+    return h ^ h >> 32U;
+}

@@ -10,4 +10,7 @@
  * from another peer can be logged as it is, and names can be listed with commas between them. */
 bool dun_name_ok(struct dun_slice name);
 
+/* For tables of peers. It has no key, because only holders of the cluster key choose names. */
+uint64_t dun_name_hash(const char *name);
+
 #endif

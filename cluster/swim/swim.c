@@ -233,6 +233,7 @@ void swim_set_self(struct swim *s, uint64_t now_ms, const char *addr, struct dun
     swim_copy(s->self->addr, sizeof s->self->addr, dun_slice_str(addr));
     if (meta.len != 0) memmove(s->self->meta, meta.data, meta.len);
     s->self->meta_len = (uint32_t)meta.len;
+    s->changes += !same;
     if (!same && s->join == SWIM_JOIN_DONE && s->self->claim.state != SWIM_LEFT)
         swim_join_raise(s, s->self->claim.incarnation + 1);
     step_end(s, out);
@@ -260,6 +261,7 @@ void swim_leave(struct swim *s, uint64_t now_ms, const struct swim_out **out)
     if (s->self->claim.state != SWIM_LEFT) {
         s->self->claim.state = SWIM_LEFT;
         s->live_count--;
+        s->changes++;
         s->send_self = true;
         for (uint32_t i = 1; i < s->node_count; i++) {
             const struct swim_node *n = s->nodes[i];
@@ -269,6 +271,11 @@ void swim_leave(struct swim *s, uint64_t now_ms, const struct swim_out **out)
         dun_log(&s->log, DUN_LOG_INFO, "swim_leave peers=%u", (unsigned)s->live_count);
     }
     step_end(s, out);
+}
+
+uint64_t swim_changes(const struct swim *s)
+{
+    return s->changes + s->self->claim.incarnation;
 }
 
 uint32_t swim_count(const struct swim *s)

@@ -135,6 +135,8 @@ void swim_leave(struct swim *s, uint64_t now_ms, const struct swim_out **out);
 /* Members, ourselves included; i in [0, swim_count). Order is stable between changes. */
 uint32_t swim_count(const struct swim *s);
 struct swim_member swim_member_at(const struct swim *s, uint32_t i);
+/* Rises whenever anything changes that swim_member_at() shows. */
+uint64_t swim_changes(const struct swim *s);
 /* false: not known; *out untouched. */
 bool swim_find(const struct swim *s, const char *name, struct swim_member *out);
 

@@ -163,6 +163,7 @@ struct swim_queued_event {
 };
 
 struct swim {
+    uint64_t changes;          /* see swim_changes() */
     struct swim_config config; /* defaults filled in; its pointers are not used */
     struct dun_log log;
     struct dun_prng prng;

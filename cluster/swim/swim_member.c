@@ -116,6 +116,7 @@ static void remove_node(struct swim *s, uint32_t i)
     if (at < s->order_next) s->order_next--;
     memmove(&s->nodes[i], &s->nodes[i + 1], (s->node_count - 1 - i) * sizeof s->nodes[0]);
     s->node_count--;
+    s->changes++;
     dun_map_remove(&s->by_name, &n->link);
     dun_free(n);
 }
@@ -127,6 +128,7 @@ static void claim_set(struct swim *s, struct swim_node *n, const struct swim_cla
     if (!swim_up(n->claim.state) && swim_up(c->state)) s->live_count++;
     if (n->claim.state != c->state) n->changed_ms = s->now_ms;
     n->claim = *c;
+    s->changes++;
 }
 
 static bool identity_set(struct swim_node *n, const struct swim_entry *e)

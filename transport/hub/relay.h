@@ -29,7 +29,7 @@ struct session *relay_find(const struct hub *h, const uint8_t key[RELAY_KEY_BYTE
 /* Reads a key in hexadecimal, as clients get it. false: @text is no key. */
 bool relay_read_key(struct dun_slice text, uint8_t key[RELAY_KEY_BYTES]);
 /* Hands @commands to the session with @key at @peer. If there is no such session, they are dropped.
- * Errors: DUN_E_UNKNOWN no live voter has this name; DUN_E_TOO_BIG; DUN_E_OVERLOADED. */
+ * Errors: DUN_E_UNKNOWN no live peer has this name; DUN_E_TOO_BIG; DUN_E_OVERLOADED. */
 dun_err relay_send(struct hub *h, struct dun_slice peer, const uint8_t key[RELAY_KEY_BYTES],
                    struct dun_slice commands) DUN_MUST_USE;
 /* The handler of BUS_RELAY. */

@@ -4,22 +4,9 @@
 
 #include "cluster/node.h"
 #include "transport/hub/counters.h"
+#include "transport/hub/member.h"
 
-enum { HUB_MEMBERS_MAX = 16 /* peers that info lists */, HUB_WORKERS_MAX = 64 };
-
-struct hub_member {
-    char name[DUN_NAME_MAX + 1];
-    char client_addr[DUN_ADDR_MAX + 1], gossip_addr[DUN_ADDR_MAX + 1];
-    enum swim_state state;
-    bool voter;
-    uint64_t boot;
-    uint64_t namespaces; /* see node_meta_namespaces() */
-};
-
-static inline bool hub_member_live(const struct hub_member *m)
-{
-    return m->voter && (m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT);
-}
+enum { HUB_WORKERS_MAX = 64 };
 
 /* Traffic with other peers since the start, gossip and replication together. */
 struct hub_links {
@@ -77,8 +64,10 @@ struct hub_status {
     struct hub_links links;
     struct hub_tls tls;
     struct hub_addrs addrs;
-    struct hub_member members[HUB_MEMBERS_MAX];
+    /* All that gossip knows, sorted by name. Borrowed until the end of the worker's turn. */
+    const struct hub_member *members;
     uint32_t member_count;
+    struct hub_tree tree;
     bool history_short; /* lack of memory shortens the history */
     uint64_t uptime_s;
     struct hub_peer peers[DUN_VOTERS_MAX];
@@ -90,13 +79,12 @@ struct hub_status {
     uint32_t worker_count;
 };
 
-/* NULL: no live voter has this name. */
+/* NULL: no live peer that serves clients has this name. */
 static inline const struct hub_member *hub_live_member(const struct hub_status *st,
                                                        struct dun_slice name)
 {
-    for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++)
-        if (hub_member_live(m) && dun_slice_is(name, m->name)) return m;
-    return NULL;
+    const struct hub_member *m = hub_member_find(st->members, st->member_count, name);
+    return m != NULL && hub_member_live(m) ? m : NULL;
 }
 
 #endif

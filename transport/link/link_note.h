@@ -13,7 +13,7 @@
 
 enum {
     LINK_NOTE_MS = 5000,
-    LINK_NOTE_NAMES_MAX = DUN_VOTERS_MAX,
+    LINK_NOTE_NAMES_MAX = 128, /* many edges with an old key must not hide a voter */
     LINK_NOTE_NAME_MS = 20000, /* longer than a refused peer waits before it tries again */
 };
 

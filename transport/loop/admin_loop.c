@@ -51,6 +51,7 @@ static void on_prepare(uv_prepare_t *p)
         more = conns_read_next(&a->conns) || accept_next(&a->accept);
     worker_ops_count_bad(&a->ops, &a->hub);
     conns_write(&a->conns);
+    worker_ops_end_turn(&a->ops);
     if (more || !dun_list_empty(&a->conns.waiting))
         uv_idle_start(&a->spin, on_spin);
     else

@@ -587,7 +587,6 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.group_count = c->l->config.group_count;
     c->nc.namespaces_hash = c->l->config.namespaces_hash;
     c->nc.boot = boot;
-    core_traffic_init(&c->report.traffic, &c->nc, dun_clock_mono_ms());
     pthread_mutex_lock(&c->own);
     dun_err e = node_create(&c->node, &c->nc, why, why_size);
     pthread_mutex_unlock(&c->own);

@@ -19,25 +19,14 @@ enum {
     SECRETS_AGAIN_MS = 30000 /* between lines about wrong keys and tokens */
 };
 
-static void fill_members(const struct node_config *nc, const struct node *node,
-                         struct hub_status *st)
+/* Those of the running cluster; until it is known, those of the configuration. */
+static struct voter_names voters_of(const struct node_config *nc, const struct node_status *n)
 {
-    const struct swim *swim = node_swim(node);
-    uint32_t n = swim_count(swim);
-    for (uint32_t i = 0; i < n && st->member_count < HUB_MEMBERS_MAX; i++) {
-        struct swim_member m = swim_member_at(swim, i);
-        struct hub_member *o = &st->members[st->member_count++];
-        struct dun_slice addr = node_meta_client_addr(m.meta);
-        snprintf(o->name, sizeof o->name, "%s", m.name);
-        snprintf(o->client_addr, sizeof o->client_addr, "%.*s", (int)addr.len,
-                 addr.len == 0 ? "" : (const char *)addr.data);
-        snprintf(o->gossip_addr, sizeof o->gossip_addr, "%s", m.addr);
-        o->state = m.state;
-        for (uint32_t v = 0; v < nc->voter_count; v++)
-            if (strcmp(nc->voters[v], m.name) == 0) o->voter = true;
-        o->boot = m.boot;
-        o->namespaces = node_meta_namespaces(m.meta);
-    }
+    struct voter_names names = n->change.names;
+    if (names.count > 0) return names;
+    for (; names.count < nc->voter_count; names.count++)
+        snprintf(names.at[names.count], sizeof names.at[0], "%s", nc->voters[names.count]);
+    return names;
 }
 
 static void fill_limits(const struct core_report *r, struct hub_limits *m)
@@ -152,16 +141,22 @@ void core_report_status(struct core_report *r, const struct node *node, const st
     st.history_short = history_short(r, &st.store);
     fill_links(&l->link, &st.links);
     if (l->config.tls != NULL) fill_tls(r, &st.tls);
-    fill_members(r->nc, node, &st);
+    struct voter_names voters = voters_of(r->nc, n);
+    struct loop_members *members = loop_members_update(l->members, r->nc, node, &voters);
     fill_limits(r, &st.limits);
     fill_addrs(r->nc, &st.addrs);
     fill_admin(l, st.addrs.gossip, st.addrs.admin);
     r->status_ms = dun_clock_mono_ms();
+    core_traffic_follow(&r->traffic, &voters, r->nc->name, r->status_ms);
     core_traffic_report(&r->traffic, r->status_ms, &st);
     st.uptime_s = (r->status_ms - r->started_ms) / 1000;
     pthread_mutex_lock(&l->status_lock);
     l->status = st;
     l->status_ms = r->status_ms;
+    if (members != NULL) {
+        loop_members_unref(l->members);
+        l->members = members;
+    }
     pthread_mutex_unlock(&l->status_lock);
 }
 

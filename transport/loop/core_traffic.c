@@ -6,18 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-void core_traffic_init(struct core_traffic *t, const struct node_config *nc, uint64_t now_ms)
-{
-    *t = (struct core_traffic){0};
-    for (uint32_t i = 0; i < nc->voter_count; i++) {
-        if (strcmp(nc->voters[i], nc->name) == 0) continue;
-        t->at[t->count].name = nc->voters[i];
-        for (size_t p = 0; p < DUN_COUNT(t->at[0].plane); p++)
-            t->at[t->count].plane[p].heard_ms = now_ms;
-        t->count++;
-    }
-}
-
 /* t->count: it is no voter. */
 static uint32_t find(const struct core_traffic *t, const char *name)
 {
@@ -25,6 +13,24 @@ static uint32_t find(const struct core_traffic *t, const char *name)
     while (i < t->count && strcmp(t->at[i].name, name) != 0)
         i++;
     return i;
+}
+
+void core_traffic_follow(struct core_traffic *t, const struct voter_names *voters, const char *self,
+                         uint64_t now_ms)
+{
+    const struct core_traffic before = *t;
+    *t = (struct core_traffic){0};
+    for (uint32_t i = 0; i < voters->count; i++) {
+        if (strcmp(voters->at[i], self) == 0) continue;
+        uint32_t at = t->count++, was = find(&before, voters->at[i]);
+        if (was < before.count) {
+            t->at[at] = before.at[was];
+            continue;
+        }
+        memcpy(t->at[at].name, voters->at[i], sizeof t->at[at].name);
+        for (size_t p = 0; p < DUN_COUNT(t->at[at].plane); p++)
+            t->at[at].plane[p].heard_ms = now_ms;
+    }
 }
 
 void core_traffic_sent(struct core_traffic *t, enum node_plane plane, const char *to, size_t bytes)

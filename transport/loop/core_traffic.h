@@ -10,15 +10,16 @@
 struct core_traffic {
     uint32_t count;
     struct {
-        const char *name;
+        char name[DUN_NAME_MAX + 1];
         struct {
             uint64_t sent_bytes, received_bytes, heard_ms;
         } plane[2];
     } at[DUN_VOTERS_MAX];
 };
 
-/* All voters of @nc but itself; borrows their names. */
-void core_traffic_init(struct core_traffic *t, const struct node_config *nc, uint64_t now_ms);
+/* From now on counts for @voters, except @self. Those that stay keep their counts. @t starts zeroed. */
+void core_traffic_follow(struct core_traffic *t, const struct voter_names *voters, const char *self,
+                         uint64_t now_ms);
 /* Others than these voters are ignored. */
 void core_traffic_sent(struct core_traffic *t, enum node_plane plane, const char *to, size_t bytes);
 void core_traffic_heard(struct core_traffic *t, enum node_plane plane, const char *from,

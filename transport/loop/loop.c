@@ -311,6 +311,7 @@ void loop_destroy(struct loop *l)
     for (uint32_t i = 0; i < DUN_GROUPS_MAX; i++)
         pthread_rwlock_destroy(&l->locks[i]);
     pthread_mutex_destroy(&l->status_lock);
+    loop_members_unref(l->members);
     reports_deinit(&l->reports);
     addr_quota_deinit(&l->addrs);
     addr_quota_deinit(&l->users);

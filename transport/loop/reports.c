@@ -1,13 +1,48 @@
 /* transport/loop/reports.c: see the header. */
 #include "transport/loop/reports.h"
 
+#include "base/alloc.h"
 #include "base/assert.h"
 #include "base/mp.h"
+#include "base/name.h"
 #include "transport/codec/json.h"
 #include "transport/hub/bus.h"
 
 #include <stdio.h>
 #include <string.h>
+
+struct report {
+    struct dun_map_node node;
+    struct dun_list_node in_age;
+    char name[DUN_NAME_MAX + 1];
+    uint64_t at_ms;
+    size_t len;
+    uint8_t text[];
+};
+
+static bool has_name(const struct dun_map_node *node, const void *name)
+{
+    return strcmp(DUN_CONTAINER(node, struct report, node)->name, name) == 0;
+}
+
+static struct report *find(const struct reports *r, const char *name)
+{
+    return DUN_ITEM(dun_map_find(&r->by_name, dun_name_hash(name), has_name, name), struct report,
+                    node);
+}
+
+static void drop(struct reports *r, struct report *report)
+{
+    dun_map_remove(&r->by_name, &report->node);
+    dun_list_remove(&report->in_age);
+    dun_free(report);
+}
+
+/* It may have come after the caller looked at the clock. */
+static bool is_fresh(const struct report *report, uint64_t now_ms)
+{
+    return now_ms <= report->at_ms + REPORTS_FRESH_MS;
+}
 
 void reports_init(struct reports *r)
 {
@@ -17,6 +52,9 @@ void reports_init(struct reports *r)
 
 void reports_deinit(struct reports *r)
 {
+    DUN_LIST_EACH_SAFE (report, &r->by_age, struct report, in_age)
+        drop(r, report);
+    dun_map_deinit(&r->by_name);
     pthread_mutex_destroy(&r->lock);
 }
 
@@ -26,12 +64,21 @@ void reports_write(struct dun_buf *b, struct dun_slice text)
     mp_write_bytes(b, text);
 }
 
-/* Its place, or a free one. NULL: there is neither. */
-static struct report *place_of(struct reports *r, const char *name)
+static void keep(struct reports *r, const char *name, struct dun_slice text, uint64_t now_ms)
 {
-    for (uint32_t i = 0; i < DUN_VOTERS_MAX; i++)
-        if (r->at[i].name[0] == '\0' || strcmp(r->at[i].name, name) == 0) return &r->at[i];
-    return NULL;
+    struct report *report = find(r, name);
+    if (report != NULL) drop(r, report);
+    DUN_LIST_EACH_SAFE (old, &r->by_age, struct report, in_age) {
+        if (is_fresh(old, now_ms)) break;
+        drop(r, old);
+    }
+    if (r->by_name.count == DUN_PEERS_MAX) return;
+    report = dun_malloc(sizeof *report + text.len);
+    *report = (struct report){.at_ms = now_ms, .len = text.len};
+    snprintf(report->name, sizeof report->name, "%s", name);
+    memcpy(report->text, text.data, text.len);
+    dun_map_insert(&r->by_name, &report->node, dun_name_hash(report->name));
+    dun_list_append(&r->by_age, &report->in_age);
 }
 
 bool reports_take(struct reports *r, const char *from_name, struct dun_slice message,
@@ -42,13 +89,7 @@ bool reports_take(struct reports *r, const char *from_name, struct dun_slice mes
     struct dun_slice text = mp_read_bytes(&in, REPORTS_TEXT_MAX);
     if (!mp_at_end(&in) || json_check_type(text, JSON_OBJECT) != DUN_OK) return true;
     pthread_mutex_lock(&r->lock);
-    struct report *place = place_of(r, from_name);
-    if (place != NULL) { /* only voters send any, so there is room for all */
-        snprintf(place->name, sizeof place->name, "%s", from_name);
-        place->at_ms = now_ms;
-        place->len = text.len;
-        memcpy(place->text, text.data, text.len);
-    }
+    keep(r, from_name, text, now_ms);
     pthread_mutex_unlock(&r->lock);
     return true;
 }
@@ -56,9 +97,8 @@ bool reports_take(struct reports *r, const char *from_name, struct dun_slice mes
 void reports_get(struct reports *r, const char *name, uint64_t now_ms, struct dun_buf *out)
 {
     pthread_mutex_lock(&r->lock);
-    const struct report *place = place_of(r, name);
-    /* It may have come after the caller looked at the clock. */
-    if (place != NULL && place->len > 0 && now_ms <= place->at_ms + REPORTS_FRESH_MS)
-        dun_buf_slice(out, dun_slice(place->text, place->len));
+    const struct report *report = find(r, name);
+    if (report != NULL && is_fresh(report, now_ms))
+        dun_buf_slice(out, dun_slice(report->text, report->len));
     pthread_mutex_unlock(&r->lock);
 }

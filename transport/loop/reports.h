@@ -8,6 +8,8 @@
 
 #include "base/buf.h"
 #include "base/limits.h"
+#include "base/list.h"
+#include "base/map.h"
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -18,13 +20,9 @@ enum {
 };
 
 struct reports {
-    pthread_mutex_t lock; /* guards all below */
-    struct report {
-        char name[DUN_NAME_MAX + 1]; /* "": a free place */
-        uint64_t at_ms;
-        size_t len;
-        uint8_t text[REPORTS_TEXT_MAX];
-    } at[DUN_VOTERS_MAX];
+    pthread_mutex_t lock;   /* guards all below */
+    struct dun_map by_name; /* at most DUN_PEERS_MAX */
+    struct dun_list by_age; /* the oldest first */
 };
 
 void reports_init(struct reports *r); /* zeroed before */

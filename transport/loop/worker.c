@@ -165,6 +165,7 @@ static void on_prepare(uv_prepare_t *p)
     } else {
         uv_idle_stop(&w->spin);
     }
+    worker_ops_end_turn(&w->ops);
 }
 
 static void on_event(void *ctx)

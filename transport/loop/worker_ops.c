@@ -111,10 +111,31 @@ static void distrust_old(struct hub_status *st, uint64_t age_ms)
 
 _Static_assert((int)LOOP_WORKERS_MAX <= (int)HUB_WORKERS_MAX, "each has a place in the status");
 
+static void lend_members(struct worker_ops *o, struct hub_status *st)
+{
+    if (!o->members_lent) {
+        loop_members_unref(o->members);
+        pthread_mutex_lock(&o->l->status_lock);
+        o->members = loop_members_ref(o->l->members);
+        pthread_mutex_unlock(&o->l->status_lock);
+    }
+    if (o->members == NULL) return;
+    o->members_lent = true;
+    st->members = o->members->at;
+    st->member_count = o->members->count;
+    st->tree = o->members->tree;
+}
+
+void worker_ops_end_turn(struct worker_ops *o)
+{
+    o->members_lent = false;
+}
+
 static void ops_status(void *ctx, struct hub_status *out)
 {
     struct loop *l = ((struct worker_ops *)ctx)->l;
     distrust_old(out, loop_status(l, out));
+    lend_members(ctx, out);
     for (uint32_t i = 0; i < l->config.workers; i++) {
         const struct counters *c = &worker_hub(l->workers[i])->counters;
         counter_sum(c, out->counters);
@@ -216,4 +237,5 @@ void worker_ops_deinit(struct worker_ops *o)
     for (uint32_t i = 0; i < o->submit_count; i++)
         dun_free(o->submits[i].ptr);
     dun_free(o->submits);
+    loop_members_unref(o->members);
 }

@@ -14,6 +14,8 @@ struct worker_ops {
     struct inbox_item *submits; /* this turn's publishes; at most DUN_PENDING_MAX */
     uint32_t submit_count, submit_cap;
     uint32_t channels[DUN_GROUPS_MAX], channel_count; /* that have subscribers here */
+    struct loop_members *members;                     /* what the status points to */
+    bool members_lent;                                /* in this turn, so the table must stay */
     uint64_t bad_keys, bad_tokens; /* of its hub, as far as they are in the loop's totals */
 };
 
@@ -24,6 +26,8 @@ struct hub_ops worker_ops(struct worker_ops *o);
 void worker_ops_submit(struct worker_ops *o, struct hub *h);
 /* Tells the peer of wrong keys and tokens, and who sent the last. */
 void worker_ops_count_bad(struct worker_ops *o, const struct hub *h);
+/* Between two turns: no status from before is read any more. */
+void worker_ops_end_turn(struct worker_ops *o);
 void worker_ops_deinit(struct worker_ops *o);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/name.h"
 #include "transport/codec/utf8.h"
 #include "transport/hub/options.h"
 #include "transport/presence/join.h"
@@ -20,7 +21,7 @@ enum {
     DEAD_TICKS = 2,             /* of silence, if gossip says that the peer is dead, */
     SILENT_TICKS = 30,          /* and whatever it says: the peer may have fewer workers now */
     SETTLE_TICKS = 3,           /* after which a peer that became ready has heard every worker */
-    COPIES_MAX = DUN_VOTERS_MAX * HUB_WORKERS_MAX
+    COPIES_MAX = DUN_PEERS_MAX * HUB_WORKERS_MAX
 };
 _Static_assert(NOTES_SOFT_MAX + DUN_TOKEN_MAX + 2 * INFO_MAX <= DUN_PACKET_SOFT_MAX,
                "a message fits");
@@ -36,6 +37,7 @@ struct census_fact {
 };
 
 struct copy { /* of the facts of one worker */
+    struct dun_map_node node;
     char peer[DUN_NAME_MAX + 1];
     uint64_t worker, life, number;
     enum { WHOLE, BROKEN, LISTING } state;
@@ -52,8 +54,8 @@ struct census {
     struct dun_buf notes;
     uint64_t stepped_ms;
     /* Of the keeper: */
-    struct copy *copies[COPIES_MAX];
-    uint32_t copy_count, ready_ticks;
+    struct dun_map copies;
+    uint32_t ready_ticks;
     struct dun_list ended; /* without a word from their worker, and not announced yet */
     size_t bytes;
 };
@@ -154,27 +156,38 @@ static void sweep(struct census *all, struct copy *c, bool whole)
     }
 }
 
-static void drop_copy(struct census *all, uint32_t i)
+static void drop_copy(struct census *all, struct copy *c)
 {
-    sweep(all, all->copies[i], true);
-    dun_map_deinit(&all->copies[i]->facts);
-    dun_free(all->copies[i]);
-    all->copies[i] = all->copies[--all->copy_count];
+    sweep(all, c, true);
+    dun_map_deinit(&c->facts);
+    dun_map_remove(&all->copies, &c->node);
+    dun_free(c);
+}
+
+static struct copy *next_copy(const struct census *all, const struct copy *c)
+{
+    return DUN_ITEM(dun_map_next(&all->copies, c == NULL ? NULL : &c->node), struct copy, node);
+}
+
+static bool is_same_worker(const struct dun_map_node *node, const void *key)
+{
+    const struct copy *a = DUN_CONTAINER(node, struct copy, node), *b = key;
+    return a->worker == b->worker && strcmp(a->peer, b->peer) == 0;
 }
 
 static struct copy *copy_of(struct census *all, const char *peer, uint64_t worker, uint64_t life)
 {
-    for (uint32_t i = 0; i < all->copy_count; i++) {
-        struct copy *c = all->copies[i];
-        if (c->worker != worker || strcmp(c->peer, peer) != 0) continue;
-        if (c->life == life) return c;
-        drop_copy(all, i); /* the peer has restarted */
-        break;
-    }
-    if (all->copy_count == COPIES_MAX) return NULL;
-    struct copy *c = all->copies[all->copy_count++] = dun_malloc(sizeof *c);
-    *c = (struct copy){.worker = worker, .life = life, .state = WHOLE};
-    snprintf(c->peer, sizeof c->peer, "%s", peer);
+    struct copy key = {.worker = worker, .life = life, .state = WHOLE};
+    snprintf(key.peer, sizeof key.peer, "%s", peer);
+    uint64_t hash = dun_name_hash(key.peer) + worker;
+    struct copy *c =
+        DUN_ITEM(dun_map_find(&all->copies, hash, is_same_worker, &key), struct copy, node);
+    if (c != NULL && c->life == life) return c;
+    if (c != NULL) drop_copy(all, c); /* the peer has restarted */
+    if (all->copies.count == COPIES_MAX) return NULL;
+    c = dun_malloc(sizeof *c);
+    *c = key;
+    dun_map_insert(&all->copies, &c->node, hash);
     return c;
 }
 
@@ -241,13 +254,13 @@ static void keep(struct hub *h)
     all->ready_ticks = h->serving ? all->ready_ticks + 1 : 0;
     bool whole = all->ready_ticks >= SETTLE_TICKS;
     h->ops.status(h->ops.ctx, &st);
-    for (uint32_t i = all->copy_count; i-- > 0;) {
-        struct copy *c = all->copies[i];
+    for (struct copy *c = next_copy(all, NULL), *next; c != NULL; c = next) {
+        next = next_copy(all, c);
         bool live = hub_live_member(&st, dun_slice_str(c->peer)) != NULL;
         c->silent = h->serving ? c->silent + 1 : 0;
         whole = whole && c->state == WHOLE;
         if (c->state == BROKEN) ask_for_list(h, c);
-        if (c->silent > (live ? SILENT_TICKS : DEAD_TICKS)) drop_copy(all, i);
+        if (c->silent > (live ? SILENT_TICKS : DEAD_TICKS)) drop_copy(all, c);
     }
     webhook_tick(h, &st, whole);
 }
@@ -360,8 +373,11 @@ void census_deinit(struct hub *h)
     struct census *all = presence_of(h)->census;
     if (all == NULL) return;
     DUN_ASSERT(dun_list_empty(&all->own));
-    while (all->copy_count > 0)
-        drop_copy(all, 0);
+    for (struct copy *c = next_copy(all, NULL), *next; c != NULL; c = next) {
+        next = next_copy(all, c);
+        drop_copy(all, c);
+    }
+    dun_map_deinit(&all->copies);
     for (struct census_fact *f; (f = fact_of(dun_list_pop(&all->ended))) != NULL; dun_free(f))
         all->bytes -= sizeof *f + f->len;
     DUN_ASSERT(all->bytes == 0);

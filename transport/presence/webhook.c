@@ -212,7 +212,8 @@ void webhook_tick(struct hub *h, const struct hub_status *st, bool informed)
     w->informed = informed;
     w->wait_ms = FIRST_MS;
     for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++)
-        if (hub_member_live(m) && strcmp(m->name, h->options->name) < 0) w->wait_ms += NEXT_MS;
+        if (m->voter && hub_member_live(m) && strcmp(m->name, h->options->name) < 0)
+            w->wait_ms += NEXT_MS;
     send_due(h);
 }
 

@@ -47,7 +47,7 @@ struct fx {
     char cast_to[64];
     uint32_t cast_count;
     void (*on_cast)(struct fx *f, struct dun_slice bytes);
-    struct hub_member members[2];
+    struct hub_member members[8]; /* sorted by name */
     uint32_t member_count;
     const char *report;      /* what the second member says of itself; NULL: nothing */
     struct node_status node; /* what the peer says of itself */
@@ -133,7 +133,8 @@ static void fx_status(void *ctx, struct hub_status *out)
     struct fx *f = ctx;
     *out = (struct hub_status){.ready = f->hub.serving, .node = f->node};
     out->node.code = out->ready ? "" : "no_majority";
-    memcpy(out->members, f->members, sizeof f->members);
+    out->members = f->members;
+    out->tree = hub_member_tree(f->members, f->member_count);
     out->member_count = f->member_count;
     snprintf(out->reason, sizeof out->reason, "%s", out->ready ? "" : "alone");
 }

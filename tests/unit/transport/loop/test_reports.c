@@ -75,12 +75,16 @@ static void what_is_no_object_or_too_long_is_ignored(void **state)
     assert_true(take("n2", "{}", 0));
     for (size_t i = 0; i < DUN_COUNT(bad); i++)
         assert_true(take("n2", bad[i], 0));
-    for (int i = 0; i < 2 * DUN_VOTERS_MAX; i++) { /* more peers than there can be */
-        char name[8];
+    for (int i = 0; i < 2 * DUN_PEERS_MAX; i++) { /* more peers than there can be */
+        char name[16];
         snprintf(name, sizeof name, "x%d", i);
         assert_true(take(name, "{}", 0));
     }
     holds("n2", "{}", 0);
+    holds("x1000", "{}", 0);
+    holds("x2000", "", 0);
+    assert_true(take("x2000", "{}", REPORTS_FRESH_MS + 1)); /* peers that are gone make room */
+    holds("x2000", "{}", REPORTS_FRESH_MS + 1);
 }
 
 static void other_messages_are_not_its_own(void **state)

@@ -1,0 +1,81 @@
+/* transport/loop/members.c: see the header. */
+#include "transport/loop/members.h"
+
+#include "base/alloc.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static bool is_listed(const struct voter_names *voters, const char *name)
+{
+    for (uint32_t i = 0; i < voters->count; i++)
+        if (strcmp(voters->at[i], name) == 0) return true;
+    return false;
+}
+
+static bool same_voters(const struct voter_names *a, const struct voter_names *b)
+{
+    for (uint32_t i = 0; i < a->count; i++)
+        if (!is_listed(b, a->at[i])) return false;
+    return a->count == b->count;
+}
+
+static void copy_text(char *to, size_t size, struct dun_slice from)
+{
+    (void)snprintf(to, size, "%.*s", (int)from.len, from.len == 0 ? "" : (const char *)from.data);
+}
+
+static void describe(const struct swim_member *m, const struct voter_names *voters,
+                     struct hub_member *out)
+{
+    copy_text(out->name, sizeof out->name, dun_slice_str(m->name));
+    copy_text(out->client_addr, sizeof out->client_addr, node_meta_client_addr(m->meta));
+    copy_text(out->gossip_addr, sizeof out->gossip_addr, dun_slice_str(m->addr));
+    copy_text(out->zone, sizeof out->zone, node_meta_zone(m->meta));
+    out->state = m->state;
+    out->voter = is_listed(voters, m->name);
+    out->edge = !out->voter && node_meta_is_edge(m->meta);
+    out->ready = node_meta_is_ready(m->meta);
+    out->boot = m->boot;
+    out->namespaces = node_meta_namespaces(m->meta);
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct hub_member *)a)->name, ((const struct hub_member *)b)->name);
+}
+
+struct loop_members *loop_members_update(const struct loop_members *last,
+                                         const struct node_config *nc, const struct node *node,
+                                         const struct voter_names *voters)
+{
+    const struct swim *swim = node_swim(node);
+    if (last != NULL && last->boot == nc->boot && last->changes == swim_changes(swim) &&
+        same_voters(&last->voters, voters))
+        return NULL;
+    uint32_t count = swim_count(swim);
+    struct loop_members *m = dun_calloc(1, sizeof *m + count * sizeof m->at[0]);
+    atomic_init(&m->refs, 1);
+    m->boot = nc->boot;
+    m->changes = swim_changes(swim);
+    m->voters = *voters;
+    m->count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        struct swim_member member = swim_member_at(swim, i);
+        describe(&member, voters, &m->at[i]);
+    }
+    qsort(m->at, count, sizeof m->at[0], by_name);
+    m->tree = hub_member_tree(m->at, count);
+    return m;
+}
+
+struct loop_members *loop_members_ref(struct loop_members *m)
+{
+    if (m != NULL) atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
+    return m;
+}
+
+void loop_members_unref(struct loop_members *m)
+{
+    if (m != NULL && atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) == 1) dun_free(m);
+}
