@@ -3,6 +3,13 @@ include(register.cmake)
 # ThreadSanitizer has nothing to find in these, which know no threads, and takes minutes for it.
 set(one_thread "^(store|cluster|transport/(codec|centrifuge|hub|presence|protocol))")
 
+# Under a sanitizer these take long, and the gate has quicker tests of the same code there.
+if(DUN_SANITIZE MATCHES "thread")
+  set(long_units "^test_(link|link_gate|client_dial|dunlind)$")
+elseif(DUN_SANITIZE)
+  set(long_units "^test_(node|node_replaced|node_rest|swim|store|snapshot|idempotency|presence|link_gate|client_dial)$")
+endif()
+
 # C code that several tests share, and that no program needs.
 dun_library(dun_test_lib DIRS tests/lib LINK dun_centrifuge)
 
@@ -22,7 +29,11 @@ function(dun_unit_tests dir)
     set(target "unit_${folder}_${stem}")
     add_executable(${target} ${test})
     target_link_libraries(${target} ${ARGN} PkgConfig::CMOCKA)
-    dun_test(unit/${dir}/${stem} unit 300 LOAD ${load} COMMAND $<TARGET_FILE:${target}>)
+    set(options LOAD ${load})
+    if(long_units AND stem MATCHES "${long_units}")
+      list(APPEND options LONG)
+    endif()
+    dun_test(unit/${dir}/${stem} unit 300 ${options} COMMAND $<TARGET_FILE:${target}>)
   endforeach()
 endfunction()
 
@@ -89,15 +100,13 @@ if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE AND TARGET dunlind)
            $<TARGET_FILE:dunlind> $<TARGET_FILE:dunlin> $<TARGET_FILE:dunlin-bench>)
 endif()
 
-if(NOT DUN_SANITIZE MATCHES "thread") # it has none
+if(NOT DUN_SANITIZE MATCHES "thread") # these have none
   add_subdirectory(sim)
   add_subdirectory(feed)
+  add_subdirectory(fuzz)
 endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/CMakeLists.txt)
   add_subdirectory(e2e)
-endif()
-if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/CMakeLists.txt)
-  add_subdirectory(fuzz)
 endif()
 add_subdirectory(protobuf)
 
@@ -116,7 +125,7 @@ dun_test(package/deb package 600 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/pack
 dun_test(package/completion package 100 COMMAND ${here}/package/completion ${CMAKE_BINARY_DIR})
 dun_test(package/build-number package 100 COMMAND ${here}/package/build-number)
 dun_test(release/surface release 300 LOAD 2 COMMAND ${NODE} ${here}/release/surface.mjs)
-dun_test(production/page package 600 LOAD 3 ONLINE LOCK cgroups COMMAND ${here}/production/production)
+dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/production/production)
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)
 dun_test(platform/debian13 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/debian13)

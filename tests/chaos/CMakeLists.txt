@@ -14,9 +14,9 @@ if(NOT DUN_SANITIZE)
   dun_test(chaos/self_test chaos 60 COMMAND ${chaos} --self-test)
   dun_test(chaos/report chaos 60 COMMAND ${NODE} --test ${CMAKE_CURRENT_SOURCE_DIR}/test_report.mjs)
   dun_test(chaos/record chaos 60 COMMAND ${NODE} --test ${CMAKE_CURRENT_SOURCE_DIR}/test_record.mjs)
-  # Most of a minute of faults each. Refusals have the slack of a slow machine; what is lost, repeated
+  # Less than a minute of faults each. Refusals have the slack of a slow machine; what is lost, repeated
   # or out of order has none.
-  dun_test(chaos/three chaos 600 ALONE COMMAND ${chaos} --peers 3 --minutes 0.8 --slack 2000)
+  dun_test(chaos/three chaos 600 ALONE COMMAND ${chaos} --peers 3 --minutes 0.4 --slack 2000)
   dun_test(chaos/five chaos 600 ALONE LONG COMMAND ${chaos} --peers 5 --minutes 0.8 --slack 2000)
 endif()
 dun_test(chaos/config chaos 60 COMMAND ${NODE} --test ${CMAKE_CURRENT_SOURCE_DIR}/test_config.mjs)

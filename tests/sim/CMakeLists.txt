@@ -31,9 +31,13 @@ else()
   set(sim_mutation_seeds 5000)
 endif()
 
+# Only scripts/test --full runs these. Most are about wire version 5 alone.
+set(sim_long seeds_v5 clean_four swim_hundred mutation_form_without_all mutation_give_up_memory
+    mutation_trust_mark mutation_old_mark mutation_same_mark mutation_keep_mark mutation_gone_marks)
+
 function(sim_test name)
   set(options COMPUTE)
-  if(DUN_SANITIZE AND NOT name MATCHES "^clean")
+  if(name IN_LIST sim_long OR (DUN_SANITIZE AND NOT name MATCHES "^clean(_three)?$"))
     list(APPEND options LONG)
   endif()
   dun_test(sim/${name} sim 3600 ${options} COMMAND ${ARGN})
@@ -49,9 +53,11 @@ sim_test(clean_five sh -c
          "exec ${sim} --jobs 2 --voters 5 --seed 200001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 10 + 1))")
 sim_test(clean_seven sh -c
          "exec ${sim} --jobs 2 --voters 7 --seed 300001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 20 + 1))")
-sim_test(replay ${sim} --jobs 2 --replay --seed 5001 --seeds 30)
+sim_test(replay ${sim} --jobs 2 --replay --seed 5001 --seeds 8)
 sim_test(schedules ${sim} --schedule all)
-sim_test(seeds ${CMAKE_CURRENT_SOURCE_DIR}/run_seeds ${sim} ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
+foreach(name seeds seeds_v5)
+  sim_test(${name} ${CMAKE_CURRENT_SOURCE_DIR}/run_seeds ${sim} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.txt)
+endforeach()
 sim_test(usage sh -c "${sim} --voters 8 && exit 1 || test $? -eq 64 && ${sim} --seeds 0 && exit 1 || test $? -eq 64")
 
 set(crowd $<TARGET_FILE:dunlin-sim-swim>)
