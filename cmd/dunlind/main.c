@@ -11,6 +11,7 @@
 #include "cmd/dunlind/config/config_listen.h"
 #include "cmd/dunlind/config/config_resources.h"
 #include "cmd/dunlind/config/config_tls.h"
+#include "cmd/dunlind/config/config_voters.h"
 #include "cmd/dunlind/config/reload.h"
 #include "cmd/dunlind/feed.h"
 #include "cmd/dunlind/keys.h"
@@ -232,7 +233,6 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
     seeker_init(&a->seeker, c, &a->log, a->loop, a->link);
     a->first = a->seeker.now;
     struct node_config n = {.name = c->name,
-                            .voter_count = c->voters.count,
                             .gossip_addr = a->first.gossip,
                             .replication_addr = a->first.replication,
                             .client_addr = a->first.client,
@@ -241,8 +241,7 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
                             .loss_timeout_ms = c->loss_timeout_ms,
                             .unready_grace_ms = c->unready_grace_ms,
                             .max_inflight = (uint32_t)c->max_inflight};
-    for (uint32_t i = 0; i < c->voters.count; i++)
-        n.voters[i] = c->voters.at[i];
+    config_voters_apply(c, &n);
     randombytes_buf(&n.prng_seed, sizeof n.prng_seed);
     dun_log(&a->log, DUN_LOG_INFO,
             "listening name=%s client=%s gossip=%s replication=%s admin=%s boot=%llu version=%s "
@@ -290,6 +289,11 @@ static void reload(struct app *a)
     next->reloading = true;
     options_read_again(next, a->line);
     const struct config *c = keys_reload(&a->keys, next);
+    if (c != NULL) {
+        struct node_config file = {0};
+        config_voters_apply(next, &file);
+        loop_set_file_voters(a->loop, &file);
+    }
     config_deinit(next);
     dun_free(next);
     if (c == NULL) return;

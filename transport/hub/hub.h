@@ -54,6 +54,8 @@ struct hub_publish {
     struct store_publish_options options;
 };
 
+struct hub_change;
+
 struct hub_ops {
     void *ctx;
     void (*log_lock)(void *ctx, uint32_t group);
@@ -75,6 +77,8 @@ struct hub_ops {
     /* Declares, for the operator, that the memory of the voter @name is gone for good. The answer
      * comes as for submit. Errors: DUN_E_OVERLOADED. */
     dun_err (*forget_voter)(void *ctx, uint64_t cookie, struct dun_slice name);
+    /* Begins a change of voters, and fills in its result at once. Errors: DUN_E_UNREADY. */
+    dun_err (*change_voters)(void *ctx, struct hub_change *c);
     /* Counts a connection of @user at this peer, until user_give(). NULL: users have no limits.
      * Errors: DUN_E_FULL too many connections; DUN_E_OVERLOADED too many new ones a second. */
     dun_err (*user_take)(void *ctx, struct dun_slice user, void **share);

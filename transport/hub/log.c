@@ -17,7 +17,8 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
 
 bool hub_log_may_lag(const struct hub *h, const struct hub_log *log)
 {
-    return h->options->replicated && !log->fed;
+    const struct hub_options *o = h->options;
+    return !log->fed && (o->replicated || (o->joined != NULL && atomic_load(o->joined)));
 }
 
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,

@@ -51,6 +51,7 @@ struct hub_options {
     uint32_t namespace_count;
     uint32_t group_count, worker_count;
     bool replicated; /* other peers acknowledge publishes too, so this one's logs may lag */
+    const atomic_bool *joined; /* likewise: a peer that began alone has met another; may be NULL */
     const char *personal_namespace; /* of the channel that each user is subscribed to; "" = the
                                      * default one, NULL = there are no such channels */
     uint32_t ping_s, pong_s;        /* 0 = DUN_PING_S_DEFAULT, DUN_PONG_S_DEFAULT */

@@ -473,6 +473,19 @@ bool core_submits(struct core *c, struct inbox_item *items, uint32_t count)
     return true;
 }
 
+dun_err core_change(struct core *c, struct hub_change *change)
+{
+    struct timespec until; /* a core that hangs must not take the health checks with it */
+    (void)clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec++;
+    if (pthread_mutex_timedlock(&c->own, &until) != 0) return DUN_E_UNREADY;
+    bool runs = c->node != NULL && c->phase == CORE_RUNNING;
+    if (runs) core_change_step(c->node, c->l->config.log, change);
+    pthread_mutex_unlock(&c->own);
+    if (runs) inbox_wake(&c->inbox); /* its thread flushes */
+    return runs ? DUN_OK : DUN_E_UNREADY;
+}
+
 /* ---- time, stop ---- */
 
 static void close_handles(struct core *c)

@@ -67,6 +67,8 @@ bool core_submits(struct core *c, struct inbox_item *items, uint32_t count);
  * that do the same do it once. */
 void core_publish(struct core *c, struct dun_slice channel, struct dun_slice key,
                   struct dun_slice data);
+/* Any thread; waits for the core, a second at most. As hub_ops.change_voters. */
+dun_err core_change(struct core *c, struct hub_change *change) DUN_MUST_USE;
 void core_join(struct core *c); /* waits for the thread's end */
 void core_destroy(struct core *c);
 

@@ -29,6 +29,16 @@ static struct voter_names voters_of(const struct node_config *nc, const struct n
     return names;
 }
 
+/* The node knows the configuration of the start. After a reload, the next start counts. */
+static void compare_file(struct loop *l, struct change_status *c)
+{
+    pthread_mutex_lock(&l->status_lock);
+    if (l->reloaded)
+        c->file_differs = l->file_voters.count != 0 && c->names.count != 0 &&
+                          !voter_names_equal(&l->file_voters, &c->names);
+    pthread_mutex_unlock(&l->status_lock);
+}
+
 static void fill_limits(const struct core_report *r, struct hub_limits *m)
 {
     const struct loop_config *lc = &r->l->config;
@@ -78,6 +88,7 @@ static void add_totals(struct node_status *to, const struct node_status *n)
     to->snapshots_in += n->snapshots_in;
     to->snapshots_out += n->snapshots_out;
     to->reforms += n->reforms;
+    to->change.seals += n->change.seals;
     to->ops_committed += n->ops_committed;
 }
 
@@ -134,6 +145,7 @@ void core_report_status(struct core_report *r, const struct node *node, const st
     struct loop *l = r->l;
     struct hub_status st = {.node = *n};
     add_totals(&st.node, &r->past);
+    compare_file(l, &st.node.change);
     st.ready = n->ready && !stopping;
     snprintf(st.reason, sizeof st.reason, "%s", stopping ? "this peer is stopping" : n->reason);
     if (stopping) st.node.code = "draining";
@@ -262,6 +274,8 @@ void core_report_log(struct core_report *r, struct node_status *n, bool was_read
 {
     find_other_keys(r, n);
     tell_skew(r, n);
+    compare_file(r->l, &n->change);
+    core_change_log(&r->voters_log, r->nc, &n->change);
     tell_secrets(r);
     if (!n->ready) {
         tell_unready(r, n);

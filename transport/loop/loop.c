@@ -251,10 +251,22 @@ const char *loop_admin_addr(const struct loop *l)
     return l->admin_addr;
 }
 
+void loop_set_file_voters(struct loop *l, const struct node_config *node)
+{
+    pthread_mutex_lock(&l->status_lock);
+    l->reloaded = true;
+    l->file_voters.count = node->voter_count;
+    for (uint32_t i = 0; i < node->voter_count; i++)
+        snprintf(l->file_voters.at[i], sizeof l->file_voters.at[i], "%s", node->voters[i]);
+    pthread_mutex_unlock(&l->status_lock);
+}
+
 dun_err loop_start(struct loop *l, const struct node_config *node, const struct link_ops *link,
                    uint64_t boot, char *why, size_t why_size)
 {
-    l->config.session.replicated = node->voter_count > 1;
+    l->config.session.replicated =
+        node->voter_count != 1 || strcmp(node->voters[0], node->name) != 0;
+    l->config.session.joined = &l->joined;
     l->link = *link;
     dun_err e = core_start(l->core, node, boot, why, why_size);
     if (e != DUN_OK) return e;

@@ -33,6 +33,7 @@ struct loop {
     bool started;
     atomic_bool readable; /* the logs may be shown; changed before anything makes them unfit */
     _Atomic enum node_service service;   /* as the workers were told last */
+    atomic_bool joined;                  /* another peer was seen */
     atomic_uint payload_max;             /* as node_status.payload_max, a moment ago */
     atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */
     atomic_uint shut;                    /* workers that clients cannot connect to */
@@ -48,6 +49,8 @@ struct loop {
     pthread_mutex_t status_lock;
     struct hub_status status;     /* under status_lock, and so are the next three */
     struct loop_members *members; /* only the core replaces it; NULL: none yet */
+    struct voter_names file_voters; /* under status_lock, as is: */
+    bool reloaded;
     uint64_t status_ms;           /* when the core told it */
     struct dun_ip bad_from;       /* who sent the last wrong key or token */
 };

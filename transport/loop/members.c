@@ -2,23 +2,10 @@
 #include "transport/loop/members.h"
 
 #include "base/alloc.h"
+#include "transport/hub/voters.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-static bool is_listed(const struct voter_names *voters, const char *name)
-{
-    for (uint32_t i = 0; i < voters->count; i++)
-        if (strcmp(voters->at[i], name) == 0) return true;
-    return false;
-}
-
-static bool same_voters(const struct voter_names *a, const struct voter_names *b)
-{
-    for (uint32_t i = 0; i < a->count; i++)
-        if (!is_listed(b, a->at[i])) return false;
-    return a->count == b->count;
-}
 
 static void copy_text(char *to, size_t size, struct dun_slice from)
 {
@@ -33,7 +20,7 @@ static void describe(const struct swim_member *m, const struct voter_names *vote
     copy_text(out->gossip_addr, sizeof out->gossip_addr, dun_slice_str(m->addr));
     copy_text(out->zone, sizeof out->zone, node_meta_zone(m->meta));
     out->state = m->state;
-    out->voter = is_listed(voters, m->name);
+    out->voter = voter_names_has(voters, m->name);
     out->edge = !out->voter && node_meta_is_edge(m->meta);
     out->ready = node_meta_is_ready(m->meta);
     out->boot = m->boot;
@@ -51,7 +38,7 @@ struct loop_members *loop_members_update(const struct loop_members *last,
 {
     const struct swim *swim = node_swim(node);
     if (last != NULL && last->boot == nc->boot && last->changes == swim_changes(swim) &&
-        same_voters(&last->voters, voters))
+        voter_names_equal(&last->voters, voters))
         return NULL;
     uint32_t count = swim_count(swim);
     struct loop_members *m = dun_calloc(1, sizeof *m + count * sizeof m->at[0]);

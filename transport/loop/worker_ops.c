@@ -99,6 +99,11 @@ static dun_err ops_forget_voter(void *ctx, uint64_t cookie, struct dun_slice nam
     return DUN_E_OVERLOADED;
 }
 
+static dun_err ops_change_voters(void *ctx, struct hub_change *c)
+{
+    return core_change(((struct worker_ops *)ctx)->l->core, c);
+}
+
 /* A core that does not run commits nothing, whatever it said last. */
 static void distrust_old(struct hub_status *st, uint64_t age_ms)
 {
@@ -193,6 +198,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .lags = ops_lags,
                             .feeds = o->l->config.feeds,
                             .forget_voter = ops_forget_voter,
+                            .change_voters = ops_change_voters,
                             .status = ops_status,
                             .report = ops_report,
                             .user_take = limited ? ops_user_take : NULL,

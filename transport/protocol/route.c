@@ -90,11 +90,18 @@ static void route(struct session *s, const struct http_request *req)
     route_plain(s, &below);
 }
 
+static bool is_admin_method(struct dun_slice path)
+{
+    return dun_slice_is(path, "/api/voters_forget") || dun_slice_is(path, "/api/voters_change") ||
+           dun_slice_is(path, "/api/cluster_upgrade");
+}
+
 static void route_admin(struct session *s, const struct http_request *req)
 {
     if (!admit_operator(s, req)) return;
-    if (dun_slice_is(req->path, "/api/voters_forget") && dun_slice_is(req->method, "POST")) {
-        proto_api_request(s, req, dun_slice_str("voters_forget"));
+    if (is_admin_method(req->path) && dun_slice_is(req->method, "POST")) {
+        size_t api = strlen("/api/");
+        proto_api_request(s, req, dun_slice(req->path.data + api, req->path.len - api));
     } else if (!dun_slice_is(req->method, "GET") && !req->head_only) {
         proto_http_text(s, 405, "", "Allow: GET, HEAD\r\n");
     } else {

@@ -41,6 +41,7 @@ struct config_source {
     uint32_t line;         /* of the file; else 0 */
     bool refused;          /* the last value was refused: do not compare others with the old one */
     bool literal; /* the file says that the value is no placeholder, whatever it looks like */
+    bool brackets, number; /* how the file writes a list: as one, or as a bare number */
 };
 
 struct config_list {
@@ -99,6 +100,9 @@ struct config_backend {
 struct config {
     char *name;
     struct config_list voters, join, origins, trusted;
+    uint32_t voters_wanted; /* set by config_finish() if `voters` holds a number and no name */
+    uint64_t bootstrap_expect, replace_after_ms;
+    char *zone;                             /* NULL = none */
     struct addr_net nets[CONFIG_LIST_MAX];  /* parsed from trusted by config_finish() */
     char *cluster_key, *key_file;           /* NULL = none */
     struct config_list client_listen;       /* one or more */

@@ -7,6 +7,7 @@
 #include "base/name.h"
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/dunlind/config/config_voters.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -99,37 +100,6 @@ static void parse_cluster_key(struct config *c)
 }
 
 /* ---- checks across keys ---- */
-
-static void check_voters(struct config *c)
-{
-    const struct config_source *voters = config_source_of(c, "voters"),
-                               *name = config_source_of(c, "name");
-    uint32_t n = c->voters.count;
-    if (voters->refused) return;
-    if (n == 0) {
-        /* If each peer were its own only voter, all would be ready, and each a cluster of its own.
-         */
-        if (c->join.count != 0 || config_source_of(c, "join")->refused)
-            config_fault(c, config_source_of(c, "join"),
-                         "voters: missing, though join names other peers; name all peers of the "
-                         "cluster, the same on each, for instance --voters n1,n2,n3");
-        else if (c->name != NULL)
-            c->voters.at[c->voters.count++] = dun_strdup(c->name);
-        return;
-    }
-    if (n % 2 == 0 && !c->dev)
-        config_fault(c, voters,
-                     "voters: %u peers survive no more losses than %u; write one less or one more",
-                     n, n - 1);
-    for (uint32_t i = 0; i < n; i++)
-        if (c->name == NULL || strcmp(c->voters.at[i], c->name) == 0) return;
-    if (!name->refused)
-        config_fault(
-            c, name->from.len != 0 ? name : voters,
-            "name: \"%s\" is not in voters; set --name to one of them, or add it to voters "
-            "on all peers",
-            c->name);
-}
 
 static bool check_seconds(struct config *c, const char *key, uint64_t ms)
 {
@@ -240,7 +210,7 @@ void config_finish(struct config *c)
                          "with --name",
                          host);
     }
-    check_voters(c);
+    config_voters_finish(c);
     check_ping(c);
     fill_networks(c);
     if (c->cluster_key != NULL) parse_cluster_key(c);

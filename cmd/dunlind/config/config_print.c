@@ -155,6 +155,10 @@ static void print_key(const struct config *c, struct dun_buf *out, uint32_t i, c
     dun_buf_printf(out, "%*s", 2 * depth, "");
     if (is_from_file(c, k))
         dun_buf_printf(out, "# %s: from the file below", name);
+    else if (at == &c->voters && c->voters_wanted != 0)
+        dun_buf_printf(out, "%s: %u", name, c->voters_wanted);
+    else if (at == &c->voters && c->voters.count == 0)
+        dun_buf_printf(out, "# %s: not set", name);
     else
         print_named(out, k, name, at, false);
     print_source(out, from, &c->sources[i]);

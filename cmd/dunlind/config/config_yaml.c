@@ -5,6 +5,7 @@
 #include "cmd/dunlind/config/config.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_template.h"
+#include "cmd/dunlind/config/config_voters.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -203,9 +204,12 @@ static void take_list(const struct file *f, struct hub_namespace *ns, const char
                       const yaml_node_t *n, struct config_source at)
 {
     const char *text = is_nothing(n) ? NULL : text_of(n);
-    if (n->type == YAML_SEQUENCE_NODE) {
+    at.brackets = n->type == YAML_SEQUENCE_NODE;
+    at.number = text != NULL && strcmp(key, "voters") == 0 && config_voters_is_number(text);
+    if (at.brackets) {
         take_items(f, ns, key, n, at);
-    } else if (text != NULL && (config_takes_one(key) || strncmp(text, "${", 2) == 0)) {
+    } else if (text != NULL &&
+               (at.number || config_takes_one(key) || strncmp(text, "${", 2) == 0)) {
         take_value(f, ns, key, n, at);
     } else {
         config_fault(f->c, &at, "%s: is a list; write %s: [%.80s]", key, key,

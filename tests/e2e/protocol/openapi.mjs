@@ -16,7 +16,7 @@ const url = `${peer.url}/api/openapi.json`;
 
 story('it has every method, each with an example that works', async () => {
   const operations = Object.entries((await request(url)).json().paths).map(([path, { post }]) => ({ path, ...post }));
-  const table = readFileSync(here('../../../transport/protocol/api/api_method.c'), 'utf8').matchAll(/\{"(\w+)", \1,/g);
+  const table = readFileSync(here('../../../transport/protocol/api/api_method.c'), 'utf8').matchAll(/\{"(\w+)", (?:api_)?\1,/g);
   assert.deepEqual(operations.map(({ operationId }) => operationId).sort(), ['batch', 'commands', ...[...table].map(([, name]) => name)].sort());
   for (const { path, operationId, requestBody } of operations) {
     const body = JSON.stringify(requestBody.content['application/json'].example);

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "transport/hub/options.h"
 #include "transport/hub/session.h"
+#include "transport/hub/voters.h"
 #include "transport/presence/presence.h"
 
 #include <stdio.h>
@@ -125,6 +126,14 @@ static dun_err fx_forget_voter(void *ctx, uint64_t cookie, struct dun_slice name
     snprintf(f->submitted, sizeof f->submitted, "forget %.*s", (int)name.len,
              (const char *)name.data);
     fx_keep(f, cookie, NULL);
+    return DUN_OK;
+}
+
+static dun_err fx_change_voters(void *ctx, struct hub_change *c)
+{
+    (void)ctx;
+    DUN_ASSERT(c->asked.names.count <= DUN_VOTERS_MAX && c->add.count <= DUN_VOTERS_MAX);
+    c->verdict.code = c->asked.force ? "no_majority" : "";
     return DUN_OK;
 }
 
@@ -253,6 +262,7 @@ static inline void fx_init(struct fx *f, bool insecure, size_t memory_max)
                           .submit = fx_submit,
                           .readable = fx_readable,
                           .forget_voter = fx_forget_voter,
+                          .change_voters = fx_change_voters,
                           .status = fx_status,
                           .report = fx_report,
                           .cast = fx_cast};

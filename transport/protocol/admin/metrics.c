@@ -33,6 +33,16 @@ static const struct prom_row metrics[] = {
     {"voters", "Voters of the cluster.", AT(node.voters), PROM_ONE},
     {"voters_heard", "Voters in contact with this peer, itself included.", AT(node.voters_heard),
      PROM_ONE},
+    {"voter", "1 when this peer is a voter.", AT(node.voter), PROM_ONE},
+    {"voters_changing", "1 during a change of voters, or an upgrade.", AT(node.change.changing),
+     PROM_ONE},
+    {"voters_file_differs", "1 when the configuration names other voters than the cluster has.",
+     AT(node.change.file_differs), PROM_ONE},
+    {"cluster_upgraded", "1 when all groups are past wire version 5, so that voters can change.",
+     AT(node.change.upgraded), PROM_ONE},
+    {"seals_total",
+     "New sets of members that groups entered, after restarts and changes of voters.",
+     AT(node.change.seals), PROM_ONE},
     {"groups", "Replication groups.", AT(node.groups), PROM_ONE},
     {"groups_normal", "Groups in normal operation here.", AT(node.groups_normal), PROM_ONE},
     {"groups_behind", "Groups whose log here is not current; their channels are delayed.",
@@ -98,6 +108,14 @@ static void write_skew(struct prom *p, const struct node_status *n)
     prom_family(p, "clock_skew_seconds",
                 "How far the wall clock of the voter that differs most is from ours, either way.");
     prom_value(p, (uint64_t)llabs(n->skew_ms), PROM_MS);
+}
+
+static void write_voters(struct prom *p, const struct change_status *c)
+{
+    prom_family(p, "voters_spare", "Further voters that can fail without an outage.");
+    prom_value(p, c->spare > 0 ? (uint64_t)c->spare : 0, PROM_ONE);
+    prom_family(p, "two_clusters", "1 while this peer hears one with an unrelated history.");
+    prom_value(p, c->other_cluster[0] != '\0', PROM_ONE);
 }
 
 static void write_build(struct prom *p, const char *commit)
@@ -257,6 +275,7 @@ void proto_metrics_write(const struct hub_status *st, const char *commit, struct
     write_build(&p, commit);
     prom_rows(&p, metrics, DUN_COUNT(metrics), st);
     write_skew(&p, &st->node);
+    write_voters(&p, &st->node.change);
     write_contact(&p, st);
     write_traffic(&p, st, SILENT);
     write_traffic(&p, st, SENT);

@@ -52,6 +52,11 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     json_obj_text(&o, "replication", dun_slice_str(st->addrs.replication));
     json_obj_text(&o, "admin", dun_slice_str(st->addrs.admin));
     status_write_causes(&o, "missing", n);
+    json_obj_str(&o, "role", n->voter ? "voter" : "learner");
+    const struct hub_member *self = hub_live_member(st, dun_slice_str(h->options->name));
+    if (self != NULL) json_obj_text(&o, "zone", dun_slice_str(self->zone));
+    json_obj_bool(&o, "file_differs", n->change.file_differs);
+    json_obj_text(&o, "two_clusters", dun_slice_str(n->change.other_cluster));
     if (h->ops.feeds != NULL) {
         json_obj_key(&o, h->ops.feeds->name);
         h->ops.feeds->report(h->ops.feeds->ctx, false, b);
@@ -92,11 +97,12 @@ static uint32_t list_voters(const struct hub_status *st, struct voter out[DUN_VO
 /* Is it ready, and in contact with all others? */
 static bool is_well(struct dun_slice report)
 {
-    struct json_member ready, missing;
+    struct json_member ready, missing, other;
     bool yes;
     return report.len > 0 && json_find(report, "ready", &ready) &&
            json_get_bool(ready.value, &yes) == DUN_OK && yes &&
-           json_find(report, "missing", &missing) && dun_slice_is(missing.value, "{}");
+           json_find(report, "missing", &missing) && dun_slice_is(missing.value, "{}") &&
+           !json_find(report, "two_clusters", &other);
 }
 
 /* Returns whether all is well with it. */
@@ -116,8 +122,10 @@ static bool write_voter(const struct hub *h, const struct hub_status *st, const 
     json_obj_text_always(
         &o, "state",
         dun_slice_str(v->member == NULL ? "unknown" : status_state_name(v->member->state)));
+    json_obj_str(&o, "role", v->member == NULL || v->member->voter ? "voter" : "learner");
     json_obj_text(&o, "missing", dun_slice_str(v->missing == NULL ? "" : v->missing));
     if (v->member != NULL) {
+        json_obj_text(&o, "zone", dun_slice_str(v->member->zone));
         json_obj_text(&o, "client", dun_slice_str(v->member->client_addr));
         json_obj_text(&o, "gossip", dun_slice_str(v->member->gossip_addr));
     }
@@ -145,6 +153,36 @@ static bool namespaces_differ(const struct hub_status *st)
     return false;
 }
 
+/* The live peers that are no voters. The cluster is whole without them. */
+static void write_learners(const struct hub *h, const struct hub_status *st, struct json_obj *o)
+{
+    struct json_arr list = json_obj_array(o, "learners");
+    for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++) {
+        if (m->voter || m->state == SWIM_DEAD || m->state == SWIM_LEFT) continue;
+        json_arr_next(&list);
+        (void)write_voter(h, st, &(struct voter){.name = m->name, .member = m}, o->b);
+    }
+    json_arr_end(&list);
+}
+
+static void write_cluster(const struct node_status *n, struct json_obj *status)
+{
+    const struct change_status *c = &n->change;
+    struct json_obj o = json_obj_object(status, "cluster");
+    struct json_arr names = json_obj_array(&o, "names");
+    for (uint32_t i = 0; i < c->names.count; i++)
+        json_arr_text(&names, dun_slice_str(c->names.at[i]));
+    json_arr_end(&names);
+    json_obj_bool_always(&o, "upgraded", c->upgraded);
+    json_obj_bool_always(&o, "changing", c->changing);
+    json_obj_u64_always(&o, "groups_done", c->groups_done);
+    json_obj_u64_always(&o, "groups", n->groups);
+    json_obj_bool_always(&o, "file_differs", c->file_differs);
+    json_obj_i64_always(&o, "spare", c->spare);
+    json_obj_text(&o, "two_clusters", dun_slice_str(c->other_cluster));
+    json_obj_end(&o);
+}
+
 void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     struct voter voters[DUN_VOTERS_MAX];
@@ -158,6 +196,8 @@ void status_write(const struct hub *h, const struct hub_status *st, struct dun_b
         if (!write_voter(h, st, &voters[i], b)) whole = false;
     }
     json_arr_end(&list);
+    write_learners(h, st, &o);
+    write_cluster(&st->node, &o);
     json_obj_bool_always(&o, "whole", whole);
     json_obj_bool(&o, "namespaces_differ", namespaces_differ(st));
     if (st->node.skew_peer[0] != '\0') {

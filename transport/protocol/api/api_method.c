@@ -15,6 +15,7 @@
 #include "transport/hub/relay.h"
 #include "transport/presence/control.h"
 #include "transport/protocol/api/api_call.h"
+#include "transport/protocol/api/api_voters.h"
 #include "transport/protocol/convert.h"
 
 #include <stdio.h>
@@ -432,6 +433,8 @@ static const struct method {
     {"unsubscribe", unsubscribe, READS},
     {"rpc", rpc, ALWAYS},
     {"voters_forget", voters_forget, ALWAYS},
+    {"voters_change", api_voters_change, ALWAYS},
+    {"cluster_upgrade", api_cluster_upgrade, ALWAYS},
 };
 
 static const struct method *find(struct dun_slice name)

@@ -40,7 +40,7 @@ static void it_is_whole_if_all_voters_are_ready_and_miss_nobody(void **state)
     };
     struct fx *f = create();
     struct dun_buf b = {0};
-    fx_has(status(f, &b), "{\"name\":\"other\",\"state\":\"alive\"}");
+    fx_has(status(f, &b), "{\"name\":\"other\",\"state\":\"alive\",\"role\":\"voter\"}");
     fx_has(status(f, &b), "\"whole\":false");
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         f->report = t[i].report;
@@ -61,9 +61,11 @@ static void a_dead_voter_and_one_never_heard_of_are_listed(void **state)
     f->node.missing_count = 2;
     f->node.missing[0] = (struct node_missing){.name = "other", .cause = "dead"};
     f->node.missing[1] = (struct node_missing){.name = "a third", .cause = "not_found"};
-    fx_has(status(f, &b), "\"voters\":[{\"name\":\"a third\",\"state\":\"unknown\",\"missing\":"
-                          "\"not_found\"},");
-    fx_has(status(f, &b), "{\"name\":\"other\",\"state\":\"dead\",\"missing\":\"dead\"}");
+    fx_has(status(f, &b),
+           "\"voters\":[{\"name\":\"a third\",\"state\":\"unknown\",\"role\":\"voter\",\"missing\":"
+           "\"not_found\"},");
+    fx_has(status(f, &b),
+           "{\"name\":\"other\",\"state\":\"dead\",\"role\":\"voter\",\"missing\":\"dead\"}");
     fx_has(status(f, &b), "\"missing\":{\"other\":\"dead\",\"a third\":\"not_found\"}");
     fx_has(status(f, &b), "\"whole\":false");
     dun_buf_deinit(&b);

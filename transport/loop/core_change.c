@@ -1,0 +1,125 @@
+/* transport/loop/core_change.c: see the header. */
+#include "transport/loop/core_change.h"
+
+#include "base/clock.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    NAMES_TEXT_MAX = DUN_VOTERS_MAX * (DUN_NAME_MAX + 1),
+    FILE_AGAIN_MS = 3600000,
+    TWO_CLUSTERS_AGAIN_MS = 30000
+};
+
+/* "n1,n2,n3" */
+static const char *names_text(const struct voter_names *names, char out[NAMES_TEXT_MAX])
+{
+    size_t len = 0;
+    out[0] = '\0';
+    for (uint32_t i = 0; i < names->count; i++)
+        len += (size_t)snprintf(out + len, NAMES_TEXT_MAX - len, "%s%s", i == 0 ? "" : ",",
+                                names->at[i]);
+    return out;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+/* Returns false. */
+static bool refuse(struct hub_change *c, const char *code, const char *name, const char *text)
+{
+    c->verdict.code = code;
+    (void)snprintf(c->verdict.reason, sizeof c->verdict.reason, "%s%s", name, text);
+    return false;
+}
+
+/* Makes the whole list from c->add and c->remove. A name to remove that is no voter is fine if the
+ * change was made before. Otherwise it is a typing error, which would only add a voter. */
+static bool resolve(struct hub_change *c)
+{
+    struct voter_names *to = &c->asked.names;
+    if (c->before.count == 0)
+        return refuse(c, "voters_unknown", "",
+                      "this peer has not found the voters yet; ask another one");
+    for (uint32_t i = 0; i < c->before.count; i++)
+        if (!voter_names_has(&c->remove, c->before.at[i]))
+            memcpy(to->at[to->count++], c->before.at[i], sizeof to->at[0]);
+    for (uint32_t i = 0; i < c->add.count; i++) {
+        if (voter_names_has(to, c->add.at[i])) continue;
+        if (to->count == DUN_VOTERS_MAX)
+            return refuse(c, "too_many", "", "a cluster has at most 7 voters; remove one first");
+        memcpy(to->at[to->count++], c->add.at[i], sizeof to->at[0]);
+    }
+    if (to->count == 0)
+        return refuse(c, "would_lose_majority", "", "no voter would be left; add another first");
+    for (uint32_t i = 0; i < c->remove.count; i++)
+        if (!voter_names_has(&c->before, c->remove.at[i]) && !voter_names_equal(to, &c->before))
+            return refuse(c, "unknown_voter", c->remove.at[i],
+                          " is no voter; `dunlin voters list` shows them");
+    return true;
+}
+
+/* The tool repeats its request until the change is done; only the first is logged. */
+static void log_request(const struct dun_log *log, const struct hub_change *c, bool repeated)
+{
+    char from[NAMES_TEXT_MAX], to[NAMES_TEXT_MAX];
+    if (c->asked.dry_run || c->verdict.done || repeated) return;
+    const char *result = c->verdict.code[0] == '\0' ? "accepted" : c->verdict.code;
+    if (c->asked.type == CHANGE_UPGRADE)
+        dun_log(log, DUN_LOG_INFO, "cluster_upgrade result=%s", result);
+    else
+        dun_log(log, c->asked.force ? DUN_LOG_WARN : DUN_LOG_INFO,
+                "voters_change from=%s to=%s force=%d result=%s", names_text(&c->before, from),
+                names_text(&c->asked.names, to), c->asked.force, result);
+}
+
+void core_change_step(struct node *node, const struct dun_log *log, struct hub_change *c)
+{
+    struct voter_names *to = &c->asked.names;
+    struct node_status n;
+    node_status(node, &n);
+    c->verdict = (struct change_verdict){.code = ""};
+    c->before = n.change.names;
+    c->groups = n.groups;
+    if (c->asked.type == CHANGE_UPGRADE) *to = c->before;
+    if (c->asked.type == CHANGE_VOTERS && to->count == 0 && !resolve(c)) return;
+    qsort(to->at, to->count, sizeof to->at[0], by_name);
+    struct node_event ev = {.type = NODE_EV_CHANGE,
+                            .now_ms = dun_clock_mono_ms(),
+                            .wall_ms = dun_clock_wall_ms(),
+                            .change = {.asked = &c->asked, .verdict = &c->verdict}};
+    dun_err e = node_step(node, &ev);
+    if (e != DUN_OK) (void)refuse(c, "failed", "", dun_err_text(e));
+    if (voter_names_equal(to, &c->before)) c->groups_done = n.change.groups_done;
+    if (c->verdict.done) c->groups_done = c->groups;
+    log_request(log, c, n.change.changing && c->verdict.code[0] == '\0');
+}
+
+void core_change_log(struct core_change_log *last, const struct node_config *nc,
+                     const struct change_status *now)
+{
+    char names[NAMES_TEXT_MAX], was[NAMES_TEXT_MAX];
+    if (now->names.count != 0 && !voter_names_equal(&now->names, &last->names)) {
+        if (last->names.count != 0 || nc->voter_count == 0)
+            dun_log(nc->log, DUN_LOG_INFO, "voters name=%s now=%s before=%s", nc->name,
+                    names_text(&now->names, names),
+                    last->names.count == 0 ? "-" : names_text(&last->names, was));
+        last->names = now->names;
+    }
+    if (now->file_differs && dun_log_due(&last->file, dun_clock_mono_ms(), FILE_AGAIN_MS))
+        dun_log(nc->log, DUN_LOG_WARN,
+                "voters_differ name=%s running=%s why=\"the configuration names other voters, "
+                "which count only if all peers stop\" remedy=\"write the running list into "
+                "voters, and reload\"",
+                nc->name, names_text(&now->names, names));
+    if (now->other_cluster[0] != '\0' &&
+        dun_log_due(&last->two_clusters, dun_clock_mono_ms(), TWO_CLUSTERS_AGAIN_MS))
+        dun_log(nc->log, DUN_LOG_WARN,
+                "two_clusters name=%s peer=%s why=\"that peer has a history that is unrelated to "
+                "this one's\" remedy=\"stop all peers of the cluster that is to go, then start "
+                "them again\"",
+                nc->name, now->other_cluster);
+}

@@ -1,0 +1,127 @@
+/* transport/protocol/api/api_voters.c: see the header.
+ * Both methods answer at once with the progress, and the caller repeats them until `done`. */
+#include "transport/protocol/api/api_voters.h"
+
+#include "base/assert.h"
+#include "base/name.h"
+#include "transport/hub/voters.h"
+
+static dun_err refuse(struct api_refusal *why, const char *detail)
+{
+    *why = (struct api_refusal){.code = CMD_ERR_BAD_REQUEST, .detail = detail};
+    return DUN_E_DENIED;
+}
+
+static dun_err read_names(struct dun_slice array, struct dun_buf *scratch, struct voter_names *out,
+                          struct api_refusal *why)
+{
+    struct json_iter it;
+    struct json_member item;
+    if (json_array(array, &it) != DUN_OK) return refuse(why, "set, add and remove are lists");
+    while (json_next_item(&it, &item)) {
+        struct dun_slice text;
+        char name[DUN_NAME_MAX + 1] = "";
+        if (json_get_string(item.value, scratch, &text) != DUN_OK || !dun_name_ok(text))
+            return refuse(why, "an entry is not a peer's name");
+        memcpy(name, text.data, text.len);
+        if (voter_names_has(out, name)) return refuse(why, "a peer is named twice");
+        if (out->count == DUN_VOTERS_MAX) return refuse(why, "a cluster has at most 7 voters");
+        memcpy(out->at[out->count++], name, sizeof name);
+    }
+    return DUN_OK;
+}
+
+static dun_err read_flag(struct dun_slice value, bool *out, struct api_refusal *why)
+{
+    if (json_get_bool(value, out) == DUN_OK) return DUN_OK;
+    return refuse(why, "force and dry_run are true or false");
+}
+
+/* An unknown member is refused: a misspelt dry_run must not start a change. */
+static dun_err read_member(const struct json_member *m, struct dun_buf *scratch,
+                           struct hub_change *c, struct api_refusal *why)
+{
+    if (m->type == JSON_NULL) return DUN_OK;
+    if (json_key_is(m->key, "dry_run")) return read_flag(m->value, &c->asked.dry_run, why);
+    if (c->asked.type == CHANGE_UPGRADE) return refuse(why, "the only member is dry_run");
+    if (json_key_is(m->key, "force")) return read_flag(m->value, &c->asked.force, why);
+    if (json_key_is(m->key, "set")) return read_names(m->value, scratch, &c->asked.names, why);
+    if (json_key_is(m->key, "add")) return read_names(m->value, scratch, &c->add, why);
+    if (json_key_is(m->key, "remove")) return read_names(m->value, scratch, &c->remove, why);
+    return refuse(why, "the members are set, add, remove, force and dry_run");
+}
+
+static dun_err read_request(struct dun_slice body, struct dun_buf *scratch, struct hub_change *c,
+                            struct api_refusal *why)
+{
+    struct json_iter it;
+    struct json_member m;
+    dun_err e = api_decode_empty(body, why);
+    if (e != DUN_OK || body.len == 0 || json_object(body, &it) != DUN_OK) return e;
+    while (e == DUN_OK && json_next_member(&it, &m))
+        e = read_member(&m, scratch, c, why);
+    return e;
+}
+
+static void write_names(struct json_obj *o, const char *key, const struct voter_names *names)
+{
+    struct json_arr list = json_obj_array(o, key);
+    for (uint32_t i = 0; i < names->count; i++)
+        json_arr_text(&list, dun_slice_str(names->at[i]));
+    json_arr_end(&list);
+}
+
+static void write_result(struct dun_buf *b, const struct hub_change *c)
+{
+    struct json_obj reply = json_obj_begin(b);
+    struct json_obj o = json_obj_object(&reply, "result");
+    write_names(&o, "voters", &c->asked.names);
+    write_names(&o, "present", &c->before);
+    json_obj_bool_always(&o, "done", c->verdict.done);
+    json_obj_u64_always(&o, "groups_done", c->groups_done);
+    json_obj_u64_always(&o, "groups", c->groups);
+    if (c->asked.type == CHANGE_VOTERS && c->asked.names.count % 2 == 0)
+        json_obj_str(&o, "warning",
+                     "an even number of voters survives no more failures than one voter fewer");
+    json_obj_end(&o);
+    json_obj_end(&reply);
+}
+
+static void run_change(struct session *s, struct hub_change *c)
+{
+    const struct hub_ops *ops = &s->hub->ops;
+    if (ops->change_voters(ops->ctx, c) != DUN_OK) {
+        api_call_unavailable(s, "this peer is starting, stopping or busy; nothing is changed");
+    } else if (c->verdict.code[0] != '\0') {
+        struct dun_buf detail = {0};
+        dun_buf_printf(&detail, "%s: %s", c->verdict.code, c->verdict.reason);
+        dun_buf_byte(&detail, 0);
+        api_call_error(s, CMD_ERR_BAD_REQUEST, (const char *)detail.data);
+        dun_buf_deinit(&detail);
+    } else {
+        write_result(api_call_body(s), c);
+        api_call_answer(s, 200);
+    }
+}
+
+dun_err api_voters_change(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    struct hub_change c = {.asked.type = CHANGE_VOTERS};
+    dun_err e = read_request(body, &s->hub->scratch, &c, why);
+    if (e != DUN_OK) return e;
+    if ((c.asked.names.count == 0) == (c.add.count + c.remove.count == 0))
+        return refuse(why, "name the voters either in set, or in add and remove");
+    for (uint32_t i = 0; i < c.add.count; i++)
+        if (voter_names_has(&c.remove, c.add.at[i]))
+            return refuse(why, "a peer is both in add and in remove");
+    run_change(s, &c);
+    return DUN_OK;
+}
+
+dun_err api_cluster_upgrade(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    struct hub_change c = {.asked.type = CHANGE_UPGRADE};
+    dun_err e = read_request(body, &s->hub->scratch, &c, why);
+    if (e == DUN_OK) run_change(s, &c);
+    return e;
+}
