@@ -6,6 +6,7 @@
 #include "base/addr.h"
 #include "base/assert.h"
 #include "cmd/dunlin/ask.h"
+#include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/commands.h"
 #include "transport/codec/json_obj.h"
 
@@ -23,7 +24,7 @@ static const char *remedy_of(const char *cause)
 {
     static const char *const remedies[][2] = {
         {"not_found", "start it, and compare join here and there"},
-        {"dead", "look at its host and its log"},
+        {"dead", "look at its host and its log; if it is lost, see dunlin voters replace"},
         {"left", "start it again"},
         {"no_replication", "open the replication port (7947) both ways"},
         {"other_key", "give both the same cluster.key_file"},
@@ -86,12 +87,18 @@ static void check_namespaces(struct doctor *d, struct dun_slice status)
     dun_buf_deinit(&list);
 }
 
+static void say_note(void *d, const struct cluster_note *note)
+{
+    doctor_say(d, note->level, note->check, note->remedy, "%s", note->text);
+}
+
 static void check_peers(struct doctor *d, struct dun_slice status)
 {
     struct json_member self, voters, voter, m;
     struct json_iter it;
     check_skew(d, status);
     check_namespaces(d, status);
+    cluster_notes(status, say_note, d);
     if (!json_find(status, "name", &self) || !json_find(status, "voters", &voters) ||
         json_array(voters.value, &it) != DUN_OK)
         return;

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/dunlin/ask.h"
+#include "cmd/dunlin/cluster_notes.h"
 #include "transport/codec/json.h"
 #include "transport/codec/json_obj.h"
 
@@ -34,20 +35,29 @@ static bool is_true(struct dun_slice object, const char *name)
     return dun_slice_is(value_of(object, name), "true");
 }
 
-static bool next_voter(struct json_iter *it, struct dun_slice *voter)
+/* The voters, and after them the other peers. */
+struct peers {
+    struct json_iter it;
+    struct dun_slice later;
+};
+
+static bool next_peer(struct peers *p, struct dun_slice *peer)
 {
     struct json_member m;
-    if (!json_next_item(it, &m)) return false;
-    *voter = m.value;
+    while (!json_next_item(&p->it, &m)) {
+        if (p->later.len == 0 || json_array(p->later, &p->it) != DUN_OK) return false;
+        p->later.len = 0;
+    }
+    *peer = m.value;
     return m.type == JSON_OBJECT;
 }
 
-static struct json_iter voters_of(const struct ask *a)
+static struct peers peers_of(const struct ask *a)
 {
-    struct json_iter it;
-    dun_err e = json_array(value_of(dun_buf_view(&a->status), "voters"), &it);
+    struct peers p = {.later = value_of(dun_buf_view(&a->status), "learners")};
+    dun_err e = json_array(value_of(dun_buf_view(&a->status), "voters"), &p.it);
     DUN_ASSERT(e == DUN_OK); /* ask.c takes no answer without them */
-    return it;
+    return p;
 }
 
 static bool is_reachable(const struct ask *a)
@@ -117,35 +127,49 @@ static const char *state_of(struct dun_slice voter)
     return is_true(report, "ready") ? "ready" : "NOT READY";
 }
 
+static struct dun_slice role_of(struct dun_slice peer)
+{
+    struct dun_slice role = text_of(peer, "role");
+    return role.len > 0 ? role : dun_slice_str("voter");
+}
+
 static void print_table(const struct ask *a)
 {
-    struct json_iter it = voters_of(a);
+    struct peers it = peers_of(a);
     struct dun_slice voter;
-    int width = 4, addr_width = 7;
-    while (next_voter(&it, &voter)) {
+    int width = 4, addr_width = 7, role_width = 5;
+    bool zones = false;
+    while (next_peer(&it, &voter)) {
         int name_len = (int)text_of(voter, "name").len;
         int addr_len = (int)text_of(value_of(voter, "report"), "client").len;
         if (name_len > width) width = name_len;
         if (addr_len > addr_width) addr_width = addr_len;
+        if ((int)role_of(voter).len > role_width) role_width = (int)role_of(voter).len;
+        zones |= text_of(voter, "zone").len > 0;
     }
     /* New columns go last, because scripts count them. */
-    printf("%-*s  STATE      ROLE   VERSION  UPTIME   CLIENTS  LEADS  BOOT              "
-           "%-*s  COMMIT\n",
-           width, "NAME", addr_width, "ADDRESS");
-    it = voters_of(a);
-    while (next_voter(&it, &voter)) {
+    printf("%-*s  STATE      %-*s  VERSION  UPTIME   CLIENTS  LEADS  BOOT              "
+           "%-*s  COMMIT%s\n",
+           width, "NAME", role_width, "ROLE", addr_width, "ADDRESS", zones ? "        ZONE" : "");
+    it = peers_of(a);
+    while (next_peer(&it, &voter)) {
         struct dun_slice report = value_of(voter, "report");
         cell(text_of(voter, "name"), width);
-        printf("%-9s  voter  ", state_of(voter));
+        printf("%-9s  ", state_of(voter));
+        cell(role_of(voter), role_width);
         cell(version_of(report), 7);
         cell_uptime(report, 7);
         cell(value_of(report, "clients"), 7);
         cell(value_of(report, "groups_primary"), 5);
         cell(value_of(report, "boot"), 16);
         cell(text_of(report, "client"), addr_width);
-        struct dun_slice commit = text_of(report, "commit");
-        if (commit.len == 0) commit = dun_slice_str("-");
-        printf("%.*s\n", (int)commit.len, (const char *)commit.data);
+        struct dun_slice last = text_of(report, "commit");
+        if (zones) {
+            cell(last, 12);
+            last = text_of(voter, "zone");
+        }
+        if (last.len == 0) last = dun_slice_str("-");
+        printf("%.*s\n", (int)last.len, (const char *)last.data);
     }
 }
 
@@ -189,9 +213,9 @@ static void print_namespaces(struct dun_slice status)
 static void print_troubles(const struct ask *a)
 {
     struct dun_slice all = dun_buf_view(&a->status), voter, v;
-    struct json_iter it = voters_of(a);
+    struct peers it = peers_of(a);
     int64_t skew_ms;
-    while (next_voter(&it, &voter)) {
+    while (next_peer(&it, &voter)) {
         struct dun_slice who = text_of(voter, "name"), report = value_of(voter, "report");
         struct dun_slice reason = text_of(report, "reason");
         if (reason.len > 0)
@@ -204,6 +228,7 @@ static void print_troubles(const struct ask *a)
         print_missing(voter);
         print_kafka(voter);
     }
+    cluster_notes_print(all);
     print_namespaces(all);
     v = value_of(all, "skew_ms");
     if (v.len > 0 && json_get_i64(v, &skew_ms) == DUN_OK &&

@@ -1,10 +1,12 @@
-/* cmd/dunlin/voters.c: the operator's word that a voter will not come back with its memory.
- * Why: a voter that cannot be reached may still hold messages that nobody else has, so the others
- * wait for it. Only a person can know that its memory is gone. */
+/* cmd/dunlin/voters.c: lists and changes the voters, or declares one gone.
+ * Why the last: a voter that cannot be reached may still hold messages that nobody else has, so the
+ * others wait for it. Only a person can know that its memory is gone. */
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
 #include "base/name.h"
+#include "cmd/dunlin/ask.h"
+#include "cmd/dunlin/change.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json_obj.h"
@@ -57,41 +59,134 @@ static int forget(const struct client_servers *servers, const struct args_server
     return status;
 }
 
+/* The voters' names, one a line. */
+static int print_list(const struct ask *a, bool json)
+{
+    struct dun_slice status = dun_buf_view(&a->status);
+    struct json_member cluster, voters, voter, name;
+    struct json_iter it;
+    if (json && json_find(status, "cluster", &cluster)) {
+        printf("%.*s\n", (int)cluster.value.len, (const char *)cluster.value.data);
+        return EXIT_FINE;
+    }
+    if (json)
+        return args_fail(EXIT_REFUSED, "voters: %s runs an older version; use dunlin status --json",
+                         a->url);
+    bool any = false,
+         listed = json_find(status, "voters", &voters) && json_array(voters.value, &it) == DUN_OK;
+    for (; listed && json_next_item(&it, &voter); any = true)
+        if (json_find(voter.value, "name", &name) && name.type == JSON_STRING)
+            printf("%.*s\n", (int)name.value.len - 2, (const char *)name.value.data + 1);
+    return any ? EXIT_FINE : args_fail(EXIT_REFUSED, "voters: %s has found no voters", a->url);
+}
+
+static int list(const struct client_servers *servers, const struct args_server *s)
+{
+    bool local = s->servers == args_local_admins;
+    uint32_t count = local ? 1 : servers->count;
+    struct ask *asks = local ? ask_local() : ask_all(servers);
+    const struct ask *best = asks;
+    for (const struct ask *a = asks; a < asks + count; a++)
+        if (a->answered && (!best->answered || (a->readyz_code == 200 && best->readyz_code != 200)))
+            best = a;
+    int status = best->answered
+                     ? print_list(best, s->json)
+                     : args_fail(EXIT_UNAVAILABLE, "voters: no server answered; %s", best->why);
+    ask_free(asks, count);
+    return status;
+}
+
+enum verb { LIST, SET, ADD, REMOVE, REPLACE, FORGET, VERBS };
+
+static const struct {
+    const char *name, *words;
+    uint32_t word_count;
+} verbs[VERBS] = {{"list", "", 0},
+                  {"set", " NAME,...", 1},
+                  {"add", " NAME,...", 1},
+                  {"remove", " NAME,...", 1},
+                  {"replace", " OLD NEW", 2},
+                  {"forget", " NAME", 1}};
+
+static bool are_names(const char *text, bool several)
+{
+    for (;;) {
+        size_t len = several ? strcspn(text, ",") : strlen(text);
+        if (!dun_name_ok(dun_slice(text, len))) return false;
+        if (text[len] == '\0') return true;
+        text += len + 1;
+    }
+}
+
+/* Returns the exit status. */
+static int check_words(enum verb verb, const struct args_parsed *p, const struct change_request *q)
+{
+    if (verb == VERBS)
+        return args_fail(EXIT_USAGE,
+                         "voters: \"%.60s\" is not known; write list, set, add, remove, replace or "
+                         "forget",
+                         p->words[0]);
+    if (p->word_count - 1 != verbs[verb].word_count)
+        return args_fail(EXIT_USAGE, "voters: %s; write voters %s%s",
+                         p->word_count - 1 < verbs[verb].word_count ? "a name is missing"
+                                                                    : "too many words",
+                         verbs[verb].name, verbs[verb].words);
+    for (uint32_t i = 1; i < p->word_count; i++)
+        if (!are_names(p->words[i], verb != FORGET))
+            return args_fail(EXIT_USAGE,
+                             "voters: that is no peer's name; dunlin status shows them");
+    if ((verb == LIST || verb == FORGET) && (q->dry_run || q->force))
+        return args_fail(EXIT_USAGE, "voters: %s takes neither --dry-run nor --force",
+                         verbs[verb].name);
+    return EXIT_FINE;
+}
+
+static const char summary[] =
+    "Changes the voters while the cluster serves, and returns when all groups are done.\n"
+    "A new voter must be running, with join and the cluster key. Any peer takes the\n"
+    "command, and it may be repeated.\n\n"
+    "  list              print the voters of the running cluster\n"
+    "  set NAME,...      make these the voters\n"
+    "  add NAME,...      make these voters too\n"
+    "  remove NAME,...   these no longer vote; they serve clients until you stop them\n"
+    "  replace OLD NEW   both in one step\n"
+    "  forget NAME       stop waiting for a voter that is gone, but keep its seat\n\n"
+    "Without a majority, the others wait for a voter that may hold messages that nobody\n"
+    "else has. First try to bring it back. forget and --force end the wait.\n"
+    "WARNING: they lose every message that only the absent voters held, also acknowledged\n"
+    "ones. Clients are told by a new epoch (recovered: false). If such a voter comes back,\n"
+    "it begins without memory.";
+
 int dunlin_voters(int argc, char **argv)
 {
     /* Peers that wait for a voter refuse clients. */
     struct args_server s = {.servers = args_local_admins};
-    const struct args_opt opts[] = {{"server", OPT_TEXT, "URL,...",
-                                     "admin address of a peer (127.0.0.1:7948, else 7958 or 7968)",
-                                     &s.servers, 0, 0},
-                                    {"json", OPT_FLAG, NULL, "print JSON", &s.json, 0, 0},
-                                    ARGS_API_KEY_OPT(s)};
-    const struct args args = {
-        .usage = "voters forget NAME [OPTION]...",
-        .summary = "Declares the voter NAME gone for good, so that the others go on without it.\n"
-                   "They wait for a voter that they cannot reach when it may hold messages that\n"
-                   "nobody else has (/readyz says waiting_for_voters, and which one).\n\n"
-                   "WARNING: every message that only NAME held is lost, also acknowledged ones.\n"
-                   "Clients are told by a new epoch (recovered: false). First try to bring it\n"
-                   "back. The server refuses while the cluster is in contact with NAME. If NAME\n"
-                   "starts again later, it begins without memory and joins as a new host would.",
-        .opts = opts,
-        .opt_count = DUN_COUNT(opts),
-        .words_min = 2,
-        .words_max = 2,
-    };
+    struct change_request q = {.timeout_s = CHANGE_TIMEOUT_S};
+    const struct args_opt opts[] = {
+        {"force", OPT_FLAG, NULL, "without a majority, give up the absent voters", &q.force, 0, 0},
+        CHANGE_OPTS(s, q)};
+    const struct args args = {.usage = "voters COMMAND [NAME,...] [OPTION]...",
+                              .summary = summary,
+                              .opts = opts,
+                              .opt_count = DUN_COUNT(opts),
+                              .words_min = 1,
+                              .words_max = ARGS_WORDS_MAX};
     struct args_parsed p;
-    int status;
-    if (!args_parse(&args, argc, argv, &p, &status)) return status;
-    const char *name = p.words[1];
-    if (strcmp(p.words[0], "forget") != 0)
-        return args_fail(EXIT_USAGE, "voters: \"%.60s\" is not known; write voters forget NAME",
-                         p.words[0]);
-    if (!dun_name_ok(dun_slice_str(name)))
-        return args_fail(EXIT_USAGE, "voters: that is no peer's name; dunlin status shows them");
     struct client_servers servers;
     char why[CLIENT_WHY_MAX];
+    int status;
+    if (!args_parse(&args, argc, argv, &p, &status)) return status;
+    enum verb verb = LIST;
+    while (verb < VERBS && strcmp(p.words[0], verbs[verb].name) != 0)
+        verb++;
+    status = check_words(verb, &p, &q);
+    if (status != EXIT_FINE) return status;
     if (client_servers_parse(&servers, s.servers, why, sizeof why) != DUN_OK)
         return args_fail(EXIT_USAGE, "voters: %s", why);
-    return forget(&servers, &s, name);
+    if (verb == LIST) return list(&servers, &s);
+    if (verb == FORGET) return forget(&servers, &s, p.words[1]);
+    if (verb == SET) q.set = p.words[1];
+    if (verb == REMOVE || verb == REPLACE) q.remove = p.words[1];
+    if (verb == ADD || verb == REPLACE) q.add = p.words[p.word_count - 1];
+    return change_run(&q, &s);
 }

@@ -19,7 +19,7 @@ _dunlin_keys() {
 }
 
 _dunlin() {
-    local program=$1 current=$2 previous=$3 words at=1
+    local program=$1 current=$2 previous=$3 words='' at=1
     local -a command=("$program")
     COMPREPLY=()
     case $previous in
@@ -46,6 +46,11 @@ _dunlin() {
         command+=("${COMP_WORDS[at]}")
     fi
     [[ ${COMP_WORDS[1]} != import-centrifugo ]] || compopt -o default
+    if [[ $COMP_CWORD -eq 2 && $current != -* ]]; then
+        [[ $previous != voters ]] || words='list set add remove replace forget'
+        [[ $previous != cluster ]] || words=upgrade
+        COMPREPLY=($(compgen -W "$words" -- "$current"))
+    fi
     [[ $current == -* ]] || return
     words=$("${command[@]}" --help 2>/dev/null | grep -oE '^  -[^ ].*' | grep -oE '(^| )--[a-z][a-z-]*')
     COMPREPLY=($(compgen -W "$words" -- "$current"))

@@ -28,6 +28,11 @@ if [[ $words[2] == import-centrifugo && $PREFIX != -* ]]; then
     _files
     return
 fi
+if ((CURRENT == 3)) && [[ $PREFIX != -* ]]; then
+    [[ $words[2] != voters ]] || compadd list set add remove replace forget
+    [[ $words[2] != cluster ]] || compadd upgrade
+    return
+fi
 [[ $PREFIX == -* ]] || return 1
 found=(${(f)"$($command --help 2>/dev/null |
     sed -nE 's/^  (-h, )?(--[a-z-]+)( [^ ]+)?  +(.*)/\2:\4/p')"})

@@ -93,9 +93,9 @@ dun_err loop_conn_max(uint32_t workers, const struct backend_options *backend, u
 /* Errors: DUN_E_IN_USE, DUN_E_IO, DUN_E_CONFIG; @why says what is wrong and what to do. */
 dun_err loop_create(struct loop **out, const struct loop_config *c, char *why,
                     size_t why_size) DUN_MUST_USE;
-/* The first listener's address as bound, with the real port. */
 /* Any thread. From now on the status compares the running voters with those of @node. */
 void loop_set_file_voters(struct loop *l, const struct node_config *node);
+/* The first listener's address as bound, with the real port. */
 const char *loop_client_addr(const struct loop *l);
 
 const char *loop_admin_addr(const struct loop *l); /* likewise; "none" */

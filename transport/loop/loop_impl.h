@@ -47,12 +47,12 @@ struct loop {
     uint32_t addr_conns_auto; /* connections of one address, unless configured */
     atomic_uint_least64_t begun[DUN_NAMESPACES_MAX]; /* see quota.c */
     pthread_mutex_t status_lock;
-    struct hub_status status;     /* under status_lock, and so are the next three */
-    struct loop_members *members; /* only the core replaces it; NULL: none yet */
+    struct hub_status status;       /* under status_lock, and so are the next three */
+    struct loop_members *members;   /* only the core replaces it; NULL: none yet */
     struct voter_names file_voters; /* under status_lock, as is: */
     bool reloaded;
-    uint64_t status_ms;           /* when the core told it */
-    struct dun_ip bad_from;       /* who sent the last wrong key or token */
+    uint64_t status_ms;     /* when the core told it */
+    struct dun_ip bad_from; /* who sent the last wrong key or token */
 };
 
 /* Around each change of a group: the writer's lock. */

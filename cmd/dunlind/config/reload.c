@@ -80,6 +80,9 @@ static void compare_keys(const struct config *used, const struct config *next, s
         struct dun_buf *list = config_merge_applies(k, used, next) ? &ch->now : &ch->later;
         /* A secret that was read from a file is compared, not the name of that file. */
         if ((k->flags & KEY_FILE) != 0 && k->kind == TEXT) continue;
+        /* A list only founds a cluster, so another one is no reason to restart. */
+        if (strcmp(k->name, "voters") == 0 && used->voters_wanted + next->voters_wanted == 0)
+            continue;
         if ((k->flags & KEY_CLUSTER) == 0) {
             if (!same_key(k, used, next)) name_key(list, k->name);
         } else if (!same_key_file(used, next)) { /* the keys count, not how they are written */

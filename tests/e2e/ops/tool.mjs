@@ -291,7 +291,7 @@ story('status says who is ready, in text and JSON, and by its exit status', asyn
   // What one peer says of the others is a second old.
   const table = await until('one peer knows that all are ready', 20_000, async () => {
     const rows = lines(await tool('status', '--server', cluster.peers[1].url)); // it names its admin port
-    return rows.length === 4 && rows;
+    return rows.length === 5 && rows;
   });
   const [, commit] = /\((\w+)\)/.exec((await run(dunlind, ['--version']).exited).stdout);
   for (const [i, { name, clientAddr }] of cluster.peers.entries()) {

@@ -1,0 +1,198 @@
+/* cmd/dunlin/change.c: see the header.
+ * The first response names the whole new list. The tool repeats the request with that list until
+ * all groups are done, so the change also goes on if the peer that accepted it dies. */
+#include "cmd/dunlin/change.h"
+
+#include "base/clock.h"
+#include "cmd/dunlin/cluster_notes.h"
+#include "transport/client/client_http.h"
+#include "transport/codec/json_obj.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { ANSWER_MS = 10000, POLL_MS = 100, RETRY_MS = 500, PROGRESS_MS = 1000 };
+
+struct run {
+    const struct change_request *request;
+    const struct args_server *s;
+    const char *command; /* in messages */
+    struct client_servers servers;
+    struct dun_buf body, answer;
+    struct dun_buf to, from; /* the voters after and before, as text with a NUL */
+    struct client_http_result http;
+    struct client_http_text text;
+    struct dun_slice result;      /* in `answer`; empty: the request failed */
+    char why[2 * CLIENT_WHY_MAX]; /* then this says how */
+};
+
+static struct dun_slice member(struct dun_slice object, const char *name)
+{
+    struct json_member m;
+    return object.len > 0 && json_find(object, name, &m) ? m.value : dun_slice("", 0);
+}
+
+static uint64_t number(const struct run *r, const char *name)
+{
+    struct dun_slice v = member(r->result, name);
+    uint64_t n;
+    return v.len > 0 && json_get_u64(v, &n) == DUN_OK ? n : 0;
+}
+
+static bool is_done(const struct run *r)
+{
+    return dun_slice_is(member(r->result, "done"), "true");
+}
+
+static void write_names(struct json_obj *o, const char *key, const char *names)
+{
+    if (names == NULL) return;
+    struct json_arr list = json_obj_array(o, key);
+    for (size_t len; *names != '\0'; names += len + (names[len] == ',')) {
+        len = strcspn(names, ",");
+        json_arr_text(&list, dun_slice(names, len));
+    }
+    json_arr_end(&list);
+}
+
+static void write_request(struct dun_buf *b, const struct change_request *q)
+{
+    b->len = 0;
+    struct json_obj o = json_obj_begin(b);
+    write_names(&o, "set", q->set);
+    write_names(&o, "add", q->add);
+    write_names(&o, "remove", q->remove);
+    json_obj_bool(&o, "force", q->force);
+    json_obj_bool(&o, "dry_run", q->dry_run);
+    json_obj_end(&o);
+}
+
+/* Fills in r->why, and returns the exit status. */
+static int explain(struct run *r, struct dun_slice error)
+{
+    const struct client_http_result *h = &r->http;
+    struct dun_slice detail = member(error, "detail");
+    if (h->e != DUN_OK) {
+        (void)snprintf(r->why, sizeof r->why, "no server answered; %s", h->why);
+        return h->unknown && !r->request->dry_run ? EXIT_UNKNOWN : EXIT_UNAVAILABLE;
+    }
+    if (h->status == 401)
+        (void)snprintf(r->why, sizeof r->why,
+                       "%s needs an API key, or a different one: --api-key-file FILE or "
+                       "DUNLIN_API_KEY",
+                       h->url);
+    else if (h->status == 405 || dun_slice_is(member(error, "code"), "104"))
+        (void)snprintf(r->why, sizeof r->why,
+                       "%s runs an older version; restart all peers with this one first", h->url);
+    else if (detail.len >= 2) /* still escaped, so it can do the terminal no harm */
+        (void)snprintf(r->why, sizeof r->why, "%s refuses: %.*s", h->url, (int)detail.len - 2,
+                       (const char *)detail.data + 1);
+    else
+        (void)snprintf(r->why, sizeof r->why, "%s answers HTTP %d; is it a peer's admin port?",
+                       h->url, h->status);
+    return EXIT_REFUSED;
+}
+
+static int send_request(struct run *r)
+{
+    const struct client_http_options o = {.servers = &r->servers,
+                                          .method = "POST",
+                                          .path = r->request->upgrade ? "/api/cluster_upgrade"
+                                                                      : "/api/voters_change",
+                                          .body = dun_buf_view(&r->body),
+                                          .api_key = r->s->api_key,
+                                          .max_ms = ANSWER_MS};
+    r->answer.len = 0;
+    client_http_run(&o, &r->http, &r->answer, &r->text);
+    bool object = r->http.e == DUN_OK && json_check_type(r->http.body, JSON_OBJECT) == DUN_OK;
+    if (!object) r->http.body = dun_slice("", 0);
+    r->result = member(r->http.body, "result");
+    return r->result.len > 0 ? EXIT_FINE : explain(r, member(r->http.body, "error"));
+}
+
+/* Once the change is accepted, a refusal may pass: the peer restarts, or a voter is away. */
+static int follow(struct run *r)
+{
+    uint64_t now = dun_clock_mono_ms(), end = now + r->request->timeout_s * 1000, said_ms = now;
+    char said[sizeof r->why] = "";
+    struct change_request again = *r->request;
+    again.set = again.upgrade ? NULL : (const char *)r->to.data;
+    again.add = again.remove = NULL;
+    write_request(&r->body, &again);
+    while (!is_done(r)) {
+        if (now >= end)
+            return args_fail(EXIT_UNKNOWN,
+                             "%s: not done after %" PRIu64 " s (%s). The change may still go on: "
+                             "see dunlin status, and repeat this command",
+                             r->command, r->request->timeout_s, r->why);
+        (void)usleep((r->result.len > 0 ? POLL_MS : RETRY_MS) * 1000);
+        if (send_request(r) == EXIT_FINE)
+            (void)snprintf(r->why, sizeof r->why, "%" PRIu64 " of %" PRIu64 " groups done",
+                           number(r, "groups_done"), number(r, "groups"));
+        now = dun_clock_mono_ms();
+        if (r->s->json || strcmp(said, r->why) == 0) continue;
+        if (!is_done(r) && now - said_ms < PROGRESS_MS) continue;
+        printf("%s\n", r->why);
+        (void)fflush(stdout);
+        memcpy(said, r->why, sizeof said);
+        said_ms = now;
+    }
+    return EXIT_FINE;
+}
+
+static void print_plan(const struct run *r)
+{
+    const char *to = (const char *)r->to.data, *from = (const char *)r->from.data;
+    bool dry = r->request->dry_run;
+    if (is_done(r) && r->request->upgrade)
+        printf("The cluster is upgraded already.\n");
+    else if (is_done(r))
+        printf("The voters are %s already.\n", to);
+    else if (r->request->upgrade)
+        printf("%s the cluster of %s; older versions cannot join it afterwards.\n",
+               dry ? "Would upgrade" : "Upgrading", to);
+    else
+        printf("%s the voters from %s to %s.\n", dry ? "Would change" : "Changing", from, to);
+    if (r->request->force && !is_done(r))
+        printf("Without a majority, this loses what only the absent voters hold.\n");
+    (void)fflush(stdout);
+}
+
+static int carry_out(struct run *r)
+{
+    write_request(&r->body, r->request);
+    int status = send_request(r);
+    if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->command, r->why);
+    cluster_names_text(member(r->result, "voters"), &r->to);
+    cluster_names_text(member(r->result, "present"), &r->from);
+    struct dun_slice warning = member(r->result, "warning");
+    if (warning.len >= 2)
+        (void)args_fail(EXIT_FINE, "%s: warning: %.*s", r->command, (int)warning.len - 2,
+                        (const char *)warning.data + 1);
+    if (!r->s->json) print_plan(r);
+    if (r->request->dry_run || is_done(r)) return EXIT_FINE;
+    status = follow(r);
+    if (status != EXIT_FINE || r->s->json) return status;
+    if (r->request->upgrade)
+        printf("The cluster is upgraded.\n");
+    else
+        printf("The voters are %s.\n", (const char *)r->to.data);
+    return EXIT_FINE;
+}
+
+int change_run(const struct change_request *request, const struct args_server *s)
+{
+    struct run r = {.request = request, .s = s, .command = request->upgrade ? "cluster" : "voters"};
+    if (client_servers_parse(&r.servers, s->servers, r.why, sizeof r.why) != DUN_OK)
+        return args_fail(EXIT_USAGE, "%s: %s", r.command, r.why);
+    int status = carry_out(&r);
+    if (s->json && r.http.body.len > 0)
+        printf("%.*s\n", (int)r.http.body.len, (const char *)r.http.body.data);
+    dun_buf_deinit(&r.body);
+    dun_buf_deinit(&r.answer);
+    dun_buf_deinit(&r.to);
+    dun_buf_deinit(&r.from);
+    return status;
+}

@@ -1,0 +1,31 @@
+/* cmd/dunlin/change.h: asks a peer for a change of voters or an upgrade, and waits for its end. */
+#ifndef DUN_CMD_DUNLIN_CHANGE_H
+#define DUN_CMD_DUNLIN_CHANGE_H
+
+#include "cmd/args.h"
+
+enum { CHANGE_TIMEOUT_S = 120 };
+
+struct change_request {
+    bool upgrade;
+    const char *set, *add, *remove; /* valid names with commas between them; NULL: none */
+    bool force, dry_run;
+    uint64_t timeout_s;
+};
+
+/* clang-format off */
+#define CHANGE_OPTS(s, request)                                                                  \
+    {"server", OPT_TEXT, "URL,...", "admin address of a peer (127.0.0.1:7948, else 7958 or 7968)", \
+     &(s).servers, 0, 0},                                                                        \
+    {"dry-run", OPT_FLAG, NULL, "say what would happen, and change nothing",                     \
+     &(request).dry_run, 0, 0},                                                                  \
+    {"timeout", OPT_NUMBER, "S", "seconds to wait for all groups (120)",                         \
+     &(request).timeout_s, 1, 86400},                                                            \
+    {"json", OPT_FLAG, NULL, "print JSON", &(s).json, 0, 0},                                     \
+    ARGS_API_KEY_OPT(s)
+/* clang-format on */
+
+/* Prints the progress and the result. Returns the exit status. */
+int change_run(const struct change_request *request, const struct args_server *s);
+
+#endif

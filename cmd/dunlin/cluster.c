@@ -1,0 +1,33 @@
+/* cmd/dunlin/cluster.c: ends an upgrade from wire version 5. */
+#include "cmd/dunlin/commands.h"
+
+#include "base/assert.h"
+#include "cmd/dunlin/change.h"
+
+#include <stddef.h>
+#include <string.h>
+
+int dunlin_cluster(int argc, char **argv)
+{
+    struct args_server s = {.servers = args_local_admins};
+    struct change_request request = {.upgrade = true, .timeout_s = CHANGE_TIMEOUT_S};
+    const struct args_opt opts[] = {CHANGE_OPTS(s, request)};
+    const struct args args = {
+        .usage = "cluster upgrade [OPTION]...",
+        .summary = "Ends the upgrade of a cluster that an older version has founded. Run it once\n"
+                   "all voters have this version and are ready. The cluster keeps serving, with\n"
+                   "its epochs and history. Only afterwards can voters change and other peers\n"
+                   "join, and no peer can go back to the older version. It may be repeated.",
+        .opts = opts,
+        .opt_count = DUN_COUNT(opts),
+        .words_min = 1,
+        .words_max = 1,
+    };
+    struct args_parsed p;
+    int status;
+    if (!args_parse(&args, argc, argv, &p, &status)) return status;
+    if (strcmp(p.words[0], "upgrade") != 0)
+        return args_fail(EXIT_USAGE, "cluster: \"%.60s\" is not known; write cluster upgrade",
+                         p.words[0]);
+    return change_run(&request, &s);
+}

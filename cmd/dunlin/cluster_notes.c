@@ -1,0 +1,142 @@
+/* cmd/dunlin/cluster_notes.c: see the header. Strings stay escaped, so they can do the terminal no
+ * harm. */
+#include "cmd/dunlin/cluster_notes.h"
+
+#include "transport/codec/json.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+struct notes {
+    cluster_note_cb cb;
+    void *ctx;
+    struct dun_slice status, cluster;
+    const char *names;
+};
+
+static struct dun_slice member(struct dun_slice object, const char *name)
+{
+    struct json_member m;
+    if (object.len == 0 || !json_find(object, name, &m)) return dun_slice("", 0);
+    return m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
+}
+
+static bool is_true(struct dun_slice object, const char *name)
+{
+    return dun_slice_is(member(object, name), "true");
+}
+
+static long long number(struct dun_slice object, const char *name)
+{
+    struct dun_slice v = member(object, name);
+    int64_t n;
+    return v.len > 0 && json_get_i64(v, &n) == DUN_OK ? n : 0;
+}
+
+void cluster_names_text(struct dun_slice array, struct dun_buf *out)
+{
+    struct json_iter it;
+    struct json_member m;
+    bool listed = array.len > 0 && json_array(array, &it) == DUN_OK;
+    for (size_t begin = out->len; listed && json_next_item(&it, &m);) {
+        if (m.type != JSON_STRING) continue;
+        if (out->len > begin) dun_buf_byte(out, ',');
+        dun_buf_slice(out, dun_slice(m.value.data + 1, m.value.len - 2));
+    }
+    dun_buf_byte(out, 0);
+}
+
+__attribute__((format(printf, 5, 6))) static void add_note(const struct notes *n,
+                                                           enum doctor_result level,
+                                                           const char *check, const char *remedy,
+                                                           const char *fmt, ...)
+{
+    char text[1024];
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    n->cb(n->ctx, &(struct cluster_note){level, check, text, remedy});
+}
+
+static void note_spare(const struct notes *n)
+{
+    long long spare = number(n->cluster, "spare");
+    if (n->names[0] == '\0')
+        add_note(n, DOCTOR_FAIL, "voters", "start the others, and compare join and the cluster key",
+                 "this peer has found no voters");
+    else if (spare < 0)
+        add_note(n, DOCTOR_FAIL, "voters",
+                 "start the missing ones; if they are lost, see dunlin voters --help",
+                 "no majority of %s is in contact and has its state", n->names);
+    else
+        add_note(n, DOCTOR_OK, "voters", NULL, "the cluster can lose %lld more voter%s", spare,
+                 spare == 1 ? "" : "s");
+}
+
+static void note_progress(const struct notes *n)
+{
+    if (is_true(n->cluster, "changing"))
+        add_note(n, DOCTOR_WARN, "changing", "wait before you stop a peer",
+                 "%lld of %lld groups have the voters %s", number(n->cluster, "groups_done"),
+                 number(n->cluster, "groups"), n->names);
+    else if (!is_true(n->cluster, "upgraded") && number(n->cluster, "spare") >= 0 &&
+             n->names[0] != '\0')
+        add_note(n, DOCTOR_WARN, "upgrade",
+                 "once all peers run this version, run dunlin cluster upgrade",
+                 "the cluster is not upgraded, so its voters cannot change");
+}
+
+/* Appends the peers of the list @key whose file differs to @differ. */
+static void note_peers(const struct notes *n, const char *key, struct dun_buf *differ)
+{
+    struct dun_slice list = member(n->status, key);
+    struct json_iter it;
+    struct json_member peer;
+    if (list.len == 0 || json_array(list, &it) != DUN_OK) return;
+    while (json_next_item(&it, &peer)) {
+        struct dun_slice name = member(peer.value, "name"), report = member(peer.value, "report"),
+                         other = member(report, "two_clusters");
+        if (other.len > 0)
+            add_note(n, DOCTOR_FAIL, "two_clusters",
+                     "stop all peers of the cluster that is to go, then start them again",
+                     "%.*s and %.*s have unrelated histories", (int)name.len,
+                     (const char *)name.data, (int)other.len, (const char *)other.data);
+        if (!is_true(report, "file_differs")) continue;
+        if (differ->len > 0) dun_buf_byte(differ, ',');
+        dun_buf_slice(differ, name);
+    }
+}
+
+void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)
+{
+    struct notes n = {cb, ctx, status, member(status, "cluster"), NULL};
+    struct dun_buf names = {0}, differ = {0};
+    if (n.cluster.len == 0) return;
+    cluster_names_text(member(n.cluster, "names"), &names);
+    n.names = (const char *)names.data;
+    note_spare(&n);
+    note_progress(&n);
+    note_peers(&n, "voters", &differ);
+    note_peers(&n, "learners", &differ);
+    if (differ.len > 0)
+        add_note(&n, DOCTOR_WARN, "file_differs",
+                 "write that list into voters and reload; it counts if all peers stop",
+                 "%.*s %s other voters configured than the running %s", (int)differ.len,
+                 (const char *)differ.data, memchr(differ.data, ',', differ.len) ? "have" : "has",
+                 n.names);
+    dun_buf_deinit(&names);
+    dun_buf_deinit(&differ);
+}
+
+static void print_note(void *ctx, const struct cluster_note *note)
+{
+    (void)ctx;
+    printf("%s: %s%s%s\n", note->check, note->text, note->remedy == NULL ? "" : "; ",
+           note->remedy == NULL ? "" : note->remedy);
+}
+
+void cluster_notes_print(struct dun_slice status)
+{
+    cluster_notes(status, print_note, NULL);
+}
