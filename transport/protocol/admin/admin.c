@@ -47,6 +47,8 @@ static void write_ready(const struct hub *h, const struct hub_status *st, struct
         json_obj_str(&o, "warning", "history_short");
         json_obj_u64_always(&o, "history_kept_s", st->store.evicted_age_ms / 1000);
     }
+    json_obj_bool_always(&o, "voter", st->node.voter);
+    json_obj_bool(&o, "changing", st->node.change.changing);
     json_obj_u64_always(&o, "voters", st->node.voters);
     json_obj_u64_always(&o, "voters_heard", st->node.voters_heard);
     json_obj_u64_always(&o, "groups", st->node.groups);
