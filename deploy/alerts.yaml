@@ -38,8 +38,28 @@ groups:
           summary: "{{ $labels.peer }} is missing. One more failure may stop the cluster."
           description: >-
             `dunlin status` says why. Start the peer again, or repair its network. If its host is gone, start a
-            new one under the same name.
+            new one under the same name, or run `dunlin voters replace`.
           runbook: docs/troubleshooting.md#a-host-died-for-good
+
+      - alert: DunlinTwoClusters
+        expr: max(dunlin_two_clusters) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The peers form two clusters with unrelated histories.
+          description: >-
+            Clients of one do not get the messages of the other. `dunlin status` names a peer of each. Stop all
+            peers of the cluster that is to go, then start them again.
+          runbook: docs/troubleshooting.md#there-are-two-clusters
+
+      - alert: DunlinChangeStuck
+        expr: max(dunlin_voters_changing) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A change of voters, or an upgrade, does not end.
+          description: "`dunlin status` shows how many groups are done, and which voter is missing. Start that one."
+          runbook: docs/troubleshooting.md#a-change-of-voters-is-refused-or-does-not-end
 
       - alert: DunlinPeerNotReady
         expr: dunlin_ready == 0

@@ -6,7 +6,8 @@
 # /usr/share/doc/dunlin/docs/production.md leads to a cluster with TLS, step by step.
 
 # The peers of the cluster by their host names, and where they are. Without these two lines this
-# peer is a cluster of its own. For three machines remove the # and write their names and addresses:
+# peer is a cluster of its own. For three machines remove the # and write their names and addresses.
+# `dunlin voters` changes the voters later, while the cluster serves.
 #voters: [node1, node2, node3]
 #join: [192.168.56.11:7946, 192.168.56.12:7946, 192.168.56.13:7946]
 

@@ -60,6 +60,22 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="DunlinGroupsBehind",alertstate="firing",severity="warning",instance="a"}', value: 1}
 
+  - name: two clusters, and a change of voters that does not end
+    interval: 30s
+    input_series:
+      - {series: 'dunlin_ready{instance="a"}', values: '1x40'}
+      - {series: 'dunlin_two_clusters{instance="a"}', values: '0x2 1x38'}
+      - {series: 'dunlin_voters_changing{instance="a"}', values: '0x2 1x38'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DunlinTwoClusters",alertstate="firing",severity="critical"}', value: 1}
+      - expr: 'ALERTS{alertstate="firing",severity="warning"}'
+        eval_time: 19m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DunlinChangeStuck",alertstate="firing",severity="warning"}', value: 1}
+
   - name: all peers are gone
     interval: 30s
     input_series: [{series: 'dunlin_ready{instance="a"}', values: '1x5 _x40'}]
