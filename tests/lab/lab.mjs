@@ -75,8 +75,13 @@ export class Lab {
     return this.#programs(machine)[0];
   }
 
+  /** All machines, but a spare only once it has been started. */
+  #inUse() {
+    return Object.keys(MACHINES).filter((name) => !MACHINES[name].spare || existsSync(this.#main(name).logFile));
+  }
+
   /** Starts what does not run on @machines; returns after how many ms all of it served. */
-  async up(machines = Object.keys(MACHINES)) {
+  async up(machines = this.#inUse()) {
     const programs = machines.flatMap((machine) => this.#programs(machine));
     for (const { machine, name, state } of programs) {
       if (state === 'frozen') throw frozen({ name, machine });
@@ -106,7 +111,8 @@ export class Lab {
 
   /** A record a machine. */
   status() {
-    const entries = Object.entries(MACHINES).map(async ([name, { address }]) => {
+    const entries = this.#inUse().map(async (name) => {
+      const { address } = MACHINES[name];
       const record = { name, address, cable: this.net.plugged(name) ? 'plugged' : 'cut' };
       const main = this.#main(name);
       if (main === undefined) return record;

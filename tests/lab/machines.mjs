@@ -18,8 +18,9 @@ export const MACHINES = {
   node3: { address: `${NETWORK}.13`, programs: ['dunlind', 'dnsmasq'] },
   lb: { address: `${NETWORK}.10`, programs: ['haproxy'] },
   client: { address: `${NETWORK}.14`, programs: [] },
+  node4: { address: `${NETWORK}.24`, programs: ['dunlind'], spare: true }, // runs only when it is asked for
 };
-export const PEERS = Object.keys(MACHINES).filter((name) => MACHINES[name].programs[0] === 'dunlind');
+export const PEERS = Object.keys(MACHINES).filter((name) => MACHINES[name].programs.includes('dnsmasq'));
 
 /** How each program runs, as its service does on a real machine, but in the foreground. */
 export const PROGRAMS = {

@@ -27,7 +27,7 @@ function mistakes() {
   expect(0, /Usage/, '--help');
   expect(64, /what is it to do/);
   expect(64, /unknown command "begin"/, 'begin');
-  expect(64, /kill needs a machine: node1, node2, node3, lb\./, 'kill');
+  expect(64, /kill needs a machine: node1, node2, node3, node4, lb\./, 'kill');
   expect(64, /stop "n1": the machines are/, 'stop', 'n1');
   expect(64, /up to 32 letters/, '--name', '../x', 'down');
   expect(64, /no running process/, '--owner', '4194305', 'up');
@@ -86,6 +86,14 @@ async function restarts() {
   }
 }
 
+/** The fourth machine takes the seat of a dead one. */
+function spare() {
+  expect(0, /^node4 .* ready$/m, '--name', one, 'up', 'node4');
+  expect(0, /^$/, '--name', one, 'kill', 'node3');
+  const replace = ['dunlin', 'voters', 'replace', 'node3', 'node4', '--server', 'node1:7948'];
+  expect(0, /^The voters are node1,node2,node4\.$/m, '--name', one, 'exec', 'client', ...replace);
+}
+
 mistakes();
 const owner = spawn('sleep', ['600']);
 const first = run('--name', one, '--owner', `${process.pid}`, 'up');
@@ -104,6 +112,7 @@ try {
   assert.equal(left(two), false);
   harm();
   await restarts();
+  spare();
 } finally {
   for (const name of [one, two]) run('--name', name, 'down');
 }
