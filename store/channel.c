@@ -110,3 +110,24 @@ void store_channel_fit(struct store_channel *c)
         resize(c, c->ring_cap / 2);
     }
 }
+
+dun_err store_channel_read(const struct store_channel *c, uint64_t after_seq,
+                           struct store_msg **out, uint32_t max, uint32_t *count)
+{
+    *count = 0;
+    if (after_seq >= c->seq) return DUN_OK;
+    uint32_t next = store_channel_after(c, after_seq);
+    if (next == c->count || store_channel_at(c, next)->prev_seq > after_seq) return DUN_E_GONE;
+    for (uint32_t i = next; i < c->count && *count < max; i++)
+        out[(*count)++] = store_msg_ref(store_channel_at(c, i));
+    return DUN_OK;
+}
+
+uint32_t store_channel_read_until(const struct store_channel *c, uint64_t last_seq,
+                                  struct store_msg **out, uint32_t max)
+{
+    uint32_t end = store_channel_after(c, last_seq), count = end < max ? end : max;
+    for (uint32_t i = 0; i < count; i++)
+        out[i] = store_msg_ref(store_channel_at(c, end - count + i));
+    return count;
+}

@@ -9,6 +9,7 @@
 #ifndef DUN_STORE_CHANNEL_H
 #define DUN_STORE_CHANNEL_H
 
+#include "base/err.h"
 #include "base/list.h"
 #include "base/map.h"
 #include "store/msg.h"
@@ -61,6 +62,12 @@ static inline struct store_msg *store_channel_at(const struct store_channel *c, 
 
 /* Index of the oldest retained message with a seq above @seq; count when there is none. */
 uint32_t store_channel_after(const struct store_channel *c, uint64_t seq);
+
+/* As store_read() and store_read_until(). */
+dun_err store_channel_read(const struct store_channel *c, uint64_t after_seq,
+                           struct store_msg **out, uint32_t max, uint32_t *count) DUN_MUST_USE;
+uint32_t store_channel_read_until(const struct store_channel *c, uint64_t last_seq,
+                                  struct store_msg **out, uint32_t max);
 
 /* The lowest cursor that has missed nothing: whoever saw this seq can read all that followed. */
 static inline uint64_t store_channel_floor(const struct store_channel *c)

@@ -92,6 +92,10 @@ struct store {
     struct store_msg *last;     /* keeps the last result's message alive */
     uint64_t aside_bytes;       /* of the groups that are being built from streams */
     struct dun_slist discarded; /* groups that are being freed; see store_group_discard() */
+    struct store_cache *cache;  /* see cache.h */
+    /* What readers see in place of each group, under its guard; NULL: the group. */
+    const struct store_cache *shown[DUN_GROUPS_MAX];
+    uint64_t lent_bytes; /* see store_lend() */
 };
 
 /* Part of max_memory that keys may take from the messages. */
@@ -104,7 +108,7 @@ static inline uint64_t store_key_share(const struct store *s)
 static inline uint64_t store_counted(const struct store *s)
 {
     uint64_t keys = s->total.key_bytes, share = store_key_share(s);
-    return s->total.bytes - (keys > share ? keys - share : 0);
+    return s->total.bytes + s->lent_bytes - (keys > share ? keys - share : 0);
 }
 
 void store_group_init(struct store_group *g, uint32_t namespace_count);

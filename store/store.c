@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/cache.h"
 #include "store/internal_channels.h"
 #include "store/retention.h"
 #include "store/rules.h"
@@ -345,8 +346,8 @@ void store_group_apply(struct store *s, struct store_group *g, uint64_t time_ms,
     apply(s, g, time_ms, op, &result);
 }
 
-struct store_position store_position(const struct store *s, uint32_t group,
-                                     struct dun_slice channel)
+struct store_position store_log_position(const struct store *s, uint32_t group,
+                                         struct dun_slice channel)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
@@ -371,8 +372,8 @@ struct store_position store_position(const struct store *s, uint32_t group,
                                    .stray_seq = move.epoch == c->epoch ? stray_seq : 0};
 }
 
-dun_err store_read(const struct store *s, uint32_t group, struct dun_slice channel,
-                   uint64_t after_seq, struct store_msg **out, uint32_t max, uint32_t *count)
+dun_err store_log_read(const struct store *s, uint32_t group, struct dun_slice channel,
+                       uint64_t after_seq, struct store_msg **out, uint32_t max, uint32_t *count)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
@@ -380,25 +381,16 @@ dun_err store_read(const struct store *s, uint32_t group, struct dun_slice chann
     *count = 0;
     if (c == NULL)
         return after_seq < store_parked_place(&g->parked, channel).seq ? DUN_E_GONE : DUN_OK;
-    if (after_seq >= c->seq) return DUN_OK;
-    uint32_t next = store_channel_after(c, after_seq);
-    if (next == c->count || store_channel_at(c, next)->prev_seq > after_seq) return DUN_E_GONE;
-    for (uint32_t i = next; i < c->count && *count < max; i++)
-        out[(*count)++] = store_msg_ref(store_channel_at(c, i));
-    return DUN_OK;
+    return store_channel_read(c, after_seq, out, max, count);
 }
 
-uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
-                          uint64_t last_seq, struct store_msg **out, uint32_t max)
+uint32_t store_log_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
+                              uint64_t last_seq, struct store_msg **out, uint32_t max)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
     const struct store_channel *c = store_group_find(g, store_group_hash(s, channel), channel);
-    if (c == NULL) return 0;
-    uint32_t end = store_channel_after(c, last_seq), count = end < max ? end : max;
-    for (uint32_t i = 0; i < count; i++)
-        out[i] = store_msg_ref(store_channel_at(c, end - count + i));
-    return count;
+    return c == NULL ? 0 : store_channel_read_until(c, last_seq, out, max);
 }
 
 uint64_t store_group_first_epoch(const struct store *s, uint32_t group)

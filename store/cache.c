@@ -1,0 +1,325 @@
+/* store/cache.c: see the header. The channels that hold messages take turns, both to be looked at
+ * for old ones and to make room. */
+#include "store/cache.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/retention.h"
+
+enum {
+    TRIM_PARTS = 10,
+    TRIM_WORK_MAX = 16384, /* channels and messages in one call */
+    EVICT_SHARE = 8,       /* a channel gives up this part of its messages in its turn, */
+    EVICT_MAX = 1024       /* at most so many, so that readers do not wait long */
+};
+
+struct store_cache {
+    struct dun_map channels[DUN_GROUPS_MAX];
+    struct dun_list holders;
+    uint64_t holder_count;
+    uint64_t bytes, bytes_max;
+};
+
+static void enter(const struct store *s, uint32_t group)
+{
+    if (s->guard.begin != NULL) s->guard.begin(s->guard.ctx, group);
+}
+
+static void leave(const struct store *s, uint32_t group)
+{
+    if (s->guard.end != NULL) s->guard.end(s->guard.ctx, group);
+}
+
+static void set_cache(struct store *s, struct store_cache *cache)
+{
+    for (uint32_t g = 0; g < s->replicated_count; g++) {
+        enter(s, g);
+        s->shown[g] = cache;
+        leave(s, g);
+    }
+}
+
+void store_cache_create(struct store *s, uint64_t bytes_max)
+{
+    DUN_ASSERT(s->cache == NULL);
+    s->cache = dun_calloc(1, sizeof *s->cache);
+    s->cache->bytes_max = bytes_max != 0 ? bytes_max : s->max_memory;
+}
+
+void store_cache_show(struct store *s, bool shown)
+{
+    set_cache(s, shown ? s->cache : NULL);
+}
+
+void store_cache_destroy(struct store *s)
+{
+    set_cache(s, NULL);
+    for (uint32_t g = 0; g < s->replicated_count; g++) {
+        DUN_ASSERT(s->cache->channels[g].count == 0);
+        dun_map_deinit(&s->cache->channels[g]);
+    }
+    dun_free(s->cache);
+    s->cache = NULL;
+}
+
+static bool has_name(const struct dun_map_node *node, const void *key)
+{
+    const struct store_cached *c = DUN_CONTAINER(node, struct store_cached, node);
+    return dun_slice_eq(store_channel_name(c->log), *(const struct dun_slice *)key);
+}
+
+static struct store_cached *find(const struct store *s, const struct store_cache *cache,
+                                 uint32_t group, struct dun_slice channel)
+{
+    struct dun_map_node *node =
+        dun_map_find(&cache->channels[group], store_group_hash(s, channel), has_name, &channel);
+    return DUN_ITEM(node, struct store_cached, node);
+}
+
+struct store_cached *store_cache_find(const struct store *s, struct dun_slice channel)
+{
+    return find(s, s->cache, store_group_of(channel, s->replicated_count), channel);
+}
+
+/* Asked each time, because a reload may add the namespace. */
+static const struct store_namespace *history_of(const struct store *s, struct store_cached *c)
+{
+    if (c->log->ns == STORE_NS_NONE) {
+        const struct store_namespace *ns = store_ns(s, store_channel_name(c->log));
+        if (ns == NULL) return NULL;
+        c->log->ns = (uint8_t)(ns - s->namespaces);
+    }
+    const struct store_namespace *ns = &s->namespaces[c->log->ns];
+    return store_namespace_has_history(ns) ? ns : NULL;
+}
+
+struct store_cached *store_cache_open(struct store *s, struct dun_slice channel)
+{
+    struct store_cached *c = dun_calloc(1, sizeof *c);
+    c->log = store_channel_create(channel, STORE_NS_NONE);
+    c->group = store_group_of(channel, s->replicated_count);
+    enter(s, c->group);
+    dun_map_insert(&s->cache->channels[c->group], &c->node, store_group_hash(s, channel));
+    leave(s, c->group);
+    return c;
+}
+
+static size_t cost_of(const struct store_msg *m)
+{
+    return store_msg_cost(m) + 2 * sizeof(struct store_msg *); /* a ring is about half full */
+}
+
+static void hold(struct store_cache *cache, struct store_cached *c, const struct store_msg *m)
+{
+    cache->bytes += cost_of(m);
+    if (dun_list_linked(&c->holding)) return;
+    dun_list_append(&cache->holders, &c->holding);
+    cache->holder_count++;
+}
+
+/* Under the guard. */
+static void drop_oldest(struct store_cache *cache, struct store_cached *c, uint32_t count)
+{
+    if (count == 0) return;
+    while (count-- > 0) {
+        struct store_msg *m = store_channel_pop(c->log);
+        cache->bytes -= cost_of(m);
+        store_msg_unref(m);
+    }
+    store_channel_fit(c->log);
+    if (c->log->count != 0) return;
+    dun_list_remove(&c->holding);
+    cache->holder_count--;
+}
+
+void store_cache_close(struct store *s, struct store_cached *c)
+{
+    enter(s, c->group);
+    dun_map_remove(&s->cache->channels[c->group], &c->node);
+    leave(s, c->group);
+    drop_oldest(s->cache, c, c->log->count);
+    store_channel_destroy(c->log);
+    dun_free(c);
+}
+
+static struct store_cached *next_holder(struct store_cache *cache)
+{
+    struct dun_list_node *node = dun_list_pop(&cache->holders);
+    dun_list_append(&cache->holders, node);
+    return DUN_ITEM(node, struct store_cached, holding);
+}
+
+static void evict(struct store *s)
+{
+    struct store_cache *cache = s->cache;
+    while (cache->bytes > cache->bytes_max) {
+        struct store_cached *c = next_holder(cache);
+        uint32_t count = c->log->count / EVICT_SHARE + 1;
+        enter(s, c->group);
+        drop_oldest(cache, c, count < EVICT_MAX ? count : EVICT_MAX);
+        leave(s, c->group);
+    }
+}
+
+void store_cache_begin(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq)
+{
+    enter(s, c->group);
+    drop_oldest(s->cache, c, c->log->count);
+    c->log->epoch = epoch;
+    c->log->seq = seq;
+    c->log->evicted = false;
+    c->gone = history_of(s, c) == NULL ? seq : 0;
+    leave(s, c->group);
+}
+
+void store_cache_gone(struct store *s, struct store_cached *c, uint64_t seq, bool evicted)
+{
+    if (seq > c->log->seq) seq = c->log->seq;
+    if (seq <= c->gone) return;
+    enter(s, c->group);
+    drop_oldest(s->cache, c, store_channel_after(c->log, seq));
+    c->gone = seq;
+    c->log->evicted = evicted;
+    leave(s, c->group);
+}
+
+void store_cache_append(struct store *s, struct store_cached *c, struct store_msg *m)
+{
+    DUN_ASSERT(m->epoch == c->log->epoch && m->prev_seq == c->log->seq && m->seq > m->prev_seq);
+    enter(s, c->group);
+    const struct store_namespace *ns = history_of(s, c);
+    uint32_t keep = ns == NULL ? 0 : ns->history_size - 1, count = c->log->count;
+    drop_oldest(s->cache, c, count > keep ? count - keep : 0);
+    c->log->seq = m->seq;
+    if (ns == NULL) {
+        c->gone = m->seq;
+    } else {
+        store_channel_push(c->log, store_msg_ref(m));
+        hold(s->cache, c, m);
+    }
+    leave(s, c->group);
+    evict(s);
+}
+
+void store_cache_extend(struct store *s, struct store_cached *c, struct store_msg *const *msgs,
+                        uint32_t count)
+{
+    enter(s, c->group);
+    const struct store_namespace *ns = history_of(s, c);
+    while (ns != NULL && count > 0 && c->log->count < ns->history_size) {
+        struct store_msg *m = msgs[--count];
+        if (m->epoch != c->log->epoch || m->seq != store_channel_floor(c->log)) continue;
+        store_channel_push_oldest(c->log, store_msg_ref(m));
+        hold(s->cache, c, m);
+        if (c->gone > m->prev_seq) c->gone = m->prev_seq; /* another voter has more */
+    }
+    leave(s, c->group);
+    evict(s);
+}
+
+/* How many of the oldest messages of @c its namespace no longer allows; at most @max. */
+static uint32_t surplus(const struct store *s, const struct store_cached *c, uint64_t clock_ms,
+                        uint32_t max)
+{
+    uint32_t size = store_history_size(s, c->log), count = c->log->count;
+    uint64_t ttl_ms = s->namespaces[c->log->ns].history_ttl_ms;
+    uint32_t n = count > size ? count - size : 0;
+    while (n < count && n < max && store_channel_at(c->log, n)->time_ms + ttl_ms <= clock_ms)
+        n++;
+    return n < max ? n : max;
+}
+
+void store_cache_trim(struct store *s, uint64_t clock_ms)
+{
+    struct store_cache *cache = s->cache;
+    uint64_t turns = cache->holder_count / TRIM_PARTS + 1;
+    for (uint32_t work = 0; turns > 0 && cache->holder_count > 0 && work < TRIM_WORK_MAX; turns--) {
+        struct store_cached *c = next_holder(cache);
+        uint32_t count = surplus(s, c, clock_ms, TRIM_WORK_MAX - work);
+        work += count + 1;
+        if (count == 0) continue;
+        enter(s, c->group);
+        drop_oldest(cache, c, count);
+        leave(s, c->group);
+    }
+}
+
+uint64_t store_cache_bytes(const struct store *s)
+{
+    return s->cache->bytes;
+}
+
+void store_cache_check(const struct store *s)
+{
+    uint64_t bytes = 0, holders = 0;
+    DUN_LIST_EACH (c, &s->cache->holders, const struct store_cached, holding) {
+        uint64_t seq = store_channel_floor(c->log);
+        DUN_ASSERT(c->log->count != 0);
+        for (uint32_t i = 0; i < c->log->count; i++) {
+            const struct store_msg *m = store_channel_at(c->log, i);
+            DUN_ASSERT(m->prev_seq == seq && m->epoch == c->log->epoch);
+            seq = m->seq;
+            bytes += cost_of(m);
+        }
+        DUN_ASSERT(seq == c->log->seq);
+        holders++;
+    }
+    DUN_ASSERT(bytes == s->cache->bytes && bytes <= s->cache->bytes_max);
+    DUN_ASSERT(holders == s->cache->holder_count);
+}
+
+/* ---- the readers of store.h ---- */
+
+struct store_position store_position(const struct store *s, uint32_t group,
+                                     struct dun_slice channel)
+{
+    DUN_ASSERT(group < s->group_count);
+    if (s->shown[group] == NULL) return store_log_position(s, group, channel);
+    const struct store_cached *c = find(s, s->shown[group], group, channel);
+    if (c == NULL) return (struct store_position){.first_seq = 1, .cached = true};
+    uint64_t floor = store_channel_floor(c->log);
+    return (struct store_position){.epoch = c->log->epoch,
+                                   .seq = c->log->seq,
+                                   .first_seq = floor + 1,
+                                   .evicted = c->log->evicted && floor == c->gone,
+                                   .cached = true,
+                                   .partial = floor > c->gone};
+}
+
+dun_err store_read(const struct store *s, uint32_t group, struct dun_slice channel,
+                   uint64_t after_seq, struct store_msg **out, uint32_t max, uint32_t *count)
+{
+    DUN_ASSERT(group < s->group_count);
+    if (s->shown[group] == NULL)
+        return store_log_read(s, group, channel, after_seq, out, max, count);
+    const struct store_cached *c = find(s, s->shown[group], group, channel);
+    *count = 0;
+    return c == NULL ? DUN_OK : store_channel_read(c->log, after_seq, out, max, count);
+}
+
+uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
+                          uint64_t last_seq, struct store_msg **out, uint32_t max)
+{
+    DUN_ASSERT(group < s->group_count);
+    if (s->shown[group] == NULL) return store_log_read_until(s, group, channel, last_seq, out, max);
+    const struct store_cached *c = find(s, s->shown[group], group, channel);
+    return c == NULL ? 0 : store_channel_read_until(c->log, last_seq, out, max);
+}
+
+/* ---- for a voter of edges ---- */
+
+uint64_t store_name_hash(const struct store *s, struct dun_slice name)
+{
+    return store_group_hash(s, name);
+}
+
+uint64_t store_max_memory(const struct store *s)
+{
+    return s->max_memory;
+}
+
+void store_lend(struct store *s, uint64_t bytes)
+{
+    s->lent_bytes = bytes;
+    store_retention_evict(s);
+}
