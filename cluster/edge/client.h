@@ -1,0 +1,63 @@
+/* cluster/edge/client.h: an edge's end of the session with its voter.
+ * Why sessions are cheap: all that an edge needs to go on is the position of each open channel. So
+ * whatever goes wrong, it begins a new session, with the same voter or the next.
+ * (1) A session first names all open channels, and only then reads or publishes.
+ * (2) The cache changes only as the voter says, in the order in which it says it.
+ * (3) Every read is answered once, by a page or by its deadline.
+ * A node that holds the groups can be its own voter. That is how it changes roles without a hole. */
+#ifndef DUN_CLUSTER_EDGE_CLIENT_H
+#define DUN_CLUSTER_EDGE_CLIENT_H
+
+#include "cluster/edge/host.h"
+
+enum edge_source {
+    EDGE_SOURCE_NONE,
+    EDGE_SOURCE_VOTER, /* the best other peer */
+    EDGE_SOURCE_SELF
+};
+
+/* How an edge is doing. */
+struct edge_health {
+    bool ready;              /* it has a ready voter, or had one a moment ago */
+    bool contact;            /* its voter answers */
+    bool voter_unready;      /* and says so */
+    struct edge_state state; /* as last told; the clock has run on since */
+};
+
+struct edge_client;
+
+struct edge_client *edge_client_create(struct edge_host *host);
+void edge_client_destroy(struct edge_client *c);
+
+void edge_client_use(struct edge_client *c, enum edge_source source);
+/* Errors: DUN_E_MALFORMED, DUN_E_STALE. */
+dun_err edge_client_packet(struct edge_client *c, const char *from_name,
+                           const struct edge_header *h, struct mp_reader *frames) DUN_MUST_USE;
+void edge_client_link_lost(struct edge_client *c, const char *addr);
+void edge_client_tick(struct edge_client *c);
+void edge_client_flush(struct edge_client *c);
+
+/* As EDGE_OPEN, EDGE_CLOSE and EDGE_READ. */
+dun_err edge_client_open(struct edge_client *c, struct dun_slice channel,
+                         uint64_t cookie) DUN_MUST_USE;
+void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t cookie);
+dun_err edge_client_read(struct edge_client *c, struct dun_slice channel,
+                         const struct edge_range *range, uint64_t cookie) DUN_MUST_USE;
+/* Answers the OPENs that wait, and closes every channel. */
+void edge_client_close_all(struct edge_client *c);
+
+/* @after: the request before it that still waits. false: not now. */
+bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after,
+                         struct dun_slice op);
+/* Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
+dun_err edge_client_cast(struct edge_client *c, struct dun_slice bytes) DUN_MUST_USE;
+
+uint64_t edge_client_session(const struct edge_client *c); /* its number; 0: there is none */
+/* Bytes written in this session, and whether the voter has had so many. */
+uint64_t edge_client_written(const struct edge_client *c);
+bool edge_client_arrived(const struct edge_client *c, uint64_t written);
+bool edge_client_is_loaded(const struct edge_client *c); /* no channel or read waits */
+void edge_client_health(const struct edge_client *c, struct edge_health *out);
+void edge_client_status(const struct edge_client *c, struct edge_status *out);
+
+#endif

@@ -1,0 +1,212 @@
+/* cluster/edge/client_channel.c: the channels that an edge has open. */
+#include "cluster/edge/client_internal.h"
+
+#include "base/alloc.h"
+
+enum {
+    LINGER_MS = 30000, /* a client that reconnects finds its channel as it left it */
+    CLOSES_MAX = 2048  /* in one tick */
+};
+
+void edge_cookies_add(struct edge_cookies *list, uint64_t cookie)
+{
+    if (list->count == list->cap) {
+        list->cap = list->cap == 0 ? 2 : 2 * list->cap;
+        list->at = dun_realloc(list->at, list->cap * sizeof *list->at);
+    }
+    list->at[list->count++] = cookie;
+}
+
+static bool has_id(const struct dun_map_node *node, const void *key)
+{
+    return node->hash == *(const uint64_t *)key;
+}
+
+struct edge_channel *edge_channel_find(const struct edge_client *c, uint64_t id)
+{
+    return DUN_ITEM(dun_map_find(&c->channels, id, has_id, &id), struct edge_channel, node);
+}
+
+static struct dun_slice name_of(const struct edge_channel *ch)
+{
+    return store_channel_name(ch->cached->log);
+}
+
+static bool is_loaded(const struct edge_channel *ch)
+{
+    return ch->cached->log->epoch != 0;
+}
+
+static void answer_waiters(struct edge_client *c, struct edge_channel *ch)
+{
+    for (uint32_t i = 0; i < ch->waiters.count; i++)
+        edge_host_reply(c->host, ch->waiters.at[i]);
+    dun_free(ch->waiters.at);
+    ch->waiters = (struct edge_cookies){0};
+}
+
+static void destroy(struct edge_client *c, struct edge_channel *ch)
+{
+    if (c->connected && ch->session == c->session)
+        edge_client_write(c, &(struct edge_frame){.type = EDGE_F_CLOSE, .id = ch->node.hash});
+    c->unloaded -= !is_loaded(ch);
+    c->cursor_bytes -= EDGE_CURSOR_BYTES + name_of(ch).len;
+    dun_map_remove(&c->channels, &ch->node);
+    dun_list_remove(&ch->link);
+    dun_list_remove(&ch->idle);
+    store_cache_close(c->store, ch->cached);
+    dun_free(ch->waiters.at);
+    dun_free(ch);
+}
+
+static struct edge_channel *longest_idle(const struct edge_client *c)
+{
+    return DUN_ITEM(dun_list_first(&c->idle), struct edge_channel, idle);
+}
+
+/* NULL: the budget is used up. */
+static struct edge_channel *create(struct edge_client *c, struct dun_slice name)
+{
+    uint64_t cost = EDGE_CURSOR_BYTES + name.len;
+    while (c->cursor_bytes + cost > EDGE_CURSORS_BYTES_MAX) {
+        if (longest_idle(c) == NULL) return NULL;
+        destroy(c, longest_idle(c));
+    }
+    struct edge_channel *ch = dun_calloc(1, sizeof *ch);
+    ch->cached = store_cache_open(c->store, name);
+    ch->cached->user = ch;
+    dun_map_insert(&c->channels, &ch->node, ++c->last_id);
+    dun_list_append(&c->unopened, &ch->link);
+    c->cursor_bytes += cost;
+    c->unloaded++;
+    return ch;
+}
+
+dun_err edge_client_open(struct edge_client *c, struct dun_slice channel, uint64_t cookie)
+{
+    const struct store_cached *cached = store_cache_find(c->store, channel);
+    struct edge_channel *ch = cached != NULL ? cached->user : create(c, channel);
+    if (ch == NULL) return DUN_E_FULL;
+    ch->users++;
+    dun_list_remove(&ch->idle);
+    if (cookie != EDGE_COOKIE_NONE && is_loaded(ch)) edge_host_reply(c->host, cookie);
+    if (cookie != EDGE_COOKIE_NONE && !is_loaded(ch)) edge_cookies_add(&ch->waiters, cookie);
+    return DUN_OK;
+}
+
+void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t cookie)
+{
+    const struct store_cached *cached = store_cache_find(c->store, channel);
+    struct edge_channel *ch = cached != NULL ? cached->user : NULL;
+    if (ch == NULL || ch->users == 0) return;
+    for (uint32_t i = 0; i < ch->waiters.count; i++) {
+        if (ch->waiters.at[i] != cookie) continue;
+        ch->waiters.at[i] = ch->waiters.at[--ch->waiters.count];
+        break;
+    }
+    if (--ch->users != 0) return;
+    ch->idle_ms = c->host->now_ms;
+    dun_list_append(&c->idle, &ch->idle);
+}
+
+void edge_client_close_all(struct edge_client *c)
+{
+    dun_list_splice(&c->opened, &c->unopened);
+    DUN_LIST_EACH (ch, &c->opened, struct edge_channel, link)
+        answer_waiters(c, ch);
+    edge_channels_destroy(c);
+}
+
+void edge_channels_destroy(struct edge_client *c)
+{
+    dun_list_splice(&c->opened, &c->unopened);
+    DUN_LIST_EACH_SAFE (ch, &c->opened, struct edge_channel, link)
+        destroy(c, ch);
+    dun_map_deinit(&c->channels);
+}
+
+void edge_channels_tick(struct edge_client *c)
+{
+    for (uint32_t n = 0; n < CLOSES_MAX && longest_idle(c) != NULL; n++) {
+        if (c->host->now_ms - longest_idle(c)->idle_ms < LINGER_MS) break;
+        destroy(c, longest_idle(c));
+    }
+}
+
+void edge_channels_send(struct edge_client *c)
+{
+    while (!dun_list_empty(&c->unopened) && edge_stream_room(&c->stream)) {
+        struct edge_channel *ch = DUN_ITEM(dun_list_pop(&c->unopened), struct edge_channel, link);
+        struct edge_frame f = {.type = EDGE_F_OPEN,
+                               .id = ch->node.hash,
+                               .epoch = ch->cached->log->epoch,
+                               .seq = ch->cached->log->seq,
+                               .op = ch->op,
+                               .channel = name_of(ch)};
+        ch->session = c->session;
+        dun_list_append(&c->opened, &ch->link);
+        edge_client_write(c, &f);
+    }
+    if (c->resumed || !dun_list_empty(&c->unopened)) return;
+    c->resumed = true;
+    edge_client_write(c, &(struct edge_frame){.type = EDGE_F_RESUMED});
+}
+
+/* ---- what the voter says ---- */
+
+struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge_frame *f)
+{
+    struct dun_buf b = {0};
+    store_msg_begin(&b, channel, f->data.len + f->tags.len + f->info.len);
+    dun_buf_slice(&b, f->data);
+    dun_buf_slice(&b, f->tags);
+    dun_buf_slice(&b, f->info);
+    struct store_msg *m = store_msg_take(&b);
+    m->data.len = f->data.len;
+    m->tags = dun_slice(m->data.data + m->data.len, f->tags.len);
+    m->info = dun_slice(m->tags.data + m->tags.len, f->info.len);
+    m->epoch = f->epoch;
+    m->seq = f->seq;
+    m->prev_seq = f->after;
+    m->time_ms = f->time_ms;
+    return m;
+}
+
+static void take_position(struct edge_client *c, struct edge_channel *ch,
+                          const struct edge_frame *f)
+{
+    bool jumps = is_loaded(ch);
+    store_cache_begin(c->store, ch->cached, f->epoch, f->seq);
+    store_cache_gone(c->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
+    ch->op = f->op;
+    c->unloaded -= !jumps;
+    if (jumps) edge_host_resync(c->host, ch->cached->group);
+    answer_waiters(c, ch);
+}
+
+static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
+                            const struct edge_frame *f)
+{
+    const struct store_channel *log = ch->cached->log;
+    bool follows = f->epoch == log->epoch && f->after == log->seq && f->seq > f->after;
+    if (!is_loaded(ch) || (f->seq != 0 && !follows)) return DUN_E_MALFORMED;
+    struct store_msg *m = edge_frame_message(name_of(ch), f);
+    if (f->op > ch->op) ch->op = f->op;
+    if (m->seq != 0) store_cache_append(c->store, ch->cached, m);
+    edge_host_commit(c->host, ch->cached->group, f->op, m);
+    return DUN_OK;
+}
+
+dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f)
+{
+    struct edge_channel *ch = edge_channel_find(c, f->id);
+    if (ch == NULL) return DUN_OK; /* we have closed it since */
+    if (f->type == EDGE_F_MESSAGE) return take_message(c, ch, f);
+    if (f->type == EDGE_F_GONE) {
+        store_cache_gone(c->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
+        return DUN_OK;
+    }
+    if (f->epoch == 0) return DUN_E_MALFORMED;
+    take_position(c, ch, f);
+    return DUN_OK;
+}

@@ -1,0 +1,47 @@
+/* cluster/edge/server.h: a voter's end of the sessions of its edges.
+ * Why no queue: an edge may be slow or stopped. The voter keeps one cursor for each edge and
+ * channel, and reads on when flow control has room. So such an edge only lags.
+ * (1) A cursor that the log cannot place waits for a read barrier. Only then does it jump.
+ * (2) Work for an edge goes in rounds: first the cursors that had news when the round began, then
+ *     the answers that were due by then. So no answer overtakes a message that was committed before
+ *     it, and no busy channel starves the others.
+ * (3) An edge costs at most EDGE_CURSORS_BYTES_MAX, a flow window, and its unanswered requests. */
+#ifndef DUN_CLUSTER_EDGE_SERVER_H
+#define DUN_CLUSTER_EDGE_SERVER_H
+
+#include "cluster/edge/host.h"
+
+struct edge_server;
+
+struct edge_server *edge_server_create(struct edge_host *host);
+void edge_server_destroy(struct edge_server *s);
+
+/* @open: the logs may be read; else all sessions end. @ready: edges should stay.
+ * @edges_exist: somewhere, so recent messages are kept for those that may come. */
+void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_exist,
+                     const struct edge_state *state);
+/* Errors: DUN_E_MALFORMED, DUN_E_STALE. */
+dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_t from_boot,
+                           const struct edge_header *h, struct mp_reader *frames) DUN_MUST_USE;
+void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t era, uint64_t op,
+                         const struct store_result *r);
+void edge_server_fed(struct edge_server *s, struct store_msg *m);
+void edge_server_resync(struct edge_server *s, uint32_t group);
+void edge_server_view(struct edge_server *s, uint32_t group, uint64_t era); /* a new primary */
+void edge_server_refused(struct edge_server *s, uint64_t origin, uint32_t group, uint64_t request,
+                         dun_err err);
+void edge_server_link_lost(struct edge_server *s, const char *addr);
+/* Errors: DUN_E_UNREADY no such edge; DUN_E_OVERLOADED. */
+dun_err edge_server_cast(struct edge_server *s, const char *to_name,
+                         struct dun_slice bytes) DUN_MUST_USE;
+void edge_server_tick(struct edge_server *s);
+void edge_server_flush(struct edge_server *s);
+
+bool edge_server_in_use(const struct edge_server *s);
+/* Has this node's own session been sent all there is? */
+bool edge_server_self_is_current(const struct edge_server *s);
+uint32_t edge_server_edges(const struct edge_server *s, struct dun_slice channel,
+                           struct edge_attached *out, uint32_t max);
+void edge_server_status(const struct edge_server *s, struct edge_status *out);
+
+#endif

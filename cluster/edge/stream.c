@@ -1,0 +1,136 @@
+/* cluster/edge/stream.c: see the header. */
+#include "cluster/edge/stream.h"
+
+#include "base/assert.h"
+
+enum {
+    NUMBERS_MAX = 8,
+    TEXTS_MAX = 3,
+    CAST_SLACK = 1 << 20,
+    KEEP_BYTES = 16 << 10 /* of a buffer between two packets; a voter has one for each edge */
+};
+
+/* Offsets in struct edge_frame, each list up to its first 0. */
+struct layout {
+    uint8_t numbers[NUMBERS_MAX + 1];
+    struct {
+        uint8_t at;
+        uint32_t max;
+    } texts[TEXTS_MAX + 1];
+};
+
+#define F(field) offsetof(struct edge_frame, field)
+#define CHANNEL                     \
+    {                               \
+        F(channel), DUN_CHANNEL_MAX \
+    }
+#define PAYLOAD                                   \
+    {F(data), DUN_OP_MAX}, {F(tags), DUN_OP_MAX}, \
+    {                                             \
+        F(info), DUN_INFO_MAX                     \
+    }
+
+static const struct layout layouts[EDGE_F_TYPES] = {
+    [EDGE_F_OPEN] = {.numbers = {F(id), F(epoch), F(seq), F(op)}, .texts = {CHANNEL}},
+    [EDGE_F_CLOSE] = {.numbers = {F(id)}},
+    [EDGE_F_READ] = {.numbers = {F(request), F(id), F(epoch), F(after), F(last), F(count), F(bytes),
+                                 F(flags)},
+                     .texts = {CHANNEL}},
+    [EDGE_F_PUBLISH] = {.numbers = {F(group), F(after)}, .texts = {{F(data), DUN_OP_MAX}}},
+    [EDGE_F_CAST] = {.texts = {{F(data), EDGE_CAST_MAX}}},
+    [EDGE_F_POSITION] = {.numbers = {F(id), F(epoch), F(seq), F(op), F(floor), F(flags)}},
+    [EDGE_F_GONE] = {.numbers = {F(id), F(floor), F(flags)}},
+    [EDGE_F_MESSAGE] = {.numbers = {F(id), F(epoch), F(seq), F(after), F(op), F(time_ms)},
+                        .texts = {PAYLOAD}},
+    [EDGE_F_ITEM] = {.numbers = {F(request), F(epoch), F(seq), F(after), F(time_ms)},
+                     .texts = {PAYLOAD}},
+    [EDGE_F_PAGE] = {.numbers = {F(request), F(id), F(epoch), F(seq), F(floor), F(flags)}},
+    [EDGE_F_RESULT] = {.numbers = {F(group), F(request), F(err), F(era), F(epoch), F(seq),
+                                   F(flags)}},
+    [EDGE_F_REFUSE] = {.numbers = {F(group), F(request), F(err)}},
+    [EDGE_F_VIEW] = {.numbers = {F(group), F(era)}},
+    /* data: a bit for each group that lags */
+    [EDGE_F_STATE] = {.numbers = {F(time_ms), F(era), F(features), F(flags)},
+                      .texts = {{F(data), DUN_GROUPS_MAX / 8}}},
+};
+
+void edge_write_header(struct dun_buf *b, const struct edge_header *h)
+{
+    const uint64_t numbers[] = {EDGE_MAGIC, h->kind,  h->origin,  h->session, h->serial,
+                                h->offset,  h->taken, h->time_ms, h->lag_ms,  h->groups};
+    for (size_t i = 0; i < DUN_COUNT(numbers); i++)
+        mp_write_uint(b, numbers[i]);
+    mp_write_bytes(b, h->addr);
+}
+
+dun_err edge_read_header(struct mp_reader *r, struct edge_header *out)
+{
+    uint64_t magic;
+    uint64_t *numbers[] = {&magic,       &out->kind,  &out->origin,  &out->session, &out->serial,
+                           &out->offset, &out->taken, &out->time_ms, &out->lag_ms,  &out->groups};
+    for (size_t i = 0; i < DUN_COUNT(numbers); i++)
+        *numbers[i] = mp_read_uint(r);
+    out->addr = mp_read_bytes(r, DUN_ADDR_MAX);
+    if (!mp_ok(r) || magic != EDGE_MAGIC || out->kind >= EDGE_KINDS) return DUN_E_MALFORMED;
+    bool has_addr = out->addr.len != 0 && memchr(out->addr.data, 0, out->addr.len) == NULL;
+    return has_addr || out->kind >= EDGE_DOWN ? DUN_OK : DUN_E_MALFORMED;
+}
+
+void edge_write_frame(struct dun_buf *b, const struct edge_frame *f)
+{
+    const struct layout *l = &layouts[f->type];
+    const char *base = (const char *)f;
+    mp_write_uint(b, f->type);
+    for (size_t i = 0; l->numbers[i] != 0; i++)
+        mp_write_uint(b, *(const uint64_t *)(const void *)(base + l->numbers[i]));
+    for (size_t i = 0; l->texts[i].at != 0; i++)
+        mp_write_bytes(b, *(const struct dun_slice *)(const void *)(base + l->texts[i].at));
+}
+
+dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out)
+{
+    if (mp_at_end(r)) return DUN_E_MORE;
+    uint64_t type = mp_read_uint(r);
+    if (type >= EDGE_F_TYPES) return DUN_E_MALFORMED;
+    const struct layout *l = &layouts[type];
+    char *base = (char *)out;
+    *out = (struct edge_frame){.type = (enum edge_frame_type)type};
+    for (size_t i = 0; l->numbers[i] != 0; i++)
+        *(uint64_t *)(void *)(base + l->numbers[i]) = mp_read_uint(r);
+    for (size_t i = 0; l->texts[i].at != 0; i++)
+        *(struct dun_slice *)(void *)(base + l->texts[i].at) = mp_read_bytes(r, l->texts[i].max);
+    bool named = l->texts[0].at != F(channel) || out->channel.len != 0;
+    return mp_ok(r) && named && out->err <= INT16_MAX ? DUN_OK : DUN_E_MALFORMED;
+}
+
+bool edge_stream_cast_room(const struct edge_stream *s)
+{
+    struct flow roomier = s->flow;
+    uint64_t waiting = s->flow.sent - s->flow.taken + s->frames.len;
+    roomier.taken = roomier.sent;
+    return waiting < CAST_SLACK || flow_room(&roomier, waiting - CAST_SLACK);
+}
+
+dun_err edge_stream_take(struct edge_stream *s, const struct edge_header *h, size_t len,
+                         uint64_t now_ms)
+{
+    if (h->offset < s->flow.received) return DUN_E_STALE;
+    if (h->offset > s->flow.received) return DUN_E_GONE;
+    s->flow.received += len;
+    flow_took(&s->flow, now_ms, h->taken);
+    return DUN_OK;
+}
+
+void edge_stream_stamp(const struct edge_stream *s, struct edge_header *h)
+{
+    h->offset = s->flow.sent;
+    h->taken = s->flow.received;
+}
+
+void edge_stream_sent(struct edge_stream *s)
+{
+    s->flow.sent += s->frames.len;
+    s->flow.reported = s->flow.received;
+    s->frames.len = 0;
+    if (s->frames.cap > KEEP_BYTES) dun_buf_deinit(&s->frames);
+}

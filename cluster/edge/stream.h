@@ -1,0 +1,121 @@
+/* cluster/edge/stream.h: the packets between an edge and its voter, in msgpack.
+ * Why: they share the replication link, which loses packets when it reconnects. Nothing is sent
+ * twice. Each header says how many bytes of frames went before it in the session, so a loss shows,
+ * and the edge begins a new session from its positions.
+ *   packet: EDGE_MAGIC, header, frames up to its end
+ *   frame:  type, then the fields that stream.c lists for it */
+#ifndef DUN_CLUSTER_EDGE_STREAM_H
+#define DUN_CLUSTER_EDGE_STREAM_H
+
+#include "base/mp.h"
+#include "cluster/edge/edge.h"
+#include "cluster/flow.h"
+
+enum {
+    EDGE_MAGIC = 'E', /* the first byte; a replication packet has its version there */
+    EDGE_BEAT_MS = 200,
+    EDGE_READS_MAX = 256, /* in flight in one session */
+    /* What an edge's open channels may cost its voter. Each counts this and its name. */
+    EDGE_CURSOR_BYTES = 256,
+    EDGE_CURSORS_BYTES_MAX = 256 << 20,
+};
+
+enum edge_kind {
+    EDGE_UP,
+    EDGE_UP_BYE,
+    EDGE_DOWN,
+    EDGE_DOWN_UNREADY,
+    EDGE_DOWN_ENDED, /* the voter does not have this session */
+    EDGE_KINDS
+};
+
+struct edge_header {
+    uint64_t kind;
+    uint64_t origin;  /* the id under which the edge publishes */
+    uint64_t session; /* rises in a boot of the edge */
+    uint64_t serial;  /* down: tells this session from a copy that a late first packet began */
+    uint64_t offset, taken; /* bytes of frames sent before this packet; received */
+    uint64_t time_ms;       /* the edge's clock; down: the newest that was heard */
+    uint64_t lag_ms;        /* down: for so long something has waited to be sent */
+    uint64_t groups;
+    struct dun_slice addr; /* up: the edge's */
+};
+
+enum edge_frame_type {
+    /* up */
+    EDGE_F_OPEN, /* a cursor `id` at this position; epoch 0: at the end */
+    EDGE_F_CLOSE,
+    EDGE_F_RESUMED, /* all channels that were open have been named */
+    EDGE_F_READ,
+    EDGE_F_PUBLISH,
+    /* both ways */
+    EDGE_F_CAST,
+    /* down */
+    EDGE_F_POSITION, /* the cursor begins here, or jumps here */
+    EDGE_F_GONE,     /* clients can no longer get its messages up to `floor` */
+    EDGE_F_MESSAGE,
+    EDGE_F_ITEM, /* a message of the page that follows */
+    EDGE_F_PAGE,
+    EDGE_F_RESULT,
+    EDGE_F_REFUSE,
+    EDGE_F_VIEW, /* the group has another primary: publishes must be sent again */
+    EDGE_F_STATE,
+    EDGE_F_TYPES
+};
+
+enum edge_flag {
+    EDGE_FLAG_NEWEST = 1,
+    EDGE_FLAG_CURRENT = 2,
+    EDGE_FLAG_EVICTED = 4,
+    EDGE_FLAG_DUPLICATE = 8,
+    EDGE_FLAG_KEYS_FULL = 16
+};
+
+struct edge_frame {
+    enum edge_frame_type type;
+    uint64_t id;      /* of a cursor, chosen by the edge */
+    uint64_t request; /* of a read or a publish */
+    uint64_t group, era;
+    uint64_t epoch, seq, floor;
+    uint64_t after, last; /* a range; the seq before a message; the request before a publish */
+    uint64_t op;          /* in the group's log: the position of messages that have no seq */
+    uint64_t time_ms, count, bytes, flags, features;
+    uint64_t err; /* negated */
+    struct dun_slice channel, data, tags, info;
+};
+
+/* One end of a session. Zero-initialise to start. */
+struct edge_stream {
+    struct flow flow;
+    struct dun_buf frames; /* not sent yet */
+};
+
+static inline bool edge_is_packet(struct dun_slice bytes)
+{
+    return bytes.len != 0 && bytes.data[0] == EDGE_MAGIC;
+}
+
+/* Errors: DUN_E_MALFORMED. */
+dun_err edge_read_header(struct mp_reader *r, struct edge_header *out) DUN_MUST_USE;
+/* Errors: DUN_E_MALFORMED; DUN_E_MORE at the end of the packet. Slices borrow from it. */
+dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out) DUN_MUST_USE;
+void edge_write_header(struct dun_buf *b, const struct edge_header *h);
+void edge_write_frame(struct dun_buf *b, const struct edge_frame *f);
+
+/* May bulk data be written? */
+static inline bool edge_stream_room(const struct edge_stream *s)
+{
+    return flow_room(&s->flow, s->frames.len);
+}
+
+/* Casts cannot wait, so they get some room beyond that. */
+bool edge_stream_cast_room(const struct edge_stream *s);
+/* Takes a packet with @len bytes of frames.
+ * Errors: DUN_E_STALE it has come before; DUN_E_GONE one before it is missing. */
+dun_err edge_stream_take(struct edge_stream *s, const struct edge_header *h, size_t len,
+                         uint64_t now_ms) DUN_MUST_USE;
+/* Completes @h for a packet with all frames that wait; call edge_stream_sent() after it. */
+void edge_stream_stamp(const struct edge_stream *s, struct edge_header *h);
+void edge_stream_sent(struct edge_stream *s);
+
+#endif
