@@ -4,9 +4,14 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/feed_rules.h"
+#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
+#include "transport/hub/sub.h"
 
-enum { TAIL_MAX = 1024 /* messages taken from the log with a request */ };
+enum {
+    TAIL_MAX = 1024,           /* messages taken from the log with a request */
+    PAGE_BYTES_MAX = 512 << 10 /* live messages wait behind a page on an edge's link */
+};
 
 /* A step and the messages held behind it each get this much, so all backfills fit. */
 static size_t step_bytes(const struct hub *h)
@@ -92,8 +97,10 @@ void backfill_destroy(struct hub *h, struct backfill *b)
 {
     const struct hub_feeds *f = h->ops.feeds;
     clear(h, b);
-    if (b->asked && f->cancel_refill != NULL) f->cancel_refill(f->ctx, b->node.hash);
+    if (b->asked && !dun_list_linked(&b->in_paging) && f->cancel_refill != NULL)
+        f->cancel_refill(f->ctx, b->node.hash);
     if (b->asked) dun_map_remove(&h->backfills.asked, &b->node);
+    dun_list_remove(&b->in_paging);
     dun_list_remove(&b->in_retries);
     h->backfills.count--;
     dun_free(b);
@@ -129,19 +136,44 @@ static void fail(struct hub *h, struct backfill *b)
     dun_list_append(&h->backfills.retries, &b->in_retries);
 }
 
+uint64_t backfill_next_id(struct hub *h)
+{
+    return (uint64_t)h->worker << 56 | ++h->backfills.last_id;
+}
+
+static dun_err send_request(struct hub *h, struct backfill *b, const struct hub_channel *c,
+                            uint64_t id)
+{
+    const struct hub_feeds *f = h->ops.feeds;
+    struct dun_slice name = hub_channel_name(c);
+    if (c->log.fed) return f->refill(f->ctx, id, name, b->epoch, b->after, b->last, step_bytes(h));
+    /* A power of two, so that cursors at one position ask for the same page. */
+    uint32_t bytes = BACKFILL_STEP_MIN;
+    while (2 * (size_t)bytes <= step_bytes(h) && 2 * bytes <= PAGE_BYTES_MAX)
+        bytes *= 2;
+    struct edge_range range = {.epoch = b->epoch,
+                               .after = b->after,
+                               .last = b->last,
+                               .count_max = EDGE_PAGE_COUNT_MAX,
+                               .bytes_max = bytes};
+    dun_err e = edge_send_read(h, id, name, &range);
+    if (e != DUN_OK) return e;
+    b->until_ms = h->now_ms + EDGE_WAIT_MS;
+    dun_list_append(&h->backfills.paging, &b->in_paging);
+    return DUN_OK;
+}
+
 dun_err backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c, uint64_t epoch,
                      uint64_t after)
 {
-    const struct hub_feeds *f = h->ops.feeds;
-    uint64_t id = (uint64_t)h->worker << 56 | ++h->backfills.last_id;
+    uint64_t id = backfill_next_id(h);
     DUN_ASSERT(!backfill_waits(b));
     clear(h, b);
     make_room(h);
     b->epoch = epoch;
     b->after = after;
     dun_err e = hold_log(h, b, c);
-    if (e == DUN_OK)
-        e = f->refill(f->ctx, id, hub_channel_name(c), epoch, after, b->last, step_bytes(h));
+    if (e == DUN_OK) e = send_request(h, b, c, id);
     if (e != DUN_OK) {
         fail(h, b);
         return e;
@@ -163,6 +195,7 @@ struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t 
     if (node == NULL) return NULL;
     struct backfill *b = DUN_CONTAINER(node, struct backfill, node);
     dun_map_remove(&h->backfills.asked, node);
+    dun_list_remove(&b->in_paging);
     b->asked = false;
     if (e != DUN_OK && e != DUN_E_GONE) {
         fail(h, b);
@@ -182,6 +215,46 @@ struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t 
     b->from = b->after;
     prepend(h, b, msgs, count);
     return b;
+}
+
+/* Sets *reached by @page. Errors: as for hub_refilled(). */
+static dun_err read_page(const struct backfill *b, const struct edge_page *page, uint64_t *reached)
+{
+    const struct store_position *pos = &page->position;
+    /* With another epoch, the cursor finds that in the cache when it tries again. */
+    if (page->err != DUN_OK || pos->epoch != b->epoch) return DUN_E_UNREADY;
+    if (pos->first_seq > b->after + 1) {
+        *reached = pos->first_seq - 1 < b->last ? pos->first_seq - 1 : b->last;
+        return DUN_E_GONE;
+    }
+    if (page->count > 0) {
+        *reached = page->msgs[page->count - 1]->seq;
+        bool within = page->msgs[0]->seq > b->after && *reached <= b->last;
+        return within ? DUN_OK : DUN_E_UNREADY;
+    }
+    /* Only in a feed can a range be empty. */
+    *reached = b->last;
+    return b->sub->channel->log.relayed && pos->seq >= b->last ? DUN_OK : DUN_E_UNREADY;
+}
+
+struct backfill *backfill_page(struct hub *h, const struct edge_page *page)
+{
+    struct backfill *b =
+        DUN_ITEM(dun_map_find(&h->backfills.asked, page->cookie, has_id, &page->cookie),
+                 struct backfill, node);
+    uint64_t reached = 0;
+    if (b == NULL) return NULL;
+    dun_err e = read_page(b, page, &reached);
+    if (e == DUN_E_GONE) b->evicted = page->position.evicted;
+    return backfill_reply(h, page->cookie, e, reached, page->msgs, page->count);
+}
+
+void backfill_tick(struct hub *h)
+{
+    DUN_LIST_EACH_SAFE (b, &h->backfills.paging, struct backfill, in_paging) {
+        if (b->until_ms > h->now_ms) return;
+        backfill_reply(h, b->node.hash, DUN_E_TIMEOUT, 0, NULL, 0);
+    }
 }
 
 void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m)

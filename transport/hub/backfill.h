@@ -1,6 +1,7 @@
 /* transport/hub/backfill.h: messages that a feed's log has dropped, read from the source again.
  * Why: a burst or a long absence leaves a cursor before the start of the log, but the source still
  * has the messages. The cursor gets them from there in steps, until the log reaches back to it.
+ * For an edge's cache, the source is its voter.
  * (1) A backfill holds every message of its channel with from < seq <= to, except those that its
  *     cursor has passed.
  * (2) It has at most one request in flight. After a failure, the next tick lets it ask again.
@@ -22,7 +23,10 @@ struct backfill {
     struct dun_map_node node;        /* in hub.backfills.asked; its hash is the request's id */
     struct dun_list_node in_holders; /* while it holds messages */
     struct dun_list_node in_retries; /* after a failure */
+    struct dun_list_node in_paging;  /* while it waits for an edge's voter */
+    uint64_t until_ms;               /* of that wait */
     bool asked;
+    bool evicted; /* that voter has dropped the messages up to `gone` for want of memory */
     uint64_t epoch, after, last; /* the last request */
     uint64_t gone;               /* the source has deleted the messages up to this seq */
     uint64_t from, to;
@@ -40,6 +44,12 @@ dun_err backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel
 /* Takes a reply; the arguments are those of hub_refilled(). NULL: its backfill has ended. */
 struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
                                 struct store_msg *const *msgs, uint32_t count);
+/* The same for the page that an edge's voter has sent. */
+struct backfill *backfill_page(struct hub *h, const struct edge_page *page);
+/* Gives up the pages that are overdue: the node may have started anew. */
+void backfill_tick(struct hub *h);
+/* A cookie for a request of this worker that no other read has. */
+uint64_t backfill_next_id(struct hub *h);
 /* Holds a live message too, if it is the next one and fits. Otherwise a cursor would never catch up
  * with a channel that overwrites its log during each step. */
 void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m);

@@ -20,6 +20,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/edge.h"
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
 
@@ -106,7 +107,8 @@ bool barrier_begin(struct hub *h)
     return rests || !dun_list_empty(&h->proven);
 }
 
-dun_err barrier_wait(struct session *s, uint32_t group, struct barrier_waiter *w)
+dun_err barrier_wait_in(struct session *s, struct dun_list *q, uint32_t wait_ms,
+                        struct barrier_waiter *w)
 {
     struct hub *h = s->hub;
     DUN_ASSERT(!dun_list_linked(&w->node) && w->answer != NULL);
@@ -114,11 +116,19 @@ dun_err barrier_wait(struct session *s, uint32_t group, struct barrier_waiter *w
     if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX || h->waiting >= DUN_PENDING_MAX)
         return DUN_E_OVERLOADED;
     w->s = s;
-    w->until_ms = h->now_ms + BARRIER_MS;
-    dun_list_append(&h->barriers[group].later, &w->node);
+    w->until_ms = h->now_ms + wait_ms;
+    dun_list_append(q, &w->node);
     s->waiting++;
     h->waiting++;
     return DUN_OK;
+}
+
+dun_err barrier_wait(struct session *s, uint32_t group, struct barrier_waiter *w)
+{
+    struct hub *h = s->hub;
+    /* At an edge it outlasts the move from a silent voter. */
+    bool by_voter = h->edge.turn != 0 && group < h->options->group_count;
+    return barrier_wait_in(s, &h->barriers[group].later, by_voter ? EDGE_READ_MS : BARRIER_MS, w);
 }
 
 dun_err barrier_wait_to_read(struct session *s, uint32_t group, struct barrier_waiter *w)
@@ -160,22 +170,28 @@ void barrier_replied(struct hub *h, uint32_t group, dun_err e)
     }
 }
 
-static void expire(struct hub *h, struct dun_list *q, bool current)
+void barrier_expire(struct dun_list *q, uint64_t now_ms, bool current)
 {
-    while (oldest(q) != NULL && oldest(q)->until_ms <= h->now_ms)
+    while (oldest(q) != NULL && oldest(q)->until_ms <= now_ms)
         answer(oldest(q), current);
+}
+
+void barrier_take_late(struct dun_list *q, uint64_t now_ms, struct dun_list *late)
+{
+    while (oldest(q) != NULL && oldest(q)->until_ms <= now_ms)
+        dun_list_append(late, dun_list_pop(q));
 }
 
 void barrier_tick(struct hub *h)
 {
     for (uint32_t g = 0; g < DUN_GROUPS_MAX && h->waiting > 0; g++) {
         bool fed = g >= h->options->group_count;
-        expire(h, &h->barriers[g].covered, fed);
-        expire(h, &h->barriers[g].later, fed);
+        barrier_expire(&h->barriers[g].covered, h->now_ms, fed);
+        barrier_expire(&h->barriers[g].later, h->now_ms, fed);
     }
 }
 
-static uint32_t count(const struct dun_list *q)
+uint32_t barrier_count(const struct dun_list *q)
 {
     uint32_t n = 0;
     DUN_LIST_EACH (w, q, const struct barrier_waiter, node)
@@ -185,17 +201,18 @@ static uint32_t count(const struct dun_list *q)
 
 void barrier_check(const struct hub *h)
 {
-    uint32_t waiting = count(&h->proven);
+    uint32_t waiting = barrier_count(&h->proven) + edge_waiting(h);
     for (uint32_t g = 0; g < DUN_GROUPS_MAX; g++)
-        waiting += count(&h->barriers[g].covered) + count(&h->barriers[g].later);
+        waiting += barrier_count(&h->barriers[g].covered) + barrier_count(&h->barriers[g].later);
     DUN_ASSERT(waiting == h->waiting);
 }
 
-static void forget(struct dun_list *q, const struct session *s)
+void barrier_forget_in(struct dun_list *q, const struct session *s)
 {
     DUN_LIST_EACH_SAFE (w, q, struct barrier_waiter, node) {
         if (w->s != s) continue;
         barrier_leave(w);
+        if (w->forgotten != NULL) w->forgotten(w);
         dun_free(w);
     }
 }
@@ -204,8 +221,8 @@ void barrier_forget(struct session *s)
 {
     struct hub *h = s->hub;
     for (uint32_t g = 0; g < DUN_GROUPS_MAX && s->waiting > 0; g++) {
-        forget(&h->barriers[g].covered, s);
-        forget(&h->barriers[g].later, s);
+        barrier_forget_in(&h->barriers[g].covered, s);
+        barrier_forget_in(&h->barriers[g].later, s);
     }
-    if (s->waiting > 0) forget(&h->proven, s);
+    if (s->waiting > 0) barrier_forget_in(&h->proven, s);
 }

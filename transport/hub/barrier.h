@@ -31,6 +31,7 @@ struct barrier_waiter {
     void (*answer)(struct barrier_waiter *w, bool current);
     /* In a feed: can the log answer by now? NULL: it waits for all of BARRIER_MS. */
     bool (*reached)(const struct barrier_waiter *w);
+    void (*forgotten)(struct barrier_waiter *w); /* before it is freed unanswered; may be NULL */
 };
 
 /* @w->answer is set; it is not called before this returns.
@@ -52,5 +53,16 @@ bool barrier_begin(struct hub *h);
 void barrier_tick(struct hub *h);
 void barrier_check(const struct hub *h);
 void barrier_forget(struct session *s); /* frees the questions that @s has left */
+
+/* ---- for edge.c, which has queues of waiters of its own ---- */
+
+/* As barrier_wait(), at the end of @q and for @wait_ms. */
+dun_err barrier_wait_in(struct session *s, struct dun_list *q, uint32_t wait_ms,
+                        struct barrier_waiter *w) DUN_MUST_USE;
+/* Answers the waiters of @q whose time is over at @now_ms, or moves them to @late. */
+void barrier_expire(struct dun_list *q, uint64_t now_ms, bool current);
+void barrier_take_late(struct dun_list *q, uint64_t now_ms, struct dun_list *late);
+void barrier_forget_in(struct dun_list *q, const struct session *s);
+uint32_t barrier_count(const struct dun_list *q);
 
 #endif

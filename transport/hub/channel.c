@@ -2,6 +2,7 @@
  * The declarations are in hub.h. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/sub.h"
@@ -68,6 +69,7 @@ struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
     memcpy(c->name, channel.data, channel.len);
     dun_map_insert(&h->channels, &c->node, hash);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
+    edge_open(h, c);
     if (h->hooks.channel_opened != NULL) h->hooks.channel_opened(h, c);
     return c;
 }
@@ -91,6 +93,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     DUN_ASSERT(c->sub_count == 0);
     dun_map_remove(&h->channels, &c->node);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, false);
+    edge_close(h, c);
     if (h->hooks.channel_closed != NULL) h->hooks.channel_closed(h, c);
     coalesce_forget(&h->coalesce, c);
     drop_last(h, c);

@@ -51,6 +51,9 @@
       "HTTP requests that did not arrive completely in time.", ONE, SINGLE)                        \
     X(FOREIGN, "origins_refused_total", "Requests of web pages outside client.allowed_origins.",   \
       ONE, SINGLE)                                                                                 \
+    X(CACHE_HITS, "edge_cache_hits_total",                                                         \
+      "Reads of old messages that an edge answered from its cache.", ONE, SINGLE)                  \
+    X(CACHE_MISSES, "edge_cache_misses_total", "Those for which it asked its voter.", ONE, SINGLE) \
     X(RESUMED, "recoveries_total",                                                                 \
       "Subscribes with a position, by result: recovered, or the reason of the gap.", ONE,          \
       BY_RESULT)                                                                                   \

@@ -58,6 +58,9 @@ struct hub_feeds {
     void (*subscribed)(void *ctx, struct dun_slice channel, bool force_recovery);
     /* As submit in struct hub_ops. */
     dun_err (*publish)(void *ctx, uint64_t cookie, const struct hub_publish *p);
+    /* NULL: the peer reads the sources from its start. Else it takes their channels from its voter
+     * for as long as it is an edge, and calls this once when it is none. */
+    void (*begin_reading)(void *ctx);
     struct hub_reading (*reading)(void *ctx); /* report() has the same, as "reading" */
     /* ---- for operators; each appends to @out ---- */
     const char *name; /* "kafka", under which they are told */

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "transport/hub/backfill.h"
 #include "transport/hub/broadcast.h"
+#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
@@ -36,6 +37,7 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .worker = worker,
                       .client_max = UINT32_MAX};
     h->inline_left = PUMP_BUDGET;
+    h->edge.relays_feeds = ops->feeds != NULL && ops->feeds->begin_reading != NULL;
     bus_listen(h, BUS_RELAY, relay_heard);
     dun_prng_seed(&h->prng, prng_seed);
     for (size_t i = 0; i < sizeof h->hash_key; i += sizeof(uint64_t)) {
@@ -52,6 +54,7 @@ void hub_deinit(struct hub *h)
     dun_map_deinit(&h->channels);
     dun_map_deinit(&h->relays);
     dun_map_deinit(&h->backfills.asked);
+    edge_deinit(h);
     large_trim(&h->large);
     dun_free(h->pending);
     dun_buf_deinit(&h->replies);
@@ -91,6 +94,8 @@ void hub_tick(struct hub *h)
 {
     if (h->hooks.tick != NULL) h->hooks.tick(h);
     barrier_tick(h);
+    edge_tick(h);
+    backfill_tick(h);
     for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
         hub_lag(b->sub->owner);
     session_tick(h);
@@ -118,7 +123,7 @@ void hub_pace(struct hub *h)
 
 void hub_replied(struct hub *h, const struct node_reply *r)
 {
-    pending_replied(h, r);
+    if (!edge_replied(h, r)) pending_replied(h, r);
 }
 
 void hub_fail_pending(struct hub *h, dun_err e)
@@ -267,7 +272,7 @@ void hub_feeds_changed(struct hub *h)
 
 static bool can_catch_up(const struct sub *sub)
 {
-    return sub->behind && !backfill_waits(sub->extra->backfill);
+    return sub->behind && !sub->channel->opening && !backfill_waits(sub->extra->backfill);
 }
 
 /* One turn of a session: one read from the log for each of its cursors. */

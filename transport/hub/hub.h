@@ -83,6 +83,9 @@ struct hub_ops {
      * Errors: DUN_E_FULL too many connections; DUN_E_OVERLOADED too many new ones a second. */
     dun_err (*user_take)(void *ctx, struct dun_slice user, void **share);
     void (*user_give)(void *ctx, void *share);
+    /* For an edge's node; see edge.h. hub_replied() and hub_paged() give the answers. Only a READ
+     * may be refused. */
+    dun_err (*edge)(void *ctx, const struct edge_request *r);
     const struct hub_feeds *feeds; /* NULL: there are none */
     struct hub_backend backend;    /* for the URLs in the options */
     /* Sends opaque bytes to all other workers of the peer @to_name; NULL: of all peers.
@@ -95,15 +98,28 @@ struct hub_log {
     const struct store *store;
     uint32_t group; /* no other store has a group with this number */
     bool fed;       /* its messages come from a source; see feed.h */
+    bool relayed;   /* likewise, but this edge takes them from its voter, as it does all others */
 };
 
 /* See backfill.h. */
 struct hub_backfills {
     struct dun_map asked;    /* those that wait for hub_refilled(), by the id of their request */
     struct dun_list holders; /* those that hold messages, the one filled longest ago first */
+    struct dun_list paging;  /* those that wait for hub_paged(), the oldest first */
     struct dun_list retries; /* those that ask again at the next tick */
     size_t bytes, count;
     uint64_t last_id;
+};
+
+/* See edge.h. */
+struct hub_edge {
+    uint64_t turn;                        /* as edge_status.turn */
+    bool relays_feeds;                    /* this peer does not read the sources itself */
+    struct dun_list requests;             /* without a reply yet, */
+    struct dun_map opens, reads, lookups; /* and the indexes of these */
+    uint64_t last_open_id;
+    const struct edge_page *page; /* while its readers are answered */
+    size_t held_bytes;            /* of publishes that wait in quota.c */
 };
 
 struct hub_options;
@@ -167,6 +183,7 @@ struct hub {
     uint32_t waiting;            /* these, and those that wait for a read barrier */
 
     struct hub_backfills backfills;
+    struct hub_edge edge;
     struct large large;
 
     size_t held_bytes;      /* room that half-read input takes */
@@ -216,6 +233,12 @@ void hub_replied(struct hub *h, const struct node_reply *r);
  * DUN_E_GONE the source has deleted those up to @reached; any other: it cannot be read now. */
 void hub_refilled(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
                   struct store_msg *const *msgs, uint32_t count);
+/* The answer to an EDGE_READ. Borrowed. */
+void hub_paged(struct hub *h, const struct edge_page *page);
+/* edge_status.turn has changed. Unless it is 0, opens all channels; their clients go on. */
+void hub_set_turn(struct hub *h, uint64_t turn);
+/* The peer has begun to read the sources itself; see hub_feeds.begin_reading. */
+void hub_read_feeds(struct hub *h);
 /* Answers all publishes in flight; their outcome is unknown. */
 void hub_fail_pending(struct hub *h, dun_err e);
 /* From another peer's cast. */
@@ -254,6 +277,8 @@ uint64_t hub_hash(const struct hub *h, struct dun_slice bytes);
 /* The configured namespace of @channel; NULL: there is none, or its source has no such channel. */
 const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel);
 
+enum { HUB_OPEN_ID_BITS = 39 };
+
 struct hub_channel {
     struct dun_map_node node;
     struct dun_list subs;
@@ -261,8 +286,10 @@ struct hub_channel {
     struct hub_log log;
     uint32_t sub_count;
     uint32_t name_len;
-    bool history;           /* it keeps one; a reload may change that */
-    struct store_msg *last; /* delivered last, where messages may be told as changes */
+    bool history;                        /* it keeps one; a reload may change that */
+    bool opening;                        /* an edge's OPEN has no reply yet; see edge.h */
+    uint64_t open_id : HUB_OPEN_ID_BITS; /* of that OPEN; 0: there was none */
+    struct store_msg *last;              /* delivered last, where messages may be told as changes */
     char name[];
 };
 

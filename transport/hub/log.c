@@ -9,16 +9,24 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel)
 {
     const struct hub_feeds *f = h->ops.feeds;
-    if (ns == NULL || !hub_source_feeds(ns->source) || f == NULL)
-        return (struct hub_log){h->store, store_group_of(channel, h->options->group_count), false};
-    return (struct hub_log){f->store, f->first_group + store_group_of(channel, f->group_count),
-                            true};
+    bool has_source = ns != NULL && hub_source_feeds(ns->source) && f != NULL;
+    if (has_source && !h->edge.relays_feeds) return hub_log_in_feeds(f, channel);
+    return (struct hub_log){.store = h->store,
+                            .group = store_group_of(channel, h->options->group_count),
+                            .relayed = has_source};
+}
+
+struct hub_log hub_log_in_feeds(const struct hub_feeds *feeds, struct dun_slice channel)
+{
+    uint32_t group = feeds->first_group + store_group_of(channel, feeds->group_count);
+    return (struct hub_log){.store = feeds->store, .group = group, .fed = true};
 }
 
 bool hub_log_may_lag(const struct hub *h, const struct hub_log *log)
 {
     const struct hub_options *o = h->options;
-    return !log->fed && (o->replicated || (o->joined != NULL && atomic_load(o->joined)));
+    if (hub_log_is_sparse(log)) return false;
+    return o->replicated || h->edge.turn != 0 || (o->joined != NULL && atomic_load(o->joined));
 }
 
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
@@ -31,11 +39,21 @@ struct store_position hub_log_position_in(const struct hub *h, const struct hub_
                                           struct dun_slice channel, uint64_t epoch,
                                           struct hub_feed *source)
 {
+    if (log->fed) return hub_log_feed_position(h->ops.feeds, log, channel, epoch, source);
     struct store_position pos = store_position(log->store, log->group, channel);
-    const struct hub_feeds *f = h->ops.feeds;
+    if (source != NULL) *source = (struct hub_feed){0};
+    /* The peer has just been promoted, and the groups know nothing of a feed's channel. */
+    return log->relayed && !pos.cached ? (struct store_position){.cached = true} : pos;
+}
+
+struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
+                                            const struct hub_log *log, struct dun_slice channel,
+                                            uint64_t epoch, struct hub_feed *source)
+{
+    struct store_position pos = store_position(log->store, log->group, channel);
+    const struct hub_feeds *f = feeds;
     struct hub_feed at;
     if (source != NULL) *source = (struct hub_feed){0};
-    if (!log->fed) return pos;
     bool known = pos.seq != 0 || pos.moved_seq != 0 || pos.stray_seq != 0;
     if (DUN_MUTATE(MUTATION_IGNORE_EPOCH)) epoch = 0;
     if (!f->find(f->ctx, channel, known ? pos.epoch : epoch, &at))
@@ -72,8 +90,8 @@ bool hub_log_guessed_wrong(const struct hub *h, struct dun_slice channel, uint64
     const struct hub_feeds *f = h->ops.feeds;
     struct hub_feed guess;
     /* Before guess.from, the channel may have had messages there that this peer has not read. */
-    return pos->stray_seq != 0 && pos->epoch != epoch && f->find(f->ctx, channel, 0, &guess) &&
-           guess.epoch == epoch && seq >= guess.from;
+    return pos->stray_seq != 0 && !pos->cached && pos->epoch != epoch &&
+           f->find(f->ctx, channel, 0, &guess) && guess.epoch == epoch && seq >= guess.from;
 }
 
 bool hub_log_can_backfill(const struct hub *h, const struct hub_feed *source)
@@ -136,7 +154,7 @@ bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_s
     const struct hub_feeds *f = h->ops.feeds;
     struct hub_feed at;
     *positions = true;
-    if (!log->fed) return true;
+    if (!hub_log_is_sparse(log)) return true;
     if (!f->find(f->ctx, channel, 0, &at)) return false;
     *positions = at.positions;
     return true;

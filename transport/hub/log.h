@@ -21,6 +21,17 @@ struct store_position hub_log_position(const struct hub *h, const struct hub_log
 struct store_position hub_log_position_in(const struct hub *h, const struct hub_log *log,
                                           struct dun_slice channel, uint64_t epoch,
                                           struct hub_feed *source);
+/* The same for a @log of @feeds, without a hub. */
+struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
+                                            const struct hub_log *log, struct dun_slice channel,
+                                            uint64_t epoch, struct hub_feed *source);
+/* The log of @channel if it is one of @feeds. */
+struct hub_log hub_log_in_feeds(const struct hub_feeds *feeds, struct dun_slice channel);
+/* Does a source number its messages? Then seq may skip, and a message may be a hole. */
+static inline bool hub_log_is_sparse(const struct hub_log *log)
+{
+    return log->fed || log->relayed;
+}
 /* Where a cursor without a position begins. Both arguments are from hub_log_position(). */
 uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *source);
 /* Was the position @epoch, @seq only a guess at the log of a channel that had no message yet, and

@@ -6,17 +6,24 @@
  * (2) A position before a feed's log waits for the first step of a backfill (backfill.h), which
  *     shows whether the source still has what follows. The cursor asks for the other steps.
  * (3) A cursor without a position begins at the end of a feed's source, however far this peer has
- *     read it. */
+ *     read it.
+ * (4) At an edge (edge.h), a subscribe waits until its channel is open, then for a barrier as in
+ *     (1), and then for one page if the cache lacks what the answer depends on. */
 #include "transport/hub/place.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/feed_rules.h"
 #include "transport/hub/backfill.h"
+#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 
 enum {
-    INLINE_BYTES_MAX = 512 * 1024 /* of recovered messages inside one answer */
+    INLINE_BYTES_MAX = 512 * 1024, /* of recovered messages inside one answer */
+    /* In a channel with so many subscribers, pages begin at a multiple of PAGE_ALIGN. Then clients
+     * that come back together ask for the same one. */
+    PAGE_SHARERS_MIN = 8,
+    PAGE_ALIGN = 256
 };
 
 /* A subscribe that has no answer yet, with the position that the client came with. */
@@ -26,6 +33,7 @@ struct sub_parked {
     uint64_t seq;
     uint64_t question; /* see hub_log_doubt() */
     bool recover, wants_messages;
+    bool current; /* while it waits for a page: as for start() */
     char epoch[SUB_EPOCH_MAX];
 };
 
@@ -99,24 +107,39 @@ static uint32_t skip_first(const struct sub *sub, struct store_msg *const *msgs,
     return end;
 }
 
+/* As hub_log_read(), from @page. */
+static uint32_t read_page(const struct edge_page *page, uint64_t after, struct store_msg **out,
+                          uint32_t max)
+{
+    uint32_t i = 0, count = 0;
+    while (i < page->count && page->msgs[i]->seq <= after)
+        i++;
+    if (i < page->count && page->msgs[i]->prev_seq > after) return 0;
+    while (i < page->count && count < max)
+        out[count++] = store_msg_ref(page->msgs[i++]);
+    return count;
+}
+
 /* The messages for the answer, up to the first hole. The cursor ends the subscription there, and
  * the client comes back. Only an answer can name that gap, so a feed is always looked at. */
 static void read_first(const struct sub *sub, const struct sub_resume *r, uint64_t epoch,
                        struct sub_start *out)
 {
     const struct hub_channel *c = sub->channel;
-    uint32_t max = inline_max(sub->owner), look = max == 0 && c->log.fed ? 1 : max;
+    bool sparse = hub_log_is_sparse(&c->log);
+    uint32_t max = inline_max(sub->owner), look = max == 0 && sparse ? 1 : max;
     if (look == 0) return;
     out->msgs = dun_malloc(look * sizeof(struct store_msg *));
     dun_err e =
         hub_log_read(&c->log, hub_channel_name(c), epoch, r->seq, out->msgs, look, &out->count);
-    DUN_ASSERT(e == DUN_OK); /* first_seq says so */
-    bool skipped = c->log.fed && skip_first(sub, out->msgs, out->count, out) > 0;
+    DUN_ASSERT(e == DUN_OK || r->page != NULL); /* first_seq says so */
+    if (e != DUN_OK) out->count = read_page(r->page, r->seq, out->msgs, look);
+    bool skipped = sparse && skip_first(sub, out->msgs, out->count, out) > 0;
     keep_first(out, max == 0 || skipped ? 0 : hub_log_first_hole(out->msgs, out->count));
 }
 
 /* Errors: DUN_E_STALE the log cannot place the position, and is not known to be current; or
- * the position is ahead of a feed. */
+ * the position is ahead of a feed. DUN_E_MORE only an edge's voter can place it. */
 static dun_err recover(const struct sub *sub, const struct sub_resume *r,
                        const struct store_position *pos, const struct hub_feed *source,
                        bool current, struct sub_start *out)
@@ -127,6 +150,11 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
     bool ahead = r->seq > end;
     /* Another peer may have read further, so the position is never known to be void. */
     if (c->log.fed && possible && epoch == pos->epoch && ahead) return DUN_E_STALE;
+    /* A relayed log ends at its last message, and the client may have been told a later position. */
+    if (c->log.relayed && possible && epoch == pos->epoch && ahead) {
+        if (r->page == NULL || r->seq > r->page->position.seq) return DUN_E_MORE;
+        ahead = false;
+    }
     if (!possible || epoch != pos->epoch || ahead) {
         if (possible && !current && (past == 0 || epoch != past)) return DUN_E_STALE;
         bool moved = possible && epoch != pos->epoch;
@@ -139,6 +167,7 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
         return DUN_OK;
     }
     if (r->seq + 1 < pos->first_seq) {
+        if (pos->partial && sub->recoverable && c->ns->force_recovery_mode == 0) return DUN_E_MORE;
         out->gap = (struct sub_gap){pos->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, r->seq + 1,
                                     pos->first_seq - 1, pos->epoch};
         return DUN_OK;
@@ -153,45 +182,60 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
     return DUN_OK;
 }
 
-/* The newest message that is no hole and passes the filter, with a reference; NULL: none among the
- * last ones. */
-static struct store_msg *newest_state(const struct sub *sub, const struct store_position *pos)
+/* How many of the last messages newest_state() looks at. */
+static uint32_t states_max(const struct sub *sub)
 {
-    const struct hub_channel *c = sub->channel;
-    struct store_msg *msgs[DUN_CLIENT_HISTORY_MAX], *newest = NULL;
-    uint32_t look = c->log.fed ? HUB_PUMP_MAX : 1; /* only a feed has holes */
-    if (sub->extra->filter != NULL) look = DUN_CLIENT_HISTORY_MAX;
-    uint32_t count =
-        hub_log_read_until(&c->log, hub_channel_name(c), pos->epoch, pos->seq, msgs, look);
-    while (count > 0) {
-        struct store_msg *m = msgs[--count];
-        if (newest == NULL && sub->extra->filter != NULL)
-            session_charge(sub->owner, sub->extra->filter->len + m->tags.len);
-        if (newest == NULL && m->seq >= pos->first_seq && !hub_log_is_hole(m) &&
-            !is_filtered_out(sub, m))
-            newest = m;
-        else
-            store_msg_unref(m);
-    }
-    return newest;
+    if (sub->extra->filter != NULL) return DUN_CLIENT_HISTORY_MAX;
+    return hub_log_is_sparse(&sub->channel->log) ? HUB_PUMP_MAX : 1; /* only a feed has holes */
 }
 
-/* Changes the result of recover() so that the client gets only the newest message. */
-static void recover_newest(const struct sub *sub, const struct sub_resume *r,
-                           const struct store_position *pos, struct sub_start *out)
+static struct store_msg *newest_of(const struct sub *sub, const struct store_position *pos,
+                                   struct store_msg *const *msgs, uint32_t count)
 {
-    struct store_msg *newest = newest_state(sub, pos);
-    if (newest == NULL) return;
+    while (count > 0) {
+        struct store_msg *m = msgs[--count];
+        if (sub->extra->filter != NULL)
+            session_charge(sub->owner, sub->extra->filter->len + m->tags.len);
+        if (m->seq >= pos->first_seq && !hub_log_is_hole(m) && !is_filtered_out(sub, m))
+            return store_msg_ref(m);
+    }
+    return NULL;
+}
+
+/* The newest message that is no hole and passes the filter, with a reference; NULL: none among the
+ * last ones. @page may be NULL. */
+static struct store_msg *newest_state(const struct sub *sub, const struct store_position *pos,
+                                      const struct edge_page *page)
+{
+    const struct hub_channel *c = sub->channel;
+    struct store_msg *msgs[DUN_CLIENT_HISTORY_MAX];
+    uint32_t count = hub_log_read_until(&c->log, hub_channel_name(c), pos->epoch, pos->seq, msgs,
+                                        states_max(sub));
+    struct store_msg *newest = newest_of(sub, pos, msgs, count);
+    while (count > 0)
+        store_msg_unref(msgs[--count]);
+    return newest == NULL && page != NULL ? newest_of(sub, pos, page->msgs, page->count) : newest;
+}
+
+/* Changes the result of recover() so that the client gets only the newest message.
+ * Errors: DUN_E_MORE an edge's voter may have that. */
+static dun_err recover_newest(const struct sub *sub, const struct sub_resume *r,
+                              const struct store_position *pos, struct sub_start *out)
+{
+    struct store_msg *newest = newest_state(sub, pos, r->page);
     bool placed = out->recovered || out->gap.reason == HUB_GAP_UNREADABLE;
+    if (newest == NULL) return pos->partial && !placed ? DUN_E_MORE : DUN_OK;
     if (!placed || newest->seq > r->seq) {
         keep_first(out, 0);
         dun_free(out->msgs);
         *out = (struct sub_start){0};
-        struct sub_resume last = {.seq = newest->seq - 1, .wants_messages = r->wants_messages};
+        struct sub_resume last = {
+            .seq = newest->seq - 1, .wants_messages = r->wants_messages, .page = r->page};
         dun_err e = recover(sub, &last, pos, &(struct hub_feed){0}, true, out);
         DUN_ASSERT(e == DUN_OK);
     }
     store_msg_unref(newest);
+    return DUN_OK;
 }
 
 /* Changes the result of recover() for a subscription that is not recoverable: whatever the client
@@ -246,21 +290,52 @@ static dun_err resume(const struct sub *sub, struct sub_resume r, const struct s
         end.seq = hub_log_end(pos, source);
         withhold(sub, &r, &end, out);
     } else if (sub->channel->ns->force_recovery_mode != 0) {
-        recover_newest(sub, &r, pos, out);
+        return recover_newest(sub, &r, pos, out);
     }
     return DUN_OK;
 }
 
-/* Where a cursor without a position begins in a namespace that keeps the latest values: before the
- * newest message. UINT64_MAX: at the end, as elsewhere. Under the lock. */
-static uint64_t before_latest(const struct sub *sub, const struct store_position *pos)
+/* In a namespace that keeps the latest values, a cursor without a position begins before the newest
+ * message: sets *seq if there is one. Under the lock. Errors: as recover_newest(). */
+static dun_err before_latest(const struct sub *sub, const struct sub_resume *r,
+                             const struct store_position *pos, uint64_t *seq)
 {
     const struct hub_channel *c = sub->channel;
-    struct store_msg *newest = c->ns->latest && c->history ? newest_state(sub, pos) : NULL;
-    if (newest == NULL) return UINT64_MAX;
-    uint64_t seq = newest->seq - 1;
+    if (!c->ns->latest || !c->history) return DUN_OK;
+    struct store_msg *newest = newest_state(sub, pos, r->page);
+    if (newest == NULL) return pos->partial ? DUN_E_MORE : DUN_OK;
+    *seq = newest->seq - 1;
     store_msg_unref(newest);
-    return seq;
+    return DUN_OK;
+}
+
+/* The page that an edge needs to answer @r, when its cache is at @pos. */
+static struct edge_range page_for(const struct sub *sub, const struct sub_resume *r,
+                                  const struct store_position *pos)
+{
+    const struct hub_channel *c = sub->channel;
+    struct edge_range range = {
+        .epoch = pos->epoch, .last = pos->first_seq - 1, .bytes_max = INLINE_BYTES_MAX};
+    if (!r->recover || c->ns->force_recovery_mode != 0) {
+        range.newest = true;
+        range.count_max = states_max(sub);
+    } else if (r->seq < range.last) {
+        range.after = c->sub_count < PAGE_SHARERS_MIN ? r->seq : r->seq - r->seq % PAGE_ALIGN;
+        range.count_max = EDGE_PAGE_COUNT_MAX;
+    }
+    return range;
+}
+
+/* Makes the position of a cache begin where the voter's log does.
+ * Errors: DUN_E_IO the epoch has changed since the page was asked for. */
+static dun_err extend_by_page(struct store_position *pos, const struct edge_page *page)
+{
+    if (page->position.epoch != pos->epoch) return DUN_E_IO;
+    if (!pos->partial) return DUN_OK;
+    if (page->position.first_seq < pos->first_seq) pos->first_seq = page->position.first_seq;
+    pos->evicted = page->position.evicted;
+    pos->partial = false;
+    return DUN_OK;
 }
 
 /* Is the gap in @st one that the source may fill? In cache mode, not for a client without a
@@ -295,9 +370,10 @@ static dun_err resume_in_backfill(const struct sub *sub, struct sub_start *st)
     return DUN_OK;
 }
 
-/* Errors: DUN_E_GONE the source has to be asked for the gap in @out; as in struct sub_start. */
+/* Errors: DUN_E_GONE the source has to be asked for the gap in @out; DUN_E_MORE an edge's voter has
+ * to be asked for *missing; as in struct sub_start. */
 static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
-                     struct sub_start *out)
+                     struct sub_start *out, struct edge_range *missing)
 {
     struct hub *h = sub->owner->hub;
     const struct hub_channel *c = sub->channel;
@@ -308,11 +384,17 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     dun_err e = h->ops.readable(h->ops.ctx) && !(c->log.fed && h->starved) ? DUN_OK : DUN_E_UNREADY;
     if (e == DUN_OK && c->log.fed && (pos.epoch == 0 || (source.unsure && !r->recover)))
         e = DUN_E_IO;
+    if (e == DUN_OK && edge_lacks(&pos)) e = DUN_E_IO;
+    if (e == DUN_OK && r->page != NULL) e = extend_by_page(&pos, r->page);
     if (e == DUN_OK && !current && (lags(h, &c->log) || reads_state(sub, r))) e = DUN_E_STALE;
     if (e == DUN_OK && r->recover) e = resume(sub, *r, &pos, &source, current, out);
-    uint64_t latest = e == DUN_OK && !r->recover ? before_latest(sub, &pos) : UINT64_MAX;
+    uint64_t latest = UINT64_MAX;
+    if (e == DUN_OK && !r->recover) e = before_latest(sub, r, &pos, &latest);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
+    if (e == DUN_E_MORE) *missing = page_for(sub, r, &pos);
     if (e != DUN_OK) return e;
+    if (pos.cached && r->recover && r->page == NULL)
+        counter_add(&h->counters, COUNTER_CACHE_HITS, 1);
     keep_bytes_max(out);
     h->inline_left -= out->count;
     out->epoch = pos.epoch;
@@ -407,6 +489,29 @@ static dun_err await_backfill(struct sub *sub, const struct sub_resume *r,
     return DUN_OK;
 }
 
+static void on_open(struct barrier_waiter *w, bool open);
+static void on_page(struct barrier_waiter *w, bool came);
+
+/* Waits until an edge has opened the channel, or for the page of @missing unless that is NULL.
+ * Errors: DUN_E_IO not now. */
+static dun_err await_voter(struct sub *sub, const struct sub_resume *r, bool current,
+                           const struct edge_range *missing)
+{
+    const struct hub_channel *c = sub->channel;
+    struct sub_parked *p = parked_create(sub, r);
+    p->current = current;
+    p->waiter.answer = missing == NULL ? on_open : on_page;
+    dun_err e = missing == NULL ? edge_await_open(sub->owner, c, &p->waiter)
+                                : edge_read(sub->owner, hub_channel_name(c), missing, &p->waiter);
+    if (e != DUN_OK) {
+        dun_free(p);
+        return e == DUN_E_UNREADY ? e : DUN_E_IO;
+    }
+    sub_unpark(sub);
+    sub_extra(sub)->parked = p;
+    return DUN_OK;
+}
+
 static void answer(struct sub *sub, const struct sub_resume *r, struct sub_start *st)
 {
     struct session *s = sub->owner;
@@ -431,14 +536,22 @@ static void start(struct sub *sub, const struct sub_resume *r, bool current)
 {
     struct session *s = sub->owner;
     struct sub_start st = {0};
-    st.err = place(sub, r, current, &st);
+    struct edge_range missing;
+    bool opening = sub->channel->opening;
+    st.err = opening ? DUN_E_MORE : place(sub, r, current, &st, &missing);
+    if (st.err == DUN_E_MORE) {
+        st.err =
+            r->page != NULL ? DUN_E_IO : await_voter(sub, r, current, opening ? NULL : &missing);
+        if (st.err == DUN_OK) return;
+    }
     if (st.err == DUN_E_STALE && sub->extra->parked == NULL) {
         st.err = await_barrier(sub, r);
         if (st.err == DUN_OK) return;
     }
     /* One late log is no reason to close the connection: the node knows if others are better. */
     bool unproven = st.err == DUN_E_STALE || st.err == DUN_E_OVERLOADED;
-    if (unproven && lags(sub->owner->hub, &sub->channel->log)) st.err = DUN_E_IO;
+    bool at_edge = s->hub->edge.turn != 0 && !sub->channel->log.fed;
+    if (unproven && (at_edge || lags(s->hub, &sub->channel->log))) st.err = DUN_E_IO;
     if (st.err == DUN_E_GONE) {
         st.err = await_backfill(sub, r, &st.gap);
         if (st.err == DUN_OK) return;
@@ -459,6 +572,32 @@ static void on_barrier(struct barrier_waiter *w, bool current)
     struct sub_resume r = position_of(&p);
     struct dun_slice channel = hub_channel_name(p.sub->channel);
     start(p.sub, &r, current && hub_log_confirmed(p.sub->owner->hub, channel, p.question));
+}
+
+static void on_open(struct barrier_waiter *w, bool open)
+{
+    const struct sub_parked p = *DUN_CONTAINER(w, struct sub_parked, waiter);
+    if (w->s->phase != SESSION_OPEN) return;
+    struct sub_resume r = position_of(&p);
+    if (!open) {
+        answer(p.sub, &r, &(struct sub_start){.err = DUN_E_IO});
+        return;
+    }
+    sub_unpark(p.sub); /* so that it may wait for a barrier */
+    start(p.sub, &r, false);
+}
+
+static void on_page(struct barrier_waiter *w, bool came)
+{
+    const struct sub_parked p = *DUN_CONTAINER(w, struct sub_parked, waiter);
+    if (w->s->phase != SESSION_OPEN) return;
+    struct sub_resume r = position_of(&p);
+    r.page = edge_page(w->s->hub);
+    sub_unpark(p.sub);
+    if (came)
+        start(p.sub, &r, p.current);
+    else
+        answer(p.sub, &r, &(struct sub_start){.err = DUN_E_IO});
 }
 
 void hub_refilled(struct hub *h, uint64_t id, dun_err e, uint64_t reached,

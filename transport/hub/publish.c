@@ -13,11 +13,14 @@ static bool is_out_of_reach(const struct hub *h, const struct hub_publish *p)
     return p->ns->source == HUB_SOURCE_CLUSTER ? h->feeds_only : h->starved;
 }
 
-static dun_err check_client_limits(struct session *s, const struct hub_publish *p)
+/* *unsure: the quota depends on what an edge's voter knows. */
+static dun_err check_client_limits(struct session *s, const struct hub_publish *p, bool *unsure)
 {
     if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX) return DUN_E_OVERLOADED;
     if (!s->hub->serving && !s->hub->feeds_only) return DUN_E_UNREADY;
-    if (!quota_allows(s, p->ns, p->channel)) return DUN_E_FULL;
+    dun_err e = quota_check(s, p->ns, p->channel);
+    *unsure = e == DUN_E_STALE;
+    if (e == DUN_E_FULL) return e;
     return p->info.len > DUN_INFO_MAX ? DUN_E_TOO_BIG : DUN_OK;
 }
 
@@ -65,11 +68,13 @@ dun_err publish_submit(struct hub *h, const struct publish_request *q)
         return DUN_E_UNREADY;
     }
     /* The limits come before the backend, which is not asked about what would be refused anyway. */
-    dun_err e = p.from_client ? check_client_limits(q->session, &p) : DUN_OK;
+    bool unsure = false;
+    dun_err e = p.from_client ? check_client_limits(q->session, &p, &unsure) : DUN_OK;
     if (e == DUN_OK) e = access;
     if (e == DUN_OK) e = choose_data(h, &p);
     if (e == DUN_OK) e = choose_options(h, &p);
     if (e != DUN_OK) return e;
     if (q->bulk_bytes > 0) return pending_publish_bulk(h, q->session, q->tag, &p, q->bulk_bytes);
+    if (unsure) return quota_hold(q->session, q->tag, &p);
     return pending_publish(q->session, q->tag, &p);
 }

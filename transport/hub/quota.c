@@ -4,10 +4,15 @@
  * How: the first message of a channel has seq 1, so the answer to a publish shows whether it
  * created one. Only when a limit is reached do we look up whether the channel exists; if it does,
  * the client may still publish to it. Publishes in flight count as new channels, so a client cannot
- * exceed its limit with one burst. The server API is not limited: it is for the operator. */
+ * exceed its limit with one burst. The server API is not limited: it is for the operator.
+ * An edge may not know whether the channel exists. Then the publish waits for its voter's word. */
 #include "transport/hub/quota.h"
 
+#include "transport/hub/edge.h"
 #include "transport/hub/options.h"
+#include "transport/hub/pending.h"
+
+enum { HELD_BYTES_MAX = 16 << 20 };
 
 static uint32_t minute_of(const struct hub *h)
 {
@@ -29,27 +34,97 @@ static uint32_t begun_in(const struct hub *h, const struct hub_namespace *ns)
     return begun(h, (uint32_t)(v >> 32), (uint32_t)v);
 }
 
-static bool exists(const struct hub *h, struct dun_slice channel)
+/* Errors: as quota_check(). */
+static dun_err must_exist(const struct hub *h, struct dun_slice channel)
 {
     uint32_t group = store_group_of(channel, h->options->group_count);
     h->ops.log_lock(h->ops.ctx, group);
-    bool known = store_position(h->store, group, channel).seq != 0;
+    struct store_position pos = store_position(h->store, group, channel);
     h->ops.log_unlock(h->ops.ctx, group);
-    return known;
+    if (edge_lacks(&pos)) return DUN_E_STALE;
+    return pos.seq != 0 ? DUN_OK : DUN_E_FULL;
 }
 
-bool quota_allows(struct session *s, const struct hub_namespace *ns, struct dun_slice channel)
+static bool has_room(const struct session *s, const struct hub_namespace *ns)
 {
-    struct hub *h = s->hub;
+    const struct hub *h = s->hub;
     uint32_t max = h->options->new_channels, ns_max = ns->new_channels;
     if (max == 0) max = DUN_CLIENT_NEW_CHANNELS_DEFAULT;
     if (ns_max == 0) ns_max = DUN_NAMESPACE_NEW_CHANNELS_DEFAULT;
     uint64_t mine =
         (uint64_t)begun(h, s->extra->begun.window, s->extra->begun.used) + s->pending_count;
-    if (mine < max && begun_in(h, ns) < ns_max) return true;
-    if (exists(h, channel)) return true;
-    counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
-    return false;
+    return mine < max && begun_in(h, ns) < ns_max;
+}
+
+dun_err quota_check(struct session *s, const struct hub_namespace *ns, struct dun_slice channel)
+{
+    struct hub *h = s->hub;
+    if (edge_looks_up(h, channel)) return DUN_E_STALE; /* it must not pass an earlier publish */
+    dun_err e = has_room(s, ns) ? DUN_OK : must_exist(h, channel);
+    if (e == DUN_E_FULL) counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
+    return e;
+}
+
+/* A publish that waits for the position of its channel. */
+struct held {
+    struct barrier_waiter waiter;
+    struct hub_publish publish; /* its texts are in `bytes` */
+    uint32_t tag;
+    size_t size;
+    uint8_t bytes[];
+};
+
+static void release_bytes(struct barrier_waiter *w)
+{
+    w->s->hub->edge.held_bytes -= DUN_CONTAINER(w, struct held, waiter)->size;
+}
+
+static void on_position(struct barrier_waiter *w, bool came)
+{
+    struct held *held = DUN_CONTAINER(w, struct held, waiter);
+    struct hub_publish *p = &held->publish;
+    struct session *s = w->s;
+    struct hub *h = s->hub;
+    release_bytes(w);
+    if (s->phase == SESSION_OPEN) {
+        struct node_reply r = {.err = came ? DUN_OK : DUN_E_OVERLOADED};
+        p->ns = hub_ns(h, p->channel); /* a reload may have moved it */
+        if (came && edge_page(h)->position.seq == 0 && !has_room(s, p->ns)) {
+            counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
+            r.err = DUN_E_FULL;
+        }
+        if (r.err == DUN_OK) r.err = pending_publish(s, held->tag, p);
+        if (r.err != DUN_OK) s->proto->replied(s, held->tag, &r);
+    }
+    dun_free(held);
+}
+
+dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p)
+{
+    struct hub *h = s->hub;
+    size_t size = sizeof(struct held) + p->channel.len + p->key.len + p->data.len + p->tags.len +
+                  p->info.len + p->user.len;
+    if (h->edge.held_bytes + size > HELD_BYTES_MAX) return DUN_E_OVERLOADED;
+    struct held *held = dun_malloc(size);
+    struct hub_publish *copy = &held->publish;
+    *held = (struct held){.waiter = {.answer = on_position, .forgotten = release_bytes},
+                          .publish = *p,
+                          .tag = tag,
+                          .size = size};
+    struct dun_slice *texts[] = {&copy->channel, &copy->key,  &copy->data,
+                                 &copy->tags,    &copy->info, &copy->user};
+    uint8_t *at = held->bytes;
+    for (size_t i = 0; i < DUN_COUNT(texts); i++) {
+        if (texts[i]->len > 0) memcpy(at, texts[i]->data, texts[i]->len);
+        texts[i]->data = at;
+        at += texts[i]->len;
+    }
+    dun_err e = edge_look_up(s, p->channel, &held->waiter);
+    if (e == DUN_OK)
+        h->edge.held_bytes += size;
+    else
+        dun_free(held);
+    return e;
 }
 
 bool quota_remembers(const struct session *s)

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/hub/broadcast.h"
+#include "transport/hub/edge.h"
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
 #include "transport/hub/quota.h"
@@ -472,6 +473,7 @@ void session_deinit(struct session *s)
         sub_destroy(sub_first(s));
     leave_protocol(s);
     barrier_forget(s);
+    edge_forget(s);
     hub_unlag(s);
     pace_release(s);
     dun_list_remove(&s->in_wheel);

@@ -14,6 +14,7 @@
 #include "store/feed_rules.h"
 #include "transport/codec/filter.h"
 #include "transport/hub/backfill.h"
+#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/place.h"
@@ -372,7 +373,8 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
         return;
     }
     /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
-    if (sub->channel->log.fed && m->epoch == sub->epoch && adjoins) skip_to(sub, m->seq - 1);
+    if (hub_log_is_sparse(&sub->channel->log) && m->epoch == sub->epoch && adjoins)
+        skip_to(sub, m->seq - 1);
     sub->behind = true;
     hub_lag(s);
 }
@@ -464,8 +466,8 @@ static uint32_t catch_up_by(struct sub *sub, const struct store_msg *m, uint64_t
 /* In cache mode, a later message makes up for this one. */
 static bool is_superseded(const struct sub *sub, const struct backfill *b)
 {
-    return sub_needs_only_newest(sub) && b->at + 1 < b->count &&
-           !hub_log_is_hole(b->msgs[b->at + 1]);
+    return hub_log_is_sparse(&sub->channel->log) && sub_needs_only_newest(sub) &&
+           b->at + 1 < b->count && !hub_log_is_hole(b->msgs[b->at + 1]);
 }
 
 /* Sends what the backfill holds. Returns the work done. This may end the subscription. */
@@ -509,7 +511,9 @@ static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
     struct backfill *b = sub->extra->backfill;
     if (backfill_covers(b, sub->seq)) return send_backfill(sub, max);
     if (b->gone > sub->seq) {
-        lose(sub, &(struct store_position){.epoch = sub->epoch, .first_seq = b->gone + 1}, 0);
+        struct store_position pos = {
+            .epoch = sub->epoch, .first_seq = b->gone + 1, .evicted = b->evicted};
+        lose(sub, &pos, 0);
         return 1;
     }
     dun_err e = backfill_ask(h, b, sub->channel, sub->epoch, sub->seq);
@@ -587,14 +591,14 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     if (readable && e == DUN_OK && !moved && pos.seq > sub->seq)
         e = hub_log_read(&c->log, name, pos.epoch, sub->seq, msgs, max, &count);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
-    if (!readable) {
-        sub->behind = false; /* the peer starts again, and sends the client away */
+    if (!readable || edge_lacks(&pos)) {
+        sub->behind = false; /* the peer starts again, or changes its role; a resync follows */
     } else if (c->log.fed && pos.epoch == 0) {
         sub->behind = false; /* hub_feeds_changed() comes once the source's next log is known */
     } else if (!moved && e == DUN_OK) {
         sub_end_backfill(sub);
         return send_logged(sub, &pos, msgs, count);
-    } else if (!moved && hub_log_can_backfill(h, &source) &&
+    } else if (!moved && (pos.partial || hub_log_can_backfill(h, &source)) &&
                !DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) {
         return catch_up_from_source(sub, max);
     } else if (hub_log_guessed_wrong(h, name, sub->epoch, sub->seq, &pos)) {

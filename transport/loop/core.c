@@ -200,6 +200,7 @@ static void perform(struct core *c)
     for (uint32_t i = 0; i < o->reply_count; i++)
         add_reply(c, &o->replies[i]);
     send_replies(c);
+    core_edge_send_pages(c->l, o);
     for (uint32_t i = 0; i < o->cast_count; i++)
         if (!reports_take(&c->l->reports, o->casts[i].from_name, o->casts[i].bytes,
                           dun_clock_mono_ms()))
@@ -402,6 +403,11 @@ static void handle(struct core *c, struct inbox_item *item)
         return;
     case CORE_SEEDS: on_seeds(c, item->ptr); return;
     case CORE_NAMESPACES: on_namespaces(c, item->ptr); return;
+    case CORE_EDGE:
+        core_edge_take(c->l, c->node, item->ptr);
+        dun_free(item->ptr);
+        return;
+    case CORE_FED: feed_relay_take(c->l, c->node, item->ptr); return;
     case CORE_DRAIN: begin_drain(c); return;
     case CORE_DRAINED: c->drained++; return;
     }
@@ -600,6 +606,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.group_count = c->l->config.group_count;
     c->nc.namespaces_hash = c->l->config.namespaces_hash;
     c->nc.boot = boot;
+    c->nc.feeds = feed_relay_init(c->l);
     pthread_mutex_lock(&c->own);
     dun_err e = node_create(&c->node, &c->nc, why, why_size);
     pthread_mutex_unlock(&c->own);
@@ -621,6 +628,8 @@ static void drop(struct inbox_item *item)
 {
     if (item->type == CORE_CAST) {
         loop_heard_unref(item->ptr);
+    } else if (item->type == CORE_FED) {
+        if (item->ptr != NULL) loop_batch_unref(item->ptr);
     } else {
         dun_free(item->ptr);
     }

@@ -15,6 +15,8 @@ enum core_item {
     CORE_FORGET,     /* ptr: struct loop_forget */
     CORE_SEEDS,      /* ptr: struct loop_seeds */
     CORE_NAMESPACES, /* ptr: struct loop_namespaces */
+    CORE_EDGE,       /* ptr: struct loop_edge */
+    CORE_FED,        /* ptr: struct loop_batch, one reference; or NULL. See feed_relay.h */
     CORE_DRAIN,
     CORE_DRAINED /* a worker has no clients any more */
 };

@@ -40,6 +40,7 @@ void core_service_look(struct core_report *r, const struct node *node, bool stop
     atomic_store(&l->seeds_wanted, swim_seeds_wanted(node_swim(node)));
     if (swim_count(node_swim(node)) > 1) atomic_store(&l->joined, true);
     tell_lagging(l, &n);
+    core_edge_look(l, &n);
     atomic_store(&l->payload_max, n.payload_max);
     if (!stopping) core_report_log(r, &n, was == NODE_SERVES);
     if (stopping || n.service == was) {

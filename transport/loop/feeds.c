@@ -5,6 +5,7 @@
  * is published to, and also when the cluster has lost its memory of it: then nobody can tell how
  *     often the source changed, and the feed begins a new epoch. */
 #include "store/internal_channels.h"
+#include "transport/hub/edge.h"
 #include "transport/loop/batch.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
@@ -26,12 +27,14 @@ void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, si
     memcpy(b->msgs, msgs, count * sizeof(struct store_msg *));
     b->count = count;
     b->bytes = bytes;
+    feed_relay_send(l, b);
     loop_batch_send(l, b, atomic_load(&l->any_listeners));
 }
 
 void loop_feed_changed(struct loop *l)
 {
     struct inbox_item item = {.type = WORKER_FEEDS_CHANGED};
+    feed_relay_send(l, NULL);
     for (uint32_t i = 0; i < l->config.workers; i++) {
         dun_err e = inbox_force(worker_inbox(l->workers[i]), item);
         (void)e; /* it is ending */
@@ -94,7 +97,8 @@ dun_err loop_generation(struct loop *l, struct dun_slice feed, uint64_t *out)
                     !atomic_load(&l->lagging[group]);
     struct store_position pos = store_position(l->store, group, channel);
     pthread_rwlock_unlock(&l->locks[group]);
-    if (!readable) return DUN_E_UNREADY;
+    if (edge_lacks(&pos)) loop_keep_open(l, channel);
+    if (!readable || edge_lacks(&pos)) return DUN_E_UNREADY;
     *out = hash_of(&pos);
     return DUN_OK;
 }

@@ -319,6 +319,7 @@ void loop_destroy(struct loop *l)
         worker_destroy(l->workers[i]);
     if (l->admin != NULL) admin_loop_destroy(l->admin);
     core_destroy(l->core);
+    core_edge_deinit(&l->edge);
     store_destroy(l->store);
     for (uint32_t i = 0; i < DUN_GROUPS_MAX; i++)
         pthread_rwlock_destroy(&l->locks[i]);

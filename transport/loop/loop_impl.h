@@ -4,7 +4,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/loop/core_edge.h"
 #include "transport/loop/feed_health.h"
+#include "transport/loop/feed_relay.h"
 #include "transport/loop/loop.h"
 #include "transport/loop/members.h"
 #include "transport/loop/process.h"
@@ -41,6 +43,9 @@ struct loop {
      * worker reads the log for a cursor, so a message that it is not sent is one that it finds. */
     _Atomic uint64_t listeners[DUN_GROUPS_MAX], any_listeners;
     atomic_bool seeds_wanted;
+    struct core_edge edge;      /* the core's */
+    _Atomic uint64_t edge_turn; /* as edge_status.turn; WORKER_TURN follows a change */
+    struct feed_relay relay;
     struct feed_health feed_health;
     struct reports reports; /* of the other peers */
     struct addr_quota addrs, users;

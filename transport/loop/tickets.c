@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "store/internal_channels.h"
+#include "transport/hub/edge.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
 
@@ -74,6 +75,11 @@ static void publish(struct tickets *t)
     sodium_memzero(data, sizeof data);
 }
 
+void tickets_open(struct tickets *t)
+{
+    loop_keep_open(t->l, dun_slice_str(channel_name));
+}
+
 void tickets_tick(struct tickets *t)
 {
     struct loop *l = t->l;
@@ -82,12 +88,13 @@ void tickets_tick(struct tickets *t)
     uint32_t group = store_group_of(channel, l->config.group_count), count = 0;
     uint64_t now_ms = dun_clock_mono_ms();
     pthread_rwlock_rdlock(&l->locks[group]);
-    bool readable = atomic_load(&l->readable);
     struct store_position pos = store_position(l->store, group, channel);
+    bool readable = atomic_load(&l->readable) && !edge_lacks(&pos);
     bool news = readable && (pos.seq != t->seq || pos.epoch != t->epoch);
     if (news)
         count = store_read_until(l->store, group, channel, pos.seq, msgs, TLS_TICKET_KEYS_MAX);
     pthread_rwlock_unlock(&l->locks[group]);
+    if (edge_lacks(&pos)) tickets_open(t);
     if (!readable) return;
     if (news) {
         take(t, msgs, count);

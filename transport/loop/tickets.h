@@ -20,5 +20,6 @@ struct tickets {
 };
 
 void tickets_tick(struct tickets *t); /* once a second */
+void tickets_open(struct tickets *t); /* the peer is becoming an edge */
 
 #endif

@@ -342,8 +342,11 @@ static void drop(struct inbox_item *item)
     case WORKER_HEARD: loop_heard_unref(item->ptr); return;
     case WORKER_SETTINGS: settings_unref(item->ptr); return;
     case WORKER_REFILLED: loop_refilled_free(item->ptr); return;
+    case WORKER_PAGE: loop_page_free(item->ptr); return;
     case WORKER_REPLIES:
     case WORKER_RESYNC: dun_free(item->ptr); return;
+    case WORKER_TURN:
+    case WORKER_READS_FEEDS:
     case WORKER_FEEDS_CHANGED:
     case WORKER_SERVICE:
     case WORKER_FAIL_PENDING:
@@ -381,6 +384,17 @@ static void on_settings(struct worker *w, struct loop_settings *s)
     w->settings = settings_ref(s);
 }
 
+static void on_edge_turn(struct worker *w)
+{
+    struct edge_request opened = {.type = EDGE_OPENED, .turn = atomic_load(&w->l->edge_turn)};
+    if (opened.turn == w->hub.edge.turn) return;
+    hub_set_turn(&w->hub, opened.turn);
+    if (opened.turn == 0) return;
+    if (w->tickets.tls != NULL) tickets_open(&w->tickets);
+    dun_err e = loop_edge_request(w->l, &opened);
+    (void)e; /* the peer is ending */
+}
+
 static void handle(struct worker *w, struct inbox_item *item)
 {
     const struct loop_batch *b = item->ptr;
@@ -398,6 +412,9 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_REFILLED:
         hub_refilled(&w->hub, r->id, r->err, r->reached, r->msgs, r->count);
         return;
+    case WORKER_PAGE: hub_paged(&w->hub, &((const struct loop_page *)item->ptr)->page); return;
+    case WORKER_TURN: on_edge_turn(w); return;
+    case WORKER_READS_FEEDS: hub_read_feeds(&w->hub); return;
     case WORKER_DRAIN: begin_drain(w); return;
     case WORKER_STOP: end(w); return;
     }

@@ -19,6 +19,9 @@ enum worker_item {
     WORKER_HEARD,        /* ptr: struct loop_heard, one reference */
     WORKER_SETTINGS,     /* ptr: struct loop_settings, one reference */
     WORKER_REFILLED,     /* ptr: struct loop_refilled */
+    WORKER_PAGE,         /* ptr: struct loop_page */
+    WORKER_TURN,         /* loop.edge_turn has changed */
+    WORKER_READS_FEEDS,  /* see hub_read_feeds() */
     WORKER_DRAIN,
     WORKER_STOP
 };

@@ -104,6 +104,11 @@ static dun_err ops_change_voters(void *ctx, struct hub_change *c)
     return core_change(((struct worker_ops *)ctx)->l->core, c);
 }
 
+static dun_err ops_edge(void *ctx, const struct edge_request *r)
+{
+    return loop_edge_request(((struct worker_ops *)ctx)->l, r);
+}
+
 /* A core that does not run commits nothing, whatever it said last. */
 static void distrust_old(struct hub_status *st, uint64_t age_ms)
 {
@@ -196,6 +201,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .submit = ops_submit,
                             .readable = ops_readable,
                             .lags = ops_lags,
+                            .edge = ops_edge,
                             .feeds = o->l->config.feeds,
                             .forget_voter = ops_forget_voter,
                             .change_voters = ops_change_voters,

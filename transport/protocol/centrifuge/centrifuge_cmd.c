@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "transport/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
+#include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
@@ -122,7 +123,7 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     if (sub->positioned) {
         r.epoch = dun_slice_str(epoch);
         r.offset = st->from;
-        r.sparse = sub->channel->log.fed;
+        r.sparse = hub_log_is_sparse(&sub->channel->log);
     }
     uint32_t count = fits(s, st) ? st->count : 0;
     sub_reply_holds(sub, st, count == st->count);

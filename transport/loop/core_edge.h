@@ -1,0 +1,53 @@
+/* transport/loop/core_edge.h: the way between the workers and a node that is an edge.
+ * Why: the node counts the users of each open channel (cluster/edge/edge.h), and these are spread
+ * over the workers and the peer's own threads.
+ * (1) The node gets each OPEN and CLOSE in the order in which its worker sent them, but no CLOSE
+ *     for an OPEN that it has refused.
+ * (2) The workers learn of a new turn before they learn that the peer serves. The node gets OPENED
+ *     when all of them have sent their OPENs.
+ * Threads: that of the core at the time, unless a function says otherwise. */
+#ifndef DUN_TRANSPORT_LOOP_CORE_EDGE_H
+#define DUN_TRANSPORT_LOOP_CORE_EDGE_H
+
+#include "base/list.h"
+#include "base/map.h"
+#include "cluster/node.h"
+
+struct loop;
+
+struct core_edge {
+    uint64_t turn;
+    uint32_t workers_opened;
+    struct dun_map refused; /* cookies of OPENs, until their CLOSE */
+    struct dun_list own;    /* channels that the peer reads for itself, the oldest first */
+    uint32_t own_count;
+    bool reads_feeds; /* hub_feeds.begin_reading was called */
+};
+
+/* The item of CORE_EDGE. */
+struct loop_edge {
+    struct edge_request request; /* its channel is below */
+    bool own;                    /* see loop_keep_open() */
+    char channel[];
+};
+
+/* The item of WORKER_PAGE. */
+struct loop_page {
+    struct edge_page page; /* its messages are below, with one reference each */
+    struct store_msg *msgs[];
+};
+void loop_page_free(struct loop_page *p);
+
+/* Any thread. Errors: as hub_ops.edge. */
+dun_err loop_edge_request(struct loop *l, const struct edge_request *r) DUN_MUST_USE;
+/* Any thread. Keeps an internal channel open whenever this peer is an edge. Call it again each time
+ * that the cache lacks the channel. */
+void loop_keep_open(struct loop *l, struct dun_slice channel);
+
+void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *item);
+void core_edge_send_pages(struct loop *l, const struct node_out *o);
+/* Tells the workers what has changed in @n. */
+void core_edge_look(struct loop *l, const struct node_status *n);
+void core_edge_deinit(struct core_edge *e);
+
+#endif
