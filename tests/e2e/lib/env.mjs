@@ -8,6 +8,8 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..');
 
 export const short = process.env.DUN_TEST_SHORT === '1';
 export const full = process.env.DUN_TEST_FULL === '1';
+// Every peer that a test talks to is an edge, of a voter that the test does not see.
+export const atEdge = process.env.DUN_AT_EDGE === '1';
 export const binDir = resolve(process.env.DUN_BIN ?? join(root, 'build/release'));
 export const dunlind = join(binDir, 'dunlind');
 export const dunlin = join(binDir, 'dunlin');

@@ -2,6 +2,7 @@
 // ports.
 // (1) No child outlives the test: killed on exit, and by the kernel if we are killed ourselves.
 // (2) When a test fails, each peer's last log lines are printed; DUN_E2E_LOGS=1 prints them always.
+// (3) With DUN_AT_EDGE=1, a cluster's `peers` are edges, and its only voter is `hidden`.
 import { spawn } from 'node:child_process';
 import {
   existsSync,
@@ -15,7 +16,7 @@ import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { dunlind, full, short } from './env.mjs';
+import { atEdge, dunlind, full, short } from './env.mjs';
 import { request } from './http.mjs';
 import { until, within } from './wait.mjs';
 
@@ -139,8 +140,9 @@ export class Peer {
 
   args() {
     const c = this.cluster;
-    const list = ['--name', this.name, '--voters', (this.voters ?? c.voters).join(',')];
-    list.push('--join', c.peers.map((p) => p.gossipAddr).join(','));
+    const voters = this.voters ?? c.voters;
+    const list = ['--name', this.name, ...(voters.length > 0 ? ['--voters', voters.join(',')] : [])];
+    list.push('--join', (c.hidden ? [c.hidden] : c.peers).map((p) => p.gossipAddr).join(','));
     list.push('--client', this.clientAddr, '--gossip', this.gossipAddr);
     list.push('--replication', this.replicationAddr, '--admin', this.adminAddr);
     if (c.config !== undefined) list.push('--config', c.configFile(this));
@@ -150,6 +152,8 @@ export class Peer {
 
   start() {
     if (this.running) throw new Error(`${this.name} runs already`);
+    const { hidden } = this.cluster;
+    if (hidden !== undefined && hidden !== this && !hidden.running) hidden.start();
     this.expectExit = false;
     this.process = run(this.program, this.args(), { env: this.cluster.env });
     this.process.lines = this.log; // one log over all lives of the peer
@@ -221,6 +225,15 @@ export class Peer {
     return this;
   }
 
+  async status() {
+    return (await request(`${this.admin}/status`, { agent: false })).json();
+  }
+
+  /** Waits until it is a 'voter' or an 'edge'. */
+  async becomes(role, ms = 20_000) {
+    await until(`${this.name} is ${role}`, ms, async () => (await this.status()).role === role);
+  }
+
   /** A line of its log that matches, now or within @ms. */
   async logged(pattern, ms = 5000) {
     return until(`${this.name} logs ${pattern}`, ms, () =>
@@ -230,10 +243,12 @@ export class Peer {
 }
 
 export class Cluster {
-  /** @config: YAML text, or a function of the peer; @dev: start with --dev; @tls: { cert, key }, files. */
-  constructor({ peers = 3, dev, config, extra = [], env = {}, tls } = {}) {
+  /** @config: YAML text, or a function of the peer; @dev: start with --dev; @tls: { cert, key }, files;
+   *  @edges: so many more peers, in `edges`, that do not vote. */
+  constructor({ peers = 3, edges = 0, dev, config, extra = [], env = {}, tls } = {}) {
     this.names = Array.from({ length: peers }, (_, i) => `n${i + 1}`);
-    this.voters = this.names;
+    this.voters = atEdge ? [] : this.names;
+    this.edgeNames = Array.from({ length: edges }, (_, i) => `e${i + 1}`);
     this.config = config;
     this.dev = dev ?? config === undefined;
     const certificate = tls && ['--set', `client.tls.cert=${tls.cert}`, '--set', `client.tls.key=${tls.key}`];
@@ -241,6 +256,8 @@ export class Cluster {
     this.env = env;
     this.tls = tls;
     this.peers = [];
+    this.edges = [];
+    this.hidden = undefined;
     this.surprises = [];
     started.push(this);
   }
@@ -251,32 +268,43 @@ export class Cluster {
     return path;
   }
 
+  get all() {
+    return [...this.peers, ...this.edges, ...(this.hidden ? [this.hidden] : [])];
+  }
+
+  async #newPeer(name, voters) {
+    const ports = { client: await freePort(), gossip: await freePort() };
+    ports.replication = await freePort();
+    ports.admin = await freePort();
+    return Object.assign(new Peer(this, name, ports), voters && { voters });
+  }
+
   async plan() {
-    for (const name of this.names) {
-      const ports = { client: await freePort(), gossip: await freePort() };
-      ports.replication = await freePort();
-      ports.admin = await freePort();
-      this.peers.push(new Peer(this, name, ports));
-    }
+    for (const name of this.names) this.peers.push(await this.#newPeer(name));
+    for (const name of this.edgeNames) this.edges.push(await this.#newPeer(name, []));
+    if (!atEdge) return this;
+    this.hidden = await this.#newPeer('voter', ['voter']);
+    this.hidden.extra = ['--set', `client.proxy_protocol=127.0.0.1:${await freePort()}`]; // not the test's
     return this;
   }
 
   async start(ms = 20_000) {
     if (this.peers.length === 0) await this.plan();
-    for (const peer of this.peers) peer.start();
-    await Promise.all(this.peers.map((peer) => peer.ready(ms)));
+    for (const peer of [...this.peers, ...this.edges]) peer.start();
+    await Promise.all(this.all.map((peer) => peer.ready(ms)));
+    for (const peer of atEdge ? this.peers : this.edges) await peer.becomes('edge', ms);
     return this;
   }
 
   get(name) {
-    return this.peers.find((peer) => peer.name === name);
+    return this.all.find((peer) => peer.name === name);
   }
 
   /** Stops all; in the short and the full run in good order, so that sanitizers have their say, and
    *  a bad exit status throws. */
   async stop() {
     if (!short && !full) return this.killAll();
-    const running = this.peers.filter((peer) => peer.running);
+    const running = this.all.filter((peer) => peer.running);
     for (const peer of running) {
       peer.expectExit = true;
       peer.signal('SIGCONT');
@@ -291,15 +319,15 @@ export class Cluster {
   }
 
   async killAll() {
-    for (const peer of this.peers) {
+    for (const peer of this.all) {
       peer.expectExit = true;
       if (peer.running) peer.signal('SIGKILL');
     }
-    return Promise.all(this.peers.map((peer) => peer.process?.exited));
+    return Promise.all(this.all.map((peer) => peer.process?.exited));
   }
 
   printLogs() {
-    for (const peer of this.peers) {
+    for (const peer of this.all) {
       console.error(`\n==== ${peer.name} ${peer.clientAddr}: last log lines`);
       const lines = peer.log.filter((line) => !NOISE.test(line));
       console.error(lines.slice(-PRINTED_LINES).join('\n'));
