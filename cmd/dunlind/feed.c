@@ -34,9 +34,12 @@ static void resync(void *ctx)
 
 static void replied(void *ctx, const struct kafka_reply *r)
 {
+    struct feed *f = ctx;
     struct node_reply reply = {
         .cookie = r->cookie, .err = r->err, .seq = r->seq, .epoch = r->epoch};
-    loop_replied(((struct feed *)ctx)->loop, &reply);
+    /* Only a peer that reads knows the epoch, and whether the record is a repeat. */
+    if (r->epoch == 0 && f->feeds.begin_reading != NULL) reply.seq = 0;
+    loop_replied(f->loop, &reply);
 }
 
 static void refilled(void *ctx, uint64_t cookie, dun_err e, uint64_t reached,
@@ -112,6 +115,13 @@ static dun_err publish(void *ctx, uint64_t cookie, const struct hub_publish *p)
                          p->from_client ? &p->user : NULL);
 }
 
+/* The core may call this before feed_start() does. The second call begins. */
+static void begin_reading(void *ctx)
+{
+    struct feed *f = ctx;
+    if (atomic_fetch_sub(&f->awaited, 1) == 1) kafka_begin_reading(f->kafka);
+}
+
 /* ---- what operators ask ---- */
 
 static struct kafka_status *status(void *ctx)
@@ -178,6 +188,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
     }
     dun_free(o);
     if (e != DUN_OK || f->kafka == NULL) return e;
+    atomic_init(&f->awaited, 2);
     f->feeds = (struct hub_feeds){.store = kafka_store(f->kafka),
                                   .first_group = DUN_GROUPS_DEFAULT,
                                   .group_count = KAFKA_FEED_GROUPS,
@@ -188,6 +199,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                                   .refill = refill,
                                   .cancel_refill = cancel_refill,
                                   .publish = publish,
+                                  .begin_reading = c->kafka.read ? NULL : begin_reading,
                                   .reading = reading,
                                   .name = "kafka",
                                   .state = state,
@@ -218,6 +230,7 @@ void feed_start(struct feed *f, struct loop *loop)
 {
     f->loop = loop;
     if (f->kafka != NULL) kafka_start(f->kafka);
+    if (f->feeds.begin_reading != NULL) begin_reading(f);
 }
 
 void feed_stop(struct feed *f)

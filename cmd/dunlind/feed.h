@@ -7,12 +7,16 @@
 #include "cmd/dunlind/config/config.h"
 #include "transport/loop/loop.h"
 
+#include <stdatomic.h>
+
 struct kafka;
 
 struct feed {
     struct kafka *kafka; /* NULL: none is configured */
     struct loop *loop;
     struct hub_feeds feeds;
+    atomic_uint
+        awaited; /* with kafka.read false: calls of feed_start() and begin_reading() to come */
 };
 
 /* Before loop_create(), which gets feed_hub(). Errors: DUN_E_CONFIG. */

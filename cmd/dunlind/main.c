@@ -240,6 +240,7 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
                             .seeds_later = c->join.count != 0,
                             .loss_timeout_ms = c->loss_timeout_ms,
                             .unready_grace_ms = c->unready_grace_ms,
+                            .cache_bytes = c->edge_cache_memory,
                             .max_inflight = (uint32_t)c->max_inflight};
     config_voters_apply(c, &n);
     randombytes_buf(&n.prng_seed, sizeof n.prng_seed);

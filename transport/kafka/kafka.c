@@ -9,6 +9,7 @@
 #include "transport/kafka/value.h"
 
 #include <sodium.h>
+#include <stdatomic.h>
 #include <stdio.h>
 
 struct kafka {
@@ -16,7 +17,10 @@ struct kafka {
     struct kafka_ops ops;
     struct store *store;
     struct topics topics;
-    /* NULL: no rule reads. */
+    const struct dun_log *log;
+    atomic_bool reads;  /* the next members exist */
+    atomic_bool broken; /* kafka_begin_reading() has failed, for this reason: */
+    char why[KAFKA_WHY_MAX];
     struct reader *reader;
     struct watch *watch;
     struct refill *refill;
@@ -55,6 +59,7 @@ static dun_err create_reader(struct kafka *k, const struct dun_log *log, char *w
         reader_create(&k->reading, &k->fetch, &k->topics, k->store, &k->options, &k->ops, log);
     k->watch = watch_create(&k->asking, &k->reading, &k->topics, k->reader, &k->ops, log);
     k->refill = refill_create(&k->topics, &k->options, &k->ops, log);
+    atomic_store(&k->reads, true);
     return DUN_OK;
 fail:
     kafka_client_destroy(&k->asking);
@@ -83,30 +88,43 @@ static uint64_t position_of_reader(void *ctx, const char *topic, int32_t partiti
     return topics_position(&k->topics, topic, partition);
 }
 
+/* A publish with a key learns from the reader whether it was a repeat. */
+static void join_producer_and_reader(struct kafka *k)
+{
+    if (k->producer == NULL || k->reader == NULL) return;
+    reader_set_producer(k->reader, k->producer);
+    producer_set_positions(k->producer, position_of_reader);
+}
+
+static bool has_rule_that_reads(const struct kafka_options *o)
+{
+    for (uint32_t i = 0; i < o->rule_count; i++)
+        if (o->rules[i].in) return true;
+    return false;
+}
+
 static dun_err create_producer(struct kafka *k, const struct dun_log *log, char *why, size_t size)
 {
     k->producer = producer_create(&k->options, &k->ops, log, why, size);
     if (k->producer == NULL) return DUN_E_CONFIG;
     producer_set_epochs(k->producer, epoch_of_record, k);
-    producer_set_positions(k->producer, position_of_reader);
-    if (k->reader != NULL) reader_set_producer(k->reader, k->producer);
+    join_producer_and_reader(k);
     return DUN_OK;
 }
 
 dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const struct kafka_ops *ops,
                      const struct dun_log *log, char *why, size_t why_size)
 {
-    bool reads = false, sends = false;
-    for (uint32_t i = 0; i < o->rule_count; i++) {
-        reads |= o->rules[i].in;
+    bool reads = has_rule_that_reads(o) && !o->reads_later, sends = false;
+    for (uint32_t i = 0; i < o->rule_count; i++)
         sends |= o->rules[i].out;
-    }
     /* A token file may appear later, and the peer has more to serve than Kafka. */
     bool token_may_come = login_needs_token(o);
     if (!token_may_come && !login_check(o, why, why_size)) return DUN_E_CONFIG;
     struct kafka *k = dun_calloc(1, sizeof *k);
     k->options = *o;
     k->ops = *ops;
+    k->log = log;
     dun_err e = topics_init(&k->topics, &k->options, why, why_size);
     if (e != DUN_OK) goto fail;
     e = create_store(k);
@@ -139,19 +157,38 @@ dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, 
     struct kafka_options *offline = dun_malloc(sizeof *offline); /* too large for the stack */
     *offline = *o;
     offline->offline = true;
+    offline->reads_later = false;
     dun_err e = kafka_create(&k, offline, ops, NULL, why, why_size);
     if (e == DUN_OK) kafka_destroy(k);
     dun_free(offline);
     return e;
 }
 
-void kafka_start(struct kafka *k)
+static void start_reader(struct kafka *k)
 {
-    if (k->producer != NULL) producer_start(k->producer);
-    if (k->reader == NULL) return;
     reader_start(k->reader);
     refill_start(k->refill);
     watch_start(k->watch);
+}
+
+void kafka_start(struct kafka *k)
+{
+    if (k->producer != NULL) producer_start(k->producer);
+    if (k->reader != NULL) start_reader(k);
+}
+
+void kafka_begin_reading(struct kafka *k)
+{
+    if (!has_rule_that_reads(&k->options)) return;
+    if (create_reader(k, k->log, k->why, sizeof k->why) != DUN_OK) {
+        dun_log(k->log, DUN_LOG_ERROR, "kafka_not_started why=\"%s\"", k->why);
+        atomic_store(&k->broken, true);
+        return;
+    }
+    dun_log(k->log, DUN_LOG_INFO,
+            "kafka_reading why=\"kafka.read is false, but this peer is no edge\"");
+    join_producer_and_reader(k);
+    start_reader(k);
 }
 
 void kafka_stop(struct kafka *k)
@@ -195,12 +232,12 @@ uint64_t kafka_confirm(struct kafka *k)
 
 dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q)
 {
-    return k->refill == NULL ? DUN_E_UNKNOWN : refill_ask(k->refill, q);
+    return atomic_load(&k->reads) ? refill_ask(k->refill, q) : DUN_E_UNKNOWN;
 }
 
 void kafka_cancel_refill(struct kafka *k, uint64_t cookie)
 {
-    if (k->refill != NULL) refill_cancel(k->refill, cookie);
+    if (atomic_load(&k->reads)) refill_cancel(k->refill, cookie);
 }
 
 dun_err kafka_publish(struct kafka *k, uint64_t cookie, struct dun_slice channel,
@@ -259,6 +296,10 @@ void kafka_status(struct kafka *k, struct kafka_status *out)
     memset(out, 0, sizeof *out);
     out->topics_known = true; /* if none is read */
     out->store_max = k->options.store_memory;
-    if (k->reader != NULL) status_of_reader(k, out);
+    if (atomic_load(&k->reads)) status_of_reader(k, out);
+    if (atomic_load(&k->broken)) {
+        snprintf(out->why, sizeof out->why, "%s", k->why);
+        out->topics_failing = 1;
+    }
     if (k->producer != NULL) producer_status(k->producer, out);
 }

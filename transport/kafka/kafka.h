@@ -75,6 +75,7 @@ struct kafka_options {
     struct kafka_setting settings[KAFKA_SETTINGS_MAX];
     uint32_t setting_count;
     const char *token_file; /* holds an OAUTHBEARER token; NULL: none */
+    bool reads_later;       /* only from kafka_begin_reading() on; publishes go out in any case */
     bool offline;           /* for kafka_check(): the clients contact nobody */
     uint64_t max_memory; /* bytes of fetched records that wait, and of records on their way out */
     const struct store_namespace *namespaces; /* what the feeds' store keeps; see store_config */
@@ -126,6 +127,9 @@ dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const st
 dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, char *why,
                     size_t why_size) DUN_MUST_USE;
 void kafka_start(struct kafka *k);
+/* With reads_later: once, after kafka_start() and before kafka_stop(). If it fails, the log and the
+ * status say why. */
+void kafka_begin_reading(struct kafka *k);
 /* Ends the threads. Publishes in flight are answered: their outcome is unknown. Blocks for at most
  * 1.5 s, or for one response of a broker that is slow. */
 void kafka_stop(struct kafka *k);

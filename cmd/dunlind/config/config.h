@@ -79,6 +79,7 @@ struct config_kafka {
     char *oauth_token_file;
     uint64_t max_memory, history_memory;
     uint32_t partitioner; /* enum kafka_partitioner */
+    bool read;            /* false: as an edge, it takes the channels from its voter */
     struct config_feed feeds[DUN_NAMESPACES_MAX];
     /* Made by config_finish(), for config_kafka(). */
     char *broker_list;
@@ -139,6 +140,7 @@ struct config {
     uint64_t loss_timeout_ms, max_inflight, max_memory, workers; /* workers 0 = auto */
     struct hub_namespace namespaces[DUN_NAMESPACES_MAX];
     uint32_t namespace_count;
+    uint64_t edge_cache_memory; /* 0: max_memory */
     struct config_kafka kafka;
     struct config_backend backend;
     /* Made by token_check(): */

@@ -417,6 +417,7 @@ bool config_kafka(const struct config *c, struct kafka_options *out)
     *out = (struct kafka_options){.brokers = k->broker_list,
                                   .setting_count = k->librdkafka.count,
                                   .token_file = k->oauth_token_file,
+                                  .reads_later = !k->read,
                                   .max_memory = k->max_memory,
                                   .namespaces = k->kept,
                                   .namespace_count = k->kept_count,

@@ -45,7 +45,9 @@ bool resources_memory_short(const struct config *c, struct dun_cgroup_limits ava
     struct kafka_options options;
     bool kafka = config_kafka(c, &options);
     uint64_t workers = resources_workers(c, available);
-    uint64_t stores = c->max_memory + (kafka ? c->kafka.history_memory : 0);
+    bool by_cache = c->edge_cache_memory > c->max_memory;
+    uint64_t messages = by_cache ? c->edge_cache_memory : c->max_memory;
+    uint64_t stores = messages + (kafka ? c->kafka.history_memory : 0);
     /* The allocator needs room around stored messages. */
     uint64_t need = ((PROCESS_MIB + WORKER_MIB * workers) << 20) + stores * 3 / 2 +
                     (kafka ? c->kafka.max_memory : 0);
@@ -55,7 +57,7 @@ bool resources_memory_short(const struct config *c, struct dun_cgroup_limits ava
                    " MiB, but its cgroup allows %" PRIu64 " MiB, and beyond that the kernel kills "
                    "it\" remedy=\"raise the limit, or lower",
                    need >> 20, available.memory_bytes >> 20);
-    name_budget(out, " ", "store.max_memory", c->max_memory);
+    name_budget(out, " ", by_cache ? "edge.cache_memory" : "store.max_memory", messages);
     if (kafka) {
         name_budget(out, ", ", "kafka.history_memory", c->kafka.history_memory);
         name_budget(out, ", ", "kafka.max_memory", c->kafka.max_memory);

@@ -73,7 +73,7 @@ struct producer {
     bool reads; /* some rule does. Then the reader tells of the connection. */
     enum kafka_partitioner partitioner; /* the clients' default; other rules cost a little more */
     producer_epoch_fn *epoch;
-    producer_position_fn *position;
+    producer_position_fn *_Atomic position; /* may be set while it runs */
     void *epoch_ctx;
     uint64_t bytes_max;
     pthread_t thread;
