@@ -11,17 +11,21 @@
 struct hub;
 
 /* name, number on the wire, fields after the type. Other releases rely on both numbers. */
-#define BUS_TYPE_MAP(X)                                                                \
-    X(BUS_ASK, 1, 5)     /* presence/query.c */                                        \
-    X(BUS_TELL, 2, 13)   /* presence/query.c */                                        \
-    X(BUS_JOIN, 3, 5)    /* presence/join.c */                                         \
-    X(BUS_LEAVE, 4, 5)   /* presence/join.c */                                         \
-    X(BUS_REPORT, 5, 1)  /* loop/reports.c; the core takes it, so no worker gets it */ \
-    X(BUS_RELAY, 6, 2)   /* hub/relay.c */                                             \
-    X(BUS_CENSUS, 7, 4)  /* presence/census.c */                                       \
-    X(BUS_RECOUNT, 8, 1) /* presence/census.c */                                       \
-    X(BUS_TOLD, 9, 1)    /* presence/webhook.c */                                      \
-    X(BUS_SOLE, 10, 3)   /* presence/sole.c */
+#define BUS_TYPE_MAP(X)                                                                  \
+    X(BUS_ASK, 1, 5)       /* presence/query.c */                                        \
+    X(BUS_TELL, 2, 13)     /* presence/query.c */                                        \
+    X(BUS_JOIN, 3, 5)      /* presence/join.c */                                         \
+    X(BUS_LEAVE, 4, 5)     /* presence/join.c */                                         \
+    X(BUS_REPORT, 5, 1)    /* loop/reports.c; the core takes it, so no worker gets it */ \
+    X(BUS_RELAY, 6, 2)     /* hub/relay.c */                                             \
+    X(BUS_CENSUS, 7, 4)    /* presence/census.c */                                       \
+    X(BUS_RECOUNT, 8, 1)   /* presence/census.c */                                       \
+    X(BUS_TOLD, 9, 1)      /* presence/webhook.c */                                      \
+    X(BUS_SOLE, 10, 3)     /* presence/sole.c */                                         \
+    X(BUS_ROUTED, 11, 3)   /* hub/tree.c, in the core */                                 \
+    X(BUS_RECEIPT, 12, 6)  /* from hub/tree.c to presence/query.c */                     \
+    X(BUS_DELEGATE, 13, 5) /* presence/delegate.c */                                     \
+    X(BUS_RESULT, 14, 7)   /* presence/delegate.c */
 
 enum bus_type {
 #define X(name, number, fields) name = (number),
@@ -41,7 +45,8 @@ struct bus {
 void bus_listen(struct hub *h, enum bus_type type, bus_handler handler);
 /* Starts a message in the empty buffer @b. The caller appends the fields. */
 void bus_begin(struct dun_buf *b, enum bus_type type);
-/* Sends @b to the other workers of @to_peer, or of all peers if that is NULL.
+/* Sends @b to the other workers of @to_peer, or, if that is NULL, of all peers that it may concern
+ * (tree.h).
  * Errors: DUN_E_OVERLOADED. */
 dun_err bus_send(struct hub *h, const char *to_peer, const struct dun_buf *b) DUN_MUST_USE;
 /* As bus_send(), for senders that treat a refused message like a lost one. */

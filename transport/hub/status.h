@@ -79,6 +79,12 @@ struct hub_status {
     uint32_t worker_count;
 };
 
+/* Does the peer @name reach the others through a voter? While it changes roles, it is its own. */
+static inline bool hub_uses_voter(const struct edge_status *edge, const char *name)
+{
+    return edge->cached && !dun_slice_is(dun_slice_str(edge->voter), name);
+}
+
 /* NULL: no live peer that serves clients has this name. */
 static inline const struct hub_member *hub_live_member(const struct hub_status *st,
                                                        struct dun_slice name)

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "transport/loop/admin_loop.h"
 #include "transport/loop/batch.h"
+#include "transport/loop/core_bus.h"
 #include "transport/loop/core_service.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/worker.h"
@@ -56,6 +57,7 @@ struct core {
     struct loop_replies *replies[LOOP_WORKERS_MAX + 1]; /* being gathered; the last: see asker() */
     uint32_t replies_cap[LOOP_WORKERS_MAX + 1];
     struct core_report report;
+    struct core_bus bus;
     uint64_t phase_ms;
     uint32_t drained; /* workers without clients */
     enum core_phase phase;
@@ -158,22 +160,6 @@ static void send_replies(struct core *c)
     }
 }
 
-static void spread(struct core *c, const char *from_name, struct dun_slice bytes, uint32_t except)
-{
-    uint32_t workers = c->l->config.workers;
-    struct loop_heard *m = dun_malloc(sizeof *m + bytes.len);
-    atomic_init(&m->refs, workers + 1);
-    snprintf(m->name, sizeof m->name, "%s", from_name);
-    m->len = bytes.len;
-    memcpy(m->bytes, bytes.data, bytes.len);
-    for (uint32_t i = 0; i < workers; i++) {
-        struct inbox_item item = {.type = WORKER_HEARD, .ptr = m, .bytes = bytes.len};
-        if (i == except || inbox_push(worker_inbox(c->l->workers[i]), item) != DUN_OK)
-            loop_heard_unref(m);
-    }
-    loop_heard_unref(m);
-}
-
 static void send_resync(struct core *c, const struct node_out *o)
 {
     for (uint32_t i = 0; i < c->l->config.workers; i++) {
@@ -201,10 +187,7 @@ static void perform(struct core *c)
         add_reply(c, &o->replies[i]);
     send_replies(c);
     core_edge_send_pages(c->l, o);
-    for (uint32_t i = 0; i < o->cast_count; i++)
-        if (!reports_take(&c->l->reports, o->casts[i].from_name, o->casts[i].bytes,
-                          dun_clock_mono_ms()))
-            spread(c, o->casts[i].from_name, o->casts[i].bytes, UINT32_MAX);
+    core_bus_take(&c->bus, o);
     for (uint32_t i = 0; i < o->forgotten_count; i++)
         link->forget(link->ctx, o->forgotten[i]);
     if (o->resync_any) send_resync(c, o);
@@ -229,6 +212,11 @@ static void step_and_perform(struct core *c, enum node_event_type type)
         dun_log(c->l->config.log, DUN_LOG_WARN, "step_failed type=%d why=\"%s\"", (int)type,
                 dun_err_text(e));
     perform(c);
+    while (core_bus_route(&c->bus, c->node)) {
+        e = step(c, &(struct node_event){.type = NODE_EV_FLUSH});
+        (void)e; /* a flush cannot fail */
+        perform(c);
+    }
 }
 
 /* Names lead elsewhere now, or a new node has to be told. */
@@ -321,19 +309,6 @@ static void on_packet(struct core *c, enum node_plane plane, const char *from_na
                 dun_err_text(e));
 }
 
-static void on_cast(struct core *c, const struct loop_heard *m, uint32_t worker)
-{
-    struct node_event ev = {.type = NODE_EV_CAST};
-    bool all = m->name[0] == '\0', here = strcmp(m->name, c->nc.name) == 0;
-    ev.cast.to_name = all ? NULL : m->name;
-    ev.cast.bytes = dun_slice(m->bytes, m->len);
-    if (!here) {
-        dun_err e = step(c, &ev);
-        (void)e; /* whoever asked has a deadline */
-    }
-    if (all || here) spread(c, c->nc.name, ev.cast.bytes, worker);
-}
-
 static void on_forget(struct core *c, const struct loop_forget *m)
 {
     struct node_event ev = {.type = NODE_EV_FORGET};
@@ -379,7 +354,7 @@ static void handle(struct core *c, struct inbox_item *item)
         dun_free(item->ptr);
         return;
     case CORE_CAST:
-        on_cast(c, item->ptr, item->arg);
+        core_bus_send(&c->bus, c->node, item->ptr, item->arg);
         loop_heard_unref(item->ptr);
         return;
     case CORE_PACKET: {
@@ -607,6 +582,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.namespaces_hash = c->l->config.namespaces_hash;
     c->nc.boot = boot;
     c->nc.feeds = feed_relay_init(c->l);
+    core_bus_init(&c->bus, c->l, c->nc.name);
     pthread_mutex_lock(&c->own);
     dun_err e = node_create(&c->node, &c->nc, why, why_size);
     pthread_mutex_unlock(&c->own);
@@ -657,6 +633,7 @@ void core_destroy(struct core *c)
     drop_all(&c->inbox);
     drop_all(&c->gossip);
     dun_free(c->seeds);
+    core_bus_deinit(&c->bus);
     for (uint32_t i = 0; i <= LOOP_WORKERS_MAX; i++)
         dun_free(c->replies[i]);
     int e = uv_loop_close(&c->uv);

@@ -42,6 +42,7 @@ struct copy { /* of the facts of one worker */
     uint64_t worker, life, number;
     enum { WHOLE, BROKEN, LISTING } state;
     uint32_t silent; /* ticks */
+    bool known;      /* its first list is news only to this keeper, not to the subscribers */
     struct dun_map facts;
 };
 
@@ -56,6 +57,8 @@ struct census {
     /* Of the keeper: */
     struct dun_map copies;
     uint32_t ready_ticks;
+    bool at_edge;          /* so there is no keeper */
+    bool takes_over;       /* it has not settled yet, but its subscribers may be older than it */
     struct dun_list ended; /* without a word from their worker, and not announced yet */
     size_t bytes;
 };
@@ -65,6 +68,7 @@ static struct census *census_of(struct hub *h)
     if (presence_of(h)->census == NULL && h->options->census) {
         presence_of(h)->census = dun_calloc(1, sizeof *presence_of(h)->census);
         presence_of(h)->census->life = dun_prng_next(&h->prng);
+        presence_of(h)->census->takes_over = true;
     }
     return presence_of(h)->census;
 }
@@ -187,6 +191,7 @@ static struct copy *copy_of(struct census *all, const char *peer, uint64_t worke
     if (all->copies.count == COPIES_MAX) return NULL;
     c = dun_malloc(sizeof *c);
     *c = key;
+    c->known = all->takes_over;
     dun_map_insert(&all->copies, &c->node, hash);
     return c;
 }
@@ -208,9 +213,10 @@ static void take_note(struct hub *h, struct copy *c, uint64_t verb, uint64_t id,
     } else if (verb == LIST_END && c->state == LISTING) {
         sweep(presence_of(h)->census, c, false);
         c->state = WHOLE;
+        c->known = false;
     } else if (verb == ADD || (verb == LIST_ITEM && c->state == LISTING)) {
         if (n != NULL) DUN_CONTAINER(n, struct census_fact, node)->doubtful = false;
-        if (n == NULL) begin_fact(h, c, id, bytes, verb == LIST_ITEM);
+        if (n == NULL) begin_fact(h, c, id, bytes, verb == LIST_ITEM && !c->known);
     } else if (verb == REMOVE && n != NULL) {
         dun_map_remove(&c->facts, n);
         end_fact(h, DUN_CONTAINER(n, struct census_fact, node), false);
@@ -221,6 +227,7 @@ static void take_notes(struct hub *h, struct copy *c, uint64_t number, struct du
 {
     if (c == NULL || number <= c->number) return;
     if (number != c->number + 1) c->state = BROKEN;
+    if (c->state == WHOLE) c->known = false;
     c->number = number;
     c->silent = 0;
     for (struct mp_reader r = mp_reader(notes); mp_ok(&r) && !mp_at_end(&r);) {
@@ -234,7 +241,7 @@ void census_heard(struct hub *h, const char *from_name, struct mp_reader *r)
 {
     uint64_t worker = mp_read_uint(r), life = mp_read_uint(r), number = mp_read_uint(r);
     struct dun_slice notes = mp_read_bytes(r, DUN_PACKET_SOFT_MAX);
-    if (h->worker == 0 && mp_at_end(r) && census_of(h) != NULL)
+    if (h->worker == 0 && mp_at_end(r) && census_of(h) != NULL && !census_of(h)->at_edge)
         take_notes(h, copy_of(presence_of(h)->census, from_name, worker, life), number, notes);
 }
 
@@ -247,13 +254,36 @@ static void ask_for_list(struct hub *h, const struct copy *c)
     dun_buf_deinit(&b);
 }
 
+/* Forgets all copies without announcing anything. */
+static void stop_keeping(struct hub *h)
+{
+    struct census *all = presence_of(h)->census;
+    for (struct copy *c = next_copy(all, NULL), *next; c != NULL; c = next) {
+        next = next_copy(all, c);
+        drop_copy(all, c);
+    }
+    dun_map_deinit(&all->copies);
+    for (struct census_fact *f; (f = fact_of(dun_list_pop(&all->ended))) != NULL; dun_free(f))
+        all->bytes -= sizeof *f + f->len;
+    DUN_ASSERT(all->bytes == 0);
+    all->ready_ticks = 0;
+    all->takes_over = true;
+    webhook_deinit(h);
+}
+
 static void keep(struct hub *h)
 {
     struct census *all = presence_of(h)->census;
     struct hub_status st;
+    h->ops.status(h->ops.ctx, &st);
+    all->at_edge = hub_uses_voter(&st.node.edge, h->options->name);
+    if (all->at_edge) {
+        stop_keeping(h);
+        return;
+    }
     all->ready_ticks = h->serving ? all->ready_ticks + 1 : 0;
     bool whole = all->ready_ticks >= SETTLE_TICKS;
-    h->ops.status(h->ops.ctx, &st);
+    if (whole) all->takes_over = false;
     for (struct copy *c = next_copy(all, NULL), *next; c != NULL; c = next) {
         next = next_copy(all, c);
         bool live = hub_live_member(&st, dun_slice_str(c->peer)) != NULL;
@@ -277,7 +307,7 @@ static void send_notes(struct hub *h)
     mp_write_uint(&b, ++all->number);
     mp_write_bytes(&b, dun_buf_view(&all->notes));
     bus_cast(h, NULL, &b);
-    if (h->worker == 0)
+    if (h->worker == 0 && !all->at_edge)
         take_notes(h, copy_of(all, h->options->name, 0, all->life), all->number,
                    dun_buf_view(&all->notes));
     all->notes.len = 0;
@@ -373,15 +403,7 @@ void census_deinit(struct hub *h)
     struct census *all = presence_of(h)->census;
     if (all == NULL) return;
     DUN_ASSERT(dun_list_empty(&all->own));
-    for (struct copy *c = next_copy(all, NULL), *next; c != NULL; c = next) {
-        next = next_copy(all, c);
-        drop_copy(all, c);
-    }
-    dun_map_deinit(&all->copies);
-    for (struct census_fact *f; (f = fact_of(dun_list_pop(&all->ended))) != NULL; dun_free(f))
-        all->bytes -= sizeof *f + f->len;
-    DUN_ASSERT(all->bytes == 0);
+    stop_keeping(h);
     dun_buf_deinit(&all->notes);
     dun_free(all);
-    webhook_deinit(h);
 }

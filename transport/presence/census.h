@@ -5,7 +5,9 @@
  * (webhook.h). (1) A worker numbers its messages, and sends one a second at least. A keeper that
  * misses one asks for a list of all facts. So a lost message makes a copy wrong for a moment only.
  * (2) The copies take at most CENSUS_BYTES_MAX. Further facts are counted and not copied.
- * (3) Only a peer that is ready takes another for gone. */
+ * (3) Only a peer that is ready takes another for gone.
+ * (4) An edge has no keeper. It gets the leaves from that of its voter. Its own facts are copied to
+ *     all voters, so they last when it changes voters. */
 #ifndef DUN_TRANSPORT_PRESENCE_CENSUS_H
 #define DUN_TRANSPORT_PRESENCE_CENSUS_H
 

@@ -1,6 +1,7 @@
 /* transport/presence/control.c: see the header. */
 #include "transport/presence/control.h"
 
+#include "base/alloc.h"
 #include "base/assert.h"
 #include "base/mp.h"
 #include "transport/codec/json.h"
@@ -8,10 +9,20 @@
 #include "transport/hub/relay.h"
 #include "transport/hub/sub.h"
 #include "transport/presence/client_index.h"
+#include "transport/presence/state.h"
 
 /* Release 0.1.0 reads exactly ELEMENTS, and does nothing for a longer command. So a session travels
  * as a further element: such a peer must not apply the command to all clients of the user. */
 enum { ELEMENTS = 9, ELEMENTS_WITH_SESSION = 10 };
+
+enum { REMEMBER_MS = 20000 /* longer than anybody repeats a query */, REMEMBERED_MAX = 1 << 16 };
+
+/* A command that has affected clients of this worker. */
+struct command {
+    struct dun_map_node node; /* its hash is that of the command, which has a random number */
+    struct dun_slist_node in_age;
+    uint64_t at_ms, count;
+};
 
 static bool names_somebody(const struct control *o)
 {
@@ -94,7 +105,7 @@ static bool carry_out(const struct control *o, struct session *s)
     return sub != NULL;
 }
 
-uint64_t control_run(struct hub *h, struct dun_slice bytes)
+static uint64_t run_command(struct hub *h, struct dun_slice bytes)
 {
     struct control o;
     if (!read_control(bytes, &o)) return 0;
@@ -109,6 +120,55 @@ uint64_t control_run(struct hub *h, struct dun_slice bytes)
     for (struct session *s; (s = client_index_next(&walk)) != NULL;)
         count += concerns(&o, s) && carry_out(&o, s);
     return count;
+}
+
+static bool has_hash(const struct dun_map_node *node, const void *hash)
+{
+    return node->hash == *(const uint64_t *)hash;
+}
+
+static struct command *oldest_command(const struct presence *p)
+{
+    return DUN_ITEM(dun_slist_first(&p->commands_by_age), struct command, in_age);
+}
+
+static void forget_oldest(struct presence *p)
+{
+    struct command *c = DUN_CONTAINER(dun_slist_pop(&p->commands_by_age), struct command, in_age);
+    dun_map_remove(&p->commands, &c->node);
+    dun_free(c);
+}
+
+uint64_t control_run(struct hub *h, struct dun_slice bytes)
+{
+    struct presence *p = presence_of(h);
+    uint64_t hash = hub_hash(h, bytes);
+    struct command *c =
+        DUN_ITEM(dun_map_find(&p->commands, hash, has_hash, &hash), struct command, node);
+    if (c != NULL) return c->count;
+    uint64_t count = run_command(h, bytes);
+    if (count == 0) return 0;
+    if (p->commands.count == REMEMBERED_MAX) forget_oldest(p);
+    c = dun_malloc(sizeof *c);
+    *c = (struct command){.at_ms = h->now_ms, .count = count};
+    dun_map_insert(&p->commands, &c->node, hash);
+    dun_slist_append(&p->commands_by_age, &c->in_age);
+    return count;
+}
+
+void control_tick(struct hub *h)
+{
+    struct presence *p = presence_of(h);
+    while (p->commands.count > 0 && h->now_ms >= oldest_command(p)->at_ms + REMEMBER_MS)
+        forget_oldest(p);
+}
+
+void control_deinit(struct hub *h)
+{
+    struct presence *p = presence_of(h);
+    while (p->commands.count > 0)
+        forget_oldest(p);
+    dun_map_deinit(&p->commands);
 }
 
 uint32_t control_cost(const struct hub *h, struct dun_slice bytes)

@@ -28,9 +28,12 @@ struct control {
 /* Appends the command as the subject of a query. @number is random, so no two share a result. */
 void control_write(const struct control *o, uint64_t number, struct dun_buf *out);
 /* Carries out what control_write() wrote, for the clients of this worker. Returns how many it
- * concerned; 0 also if @bytes are malformed. Not while input is processed. */
+ * concerned; 0 also if @bytes are malformed. A repeat, which comes when an edge changes voters, has
+ * the same result and no effect. Not while input is processed. */
 uint64_t control_run(struct hub *h, struct dun_slice bytes);
 /* How many clients control_run() would look at. */
 uint32_t control_cost(const struct hub *h, struct dun_slice bytes);
+void control_tick(struct hub *h);
+void control_deinit(struct hub *h);
 
 #endif

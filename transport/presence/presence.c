@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "transport/hub/options.h"
 #include "transport/presence/census.h"
+#include "transport/presence/control.h"
 #include "transport/presence/freshness.h"
 #include "transport/presence/join.h"
 #include "transport/presence/member.h"
@@ -101,6 +102,7 @@ static void on_tick(struct hub *h)
 {
     query_tick(h);
     sole_tick(h);
+    control_tick(h);
     census_tick(h);
 }
 
@@ -110,6 +112,7 @@ static void on_deinit(struct hub *h)
     DUN_ASSERT(p->members.count == 0 && p->freshness.count == 0 && p->facts.count == 0);
     query_deinit(h);
     census_deinit(h);
+    control_deinit(h);
     client_index_deinit(&p->clients);
     dun_map_deinit(&p->members);
     dun_map_deinit(&p->freshness);
@@ -137,6 +140,9 @@ void presence_attach(struct hub *h)
                                   .deinit = on_deinit};
     bus_listen(h, BUS_ASK, query_on_ask);
     bus_listen(h, BUS_TELL, query_on_tell);
+    bus_listen(h, BUS_RECEIPT, query_on_receipt);
+    bus_listen(h, BUS_DELEGATE, query_on_delegate);
+    bus_listen(h, BUS_RESULT, query_on_result);
     bus_listen(h, BUS_JOIN, join_on_join);
     bus_listen(h, BUS_LEAVE, join_on_leave);
     bus_listen(h, BUS_CENSUS, census_heard);

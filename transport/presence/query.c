@@ -18,17 +18,21 @@
  *     replies to that client, so no other client can be answered.
  * (5) held_bytes counts, for each room, what is being gathered and what is kept. Beyond held_max the
  *     room's largest answer is dropped.
- * (6) A gather is complete when all workers of all live voters have sent all their parts. SWIM
- *     decides which voters are live. At the deadline the answer is sent as it is, as "partial". */
+ * (6) A gather is complete when all workers of all live peers have sent all their parts (gather.h).
+ *     SWIM decides which peers are live. At the deadline the answer is sent as it is, as "partial".
+ * (7) An edge leaves the gathering to its voter, where it is one more caller (delegate.h). It
+ *     repeats its question every second, because that voter may have died. */
 #include "transport/presence/query.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/name.h"
 #include "transport/hub/options.h"
+#include "transport/hub/tree.h"
 #include "transport/presence/control.h"
-#include "transport/presence/distinct.h"
+#include "transport/presence/delegate.h"
 #include "transport/presence/freshness.h"
-#include "transport/presence/query_local.h"
+#include "transport/presence/gather.h"
 #include "transport/presence/query_room.h"
 #include "transport/presence/state.h"
 
@@ -36,7 +40,12 @@
 
 enum {
     KEEP_MS = 1000,
-    GATHER_MS = 4000,  /* SDKs wait for 5 s */
+    GATHER_MS = 4000,    /* SDKs wait for 5 s */
+    DELEGATED_MS = 3000, /* so that even a partial result reaches the edge in time */
+    REPEAT_MS = 500,     /* of silence, until edges and their voters are asked again */
+    ATTEMPTS_MAX = 8,
+    BY_NAME_MAX = 8, /* with more silent edges, all are asked again */
+    DELEGATORS_MAX = 1 << 16,
     REST_CLIENTS = 50, /* clients in an answer for each millisecond of rest */
     REST_MS_MAX = 1000
 };
@@ -51,25 +60,6 @@ struct payer { /* whom a gather is charged to */
     uint64_t id;
 };
 
-struct source { /* one peer */
-    char name[DUN_NAME_MAX + 1];
-    char version[QUERY_VERSION_MAX + 1];
-    bool gone;                      /* it died during the gather */
-    uint32_t want, done;            /* all its workers, 0: unknown; how many have finished */
-    uint32_t parts_want, parts_got; /* parts announced by finished workers; parts received */
-    uint64_t clients, subs, channels, uptime_s;
-    struct distinct users; /* for INFO */
-};
-
-struct gather { /* one in progress */
-    bool over;  /* the answer would be too long */
-    struct dun_buf rows;
-    size_t rows_size;      /* see query_part_size() */
-    struct distinct users; /* for STATS */
-    uint32_t source_count;
-    struct source sources[QUERY_NODES_MAX];
-};
-
 struct query_caller {
     struct dun_slist_node in_question;
     struct dun_map_node node; /* in the side table, while s is set */
@@ -77,6 +67,7 @@ struct query_caller {
     struct session *answered; /* only inside answer_all() */
     uint32_t id;
     query_answer_fn done;
+    struct delegator *edge; /* not NULL: in place of a session */
 };
 
 struct question {
@@ -91,9 +82,11 @@ struct question {
     uint64_t until_ms;              /* deadline of the gather, or expiry of @kept */
     struct payer next_payer;        /* for the `later` callers */
     enum room room;                 /* of the ticket, and of the bytes that it holds */
+    uint64_t edge_clients;          /* in the last answer, if edges had a part in it */
     query_encode_fn encode;
     enum query_kind kind;
-    bool outdated; /* a join or leave was pushed since the last gather began */
+    bool delegated; /* the running gather; see (7) */
+    bool outdated;  /* a join or leave was pushed since the last gather began */
 
     uint32_t channel_len;
     char channel[];
@@ -106,6 +99,8 @@ struct query_table {
     size_t held_bytes[ROOM_COUNT];
     uint64_t last_number;
     uint32_t tellers; /* workers that answered the last question */
+    uint32_t delegators;
+    struct delegate_queue results;
 };
 
 /* ---- callers ---- */
@@ -165,16 +160,34 @@ static void answer_caller(struct query_caller *c, enum query_kind kind, struct d
     answer(c->answered, c->id, kind, c->done, text);
 }
 
-static void answer_all(struct dun_slist callers, const struct question *q, struct dun_blob *text)
+static struct query_subject subject_of(const struct hub *h, const struct question *q)
 {
-    DUN_SLIST_EACH (c, &callers, struct query_caller, in_question)
+    return (struct query_subject){q->kind, dun_slice(q->channel, q->channel_len),
+                                  dun_slice(h->hash_key, QUERY_KEY_BYTES)};
+}
+
+static void free_caller(struct query_table *p, struct query_caller *c)
+{
+    p->delegators -= c->edge != NULL;
+    dun_free(c->edge);
+    dun_free(c);
+}
+
+static void answer_all(struct hub *h, struct dun_slist callers, const struct question *q,
+                       struct dun_blob *text)
+{
+    struct query_table *p = presence_of(h)->queries;
+    struct query_subject subject = subject_of(h, q);
+    DUN_SLIST_EACH (c, &callers, struct query_caller, in_question) {
         if (c->s != NULL) answer_caller(c, q->kind, text);
+        if (c->edge != NULL) delegate_send(h, &p->results, c->edge, &subject, text);
+    }
     /* Only now, because one client may have asked several times. */
     for (struct dun_slist_node *n; (n = dun_slist_pop(&callers)) != NULL;) {
         struct query_caller *c = DUN_CONTAINER(n, struct query_caller, in_question);
         struct sub *sub = sub_with_joins(c->answered, q);
         if (sub != NULL) freshness_release(sub, q->kind == QUERY_STATS);
-        dun_free(c);
+        free_caller(p, c);
     }
 }
 
@@ -183,18 +196,12 @@ static void answer_all(struct dun_slist callers, const struct question *q, struc
 /* Bytes that can be freed. */
 static size_t content(const struct question *q)
 {
-    size_t bytes = q->kept == NULL ? 0 : q->kept->len;
-    const struct gather *g = q->now;
-    if (g == NULL) return bytes;
-    bytes += g->rows.cap + g->users.hashes.cap;
-    for (uint32_t i = 0; i < g->source_count; i++)
-        bytes += g->sources[i].users.hashes.cap;
-    return bytes;
+    return (q->kept == NULL ? 0 : q->kept->len) + (q->now == NULL ? 0 : gather_content(q->now));
 }
 
 static size_t held(const struct question *q)
 {
-    return content(q) + (q->now == NULL ? 0 : sizeof *q->now);
+    return content(q) + (q->now == NULL ? 0 : q->now->reserved);
 }
 
 static void drop_answer(struct question *q)
@@ -202,14 +209,6 @@ static void drop_answer(struct question *q)
     dun_blob_unref(q->kept);
     q->kept = NULL;
     q->until_ms = 0;
-}
-
-static void drop_gathered(struct gather *g)
-{
-    dun_buf_deinit(&g->rows);
-    dun_buf_deinit(&g->users.hashes);
-    for (uint32_t i = 0; i < g->source_count; i++)
-        dun_buf_deinit(&g->sources[i].users.hashes);
 }
 
 static void bound_held(struct query_table *p, enum room room)
@@ -224,8 +223,7 @@ static void bound_held(struct query_table *p, enum room room)
         DUN_ASSERT(most != NULL && content(most) > 0); /* see has_room_for() */
         p->held_bytes[room] -= content(most);
         if (most->now != NULL) {
-            most->now->over = true;
-            drop_gathered(most->now);
+            gather_drop_content(most->now);
         } else {
             drop_answer(most);
         }
@@ -253,54 +251,23 @@ static void destroy_question(struct query_table *p, struct question *q)
     p->held_bytes[q->room] -= held(q);
     query_room_release(&q->ticket);
     dun_map_remove(&p->questions, &q->node);
-    if (q->now != NULL) drop_gathered(q->now);
-    dun_free(q->now);
+    gather_destroy(q->now);
     dun_blob_unref(q->kept);
     dun_free(q);
 }
 
 /* ---- the answer ---- */
 
-static uint64_t sum_clients(const struct gather *g)
-{
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < g->source_count; i++)
-        sum += g->sources[i].clients;
-    return sum;
-}
-
-static uint32_t list_nodes(struct gather *g, struct query_node out[QUERY_NODES_MAX])
-{
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < g->source_count; i++) {
-        struct source *o = &g->sources[i];
-        if (o->gone) continue;
-        out[n++] = (struct query_node){.name = o->name,
-                                       .version = o->version,
-                                       .clients = o->clients,
-                                       .users = distinct_count(&o->users),
-                                       .channels = o->channels,
-                                       .subs = o->subs,
-                                       .uptime_s = o->uptime_s};
-    }
-    return n;
-}
-
 /* NULL: it is too long. */
 static struct dun_blob *write_answer(const struct question *q, bool all)
 {
     struct gather *g = q->now;
-    struct query_node nodes[QUERY_NODES_MAX];
     struct dun_buf b = {0};
     if (g->over) return NULL;
-    struct query_answer a = {.kind = q->kind,
-                             .partial = !all,
-                             .clients = sum_clients(g),
-                             .rows = dun_buf_view(&g->rows),
-                             .nodes = nodes};
-    if (q->kind == QUERY_STATS) a.users = distinct_count(&g->users);
-    if (q->kind == QUERY_INFO) a.node_count = list_nodes(g, nodes);
-    q->encode(&a, &b);
+    if (!q->delegated)
+        gather_encode(g, !all, q->encode, &b);
+    else if (!all || !delegate_recode(dun_buf_view(&g->rows), q->kind, q->encode, &b))
+        q->encode(&(struct query_answer){.kind = q->kind, .partial = true}, &b);
     struct dun_blob *text = b.len > QUERY_LIST_MAX ? NULL : dun_blob_copy(b.data, b.len);
     dun_buf_deinit(&b);
     return text;
@@ -314,98 +281,109 @@ static void finish(struct hub *h, struct question *q, bool all)
     struct query_table *p = presence_of(h)->queries;
     struct dun_slist callers = q->covered;
     q->covered = (struct dun_slist){0};
-    p->tellers = 0;
-    for (uint32_t i = 0; i < q->now->source_count; i++)
-        p->tellers += q->now->sources[i].done;
+    p->tellers = q->now->tellers;
+    q->edge_clients = q->now->edge_count > 0 && q->now->rows.len > 0 ? q->now->clients : 0;
     p->held_bytes[q->room] -= held(q);
     q->kept = write_answer(q, all);
     q->until_ms = h->now_ms + KEEP_MS;
-    drop_gathered(q->now);
-    dun_free(q->now);
+    gather_destroy(q->now);
     q->now = NULL;
     p->held_bytes[q->room] += held(q);
     struct dun_blob *text = q->kept == NULL ? NULL : dun_blob_ref(q->kept);
     bound_held(p, q->room);
     if (!dun_slist_empty(&q->later)) enqueue(h, q);
-    answer_all(callers, q, text); /* callers may ask again in here */
+    answer_all(h, callers, q, text); /* callers may ask again in here */
     dun_blob_unref(text);
     /* No two control commands are the same, so nobody could use this answer again. */
     if (q->kind == QUERY_CONTROL && dun_slist_empty(&q->later)) destroy_question(p, q);
 }
 
-static bool whole(const struct gather *g)
-{
-    for (uint32_t i = 0; i < g->source_count; i++) {
-        const struct source *o = &g->sources[i];
-        if (!o->gone && (o->want == 0 || o->done < o->want || o->parts_got < o->parts_want))
-            return false;
-    }
-    return true;
-}
-
 /* ---- gathering ---- */
 
-static void add_rows(struct gather *g, const struct query_part *part)
+static void take(struct query_table *p, struct question *q, const char *from_name, uint8_t attempt,
+                 uint32_t workers, const struct query_part *part)
 {
-    if (g->over) return;
-    dun_buf_slice(&g->rows, part->rows);
-    g->rows_size += query_part_size(part);
-    if (g->rows_size <= QUERY_LIST_MAX) return;
-    g->over = true;
-    drop_gathered(g);
-}
-
-static void take(struct query_table *p, struct question *q, const char *from_name, uint32_t workers,
-                 const struct query_part *part)
-{
-    struct gather *g = q->now;
-    struct source *o = g->sources;
-    while (o < g->sources + g->source_count && strcmp(o->name, from_name) != 0)
-        o++;
-    if (o == g->sources + g->source_count) return; /* it was dead when the gather began */
     p->held_bytes[q->room] -= held(q);
-    o->want = workers;
-    o->done += part->parts > 0;
-    o->parts_want += part->parts;
-    o->parts_got++;
-    o->clients += part->client_count;
-    o->subs += part->sub_count;
-    o->channels += part->channel_count;
-    if (part->uptime_s > o->uptime_s) o->uptime_s = part->uptime_s;
-    snprintf(o->version, sizeof o->version, "%.*s", (int)part->version.len,
-             (const char *)part->version.data);
-    if (!g->over) distinct_merge(q->kind == QUERY_INFO ? &o->users : &g->users, part->users);
-    if (part->rows.len > 0) add_rows(g, part);
+    gather_take(q->now, from_name, attempt, workers, part);
     p->held_bytes[q->room] += held(q);
     bound_held(p, q->room);
 }
 
-static void add_source(struct gather *g, const char *name)
+static void write_question(const struct hub *h, const struct question *q, enum bus_type type,
+                           uint64_t attempt, struct dun_buf *b)
 {
-    if (g->source_count < QUERY_NODES_MAX)
-        snprintf(g->sources[g->source_count++].name, DUN_NAME_MAX + 1, "%s", name);
+    bus_begin(b, type);
+    mp_write_uint(b, h->worker);
+    mp_write_uint(b, q->number | attempt << TREE_ATTEMPT_SHIFT);
+    mp_write_uint(b, q->kind);
+    mp_write_bytes(b, dun_slice(q->channel, q->channel_len));
 }
 
-/* Expects answers from this peer and every other live voter. */
-static void add_sources(const struct hub *h, struct gather *g)
+static void send_ask(struct hub *h, const struct question *q, const char *to_name)
 {
-    struct hub_status st;
-    const char *self = h->options->name;
-    h->ops.status(h->ops.ctx, &st);
-    add_source(g, self);
-    for (uint32_t i = 0; i < st.member_count; i++)
-        if (hub_member_live(&st.members[i]) && strcmp(st.members[i].name, self) != 0)
-            add_source(g, st.members[i].name);
+    struct dun_buf b = {0};
+    write_question(h, q, BUS_ASK, q->now->attempt, &b);
+    mp_write_bytes(&b, subject_of(h, q).key);
+    bus_cast(h, to_name, &b);
+    dun_buf_deinit(&b);
 }
 
-static void note_gone(const struct hub_status *st, struct gather *g)
+static void ask_voter(struct hub *h, const struct question *q, const struct edge_status *edge)
 {
-    for (uint32_t i = 1; i < g->source_count; i++) { /* the first is this peer */
-        struct source *o = &g->sources[i];
-        for (uint32_t k = 0; k < st->member_count; k++)
-            if (strcmp(st->members[k].name, o->name) == 0)
-                o->gone = !hub_member_live(&st->members[k]);
+    struct dun_buf b = {0};
+    q->now->asked_ms = h->now_ms;
+    q->now->moves = edge->moves;
+    if (edge->voter[0] == '\0') return;
+    write_question(h, q, BUS_DELEGATE, 0, &b);
+    mp_write_uint(&b, q->room);
+    bus_cast(h, edge->voter, &b);
+    dun_buf_deinit(&b);
+}
+
+static void ask_silent_edges(struct hub *h, const struct question *q, const struct hub_status *st)
+{
+    struct gather *g = q->now;
+    const char *names[BY_NAME_MAX];
+    if (gather_lacks_edges(g)) gather_widen(g, st);
+    uint32_t count = gather_silent_edges(g, names, BY_NAME_MAX);
+    if (count == 0 || g->attempt == ATTEMPTS_MAX) return;
+    g->attempt++;
+    g->asked_ms = h->now_ms;
+    if (count > BY_NAME_MAX) send_ask(h, q, NULL);
+    for (uint32_t i = 0; count <= BY_NAME_MAX && i < count; i++)
+        send_ask(h, q, names[i]);
+}
+
+/* After an answer or a receipt. May free @q. */
+static void advance(struct hub *h, struct question *q)
+{
+    const struct gather *g = q->now;
+    if (g->open_replicas == 0 && !g->awaits_receipt && gather_lacks_edges(g)) {
+        struct hub_status st;
+        h->ops.status(h->ops.ctx, &st);
+        ask_silent_edges(h, q, &st);
     }
+    if (gather_whole(g)) finish(h, q, true);
+}
+
+/* Once a second. Returns whether the gather is complete. */
+static bool review(struct hub *h, struct question *q, const struct hub_status *st)
+{
+    struct gather *g = q->now;
+    bool silent = h->now_ms - g->asked_ms >= REPEAT_MS;
+    if (q->delegated) {
+        /* The next voter needs its own time to learn that the last one is dead. */
+        bool moved = g->moves != st->node.edge.moves && g->attempt++ == 0;
+        if (moved) q->until_ms = h->now_ms + GATHER_MS;
+        if (moved || (silent && h->now_ms < q->until_ms)) ask_voter(h, q, &st->node.edge);
+        return false;
+    }
+    gather_note_gone(g, st);
+    if (silent) {
+        g->awaits_receipt = false; /* the last edge may have left meanwhile */
+        ask_silent_edges(h, q, st);
+    }
+    return gather_whole(g);
 }
 
 struct here {
@@ -417,43 +395,41 @@ static void take_own(void *ctx, const struct query_part *part)
 {
     const struct here *here = ctx;
     const struct hub_options *o = here->h->options;
-    take(presence_of(here->h)->queries, here->q, o->name, o->worker_count, part);
+    take(presence_of(here->h)->queries, here->q, o->name, 0, o->worker_count, part);
 }
 
-static void begin(struct hub *h, struct question *q)
+static void begin(struct hub *h, struct question *q, const struct hub_status *st)
 {
     struct query_table *p = presence_of(h)->queries;
-    struct dun_slice channel = dun_slice(q->channel, q->channel_len);
-    struct query_subject ask = {q->kind, channel, dun_slice(h->hash_key, QUERY_KEY_BYTES)};
+    struct query_subject ask = subject_of(h, q);
     DUN_ASSERT(q->now == NULL && dun_slist_empty(&q->covered));
     p->held_bytes[q->room] -= held(q);
     drop_answer(q);
-    q->now = dun_calloc(1, sizeof *q->now);
+    q->now = gather_create(q->kind, st);
+    q->now->asked_ms = h->now_ms;
     p->held_bytes[q->room] += held(q);
     q->number = ++p->last_number;
     q->outdated = false;
-    q->until_ms = h->now_ms + GATHER_MS;
+    q->delegated = hub_uses_voter(&st->node.edge, h->options->name);
+    q->until_ms = h->now_ms + (q->encode == delegate_encode ? DELEGATED_MS : GATHER_MS);
     q->covered = q->later;
     q->later = (struct dun_slist){0};
     counter_add(&h->counters, COUNTER_QUERIES, 1);
-    add_sources(h, q->now);
-    struct here here = {h, q};
-    query_local_run(h, &ask, take_own, &here);
-    if (whole(q->now)) {
-        finish(h, q, true);
-        return;
+    if (!q->delegated) {
+        struct here here = {h, q};
+        gather_expect_replicas(q->now, st, h->options->name);
+        query_local_run(h, &ask, take_own, &here);
+        if (gather_whole(q->now)) {
+            finish(h, q, true);
+            return;
+        }
     }
     DUN_SLIST_EACH (c, &q->covered, struct query_caller, in_question)
         hold_joins(c->s, q);
-    struct dun_buf b = {0};
-    bus_begin(&b, BUS_ASK);
-    mp_write_uint(&b, h->worker);
-    mp_write_uint(&b, q->number);
-    mp_write_uint(&b, q->kind);
-    mp_write_bytes(&b, channel);
-    mp_write_bytes(&b, ask.key);
-    bus_cast(h, NULL, &b);
-    dun_buf_deinit(&b);
+    if (q->delegated)
+        ask_voter(h, q, &st->node.edge);
+    else
+        send_ask(h, q, NULL);
 }
 
 static void enqueue(struct hub *h, struct question *q)
@@ -461,30 +437,39 @@ static void enqueue(struct hub *h, struct question *q)
     struct query_table *p = presence_of(h)->queries;
     struct query_subject ask = {.kind = q->kind, .text = dun_slice(q->channel, q->channel_len)};
     uint64_t clients = (uint64_t)query_local_cost(h, &ask) * (p->tellers > 0 ? p->tellers : 1);
-    uint64_t rest_ms = clients / REST_CLIENTS;
+    uint64_t rest_ms = (clients > q->edge_clients ? clients : q->edge_clients) / REST_CLIENTS;
     charge_question(p, q, q->next_payer);
     query_room_enqueue(&q->ticket, rest_ms < REST_MS_MAX ? (uint32_t)rest_ms : REST_MS_MAX);
 }
 
-static struct question *next_question(struct query_table *p, uint64_t now_ms)
+static struct question *next_question(struct query_table *p, size_t size, uint64_t now_ms)
 {
     for (enum room room = 0; room < ROOM_COUNT; room++) {
-        if (!has_room_for(p, room, sizeof(struct gather))) continue;
+        if (!has_room_for(p, room, size)) continue;
         struct query_ticket *ticket = query_room_next(&p->rooms[room], now_ms);
         if (ticket != NULL) return DUN_CONTAINER(ticket, struct question, ticket);
     }
     return NULL;
 }
 
+static bool any_waits(const struct query_table *p)
+{
+    for (enum room room = 0; room < ROOM_COUNT; room++)
+        if (query_room_has_waiting(&p->rooms[room])) return true;
+    return false;
+}
+
 bool query_begin(struct hub *h)
 {
     struct query_table *p = presence_of(h)->queries;
     if (p == NULL) return false;
-    for (struct question *q; (q = next_question(p, h->now_ms)) != NULL;)
-        begin(h, q);
-    for (enum room room = 0; room < ROOM_COUNT; room++)
-        if (query_room_has_waiting(&p->rooms[room])) return true;
-    return false;
+    if (any_waits(p)) {
+        struct hub_status st;
+        h->ops.status(h->ops.ctx, &st);
+        for (struct question *q; (q = next_question(p, gather_size(&st), h->now_ms)) != NULL;)
+            begin(h, q, &st);
+    }
+    return delegate_flush(h, &p->results) || any_waits(p);
 }
 
 /* ---- asking ---- */
@@ -570,6 +555,20 @@ static bool is_recent_for(const struct session *s, const struct question *q)
     return q->number > (sub == NULL ? 0 : freshness_stale_query(sub));
 }
 
+/* Arranges for a further gather of @q (NULL: a new question), for a caller that is then added to
+ * `later`. NULL: there is no room. */
+static struct question *admit(struct hub *h, struct question *q, const struct key *k,
+                              struct payer payer)
+{
+    /* The first caller pays for a gather, unless a more urgent one takes it over. */
+    bool pays = q == NULL || dun_slist_empty(&q->later) || payer.room < q->next_payer.room;
+    if (pays && !query_room_admits(&table(h)->rooms[payer.room], payer.id)) return NULL;
+    if (q == NULL) q = create(h, k);
+    if (pays) q->next_payer = payer;
+    if (pays && q->now == NULL) enqueue(h, q);
+    return q;
+}
+
 dun_err query_ask(struct session *s, uint32_t id, enum query_kind kind, struct dun_slice subject,
                   query_encode_fn encode, query_answer_fn done)
 {
@@ -592,13 +591,9 @@ dun_err query_ask(struct session *s, uint32_t id, enum query_kind kind, struct d
         hold_joins(s, q);
         return DUN_OK;
     }
-    /* The first caller pays for a gather, unless a more urgent one takes it over. */
-    bool pays = q == NULL || dun_slist_empty(&q->later) || payer.room < q->next_payer.room;
-    if (pays && !query_room_admits(&p->rooms[payer.room], payer.id)) return DUN_E_OVERLOADED;
-    if (q == NULL) q = create(h, &k);
+    q = admit(h, q, &k, payer);
+    if (q == NULL) return DUN_E_OVERLOADED;
     callers_add(&q->later, s, id, done);
-    if (pays) q->next_payer = payer;
-    if (pays && q->now == NULL) enqueue(h, q);
     return DUN_OK;
 }
 
@@ -644,8 +639,7 @@ void query_tick(struct hub *h)
         struct question *q = DUN_CONTAINER(n, struct question, node);
         next = dun_map_next(&p->questions, n);
         if (q->now != NULL) {
-            note_gone(&st, q->now);
-            if (!whole(q->now) && h->now_ms < q->until_ms) continue;
+            if (!review(h, q, &st) && h->now_ms < q->until_ms) continue;
             dun_slist_prepend(&ended, &q->in_ended);
         } else if (dun_slist_empty(&q->later) && h->now_ms >= q->until_ms) {
             destroy_question(p, q);
@@ -657,7 +651,7 @@ void query_tick(struct hub *h)
     }
     while (!dun_slist_empty(&ended)) { /* after the walk: callers may add questions */
         struct question *q = DUN_CONTAINER(dun_slist_pop(&ended), struct question, in_ended);
-        finish(h, q, whole(q->now));
+        finish(h, q, !q->delegated && gather_whole(q->now));
     }
 }
 
@@ -677,6 +671,12 @@ void query_check(const struct hub *h)
         DUN_ASSERT(bytes[room] == p->held_bytes[room] && bytes[room] <= held_max[room]);
 }
 
+static void free_callers(struct query_table *p, struct dun_slist *callers)
+{
+    for (struct dun_slist_node *n; (n = dun_slist_pop(callers)) != NULL;)
+        free_caller(p, DUN_CONTAINER(n, struct query_caller, in_question));
+}
+
 void query_deinit(struct hub *h)
 {
     struct query_table *p = presence_of(h)->queries;
@@ -684,12 +684,13 @@ void query_deinit(struct hub *h)
     for (struct dun_map_node *n = dun_map_next(&p->questions, NULL), *next; n != NULL; n = next) {
         struct question *q = DUN_CONTAINER(n, struct question, node);
         next = dun_map_next(&p->questions, n);
-        answer_all(q->covered, q, NULL); /* only frees: all sessions have ended */
-        answer_all(q->later, q, NULL);
+        free_callers(p, &q->covered); /* all sessions have ended */
+        free_callers(p, &q->later);
         destroy_question(p, q);
     }
     for (enum room room = 0; room < ROOM_COUNT; room++)
         query_room_deinit(&p->rooms[room]);
+    delegate_deinit(&p->results);
     dun_map_deinit(&p->questions);
     dun_map_deinit(&p->callers);
     dun_free(p);
@@ -739,17 +740,95 @@ void query_on_ask(struct hub *h, const char *from_name, struct mp_reader *r)
     if (mp_at_end(r) && q.key.len == QUERY_KEY_BYTES) query_local_run(h, &q, tell, &a);
 }
 
-void query_on_tell(struct hub *h, const char *from_name, struct mp_reader *r)
+/* Reads the fields that all replies begin with. NULL: no running gather of this worker is meant. */
+static struct question *read_addressee(const struct hub *h, struct mp_reader *r, bool delegated,
+                                       uint8_t *attempt)
 {
     uint64_t worker = mp_read_uint(r), number = mp_read_uint(r);
     struct query_subject ask;
+    if (worker != h->worker || !read_question(r, &ask)) return NULL;
+    *attempt = (uint8_t)(number >> TREE_ATTEMPT_SHIFT);
+    number &= (UINT64_C(1) << TREE_ATTEMPT_SHIFT) - 1;
+    struct question *q =
+        find(h, &(struct key){.kind = ask.kind, .channel = ask.text, .number = number});
+    return q != NULL && q->now != NULL && q->delegated == delegated ? q : NULL;
+}
+
+void query_on_tell(struct hub *h, const char *from_name, struct mp_reader *r)
+{
     struct query_part part;
-    if (worker != h->worker || !read_question(r, &ask)) return;
-    const struct key k = {.kind = ask.kind, .channel = ask.text, .number = number};
-    struct question *q = find(h, &k);
-    if (q == NULL || q->now == NULL) return; /* too late */
+    uint8_t attempt = 0;
+    struct question *q = read_addressee(h, r, false, &attempt);
     uint64_t workers = mp_read_uint(r);
-    if (workers == 0 || workers > UINT8_MAX + 1 || !query_part_read(r, &part)) return;
-    take(presence_of(h)->queries, q, from_name, (uint32_t)workers, &part);
-    if (whole(q->now)) finish(h, q, true);
+    if (q == NULL || workers == 0 || workers > UINT8_MAX + 1 || !query_part_read(r, &part)) return;
+    take(presence_of(h)->queries, q, from_name, attempt, (uint32_t)workers, &part);
+    advance(h, q);
+}
+
+void query_on_receipt(struct hub *h, const char *from_name, struct mp_reader *r)
+{
+    uint8_t attempt = 0;
+    struct question *q = read_addressee(h, r, false, &attempt);
+    struct dun_slice names = mp_read_bytes(r, DUN_PACKET_SOFT_MAX);
+    uint64_t sum = mp_read_uint(r);
+    if (q == NULL || !mp_at_end(r)) return;
+    gather_take_receipt(q->now, names, sum);
+    if (strcmp(from_name, h->options->name) == 0) q->now->awaits_receipt = false;
+    advance(h, q);
+}
+
+/* ---- between an edge and its voter ---- */
+
+/* The same for all edges, so that they share a gather. */
+static uint32_t worker_for(const struct hub *h, struct dun_slice subject)
+{
+    uint32_t sum = 0;
+    for (size_t i = 0; i < subject.len; i++)
+        sum = sum * 31 + subject.data[i];
+    return h->options->worker_count > 1 ? sum % h->options->worker_count : h->worker;
+}
+
+void query_on_delegate(struct hub *h, const char *from_name, struct mp_reader *r)
+{
+    struct delegator who;
+    struct query_subject ask;
+    who.worker = mp_read_uint(r);
+    who.number = mp_read_uint(r);
+    if (!read_question(r, &ask)) return;
+    uint64_t room = mp_read_uint(r);
+    if (!mp_at_end(r) || room >= ROOM_COUNT || worker_for(h, ask.text) != h->worker) return;
+    struct query_table *p = table(h);
+    const struct key k = {.kind = ask.kind, .channel = ask.text, .encode = delegate_encode};
+    struct payer payer = {(enum room)room, QUERY_ROOM_SOLE_PAYER};
+    if (room == ROOM_CLIENTS) payer.id = dun_name_hash(from_name);
+    struct question *q = p->delegators < DELEGATORS_MAX ? admit(h, find(h, &k), &k, payer) : NULL;
+    if (q == NULL) return; /* the edge asks again */
+    struct query_caller *c = dun_calloc(1, sizeof *c);
+    (void)snprintf(who.edge, sizeof who.edge, "%s", from_name);
+    c->edge = dun_malloc(sizeof who);
+    *c->edge = who;
+    p->delegators++;
+    dun_slist_append(&q->later, &c->in_question);
+}
+
+void query_on_result(struct hub *h, const char *from_name, struct mp_reader *r)
+{
+    struct query_table *p = presence_of(h)->queries;
+    uint8_t attempt = 0;
+    struct question *q = read_addressee(h, r, true, &attempt);
+    uint64_t length = mp_read_uint(r), offset = mp_read_uint(r);
+    struct dun_slice piece = mp_read_bytes(r, DUN_PACKET_SOFT_MAX);
+    (void)from_name;
+    if (q == NULL || !mp_at_end(r) || length > QUERY_LIST_MAX) return;
+    struct gather *g = q->now;
+    if (offset != 0 && (offset != g->rows.len || length != g->rows_size)) return; /* one is lost */
+    p->held_bytes[q->room] -= held(q);
+    g->rows.len = offset;
+    g->rows_size = length;
+    g->asked_ms = h->now_ms;
+    dun_buf_slice(&g->rows, piece);
+    if (length == 0) gather_drop_content(g);
+    p->held_bytes[q->room] += held(q);
+    bound_held(p, q->room);
+    if (g->over || g->rows.len >= length) finish(h, q, true);
 }

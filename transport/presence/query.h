@@ -21,12 +21,11 @@ void query_write_connections(struct dun_buf *out, struct dun_slice channel, stru
 
 enum {
     QUERY_LIST_MAX = 4 << 20, /* bytes of a list of clients; longer ones are refused */
-    QUERY_NODES_MAX = DUN_VOTERS_MAX + 1,
     QUERY_VERSION_MAX = 63
 };
 
 struct query_node {
-    const char *name, *version;
+    struct dun_slice name, version;
     uint64_t clients, users, channels, subs, uptime_s;
 };
 
@@ -54,6 +53,9 @@ dun_err query_ask(struct session *s, uint32_t id, enum query_kind kind, struct d
 bool query_begin(struct hub *h);
 void query_on_ask(struct hub *h, const char *from_name, struct mp_reader *r);
 void query_on_tell(struct hub *h, const char *from_name, struct mp_reader *r);
+void query_on_receipt(struct hub *h, const char *from_name, struct mp_reader *r);
+void query_on_delegate(struct hub *h, const char *from_name, struct mp_reader *r);
+void query_on_result(struct hub *h, const char *from_name, struct mp_reader *r);
 /* The results so far about the channel of @sub are too old for its client; see query.c (2). */
 void query_expire_for(struct sub *sub);
 /* A join or leave in @channel was pushed, so its results so far are too old for the receivers. */

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { TEXT_MAX = DUN_TOKEN_MAX, U64_TEXT_MAX = 21 };
 
@@ -72,6 +73,38 @@ bool row_next_channel(struct dun_slice *rows, struct row_channel *out)
         if (json_get_u64(wire.chan_info, &out->subscribers) == DUN_OK) return true;
     }
     return false;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    struct dun_slice x = ((const struct row_channel *)a)->name;
+    struct dun_slice y = ((const struct row_channel *)b)->name;
+    int order = memcmp(x.data, y.data, x.len < y.len ? x.len : y.len);
+    return order != 0 ? order : (x.len > y.len) - (x.len < y.len);
+}
+
+uint32_t row_merge_channels(struct dun_buf *rows)
+{
+    struct dun_buf all = {0}, merged = {0};
+    struct dun_slice list = dun_buf_view(rows);
+    uint32_t left = 0;
+    for (struct row_channel row; row_next_channel(&list, &row);)
+        dun_buf_add(&all, &row, sizeof row);
+    struct row_channel *at = (void *)all.data;
+    size_t count = all.len / sizeof *at;
+    if (count > 0) qsort(at, count, sizeof *at, by_name);
+    for (size_t i = 0; i < count; i++) {
+        if (i + 1 < count && dun_slice_eq(at[i].name, at[i + 1].name)) {
+            at[i + 1].subscribers += at[i].subscribers;
+            continue;
+        }
+        row_write_channel(&merged, &at[i]);
+        left++;
+    }
+    dun_buf_deinit(&all);
+    dun_buf_deinit(rows);
+    *rows = merged;
+    return left;
 }
 
 void row_write_connection(struct dun_buf *b, const struct row_connection *row)

@@ -31,6 +31,9 @@ bool row_next_client(struct dun_slice *rows, struct hub_client *out);
 bool row_next_channel(struct dun_slice *rows, struct row_channel *out);
 bool row_next_connection(struct dun_slice *rows, struct row_connection *out);
 
+/* Sorts the channels in @rows by name, and adds up those with the same. Returns how many remain. */
+uint32_t row_merge_channels(struct dun_buf *rows);
+
 /* Reads a client inside another message. */
 struct hub_client row_read_client(struct mp_reader *r);
 /* Are the texts of a client from another peer valid? Protocols copy them into replies unchanged. */

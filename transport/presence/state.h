@@ -20,6 +20,8 @@ struct presence {
     size_t held_push_bytes;   /* of all subscriptions; see freshness_hold() */
     struct dun_map facts;     /* side table of channels and sessions that are in the census */
     struct dun_map newcomers; /* side table of sessions; see sole.c */
+    struct dun_map commands;  /* control commands carried out lately; see control.c */
+    struct dun_slist commands_by_age;
     struct dun_list sole_unannounced, sole_recent;
 };
 

@@ -245,4 +245,5 @@ void webhook_deinit(struct hub *h)
     free_all(&presence_of(h)->webhook->channels);
     free_all(&presence_of(h)->webhook->clients);
     dun_free(presence_of(h)->webhook);
+    presence_of(h)->webhook = NULL;
 }

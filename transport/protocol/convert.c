@@ -9,8 +9,6 @@
 #include "transport/codec/json_obj.h"
 #include "transport/codec/pb.h"
 
-#include <stdlib.h>
-
 struct cmd_publication convert_publication(const struct store_msg *m, bool history)
 {
     return (struct cmd_publication){.data = m->data,
@@ -112,36 +110,21 @@ static void write_connections(struct json_obj *result, struct dun_slice list)
     json_obj_end(&connections);
 }
 
-static int by_name(const void *x, const void *y)
-{
-    struct dun_slice a = ((const struct row_channel *)x)->name,
-                     b = ((const struct row_channel *)y)->name;
-    int order = memcmp(a.data, b.data, a.len < b.len ? a.len : b.len);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
-/* Several workers may have a row for the same channel. */
 static void write_channels(struct json_obj *result, struct dun_slice list)
 {
-    struct dun_buf all = {0};
-    for (struct row_channel row; row_next_channel(&list, &row);)
-        dun_buf_add(&all, &row, sizeof row);
-    struct row_channel *rows = (void *)all.data;
-    size_t count = all.len / sizeof *rows;
-    if (count > 0) qsort(rows, count, sizeof *rows, by_name);
+    struct dun_buf merged = {0};
+    dun_buf_slice(&merged, list);
+    row_merge_channels(&merged);
+    list = dun_buf_view(&merged);
     struct json_obj channels = json_obj_object(result, "channels");
-    for (size_t i = 0; i < count; i++) {
-        if (i + 1 < count && dun_slice_eq(rows[i].name, rows[i + 1].name)) {
-            rows[i + 1].subscribers += rows[i].subscribers;
-            continue;
-        }
-        json_obj_key_text(&channels, rows[i].name);
+    for (struct row_channel row; row_next_channel(&list, &row);) {
+        json_obj_key_text(&channels, row.name);
         struct json_obj o = json_obj_begin(channels.b);
-        json_obj_u64_always(&o, "num_clients", rows[i].subscribers);
+        json_obj_u64_always(&o, "num_clients", row.subscribers);
         json_obj_end(&o);
     }
     json_obj_end(&channels);
-    dun_buf_deinit(&all);
+    dun_buf_deinit(&merged);
 }
 
 static void write_nodes(struct json_obj *result, const struct query_answer *a)
@@ -149,9 +132,9 @@ static void write_nodes(struct json_obj *result, const struct query_answer *a)
     struct json_arr nodes = json_obj_array(result, "nodes");
     for (uint32_t i = 0; i < a->node_count; i++) {
         const struct query_node *n = &a->nodes[i];
-        struct api_node node = {.uid = dun_slice_str(n->name),
-                                .name = dun_slice_str(n->name),
-                                .version = dun_slice_str(n->version),
+        struct api_node node = {.uid = n->name,
+                                .name = n->name,
+                                .version = n->version,
                                 .num_clients = n->clients,
                                 .num_users = n->users,
                                 .num_channels = n->channels,

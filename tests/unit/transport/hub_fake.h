@@ -48,7 +48,7 @@ struct fx {
     char cast_to[64];
     uint32_t cast_count;
     void (*on_cast)(struct fx *f, struct dun_slice bytes);
-    struct hub_member members[8]; /* sorted by name */
+    struct hub_member members[40]; /* sorted by name */
     uint32_t member_count;
     const char *report;      /* what the second member says of itself; NULL: nothing */
     struct node_status node; /* what the peer says of itself */

@@ -1,0 +1,397 @@
+/* Claims of transport/hub/tree.h, and of presence over it: real hubs and routers, with one worker
+ * each, on a network that is a queue. */
+#include "../hub_fixture.h"
+
+#include "transport/hub/tree.h"
+
+enum { EDGES = 30, VOTERS = 3, PEERS = EDGES + VOTERS, V0 = EDGES, NOBODY = PEERS, CLIENTS = 2000 };
+
+struct peer {
+    struct fx *f;
+    struct tree tree;
+    char name[8];
+    uint32_t voter; /* of an edge */
+    bool dead;
+    uint64_t received; /* messages from other peers */
+};
+
+struct packet {
+    struct dun_slist_node node;
+    uint32_t to;
+    bool for_worker;
+    enum edge_hop hop;
+    char from[DUN_NAME_MAX + 1];
+    size_t len;
+    uint8_t bytes[];
+};
+
+static struct {
+    struct peer peers[PEERS];
+    struct dun_slist queue;
+    struct fx_client *clients[CLIENTS];
+    uint32_t client_count;
+} w;
+
+static uint32_t index_of(const struct peer *p)
+{
+    return (uint32_t)(p - w.peers);
+}
+
+static void post(struct packet head, const char *from, struct dun_slice bytes)
+{
+    struct packet *p = dun_malloc(sizeof *p + bytes.len);
+    assert_true(bytes.len <= EDGE_CAST_MAX);
+    *p = head;
+    p->len = bytes.len;
+    snprintf(p->from, sizeof p->from, "%s", from);
+    memcpy(p->bytes, bytes.data, bytes.len);
+    dun_slist_append(&w.queue, &p->node);
+}
+
+static void to_replicas(void *ctx, const char *name, struct dun_slice bytes)
+{
+    const struct peer *from = ctx;
+    for (uint32_t i = V0; i < PEERS; i++)
+        if (i != index_of(from) && (name == NULL || strcmp(name, w.peers[i].name) == 0))
+            post((struct packet){.to = i}, from->name, bytes);
+}
+
+static void to_session(void *ctx, const char *edge, struct dun_slice bytes)
+{
+    const struct peer *from = ctx;
+    if (edge == NULL && from->voter != NOBODY)
+        post((struct packet){.to = from->voter, .hop = EDGE_HOP_FROM_EDGE}, from->name, bytes);
+    for (uint32_t i = 0; edge != NULL && i < EDGES; i++)
+        if (w.peers[i].voter == index_of(from) && strcmp(edge, w.peers[i].name) == 0)
+            post((struct packet){.to = i, .hop = EDGE_HOP_FROM_VOTER}, from->name, bytes);
+}
+
+static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint32_t except_worker)
+{
+    if (except_worker == TREE_NO_WORKER)
+        post((struct packet){.to = index_of(ctx), .for_worker = true}, from, bytes);
+}
+
+static bool is_fed(void *ctx, struct dun_slice channel)
+{
+    (void)ctx;
+    return dun_slice_is(channel, "who:fed");
+}
+
+static uint32_t edges(void *ctx, struct dun_slice channel, struct edge_attached *out, uint32_t max)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < EDGES && count < max; i++) {
+        const struct peer *e = &w.peers[i];
+        bool open = !is_fed(ctx, channel) && hub_find(&e->f->hub, channel) != NULL;
+        if (e->voter == index_of(ctx) && (channel.len == 0 || open))
+            out[count++] = (struct edge_attached){.name = e->name};
+    }
+    return count;
+}
+
+static void on_cast(struct fx *f, struct dun_slice bytes)
+{
+    for (struct peer *p = w.peers; p < w.peers + PEERS; p++)
+        if (p->f == f && !p->dead)
+            tree_send(&p->tree, strcmp(f->cast_to, "*") == 0 ? NULL : f->cast_to, bytes, 0);
+}
+
+static void attach(uint32_t edge, uint32_t voter)
+{
+    struct edge_status *st = &w.peers[edge].f->node.edge;
+    w.peers[edge].voter = voter;
+    st->moves++;
+    snprintf(st->voter, sizeof st->voter, "%s", voter == NOBODY ? "" : w.peers[voter].name);
+}
+
+static void declare_dead(uint32_t peer)
+{
+    for (uint32_t i = 0; i < PEERS; i++)
+        w.peers[i].f->members[peer].state = SWIM_DEAD;
+}
+
+/* Every peer ticks at each whole second. */
+static void run(uint32_t ms)
+{
+    for (uint32_t step = ms > 100 ? 100 : 1; ms >= step; ms -= step) {
+        for (struct peer *p = w.peers; p < w.peers + PEERS; p++) {
+            hub_time(&p->f->hub, p->f->now_ms += step, p->f->wall_ms += step);
+            if (p->dead) continue;
+            if (p->f->now_ms % 1000 < step) hub_tick(&p->f->hub);
+            hub_barriers(&p->f->hub);
+        }
+        for (struct dun_slist_node *n; (n = dun_slist_pop(&w.queue)) != NULL;) {
+            struct packet *m = DUN_CONTAINER(n, struct packet, node);
+            struct peer *p = &w.peers[m->to];
+            struct dun_slice bytes = dun_slice(m->bytes, m->len);
+            p->received += !m->for_worker;
+            if (!p->dead && m->for_worker) hub_heard(&p->f->hub, m->from, bytes);
+            if (!p->dead && !m->for_worker) tree_receive(&p->tree, m->from, m->hop, bytes);
+            dun_free(m);
+        }
+    }
+    for (struct peer *p = w.peers; p < w.peers + PEERS; p++)
+        hub_check(&p->f->hub);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    memset(&w, 0, sizeof w);
+    for (uint32_t i = 0; i < PEERS; i++)
+        snprintf(w.peers[i].name, sizeof w.peers[i].name, "%c%02u", i < V0 ? 'e' : 'v', i % EDGES);
+    for (uint32_t i = 0; i < PEERS; i++) {
+        struct peer *p = &w.peers[i];
+        struct fx *f = p->f = fx_create();
+        f->options.name = p->name;
+        f->options.census = true;
+        f->hub.worker = 0;
+        dun_prng_seed(&f->hub.prng, i + 1);
+        f->on_cast = on_cast;
+        f->node.edge.cached = i < V0;
+        for (uint32_t k = 0; k < PEERS; k++) {
+            f->members[k] = (struct hub_member){.voter = k >= V0, .edge = k < V0, .ready = true};
+            memcpy(f->members[k].name, w.peers[k].name, sizeof p->name);
+        }
+        f->member_count = PEERS;
+        p->tree.ops = (struct tree_ops){p, to_replicas, to_session, to_workers, edges, is_fed};
+        p->tree.name = p->name;
+        p->tree.is_edge = i < V0;
+        p->tree.knows_edges = true;
+        p->tree.members = f->members;
+        p->tree.member_count = PEERS;
+        if (i < V0) attach(i, V0 + i % VOTERS);
+    }
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    while (w.client_count > 0)
+        fx_client_destroy(w.clients[--w.client_count]);
+    run(10);
+    for (struct peer *p = w.peers; p < w.peers + PEERS; p++) {
+        fx_destroy(p->f);
+        tree_deinit(&p->tree);
+    }
+    return 0;
+}
+
+static struct fx_client *subscriber(uint32_t peer, const char *channel)
+{
+    char text[128];
+    struct fx_client *c = w.clients[w.client_count++] = fx_ws(w.peers[peer].f, true);
+    snprintf(text, sizeof text, "{\"id\":2,\"subscribe\":{\"channel\":\"%s\"}}", channel);
+    fx_say(c, text);
+    fx_text(c);
+    return c;
+}
+
+static struct fx_client *api_send(uint32_t peer, const char *method, const char *body)
+{
+    struct dun_buf b = {0};
+    struct fx_client *c = w.clients[w.client_count++] = fx_client(w.peers[peer].f);
+    dun_buf_printf(&b, "POST /api/%s HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s", method,
+                   strlen(body), body);
+    fx_feed(c, b.data, b.len);
+    dun_buf_deinit(&b);
+    return c;
+}
+
+static const char *api(uint32_t peer, const char *method, const char *body)
+{
+    struct fx_client *c = api_send(peer, method, body);
+    run(50);
+    const char *reply = fx_http(c);
+    fx_has(reply, "{\"result\":");
+    fx_lacks(reply, "partial");
+    return reply;
+}
+
+static uint32_t times(const char *text, const char *part)
+{
+    uint32_t n = 0;
+    for (; (text = strstr(text, part)) != NULL; text++)
+        n++;
+    return n;
+}
+
+/* What @peer has received since the last call. */
+static uint64_t received(uint32_t peer)
+{
+    uint64_t count = w.peers[peer].received;
+    w.peers[peer].received = 0;
+    return count;
+}
+
+static void every_peer_gets_the_answers_of_all(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < PEERS; i++)
+        subscriber(i, i % 2 == 0 ? "who:x" : "who:fed");
+    for (uint32_t at = 0; at < PEERS; at += V0) {
+        fx_has(api(at, "presence_stats", "{\"channel\":\"who:x\"}"), "{\"num_clients\":17,");
+        fx_has(api(at, "presence_stats", "{\"channel\":\"who:fed\"}"), "{\"num_clients\":16,");
+        assert_int_equal(times(api(at, "presence", "{\"channel\":\"who:x\"}"), "\"client\":"), 17);
+        fx_has(api(at, "channels", "{}"), "\"who:fed\":{\"num_clients\":16},\"who:x\":{\"num_c");
+        assert_int_equal(times(api(at, "info", "{}"), "\"num_clients\":1,"), PEERS);
+    }
+}
+
+static void an_edge_without_the_channel_hears_nothing_of_it(void **state)
+{
+    (void)state;
+    struct fx_client *a = subscriber(0, "who:x"), *b = subscriber(V0 + 2, "who:x");
+    run(1);
+    fx_text(a);
+    fx_text(b);
+    subscriber(1, "who:x");
+    subscriber(3, "who:x"); /* at the voter of the first */
+    fx_has(api(1, "presence_stats", "{\"channel\":\"who:x\"}"), "{\"num_clients\":4,");
+    assert_int_equal(times(fx_text(a), "\"join\""), 2);
+    assert_int_equal(times(fx_text(b), "\"join\""), 2);
+    run(5000); /* nor of the census */
+    for (uint32_t i = 4; i < EDGES; i++)
+        assert_int_equal(received(i), 0);
+}
+
+static void edges_with_the_same_question_share_a_gather(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < EDGES; i++)
+        subscriber(i, "seen:x");
+    run(1);
+    received(V0);
+    for (uint32_t i = 0; i < EDGES; i++)
+        fx_say(w.clients[i], "{\"id\":3,\"presence_stats\":{\"channel\":\"seen:x\"}}");
+    run(10);
+    for (uint32_t i = 0; i < EDGES; i++)
+        fx_has(fx_text(w.clients[i]), "{\"num_clients\":30,\"num_users\":1}");
+    assert_in_range(received(V0), EDGES, 3 * EDGES); /* apart, they would cost 500 */
+}
+
+static void a_long_list_reaches_an_edge_in_pieces(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 900; i++)
+        subscriber(i % PEERS, "seen:x");
+    assert_int_equal(times(api(7, "connections", "{}"), "\"num_channels\":1"), 900);
+}
+
+static void an_edge_between_two_voters_is_waited_for(void **state)
+{
+    (void)state;
+    subscriber(4, "seen:x");
+    attach(4, NOBODY);
+    struct fx_client *c = api_send(V0, "presence_stats", "{\"channel\":\"seen:x\"}");
+    run(200);
+    assert_string_equal(fx_http(c), "");
+    attach(4, V0 + 2);
+    run(1500);
+    fx_has(fx_http(c), "{\"result\":{\"num_clients\":1,\"num_users\":1}}");
+    attach(4, NOBODY);
+    c = api_send(5, "presence_stats", "{\"channel\":\"seen:x\"}");
+    run(5000);
+    fx_has(fx_http(c), "{\"num_clients\":0,\"num_users\":0,\"partial\":true}");
+    declare_dead(4);
+    fx_has(api(6, "presence_stats", "{\"channel\":\"seen:x\"}"), "{\"num_clients\":0,");
+}
+
+/* The command reaches v01 and its edges twice, and the edges of v00 only the second time. */
+static void a_command_outlasts_the_voter_of_its_edge_and_counts_once(void **state)
+{
+    (void)state;
+    char body[128];
+    for (uint32_t target = 3; target <= 4; target++) {
+        struct fx_client *c = w.clients[w.client_count++] = fx_ws(w.peers[target].f, false);
+        fx_say(c, "{\"id\":1,\"connect\":{}}");
+        const char *id = strstr(fx_text(c), "\"client\":\"") + strlen("\"client\":\"");
+        snprintf(body, sizeof body, "{\"client\":\"%.*s\"}", (int)strcspn(id, "\""), id);
+        uint32_t lost = target == 3 ? V0 : V0 + 2;
+        attach(0, lost);
+        struct fx_client *call = api_send(0, "disconnect", body);
+        run(1);
+        hub_barriers(&w.peers[lost].f->hub); /* it asks the others, and dies */
+        w.peers[lost].dead = true;
+        run(200);
+        for (uint32_t i = 0; i < EDGES; i++)
+            if (w.peers[i].voter == lost) attach(i, V0 + 1);
+        run(2000);
+        declare_dead(lost);
+        run(1500);
+        fx_has(fx_http(call), "{\"result\":{\"num_clients\":1}}");
+        assert_int_not_equal(c->s.phase, SESSION_OPEN);
+    }
+}
+
+static void clients_leave_when_their_edge_dies_not_when_it_moves(void **state)
+{
+    (void)state;
+    struct fx_client *at_edge = subscriber(1, "who:x"), *at_voter = subscriber(V0 + 2, "who:x");
+    subscriber(0, "who:x");
+    run(5000);
+    fx_text(at_edge);
+    fx_text(at_voter);
+    attach(0, NOBODY);
+    run(4000);
+    attach(0, V0 + 1);
+    run(15000);
+    assert_int_equal(times(fx_text(at_edge), "who:x") + times(fx_text(at_voter), "who:x"), 0);
+    w.peers[0].dead = true;
+    declare_dead(0);
+    run(4000);
+    assert_int_equal(times(fx_text(at_edge), "\"leave\""), 1);
+    assert_int_equal(times(fx_text(at_voter), "\"leave\""), 1);
+}
+
+static void a_new_keeper_repeats_no_joins(void **state)
+{
+    (void)state;
+    w.peers[V0].dead = true;
+    attach(0, V0 + 1);
+    struct fx_client *c = subscriber(0, "who:x");
+    subscriber(1, "who:x");
+    run(5000);
+    fx_text(c);
+    w.peers[V0].dead = false;
+    attach(0, V0);
+    run(6000);
+    assert_int_equal(times(fx_text(c), "who:x"), 0);
+    w.peers[1].dead = true;
+    declare_dead(1);
+    run(4000);
+    assert_int_equal(times(fx_text(c), "\"leave\""), 1);
+}
+
+static void messages_by_name_and_reports_reach_whom_they_should(void **state)
+{
+    (void)state;
+    static const uint8_t report[] = {0x92, BUS_REPORT, 0xa2, '{', '}'};
+    static uint8_t longest[DUN_PACKET_SOFT_MAX] = {0x93, BUS_RELAY};
+    for (uint32_t from = 0; from < PEERS; from++) {
+        if (from != 8) tree_send(&w.peers[from].tree, "e08", dun_slice(longest, sizeof longest), 0);
+        tree_send(&w.peers[from].tree, NULL, dun_slice(report, sizeof report), 0);
+    }
+    run(1);
+    for (uint32_t i = 0; i < EDGES; i++)
+        assert_int_equal(received(i), VOTERS + (i == 8 ? PEERS - 1 : 0));
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(every_peer_gets_the_answers_of_all),
+        TEST(an_edge_without_the_channel_hears_nothing_of_it),
+        TEST(edges_with_the_same_question_share_a_gather),
+        TEST(a_long_list_reaches_an_edge_in_pieces),
+        TEST(an_edge_between_two_voters_is_waited_for),
+        TEST(a_command_outlasts_the_voter_of_its_edge_and_counts_once),
+        TEST(clients_leave_when_their_edge_dies_not_when_it_moves),
+        TEST(a_new_keeper_repeats_no_joins),
+        TEST(messages_by_name_and_reports_reach_whom_they_should),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
