@@ -10,7 +10,8 @@
  *     caller has a lock. events.packet may call them, so a packet can be answered on the thread that
  *     received it. events.lost may not, since it runs under a lock that they take.
  * (4) At most LINK_ENDPOINTS_MAX outgoing endpoints on a plane, with LINK_QUEUE_MAX packets waiting
- *     in each. A further one replaces the least recently used.
+ *     in each. A further one replaces the least recently used. Gossip closes idle ones beyond
+ *     LINK_KEPT_MAX.
  * (5) Without a key the link listens on, dials and accepts loopback addresses only.
  * (6) Unauthenticated connections are limited as link_strangers.h says.
  * link_send and its siblings assert (3). */
@@ -28,6 +29,8 @@ enum {
     LINK_KEY_BYTES = 32,
     LINK_KEYS_MAX = 4, /* rotation: seal with the first, open with any */
     LINK_ENDPOINTS_MAX = DUN_PEERS_MAX,
+    LINK_KEPT_MAX = 32,    /* idle gossip connections that we keep open */
+    LINK_LINGER_MS = 1000, /* until a further one is closed; a probe ends well before */
     LINK_QUEUE_MAX = 1024,
     LINK_QUEUE_BYTES_MAX = 64 << 20, /* on the replication plane; flow control stays far below */
     /* NNG allocates what a connection announces, so this does not grow with DUN_PACKET_MAX. */

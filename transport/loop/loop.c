@@ -14,8 +14,9 @@
 #include <unistd.h>
 
 enum {
-    FDS_RESERVED = 256 + ADMIN_CONNS_MAX,       /* peer links, other loops, log, files */
-    FDS_PER_LOOP = 5,                           /* of a worker: four of libuv, and its inbox */
+    FDS_RESERVED = 256 + ADMIN_CONNS_MAX, /* peer links, other loops, log, files */
+    FDS_FOR_EDGES = 2 * DUN_PEERS_MAX,    /* more of them, where the limit is 32 times as high */
+    FDS_PER_LOOP = 5,                     /* of a worker: four of libuv, and its inbox */
     FDS_PER_WORKER_MIN = 2 * WORKER_GUESTS_MIN, /* fewer would be useless */
 };
 
@@ -67,6 +68,7 @@ dun_err loop_conn_max(uint32_t workers, const struct backend_options *backend, u
                  (unsigned long long)lim.rlim_cur, (unsigned long long)need);
         return DUN_E_CONFIG;
     }
+    if (lim.rlim_cur >= need + (uint64_t)32 * FDS_FOR_EDGES) reserved += FDS_FOR_EDGES;
     uint64_t each = (lim.rlim_cur - reserved) / workers;
     if (each < DUN_CONNS_PER_WORKER_MAX) *out = (uint32_t)each;
     return DUN_OK;

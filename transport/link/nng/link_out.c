@@ -18,7 +18,9 @@
  *     opens a new endpoint. A long reconnect time would not do: NNG takes a random
  *     part of it, which is negative half of the time, and then dials at once.
  * (5) An address that does not answer would be dialled for ever, though nothing is
- *     sent there any more: it is given up after LINK_IDLE_MS. */
+ *     sent there any more: it is given up after LINK_IDLE_MS.
+ * (6) Gossip reaches every member sooner or later. So only the LINK_KEPT_MAX connections that were
+ *     used last stay open; the others are closed once they have been idle for LINK_LINGER_MS. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -31,6 +33,7 @@
  * NNG's callbacks may hold it. */
 struct link_end {
     struct dun_map_node node;
+    struct dun_list_node in_use;
     struct link_out *out;
     nng_socket sock;
     nng_dialer dialer;
@@ -38,8 +41,7 @@ struct link_end {
     atomic_bool up;       /* connected; set by NNG's callbacks */
     pthread_mutex_t lock; /* guards closing, and the loss is reported under it */
     bool closing;         /* by us: its end is no loss */
-    uint64_t used;        /* tick of the last send */
-    uint64_t used_ms;     /* its time */
+    uint64_t used_ms;     /* time of the last send */
     uint64_t dial_ms;     /* dialling since */
     uint64_t retired_ms;  /* taken out of use */
     struct dun_slist_node retired;
@@ -49,9 +51,10 @@ struct link_end {
 struct link_out {
     struct link *link;
     struct dun_map ends;
+    struct dun_list by_use;   /* the same, least recently used first */
     struct dun_slist retired; /* oldest first; to be closed when quiet */
     uint32_t retired_count;
-    uint64_t tick, sweep_ms; /* the next look for endpoints that nobody uses */
+    uint64_t sweep_ms; /* the next look for endpoints that nobody uses */
 };
 
 static bool end_eq(const struct dun_map_node *node, const void *key)
@@ -130,6 +133,7 @@ static void retire(struct link_end *e)
 {
     struct link_out *o = e->out;
     dun_map_remove(&o->ends, &e->node);
+    dun_list_remove(&e->in_use);
     end_silence(e);
     queue_set(e, 0);
     e->retired_ms = dun_clock_mono_ms();
@@ -156,10 +160,17 @@ static void reap(struct link_out *o)
     }
 }
 
-/* (5) */
+static struct link_end *least_used(const struct link_out *o)
+{
+    return DUN_ITEM(dun_list_first(&o->by_use), struct link_end, in_use);
+}
+
+/* (5), (6) */
 static void sweep(struct link_out *o)
 {
     uint64_t now = dun_clock_mono_ms();
+    while (o->ends.count > LINK_KEPT_MAX && now - least_used(o)->used_ms >= LINK_LINGER_MS)
+        retire(least_used(o));
     if (now < o->sweep_ms) return;
     o->sweep_ms = now + LINK_IDLE_MS / 4;
     for (struct dun_map_node *n = dun_map_next(&o->ends, NULL), *next; n != NULL; n = next) {
@@ -169,26 +180,13 @@ static void sweep(struct link_out *o)
     }
 }
 
-/* The map is at its bound rarely (a thousand peers), so a scan will do. */
-static void evict(struct link_out *o)
-{
-    struct link_end *oldest = NULL;
-    for (struct dun_map_node *n = dun_map_next(&o->ends, NULL); n != NULL;
-         n = dun_map_next(&o->ends, n)) {
-        struct link_end *e = DUN_CONTAINER(n, struct link_end, node);
-        if (oldest == NULL || e->used < oldest->used) oldest = e;
-    }
-    DUN_ASSERT(oldest != NULL);
-    retire(oldest);
-}
-
 static dun_err end_open(struct link_out *o, const char *addr, struct link_end **out)
 {
     struct dun_addr parsed;
     dun_err err = link_parse_dial(o->link, addr, &parsed);
     if (err != DUN_OK) return err;
     if (o->retired_count >= LINK_ENDPOINTS_MAX) return DUN_E_FULL; /* for LINK_QUIET_MS */
-    if (o->ends.count >= LINK_ENDPOINTS_MAX) evict(o);
+    if (o->ends.count >= LINK_ENDPOINTS_MAX) retire(least_used(o));
 
     struct link_end *e = dun_calloc(1, sizeof *e);
     e->out = o;
@@ -241,7 +239,8 @@ static dun_err end_get(struct link_out *o, const char *addr, struct link_end **o
         dun_err err = end_open(o, addr, &e);
         if (err != DUN_OK) return err;
     }
-    e->used = ++o->tick;
+    dun_list_remove(&e->in_use);
+    dun_list_append(&o->by_use, &e->in_use);
     e->used_ms = dun_clock_mono_ms();
     *out = e;
     return DUN_OK;

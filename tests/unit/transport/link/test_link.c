@@ -4,6 +4,7 @@
 #include "tests/unit/dies.h"
 #include "tests/unit/transport/link/peer.h"
 
+#include <fcntl.h>
 #include <nng/nng.h>
 #include <nng/protocol/pipeline0/pull.h>
 #include <nng/protocol/pipeline0/push.h>
@@ -557,6 +558,39 @@ static void a_host_that_never_greets_is_dialled_anew_and_is_no_loss(void **state
     close_pair();
 }
 
+static uint32_t open_files(void)
+{
+    uint32_t count = 0;
+    for (int fd = 0; fd < 1024; fd++)
+        count += fcntl(fd, F_GETFD) != -1;
+    return count;
+}
+
+static void gossip_closes_idle_connections_beyond_a_few(void **state)
+{
+    (void)state;
+    enum { PEERS = 100 }; /* so many addresses of b */
+    char addr[DUN_ADDR_MAX + 1];
+    peer_open(&a, &(struct peer_options){.name = "a1", .boot = 1, .key = 1});
+    peer_open(&b, &(struct peer_options){.name = "b2", .boot = 2, .key = 1, .gossip = "0.0.0.0:0"});
+    const char *port = strrchr(link_addr(b.link, NODE_GOSSIP), ':');
+    uint32_t before = open_files();
+    for (uint32_t i = 1; i <= PEERS; i++) {
+        snprintf(addr, sizeof addr, "127.0.0.%u%s", i, port);
+        assert_int_equal(peer_send(&a, NODE_GOSSIP, addr, "", 16, i), DUN_OK);
+        assert_true(peer_wait(&b, &b.packets[NODE_GOSSIP], i));
+    }
+    /* Both ends of each connection are in this process. */
+    for (uint64_t until = now_ms() + DEADLINE_MS; open_files() > before + 2 * LINK_KEPT_MAX;) {
+        assert_true(now_ms() < until);
+        assert_int_equal(peer_send(&a, NODE_GOSSIP, addr, "", 16, 0), DUN_OK);
+        pause_ms(50);
+    }
+    assert_int_equal(open_files(), before + 2 * LINK_KEPT_MAX);
+    assert_int_equal(peer_read(&a, &a.lost[NODE_GOSSIP]), 0);
+    close_pair();
+}
+
 static void links_close_in_the_middle_of_everything(void **state)
 {
     (void)state;
@@ -615,6 +649,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(an_older_life_of_a_peer_is_heard_on_the_gossip_plane_only),
         cmocka_unit_test(the_replication_plane_talks_to_sockets_of_nng),
         cmocka_unit_test(a_host_that_never_greets_is_dialled_anew_and_is_no_loss),
+        cmocka_unit_test(gossip_closes_idle_connections_beyond_a_few),
         cmocka_unit_test(links_close_in_the_middle_of_everything),
     };
     static const struct CMUnitTest on_each_plane[] = {
