@@ -1,4 +1,4 @@
-/* docs/model/vsr.pml: one replication group for the model checker Spin.
+/* docs/model/v5/vsr.pml: one replication group for the model checker Spin.
  * Why: the rules of cluster/vsr/ and cluster/node_peer.c (boots) differ from the published
  * protocol (vsr.h lists how); here every schedule within a bound is tried.
  * The rules and properties are in rules.h, the state in world.h, both in C. README.md beside this

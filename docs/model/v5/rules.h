@@ -1,4 +1,4 @@
-/* docs/model/rules.h: what a voter may do, by the rules of cluster/vsr/ and, for boots,
+/* docs/model/v5/rules.h: what a voter may do, by the rules of cluster/vsr/ and, for boots,
  * cluster/node_peer.c. steps() lists every step that is possible in a state; Spin tries them all.
  * README.md has the argument, and why each abstraction loses no behaviour.
  * Each rule can be taken away (-D), and then something is found to go wrong.

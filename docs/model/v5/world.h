@@ -1,4 +1,4 @@
-/* docs/model/world.h: the state of the modelled group, and how Spin sees it.
+/* docs/model/v5/world.h: the state of the modelled group, and how Spin sees it.
  * Why in C: the rules (rules.h) then read like those of cluster/vsr/, and a
  * state is three numbers to Spin, so that five voters fit into memory.
  * Each number stands for one part of the state (what the voters are, what is in the

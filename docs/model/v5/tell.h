@@ -1,4 +1,4 @@
-/* docs/model/tell.h: a schedule in words, when Spin replays one that it found. */
+/* docs/model/v5/tell.h: a schedule in words, when Spin replays one that it found. */
 #ifndef DUN_MODEL_TELL_H
 #define DUN_MODEL_TELL_H
 
