@@ -1,4 +1,4 @@
-# Three machines that are one cluster, and a spare and a balancer for those who want them: `vagrant up [node4|lb]`.
+# Three machines that are one cluster, and more for those who want them: `vagrant up [node4|edge1|edge2|lb]`.
 # docs/vagrant.md has a tour, and what to do when something fails. What may differ from host to host is a variable:
 box = ENV.fetch("DUNLIN_BOX", "debian/bookworm64")           # any Debian 12
 memory = ENV.fetch("DUNLIN_MEMORY", "512").to_i              # MB of each machine
@@ -28,8 +28,9 @@ Vagrant.configure("2") do |config|
   end
 
   # The addresses are those in deploy/vagrant.
-  { "node1" => 11, "node2" => 12, "node3" => 13, "node4" => 24, "lb" => 10 }.each do |name, number|
-    config.vm.define(name, autostart: !%w[node4 lb].include?(name)) do |machine|
+  { "node1" => 11, "node2" => 12, "node3" => 13, "node4" => 24,
+    "edge1" => 31, "edge2" => 32, "lb" => 10 }.each do |name, number|
+    config.vm.define(name, autostart: %w[node1 node2 node3].include?(name)) do |machine|
       machine.vm.hostname = name
       machine.vm.network "private_network", ip: "192.168.56.#{number}", libvirt__dhcp_enabled: false
       machine.vm.provision "shell", path: "deploy/vagrant/provision.sh", env: { "CLUSTER_KEY" => File.read(key_file) }

@@ -19,6 +19,8 @@ export const MACHINES = {
   lb: { address: `${NETWORK}.10`, programs: ['haproxy'] },
   client: { address: `${NETWORK}.14`, programs: [] },
   node4: { address: `${NETWORK}.24`, programs: ['dunlind'], spare: true }, // runs only when it is asked for
+  edge1: { address: `${NETWORK}.31`, programs: ['dunlind'], spare: true },
+  edge2: { address: `${NETWORK}.32`, programs: ['dunlind'], spare: true },
 };
 export const PEERS = Object.keys(MACHINES).filter((name) => MACHINES[name].programs.includes('dnsmasq'));
 

@@ -27,7 +27,7 @@ function mistakes() {
   expect(0, /Usage/, '--help');
   expect(64, /what is it to do/);
   expect(64, /unknown command "begin"/, 'begin');
-  expect(64, /kill needs a machine: node1, node2, node3, node4, lb\./, 'kill');
+  expect(64, /kill needs a machine: node1, node2, node3, node4, edge1, edge2, lb\./, 'kill');
   expect(64, /stop "n1": the machines are/, 'stop', 'n1');
   expect(64, /up to 32 letters/, '--name', '../x', 'down');
   expect(64, /no running process/, '--owner', '4194305', 'up');
