@@ -31,11 +31,13 @@ enum {
     DEV_KILL_MS = 10 * 1000, /* a drain hands over and waits for its clients */
     DEV_LINE_MAX = 8 * 1024, /* a longer log line is cut in pieces */
     DEV_ARGS_MAX = 64,
+    DEV_EDGES_MAX = 100,
     PORT_CLIENT = 8000,
     PORT_GOSSIP = 7946,
     PORT_REPLICATION = 7947,
     PORT_ADMIN = 7948,
-    PORT_STEP = 10, /* between the peer ports of neighbours */
+    PORT_STEP = 10,   /* between the peer ports of neighbours */
+    PORT_EDGES = 200, /* from the first client port to the peer ports of the first edge */
 };
 
 struct dev_peer {
@@ -56,9 +58,9 @@ struct dev_peer {
 
 struct dev {
     uv_loop_t loop;
-    struct dev_peer peers[DUN_VOTERS_MAX];
+    struct dev_peer peers[DUN_VOTERS_MAX + DEV_EDGES_MAX]; /* the voters first */
     uint32_t count;
-    uint64_t peer_count, port;
+    uint64_t peer_count, edge_count, port;
     bool restart, stopping, said_ready;
     const char *dir;
     char **rest;
@@ -145,7 +147,7 @@ static void build_argv(const struct dev_peer *p, struct dev_argv *a)
 {
     const struct dev *d = p->dev;
     char voters[DUN_VOTERS_MAX * 16] = "", join[DUN_VOTERS_MAX * 24] = "";
-    for (uint32_t i = 0; i < d->count; i++) {
+    for (uint32_t i = 0; i < d->peer_count; i++) {
         const struct dev_peer *q = &d->peers[i];
         size_t v = strlen(voters), j = strlen(join);
         (void)snprintf(voters + v, sizeof voters - v, "%s%s", i > 0 ? "," : "", q->name);
@@ -156,8 +158,10 @@ static void build_argv(const struct dev_peer *p, struct dev_argv *a)
     add(a, "--dev");
     add(a, "--name");
     add(a, p->name);
-    add(a, "--voters");
-    add(a, voters);
+    if (p < d->peers + d->peer_count) {
+        add(a, "--voters");
+        add(a, voters);
+    }
     add(a, "--join");
     add(a, join);
     add_address(a, "--client", p->client_port);
@@ -340,11 +344,13 @@ static void on_probed(void *ctx, const struct client_http_result *r)
     struct dev *d = p->dev;
     p->probe = NULL;
     p->ready = r->e == DUN_OK && r->status == 200 && p->pid != 0;
-    uint32_t ready = 0;
-    for (uint32_t i = 0; i < d->count; i++)
+    uint32_t ready = 0, voters = 0;
+    for (uint32_t i = 0; i < d->count; i++) {
         ready += d->peers[i].ready;
+        voters += d->peers[i].ready && i < d->peer_count;
+    }
     /* Do not wait for a peer that has died, as long as a majority serves. */
-    if (d->said_ready || ready < running(d) || ready < d->count / 2 + 1) return;
+    if (d->said_ready || ready < running(d) || voters < d->peer_count / 2 + 1) return;
     d->said_ready = true;
     uv_timer_stop(&d->poll);
     puts("ready");
@@ -436,7 +442,8 @@ static int open_logs(struct dev *d)
 static int plan(struct dev *d)
 {
     int64_t shift = (int64_t)d->port - PORT_CLIENT;
-    d->count = (uint32_t)d->peer_count;
+    uint32_t voters = (uint32_t)d->peer_count;
+    d->count = voters + (uint32_t)d->edge_count;
     for (uint32_t i = 0; i < d->count; i++) {
         struct dev_peer *p = &d->peers[i];
         int64_t gossip = PORT_GOSSIP + (int64_t)i * PORT_STEP + shift;
@@ -444,6 +451,12 @@ static int plan(struct dev *d)
         p->dev = d;
         (void)snprintf(p->name, sizeof p->name, "n%u", i + 1);
         p->client_port = (uint32_t)d->port + i;
+        if (i >= voters) { /* clear of the ports of seven voters, which reach up to 8008 */
+            uint32_t edge = i - voters;
+            (void)snprintf(p->name, sizeof p->name, "e%u", edge + 1);
+            p->client_port = (uint32_t)d->port + PORT_STEP + edge;
+            gossip = (int64_t)d->port + PORT_EDGES + 3 * (int64_t)edge;
+        }
         p->gossip_port = (uint32_t)gossip;
         p->replication_port = (uint32_t)gossip + PORT_REPLICATION - PORT_GOSSIP;
         p->admin_port = (uint32_t)gossip + PORT_ADMIN - PORT_GOSSIP;
@@ -496,7 +509,9 @@ int dunlin_dev(int argc, char **argv)
     d->peer_count = 3;
     d->port = PORT_CLIENT;
     const struct args_opt opts[] = {
-        {"peers", OPT_NUMBER, "N", "how many (3)", &d->peer_count, 1, DUN_VOTERS_MAX},
+        {"peers", OPT_NUMBER, "N", "how many voters (3)", &d->peer_count, 1, DUN_VOTERS_MAX},
+        {"edges", OPT_NUMBER, "N", "how many edges besides (0); their client ports begin at 8010",
+         &d->edge_count, 0, DEV_EDGES_MAX},
         {"port", OPT_NUMBER, "PORT", "first client port (8000); shifts the others by as much",
          &d->port, 1024, 65000},
         {"restart", OPT_FLAG, NULL, "start a peer that died again, after a second", &d->restart, 0,
