@@ -81,6 +81,24 @@ groups:
             and new ones wait.
           runbook: docs/troubleshooting.md#some-channels-lag
 
+      - alert: DunlinEdgeBehind
+        expr: dunlin_edge_behind_seconds > 2 and on (instance) dunlin_ready == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The edge {{ $labels.instance }} is {{ $value | humanizeDuration }} behind its voter."
+          description: Its clients get their messages late. Look for a full processor or link, there and at the voter.
+          runbook: docs/troubleshooting.md#an-edge-lags-or-keeps-changing-voters
+
+      - alert: DunlinEdgeUnstable
+        # A rolling restart makes an edge move a few times.
+        expr: increase(dunlin_edge_moves_total[10m]) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: "The edge {{ $labels.instance }} keeps losing its voter."
+          description: Its clients notice a pause each time. Look for a bad link, and for a host that stalls.
+          runbook: docs/troubleshooting.md#an-edge-lags-or-keeps-changing-voters
+
       - alert: DunlinPublishesFail
         expr: >-
           sum(rate(dunlin_publish_errors_total[5m]))

@@ -7,6 +7,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+enum { BEHIND_MS = 2000 /* an edge that lags more is reported */, LISTED_MAX = 8 };
+
 struct notes {
     cluster_note_cb cb;
     void *ctx;
@@ -108,6 +110,55 @@ static void note_peers(const struct notes *n, const char *key, struct dun_buf *d
     }
 }
 
+/* Names that a note lists: the first few, and how many there are. */
+struct listed {
+    struct dun_buf text;
+    uint32_t count;
+};
+
+static void list_name(struct listed *l, struct dun_slice name)
+{
+    if (l->count > 0 && l->count <= LISTED_MAX) dun_buf_byte(&l->text, ',');
+    if (l->count < LISTED_MAX) dun_buf_slice(&l->text, name);
+    if (l->count++ == LISTED_MAX) dun_buf_str(&l->text, "...");
+}
+
+static void note_edges(const struct notes *n)
+{
+    struct dun_slice list = member(n->status, "others");
+    struct listed unready = {0}, behind = {0};
+    uint32_t count = 0;
+    struct json_iter it;
+    struct json_member peer;
+    if (list.len == 0 || json_array(list, &it) != DUN_OK) return;
+    while (json_next_item(&it, &peer)) {
+        struct dun_slice edge = member(member(peer.value, "report"), "edge");
+        if (!dun_slice_is(member(peer.value, "role"), "edge")) continue;
+        count++;
+        if (!is_true(peer.value, "ready"))
+            list_name(&unready, member(peer.value, "name"));
+        else if (number(edge, "behind_ms") > BEHIND_MS)
+            list_name(&behind, member(peer.value, "name"));
+    }
+    if (unready.count > 0)
+        add_note(n, DOCTOR_WARN, "edges",
+                 "if it lasts, open the replication port (7947) both ways between edges and voters",
+                 "%u of %u are not ready: %.*s", unready.count, count, (int)unready.text.len,
+                 (const char *)unready.text.data);
+    if (behind.count > 0)
+        add_note(n, DOCTOR_WARN, "edges",
+                 "look for a full processor or link at those edges and at their voters",
+                 "%u of %u are more than %d s behind their voters: %.*s", behind.count, count,
+                 BEHIND_MS / 1000, (int)behind.text.len, (const char *)behind.text.data);
+    if (count > 0 && unready.count + behind.count == 0)
+        add_note(n, DOCTOR_OK, "edges", NULL, "%u of %u are ready%s", count, count,
+                 count > 1 && member(n->status, "edge").len > 0
+                     ? "; ask a voter for the figures of the other edges"
+                     : "");
+    dun_buf_deinit(&unready.text);
+    dun_buf_deinit(&behind.text);
+}
+
 void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)
 {
     struct notes n = {cb, ctx, status, member(status, "cluster"), NULL};
@@ -117,8 +168,9 @@ void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)
     n.names = (const char *)names.data;
     note_spare(&n);
     note_progress(&n);
+    note_edges(&n);
     note_peers(&n, "voters", &differ);
-    note_peers(&n, "learners", &differ);
+    note_peers(&n, "others", &differ);
     if (differ.len > 0)
         add_note(&n, DOCTOR_WARN, "file_differs",
                  "write that list into voters and reload; it counts if all peers stop",

@@ -54,7 +54,7 @@ static bool next_peer(struct peers *p, struct dun_slice *peer)
 
 static struct peers peers_of(const struct ask *a)
 {
-    struct peers p = {.later = value_of(dun_buf_view(&a->status), "learners")};
+    struct peers p = {.later = value_of(dun_buf_view(&a->status), "others")};
     dun_err e = json_array(value_of(dun_buf_view(&a->status), "voters"), &p.it);
     DUN_ASSERT(e == DUN_OK); /* ask.c takes no answer without them */
     return p;
@@ -123,7 +123,8 @@ static const char *state_of(struct dun_slice voter)
 {
     struct dun_slice report = value_of(voter, "report");
     if (value_of(voter, "missing").len > 0) return "MISSING";
-    if (report.len == 0) return "SILENT";
+    if (report.len == 0 && value_of(voter, "ready").len == 0) return "SILENT";
+    if (report.len == 0) report = voter; /* an edge knows of other edges only by gossip */
     return is_true(report, "ready") ? "ready" : "NOT READY";
 }
 
@@ -133,24 +134,53 @@ static struct dun_slice role_of(struct dun_slice peer)
     return role.len > 0 ? role : dun_slice_str("voter");
 }
 
+static uint64_t number_of(struct dun_slice object, const char *name)
+{
+    struct dun_slice v = value_of(object, name);
+    uint64_t n = 0;
+    return v.len > 0 && json_get_u64(v, &n) == DUN_OK ? n : 0;
+}
+
+/* The columns VOTER, BEHIND and HITS. */
+static void print_edge_cells(struct dun_slice edge, int name_width)
+{
+    char behind[32] = "-", hit_rate[8] = "-";
+    uint64_t hits = number_of(edge, "cache_hits"), reads = hits + number_of(edge, "cache_misses");
+    if (edge.len > 0)
+        (void)snprintf(behind, sizeof behind, "%" PRIu64 "ms", number_of(edge, "behind_ms"));
+    if (reads > 0)
+        (void)snprintf(hit_rate, sizeof hit_rate, "%.0f%%", 100 * (double)hits / (double)reads);
+    cell(text_of(edge, "voter"), name_width);
+    cell(dun_slice_str(behind), 7);
+    (void)fputs(hit_rate, stdout);
+}
+
 static void print_table(const struct ask *a)
 {
     struct peers it = peers_of(a);
     struct dun_slice voter;
     int width = 4, addr_width = 7, role_width = 5;
-    bool zones = false;
+    int zone_width = 0, voter_width = 0; /* 0: no such column */
     while (next_peer(&it, &voter)) {
         int name_len = (int)text_of(voter, "name").len;
         int addr_len = (int)text_of(value_of(voter, "report"), "client").len;
         if (name_len > width) width = name_len;
         if (addr_len > addr_width) addr_width = addr_len;
         if ((int)role_of(voter).len > role_width) role_width = (int)role_of(voter).len;
-        zones |= text_of(voter, "zone").len > 0;
+        if ((int)text_of(voter, "zone").len > zone_width)
+            zone_width = (int)text_of(voter, "zone").len;
+        if (dun_slice_is(role_of(voter), "edge")) voter_width = 5;
     }
+    if (zone_width > 0 && zone_width < 4) zone_width = 4;
+    if (voter_width > 0 && width > voter_width) voter_width = width;
     /* New columns go last, because scripts count them. */
     printf("%-*s  STATE      %-*s  VERSION  UPTIME   CLIENTS  LEADS  BOOT              "
-           "%-*s  COMMIT%s\n",
-           width, "NAME", role_width, "ROLE", addr_width, "ADDRESS", zones ? "        ZONE" : "");
+           "%-*s  COMMIT%s",
+           width, "NAME", role_width, "ROLE", addr_width, "ADDRESS",
+           zone_width + voter_width > 0 ? "        " : "");
+    if (zone_width > 0) printf("%-*s", voter_width > 0 ? zone_width + 2 : 0, "ZONE");
+    if (voter_width > 0) printf("%-*s  BEHIND   HITS", voter_width, "VOTER");
+    putchar('\n');
     it = peers_of(a);
     while (next_peer(&it, &voter)) {
         struct dun_slice report = value_of(voter, "report");
@@ -164,11 +194,16 @@ static void print_table(const struct ask *a)
         cell(value_of(report, "boot"), 16);
         cell(text_of(report, "client"), addr_width);
         struct dun_slice last = text_of(report, "commit");
-        if (zones) {
+        if (zone_width > 0) {
             cell(last, 12);
             last = text_of(voter, "zone");
         }
         if (last.len == 0) last = dun_slice_str("-");
+        if (voter_width > 0) {
+            cell(last, zone_width > 0 ? zone_width : 12);
+            print_edge_cells(value_of(report, "edge"), voter_width);
+            last.len = 0;
+        }
         printf("%.*s\n", (int)last.len, (const char *)last.data);
     }
 }
@@ -221,7 +256,7 @@ static void print_troubles(const struct ask *a)
         if (reason.len > 0)
             printf("not ready: %.*s (%.*s)\n", (int)who.len, (const char *)who.data,
                    (int)reason.len, (const char *)reason.data);
-        if (report.len == 0 && value_of(voter, "missing").len == 0)
+        if (strcmp(state_of(voter), "SILENT") == 0)
             printf("silent: %.*s lives, but tells nothing of itself; it has just started, or is of "
                    "an older version\n",
                    (int)who.len, (const char *)who.data);

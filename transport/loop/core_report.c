@@ -88,6 +88,8 @@ static void add_totals(struct node_status *to, const struct node_status *n)
     to->snapshots_in += n->snapshots_in;
     to->snapshots_out += n->snapshots_out;
     to->reforms += n->reforms;
+    to->edge.moves += n->edge.moves;
+    to->edge.casts_dropped += n->edge.casts_dropped;
     to->change.seals += n->change.seals;
     to->ops_committed += n->ops_committed;
 }
@@ -160,7 +162,8 @@ void core_report_status(struct core_report *r, const struct node *node, const st
     fill_admin(l, st.addrs.gossip, st.addrs.admin);
     r->status_ms = dun_clock_mono_ms();
     core_traffic_follow(&r->traffic, &voters, r->nc->name, r->status_ms);
-    core_traffic_report(&r->traffic, r->status_ms, &st);
+    /* An edge talks to one voter only, so the silence of the others would mean nothing. */
+    if (!n->edge.cached) core_traffic_report(&r->traffic, r->status_ms, &st);
     st.uptime_s = (r->status_ms - r->started_ms) / 1000;
     pthread_mutex_lock(&l->status_lock);
     l->status = st;

@@ -21,6 +21,7 @@ tests:
       - {series: 'dunlin_publish_errors_total{instance="b"}', values: '0x18 6000 _x2 0x32'}
       - {series: 'dunlin_clients{instance="a"}', values: '500x53'}
       - {series: 'dunlin_clients_max{instance="a"}', values: '1000x53'}
+      - {series: 'dunlin_edge_moves_total{instance="e"}', values: '0x9 1x5 2x3 3x5 4x3 5x5 6x18'}
       # Kafka is read anew after the start, at once a record that was dropped before.
       - {series: 'dunlin_kafka_failing{instance="a"}', values: '0x9 _x2 0x42'}
       - {series: 'dunlin_kafka_lag_records{instance="a",topic="t"}', values: '0x9 _x2 90000 0x41'}
@@ -146,3 +147,19 @@ tests:
           - {labels: '{alertname="DunlinKafkaLags",topic="hangs"}', value: 1}
           - {labels: '{alertname="DunlinKafkaRecordsDropped",topic="t",reason="too_big"}', value: 1}
           - {labels: '{alertname="DunlinKafkaPublishesFail"}', value: 1}
+
+  - name: an edge that lags, and one that keeps moving
+    interval: 30s
+    input_series:
+      - {series: 'dunlin_ready{instance="e1"}', values: '1x30'}
+      - {series: 'dunlin_ready{instance="e2"}', values: '1x30'}
+      - {series: 'dunlin_edge_behind_seconds{instance="e1"}', values: '0.1x2 5x28'}
+      - {series: 'dunlin_edge_behind_seconds{instance="e2"}', values: '0.1x15 5x2 0.1x12'}
+      - {series: 'dunlin_edge_moves_total{instance="e1"}', values: '0x30'}
+      - {series: 'dunlin_edge_moves_total{instance="e2"}', values: '0+2x30'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="DunlinEdgeBehind",alertstate="firing",severity="warning",instance="e1"}', value: 1}
+          - {labels: 'ALERTS{alertname="DunlinEdgeUnstable",alertstate="firing",severity="warning",instance="e2"}', value: 1}

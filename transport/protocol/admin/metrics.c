@@ -43,6 +43,22 @@ static const struct prom_row metrics[] = {
     {"seals_total",
      "New sets of members that groups entered, after restarts and changes of voters.",
      AT(node.change.seals), PROM_ONE},
+    {"edge", "1 when this peer is an edge.", AT(node.edge.cached), PROM_ONE},
+    {"edge_behind_seconds", "The edge has all that its voter had so long ago.",
+     AT(node.edge.behind_ms), PROM_MS},
+    {"edge_moves_total", "Times that the edge subscribed anew, usually at another voter.",
+     AT(node.edge.moves), PROM_ONE},
+    {"edge_channels", "Channels that the edge gets from its voter.", AT(node.edge.channels),
+     PROM_ONE},
+    {"edge_cache_bytes", "Memory of the edge's cache.", AT(node.edge.cache_bytes), PROM_ONE},
+    {"edges", "Edges that this voter serves.", AT(node.edge.edges), PROM_ONE},
+    {"edges_cursors", "Their channels, counted once for each edge.", AT(node.edge.cursors),
+     PROM_ONE},
+    {"edges_cursor_bytes", "Memory of those.", AT(node.edge.cursor_bytes), PROM_ONE},
+    {"edges_recent_bytes", "Messages that this voter keeps only for edges that change voters.",
+     AT(node.edge.recent_bytes), PROM_ONE},
+    {"edges_dropped_total", "Joins, leaves and queries that a slow edge had no room for.",
+     AT(node.edge.casts_dropped), PROM_ONE},
     {"groups", "Replication groups.", AT(node.groups), PROM_ONE},
     {"groups_normal", "Groups in normal operation here.", AT(node.groups_normal), PROM_ONE},
     {"groups_behind", "Groups whose log here is not current; their channels are delayed.",
@@ -116,6 +132,14 @@ static void write_voters(struct prom *p, const struct change_status *c)
     prom_value(p, c->spare > 0 ? (uint64_t)c->spare : 0, PROM_ONE);
     prom_family(p, "two_clusters", "1 while this peer hears one with an unrelated history.");
     prom_value(p, c->other_cluster[0] != '\0', PROM_ONE);
+}
+
+static void write_edge_voter(struct prom *p, const struct edge_status *e)
+{
+    prom_family(p, "edge_voter", "1 at an edge; the label names its voter.");
+    if (!e->cached || e->voter[0] == '\0') return;
+    prom_label(p, "voter", e->voter);
+    prom_value(p, 1, PROM_ONE);
 }
 
 static void write_build(struct prom *p, const char *commit)
@@ -276,6 +300,7 @@ void proto_metrics_write(const struct hub_status *st, const char *commit, struct
     prom_rows(&p, metrics, DUN_COUNT(metrics), st);
     write_skew(&p, &st->node);
     write_voters(&p, &st->node.change);
+    write_edge_voter(&p, &st->node.edge);
     write_contact(&p, st);
     write_traffic(&p, st, SILENT);
     write_traffic(&p, st, SENT);

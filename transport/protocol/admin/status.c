@@ -31,6 +31,25 @@ void status_write_causes(struct json_obj *o, const char *name, const struct node
     json_obj_end(&causes);
 }
 
+static void write_role(struct json_obj *o, const struct hub_status *st)
+{
+    const struct edge_status *e = &st->node.edge;
+    json_obj_str(o, "role", st->node.voter ? "voter" : e->cached ? "edge" : "learner");
+    if (!e->cached) {
+        json_obj_u64_always(o, "edges", e->edges);
+        return;
+    }
+    struct json_obj edge = json_obj_object(o, "edge");
+    json_obj_text_always(&edge, "voter", dun_slice_str(e->voter));
+    json_obj_u64_always(&edge, "behind_ms", e->behind_ms);
+    json_obj_u64_always(&edge, "moves", e->moves);
+    json_obj_u64_always(&edge, "channels", e->channels);
+    json_obj_u64_always(&edge, "cache_bytes", e->cache_bytes);
+    json_obj_u64_always(&edge, "cache_hits", st->counters[COUNTER_CACHE_HITS]);
+    json_obj_u64_always(&edge, "cache_misses", st->counters[COUNTER_CACHE_MISSES]);
+    json_obj_end(&edge);
+}
+
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     const struct node_status *n = &st->node;
@@ -52,7 +71,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     json_obj_text(&o, "replication", dun_slice_str(st->addrs.replication));
     json_obj_text(&o, "admin", dun_slice_str(st->addrs.admin));
     status_write_causes(&o, "missing", n);
-    json_obj_str(&o, "role", n->voter ? "voter" : "learner");
+    write_role(&o, st);
     const struct hub_member *self = hub_live_member(st, dun_slice_str(h->options->name));
     if (self != NULL) json_obj_text(&o, "zone", dun_slice_str(self->zone));
     json_obj_bool(&o, "file_differs", n->change.file_differs);
@@ -122,7 +141,12 @@ static bool write_voter(const struct hub *h, const struct hub_status *st, const 
     json_obj_text_always(
         &o, "state",
         dun_slice_str(v->member == NULL ? "unknown" : status_state_name(v->member->state)));
-    json_obj_str(&o, "role", v->member == NULL || v->member->voter ? "voter" : "learner");
+    bool edge = v->member != NULL && v->member->edge;
+    json_obj_str(&o, "role",
+                 v->member == NULL || v->member->voter ? "voter"
+                 : edge                                ? "edge"
+                                                       : "learner");
+    if (edge) json_obj_bool_always(&o, "ready", v->member->ready); /* edges get no such report */
     json_obj_text(&o, "missing", dun_slice_str(v->missing == NULL ? "" : v->missing));
     if (v->member != NULL) {
         json_obj_text(&o, "zone", dun_slice_str(v->member->zone));
@@ -141,7 +165,7 @@ static bool write_voter(const struct hub *h, const struct hub_status *st, const 
     return well;
 }
 
-/* Among the live voters that tell theirs. */
+/* Among the live peers that tell theirs. */
 static bool namespaces_differ(const struct hub_status *st)
 {
     uint64_t seen = 0;
@@ -154,9 +178,9 @@ static bool namespaces_differ(const struct hub_status *st)
 }
 
 /* The live peers that are no voters. The cluster is whole without them. */
-static void write_learners(const struct hub *h, const struct hub_status *st, struct json_obj *o)
+static void write_others(const struct hub *h, const struct hub_status *st, struct json_obj *o)
 {
-    struct json_arr list = json_obj_array(o, "learners");
+    struct json_arr list = json_obj_array(o, "others");
     for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++) {
         if (m->voter || m->state == SWIM_DEAD || m->state == SWIM_LEFT) continue;
         json_arr_next(&list);
@@ -190,13 +214,14 @@ void status_write(const struct hub *h, const struct hub_status *st, struct dun_b
     bool whole = count > 0;
     struct json_obj o = json_obj_begin(b);
     json_obj_text_always(&o, "name", dun_slice_str(h->options->name));
+    write_role(&o, st);
     struct json_arr list = json_obj_array(&o, "voters");
     for (uint32_t i = 0; i < count; i++) {
         json_arr_next(&list);
         if (!write_voter(h, st, &voters[i], b)) whole = false;
     }
     json_arr_end(&list);
-    write_learners(h, st, &o);
+    write_others(h, st, &o);
     write_cluster(&st->node, &o);
     json_obj_bool_always(&o, "whole", whole);
     json_obj_bool(&o, "namespaces_differ", namespaces_differ(st));

@@ -84,9 +84,29 @@ static void a_report_has_the_commit_beside_the_version(void **state)
     fx_destroy(f);
 }
 
+static void an_edge_names_its_voter_and_knows_other_edges_by_gossip(void **state)
+{
+    (void)state;
+    struct dun_buf b = {0};
+    struct fx *f = create();
+    f->members[0].voter = false;
+    f->members[0].edge = true;
+    f->members[2] = (struct hub_member){.name = "third", .edge = true, .ready = true};
+    f->member_count = 3;
+    f->node.edge = (struct edge_status){.cached = true, .voter = "other", .behind_ms = 7};
+    f->report = "{\"ready\":true,\"missing\":{}}";
+    const char *text = status(f, &b);
+    fx_has(text, "\"role\":\"edge\",\"edge\":{\"voter\":\"other\",\"behind_ms\":7,");
+    fx_has(text, "{\"name\":\"third\",\"state\":\"alive\",\"role\":\"edge\",\"ready\":true");
+    fx_has(text, "\"whole\":true");
+    dun_buf_deinit(&b);
+    fx_destroy(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_edge_names_its_voter_and_knows_other_edges_by_gossip),
         cmocka_unit_test(it_is_whole_if_all_voters_are_ready_and_miss_nobody),
         cmocka_unit_test(a_dead_voter_and_one_never_heard_of_are_listed),
         cmocka_unit_test(a_report_has_the_commit_beside_the_version),
