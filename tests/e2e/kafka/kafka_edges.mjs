@@ -1,0 +1,182 @@
+// Kafka at two edges, with a real broker: one reads the topics itself, and one takes them from its voter. Their
+// clients cannot tell the difference. The voters have kafka.read: false too, as they would from a shared file.
+import assert from 'node:assert/strict';
+import { disconnectAll, stockClient } from '../lib/client.mjs';
+import { call, eventStream } from '../lib/http.mjs';
+import { startKafka } from '../lib/kafka.mjs';
+import { startCluster, story } from '../lib/peers.mjs';
+import { connected } from '../lib/raw.mjs';
+import { until } from '../lib/wait.mjs';
+
+const SOON = 60_000;
+const kafka = await startKafka();
+const [prices, orders, strays, states, reborn] = [
+  await kafka.createTopic('prices'),
+  await kafka.createTopic('orders'),
+  await kafka.createTopic('strays', { partitions: 3 }),
+  await kafka.createTopic('states'),
+  await kafka.createTopic('reborn'),
+];
+const kept = 'history_size: 5, history_ttl: 10m, force_recovery: true';
+const cluster = await startCluster({
+  edges: 2,
+  config: (peer) => `
+client: {insecure: true}
+workers: 1
+kafka: {brokers: [${kafka.bootstrap}], read: ${peer.name === 'e1'}}
+namespaces:
+  - {name: prices, kafka_topic: ${prices}, ${kept}}
+  - {name: orders, kafka_topic: ${orders}, kafka_direction: both, ${kept}}
+  - {name: strays, kafka_topic: ${strays}, ${kept}}
+  - {name: states, kafka_topic: ${states}, kafka_latest: true}
+  - {name: reborn, kafka_topic: ${reborn}, ${kept}}
+`,
+});
+const { peers: voters, edges } = cluster;
+const [, relayed] = edges;
+
+const numbers = (from, to) => Array.from({ length: to - from + 1 }, (_, i) => from + i);
+const produce = (topic, key, list, more) => kafka.produce(topic, list.map((n) => ({ key, value: JSON.stringify({ n }), ...more })));
+const kafkaIsOk = (peer) => until(`Kafka is ok at ${peer.name}`, SOON, async () => (await peer.readyz()).json().kafka === 'ok');
+const topicsAt = async (peer) => (await peer.status()).kafka.topics.all ?? 0;
+const voterOf = (edge) => until(`${edge.name} has a voter`, SOON, async () => cluster.get((await edge.status()).edge.voter));
+for (const peer of cluster.all) await kafkaIsOk(peer);
+
+/** An SDK client's subscription: .got lists the numbers of messages, and 'gap'. */
+async function listen(peer, channel, options) {
+  const client = stockClient(peer);
+  const it = { got: [], connects: 0, peer };
+  const sub = client.newSubscription(channel, { minResubscribeDelay: 100, maxResubscribeDelay: 500, ...options });
+  sub.on('publication', ({ data }) => it.got.push(data.n));
+  sub.on('subscribed', ({ wasRecovering, recovered }) => wasRecovering && !recovered && it.got.push('gap'));
+  client.on('connected', () => it.connects++);
+  sub.subscribe();
+  client.connect();
+  await until(`${channel} is subscribed at ${peer.name}`, SOON, () => sub.state === 'subscribed');
+  return it;
+}
+const listenAtEdges = (channel, options) => Promise.all(edges.map((edge) => listen(edge, channel, options)));
+
+async function allGet(listeners, expected) {
+  for (const it of listeners) {
+    await until(`the client of ${it.peer.name} has ${expected.length} messages`, SOON, () => it.got.length >= expected.length);
+    assert.deepEqual([it.got, it.connects], [expected, 1], it.peer.name);
+  }
+}
+
+const topAt = (peer, channel, offset) =>
+  until(`${peer.name} has read ${offset}`, SOON, async () => {
+    const top = await call(peer, 'history', { channel });
+    return top.offset >= offset && top;
+  });
+
+story('records arrive at both edges, though their voter dies, and only one of them reads', async () => {
+  const listeners = await listenAtEdges('prices:live');
+  await produce(prices, 'live', numbers(1, 20));
+  await allGet(listeners, numbers(1, 20));
+  const voter = await voterOf(relayed);
+  await voter.pause(); // so that it takes these records with it, and more of them than a history has
+  await produce(prices, 'live', numbers(21, 60));
+  await voter.kill();
+  await allGet(listeners, numbers(1, 60));
+  await voter.start().ready(SOON);
+  await kafkaIsOk(voter);
+  assert.deepEqual([await topicsAt(edges[0]), await topicsAt(relayed), await topicsAt(voter)], [5, 0, 5]);
+  disconnectAll();
+});
+
+story('a position from a voter is resumed, from Kafka where no history has it', async () => {
+  const { epoch, offset } = await topAt(voters[0], 'prices:old', 60);
+  await produce(prices, 'old', numbers(1, 15));
+  await produce(prices, 'other', numbers(1, 3));
+  await produce(prices, 'old', numbers(16, 30));
+  for (const peer of cluster.all) await topAt(peer, 'prices:old', offset + 33);
+  await allGet(await listenAtEdges('prices:old', { since: { epoch, offset } }), numbers(1, 30));
+  await allGet(await listenAtEdges('prices:old', { since: { epoch, offset: offset + 30 } }), numbers(28, 30));
+  const query = { channel: 'prices:old', limit: 3, reverse: true };
+  for (const edge of edges) assert.deepEqual(await call(edge, 'history', query), await call(voters[0], 'history', query));
+  disconnectAll();
+});
+
+story('a position beyond the last record of a quiet channel is resumed', async () => {
+  const early = await listenAtEdges('prices:quiet');
+  const last = (await produce(prices, 'other', numbers(1, 3))).at(-1).offset + 1;
+  const { epoch } = await topAt(voters[0], 'prices:quiet', last);
+  const late = await listenAtEdges('prices:quiet', { since: { epoch, offset: last } });
+  await produce(prices, 'quiet', [1, 2]);
+  await allGet([...early, ...late], [1, 2]);
+  disconnectAll();
+});
+
+story('records that Kafka has deleted are a gap', async () => {
+  const { epoch } = await topAt(voters[0], 'prices:live', 60);
+  await kafka.changeTopic('truncate', prices, { partition: 0, before: 10 });
+  for (const edge of edges) {
+    const client = await connected(edge);
+    const { subscribe } = await client.ask({ subscribe: { channel: 'prices:live', recover: true, epoch, offset: 2 } });
+    assert.deepEqual([subscribe.recovered, subscribe.offset], [undefined, 10], edge.name);
+    await until('the others follow', SOON, () => client.pubs('prices:live').length >= 50);
+    assert.deepEqual(client.pubs('prices:live').map((pub) => pub.data.n), numbers(11, 60));
+    client.close();
+  }
+});
+
+story("a key's first record may come in any partition", async () => {
+  for (const partition of [0, 1, 2]) {
+    const key = ['a', 'd', 'f'][partition];
+    const listeners = await listenAtEdges(`strays:${key}`);
+    await produce(strays, key, [1, 2], { partition });
+    await allGet(listeners, [1, 2]);
+  }
+  disconnectAll();
+});
+
+story('a subscriber gets the latest value', async () => {
+  await produce(states, 'key', [1, 2]);
+  for (const peer of cluster.all) await topAt(peer, 'states:key', 2);
+  const listeners = await listenAtEdges('states:key');
+  await produce(states, 'key', [3]);
+  await allGet(listeners, [2, 3]);
+  disconnectAll();
+});
+
+story('publishes at either edge go through Kafka, and a repeat is delivered once', async () => {
+  const listeners = await listenAtEdges('orders:7');
+  for (const [edge, n] of [[edges[0], 1], [relayed, 2], [relayed, 2], [relayed, 1], [relayed, 3]]) {
+    const { offset } = await call(edge, 'publish', { channel: 'orders:7', data: { n }, idempotency_key: `${n}` });
+    if (edge === relayed) assert.equal(offset, undefined);
+  }
+  await allGet(listeners, [1, 2, 3]);
+  disconnectAll();
+});
+
+story('a topic that is made anew gets the same new epoch at voters and edges', async () => {
+  const streams = edges.map((edge) => eventStream(`${edge.url}/events/reborn:key`));
+  await until('the streams have begun', SOON, () => streams.every((stream) => stream.id));
+  await produce(reborn, 'key', [1, 2, 3]);
+  await until('they have the records', SOON, () => streams.every((stream) => stream.events.length === 3));
+  const before = await topAt(voters[0], 'reborn:key', 3);
+  await kafka.deleteTopic(reborn);
+  await until('the name is free', SOON, () => kafka.createTopic('reborn'), { every: 500 });
+  await until('all have one new epoch', SOON, async () => {
+    const tops = await Promise.all(cluster.all.map((peer) => call(peer, 'history', { channel: 'reborn:key' })));
+    return tops.every(({ epoch }) => epoch !== before.epoch && epoch === tops[0].epoch);
+  }, { every: 200 });
+  await until('the streams are told', SOON, () => streams.every((stream) => stream.events.some(({ type }) => type === 'gap')));
+  await produce(reborn, 'key', [4]);
+  await until('they go on', SOON, () => streams.every((stream) => stream.events.at(-1).data === '{"n":4}'));
+  for (const stream of streams) stream.close();
+});
+
+story('an edge that is promoted begins to read, and its clients miss nothing', async () => {
+  const listeners = await listenAtEdges('prices:promoted');
+  let sent = 0;
+  await until(`${relayed.name} reads as a voter`, SOON, async () => {
+    await produce(prices, 'promoted', [++sent]);
+    const { done } = await call(voters[0], 'voters_change', { set: ['n1', 'n2', 'n3', relayed.name] });
+    return done && (await topicsAt(relayed)) === 5;
+  });
+  await produce(prices, 'promoted', [++sent]);
+  await allGet(listeners, numbers(1, sent));
+  disconnectAll();
+});
