@@ -139,6 +139,7 @@ void store_cache_close(struct store *s, struct store_cached *c)
     leave(s, c->group);
     drop_oldest(s->cache, c, c->log->count);
     store_channel_destroy(c->log);
+    dun_free(c->stray);
     dun_free(c);
 }
 
@@ -161,9 +162,12 @@ static void evict(struct store *s)
     }
 }
 
-void store_cache_begin(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq)
+void store_cache_begin(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq,
+                       const struct store_stray *stray)
 {
     enter(s, c->group);
+    dun_free(c->stray);
+    c->stray = stray == NULL ? NULL : memcpy(dun_malloc(sizeof *stray), stray, sizeof *stray);
     drop_oldest(s->cache, c, c->log->count);
     c->log->epoch = epoch;
     c->log->seq = seq;
@@ -278,10 +282,14 @@ struct store_position store_position(const struct store *s, uint32_t group,
     const struct store_cached *c = find(s, s->shown[group], group, channel);
     if (c == NULL) return (struct store_position){.first_seq = 1, .cached = true};
     uint64_t floor = store_channel_floor(c->log);
+    struct store_stray stray = c->stray != NULL ? *c->stray : (struct store_stray){0};
     return (struct store_position){.epoch = c->log->epoch,
                                    .seq = c->log->seq,
                                    .first_seq = floor + 1,
                                    .evicted = c->log->evicted && floor == c->gone,
+                                   .stray_seq = stray.seq,
+                                   .guess_epoch = stray.guess_epoch,
+                                   .guess_from = stray.guess_from,
                                    .cached = true,
                                    .partial = floor > c->gone};
 }

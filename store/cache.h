@@ -11,11 +11,17 @@
 #include "store/channel.h"
 #include "store/store.h"
 
+/* As in struct store_position. */
+struct store_stray {
+    uint64_t seq, guess_epoch, guess_from;
+};
+
 struct store_cached {
     struct dun_map_node node;
     struct dun_list_node holding; /* while it has messages */
     struct store_channel *log;    /* epoch 0: not loaded */
     uint64_t gone;                /* the voter has nothing up to this seq */
+    struct store_stray *stray;    /* NULL: the channel is no feed's, or began where expected */
     uint32_t group;
     void *user;
 };
@@ -29,8 +35,9 @@ struct store_cached *store_cache_find(const struct store *s, struct dun_slice ch
 struct store_cached *store_cache_open(struct store *s, struct dun_slice channel);
 void store_cache_close(struct store *s, struct store_cached *c);
 
-/* Empties @c, which goes on from this position. */
-void store_cache_begin(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq);
+/* Empties @c, which goes on from this position. @stray may be NULL. */
+void store_cache_begin(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq,
+                       const struct store_stray *stray);
 /* The voter has nothing up to @seq, so we drop it too. */
 void store_cache_gone(struct store *s, struct store_cached *c, uint64_t seq, bool evicted);
 /* @m is the next message. It is not shared yet; the cache takes its own reference. */

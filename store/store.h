@@ -150,6 +150,9 @@ struct store_position {
     /* The seq of the channel's first message, if that was a stray (store_source) and the channel
      * has not moved since. Else 0. */
     uint64_t stray_seq;
+    /* With stray_seq, unless 0: the log in which the channel was expected, and the seq from which on
+     * it is known to have had no message there. The source knows these, not the feed's store. */
+    uint64_t guess_epoch, guess_from;
     bool
         cached; /* it is that of an edge's cache; epoch 0: the channel is not open, or not loaded */
     bool partial; /* the edge's voter may have messages below first_seq */

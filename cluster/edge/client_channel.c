@@ -176,7 +176,8 @@ static void take_position(struct edge_client *c, struct edge_channel *ch,
                           const struct edge_frame *f)
 {
     bool jumps = is_loaded(ch);
-    store_cache_begin(c->store, ch->cached, f->epoch, f->seq);
+    struct store_stray stray = {.seq = f->last, .guess_epoch = f->era, .guess_from = f->after};
+    store_cache_begin(c->store, ch->cached, f->epoch, f->seq, stray.seq != 0 ? &stray : NULL);
     store_cache_gone(c->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     ch->op = f->op;
     c->unloaded -= !jumps;

@@ -19,7 +19,8 @@ static bool is_same(const struct dun_map_node *node, const void *key)
     const struct edge_range *a = &q->range, *b = k->range;
     return dun_slice_eq(edge_question_name(q), k->name) && a->epoch == b->epoch &&
            a->after == b->after && a->last == b->last && a->count_max == b->count_max &&
-           a->bytes_max == b->bytes_max && a->newest == b->newest && a->current == b->current;
+           a->bytes_max == b->bytes_max && a->newest == b->newest && a->current == b->current &&
+           a->from_source == b->from_source;
 }
 
 static uint64_t hash_of(const struct edge_client *c, const struct key *k)
@@ -98,7 +99,8 @@ void edge_reads_send(struct edge_client *c)
                                .count = q->range.count_max,
                                .bytes = q->range.bytes_max,
                                .flags = (q->range.newest ? EDGE_FLAG_NEWEST : 0U) |
-                                        (q->range.current ? EDGE_FLAG_CURRENT : 0U),
+                                        (q->range.current ? EDGE_FLAG_CURRENT : 0U) |
+                                        (q->range.from_source ? EDGE_FLAG_SOURCE : 0U),
                                .channel = edge_question_name(q)};
         if (q->range.current) close_to_others(c, q);
         dun_list_append(&c->asked, &q->link);

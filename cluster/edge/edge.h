@@ -25,6 +25,9 @@ struct edge_range {
     uint32_t bytes_max;   /* the message that exceeds it is the last one taken */
     bool newest;          /* if not all fit, the newest; else the oldest */
     bool current;         /* the log must hold all that was committed before the question */
+    /* In a feed, and not with `newest`: what the log has dropped is read from the source. The page
+     * then has all up to its position, which may be short of `last`; epoch 0: ask again. */
+    bool from_source;
 };
 
 enum edge_request_type {
@@ -37,7 +40,8 @@ enum edge_request_type {
      * later than the cache, and joins it if it reaches there.
      * Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
     EDGE_READ,
-    EDGE_FED /* at a voter: a feed has new messages, or with none, its logs have changed */
+    EDGE_FED,     /* at a voter: a feed has new messages, or with none, its logs have changed */
+    EDGE_REFILLED /* at a voter: the answer to edge_feeds.refill */
 };
 
 struct edge_request {
@@ -48,8 +52,10 @@ struct edge_request {
     uint64_t cookie; /* NODE_COOKIE_NONE: an OPEN that wants no reply */
     struct dun_slice channel;
     struct edge_range range;
-    struct store_msg *const *msgs; /* of FED; borrowed */
+    struct store_msg *const *msgs; /* of FED and REFILLED; borrowed */
     uint32_t count;
+    dun_err err; /* of REFILLED; DUN_E_GONE: the source has deleted the messages up to `reached` */
+    uint64_t reached;
 };
 
 struct edge_page {
@@ -71,6 +77,10 @@ struct edge_feeds {
                     struct store_msg **out, uint32_t max, uint32_t *count);
     uint32_t (*read_until)(void *ctx, struct dun_slice channel, uint64_t epoch, uint64_t last_seq,
                            struct store_msg **out, uint32_t max);
+    /* Reads @range from the source; EDGE_REFILLED follows, with @id, which is below 2^56, as its
+     * cookie. Errors: DUN_E_GONE the source cannot have it; any other: not now. May be NULL. */
+    dun_err (*refill)(void *ctx, uint64_t id, struct dun_slice channel,
+                      const struct edge_range *range);
 };
 
 /* How a cast has come. */

@@ -9,6 +9,7 @@
 enum {
     SILENT_MS = 10000, /* then an edge's cursors go; it can open them again */
     BARRIER_AGAIN_MS = 1000,
+    PLACES_MAX = 1024,                /* in one tick */
     RESULTS_MAX = 2 * DUN_PENDING_MAX /* more are repeats, and the edge will repeat again */
 };
 
@@ -119,7 +120,7 @@ static void end(struct edge_server *s, struct edge_session *e)
         edge_cursor_close(s, c);
     }
     DUN_LIST_EACH_SAFE (r, &e->reads, struct edge_read, in_session)
-        edge_read_destroy(r);
+        edge_read_destroy(s, r);
     free_results(&e->round);
     free_results(&e->answers);
     dun_map_deinit(&e->cursors);
@@ -146,6 +147,7 @@ void edge_server_destroy(struct edge_server *s)
     dun_map_deinit(&s->by_name);
     dun_map_deinit(&s->by_origin);
     dun_map_deinit(&s->topics);
+    dun_map_deinit(&s->refills);
     dun_free(s);
 }
 
@@ -260,11 +262,14 @@ static bool do_job(struct edge_server *s, struct edge_job *job)
         struct edge_cursor *c = DUN_CONTAINER(job, struct edge_cursor, job);
         if (!edge_cursor_send(s, c)) return false;
         dun_list_remove(&job->link);
-        if (c->next != NULL) edge_cursor_wake(s, c);
+        if (c->next != NULL)
+            edge_cursor_wake(s, c);
+        else if (c->epoch == 0)
+            dun_list_append(&s->unplaced, &job->link);
     } else if (job->type == EDGE_JOB_READ) {
         if (!edge_stream_room(&job->session->stream)) return false;
-        edge_read_send(s, DUN_CONTAINER(job, struct edge_read, job));
-        edge_read_destroy(DUN_CONTAINER(job, struct edge_read, job));
+        struct edge_read *r = DUN_CONTAINER(job, struct edge_read, job);
+        if (edge_read_send(s, r)) edge_read_destroy(s, r);
     } else {
         send_result(s, DUN_CONTAINER(job, struct edge_result, job));
         job->session->result_count--;
@@ -296,6 +301,9 @@ void edge_server_flush(struct edge_server *s)
 void edge_server_tick(struct edge_server *s)
 {
     s->barrier_wanted |= !dun_list_empty(&s->sessions);
+    /* Nothing says when a feed has been read far enough to place a cursor. */
+    for (uint32_t n = 0; n < PLACES_MAX && !dun_list_empty(&s->unplaced); n++)
+        edge_cursor_place(s, DUN_ITEM(dun_list_pop(&s->unplaced), struct edge_cursor, job.link));
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
         if (e->self || !edge_host_waited(s->host, e->heard_ms, SILENT_MS)) continue;
         edge_host_hang_up(s->host, &e->peer);

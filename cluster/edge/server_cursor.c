@@ -171,6 +171,11 @@ static void jump(struct edge_server *s, struct edge_cursor *c, const struct log 
                            .op = waits ? c->next->op - 1 : edge_host_applied(s->host, l->group),
                            .floor = epoch == l->pos.epoch ? floor_of(l) : seq,
                            .flags = flags_of(l)};
+    if (epoch == l->pos.epoch && l->pos.guess_epoch != 0) {
+        f.last = l->pos.stray_seq;
+        f.era = l->pos.guess_epoch;
+        f.after = l->pos.guess_from;
+    }
     c->epoch = epoch;
     c->seq = seq;
     c->tell_gone |= f.floor > seq;
@@ -277,7 +282,8 @@ dun_err edge_read_begin(struct edge_server *s, struct edge_session *e, const str
                                    .last = f->last,
                                    .count_max = (uint32_t)f->count,
                                    .bytes_max = (uint32_t)f->bytes,
-                                   .newest = (f->flags & EDGE_FLAG_NEWEST) != 0};
+                                   .newest = (f->flags & EDGE_FLAG_NEWEST) != 0,
+                                   .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0};
     r->name_len = (uint8_t)f->channel.len;
     memcpy(r->name, f->channel.data, f->channel.len);
     dun_list_append(&e->reads, &r->in_session);
@@ -292,8 +298,13 @@ dun_err edge_read_begin(struct edge_server *s, struct edge_session *e, const str
     return DUN_OK;
 }
 
-void edge_read_destroy(struct edge_read *r)
+void edge_read_destroy(struct edge_server *s, struct edge_read *r)
 {
+    if (r->refilling) dun_map_remove(&s->refills, &r->in_refills);
+    for (uint32_t i = 0; r->refilled != NULL && i < r->refilled->count; i++)
+        store_msg_unref(r->refilled->msgs[i]);
+    if (r->refilled != NULL) dun_free(r->refilled->msgs);
+    dun_free(r->refilled);
     r->job.session->read_count--;
     dun_list_remove(&r->job.link);
     dun_list_remove(&r->in_session);
@@ -326,20 +337,22 @@ static uint64_t newest_begin(const struct log *l, const struct edge_range *range
     return last;
 }
 
-static void send_items(struct edge_server *s, const struct edge_read *r, const struct log *l,
-                       uint64_t last)
+/* Returns the seq up to which the items are complete. */
+static uint64_t send_items(struct edge_server *s, const struct edge_read *r, const struct log *l,
+                           uint64_t last)
 {
     struct store_msg *msgs[READ_BATCH];
     uint64_t at = r->range.newest ? newest_begin(l, &r->range, last) : r->range.after;
     uint32_t taken = 0, count = READ_BATCH;
     size_t bytes = 0;
-    bool more = true;
+    bool more = true, cut = false;
     if (at < floor_of(l)) at = floor_of(l);
     while (more && count == READ_BATCH) {
         count = read_after(l, at, msgs, READ_BATCH);
         for (uint32_t i = 0; i < count; store_msg_unref(msgs[i++])) {
             more = more && msgs[i]->seq <= last && taken < r->range.count_max &&
                    (r->range.newest || bytes <= r->range.bytes_max);
+            cut |= !more && msgs[i]->seq <= last;
             if (!more) continue;
             struct edge_frame f = frame_of(EDGE_F_ITEM, msgs[i]);
             f.request = r->request;
@@ -350,17 +363,89 @@ static void send_items(struct edge_server *s, const struct edge_read *r, const s
             taken++;
         }
     }
+    /* A feed's log may lose messages between two looks at it. */
+    bool trimmed = l->fed && log_of(s, l->group, l->name, l->pos.epoch).pos.first_seq > at + 1;
+    return cut || trimmed ? at : last;
 }
 
-void edge_read_send(struct edge_server *s, const struct edge_read *r)
+/* ---- pages from a feed's source ---- */
+
+/* false: the log has all that there is. */
+static bool ask_source(struct edge_server *s, struct edge_read *r, const struct log *l)
 {
+    const struct edge_feeds *feeds = s->host->feeds;
+    struct edge_range range = r->range;
+    /* Before a move, the channel had messages in another log. */
+    if (!l->fed || !range.from_source || feeds->refill == NULL || range.epoch != l->pos.epoch ||
+        range.after >= floor_of(l) || range.after >= range.last || range.after < l->pos.moved_seq)
+        return false;
+    if (range.last > floor_of(l)) range.last = floor_of(l);
+    uint64_t id = dun_prng_next(s->host->prng) >> 8;
+    dun_err e = feeds->refill(feeds->ctx, id, l->name, &range);
+    if (e == DUN_E_GONE) return false;
+    dun_list_remove(&r->job.link);
+    dun_map_insert(&s->refills, &r->in_refills, id);
+    r->refilling = true;
+    if (e != DUN_OK) edge_server_refilled(s, &(struct edge_request){.cookie = id, .err = e});
+    return true;
+}
+
+void edge_server_refilled(struct edge_server *s, const struct edge_request *reply)
+{
+    struct dun_map_node *node =
+        dun_map_find(&s->refills, reply->cookie, edge_same_hash, &reply->cookie);
+    if (node == NULL) return; /* its session has ended */
+    struct edge_read *r = DUN_CONTAINER(node, struct edge_read, in_refills);
+    struct edge_page *page = r->refilled = dun_calloc(1, sizeof *page);
+    dun_map_remove(&s->refills, node);
+    r->refilling = false;
+    edge_session_queue(s, &r->job);
+    if (reply->err != DUN_OK && reply->err != DUN_E_GONE) return;
+    uint64_t floor = reply->err == DUN_E_GONE ? reply->reached : r->range.after;
+    page->position = (struct store_position){
+        .epoch = r->range.epoch, .seq = reply->reached, .first_seq = floor + 1};
+    page->msgs = dun_calloc((size_t)reply->count + 1, sizeof(struct store_msg *));
+    for (; page->count < reply->count && page->count < r->range.count_max; page->count++)
+        page->msgs[page->count] = store_msg_ref(reply->msgs[page->count]);
+    if (page->count < reply->count) page->position.seq = reply->msgs[page->count]->seq - 1;
+}
+
+static void send_refilled(struct edge_server *s, const struct edge_read *r)
+{
+    const struct edge_page *page = r->refilled;
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct edge_frame f = frame_of(EDGE_F_ITEM, page->msgs[i]);
+        f.request = r->request;
+        f.epoch = page->position.epoch;
+        f.after = i == 0 ? r->range.after : page->msgs[i - 1]->seq;
+        edge_session_write(s, r->job.session, &f);
+    }
+    /* It names no cursor, so it does not enter the cache, which shows what the voter's log has. */
+    struct edge_frame f = {.type = EDGE_F_PAGE,
+                           .request = r->request,
+                           .epoch = page->position.epoch,
+                           .seq = page->position.seq,
+                           .floor = page->position.epoch == 0 ? 0 : page->position.first_seq - 1};
+    edge_session_write(s, r->job.session, &f);
+}
+
+bool edge_read_send(struct edge_server *s, struct edge_read *r)
+{
+    if (r->refilled != NULL) {
+        send_refilled(s, r);
+        return true;
+    }
     struct log l = log_of(s, r->job.group, dun_slice(r->name, r->name_len), r->range.epoch);
+    if (ask_source(s, r, &l)) return false;
     const struct edge_cursor *c = edge_cursor_find(r->job.session, r->cursor);
-    /* What has come since the round began is for the cursor to bring. */
-    bool has_cursor = c != NULL && c->epoch == l.pos.epoch && c->seq < l.pos.seq;
+    /* What has come since the round began is for the cursor to bring. A feed's position also moves
+     * without a message, and no cursor brings that. */
+    bool has_cursor = !l.fed && c != NULL && c->epoch == l.pos.epoch && c->seq < l.pos.seq;
     uint64_t end = has_cursor ? c->seq : l.pos.seq;
-    if (r->range.epoch == 0 || r->range.epoch == l.pos.epoch)
-        send_items(s, r, &l, r->range.last < end ? r->range.last : end);
+    if (r->range.epoch == 0 || r->range.epoch == l.pos.epoch) {
+        uint64_t reached = send_items(s, r, &l, r->range.last < end ? r->range.last : end);
+        if (r->range.from_source) end = reached;
+    }
     struct edge_frame f = {.type = EDGE_F_PAGE,
                            .request = r->request,
                            .id = r->cursor,
@@ -369,4 +454,5 @@ void edge_read_send(struct edge_server *s, const struct edge_read *r)
                            .floor = floor_of(&l) < end ? floor_of(&l) : end,
                            .flags = flags_of(&l)};
     edge_session_write(s, r->job.session, &f);
+    return true;
 }

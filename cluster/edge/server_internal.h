@@ -52,6 +52,9 @@ struct edge_read {
     struct dun_list_node in_session;
     uint64_t request, cursor;
     struct edge_range range;
+    struct dun_map_node in_refills; /* while `refilling` */
+    struct edge_page *refilled;     /* what the source has replied; it owns the messages */
+    bool refilling;
     uint8_t name_len;
     char name[];
 };
@@ -94,6 +97,8 @@ struct edge_server {
     struct dun_list sessions, active;
     struct dun_map by_name, by_origin;
     struct dun_map topics;
+    struct dun_map refills;                  /* reads that wait for a feed's source */
+    struct dun_list unplaced;                /* cursors that wait until a feed's log is known */
     struct dun_list watched[DUN_GROUPS_MAX]; /* topics with cursors */
     struct dun_slist recents;
     uint64_t recent_bytes, recent_number, lent_bytes;
@@ -144,7 +149,8 @@ bool edge_cursor_send(struct edge_server *s, struct edge_cursor *c);
 /* Errors: DUN_E_MALFORMED. */
 dun_err edge_read_begin(struct edge_server *s, struct edge_session *e,
                         const struct edge_frame *f) DUN_MUST_USE;
-void edge_read_send(struct edge_server *s, const struct edge_read *r);
-void edge_read_destroy(struct edge_read *r);
+/* false: it waits for a feed's source now, and has left the round. */
+bool edge_read_send(struct edge_server *s, struct edge_read *r);
+void edge_read_destroy(struct edge_server *s, struct edge_read *r);
 
 #endif

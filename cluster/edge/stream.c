@@ -4,7 +4,7 @@
 #include "base/assert.h"
 
 enum {
-    NUMBERS_MAX = 8,
+    NUMBERS_MAX = 9,
     TEXTS_MAX = 3,
     CAST_SLACK = 1 << 20,
     KEEP_BYTES = 16 << 10 /* of a buffer between two packets; a voter has one for each edge */
@@ -38,7 +38,8 @@ static const struct layout layouts[EDGE_F_TYPES] = {
                      .texts = {CHANNEL}},
     [EDGE_F_PUBLISH] = {.numbers = {F(group), F(after)}, .texts = {{F(data), DUN_OP_MAX}}},
     [EDGE_F_CAST] = {.texts = {{F(data), EDGE_CAST_MAX}}},
-    [EDGE_F_POSITION] = {.numbers = {F(id), F(epoch), F(seq), F(op), F(floor), F(flags)}},
+    [EDGE_F_POSITION] = {.numbers = {F(id), F(epoch), F(seq), F(op), F(floor), F(flags), F(last),
+                                     F(era), F(after)}},
     [EDGE_F_GONE] = {.numbers = {F(id), F(floor), F(flags)}},
     [EDGE_F_MESSAGE] = {.numbers = {F(id), F(epoch), F(seq), F(after), F(op), F(time_ms)},
                         .texts = {PAYLOAD}},

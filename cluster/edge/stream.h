@@ -51,8 +51,9 @@ enum edge_frame_type {
     /* both ways */
     EDGE_F_CAST,
     /* down */
-    EDGE_F_POSITION, /* the cursor begins here, or jumps here */
-    EDGE_F_GONE,     /* clients can no longer get its messages up to `floor` */
+    /* The cursor begins here, or jumps here. last, era, after: a struct store_stray. */
+    EDGE_F_POSITION,
+    EDGE_F_GONE, /* clients can no longer get its messages up to `floor` */
     EDGE_F_MESSAGE,
     EDGE_F_ITEM, /* a message of the page that follows */
     EDGE_F_PAGE,
@@ -68,7 +69,8 @@ enum edge_flag {
     EDGE_FLAG_CURRENT = 2,
     EDGE_FLAG_EVICTED = 4,
     EDGE_FLAG_DUPLICATE = 8,
-    EDGE_FLAG_KEYS_FULL = 16
+    EDGE_FLAG_KEYS_FULL = 16,
+    EDGE_FLAG_SOURCE = 32
 };
 
 struct edge_frame {

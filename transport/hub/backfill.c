@@ -155,7 +155,8 @@ static dun_err send_request(struct hub *h, struct backfill *b, const struct hub_
                                .after = b->after,
                                .last = b->last,
                                .count_max = EDGE_PAGE_COUNT_MAX,
-                               .bytes_max = bytes};
+                               .bytes_max = bytes,
+                               .from_source = c->log.relayed};
     dun_err e = edge_send_read(h, id, name, &range);
     if (e != DUN_OK) return e;
     b->until_ms = h->now_ms + EDGE_WAIT_MS;
@@ -227,14 +228,10 @@ static dun_err read_page(const struct backfill *b, const struct edge_page *page,
         *reached = pos->first_seq - 1 < b->last ? pos->first_seq - 1 : b->last;
         return DUN_E_GONE;
     }
-    if (page->count > 0) {
-        *reached = page->msgs[page->count - 1]->seq;
-        bool within = page->msgs[0]->seq > b->after && *reached <= b->last;
-        return within ? DUN_OK : DUN_E_UNREADY;
-    }
-    /* Only in a feed can a range be empty. */
-    *reached = b->last;
-    return b->sub->channel->log.relayed && pos->seq >= b->last ? DUN_OK : DUN_E_UNREADY;
+    uint64_t newest = page->count > 0 ? page->msgs[page->count - 1]->seq : 0;
+    *reached = b->sub->channel->log.relayed ? pos->seq : newest; /* see edge_range.from_source */
+    bool within = page->count == 0 || (page->msgs[0]->seq > b->after && newest <= *reached);
+    return within && b->after < *reached && *reached <= b->last ? DUN_OK : DUN_E_UNREADY;
 }
 
 struct backfill *backfill_page(struct hub *h, const struct edge_page *page)
@@ -249,12 +246,12 @@ struct backfill *backfill_page(struct hub *h, const struct edge_page *page)
     return backfill_reply(h, page->cookie, e, reached, page->msgs, page->count);
 }
 
-void backfill_tick(struct hub *h)
+struct backfill *backfill_next_overdue(struct hub *h)
 {
-    DUN_LIST_EACH_SAFE (b, &h->backfills.paging, struct backfill, in_paging) {
-        if (b->until_ms > h->now_ms) return;
-        backfill_reply(h, b->node.hash, DUN_E_TIMEOUT, 0, NULL, 0);
-    }
+    const struct backfill *b =
+        DUN_ITEM(dun_list_first(&h->backfills.paging), struct backfill, in_paging);
+    if (b == NULL || b->until_ms > h->now_ms) return NULL;
+    return backfill_reply(h, b->node.hash, DUN_E_TIMEOUT, 0, NULL, 0);
 }
 
 void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m)

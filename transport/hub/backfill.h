@@ -46,8 +46,8 @@ struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t 
                                 struct store_msg *const *msgs, uint32_t count);
 /* The same for the page that an edge's voter has sent. */
 struct backfill *backfill_page(struct hub *h, const struct edge_page *page);
-/* Gives up the pages that are overdue: the node may have started anew. */
-void backfill_tick(struct hub *h);
+/* Fails a request whose page is overdue, as the node may have started anew. NULL: there is none. */
+struct backfill *backfill_next_overdue(struct hub *h);
 /* A cookie for a request of this worker that no other read has. */
 uint64_t backfill_next_id(struct hub *h);
 /* Holds a live message too, if it is the next one and fits. Otherwise a cursor would never catch up

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "transport/hub/backfill.h"
 #include "transport/hub/log.h"
-#include "transport/hub/sub.h"
+#include "transport/hub/place.h"
 
 enum {
     /* The cookies of pending.c have an index below this bit, and nothing else in their low half. */
@@ -259,8 +259,7 @@ void hub_paged(struct hub *h, const struct edge_page *page)
         answer_read(h, r, page->err == DUN_OK ? page : NULL);
         return;
     }
-    const struct backfill *b = backfill_page(h, page);
-    if (b != NULL && b->sub->owner->phase == SESSION_OPEN) hub_lag(b->sub->owner);
+    sub_backfill_replied(backfill_page(h, page));
 }
 
 /* ---- all requests ---- */
@@ -275,6 +274,8 @@ void edge_tick(struct hub *h)
             end_request(h, r, &late);
     }
     barrier_expire(&late, UINT64_MAX, false);
+    for (const struct backfill *b; (b = backfill_next_overdue(h)) != NULL;)
+        sub_backfill_replied(b);
 }
 
 void edge_forget(struct session *s)

@@ -95,7 +95,6 @@ void hub_tick(struct hub *h)
     if (h->hooks.tick != NULL) h->hooks.tick(h);
     barrier_tick(h);
     edge_tick(h);
-    backfill_tick(h);
     for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
         hub_lag(b->sub->owner);
     session_tick(h);

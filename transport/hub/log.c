@@ -62,6 +62,11 @@ struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
     if (outdated && !f->find(f->ctx, channel, epoch, &at)) return (struct store_position){0};
     if (known && !outdated) at.unsure = false;
     if (source != NULL) *source = at;
+    struct hub_feed guess = {0};
+    if (pos.epoch == at.epoch && pos.stray_seq != 0 && f->find(f->ctx, channel, 0, &guess)) {
+        pos.guess_epoch = guess.epoch;
+        pos.guess_from = guess.from;
+    }
     if (pos.epoch == at.epoch && pos.seq > at.from) {
         if (pos.seq < at.position) pos.seq = at.position;
         return pos;
@@ -76,7 +81,9 @@ struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
                                    .first_seq = (evicted ? forgotten : at.from) + 1,
                                    .evicted = evicted,
                                    .moved_seq = moved_seq < at.position ? moved_seq : at.position,
-                                   .stray_seq = pos.epoch == at.epoch ? pos.stray_seq : 0};
+                                   .stray_seq = pos.epoch == at.epoch ? pos.stray_seq : 0,
+                                   .guess_epoch = pos.guess_epoch,
+                                   .guess_from = pos.guess_from};
 }
 
 uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *source)
@@ -84,19 +91,17 @@ uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *so
     return source->end > pos->seq && !DUN_MUTATE(MUTATION_HISTORY_IS_LIVE) ? source->end : pos->seq;
 }
 
-bool hub_log_guessed_wrong(const struct hub *h, struct dun_slice channel, uint64_t epoch,
-                           uint64_t seq, const struct store_position *pos)
+bool hub_log_guessed_wrong(uint64_t epoch, uint64_t seq, const struct store_position *pos)
 {
-    const struct hub_feeds *f = h->ops.feeds;
-    struct hub_feed guess;
-    /* Before guess.from, the channel may have had messages there that this peer has not read. */
-    return pos->stray_seq != 0 && !pos->cached && pos->epoch != epoch &&
-           f->find(f->ctx, channel, 0, &guess) && guess.epoch == epoch && seq >= guess.from;
+    /* Before guess_from, the channel may have had messages there that this peer has not read. */
+    return pos->guess_epoch != 0 && pos->epoch != epoch && pos->guess_epoch == epoch &&
+           seq >= pos->guess_from;
 }
 
-bool hub_log_can_backfill(const struct hub *h, const struct hub_feed *source)
+bool hub_log_can_backfill(const struct hub *h, const struct hub_log *log,
+                          const struct hub_feed *source)
 {
-    return source->positions && h->ops.feeds->refill != NULL;
+    return log->relayed || (source->positions && h->ops.feeds->refill != NULL);
 }
 
 /* The store of the feeds keeps a channel's old log until the channel has a message in @epoch. */

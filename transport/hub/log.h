@@ -36,13 +36,13 @@ static inline bool hub_log_is_sparse(const struct hub_log *log)
 uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *source);
 /* Was the position @epoch, @seq only a guess at the log of a channel that had no message yet, and
  * has the first one come in another log? Then all from pos->stray_seq on is new to the reader. */
-bool hub_log_guessed_wrong(const struct hub *h, struct dun_slice channel, uint64_t epoch,
-                           uint64_t seq, const struct store_position *pos);
+bool hub_log_guessed_wrong(uint64_t epoch, uint64_t seq, const struct store_position *pos);
 /* Is it certain that a feed's channel has no message after @seq, up to @pos? Under the lock. */
 bool hub_log_is_idle(const struct hub_log *log, struct dun_slice channel, uint64_t seq,
                      const struct store_position *pos);
-/* Can the messages that the log has dropped be read from @source? */
-bool hub_log_can_backfill(const struct hub *h, const struct hub_feed *source);
+/* Can the messages that @log has dropped be read from @source, or through an edge's voter? */
+bool hub_log_can_backfill(const struct hub *h, const struct hub_log *log,
+                          const struct hub_feed *source);
 /* As store_read() and store_read_until(), for the log of @epoch, which hub_log_position() gave. */
 dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
                      uint64_t after_seq, struct store_msg **out, uint32_t max,

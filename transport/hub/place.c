@@ -167,7 +167,8 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
         return DUN_OK;
     }
     if (r->seq + 1 < pos->first_seq) {
-        if (pos->partial && sub->recoverable && c->ns->force_recovery_mode == 0) return DUN_E_MORE;
+        bool wants_all = sub->recoverable && c->ns->force_recovery_mode == 0;
+        if (pos->partial && wants_all && sub->extra->backfill == NULL) return DUN_E_MORE;
         out->gap = (struct sub_gap){pos->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, r->seq + 1,
                                     pos->first_seq - 1, pos->epoch};
         return DUN_OK;
@@ -278,8 +279,7 @@ static uint64_t epoch_of(const struct sub_resume *r)
 static dun_err resume(const struct sub *sub, struct sub_resume r, const struct store_position *pos,
                       const struct hub_feed *source, bool current, struct sub_start *out)
 {
-    if (hub_log_guessed_wrong(sub->owner->hub, hub_channel_name(sub->channel), epoch_of(&r), r.seq,
-                              pos)) {
+    if (hub_log_guessed_wrong(epoch_of(&r), r.seq, pos)) {
         r.epoch.len = 0;
         r.seq = pos->stray_seq - 1;
     }
@@ -344,7 +344,7 @@ static bool needs_backfill(const struct sub *sub, const struct sub_resume *r,
                            const struct hub_feed *source, const struct sub_start *st)
 {
     return (st->gap.reason == HUB_GAP_EXPIRED || st->gap.reason == HUB_GAP_EVICTED) &&
-           sub->recoverable && hub_log_can_backfill(sub->owner->hub, source) &&
+           sub->recoverable && hub_log_can_backfill(sub->owner->hub, &sub->channel->log, source) &&
            (sub->channel->ns->force_recovery_mode == 0 || r->epoch.len > 0);
 }
 
@@ -454,7 +454,7 @@ static bool feed_reached(const struct barrier_waiter *w)
     struct store_position pos =
         hub_log_position_in(h, &c->log, hub_channel_name(c), epoch, &source);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
-    if (hub_log_guessed_wrong(h, hub_channel_name(c), epoch, p->seq, &pos)) return true;
+    if (hub_log_guessed_wrong(epoch, p->seq, &pos)) return true;
     return (r.epoch.len == 0 || epoch == pos.epoch) && p->seq <= hub_log_end(&pos, &source);
 }
 
@@ -603,7 +603,11 @@ static void on_page(struct barrier_waiter *w, bool came)
 void hub_refilled(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
                   struct store_msg *const *msgs, uint32_t count)
 {
-    const struct backfill *b = backfill_reply(h, id, e, reached, msgs, count);
+    sub_backfill_replied(backfill_reply(h, id, e, reached, msgs, count));
+}
+
+void sub_backfill_replied(const struct backfill *b)
+{
     if (b == NULL || b->sub->owner->phase != SESSION_OPEN) return; /* the client has gone */
     struct sub *sub = b->sub;
     if (sub->extra->parked == NULL) {

@@ -11,5 +11,7 @@ void sub_trim(struct sub *sub);
 
 void sub_unpark(struct sub *sub); /* it waits for nothing any more */
 void sub_end_backfill(struct sub *sub);
+/* The subscription of @b goes on after a reply from the source. @b may be NULL. */
+void sub_backfill_replied(const struct backfill *b);
 
 #endif

@@ -598,10 +598,10 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     } else if (!moved && e == DUN_OK) {
         sub_end_backfill(sub);
         return send_logged(sub, &pos, msgs, count);
-    } else if (!moved && (pos.partial || hub_log_can_backfill(h, &source)) &&
+    } else if (!moved && (pos.partial || hub_log_can_backfill(h, &c->log, &source)) &&
                !DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) {
         return catch_up_from_source(sub, max);
-    } else if (hub_log_guessed_wrong(h, name, sub->epoch, sub->seq, &pos)) {
+    } else if (hub_log_guessed_wrong(sub->epoch, sub->seq, &pos)) {
         follow_stray(sub, &pos);
     } else {
         lose(sub, &pos, hub_log_end(&pos, &source));

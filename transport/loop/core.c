@@ -382,6 +382,7 @@ static void handle(struct core *c, struct inbox_item *item)
         core_edge_take(c->l, c->node, item->ptr);
         dun_free(item->ptr);
         return;
+    case CORE_REFILLED: feed_relay_refilled(c->node, item->ptr); return;
     case CORE_FED: feed_relay_take(c->l, c->node, item->ptr); return;
     case CORE_DRAIN: begin_drain(c); return;
     case CORE_DRAINED: c->drained++; return;
@@ -604,6 +605,8 @@ static void drop(struct inbox_item *item)
 {
     if (item->type == CORE_CAST) {
         loop_heard_unref(item->ptr);
+    } else if (item->type == CORE_REFILLED) {
+        loop_refilled_free(item->ptr);
     } else if (item->type == CORE_FED) {
         if (item->ptr != NULL) loop_batch_unref(item->ptr);
     } else {

@@ -16,6 +16,7 @@ enum core_item {
     CORE_SEEDS,      /* ptr: struct loop_seeds */
     CORE_NAMESPACES, /* ptr: struct loop_namespaces */
     CORE_EDGE,       /* ptr: struct loop_edge */
+    CORE_REFILLED,   /* ptr: struct loop_refilled, for an edge; see feed_relay.h */
     CORE_FED,        /* ptr: struct loop_batch, one reference; or NULL. See feed_relay.h */
     CORE_DRAIN,
     CORE_DRAINED /* a worker has no clients any more */

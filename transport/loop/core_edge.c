@@ -43,7 +43,7 @@ void loop_keep_open(struct loop *l, struct dun_slice channel)
     push_own(l, &(struct edge_request){.type = EDGE_OPEN, .channel = channel}, true);
 }
 
-static dun_err step_edge(struct node *node, const struct edge_request *r)
+dun_err core_edge_step(struct node *node, const struct edge_request *r)
 {
     struct node_event ev = {.now_ms = dun_clock_mono_ms(),
                             .wall_ms = dun_clock_wall_ms(),
@@ -74,7 +74,7 @@ static void drop_own(struct core_edge *e, struct own_channel *c)
 static void open_own(struct core_edge *e, struct node *node, struct own_channel *c)
 {
     struct edge_request r = own_request(e, EDGE_OPEN, c);
-    if (step_edge(node, &r) != DUN_OK) drop_own(e, c);
+    if (core_edge_step(node, &r) != DUN_OK) drop_own(e, c);
 }
 
 static void keep_open(struct core_edge *e, struct node *node, struct dun_slice channel)
@@ -84,7 +84,7 @@ static void keep_open(struct core_edge *e, struct node *node, struct dun_slice c
     if (e->own_count == OWN_MAX) {
         struct own_channel *oldest = DUN_ITEM(dun_list_first(&e->own), struct own_channel, node);
         struct edge_request r = own_request(e, EDGE_CLOSE, oldest);
-        dun_err err = step_edge(node, &r);
+        dun_err err = core_edge_step(node, &r);
         (void)err;
         drop_own(e, oldest);
     }
@@ -166,7 +166,7 @@ void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *i
     if (r->type == EDGE_CLOSE && take_refusal(e, r->cookie)) return;
     if (r->type == EDGE_OPENED && (r->turn != e->turn || ++e->workers_opened < l->config.workers))
         return;
-    dun_err err = step_edge(node, r);
+    dun_err err = core_edge_step(node, r);
     if (err == DUN_OK) return;
     if (r->type == EDGE_READ) send_page(l, &(struct edge_page){.cookie = r->cookie, .err = err});
     if (r->type != EDGE_OPEN) return;

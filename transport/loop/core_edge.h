@@ -44,6 +44,8 @@ dun_err loop_edge_request(struct loop *l, const struct edge_request *r) DUN_MUST
  * that the cache lacks the channel. */
 void loop_keep_open(struct loop *l, struct dun_slice channel);
 
+dun_err core_edge_step(struct node *node,
+                       const struct edge_request *r) DUN_MUST_USE; /* at this time */
 void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *item);
 void core_edge_send_pages(struct loop *l, const struct node_out *o);
 /* Tells the workers what has changed in @n. */

@@ -1,7 +1,6 @@
 /* transport/loop/feed_relay.c: see the header. */
 #include "transport/loop/feed_relay.h"
 
-#include "base/clock.h"
 #include "transport/hub/log.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
@@ -54,11 +53,41 @@ static uint32_t feed_read_until(void *ctx, struct dun_slice channel, uint64_t ep
     return count;
 }
 
+static dun_err feed_refill(void *ctx, uint64_t id, struct dun_slice channel,
+                           const struct edge_range *range)
+{
+    struct loop *l = ctx;
+    const struct hub_feeds *f = l->config.feeds;
+    struct hub_feed source;
+    struct hub_log log = lock_log(l, channel);
+    bool found = f->find(f->ctx, channel, range->epoch, &source);
+    pthread_rwlock_unlock(&l->locks[log.group]);
+    if (!found || !source.positions || f->refill == NULL) return DUN_E_GONE;
+    return f->refill(f->ctx, (uint64_t)CORE_NOBODY << 56 | id, channel, range->epoch, range->after,
+                     range->last, range->bytes_max);
+}
+
+void feed_relay_refilled(struct node *node, struct loop_refilled *r)
+{
+    struct edge_request reply = {.type = EDGE_REFILLED,
+                                 .cookie = r->id << 8 >> 8,
+                                 .msgs = r->msgs,
+                                 .count = r->count,
+                                 .err = r->err,
+                                 .reached = r->reached};
+    dun_err e = core_edge_step(node, &reply);
+    (void)e; /* it cannot be refused */
+    loop_refilled_free(r);
+}
+
 const struct edge_feeds *feed_relay_init(struct loop *l)
 {
     if (l->config.feeds == NULL) return NULL;
-    l->relay.feeds = (struct edge_feeds){
-        .ctx = l, .position = feed_position, .read = feed_read, .read_until = feed_read_until};
+    l->relay.feeds = (struct edge_feeds){.ctx = l,
+                                         .position = feed_position,
+                                         .read = feed_read,
+                                         .read_until = feed_read_until,
+                                         .refill = feed_refill};
     return &l->relay.feeds;
 }
 
@@ -79,17 +108,13 @@ void feed_relay_send(struct loop *l, struct loop_batch *b)
 void feed_relay_take(struct loop *l, struct node *node, struct loop_batch *b)
 {
     struct edge_request r = {.type = EDGE_FED};
-    struct node_event ev = {.now_ms = dun_clock_mono_ms(),
-                            .wall_ms = dun_clock_wall_ms(),
-                            .type = NODE_EV_EDGE,
-                            .edge = &r};
     if (b == NULL) {
         atomic_store(&l->relay.changed, false); /* before the logs are read */
     } else {
         r.msgs = b->msgs;
         r.count = b->count;
     }
-    dun_err e = node_step(node, &ev);
+    dun_err e = core_edge_step(node, &r);
     (void)e; /* it cannot be refused */
     if (b == NULL) return;
     atomic_fetch_sub(&l->relay.bytes, b->bytes);

@@ -14,6 +14,7 @@ enum { FEED_RELAY_BYTES_MAX = 16 << 20 };
 
 struct loop;
 struct loop_batch;
+struct loop_refilled;
 
 struct feed_relay {
     struct edge_feeds feeds; /* for node_config */
@@ -28,5 +29,7 @@ const struct edge_feeds *feed_relay_init(struct loop *l);
 void feed_relay_send(struct loop *l, struct loop_batch *b);
 /* The core: an item of CORE_FED, whose reference it drops. */
 void feed_relay_take(struct loop *l, struct node *node, struct loop_batch *b);
+/* The core: an item of CORE_REFILLED, which it frees. */
+void feed_relay_refilled(struct node *node, struct loop_refilled *r);
 
 #endif

@@ -56,13 +56,15 @@ void loop_refilled(struct loop *l, uint64_t id, dun_err e, uint64_t reached,
                    struct store_msg *const *msgs, uint32_t count)
 {
     uint32_t w = (uint32_t)(id >> 56);
-    DUN_ASSERT(w < l->config.workers);
+    DUN_ASSERT(w < l->config.workers || w == CORE_NOBODY);
     struct loop_refilled *r = dun_malloc(sizeof *r + count * sizeof(struct store_msg *));
     *r = (struct loop_refilled){.id = id, .err = e, .reached = reached, .count = count};
     for (uint32_t i = 0; i < count; i++)
         r->msgs[i] = store_msg_ref(msgs[i]);
-    struct inbox_item item = {.type = WORKER_REFILLED, .ptr = r};
-    if (inbox_force(worker_inbox(l->workers[w]), item) != DUN_OK) loop_refilled_free(r);
+    bool for_edge = w == CORE_NOBODY;
+    struct inbox_item item = {.type = for_edge ? CORE_REFILLED : WORKER_REFILLED, .ptr = r};
+    if (inbox_force(for_edge ? core_inbox(l->core) : worker_inbox(l->workers[w]), item) != DUN_OK)
+        loop_refilled_free(r);
 }
 
 /* ---- generation ---- */
