@@ -7,12 +7,8 @@
 #include "transport/hub/log.h"
 #include "transport/hub/place.h"
 
-enum {
-    /* The cookies of pending.c have an index below this bit, and nothing else in their low half. */
-    OPEN_MARK = 1 << 16,
-    OPEN_SHIFT = 17
-};
-_Static_assert((int)DUN_PENDING_MAX <= (int)OPEN_MARK, "a reply names one request");
+enum { OPEN_SHIFT = 17 /* of the id in a cookie */ };
+_Static_assert((int)DUN_PENDING_MAX <= (int)EDGE_OPEN_MARK, "a reply names one request");
 _Static_assert(OPEN_SHIFT + HUB_OPEN_ID_BITS <= 56, "the upper byte is the worker's");
 
 /* An OPEN or a READ that has no reply yet. */
@@ -64,7 +60,7 @@ static void end_request(struct hub *h, struct request *r, struct dun_list *waite
 
 static uint64_t cookie_of(const struct hub *h, const struct hub_channel *c)
 {
-    return (uint64_t)h->worker << 56 | (uint64_t)c->open_id << OPEN_SHIFT | OPEN_MARK;
+    return (uint64_t)h->worker << 56 | (uint64_t)c->open_id << OPEN_SHIFT | EDGE_OPEN_MARK;
 }
 
 static struct request *open_request(const struct hub *h, const struct hub_channel *c)
@@ -138,15 +134,22 @@ static void send_away(struct hub *h, const struct hub_channel *c)
 
 bool edge_replied(struct hub *h, const struct node_reply *r)
 {
-    if ((r->cookie & OPEN_MARK) == 0) return false;
-    const struct request *asked = find_request(&h->edge.opens, open_key(r->cookie));
+    if (!edge_is_open_reply(r)) return false;
+    struct request *asked = find_request(&h->edge.opens, open_key(r->cookie));
     if (asked == NULL) return true;
     struct hub_channel *c = asked->opening;
-    end_opening(h, c);
-    if (r->err == DUN_OK)
-        wake_cursors(c);
-    else
+    if (r->err != DUN_OK) {
+        end_opening(h, c);
         send_away(h, c);
+        return true;
+    }
+    struct dun_list waiters = {0};
+    end_request(h, asked, &waiters);
+    c->opening = false;
+    wake_cursors(c);
+    h->edge.opened = r->epoch != 0 ? r : NULL;
+    barrier_expire(&waiters, UINT64_MAX, true);
+    h->edge.opened = NULL;
     return true;
 }
 

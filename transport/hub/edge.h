@@ -5,18 +5,31 @@
  *     It sends one CLOSE when it ends in the same turn.
  * (2) No cursor is placed in a channel, or reads its log, before the OPEN has its reply.
  * (3) A message that the cache lacks is read from the voter. Only a page makes it a gap.
- * (4) Whoever waits here counts in hub->waiting, as for a barrier. */
+ * (4) A subscription without a position begins where its OPEN took effect, as it would at once at
+ *     a voter. So it gets a publish that was sent right after the subscribe.
+ * (5) Whoever waits here counts in hub->waiting, as for a barrier. */
 #ifndef DUN_TRANSPORT_HUB_EDGE_H
 #define DUN_TRANSPORT_HUB_EDGE_H
 
 #include "transport/hub/session.h"
 
-/* For a page. The node gives up sooner, unless it has started anew meanwhile. */
-enum { EDGE_WAIT_MS = EDGE_READ_MS + 1000 };
+enum {
+    /* For a page. The node gives up sooner, unless it has started anew meanwhile. */
+    EDGE_WAIT_MS = EDGE_READ_MS + 1000,
+    /* The cookies of pending.c have an index below this bit, and nothing else in their low half. */
+    EDGE_OPEN_MARK = 1 << 16
+};
+
+/* Hand such a reply to the hub before the messages that follow its position. */
+static inline bool edge_is_open_reply(const struct node_reply *r)
+{
+    return (r->cookie & EDGE_OPEN_MARK) != 0;
+}
 
 void edge_open(struct hub *h, struct hub_channel *c);
 void edge_close(struct hub *h, struct hub_channel *c);
-/* Waits until @c, which is opening, is open: w->answer() gets true then.
+/* Waits until @c, which is opening, is open: w->answer() gets true then. During that call,
+ * hub->edge.opened is the position from which all its messages are yet to be delivered, or NULL.
  * Errors: as barrier_wait(). */
 dun_err edge_await_open(struct session *s, const struct hub_channel *c,
                         struct barrier_waiter *w) DUN_MUST_USE;

@@ -118,8 +118,9 @@ struct hub_edge {
     struct dun_list requests;             /* without a reply yet, */
     struct dun_map opens, reads, lookups; /* and the indexes of these */
     uint64_t last_open_id;
-    const struct edge_page *page; /* while its readers are answered */
-    size_t held_bytes;            /* of publishes that wait in quota.c */
+    const struct edge_page *page;    /* while its readers are answered */
+    const struct node_reply *opened; /* likewise; see edge_await_open() */
+    size_t held_bytes;               /* of publishes that wait in quota.c */
 };
 
 struct hub_options;

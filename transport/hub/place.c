@@ -33,7 +33,8 @@ struct sub_parked {
     uint64_t seq;
     uint64_t question; /* see hub_log_doubt() */
     bool recover, wants_messages;
-    bool current; /* while it waits for a page: as for start() */
+    bool for_voter; /* it waits for an edge's OPEN or page, and may yet need a barrier */
+    bool current;   /* then: as for start() */
     char epoch[SUB_EPOCH_MAX];
 };
 
@@ -388,6 +389,8 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     if (e == DUN_OK && r->page != NULL) e = extend_by_page(&pos, r->page);
     if (e == DUN_OK && !current && (lags(h, &c->log) || reads_state(sub, r))) e = DUN_E_STALE;
     if (e == DUN_OK && r->recover) e = resume(sub, *r, &pos, &source, current, out);
+    if (r->opened != NULL && r->opened->epoch == pos.epoch && !r->recover && !c->ns->latest)
+        pos.seq = r->opened->seq;
     uint64_t latest = UINT64_MAX;
     if (e == DUN_OK && !r->recover) e = before_latest(sub, r, &pos, &latest);
     h->ops.log_unlock(h->ops.ctx, c->log.group);
@@ -470,6 +473,7 @@ static dun_err await_barrier(struct sub *sub, const struct sub_resume *r)
     dun_err e = reads_state(sub, r) ? barrier_wait_to_read(sub->owner, group, &p->waiter)
                                     : barrier_wait(sub->owner, group, &p->waiter);
     if (e == DUN_OK) {
+        sub_unpark(sub);
         sub_extra(sub)->parked = p;
     } else {
         dun_free(p);
@@ -489,8 +493,7 @@ static dun_err await_backfill(struct sub *sub, const struct sub_resume *r,
     return DUN_OK;
 }
 
-static void on_open(struct barrier_waiter *w, bool open);
-static void on_page(struct barrier_waiter *w, bool came);
+static void on_voter(struct barrier_waiter *w, bool replied);
 
 /* Waits until an edge has opened the channel, or for the page of @missing unless that is NULL.
  * Errors: DUN_E_IO not now. */
@@ -499,8 +502,9 @@ static dun_err await_voter(struct sub *sub, const struct sub_resume *r, bool cur
 {
     const struct hub_channel *c = sub->channel;
     struct sub_parked *p = parked_create(sub, r);
-    p->current = current;
-    p->waiter.answer = missing == NULL ? on_open : on_page;
+    p->for_voter = true;
+    p->current = current && missing != NULL; /* a barrier vouches only for an open channel */
+    p->waiter.answer = on_voter;
     dun_err e = missing == NULL ? edge_await_open(sub->owner, c, &p->waiter)
                                 : edge_read(sub->owner, hub_channel_name(c), missing, &p->waiter);
     if (e != DUN_OK) {
@@ -544,7 +548,7 @@ static void start(struct sub *sub, const struct sub_resume *r, bool current)
             r->page != NULL ? DUN_E_IO : await_voter(sub, r, current, opening ? NULL : &missing);
         if (st.err == DUN_OK) return;
     }
-    if (st.err == DUN_E_STALE && sub->extra->parked == NULL) {
+    if (st.err == DUN_E_STALE && (sub->extra->parked == NULL || sub->extra->parked->for_voter)) {
         st.err = await_barrier(sub, r);
         if (st.err == DUN_OK) return;
     }
@@ -574,27 +578,14 @@ static void on_barrier(struct barrier_waiter *w, bool current)
     start(p.sub, &r, current && hub_log_confirmed(p.sub->owner->hub, channel, p.question));
 }
 
-static void on_open(struct barrier_waiter *w, bool open)
+static void on_voter(struct barrier_waiter *w, bool replied)
 {
-    const struct sub_parked p = *DUN_CONTAINER(w, struct sub_parked, waiter);
-    if (w->s->phase != SESSION_OPEN) return;
-    struct sub_resume r = position_of(&p);
-    if (!open) {
-        answer(p.sub, &r, &(struct sub_start){.err = DUN_E_IO});
-        return;
-    }
-    sub_unpark(p.sub); /* so that it may wait for a barrier */
-    start(p.sub, &r, false);
-}
-
-static void on_page(struct barrier_waiter *w, bool came)
-{
-    const struct sub_parked p = *DUN_CONTAINER(w, struct sub_parked, waiter);
+    const struct sub_parked p = *DUN_CONTAINER(w, struct sub_parked, waiter); /* start() frees it */
     if (w->s->phase != SESSION_OPEN) return;
     struct sub_resume r = position_of(&p);
     r.page = edge_page(w->s->hub);
-    sub_unpark(p.sub);
-    if (came)
+    r.opened = w->s->hub->edge.opened;
+    if (replied)
         start(p.sub, &r, p.current);
     else
         answer(p.sub, &r, &(struct sub_start){.err = DUN_E_IO});

@@ -15,7 +15,9 @@ struct sub_resume {
     struct dun_slice epoch; /* as sub_epoch_text() gave it out; empty: any */
     uint64_t seq;
     bool wants_messages; /* with the answer, as far as they fit; else the cursor sends them all */
-    const struct edge_page *page; /* place.c only: what an edge's voter has sent for it, or NULL */
+    /* For place.c only: what an edge's voter has sent for it, or NULL. */
+    const struct edge_page *page;
+    const struct node_reply *opened;
 };
 
 /* The answer to sub_start(). */

@@ -14,6 +14,7 @@
 #include "transport/loop/core.h"
 
 #include "base/clock.h"
+#include "transport/hub/edge.h"
 #include "transport/loop/admin_loop.h"
 #include "transport/loop/batch.h"
 #include "transport/loop/core_bus.h"
@@ -160,6 +161,13 @@ static void send_replies(struct core *c)
     }
 }
 
+static void send_opened(struct core *c, const struct node_out *o)
+{
+    for (uint32_t i = 0; i < o->reply_count; i++)
+        if (edge_is_open_reply(&o->replies[i])) add_reply(c, &o->replies[i]);
+    send_replies(c);
+}
+
 static void send_resync(struct core *c, const struct node_out *o)
 {
     for (uint32_t i = 0; i < c->l->config.workers; i++) {
@@ -182,9 +190,11 @@ static void perform(struct core *c)
         link->send(link->ctx, p);
         core_traffic_sent(&c->report.traffic, p->plane, p->to_name, p->bytes.len);
     }
+    if (c->l->edge.turn != 0) send_opened(c, o);
     send_commits(c, o);
     for (uint32_t i = 0; i < o->reply_count; i++)
-        add_reply(c, &o->replies[i]);
+        if (c->l->edge.turn == 0 || !edge_is_open_reply(&o->replies[i]))
+            add_reply(c, &o->replies[i]);
     send_replies(c);
     core_edge_send_pages(c->l, o);
     core_bus_take(&c->bus, o);

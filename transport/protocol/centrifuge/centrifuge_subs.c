@@ -218,7 +218,8 @@ static void start(struct session *s, const struct grants *g, const struct wishes
         struct sub_resume r = {.wants_messages = true};
         for (const struct cmd_subscribe *q = w->at; q < w->at + w->count; q++)
             if (q->recover && dun_slice_eq(q->channel, g->at[i].channel))
-                r = (struct sub_resume){true, q->epoch, q->offset, true, NULL};
+                r = (struct sub_resume){
+                    .recover = true, .epoch = q->epoch, .seq = q->offset, .wants_messages = true};
         /* It wins: an EventSource comes back with its first request, and its last id. */
         resume_find(dun_blob_text(conn->extra->resume), g->at[i].channel, &r);
         if (r.recover) sub->tag |= CENTRIFUGE_RECOVERING;

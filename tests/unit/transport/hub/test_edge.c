@@ -91,6 +91,21 @@ static void subscribers_share_one_open_and_one_close(void **state)
     destroy_edge(f);
 }
 
+static void a_subscription_begins_where_its_channel_was_opened(void **state)
+{
+    (void)state;
+    struct fx *f = create_edge();
+    struct fx_client *c = fx_ws(f, true);
+    fx_say(c, subscribe);
+    store_cache_begin(f->store, cached, FX_EPOCH, 6, NULL); /* the core has gone on */
+    hub_replied(&f->hub, &(struct node_reply){
+                             .cookie = last[EDGE_OPEN].cookie, .epoch = FX_EPOCH, .seq = 5});
+    fx_publish(f, "a", "6");
+    fx_has(fx_text(c), "\"data\":6,\"offset\":6");
+    fx_client_destroy(c);
+    destroy_edge(f);
+}
+
 static void a_voter_that_does_not_answer_causes_neither_gap_nor_close(void **state)
 {
     (void)state;
@@ -192,6 +207,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(subscribers_share_one_open_and_one_close),
+        cmocka_unit_test(a_subscription_begins_where_its_channel_was_opened),
         cmocka_unit_test(a_voter_that_does_not_answer_causes_neither_gap_nor_close),
         cmocka_unit_test(a_cursor_asks_again_until_the_voter_names_the_gap),
         cmocka_unit_test(clients_of_a_channel_that_cannot_be_opened_are_sent_away),
