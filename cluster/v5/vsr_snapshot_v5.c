@@ -1,4 +1,4 @@
-/* cluster/vsr/vsr_snapshot_v5.c: snapshots in one piece, to and from peers of release 0.1.0.
+/* cluster/v5/vsr_snapshot_v5.c: snapshots in one piece, to and from peers of release 0.1.0.
  * The donor encodes the group in one step, and sends one chunk for each request. All other peers use
  * a stream (vsr_stream.h). Do not extend this. */
 #include "cluster/vsr/vsr_internal.h"

@@ -1,4 +1,4 @@
-/* cluster/vsr/vsr_form.c: a new era, when fewer than a quorum of the voters have memory.
+/* cluster/v5/vsr_form.c: a new era, when fewer than a quorum of the voters have memory.
  * Why: then neither a view change nor a recovery can end. It is so at the first start, when all
  * peers restart, and after the loss of a majority. One voter proposes a view in a new era, and all
  * voters vote for it, even those without memory. The view starts from the best log among the votes.

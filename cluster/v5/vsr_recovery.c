@@ -1,4 +1,4 @@
-/* cluster/vsr/vsr_recovery.c: a peer without memory comes back.
+/* cluster/v5/vsr_recovery.c: a peer without memory comes back.
  * Source: VRR section 4.3, as corrected by Michael et al. 2017, section 4.
  *
  * Every frame that gets here was sent to our present life, so the STATE of a NORMAL peer is its
