@@ -41,9 +41,17 @@ static dun_err check_config(const struct node_config *c, char *why, size_t why_s
         snprintf(why, why_size, "name: must have 1 to %d printable bytes", DUN_NAME_MAX);
         return DUN_E_CONFIG;
     }
-    if (c->voter_count == 0 || c->voter_count > DUN_VOTERS_MAX) {
+    if (c->voter_count > DUN_VOTERS_MAX || c->voters_wanted > DUN_VOTERS_MAX) {
         snprintf(why, why_size, "voters: must name 1 to %d peers, has %u", DUN_VOTERS_MAX,
-                 c->voter_count);
+                 c->voter_count != 0 ? c->voter_count : c->voters_wanted);
+        return DUN_E_CONFIG;
+    }
+    if (c->voters_wanted != 0 && c->voter_count != 0) {
+        snprintf(why, why_size, "voters: must be names or a number, not both");
+        return DUN_E_CONFIG;
+    }
+    if (c->zone != NULL && strlen(c->zone) > DUN_ZONE_MAX) {
+        snprintf(why, why_size, "zone: must have at most %d bytes", DUN_ZONE_MAX);
         return DUN_E_CONFIG;
     }
     for (uint32_t i = 0; i < c->voter_count; i++) {
@@ -69,14 +77,33 @@ static dun_err check_config(const struct node_config *c, char *why, size_t why_s
     return DUN_OK;
 }
 
+static void init_replicas(struct node *n)
+{
+    struct vsr_shared *shared = &n->shared;
+    const struct node_config *c = &n->config;
+    roster_init(&n->file, c->voters, c->voter_count);
+    n->cluster_hash = roster_hash(&n->file, c->group_count);
+    if (roster_has(&n->file, n->name)) shared->listed = n->file;
+    for (uint32_t i = 0; i < shared->listed.count; i++)
+        (void)replicas_add(&shared->replicas, shared->listed.names[i]);
+    uint32_t self = shared->replicas.self = replicas_add(&shared->replicas, n->name);
+    struct dun_prng prng;
+    dun_prng_seed(&prng, c->prng_seed ^ roster_name_hash(n->name, c->boot));
+    n->origin_id = dun_prng_range(&prng, 1, UINT64_MAX);
+    shared->replicas.ids[self] = c->id;
+    if (dun_id_is_none(c->id))
+        shared->replicas.ids[self] = (struct dun_id){dun_prng_next(&prng), n->origin_id};
+    shared->boots[self] = c->boot;
+    for (uint32_t i = 0; i < REPLICA_SLOTS; i++)
+        n->peers[i].absence = "not_found";
+    n->foreign = REPLICA_NONE;
+}
+
 static void init_groups(struct node *n)
 {
     DUN_ASSERT(n->groups == NULL);
     struct vsr_shared *shared = &n->shared;
     const struct node_config *c = &n->config;
-    roster_init(&shared->roster, c->voters, c->voter_count, n->name, c->group_count);
-    n->is_voter = roster_votes(&shared->roster);
-    if (n->is_voter) shared->boots[shared->roster.self] = c->boot;
     shared->max_inflight = c->max_inflight;
     shared->log_bytes_max = c->log_bytes_max;
     shared->log_budget = c->log_bytes_max * c->group_count;
@@ -84,7 +111,6 @@ static void init_groups(struct node *n)
     shared->store = c->store;
     shared->log = c->log;
     dun_prng_seed(&shared->prng, c->prng_seed);
-    if (!n->is_voter) return;
     n->groups = dun_calloc(c->group_count, sizeof *n->groups);
     n->queues = dun_calloc(c->group_count, sizeof *n->queues);
     for (uint32_t g = 0; g < c->group_count; g++) {
@@ -110,7 +136,7 @@ static dun_err init_swim(struct node *n)
     memcpy(sc.seeds, c->seeds, sizeof sc.seeds);
     sc.needed_count = c->voter_count;
     for (uint32_t i = 0; i < c->voter_count; i++)
-        sc.needed[i] = n->shared.roster.names[i];
+        sc.needed[i] = n->file.names[i];
     return swim_create(&n->swim, &sc);
 }
 
@@ -126,9 +152,12 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     if (n->config.log_bytes_max == 0) n->config.log_bytes_max = DUN_LOG_BYTES_MAX;
     if (n->config.submit_timeout_ms == 0) n->config.submit_timeout_ms = NODE_SUBMIT_TIMEOUT_MS;
     memcpy(n->name, c->name, strlen(c->name) + 1);
-    for (uint32_t i = 0; i < c->voter_count; i++)
-        n->voters[i].absence = "not_found";
+    if (n->config.bootstrap_expect < c->voters_wanted)
+        n->config.bootstrap_expect = c->voters_wanted;
     n->state.namespaces = c->namespaces_hash;
+    n->state.replicates = !c->as_first_release;
+    n->state.candidate = c->voters_wanted != 0;
+    init_replicas(n);
     init_groups(n);
     n->state.features = c->as_first_release ? 0 : WIRE_FEATURES;
     n->state.agreed = node_features_agreed(n);
@@ -138,6 +167,7 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
         node_destroy(n);
         return e;
     }
+    node_voters_update(n);
     *out = n;
     return DUN_OK;
 }
@@ -160,7 +190,6 @@ void node_destroy(struct node *n)
 
 static void move_tick(struct node *n)
 {
-    DUN_ASSERT(n->is_voter);
     uint32_t moving = 0;
     for (uint32_t g = 0; g < n->config.group_count; g++)
         moving += vsr_moving(n->groups[g]);
@@ -180,8 +209,6 @@ static void drop_idle(struct node *n, uint32_t group)
     if (!vsr_is_primary(v)) return;
     do {
         if (!store_idle(n->config.store, group, vsr_clock(v), &op)) return;
-        op.origin = n->shared.roster.self;
-        op.origin_boot = n->shared.boots[n->shared.roster.self];
         n->scratch.len = 0;
         store_op_encode(&op, &n->scratch);
         struct dun_blob *b = dun_blob_copy(n->scratch.data, n->scratch.len);
@@ -199,12 +226,12 @@ static void drop_idle(struct node *n, uint32_t group)
 /* Treats only a part of the groups in each call, so that heartbeats do not wait for it. */
 static void idle_tick(struct node *n)
 {
-    DUN_ASSERT(n->is_voter);
     DUN_ASSERT(n->idle_part < NODE_IDLE_PARTS);
     for (uint32_t g = n->idle_part; g < n->config.group_count; g += NODE_IDLE_PARTS) {
         store_trim(n->config.store, g, vsr_clock(n->groups[g]));
         drop_idle(n, g);
         node_submit_clear_versions(n, g);
+        node_take_forget(n, g, false);
     }
     n->idle_part = (n->idle_part + 1) % NODE_IDLE_PARTS;
     if (n->idle_part == 0) store_fit_keys(n->config.store);
@@ -242,15 +269,16 @@ static void log_forming(struct node *n)
     n->reforms_logged = shared->reforms;
 }
 
-static void voters_tick(struct node *n)
+static void groups_tick(struct node *n)
 {
-    DUN_ASSERT(n->is_voter);
-    DUN_ASSERT(n->shared.roster.self < n->shared.roster.count);
+    DUN_ASSERT(n->shared.replicas.self < n->shared.replicas.count);
     struct vsr_shared *shared = &n->shared;
+    node_voters_update(n);
     node_peer_refresh(n);
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
-        struct node_voter *p = &n->voters[i];
-        if (i == shared->roster.self || shared->fresh[i] || p->addr[0] == '\0') continue;
+    node_members_tick(n);
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        struct node_peer *p = &n->peers[i];
+        if (i == shared->replicas.self || shared->fresh[i] || p->addr[0] == '\0') continue;
         if (shared->now_ms - p->hello_ms >= NODE_HELLO_MS) p->hello_due = true;
     }
     node_touch_all(n);
@@ -261,7 +289,10 @@ static void voters_tick(struct node *n)
         node_drain(n);
     }
     log_forming(n);
-    node_peer_forget_missing(n);
+    node_change_tick(n, announce);
+    if (announce) node_candidates_tick(n);
+    if (announce) node_voters_check_eras(n);
+    node_seal_tick(n);
     node_peer_redial(n);
     uint64_t since_ms = shared->now_ms - n->ticked_ms;
     n->ticked_ms = shared->now_ms;
@@ -296,7 +327,7 @@ static uint32_t take_touched(struct node *n, uint32_t out[DUN_GROUPS_MAX])
 
 static bool lacks_room(const struct node *n)
 {
-    for (uint32_t i = 0; i < n->shared.roster.count; i++)
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++)
         if (n->shared.fresh[i] && !outbox_room(&n->shared.outbox, i)) return true;
     return false;
 }
@@ -333,8 +364,11 @@ static void flush_groups(struct node *n)
 
 static void note_recovery(struct node *n)
 {
+    /* A rolling restart may stop the next voter as soon as this one is ready. */
+    bool voter = replica_in(n->voter_slots, n->shared.replicas.self);
     for (uint32_t g = 0; g < n->config.group_count; g++)
-        if (vsr_status(n->groups[g]) != VSR_NORMAL) return;
+        if (vsr_status(n->groups[g]) != VSR_NORMAL || (voter && !vsr_is_member(n->groups[g])))
+            return;
     n->recovered = true;
     dun_log(n->config.log, DUN_LOG_INFO, "recovered groups=%u", n->config.group_count);
 }
@@ -342,10 +376,11 @@ static void note_recovery(struct node *n)
 /* Then no timeout can end before the next STATE is due. */
 static bool all_is_well(const struct node *n)
 {
-    for (uint32_t i = 0; i < n->shared.roster.count; i++) {
-        const struct node_voter *p = &n->voters[i];
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
+        const struct node_peer *p = &n->peers[i];
         bool late = n->shared.now_ms - p->heard_ms >= NODE_STATE_MS + NODE_TICK_IDLE_MS;
-        if (i != n->shared.roster.self && (!n->shared.usable[i] || p->suspect || late))
+        if (i != n->shared.replicas.self && replica_in(n->wanted, i) &&
+            (!n->shared.usable[i] || p->suspect || late))
             return false;
     }
     return n->state.ready && !n->draining && n->pending_count == 0;
@@ -361,8 +396,12 @@ static void end_rest_if_needed(struct node *n)
 
 static void flush(struct node *n)
 {
-    if (!n->is_voter) return;
     if (n->shared.diverged) n->out.outlived_boot = n->config.boot;
+    if (n->outlived != 0) node_peer_new_boot(n);
+    if (n->seals_seen != n->shared.seals) {
+        node_voters_update(n);
+        node_seal_tick(n);
+    }
     flush_groups(n);
     if (!n->recovered) note_recovery(n);
     end_rest_if_needed(n);
@@ -374,7 +413,7 @@ static void flush(struct node *n)
 static bool busy(const struct node *n)
 {
     if (n->pending_count != 0) return true;
-    for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++)
+    for (uint32_t g = 0; g < n->config.group_count; g++)
         if (group_busy(n->groups[g])) return true;
     return false;
 }
@@ -386,8 +425,8 @@ static void tick(struct node *n)
         swim_tick(n->swim, n->shared.now_ms, &so);
         node_members_swim(n, so);
     }
-    if (n->shared.now_ms >= n->tick_ms && n->is_voter) {
-        voters_tick(n);
+    if (n->shared.now_ms >= n->tick_ms) {
+        groups_tick(n);
         n->tick_ms = n->shared.now_ms + (busy(n) ? NODE_TICK_MS : NODE_TICK_IDLE_MS);
         if (n->shared.now_ms - n->active_ms >= NODE_REST_MS) n->tick_ms = n->state_ms;
     }
@@ -397,7 +436,7 @@ static void tick(struct node *n)
 uint64_t node_deadline_ms(const struct node *n)
 {
     uint64_t swim = swim_deadline_ms(n->swim);
-    return n->is_voter && n->tick_ms < swim ? n->tick_ms : swim;
+    return n->tick_ms < swim ? n->tick_ms : swim;
 }
 
 /* ---- events ---- */
@@ -411,8 +450,8 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     dun_err e = swim_recv(n->swim, ev->now_ms, ev->packet.from_name, ev->packet.from_boot,
                           ev->packet.bytes, &so);
     if (e == DUN_OK) node_members_swim(n, so);
-    uint32_t from = roster_find(&n->shared.roster, ev->packet.from_name);
-    if (e == DUN_OK && from < n->shared.roster.count) n->voters[from].gossip_ms = ev->now_ms;
+    uint32_t from = replicas_find(&n->shared.replicas, ev->packet.from_name);
+    if (e == DUN_OK && from != REPLICA_NONE) n->peers[from].gossip_ms = ev->now_ms;
     if (e == DUN_E_MALFORMED) node_peer_foreign(n, ev->packet.from_name);
     return e;
 }
@@ -426,7 +465,6 @@ static void link_lost(struct node *n, const struct node_event *ev)
         node_members_swim(n, so);
         return;
     }
-    if (!n->is_voter) return;
     node_peer_link_lost(n, ev->link.addr);
     node_touch_all(n);
     node_peer_refresh(n);
@@ -439,10 +477,10 @@ static void link_lost(struct node *n, const struct node_event *ev)
 static void cast(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->cast.bytes.len <= DUN_PACKET_SOFT_MAX);
-    for (uint32_t i = 0; n->is_voter && i < n->shared.roster.count; i++) {
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
         bool wanted =
-            ev->cast.to_name == NULL || strcmp(ev->cast.to_name, n->shared.roster.names[i]) == 0;
-        if (i == n->shared.roster.self || !wanted || !n->shared.fresh[i]) continue;
+            ev->cast.to_name == NULL || strcmp(ev->cast.to_name, n->shared.replicas.names[i]) == 0;
+        if (i == n->shared.replicas.self || !wanted || !n->shared.fresh[i]) continue;
         wire_write_cast(outbox_frames(&n->shared.outbox, i), ev->cast.bytes);
         outbox_wrote(&n->shared.outbox, i);
     }
@@ -484,8 +522,8 @@ dun_err node_step(struct node *n, const struct node_event *ev)
         if (ev->cast.bytes.len > DUN_PACKET_SOFT_MAX) return DUN_E_TOO_BIG;
         cast(n, ev);
         return DUN_OK;
-    case NODE_EV_FORGET: return node_peer_forget(n, ev->forget.name);
-    case NODE_EV_CHANGE: return DUN_E_DENIED;
+    case NODE_EV_FORGET: return node_change_forget(n, ev->forget.name);
+    case NODE_EV_CHANGE: node_change(n, ev->change.asked, ev->change.verdict); return DUN_OK;
     case NODE_EV_SEEDS: return node_seeds(n, ev);
     case NODE_EV_NAMESPACES: return set_namespaces(n, ev);
     case NODE_EV_EDGE: return node_edge_request(n, ev->edge);
@@ -509,7 +547,7 @@ const struct swim *node_swim(const struct node *n)
 
 void node_group(const struct node *n, uint32_t group, struct node_group *out)
 {
-    DUN_ASSERT(n->is_voter && group < n->config.group_count);
+    DUN_ASSERT(group < n->config.group_count);
     const struct vsr *v = n->groups[group];
     struct vsr_view view = vsr_view(v), log_view = vsr_log_view(v);
     *out = (struct node_group){.status = vsr_status(v),
@@ -519,14 +557,17 @@ void node_group(const struct node *n, uint32_t group, struct node_group *out)
                                .commit = vsr_commit(v),
                                .primary = vsr_is_primary(v),
                                .log_era = log_view.era,
-                               .log_view = log_view.num};
+                               .log_view = log_view.num,
+                               .roster = vsr_roster(v),
+                               .member = vsr_is_member(v),
+                               .sealing = vsr_sealing(v)};
 }
 
 void node_check(const struct node *n)
 {
     swim_check(n->swim);
     uint32_t waiting = 0;
-    for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++) {
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
         vsr_check(n->groups[g]);
         store_check(n->config.store, g);
         const struct node_queue *q = &n->queues[g];

@@ -11,8 +11,8 @@
  * (1) A commit is reported once, in order within its group.
  * (2) A submit gets exactly one reply, unless node_step refused it.
  * (3) Nothing is applied to the store that is not committed.
- * (4) After a restart a peer counts in no quorum of a group until it has
- *     recovered that group (node_status().groups_normal). */
+ * (4) After a restart a peer counts in no quorum of a group until it has that group's state and is
+ *     a member of it. */
 #ifndef DUN_CLUSTER_NODE_H
 #define DUN_CLUSTER_NODE_H
 
@@ -107,7 +107,7 @@ struct node_event {
             const char *addr;
         } link;
         struct {
-            const char *to_name;    /* NULL: all other voters */
+            const char *to_name;    /* NULL: all other voters and learners */
             struct dun_slice bytes; /* <= DUN_PACKET_SOFT_MAX */
             /* Over an edge's session instead: to our voter if to_name is NULL, else to that edge of
              * ours. Up to EDGE_CAST_MAX bytes. Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
@@ -185,7 +185,12 @@ struct node_out {
      * epoch): every subscriber of theirs must compare its cursor with the log. */
     bool resync[DUN_GROUPS_MAX];
     bool resync_any;
-    uint64_t outlived_boot; /* != 0: others know this newer boot of ours; start again above it */
+    /* != 0: what this node holds must not count any more. Create it anew, with an empty store, a new
+     * id and a boot above this one. */
+    uint64_t outlived_boot;
+    /* != 0: others knew a newer boot of our name, so this is ours from now on, also for the packets
+     * above. The node keeps its memory. */
+    uint64_t new_boot;
     /* != "": a live peer at this address has our name, so we must stop. It may have replaced us
      * while we were suspended or cut off. */
     char conflict[DUN_ADDR_MAX + 1];
@@ -199,8 +204,7 @@ struct node;
  * remembers may have an id just above @known. So the id also contains @chance, a random number. */
 uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance);
 
-/* Errors: DUN_E_CONFIG. The name need not be among the voters: such a peer
- * joins the gossip but serves no clients. */
+/* Errors: DUN_E_CONFIG. A peer that is not among the voters is a learner. */
 dun_err node_create(struct node **out, const struct node_config *c, char *why,
                     size_t why_size) DUN_MUST_USE;
 void node_destroy(struct node *n);
@@ -211,7 +215,7 @@ void node_destroy(struct node *n);
  * PACKET: DUN_E_MALFORMED, DUN_E_STALE, DUN_E_VERSION, DUN_E_CONFLICT (other voters list).
  * NAMESPACES: as store_set_namespaces().
  * SEEDS: DUN_E_CONFIG (an address does not parse).
- * FORGET: DUN_E_DENIED (no such voter, or we are none), DUN_E_CONFLICT (the voter is heard). */
+ * FORGET: DUN_E_DENIED (no such voter, or it is this peer), DUN_E_CONFLICT (the voter is heard). */
 dun_err node_step(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 /* What the steps since the last clear ask for; valid until the next step. */
 const struct node_out *node_out(struct node *n);
@@ -240,8 +244,8 @@ struct node_status {
     bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
     enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
-     * "draining", "cluster_mismatch", "wire_version", "not_a_voter"; "" when ready. A static
-     * string. */
+     * "draining", "cluster_mismatch", "wire_version", "not_a_voter" (of a cluster that is not upgraded),
+     * "no_voters", "two_clusters"; "" when ready. A static string. */
     const char *code;
     char reason[160]; /* the same for people */
     struct node_missing missing[DUN_VOTERS_MAX];
@@ -277,12 +281,15 @@ uint64_t node_meta_namespaces(struct dun_slice meta);
 /* Its node_config.zone; "" when it has none. Borrowed. */
 struct dun_slice node_meta_zone(struct dun_slice meta);
 
-bool node_meta_is_edge(struct dun_slice meta);  /* as its edge_status.cached */
-bool node_meta_is_ready(struct dun_slice meta); /* as its node_status.ready */
+bool node_meta_replicates(struct dun_slice meta); /* it holds the groups of an upgraded cluster */
+bool node_meta_is_edge(struct dun_slice meta);    /* as its edge_status.cached */
+bool node_meta_is_ready(struct dun_slice meta);   /* as its node_status.ready */
 /* The edges of this voter; if @channel is not empty, those that have it open, and those that
  * may because they are resuming. Returns their number, at most @max. */
 uint32_t node_edges(const struct node *n, struct dun_slice channel, struct edge_attached *out,
                     uint32_t max);
+
+struct roster;
 
 /* For tests and the simulator: where one group stands. */
 struct node_group {
@@ -290,6 +297,9 @@ struct node_group {
     uint64_t era, view, op, commit;
     bool primary;
     uint64_t log_era, log_view;
+    const struct roster *roster; /* borrowed; empty if not known */
+    bool member;                 /* by its id */
+    bool sealing;                /* the log ends in a SEAL that is not applied */
 };
 void node_group(const struct node *n, uint32_t group, struct node_group *out);
 /* Asserts every internal invariant; slow, for tests. */

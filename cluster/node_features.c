@@ -6,7 +6,7 @@
 
 void node_features_learn(struct node *n, uint32_t voter, const struct node_state *state)
 {
-    struct node_voter *p = &n->voters[voter];
+    struct node_peer *p = &n->peers[voter];
     p->features_known = true;
     p->features = state->features;
     p->agreed = state->agreed;
@@ -14,9 +14,8 @@ void node_features_learn(struct node *n, uint32_t voter, const struct node_state
 
 bool node_any_lacks(const struct node *n, enum wire_feature feature)
 {
-    for (uint32_t i = 0; i < n->shared.roster.count; i++)
-        if (n->voters[i].features_known && (n->voters[i].features & feature) != feature)
-            return true;
+    for (uint32_t i = 0; !n->state.sealed && i < n->shared.listed.count; i++)
+        if (n->peers[i].features_known && (n->peers[i].features & feature) != feature) return true;
     return false;
 }
 
@@ -24,9 +23,10 @@ uint64_t node_features_agreed(const struct node *n)
 {
     uint64_t common = n->state.features, vouched = 0;
     bool all_known = true;
-    for (uint32_t i = 0; i < n->shared.roster.count; i++) {
-        const struct node_voter *p = &n->voters[i];
-        if (i == n->shared.roster.self) continue;
+    if (n->state.sealed) return common; /* version 6 includes all that there are */
+    for (uint32_t i = 0; i < n->shared.listed.count; i++) {
+        const struct node_peer *p = &n->peers[i];
+        if (i == n->shared.replicas.self) continue;
         all_known = all_known && p->features_known;
         if (!p->features_known) continue;
         common &= p->features;

@@ -2,8 +2,10 @@
 #ifndef DUN_CLUSTER_NODE_INTERNAL_H
 #define DUN_CLUSTER_NODE_INTERNAL_H
 
+#include "base/map.h"
 #include "cluster/node.h"
 #include "cluster/rules.h"
+#include "cluster/v5/node_v5.h"
 #include "cluster/vsr/vsr.h"
 
 enum {
@@ -40,22 +42,33 @@ enum {
     NODE_LATE_MS = 30,          /* a step that is later than this ends a pause */
 };
 
-struct node_voter {
+/* Another replica. */
+struct node_peer {
     char addr[DUN_ADDR_MAX + 1]; /* replication plane; "" when not known */
     uint64_t unanswered_ms;      /* since when we hear it and it does not answer; 0 = it does */
     uint64_t missed_ms;          /* since when a majority waits for it; 0 = not */
     uint64_t heard_ms;           /* last packet for our present boot; 0 = never */
     uint64_t sent_ms;            /* by its clock: when the newest of its packets was sent */
     uint64_t echo_ms;            /* by our clock: the newest packet of ours that it has answered */
-    uint64_t hears, reaches;     /* bits per voter, as that packet says; see wire_header */
+    uint64_t hears, reaches;     /* slots, as that packet says; see wire_header */
+    uint64_t order;              /* of its newest packet with an id */
     /* The worst round trips of the span since trips_since_ms, and of the span before. */
     uint64_t trip_ms, trip_past_ms, trips_since_ms;
     uint64_t back_ms; /* when we heard it again after it had been given up */
     uint64_t hello_ms;
+    uint64_t greeted_ms;     /* its last packet, whether it counted or not */
     uint64_t lost_ms;        /* when the link last broke */
     uint64_t gossip_ms;      /* its last packet on that plane; 0 = never */
     bool ready, tells_ready; /* by its gossip; release 0.1.0 does not tell */
     bool hello_due, link_lost, suspect;
+    bool linked;                 /* the gossip says that it lives and replicates */
+    bool sealed;                 /* and that it has a group past wire version 5 */
+    bool all_sealed;             /* its packets say that all are */
+    uint64_t v6_boot;            /* the boot of it that is known to read version 6 */
+    uint64_t cluster_hash;       /* of the voters in its file */
+    bool forgotten;              /* the operator has told us to give it up, */
+    uint64_t forgotten_until_ms; /* or has told another peer */
+    uint64_t unheard_ms;         /* since when nobody hears this voter; 0 = somebody does */
     bool features_known;
     uint64_t features, agreed; /* as in struct node_state, from its last gossip */
     const char *absence;       /* why it is missing, if it is: see struct node_missing */
@@ -71,6 +84,7 @@ struct node_voter {
 struct node_pending {
     uint64_t cookie, request;
     uint64_t deadline_ms, sent_ms;
+    uint64_t born_ms;    /* as in struct store_op */
     uint64_t era;        /* when it was first sent */
     uint32_t sends;      /* copies that were not refused */
     struct dun_blob *op; /* NULL: answered; the slot is freed after those before it */
@@ -78,17 +92,10 @@ struct node_pending {
 
 /* A publish as the primary sees it. */
 struct node_request {
-    uint32_t origin;
-    uint64_t boot, number;
+    uint32_t origin; /* as in struct store_op, like the next four */
+    uint64_t boot, number, unanswered, born_ms;
     bool ordered;   /* false: from release 0.1.0 */
     uint64_t after; /* the request before it for which the origin still waits; 0: none */
-};
-
-/* The highest request of one boot of an origin in the log that we lead in @view. */
-struct node_taken {
-    uint64_t boot;
-    struct vsr_view view;
-    uint64_t request;
 };
 
 /* One group's submits, in a ring: a request has the slot of its number modulo the capacity. */
@@ -102,7 +109,8 @@ struct node_queue {
     uint64_t refused_ms;  /* when the primary refused one; 0: we have sent since */
     uint64_t applied_ms;  /* when the last one was applied, */
     uint32_t retries;     /* and how often all were sent again since */
-    struct node_taken taken[DUN_VOTERS_MAX]; /* by origin */
+    uint64_t by_id_from;  /* requests below this one have our slot as their origin; 0: all have */
+    struct dun_map taken; /* as the primary; see node_take.c */
     struct vsr_view view; /* in which they were last sent; in another view all are sent again */
 };
 
@@ -112,6 +120,28 @@ struct node_state {
     uint64_t agreed;     /* the features that all voters have, as far as it knows */
     bool ready;          /* as node_status.ready */
     uint64_t namespaces; /* hash of its namespaces; 0: not known */
+    bool replicates;     /* it holds the groups, or would if it could */
+    bool sealed;         /* it holds some that are past wire version 5 */
+    bool candidate;
+    uint64_t choice; /* hash of the names that it would found a cluster with; 0: none */
+};
+
+/* What the operator has asked for; see node_change.c. */
+struct node_wish {
+    enum wire_wish type;
+    struct roster names;
+    uint64_t from;     /* hash of the names that they replace */
+    uint64_t until_ms; /* 0: there is no wish */
+    bool ours;         /* this peer was asked */
+    bool automatic;    /* by node_candidates.c */
+};
+
+struct node_candidates {
+    uint32_t seen;
+    struct roster choice; /* of founders */
+    uint64_t choice_ms;
+    bool agreed;                   /* by bootstrap_expect candidates */
+    uint64_t spare_boot, spare_ms; /* who would replace a dead voter, and since when */
 };
 
 struct node_packet_slot {
@@ -124,30 +154,48 @@ struct node_packet_slot {
 struct node {
     struct node_config config;
     char name[DUN_NAME_MAX + 1];
-    struct node_voter voters[DUN_VOTERS_MAX]; /* by slot; see roster.h */
-    bool is_voter;
+    struct node_peer peers[REPLICA_SLOTS]; /* see replicas.h */
+    struct roster file;                    /* the voters of the configuration file */
+    uint64_t cluster_hash;                 /* of these */
+    struct roster voters;                  /* the names that count now; empty: not known */
+    /* Sets of slots: the voters; those and all that some group lists; those and all that are to be. */
+    uint64_t voter_slots, seats, wanted;
+    uint64_t wanted_ms;  /* when another peer last said that we are wanted */
+    uint64_t seals_seen; /* shared.seals when these were brought up to date */
+    bool all_sealed;     /* every group is past wire version 5 */
+    uint32_t foreign;    /* the slot of a peer of another cluster; REPLICA_NONE: none */
+    struct dun_log_throttle foreign_warned;
+    uint64_t origin_id; /* of our requests */
+    uint64_t outlived;  /* a newer boot of our name, which the next flush goes above; 0: none */
+    struct node_wish wish;
+    struct node_candidates candidates;
+    /* What the gossip shows; see node_members_tick(). */
+    bool survey_due;
+    bool sees_v5, sees_history; /* a cluster that is not upgraded; one that is */
+    bool history_unlinked;      /* a peer of the latter has no slot */
     struct node_state state;
     struct vsr_shared shared;
-    struct vsr **groups; /* [group_count] when a voter */
+    struct vsr **groups; /* [group_count] */
     struct node_queue *queues;
     uint32_t pending_count;
     uint64_t pending_bytes;
     uint32_t first_group; /* first in the next flush, so that groups take turns */
     /* A bit for each group that the next flush must visit; see node_touch(). */
     uint64_t touched[DUN_GROUPS_MAX / 64];
-    bool flushed_fresh[DUN_VOTERS_MAX]; /* shared.fresh at the last flush */
-    uint64_t active_ms;                 /* when the peer last was not at rest */
+    bool flushed_fresh[REPLICA_SLOTS]; /* shared.fresh at the last flush */
+    uint64_t active_ms;                /* when the peer last was not at rest */
     struct swim *swim;
     struct wire_frame frame; /* the one being decoded */
     struct dun_log_throttle options_warned;
     struct dun_buf scratch;
 
-    uint64_t tick_ms, state_ms, move_ms, idle_ms; /* next time for each */
-    uint64_t ticked_ms;                           /* the last one */
+    uint64_t tick_ms, state_ms, move_ms, idle_ms, slots_ms; /* next time for each */
+    uint64_t started_ms;                                    /* the first tick */
+    uint64_t ticked_ms;                                     /* the last one */
     uint32_t idle_part;    /* part of the groups that idle_tick() treats next */
     uint64_t packet_order; /* of the last one that was written */
     uint64_t forms_logged, reforms_logged;
-    bool recovered; /* all groups have been normal once */
+    bool recovered; /* all groups have been normal once; at a voter, with it as a member */
     /* A majority has answered within NODE_CONTACT_MS of real time. Clients go by this, and the
      * groups by shared.contact, which has more patience. */
     bool contact;
@@ -204,14 +252,17 @@ void node_out_cast(struct node *n, const char *from_name, struct dun_slice bytes
 void node_out_forget(struct node *n, const char *addr);
 void node_out_deinit(struct node *n);
 
-/* node_peer.c: voters, their boots and packets */
+/* node_peer.c: the other replicas, their boots and packets */
 dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_boot,
                          struct dun_slice bytes) DUN_MUST_USE;
-void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot);
-dun_err node_peer_forget(struct node *n, const char *name) DUN_MUST_USE;
+void node_peer_boot(struct node *n, uint32_t slot, uint64_t boot);
+void node_peer_clear(struct node *n, uint32_t slot); /* forgets its boot, its id and all it said */
+void node_peer_outlived(struct node *n,
+                        uint64_t boot);  /* others know this newer boot of our name */
+void node_peer_new_boot(struct node *n); /* goes above n->outlived */
+bool node_peer_speaks_6(const struct node *n, uint32_t slot);
 void node_peer_redial(struct node *n);
-void node_peer_forget_missing(struct node *n);    /* after loss_timeout */
-uint32_t node_peer_missing(const struct node *n); /* voters that some group waits for; bits */
+uint64_t node_peer_missing(const struct node *n);         /* the slots that some group waits for */
 void node_peer_foreign(struct node *n, const char *name); /* its packets have an unknown version */
 void node_peer_link_lost(struct node *n, const char *addr);
 bool node_peer_in_contact(const struct node *n, uint32_t i); /* we hear it, and it hears us */
@@ -222,7 +273,7 @@ void node_peer_flush_all(struct node *n);
 
 /* node_meta.c */
 struct node_meta { /* borrowed */
-    struct dun_slice replication, client, version, voters;
+    struct dun_slice replication, client, version, voters, zone;
     uint64_t cluster_hash;
     bool extended; /* false: an older release, which sends none of the fields below */
     struct node_state state;
@@ -249,6 +300,34 @@ uint64_t node_features_agreed(const struct node *n); /* the value for node_state
 /* node_members.c */
 void node_members_swim(struct node *n, const struct swim_out *so); /* carries out a step of SWIM */
 
+/* Gives slots to the peers that replicate, and frees those that nothing needs. */
+void node_members_tick(struct node *n);
+/* The slot of a peer that has sent a packet, a new one if need be; REPLICA_NONE: it gets none. */
+uint32_t node_members_slot(struct node *n, const char *name);
+bool node_members_can_vote(const struct node *n,
+                           const char *name); /* it lives and knows version 6 */
+
+/* node_voters.c */
+void node_voters_update(
+    struct node *n); /* n->voters and all that follows from the groups' members */
+void node_voters_check_eras(struct node *n);
+
+/* node_change.c */
+void node_change(struct node *n, const struct change *c, struct change_verdict *out);
+dun_err node_change_forget(struct node *n, const char *name) DUN_MUST_USE;
+void node_change_wish(struct node *n, enum wire_wish type, const struct roster *names,
+                      bool automatic);
+void node_change_heard(struct node *n, const struct wire_frame *f);
+void node_change_tick(struct node *n, bool heartbeat);
+
+/* node_seal.c */
+void node_seal_tick(struct node *n);
+/* The number of groups that are past wire version 5 and have these names. */
+uint32_t node_seal_groups_with(const struct node *n, const struct roster *names);
+
+/* node_candidates.c */
+void node_candidates_tick(struct node *n);
+
 /* node_status.c */
 bool node_ready(const struct node *n); /* as node_status.ready */
 
@@ -267,12 +346,14 @@ dun_err node_seeds(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 dun_err node_take(struct node *n, uint32_t group, const struct node_request *r,
                   struct dun_blob *op) DUN_MUST_USE;
 void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame *f);
-uint64_t node_take_backlog_ms(const struct node *n); /* see NODE_BACKLOG_MS */
+void node_take_forget(struct node *n, uint32_t group, bool all); /* origins that are idle */
+uint64_t node_take_backlog_ms(const struct node *n);             /* see NODE_BACKLOG_MS */
 
 /* node_submit.c: publishes of local clients */
 dun_err node_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 void node_submit_applied(struct node *n, const struct vsr_applied *a);
-void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err);
+void node_submit_refused(struct node *n, const struct wire_frame *f);
+bool node_submit_uses_slot(const struct node *n); /* does a request of version 5 still wait? */
 void node_submit_clear_versions(struct node *n, uint32_t group); /* if a voter cannot keep them */
 void node_submit_tick(struct node *n);
 void node_submit_flush(struct node *n, uint32_t group);

@@ -1,5 +1,5 @@
 /* cluster/node_members.c: what changes in the membership mean for the node.
- * Why apart from node_peer.c: SWIM knows of all peers and their addresses; only voters replicate.
+ * Why apart from node_peer.c: SWIM knows of all peers and their addresses; only replicas have a slot.
  */
 #include "cluster/node_internal.h"
 
@@ -7,85 +7,209 @@
 
 #include <stdio.h>
 
+enum {
+    /* No learner gets these slots: they are for the voters before and after a change. */
+    SLOTS_RESERVED = 2 * DUN_VOTERS_MAX,
+    SLOTS_TICK_MS = 1000,
+    ALONE_MS = 2000, /* a single voter waits so long for its seeds: the cluster may have grown */
+};
+
+static bool is_up(const struct swim_member *m)
+{
+    return m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT;
+}
+
+bool node_members_can_vote(const struct node *n, const char *name)
+{
+    struct swim_member m;
+    struct node_meta meta;
+    return swim_find(n->swim, name, &m) && is_up(&m) && node_meta_read(m.meta, &meta) &&
+           (meta.state.features & WIRE_VERSION_6) != 0;
+}
+
+/* The lists in the files matter only until there is an upgraded cluster. */
+static bool has_other_list(const struct node *n, const struct node_meta *meta)
+{
+    return meta->cluster_hash != n->cluster_hash && meta->cluster_hash != 0 &&
+           n->cluster_hash != 0 && !meta->state.sealed && !n->shared.sealed;
+}
+
+static void learn_peer(struct node *n, uint32_t i, const struct swim_member *m,
+                       const struct node_meta *meta)
+{
+    struct node_peer *p = &n->peers[i];
+    bool moved = p->addr[0] != '\0' && !dun_slice_is(meta->replication, p->addr);
+    bool v6 = (meta->state.features & WIRE_VERSION_6) != 0;
+    if (moved) node_out_forget(n, p->addr);
+    memcpy(p->addr, meta->replication.data, meta->replication.len);
+    p->addr[meta->replication.len] = '\0';
+    p->absence = has_other_list(n, meta) ? "other_voters" : "no_replication";
+    p->ready = meta->state.ready && !has_other_list(n, meta);
+    p->tells_ready = meta->extended;
+    p->sealed = meta->state.sealed;
+    p->cluster_hash = meta->cluster_hash;
+    p->hello_due = true;
+    if (v6 && m->boot > p->v6_boot) p->v6_boot = m->boot;
+    if (!v6 && n->shared.sealed) node_peer_foreign(n, m->name);
+    node_features_learn(n, i, &meta->state);
+    node_peer_boot(n, i, m->boot);
+}
+
+static bool read_meta(const struct swim_member *m, struct node_meta *meta)
+{
+    return node_meta_read(m->meta, meta) &&
+           memchr(meta->replication.data, 0, meta->replication.len) == NULL;
+}
+
 static void learn_member(struct node *n, const struct swim_member *m)
 {
-    uint32_t i = roster_find(&n->shared.roster, m->name);
+    uint32_t i = replicas_find(&n->shared.replicas, m->name);
     struct node_meta meta;
-    if (!node_meta_read(m->meta, &meta) || memchr(meta.replication.data, 0, meta.replication.len)) {
+    if (!read_meta(m, &meta)) {
         node_peer_foreign(n, m->name);
         return;
     }
     static const char mine[] = "give all peers the same voters list and number of groups";
-    if (meta.cluster_hash != n->shared.roster.hash)
+    if (has_other_list(n, &meta))
         dun_log(n->config.log, DUN_LOG_ERROR,
                 "cluster_mismatch peer=%s why=\"it has the voters %.*s\" remedy=\"%s\"", m->name,
                 (int)meta.voters.len, (const char *)meta.voters.data, mine);
-    if (i == n->shared.roster.count || (n->is_voter && i == n->shared.roster.self)) return;
-    struct node_voter *p = &n->voters[i];
-    bool moved = p->addr[0] != '\0' && !dun_slice_is(meta.replication, p->addr);
-    if (moved) node_out_forget(n, p->addr);
-    memcpy(p->addr, meta.replication.data, meta.replication.len);
-    p->addr[meta.replication.len] = '\0';
-    p->absence = meta.cluster_hash == n->shared.roster.hash ? "no_replication" : "other_voters";
-    p->ready = meta.state.ready && meta.cluster_hash == n->shared.roster.hash;
-    p->tells_ready = meta.extended;
-    p->hello_due = true;
-    node_features_learn(n, i, &meta.state);
-    node_peer_boot(n, i, m->boot);
+    if (i != REPLICA_NONE && i != n->shared.replicas.self) learn_peer(n, i, m, &meta);
+}
+
+/* A group, a wish or a packet has brought these names. */
+static void look_up_new_slots(struct node *n)
+{
+    struct replicas *r = &n->shared.replicas;
+    for (uint32_t i = 0; r->added != 0; i++) {
+        struct swim_member m;
+        struct node_meta meta;
+        if (!replica_in(r->added, i)) continue;
+        r->added &= ~replica_bit(i);
+        if (n->peers[i].absence == NULL) n->peers[i].absence = "not_found";
+        if (i == r->self || !swim_find(n->swim, r->names[i], &m) || !read_meta(&m, &meta)) continue;
+        if (is_up(&m))
+            learn_peer(n, i, &m, &meta);
+        else
+            n->peers[i].absence = m.state == SWIM_DEAD ? "dead" : "left";
+        n->survey_due = true;
+    }
+}
+
+static uint32_t add_learner(struct node *n, const char *name)
+{
+    struct replicas *r = &n->shared.replicas;
+    uint32_t slot = replicas_find(r, name);
+    if (slot != REPLICA_NONE ||
+        replica_count(r->used & ~n->wanted) >= DUN_REPLICAS_MAX - SLOTS_RESERVED)
+        return slot;
+    return replicas_add(r, name);
+}
+
+uint32_t node_members_slot(struct node *n, const char *name)
+{
+    uint32_t slot = replicas_find(&n->shared.replicas, name);
+    if (slot == REPLICA_NONE && !n->config.as_first_release && node_members_can_vote(n, name))
+        slot = add_learner(n, name);
+    if (n->shared.replicas.added != 0) look_up_new_slots(n);
+    n->peers[slot].greeted_ms = n->shared.now_ms;
+    return slot;
 }
 
 static void swim_event(struct node *n, enum swim_event_type type, const struct swim_member *m)
 {
-    uint32_t i = roster_find(&n->shared.roster, m->name);
-    bool voter = i < n->shared.roster.count;
+    uint32_t i = replicas_find(&n->shared.replicas, m->name);
+    bool known = i != REPLICA_NONE;
     switch (type) {
     case SWIM_EV_JOINED:
     case SWIM_EV_UPDATED:
-        if (voter) n->voters[i].suspect = false;
+        if (known) n->peers[i].suspect = false;
         learn_member(n, m);
         return;
     case SWIM_EV_ALIVE:
-        if (voter) n->voters[i].suspect = false;
+        if (known) n->peers[i].suspect = false;
         return;
     case SWIM_EV_SUSPECT:
-        if (voter) n->voters[i].suspect = true;
+        if (known) n->peers[i].suspect = true;
         return;
     case SWIM_EV_DEAD:
     case SWIM_EV_LEFT:
         node_out_forget(n, m->addr);
-        if (!voter) return;
-        n->voters[i].suspect = true;
-        n->voters[i].absence = type == SWIM_EV_DEAD ? "dead" : "left";
+        if (!known) return;
+        n->peers[i].suspect = true;
+        n->peers[i].absence = type == SWIM_EV_DEAD ? "dead" : "left";
         /* If we still hear its replication packets, only gossip is cut off: keep that link. */
-        if (n->voters[i].addr[0] != '\0' && !n->shared.fresh[i])
-            node_out_forget(n, n->voters[i].addr);
-        if (type == SWIM_EV_LEFT) n->voters[i].link_lost = true;
+        if (n->peers[i].addr[0] != '\0' && !n->shared.fresh[i])
+            node_out_forget(n, n->peers[i].addr);
+        if (type == SWIM_EV_LEFT) n->peers[i].link_lost = true;
         return;
     case SWIM_EV_CONFLICT: snprintf(n->out.conflict, sizeof n->out.conflict, "%s", m->addr); return;
     case SWIM_EV_OUTLIVED:
-        if (m->boot > n->out.outlived_boot && m->boot < WIRE_BOOT_MAX)
-            n->out.outlived_boot = m->boot;
+        if (m->boot < WIRE_BOOT_MAX) node_peer_outlived(n, m->boot);
         return;
     }
     DUN_UNREACHABLE();
 }
 
-/* If we have no majority, is our list of voters the likely cause? With a majority we serve whatever
- * others say, or any newcomer could stop a cluster. */
-static bool outnumbered(const struct node *n)
+/* One pass over the gossip's members, for all that the node wants to know of them. */
+static void survey(struct node *n)
 {
-    uint32_t ours = 0, others = 0, count = swim_count(n->swim);
-    for (uint32_t i = 0; i < count; i++) {
+    uint32_t same_list = 0, other_list = 0;
+    n->survey_due = n->sees_v5 = n->sees_history = n->history_unlinked = false;
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++)
+        n->peers[i].linked = false;
+    for (uint32_t i = 0; i < swim_count(n->swim); i++) {
         struct swim_member m = swim_member_at(n->swim, i);
         struct node_meta meta;
-        if ((m.state != SWIM_ALIVE && m.state != SWIM_SUSPECT) || !node_meta_read(m.meta, &meta))
-            continue;
-        if (meta.cluster_hash == n->shared.roster.hash)
-            ours++;
-        else
-            others++;
+        if (!is_up(&m) || !read_meta(&m, &meta)) continue;
+        same_list += meta.cluster_hash == n->cluster_hash;
+        other_list += has_other_list(n, &meta);
+        if (strcmp(m.name, n->name) == 0 || n->config.as_first_release) continue;
+        bool old = (meta.state.features & WIRE_VERSION_6) == 0;
+        n->sees_v5 |= !meta.state.sealed && meta.cluster_hash != 0 && (old || meta.state.ready);
+        if (!meta.state.replicates || !(meta.state.sealed || n->state.sealed)) continue;
+        uint32_t slot = add_learner(n, m.name);
+        n->peers[slot].linked = true;
+        n->sees_history |= meta.state.sealed;
+        n->history_unlinked |= meta.state.sealed && slot == REPLICA_NONE;
     }
-    return others != 0 && others >= ours;
+    /* If we have no majority, is our list the likely cause? With a majority we serve whatever others
+     * say, or any newcomer could stop a cluster. */
+    n->outnumbered = other_list != 0 && other_list >= same_list;
+}
+
+static void free_slots(struct node *n)
+{
+    struct replicas *r = &n->shared.replicas;
+    for (uint32_t i = 0; i < r->count; i++) {
+        struct node_peer *p = &n->peers[i];
+        if (!replica_in(r->used & ~n->wanted, i) || i == r->self || node_v5_votes(n, i) ||
+            p->linked || n->shared.fresh[i] || n->shared.now_ms - p->greeted_ms < SLOTS_TICK_MS)
+            continue;
+        if (p->addr[0] != '\0') node_out_forget(n, p->addr);
+        node_peer_clear(n, i);
+        *p = (struct node_peer){0};
+        replicas_remove(r, i);
+        n->survey_due = true; /* another learner may be waiting for it */
+    }
+}
+
+void node_members_tick(struct node *n)
+{
+    struct vsr_shared *shared = &n->shared;
+    if (shared->now_ms >= n->slots_ms) {
+        n->slots_ms = shared->now_ms + SLOTS_TICK_MS;
+        free_slots(n);
+    }
+    if (n->survey_due) survey(n);
+    look_up_new_slots(n);
+    if (n->started_ms == 0) n->started_ms = node_stamp(n);
+    bool alone = n->voters.count == 1 && vsr_waited_ms(shared, n->started_ms) >= ALONE_MS;
+    shared->may_found = (swim_joined(n->swim) || alone) && !n->history_unlinked;
+    for (uint32_t i = 0; i < shared->replicas.count; i++)
+        if (n->peers[i].linked && n->peers[i].sealed && !shared->fresh[i] &&
+            !replica_in(shared->given_up, i))
+            shared->may_found = false;
 }
 
 void node_members_swim(struct node *n, const struct swim_out *so)
@@ -96,7 +220,7 @@ void node_members_swim(struct node *n, const struct swim_out *so)
     for (uint32_t i = 0; i < so->event_count; i++)
         swim_event(n, so->events[i].type, &so->events[i].member);
     if (so->event_count == 0) return;
-    n->outnumbered = outnumbered(n);
+    n->survey_due = true;
     uint64_t agreed = node_features_agreed(n);
     if (agreed == n->state.agreed) return;
     n->state.agreed = agreed;

@@ -9,10 +9,12 @@ enum {
     META_VERSION = 1,
     /* What is left of the metadata: version, two addresses, software version, hash, lengths,
      * and struct node_state. */
-    META_STATE_MAX = 3 * (1 + (int)sizeof(uint64_t)) + 1,
+    META_STATE_MAX = 4 * (1 + (int)sizeof(uint64_t)) + 2 + 2 + DUN_ZONE_MAX,
     META_VOTERS_MAX = DUN_META_MAX - (1 + 2 * (2 + DUN_ADDR_MAX) + 2 + DUN_NAME_MAX + 1 +
                                       (int)sizeof(uint64_t) + 2 + META_STATE_MAX)
 };
+
+enum { META_REPLICATES = 1 << 0, META_SEALED = 1 << 1, META_CANDIDATE = 1 << 2 };
 
 void node_meta_write(const struct node *n, struct dun_buf *out)
 {
@@ -20,8 +22,8 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
     DUN_ASSERT(n->config.client_addr != NULL);
     char voters[META_VOTERS_MAX];
     size_t len = 0;
-    for (uint32_t i = 0; i < n->shared.roster.count; i++) {
-        const char *name = n->shared.roster.names[i];
+    for (uint32_t i = 0; i < n->file.count; i++) {
+        const char *name = n->file.names[i];
         size_t part = strlen(name);
         if (len + part + 1 > sizeof voters) break; /* for people to read; may be cut */
         if (len != 0) voters[len++] = ',';
@@ -32,13 +34,18 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
     mp_write_bytes(out, dun_slice_str(n->config.replication_addr));
     mp_write_bytes(out, dun_slice_str(n->config.client_addr));
     mp_write_bytes(out, dun_slice_str(n->config.version));
-    mp_write_uint(out, n->shared.roster.hash);
+    mp_write_uint(out, n->cluster_hash);
     mp_write_bytes(out, dun_slice(voters, len));
     /* A reader ignores what follows the fields that it knows, so new ones go last. */
     mp_write_uint(out, n->state.features);
     mp_write_uint(out, n->state.agreed);
     mp_write_bool(out, n->state.ready);
     mp_write_uint(out, n->state.namespaces);
+    mp_write_uint(out, (n->state.replicates ? META_REPLICATES : 0u) |
+                           (n->state.sealed ? META_SEALED : 0u) |
+                           (n->state.candidate ? META_CANDIDATE : 0u));
+    mp_write_uint(out, n->state.choice);
+    mp_write_bytes(out, dun_slice_str(n->config.zone != NULL ? n->config.zone : ""));
 }
 
 bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
@@ -58,6 +65,15 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
         m->state.ready = mp_read_bool(&r);
         m->state.namespaces = mp_read_uint(&r);
     }
+    m->zone = dun_slice("", 0);
+    if (mp_ok(&r) && !mp_at_end(&r)) {
+        uint64_t flags = mp_read_uint(&r);
+        m->state.replicates = (flags & META_REPLICATES) != 0;
+        m->state.sealed = (flags & META_SEALED) != 0;
+        m->state.candidate = (flags & META_CANDIDATE) != 0;
+        m->state.choice = mp_read_uint(&r);
+        m->zone = mp_read_bytes(&r, DUN_ZONE_MAX);
+    }
     return mp_ok(&r);
 }
 
@@ -69,8 +85,14 @@ struct dun_slice node_meta_client_addr(struct dun_slice bytes)
 
 struct dun_slice node_meta_zone(struct dun_slice meta)
 {
-    (void)meta;
-    return dun_slice("", 0);
+    struct node_meta m;
+    return node_meta_read(meta, &m) ? m.zone : dun_slice("", 0);
+}
+
+bool node_meta_replicates(struct dun_slice meta)
+{
+    struct node_meta m;
+    return node_meta_read(meta, &m) && m.state.replicates && m.state.sealed;
 }
 
 uint64_t node_meta_namespaces(struct dun_slice meta)

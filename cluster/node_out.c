@@ -120,6 +120,7 @@ void node_out_clear(struct node *n)
         keep(&n->cast_slots[i].bytes, &casts);
     o->packet_count = o->commit_count = o->reply_count = o->cast_count = 0;
     o->forgotten_count = 0;
+    o->new_boot = 0;
     if (o->resync_any) memset(o->resync, 0, sizeof o->resync);
     o->resync_any = false;
 }

@@ -1,52 +1,102 @@
-/* cluster/node_peer.c: the other voters: their addresses, boots and packets.
- * Why apart from vsr: a packet counts only if both peers have the same voters and know each other's
- * present boot. That is decided here, once, before any group sees a frame.
+/* cluster/node_peer.c: the other replicas: their addresses, boots, ids and packets.
+ * Why apart from vsr: whether a packet counts, and under which id, is decided here, once, before any
+ * group sees a frame.
  * (1) A frame reaches a group only if it comes from the newest boot known of its
  *     sender and was sent to our present boot.
- * (2) When a newer boot of a voter becomes known, every group discards the votes and
+ * (2) When a newer boot or another id of a peer becomes known, every group discards the votes and
  *     acknowledgements of the older one.
  * (3) A voter is in contact with us if it lately answered a packet that we had sent lately
  *     (echo_ms). A link that works in one direction is no contact. Neither are packets that were on
  *     their way while one of us was suspended.
  * (4) Before we give a voter up, we wait for a few of its worst round trips, and count only the time
- *     in which we ran. So peers that are all slow do not depose each other.
- * Boots of real lives are even. An odd one says that the memory of all lives below it was declared
- * lost, by the operator or after loss_timeout; it spreads with the boots like any other. */
+ *     in which we ran. So peers that are all slow do not depose each other. */
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
 #include "base/name.h"
+#include "cluster/v5/rules.h"
 
-void node_peer_boot(struct node *n, uint32_t voter, uint64_t boot)
+static void reset_groups(struct node *n, uint32_t slot)
 {
-    DUN_ASSERT(voter < n->shared.roster.count);
+    node_touch_all(n);
+    for (uint32_t g = 0; g < n->config.group_count; g++)
+        vsr_peer_reset(n->groups[g], slot);
+}
+
+/* Times and byte counts hold between two boots. */
+static void reset_link(struct node *n, uint32_t slot)
+{
     struct vsr_shared *shared = &n->shared;
-    if (boot <= shared->boots[voter] || boot >= WIRE_BOOT_MAX) return;
-    if (n->is_voter && voter == shared->roster.self) {
-        n->out.outlived_boot = boot;
-        return;
-    }
-    /* It may still hold the history that we have given up, so it is gone too, and starts again. */
-    if (boot % 2 == 0 && vsr_gone(shared, voter) &&
-        !rules_life_follows_mark(boot, shared->boots[voter]))
-        boot = vsr_mark_above(shared, boot);
-    if (boot % 2 == 0 || !vsr_gone(shared, voter)) shared->marks_renewed = false;
-    shared->boots[voter] = boot;
-    if (!n->is_voter) return;
-    struct node_voter *p = &n->voters[voter];
+    struct node_peer *p = &n->peers[slot];
     p->heard_ms = p->hears = p->reaches = p->sent_ms = p->echo_ms = 0;
     p->trip_ms = p->trip_past_ms = 0;
     p->hello_due = true;
-    shared->fresh[voter] = shared->usable[voter] = false;
-    shared->reaches[voter] = 0;
-    outbox_clear(&shared->outbox, voter); /* written for its earlier life */
-    shared->outbox.flows[voter] = (struct flow){0};
-    node_touch_all(n);
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        vsr_peer_reset(n->groups[g], voter);
-        n->queues[g].taken[voter] =
-            (struct node_taken){0}; /* its new life counts its requests anew */
+    shared->fresh[slot] = shared->usable[slot] = false;
+    shared->answering &= ~replica_bit(slot);
+    shared->reaches[slot] = 0;
+    outbox_clear(&shared->outbox, slot);
+    shared->outbox.flows[slot] = (struct flow){0};
+}
+
+static void set_boot(struct node *n, uint32_t slot, uint64_t boot)
+{
+    n->shared.boots[slot] = boot;
+    n->peers[slot].order = 0;
+    n->shared.replicas.ids[slot] = (struct dun_id){0, 0};
+    n->peers[slot].all_sealed = false;
+    reset_link(n, slot);
+    reset_groups(n, slot);
+}
+
+void node_peer_clear(struct node *n, uint32_t slot)
+{
+    set_boot(n, slot, 0);
+}
+
+void node_peer_boot(struct node *n, uint32_t slot, uint64_t boot)
+{
+    DUN_ASSERT(slot < n->shared.replicas.count);
+    struct vsr_shared *shared = &n->shared;
+    if (boot <= shared->boots[slot] || boot >= WIRE_BOOT_MAX) return;
+    if (slot == shared->replicas.self) {
+        node_peer_outlived(n, boot);
+        return;
     }
+    boot = node_v5_boot(n, slot, boot);
+    set_boot(n, slot, boot);
+}
+
+/* Under the rules of version 5 a boot names a memory, so only a new node may have a new one. */
+void node_peer_outlived(struct node *n, uint64_t boot)
+{
+    bool keeps = n->state.sealed && !node_submit_uses_slot(n);
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
+        struct vsr_view view = vsr_view(n->groups[g]);
+        keeps = keeps && (view.era == 0 || vsr_view_sealed(view));
+    }
+    uint64_t *known = keeps ? &n->outlived : &n->out.outlived_boot;
+    if (boot > *known) *known = boot;
+}
+
+void node_peer_new_boot(struct node *n)
+{
+    struct vsr_shared *shared = &n->shared;
+    uint64_t boot = node_boot_next(n->outlived, shared->wall_ms, dun_prng_next(&shared->prng));
+    dun_log(n->config.log, DUN_LOG_WARN, "boot_outlived name=%s known=%llu new=%llu", n->name,
+            (unsigned long long)n->outlived, (unsigned long long)boot);
+    n->outlived = 0;
+    n->out.packet_count = 0;
+    n->out.new_boot = n->config.boot = shared->boots[shared->replicas.self] = boot;
+    swim_start_again(&n->swim, boot); /* a newcomer first asks whether its namesake lives */
+    for (uint32_t i = 0; i < shared->replicas.count; i++)
+        if (i != shared->replicas.self) reset_link(n, i);
+}
+
+bool node_peer_speaks_6(const struct node *n, uint32_t slot)
+{
+    if (n->config.as_first_release) return false;
+    return slot == n->shared.replicas.self ||
+           (n->peers[slot].v6_boot == n->shared.boots[slot] && n->shared.boots[slot] != 0);
 }
 
 uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance)
@@ -64,100 +114,41 @@ uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance)
     return boot + (boot & 1);
 }
 
-/* ---- voters that are gone for good ---- */
-
-/* The boot id below which every run of @voter counts as gone. It is a year above any boot we know,
- * because a run that nobody here remembers may have had a clock ahead of ours. If we know no boot,
- * that run may even have begun above an earlier mark, so the new one is decades above our clock.
- * The voter's next run begins above the mark. Each mark takes only a part of the ids that are left,
- * so a voter can be declared gone again and again. */
-static uint64_t gone_mark(struct node *n, uint32_t voter)
-{
-    DUN_ASSERT(!vsr_gone(&n->shared, voter));
-    static const uint64_t year = (uint64_t)365 * 24 * 3600 * 1000 << WIRE_BOOT_CHANCE_BITS;
-    uint64_t mark = n->shared.boots[voter], now = n->shared.wall_ms << WIRE_BOOT_CHANCE_BITS;
-    if (now > mark && now < WIRE_BOOT_MAX) mark = now;
-    uint64_t part = (WIRE_BOOT_MAX - mark) / 16;
-    if (n->shared.boots[voter] != 0 && part > year) part = year;
-    return vsr_mark_above(&n->shared, mark + part);
-}
-
-static void forget(struct node *n, uint32_t voter)
-{
-    DUN_ASSERT(voter < n->shared.roster.count);
-    DUN_ASSERT(voter != n->shared.roster.self);
-    if (vsr_gone(&n->shared, voter)) return;
-    dun_log(n->config.log, DUN_LOG_WARN,
-            "forgotten peer=%s why=\"it was declared lost: its memory no longer counts\" "
-            "remedy=\"none needed: if it comes back, it gets all state from the others\"",
-            n->shared.roster.names[voter]);
-    node_peer_boot(n, voter, gone_mark(n, voter));
-}
+/* ---- who is in contact ---- */
 
 bool node_peer_heard(const struct node *n, uint32_t i)
 {
     const struct vsr_shared *shared = &n->shared;
-    DUN_ASSERT(i < shared->roster.count);
-    for (uint32_t k = 0; k < shared->roster.count; k++)
+    DUN_ASSERT(i < REPLICA_SLOTS);
+    for (uint32_t k = 0; k < shared->replicas.count; k++)
         if (shared->fresh[k] && (k == i || (shared->hears[k] >> i & 1) != 0)) return true;
     return false;
 }
 
-dun_err node_peer_forget(struct node *n, const char *name)
+uint64_t node_peer_missing(const struct node *n)
 {
-    uint32_t i = roster_find(&n->shared.roster, name);
-    if (!n->is_voter || i == n->shared.roster.count || i == n->shared.roster.self)
-        return DUN_E_DENIED;
-    if (node_peer_heard(n, i)) return DUN_E_CONFLICT;
-    forget(n, i);
-    return DUN_OK;
+    uint64_t slots = 0;
+    for (uint32_t g = 0; g < n->config.group_count; g++)
+        slots |= vsr_missing(n->groups[g], NODE_MISSING_MS);
+    return slots;
 }
-
-uint32_t node_peer_missing(const struct node *n)
-{
-    uint32_t bits = 0;
-    for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++)
-        bits |= vsr_missing(n->groups[g], NODE_MISSING_MS);
-    return bits;
-}
-
-void node_peer_forget_missing(struct node *n)
-{
-    DUN_ASSERT(n->is_voter);
-    const struct vsr_shared *shared = &n->shared;
-    uint32_t heard = 1, missing = node_peer_missing(n);
-    /* After a pause of this process, silence says nothing about the others. */
-    bool paused = shared->now_ms - n->ticked_ms > NODE_FRESH_MS;
-    for (uint32_t i = 0; i < shared->roster.count; i++)
-        heard += shared->fresh[i];
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
-        struct node_voter *p = &n->voters[i];
-        bool missed =
-            (missing >> i & 1) != 0 && heard >= shared->roster.quorum && !node_peer_heard(n, i);
-        if (!missed || paused || p->missed_ms == 0) p->missed_ms = missed ? shared->now_ms : 0;
-        if (n->config.loss_timeout_ms == 0 || p->missed_ms == 0) continue;
-        if (shared->now_ms - p->missed_ms >= n->config.loss_timeout_ms) forget(n, i);
-    }
-}
-
-/* ---- who is in contact ---- */
 
 bool node_peer_in_contact(const struct node *n, uint32_t i)
 {
-    DUN_ASSERT(i < n->shared.roster.count);
-    DUN_ASSERT(i != n->shared.roster.self);
-    const struct node_voter *p = &n->voters[i];
+    DUN_ASSERT(i < REPLICA_SLOTS);
+    DUN_ASSERT(i != n->shared.replicas.self);
+    const struct node_peer *p = &n->peers[i];
     uint64_t at_ms = rules_contact_ms(p->echo_ms, p->heard_ms);
     return at_ms != 0 && n->shared.now_ms - at_ms < NODE_CONTACT_MS;
 }
 
-static uint64_t round_trip_ms(const struct node_voter *p)
+static uint64_t round_trip_ms(const struct node_peer *p)
 {
     return p->trip_ms > p->trip_past_ms ? p->trip_ms : p->trip_past_ms;
 }
 
 /* Is @at_ms recent enough to count on @p? */
-static bool lately(const struct node *n, const struct node_voter *p, uint64_t at_ms,
+static bool lately(const struct node *n, const struct node_peer *p, uint64_t at_ms,
                    uint64_t least_ms)
 {
     return at_ms != 0 &&
@@ -172,7 +163,7 @@ static uint64_t beyond(uint64_t ms, uint64_t usual_ms)
 /* Call it before @p takes the header. The voter may have held our timestamp since its last packet,
  * which is no delay up to one heartbeat. An outage says nothing about the next answer, and must not
  * slow down the next failover. */
-static void time_round_trip(const struct node *n, struct node_voter *p, const struct wire_header *h)
+static void time_round_trip(const struct node *n, struct node_peer *p, const struct wire_header *h)
 {
     const uint64_t heartbeat_ms = NODE_STATE_MS + NODE_TICK_IDLE_MS, now_ms = n->shared.now_ms;
     if (now_ms - p->trips_since_ms >= NODE_TRIPS_MS) {
@@ -194,11 +185,10 @@ static void time_round_trip(const struct node *n, struct node_voter *p, const st
  * recovered. So a voter that we hear, but that does not answer us, gets a new connection. */
 void node_peer_redial(struct node *n)
 {
-    DUN_ASSERT(n->is_voter);
     uint64_t now_ms = n->shared.now_ms;
-    for (uint32_t i = 0; i < n->shared.roster.count; i++) {
-        struct node_voter *p = &n->voters[i];
-        if (i == n->shared.roster.self || !n->shared.fresh[i] ||
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
+        struct node_peer *p = &n->peers[i];
+        if (i == n->shared.replicas.self || !n->shared.fresh[i] ||
             lately(n, p, p->echo_ms, NODE_FRESH_MS)) {
             p->unanswered_ms = 0;
         } else if (p->unanswered_ms == 0) {
@@ -212,14 +202,13 @@ void node_peer_redial(struct node *n)
 
 void node_peer_refresh(struct node *n)
 {
-    DUN_ASSERT(n->is_voter);
     struct vsr_shared *shared = &n->shared;
-    uint32_t heard = 1, prompt = 1;
+    uint32_t heard = replica_in(n->voter_slots, shared->replicas.self), prompt = heard;
     uint64_t reaches = 0;
-    shared->round_trip_ms = 0;
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
-        const struct node_voter *p = &n->voters[i];
-        if (i == shared->roster.self) continue;
+    shared->round_trip_ms = shared->answering = 0;
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        const struct node_peer *p = &n->peers[i];
+        if (i == shared->replicas.self) continue;
         shared->fresh[i] = lately(n, p, p->heard_ms, NODE_FRESH_MS);
         shared->hears[i] = p->hears;
         bool contact = lately(n, p, rules_contact_ms(p->echo_ms, p->heard_ms), NODE_CONTACT_MS);
@@ -228,15 +217,18 @@ void node_peer_refresh(struct node *n)
         shared->usable[i] =
             contact && !silent && !p->link_lost && (shared->reaches[i] >> i & 1) != 0;
         reaches |= (uint64_t)shared->usable[i] << i;
+        if (contact && shared->fresh[i] && !dun_id_is_none(shared->replicas.ids[i]))
+            shared->answering |= replica_bit(i);
+        if (!replica_in(n->voter_slots, i)) continue;
         heard += contact;
         prompt += node_peer_in_contact(n, i);
         if (shared->usable[i] && round_trip_ms(p) > shared->round_trip_ms)
             shared->round_trip_ms = round_trip_ms(p);
     }
-    shared->contact = heard >= shared->roster.quorum;
-    n->contact = prompt >= shared->roster.quorum;
-    shared->reaches[shared->roster.self] = reaches | (uint64_t)shared->contact
-                                                         << shared->roster.self;
+    shared->contact = heard > n->voters.count / 2;
+    n->contact = prompt > n->voters.count / 2;
+    shared->reaches[shared->replicas.self] = reaches | (uint64_t)shared->contact
+                                                           << shared->replicas.self;
 }
 
 /* The version in the gossip metadata of the peer @name, if it is known and safe to log. */
@@ -251,11 +243,11 @@ static struct dun_slice version_of(const struct node *n, const char *name)
 
 void node_peer_foreign(struct node *n, const char *name)
 {
-    uint32_t i = roster_find(&n->shared.roster, name);
-    if (i == n->shared.roster.count) return;
-    n->voters[i].absence = "other_version";
+    uint32_t i = replicas_find(&n->shared.replicas, name);
+    if (i == REPLICA_NONE) return;
+    n->peers[i].absence = "other_version";
     struct dun_slice theirs = version_of(n, name);
-    node_warn(n, &n->voters[i].warned,
+    node_warn(n, &n->peers[i].warned,
               "version_mismatch peer=%s ours=%s why=\"its packets have another format\" "
               "remedy=\"install the same dunlind on all peers\" theirs=%.*s",
               name, n->config.version, (int)theirs.len, (const char *)theirs.data);
@@ -263,50 +255,64 @@ void node_peer_foreign(struct node *n, const char *name)
 
 void node_peer_link_lost(struct node *n, const char *addr)
 {
-    for (uint32_t i = 0; i < n->shared.roster.count; i++) {
-        struct node_voter *p = &n->voters[i];
-        if (i == n->shared.roster.self || strcmp(p->addr, addr) != 0) continue;
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
+        struct node_peer *p = &n->peers[i];
+        if (i == n->shared.replicas.self || strcmp(p->addr, addr) != 0) continue;
         flow_lost(&n->shared.outbox.flows[i]);
         p->link_lost = true;
         p->lost_ms = n->shared.now_ms;
         p->hello_due = true;
-        dun_log(n->config.log, DUN_LOG_INFO, "link_lost peer=%s addr=%s", n->shared.roster.names[i],
-                addr);
+        dun_log(n->config.log, DUN_LOG_INFO, "link_lost peer=%s addr=%s",
+                n->shared.replicas.names[i], addr);
     }
 }
 
-static void write_header(struct node *n, struct dun_buf *b, uint32_t voter)
+static void describe(const struct node *n, uint32_t to, struct wire_header *h)
 {
-    DUN_ASSERT(voter < n->shared.roster.count);
-    DUN_ASSERT(voter != n->shared.roster.self);
     const struct vsr_shared *shared = &n->shared;
-    struct flow *flow = &n->shared.outbox.flows[voter];
-    struct wire_header h = {.cluster = n->shared.roster.hash,
-                            .reaches = shared->reaches[shared->roster.self],
-                            .hears = (uint64_t)1 << shared->roster.self,
-                            .wall_ms = shared->wall_ms,
+    h->version = WIRE_VERSION_NEWEST;
+    h->cluster = n->config.group_count;
+    h->id = shared->replicas.ids[shared->replicas.self];
+    h->flags = (n->all_sealed ? WIRE_ALL_SEALED : 0u) | (shared->contact ? WIRE_CONTACT : 0u) |
+               (replica_in(n->wanted, to) ? WIRE_WANTED : 0u);
+    for (uint32_t i = 0; i < shared->replicas.count; i++)
+        if (shared->fresh[i] || shared->usable[i])
+            h->heard[h->heard_count++] = shared->replicas.tags[i] << 1 | shared->usable[i];
+}
+
+static void write_header(struct node *n, struct dun_buf *b, uint32_t to)
+{
+    DUN_ASSERT(to < n->shared.replicas.count);
+    DUN_ASSERT(to != n->shared.replicas.self);
+    const struct vsr_shared *shared = &n->shared;
+    struct flow *flow = &n->shared.outbox.flows[to];
+    struct wire_header h = {.wall_ms = shared->wall_ms,
                             .sent_ms = shared->now_ms,
-                            .echo_ms = n->voters[voter].sent_ms,
-                            .to_boot = shared->boots[voter],
+                            .echo_ms = n->peers[to].sent_ms,
+                            .to_boot = shared->boots[to],
                             .order = ++n->packet_order,
                             .sent_bytes = flow->sent,
                             .taken_bytes = flow->received};
+    bool v5 = node_v5_speaks_to(n, to);
     flow->reported = flow->received;
-    memcpy(h.boots, shared->boots, sizeof h.boots);
-    for (uint32_t i = 0; i < shared->roster.count; i++)
-        if (shared->fresh[i]) h.hears |= (uint64_t)1 << i;
+    if (v5)
+        node_v5_write_header(n, &h);
+    else
+        describe(n, to, &h);
     b->len = 0;
-    wire_write_header(b, &h, shared->roster.count);
+    wire_write_header(b, &h, shared->listed.count);
+    if (v5 && node_peer_speaks_6(n, to))
+        wire_write_id(b, shared->replicas.ids[shared->replicas.self]);
 }
 
-static void send_frames(struct node *n, uint32_t voter, struct dun_slice frames)
+static void send_frames(struct node *n, uint32_t to, struct dun_slice frames)
 {
-    DUN_ASSERT(voter != n->shared.roster.self);
-    const struct node_voter *p = &n->voters[voter];
-    n->shared.outbox.flows[voter].sent += frames.len;
+    DUN_ASSERT(to != n->shared.replicas.self);
+    const struct node_peer *p = &n->peers[to];
+    n->shared.outbox.flows[to].sent += frames.len;
     if (p->addr[0] == '\0' || !swim_joined(n->swim)) return;
-    write_header(n, &n->scratch, voter);
-    node_out_packet(n, NODE_REPLICATION, p->addr, n->shared.roster.names[voter],
+    write_header(n, &n->scratch, to);
+    node_out_packet(n, NODE_REPLICATION, p->addr, n->shared.replicas.names[to],
                     dun_buf_view(&n->scratch), frames);
 }
 
@@ -322,10 +328,9 @@ void node_peer_flush_all(struct node *n)
 {
     DUN_ASSERT(n->shared.outbox.cut_count == 0);
     struct outbox *o = &n->shared.outbox;
-    if (!n->is_voter) return;
-    for (uint32_t i = 0; i < n->shared.roster.count; i++) {
-        struct node_voter *p = &n->voters[i];
-        if (i == n->shared.roster.self) continue;
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
+        struct node_peer *p = &n->peers[i];
+        if (i == n->shared.replicas.self) continue;
         if (p->hello_due && n->shared.now_ms - p->hello_ms >= NODE_TICK_MS) {
             p->hello_due = false;
             p->hello_ms = n->shared.now_ms;
@@ -349,8 +354,7 @@ static void join_heartbeat(struct node *n)
 
 static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f, dun_err *e)
 {
-    DUN_ASSERT(n->is_voter);
-    DUN_ASSERT(from != n->shared.roster.self);
+    DUN_ASSERT(from != n->shared.replicas.self);
     if (f->group >= n->config.group_count) {
         *e = DUN_E_MALFORMED;
         return;
@@ -360,8 +364,10 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
     join_heartbeat(n);
     switch (f->type) {
     case WIRE_FORWARD: node_take_forwarded(n, from, f); return;
-    case WIRE_REFUSE: node_submit_refused(n, f->group, f->request, (dun_err)f->err); return;
+    case WIRE_REFUSE: node_submit_refused(n, f); return;
     case WIRE_STATE:
+    case WIRE_ROSTER:
+    case WIRE_PROPOSAL:
     case WIRE_PREPARE:
     case WIRE_PREPARE_OK:
     case WIRE_COMMIT:
@@ -374,9 +380,28 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
         node_drain(n);
         return;
     case WIRE_HELLO:
+    case WIRE_ID:
+    case WIRE_WISH:
     case WIRE_CAST: break;
     }
     DUN_UNREACHABLE();
+}
+
+/* A peer keeps its boot when it drops its groups, and takes a new id. false: this is the old one. */
+static bool take_id(struct node *n, uint32_t from, struct dun_id id, uint64_t order)
+{
+    struct node_peer *p = &n->peers[from];
+    struct dun_id known = n->shared.replicas.ids[from];
+    bool newest = order >= p->order;
+    if (newest) p->order = order;
+    if (dun_id_equal(id, known)) return true;
+    if (!newest) return false;
+    p->v6_boot = n->shared.boots[from];
+    n->shared.replicas.ids[from] = id;
+    if (!dun_id_is_none(known)) reset_groups(n, from);
+    for (uint32_t g = 0; g < n->config.group_count; g++)
+        vsr_members_match(n->groups[g]);
+    return true;
 }
 
 static dun_err frames(struct node *n, uint32_t from, uint64_t order, struct mp_reader *r)
@@ -392,7 +417,12 @@ static dun_err frames(struct node *n, uint32_t from, uint64_t order, struct mp_r
             for (uint32_t g = 0; g < n->config.group_count; g++)
                 vsr_announce(n->groups[g]);
         } else if (f->type == WIRE_CAST) {
-            node_out_cast(n, n->shared.roster.names[from], f->bytes);
+            node_out_cast(n, n->shared.replicas.names[from], f->bytes);
+        } else if (f->type == WIRE_ID) {
+            if (dun_id_is_none(f->id)) return DUN_E_MALFORMED;
+            if (!take_id(n, from, f->id, order)) return DUN_E_STALE;
+        } else if (f->type == WIRE_WISH) {
+            node_change_heard(n, f);
         } else {
             frame_for_group(n, from, f, &e);
         }
@@ -400,7 +430,7 @@ static dun_err frames(struct node *n, uint32_t from, uint64_t order, struct mp_r
     }
 }
 
-static void compare_clocks(const struct node *n, struct node_voter *p, uint64_t wall_ms)
+static void compare_clocks(const struct node *n, struct node_peer *p, uint64_t wall_ms)
 {
     int64_t skew_ms = (int64_t)(wall_ms - n->shared.wall_ms);
     bool first = p->skew_since_ms == 0;
@@ -412,39 +442,57 @@ static void compare_clocks(const struct node *n, struct node_voter *p, uint64_t 
     if (skew_ms > p->skew_ms) p->skew_ms = skew_ms;
 }
 
+/* Takes what a header of version 6 says of its sender, and turns its names into our slots. */
+static dun_err read_header(struct node *n, uint32_t from, uint64_t from_boot, struct wire_header *h)
+{
+    struct vsr_shared *shared = &n->shared;
+    struct node_peer *p = &n->peers[from];
+    if (h->cluster != n->config.group_count) {
+        p->absence = "other_voters";
+        node_warn(n, &p->warned,
+                  "cluster_mismatch peer=%s why=\"it has another number of groups\" remedy=\"give "
+                  "all peers the same\"",
+                  shared->replicas.names[from]);
+        return DUN_E_CONFLICT;
+    }
+    if ((h->flags & WIRE_ALL_SEALED) != 0 && node_v5_marked(n, from)) node_peer_clear(n, from);
+    node_peer_boot(n, from, from_boot);
+    if (from_boot != shared->boots[from] || !take_id(n, from, h->id, h->order)) return DUN_E_STALE;
+    if (h->to_boot % 2 == 0) node_peer_boot(n, shared->replicas.self, h->to_boot);
+    if ((h->flags & WIRE_WANTED) != 0) n->wanted_ms = node_stamp(n);
+    p->all_sealed |= (h->flags & WIRE_ALL_SEALED) != 0;
+    h->hears = replica_bit(from);
+    h->reaches = (h->flags & WIRE_CONTACT) != 0 ? replica_bit(from) : 0;
+    for (uint32_t k = 0; k < h->heard_count; k++) {
+        for (uint32_t i = 0; i < shared->replicas.count; i++) {
+            if (shared->replicas.tags[i] != h->heard[k] >> 1) continue;
+            h->hears |= replica_bit(i);
+            if ((h->heard[k] & WIRE_HEARD_REACHED) != 0) h->reaches |= replica_bit(i);
+        }
+    }
+    shared->no_boots = true;
+    shared->same_boots = false;
+    return DUN_OK;
+}
+
 dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_boot,
                          struct dun_slice bytes)
 {
     struct vsr_shared *shared = &n->shared;
-    uint32_t from = roster_find(&n->shared.roster, from_name);
-    if (!n->is_voter || from == n->shared.roster.count || from == shared->roster.self)
-        return DUN_E_DENIED;
-    struct node_voter *p = &n->voters[from];
+    uint32_t from = node_members_slot(n, from_name);
+    if (from == REPLICA_NONE || from == shared->replicas.self) return DUN_E_DENIED;
+    struct node_peer *p = &n->peers[from];
     struct mp_reader r = mp_reader(bytes);
     struct wire_header h;
     dun_err e = wire_read_header(&r, &h);
+    if (e == DUN_OK && h.version != WIRE_VERSION_OLDEST && n->config.as_first_release)
+        e = DUN_E_VERSION;
     if (e == DUN_E_VERSION) node_peer_foreign(n, from_name);
     if (e != DUN_OK) return e;
-    if (h.cluster != n->shared.roster.hash) {
-        node_warn(n, &p->warned,
-                  "cluster_mismatch peer=%s why=\"it has other voters or another number of "
-                  "groups\" remedy=\"give all peers the same voters list\"",
-                  from_name);
-        return DUN_E_CONFLICT;
-    }
-    if (h.boots[from] != from_boot) return DUN_E_MALFORMED;
-    /* A life's boot id is true whoever reports it; a mark may be out of date. And two voters that
-     * declared each other gone must learn of it, although neither accepts the other's packets. */
-    node_peer_boot(n, from, from_boot);
-    bool may_mark = rules_life_may_mark(from_boot, shared->boots[from]);
-    bool to_this_life = h.to_boot == shared->boots[shared->roster.self];
-    for (uint32_t i = 0; i < shared->roster.count; i++)
-        if (i == shared->roster.self || rules_boot_is_news(h.boots[i], to_this_life, may_mark))
-            node_peer_boot(n, i, h.boots[i]);
-    if (!rules_life_counts(from_boot, shared->boots[from])) return DUN_E_STALE;
-    shared->same_boots =
-        memcmp(h.boots, shared->boots, shared->roster.count * sizeof *h.boots) == 0;
-    if (!rules_life_counts(h.to_boot, shared->boots[shared->roster.self])) {
+    e = h.version == WIRE_VERSION_OLDEST ? node_v5_read_header(n, from, from_boot, &h)
+                                         : read_header(n, from, from_boot, &h);
+    if (e != DUN_OK) return e;
+    if (!rules_life_counts(h.to_boot, shared->boots[shared->replicas.self])) {
         p->hello_due = true; /* it does not know our boot; the header of our hello says it */
         return DUN_OK;
     }

@@ -7,13 +7,11 @@
  * Times are those in which this peer ran. */
 #include "cluster/node_internal.h"
 
-#include "base/assert.h"
-
 enum elsewhere { ELSEWHERE_UNREADY, ELSEWHERE_UNKNOWN, ELSEWHERE_READY };
 
 /* Gossip about a voter that has stopped still says that it is ready. So we believe it only if the
  * voter itself has spoken since we were last ready. */
-static bool speaks(const struct node *n, const struct node_voter *p)
+static bool speaks(const struct node *n, const struct node_peer *p)
 {
     uint64_t at_ms = p->heard_ms > p->gossip_ms ? p->heard_ms : p->gossip_ms;
     return at_ms > n->ready_ms && vsr_waited_ms(&n->shared, at_ms) < NODE_SPEAKS_MS;
@@ -24,20 +22,21 @@ static enum elsewhere look_elsewhere(const struct node *n)
     const struct vsr_shared *shared = &n->shared;
     uint32_t silent = 0;
     bool unknown = false;
-    for (uint32_t i = 0; i < shared->roster.count && i < DUN_VOTERS_MAX; i++) {
-        const struct node_voter *p = &n->voters[i];
-        if (i == shared->roster.self) continue;
+    for (uint32_t i = 0; i < shared->replicas.count && i < REPLICA_NONE; i++) {
+        const struct node_peer *p = &n->peers[i];
+        if (i == shared->replicas.self) continue;
         /* Its packets may be newer than the gossip. */
         bool cut_off = shared->fresh[i] && (p->reaches >> i & 1) == 0;
         bool ready = p->ready && !cut_off;
         if (ready && speaks(n, p)) return ELSEWHERE_READY;
+        if (!replica_in(n->voter_slots, i)) continue;
         if (!speaks(n, p) && !node_peer_heard(n, i))
             silent++;
         else if (ready || !p->tells_ready)
             unknown = true;
     }
     /* The silent ones may be a majority of their own. */
-    return unknown || silent >= shared->roster.quorum ? ELSEWHERE_UNKNOWN : ELSEWHERE_UNREADY;
+    return unknown || silent >= n->voters.quorum ? ELSEWHERE_UNKNOWN : ELSEWHERE_UNREADY;
 }
 
 /* Has @holds been true for @ms? *@since_ms: 0 while it is not. */
@@ -49,7 +48,6 @@ static bool lasts(const struct node *n, bool holds, uint64_t *since_ms, uint64_t
 
 void node_service_tick(struct node *n)
 {
-    DUN_ASSERT(n->is_voter);
     bool ready = node_ready(n);
     n->was_ready |= ready;
     if (ready) n->ready_ms = n->shared.now_ms;

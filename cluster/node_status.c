@@ -12,7 +12,7 @@
 static uint64_t count_groups(const struct node *n, struct node_status *s)
 {
     uint64_t since_ms = n->shared.now_ms;
-    for (uint32_t g = 0; n->is_voter && g < n->config.group_count; g++) {
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
         const struct vsr *v = n->groups[g];
         uint64_t since;
         if (vsr_status(v) == VSR_NORMAL) s->groups_normal++;
@@ -28,16 +28,40 @@ static uint64_t count_groups(const struct node *n, struct node_status *s)
 
 static void list_missing(const struct node *n, struct node_status *s)
 {
-    uint32_t waits = node_peer_missing(n);
-    for (uint32_t i = 0; n->is_voter && i < n->shared.roster.count; i++) {
-        const struct node_voter *p = &n->voters[i];
-        bool in_contact = i == n->shared.roster.self || node_peer_in_contact(n, i);
-        s->voters_heard += in_contact;
-        if (in_contact && (waits >> i & 1) == 0) continue;
+    uint64_t waits = node_peer_missing(n);
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
+        const struct node_peer *p = &n->peers[i];
+        bool in_contact = i == n->shared.replicas.self || node_peer_in_contact(n, i);
+        bool voter = replica_in(n->voter_slots, i);
+        s->voters_heard += voter && in_contact;
+        if ((in_contact || !voter) && !replica_in(waits, i)) continue;
+        if (s->missing_count == DUN_VOTERS_MAX) continue;
         struct node_missing *m = &s->missing[s->missing_count++];
-        memcpy(m->name, n->shared.roster.names[i], sizeof m->name);
-        m->cause = in_contact ? "starting" : p->absence;
+        memcpy(m->name, n->shared.replicas.names[i], sizeof m->name);
+        m->cause = in_contact ? "starting" : p->absence != NULL ? p->absence : "not_found";
     }
+}
+
+static void describe_voters(const struct node *n, struct change_status *s)
+{
+    const struct roster *names = n->voters.count != 0 ? &n->voters : &n->file;
+    s->names.count = names->count;
+    memcpy(s->names.at, names->names, sizeof s->names.at);
+    s->upgraded = n->all_sealed;
+    s->changing = n->wish.until_ms != 0;
+    s->file_differs = n->file.count != 0 && !roster_same_names(&n->file, names);
+    s->seals = n->shared.seals;
+    s->spare = DUN_VOTERS_MAX;
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
+        const struct vsr *v = n->groups[g];
+        bool done = vsr_view_sealed(vsr_log_view(v)) && vsr_seats(v) == n->voter_slots;
+        int32_t spare = (int32_t)vsr_members_usable(v) - (int32_t)(vsr_roster(v)->count / 2 + 1);
+        s->groups_done += done;
+        s->changing |= !done && n->state.sealed && vsr_status(v) != VSR_RECOVERING;
+        if (spare < s->spare) s->spare = spare;
+    }
+    if (n->foreign != REPLICA_NONE)
+        memcpy(s->other_cluster, n->shared.replicas.names[n->foreign], sizeof s->other_cluster);
 }
 
 static bool misses(const struct node_status *s, const char *cause)
@@ -49,23 +73,47 @@ static bool misses(const struct node_status *s, const char *cause)
 
 static void largest_skew(const struct node *n, struct node_status *s)
 {
-    for (uint32_t i = 0; n->is_voter && i < n->shared.roster.count; i++) {
-        const struct node_voter *p = &n->voters[i];
-        if (i == n->shared.roster.self || p->skew_since_ms == 0) continue;
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
+        const struct node_peer *p = &n->peers[i];
+        if (i == n->shared.replicas.self || p->skew_since_ms == 0) continue;
         int64_t skew = p->skew_ms > p->skew_past_ms ? p->skew_ms : p->skew_past_ms;
         if (llabs(skew) <= llabs(s->skew_ms)) continue;
         s->skew_ms = skew;
-        snprintf(s->skew_peer, sizeof s->skew_peer, "%s", n->shared.roster.names[i]);
+        snprintf(s->skew_peer, sizeof s->skew_peer, "%s", n->shared.replicas.names[i]);
     }
+}
+
+static const char *without_voters(const struct node *n, char *why, size_t size)
+{
+    if (n->sees_v5 || (n->file.count != 0 && !n->sees_history)) {
+        snprintf(why, size,
+                 "%.32s is not in voters, and sees no upgraded cluster: start the voters, or run "
+                 "dunlin cluster upgrade",
+                 n->name);
+        return "not_a_voter";
+    }
+    if (n->sees_history)
+        snprintf(why, size, "no voter answers on the replication port; check the network");
+    else if (n->config.voters_wanted != 0)
+        snprintf(why, size, "no cluster yet: %u of the %u candidates that found one are in sight",
+                 n->candidates.seen, n->config.bootstrap_expect);
+    else
+        snprintf(why, size,
+                 "no voters found, and this peer founds no cluster: start them, or check join");
+    return "no_voters";
 }
 
 static const char *unready(const struct node *n, const struct node_status *s, uint64_t since_ms,
                            char *why, size_t size)
 {
-    uint32_t waits = node_peer_missing(n), behind = s->groups_behind;
-    if (!n->is_voter) {
-        snprintf(why, size, "%s is not in voters; it joined the gossip only", n->name);
-        return "not_a_voter";
+    uint64_t waits = node_peer_missing(n);
+    uint32_t behind = s->groups_behind;
+    if (n->voters.count == 0) return without_voters(n, why, size);
+    if (n->foreign != REPLICA_NONE && !rules_may_serve(behind, s->groups)) {
+        snprintf(why, size,
+                 "%s belongs to a cluster with another history; restart this peer to join it",
+                 s->change.other_cluster);
+        return "two_clusters";
     }
     if (!s->contact && n->outnumbered) {
         snprintf(why, size,
@@ -80,10 +128,10 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
         return "wire_version";
     }
     if (!s->contact) {
-        snprintf(
-            why, size,
-            "no majority: %u of %u voters are in contact; check the other peers and the network",
-            s->voters_heard, s->voters);
+        snprintf(why, size,
+                 "no majority: %u of %u voters are in contact; check the other peers and the "
+                 "network. If they are lost: dunlin voters set --force",
+                 s->voters_heard, s->voters);
         return "no_majority";
     }
     if (waits != 0) {
@@ -93,8 +141,8 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
         return "waiting_for_voters";
     }
     if (!n->recovered) {
-        snprintf(why, size, "recovering: %u of %u groups are up to date", s->groups_normal,
-                 s->groups);
+        snprintf(why, size, "recovering: %u of %u groups are up to date%s", s->groups_normal,
+                 s->groups, s->groups_normal == s->groups ? "; it does not vote in all yet" : "");
         return "recovering";
     }
     /* A peer that starts has no clients to keep, so it may as well wait for all groups. */
@@ -118,10 +166,10 @@ void node_status(const struct node *n, struct node_status *s)
 {
     DUN_ASSERT(n->pending_count <= DUN_PENDING_MAX);
     const struct vsr_shared *shared = &n->shared;
-    *s = (struct node_status){.voter = n->is_voter,
+    *s = (struct node_status){.voter = replica_in(n->voter_slots, shared->replicas.self),
                               .contact = n->contact,
                               .boot = n->config.boot,
-                              .voters = n->shared.roster.count,
+                              .voters = n->voters.count != 0 ? n->voters.count : n->file.count,
                               .groups = n->config.group_count,
                               .pending = n->pending_count,
                               .view_changes = shared->view_changes,
@@ -134,6 +182,7 @@ void node_status(const struct node *n, struct node_status *s)
                               .ops_committed = shared->ops_committed};
     uint64_t since_ms = count_groups(n, s);
     list_missing(n, s);
+    describe_voters(n, &s->change);
     s->drained = n->draining && s->groups_primary == 0;
     s->code = unready(n, s, since_ms, s->reason, sizeof s->reason);
     s->ready = s->code[0] == '\0';

@@ -2,14 +2,15 @@
  * Why: the primary may be another peer, and may change before the operation commits. So a submit
  * waits at the peer of its client. That peer sends it to the group's primary, if need be again, and
  * answers it when it applies the operation itself. Copies do no harm: the store applies a request
- * (origin, boot, number) once.
+ * (origin, number) once.
  * (1) At most max_inflight submits of a group and DUN_PENDING_MAX in all wait, and no more bytes
  *     than log_bytes_max for a group and DUN_PENDING_BYTES_MAX.
  * (2) Every accepted submit is answered once: applied, refused or timed out.
  * (3) It is answered as refused only if no copy of it can be in any log.
  * (4) A submit waits here until there is room for it to the primary (flow.h), and while the group
  *     has a backlog (node_take.c).
- * (5) Submits are sent in order. If one has to be sent again, so are all after it. */
+ * (5) Submits are sent in order. If one has to be sent again, so are all after it.
+ * (6) Requests under our id wait for those of wire version 5, which have our slot as their origin. */
 #include "cluster/node_internal.h"
 
 #include "base/alloc.h"
@@ -81,6 +82,27 @@ static uint64_t waiting_before(const struct node_queue *q, uint64_t request)
     return 0;
 }
 
+static bool by_id(const struct node_queue *q, uint64_t request)
+{
+    return q->by_id_from != 0 && request >= q->by_id_from;
+}
+
+bool node_submit_uses_slot(const struct node *n)
+{
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
+        const struct node_queue *q = &n->queues[g];
+        if (q->first != q->next && !by_id(q, q->first)) return true;
+    }
+    return false;
+}
+
+static bool is_ours(const struct node *n, uint32_t origin, uint64_t boot)
+{
+    uint32_t self = n->shared.replicas.self;
+    if (origin == STORE_ORIGIN_BY_ID) return boot == n->origin_id;
+    return origin == self && boot == n->shared.boots[self];
+}
+
 static bool forward(struct node *n, uint32_t group, const struct node_request *r,
                     const struct dun_blob *op)
 {
@@ -90,7 +112,8 @@ static bool forward(struct node *n, uint32_t group, const struct node_request *r
     struct wire_frame f;
     f.group = group;
     f.bytes = dun_blob_slice(op);
-    f.ordered = r->ordered && (n->voters[primary].features & WIRE_ORDERED_FORWARD) != 0;
+    f.ordered =
+        r->ordered && (n->state.sealed || (n->peers[primary].features & WIRE_ORDERED_FORWARD) != 0);
     f.request = r->after;
     wire_write_forward(outbox_frames(o, primary), &f);
     n->queues[group].written = outbox_written(o, primary);
@@ -103,10 +126,21 @@ static bool dispatch(struct node *n, uint32_t group, struct node_pending *p)
 {
     DUN_ASSERT(p->op != NULL);
     const struct vsr *v = n->groups[group];
-    uint32_t self = n->shared.roster.self;
-    struct node_request r = {self, n->shared.boots[self], p->request,
-                             (n->state.features & WIRE_ORDERED_FORWARD) != 0,
-                             waiting_before(&n->queues[group], p->request)};
+    const struct node_queue *q = &n->queues[group];
+    uint32_t self = n->shared.replicas.self;
+    struct node_request r = {.origin = STORE_ORIGIN_BY_ID,
+                             .boot = n->origin_id,
+                             .number = p->request,
+                             .unanswered = q->first,
+                             .born_ms = p->born_ms,
+                             .ordered = (n->state.features & WIRE_ORDERED_FORWARD) != 0,
+                             .after = waiting_before(q, p->request)};
+    if (!by_id(q, p->request)) {
+        r.origin = self;
+        r.boot = n->shared.boots[self];
+    } else if (!by_id(q, q->first)) {
+        return false;
+    }
     if (vsr_is_primary(v) ? node_take(n, group, &r, p->op) != DUN_OK
                           : !forward(n, group, &r, p->op))
         return false;
@@ -167,7 +201,7 @@ static dun_err check(const struct node *n, const struct node_event *ev)
         ev->submit.data.len > node_payload_max(n) || ev->submit.tags.len > DUN_TAGS_MAX ||
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
-    if (!n->is_voter || !n->recovered || n->draining || !n->contact) return DUN_E_UNREADY;
+    if (!n->recovered || n->draining || !n->contact) return DUN_E_UNREADY;
     if (n->pending_count >= DUN_PENDING_MAX || n->pending_bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     if (ev->submit.key.len != 0 && store_keys_full(n->config.store)) return DUN_E_OVERLOADED;
@@ -177,7 +211,7 @@ static dun_err check(const struct node *n, const struct node_event *ev)
 /* The store keeps this blob. If the estimate of its size would waste much, it is copied to fit. */
 static struct dun_blob *encode(struct node *n, const struct store_op *op)
 {
-    enum { SMALL_BYTES = 256, FIELDS_BYTES = 48 /* numbers and lengths, at most */ };
+    enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* numbers and lengths, at most */ };
     size_t len = op->publish.channel.len + op->publish.key.len + op->publish.data.len +
                  op->publish.tags.len + op->publish.info.len;
     if (len < SMALL_BYTES || !store_publish_is_plain(&op->publish.options)) {
@@ -200,9 +234,17 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     if (q->next - q->first >= n->shared.max_inflight || q->bytes >= n->config.log_bytes_max)
         return DUN_E_OVERLOADED;
     struct store_op op = {.type = STORE_OP_PUBLISH,
-                          .origin = n->shared.roster.self,
-                          .origin_boot = n->shared.boots[n->shared.roster.self],
+                          .origin = n->shared.replicas.self,
+                          .origin_boot = n->shared.boots[n->shared.replicas.self],
                           .request = q->next};
+    if (q->by_id_from == 0 && vsr_view_sealed(vsr_log_view(n->groups[group])))
+        q->by_id_from = q->next;
+    if (by_id(q, q->next)) {
+        op.origin = STORE_ORIGIN_BY_ID;
+        op.origin_boot = n->origin_id;
+        op.unanswered = q->first;
+        op.born_ms = vsr_clock(n->groups[group]) & STORE_BORN_MS_MAX;
+    }
     op.publish.channel = ev->submit.channel;
     op.publish.key = ev->submit.key;
     op.publish.data = ev->submit.data;
@@ -220,6 +262,7 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     struct node_pending *p = slot(q, q->next);
     *p = (struct node_pending){.cookie = ev->submit.cookie,
                                .request = q->next,
+                               .born_ms = op.born_ms,
                                .deadline_ms = ev->now_ms + n->config.submit_timeout_ms,
                                .op = encode(n, &op)};
     q->next++;
@@ -256,9 +299,7 @@ void node_submit_applied(struct node *n, const struct vsr_applied *a)
 {
     DUN_ASSERT(a->group < n->config.group_count);
     const struct store_result *r = &a->result;
-    if (r->request == 0 || r->origin != n->shared.roster.self ||
-        r->origin_boot != n->shared.boots[n->shared.roster.self])
-        return;
+    if (r->request == 0 || !is_ours(n, r->origin, r->origin_boot)) return;
     struct node_pending *p = find(n, a->group, r->request);
     if (p == NULL) return;
     n->queues[a->group].applied_ms = n->shared.now_ms;
@@ -274,8 +315,12 @@ void node_submit_applied(struct node *n, const struct vsr_applied *a)
         (struct node_reply){.err = err, .duplicate = r->duplicate, .seq = seq, .epoch = r->epoch});
 }
 
-void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err)
+void node_submit_refused(struct node *n, const struct wire_frame *f)
 {
+    uint32_t group = f->group;
+    uint64_t request = f->request;
+    dun_err err = (dun_err)f->err;
+    if (f->origin != 0 && f->origin != n->origin_id) return;
     DUN_ASSERT(group < n->config.group_count);
     struct node_queue *q = &n->queues[group];
     struct node_pending *p = find(n, group, request);
@@ -333,6 +378,7 @@ void node_submit_deinit(struct node *n)
         for (uint64_t r = q->first; r < q->next; r++)
             dun_blob_unref(slot(q, r)->op);
         dun_free(q->slots);
+        node_take_forget(n, g, true);
     }
     dun_free(n->queues);
 }

@@ -10,18 +10,64 @@
  * Release 0.1.0 keeps none of these rules. For its requests only (3) holds. */
 #include "cluster/node_internal.h"
 
+#include "base/alloc.h"
 #include "base/assert.h"
+
+enum { TAKEN_KEEP_MS = 60000 }; /* far longer than an origin waits */
+
+/* The highest request of one origin in the log that we lead in @view. */
+struct taken {
+    struct dun_map_node node;
+    uint32_t origin;
+    uint64_t boot;
+    struct vsr_view view;
+    uint64_t request, used_ms;
+};
+
+static bool is_origin(const struct dun_map_node *node, const void *key)
+{
+    const struct taken *t = DUN_CONTAINER(node, struct taken, node);
+    const struct node_request *r = key;
+    return t->origin == r->origin && t->boot == r->boot;
+}
+
+/* Ids and the low bits of boots are random. */
+static struct taken *find_taken(const struct node *n, uint32_t group, const struct node_request *r)
+{
+    struct dun_map_node *node = dun_map_find(&n->queues[group].taken, r->boot >> 1, is_origin, r);
+    return node != NULL ? DUN_CONTAINER(node, struct taken, node) : NULL;
+}
+
+void node_take_forget(struct node *n, uint32_t group, bool all)
+{
+    struct dun_map *map = &n->queues[group].taken;
+    for (struct dun_map_node *node = dun_map_next(map, NULL), *next; node != NULL; node = next) {
+        struct taken *t = DUN_CONTAINER(node, struct taken, node);
+        next = dun_map_next(map, node);
+        if (!all && n->shared.now_ms - t->used_ms < TAKEN_KEEP_MS) continue;
+        dun_map_remove(map, node);
+        dun_free(t);
+    }
+    if (map->count == 0) dun_map_deinit(map);
+}
 
 /* The highest request of that origin in our log, applied or not. */
 static uint64_t *newest(struct node *n, uint32_t group, const struct node_request *r)
 {
     const struct vsr *v = n->groups[group];
-    struct node_taken *t = &n->queues[group].taken[r->origin];
-    if (t->boot != r->boot || vsr_view_cmp(t->view, vsr_view(v)) != 0) {
+    struct taken *t = find_taken(n, group, r);
+    if (t == NULL) {
+        t = dun_calloc(1, sizeof *t);
+        *t = (struct taken){.origin = r->origin, .boot = r->boot};
+        dun_map_insert(&n->queues[group].taken, &t->node, r->boot >> 1);
+    }
+    if (vsr_view_cmp(t->view, vsr_view(v)) != 0) {
         uint64_t applied = store_last_request(n->config.store, group, r->origin, r->boot);
         uint64_t logged = vsr_last_request(v, r->origin, r->boot, UINT64_MAX);
-        *t = (struct node_taken){r->boot, vsr_view(v), applied > logged ? applied : logged};
+        t->view = vsr_view(v);
+        t->request = applied > logged ? applied : logged;
     }
+    t->used_ms = n->shared.now_ms;
     return &t->request;
 }
 
@@ -32,7 +78,9 @@ static dun_err repeat(struct node *n, uint32_t group, const struct node_request 
     struct store_op op = {.type = STORE_OP_PUBLISH,
                           .origin = r->origin,
                           .origin_boot = r->boot,
-                          .request = r->number};
+                          .request = r->number,
+                          .unanswered = r->unanswered,
+                          .born_ms = r->born_ms};
     op.publish.channel = dun_slice_str("~");
     op.publish.data = dun_slice_str("0");
     n->scratch.len = 0;
@@ -51,9 +99,9 @@ uint64_t node_take_backlog_ms(const struct node *n)
 
 dun_err node_take(struct node *n, uint32_t group, const struct node_request *r, struct dun_blob *op)
 {
-    DUN_ASSERT(r->origin < n->shared.roster.count);
     struct vsr *v = n->groups[group];
     if (!vsr_is_primary(v)) return DUN_E_NOTPRIMARY;
+    if (r->origin == STORE_ORIGIN_BY_ID && !vsr_view_sealed(vsr_view(v))) return DUN_E_NOTPRIMARY;
     uint64_t *last = newest(n, group, r);
     bool in_order = r->ordered && rules_requests_keep_order();
     if (r->number <= *last && r->number != 0) {
@@ -73,22 +121,26 @@ dun_err node_take(struct node *n, uint32_t group, const struct node_request *r, 
 void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame *f)
 {
     DUN_ASSERT(f->group < n->config.group_count);
-    DUN_ASSERT(from != n->shared.roster.self);
+    DUN_ASSERT(from != n->shared.replicas.self);
     struct store_op op;
     if (store_op_decode(f->bytes, &op) != DUN_OK || op.type != STORE_OP_PUBLISH ||
-        op.origin != from || store_group_of(op.publish.channel, n->config.group_count) != f->group)
+        (op.origin != from && op.origin != STORE_ORIGIN_BY_ID) ||
+        store_group_of(op.publish.channel, n->config.group_count) != f->group)
         return; /* only a broken peer sends this; its client gets a timeout */
-    struct node_request r = {from, op.origin_boot, op.request, f->ordered, f->request};
+    struct node_request r = {op.origin,  op.origin_boot, op.request, op.unanswered,
+                             op.born_ms, f->ordered,     f->request};
     struct dun_blob *blob = dun_blob_copy(f->bytes.data, f->bytes.len);
     dun_err e = node_take(n, f->group, &r, blob);
     dun_blob_unref(blob);
     node_drain(n);
     /* We took an earlier copy, which may yet commit: do not refuse this one. */
-    const struct node_taken *t = &n->queues[f->group].taken[from];
-    if (e == DUN_OK || (t->boot == r.boot && r.number <= t->request)) return;
+    if (e == DUN_OK) return;
+    const struct taken *t = find_taken(n, f->group, &r);
+    if (t != NULL && r.number <= t->request) return;
     struct wire_frame refusal;
     refusal.group = f->group;
     refusal.request = r.number;
+    refusal.origin = r.origin == STORE_ORIGIN_BY_ID ? r.boot : 0;
     refusal.err = e == DUN_E_OVERLOADED && r.ordered ? DUN_E_FULL : e;
     wire_write_refuse(outbox_frames(&n->shared.outbox, from), &refusal);
     outbox_wrote(&n->shared.outbox, from);

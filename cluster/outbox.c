@@ -5,19 +5,19 @@
 
 void outbox_deinit(struct outbox *o)
 {
-    for (uint32_t i = 0; i < DUN_VOTERS_MAX; i++)
+    for (uint32_t i = 0; i < REPLICA_SLOTS; i++)
         dun_buf_deinit(&o->frames[i]);
 }
 
 struct dun_buf *outbox_frames(struct outbox *o, uint32_t to)
 {
-    DUN_ASSERT(to < DUN_VOTERS_MAX);
+    DUN_ASSERT(to < REPLICA_SLOTS);
     return &o->frames[to];
 }
 
 void outbox_wrote(struct outbox *o, uint32_t to)
 {
-    DUN_ASSERT(to < DUN_VOTERS_MAX);
+    DUN_ASSERT(to < REPLICA_SLOTS);
     size_t waiting = o->frames[to].len - o->cut[to];
     DUN_ASSERT(waiting > 0 && waiting < DUN_PACKET_MAX);
     if (waiting < DUN_PACKET_SOFT_MAX) return;
@@ -28,25 +28,25 @@ void outbox_wrote(struct outbox *o, uint32_t to)
 
 bool outbox_room(const struct outbox *o, uint32_t to)
 {
-    DUN_ASSERT(to < DUN_VOTERS_MAX);
+    DUN_ASSERT(to < REPLICA_SLOTS);
     return flow_room(&o->flows[to], o->frames[to].len);
 }
 
 bool outbox_spare_room(const struct outbox *o, uint32_t to)
 {
-    DUN_ASSERT(to < DUN_VOTERS_MAX);
+    DUN_ASSERT(to < REPLICA_SLOTS);
     return flow_spare_room(&o->flows[to], o->frames[to].len);
 }
 
 uint64_t outbox_written(const struct outbox *o, uint32_t to)
 {
-    DUN_ASSERT(to < DUN_VOTERS_MAX);
+    DUN_ASSERT(to < REPLICA_SLOTS);
     return o->flows[to].sent + o->frames[to].len;
 }
 
 bool outbox_arrived(const struct outbox *o, uint32_t to, uint64_t written)
 {
-    DUN_ASSERT(to < DUN_VOTERS_MAX);
+    DUN_ASSERT(to < REPLICA_SLOTS);
     return o->flows[to].taken >= written;
 }
 
@@ -59,7 +59,7 @@ struct dun_slice outbox_cut_frames(const struct outbox *o, uint32_t i)
 
 void outbox_cuts_done(struct outbox *o)
 {
-    for (uint32_t to = 0; o->cut_count != 0 && to < DUN_VOTERS_MAX; to++) {
+    for (uint32_t to = 0; o->cut_count != 0 && to < REPLICA_SLOTS; to++) {
         if (o->cut[to] == 0) continue;
         dun_buf_drop_front(&o->frames[to], o->cut[to]);
         o->cut[to] = 0;

@@ -1,20 +1,20 @@
-/* cluster/outbox.h: the frames that wait for each voter, and where one packet ends.
+/* cluster/outbox.h: the frames that wait for each replica, and where one packet ends.
  * Why: a group only writes frames. Headers, addresses and links are the node's business, so the
  * node turns the frames into packets afterwards.
  * (1) A packet ends with the frame that takes it past DUN_PACKET_SOFT_MAX. Cuts keep their order
- *     across voters, so packets are numbered in the order in which their frames were written.
+ *     across replicas, so packets are numbered in the order in which their frames were written.
  * (2) The node takes all cuts after each call into a group. Flow control bounds what one call
  *     writes, and so the number of cuts. */
 #ifndef DUN_CLUSTER_OUTBOX_H
 #define DUN_CLUSTER_OUTBOX_H
 
 #include "base/buf.h"
-#include "base/limits.h"
 #include "cluster/flow.h"
+#include "cluster/replicas.h"
 
 enum {
     /* What flow control lets through, and a few frames that it does not count. */
-    OUTBOX_CUTS_MAX = DUN_VOTERS_MAX * (FLOW_MAX / DUN_PACKET_SOFT_MAX + 8),
+    OUTBOX_CUTS_MAX = REPLICA_SLOTS * (FLOW_MAX / DUN_PACKET_SOFT_MAX + 8),
     OUTBOX_KEEP_BYTES = 256 << 10, /* a buffer that grew further is given back once it is empty */
 };
 
@@ -25,9 +25,9 @@ struct outbox_cut {
 
 /* Zero-initialise to start. */
 struct outbox {
-    struct dun_buf frames[DUN_VOTERS_MAX];
-    struct flow flows[DUN_VOTERS_MAX];
-    size_t cut[DUN_VOTERS_MAX]; /* end of the last cut in frames[] */
+    struct dun_buf frames[REPLICA_SLOTS];
+    struct flow flows[REPLICA_SLOTS];
+    size_t cut[REPLICA_SLOTS]; /* end of the last cut in frames[] */
     struct outbox_cut cuts[OUTBOX_CUTS_MAX];
     uint32_t cut_count;
 };

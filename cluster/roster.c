@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 static uint64_t mix(uint64_t z)
@@ -14,7 +13,7 @@ static uint64_t mix(uint64_t z)
     return z ^ (z >> 31);
 }
 
-static uint64_t hash_name(const char *name, uint64_t seed)
+uint64_t roster_name_hash(const char *name, uint64_t seed)
 {
     uint64_t h = 0xcbf29ce484222325u ^ mix(seed + 1);
     for (; *name != '\0'; name++)
@@ -22,28 +21,26 @@ static uint64_t hash_name(const char *name, uint64_t seed)
     return mix(h);
 }
 
-static int by_name(const void *a, const void *b)
+void roster_init(struct roster *r, const char *const *names, uint32_t count)
 {
-    return strcmp(a, b);
+    *r = (struct roster){0};
+    for (uint32_t i = 0; i < count; i++)
+        roster_add(r, names[i], (struct dun_id){0, 0});
 }
 
-void roster_init(struct roster *r, const char *const *names, uint32_t count, const char *self,
-                 uint32_t group_count)
+void roster_add(struct roster *r, const char *name, struct dun_id id)
 {
-    DUN_ASSERT(count >= 1 && count <= DUN_VOTERS_MAX);
-    *r = (struct roster){.count = count, .quorum = count / 2 + 1, .hash = mix(group_count)};
-    r->recovery_quorum = count - r->quorum + 1;
-    for (uint32_t i = 0; i < count; i++) {
-        size_t len = strlen(names[i]);
-        DUN_ASSERT(len >= 1 && len <= DUN_NAME_MAX);
-        memcpy(r->names[i], names[i], len + 1);
+    size_t len = strlen(name);
+    DUN_ASSERT(len >= 1 && len <= DUN_NAME_MAX);
+    DUN_ASSERT(r->count < DUN_VOTERS_MAX && !roster_has(r, name));
+    uint32_t at = r->count++;
+    for (; at > 0 && strcmp(r->names[at - 1], name) > 0; at--) {
+        memcpy(r->names[at], r->names[at - 1], sizeof r->names[at]);
+        r->ids[at] = r->ids[at - 1];
     }
-    qsort(r->names, count, sizeof *r->names, by_name);
-    for (uint32_t i = 0; i < count; i++) {
-        DUN_ASSERT(i == 0 || strcmp(r->names[i - 1], r->names[i]) < 0);
-        r->hash = mix(r->hash ^ hash_name(r->names[i], i));
-    }
-    r->self = roster_find(r, self);
+    memcpy(r->names[at], name, len + 1);
+    r->ids[at] = id;
+    r->quorum = r->count / 2 + 1;
 }
 
 uint32_t roster_find(const struct roster *r, const char *name)
@@ -54,19 +51,62 @@ uint32_t roster_find(const struct roster *r, const char *name)
     return r->count;
 }
 
-bool roster_votes(const struct roster *r)
+bool roster_has(const struct roster *r, const char *name)
 {
-    return r->self < r->count;
+    return roster_find(r, name) < r->count;
+}
+
+bool roster_is_member(const struct roster *r, const char *name, struct dun_id id)
+{
+    uint32_t seat = roster_find(r, name);
+    return seat < r->count && !dun_id_is_none(id) && dun_id_equal(r->ids[seat], id);
+}
+
+bool roster_same_names(const struct roster *a, const struct roster *b)
+{
+    if (a->count != b->count) return false;
+    for (uint32_t i = 0; i < a->count; i++)
+        if (strcmp(a->names[i], b->names[i]) != 0) return false;
+    return true;
+}
+
+bool roster_equal(const struct roster *a, const struct roster *b)
+{
+    if (!roster_same_names(a, b)) return false;
+    for (uint32_t i = 0; i < a->count; i++)
+        if (!dun_id_equal(a->ids[i], b->ids[i])) return false;
+    return true;
+}
+
+uint64_t roster_hash(const struct roster *r, uint32_t group_count)
+{
+    uint64_t hash = mix(group_count);
+    for (uint32_t i = 0; i < r->count; i++)
+        hash = mix(hash ^ roster_name_hash(r->names[i], i));
+    return r->count == 0 ? 0 : hash;
+}
+
+const char *roster_text(const struct roster *r, char out[ROSTER_TEXT_MAX])
+{
+    size_t len = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        size_t part = strlen(r->names[i]);
+        if (i != 0) out[len++] = ',';
+        memcpy(out + len, r->names[i], part);
+        len += part;
+    }
+    out[len] = '\0';
+    return out;
 }
 
 void roster_order(const struct roster *r, uint32_t group, uint8_t *order)
 {
-    DUN_ASSERT(r->count >= 1 && r->count <= DUN_VOTERS_MAX);
+    DUN_ASSERT(r->count <= DUN_VOTERS_MAX);
     uint64_t weight[DUN_VOTERS_MAX];
     for (uint32_t i = 0; i < r->count; i++) {
-        uint64_t w = hash_name(r->names[i], group);
+        uint64_t w = roster_name_hash(r->names[i], group);
         uint32_t at = i;
-        while (at > 0 && weight[at - 1] < w) { /* equal weights keep the order of the slots */
+        while (at > 0 && weight[at - 1] < w) { /* equal weights keep the order of the seats */
             weight[at] = weight[at - 1];
             order[at] = order[at - 1];
             at--;

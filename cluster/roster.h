@@ -1,34 +1,39 @@
-/* cluster/roster.h: who votes.
- * Why: replication, gossip and the node all depend on the same set of voters, and each asks here.
- * A voter is known by its slot, which is also its number in packets and operations. Slots follow
- * the sorted names, so all peers with the same names agree on them.
- * (1) Any two quorums have a voter in common. So have a quorum and a recovery quorum. */
+/* cluster/roster.h: the members of one configuration.
+ * A seat is a name and the id of the memory that votes under it. A peer that has lost its memory has
+ * another id, so it is no member. A seat without an id is vacant: nobody votes in it, but it counts
+ * for the size of the quorum. Where only names matter, all ids are none.
+ * (1) Seats are sorted by name, so all peers number them alike.
+ * (2) Any two quorums have a seat in common. */
 #ifndef DUN_CLUSTER_ROSTER_H
 #define DUN_CLUSTER_ROSTER_H
 
+#include "base/id.h"
 #include "base/limits.h"
 
-#include <stdbool.h>
-#include <stdint.h>
-
 struct roster {
+    uint32_t count; /* 0: not known */
+    uint32_t quorum;
+    struct dun_id ids[DUN_VOTERS_MAX];
     char names[DUN_VOTERS_MAX][DUN_NAME_MAX + 1];
-    uint32_t count;
-    uint32_t self;            /* our slot; @count if we do not vote */
-    uint32_t quorum;          /* a majority */
-    uint32_t recovery_quorum; /* voters that must answer a peer without memory: n - quorum + 1 */
-    uint64_t hash;            /* equal on peers with the same voters and number of groups */
 };
 
-/* @names  1..DUN_VOTERS_MAX distinct names of 1..DUN_NAME_MAX bytes, in any order; copied
- * @self   our own name */
-void roster_init(struct roster *r, const char *const *names, uint32_t count, const char *self,
-                 uint32_t group_count);
-uint32_t roster_find(const struct roster *r, const char *name); /* its slot, or @count */
-bool roster_votes(const struct roster *r);                      /* do we vote? */
+/* @names  up to DUN_VOTERS_MAX distinct names of 1..DUN_NAME_MAX bytes, in any order; copied */
+void roster_init(struct roster *r, const char *const *names, uint32_t count);
+void roster_add(struct roster *r, const char *name, struct dun_id id); /* a new name; with room */
+uint32_t roster_find(const struct roster *r, const char *name);        /* its seat, or @count */
+bool roster_has(const struct roster *r, const char *name);
+bool roster_is_member(const struct roster *r, const char *name, struct dun_id id);
+bool roster_same_names(const struct roster *a, const struct roster *b);
+bool roster_equal(const struct roster *a, const struct roster *b);
+/* Equal for the same names and number of groups; 0 if there are no names. */
+uint64_t roster_hash(const struct roster *r, uint32_t group_count);
+uint64_t roster_name_hash(const char *name, uint64_t seed); /* the same on every peer */
 
-/* Fills @order[count] with all slots, the one preferred as the primary of @group first. Every peer
+/* Fills @order[count] with all seats, the one preferred as the primary of @group first. Every peer
  * computes the same order, and it spreads the primaries evenly (rendezvous hashing). */
 void roster_order(const struct roster *r, uint32_t group, uint8_t *order);
+
+enum { ROSTER_TEXT_MAX = DUN_VOTERS_MAX * (DUN_NAME_MAX + 1) };
+const char *roster_text(const struct roster *r, char out[ROSTER_TEXT_MAX]); /* "n1,n2,n3" */
 
 #endif

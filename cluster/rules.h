@@ -2,8 +2,8 @@
  * Why: each rule is a line or two, and easily lost in a change to the code around it. Here a reader
  * finds all of them, each with its source. The simulator can break them one at a time and must find
  * what follows (store/rules.h has the switch). The argument as a whole: docs/model/README.md.
- * Sources: Liskov, Cowling, Viewstamped Replication Revisited (2012), "VRR"; Michael et al.,
- * Recovering Shared Objects Without Stable Storage (DISC 2017), "RSO". */
+ * R1 to R6 and F1 to F4 are its names for them. Those of wire version 5 are in v5/rules.h.
+ * Source: Liskov, Cowling, Viewstamped Replication Revisited (2012), "VRR". */
 #ifndef DUN_CLUSTER_RULES_H
 #define DUN_CLUSTER_RULES_H
 
@@ -38,7 +38,17 @@
     X(GONE_MARKS, gone_marks, "a voter that is gone may declare another one gone")              \
     X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")        \
     X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")     \
-    X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")
+    X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")                     \
+    X(OP_AFTER_SEAL, op_after_seal, "a log that ends in a SEAL takes operations")               \
+    X(SEAL_COUNTS_NEW_MEMBERS, seal_counts_new_members, "the new members commit a SEAL")        \
+    X(COUNT_BY_NAME, count_by_name, "a peer with a member's name is that member")               \
+    X(LEARNER_ACKS, learner_acks, "a learner's acknowledgement counts in a quorum")             \
+    X(LEARNER_COMMITS, learner_commits, "a learner applies what it and the primary hold")       \
+    X(COPY_WITHOUT_VIEW, copy_without_view, "a copied log is taken for one of a later view")    \
+    X(ERA_WITHOUT_ALL, era_without_all, "an era starts without peers that it lists")            \
+    X(VOTE_IS_NO_PROMISE, vote_is_no_promise, "a voter for a new era returns to the old one")   \
+    X(EPOCH_AFTER_TAIL, epoch_after_tail, "the uncommitted tail keeps the old epoch")           \
+    X(LEAVER_STOPS_EARLY, leaver_stops_early, "a member falls silent with its SEAL")
 
 #define X(constant, name, text) MUTATION_##constant,
 enum cluster_mutation {
@@ -113,77 +123,78 @@ static inline bool rules_stream_has_log(void)
     return !DUN_MUTATE(MUTATION_NO_LOG_DURING_SNAPSHOT);
 }
 
-/* ---- lives of a peer ---- */
+/* ---- members: vsr_seal.c, vsr_copy.c ---- */
 
-/* A packet counts only if both ends mean the present life of each other: @boot is the life that the
- * packet names, @known the newest life known. RSO 3, crash-consistent quorums. */
-static inline bool rules_life_counts(uint64_t boot, uint64_t known)
+/* R1. A peer is a member only under the id in its seat. Another id under the same name has not
+ * promised and does not hold what that member did. */
+static inline bool rules_id_counts(bool same_id)
 {
-    return boot == known || DUN_MUTATE(MUTATION_IGNORE_BOOTS);
+    return same_id || DUN_MUTATE(MUTATION_COUNT_BY_NAME);
 }
 
-/* Did the life @boot of a voter begin after it was declared gone with @mark, which is lower? The
- * mark is a guess if nobody remembers the voter's last life, so that life may be above it too. Only
- * a life that was begun because of the mark is this close to it (node_boot_next). */
-static inline bool rules_life_follows_mark(uint64_t boot, uint64_t mark)
+/* R1. Only members' acknowledgements commit an operation. */
+static inline bool rules_ack_counts(bool member)
 {
-    return boot - mark <= 1u << 16 || DUN_MUTATE(MUTATION_TRUST_MARK);
+    return member || DUN_MUTATE(MUTATION_LEARNER_ACKS);
 }
 
-/* No mark may be made twice, or a life that followed the first would seem to follow the second.
- * Voters that lost their memory may start from the same old boot id, so a mark holds chance. */
-static inline uint64_t rules_mark_chance(uint64_t chance)
+/* R2. A log that ends in a SEAL takes no operation, also under a new primary. */
+static inline bool rules_seal_ends_log(void)
 {
-    return DUN_MUTATE(MUTATION_SAME_MARK) ? 0 : chance;
+    return !DUN_MUTATE(MUTATION_OP_AFTER_SEAL);
 }
 
-/* The proposer of an era declares the gone voters gone once more: vsr_form.c (5). */
-static inline bool rules_era_renews_marks(void)
+/* R2. A SEAL commits by a quorum of the members that it replaces. */
+static inline bool rules_old_members_seal(void)
 {
-    return !DUN_MUTATE(MUTATION_KEEP_MARK);
+    return !DUN_MUTATE(MUTATION_SEAL_COUNTS_NEW_MEMBERS);
 }
 
-/* Do we take @boot of another voter from a packet? A mark (an odd one) holds only until that voter
- * returns. A packet from before our present life may have a mark whose end we have forgotten, and
- * we would begin an era without a voter that is back. */
-static inline bool rules_boot_is_news(uint64_t boot, bool to_this_life, bool may_mark)
+/* R4. A copy is in the view that its log belongs to, whatever view its source is changing to. */
+static inline struct vsr_view rules_copy_view(struct vsr_view log_view, struct vsr_view view)
 {
-    return boot % 2 == 0 || (may_mark && (to_this_life || DUN_MUTATE(MUTATION_OLD_MARK)));
+    return DUN_MUTATE(MUTATION_COPY_WITHOUT_VIEW) && vsr_config_cmp(view, log_view) == 0 ? view
+                                                                                         : log_view;
 }
 
-/* Do we take marks from the life @boot of a voter that we know as @known? A life that is gone may
- * hold an old mark that is above ours, and another gone voter's life may follow that one. */
-static inline bool rules_life_may_mark(uint64_t boot, uint64_t known)
+/* R5. A learner and the primary are no quorum, so a learner applies only what it is told to. */
+static inline bool rules_own_copy_counts(bool member)
 {
-    return boot == known || DUN_MUTATE(MUTATION_GONE_MARKS);
+    return member || DUN_MUTATE(MUTATION_LEARNER_COMMITS);
 }
 
-/* No two lives may have the same boot id. A clock can be set back, so an id also holds chance. */
-static inline uint64_t rules_boot_chance(uint64_t chance)
+/* R6. A member that leaves stays as a learner: it may be the only one that knows of the SEAL. */
+static inline bool rules_leaver_stays(void)
 {
-    return DUN_MUTATE(MUTATION_BOOT_BY_CLOCK) ? 0 : chance;
+    return !DUN_MUTATE(MUTATION_LEAVER_STOPS_EARLY);
 }
 
-/* So many normal voters must answer a peer without memory: they meet every quorum in which its
- * earlier life may have counted. VRR 4.3, step 3, as RSO 4 corrects it. */
-static inline uint32_t rules_recovery_quorum(uint32_t recovery_quorum)
+/* ---- new eras: vsr_era.c ---- */
+
+/* F2. Every peer that a proposal lists must vote. One that cannot be reached may hold what nobody
+ * else does. */
+static inline bool rules_era_needs_listed(void)
 {
-    return DUN_MUTATE(MUTATION_RECOVER_FROM_ONE) ? 1 : recovery_quorum;
+    return !DUN_MUTATE(MUTATION_ERA_WITHOUT_ALL);
 }
 
-/* Within one life a peer never gives up what it promised and holds. RSO 3. */
-static inline bool rules_memory_lasts(void)
+/* F3. A vote is a promise to do nothing more in an older era. */
+static inline bool rules_vote_is_promise(void)
 {
-    return !DUN_MUTATE(MUTATION_GIVE_UP_MEMORY);
+    return !DUN_MUTATE(MUTATION_VOTE_IS_NO_PROMISE);
 }
 
-/* ---- new eras: vsr_form.c ---- */
-
-/* When a quorum has lost its memory, every voter that is not declared gone must vote: one that
- * cannot be reached may hold what nobody else does. */
-static inline bool rules_era_needs_all(void)
+/* F3. EPOCH goes before the uncommitted tail, whose positions may have gone to other messages. */
+static inline bool rules_epoch_before_tail(void)
 {
-    return !DUN_MUTATE(MUTATION_FORM_WITHOUT_ALL);
+    return !DUN_MUTATE(MUTATION_EPOCH_AFTER_TAIL);
+}
+
+/* F3. Nothing is lost if the members that vote meet every quorum. Of an even number, fewer than a
+ * quorum do. */
+static inline bool rules_nothing_lost(uint32_t members, uint32_t seats, uint32_t quorum)
+{
+    return members > seats - quorum;
 }
 
 /* After a loss the channels get a new epoch, so that clients learn of it. @epoch is the present

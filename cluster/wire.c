@@ -2,14 +2,35 @@
 #include "cluster/wire.h"
 
 #include "base/assert.h"
+#include "base/name.h"
+
+static void write_id(struct dun_buf *b, struct dun_id id)
+{
+    mp_write_uint(b, id.hi);
+    mp_write_uint(b, id.lo);
+}
+
+static struct dun_id read_id(struct mp_reader *r)
+{
+    struct dun_id id;
+    id.hi = mp_read_uint(r);
+    id.lo = mp_read_uint(r);
+    return id;
+}
 
 void wire_write_header(struct dun_buf *b, const struct wire_header *h, uint32_t voter_count)
 {
-    DUN_ASSERT(voter_count <= DUN_VOTERS_MAX);
-    mp_write_uint(b, WIRE_VERSION);
+    DUN_ASSERT(voter_count <= DUN_VOTERS_MAX && h->heard_count <= DUN_REPLICAS_MAX);
+    bool v5 = h->version == WIRE_VERSION_OLDEST;
+    mp_write_uint(b, h->version);
     mp_write_uint(b, h->cluster);
-    mp_write_uint(b, h->reaches);
-    mp_write_uint(b, h->hears);
+    if (v5) {
+        mp_write_uint(b, h->reaches);
+        mp_write_uint(b, h->hears);
+    } else {
+        mp_write_uint(b, h->flags);
+        write_id(b, h->id);
+    }
     mp_write_uint(b, h->wall_ms);
     mp_write_uint(b, h->sent_ms);
     mp_write_uint(b, h->echo_ms);
@@ -17,20 +38,34 @@ void wire_write_header(struct dun_buf *b, const struct wire_header *h, uint32_t 
     mp_write_uint(b, h->order);
     mp_write_uint(b, h->sent_bytes);
     mp_write_uint(b, h->taken_bytes);
-    mp_write_array(b, voter_count);
-    for (uint32_t i = 0; i < voter_count; i++)
-        mp_write_uint(b, h->boots[i]);
+    uint32_t count = v5 ? voter_count : h->heard_count;
+    mp_write_array(b, count);
+    for (uint32_t i = 0; i < count; i++)
+        mp_write_uint(b, v5 ? h->boots[i] : h->heard[i]);
+}
+
+static dun_err read_heard(struct mp_reader *r, struct wire_header *out)
+{
+    out->heard_count = mp_read_array(r, DUN_REPLICAS_MAX);
+    for (uint32_t i = 0; i < out->heard_count; i++)
+        out->heard[i] = (uint32_t)mp_read_uint(r);
+    bool valid = mp_ok(r) && !dun_id_is_none(out->id) && out->to_boot < WIRE_BOOT_MAX;
+    return valid ? DUN_OK : DUN_E_MALFORMED;
 }
 
 dun_err wire_read_header(struct mp_reader *r, struct wire_header *out)
 {
-    *out = (struct wire_header){0};
-    uint64_t version = mp_read_uint(r);
-    if (mp_ok(r) && (version < WIRE_VERSION_OLDEST || version > WIRE_VERSION_NEWEST))
+    *out = (struct wire_header){.version = mp_read_uint(r)};
+    if (mp_ok(r) && (out->version < WIRE_VERSION_OLDEST || out->version > WIRE_VERSION_NEWEST))
         return DUN_E_VERSION;
     out->cluster = mp_read_uint(r);
-    out->reaches = mp_read_uint(r);
-    out->hears = mp_read_uint(r);
+    if (out->version == WIRE_VERSION_OLDEST) {
+        out->reaches = mp_read_uint(r);
+        out->hears = mp_read_uint(r);
+    } else {
+        out->flags = mp_read_uint(r);
+        out->id = read_id(r);
+    }
     out->wall_ms = mp_read_uint(r);
     out->sent_ms = mp_read_uint(r);
     out->echo_ms = mp_read_uint(r);
@@ -38,6 +73,7 @@ dun_err wire_read_header(struct mp_reader *r, struct wire_header *out)
     out->order = mp_read_uint(r);
     out->sent_bytes = mp_read_uint(r);
     out->taken_bytes = mp_read_uint(r);
+    if (out->version != WIRE_VERSION_OLDEST) return read_heard(r, out);
     uint32_t n = mp_read_array(r, DUN_VOTERS_MAX);
     for (uint32_t i = 0; i < n; i++)
         out->boots[i] = mp_read_uint(r);
@@ -98,8 +134,8 @@ static void write_summary(struct dun_buf *b, const struct wire_frame *f)
     mp_write_uint(b, f->start_op);
     mp_write_uint(b, f->head);
     mp_write_uint(b, f->commit);
-    mp_write_uint(b, f->whole);
-    mp_write_uint(b, f->vouched);
+    mp_write_uint(b, vsr_view_sealed(f->view) ? f->would_vote : f->whole);
+    mp_write_uint(b, vsr_view_sealed(f->view) ? f->works : f->vouched);
     mp_write_uint(b, f->clock_ms);
 }
 
@@ -113,9 +149,40 @@ static void read_summary(struct mp_reader *r, struct wire_frame *f)
     f->start_op = mp_read_uint(r);
     f->head = mp_read_uint(r);
     f->commit = mp_read_uint(r);
-    f->whole = mp_read_uint(r);
-    f->vouched = mp_read_uint(r);
+    if (vsr_view_sealed(f->view)) {
+        f->would_vote = mp_read_uint(r) != 0;
+        f->works = mp_read_uint(r) != 0;
+    } else {
+        f->whole = mp_read_uint(r);
+        f->vouched = mp_read_uint(r);
+    }
     f->clock_ms = mp_read_uint(r);
+}
+
+enum { SEAT_FIELDS = 3 };
+
+static void write_seats(struct dun_buf *b, const struct roster *roster)
+{
+    mp_write_array(b, SEAT_FIELDS * roster->count);
+    for (uint32_t i = 0; i < roster->count; i++) {
+        mp_write_bytes(b, dun_slice_str(roster->names[i]));
+        write_id(b, roster->ids[i]);
+    }
+}
+
+static void read_seats(struct mp_reader *r, struct roster *roster)
+{
+    uint32_t fields = mp_read_array(r, SEAT_FIELDS * DUN_VOTERS_MAX);
+    *roster = (struct roster){0};
+    r->failed |= fields == 0 || fields % SEAT_FIELDS != 0;
+    for (uint32_t i = 0; i < fields / SEAT_FIELDS && mp_ok(r); i++) {
+        char name[DUN_NAME_MAX + 1] = "";
+        struct dun_slice text = mp_read_bytes(r, DUN_NAME_MAX);
+        struct dun_id id = read_id(r);
+        if (dun_name_ok(text)) memcpy(name, text.data, text.len);
+        r->failed |= name[0] == '\0' || roster_has(roster, name);
+        if (mp_ok(r)) roster_add(roster, name, id);
+    }
 }
 
 enum {
@@ -171,10 +238,11 @@ void wire_write_forward(struct dun_buf *b, const struct wire_frame *f)
 
 void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 4, WIRE_REFUSE);
+    begin(b, f->origin != 0 ? 5 : 4, WIRE_REFUSE);
     mp_write_uint(b, f->group);
     mp_write_uint(b, f->request);
     mp_write_uint(b, (uint64_t)-f->err);
+    if (f->origin != 0) mp_write_uint(b, f->origin);
 }
 
 void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f)
@@ -232,6 +300,32 @@ void wire_write_cast(struct dun_buf *b, struct dun_slice bytes)
     mp_write_bytes(b, bytes);
 }
 
+void wire_write_id(struct dun_buf *b, struct dun_id id)
+{
+    begin(b, 3, WIRE_ID);
+    write_id(b, id);
+}
+
+void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire_frame *f,
+                       const struct roster *roster)
+{
+    DUN_ASSERT(type == WIRE_ROSTER || type == WIRE_PROPOSAL);
+    begin(b, 1 + SUMMARY_FIELDS + 3, type);
+    write_summary(b, f);
+    mp_write_uint(b, f->lineage.era);
+    mp_write_uint(b, f->lineage.op);
+    write_seats(b, roster);
+}
+
+void wire_write_wish(struct dun_buf *b, enum wire_wish wish, uint64_t from,
+                     const struct roster *names)
+{
+    begin(b, 4, WIRE_WISH);
+    mp_write_uint(b, wish);
+    mp_write_uint(b, from);
+    write_seats(b, names);
+}
+
 static void read_chunk(struct mp_reader *r, struct wire_frame *f)
 {
     bool ack = f->type == WIRE_CHUNK_OK;
@@ -245,7 +339,8 @@ static void read_chunk(struct mp_reader *r, struct wire_frame *f)
     if (!ack) f->bytes = mp_read_bytes(r, CHUNK_MAX);
 }
 
-static void read_body(struct mp_reader *r, struct wire_frame *f)
+/* @more: a FORWARD or REFUSE has its optional last field. */
+static void read_body(struct mp_reader *r, struct wire_frame *f, bool more)
 {
     switch (f->type) {
     case WIRE_HELLO: break;
@@ -269,12 +364,14 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
     case WIRE_FORWARD:
         f->group = (uint32_t)mp_read_uint(r);
         f->bytes = mp_read_bytes(r, DUN_OP_MAX);
-        if (f->ordered) f->request = mp_read_uint(r);
+        f->ordered = more;
+        if (more) f->request = mp_read_uint(r);
         break;
     case WIRE_REFUSE:
         f->group = (uint32_t)mp_read_uint(r);
         f->request = mp_read_uint(r);
         f->err = -(int64_t)(mp_read_uint(r) & 0xffff);
+        if (more) f->origin = mp_read_uint(r);
         break;
     case WIRE_GET_STATE:
         f->group = (uint32_t)mp_read_uint(r);
@@ -297,6 +394,20 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
     case WIRE_CHUNK:
     case WIRE_CHUNK_OK: read_chunk(r, f); break;
     case WIRE_CAST: f->bytes = mp_read_bytes(r, DUN_PACKET_SOFT_MAX); break;
+    case WIRE_ID: f->id = read_id(r); break;
+    case WIRE_ROSTER:
+    case WIRE_PROPOSAL:
+        read_summary(r, f);
+        f->lineage.era = mp_read_uint(r);
+        f->lineage.op = mp_read_uint(r);
+        read_seats(r, &f->roster);
+        break;
+    case WIRE_WISH:
+        f->wish = mp_read_uint(r);
+        f->from = mp_read_uint(r);
+        read_seats(r, &f->roster);
+        r->failed |= f->wish >= WIRE_WISH_COUNT;
+        break;
     }
 }
 
@@ -316,6 +427,10 @@ static uint32_t field_count(uint64_t type)
     case WIRE_CAST: return 2;
     case WIRE_CHUNK: return 8;
     case WIRE_CHUNK_OK: return 4;
+    case WIRE_ID: return 3;
+    case WIRE_ROSTER:
+    case WIRE_PROPOSAL: return 1 + SUMMARY_FIELDS + 3;
+    case WIRE_WISH: return 4;
     }
     return 0;
 }
@@ -325,13 +440,12 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
     if (mp_at_end(r)) return DUN_E_MORE;
     uint32_t fields = mp_read_array(r, 32);
     uint64_t type = mp_read_uint(r);
-    bool ordered = type == WIRE_FORWARD && fields == field_count(type) + 1;
-    fields -= ordered;
-    if (!mp_ok(r) || type > WIRE_CHUNK_OK || field_count(type) != fields || fields == 0)
+    bool more = (type == WIRE_FORWARD || type == WIRE_REFUSE) && fields == field_count(type) + 1;
+    fields -= more;
+    if (!mp_ok(r) || type > WIRE_WISH || field_count(type) != fields || fields == 0)
         return DUN_E_MALFORMED;
     memset(out, 0, offsetof(struct wire_frame, entries));
     out->type = (enum wire_type)type;
-    out->ordered = ordered;
-    read_body(r, out);
+    read_body(r, out, more);
     return mp_ok(r) ? DUN_OK : DUN_E_MALFORMED;
 }

@@ -58,9 +58,15 @@ static void take_config(struct swim *s, const struct swim_config *c)
         s->log = *c->log;
     else
         s->log.level_min = (enum dun_log_level)(DUN_LOG_ERROR + 1); /* write is never called */
-    s->needed_count = c->needed_count;
-    for (uint32_t i = 0; i < c->needed_count; i++)
-        swim_copy(s->needed[i], sizeof s->needed[i], dun_slice_str(c->needed[i]));
+    swim_set_needed(s, c->needed, c->needed_count);
+}
+
+void swim_set_needed(struct swim *s, const char *const *names, uint32_t count)
+{
+    DUN_ASSERT(count <= DUN_VOTERS_MAX);
+    s->needed_count = count;
+    for (uint32_t i = 0; i < count; i++)
+        swim_copy(s->needed[i], sizeof s->needed[i], dun_slice_str(names[i]));
 }
 
 static void take_seeds(struct swim *s, const struct swim_config *c)
@@ -90,6 +96,29 @@ dun_err swim_create(struct swim **out, const struct swim_config *c)
     take_seeds(s, c);
     *out = s;
     return DUN_OK;
+}
+
+void swim_start_again(struct swim **s, uint64_t boot)
+{
+    struct swim *old = *s;
+    struct swim_config c = old->config;
+    struct swim_seed_addr seeds[DUN_SEEDS_MAX];
+    c.name = old->self->name;
+    c.addr = old->self->addr;
+    c.meta = dun_slice(old->self->meta, old->self->meta_len);
+    c.boot = boot;
+    c.prng_seed = dun_prng_next(&old->prng);
+    c.seed_count = 0;
+    c.needed_count = old->needed_count;
+    for (uint32_t i = 0; i < c.needed_count; i++)
+        c.needed[i] = old->needed[i];
+    dun_err e = swim_create(s, &c);
+    DUN_ASSERT(e == DUN_OK); /* the same was accepted before */
+    for (uint32_t i = 0; i < old->seed_count; i++)
+        seeds[i] = (struct swim_seed_addr){old->seeds[i].addr, old->seeds[i].join};
+    swim_seed_replace(*s, seeds, old->seed_count);
+    (*s)->seeds_known = old->seeds_known;
+    swim_destroy(old);
 }
 
 void swim_destroy(struct swim *s)

@@ -129,6 +129,12 @@ void swim_set_self(struct swim *s, uint64_t now_ms, const char *addr, struct dun
 dun_err swim_set_seeds(struct swim *s, uint64_t now_ms, const struct swim_seed_addr *seeds,
                        uint32_t count, const struct swim_out **out) DUN_MUST_USE;
 
+void swim_set_needed(struct swim *s, const char *const *names,
+                     uint32_t count); /* as in the config */
+
+/* Replaces *@s by a newcomer with the same name, metadata and seeds, under @boot. */
+void swim_start_again(struct swim **s, uint64_t boot);
+
 /* Graceful leave: informs all known live peers. Afterwards the peer only answers. */
 void swim_leave(struct swim *s, uint64_t now_ms, const struct swim_out **out);
 

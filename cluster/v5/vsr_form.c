@@ -3,7 +3,7 @@
  * peers restart, and after the loss of a majority. One voter proposes a view in a new era, and all
  * voters vote for it, even those without memory. The view starts from the best log among the votes.
  *
- * What makes it safe (the argument in full: docs/model/README.md):
+ * What makes it safe (the argument in full: docs/model/v5/):
  * (1) Every voter that is not declared gone has to vote. One that merely cannot be reached may be
  *     the last to hold a committed operation, so the others wait for it.
  * (2) Every vote comes from a voter that knows the present life of every other
@@ -19,6 +19,7 @@
  *     after an older mark, seen only by lives that have ended, and would be let in with its log.
  *
  * A needless proposal costs a view change: a quorum with memory starts that view like any other. */
+#include "cluster/v5/rules.h"
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -26,7 +27,11 @@
 /* An era's number holds milliseconds, chance and the proposer's slot. Time alone is not enough: if
  * every voter that knew the last era has lost its memory, a clock could lead to the same number
  * again, and one epoch would stand for two histories. */
-enum { ERA_SELF_BITS = 3, ERA_CHANCE_BITS = 15, ERA_LOW_BITS = ERA_SELF_BITS + ERA_CHANCE_BITS };
+enum {
+    ERA_SELF_BITS = 3,
+    ERA_LOW_BITS = VSR_ERA_LOW_BITS,
+    ERA_CHANCE_BITS = ERA_LOW_BITS - ERA_SELF_BITS
+};
 
 _Static_assert(DUN_VOTERS_MAX <= 1 << ERA_SELF_BITS, "a voter's index has its place");
 _Static_assert(WIRE_BOOT_MAX >> WIRE_BOOT_CHANCE_BITS << ERA_LOW_BITS <= (uint64_t)1 << 62,
@@ -34,10 +39,10 @@ _Static_assert(WIRE_BOOT_MAX >> WIRE_BOOT_CHANCE_BITS << ERA_LOW_BITS <= (uint64
 
 bool vsr_form_proposal(const struct vsr *v, uint32_t from)
 {
-    DUN_ASSERT(from != v->shared->roster.self);
+    DUN_ASSERT(from != v->shared->replicas.self);
     const struct vsr_peer *p = &v->peers[from];
     return p->status != VSR_NORMAL && p->log_view.era < p->view.era &&
-           v->order[p->view.num % v->shared->roster.count] == from;
+           v->order[p->view.num % v->roster.count] == from;
 }
 
 bool vsr_form_ours(const struct vsr *v)
@@ -47,7 +52,32 @@ bool vsr_form_ours(const struct vsr *v)
 
 static bool heard(const struct vsr *v, uint32_t voter)
 {
-    return v->peers[voter].valid && v->shared->fresh[voter];
+    return v->peers[voter].valid && v->shared->fresh[voter] &&
+           !vsr_view_sealed(v->peers[voter].view);
+}
+
+bool vsr_form_applies(const struct vsr *v)
+{
+    if (!vsr_is_v5(v)) return false;
+    for (uint32_t i = 0; i < v->roster.count; i++)
+        if (heard(v, i) && v->peers[i].status != VSR_RECOVERING) return true;
+    return vsr_has_memory(v) || !v->shared->found_sealed;
+}
+
+bool vsr_form_whole(const struct vsr *v)
+{
+    DUN_ASSERT(vsr_primary(v) == v->shared->replicas.self);
+    const struct vsr_shared *shared = v->shared;
+    uint32_t votes = 1;
+    if (!vsr_form_ours(v)) return false;
+    for (uint32_t i = 0; i < v->roster.count; i++) {
+        if (i == shared->replicas.self || vsr_gone(shared, i)) continue;
+        if (!vsr_is_vote(v, i) && !rules_era_needs_all()) continue;
+        if (!vsr_is_vote(v, i)) return false;
+        if (!v->peers[i].same_boots) return false;
+        votes++;
+    }
+    return votes >= v->roster.quorum;
 }
 
 /* Has view @voted started with everybody's vote? Then a voter without memory that voted for it will
@@ -55,9 +85,9 @@ static bool heard(const struct vsr *v, uint32_t voter)
 static bool joins(const struct vsr *v, struct vsr_view voted)
 {
     if (v->status == VSR_NORMAL && v->whole && vsr_view_cmp(v->view, voted) == 0) return true;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
+    for (uint32_t i = 0; i < v->roster.count; i++) {
         const struct vsr_peer *p = &v->peers[i];
-        if (i != v->shared->roster.self && heard(v, i) && p->status == VSR_NORMAL && p->whole &&
+        if (i != v->shared->replicas.self && heard(v, i) && p->status == VSR_NORMAL && p->whole &&
             vsr_view_cmp(p->view, voted) == 0)
             return true;
     }
@@ -67,11 +97,16 @@ static bool joins(const struct vsr *v, struct vsr_view voted)
 uint32_t vsr_form_memory(const struct vsr *v)
 {
     uint32_t count = vsr_has_memory(v) || joins(v, v->view) ? 1 : 0;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
-        if (i == v->shared->roster.self || !heard(v, i)) continue;
+    for (uint32_t i = 0; i < v->roster.count; i++) {
+        if (i == v->shared->replicas.self || !heard(v, i)) continue;
         if (v->peers[i].status != VSR_RECOVERING || joins(v, v->peers[i].view)) count++;
     }
     return count;
+}
+
+uint32_t vsr_recovery_quorum(const struct vsr *v)
+{
+    return v->roster.count - v->roster.quorum + 1;
 }
 
 /* Do we hear enough normal voters for a recovery? With an even number of voters that may be fewer
@@ -79,10 +114,10 @@ uint32_t vsr_form_memory(const struct vsr *v)
 static bool can_recover(const struct vsr *v)
 {
     uint32_t normal = v->status == VSR_NORMAL ? 1 : 0;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++)
-        if (i != v->shared->roster.self && heard(v, i) && v->peers[i].status == VSR_NORMAL)
+    for (uint32_t i = 0; i < v->roster.count; i++)
+        if (i != v->shared->replicas.self && heard(v, i) && v->peers[i].status == VSR_NORMAL)
             normal++;
-    return normal >= v->shared->roster.recovery_quorum;
+    return normal >= vsr_recovery_quorum(v);
 }
 
 /* The voters that a new era still waits for. A STATE counts only if it arrived after the need for a
@@ -91,8 +126,8 @@ static uint32_t missing(const struct vsr *v)
 {
     uint32_t bits = 0;
     if (!rules_era_needs_all()) return 0;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
-        if (i == v->shared->roster.self || vsr_gone(v->shared, i)) continue;
+    for (uint32_t i = 0; i < v->roster.count; i++) {
+        if (i == v->shared->replicas.self || vsr_gone(v->shared, i)) continue;
         if (!heard(v, i) || v->peers[i].state_ms < v->form_since_ms) bits |= 1u << i;
     }
     return bits;
@@ -105,10 +140,10 @@ static uint32_t rank(const struct vsr *v)
 {
     uint32_t before = 0;
     bool passed = false; /* our own place in the order */
-    for (uint32_t k = 0; k < v->shared->roster.count; k++) {
+    for (uint32_t k = 0; k < v->roster.count; k++) {
         uint32_t i = v->order[k];
         const struct vsr_peer *p = &v->peers[i];
-        if (i == v->shared->roster.self) {
+        if (i == v->shared->replicas.self) {
             passed = true;
             continue;
         }
@@ -125,20 +160,19 @@ static uint64_t new_era(const struct vsr *v)
 {
     struct vsr_shared *shared = v->shared;
     uint64_t millis = v->view.era >> ERA_LOW_BITS;
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
+    for (uint32_t i = 0; i < v->roster.count; i++) {
         uint64_t era = v->peers[i].valid ? v->peers[i].view.era >> ERA_LOW_BITS : 0;
         if (era > millis) millis = era;
         uint64_t boot = shared->boots[i] >> WIRE_BOOT_CHANCE_BITS;
         if (boot > millis) millis = boot;
     }
     uint64_t chance = dun_prng_range(&shared->prng, 0, (1u << ERA_CHANCE_BITS) - 1);
-    return (millis + 1) << ERA_LOW_BITS | chance << ERA_SELF_BITS | shared->roster.self;
+    return (millis + 1) << ERA_LOW_BITS | chance << ERA_SELF_BITS | shared->replicas.self;
 }
 
-/* Not from the view: a needless proposal gives that a new era, although nothing was lost. */
-uint64_t vsr_era_began_ms(const struct vsr *v)
+bool vsr_gone(const struct vsr_shared *shared, uint32_t voter)
 {
-    return store_group_first_epoch(v->shared->store, v->group) >> ERA_LOW_BITS;
+    return (shared->boots[voter] & 1) != 0;
 }
 
 uint64_t vsr_mark_above(struct vsr_shared *shared, uint64_t boot)
@@ -154,7 +188,7 @@ static void renew_marks(struct vsr_shared *shared)
 {
     if (shared->marks_renewed || !rules_era_renews_marks()) return;
     shared->marks_renewed = true;
-    for (uint32_t i = 0; i < shared->roster.count; i++)
+    for (uint32_t i = 0; i < shared->listed.count; i++)
         if (vsr_gone(shared, i)) shared->boots[i] = vsr_mark_above(shared, shared->boots[i]);
 }
 
@@ -162,19 +196,19 @@ static void renew_marks(struct vsr_shared *shared)
 void vsr_form_reset(struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
-    if (shared->marks_renewed || !rules_era_renews_marks()) return;
-    for (uint32_t i = 0; i < shared->roster.count; i++)
+    if (!vsr_is_v5(v) || shared->marks_renewed || !rules_era_renews_marks()) return;
+    for (uint32_t i = 0; i < v->roster.count; i++)
         if (vsr_gone(shared, i)) v->proposed = (struct vsr_view){0, 0};
 }
 
 static void propose(struct vsr *v)
 {
     DUN_ASSERT(v->missing == 0);
-    DUN_ASSERT(vsr_form_memory(v) < v->shared->roster.quorum);
+    DUN_ASSERT(vsr_form_memory(v) < v->roster.quorum);
     struct vsr_shared *shared = v->shared;
     renew_marks(shared);
     struct vsr_view to = {new_era(v), 0};
-    while (v->order[to.num] != shared->roster.self)
+    while (v->order[to.num] != shared->replicas.self)
         to.num++;
     dun_log(shared->log, DUN_LOG_DEBUG, "propose group=%u era=%llu memory=%u", v->group,
             (unsigned long long)to.era, vsr_form_memory(v));
@@ -194,7 +228,7 @@ void vsr_form_tick(struct vsr *v)
 {
     struct vsr_shared *shared = v->shared;
     v->missing = 0;
-    if (vsr_form_memory(v) >= shared->roster.quorum || can_recover(v)) {
+    if (vsr_form_memory(v) >= v->roster.quorum || can_recover(v)) {
         v->form_since_ms = 0;
         return;
     }

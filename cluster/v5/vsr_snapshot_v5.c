@@ -8,7 +8,7 @@
 void vsr_fetch_forget(struct vsr *v)
 {
     dun_buf_deinit(&v->broken.snap);
-    v->broken = (struct vsr_broken){.peer = v->shared->roster.count};
+    v->broken = (struct vsr_broken){.peer = REPLICA_NONE};
 }
 
 void vsr_snapshot_suspend(struct vsr *v)
@@ -47,12 +47,13 @@ void vsr_snapshot_drop(struct vsr *v)
 /* Frees our snapshot once nobody needs it: few are kept at a time, and other groups wait. */
 void vsr_snapshot_taken(struct vsr *v, uint32_t voter)
 {
-    DUN_ASSERT(voter < v->shared->roster.count);
-    v->snap_out_takers &= ~(1u << voter);
+    DUN_ASSERT(voter < REPLICA_NONE);
+    v->snap_out_takers &= ~replica_bit(voter);
     if (v->snap_out_takers == 0) vsr_snapshot_drop(v);
 }
 
-bool vsr_v5_needs_snapshot(const struct vsr *v, uint64_t first_op)
+/* Is our log from @first_op on of no use to release 0.1.0: gone, too long, or in a later format? */
+static bool needs_snapshot(const struct vsr *v, uint64_t first_op)
 {
     struct store_op op;
     if (first_op < v->log.first || first_op + VSR_V5_FETCH_OPS_MAX <= v->commit) return true;
@@ -67,13 +68,14 @@ bool vsr_v5_needs_snapshot(const struct vsr *v, uint64_t first_op)
     return false;
 }
 
-void vsr_snapshot_give(struct vsr *v, uint32_t to, const struct wire_frame *q, struct wire_frame *f)
+/* @f has our summary. */
+static void give_chunk(struct vsr *v, uint32_t to, const struct wire_frame *q, struct wire_frame *f)
 {
     DUN_ASSERT(v->status != VSR_RECOVERING);
     struct vsr_shared *shared = v->shared;
     bool have = v->snap_out.len != 0;
     bool going_on = have && q->snap_op == v->snap_out_op && q->offset <= v->snap_out.len;
-    if (!going_on && have && vsr_v5_needs_snapshot(v, v->snap_out_op + 1)) {
+    if (!going_on && have && needs_snapshot(v, v->snap_out_op + 1)) {
         vsr_snapshot_drop(v); /* the log no longer reaches back to it */
         have = false;
     }
@@ -86,7 +88,7 @@ void vsr_snapshot_give(struct vsr *v, uint32_t to, const struct wire_frame *q, s
         v->snap_out_op = v->commit;
     }
     v->snap_out_ms = shared->now_ms;
-    v->snap_out_takers |= 1u << to;
+    v->snap_out_takers |= replica_bit(to);
     f->snap_op = v->snap_out_op;
     f->offset = going_on ? q->offset : 0;
     f->total = v->snap_out.len;
@@ -95,6 +97,18 @@ void vsr_snapshot_give(struct vsr *v, uint32_t to, const struct wire_frame *q, s
     f->bytes = dun_slice(v->snap_out.data + f->offset, rest);
     wire_write_snapshot(outbox_frames(&v->shared->outbox, to), f);
     outbox_wrote(&v->shared->outbox, to);
+}
+
+bool vsr_snapshot_serve(struct vsr *v, uint32_t to, const struct wire_frame *q)
+{
+    if (!needs_snapshot(v, q->first_op)) {
+        if (q->first_op > v->snap_out_op) vsr_snapshot_taken(v, to);
+        return false;
+    }
+    struct wire_frame f;
+    vsr_summary(v, &f);
+    give_chunk(v, to, q, &f);
+    return true;
 }
 
 bool vsr_snapshot_add(struct vsr *v, const struct wire_frame *f)

@@ -1,6 +1,5 @@
 /* cluster/vsr/vsr.c: one group's state, its status and the dispatch of events.
- * The phases are in vsr_normal.c, vsr_view_change.c, vsr_recovery.c, vsr_form.c, vsr_transfer.c and
- * vsr_handover.c. */
+ * The phases are in the other files of this folder. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/alloc.h"
@@ -11,7 +10,7 @@
 static const uint8_t legal[VSR_STATUS_COUNT] = {
     [VSR_RECOVERING] = BIT(VSR_NORMAL),
     [VSR_VIEW_CHANGE] = BIT(VSR_NORMAL) | BIT(VSR_VIEW_CHANGE),
-    [VSR_NORMAL] = BIT(VSR_VIEW_CHANGE),
+    [VSR_NORMAL] = BIT(VSR_NORMAL) | BIT(VSR_VIEW_CHANGE),
 };
 
 /* No cluster reaches this operation number. A frame with a larger one is malformed. */
@@ -19,14 +18,13 @@ static const uint64_t op_max = (uint64_t)1 << 56;
 
 void vsr_init(struct vsr *v, struct vsr_shared *shared, uint32_t group)
 {
-    DUN_ASSERT(roster_votes(&shared->roster));
     DUN_ASSERT(shared->log_bytes_max > 0 && shared->log_budget >= shared->log_bytes_max);
     *v = (struct vsr){.shared = shared, .group = group, .status = VSR_RECOVERING};
-    roster_order(&shared->roster, group, v->order);
+    vsr_members_set(v, &shared->listed);
     vsr_log_reset(&v->log, 0);
     v->log.total = &shared->log_bytes;
     vsr_log_reset(&v->fetch.stage, 0);
-    v->handover_to = v->broken.peer = shared->roster.count;
+    v->handover_to = v->broken.peer = REPLICA_NONE;
     v->handover_wait_ms = VSR_HANDOVER_WAIT_MS;
     v->entered_ms = v->current_ms = shared->now_ms;
     v->state_due = true;
@@ -92,7 +90,7 @@ uint64_t vsr_commit(const struct vsr *v)
 
 bool vsr_moving(const struct vsr *v)
 {
-    return v->status != VSR_NORMAL || vsr_handover_pending(v);
+    return v->status != VSR_NORMAL || vsr_handover_pending(v) || v->sealing;
 }
 
 bool vsr_fetching(const struct vsr *v)
@@ -100,7 +98,7 @@ bool vsr_fetching(const struct vsr *v)
     return v->fetch.kind != VSR_FETCH_NONE;
 }
 
-uint32_t vsr_missing(const struct vsr *v, uint64_t for_ms)
+uint64_t vsr_missing(const struct vsr *v, uint64_t for_ms)
 {
     return v->shared->now_ms - v->form_since_ms >= for_ms ? v->missing : 0;
 }
@@ -120,12 +118,12 @@ uint64_t vsr_last_request(const struct vsr *v, uint32_t origin, uint64_t boot, u
 
 uint32_t vsr_primary(const struct vsr *v)
 {
-    return v->order[v->view.num % v->shared->roster.count];
+    return vsr_promised(v) ? REPLICA_NONE : vsr_primary_of(v, v->view);
 }
 
 bool vsr_is_primary(const struct vsr *v)
 {
-    return v->status == VSR_NORMAL && vsr_primary(v) == v->shared->roster.self;
+    return v->status == VSR_NORMAL && vsr_primary(v) == v->shared->replicas.self;
 }
 
 void vsr_enter(struct vsr *v, enum vsr_status to)
@@ -134,8 +132,8 @@ void vsr_enter(struct vsr *v, enum vsr_status to)
     DUN_ASSERT((legal[v->status] & BIT(to)) != 0);
     v->status = to;
     v->entered_ms = v->shared->now_ms;
-    v->handover_to = v->shared->roster.count;
-    v->ack_due = false;
+    v->handover_to = REPLICA_NONE;
+    v->ack_due = v->sealing = false;
     v->state_due = true;
 }
 
@@ -174,8 +172,12 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->start_op = v->start_op;
     f->head = v->log.head;
     f->commit = v->commit;
+    bool sealed = vsr_view_sealed(v->view);
+    f->would_vote = sealed && vsr_era_would_vote(v);
+    f->works = sealed && vsr_works(v);
+    f->lineage = v->lineage;
     f->whole = v->whole;
-    f->vouched = vsr_vouched(v);
+    f->vouched = sealed ? 0 : vsr_vouched(v);
     f->clock_ms = vsr_clock(v);
 }
 
@@ -190,8 +192,14 @@ void vsr_commit_to(struct vsr *v, uint64_t op)
         store_apply(v->shared->store, v->group, e->time_ms, e->op, &r);
         v->shared->ops_committed++;
         add_applied(v, &r);
+        if (r.type == STORE_OP_SEAL) vsr_seal_applied(v, e->op);
     }
     vsr_log_trim(v);
+}
+
+void vsr_commit_alone(struct vsr *v)
+{
+    if (v->roster.quorum == 1) vsr_commit_to(v, v->log.head);
 }
 
 /* ---- how far behind ---- */
@@ -218,25 +226,32 @@ static uint64_t led_ms(const struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
     uint64_t at[DUN_VOTERS_MAX];
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
+    for (uint32_t seat = 0; seat < v->roster.count; seat++) {
+        uint32_t i = v->slots[seat], k = seat;
         const struct vsr_peer *p = &v->peers[i];
         bool in_view = p->status != VSR_RECOVERING && vsr_view_cmp(p->view, v->view) == 0;
-        uint64_t ms = i == shared->roster.self ? shared->now_ms : in_view ? p->echo_ms : 0;
-        uint32_t k = i;
+        uint64_t ms = i == shared->replicas.self ? shared->now_ms : in_view ? p->echo_ms : 0;
+        if (!replica_in(v->members, i)) ms = 0;
         for (; k > 0 && at[k - 1] < ms; k--)
             at[k] = at[k - 1];
         at[k] = ms;
     }
-    return at[shared->roster.quorum - 1];
+    return at[v->roster.quorum - 1];
 }
 
 bool vsr_current(const struct vsr *v, uint64_t *since_ms)
 {
     uint64_t now = v->shared->now_ms;
     *since_ms = marked(v);
-    if (v->shared->roster.quorum == 1 && v->status == VSR_NORMAL) *since_ms = now;
+    if (v->roster.quorum == 1 && vsr_is_primary(v)) *since_ms = now;
     bool lags = v->mark_op > v->commit && now - v->mark_ms > VSR_LAG_MS_MAX;
     return !lags && now - *since_ms <= VSR_UNHEARD_MS_MAX;
+}
+
+bool vsr_works(const struct vsr *v)
+{
+    uint64_t since_ms;
+    return v->status == VSR_NORMAL && vsr_current(v, &since_ms) && !vsr_era_lost(v);
 }
 
 void vsr_view_left(struct vsr *v)
@@ -255,17 +270,41 @@ void vsr_view_led(struct vsr *v)
 
 /* ---- events ---- */
 
-dun_err vsr_submit(struct vsr *v, struct dun_blob *op)
+dun_err vsr_append(struct vsr *v, struct dun_blob *op)
 {
     DUN_ASSERT(op->len > 0);
     struct vsr_shared *shared = v->shared;
     if (!vsr_is_primary(v) || vsr_handover_pending(v) || !shared->contact) return DUN_E_NOTPRIMARY;
+    if ((v->sealing && rules_seal_ends_log()) || vsr_copying(v)) return DUN_E_NOTPRIMARY;
     if (v->log.head - vsr_decided(v) >= shared->max_inflight ||
         vsr_log_bytes_after(&v->log, vsr_decided(v)) > 2 * shared->log_bytes_max)
         return DUN_E_OVERLOADED;
     vsr_log_append(&v->log, vsr_clock_stamp(v), dun_blob_ref(op));
-    if (rules_primary_commits_alone(shared->roster.quorum)) vsr_commit_to(v, v->log.head);
+    if (rules_primary_commits_alone(v->roster.quorum)) vsr_commit_to(v, v->log.head);
     return DUN_OK;
+}
+
+dun_err vsr_submit(struct vsr *v, struct dun_blob *op)
+{
+    dun_err e = vsr_append(v, op);
+    vsr_seal_finish(v);
+    return e;
+}
+
+static void status_tick(struct vsr *v)
+{
+    vsr_commit_to(v, v->commit);
+    vsr_seal_finish(v);
+    vsr_log_forget(v);
+    switch (v->status) {
+    case VSR_RECOVERING:
+        if (vsr_is_v5(v)) vsr_recover_try(v);
+        break;
+    case VSR_VIEW_CHANGE: vsr_view_tick(v); break;
+    case VSR_NORMAL: vsr_normal_tick(v); break;
+    case VSR_STATUS_COUNT: DUN_UNREACHABLE();
+    }
+    vsr_seal_finish(v);
 }
 
 void vsr_tick(struct vsr *v)
@@ -275,15 +314,32 @@ void vsr_tick(struct vsr *v)
     if (shared->now_ms - v->snap_out_ms > VSR_SNAPSHOT_KEEP_MS) vsr_snapshot_drop(v);
     vsr_fetch_tick(v);
     vsr_stream_out_tick(v);
-    vsr_commit_to(v, v->commit);
-    vsr_log_forget(v);
-    switch (v->status) {
-    case VSR_RECOVERING: vsr_recover_try(v); break;
-    case VSR_VIEW_CHANGE: vsr_view_tick(v); break;
-    case VSR_NORMAL: vsr_normal_tick(v); break;
-    case VSR_STATUS_COUNT: DUN_UNREACHABLE();
+    vsr_seal_finish(v);
+    vsr_copy_try(v);
+    if (vsr_copying(v)) {
+        v->missing = v->form_since_ms = 0;
+        return;
     }
-    vsr_form_tick(v);
+    if (!vsr_promised(v)) status_tick(v);
+    if (vsr_form_applies(v))
+        vsr_form_tick(v);
+    else
+        vsr_era_tick(v);
+    vsr_seal_finish(v);
+}
+
+/* A peer in another configuration also needs to know our members. */
+static void write_state(struct vsr *v, uint32_t to, const struct wire_frame *f)
+{
+    struct outbox *o = &v->shared->outbox;
+    bool other =
+        vsr_view_sealed(v->log_view) && vsr_config_cmp(v->peers[to].log_view, v->log_view) != 0;
+    if (vsr_era_ours(v)) wire_write_roster(outbox_frames(o, to), WIRE_PROPOSAL, f, &v->proposal);
+    if (other)
+        wire_write_roster(outbox_frames(o, to), WIRE_ROSTER, f, &v->roster);
+    else
+        wire_write_state(outbox_frames(o, to), f);
+    outbox_wrote(o, to);
 }
 
 void vsr_flush(struct vsr *v)
@@ -291,14 +347,12 @@ void vsr_flush(struct vsr *v)
     DUN_ASSERT(v->shared->applied_count == 0);
     DUN_ASSERT(v->shared->outbox.cut_count == 0);
     struct vsr_shared *shared = v->shared;
+    if (v->silent) return;
     if (v->state_due) {
         struct wire_frame f;
         vsr_summary(v, &f);
-        for (uint32_t i = 0; i < shared->roster.count; i++) {
-            if (i == shared->roster.self || shared->boots[i] == 0) continue;
-            wire_write_state(outbox_frames(&v->shared->outbox, i), &f);
-            outbox_wrote(&v->shared->outbox, i);
-        }
+        for (uint32_t i = 0; i < shared->replicas.count; i++)
+            if (i != shared->replicas.self && shared->boots[i] != 0) write_state(v, i, &f);
         v->state_due = false;
     }
     if (v->status == VSR_NORMAL) vsr_normal_flush(v);
@@ -341,24 +395,28 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
     p->start_op = f->start_op;
     p->head = f->head;
     p->commit = f->commit;
+    p->would_vote = f->would_vote;
+    p->works = f->works;
     p->whole = f->whole;
-    p->vouched = f->vouched < v->shared->roster.count ? (uint32_t)f->vouched : 0;
+    p->vouched = f->vouched < v->roster.count ? (uint32_t)f->vouched : 0;
 }
 
-/* We have no memory, and received the STATE of @from. */
-static void state_recovering(struct vsr *v, uint32_t from)
+/* Do the sender and we both take part in one configuration? */
+static bool same_config(const struct vsr *v, const struct vsr_peer *p)
 {
-    DUN_ASSERT(v->status == VSR_RECOVERING);
-    DUN_ASSERT(v->peers[from].valid);
-    const struct vsr_peer *p = &v->peers[from];
-    if (vsr_form_proposal(v, from) && vsr_view_cmp(p->view, v->view) > 0) {
-        vsr_fetch_stop(v); /* our vote is a promise to take nothing more of an older view */
-        if (v->view.era != p->view.era) v->era_ms = v->shared->now_ms;
-        v->view = p->view; /* our vote */
-        v->state_due = true;
-    }
-    vsr_votes_count(v);
-    if (v->status == VSR_RECOVERING) vsr_recover_try(v);
+    if (!vsr_view_sealed(p->view)) return vsr_is_v5(v);
+    return vsr_has_memory(v) && !vsr_promised(v) && p->status != VSR_RECOVERING &&
+           vsr_config_cmp(p->view, v->view) == 0 && vsr_config_cmp(p->log_view, v->view) == 0;
+}
+
+/* Only for the fault vote_is_no_promise. */
+static void break_promise(struct vsr *v, const struct vsr_peer *p)
+{
+    if (rules_vote_is_promise() || !vsr_promised(v) || !vsr_has_memory(v) ||
+        v->fetch.kind != VSR_FETCH_NONE || vsr_config_cmp(p->view, v->log_view) != 0)
+        return;
+    v->view = v->log_view;
+    vsr_enter(v, VSR_NORMAL);
 }
 
 static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame *f)
@@ -369,8 +427,16 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     if (f->order < p->order) return DUN_OK;
     take_summary(v, p, f);
     if (p->status == VSR_RECOVERING) v->shared->recovering_ms[from] = v->shared->now_ms;
+    break_promise(v, p);
+    if (f->type == WIRE_PROPOSAL) vsr_era_vote(v, f);
+    if (!same_config(v, p)) {
+        vsr_copy_heard(v, from, f);
+        vsr_era_count(v);
+        return DUN_OK;
+    }
+    if (vsr_copying(v)) return DUN_OK;
     int order = vsr_view_cmp(p->view, v->view);
-    bool leads = p->status == VSR_NORMAL && v->order[p->view.num % v->shared->roster.count] == from;
+    bool leads = p->status == VSR_NORMAL && vsr_primary_of(v, p->view) == from;
     if (leads && order >= 0) vsr_clock_follow(v, f->clock_ms);
     if (leads && order == 0 && v->status == VSR_NORMAL && v->shared->majority) {
         /* A primary that was cut off does not know that the others have gone on without it. */
@@ -381,12 +447,8 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     if (p->status == VSR_NORMAL && p->commit >= v->snap_out_op) vsr_snapshot_taken(v, from);
     if (v->status == VSR_NORMAL && p->status != VSR_RECOVERING && order < 0)
         vsr_announce(v); /* the peer is behind: show it our view */
-    if (!rules_memory_lasts() && v->status == VSR_VIEW_CHANGE &&
-        v->shared->now_ms - v->entered_ms > 200)
-        vsr_recover_again(v);
-    if (v->status == VSR_RECOVERING) {
-        state_recovering(v, from);
-    } else if (order > 0) {
+    if (vsr_is_v5(v) && vsr_recover_heard(v, from)) return DUN_OK;
+    if (order > 0) {
         vsr_view_change(v, p->view, "higher_view_heard");
         if (p->status == VSR_NORMAL && v->status == VSR_VIEW_CHANGE) vsr_view_join(v, from);
     } else if (order == 0) {
@@ -395,22 +457,27 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     return DUN_OK;
 }
 
+static bool view_in_range(struct vsr_view view)
+{
+    return view.era < (uint64_t)1 << 63 && view.num < (uint64_t)1 << 63 &&
+           vsr_view_number(view) < 1u << 31 && (view.era != 0 || view.num == 0);
+}
+
 static bool in_range(const struct wire_frame *f)
 {
     return f->head < op_max && f->commit < op_max && f->first_op < op_max && f->start_op < op_max &&
-           f->snap_op < op_max && f->view.num < op_max && f->view.era < (uint64_t)1 << 63;
+           f->snap_op < op_max && view_in_range(f->view) && view_in_range(f->log_view);
 }
 
-dun_err vsr_recv(struct vsr *v, uint32_t from, const struct wire_frame *f)
+static dun_err recv_frame(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
-    DUN_ASSERT(v->shared->applied_count == 0);
-    DUN_ASSERT(from < v->shared->roster.count);
-    DUN_ASSERT(from != v->shared->roster.self);
-    if (!in_range(f)) return DUN_E_MALFORMED;
-    bool current = v->status == VSR_NORMAL && rules_view_counts(f->view, v->view);
+    bool current =
+        v->status == VSR_NORMAL && rules_view_counts(f->view, v->view) && !vsr_copying(v);
     switch (f->type) {
-    case WIRE_STATE: return recv_state(v, from, f);
-    case WIRE_PREPARE: return vsr_recv_prepare(v, from, f);
+    case WIRE_STATE:
+    case WIRE_ROSTER:
+    case WIRE_PROPOSAL: return recv_state(v, from, f);
+    case WIRE_PREPARE: return vsr_copying(v) ? DUN_OK : vsr_recv_prepare(v, from, f);
     case WIRE_PREPARE_OK:
         if (current && vsr_is_primary(v)) vsr_recv_prepare_ok(v, from, f->head);
         return DUN_OK;
@@ -425,25 +492,41 @@ dun_err vsr_recv(struct vsr *v, uint32_t from, const struct wire_frame *f)
     case WIRE_HELLO:
     case WIRE_FORWARD:
     case WIRE_REFUSE:
+    case WIRE_ID:
+    case WIRE_WISH:
     case WIRE_CAST: break; /* the node's */
     }
     DUN_UNREACHABLE();
 }
 
-void vsr_peer_reset(struct vsr *v, uint32_t voter)
+dun_err vsr_recv(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
-    DUN_ASSERT(voter < v->shared->roster.count);
-    DUN_ASSERT(voter != v->shared->roster.self);
-    v->peers[voter] = (struct vsr_peer){0};
-    for (uint32_t i = 0; i < v->shared->roster.count; i++)
+    DUN_ASSERT(v->shared->applied_count == 0);
+    DUN_ASSERT(from < v->shared->replicas.count);
+    DUN_ASSERT(from != v->shared->replicas.self);
+    if (!in_range(f)) return DUN_E_MALFORMED;
+    bool of_v5 = f->view.era != 0 && !vsr_view_sealed(f->view);
+    if (of_v5 && v->shared->no_boots && !vsr_view_sealed(v->view)) return DUN_OK;
+    dun_err e = recv_frame(v, from, f);
+    vsr_seal_finish(v);
+    return e;
+}
+
+void vsr_peer_reset(struct vsr *v, uint32_t slot)
+{
+    DUN_ASSERT(slot < v->shared->replicas.count);
+    DUN_ASSERT(slot != v->shared->replicas.self);
+    vsr_members_match(v);
+    v->peers[slot] = (struct vsr_peer){0};
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
         v->peers[i].same_boots = false; /* until their packets show that they know this boot */
-    vsr_snapshot_taken(v, voter);
+    vsr_snapshot_taken(v, slot);
     vsr_form_reset(v);
     /* The view that we are about to start may rest on a vote of its earlier life: count again. */
-    if (v->fetch.kind == VSR_FETCH_START || v->fetch.peer == voter) vsr_fetch_stop(v);
-    if (v->broken.peer == voter) vsr_fetch_forget(v);
-    if (v->stream_in != NULL && v->stream_in->peer == voter) vsr_stream_in_drop(v);
-    vsr_stream_out_drop(v, voter);
+    if (v->fetch.kind == VSR_FETCH_START || v->fetch.peer == slot) vsr_fetch_stop(v);
+    if (v->broken.peer == slot) vsr_fetch_forget(v);
+    if (v->stream_in != NULL && v->stream_in->peer == slot) vsr_stream_in_drop(v);
+    vsr_stream_out_drop(v, slot);
     v->state_due = true;
 }
 
@@ -451,16 +534,18 @@ void vsr_check(const struct vsr *v)
 {
     DUN_ASSERT(vsr_decided(v) <= v->log.head);
     DUN_ASSERT(v->log.first <= v->commit + 1);
+    DUN_ASSERT(v->seal == NULL);
     DUN_ASSERT((v->snap_out.len == 0) == (v->snap_out_takers == 0));
     if (v->status == VSR_NORMAL) {
         DUN_ASSERT(vsr_view_cmp(v->log_view, v->view) == 0);
-        DUN_ASSERT(v->fetch.kind == VSR_FETCH_NONE || v->fetch.kind == VSR_FETCH_APPEND);
+        DUN_ASSERT(v->fetch.kind == VSR_FETCH_NONE || v->fetch.kind == VSR_FETCH_APPEND ||
+                   vsr_copying(v));
     }
     if (v->status == VSR_VIEW_CHANGE) DUN_ASSERT(vsr_view_cmp(v->log_view, v->view) < 0);
     if (v->status == VSR_RECOVERING) {
         DUN_ASSERT(v->log_view.era == 0);
         DUN_ASSERT(v->commit == 0 && v->log.head == 0);
     }
-    for (uint32_t i = 0; i < v->shared->roster.count; i++)
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
         if (vsr_is_primary(v)) DUN_ASSERT(v->peers[i].ack <= v->log.head);
 }

@@ -1,14 +1,15 @@
-/* cluster/vsr/vsr.h: Viewstamped Replication of one group, diskless.
- * Sources: Liskov, Cowling, Viewstamped Replication Revisited (2012), "VRR";
- * Michael et al., Recovering Shared Objects Without Stable Storage (DISC 2017).
+/* cluster/vsr/vsr.h: Viewstamped Replication of one group.
+ * Source: Liskov, Cowling, Viewstamped Replication Revisited (2012), "VRR".
  *
- *   RECOVERING --state, from peers that know this life---> NORMAL
- *   NORMAL ----doubt about the primary, or a higher view-> VIEW_CHANGE
- *   VIEW_CHANGE --quorum of votes (primary) or state-----> NORMAL
- *   VIEW_CHANGE --higher view----------------------------> VIEW_CHANGE
+ *   RECOVERING --a copy of another peer's state, or a new era--> NORMAL
+ *   NORMAL ----a SEAL, or a copy of a newer configuration-----> NORMAL
+ *   NORMAL ----doubt about the primary, or a higher view------> VIEW_CHANGE
+ *   VIEW_CHANGE --quorum of votes (primary) or state----------> NORMAL
+ *   VIEW_CHANGE --higher view---------------------------------> VIEW_CHANGE
  *
- * A view is (era, number). An era is one unbroken history: a new one begins when
- * a majority of the voters has lost its memory (vsr_form.c).
+ * A view is (era, configuration, number). A configuration is one set of members (vsr_seal.c). A peer
+ * that follows the log and is no member is a learner: it counts in no quorum. An era is one unbroken
+ * history: a new one begins when a majority of the members has lost its memory (vsr_era.c).
  *
  * Where this differs from VRR, and why it is as safe:
  * - STARTVIEWCHANGE and DOVIEWCHANGE are one message, the STATE frame with
@@ -22,10 +23,8 @@
  *   in at once, so a half-fetched log never votes.
  * - With a quorum of two, a backup that appends an operation in NORMAL status
  *   knows of two copies, the primary's and its own, so it commits at once.
- * - Crash consistency: shared->boots holds the newest boot heard of for each voter.
- *   Frames of older boots are dropped before they get here; when a boot rises,
- *   vsr_peer_reset() discards that voter's votes and acknowledgements. So no
- *   quorum mixes a message with one that knows of its sender's later restart.
+ * - There is no recovery. A peer that has lost its memory has a new id, learns, and becomes a member
+ *   by a SEAL.
  */
 #ifndef DUN_CLUSTER_VSR_VSR_H
 #define DUN_CLUSTER_VSR_VSR_H
@@ -35,7 +34,9 @@
 #include "base/prng.h"
 #include "cluster/outbox.h"
 #include "cluster/pauses.h"
+#include "cluster/replicas.h"
 #include "cluster/roster.h"
+#include "cluster/v5/vsr_v5.h"
 #include "cluster/wire.h"
 #include "store/store.h"
 
@@ -49,20 +50,24 @@ struct vsr_applied {
 
 /* What the groups of one node share. The node owns it and keeps the first part up to date. */
 struct vsr_shared {
-    struct roster roster;
+    struct replicas replicas;
+    struct roster founders; /* the names that found a group of which nobody has a history */
+    struct roster forced;   /* if not empty: the operator's names for a new era */
+    bool may_found;         /* we hear every peer that the gossip says has a history */
+    uint64_t given_up;      /* slots whose memory the operator has declared lost */
+    uint64_t answering;     /* slots whose present id has lately answered a packet of ours */
     uint64_t now_ms, wall_ms;
     struct pauses pauses;
-    uint64_t boots[DUN_VOTERS_MAX]; /* newest known of each voter; our own at [roster.self] */
-    bool fresh[DUN_VOTERS_MAX];     /* we received a packet of that boot lately */
-    bool usable[DUN_VOTERS_MAX];    /* it hears us too, is linked, and in contact with a majority */
-    uint64_t hears[DUN_VOTERS_MAX]; /* bit per voter that it hears */
-    /* Bit per voter that it finds usable, and its own if it is in contact with a majority. 0 if we
+    uint64_t boots[REPLICA_SLOTS]; /* newest known of each replica, and our own */
+    bool fresh[REPLICA_SLOTS];     /* we received a packet of that boot lately */
+    bool usable[REPLICA_SLOTS];    /* it hears us too, is linked, and in contact with a majority */
+    uint64_t hears[REPLICA_SLOTS]; /* the slots that it hears */
+    /* The slots that it finds usable, and its own if it is in contact with a majority. 0 if we
      * do not hear it. */
-    uint64_t reaches[DUN_VOTERS_MAX];
+    uint64_t reaches[REPLICA_SLOTS];
     bool contact;           /* a majority hears us, and we hear it */
     uint64_t round_trip_ms; /* the worst lately, to any usable voter */
     /* Of the packet being read: */
-    bool same_boots;  /* its sender knows the same boots as we do */
     uint64_t echo_ms; /* it was sent after this time by our clock; 0: nothing known */
     bool majority;    /* its sender is in contact with a majority */
     bool draining;
@@ -70,24 +75,31 @@ struct vsr_shared {
     /* The logs of all groups have one budget; a voter that needs more gets a snapshot. A log is
      * trimmed for it only down to its share, log_bytes_max. */
     uint64_t log_budget, log_bytes_max;
-    bool streams_off; /* for tests: behave as release 0.1.0 */
     struct store *store;
     struct dun_prng prng;
     const struct dun_log *log;
 
+    /* Only for wire version 5: */
+    struct roster listed; /* its voters, if we are one of them; else empty */
+    bool found_sealed;    /* a group without a history need not begin under its rules */
+    bool no_boots;        /* the packet being read has no boots, so its frames do not count there */
+    bool same_boots;      /* its sender knows the same boots as we do */
+    bool streams_off;     /* for tests: behave as release 0.1.0 */
     /* A group has raised the marks in boots (vsr_form.c (5)). The node clears this when a life
      * begins or is declared gone. */
     bool marks_renewed;
 
     /* The groups write the rest. */
-    bool diverged; /* a group's history contradicts the others': the peer must start again */
-    struct wire_frame scratch;               /* for writing frames with entries: 24 KiB */
-    uint32_t snapshots_serving;              /* in one piece */
-    struct dun_list streams[DUN_VOTERS_MAX]; /* of all groups to each voter; see vsr_stream.h */
-    uint64_t stream_id;                      /* the last one given */
-    uint64_t snapshot_bytes;                 /* encoded or read so far */
-    uint64_t log_bytes;                      /* of all groups */
-    uint64_t recovering_ms[DUN_VOTERS_MAX];  /* when it last said that a group has no state */
+    bool sealed;    /* some group has had a view past configuration 0 */
+    uint64_t seals; /* configurations entered */
+    bool diverged;  /* a group's history contradicts the others': the peer must start again */
+    struct wire_frame scratch;              /* for writing frames with entries: 24 KiB */
+    uint32_t snapshots_serving;             /* in one piece */
+    struct dun_list streams[REPLICA_SLOTS]; /* of all groups to each voter; see vsr_stream.h */
+    uint64_t stream_id;                     /* the last one given */
+    uint64_t snapshot_bytes;                /* encoded or read so far */
+    uint64_t log_bytes;                     /* of all groups */
+    uint64_t recovering_ms[REPLICA_SLOTS];  /* when it last said that a group has no state */
     uint64_t view_changes, transfers, snapshots_in, snapshots_out, ops_committed;
     uint64_t forms;   /* groups started empty under us */
     uint64_t reforms; /* groups started from a surviving log under us: a possible loss */
@@ -127,16 +139,20 @@ void vsr_destroy(struct vsr *v); /* NULL is fine */
 
 /* ---- events ---- */
 
-/* A frame from voter @from under its newest boot, addressed to our present boot.
+/* A frame from the slot @from under its newest boot, addressed to our present boot.
  * Errors: DUN_E_MALFORMED (an operation in it does not decode, or a number is out of range). */
 dun_err vsr_recv(struct vsr *v, uint32_t from, const struct wire_frame *f) DUN_MUST_USE;
 /* Primary: takes an operation (a reference of its own). VRR section 4.1.
  * Errors: DUN_E_NOTPRIMARY, DUN_E_OVERLOADED; nothing taken. */
 dun_err vsr_submit(struct vsr *v, struct dun_blob *op) DUN_MUST_USE;
+/* Primary: proposes @to as the next members. Until that commits, the group takes no operation.
+ * Errors, nothing done: as vsr_submit(); DUN_E_UNREADY: fewer than a quorum of @to keep up. */
+dun_err vsr_seal(struct vsr *v, const struct roster *to) DUN_MUST_USE;
 void vsr_tick(struct vsr *v);
 void vsr_flush(struct vsr *v); /* writes PREPAREs, acknowledgements and STATE to the outbox */
-/* A newer boot of @voter became known. */
-void vsr_peer_reset(struct vsr *v, uint32_t voter);
+/* @slot has another boot or id, or is free. */
+void vsr_peer_reset(struct vsr *v, uint32_t slot);
+void vsr_members_match(struct vsr *v); /* the id of a slot has become known */
 /* Send STATE of this group at the next flush. */
 void vsr_announce(struct vsr *v);
 /* Primary: starts to hand the group over if another peer should lead it. false: we keep it. */
@@ -149,18 +165,18 @@ struct vsr_view vsr_view(const struct vsr *v);
 struct vsr_view vsr_log_view(const struct vsr *v); /* the last view that it entered */
 uint64_t vsr_head(const struct vsr *v);            /* last operation in the log */
 uint64_t vsr_commit(const struct vsr *v);          /* last operation applied */
-uint32_t vsr_primary(const struct vsr *v);         /* of the present view; a slot */
+uint32_t vsr_primary(const struct vsr *v);         /* a slot; REPLICA_NONE: its id is not heard */
 bool vsr_is_primary(const struct vsr *v);          /* NORMAL and us */
-bool vsr_moving(const struct vsr *v);              /* the primary is about to change */
+bool vsr_moving(const struct vsr *v);              /* the view is about to change */
 bool vsr_fetching(const struct vsr *v); /* it lacks operations and asks another peer for them */
 /* Slots, a bit each, that a new era has waited for during the last @for_ms or longer. */
-uint32_t vsr_missing(const struct vsr *v, uint64_t for_ms);
+uint64_t vsr_missing(const struct vsr *v, uint64_t for_ms);
 /* The highest request of that boot of @origin, up to @max, that is in the log and not applied yet.
  * 0: none. */
 uint64_t vsr_last_request(const struct vsr *v, uint32_t origin, uint64_t boot, uint64_t max);
 /* Primary: for how long its oldest uncommitted operation has waited in this view; 0: none does. */
 uint64_t vsr_backlog_ms(const struct vsr *v);
-/* When the group's history began, since 1970, by the boot ids of that time. 0: it has none. */
+/* When the group's history began, since 1970. 0: it has none. */
 uint64_t vsr_era_began_ms(const struct vsr *v);
 /* The group's clock. It goes at the pace of monotonic clocks, whatever any wall clock does, so ages
  * measured by it are true on every peer and across failovers. */
@@ -168,14 +184,23 @@ uint64_t vsr_clock(const struct vsr *v);
 /* Does our log hold everything that was committed until a moment ago? A backup knows it from a live
  * primary, and the primary from a quorum. If not, *@since_ms is when it last did. */
 bool vsr_current(const struct vsr *v, uint64_t *since_ms);
-/* Was the memory of @voter declared lost, with no later life known? Then its boot id is odd. */
-static inline bool vsr_gone(const struct vsr_shared *shared, uint32_t voter)
-{
-    return (shared->boots[voter] & 1) != 0;
-}
-/* A mark that declares all lives up to @boot gone. It skips a random number of ids
- * (rules_mark_chance): up to 50 days' worth, and only a part of what is left. */
-uint64_t vsr_mark_above(struct vsr_shared *shared, uint64_t boot);
+/* The members of our log's configuration; without state, those that we are about to copy. */
+const struct roster *vsr_roster(const struct vsr *v);
+uint64_t vsr_seats(const struct vsr *v);   /* the slots of their names */
+uint64_t vsr_members(const struct vsr *v); /* those of them whose present id is a member */
+bool vsr_sealing(const struct vsr *v);     /* the log ends in a SEAL that is not applied */
+bool vsr_is_member(const struct vsr *v);
+uint32_t vsr_members_usable(const struct vsr *v); /* that could vote now, ourselves included */
+bool vsr_peer_has_state(const struct vsr *v, uint32_t slot);
+/* Primary: is @slot in our view, and less than one pipeline behind? */
+bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot);
+bool vsr_known_to_all(const struct vsr *v); /* no peer in contact has an older configuration */
+bool vsr_outdated(const struct vsr *v);     /* we have heard of a newer configuration */
+bool vsr_works(const struct vsr *v);        /* it is current, and has not lost its quorum */
+/* The group goes on without us, and only a new id can join it. */
+bool vsr_outcast(const struct vsr *v);
+/* The slot of a peer with an unrelated history that works; REPLICA_NONE: none. */
+uint32_t vsr_foreign(const struct vsr *v);
 void vsr_check(const struct vsr *v); /* asserts the invariants of vsr_internal.h */
 
 #endif

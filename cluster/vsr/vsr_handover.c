@@ -15,22 +15,22 @@
 
 bool vsr_handover_pending(const struct vsr *v)
 {
-    return v->handover_to != v->shared->roster.count;
+    return v->handover_to != REPLICA_NONE;
 }
 
 /* May @p lead a view that begins because its primary failed? */
 static bool can_lead(const struct vsr *v, uint32_t p)
 {
-    if (p == v->shared->roster.self) return !v->shared->draining;
-    bool recovering = v->peers[p].valid && v->peers[p].status == VSR_RECOVERING;
-    return v->shared->usable[p] && !recovering;
+    if (!replica_in(v->members, p)) return false;
+    if (p == v->shared->replicas.self) return !v->shared->draining;
+    return v->shared->usable[p] && !vsr_peer_is_out(v, p);
 }
 
 /* Is @i in contact with all of @voters, as far as either side has said? */
 static bool reaches_all(const struct vsr_shared *shared, uint32_t i, uint64_t voters)
 {
     uint64_t reached = shared->reaches[i];
-    for (uint32_t k = 0; k < shared->roster.count; k++)
+    for (uint32_t k = 0; k < shared->replicas.count; k++)
         reached |= (shared->reaches[k] >> i & 1) << k;
     return (voters & ~reached) == 0;
 }
@@ -38,30 +38,45 @@ static bool reaches_all(const struct vsr_shared *shared, uint32_t i, uint64_t vo
 /* Every voter in contact with a majority finds the same centre, since it knows of all the others.
  * Two of them that do not reach each other both reach a third voter, and its packets name both.
  * When the centre fails, the voters that reached it stop naming it. */
-uint32_t vsr_handover_centre(const struct vsr_shared *shared)
+uint32_t vsr_handover_centre(const struct vsr *v)
 {
-    uint32_t count = shared->roster.count, centre = count;
-    uint64_t connected = 0; /* bit per voter in contact with a majority */
+    const struct vsr_shared *shared = v->shared;
+    uint32_t centre = REPLICA_NONE;
+    uint64_t connected = 0; /* the members in contact with a majority */
     /* If two links of three voters work, one voter reaches both others. */
-    if (count <= 3) return count;
-    for (uint32_t i = 0; i < count; i++)
-        connected |= shared->reaches[i];
-    connected &= ((uint64_t)1 << count) - 1; /* a packet may name slots that no voter has */
-    for (uint32_t i = count; i-- > 0;) {
-        if ((connected >> i & 1) == 0) continue;
-        if (reaches_all(shared, i, connected)) return count;
+    if (v->roster.count <= 3) return centre;
+    for (uint32_t k = 0; k < v->roster.count; k++)
+        connected |= shared->reaches[v->slots[k]];
+    for (uint32_t k = 0; k < v->roster.count; k++) {
+        uint32_t i = v->slots[k];
+        bool unheard = !dun_id_is_none(v->roster.ids[k]) && dun_id_is_none(shared->replicas.ids[i]);
+        if (!replica_in(v->members, i) && !unheard) connected &= ~replica_bit(i);
+    }
+    connected &= v->seats;
+    for (uint32_t k = v->roster.count; k-- > 0;) {
+        uint32_t i = v->slots[k];
+        if (!replica_in(connected, i)) continue;
+        if (reaches_all(shared, i, connected)) return REPLICA_NONE;
         centre = i;
     }
     return centre;
 }
 
+bool vsr_handover_trusts(const struct vsr *v, uint32_t primary)
+{
+    if (v->shared->usable[primary]) return true;
+    return v->order[vsr_view_number(v->view) % v->roster.count] == vsr_handover_centre(v) &&
+           vsr_handover_centre(v) != REPLICA_NONE;
+}
+
 struct vsr_view vsr_handover_next_view(const struct vsr *v)
 {
-    uint32_t count = v->shared->roster.count, centre = vsr_handover_centre(v->shared);
+    uint32_t count = v->roster.count, number = vsr_view_number(v->view);
+    uint32_t centre = vsr_handover_centre(v);
     /* A centre whose view failed lets the others try. */
-    bool to_centre = centre != count && centre != vsr_primary(v);
+    bool to_centre = centre != REPLICA_NONE && centre != v->order[number % count];
     for (uint32_t k = 1; k <= count; k++) {
-        uint32_t p = v->order[(v->view.num + k) % count];
+        uint32_t p = v->order[(number + k) % count];
         if (to_centre ? p == centre : can_lead(v, p))
             return (struct vsr_view){v->view.era, v->view.num + k};
     }
@@ -70,23 +85,25 @@ struct vsr_view vsr_handover_next_view(const struct vsr *v)
 
 /* Does @p hear every voter that we hear, and is it heard by them? If not, a voter without contact
  * to @p would start a view of its own. */
-static bool well_connected(const struct vsr_shared *shared, uint32_t p)
+static bool well_connected(const struct vsr *v, uint32_t p)
 {
-    for (uint32_t k = 0; k < shared->roster.count; k++) {
-        if (k == p || k == shared->roster.self || !shared->fresh[k]) continue;
+    const struct vsr_shared *shared = v->shared;
+    for (uint32_t k = 0; k < shared->replicas.count; k++) {
+        if (k == p || !shared->fresh[k] || !replica_in(v->members, k)) continue;
         if ((shared->hears[p] >> k & 1) == 0 || (shared->hears[k] >> p & 1) == 0) return false;
     }
     return true;
 }
 
 /* The peer that should lead instead of us: a more preferred one, or any other when we drain.
- * roster.count: none. */
+ * REPLICA_NONE: none. */
 static uint32_t better_primary(const struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
-    for (uint32_t k = 0; k < shared->roster.count; k++) {
+    for (uint32_t k = 0; k < v->roster.count; k++) {
         uint32_t i = v->order[k];
-        if (i == shared->roster.self) {
+        if (!replica_in(v->members, i)) continue;
+        if (i == shared->replicas.self) {
             if (!shared->draining) break; /* we are the best there is */
             continue;
         }
@@ -94,11 +111,11 @@ static uint32_t better_primary(const struct vsr *v)
         /* Publishes would wait behind the snapshots that it is receiving. */
         uint64_t recovering_ms = shared->recovering_ms[i];
         if (recovering_ms != 0 && shared->now_ms - recovering_ms < VSR_RECOVERING_MS) continue;
-        if (shared->usable[i] && well_connected(shared, i) && p->valid && p->status == VSR_NORMAL &&
+        if (shared->usable[i] && well_connected(v, i) && p->valid && p->status == VSR_NORMAL &&
             vsr_view_cmp(p->view, v->view) == 0 && v->log.head - p->head < shared->max_inflight)
             return i;
     }
-    return shared->roster.count;
+    return REPLICA_NONE;
 }
 
 void vsr_handover_tick(struct vsr *v)
@@ -109,14 +126,14 @@ void vsr_handover_tick(struct vsr *v)
     struct vsr_peer *p = &v->peers[v->handover_to];
     if (!shared->usable[v->handover_to] ||
         vsr_waited_ms(shared, v->handover_ms) > VSR_HANDOVER_MS) {
-        v->handover_to = shared->roster.count;
+        v->handover_to = REPLICA_NONE;
         return;
     }
     if (p->ack != v->log.head || v->commit != v->log.head) return;
     struct vsr_view to = v->view;
     do
         to.num++;
-    while (v->order[to.num % shared->roster.count] != v->handover_to);
+    while (v->order[vsr_view_number(to) % v->roster.count] != v->handover_to);
     v->handover_wait_ms *= 2;
     if (v->handover_wait_ms > VSR_HANDOVER_WAIT_MS_MAX)
         v->handover_wait_ms = VSR_HANDOVER_WAIT_MS_MAX;
@@ -125,8 +142,8 @@ void vsr_handover_tick(struct vsr *v)
 
 void vsr_handover_begin(struct vsr *v, uint32_t to)
 {
-    DUN_ASSERT(to < v->shared->roster.count);
-    if (!vsr_is_primary(v) || to == v->shared->roster.self || vsr_handover_pending(v)) return;
+    DUN_ASSERT(replica_in(v->seats, to));
+    if (!vsr_is_primary(v) || to == v->shared->replicas.self || vsr_handover_pending(v)) return;
     v->handover_to = to;
     v->handover_ms = v->shared->now_ms;
     vsr_handover_tick(v);
@@ -135,12 +152,12 @@ void vsr_handover_begin(struct vsr *v, uint32_t to)
 bool vsr_handover(struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
-    if (!vsr_is_primary(v)) return false;
+    if (!vsr_is_primary(v) || v->sealing || vsr_copying(v)) return false;
     if (!shared->draining && (shared->now_ms - v->entered_ms < v->handover_wait_ms ||
-                              vsr_handover_centre(shared) != shared->roster.count))
+                              vsr_handover_centre(v) != REPLICA_NONE))
         return false;
     uint32_t to = better_primary(v);
-    if (to == shared->roster.count) return false;
+    if (to == REPLICA_NONE) return false;
     vsr_handover_begin(v, to);
     return true;
 }

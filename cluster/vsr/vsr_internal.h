@@ -4,10 +4,10 @@
  * (1) commit <= log.head; log.first <= commit + 1.
  * (2) NORMAL: log_view == view. VIEW_CHANGE: log_view < view.
  * (3) RECOVERING: no log, nothing acknowledged. Its view is a promise to enter no lower one. It
- *     is also a vote without memory, which only the voter that proposed this view may count.
- * (4) Within one life of the peer the view never goes down, and memory is never
- *     given up: commit does not go down and RECOVERING is never entered again.
- *     A peer that has to forget starts again under a new boot id. */
+ *     is also a vote without memory, which only the peer that proposed this view may count.
+ * (4) Under one id the view never goes down, and memory is never given up: commit does not go down
+ *     and RECOVERING is never entered again. A peer that has to forget takes a new id.
+ * (5) roster is that of log_view. view has another configuration only as a vote for a new era. */
 #ifndef DUN_CLUSTER_VSR_VSR_INTERNAL_H
 #define DUN_CLUSTER_VSR_VSR_INTERNAL_H
 
@@ -30,19 +30,19 @@ enum {
     VSR_HANDOVER_WAIT_MS = 2000, /* the primary keeps a group for at least this long */
     VSR_HANDOVER_WAIT_MS_MAX = 300000,
     VSR_HANDOVER_FORGET_MS = 60000, /* in a view this old, the wait starts at its minimum again */
-    VSR_SNAPSHOT_KEEP_MS = 2000,    /* a snapshot that nobody has asked for lately is freed */
     VSR_LOG_KEEP_PART = 64,         /* a log that no voter needs any more keeps 1/64 of its bytes */
     VSR_LOG_KEEP_MS = 30000,        /* a voter that lags for longer gets a snapshot */
     VSR_STEP_OPS = 4096,            /* applied in one call; the rest follows in the next ones */
     VSR_UNCOMMITTED_MAX = 4 * DUN_INFLIGHT_MAX, /* a new view may refill the pipeline */
     VSR_RECOVERING_MS = 500, /* no group is handed to a voter that was recovering so lately */
-    VSR_V5_SNAPSHOT_BYTES_MAX = 1 << 30,
-    VSR_V5_FETCH_OPS_MAX = 3072, /* release 0.1.0 cannot fetch a longer log */
+    VSR_ERA_LOW_BITS = 18,   /* an era is a time in milliseconds, followed by so many random bits */
 };
 
-/* The last STATE of a voter under its newest boot, and what it acknowledged. */
+/* The last STATE of a replica under its newest boot, and what it acknowledged. */
 struct vsr_peer {
     bool valid;
+    bool would_vote, works; /* as in wire_frame */
+    /* The next three are of wire version 5. */
     bool same_boots;  /* it knows the same boot of every voter as we do */
     bool whole;       /* as vsr.whole */
     uint32_t vouched; /* number of other voters that it vouches for; see vsr_recovery.c */
@@ -67,7 +67,8 @@ enum vsr_fetch_kind {
     VSR_FETCH_APPEND, /* a normal backup with a hole */
     VSR_FETCH_JOIN,   /* a backup entering a view */
     VSR_FETCH_START,  /* a primary-elect getting the chosen log */
-    VSR_FETCH_RECOVER
+    VSR_FETCH_COPY,   /* a peer entering another configuration */
+    VSR_FETCH_RECOVER /* of wire version 5 */
 };
 
 struct vsr_fetch {
@@ -86,19 +87,32 @@ struct vsr_fetch {
     uint32_t tries;
 };
 
-/* The longest part of a snapshot whose fetch was interrupted. Committed state is the same in every
- * view, so the next fetch from that peer continues here. It is kept even while we fetch from other
- * peers, because views may change faster than a snapshot can be sent. */
-struct vsr_broken {
+/* A configuration that we may copy from any peer that has it. */
+struct vsr_offer {
+    struct vsr_view view;
+    struct wire_lineage lineage;
+    struct roster roster; /* empty: there is none */
+    bool works;
+    uint64_t since_ms, heard_ms;
+};
+
+/* An era that we hear of and may not enter. */
+struct vsr_foreign {
+    uint64_t since_ms, heard_ms; /* 0: there is none */
     uint32_t peer;
-    uint64_t snap_op, snap_total;
-    struct dun_buf snap; /* empty: none */
+    bool given_up; /* it has gone on from ours, or without our id */
 };
 
 /* Each flush visits every group, so the fields that it reads come first, here and in vsr_peer. */
 struct vsr {
     struct vsr_shared *shared;
-    uint8_t order[DUN_VOTERS_MAX];
+    uint8_t order[DUN_VOTERS_MAX]; /* the slots of the seats, as they take turns to be primary */
+    uint8_t slots[DUN_VOTERS_MAX]; /* the same by seat */
+    uint64_t seats;                /* the same as a set */
+    uint64_t members;              /* those of them whose present id is the one in the seat */
+    bool sealing;                  /* primary: the log ends in a SEAL that is not committed */
+    bool silent;                   /* only for the fault leaver_stops_early */
+    struct dun_blob *seal;         /* applied in this call; see vsr_seal_finish() */
     bool state_due, ack_due;
     enum vsr_status status;
     struct vsr_view view;
@@ -113,29 +127,36 @@ struct vsr {
     /* The group's clock (vsr_clock.c): clock_ms when ours showed clock_at_ms. */
     uint64_t clock_ms, clock_at_ms, clock_slew_ms;
     uint64_t entry_ms; /* time of the newest entry */
-    struct vsr_peer peers[DUN_VOTERS_MAX];
+    struct roster roster;
+    struct wire_lineage lineage; /* of log_view.era */
+    struct vsr_peer peers[REPLICA_SLOTS];
+    struct vsr_offer offer;
+    struct vsr_foreign foreign;
     struct vsr_fetch fetch;
-    struct vsr_stream_in *stream_in;                    /* NULL: none */
-    struct vsr_stream_out *streams_out[DUN_VOTERS_MAX]; /* by voter; NULL: none */
+    struct vsr_stream_in *stream_in;                   /* NULL: none */
+    struct vsr_stream_out *streams_out[REPLICA_SLOTS]; /* by slot; NULL: none */
     struct vsr_broken broken;
     uint64_t entered_ms;      /* the present status and view */
     uint64_t era_ms;          /* since when view.era is what it is */
     uint64_t change_ms;       /* we wait so long for this view to start */
     uint64_t form_since_ms;   /* too few voters with memory have been heard since; 0 = not */
-    uint32_t missing;         /* bit per voter that is waited for because of that */
-    struct vsr_view proposed; /* the last view this life proposed in an era of its own */
+    uint64_t missing;         /* the slots that are waited for because of that */
+    struct vsr_view proposed; /* the last view this life proposed in an era of its own, */
+    struct roster proposal;   /* and its members */
+    uint64_t votes;           /* the slots whose logs the view that we are starting chooses from */
     /* At current_ms our log held everything that was committed. Once we have committed mark_op, the
      * same is true of mark_ms. */
     uint64_t current_ms, mark_op, mark_ms;
-    uint32_t handover_to; /* a slot; roster.count = none */
+    uint32_t handover_to; /* a slot; REPLICA_NONE: none */
     uint64_t handover_ms, handover_wait_ms;
-    /* Primary: every voter voted for this view, and each knew the present life of all others. So no
+    /* The rest is of wire version 5.
+     * Primary: every voter voted for this view, and each knew the present life of all others. So no
      * vote of an earlier life can count any more, and a voter without memory may join at once. */
     bool whole;
     bool loss;               /* fewer than a quorum of the votes came with memory: a new epoch */
     struct dun_buf snap_out; /* snapshot being served; empty = none */
     uint64_t snap_out_op, snap_out_ms;
-    uint32_t snap_out_takers; /* bit per voter that is fetching it */
+    uint64_t snap_out_takers; /* bit per voter that is fetching it */
 };
 
 void vsr_init(struct vsr *v, struct vsr_shared *shared, uint32_t group);
@@ -146,10 +167,44 @@ static inline bool vsr_has_memory(const struct vsr *v)
     return v->status != VSR_RECOVERING;
 }
 
+/* Is the group under the rules of wire version 5? */
+static inline bool vsr_is_v5(const struct vsr *v)
+{
+    return v->shared->listed.count != 0 && !vsr_view_sealed(v->view);
+}
+
+/* Have we voted for an era that we have not entered? */
+static inline bool vsr_promised(const struct vsr *v)
+{
+    return vsr_view_sealed(v->view) && vsr_config_cmp(v->view, v->log_view) != 0;
+}
+
+/* Our own configuration is over, so meanwhile our log stands still. */
+static inline bool vsr_copying(const struct vsr *v)
+{
+    return v->fetch.kind == VSR_FETCH_COPY;
+}
+
+/* The primary of @view, which is in our configuration; REPLICA_NONE if we do not hear its id. */
+static inline uint32_t vsr_primary_of(const struct vsr *v, struct vsr_view view)
+{
+    if (v->roster.count == 0) return REPLICA_NONE;
+    uint32_t slot = v->order[vsr_view_number(view) % v->roster.count];
+    return replica_in(v->members, slot) ? slot : REPLICA_NONE;
+}
+
+/* Has @slot said that it has no state, or that it has voted for a later era? */
+static inline bool vsr_peer_is_out(const struct vsr *v, uint32_t slot)
+{
+    const struct vsr_peer *p = &v->peers[slot];
+    bool later = vsr_view_sealed(v->view) && vsr_view_sealed(p->view) && p->view.era > v->view.era;
+    return p->valid && (p->status == VSR_RECOVERING || later);
+}
+
 /* Do our frames reach @voter? A link may fail in one direction only. */
 static inline bool vsr_hears_us(const struct vsr_shared *shared, uint32_t voter)
 {
-    return shared->fresh[voter] && (shared->hears[voter] >> shared->roster.self & 1) != 0;
+    return shared->fresh[voter] && (shared->hears[voter] >> shared->replicas.self & 1) != 0;
 }
 
 /* The last operation of our log that we know to be committed. */
@@ -162,7 +217,7 @@ static inline void vsr_log_bad_snapshot(const struct vsr *v, uint32_t from, dun_
 {
     dun_log(v->shared->log, DUN_LOG_ERROR,
             "bad_snapshot group=%u peer=%s why=\"%s\" remedy=\"run the same version on all peers\"",
-            v->group, v->shared->roster.names[from], dun_err_text(e));
+            v->group, v->shared->replicas.names[from], dun_err_text(e));
 }
 
 void vsr_enter(struct vsr *v, enum vsr_status to); /* only writer of status */
@@ -171,6 +226,8 @@ void vsr_view_led(struct vsr *v);
 void vsr_view_left(struct vsr *v); /* before a view change: notes how current the log is */
 /* A quorum holds all up to @op. Applies VSR_STEP_OPS of them, and later calls apply the rest. */
 void vsr_commit_to(struct vsr *v, uint64_t op);
+void vsr_commit_alone(struct vsr *v); /* primary: commits the log if we are a quorum by ourselves */
+dun_err vsr_append(struct vsr *v, struct dun_blob *op) DUN_MUST_USE; /* the core of vsr_submit() */
 void vsr_summary(const struct vsr *v, struct wire_frame *f); /* fills in the fields of a STATE */
 void vsr_resync(struct vsr *v); /* tells the node that the group's state was replaced */
 
@@ -179,8 +236,10 @@ bool vsr_handover_pending(const struct vsr *v);
 /* Primary: hands the group to @to as soon as @to holds everything. */
 void vsr_handover_begin(struct vsr *v, uint32_t to);
 void vsr_handover_tick(struct vsr *v);
-/* The voter that leads all groups when none reaches all others; roster.count: one does. */
-uint32_t vsr_handover_centre(const struct vsr_shared *shared);
+/* The voter that leads all groups when none reaches all others; REPLICA_NONE: one does. */
+uint32_t vsr_handover_centre(const struct vsr *v);
+/* Should we wait for @primary? Yes if it is usable, or if it is the centre. */
+bool vsr_handover_trusts(const struct vsr *v, uint32_t primary);
 /* The first view after the present one whose primary can lead the group. */
 struct vsr_view vsr_handover_next_view(const struct vsr *v);
 
@@ -201,25 +260,48 @@ uint64_t vsr_clock_stamp(struct vsr *v);                /* primary: time of a ne
 void vsr_view_change(struct vsr *v, struct vsr_view to, const char *why);
 void vsr_view_next(struct vsr *v, const char *why);
 void vsr_votes_count(struct vsr *v);
+bool vsr_is_vote(const struct vsr *v, uint32_t slot); /* is its last STATE one for our view? */
+/* Starts the view from the best log of ours and v->votes, at once or after a fetch. */
+void vsr_view_choose_log(struct vsr *v);
+/* The last operation of our log that is committed, as far as v->votes show. */
+uint64_t vsr_view_known_commit(const struct vsr *v);
 void vsr_view_start(struct vsr *v);
+void vsr_view_lead(struct vsr *v); /* we have entered a view as its primary */
+/* Primary, after a loss: applies the log up to @known, and puts an EPOCH operation behind that.
+ * @first: the group had no history. */
+void vsr_view_new_epoch(struct vsr *v, uint64_t known, bool first);
 void vsr_view_enter(struct vsr *v, struct vsr_view view, struct vsr_view start_view,
                     uint64_t start_op);
 void vsr_view_join(struct vsr *v, uint32_t from);
 void vsr_view_tick(struct vsr *v);
 
-/* vsr_recovery.c */
-void vsr_recover_try(struct vsr *v);
-void vsr_recover_again(struct vsr *v);
-uint32_t vsr_vouched(const struct vsr *v); /* how many others we vouch for */
+/* vsr_seal.c */
+void vsr_members_set(struct vsr *v, const struct roster *roster);
+/* Does the log end in a SEAL that is not applied? Then *@next has its members. */
+bool vsr_seal_at_head(const struct vsr *v, struct roster *next);
+void vsr_seal_applied(struct vsr *v, struct dun_blob *op);
+/* Enters the configuration of that SEAL. It is last in a call, so no caller finds its view gone. */
+void vsr_seal_finish(struct vsr *v);
+/* Enters @view with our log. @start_view: the one in which we applied its SEAL, or {0, 0}. */
+void vsr_config_enter(struct vsr *v, const struct roster *roster, struct vsr_view view,
+                      struct vsr_view start_view);
 
-/* vsr_form.c */
-void vsr_form_tick(struct vsr *v);
-void vsr_form_reset(struct vsr *v); /* a boot has changed: withdraws a proposal with old marks */
-/* Does @from propose a view in a new era? Then a voter without memory may vote for it. */
-bool vsr_form_proposal(const struct vsr *v, uint32_t from);
-bool vsr_form_ours(const struct vsr *v); /* the present view is our own proposal */
-/* The number of voters with memory that we hear, ourselves included. */
-uint32_t vsr_form_memory(const struct vsr *v);
+/* vsr_copy.c */
+/* A STATE of @from that is not one of our own configuration. */
+void vsr_copy_heard(struct vsr *v, uint32_t from, const struct wire_frame *f);
+void vsr_copy_try(struct vsr *v);
+/* We hold the log of a source with these views. */
+void vsr_copy_enter(struct vsr *v, struct vsr_view log_view, struct vsr_view source_view);
+
+/* vsr_era.c */
+bool vsr_era_lost(const struct vsr *v);       /* fewer than a quorum of the seats are left */
+bool vsr_era_has_quorum(const struct vsr *v); /* we hear a quorum of those that are left */
+bool vsr_era_would_vote(const struct vsr *v);
+bool vsr_era_ours(const struct vsr *v); /* the present view is our own proposal */
+void vsr_era_vote(struct vsr *v, const struct wire_frame *proposal);
+void vsr_era_count(struct vsr *v);
+void vsr_era_start(struct vsr *v); /* we hold the best log */
+void vsr_era_tick(struct vsr *v);
 
 /* vsr_transfer.c */
 /* @kept  our log up to here is a part of the log to fetch */
@@ -237,18 +319,5 @@ void vsr_snapshots_drop(
 /* vsr_retention.c */
 void vsr_log_trim(struct vsr *v);   /* keeps the budget of all logs */
 void vsr_log_forget(struct vsr *v); /* drops what no voter will ask for */
-
-/* vsr_snapshot_v5.c */
-/* Is our log from @first_op on of no use to release 0.1.0: gone, too long, or in a later format? */
-bool vsr_v5_needs_snapshot(const struct vsr *v, uint64_t first_op);
-/* Answers the GET_STATE @q with a chunk. @f has our summary. */
-void vsr_snapshot_give(struct vsr *v, uint32_t to, const struct wire_frame *q,
-                       struct wire_frame *f);
-void vsr_snapshot_taken(struct vsr *v, uint32_t voter); /* @voter does not need ours any more */
-void vsr_snapshot_drop(struct vsr *v);
-bool vsr_snapshot_add(struct vsr *v, const struct wire_frame *f); /* false: it does not fit on */
-void vsr_snapshot_suspend(struct vsr *v); /* the fetch stops: keeps the part that has arrived */
-void vsr_snapshot_resume(struct vsr *v);  /* a fetch starts: continues that part, if it can */
-void vsr_fetch_forget(struct vsr *v);     /* drops that part */
 
 #endif

@@ -1,7 +1,8 @@
 /* cluster/vsr/vsr_normal.c: the normal case (VRR section 4.1).
  * The primary sends its operations in PREPAREs; one frame holds all operations since the last
  * flush. An operation is committed once a quorum has a copy. With a quorum of two a backup needs no
- * COMMIT: it and the primary are a quorum. */
+ * COMMIT: it and the primary are a quorum. Learners get the same frames. Their acknowledgements are
+ * only flow control. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -16,20 +17,33 @@ dun_err vsr_entries_valid(const struct wire_frame *f)
     return DUN_OK;
 }
 
-/* The highest operation that a quorum holds: the quorum-th largest of all heads. */
-static uint64_t quorum_head(const struct vsr *v)
+/* The highest operation that @quorum of the slots in @members hold. */
+static uint64_t held_by(const struct vsr *v, uint64_t members, uint32_t quorum)
 {
-    DUN_ASSERT(vsr_is_primary(v));
     const struct vsr_shared *shared = v->shared;
-    uint64_t heads[DUN_VOTERS_MAX];
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
-        uint64_t head = i == shared->roster.self ? v->log.head : v->peers[i].ack;
-        uint32_t at = i;
+    uint64_t heads[REPLICA_SLOTS];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        if (!rules_ack_counts(replica_in(members, i))) continue;
+        uint64_t head = i == shared->replicas.self ? v->log.head : v->peers[i].ack;
+        uint32_t at = count++;
         for (; at > 0 && heads[at - 1] < head; at--)
             heads[at] = heads[at - 1];
         heads[at] = head;
     }
-    return heads[rules_commit_quorum(shared->roster.quorum) - 1];
+    return count >= quorum ? heads[quorum - 1] : 0;
+}
+
+static uint64_t quorum_head(const struct vsr *v)
+{
+    DUN_ASSERT(vsr_is_primary(v));
+    struct roster next;
+    if (rules_old_members_seal() || !vsr_seal_at_head(v, &next))
+        return held_by(v, v->members, rules_commit_quorum(v->roster.quorum));
+    uint64_t members = 0;
+    for (uint32_t k = 0; k < next.count; k++)
+        members |= replica_bit(replicas_find(&v->shared->replicas, next.names[k]));
+    return held_by(v, members, next.quorum);
 }
 
 /* Up to here @p holds our log, as far as flow control is concerned. */
@@ -62,17 +76,18 @@ uint64_t vsr_backlog_ms(const struct vsr *v)
 void vsr_backup_commit(struct vsr *v, uint64_t known)
 {
     DUN_ASSERT(v->status == VSR_NORMAL);
-    if (known > v->log.head || rules_backup_commits(v->shared->roster.quorum)) known = v->log.head;
+    bool quorum = rules_backup_commits(v->roster.quorum) && rules_own_copy_counts(vsr_is_member(v));
+    if (known > v->log.head || quorum) known = v->log.head;
     vsr_commit_to(v, known);
 }
 
 dun_err vsr_recv_prepare(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
-    DUN_ASSERT(from != v->shared->roster.self);
+    DUN_ASSERT(from != v->shared->replicas.self);
     DUN_ASSERT(f->entry_count <= WIRE_ENTRIES_MAX);
     /* If the view is one that we are not in yet, the STATE sent before brings us there. */
     if (v->status != VSR_NORMAL || !rules_view_counts(f->view, v->view)) return DUN_OK;
-    if (vsr_is_primary(v) || from != v->order[f->view.num % v->shared->roster.count]) return DUN_OK;
+    if (vsr_is_primary(v) || from != vsr_primary_of(v, f->view)) return DUN_OK;
     dun_err e = vsr_entries_valid(f);
     if (e != DUN_OK) return e;
     if (f->entry_count != 0 && f->first_op == 0) return DUN_E_MALFORMED;
@@ -97,7 +112,7 @@ dun_err vsr_recv_prepare(struct vsr *v, uint32_t from, const struct wire_frame *
 /* Writes one PREPARE of up to a packet's size. false: there is no more to send, or no room. */
 static bool prepare_some(struct vsr *v, uint32_t to)
 {
-    DUN_ASSERT(to != v->shared->roster.self);
+    DUN_ASSERT(to != v->shared->replicas.self);
     DUN_ASSERT(v->peers[to].sent <= v->log.head);
     struct vsr_peer *p = &v->peers[to];
     struct vsr_shared *shared = v->shared;
@@ -128,16 +143,17 @@ static void primary_flush(struct vsr *v)
 {
     DUN_ASSERT(vsr_is_primary(v));
     struct vsr_shared *shared = v->shared;
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
         struct vsr_peer *p = &v->peers[i];
-        if (i == shared->roster.self || !shared->fresh[i]) continue;
+        if (i == shared->replicas.self || !shared->fresh[i]) continue;
         if (p->valid && p->status == VSR_RECOVERING) continue;
+        if (!p->valid && !replica_in(v->members, i)) continue;
         if (p->sent == acked(p)) p->progress_ms = shared->now_ms;
         while (prepare_some(v, i))
             continue;
-        /* With a quorum of two the backups commit by themselves. */
+        /* With a quorum of two the members commit by themselves. */
         uint64_t commit = v->commit;
-        if (shared->roster.quorum > 2 && p->commit_sent < commit) {
+        if ((v->roster.quorum > 2 || !replica_in(v->members, i)) && p->commit_sent < commit) {
             struct wire_frame f;
             f.group = v->group;
             f.view = v->view;
@@ -179,9 +195,9 @@ static void primary_resend(struct vsr *v)
 {
     DUN_ASSERT(vsr_is_primary(v));
     struct vsr_shared *shared = v->shared;
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
         struct vsr_peer *p = &v->peers[i];
-        if (i == shared->roster.self || p->sent == acked(p) || !follows(v, p)) continue;
+        if (i == shared->replicas.self || p->sent == acked(p) || !follows(v, p)) continue;
         if (vsr_waited_ms(shared, p->progress_ms) < VSR_RESEND_MS) continue;
         if (!outbox_arrived(&shared->outbox, i, p->sent_bytes)) continue;
         p->sent = acked(p);
@@ -196,15 +212,16 @@ void vsr_normal_tick(struct vsr *v)
     uint32_t primary = vsr_primary(v);
     if (shared->now_ms - v->entered_ms > VSR_HANDOVER_FORGET_MS)
         v->handover_wait_ms = VSR_HANDOVER_WAIT_MS;
-    if (primary == shared->roster.self) {
+    if (primary == shared->replicas.self) {
         primary_resend(v);
         vsr_handover_tick(v);
         return;
     }
     if (!shared->contact) return; /* without a majority a view change cannot end */
-    const struct vsr_peer *p = &v->peers[primary];
-    if (shared->boots[primary] != v->primary_boot || (p->valid && p->status == VSR_RECOVERING))
+    if (vsr_is_v5(v) && shared->boots[primary] != v->primary_boot)
         vsr_view_next(v, "primary_restarted");
-    else if (!shared->usable[primary] && primary != vsr_handover_centre(shared))
+    else if (vsr_peer_is_out(v, primary))
+        vsr_view_next(v, "primary_left");
+    else if (!vsr_handover_trusts(v, primary))
         vsr_view_next(v, "primary_unreachable");
 }

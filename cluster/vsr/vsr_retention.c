@@ -25,13 +25,14 @@ void vsr_log_trim(struct vsr *v)
     }
 }
 
-/* The last operation that every voter has committed; 0 if we do not know. */
+/* The last operation that every member, and every learner that we hear, has committed; 0 if we do not know. */
 static uint64_t held_by_all(const struct vsr *v)
 {
     uint64_t held = v->commit;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         const struct vsr_peer *p = &v->peers[i];
-        if (i == v->shared->roster.self) continue;
+        if (i == v->shared->replicas.self) continue;
+        if (!replica_in(v->members, i) && !v->shared->fresh[i]) continue;
         if (p->status != VSR_NORMAL || vsr_view_cmp(p->view, v->view) != 0) return 0;
         if (p->commit < held) held = p->commit;
     }

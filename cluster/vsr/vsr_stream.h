@@ -49,7 +49,7 @@ void vsr_stream_recv(struct vsr *v, uint32_t from, const struct wire_frame *f, b
 void vsr_stream_in_drop(struct vsr *v);
 /* Replaces the group's state by that of the stream, which must have ended. */
 void vsr_stream_install(struct vsr *v);
-/* The voter whose stream is arriving, or has just arrived; roster.count: none. */
+/* The voter whose stream is arriving, or has just arrived; REPLICA_NONE: none. */
 uint32_t vsr_stream_donor(const struct vsr *v);
 
 #endif

@@ -95,7 +95,7 @@ void vsr_stream_acked(struct vsr *v, uint32_t from, const struct wire_frame *f)
 void vsr_stream_out_tick(struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
         struct vsr_stream_out *o = v->streams_out[i];
         if (o == NULL) continue;
         if (vsr_waited_ms(shared, o->asked_ms) > VSR_STREAM_KEEP_MS) {
@@ -111,7 +111,7 @@ void vsr_stream_out_tick(struct vsr *v)
 uint64_t vsr_stream_out_needs(const struct vsr *v)
 {
     uint64_t first = UINT64_MAX;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         const struct vsr_stream_out *o = v->streams_out[i];
         if (o != NULL && o->writer != NULL && o->next_op < first) first = o->next_op;
     }
@@ -185,7 +185,7 @@ static struct vsr_stream_out *next_turn(const struct vsr_shared *shared, uint32_
 
 void vsr_streams_flush(struct vsr_shared *shared)
 {
-    for (uint32_t to = 0; to < shared->roster.count; to++) {
+    for (uint32_t to = 0; to < shared->replicas.count; to++) {
         size_t bytes = 0;
         struct vsr_stream_out *o = NULL;
         while (bytes < VSR_STREAM_STEP_BYTES && (o = next_turn(shared, to)) != NULL &&

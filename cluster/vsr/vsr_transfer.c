@@ -21,7 +21,7 @@ void vsr_fetch_stop(struct vsr *v)
 static void ask(struct vsr *v)
 {
     DUN_ASSERT(v->fetch.kind != VSR_FETCH_NONE);
-    DUN_ASSERT(v->fetch.peer != v->shared->roster.self);
+    DUN_ASSERT(v->fetch.peer != v->shared->replicas.self);
     struct vsr_fetch *t = &v->fetch;
     struct wire_frame f;
     f.group = v->group;
@@ -79,11 +79,11 @@ void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uin
 {
     struct vsr_fetch *t = &v->fetch;
     DUN_ASSERT(t->kind == VSR_FETCH_NONE && kind != VSR_FETCH_NONE);
-    DUN_ASSERT(peer < v->shared->roster.count && peer != v->shared->roster.self);
+    DUN_ASSERT(peer < v->shared->replicas.count && peer != v->shared->replicas.self);
     DUN_ASSERT(kept <= v->log.head);
     /* Another donor would start from nothing. Ours will soon be in this view too. */
     uint32_t donor = vsr_stream_donor(v);
-    if (donor != peer && donor != v->shared->roster.count &&
+    if (donor != peer && donor != REPLICA_NONE &&
         (kind == VSR_FETCH_JOIN || kind == VSR_FETCH_RECOVER))
         return;
     t->kind = kind;
@@ -135,7 +135,7 @@ void vsr_fetch_tick(struct vsr *v)
 void vsr_snapshots_drop(struct vsr *v)
 {
     vsr_snapshot_drop(v);
-    for (uint32_t i = 0; i < v->shared->roster.count; i++)
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
         vsr_stream_out_drop(v, i);
 }
 
@@ -177,27 +177,16 @@ static void give_log_ahead(struct vsr *v, uint32_t to, uint64_t first_op)
              outbox_spare_room(outbox, to));
 }
 
-static void give_to_v5(struct vsr *v, uint32_t to, const struct wire_frame *q)
-{
-    if (vsr_v5_needs_snapshot(v, q->first_op)) {
-        struct wire_frame f;
-        vsr_summary(v, &f);
-        vsr_snapshot_give(v, to, q, &f);
-        return;
-    }
-    if (q->first_op > v->snap_out_op) vsr_snapshot_taken(v, to);
-    (void)give_log(v, to, q->first_op);
-}
-
 void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
-    DUN_ASSERT(from != v->shared->roster.self);
+    DUN_ASSERT(from != v->shared->replicas.self);
     if (v->status == VSR_RECOVERING || vsr_view_cmp(f->view, v->view) != 0) {
         vsr_announce(v); /* our STATE shows @from that it must ask another peer */
         return;
     }
     if (f->first_op == 0) return;
     bool streams = f->snap_op == 0 && f->offset == WIRE_OFFSET_STREAMS && !v->shared->streams_off;
+    streams |= vsr_view_sealed(v->view);
     /* A peer without state would have to apply all of a long log, even what has been trimmed. */
     bool long_log = f->first_op == 1 && v->commit > VSR_STEP_OPS;
     if (streams && (f->first_op < v->log.first || long_log)) {
@@ -206,9 +195,9 @@ void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f
     }
     if (!outbox_room(&v->shared->outbox, from)) return; /* the peer will ask again */
     const struct vsr_peer *p = &v->peers[from];
-    if (!streams)
-        give_to_v5(v, from, f);
-    else if (vsr_is_primary(v) && p->status == VSR_NORMAL && vsr_view_cmp(p->view, v->view) == 0)
+    if (!streams && vsr_snapshot_serve(v, from, f)) return;
+    if (!streams ||
+        (vsr_is_primary(v) && p->status == VSR_NORMAL && vsr_view_cmp(p->view, v->view) == 0))
         (void)give_log(v, from, f->first_op); /* our PREPAREs bring it the rest */
     else
         give_log_ahead(v, from, f->first_op);
@@ -224,6 +213,8 @@ static bool answers(struct vsr *v, uint32_t from, const struct wire_frame *f)
     bool same = vsr_view_cmp(f->view, t->view) == 0;
     if (t->kind == VSR_FETCH_START)
         same = same && f->status == VSR_VIEW_CHANGE && vsr_view_cmp(f->log_view, t->log_view) == 0;
+    else if (t->kind == VSR_FETCH_COPY)
+        same = same && f->status != VSR_RECOVERING && vsr_view_cmp(f->log_view, t->log_view) == 0;
     else
         same = same && f->status == VSR_NORMAL;
     if (!same) {
@@ -296,6 +287,7 @@ static void finish(struct vsr *v)
         return;
     case VSR_FETCH_JOIN:
     case VSR_FETCH_RECOVER: vsr_view_enter(v, view, (struct vsr_view){0, 0}, 0); break;
+    case VSR_FETCH_COPY: vsr_copy_enter(v, log_view, view); break;
     case VSR_FETCH_APPEND: v->ack_due = true; break;
     case VSR_FETCH_NONE: DUN_UNREACHABLE();
     }
@@ -365,7 +357,7 @@ dun_err vsr_recv_snapshot(struct vsr *v, uint32_t from, const struct wire_frame 
 {
     struct vsr_fetch *t = &v->fetch;
     if (f->total > VSR_V5_SNAPSHOT_BYTES_MAX || f->total == 0) return DUN_E_MALFORMED;
-    if (!answers(v, from, f)) return DUN_OK;
+    if (vsr_view_sealed(f->view) || !answers(v, from, f)) return DUN_OK;
     if (overtaken(v, f->snap_op) || f->snap_op < v->commit) {
         vsr_fetch_stop(v);
         return DUN_OK;

@@ -1,8 +1,8 @@
 /* cluster/vsr/vsr_view_change.c: from one view to the next (VRR section 4.2).
  * A voter votes for a view by a STATE with status VIEW_CHANGE and that view. The next primary waits
  * for a quorum of votes and chooses the best log among them (rules_better_log). It fetches that log
- * if it is not its own, and starts the view. Only vsr_votes_count() knows of views that start
- * without a quorum of memory; vsr_form.c says why they are safe. */
+ * if it is not its own, and starts the view. A learner follows the views, but calls none, and its
+ * STATE is no vote. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/alloc.h"
@@ -36,31 +36,24 @@ void vsr_view_change(struct vsr *v, struct vsr_view to, const char *why)
 void vsr_view_next(struct vsr *v, const char *why)
 {
     DUN_ASSERT(vsr_has_memory(v));
-    vsr_view_change(v, vsr_handover_next_view(v), why);
+    if (vsr_is_member(v) && !vsr_promised(v)) vsr_view_change(v, vsr_handover_next_view(v), why);
 }
 
-/* Is the last STATE of voter @i a vote for our view? */
-static bool is_vote(const struct vsr *v, uint32_t i)
+bool vsr_is_vote(const struct vsr *v, uint32_t slot)
 {
-    const struct vsr_peer *p = &v->peers[i];
-    return i != v->shared->roster.self && p->valid && p->status != VSR_NORMAL &&
+    const struct vsr_peer *p = &v->peers[slot];
+    return replica_in(v->members, slot) && p->valid && p->status != VSR_NORMAL &&
            vsr_view_cmp(p->view, v->view) == 0;
-}
-
-static bool is_vote_with_memory(const struct vsr *v, uint32_t i)
-{
-    return is_vote(v, i) && v->peers[i].status == VSR_VIEW_CHANGE;
 }
 
 /* The voter with the log to start from: VRR 4.2 step 3. */
 static uint32_t best_log(const struct vsr *v)
 {
-    DUN_ASSERT(vsr_primary(v) == v->shared->roster.self);
-    uint32_t best = v->shared->roster.self;
+    uint32_t best = v->shared->replicas.self;
     struct vsr_view view = v->log_view;
     uint64_t head = v->log.head;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
-        if (!is_vote_with_memory(v, i)) continue;
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
+        if (!replica_in(v->votes, i)) continue;
         const struct vsr_peer *p = &v->peers[i];
         if (!rules_better_log(p->log_view, p->head, view, head)) continue;
         best = i;
@@ -78,7 +71,7 @@ static bool diverged(struct vsr *v, uint32_t from, uint64_t head)
     dun_log(v->shared->log, DUN_LOG_ERROR,
             "history_differs group=%u peer=%s committed=%llu its_head=%llu remedy=\"none needed: "
             "this peer starts again and takes the others' history\"",
-            v->group, v->shared->roster.names[from], (unsigned long long)v->commit,
+            v->group, v->shared->replicas.names[from], (unsigned long long)v->commit,
             (unsigned long long)head);
     v->shared->diverged = true;
     return true;
@@ -93,39 +86,33 @@ static uint64_t own_part(const struct vsr *v, struct vsr_view start_view, uint64
     return v->log.head < start_op ? v->log.head : start_op;
 }
 
-/* Has every voter that is not gone voted for our proposal? And does each know the present life of
- * all others? */
-static bool everybody_voted(const struct vsr *v)
+/* A vote for the era itself has no log of this configuration. */
+static bool has_log(const struct vsr *v, const struct vsr_peer *p)
 {
-    DUN_ASSERT(vsr_primary(v) == v->shared->roster.self);
-    const struct vsr_shared *shared = v->shared;
-    uint32_t votes = 1;
-    if (!vsr_form_ours(v)) return false;
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
-        if (i == shared->roster.self || vsr_gone(shared, i)) continue;
-        if (!is_vote(v, i) && !rules_era_needs_all()) continue;
-        if (!is_vote(v, i)) return false;
-        if (!v->peers[i].same_boots) return false;
-        votes++;
-    }
-    return votes >= shared->roster.quorum;
+    return p->status == VSR_VIEW_CHANGE &&
+           (vsr_is_v5(v) || vsr_config_cmp(p->log_view, v->view) == 0);
 }
 
 void vsr_votes_count(struct vsr *v)
 {
     struct vsr_shared *shared = v->shared;
-    if (v->status == VSR_NORMAL || vsr_primary(v) != shared->roster.self) return;
+    if (v->status == VSR_NORMAL || vsr_primary(v) != shared->replicas.self) return;
     if (v->fetch.kind != VSR_FETCH_NONE) return;
     /* Without memory we may only lead our own proposal: its voters know our present life. */
     if (!vsr_has_memory(v) && !vsr_form_ours(v)) return;
-    uint32_t memory = vsr_has_memory(v) ? 1 : 0;
-    for (uint32_t i = 0; i < shared->roster.count; i++)
-        if (is_vote_with_memory(v, i)) memory++;
-    v->whole = everybody_voted(v);
-    v->loss = memory < rules_vote_quorum(shared->roster.quorum);
-    if (v->loss && !v->whole) return;
+    v->votes = 0;
+    for (uint32_t i = 0; i < shared->replicas.count; i++)
+        if (vsr_is_vote(v, i) && has_log(v, &v->peers[i])) v->votes |= replica_bit(i);
+    v->whole = vsr_is_v5(v) && vsr_form_whole(v);
+    v->loss = vsr_has_memory(v) + replica_count(v->votes) < rules_vote_quorum(v->roster.quorum);
+    if (!v->loss || v->whole) vsr_view_choose_log(v);
+}
+
+void vsr_view_choose_log(struct vsr *v)
+{
+    const struct vsr_shared *shared = v->shared;
     uint32_t best = best_log(v);
-    if (best == shared->roster.self) {
+    if (best == shared->replicas.self) {
         vsr_view_start(v);
         return;
     }
@@ -134,26 +121,25 @@ void vsr_votes_count(struct vsr *v)
     vsr_fetch_start(v, VSR_FETCH_START, best, own_part(v, p->log_view, p->head), p->head);
 }
 
-/* The last operation of our log that is committed, as far as the votes show. */
-static uint64_t known_commit(const struct vsr *v)
+uint64_t vsr_view_known_commit(const struct vsr *v)
 {
     uint64_t commit = v->commit;
-    for (uint32_t i = 0; i < v->shared->roster.count; i++) {
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         const struct vsr_peer *p = &v->peers[i];
-        if (is_vote_with_memory(v, i) && p->commit > commit) commit = p->commit;
+        if (replica_in(v->votes, i) && p->commit > commit) commit = p->commit;
     }
     return commit < v->log.head ? commit : v->log.head;
 }
 
 /* After a loss every channel gets a new epoch, since committed messages may be missing from the
  * best log. The EPOCH operation goes before the uncommitted tail: the positions of the tail may
- * have been given to other messages, which no voter remembers. */
+ * have been given to other messages, which no voter remembers. A SEAL in the tail is dropped. */
 static void insert_epoch(struct vsr *v, uint64_t after)
 {
-    DUN_ASSERT(v->loss);
     DUN_ASSERT(after == v->commit);
     if (!rules_loss_needs_epoch(store_group_epoch(v->shared->store, v->group))) return;
-    struct store_op op = {.type = STORE_OP_EPOCH, .origin = v->shared->roster.self};
+    struct store_op op = {.type = STORE_OP_EPOCH};
+    if (!rules_epoch_before_tail() && !vsr_is_v5(v)) after = v->log.head;
     op.epoch.epoch = v->view.era;
     struct dun_buf b = {0};
     store_op_encode(&op, &b);
@@ -166,20 +152,55 @@ static void insert_epoch(struct vsr *v, uint64_t after)
     vsr_log_truncate(&v->log, after);
     vsr_log_append(&v->log, count != 0 ? tail[0].time_ms : vsr_clock_stamp(v),
                    dun_blob_copy(b.data, b.len));
-    for (uint64_t i = 0; i < count; i++)
-        vsr_log_append(&v->log, tail[i].time_ms, tail[i].op);
+    for (uint64_t i = 0; i < count; i++) {
+        dun_err e = store_op_decode(dun_blob_slice(tail[i].op), &op);
+        DUN_ASSERT(e == DUN_OK); /* operations are checked before they enter the log */
+        if (op.type == STORE_OP_SEAL)
+            dun_blob_unref(tail[i].op);
+        else
+            vsr_log_append(&v->log, tail[i].time_ms, tail[i].op);
+    }
     dun_free(tail);
     dun_buf_deinit(&b);
+}
+
+void vsr_view_new_epoch(struct vsr *v, uint64_t known, bool first)
+{
+    while (v->commit < known)
+        vsr_commit_to(v, known);
+    if (first)
+        v->shared->forms++;
+    else
+        v->shared->reforms++;
+    insert_epoch(v, known);
+    vsr_view_lead(v);
+}
+
+void vsr_view_lead(struct vsr *v)
+{
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
+        struct vsr_peer *p = &v->peers[i];
+        p->ack = 0;
+        p->sent = p->floor = v->commit;
+        p->commit_sent = v->commit;
+        p->progress_ms = v->shared->now_ms;
+    }
+    v->sealing = vsr_sealing(v);
+    vsr_view_led(v);
 }
 
 void vsr_view_start(struct vsr *v)
 {
     DUN_ASSERT(v->status != VSR_NORMAL);
+    if (vsr_promised(v)) {
+        vsr_era_start(v);
+        return;
+    }
     DUN_ASSERT(v->whole || !v->loss);
     struct vsr_shared *shared = v->shared;
-    DUN_ASSERT(vsr_primary(v) == shared->roster.self);
+    DUN_ASSERT(vsr_primary(v) == shared->replicas.self);
     bool whole = v->whole, first = v->log_view.era == 0;
-    uint64_t known = known_commit(v);
+    uint64_t known = vsr_view_known_commit(v);
     /* After a loss no backup may enter by cutting its own log: the EPOCH operation would be
      * missing. */
     if (v->loss)
@@ -187,28 +208,15 @@ void vsr_view_start(struct vsr *v)
     else
         vsr_view_enter(v, v->view, v->log_view, v->log.head);
     v->whole = whole;
-    while (v->loss && v->commit < known) /* the EPOCH operation goes after these */
-        vsr_commit_to(v, known);
-    for (uint32_t i = 0; i < shared->roster.count; i++) {
-        struct vsr_peer *p = &v->peers[i];
-        p->ack = 0;
-        p->sent = p->floor = v->commit;
-        p->commit_sent = v->commit;
-        p->progress_ms = shared->now_ms;
-    }
-    if (v->loss) {
-        if (first)
-            shared->forms++;
-        else
-            shared->reforms++;
-        insert_epoch(v, known);
-    }
-    vsr_view_led(v);
+    if (v->loss)
+        vsr_view_new_epoch(v, known, first);
+    else
+        vsr_view_lead(v);
     dun_log(shared->log, DUN_LOG_DEBUG,
             "view_start group=%u era=%llu view=%llu head=%llu commit=%llu", v->group,
             (unsigned long long)v->view.era, (unsigned long long)v->view.num,
             (unsigned long long)v->log.head, (unsigned long long)v->commit);
-    if (shared->roster.quorum == 1) vsr_commit_to(v, v->log.head);
+    vsr_commit_alone(v);
 }
 
 void vsr_view_enter(struct vsr *v, struct vsr_view view, struct vsr_view start_view,
@@ -225,7 +233,7 @@ void vsr_view_enter(struct vsr *v, struct vsr_view view, struct vsr_view start_v
     vsr_fetch_forget(v);
     vsr_enter(v, VSR_NORMAL);
     v->primary_boot = v->shared->boots[vsr_primary(v)];
-    v->ack_due = vsr_primary(v) != v->shared->roster.self;
+    v->ack_due = true; /* a primary does not look at it */
     v->whole = false;
 }
 
@@ -234,7 +242,7 @@ void vsr_view_enter(struct vsr *v, struct vsr_view view, struct vsr_view start_v
 void vsr_view_join(struct vsr *v, uint32_t from)
 {
     DUN_ASSERT(v->status == VSR_VIEW_CHANGE);
-    if (vsr_primary(v) == v->shared->roster.self) return; /* only votes start a view of ours */
+    if (vsr_primary(v) == v->shared->replicas.self) return; /* only votes start a view of ours */
     if (v->fetch.kind != VSR_FETCH_NONE) return;
     const struct vsr_peer *p = &v->peers[from];
     DUN_ASSERT(p->valid && vsr_view_cmp(p->view, v->view) == 0);
@@ -266,10 +274,10 @@ void vsr_view_tick(struct vsr *v)
         vsr_view_join(v, p);
         return;
     }
-    if (vsr_form_memory(v) < shared->roster.quorum) return; /* only a new era helps: vsr_form.c */
+    bool quorum = vsr_is_v5(v) ? vsr_form_memory(v) >= v->roster.quorum : vsr_era_has_quorum(v);
+    if (!quorum) return; /* only a new era helps */
     uint64_t waited_ms = vsr_waited_ms(shared, v->entered_ms);
-    bool hopeless = p != shared->roster.self && !shared->usable[p] &&
-                    p != vsr_handover_centre(shared) && waited_ms > 50;
+    bool hopeless = p != shared->replicas.self && !vsr_handover_trusts(v, p) && waited_ms > 50;
     if (hopeless || waited_ms > vsr_patience_ms(shared->round_trip_ms, v->change_ms))
         vsr_view_next(v, "no_progress");
 }

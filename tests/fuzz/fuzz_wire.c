@@ -19,6 +19,10 @@ static bool write_again(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_CHUNK: wire_write_chunk(b, f); return true;
     case WIRE_CHUNK_OK: wire_write_chunk_ok(b, f); return true;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return true;
+    case WIRE_ID: wire_write_id(b, f->id); return true;
+    case WIRE_ROSTER:
+    case WIRE_PROPOSAL: wire_write_roster(b, f->type, f, &f->roster); return true;
+    case WIRE_WISH: wire_write_wish(b, (enum wire_wish)f->wish, f->from, &f->roster); return true;
     }
     return false;
 }
@@ -33,6 +37,10 @@ static void check_same(const struct wire_frame *a, const struct wire_frame *b)
     DUN_ASSERT(a->first_op == b->first_op && a->snap_op == b->snap_op);
     DUN_ASSERT(a->offset == b->offset && a->total == b->total);
     DUN_ASSERT(a->request == b->request && a->ordered == b->ordered && a->err == b->err);
+    DUN_ASSERT(a->would_vote == b->would_vote && a->works == b->works && a->origin == b->origin);
+    DUN_ASSERT(dun_id_equal(a->id, b->id) && a->wish == b->wish && a->from == b->from);
+    DUN_ASSERT(a->lineage.era == b->lineage.era && a->lineage.op == b->lineage.op);
+    DUN_ASSERT(a->type < WIRE_ROSTER || roster_equal(&a->roster, &b->roster));
     DUN_ASSERT(dun_slice_eq(a->bytes, b->bytes) && a->entry_count == b->entry_count);
     for (uint32_t i = 0; i < a->entry_count; i++) {
         DUN_ASSERT(a->entries[i].time_ms == b->entries[i].time_ms);
@@ -68,6 +76,8 @@ static void check_header(const struct wire_header *h, uint32_t voters)
     DUN_ASSERT(e == DUN_OK && mp_at_end(&r));
     DUN_ASSERT(again.cluster == h->cluster && again.reaches == h->reaches);
     DUN_ASSERT(again.to_boot == h->to_boot && again.order == h->order);
+    DUN_ASSERT(again.flags == h->flags && dun_id_equal(again.id, h->id));
+    DUN_ASSERT(memcmp(again.heard, h->heard, sizeof h->heard) == 0);
     DUN_ASSERT(memcmp(again.boots, h->boots, voters * sizeof h->boots[0]) == 0);
     dun_buf_deinit(&b);
 }

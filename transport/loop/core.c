@@ -22,6 +22,7 @@
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/worker.h"
 
+#include <sodium.h>
 #include <stdio.h>
 
 enum {
@@ -185,6 +186,7 @@ static void perform(struct core *c)
     const struct loop_config *lc = &c->l->config;
     const struct link_ops *link = &c->l->link;
     const struct node_out *o = node_out(c->node);
+    if (o->new_boot != 0) link->set_boot(link->ctx, c->nc.boot = o->new_boot);
     for (uint32_t i = 0; i < o->packet_count; i++) {
         const struct node_packet *p = &o->packets[i];
         link->send(link->ctx, p);
@@ -254,7 +256,7 @@ static void on_seeds(struct core *c, struct loop_seeds *s)
     dun_free(old);
 }
 
-/* Others have seen a later life of ours: ours is a stale copy, so nothing of it may count. */
+/* The cluster has gone on without this life of ours, so nothing of it may count. */
 static void begin_again(struct core *c, uint64_t outlived_boot)
 {
     const struct loop_config *lc = &c->l->config;
@@ -278,6 +280,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
     dun_log(lc->log, DUN_LOG_WARN, "boot_outlived name=%s known=%llu new=%llu", c->nc.name,
             (unsigned long long)outlived_boot, (unsigned long long)c->nc.boot);
     c->l->link.set_boot(c->l->link.ctx, c->nc.boot);
+    randombytes_buf(&c->nc.id, sizeof c->nc.id);
     dun_err e = node_create(&c->node, &c->nc, why, sizeof why);
     DUN_ASSERT(e == DUN_OK); /* the same configuration was accepted before */
     if (c->seeds != NULL) apply_seeds(c);
@@ -594,6 +597,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.boot = boot;
     c->nc.feeds = feed_relay_init(c->l);
     core_bus_init(&c->bus, c->l, c->nc.name);
+    randombytes_buf(&c->nc.id, sizeof c->nc.id);
     pthread_mutex_lock(&c->own);
     dun_err e = node_create(&c->node, &c->nc, why, why_size);
     pthread_mutex_unlock(&c->own);

@@ -32,6 +32,9 @@ struct net {
     struct node *node[NET_PEERS]; /* NULL: down */
     struct store *store[NET_PEERS];
     bool as_first_release[NET_PEERS];
+    bool found_as_v5;
+    uint32_t candidates; /* not 0: no peer has a list, and the cluster is to have so many voters */
+    const char *zones[NET_PEERS];
     bool cut[NET_PEERS][NET_PEERS]; /* [from][to] */
     struct net_packet packets[NET_PACKETS];
     uint32_t packet_count;
@@ -58,7 +61,12 @@ static inline void net_up(struct net *t, uint32_t i)
     snprintf(replication, sizeof t->addrs[i][1], "10.0.0.%u:2", i);
     t->boot[i] = node_boot_next(t->boot[i], t->now_ms + 1000, 0);
     struct node_config c = {.name = t->names[i],
-                            .voter_count = t->voters,
+                            .voter_count = t->candidates != 0 ? 0 : t->voters,
+                            .voters_wanted = t->candidates,
+                            .bootstrap_expect = t->voters,
+                            .replace_after_ms = 3000,
+                            .zone = t->zones[i],
+                            .found_as_v5 = t->found_as_v5,
                             .gossip_addr = gossip,
                             .replication_addr = replication,
                             .client_addr = "10.0.0.9:8000",
@@ -111,6 +119,7 @@ static inline void net_destroy(struct net *t)
 static inline void net_perform(struct net *t, uint32_t i)
 {
     const struct node_out *o = node_out(t->node[i]);
+    if (o->new_boot != 0) t->boot[i] = o->new_boot;
     for (uint32_t k = 0; k < o->packet_count; k++) {
         unsigned to, plane;
         if (sscanf(o->packets[k].addr, "10.0.0.%u:%u", &to, &plane) != 2 || to >= t->count)

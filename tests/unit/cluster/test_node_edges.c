@@ -20,6 +20,7 @@ static struct net *formed(uint32_t peers, uint32_t voters, uint32_t groups)
 {
     struct net *t = net_create(peers, groups, 60000);
     t->voters = voters;
+    t->found_as_v5 = true;
     for (uint32_t i = 0; i < peers; i++)
         net_up(t, i);
     assert_true(net_until_ready(t, 10000));
@@ -48,7 +49,7 @@ static void a_bad_configuration_is_refused_with_the_reason(void **state)
     c[n].name = NULL, whys[n++] = "name";
     c[n].name = "", whys[n++] = "name";
     c[n].name = long_name, whys[n++] = "name";
-    c[n].voter_count = 0, whys[n++] = "voters: must name";
+    c[n].voters_wanted = 3, whys[n++] = "voters: must be names or a number";
     c[n].voter_count = DUN_VOTERS_MAX + 1, whys[n++] = "voters: must name";
     c[n].voters[1] = "", whys[n++] = "voters: a name";
     c[n].voters[2] = long_name, whys[n++] = "voters: a name";
@@ -190,8 +191,10 @@ static dun_err packet(struct net *t, uint32_t to, const char *from, uint64_t fro
 static struct wire_header header(const struct net *t)
 {
     struct roster roster;
-    roster_init(&roster, net_names, t->voters, "n2", t->groups);
-    struct wire_header h = {.cluster = roster.hash, .to_boot = t->boot[0]};
+    roster_init(&roster, net_names, t->voters);
+    struct wire_header h = {.version = WIRE_VERSION_OLDEST,
+                            .cluster = roster_hash(&roster, t->groups),
+                            .to_boot = t->boot[0]};
     memcpy(h.boots, t->boot, t->voters * sizeof h.boots[0]);
     return h;
 }
@@ -202,6 +205,7 @@ static void a_packet_counts_only_from_another_voter_of_this_cluster(void **state
     uint32_t mismatches = 0;
     const struct dun_log log = {.write = count_mismatches, .ctx = &mismatches};
     struct net *t = net_create(3, 2, 60000);
+    t->found_as_v5 = true;
     t->log = &log;
     for (uint32_t i = 0; i < 3; i++)
         net_up(t, i);
@@ -275,8 +279,8 @@ static void a_peer_of_another_version_is_named(void **state)
     struct wire_header h = header(t);
     struct dun_buf b = {0};
     wire_write_header(&b, &h, 3);
-    assert_int_equal(b.data[0], WIRE_VERSION); /* msgpack: a small number is itself */
-    b.data[0]++;
+    assert_int_equal(b.data[0], WIRE_VERSION_OLDEST); /* msgpack: a small number is itself */
+    b.data[0] = WIRE_VERSION_NEWEST + 1;
     assert_int_equal(packet(t, 0, "n2", 2, &b), DUN_E_VERSION);
     assert_int_equal(mismatches, 1);
     struct node_event gossip = {.type = NODE_EV_PACKET};
@@ -555,7 +559,7 @@ static void a_guest_is_known_to_all_and_takes_part_in_nothing(void **state)
     struct wire_header h = header(t);
     struct dun_buf b = {0};
     wire_write_header(&b, &h, 3);
-    assert_int_equal(packet(t, 0, "n4", t->boot[3], &b), DUN_E_DENIED);
+    assert_int_equal(packet(t, 0, "n4", t->boot[3], &b), DUN_E_CONFLICT);
     assert_int_equal(packet(t, 3, "n1", t->boot[0], &b), DUN_E_DENIED);
     dun_buf_deinit(&b);
 
@@ -680,7 +684,8 @@ static void a_majority_of_its_own_voters_stays_ready_beside_strangers(void **sta
 {
     (void)state;
     struct net *t = net_create(3, 1, 0);
-    t->refusal = DUN_E_DENIED;
+    t->refusal = DUN_E_CONFLICT;
+    t->found_as_v5 = true;
     t->voters = 1;
     net_up(t, 0);
     assert_true(net_until_ready(t, 5000));

@@ -63,7 +63,7 @@ static void silence_ends_the_rest_before_any_timeout(void **state)
         net_run(t, phase);
         net_down(t, 2);
         net_run(t, 1);
-        net_run(t, t->node[0]->voters[2].heard_ms + NODE_SUSPECT_MS - t->now_ms);
+        net_run(t, t->node[0]->peers[2].heard_ms + NODE_SUSPECT_MS - t->now_ms);
         assert_true(t->node[0]->tick_ms <= t->now_ms + NODE_TICK_IDLE_MS);
         net_destroy(t);
     }

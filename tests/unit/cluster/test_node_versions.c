@@ -51,6 +51,7 @@ static void restart(struct net *t, uint32_t peer, bool as_first_release)
 static struct net *start(void)
 {
     struct net *t = net_create(3, GROUPS, 0);
+    t->found_as_v5 = true;
     for (uint32_t i = 0; i < t->count; i++)
         net_up(t, i);
     assert_true(net_until_ready(t, 10000));

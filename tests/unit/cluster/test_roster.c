@@ -15,7 +15,7 @@ static const char *const names[] = {"n1", "n2", "n3", "n4", "n5", "n6", "n7"};
 static struct roster roster_of(uint32_t count)
 {
     struct roster r;
-    roster_init(&r, names, count, "n1", 64);
+    roster_init(&r, names, count);
     return r;
 }
 
@@ -24,15 +24,28 @@ static void slots_follow_the_names_and_not_the_order_of_the_list(void **state)
     (void)state;
     static const char *const mixed[] = {"n3", "n1", "n2"};
     struct roster r;
-    roster_init(&r, mixed, 3, "n2", 64);
-    assert_int_equal(r.self, 1);
-    assert_true(roster_votes(&r));
+    struct roster sorted = roster_of(3);
+    roster_init(&r, mixed, 3);
+    assert_int_equal(roster_find(&r, "n2"), 1);
     assert_int_equal(roster_find(&r, "n3"), 2);
     assert_int_equal(roster_find(&r, "n4"), r.count);
-    assert_true(r.hash == roster_of(3).hash);
-    roster_init(&r, mixed, 3, "other", 64);
-    assert_int_equal(r.self, r.count);
-    assert_false(roster_votes(&r));
+    assert_true(roster_equal(&r, &sorted));
+}
+
+static void a_member_is_a_name_and_an_id(void **state)
+{
+    (void)state;
+    const struct dun_id none = {0, 0}, one = {0, 1}, two = {1, 1};
+    struct roster r = {0}, names_only = roster_of(2);
+    roster_add(&r, "n2", one);
+    roster_add(&r, "n1", none);
+    assert_true(roster_is_member(&r, "n2", one));
+    assert_false(roster_is_member(&r, "n2", two));
+    assert_false(roster_is_member(&r, "n1", one));
+    assert_false(roster_is_member(&r, "n1", none));
+    assert_true(roster_same_names(&r, &names_only));
+    assert_false(roster_equal(&r, &names_only));
+    assert_int_equal(r.quorum, 2);
 }
 
 static void quorums_have_a_voter_in_common(void **state)
@@ -42,7 +55,6 @@ static void quorums_have_a_voter_in_common(void **state)
         struct roster r = roster_of(n);
         assert_int_equal(r.count, n);
         assert_true(2 * r.quorum > n);
-        assert_int_equal(r.quorum + r.recovery_quorum, n + 1);
     }
 }
 
@@ -93,12 +105,11 @@ static void a_voter_more_moves_only_the_groups_it_takes(void **state)
 static void other_voters_or_groups_are_another_cluster(void **state)
 {
     (void)state;
-    struct roster r = roster_of(3), other;
-    assert_true(r.hash != roster_of(4).hash);
-    roster_init(&other, names + 1, 3, "n1", 64);
-    assert_true(r.hash != other.hash);
-    roster_init(&other, names, 3, "n1", 32);
-    assert_true(r.hash != other.hash);
+    struct roster r = roster_of(3), other = roster_of(4);
+    assert_true(roster_hash(&r, 64) != roster_hash(&other, 64));
+    roster_init(&other, names + 1, 3);
+    assert_true(roster_hash(&r, 64) != roster_hash(&other, 64));
+    assert_true(roster_hash(&r, 64) != roster_hash(&r, 32));
 }
 
 /* A cluster is upgraded peer by peer, so another hash would split it. */
@@ -108,7 +119,7 @@ static void the_hashes_are_those_of_all_versions(void **state)
     static const uint8_t orders[][3] = {{0, 2, 1}, {0, 2, 1}, {1, 0, 2}, {1, 0, 2},
                                         {1, 0, 2}, {2, 0, 1}, {0, 2, 1}, {1, 2, 0}};
     struct roster r = roster_of(3);
-    assert_true(r.hash == 0x89bb2363487d8c02u);
+    assert_true(roster_hash(&r, 64) == 0x89bb2363487d8c02u);
     for (uint32_t g = 0; g < DUN_COUNT(orders); g++) {
         uint8_t order[DUN_VOTERS_MAX];
         roster_order(&r, g, order);
@@ -120,6 +131,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slots_follow_the_names_and_not_the_order_of_the_list),
+        cmocka_unit_test(a_member_is_a_name_and_an_id),
         cmocka_unit_test(quorums_have_a_voter_in_common),
         cmocka_unit_test(an_order_is_a_permutation),
         cmocka_unit_test(primaries_spread_over_the_voters),

@@ -187,7 +187,8 @@ static void random_damage_never_reads_outside(void **state)
 static void a_header_carries_the_crash_vector(void **state)
 {
     (void)state;
-    struct wire_header in = {.cluster = 9,
+    struct wire_header in = {.version = WIRE_VERSION_OLDEST,
+                             .cluster = 9,
                              .reaches = 1,
                              .to_boot = 77,
                              .order = 300,

@@ -39,10 +39,10 @@ static void without_memory_only_a_proposal_gets_our_vote_and_only_from_its_propo
 /* All are heard without memory, for long enough that we propose. */
 static void propose(struct one *o)
 {
-    for (uint32_t k = 0; k < 2 * o->shared.roster.count && o->v.proposed.era == 0; k++) {
+    for (uint32_t k = 0; k < 2 * o->v.roster.count && o->v.proposed.era == 0; k++) {
         vsr_form_tick(&o->v);
         o->shared.now_ms += VSR_FORM_AGAIN_MS;
-        for (uint32_t i = 1; i < o->shared.roster.count; i++)
+        for (uint32_t i = 1; i < o->v.roster.count; i++)
             if (o->shared.fresh[i]) says(o, i, VSR_RECOVERING, none, none);
     }
 }

@@ -7,11 +7,11 @@ static void a_handover_is_begun_once_and_only_by_the_primary(void **state)
     struct one *o = one_create(3);
     struct vsr_view view = one_backup(o);
     vsr_handover_begin(&o->v, 2);
-    assert_int_equal(o->v.handover_to, 3);
+    assert_int_equal(o->v.handover_to, REPLICA_NONE);
     struct vsr_view ours = one_elected(o, view.num);
     one_submit(o, DUN_OK);
     vsr_handover_begin(&o->v, 0);
-    assert_int_equal(o->v.handover_to, 3);
+    assert_int_equal(o->v.handover_to, REPLICA_NONE);
     vsr_handover_begin(&o->v, 1);
     vsr_handover_begin(&o->v, 2);
     assert_int_equal(o->v.handover_to, 1); /* waits until 1 has everything */
@@ -37,7 +37,7 @@ static void a_handover_to_a_peer_that_lags_or_goes_is_given_up(void **state)
         else
             o->shared.now_ms += VSR_HANDOVER_MS + 1;
         one_tick(o);
-        assert_int_equal(o->v.handover_to, 3);
+        assert_int_equal(o->v.handover_to, REPLICA_NONE);
         assert_true(vsr_is_primary(&o->v));
         one_destroy(o);
     }
@@ -152,7 +152,8 @@ static void the_centre_leads_only_if_no_voter_reaches_all(void **state)
     struct one *o = one_create(5);
     for (size_t i = 0; i < sizeof t / sizeof *t; i++) {
         memcpy(o->shared.reaches, t[i].reaches, sizeof full);
-        assert_int_equal(vsr_handover_centre(&o->shared), t[i].centre);
+        assert_int_equal(vsr_handover_centre(&o->v),
+                         t[i].centre == o->v.roster.count ? REPLICA_NONE : t[i].centre);
     }
     one_destroy(o);
 }

@@ -92,8 +92,9 @@ static inline struct one *one_create(uint32_t voters)
                                     .log_budget = DUN_LOG_BYTES_MAX,
                                     .store = o->store,
                                     .log = &o->log};
-    roster_init(&o->shared.roster, names, voters, "a", 1);
+    roster_init(&o->shared.listed, names, voters);
     for (uint32_t i = 0; i < voters; i++) {
+        assert_int_equal(replicas_add(&o->shared.replicas, names[i]), i);
         o->shared.boots[i] = ONE_BOOT;
         o->shared.fresh[i] = o->shared.usable[i] = i != 0;
         o->shared.hears[i] = ((uint64_t)1 << voters) - 1;
@@ -116,7 +117,7 @@ static inline void one_destroy(struct one *o)
 static inline struct vsr_view one_view(const struct one *o, uint64_t after, uint32_t voter)
 {
     struct vsr_view view = {ONE_ERA, after + 1};
-    while (o->v.order[view.num % o->shared.roster.count] != voter)
+    while (o->v.order[view.num % o->v.roster.count] != voter)
         view.num++;
     return view;
 }
@@ -145,7 +146,7 @@ static inline void one_entries(struct one *o, uint64_t first_op, uint32_t count)
 /* Delivers o->in, and forgets what there was to send before. */
 static inline dun_err one_recv(struct one *o, uint32_t from)
 {
-    for (uint32_t i = 0; i < o->shared.roster.count; i++)
+    for (uint32_t i = 0; i < o->v.roster.count; i++)
         outbox_clear(&o->shared.outbox, i);
     dun_err e = vsr_recv(&o->v, from, &o->in);
     one_drain(o);
@@ -164,7 +165,7 @@ static inline void one_normal(struct one *o, uint32_t from, struct vsr_view view
 static inline struct vsr_view one_recovering(struct one *o, uint64_t head)
 {
     struct vsr_view view = one_view(o, 0, 1);
-    for (uint32_t i = 1; i <= o->shared.roster.recovery_quorum; i++)
+    for (uint32_t i = 1; i <= vsr_recovery_quorum(&o->v); i++)
         one_normal(o, i, view, i == 1 ? head : 0);
     assert_int_equal(o->v.fetch.kind, VSR_FETCH_RECOVER);
     o->v.fetch.peer = 1; /* of equal logs, the group's order may have chosen another one */
@@ -186,7 +187,7 @@ static inline struct vsr_view one_backup(struct one *o)
 static inline struct vsr_view one_elected(struct one *o, uint64_t after)
 {
     struct vsr_view view = one_view(o, after, 0);
-    for (uint32_t i = 1; i < o->shared.roster.quorum; i++) {
+    for (uint32_t i = 1; i < o->v.roster.quorum; i++) {
         one_frame(o, WIRE_STATE, VSR_VIEW_CHANGE, view)->log_view = (struct vsr_view){ONE_ERA, 1};
         assert_int_equal(one_recv(o, i), DUN_OK);
     }

@@ -1,0 +1,195 @@
+/* cluster/vsr/vsr_copy.c: what a peer does when it hears of another configuration than its own.
+ * (1) A peer without state, or with an older configuration of the same era, copies the log of any
+ *     one peer. It needs no quorum for that, because it has promised nothing there. Afterwards it is
+ *     like a backup that was slow.
+ * (2) A peer with state enters another era only if it voted for it.
+ * (3) If it may not enter, has no quorum, and was given up, it is an outcast: the node starts again
+ *     with a new id. Any other meeting of two eras is reported, and nobody drops anything. */
+#include "cluster/vsr/vsr_internal.h"
+
+#include "base/assert.h"
+
+enum {
+    COPY_PRIMARY_MS = 100, /* a peer without state waits so long for the primary as its source */
+    COPY_OFFER_MS = 1000,  /* an offer that nobody repeats is dropped */
+    OUTCAST_MS = 1000,     /* a report of a working era may be out of date for so long */
+    FOREIGN_MS = 3000,
+};
+
+static bool lists_us(const struct vsr *v, const struct roster *roster)
+{
+    const struct replicas *r = &v->shared->replicas;
+    return roster_is_member(roster, r->names[r->self], r->ids[r->self]);
+}
+
+static bool may_enter(const struct vsr *v, const struct wire_frame *f)
+{
+    if (!vsr_view_sealed(f->log_view) || vsr_view_cmp(f->log_view, v->view) < 0) return false;
+    if (!vsr_has_memory(v)) return true;
+    /* What we have committed must be a part of that era's history. */
+    if (vsr_promised(v))
+        return f->log_view.era == v->view.era && f->lineage.era == v->log_view.era &&
+               f->lineage.op >= v->commit;
+    if (f->log_view.era == v->log_view.era) return vsr_config_cmp(f->log_view, v->log_view) > 0;
+    /* In configuration 0 the era may have changed without a loss. */
+    return !vsr_view_sealed(v->view) && f->lineage.era == 0 && lists_us(v, &f->roster);
+}
+
+/* ---- copying ---- */
+
+static bool is_source(const struct vsr *v, uint32_t i)
+{
+    const struct vsr_peer *p = &v->peers[i];
+    return vsr_peer_has_state(v, i) && vsr_hears_us(v->shared, i) && p->head >= v->commit &&
+           vsr_config_cmp(p->log_view, v->offer.view) == 0;
+}
+
+/* The primaries are spread over the peers, so all donors are used. */
+static bool leads_offer(const struct vsr *v, uint32_t i)
+{
+    const struct roster *roster = &v->offer.roster;
+    uint8_t order[DUN_VOTERS_MAX];
+    roster_order(roster, v->group, order);
+    uint32_t seat = order[vsr_view_number(v->peers[i].log_view) % roster->count];
+    return strcmp(roster->names[seat], v->shared->replicas.names[i]) == 0;
+}
+
+static uint32_t choose_source(const struct vsr *v)
+{
+    uint32_t best = vsr_stream_donor(v);
+    if (is_source(v, best)) return best; /* another one would start from nothing */
+    best = REPLICA_NONE;
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
+        const struct vsr_peer *p = &v->peers[i], *q = &v->peers[best];
+        if (!is_source(v, i)) continue;
+        if (p->works && leads_offer(v, i)) return i;
+        if (best == REPLICA_NONE || rules_better_log(p->log_view, p->head, q->log_view, q->head))
+            best = i;
+    }
+    bool patient = !vsr_has_memory(v) && v->shared->now_ms - v->offer.since_ms < COPY_PRIMARY_MS;
+    return patient ? REPLICA_NONE : best;
+}
+
+void vsr_copy_try(struct vsr *v)
+{
+    if (v->offer.roster.count == 0 || vsr_copying(v)) return;
+    if (vsr_waited_ms(v->shared, v->offer.heard_ms) > COPY_OFFER_MS) {
+        v->offer = (struct vsr_offer){0};
+        return;
+    }
+    uint32_t source = choose_source(v);
+    if (source == REPLICA_NONE) return;
+    vsr_fetch_stop(v);
+    vsr_fetch_start(v, VSR_FETCH_COPY, source, v->commit, v->peers[source].head);
+}
+
+/* Of two eras, a peer without state prefers one that works. */
+static bool better_offer(const struct vsr *v, const struct wire_frame *f)
+{
+    const struct vsr_offer *o = &v->offer;
+    if (o->roster.count == 0) return true;
+    if (f->log_view.era != o->view.era && f->works != o->works) return f->works;
+    return vsr_config_cmp(f->log_view, o->view) > 0 && !vsr_copying(v);
+}
+
+static void take_offer(struct vsr *v, const struct wire_frame *f)
+{
+    struct vsr_offer *o = &v->offer;
+    if (better_offer(v, f)) {
+        if (vsr_copying(v)) vsr_fetch_stop(v);
+        *o = (struct vsr_offer){f->log_view, f->lineage, f->roster, false, v->shared->now_ms, 0};
+    }
+    if (vsr_config_cmp(f->log_view, o->view) != 0) return;
+    o->works |= f->works;
+    o->heard_ms = v->shared->now_ms;
+    vsr_copy_try(v);
+}
+
+void vsr_copy_enter(struct vsr *v, struct vsr_view log_view, struct vsr_view source_view)
+{
+    DUN_ASSERT(vsr_config_cmp(log_view, v->offer.view) == 0);
+    struct roster roster = v->offer.roster;
+    v->lineage = v->offer.lineage;
+    vsr_config_enter(v, &roster, rules_copy_view(log_view, source_view), (struct vsr_view){0, 0});
+}
+
+bool vsr_known_to_all(const struct vsr *v)
+{
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
+        if (v->shared->usable[i] && vsr_peer_has_state(v, i) &&
+            vsr_config_cmp(v->peers[i].log_view, v->log_view) < 0)
+            return false;
+    return true;
+}
+
+bool vsr_outdated(const struct vsr *v)
+{
+    return v->offer.roster.count != 0;
+}
+
+/* ---- other eras ---- */
+
+static bool was_given_up(const struct vsr *v, const struct wire_frame *f)
+{
+    const struct replicas *r = &v->shared->replicas;
+    if (!vsr_is_member(v) || f->type != WIRE_ROSTER || f->lineage.era == v->log_view.era)
+        return true;
+    return roster_has(&f->roster, r->names[r->self]) &&
+           (f->log_view.era > v->log_view.era || !lists_us(v, &f->roster));
+}
+
+static void meet(struct vsr *v, uint32_t from, const struct wire_frame *f)
+{
+    bool other_era = vsr_has_memory(v) && f->log_view.era != v->log_view.era;
+    bool stuck = vsr_promised(v) && vsr_view_cmp(f->view, v->view) < 0;
+    /* Version 5 does not say whether it works, and may only lag behind the first SEAL. */
+    bool works = vsr_view_sealed(f->view) ? f->works : f->status == VSR_NORMAL && !vsr_is_member(v);
+    /* Of two eras that have both lost their majority, the next one must start from the later. */
+    bool yields = other_era && f->type == WIRE_ROSTER && f->log_view.era > v->log_view.era &&
+                  vsr_era_lost(v) && was_given_up(v, f);
+    if (!yields && !(works && (other_era || stuck))) return;
+    struct vsr_foreign *o = &v->foreign;
+    uint64_t now_ms = v->shared->now_ms;
+    if (o->heard_ms == 0 || now_ms - o->heard_ms > OUTCAST_MS) o->since_ms = now_ms;
+    o->heard_ms = now_ms;
+    o->peer = from;
+    o->given_up = was_given_up(v, f);
+}
+
+static bool foreign_for(const struct vsr *v, uint64_t ms)
+{
+    const struct vsr_foreign *o = &v->foreign;
+    return o->heard_ms != 0 && v->shared->now_ms - o->heard_ms <= OUTCAST_MS &&
+           o->heard_ms - o->since_ms >= ms;
+}
+
+bool vsr_outcast(const struct vsr *v)
+{
+    return foreign_for(v, OUTCAST_MS) && v->foreign.given_up && !vsr_works(v) && !vsr_copying(v);
+}
+
+uint32_t vsr_foreign(const struct vsr *v)
+{
+    return foreign_for(v, FOREIGN_MS) && !vsr_outcast(v) ? v->foreign.peer : REPLICA_NONE;
+}
+
+/* The sender's view began with the SEAL that is also in our log. That saves a round trip. */
+static bool has_its_seal(const struct vsr *v, const struct wire_frame *f)
+{
+    return v->status == VSR_NORMAL && !vsr_copying(v) && f->start_op <= v->log.head &&
+           f->start_op > v->commit && vsr_view_cmp(f->start_view, v->log_view) == 0 &&
+           f->lineage.era == v->lineage.era && may_enter(v, f);
+}
+
+void vsr_copy_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
+{
+    if (f->status == VSR_RECOVERING || f->type == WIRE_PROPOSAL) return;
+    bool same_history = f->log_view.era == v->log_view.era || !vsr_view_sealed(f->log_view);
+    if (same_history && vsr_config_cmp(f->log_view, v->log_view) < 0) vsr_announce(v);
+    if (f->type == WIRE_ROSTER && has_its_seal(v, f))
+        vsr_commit_to(v, f->start_op);
+    else if (f->type == WIRE_ROSTER && may_enter(v, f))
+        take_offer(v, f);
+    else
+        meet(v, from, f);
+}

@@ -1,0 +1,323 @@
+/* cluster/vsr/vsr_era.c: a new era, when a configuration has lost its quorum for good.
+ * Why: then neither a view change nor a SEAL can end. It is so at the first start, when all peers
+ * restart, and after the loss of a majority. Ids never return, so such a loss is final. One peer
+ * proposes an era, with a member for each old name, and it starts from the best log among the votes.
+ *
+ * What makes it safe (the argument in full: docs/model/README.md):
+ * (1) A seat is empty if another id answers under its name, if its member has voted for a later era,
+ *     or if the operator has given it up. A member votes only if fewer than a quorum are left.
+ * (2) Every listed peer must vote. One that knows a newer configuration than the proposer refuses.
+ * (3) A vote is a promise to do nothing more in an older era.
+ * (4) Only the proposer can start its era, and no era is proposed twice.
+ *
+ * A promise cannot be taken back. So a peer proposes only when all say that they would vote. */
+#include "cluster/vsr/vsr_internal.h"
+
+#include "base/assert.h"
+
+enum { ERA_LEARNERS_MS = 1000 }; /* a proposer waits so long for the logs of unlisted peers */
+
+static bool heard(const struct vsr *v, uint32_t slot)
+{
+    return v->peers[slot].valid && v->shared->fresh[slot];
+}
+
+/* ---- is the configuration lost? ---- */
+
+static bool seat_empty(const struct vsr *v, uint32_t seat)
+{
+    const struct vsr_shared *shared = v->shared;
+    uint32_t slot = v->slots[seat];
+    const struct vsr_peer *p = &v->peers[slot];
+    if (dun_id_is_none(v->roster.ids[seat]) || replica_in(shared->given_up, slot)) return true;
+    if (slot == shared->replicas.self) return !vsr_is_member(v) || vsr_promised(v);
+    if (!replica_in(v->members, slot)) return replica_in(shared->answering, slot);
+    return p->valid && vsr_view_sealed(p->view) && p->view.era > v->log_view.era;
+}
+
+/* @proposal: if not NULL, the names to which it gives no member are given up. */
+static uint32_t seats_left(const struct vsr *v, const struct roster *proposal)
+{
+    uint32_t left = 0;
+    for (uint32_t k = 0; k < v->roster.count; k++) {
+        uint32_t seat = proposal != NULL ? roster_find(proposal, v->roster.names[k]) : 0;
+        bool given_up =
+            proposal != NULL && (seat == proposal->count || dun_id_is_none(proposal->ids[seat]));
+        left += !given_up && !seat_empty(v, k);
+    }
+    return left;
+}
+
+bool vsr_era_lost(const struct vsr *v)
+{
+    return vsr_view_sealed(v->log_view) && seats_left(v, NULL) < v->roster.quorum;
+}
+
+bool vsr_era_would_vote(const struct vsr *v)
+{
+    return !vsr_is_member(v) || vsr_era_lost(v);
+}
+
+bool vsr_era_has_quorum(const struct vsr *v)
+{
+    uint32_t count = 0;
+    for (uint32_t k = 0; k < v->roster.count; k++) {
+        uint32_t slot = v->slots[k];
+        count += !seat_empty(v, k) && (slot == v->shared->replicas.self || v->shared->fresh[slot]);
+    }
+    return count >= v->roster.quorum;
+}
+
+/* May a peer that we hear have a history? Then we copy it, and do not found the group anew. */
+static bool history_in_sight(const struct vsr *v)
+{
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
+        if (v->shared->fresh[i] && (!v->peers[i].valid || vsr_peer_has_state(v, i))) return true;
+    return false;
+}
+
+/* ---- voting ---- */
+
+static void promise(struct vsr *v, struct vsr_view view)
+{
+    v->shared->sealed = true;
+    v->offer = (struct vsr_offer){0};
+    if (vsr_has_memory(v)) {
+        vsr_view_change(v, view, "new_era");
+        return;
+    }
+    vsr_fetch_stop(v);
+    v->view = view;
+    v->era_ms = v->shared->now_ms;
+    v->state_due = true;
+}
+
+/* Does a peer that we hear have a newer configuration of that era than @log_view? */
+static bool superseded(const struct vsr *v, struct vsr_view log_view)
+{
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
+        if (heard(v, i) && v->peers[i].log_view.era == log_view.era &&
+            vsr_config_cmp(v->peers[i].log_view, log_view) > 0)
+            return true;
+    return false;
+}
+
+static bool may_vote(const struct vsr *v, const struct wire_frame *f)
+{
+    const struct vsr_shared *shared = v->shared;
+    bool listed = roster_has(&f->roster, shared->replicas.names[shared->replicas.self]);
+    if (!vsr_view_sealed(f->view) || f->view.era <= f->log_view.era) return false;
+    if (vsr_view_sealed(v->view) && f->view.era <= v->view.era) return false;
+    if (superseded(v, f->log_view)) return false;
+    if (!vsr_has_memory(v) && f->status != VSR_RECOVERING) return listed;
+    if (!vsr_has_memory(v))
+        return listed && shared->may_found && !history_in_sight(v) &&
+               (shared->founders.count == 0 || roster_same_names(&shared->founders, &f->roster));
+    if (!vsr_view_sealed(v->log_view) || vsr_config_cmp(f->log_view, v->log_view) < 0) return false;
+    if (!listed && f->log_view.era != v->log_view.era) return false;
+    return !vsr_is_member(v) || seats_left(v, &f->roster) < v->roster.quorum;
+}
+
+void vsr_era_vote(struct vsr *v, const struct wire_frame *f)
+{
+    if (may_vote(v, f)) promise(v, f->view);
+}
+
+/* ---- starting ---- */
+
+bool vsr_era_ours(const struct vsr *v)
+{
+    return vsr_promised(v) && vsr_view_cmp(v->proposed, v->view) == 0;
+}
+
+static bool voted(const struct vsr *v, uint32_t slot)
+{
+    return v->peers[slot].valid && vsr_view_cmp(v->peers[slot].view, v->view) == 0;
+}
+
+static bool has_our_history(const struct vsr *v, uint32_t slot)
+{
+    return vsr_peer_has_state(v, slot) && vsr_view_sealed(v->peers[slot].log_view) &&
+           v->peers[slot].log_view.era == v->log_view.era;
+}
+
+static bool all_voted(const struct vsr *v)
+{
+    const struct replicas *r = &v->shared->replicas;
+    uint32_t votes = 0, listed = 0;
+    for (uint32_t k = 0; k < v->proposal.count; k++) {
+        uint32_t slot = replicas_find(r, v->proposal.names[k]);
+        if (dun_id_is_none(v->proposal.ids[k])) continue;
+        listed++;
+        votes +=
+            slot == r->self || (voted(v, slot) && dun_id_equal(r->ids[slot], v->proposal.ids[k]));
+    }
+    if (votes < (rules_era_needs_listed() ? listed : v->proposal.quorum)) return false;
+    if (vsr_waited_ms(v->shared, v->era_ms) >= ERA_LEARNERS_MS || !rules_era_needs_listed())
+        return true;
+    for (uint32_t i = 0; i < r->count; i++)
+        if (replica_in(v->shared->answering, i) && has_our_history(v, i) && !voted(v, i))
+            return false;
+    return true;
+}
+
+void vsr_era_count(struct vsr *v)
+{
+    if (!vsr_era_ours(v) || v->fetch.kind != VSR_FETCH_NONE || !all_voted(v)) return;
+    uint64_t logs = 0;
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
+        if (voted(v, i) && has_our_history(v, i) &&
+            vsr_config_cmp(v->peers[i].log_view, v->log_view) <= 0)
+            logs |= replica_bit(i);
+    v->votes = logs;
+    vsr_view_choose_log(v);
+}
+
+/* A SEAL at the end of the log may have committed, and its members may have gone on. */
+static bool nothing_lost(const struct vsr *v)
+{
+    uint32_t members = vsr_is_member(v);
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
+        members += replica_in(v->votes & v->members, i) &&
+                   vsr_config_cmp(v->peers[i].log_view, v->log_view) == 0;
+    return vsr_has_memory(v) && roster_same_names(&v->roster, &v->proposal) &&
+           rules_nothing_lost(members, v->roster.count, v->roster.quorum) && !vsr_sealing(v);
+}
+
+void vsr_era_start(struct vsr *v)
+{
+    DUN_ASSERT(vsr_era_ours(v));
+    bool first = !vsr_has_memory(v), loss = !nothing_lost(v);
+    uint64_t known = loss ? vsr_view_known_commit(v) : v->log.head;
+    v->lineage = (struct wire_lineage){v->log_view.era, known};
+    vsr_config_enter(v, &v->proposal, v->view, (struct vsr_view){0, 0});
+    DUN_ASSERT(vsr_is_primary(v));
+    if (loss) vsr_view_new_epoch(v, known, first);
+    vsr_commit_alone(v);
+}
+
+/* ---- proposing ---- */
+
+/* Time alone is not enough: if every peer that knew the last era has lost its memory, a clock could
+ * lead to the same number again, and one epoch would stand for two histories. */
+static uint64_t new_era(const struct vsr *v)
+{
+    struct vsr_shared *shared = v->shared;
+    uint64_t above = v->view.era >> VSR_ERA_LOW_BITS;
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        uint64_t era = v->peers[i].valid ? v->peers[i].view.era >> VSR_ERA_LOW_BITS : 0;
+        if (era > above) above = era;
+    }
+    if (shared->wall_ms > above && shared->wall_ms < WIRE_BOOT_MAX >> WIRE_BOOT_CHANCE_BITS)
+        above = shared->wall_ms;
+    return (above + 1) << VSR_ERA_LOW_BITS |
+           dun_prng_range(&shared->prng, 0, (1u << VSR_ERA_LOW_BITS) - 1);
+}
+
+/* Not from the view: an era without a loss keeps its history. */
+uint64_t vsr_era_began_ms(const struct vsr *v)
+{
+    return store_group_first_epoch(v->shared->store, v->group) >> VSR_ERA_LOW_BITS;
+}
+
+/* Fills in a member for each of @names, and returns the slots of those that we wait for.
+ * @lost: false if only silence is in the way, and we wait for nobody that we hear. */
+static uint64_t fill_seats(const struct vsr *v, const struct roster *names, bool lost,
+                           struct roster *out)
+{
+    const struct vsr_shared *shared = v->shared;
+    uint64_t missing = 0;
+    *out = *names;
+    for (uint32_t k = 0; k < names->count; k++) {
+        uint32_t slot = replicas_find(&shared->replicas, names->names[k]);
+        const struct vsr_peer *p = &v->peers[slot];
+        bool vacant = replica_in(shared->given_up, slot) ||
+                      (names == &v->roster && dun_id_is_none(names->ids[k]));
+        bool willing = replica_in(shared->answering, slot) && p->valid &&
+                       p->state_ms >= v->form_since_ms &&
+                       (p->would_vote || p->status == VSR_RECOVERING);
+        bool present = slot == shared->replicas.self || willing || (!lost && heard(v, slot));
+        out->ids[k] = present ? shared->replicas.ids[slot] : (struct dun_id){0, 0};
+        if (present || (vacant && !shared->fresh[slot])) continue;
+        if (!rules_era_needs_listed() && lost)
+            out->ids[k] = names->ids[k];
+        else
+            missing |= replica_bit(slot);
+    }
+    return missing;
+}
+
+/* The number of listed peers that should propose before us: those with a better log, since then
+ * nothing has to be fetched, and among equals those that come first in the group's order. */
+static uint32_t rank(const struct vsr *v, const struct roster *names)
+{
+    uint8_t order[DUN_VOTERS_MAX];
+    uint32_t before = 0;
+    bool passed = false; /* our own place in the order */
+    roster_order(names, v->group, order);
+    for (uint32_t k = 0; k < names->count; k++) {
+        uint32_t i = replicas_find(&v->shared->replicas, names->names[order[k]]);
+        const struct vsr_peer *p = &v->peers[i];
+        passed |= i == v->shared->replicas.self;
+        if (!heard(v, i) || rules_better_log(v->log_view, v->log.head, p->log_view, p->head))
+            continue;
+        before += !passed || rules_better_log(p->log_view, p->head, v->log_view, v->log.head);
+    }
+    return before;
+}
+
+/* Such a peer would refuse. We copy its state, or give ours up. */
+static bool hears_newer(const struct vsr *v, const struct roster *names)
+{
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
+        if (heard(v, i) && vsr_config_cmp(v->peers[i].log_view, v->log_view) > 0 &&
+            roster_has(names, v->shared->replicas.names[i]))
+            return true;
+    return superseded(v, v->log_view);
+}
+
+static void propose(struct vsr *v, const struct roster *members)
+{
+    const struct replicas *r = &v->shared->replicas;
+    uint8_t order[DUN_VOTERS_MAX];
+    uint32_t filled = 0, number = 0;
+    roster_order(members, v->group, order);
+    for (uint32_t k = 0; k < members->count; k++) {
+        filled += !dun_id_is_none(members->ids[k]);
+        if (strcmp(members->names[order[k]], r->names[r->self]) == 0) number = k;
+    }
+    if (filled < members->quorum) return;
+    v->proposal = *members;
+    v->proposed.era = new_era(v);
+    v->proposed.num = (vsr_view_config(v->log_view) + 1) << VSR_VIEW_NUMBER_BITS | number;
+    dun_log(v->shared->log, DUN_LOG_DEBUG, "propose group=%u era=%llu", v->group,
+            (unsigned long long)v->proposed.era);
+    promise(v, v->proposed);
+    vsr_era_count(v);
+}
+
+void vsr_era_tick(struct vsr *v)
+{
+    struct vsr_shared *shared = v->shared;
+    vsr_era_count(v);
+    bool founding = !vsr_has_memory(v);
+    v->missing = 0;
+    if (founding ? !shared->may_found || history_in_sight(v) : vsr_era_has_quorum(v)) {
+        v->form_since_ms = 0;
+        return;
+    }
+    if (v->form_since_ms == 0) v->form_since_ms = shared->now_ms;
+    const struct roster *names = founding ? &shared->founders : &v->roster;
+    if (shared->forced.count != 0) names = &shared->forced;
+    bool lost = founding || vsr_era_lost(v);
+    struct roster members;
+    if (hears_newer(v, names)) return;
+    v->missing = fill_seats(v, names, lost, &members);
+    if (!lost || v->missing != 0 || v->fetch.kind != VSR_FETCH_NONE ||
+        !roster_has(names, shared->replicas.names[shared->replicas.self]))
+        return;
+    uint64_t turn = rank(v, names) * (uint64_t)VSR_FORM_AGAIN_MS;
+    if (shared->now_ms - v->form_since_ms < VSR_FORM_SETTLE_MS + turn) return;
+    if (vsr_promised(v) && shared->now_ms - v->era_ms < VSR_FORM_AGAIN_MS + turn) return;
+    propose(v, &members);
+}
