@@ -11,6 +11,7 @@ set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_kafka_values.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_keys.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_print.c
+    ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_voters.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_template.c
     ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_values.c ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config_yaml.c
     ${CMAKE_SOURCE_DIR}/transport/client/client_backoff.c
