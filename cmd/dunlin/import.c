@@ -211,6 +211,6 @@ int dunlin_import(int argc, char **argv)
     status = load(&im.source, p.word_count > 0 ? p.words[0] : NULL, (int)version);
     if (status == EXIT_FINE) status = convert(&im);
     source_deinit(&im.source);
-    tree_deinit(&im.result.tree);
+    import_tree_deinit(&im.result.tree);
     return status;
 }

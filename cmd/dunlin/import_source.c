@@ -158,7 +158,7 @@ void source_deinit(struct source *s)
     dun_free(s->settings);
     for (int i = 0; i < NOTE_KINDS; i++)
         dun_buf_deinit(&s->notes[i]);
-    tree_deinit(&s->tree);
+    import_tree_deinit(&s->tree);
 }
 
 /* ---- looking up ---- */

@@ -11,7 +11,7 @@
 
 enum { BYTES_MAX = 16 << 20 }; /* of all texts, which aliases can multiply */
 
-void tree_deinit(struct tree *t)
+void import_tree_deinit(struct tree *t)
 {
     for (uint32_t i = 0; i < t->count; i++)
         dun_free(t->nodes[i]);

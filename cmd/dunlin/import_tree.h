@@ -29,7 +29,7 @@ struct tree {
     char why[TREE_WHY_MAX]; /* of the last error */
 };
 
-void tree_deinit(struct tree *t);
+void import_tree_deinit(struct tree *t);
 /* Adds a last child, or with @parent NULL a root. NULL: over a limit, or a text has a NUL. */
 struct tree_node *tree_add(struct tree *t, struct tree_node *parent, struct dun_slice key,
                            enum tree_kind kind, struct dun_slice text);

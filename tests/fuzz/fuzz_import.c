@@ -20,7 +20,7 @@ static void check_result(const struct import *im)
         for (size_t i = 0; i < notes->len; i++)
             DUN_ASSERT(notes->data[i] == '\n' || (notes->data[i] >= ' ' && notes->data[i] <= '~'));
     }
-    tree_deinit(&again);
+    import_tree_deinit(&again);
     dun_buf_deinit(&yaml);
 }
 
@@ -42,6 +42,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (!im.result.overflow) check_result(&im);
     }
     source_deinit(&im.source);
-    tree_deinit(&im.result.tree);
+    import_tree_deinit(&im.result.tree);
     return 0;
 }

@@ -44,7 +44,7 @@ static void documents_have_their_meaning(void **state)
         flatten(&tree, &got);
         assert_string_equal((const char *)got.data, t[i][1]);
         dun_buf_deinit(&got);
-        tree_deinit(&tree);
+        import_tree_deinit(&tree);
     }
 }
 
@@ -72,7 +72,7 @@ static void errors_have_a_reason(void **state)
         struct tree tree = {0};
         assert_null(tree_read_toml(&tree, dun_slice_str(t[i][0])));
         if (strstr(tree.why, t[i][1]) == NULL) fail_msg("%zu: %s", i, tree.why);
-        tree_deinit(&tree);
+        import_tree_deinit(&tree);
     }
 }
 
