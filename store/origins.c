@@ -70,7 +70,8 @@ static bool has_id(const struct dun_map_node *node, const void *id)
 
 static struct store_origin *find(const struct store_origins *t, uint64_t id)
 {
-    return DUN_ITEM(dun_map_find(&t->map, id, has_id, &id), struct store_origin, node);
+    uint64_t key = rules_origin_key(id);
+    return DUN_ITEM(dun_map_find(&t->map, key, has_id, &key), struct store_origin, node);
 }
 
 static struct store_origin *longest_idle(const struct store_origins *t)
@@ -81,7 +82,7 @@ static struct store_origin *longest_idle(const struct store_origins *t)
 static struct store_origin *add(struct store_origins *t, uint64_t id)
 {
     struct store_origin *o = dun_calloc(1, sizeof *o);
-    dun_map_insert(&t->map, &o->node, id);
+    dun_map_insert(&t->map, &o->node, rules_origin_key(id));
     dun_list_append(&t->order, &o->order);
     return o;
 }

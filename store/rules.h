@@ -6,14 +6,18 @@
 #ifndef DUN_STORE_RULES_H
 #define DUN_STORE_RULES_H
 
+#include "base/limits.h"
+
 #include <stdbool.h>
+#include <stdint.h>
 
 /* X(constant, name, what it breaks) */
-#define STORE_MUTATION_MAP(X)                                                            \
-    X(FORGET_IDEMPOTENCY, forget_idempotency, "a known idempotency key publishes again") \
-    X(FORGET_REQUESTS, forget_requests, "an internal retry is applied again")            \
-    X(SNAPSHOT_DROPS_KEYS, snapshot_drops_keys, "a snapshot forgets idempotency keys")   \
-    X(REFUSED_IS_DONE, refused_is_done, "the repeat of a refused request is acknowledged")
+#define STORE_MUTATION_MAP(X)                                                              \
+    X(FORGET_IDEMPOTENCY, forget_idempotency, "a known idempotency key publishes again")   \
+    X(FORGET_REQUESTS, forget_requests, "an internal retry is applied again")              \
+    X(SNAPSHOT_DROPS_KEYS, snapshot_drops_keys, "a snapshot forgets idempotency keys")     \
+    X(REFUSED_IS_DONE, refused_is_done, "the repeat of a refused request is acknowledged") \
+    X(ORIGIN_BY_SLOT, origin_by_slot, "origins share the slots of the request table")
 
 #define X(constant, name, text) MUTATION_##constant,
 enum store_mutation { MUTATION_NONE, STORE_MUTATION_MAP(X) STORE_MUTATION_COUNT };
@@ -36,6 +40,13 @@ static inline bool rules_key_repeats(bool known)
 static inline bool rules_requests_count_once(void)
 {
     return !DUN_MUTATE(MUTATION_FORGET_REQUESTS);
+}
+
+/* An origin is known by its id. A slot changes hands, and the next origin's requests would be taken
+ * for repeats. */
+static inline uint64_t rules_origin_key(uint64_t id)
+{
+    return DUN_MUTATE(MUTATION_ORIGIN_BY_SLOT) ? id % DUN_VOTERS_MAX : id;
 }
 
 /* The repeat of a request that was refused is refused, too: nothing was published. */

@@ -159,6 +159,8 @@ static void entry_new(struct sim *s, struct sim_peer *p, const struct node_commi
     struct sim_group *g = &s->groups[c->group];
     if (c->op > h->op_max) h->op_max = c->op;
     s->commits++;
+    if (sim_check_at(s, e->channel, e->epoch, e->seq) < 0)
+        sim_config_check_entry(s, p, c->group, h->era);
     int64_t at = sim_check_at(s, e->channel, e->epoch, e->seq);
     if (at >= 0 && (at != e->attempt || !sim_loss_possible(s))) {
         sim_fail(s,
@@ -359,9 +361,14 @@ static void check_group(struct sim *s, struct sim_peer *p, uint32_t group, bool 
     node_group(p->node, group, &now);
     const struct node_group *had = &p->had[group];
     if (!resync && now.commit == had->commit && now.status == had->status &&
-        now.view == had->view && now.era == had->era && now.log_era == had->log_era)
+        now.view == had->view && now.era == had->era && now.log_era == had->log_era &&
+        now.sealing == had->sealing)
         return; /* as after the last step: most are */
     struct sim_group *g = &s->groups[group];
+    bool seal_step =
+        now.sealing != had->sealing || (now.log_view ^ had->log_view) >> VSR_VIEW_NUMBER_BITS != 0;
+    if (seal_step && s->o.seal_aim_ppm != 0) sim_change_aim(s, p->index);
+    sim_config_check(s, p, group, &now);
     check_life(s, p, group, &now);
     if (now.status == VSR_NORMAL) {
         /* The first operation that commits gives the epoch: the only one without a loss. */
@@ -390,7 +397,8 @@ void sim_check_step(struct sim *s, struct sim_peer *p)
 {
     const struct node_out *out = node_out(p->node);
     if (!sim_is_voter(s, p->index)) {
-        if (out->commit_count != 0) sim_fail(s, "%s, which is no voter, commits", p->name);
+        if (out->commit_count != 0 && s->o.founding == SIM_V5)
+            sim_fail(s, "%s, which is no voter, commits", p->name);
         return;
     }
     for (; p->commits_seen < out->commit_count && !s->failed; p->commits_seen++) {

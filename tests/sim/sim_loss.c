@@ -11,12 +11,22 @@ enum { SLACK_MS = 200 /* what a peer adds up from its own looks at the clock */ 
 
 bool sim_loss_possible(const struct sim *s)
 {
-    return s->o.loss_profile || s->o.loss_timeout_ms != 0;
+    return s->o.loss_profile || s->o.loss_timeout_ms != 0 || sim_change_names(s);
 }
 
 bool sim_loss_barred(const struct sim *s)
 {
     return !s->o.loss_profile && !s->loss_excused;
+}
+
+/* Crashes are chosen to leave a quorum, but nobody knows whom the next SEAL will name. */
+void sim_loss_check_seats(struct sim *s)
+{
+    if (!sim_change_names(s) || !sim_loss_barred(s) || sim_config_survives(s, SIM_PEERS_MAX))
+        return;
+    s->loss_excused = true;
+    SIM_COVER(s, EXCUSED);
+    SIM_TRACE(s, "a configuration has lost its quorum: a loss is excused from here on");
 }
 
 /* Drop packets that were sent to an earlier run. */

@@ -46,23 +46,25 @@ _Static_assert(sizeof(struct record) <= 512, "a pipe takes so much at once (PIPE
 
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
-    "                  [--profile default|loss|any] [--swarm 1..5] [--jobs N]\n"
+    "                  [--profile default|loss|any] [--swarm 1..6] [--jobs N]\n"
     "                  [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
-    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..4:\n"
+    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..5:\n"
     "what a seed meant before later swarms added dimensions (sim_options.c).\n"
     "--replay runs each seed twice and compares; --find ends well at the first violation.\n"
     "exit status: 0 clean, 1 violation, 64 bad usage\n";
 
 static void print_line(const struct sim *s)
 {
-    printf("seed=%" PRIu64 " commit=%s voters=%u profile=%s loss_timeout_ms=%" PRIu64
+    static const char *const foundings[] = {"v5", "upgrade", "list", "count"};
+    printf("seed=%" PRIu64
+           " commit=%s voters=%u founding=%s founders=%u profile=%s loss_timeout_ms=%" PRIu64
            " groups=%u ops=%" PRIu64 " publishes=%u faults=%u virtual_ms=%" PRIu64
            " converged_ms=%" PRIu64 " events=%" PRIu64 " digest=%016" PRIx64 "\n",
-           s->o.seed, DUN_GIT_COMMIT, s->o.voters, s->o.loss_profile ? "loss" : "default",
-           s->o.loss_timeout_ms, s->o.groups, s->commits, s->publish_count, s->fault_count,
-           s->now_us / 1000, s->converged_ms, s->events, s->hash);
+           s->o.seed, DUN_GIT_COMMIT, s->o.voters, foundings[s->o.founding], s->o.founders,
+           s->o.loss_profile ? "loss" : "default", s->o.loss_timeout_ms, s->o.groups, s->commits,
+           s->publish_count, s->fault_count, s->now_us / 1000, s->converged_ms, s->events, s->hash);
     if (s->failed)
         printf("seed=%" PRIu64 " VIOLATION at %" PRIu64 ".%03" PRIu64 " ms: %s\n", s->o.seed,
                s->now_us / 1000, s->now_us % 1000, s->violation);

@@ -105,7 +105,8 @@ static void judge(struct sim *s, struct sim_peer *p)
     node_status(p->node, &now);
     if (!now.ready) return;
     uint32_t n = connected(s, p);
-    if (n <= s->o.voters / 2 && s->late_until_us + patience_us(p) < s->now_us)
+    if (n <= s->o.voters / 2 && !sim_change_names(s) &&
+        s->late_until_us + patience_us(p) < s->now_us)
         sim_fail(s, "%s says it is ready, but is connected with %u voters only for too long",
                  p->name, n);
     for (uint32_t g = 0; g < s->o.groups && !s->failed; g++)

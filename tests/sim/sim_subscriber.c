@@ -68,7 +68,8 @@ static bool honest(const struct sim *s, const struct sim_subscriber *u,
     uint32_t group = s->channels[u->channel].group;
     switch (gap) {
     case GAP_EPOCH_CHANGED:
-        return sim_check_epoch(s, group, pos->epoch) > sim_check_epoch(s, group, u->at.epoch);
+        return s->forked ||
+               sim_check_epoch(s, group, pos->epoch) > sim_check_epoch(s, group, u->at.epoch);
     case GAP_EXPIRED: return may_expire(s, u, pos);
     case GAP_EVICTED: return s->o.max_memory < PLENTY;
     }

@@ -1,0 +1,180 @@
+/* tests/sim/sim_config.c: the configurations that each group has had, and what must hold of them.
+ *
+ * (1) An era has one sequence of configurations.
+ * (2) Nothing commits in a configuration after its SEAL.
+ * (3) Unless a voter was given up, a new era keeps all that a live member has committed, and no
+ *     older era takes a publish after it.
+ * (4) A change is called done only when a quorum of the new members has it, in every group.
+ *
+ * An era may also begin from a configuration with other names than the newest, or from none: nobody
+ * who knew better was reached. That is a second cluster, which the peers must report. */
+#include "sim.h"
+
+#include "base/alloc.h"
+
+static struct vsr_view log_view_of(const struct node_group *g)
+{
+    return (struct vsr_view){g->log_era, g->log_view};
+}
+
+static struct sim_config *find(const struct sim_group *g, uint64_t era, uint64_t number)
+{
+    for (uint32_t i = g->config_count; i > 0; i--)
+        if (g->configs[i - 1].era == era && g->configs[i - 1].number == number)
+            return &g->configs[i - 1];
+    return NULL;
+}
+
+const struct sim_config *sim_config_newest(const struct sim *s, uint32_t group)
+{
+    const struct sim_group *g = &s->groups[group];
+    return g->config_count == 0 ? NULL : &g->configs[g->config_count - 1];
+}
+
+static bool is_settled(const struct sim_config *c)
+{
+    return (uint32_t)__builtin_popcount(c->entered) >= c->roster.quorum;
+}
+
+/* A quorum is in a later configuration, or a later era has begun. */
+static bool is_over(const struct sim_group *g, const struct sim_config *c)
+{
+    for (const struct sim_config *later = c + 1; later < g->configs + g->config_count; later++)
+        if (is_settled(later) || later->era != c->era) return true;
+    return false;
+}
+
+bool sim_config_counts_on(const struct sim_peer *p)
+{
+    return p->up && !p->draining && !p->broken && !p->replaced;
+}
+
+/* Seats whose memory is there, apart from that of @without. */
+static uint32_t seats_left(const struct sim *s, const struct roster *r, uint32_t without)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < s->o.voters; i++) {
+        const struct sim_peer *p = &s->peers[i];
+        n += i != without && sim_config_counts_on(p) && roster_is_member(r, p->name, p->id);
+    }
+    return n;
+}
+
+bool sim_config_survives(const struct sim *s, uint32_t without)
+{
+    for (uint32_t group = 0; group < s->o.groups; group++) {
+        const struct sim_group *g = &s->groups[group];
+        for (uint32_t i = g->config_count; i > 0 && !is_over(g, &g->configs[i - 1]); i--) {
+            const struct roster *r = &g->configs[i - 1].roster;
+            if (seats_left(s, r, without) < r->quorum) return false;
+        }
+    }
+    return true;
+}
+
+bool sim_config_awaits(const struct sim *s, const struct sim_peer *p, uint32_t group)
+{
+    const struct sim_config *c = sim_config_newest(s, group);
+    if (c == NULL || !roster_has(&c->roster, p->name)) return false;
+    if (!roster_is_member(&c->roster, p->name, p->id)) return true;
+    return vsr_view_sealed(log_view_of(&p->had[group])) && !p->had[group].member;
+}
+
+/* Might a voter have been given up, by the operator, by the timer, or for a namesake? */
+static bool gave_up(const struct sim *s)
+{
+    return s->gave_up || s->o.loss_timeout_ms != 0;
+}
+
+static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
+                          const struct node_group *now, const struct sim_config *old)
+{
+    SIM_COVER(s, ERAS);
+    if (sim_loss_barred(s) && s->o.voters % 2 != 0)
+        sim_fail(s, "%s: group %u has a new era, though no majority was lost", p->name, group);
+    bool alive = seats_left(s, &old->roster, SIM_PEERS_MAX) != 0;
+    if (alive && (gave_up(s) || !roster_same_names(&old->roster, now->roster))) s->forked = true;
+    if (s->o.founding == SIM_BY_COUNT) s->forked = true;
+    for (uint32_t i = 0; i < s->o.voters && !s->forked && !gave_up(s); i++) {
+        const struct sim_peer *q = &s->peers[i];
+        if (q->up && roster_is_member(&old->roster, q->name, q->id) &&
+            q->had[group].commit > now->op)
+            sim_fail(
+                s, "%s begins an era of group %u at op %" PRIu64 ", but %s has committed %" PRIu64,
+                p->name, group, now->op, q->name, q->had[group].commit);
+    }
+}
+
+static struct sim_config *add(struct sim *s, const struct sim_peer *p, uint32_t group,
+                              const struct node_group *now)
+{
+    struct sim_group *g = &s->groups[group];
+    const struct sim_config *old = sim_config_newest(s, group);
+    char text[ROSTER_TEXT_MAX];
+    SIM_TRACE(s, "%s CONFIG group=%u era=%" PRIu64 " number=%" PRIu64 " %s", p->name, group,
+              now->log_era & 0xffff, vsr_view_config(log_view_of(now)),
+              roster_text(now->roster, text));
+    if (old != NULL && old->era != now->log_era) check_new_era(s, p, group, now, old);
+    if (old != NULL && old->era == now->log_era) SIM_COVER(s, SEALS);
+    g->configs = dun_realloc(g->configs, (g->config_count + 1) * sizeof *g->configs);
+    g->configs[g->config_count] = (struct sim_config){.era = now->log_era,
+                                                      .number = vsr_view_config(log_view_of(now)),
+                                                      .roster = *now->roster,
+                                                      .commit_min = now->commit};
+    return &g->configs[g->config_count++];
+}
+
+void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
+                      const struct node_group *now)
+{
+    struct sim_group *g = &s->groups[group];
+    uint64_t number = vsr_view_config(log_view_of(now));
+    const struct sim_config *next = find(g, now->log_era, number + 1);
+    if (next != NULL && number != 0 && now->commit >= next->commit_min)
+        sim_fail(s, "%s commits op %" PRIu64 " of group %u in a configuration that was sealed",
+                 p->name, now->commit, group);
+    if (number == 0 && now->primary && !p->was_normal[group] && g->config_count != 0) {
+        g->config_count = 0; /* founded anew, under wire version 5 */
+        s->forked = true;
+    }
+    if (number == 0 || now->status != VSR_NORMAL) return;
+    struct sim_config *c = find(g, now->log_era, number);
+    bool is_new = c == NULL;
+    if (is_new) c = add(s, p, group, now);
+    if (!roster_equal(&c->roster, now->roster))
+        sim_fail(s, "%s has other members than its peers in configuration %" PRIu64 " of group %u",
+                 p->name, number, group);
+    if (now->commit < c->commit_min) c->commit_min = now->commit;
+    bool member = roster_is_member(&c->roster, p->name, p->id);
+    if (member) c->entered |= 1U << roster_find(&c->roster, p->name);
+    if (is_new) sim_loss_check_seats(s);
+}
+
+void sim_config_check_entry(struct sim *s, const struct sim_peer *p, uint32_t group, uint64_t era)
+{
+    const struct sim_group *g = &s->groups[group];
+    const struct sim_config *newest = sim_config_newest(s, group);
+    if (newest == NULL || era == newest->era || era == 0 || s->forked || gave_up(s)) return;
+    for (uint32_t i = 0; i < g->config_count; i++)
+        if (g->configs[i].era == era)
+            sim_fail(s, "%s takes a publish in group %u after a newer era has begun", p->name,
+                     group);
+}
+
+void sim_config_check_done(struct sim *s, const struct sim_peer *p)
+{
+    for (uint32_t group = 0; group < s->o.groups && !s->failed; group++) {
+        const struct sim_group *g = &s->groups[group];
+        const struct node_group *had = &p->had[group];
+        const struct sim_config *own = find(g, had->log_era, vsr_view_config(log_view_of(had)));
+        if (own == NULL) continue;
+        /* Restarts since the change may have made further configurations with these names. */
+        const struct sim_config *c = own, *before;
+        while ((before = find(g, c->era, c->number - 1)) != NULL && !is_settled(c) &&
+               roster_same_names(&before->roster, &own->roster))
+            c = before;
+        if (before != NULL && !is_settled(c) && !is_over(g, c))
+            sim_fail(s, "%s calls a change done that few new members of group %u know of", p->name,
+                     group);
+    }
+}
