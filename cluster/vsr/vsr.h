@@ -194,9 +194,10 @@ uint32_t vsr_members_usable(const struct vsr *v); /* that could vote now, oursel
 bool vsr_peer_has_state(const struct vsr *v, uint32_t slot);
 /* Primary: is @slot in our view, and less than one pipeline behind? */
 bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot);
-bool vsr_known_to_all(const struct vsr *v); /* no peer in contact has an older configuration */
-bool vsr_outdated(const struct vsr *v);     /* we have heard of a newer configuration */
-bool vsr_works(const struct vsr *v);        /* it is current, and has not lost its quorum */
+/* A quorum of the members has entered our configuration, and no peer in contact has an older one. */
+bool vsr_known_to_all(const struct vsr *v);
+bool vsr_outdated(const struct vsr *v); /* we have heard of a newer configuration */
+bool vsr_works(const struct vsr *v);    /* it is current, and has not lost its quorum */
 /* The group goes on without us, and only a new id can join it. */
 bool vsr_outcast(const struct vsr *v);
 /* The slot of a peer with an unrelated history that works; REPLICA_NONE: none. */

@@ -115,11 +115,14 @@ void vsr_copy_enter(struct vsr *v, struct vsr_view log_view, struct vsr_view sou
 
 bool vsr_known_to_all(const struct vsr *v)
 {
-    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
-        if (v->shared->usable[i] && vsr_peer_has_state(v, i) &&
-            vsr_config_cmp(v->peers[i].log_view, v->log_view) < 0)
-            return false;
-    return true;
+    uint32_t entered = vsr_is_member(v);
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
+        if (!vsr_peer_has_state(v, i)) continue;
+        bool older = vsr_config_cmp(v->peers[i].log_view, v->log_view) < 0;
+        if (older && v->shared->usable[i]) return false;
+        entered += !older && replica_in(v->members, i);
+    }
+    return entered >= v->roster.quorum;
 }
 
 bool vsr_outdated(const struct vsr *v)
