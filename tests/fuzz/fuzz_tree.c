@@ -55,7 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                      .members = members,
                      .member_count = DUN_COUNT(members)};
     tree_receive(&t, hop == EDGE_HOP_FROM_EDGE ? "e1" : "n2", hop, bytes);
-    import_tree_deinit(&t);
+    tree_deinit(&t);
 
     struct dun_buf out = {0};
     enum query_kind kind = (enum query_kind)(data[0] % (QUERY_CONNECTIONS + 1));
