@@ -3,13 +3,15 @@
  * Why: machines of an autoscaling group all have the same file, and nobody knows their names.
  * (1) Each candidate gossips whom it would choose. A choice counts once bootstrap_expect candidates
  *     have made it, so two clusters need twice as many, or candidates that change their mind.
- * (2) A replacement is an ordinary change of one name. It needs a quorum, and keeps the size. */
+ * (2) A peer that has seen a cluster founds no other: it may only be cut off from the first.
+ * (3) A replacement is an ordinary change of one name. It needs a quorum, and keeps the size. */
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
 
 enum {
     CHOICE_SETTLE_MS = 500, /* a choice is gossiped when no better candidate has come for so long */
+    FOUNDING_MS = 10000,    /* it is kept for so long after the first group has begun */
     CANDIDATE_ALIVE_MS = 10000, /* a replacement must have been alive for so long */
 };
 
@@ -87,10 +89,11 @@ static void choose(struct node *n)
 static void found_tick(struct node *n)
 {
     struct node_candidates *c = &n->candidates;
-    if (c->agreed && all_alive(n, &c->choice)) return;
-    if (c->agreed) c->choice = (struct roster){0};
+    bool over = c->history_ms != 0 && n->shared.now_ms - c->history_ms >= FOUNDING_MS;
+    if (c->agreed && !over && all_alive(n, &c->choice)) return;
+    if (c->agreed || over) c->choice = (struct roster){0};
     c->agreed = false;
-    if (!n->sees_history && !n->sees_v5 && n->voters.count == 0) choose(n);
+    if (c->history_ms == 0 && !n->sees_v5 && n->voters.count == 0) choose(n);
     bool settled = c->choice.count == n->config.voters_wanted &&
                    n->shared.now_ms - c->choice_ms >= CHOICE_SETTLE_MS;
     uint64_t choice = settled ? roster_hash(&c->choice, n->config.group_count) : 0;
@@ -151,8 +154,9 @@ static void replace_tick(struct node *n)
 void node_candidates_tick(struct node *n)
 {
     if (n->config.voters_wanted == 0 || !swim_joined(n->swim)) return;
-    if (!vsr_view_sealed(vsr_log_view(n->groups[0])))
-        found_tick(n);
-    else if (n->config.replace_after_ms != 0)
+    if (n->candidates.history_ms == 0 && (n->sees_history || n->state.sealed))
+        n->candidates.history_ms = node_stamp(n);
+    found_tick(n);
+    if (n->config.replace_after_ms != 0 && vsr_view_sealed(vsr_log_view(n->groups[0])))
         replace_tick(n);
 }

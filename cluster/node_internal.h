@@ -140,6 +140,7 @@ struct node_candidates {
     uint32_t seen;
     struct roster choice; /* of founders */
     uint64_t choice_ms;
+    uint64_t history_ms;           /* when we first saw a cluster; 0 = never */
     bool agreed;                   /* by bootstrap_expect candidates */
     uint64_t spare_boot, spare_ms; /* who would replace a dead voter, and since when */
 };

@@ -94,6 +94,10 @@ static const char *without_voters(const struct node *n, char *why, size_t size)
     }
     if (n->sees_history)
         snprintf(why, size, "no voter answers on the replication port; check the network");
+    else if (n->candidates.history_ms != 0)
+        snprintf(why, size,
+                 "the voters are out of sight; if all are lost, restart the candidates to found a "
+                 "new cluster");
     else if (n->config.voters_wanted != 0)
         snprintf(why, size, "no cluster yet: %u of the %u candidates that found one are in sight",
                  n->candidates.seen, n->config.bootstrap_expect);
