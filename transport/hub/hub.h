@@ -87,6 +87,7 @@ struct hub_ops {
      * may be refused. */
     dun_err (*edge)(void *ctx, const struct edge_request *r);
     const struct hub_feeds *feeds; /* NULL: there are none */
+    struct dashboard *dashboard;   /* only the admin listener has one */
     struct hub_backend backend;    /* for the URLs in the options */
     /* Sends opaque bytes to all other workers of the peer @to_name; NULL: of all peers.
      * May be lost. Errors: DUN_E_OVERLOADED. */

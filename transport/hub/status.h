@@ -60,6 +60,7 @@ struct hub_status {
     bool serves_cluster, serves_feeds; /* their channels; if it is not ready, one of the two */
     char reason[160];
     struct node_status node;
+    bool leads[DUN_GROUPS_MAX]; /* this peer is the group's primary */
     struct store_stats store;
     struct hub_links links;
     struct hub_tls tls;

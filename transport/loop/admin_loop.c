@@ -6,6 +6,10 @@
 #include "transport/loop/worker.h"
 #include "transport/loop/worker_ops.h"
 #include "transport/net/accept.h"
+#include "transport/protocol/admin/dashboard.h"
+
+#include <fcntl.h>
+#include <unistd.h>
 
 enum {
     TICK_MS = 1000,
@@ -25,6 +29,7 @@ struct admin_loop {
     uv_timer_t tick;
     struct worker_ops ops;
     struct hub hub;
+    struct dashboard dashboard;
     struct conns conns;
     struct accept accept;
     struct addr_quota quota;
@@ -63,8 +68,34 @@ static void on_tick(uv_timer_t *t)
     struct admin_loop *a = t->data;
     conns_time(&a->conns);
     hub_tick(&a->hub);
+    dashboard_tick(&a->dashboard, &a->hub);
+    sampler_tick(&a->ops.l->sampler, a->hub.now_ms);
     a->accept.refused_told = a->hub.refused; /* that one made room for another is no fault */
     accept_tick(&a->accept);
+}
+
+static void list_busiest(void *ctx, struct busiest_list *out)
+{
+    struct admin_loop *a = ctx;
+    sampler_list(&a->ops.l->sampler, a->hub.now_ms, dun_prng_next(&a->hub.prng), out);
+}
+
+static dun_err hand_over(void *ctx, struct session *s, struct dun_slice request)
+{
+    struct admin_loop *a = ctx;
+    int fd = fcntl(conns_socket(s), F_DUPFD_CLOEXEC, 0);
+    if (fd < 0) return DUN_E_OVERLOADED;
+    struct loop_handover *m = dun_malloc(sizeof *m + request.len);
+    *m = (struct loop_handover){.fd = fd, .ip = s->ip, .len = request.len};
+    memcpy(m->request, request.data, request.len);
+    struct inbox_item item = {.type = WORKER_HANDOVER, .ptr = m, .bytes = request.len};
+    if (inbox_push(worker_inbox(a->ops.l->workers[0]), item) != DUN_OK) {
+        close(fd);
+        dun_free(m);
+        return DUN_E_OVERLOADED;
+    }
+    conns_release(s);
+    return DUN_OK;
 }
 
 static void end(struct admin_loop *a)
@@ -137,6 +168,10 @@ struct admin_loop *admin_loop_create(struct loop *l, int fd)
     init_handles(a);
     a->ops = (struct worker_ops){.l = l, .index = l->config.workers};
     struct hub_ops ops = worker_ops(&a->ops);
+    a->dashboard.ctx = a;
+    a->dashboard.busiest = list_busiest;
+    a->dashboard.hand_over = hand_over;
+    ops.dashboard = &a->dashboard;
     hub_init(&a->hub, &l->config.session, l->store, &ops, (uint8_t)a->ops.index, loop_random());
     a->hub.serving = true; /* connections may stay open between two requests */
     a->quota = (struct addr_quota){
@@ -186,6 +221,7 @@ void admin_loop_destroy(struct admin_loop *a)
     inbox_deinit(&a->inbox);
     worker_ops_deinit(&a->ops);
     hub_deinit(&a->hub);
+    dashboard_deinit(&a->dashboard);
     settings_unref(a->settings);
     addr_quota_deinit(&a->quota);
     int e = uv_loop_close(&a->uv);

@@ -194,6 +194,7 @@ static void perform(struct core *c)
     }
     if (c->l->edge.turn != 0) send_opened(c, o);
     send_commits(c, o);
+    sampler_add_commits(&c->l->sampler, o->commits, o->commit_count);
     for (uint32_t i = 0; i < o->reply_count; i++)
         if (c->l->edge.turn == 0 || !edge_is_open_reply(&o->replies[i]))
             add_reply(c, &o->replies[i]);

@@ -68,6 +68,15 @@ static void fill_addrs(const struct node_config *nc, struct hub_addrs *a)
     snprintf(a->replication, sizeof a->replication, "%s", nc->replication_addr);
 }
 
+static void fill_leads(const struct node *node, struct hub_status *st)
+{
+    for (uint32_t g = 0; g < st->node.groups && st->node.groups_primary > 0; g++) {
+        struct node_group group;
+        node_group(node, g, &group);
+        st->leads[g] = group.primary;
+    }
+}
+
 static void fill_links(const struct link_ops *link, struct hub_links *out)
 {
     struct link_stats s;
@@ -153,6 +162,7 @@ void core_report_status(struct core_report *r, const struct node *node, const st
     if (stopping) st.node.code = "draining";
     store_stats(l->store, &st.store);
     st.history_short = history_short(r, &st.store);
+    fill_leads(node, &st);
     fill_links(&l->link, &st.links);
     if (l->config.tls != NULL) fill_tls(r, &st.tls);
     struct voter_names voters = voters_of(r->nc, n);

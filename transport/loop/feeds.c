@@ -28,6 +28,7 @@ void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, si
     b->count = count;
     b->bytes = bytes;
     feed_relay_send(l, b);
+    sampler_add_messages(&l->sampler, msgs, count);
     loop_batch_send(l, b, atomic_load(&l->any_listeners));
 }
 

@@ -210,6 +210,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     locks_init(l);
     pthread_mutex_init(&l->status_lock, NULL);
     reports_init(&l->reports);
+    sampler_init(&l->sampler);
     snprintf(l->status.reason, sizeof l->status.reason, "starting");
     l->status.node.code = "recovering";
     l->status_ms = dun_clock_mono_ms();
@@ -328,6 +329,7 @@ void loop_destroy(struct loop *l)
     pthread_mutex_destroy(&l->status_lock);
     loop_members_unref(l->members);
     reports_deinit(&l->reports);
+    sampler_deinit(&l->sampler);
     addr_quota_deinit(&l->addrs);
     addr_quota_deinit(&l->users);
     process_deinit(&l->process);

@@ -11,6 +11,7 @@
 #include "transport/loop/members.h"
 #include "transport/loop/process.h"
 #include "transport/loop/reports.h"
+#include "transport/loop/sampler.h"
 
 #include <stdatomic.h>
 
@@ -48,6 +49,7 @@ struct loop {
     struct feed_relay relay;
     struct feed_health feed_health;
     struct reports reports; /* of the other peers */
+    struct sampler sampler;
     struct addr_quota addrs, users;
     uint32_t addr_conns_auto; /* connections of one address, unless configured */
     atomic_uint_least64_t begun[DUN_NAMESPACES_MAX]; /* see quota.c */

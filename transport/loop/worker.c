@@ -19,9 +19,11 @@
 #include "transport/loop/worker_ops.h"
 #include "transport/net/accept.h"
 #include "transport/presence/presence.h"
+#include "transport/protocol/admin/console.h"
 #include "transport/protocol/admin/status.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 enum {
     WORKER_ITEMS_MAX = 1 << 16,
@@ -335,6 +337,18 @@ static void end(struct worker *w)
 
 /* ---- inbox ---- */
 
+static void free_handover(struct loop_handover *m)
+{
+    if (m->fd >= 0) close(m->fd);
+    dun_free(m);
+}
+
+static void on_handover(struct worker *w, struct loop_handover *m)
+{
+    if (conns_adopt(&w->conns, m->fd, &protocol_console, m->ip, m->request, m->len) == DUN_OK)
+        m->fd = -1;
+}
+
 static void drop(struct inbox_item *item)
 {
     switch ((enum worker_item)item->type) {
@@ -343,6 +357,7 @@ static void drop(struct inbox_item *item)
     case WORKER_SETTINGS: settings_unref(item->ptr); return;
     case WORKER_REFILLED: loop_refilled_free(item->ptr); return;
     case WORKER_PAGE: loop_page_free(item->ptr); return;
+    case WORKER_HANDOVER: free_handover(item->ptr); return;
     case WORKER_REPLIES:
     case WORKER_RESYNC: dun_free(item->ptr); return;
     case WORKER_TURN:
@@ -415,6 +430,7 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_PAGE: hub_paged(&w->hub, &((const struct loop_page *)item->ptr)->page); return;
     case WORKER_TURN: on_edge_turn(w); return;
     case WORKER_READS_FEEDS: hub_read_feeds(&w->hub); return;
+    case WORKER_HANDOVER: on_handover(w, item->ptr); return;
     case WORKER_DRAIN: begin_drain(w); return;
     case WORKER_STOP: end(w); return;
     }

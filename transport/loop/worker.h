@@ -22,6 +22,7 @@ enum worker_item {
     WORKER_PAGE,         /* ptr: struct loop_page */
     WORKER_TURN,         /* loop.edge_turn has changed */
     WORKER_READS_FEEDS,  /* see hub_read_feeds() */
+    WORKER_HANDOVER,     /* ptr: struct loop_handover */
     WORKER_DRAIN,
     WORKER_STOP
 };
@@ -60,6 +61,14 @@ struct loop_heard {
     uint8_t bytes[];
 };
 void loop_heard_unref(struct loop_heard *m);
+
+/* A connection of the admin listener, with the request that it has read. */
+struct loop_handover {
+    int fd; /* -1: the worker has taken it */
+    struct dun_ip ip;
+    size_t len;
+    uint8_t request[];
+};
 
 struct worker;
 

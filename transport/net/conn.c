@@ -353,3 +353,28 @@ dun_err conns_open(struct conns *cs, struct stream stream, const struct protocol
     wait_for_turn(c); /* it has often spoken already, while it waited in the listen queue */
     return DUN_OK;
 }
+
+/* ---- from one thread to another ---- */
+
+dun_err conns_adopt(struct conns *cs, int fd, const struct protocol *first, struct dun_ip ip,
+                    uint8_t *input, size_t len)
+{
+    struct stream stream = {.ops = &stream_tcp, .fd = fd};
+    dun_err e = conns_open(cs, stream, first, &(struct conn_from){.ip = ip}, NULL);
+    if (e != DUN_OK) return e;
+    struct conn *c = DUN_ITEM(dun_list_last(&cs->guests), struct conn, node);
+    cs->opened--; /* it was not accepted here */
+    session_receive(&c->session, input, len);
+    return DUN_OK;
+}
+
+int conns_socket(struct session *s)
+{
+    return DUN_CONTAINER(s, struct conn, session)->stream.fd;
+}
+
+void conns_release(struct session *s)
+{
+    DUN_CONTAINER(s, struct conn, session)->shut = true; /* a shutdown would hit the duplicate */
+    session_abort(s);
+}

@@ -64,6 +64,13 @@ void conns_time(struct conns *cs);
  * for an answer. */
 dun_err conns_open(struct conns *cs, struct stream stream, const struct protocol *first,
                    const struct conn_from *from, struct proxied *header) DUN_MUST_USE;
+/* Takes @fd, a plain socket from which another thread has read @input. Errors: as conns_open(). */
+dun_err conns_adopt(struct conns *cs, int fd, const struct protocol *first, struct dun_ip ip,
+                    uint8_t *input, size_t len) DUN_MUST_USE;
+/* The socket of @s, a session of some conns. */
+int conns_socket(struct session *s);
+/* Ends @s but not its connection, which goes on with a duplicate of the socket. */
+void conns_release(struct session *s);
 /* Lets idle streams give memory back. Call it once a second. */
 void conns_tick(struct conns *cs);
 /* Serves the connection that waits for longest: reads once, or lets its held input go on until

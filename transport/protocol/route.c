@@ -4,6 +4,7 @@
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/admin.h"
 #include "transport/protocol/admin/browser.h"
+#include "transport/protocol/admin/dashboard.h"
 #include "transport/protocol/api/api.h"
 #include "transport/protocol/centrifuge/centrifuge_http.h"
 #include "transport/protocol/events/events_request.h"
@@ -102,6 +103,8 @@ static void route_admin(struct session *s, const struct http_request *req)
     if (is_admin_method(req->path) && dun_slice_is(req->method, "POST")) {
         size_t api = strlen("/api/");
         proto_api_request(s, req, dun_slice(req->path.data + api, req->path.len - api));
+    } else if (s->hub->ops.dashboard != NULL && dashboard_has_path(req->path)) {
+        dashboard_request(s, req);
     } else if (!dun_slice_is(req->method, "GET") && !req->head_only) {
         proto_http_text(s, 405, "", "Allow: GET, HEAD\r\n");
     } else {

@@ -67,6 +67,8 @@ export class Browser {
     const { sessionId } = await this.send('Target.attachToTarget', { targetId, flatten: true });
     const page = (method, params) => this.send(method, params, sessionId);
     return {
+      /** Any command of the DevTools protocol, for this page. */
+      send: page,
       /** The value of @expression in the page. */
       async value(expression) {
         const { result } = await page('Runtime.evaluate', { expression, returnByValue: true });

@@ -102,13 +102,16 @@ static void write_feeds(const struct hub_feeds *f, struct dun_buf *b)
 
 /* ---- the page ---- */
 
-void page_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
+void page_write_title(const struct hub *h, struct dun_buf *b)
 {
     dun_buf_str(b, "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Dunlin ");
     write_text(b, h->options->name);
-    dun_buf_str(b, "</title><style>body{font:15px/1.5 sans-serif;margin:2em}td,th{padding:.1em 1em "
-                   ".1em 0;text-align:left}"
-                   "h2{text-transform:capitalize}</style><h1>Dunlin ");
+    dun_buf_str(b, "</title>");
+}
+
+void page_write_body(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
+{
+    dun_buf_str(b, "<h1>Dunlin ");
     write_text(b, h->options->name);
     dun_buf_printf(b, "</h1><p>%s", st->ready ? "ready" : "not ready: ");
     write_text(b, st->reason);
@@ -135,6 +138,14 @@ void page_write(const struct hub *h, const struct hub_status *st, struct dun_buf
     }
     dun_buf_str(b, "</table>");
     if (h->ops.feeds != NULL) write_feeds(h->ops.feeds, b);
-    dun_buf_str(b, "<p><a href=\"/metrics\">metrics</a> <a href=\"/readyz\">readyz</a></p>"
-                   "</html>\n");
+    dun_buf_str(b, "<p><a href=\"/metrics\">metrics</a> <a href=\"/readyz\">readyz</a></p>");
+}
+
+void page_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
+{
+    page_write_title(h, b);
+    dun_buf_str(b, "<style>body{font:15px/1.5 sans-serif;margin:2em}td,th{padding:.1em 1em "
+                   ".1em 0;text-align:left}h2{text-transform:capitalize}</style>");
+    page_write_body(h, st, b);
+    dun_buf_str(b, "</html>\n");
 }

@@ -6,5 +6,8 @@
 #include "transport/hub/hub.h"
 
 void page_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
+/* Its beginning and its content, for a page with other styles. */
+void page_write_title(const struct hub *h, struct dun_buf *b);
+void page_write_body(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
 
 #endif

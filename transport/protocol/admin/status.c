@@ -5,6 +5,7 @@
 #include "transport/codec/json.h"
 #include "transport/codec/json_obj.h"
 #include "transport/hub/options.h"
+#include "transport/protocol/admin/figures.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -76,6 +77,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     if (self != NULL) json_obj_text(&o, "zone", dun_slice_str(self->zone));
     json_obj_bool(&o, "file_differs", n->change.file_differs);
     json_obj_text(&o, "two_clusters", dun_slice_str(n->change.other_cluster));
+    figures_write(&o, st, h->now_ms);
     if (h->ops.feeds != NULL) {
         json_obj_key(&o, h->ops.feeds->name);
         h->ops.feeds->report(h->ops.feeds->ctx, false, b);

@@ -98,7 +98,7 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
 
 /* ---- keys ---- */
 
-static bool has_keys(const struct hub_options *o)
+bool proto_api_has_keys(const struct hub_options *o)
 {
     return o->api_key[0] != '\0' || o->scoped_key_count > 0;
 }
@@ -115,12 +115,11 @@ static bool key_of(struct session *s, const struct http_request *req, struct dun
     return http_query(req->query, "api_key", session_buffer_empty(&s->hub->scratch), key) == DUN_OK;
 }
 
-/* The methods that the request may call; 0: its key is wrong. */
-static uint32_t scopes_of(struct session *s, const struct http_request *req)
+uint32_t proto_api_scopes(struct session *s, const struct http_request *req)
 {
     const struct hub_options *o = s->hub->options;
     struct dun_slice key;
-    if (!has_keys(o)) return o->insecure ? UINT32_MAX : 0;
+    if (!proto_api_has_keys(o)) return o->insecure ? UINT32_MAX : 0;
     if (!key_of(s, req, &key) || key.len == 0) return 0;
     if (rights_equal_secret(key, o->api_key)) return UINT32_MAX;
     for (uint32_t i = 0; i < o->scoped_key_count; i++)
@@ -130,7 +129,7 @@ static uint32_t scopes_of(struct session *s, const struct http_request *req)
 
 void proto_api_request(struct session *s, const struct http_request *req, struct dun_slice method)
 {
-    uint32_t scopes = scopes_of(s, req);
+    uint32_t scopes = proto_api_scopes(s, req);
     bool batch = dun_slice_is(method, "batch") || method.len == 0;
     if (scopes == 0) {
         session_bad_secret(s, COUNTER_BAD_KEYS);
@@ -139,7 +138,7 @@ void proto_api_request(struct session *s, const struct http_request *req, struct
         return;
     }
     /* Without a key, any web page that somebody opens could publish through the browser. */
-    if (!has_keys(s->hub->options) && !proto_http_origin_ok(s)) return;
+    if (!proto_api_has_keys(s->hub->options) && !proto_http_origin_ok(s)) return;
     if (!batch && api_method_scope(method) == 0) {
         proto_http_text(s, 404, "unknown API method\n", NULL);
         return;

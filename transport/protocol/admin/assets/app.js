@@ -1,0 +1,53 @@
+// The dashboard. The part of the address after "#" names the view, and the channel or user in it.
+import { initKey, isUnlocked } from './api.js';
+import { initChannels, showChannels } from './channels.js';
+import { initCharts, showCharts } from './charts.js';
+import { initClients, showClients } from './clients.js';
+import { byId } from './dom.js';
+import { follow } from './feed.js';
+import { showEvents, showHealth } from './health.js';
+import { initPeers, showPeers } from './peers.js';
+
+/** @type {import('./feed.js').Cluster | undefined} */
+let cluster;
+
+function draw() {
+  showHealth(cluster);
+  if (cluster === undefined || byId('cluster').hidden) return;
+  showPeers(cluster);
+  showCharts(cluster);
+  showEvents(cluster);
+}
+
+function readAddress() {
+  const [, view = 'cluster', subject = ''] = /^#(channels|clients)(?:\/(.*))?$/.exec(location.hash) ?? [];
+  try {
+    return { view, subject: decodeURIComponent(subject) };
+  } catch {
+    return { view, subject };
+  }
+}
+
+function route() {
+  const { view, subject } = readAddress();
+  const shown = view === 'cluster' || isUnlocked() ? view : 'key';
+  for (const id of ['cluster', 'key', 'channels', 'clients']) byId(id).hidden = id !== shown;
+  for (const link of document.querySelectorAll('nav a')) link.setAttribute('aria-current', link.getAttribute('href') === `#${view}` ? 'page' : 'false');
+  showChannels(shown === 'channels' ? subject : undefined);
+  if (shown === 'clients') showClients(subject);
+  draw();
+}
+
+initPeers(draw);
+initCharts(() => cluster && showCharts(cluster));
+initChannels();
+initClients();
+initKey(route);
+addEventListener('hashchange', route);
+setInterval(() => document.hidden || showHealth(cluster), 1000);
+route();
+byId('app').hidden = false;
+follow((next) => {
+  cluster = next;
+  draw();
+});

@@ -1,0 +1,140 @@
+// The busiest channels, and one channel: its options, its presence, and a form to publish.
+import { ApiError, call, may, messageOf, post, resultOf, scopeNote } from './api.js';
+import { bar, byId, el, heading, inputOf, onButton, onSubmit, table, update } from './dom.js';
+import { sleep, untilVisible } from './feed.js';
+import { count, duration, number } from './format.js';
+import { initMessages, showHistory, showMessages } from './messages.js';
+
+const BUSIEST_MS = 1000;
+const PRESENCE_ROWS_MAX = 100;
+const NOT_AVAILABLE = 108;
+
+let channel = '';
+let watching = new AbortController();
+/** @type {{ body: string, key: string } | undefined} a publish that may have taken effect */
+let unconfirmed;
+
+/** @param {{ span_ms: number, rate: number, channels: { channel: string, rate: number }[], only_here?: boolean }} result */
+function drawBusiest({ span_ms: span, rate, channels, only_here: onlyHere }) {
+  const items = channels.map((row) => {
+    const attributes = { href: `#channels/${encodeURIComponent(row.channel)}`, 'aria-current': row.channel === channel && 'true' };
+    return el('li', {}, el('a', attributes, el('bdi', {}, row.channel), el('b', {}, number(row.rate)), bar(row.rate / channels[0].rate)));
+  });
+  const why = span === 0 ? 'Counting…' : rate < 0.1 ? 'No messages in the last seconds.' : 'No channel stands out: the messages are spread over many.';
+  update(
+    byId('busiest'),
+    heading('Busiest', `of ${number(rate)} messages/s`),
+    items.length > 0 ? el('ol', {}, ...items) : el('p.empty', {}, why),
+    onlyHere && el('p.muted.note', {}, 'This edge sees only the channels of its own clients.'),
+  );
+}
+
+/** @param {AbortSignal} signal */
+async function watchBusiest(signal) {
+  if (!may('busiest')) update(byId('busiest'), heading('Busiest'), scopeNote('channels'));
+  while (!signal.aborted && may('busiest')) {
+    await call('busiest').then(drawBusiest, (error) => update(byId('busiest'), heading('Busiest'), el('p.empty', {}, messageOf(error))));
+    await sleep(BUSIEST_MS);
+    await untilVisible();
+  }
+}
+
+/**
+ * @param {string} name
+ * @param {unknown} value
+ */
+function optionText(name, value) {
+  if (name.endsWith('_ms')) return `${name.slice(0, -3)}: ${duration(Number(value))}`;
+  return value === true ? name : `${name}: ${value}`;
+}
+
+async function showOptions() {
+  const asked = channel;
+  const title = () => el('h2.channel', {}, el('bdi', {}, asked));
+  update(byId('options'), title(), !may('options') && scopeNote('channels'));
+  if (!may('options')) return;
+  try {
+    const { namespace, options } = await call('options', { channel });
+    const chips = Object.entries(options).map(([name, value]) => el('li', {}, optionText(name, value)));
+    const where = el('li.muted', {}, namespace === '' ? 'default namespace' : `namespace ${namespace}`);
+    if (asked === channel) update(byId('options'), title(), el('ul.chips', {}, where, ...chips));
+  } catch (error) {
+    if (asked === channel) update(byId('options'), title(), el('p.down', {}, messageOf(error)));
+  }
+}
+
+/** It is asked for only on demand, because every peer has to answer. */
+async function showPresence() {
+  const asked = channel;
+  const draw = (/** @type {string} */ summary, /** @type {Element} */ body) =>
+    asked === channel && update(byId('presence'), heading('Presence', summary, may('presence') && el('button', {}, 'Refresh')), body);
+  if (!may('presence')) {
+    draw('', scopeNote('presence'));
+    return;
+  }
+  try {
+    const { presence = {}, partial } = await call('presence', { channel });
+    /** @type {{ user?: string, client: string }[]} */
+    const clients = Object.values(presence);
+    const rows = clients.slice(0, PRESENCE_ROWS_MAX).map(({ user, client }) => [
+      user ? el('a', { href: `#clients/${encodeURIComponent(user)}` }, el('bdi', {}, user)) : el('span.muted', {}, 'anonymous'),
+      el('code', {}, client),
+    ]);
+    const shown = rows.length < clients.length ? `${rows.length} of ` : '';
+    const body = rows.length > 0 ? table(['User', 'Client'], rows) : el('p.empty', {}, 'Nobody is subscribed.');
+    draw(`${shown}${count(clients.length, 'client')}${partial ? ', but a peer did not answer' : ''}`, body);
+  } catch (error) {
+    draw('', el('p.empty', {}, error instanceof ApiError && error.code === NOT_AVAILABLE ? 'This namespace has no presence.' : messageOf(error)));
+  }
+}
+
+/** The data goes as it was typed. Sending it again after an error publishes it once. */
+async function publish() {
+  const note = (/** @type {string} */ level, /** @type {string} */ text) => update(byId('publish-note'), el(`span.${level}`, {}, text));
+  const data = inputOf('publish-input').value;
+  try {
+    JSON.parse(data);
+  } catch {
+    note('down', 'This is not JSON. Put a text in double quotes.');
+    return;
+  }
+  const body = `"channel":${JSON.stringify(channel)},"data":${data}`;
+  if (unconfirmed?.body !== body) unconfirmed = { body, key: crypto.getRandomValues(new Uint32Array(4)).join('-') };
+  note('muted', 'Publishing…');
+  try {
+    const { offset } = await resultOf(await post('publish', `{${body},"idempotency_key":"${unconfirmed.key}"}`));
+    unconfirmed = undefined;
+    note('ok', offset ? `Published as #${offset}.` : 'Published.');
+    showHistory();
+  } catch (error) {
+    note('down', error instanceof ApiError ? error.message : 'No answer. Send it again: it is published only once.');
+  }
+}
+
+/** @param {string | undefined} name "": no channel is open; undefined: the view is closed */
+export function showChannels(name) {
+  watching.abort();
+  watching = new AbortController();
+  channel = name ?? '';
+  showMessages(channel);
+  if (name === undefined) return;
+  watchBusiest(watching.signal);
+  inputOf('channel-input').value = name;
+  byId('channel').hidden = name === '';
+  byId('no-channel').hidden = name !== '';
+  if (name === '') return;
+  inputOf('publish-button').disabled = !may('publish');
+  update(byId('publish-note'), !may('publish') && el('span.muted', {}, 'This needs a key with the scope “publish”.'));
+  update(byId('presence'), heading('Presence'));
+  showOptions();
+  showPresence();
+}
+
+export function initChannels() {
+  initMessages();
+  onButton('presence', showPresence);
+  onSubmit('publish-form', publish);
+  onSubmit('channel-form', () => {
+    location.hash = `channels/${encodeURIComponent(inputOf('channel-input').value)}`;
+  });
+}

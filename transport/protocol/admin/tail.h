@@ -1,0 +1,13 @@
+/* transport/protocol/admin/tail.h: a channel's new messages for the dashboard, as lines of JSON.
+ * It is a subscriber but not a client, so presence and the backend never hear of it.
+ * (1) It ends when the channel is faster than a person can read, so it costs a peer little.
+ * (2) It ends after a minute, so that a revoked key does not go on reading. */
+#ifndef DUN_TRANSPORT_PROTOCOL_ADMIN_TAIL_H
+#define DUN_TRANSPORT_PROTOCOL_ADMIN_TAIL_H
+
+#include "transport/hub/session.h"
+
+/* Answers the HTTP request of @s. The first line is {"live":true}, and the last {"end":"WHY"}. */
+void tail_begin(struct session *s, struct dun_slice channel, const struct hub_namespace *ns);
+
+#endif
