@@ -1,4 +1,4 @@
-/* cmd/dunlin/commands.h: the commands of the tool; each is the file of its name. */
+/* cmd/dunlin/commands.h: the commands of the tool; most are the file of their name. */
 #ifndef DUN_CMD_DUNLIN_COMMANDS_H
 #define DUN_CMD_DUNLIN_COMMANDS_H
 
@@ -8,6 +8,12 @@
 int dunlin_dev(int argc, char **argv);
 int dunlin_pub(int argc, char **argv);
 int dunlin_sub(int argc, char **argv);
+int dunlin_history(int argc, char **argv);
+int dunlin_channels(int argc, char **argv);
+int dunlin_presence(int argc, char **argv);
+int dunlin_connections(int argc, char **argv);
+int dunlin_disconnect(int argc, char **argv);
+int dunlin_top(int argc, char **argv);
 int dunlin_status(int argc, char **argv);
 int dunlin_doctor(int argc, char **argv);
 int dunlin_voters(int argc, char **argv);

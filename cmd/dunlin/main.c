@@ -9,6 +9,12 @@ int main(int argc, char **argv)
         {"dev", "run a local cluster in the foreground", dunlin_dev},
         {"pub", "publish a message, or each line of standard input", dunlin_pub},
         {"sub", "print a channel's messages as they come", dunlin_sub},
+        {"history", "print the messages that a channel keeps", dunlin_history},
+        {"channels", "list the channels that have subscribers", dunlin_channels},
+        {"presence", "list the clients in a channel", dunlin_presence},
+        {"connections", "list the connected clients", dunlin_connections},
+        {"disconnect", "end the connections of a user, or one client", dunlin_disconnect},
+        {"top", "watch the cluster's health and load", dunlin_top},
         {"status", "show every voter, and which are missing", dunlin_status},
         {"doctor", "look for what is wrong around a peer", dunlin_doctor},
         {"voters", "list or change the voters, or declare one gone", dunlin_voters},
@@ -30,7 +36,7 @@ int main(int argc, char **argv)
             "a check has failed), 64 bad usage, 69 no server could be reached, 71 an error of "
             "this\n"
             "host (a port is taken, a file or the output cannot be written), 75 the outcome is\n"
-            "unknown (a publish was neither confirmed nor refused).\n",
+            "unknown (a publish was neither confirmed nor refused, or a peer did not answer).\n",
     };
     return args_main(&program, argc, argv);
 }

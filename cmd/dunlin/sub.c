@@ -5,9 +5,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "cmd/dunlin/position.h"
 #include "transport/client/client.h"
 #include "transport/codec/json_obj.h"
-#include "transport/codec/utf8.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -140,19 +140,6 @@ static void on_closed(void *ctx, int code, const char *text)
     stop(t, args_fail(EXIT_REFUSED, "sub: %s", text));
 }
 
-/* "EPOCH:SEQ"; the epoch may hold colons itself. */
-static bool parse_since(const char *text, struct client_position *out)
-{
-    const char *colon = strrchr(text, ':');
-    if (colon == NULL || colon == text || (size_t)(colon - text) > CLIENT_EPOCH_MAX) return false;
-    size_t digits = strspn(colon + 1, "0123456789");
-    if (digits == 0 || digits > 19 || colon[1 + digits] != '\0') return false;
-    memcpy(out->epoch, text, (size_t)(colon - text));
-    out->epoch[colon - text] = '\0';
-    out->seq = strtoull(colon + 1, NULL, 10);
-    return utf8_valid(dun_slice_str(out->epoch));
-}
-
 static int run(struct sub_tool *t, const struct client_options *o,
                const struct client_position *since)
 {
@@ -215,7 +202,7 @@ int dunlin_sub(int argc, char **argv)
     struct client_position since;
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
-    if (since_text != NULL && !parse_since(since_text, &since))
+    if (since_text != NULL && !position_parse(since_text, &since))
         return args_fail(EXIT_USAGE, "sub: --since \"%s\" must be EPOCH:SEQ, as --json prints them",
                          since_text);
     t.channel = p.words[0];

@@ -1,0 +1,119 @@
+/* cmd/dunlin/table.c: see the header. */
+#include "cmd/dunlin/table.h"
+
+#include "base/assert.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { WIDTH_MAX = 48 /* one long cell does not widen all rows */ };
+
+struct dun_slice field(struct dun_slice object, const char *name)
+{
+    struct json_member m;
+    return object.len > 0 && json_find(object, name, &m) ? m.value : dun_slice("", 0);
+}
+
+struct dun_slice field_text(struct dun_slice object, const char *name)
+{
+    struct dun_slice v = field(object, name);
+    return v.len >= 2 && v.data[0] == '"' ? dun_slice(v.data + 1, v.len - 2) : v;
+}
+
+double field_number(struct dun_slice object, const char *name)
+{
+    struct dun_slice v = field(object, name);
+    char text[32];
+    (void)snprintf(text, sizeof text, "%.*s", (int)v.len, (const char *)v.data);
+    double n = strtod(text, NULL);
+    return n > 0 && n < (double)INT64_MAX ? n : 0;
+}
+
+struct json_iter field_items(struct dun_slice object, const char *name)
+{
+    struct dun_slice v = field(object, name);
+    struct json_iter it;
+    if (v.len == 0 || v.data[0] != '[') v = dun_slice_str("[]");
+    if (json_array(v, &it) != DUN_OK) DUN_UNREACHABLE();
+    return it;
+}
+
+struct json_iter field_members(struct dun_slice object, const char *name)
+{
+    struct dun_slice v = field(object, name);
+    struct json_iter it;
+    if (v.len == 0 || v.data[0] != '{') v = dun_slice_str("{}");
+    if (json_object(v, &it) != DUN_OK) DUN_UNREACHABLE();
+    return it;
+}
+
+void table_safe_text(struct dun_buf *out, struct dun_slice json)
+{
+    for (size_t i = 0; i < json.len; i++) {
+        uint8_t byte = json.data[i];
+        if (byte == 0xc2 && i + 1 < json.len && json.data[i + 1] < 0xa0)
+            dun_buf_printf(out, "\\u%04x", json.data[++i]);
+        else if (byte == 0x7f)
+            dun_buf_str(out, "\\u007f");
+        else
+            dun_buf_byte(out, byte < ' ' ? ' ' : byte);
+    }
+}
+
+/* In characters, which most scripts print one column wide. */
+static size_t width_of(const char *text)
+{
+    size_t width = 0;
+    for (; *text != '\0'; text++)
+        width += ((uint8_t)*text & 0xc0) != 0x80;
+    return width;
+}
+
+void table_add(struct table *t, struct dun_slice json)
+{
+    size_t at = t->cells.len;
+    size_t *widest = &t->widths[t->count++ % t->columns];
+    table_safe_text(&t->cells, json.len > 0 ? json : dun_slice_str("-"));
+    dun_buf_byte(&t->cells, 0);
+    size_t width = width_of((const char *)t->cells.data + at);
+    if (width > *widest && width <= WIDTH_MAX) *widest = width;
+}
+
+void table_addf(struct table *t, const char *format, ...)
+{
+    char text[256];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    table_add(t, dun_slice_str(text));
+}
+
+struct table table_begin(const char *heads)
+{
+    struct table t = {.columns = 1};
+    for (const char *p = heads; *p != '\0'; p++)
+        t.columns += *p == ' ';
+    DUN_ASSERT(t.columns <= TABLE_COLUMNS_MAX);
+    for (struct dun_slice rest = dun_slice_str(heads); rest.len > 0;)
+        table_add(&t, dun_slice_take(&rest, ' '));
+    return t;
+}
+
+void table_end(struct table *t, struct dun_buf *out)
+{
+    const char *cell = (const char *)t->cells.data;
+    DUN_ASSERT(t->count % t->columns == 0);
+    for (uint32_t i = 0; i < t->count; i++, cell += strlen(cell) + 1) {
+        uint32_t column = i % t->columns;
+        size_t width = width_of(cell);
+        dun_buf_str(out, cell);
+        if (column + 1 == t->columns)
+            dun_buf_byte(out, '\n');
+        else
+            dun_buf_printf(out, "%*s  ",
+                           width < t->widths[column] ? (int)(t->widths[column] - width) : 0, "");
+    }
+    dun_buf_deinit(&t->cells);
+}

@@ -1,0 +1,34 @@
+/* cmd/dunlin/table.h: a server's JSON as columns of text, which cannot control a terminal. */
+#ifndef DUN_CMD_DUNLIN_TABLE_H
+#define DUN_CMD_DUNLIN_TABLE_H
+
+#include "base/buf.h"
+#include "transport/codec/json.h"
+
+/* These take valid JSON, or an empty slice. What is absent is empty, or 0. */
+struct dun_slice field(struct dun_slice object, const char *name);
+struct dun_slice field_text(struct dun_slice object, const char *name); /* still escaped */
+double field_number(struct dun_slice object, const char *name);
+struct json_iter field_items(struct dun_slice object, const char *name);
+struct json_iter field_members(struct dun_slice object, const char *name);
+
+/* Appends @json, with the control characters that JSON allows raw as escapes. */
+void table_safe_text(struct dun_buf *out, struct dun_slice json);
+
+enum { TABLE_COLUMNS_MAX = 12 };
+
+/* Begin with table_begin(), then add the cells row by row. */
+struct table {
+    struct dun_buf cells; /* each ends with a NUL */
+    size_t widths[TABLE_COLUMNS_MAX];
+    uint32_t columns, count;
+};
+
+/* @heads: separated by blanks. */
+struct table table_begin(const char *heads);
+void table_add(struct table *t, struct dun_slice json); /* empty: a dash */
+void table_addf(struct table *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Appends the lines to @out, and frees the table. */
+void table_end(struct table *t, struct dun_buf *out);
+
+#endif

@@ -1,0 +1,256 @@
+/* cmd/dunlin/top.c: the dashboard's figures in a terminal.
+ * It stays with one peer's admin port, and goes on to the next when that fails. */
+#include "cmd/dunlin/commands.h"
+
+#include "base/assert.h"
+#include "cmd/dunlin/ask.h"
+#include "cmd/dunlin/table.h"
+#include "cmd/dunlin/top_screen.h"
+#include "transport/codec/json_obj.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+enum {
+    ANSWER_MS = 2000,
+    ROWS_DEFAULT = 24,
+    ROWS_FIXED = 24, /* about what the picture takes besides its three lists */
+    LIST_ROWS_MIN = 3
+};
+
+struct top {
+    const struct args_server *s;
+    struct client_servers admins;
+    uint32_t at;   /* the one in use */
+    bool withheld; /* the key was meant for TLS, which the admin port lacks */
+    struct dun_buf data, busiest;
+    const char *no_busiest;
+    char why[2 * CLIENT_WHY_MAX]; /* there is no data */
+    int failure;                  /* the exit status for that */
+};
+
+static volatile sig_atomic_t stopped;
+
+static void on_signal(int number)
+{
+    (void)number;
+    stopped = 1;
+}
+
+static void add_admin(struct top *t, const char *url)
+{
+    struct client_servers one;
+    if (client_servers_parse(&one, url, t->why, sizeof t->why) == DUN_OK)
+        t->admins.list[t->admins.count++] = one.list[0];
+}
+
+/* A URL may name the client port. One that does not answer now is kept as it is. */
+static void find_admins(struct top *t, const struct client_servers *given)
+{
+    struct ask *asks = ask_all(given);
+    for (uint32_t i = 0; i < given->count; i++) {
+        add_admin(t, asks[i].answered ? asks[i].admin_url : asks[i].url);
+        t->withheld |= given->list[i].tls && !t->admins.list[t->admins.count - 1].tls;
+    }
+    ask_free(asks, given->count);
+}
+
+/* The HTTP status; 0: no response. @body is empty unless it is a JSON object. */
+static int request(struct top *t, struct client_http_options o, struct dun_buf *body)
+{
+    struct client_servers one = {.count = 1};
+    struct client_http_result r;
+    struct client_http_text text;
+    one.list[0] = t->admins.list[t->at];
+    one.list[0].weight = 1;
+    o.servers = &one;
+    o.answer_ms = ANSWER_MS;
+    body->len = 0;
+    client_http_run(&o, &r, body, &text);
+    if (r.e != DUN_OK) (void)snprintf(t->why, sizeof t->why, "no server answered; %s", r.why);
+    if (r.e != DUN_OK || json_check_type(dun_buf_view(body), JSON_OBJECT) != DUN_OK) body->len = 0;
+    return r.e == DUN_OK ? r.status : 0;
+}
+
+/* A request without the key would count as a wrong key, so it first asks what it may call. */
+static void load_busiest(struct top *t)
+{
+    struct client_http_options o = {.method = "POST",
+                                    .path = "/dashboard/api/calls",
+                                    .body = dun_slice_str("{}"),
+                                    .api_key = t->withheld ? NULL : t->s->api_key};
+    bool allowed = t->busiest.len > 0;
+    if (!allowed && t->no_busiest != NULL) return;
+    int status = allowed ? 200 : request(t, o, &t->busiest);
+    struct json_iter it = field_items(field(dun_buf_view(&t->busiest), "result"), "calls");
+    for (struct json_member m; json_next_item(&it, &m);)
+        allowed |= dun_slice_is(m.value, "\"busiest\"");
+    t->busiest.len = 0;
+    o.path = "/dashboard/api/busiest";
+    if (allowed) (void)request(t, o, &t->busiest);
+    if (field(dun_buf_view(&t->busiest), "result").len == 0) t->busiest.len = 0;
+    t->no_busiest = allowed || status == 0 ? NULL
+                    : status == 401        ? "the peer refuses this API key"
+                    : t->withheld ? "the admin port has no TLS; name it in --server to send the key"
+                                  : "they need an --api-key with the scope channels";
+}
+
+static bool load(struct top *t)
+{
+    t->failure = EXIT_UNAVAILABLE;
+    for (uint32_t tried = 0; tried < t->admins.count && !stopped; tried++) {
+        int status = request(
+            t, (struct client_http_options){.method = "GET", .path = "/dashboard/data"}, &t->data);
+        if (field(dun_buf_view(&t->data), "health").len > 0) {
+            load_busiest(t);
+            return true;
+        }
+        if (status != 0) {
+            t->failure = EXIT_REFUSED;
+            (void)snprintf(t->why, sizeof t->why,
+                           "%.200s has no dashboard (HTTP %d); is it the admin port of a peer of "
+                           "this version?",
+                           t->admins.list[t->at].url, status);
+        }
+        t->at = (t->at + 1) % t->admins.count;
+    }
+    return false;
+}
+
+static struct dun_slice busiest_of(const struct top *t)
+{
+    return field(dun_buf_view(&t->busiest), "result");
+}
+
+static void write_json(const struct top *t, struct dun_buf *out)
+{
+    struct dun_slice data = dun_buf_view(&t->data);
+    struct dun_slice newest = dun_slice("", 0);
+    struct dun_buf line = {0};
+    struct json_iter it = field_items(data, "samples");
+    for (struct json_member m; json_next_item(&it, &m);)
+        newest = m.value;
+    struct json_obj o = json_obj_begin(&line);
+    json_obj_raw(&o, "name", field(data, "name"));
+    json_obj_raw(&o, "health", field(data, "health"));
+    json_obj_raw(&o, "figures", newest);
+    json_obj_raw(&o, "peers", field(data, "peers"));
+    json_obj_raw(&o, "busiest", busiest_of(t));
+    json_obj_raw(&o, "events", field(data, "events"));
+    json_obj_end(&o);
+    table_safe_text(out, dun_buf_view(&line));
+    dun_buf_byte(out, '\n');
+    dun_buf_deinit(&line);
+}
+
+/* @rows: of the terminal; 0: the output is not redrawn. */
+static void write_text(const struct top *t, uint32_t rows, struct dun_buf *out)
+{
+    struct top_screen screen = {.data = dun_buf_view(&t->data),
+                                .busiest = busiest_of(t),
+                                .no_busiest = t->no_busiest != NULL ? t->no_busiest : "no answer",
+                                .rows_max = UINT32_MAX,
+                                .colour = rows > 0 && getenv("NO_COLOR") == NULL};
+    if (rows > 0)
+        screen.rows_max =
+            rows > ROWS_FIXED + 3 * LIST_ROWS_MIN ? (rows - ROWS_FIXED) / 3 : LIST_ROWS_MIN;
+    top_screen_write(&screen, out);
+}
+
+/* Each line overwrites the old one, so nothing flickers. Long lines are cut, not wrapped. */
+static void redraw(struct top *t, bool loaded)
+{
+    struct winsize size;
+    struct dun_buf text = {0};
+    uint32_t rows = ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0 ? size.ws_row
+                                                                                    : ROWS_DEFAULT;
+    if (loaded)
+        write_text(t, rows, &text);
+    else
+        dun_buf_printf(&text, "No data; trying again.\n%s\n", t->why);
+    printf("\033[H\033[?7l");
+    struct dun_slice rest = dun_buf_view(&text);
+    for (uint32_t row = 0; row < rows && rest.len > 0; row++) {
+        struct dun_slice line = dun_slice_take(&rest, '\n');
+        printf("%s%.*s\033[K", row > 0 ? "\n" : "", (int)line.len, (const char *)line.data);
+    }
+    printf("\033[J\033[?7h");
+    dun_buf_deinit(&text);
+}
+
+static void print_frame(const struct top *t, bool first)
+{
+    struct dun_buf out = {0};
+    if (t->s->json) {
+        write_json(t, &out);
+    } else {
+        if (!first) dun_buf_byte(&out, '\n');
+        write_text(t, 0, &out);
+    }
+    (void)fwrite(out.data, 1, out.len, stdout); /* main() checks the stream */
+    dun_buf_deinit(&out);
+}
+
+/* @count 0: redraws the terminal until a signal comes. */
+static int run(struct top *t, uint64_t count)
+{
+    struct sigaction action = {.sa_handler = on_signal};
+    bool loaded = load(t);
+    /* The peer counts channels only from the first request on. */
+    if (loaded && count > 0 && t->busiest.len > 0 && field_number(busiest_of(t), "span_ms") == 0) {
+        sleep(1);
+        loaded = load(t);
+    }
+    if (!loaded) return args_fail(t->failure, "top: %s", t->why);
+    (void)sigaction(SIGINT, &action, NULL);
+    (void)sigaction(SIGTERM, &action, NULL);
+    if (count == 0) printf("\033[?1049h");
+    for (uint64_t frame = 1; !stopped && (loaded || count == 0); frame++) {
+        if (count == 0)
+            redraw(t, loaded);
+        else
+            print_frame(t, frame == 1);
+        if (fflush(stdout) != 0 || frame == count) break;
+        sleep(1); /* a signal ends it */
+        loaded = load(t);
+    }
+    if (count == 0) printf("\033[?1049l");
+    return loaded || stopped ? EXIT_FINE : args_fail(t->failure, "top: %s", t->why);
+}
+
+int dunlin_top(int argc, char **argv)
+{
+    struct args_server s = ARGS_SERVER_DEFAULT;
+    uint64_t count = 0;
+    const struct args_opt opts[] = {
+        ARGS_SERVER_OPTS(s),
+        ARGS_API_KEY_OPT(s),
+        ARGS_UNUSED_TOKEN_OPT,
+        {"count", OPT_NUMBER, "N", "print N pictures, a second apart", &count, 1, UINT64_MAX / 2}};
+    const struct args args = {
+        .usage = "top [OPTION]...",
+        .summary =
+            "Shows how many more voters the cluster can lose, its load, peers and events, and\n"
+            "with an API key its busiest channels. A terminal is redrawn each second until\n"
+            "Ctrl-C. Other output, and --json, get one picture. It reads a peer's admin port;\n"
+            "--server may name that or the client port.",
+        .opts = opts,
+        .opt_count = DUN_COUNT(opts)};
+    struct args_parsed p;
+    struct client_servers given;
+    struct top t = {.s = &s};
+    int status = EXIT_USAGE;
+    if (!args_parse(&args, argc, argv, &p, &status)) return status;
+    bool local = s.servers == args_local_servers;
+    if (client_servers_parse(local ? &t.admins : &given, local ? args_local_admins : s.servers,
+                             t.why, sizeof t.why) != DUN_OK)
+        return args_fail(EXIT_USAGE, "top: %s", t.why);
+    if (!local) find_admins(&t, &given);
+    status = run(&t, count == 0 && (s.json || !isatty(STDOUT_FILENO)) ? 1 : count);
+    dun_buf_deinit(&t.data);
+    dun_buf_deinit(&t.busiest);
+    return status;
+}

@@ -1,0 +1,17 @@
+/* cmd/dunlin/top_screen.h: one picture of `dunlin top`, as lines of text. */
+#ifndef DUN_CMD_DUNLIN_TOP_SCREEN_H
+#define DUN_CMD_DUNLIN_TOP_SCREEN_H
+
+#include "base/buf.h"
+
+struct top_screen {
+    struct dun_slice data;    /* a valid response of /dashboard/data */
+    struct dun_slice busiest; /* the result of /dashboard/api/busiest; empty: see `no_busiest` */
+    const char *no_busiest;   /* why there is none */
+    uint32_t rows_max;        /* of each list: edges, channels and events */
+    bool colour;
+};
+
+void top_screen_write(const struct top_screen *s, struct dun_buf *out);
+
+#endif
