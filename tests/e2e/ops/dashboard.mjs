@@ -1,0 +1,167 @@
+// The dashboard in a real browser. DUN_SCREENSHOTS names a folder for a picture of each state.
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Browser, servePages } from '../lib/browser.mjs';
+import { call, request } from '../lib/http.mjs';
+import { openPage } from '../lib/page.mjs';
+import { startCluster, story } from '../lib/peers.mjs';
+import { connected, jwt } from '../lib/raw.mjs';
+import { until } from '../lib/wait.mjs';
+
+const SECRET = 'the secret of the tokens';
+const KEY = 'the key of the API';
+const SUPPORT_KEY = 'the key of the support desk';
+const CHANNEL = '<img src=x onerror="window.ran=1">&amp;';
+const USER = '<script>window.ran=1</script><b>"anna"';
+const headers = { 'X-API-Key': KEY };
+const cluster = await startCluster({
+  config: `
+api: {key: ${KEY}, keys: {support: ${SUPPORT_KEY}}, scopes: {support: connections}}
+token: {hmac_secret: "${SECRET}"}
+workers: 1
+namespaces: [{name: "", history_size: 50, history_ttl: 300s, presence: true, force_recovery: true, allow_subscribe_for_client: true}]
+`,
+});
+const [n1, n2, n3] = cluster.peers;
+const browser = await Browser.start();
+const page = await openPage(browser, `${n1.admin}/`);
+await page.screen({ width: 1280 });
+
+async function picture(name) {
+  assert.deepEqual(await page.faults(), []);
+  if (process.env.DUN_SCREENSHOTS) writeFileSync(join(process.env.DUN_SCREENSHOTS, `${name}.png`), await page.wholeScreenshot());
+}
+
+/** Nothing is wider than a phone, and the page follows the colour scheme. */
+async function checkOnPhone(name) {
+  const background = () => page.value('getComputedStyle(document.body).backgroundColor');
+  const light = await background();
+  await page.screen({ width: 375, scheme: 'dark' });
+  assert.equal(await page.value('document.documentElement.scrollWidth'), 375);
+  assert.notEqual(await background(), light);
+  await picture(`${name}-phone`);
+  await page.screen({ width: 1280 });
+}
+
+async function enterKey(key) {
+  await page.shows('#key', 'API key');
+  await page.type('#key-input', key);
+  await page.press('Enter');
+}
+
+story('it shows a healthy cluster, from a few small files of the peer', async () => {
+  await page.shows('#health.ok h1', 'Can lose 1 more voter');
+  await page.shows('#peers', /n1\s+ready\s+voter[^]*n2\s+ready[^]*n3\s+ready[^]*MiB\s+2 of 2/);
+  await page.shows('#groups .legend', /^n1 [1-9]\d*\s+n2 [1-9]\d*\s+n3 [1-9]\d*$/);
+  assert.equal(await page.count('.cells i'), 64);
+  const files = await page.value(`performance.getEntries().filter((e) => 'decodedBodySize' in e && !/data|api\\//.test(e.name)).map((e) => [e.name, e.decodedBodySize])`);
+  for (const [url] of files) assert.ok(url.startsWith(`${n1.admin}/`), url);
+  const size = files.reduce((sum, [, bytes]) => sum + bytes, 0);
+  console.log(`the page has ${size} bytes in ${files.length} files`);
+  assert.ok(size > 10_000 && size < 100_000);
+  await picture('healthy');
+});
+
+story('a key shows what its scopes allow', async () => {
+  await page.tabTo('nav a[href="#channels"]');
+  await page.press('Enter');
+  await enterKey('a key that nobody has');
+  await page.shows('#key-note', 'refuses this key');
+  await enterKey(SUPPORT_KEY);
+  await page.shows('#busiest', 'scope “channels”');
+  await page.click('#forget-key');
+  await enterKey(KEY);
+});
+
+story('by keyboard: a channel and a user with markup in their names stay text', async () => {
+  const anna = await connected(n2, { token: jwt(SECRET, { sub: USER }) });
+  const other = await connected(n3, { token: jwt(SECRET, { sub: USER }) });
+  for (const client of [anna, other]) await client.ask({ subscribe: { channel: CHANNEL } });
+  await page.shows('#busiest', 'Busiest');
+  await until('the channel is among the busiest', 30_000, async () => {
+    await call(n3, 'publish', { channel: CHANNEL, data: { text: '<i>old</i>' } }, { headers });
+    return (await page.text('#busiest')).includes(CHANNEL);
+  }, { every: 200 });
+  await page.tabTo('#busiest a');
+  await page.press('Enter');
+  await page.shows('#options h2', CHANNEL);
+  await page.shows('#options', 'history_size: 50');
+  await page.shows('#history', '{"text":"<i>old</i>"}');
+  await page.shows('#presence', USER);
+  await page.shows('#tail .pill', 'live');
+
+  const data = '{"n":12345678901234567890,"html":"<img src=x>"}';
+  await page.type('#publish-input', data);
+  await page.tabTo('#publish-button');
+  await page.press('Enter');
+  await page.shows('#publish-note', 'Published as #');
+  await page.shows('#tail', data);
+  await page.shows('#history', data);
+  await until('the subscriber has it', 10_000, () => anna.messages.some(({ lines }) => lines.join().includes(data)));
+  assert.equal(await page.count('main img, main script, main bdi *, main code *'), 0);
+  await picture('channel');
+  await checkOnPhone('channel');
+
+  await page.tabTo('#presence a');
+  await page.press('Enter');
+  await page.shows('#clients-note', '2 connections');
+  await page.shows('#connections', CHANNEL);
+  await checkOnPhone('clients');
+  await page.tabTo(`button[value="${anna.result.client}"]`);
+  await page.press('Enter');
+  await page.shows('#confirm', USER);
+  await page.tabTo('#confirm .danger');
+  await page.press('Enter');
+  assert.equal((await anna.end()).code, 3503);
+  await page.shows('#clients-note', 'Disconnected');
+  assert.ok((await other.ask({ subscribe: { channel: 'still' } })).subscribe);
+  assert.equal(await page.count('main img, main script, main bdi *'), 0);
+  assert.equal(await page.value('window.ran'), undefined);
+  await picture('clients');
+});
+
+story('it follows a kill, a restart, the loss of the majority, and the death of its own peer', async () => {
+  await page.click('nav a[href="#cluster"]');
+  await n3.kill();
+  await page.shows('#health.warning', /Can lose 0 more voters\s+n3 has stopped responding[^]*Check the host/);
+  await page.shows('#groups .legend', /n3 0$/);
+  await page.shows('#events', 'n3 died');
+  await picture('voter-dead');
+  await checkOnPhone('voter-dead');
+
+  n3.start();
+  await page.shows('#health.ok h1', 'Can lose 1 more voter');
+  await page.shows('#events', 'n3 restarted');
+  await page.shows('#groups .legend', /n3 [1-9]\d*$/);
+
+  await Promise.all([n2.kill(), n3.kill()]);
+  await page.shows('#health.down', /No majority[^]*1 of 3 voters/);
+  await page.shows('#groups .legend', 'no primary 64');
+  await picture('no-majority');
+
+  await n1.kill();
+  await page.shows('#health.stale', /This data is stale\s+n1 has not answered since/);
+  await picture('stale');
+  await cluster.start();
+  await page.shows('#health.ok h1', 'Can lose 1 more voter');
+  await page.shows('#events', /n1 started[^]*n3 restarted/);
+  await picture('back');
+});
+
+story('a page of another origin can neither frame it nor call it', async () => {
+  const other = await servePages({ '/': `<iframe src="${n1.admin}/" onload="window.loaded=1"></iframe>` }, {});
+  await page.go(other.replace('localhost', '127.0.0.1'));
+  await until('the frame is done', 20_000, () => page.value('window.loaded'));
+  const { frameTree } = await page.send('Page.getFrameTree');
+  assert.equal(frameTree.childFrames[0].frame.unreachableUrl, `${n1.admin}/`);
+  const refused = async () => Number(/^dunlin_api_keys_refused_total (\d+)/m.exec(await n1.metrics())[1]);
+  const before = await refused();
+  const options = JSON.stringify({ method: 'POST', mode: 'no-cors', body: '{"channel":"x","data":1}' });
+  await page.value(`fetch('${n1.admin}/dashboard/api/publish', ${options}).finally(() => { window.sent = 1; })`);
+  await until('the request is answered', 20_000, () => page.value('window.sent'));
+  assert.equal(await refused(), before, 'it is turned away before any key is looked at');
+  const res = await request(`${n1.admin}/dashboard/api/publish`, { method: 'POST', headers: { ...headers, Origin: other }, body: '{}' });
+  assert.equal(res.status, 403);
+  await browser.close();
+});

@@ -1,0 +1,30 @@
+/* tests/fuzz/fuzz_report.c: the reports of another peer, one a line and a second.
+ * Claim: whatever their figures, the samples that the dashboard serves are JSON. */
+#include "tests/fuzz/fuzz.h"
+#include "transport/protocol/admin/timeline.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const struct node_status node;
+    struct timeline *t = dun_calloc(1, sizeof *t);
+    struct dun_buf out = {0};
+    uint64_t now_ms = 0;
+    for (struct dun_slice rest = dun_slice(data, size); rest.len > 0;) {
+        struct dun_slice report = fuzz_copy(dun_slice_take(&rest, '\n'));
+        struct overview now = {.peers = dun_calloc(1, sizeof *now.peers), .count = 1};
+        now.peers[0] = (struct overview_peer){
+            .name = "n2", .state = "alive", .voter = true, .live = true, .boot = 1};
+        if (json_check_type(report, JSON_OBJECT) == DUN_OK) overview_read_report(now.peers, report);
+        now_ms += 1000;
+        timeline_add(t, &now, &node, now_ms);
+        fuzz_copy_free(report);
+    }
+    struct json_obj o = json_obj_begin(&out);
+    timeline_write(t, 0, now_ms, &o);
+    json_obj_end(&o);
+    DUN_ASSERT(json_check(dun_buf_view(&out)) == DUN_OK);
+    dun_buf_deinit(&out);
+    timeline_deinit(t);
+    dun_free(t);
+    return 0;
+}
