@@ -65,7 +65,7 @@ static const struct rule {
      "PRESENCE)_*",
      NULL, NOTE_UNNEEDED, "there is no engine or broker"},
     {"ADMIN?(_*)", NULL, NOTE_DIFFERS,
-     "admin.listen (port 7948) has a status page, without a password"},
+     "admin.listen (port 7948) has a dashboard; its actions need an API key"},
     {"HEALTH?(_ENABLED)", NULL, NOTE_DIFFERS,
      "probe /healthz and /readyz at admin.listen (port 7948)"},
     {"PROMETHEUS?(_*)", NULL, NOTE_DIFFERS,

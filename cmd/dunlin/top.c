@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 enum {
-    ANSWER_MS = 2000,
+    ANSWER_MS = 4000,
     ROWS_DEFAULT = 24,
     ROWS_FIXED = 24, /* about what the picture takes besides its three lists */
     LIST_ROWS_MIN = 3
@@ -135,6 +135,7 @@ static void write_json(const struct top *t, struct dun_buf *out)
         newest = m.value;
     struct json_obj o = json_obj_begin(&line);
     json_obj_raw(&o, "name", field(data, "name"));
+    json_obj_raw(&o, "only_here", field(data, "only_here"));
     json_obj_raw(&o, "health", field(data, "health"));
     json_obj_raw(&o, "figures", newest);
     json_obj_raw(&o, "peers", field(data, "peers"));

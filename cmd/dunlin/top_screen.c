@@ -26,6 +26,8 @@ static void write_health(const struct top_screen *s, struct dun_buf *out)
     write_field_line(s->data, "name", out);
     write_field_line(health, "reason", out);
     write_field_line(health, "remedy", out);
+    if (field(s->data, "only_here").len > 0)
+        dun_buf_str(out, "No voter answers this edge, so the figures lack the other edges.\n");
 }
 
 /* ---- figures ---- */

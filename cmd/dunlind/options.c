@@ -29,7 +29,7 @@ static const char help[] =
     "                       127.0.0.1:8000; port 0 picks one)\n"
     "  --gossip ADDR:PORT   membership (default :7946, without a key 127.0.0.1:7946)\n"
     "  --replication ADDR:PORT  messages between peers (default :7947, likewise)\n"
-    "  --admin ADDR:PORT    health, metrics and the status page (default :7948, with --dev\n"
+    "  --admin ADDR:PORT    health, metrics and the dashboard (default :7948, with --dev\n"
     "                       127.0.0.1:7948); or none\n"
     "  --set KEY=VALUE      any key of the file, e.g. --set store.max_memory=1GiB\n"
     "  --check              report all errors in the configuration and exit; without other\n"

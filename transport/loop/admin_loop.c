@@ -68,7 +68,7 @@ static void on_tick(uv_timer_t *t)
     struct admin_loop *a = t->data;
     conns_time(&a->conns);
     hub_tick(&a->hub);
-    dashboard_tick(&a->dashboard, &a->hub);
+    view_tick(&a->hub);
     sampler_tick(&a->ops.l->sampler, a->hub.now_ms);
     a->accept.refused_told = a->hub.refused; /* that one made room for another is no fault */
     accept_tick(&a->accept);
@@ -125,6 +125,12 @@ static void on_settings(struct admin_loop *a, struct loop_settings *s)
     a->settings = s;
 }
 
+static void on_heard(struct admin_loop *a, struct loop_heard *m)
+{
+    bus_receive(&a->hub, m->name, dun_slice(m->bytes, m->len));
+    loop_heard_unref(m);
+}
+
 static void on_inbox(void *ctx)
 {
     struct admin_loop *a = ctx;
@@ -135,6 +141,7 @@ static void on_inbox(void *ctx)
     for (uint32_t i = 0; i < n; i++) {
         if (items[i].type == WORKER_REPLIES) on_replies(a, items[i].ptr);
         if (items[i].type == WORKER_SETTINGS) on_settings(a, items[i].ptr);
+        if (items[i].type == WORKER_HEARD) on_heard(a, items[i].ptr);
         stop |= items[i].type == WORKER_STOP;
     }
     if (stop) end(a);
@@ -173,6 +180,7 @@ struct admin_loop *admin_loop_create(struct loop *l, int fd)
     a->dashboard.hand_over = hand_over;
     ops.dashboard = &a->dashboard;
     hub_init(&a->hub, &l->config.session, l->store, &ops, (uint8_t)a->ops.index, loop_random());
+    view_listen(&a->hub);
     a->hub.serving = true; /* connections may stay open between two requests */
     a->quota = (struct addr_quota){
         .conn_max = ADMIN_CONNS_MAX, .rate = 1, .trusted = &everyone, .trusted_count = 1};
@@ -221,7 +229,7 @@ void admin_loop_destroy(struct admin_loop *a)
     inbox_deinit(&a->inbox);
     worker_ops_deinit(&a->ops);
     hub_deinit(&a->hub);
-    dashboard_deinit(&a->dashboard);
+    view_deinit(&a->dashboard.view);
     settings_unref(a->settings);
     addr_quota_deinit(&a->quota);
     int e = uv_loop_close(&a->uv);

@@ -19,7 +19,7 @@ struct admin_loop;
 
 /* Takes @fd, a socket that is bound to loop_config.admin. */
 struct admin_loop *admin_loop_create(struct loop *l, int fd);
-/* For WORKER_REPLIES, WORKER_SETTINGS and WORKER_STOP only. */
+/* For WORKER_REPLIES, WORKER_HEARD, WORKER_SETTINGS and WORKER_STOP only. */
 struct inbox *admin_loop_inbox(struct admin_loop *a);
 void admin_loop_start(struct admin_loop *a);
 void admin_loop_stop(struct admin_loop *a);

@@ -2,6 +2,7 @@
 #include "transport/loop/core_bus.h"
 
 #include "base/clock.h"
+#include "transport/loop/admin_loop.h"
 #include "transport/loop/loop_impl.h"
 
 #include <stdio.h>
@@ -37,10 +38,19 @@ static void to_session(void *ctx, const char *edge, struct dun_slice bytes)
     step_cast(ctx, edge, bytes, true);
 }
 
+static bool is_for_admin(struct dun_slice message)
+{
+    struct mp_reader in = mp_reader(message);
+    (void)mp_read_array(&in, UINT32_MAX);
+    uint64_t type = mp_read_uint(&in);
+    return type == BUS_VIEW_ASK || type == BUS_VIEW_PART;
+}
+
 static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint32_t except_worker)
 {
     struct loop *l = ((struct core_bus *)ctx)->l;
-    uint32_t workers = l->config.workers;
+    bool for_admin = l->admin != NULL && is_for_admin(bytes);
+    uint32_t workers = for_admin ? 1 : l->config.workers;
     if (reports_take(&l->reports, from, bytes, dun_clock_mono_ms())) return;
     struct loop_heard *m = dun_malloc(sizeof *m + bytes.len);
     atomic_init(&m->refs, workers + 1);
@@ -49,8 +59,8 @@ static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint
     memcpy(m->bytes, bytes.data, bytes.len);
     for (uint32_t i = 0; i < workers; i++) {
         struct inbox_item item = {.type = WORKER_HEARD, .ptr = m, .bytes = bytes.len};
-        if (i == except_worker || inbox_push(worker_inbox(l->workers[i]), item) != DUN_OK)
-            loop_heard_unref(m);
+        struct inbox *to = for_admin ? admin_loop_inbox(l->admin) : worker_inbox(l->workers[i]);
+        if (i == except_worker || inbox_push(to, item) != DUN_OK) loop_heard_unref(m);
     }
     loop_heard_unref(m);
 }

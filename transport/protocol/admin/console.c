@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "transport/centrifuge/api.h"
-#include "transport/codec/utf8.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"
 #include "transport/protocol/admin/tail.h"
@@ -51,27 +50,11 @@ static const struct hub_namespace *read_channel(struct session *s, const struct 
 
 static void send_busiest(struct session *s, const struct http_request *req)
 {
-    struct dashboard *d = s->hub->ops.dashboard;
-    struct busiest_list list;
-    struct json_obj reply;
     (void)req;
-    d->busiest(d->ctx, &list);
-    struct json_obj o = begin_result(s, &reply);
-    json_obj_u64_always(&o, "span_ms", list.span_ms);
-    json_obj_fixed(&o, "rate", list.total_per_s, 1);
-    struct json_arr rows = json_obj_array(&o, "channels");
-    for (const struct busiest_row *row = list.rows; row < list.rows + list.count; row++) {
-        if (!utf8_valid(dun_slice(row->name, row->len))) continue;
-        struct json_obj item = json_arr_object(&rows);
-        json_obj_text(&item, "channel", dun_slice(row->name, row->len));
-        json_obj_fixed(&item, "rate", row->per_s, 2);
-        json_obj_end(&item);
-    }
-    json_arr_end(&rows);
-    send_result(s, &reply, &o);
+    view_send(s, VIEW_BUSIEST, 0);
 }
 
-/* Those that are off are left out. */
+/* Flags that are off are left out. */
 static void write_flags(struct json_obj *o, const struct hub_namespace *ns)
 {
 #define FLAG(name) json_obj_bool(o, #name, ns->name)

@@ -2,10 +2,8 @@
 #include "transport/protocol/admin/dashboard.h"
 
 #include "base/assert.h"
-#include "transport/hub/options.h"
 #include "transport/protocol/admin/assets.h"
 #include "transport/protocol/admin/console.h"
-#include "transport/protocol/admin/health.h"
 #include "transport/protocol/admin/page.h"
 #include "transport/protocol/http.h"
 
@@ -21,30 +19,9 @@ static const char headers[] =
     "Cross-Origin-Resource-Policy: same-origin\r\n"
     "Referrer-Policy: same-origin\r\n";
 
-void dashboard_deinit(struct dashboard *d)
-{
-    timeline_deinit(&d->timeline);
-    dun_buf_deinit(&d->cluster);
-}
-
-void dashboard_tick(struct dashboard *d, struct hub *h)
-{
-    struct hub_status st;
-    struct overview now;
-    h->ops.status(h->ops.ctx, &st);
-    overview_init(&now, h, &st);
-    timeline_add(&d->timeline, &now, &st.node, h->now_ms);
-    d->cluster.len = 0;
-    struct json_obj o = json_obj_begin(&d->cluster);
-    json_obj_str(&o, "name", h->options->name);
-    json_obj_u64_always(&o, "boot", st.node.boot);
-    health_write(&d->timeline.now, h->options->name, &st, &o);
-}
-
 static void send_data(struct session *s, const struct http_request *req)
 {
     struct hub *h = s->hub;
-    struct dashboard *d = h->ops.dashboard;
     struct dun_slice text;
     uint64_t after = 0;
     dun_err e = http_query(req->query, "after", session_buffer_empty(&h->scratch), &text);
@@ -54,14 +31,7 @@ static void send_data(struct session *s, const struct http_request *req)
         proto_http_text(s, 400, "after must be the \"sample\" of an earlier response\n", NULL);
         return;
     }
-    if (d->timeline.sample_count == 0) dashboard_tick(d, h);
-    struct json_obj o = {.b = session_buffer_empty(&h->body), .any = true};
-    dun_buf_slice(o.b, dun_buf_view(&d->cluster));
-    overview_write(&d->timeline.now, &o);
-    timeline_write(&d->timeline, after, h->now_ms, &o);
-    json_obj_end(&o);
-    dun_buf_byte(o.b, '\n');
-    proto_http_answer(s, 200, "application/json", dun_buf_view(o.b), headers);
+    view_send(s, VIEW_CLUSTER, after);
 }
 
 /* NULL: there is no such file. */
@@ -104,6 +74,18 @@ static void send_page(struct session *s)
     proto_http_answer(s, 200, "text/html; charset=utf-8", dun_buf_view(b), headers);
 }
 
+/* It has Kafka's topics, which the dashboard does not list. */
+static void send_plain_page(struct session *s)
+{
+    struct hub_status st;
+    struct dun_buf *b = session_buffer_empty(&s->hub->body);
+    s->hub->ops.status(s->hub->ops.ctx, &st);
+    page_write(s->hub, &st, b);
+    proto_http_answer(s, 200, "text/html; charset=utf-8", dun_buf_view(b),
+                      "Cache-Control: no-store\r\nContent-Security-Policy: default-src 'none'; "
+                      "style-src 'unsafe-inline'; frame-ancestors 'none'\r\n");
+}
+
 static bool take_prefix(struct dun_slice *path, const char *prefix)
 {
     size_t len = strlen(prefix);
@@ -128,6 +110,8 @@ void dashboard_request(struct session *s, const struct http_request *req)
         send_page(s);
     } else if (dun_slice_is(rest, "data")) {
         send_data(s, req);
+    } else if (dun_slice_is(rest, "status")) {
+        send_plain_page(s);
     } else {
         send_asset(s, rest);
     }

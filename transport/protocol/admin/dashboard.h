@@ -1,5 +1,4 @@
-/* transport/protocol/admin/dashboard.h: the dashboard of the admin port: its files, and the figures
- * that it shows without a key. docs/dashboard.md has the routes.
+/* transport/protocol/admin/dashboard.h: the dashboard of the admin port: its files and routes.
  * Threads: the admin listener's. */
 #ifndef DUN_TRANSPORT_PROTOCOL_ADMIN_DASHBOARD_H
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_DASHBOARD_H
@@ -7,7 +6,7 @@
 #include "transport/codec/http.h"
 #include "transport/hub/busiest.h"
 #include "transport/hub/session.h"
-#include "transport/protocol/admin/timeline.h"
+#include "transport/protocol/admin/view.h"
 
 #define DASHBOARD_PREFIX "/dashboard/"
 
@@ -18,13 +17,9 @@ struct dashboard {
     /* Moves the connection of @s to a worker, where protocol_console reads @request. @s ends.
      * Errors: DUN_E_OVERLOADED, nothing has changed. */
     dun_err (*hand_over)(void *ctx, struct session *s, struct dun_slice request);
-    struct timeline timeline;
-    struct dun_buf cluster; /* the JSON members that only a tick changes */
+    struct view view;
 };
 
-void dashboard_deinit(struct dashboard *d);
-/* Call it once a second. */
-void dashboard_tick(struct dashboard *d, struct hub *h);
 /* Is @path the page, or below DASHBOARD_PREFIX? */
 bool dashboard_has_path(struct dun_slice path);
 /* A proto_http_handler for these paths. The hub has ops.dashboard. */

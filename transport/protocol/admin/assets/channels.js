@@ -25,7 +25,7 @@ function drawBusiest({ span_ms: span, rate, channels, only_here: onlyHere }) {
     byId('busiest'),
     heading('Busiest', `of ${number(rate)} messages/s`),
     items.length > 0 ? el('ol', {}, ...items) : el('p.empty', {}, why),
-    onlyHere && el('p.muted.note', {}, 'This edge sees only the channels of its own clients.'),
+    onlyHere && el('p.muted.note', {}, 'No voter answers this edge, so these are only the channels of its own clients.'),
   );
 }
 

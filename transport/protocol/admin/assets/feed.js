@@ -13,7 +13,7 @@
  * @property {Record<string, string>} [missing]
  * @property {{ resident?: number, store?: number, store_max?: number, groups?: number, leads?: string }} [figures]
  * @property {{ state: string, why?: string }} [kafka]
- * @property {{ bytes?: number, sync_ms?: number }} [disk]
+ * @property {{ unused?: boolean | string, bytes?: number, free_bytes?: number, sync_ms?: number }} [disk]
  * @property {{ voter?: string, behind_ms?: number, cache_bytes?: number }} [edge]
  */
 /** @typedef {{ name: string, role: string, zone?: string, state: string, missing?: string, report?: Report }} Peer */
@@ -35,7 +35,9 @@
 /** @typedef {{ age_ms: number, at: number, type: string, names?: string, count?: number, voter?: boolean }} ClusterEvent */
 /**
  * @typedef {object} Cluster
- * @property {string} name of the peer that serves this page
+ * @property {string} name of the peer whose view this is
+ * @property {string} [via] the edge that serves this page, and has asked its voter
+ * @property {boolean} [only_here] an edge serves its own view, which lacks the other edges' reports
  * @property {number} boot
  * @property {number} sample
  * @property {Health} health

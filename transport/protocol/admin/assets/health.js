@@ -42,10 +42,11 @@ function drawVerdict(level, headline, lines, aside) {
 
 /** @param {Cluster} cluster */
 function showStale(cluster) {
-  const others = votersOf(cluster).filter((peer) => peer.name !== cluster.name && dashboardOf(peer));
+  const server = cluster.via ?? cluster.name;
+  const others = votersOf(cluster).filter((peer) => peer.name !== server && dashboardOf(peer));
   const links = others.map((peer) => el('li', {}, el('a', { href: dashboardOf(peer) }, `Open ${peer.name}`)));
   const lines = [
-    el('p', {}, `${cluster.name} has not answered since ${time(cluster.at)}. Everything below is from then.`),
+    el('p', {}, `${server} has not answered since ${time(cluster.at)}. Everything below is from then.`),
     el('p.remedy', {}, 'This page keeps trying. Any other peer shows the same cluster.'),
   ];
   drawVerdict('stale', 'This data is stale', lines, el('ul.voters', {}, ...links));
@@ -61,8 +62,8 @@ export function showHealth(cluster) {
   const stale = age > STALE_MS;
   const { level, headline, reason, remedy } = cluster.health;
   document.body.classList.toggle('is-stale', stale);
-  document.title = `${stale ? 'Stale' : headline} · Dunlin ${cluster.name}`;
-  const freshness = stale ? `Stale for ${duration(Math.round(age / 1000) * 1000)}` : `Live from ${cluster.name}`;
+  document.title = `${stale ? 'Stale' : headline} · Dunlin ${cluster.via ?? cluster.name}`;
+  const freshness = stale ? `Stale for ${duration(Math.round(age / 1000) * 1000)}` : `Live from ${cluster.name}${cluster.via ? ` via ${cluster.via}` : ''}`;
   update(byId('freshness'), el(`span.pill.${stale ? 'warning' : 'ok'}`, {}, freshness));
   if (stale) {
     showStale(cluster);
@@ -72,7 +73,7 @@ export function showHealth(cluster) {
     const condition = conditionOf(peer);
     return el(`li.${condition.level}`, {}, el('b', {}, peer.name), el('span', {}, condition.text));
   });
-  const lines = [el('p', {}, reason), remedy && el('p.remedy', {}, remedy)];
+  const lines = [el('p', {}, reason), remedy && el('p.remedy', {}, remedy), cluster.only_here && el('p.muted', {}, 'No voter answers this edge, so the figures lack the other edges.')];
   drawVerdict(level, headline, lines, el('ul.voters', {}, ...voters));
 }
 

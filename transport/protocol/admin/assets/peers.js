@@ -57,6 +57,14 @@ function memoryCell(peer) {
   return el('div.memory', { title }, ...text, bar(memory.share, memory.share > 0.9 ? 'warning' : 'plain'));
 }
 
+/** @param {Peer} peer */
+function diskCell({ report }) {
+  if (report?.disk === undefined) return '–';
+  const { unused, bytes: used = 0, free_bytes: free = 0, sync_ms: sync = 0 } = report.disk;
+  if (unused) return el('span.muted', { title: unused === true ? undefined : unused }, 'not in use');
+  return el('div.disk', {}, bytes(used), el('span.muted', {}, `, ${bytes(free)} free`), el('div.muted', {}, `sync ${duration(sync)}`));
+}
+
 /**
  * @param {Cluster} cluster
  * @param {Peer} peer
@@ -85,22 +93,22 @@ function peerTable(cluster, peers) {
   const rows = peers.map((peer) => {
     const { name, role, zone, report } = peer;
     const { level, text } = conditionOf(peer);
-    const href = name === cluster.name ? undefined : dashboardOf(peer);
+    const href = name === (cluster.via ?? cluster.name) ? undefined : dashboardOf(peer);
     const swatch = el(`i.swatch.${colourOf(cluster, role === 'edge' ? report?.edge?.voter : name)}`);
-    const disk = report?.disk;
     return [
       el('span.name', {}, swatch, el(href ? 'a' : 'span', { href }, name)),
-      el(`span.pill.${level}`, { title: report?.reason ?? report?.kafka?.why }, text),
+      el(`span.pill.${level}`, {}, text),
       role,
       zone ?? '–',
       report ? el('span', { title: `commit ${report.commit ?? 'unknown'}, up for ${duration(report.uptime_s * 1000)}` }, report.version.replace(/^dunlin /, '')) : '–',
       report ? number(report.clients) : '–',
       memoryCell(peer),
-      ...(hasDisk ? [disk ? el('span', {}, bytes(disk.bytes ?? 0), el('span.muted', {}, `, sync ${duration(disk.sync_ms ?? 0)}`)) : '–'] : []),
+      ...(hasDisk ? [diskCell(peer)] : []),
       linksCell(cluster, peer),
     ];
   });
-  return table(columns, rows);
+  const troubles = peers.flatMap(({ name, report }) => [report?.reason, report?.kafka?.why].filter(Boolean).map((why) => `${name}: ${why}`));
+  return el('div', {}, table(columns, rows), ...troubles.map((text) => el('p.muted.note', {}, text)));
 }
 
 /** @param {Cluster} cluster */

@@ -27,11 +27,12 @@ static void give_report(void *ctx, const char *name, struct dun_buf *out)
 static const char *tick(void)
 {
     f->hub.now_ms += 1000;
-    dashboard_tick(&dashboard, &f->hub);
+    view_tick(&f->hub);
     struct json_obj o = {.b = &data, .any = true};
     data.len = 0;
-    dun_buf_slice(&data, dun_buf_view(&dashboard.cluster));
-    timeline_write(&dashboard.timeline, dashboard.timeline.sample_count - 1, f->hub.now_ms, &o);
+    dun_buf_slice(&data, dun_buf_view(&dashboard.view.head));
+    timeline_write(&dashboard.view.timeline, dashboard.view.timeline.sample_count - 1,
+                   f->hub.now_ms, &o);
     json_obj_end(&o);
     assert_int_equal(json_check(dun_buf_view(&data)), DUN_OK);
     dun_buf_byte(&data, 0);
@@ -63,7 +64,7 @@ static int three_voters(void **state)
 static int end(void **state)
 {
     (void)state;
-    dashboard_deinit(&dashboard);
+    view_deinit(&dashboard.view);
     dun_buf_deinit(&data);
     fx_destroy(f);
     return 0;
@@ -159,7 +160,7 @@ static void the_rings_keep_the_newest(void **state)
     }
     data.len = 0;
     struct json_obj o = json_obj_begin(&data);
-    timeline_write(&dashboard.timeline, 0, f->hub.now_ms, &o);
+    timeline_write(&dashboard.view.timeline, 0, f->hub.now_ms, &o);
     dun_buf_byte(&data, 0);
     fx_has((const char *)data.data, "\"samples\":[{\"age_ms\":299000,");
     fx_has((const char *)data.data, "\"events\":[{\"age_ms\":127000,");
