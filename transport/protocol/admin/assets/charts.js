@@ -1,7 +1,7 @@
 // The last minutes of the whole cluster.
 import { byId, el, update } from './dom.js';
 import { WINDOW_MS } from './feed.js';
-import { compact, number, time, words } from './format.js';
+import { compact, duration, number, time, words } from './format.js';
 
 /** @typedef {import('./feed.js').Sample} Sample */
 /** @typedef {import('./feed.js').Cluster} Cluster */
@@ -149,7 +149,7 @@ function drawChart(chart, frame) {
     el('h2', {}, title),
     el('div.figure', {}, el('b', {}, show(bars ? sum(values) : values[0])), el('span.muted', {}, unit)),
     el('div.plot', {}, el('span.scale', {}, compact(top)), drawing),
-    el('div.axis', {}, el('span', {}, `${frame.span / MINUTE_MS} min ago`), el('span', {}, pointed ? time(pointed.at) : 'now')),
+    el('div.axis', {}, el('span', {}, `${duration(frame.span)} ago`), el('span', {}, pointed ? time(pointed.at) : 'now')),
     legend.length > 0 && el('ul.legend', {}, ...legend),
   );
 }
@@ -157,7 +157,7 @@ function drawChart(chart, frame) {
 /** @param {Cluster} cluster */
 export function showCharts({ samples, events }) {
   const end = samples.at(-1)?.at ?? Date.now();
-  const span = Math.min(WINDOW_MS, Math.max(1, Math.ceil((end - (samples[0]?.at ?? end)) / MINUTE_MS)) * MINUTE_MS);
+  const span = Math.min(WINDOW_MS, Math.max(MINUTE_MS, end - (samples[0]?.at ?? end)));
   const from = end - span;
   const marks = events.filter(({ type, voter, at }) => voter && at >= from && (type === 'died' || type === 'left')).map(({ at }) => at);
   const wanted = pointer === undefined ? Infinity : from + pointer * span;
