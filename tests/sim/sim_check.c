@@ -362,7 +362,7 @@ static void check_group(struct sim *s, struct sim_peer *p, uint32_t group, bool 
     const struct node_group *had = &p->had[group];
     if (!resync && now.commit == had->commit && now.status == had->status &&
         now.view == had->view && now.era == had->era && now.log_era == had->log_era &&
-        now.sealing == had->sealing)
+        now.op == had->op)
         return; /* as after the last step: most are */
     struct sim_group *g = &s->groups[group];
     bool seal_step =

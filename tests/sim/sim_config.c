@@ -1,10 +1,12 @@
 /* tests/sim/sim_config.c: the configurations that each group has had, and what must hold of them.
  *
  * (1) An era has one sequence of configurations.
- * (2) Nothing commits in a configuration after its SEAL.
+ * (2) A log that ends in a SEAL does not grow, and nothing commits in a configuration after it.
  * (3) Unless a voter was given up, a new era keeps all that a live member has committed, and no
  *     older era takes a publish after it.
  * (4) A change is called done only when a quorum of the new members has it, in every group.
+ * (5) An operation commits only after a quorum of its configuration's members has held it.
+ * (6) Only its primary starts a view.
  *
  * An era may also begin from a configuration with other names than the newest, or from none: nobody
  * who knew better was reached. That is a second cluster, which the peers must report. */
@@ -80,6 +82,15 @@ bool sim_config_awaits(const struct sim *s, const struct sim_peer *p, uint32_t g
     return vsr_view_sealed(log_view_of(&p->had[group])) && !p->had[group].member;
 }
 
+bool sim_config_outcast(const struct sim *s, const struct sim_peer *p)
+{
+    for (uint32_t g = 0; g < s->o.groups; g++) {
+        const struct sim_config *c = sim_config_newest(s, g);
+        if (c != NULL && (c->era != p->had[g].era || c->era != p->had[g].log_era)) return true;
+    }
+    return s->forked;
+}
+
 /* Might a voter have been given up, by the operator, by the timer, or for a namesake? */
 static bool gave_up(const struct sim *s)
 {
@@ -105,6 +116,24 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
     }
 }
 
+static void note_head(struct sim_config *c, const struct sim_peer *p, uint64_t head)
+{
+    if (c == NULL || !roster_is_member(&c->roster, p->name, p->id)) return;
+    uint64_t *highest = &c->heads[roster_find(&c->roster, p->name)];
+    if (*highest < head) *highest = head;
+}
+
+static void check_quorum(struct sim *s, const struct sim_peer *p, uint32_t group,
+                         const struct sim_config *c, uint64_t commit)
+{
+    uint32_t holders = 0;
+    for (uint32_t k = 0; k < c->roster.count; k++)
+        holders += c->heads[k] >= commit;
+    if (commit > c->commit_first && holders < c->roster.quorum)
+        sim_fail(s, "%s commits op %" PRIu64 " of group %u, which %u of %u members have held",
+                 p->name, commit, group, holders, c->roster.count);
+}
+
 static struct sim_config *add(struct sim *s, const struct sim_peer *p, uint32_t group,
                               const struct node_group *now)
 {
@@ -115,12 +144,19 @@ static struct sim_config *add(struct sim *s, const struct sim_peer *p, uint32_t 
               now->log_era & 0xffff, vsr_view_config(log_view_of(now)),
               roster_text(now->roster, text));
     if (old != NULL && old->era != now->log_era) check_new_era(s, p, group, now, old);
-    if (old != NULL && old->era == now->log_era) SIM_COVER(s, SEALS);
+    if (old != NULL && old->era == now->log_era) {
+        SIM_COVER(s, SEALS);
+        /* A single member may have gone on in the same step. */
+        if (now->roster->quorum > 1 && old->number + 1 == vsr_view_config(log_view_of(now)))
+            check_quorum(s, p, group, old, now->commit);
+    }
     g->configs = dun_realloc(g->configs, (g->config_count + 1) * sizeof *g->configs);
     g->configs[g->config_count] = (struct sim_config){.era = now->log_era,
                                                       .number = vsr_view_config(log_view_of(now)),
                                                       .roster = *now->roster,
-                                                      .commit_min = now->commit};
+                                                      .commit_min = now->commit,
+                                                      .commit_first = now->commit,
+                                                      .view_max = now->log_view};
     return &g->configs[g->config_count++];
 }
 
@@ -133,6 +169,11 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     if (next != NULL && number != 0 && now->commit >= next->commit_min)
         sim_fail(s, "%s commits op %" PRIu64 " of group %u in a configuration that was sealed",
                  p->name, now->commit, group);
+    const struct node_group *had = &p->had[group];
+    if (had->sealing && now->op > had->op && vsr_view_cmp(log_view_of(had), log_view_of(now)) == 0)
+        sim_fail(s, "%s takes op %" PRIu64 " of group %u after a SEAL", p->name, now->op, group);
+    note_head(find(g, now->log_era, number - 1), p, now->commit);
+    note_head(find(g, now->log_era, number), p, now->op);
     if (number == 0 && now->primary && !p->was_normal[group] && g->config_count != 0) {
         g->config_count = 0; /* founded anew, under wire version 5 */
         s->forked = true;
@@ -144,6 +185,11 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     if (!roster_equal(&c->roster, now->roster))
         sim_fail(s, "%s has other members than its peers in configuration %" PRIu64 " of group %u",
                  p->name, number, group);
+    note_head(c, p, now->op);
+    check_quorum(s, p, group, c, now->commit);
+    if (now->log_view > c->view_max && !now->primary)
+        sim_fail(s, "%s is in a view of group %u that no primary has started", p->name, group);
+    if (now->log_view > c->view_max) c->view_max = now->log_view;
     if (now->commit < c->commit_min) c->commit_min = now->commit;
     bool member = roster_is_member(&c->roster, p->name, p->id);
     if (member) c->entered |= 1U << roster_find(&c->roster, p->name);

@@ -26,6 +26,9 @@ static const struct {
 #undef X
 };
 
+static const char *const members_names[SIM_MEMBERS_COUNT] = {"any",   "v5",      "upgrade",
+                                                             "fixed", "changes", "candidates"};
+
 struct settings {
     uint64_t seeds, first, minutes;
     uint32_t jobs;
@@ -47,6 +50,7 @@ _Static_assert(sizeof(struct record) <= 512, "a pipe takes so much at once (PIPE
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
     "                  [--profile default|loss|any] [--swarm 1..6] [--jobs N]\n"
+    "                  [--members v5|upgrade|fixed|changes|candidates|any]\n"
     "                  [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
@@ -224,6 +228,8 @@ static void print_totals(const struct settings *set, const struct totals *t, dou
     if (set->choice.voters != 0) printf(" --voters %u", set->choice.voters);
     if (set->choice.loss_profile >= 0)
         printf(" --profile %s", set->choice.loss_profile != 0 ? "loss" : "default");
+    if (set->choice.members != SIM_MEMBERS_ANY)
+        printf(" --members %s", members_names[set->choice.members]);
     printf(" --events\n");
 }
 
@@ -348,6 +354,11 @@ static bool option(struct settings *set, const char *arg, const char *value)
         set->choice.loss_profile = strcmp(value, "any") == 0 ? -1 : strcmp(value, "loss") == 0;
         return set->choice.loss_profile != 0 || strcmp(value, "default") == 0;
     }
+    for (int i = 0; strcmp(arg, "--members") == 0 && i < SIM_MEMBERS_COUNT; i++)
+        if (strcmp(value, members_names[i]) == 0) {
+            set->choice.members = (enum sim_members)i;
+            return true;
+        }
     if (strcmp(arg, "--mutate") == 0)
         for (size_t i = 0; i < DUN_COUNT(mutations); i++)
             if (strcmp(value, mutations[i].name) == 0) {

@@ -78,26 +78,42 @@ static const char *const frame_names[] = {
     [WIRE_REFUSE] = "REFUSE",       [WIRE_GET_STATE] = "GET_STATE",
     [WIRE_NEW_STATE] = "NEW_STATE", [WIRE_SNAPSHOT] = "SNAPSHOT",
     [WIRE_CAST] = "CAST",           [WIRE_CHUNK] = "CHUNK",
-    [WIRE_CHUNK_OK] = "CHUNK_OK"};
+    [WIRE_CHUNK_OK] = "CHUNK_OK",   [WIRE_ROSTER] = "ROSTER",
+    [WIRE_PROPOSAL] = "PROPOSAL"};
+
+enum { VIEW_TEXT_MAX = 48 };
+
+/* era.configuration.number; the low bits of an era are random. */
+static const char *view_text(struct vsr_view v, char out[VIEW_TEXT_MAX])
+{
+    snprintf(out, VIEW_TEXT_MAX, "%" PRIu64 ".%" PRIu64 ".%u", v.era & 0xffff, vsr_view_config(v),
+             vsr_view_number(v));
+    return out;
+}
 
 static void trace_frame(struct sim *s, const char *from, const char *to, const struct wire_frame *f)
 {
     static const char *const status[] = {"RECOVERING", "VIEW_CHANGE", "NORMAL"};
-    bool standing = f->type == WIRE_STATE || f->type == WIRE_NEW_STATE || f->type == WIRE_SNAPSHOT;
-    char text[256] = "";
+    bool standing = f->type == WIRE_STATE || f->type == WIRE_NEW_STATE ||
+                    f->type == WIRE_SNAPSHOT || f->type == WIRE_ROSTER || f->type == WIRE_PROPOSAL;
+    char text[256] = "", a[VIEW_TEXT_MAX], b[VIEW_TEXT_MAX];
+    const char *name = (size_t)f->type < DUN_COUNT(frame_names) ? frame_names[f->type] : NULL;
+    if (name == NULL) {
+        sim_tracef(s, "%s>%s frame %d", from, to, (int)f->type);
+        return;
+    }
     if (f->type == WIRE_CHUNK || f->type == WIRE_CHUNK_OK)
         snprintf(text, sizeof text, " stream=%" PRIu64 " chunk=%" PRIu64, f->stream, f->chunk);
     if (standing)
-        snprintf(text, sizeof text,
-                 " %s log_view=%" PRIu64 ".%" PRIu64 " start=%" PRIu64 ".%" PRIu64 "@%" PRIu64,
-                 f->status < DUN_COUNT(status) ? status[f->status] : "?", f->log_view.era & 0xffff,
-                 f->log_view.num, f->start_view.era & 0xffff, f->start_view.num, f->start_op);
-    sim_tracef(
-        s,
-        "%s>%s %s group=%u view=%" PRIu64 ".%" PRIu64 "%s head=%" PRIu64 " commit=%" PRIu64
-        " first=%" PRIu64 " count=%u snap=%" PRIu64 " offset=%" PRIu64 " of %" PRIu64 " bytes=%zu",
-        from, to, frame_names[f->type], f->group, f->view.era & 0xffff, f->view.num, text, f->head,
-        f->commit, f->first_op, f->entry_count, f->snap_op, f->offset, f->total, f->bytes.len);
+        snprintf(text, sizeof text, " %s log_view=%s start=%s@%" PRIu64 "%s%s",
+                 f->status < DUN_COUNT(status) ? status[f->status] : "?", view_text(f->log_view, a),
+                 view_text(f->start_view, b), f->start_op, f->works ? " works" : "",
+                 f->would_vote ? " would_vote" : "");
+    sim_tracef(s,
+               "%s>%s %s group=%u view=%s%s head=%" PRIu64 " commit=%" PRIu64 " first=%" PRIu64
+               " count=%u snap=%" PRIu64 " offset=%" PRIu64 " of %" PRIu64 " bytes=%zu",
+               from, to, name, f->group, view_text(f->view, a), text, f->head, f->commit,
+               f->first_op, f->entry_count, f->snap_op, f->offset, f->total, f->bytes.len);
 }
 
 void sim_trace_packet(struct sim *s, const struct sim_packet *p)
