@@ -131,7 +131,8 @@ class Stream {
         handle?.(JSON.parse(event.data), position);
       });
     source.onerror = () => lost('the connection ended or was refused');
-    on('open', () => {}); // a server that only accepts does not count as one that works
+    // A server that only accepts does not count as one that works.
+    on('open', () => this.#handlers.open?.({ server: server.url.href }));
     onEvent('position');
     onEvent('ping');
     onEvent('message', (data, position) => this.#handlers.message?.({ data, ...position }));
@@ -188,6 +189,7 @@ class Stream {
     this.#source.close();
     this.#follow(source, home, id)();
     this.#served(home);
+    this.#handlers.open?.({ server: home.url.href });
   }
 
   #watch(ms, late) {

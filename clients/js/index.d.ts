@@ -53,6 +53,8 @@ export interface Handlers<T = any> {
   gap?: (gap: Gap) => void;
   /** The server API sent this client away; the stream is closed. */
   disconnect?: (why: { code: number; reason?: string }) => void;
+  /** The stream has begun at this server, at first or after a move. */
+  open?: (at: { server: string }) => void;
   /** A server was lost or did not answer; another one is tried without your doing. */
   error?: (failure: { error: Error; server?: string }) => void;
 }
