@@ -128,6 +128,7 @@ dun_e2e_test(dashboard 300 LOAD 4)
 dun_e2e_test(node_client 200)
 dun_e2e_test(sdks 400 LOAD 4)
 dun_e2e_test(examples 200 LOAD 2)
+dun_e2e_test(example_pages 300 LOAD 2)
 dun_e2e_test(differential 1800 LOAD 2 LONG ONLINE) # builds Centrifugo
 dun_e2e_test(openapi 1800 LOAD 4)
 

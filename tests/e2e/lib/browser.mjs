@@ -6,7 +6,7 @@ import WebSocket from 'ws';
 import { run, scratchDir } from './peers.mjs';
 import { until, within } from './wait.mjs';
 
-const TYPES = { '.js': 'text/javascript', '.mjs': 'text/javascript', '.html': 'text/html' };
+const TYPES = { '.js': 'text/javascript', '.mjs': 'text/javascript', '.html': 'text/html', '.css': 'text/css' };
 
 /** Serves @pages (path -> text) and @folders (prefix -> directory) on localhost. */
 export async function servePages(pages, folders) {
