@@ -11,7 +11,7 @@ static const struct key keys[] = {
     {"voters", LIST, AT(voters), 1, DUN_VOTERS_MAX, NULL, 0, NULL},
     {"bootstrap_expect", COUNT, AT(bootstrap_expect), 0, DUN_REPLICAS_MAX, "auto", 0, NULL},
     {"replace_after", DURATION, AT(replace_after_ms), 0, UINT32_MAX, NULL, 0, "60s"},
-    {"zone", TEXT, AT(zone), 1, DUN_ZONE_MAX, NULL, 0, NULL},
+    {"zone", TEXT, AT(zone), 0, DUN_ZONE_MAX, NULL, 0, NULL},
     {"join", LIST, AT(join), 0, DUN_JOIN_MAX, NULL, 0, NULL},
     {"cluster.key", TEXT, AT(cluster_key), 0, CONFIG_SECRET_MAX, NULL,
      KEY_SECRET | KEY_LINES | KEY_LIVE | KEY_CLUSTER, NULL},

@@ -102,7 +102,8 @@ static void refuse_candidate_key(struct config *c, const char *key)
 void config_voters_finish(struct config *c)
 {
     const struct config_source *at = config_source_of(c, "voters");
-    if (c->zone != NULL && !dun_name_ok(dun_slice_str(c->zone)))
+    /* An orchestrator passes an empty zone where it knows none. */
+    if (c->zone != NULL && c->zone[0] != '\0' && !dun_name_ok(dun_slice_str(c->zone)))
         config_fault(c, config_source_of(c, "zone"),
                      "zone: write printable ASCII without blanks, commas and quotes, for instance "
                      "eu-west-1a");
@@ -122,7 +123,7 @@ void config_voters_finish(struct config *c)
 
 void config_voters_apply(const struct config *c, struct node_config *out)
 {
-    out->zone = c->zone;
+    out->zone = c->zone != NULL && c->zone[0] != '\0' ? c->zone : NULL;
     if (c->voters_wanted != 0) {
         out->voters_wanted = c->voters_wanted;
         out->bootstrap_expect = (uint32_t)c->bootstrap_expect;
