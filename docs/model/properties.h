@@ -114,7 +114,7 @@ static void check_era(struct world *w, const struct view *e, uint32_t kept,
     if (e->era > w->r.newest_era) w->r.newest_era = e->era;
     for (uint32_t i = 0; i < NAMES; i++) {
         struct held vote = e->said[i], now = w->peers[i].held;
-        if (vote.kind >= SEED && w->views[vote.log_view].era == newest->era)
+        if (newest != NULL && vote.kind >= SEED && w->views[vote.log_view].era == newest->era)
             REQUIRE(log_begins(kept, committed(vote)),
                     "kept: a new era lacks what one of its votes has committed");
         if (now.kind == STATE && is_member(w, &w->views[now.log_view], i) &&

@@ -443,13 +443,14 @@ static void start_era(uint32_t i, uint32_t k)
         if (e->said[j].kind >= SEED && (newest == NULL || config_rank(v) > config_rank(newest)))
             newest = v;
     }
-    if (FAULT(ERA_WITHOUT_ALL) ? __builtin_popcount(voted & listed) < quorum(e)
+    if (FAULT(ERA_WITHOUT_ALL) ? (uint32_t)__builtin_popcount(voted & listed) < quorum(e)
                                : (listed & ~voted) != 0)
         return;
     bool whole;
-    struct held from = era_log(e, newest == NULL ? 0 : newest->era, &whole);
+    uint32_t era = newest == NULL ? 0 : newest->era;
+    struct held from = era_log(e, era, &whole);
     struct held ours = here.peers[i].held;
-    if (ours.kind == STATE && here.views[ours.log_view].era != newest->era &&
+    if (ours.kind == STATE && here.views[ours.log_view].era != era &&
         !log_begins(committed(from), committed(ours)))
         return; /* F4 */
     struct world w = here;
@@ -457,7 +458,7 @@ static void start_era(uint32_t i, uint32_t k)
     check_era(&w, &w.views[k], whole ? log : committed(from), newest);
     view_start(&w.views[k], log, from.commit);
     w.views[k].floor = w.views[k].origin = from.commit;
-    w.views[k].line = whole ? newest->line : e->era;
+    w.views[k].line = whole ? here.views[e->replaces - 1].line : e->era;
     enter(&w, i, k, log, from.commit);
     add(START_ERA, i, k, &w);
 }

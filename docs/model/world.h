@@ -225,12 +225,12 @@ static uint32_t log_head(uint32_t log)
 
 static uint32_t log_prefix(uint32_t log, uint32_t length)
 {
-    return log & ((1u << 4 * length) - 1);
+    return length < LOG_MAX ? log & ((1u << 4 * length) - 1) : log;
 }
 
 static uint32_t log_at(uint32_t log, uint32_t at)
 {
-    return log >> 4 * at & 15;
+    return at < LOG_MAX ? log >> 4 * at & 15 : 0;
 }
 
 static uint32_t log_insert(uint32_t log, uint32_t at, uint32_t entry)
