@@ -75,6 +75,9 @@ enum swim_event_type {
     SWIM_EV_OUTLIVED  /* others know a newer boot of our name: member.boot = that boot */
 };
 
+/* With more live members than these, we probe and gossip with some of them only (swim_rings.c). */
+enum { SWIM_NEIGHBOURS_MAX = 24 };
+
 enum { SWIM_OUT_PACKETS_MAX = 64, SWIM_OUT_EVENTS_MAX = 64, SWIM_PACKET_MAX = 1400 };
 
 /* What a step asks for. Owned by the struct swim, valid until its next call.

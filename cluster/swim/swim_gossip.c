@@ -155,7 +155,7 @@ void swim_gossip_flush(struct swim *s)
     if (s->gossip_count == 0 || s->now_ms < s->gossip_next_ms) return;
     if (s->join != SWIM_JOIN_DONE || s->self->claim.state == SWIM_LEFT) return;
     struct swim_node *to[SWIM_GOSSIP_FANOUT];
-    uint32_t count = swim_member_pick(s, SWIM_GOSSIP_FANOUT, NULL, to);
+    uint32_t count = swim_member_pick(s, SWIM_AMONG_NEIGHBOURS, SWIM_GOSSIP_FANOUT, NULL, to);
     for (uint32_t i = 0; i < count; i++)
         swim_send(s, to[i]->addr, to[i]->name, &(struct swim_packet){.type = SWIM_GOSSIP});
     s->gossip_next_ms = s->now_ms + swim_gossip_interval_ms(s);

@@ -3,6 +3,7 @@
  *   swim.c            create, step, dispatch, queries, invariants
  *   swim_out.c        the bounded results of a step and what did not fit
  *   swim_member.c     the table, and which claim wins
+ *   swim_rings.c      the neighbours to which a member of a large cluster talks
  *   swim_suspicion.c  how long a suspect may take to refute
  *   swim_probe.c      pings, indirect pings, nacks, local health
  *   swim_gossip.c     dissemination of changes by piggyback
@@ -25,6 +26,7 @@ enum {
     SWIM_PROBES_MAX = 32,       /* in flight: one by turn, the others after lost links */
     SWIM_RELAYS_MAX = 64,       /* pings in flight for others; over it we stay silent */
     SWIM_INDIRECT_MAX = 16,     /* k; more would only be load */
+    SWIM_RINGS = 8,             /* with two neighbours in each */
     SWIM_GOSSIP_FANOUT = 3,     /* members that get a change at once */
     SWIM_GOSSIP_MISSES_MAX = 4, /* after so many changes that do not fit, the packet is full */
     SWIM_EVENTS_QUEUED_MAX = 4 * DUN_PEERS_MAX,  /* over it packets are refused */
@@ -86,6 +88,8 @@ struct swim_node {
     uint64_t changed_ms;             /* of the last change of state */
     uint32_t tx_left;                /* piggybacks still allowed; see swim_gossip.c */
     struct swim_suspicion suspicion; /* while SUSPECT */
+    uint64_t ring_key;               /* from its name alone, so the same at every member */
+    bool neighbour;                  /* see swim_rings_update() */
 };
 
 /* --- packets --- */
@@ -163,6 +167,7 @@ struct swim_queued_event {
 };
 
 struct swim {
+    bool rings_valid;          /* no member has come or gone since swim_rings_update() */
     uint64_t changes;          /* see swim_changes() */
     struct swim_config config; /* defaults filled in; its pointers are not used */
     struct dun_log log;
@@ -239,10 +244,16 @@ void swim_member_suspect(struct swim *s, struct swim_node *n);
 void swim_member_dead(struct swim *s, struct swim_node *n);
 void swim_member_reclaim(struct swim *s);
 uint64_t swim_member_deadline(const struct swim *s); /* of suspicions and tombstones */
+enum swim_among { SWIM_AMONG_ALL, SWIM_AMONG_NEIGHBOURS };
 /* Up to @max random live members but ourselves and @but; returns how many. */
-uint32_t swim_member_pick(struct swim *s, uint32_t max, const struct swim_node *but,
-                          struct swim_node **out);
+uint32_t swim_member_pick(struct swim *s, enum swim_among among, uint32_t max,
+                          const struct swim_node *but, struct swim_node **out);
 void swim_copy(char *to, size_t size, struct dun_slice from); /* NUL-terminated, must fit */
+
+/* --- swim_rings.c --- */
+
+/* Sets `neighbour` of every member. Only live ones are neighbours. */
+void swim_rings_update(struct swim *s);
 
 /* --- swim_suspicion.c --- */
 

@@ -9,6 +9,7 @@
  * swim_check() asserts (1) and (2). */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/name.h"
 #include "cluster/swim/swim_internal.h"
 
 #include <inttypes.h>
@@ -88,6 +89,7 @@ struct swim_node *swim_member_add(struct swim *s, struct dun_slice name)
     }
     struct swim_node *n = dun_calloc(1, sizeof *n);
     swim_copy(n->name, sizeof n->name, name);
+    n->ring_key = dun_name_hash(n->name);
     n->claim.state = SWIM_DEAD; /* until a claim is applied */
     dun_map_insert(&s->by_name, &n->link, hash_name(s, name));
     uint32_t i = s->node_count++;
@@ -126,6 +128,7 @@ static void claim_set(struct swim *s, struct swim_node *n, const struct swim_cla
 {
     if (swim_up(n->claim.state) && !swim_up(c->state)) s->live_count--;
     if (!swim_up(n->claim.state) && swim_up(c->state)) s->live_count++;
+    if (swim_up(n->claim.state) != swim_up(c->state)) s->rings_valid = false;
     if (n->claim.state != c->state) n->changed_ms = s->now_ms;
     n->claim = *c;
     s->changes++;
@@ -264,14 +267,17 @@ uint64_t swim_member_deadline(const struct swim *s)
     return at;
 }
 
-uint32_t swim_member_pick(struct swim *s, uint32_t max, const struct swim_node *but,
-                          struct swim_node **out)
+uint32_t swim_member_pick(struct swim *s, enum swim_among among, uint32_t max,
+                          const struct swim_node *but, struct swim_node **out)
 {
     uint16_t candidates[DUN_PEERS_MAX];
     uint32_t count = 0, picked = 0;
-    for (uint32_t i = 1; i < s->node_count; i++)
-        if (s->nodes[i] != but && swim_up(s->nodes[i]->claim.state))
+    swim_rings_update(s);
+    for (uint32_t i = 1; i < s->node_count; i++) {
+        const struct swim_node *n = s->nodes[i];
+        if (n != but && (among == SWIM_AMONG_ALL ? swim_up(n->claim.state) : n->neighbour))
             candidates[count++] = (uint16_t)i;
+    }
     while (picked < max && count > 0) {
         uint32_t at = (uint32_t)dun_prng_range(&s->prng, 0, count - 1);
         out[picked++] = s->nodes[candidates[at]];

@@ -1,5 +1,5 @@
 /* cluster/swim/swim_probe.c: pings, indirect pings, nacks, local health.
- * Why: every member probes each other member once a round, in a new random order each time. So a
+ * Why: every member probes each of its neighbours once a round, in a new random order each time. So a
  * dead member is detected within a bounded time. An observer that is slow itself notices it by
  * missing nacks, and then waits longer.
  * Source: SWIM (DSN 2002), sections 3.1 and 4.3; Lifeguard (2018), IV-A.
@@ -42,7 +42,8 @@ static void send_ping(struct swim *s, const struct swim_node *target, uint32_t s
 static void send_indirect(struct swim *s, struct swim_probe *probe)
 {
     struct swim_node *via[SWIM_INDIRECT_MAX];
-    uint32_t count = swim_member_pick(s, s->config.indirect_count, probe->target, via);
+    uint32_t count =
+        swim_member_pick(s, SWIM_AMONG_NEIGHBOURS, s->config.indirect_count, probe->target, via);
     for (uint32_t i = 0; i < count; i++) {
         struct swim_packet p = {.type = SWIM_PING_REQ,
                                 .seq = probe->seq,
@@ -92,10 +93,11 @@ static void shuffle(struct swim *s)
 static struct swim_node *next_target(struct swim *s)
 {
     uint32_t count = s->node_count - 1;
+    swim_rings_update(s);
     for (uint32_t tries = 0; tries < 2 * count; tries++) {
         if (s->order_next >= count) shuffle(s);
         struct swim_node *n = s->order[s->order_next++];
-        if (swim_up(n->claim.state)) return n;
+        if (n->neighbour) return n;
     }
     return NULL;
 }

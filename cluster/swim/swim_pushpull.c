@@ -117,7 +117,8 @@ void swim_pushpull_tick(struct swim *s)
     }
     if (s->now_ms >= s->pushpull_next_ms) {
         struct swim_node *to;
-        if (swim_member_pick(s, 1, NULL, &to) == 1) swim_pushpull_ask(s, to->addr, to->name, 0);
+        if (swim_member_pick(s, SWIM_AMONG_ALL, 1, NULL, &to) == 1)
+            swim_pushpull_ask(s, to->addr, to->name, 0);
         s->pushpull_next_ms = jittered(s, s->config.pushpull_interval_ms);
     }
 }

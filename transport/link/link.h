@@ -38,6 +38,7 @@ enum {
 };
 
 _Static_assert(2 * DUN_PACKET_SOFT_MAX <= LINK_GOSSIP_MAX, "a part of SWIM's table fits");
+_Static_assert((int)SWIM_NEIGHBOURS_MAX < (int)LINK_KEPT_MAX, "probes find their connections open");
 
 static inline size_t link_packet_max(enum node_plane plane)
 {

@@ -3,6 +3,8 @@
 
 #include "base/assert.h"
 
+#include <stdlib.h>
+
 static void add(struct swim *s, const char *name)
 {
     struct swim_node n = one_node(name, 5, 1, SWIM_ALIVE);
@@ -265,9 +267,45 @@ static void a_tick_that_comes_late_blames_nobody(void **state)
     swim_destroy(s);
 }
 
+/* Returns how many members @s pings in some rounds, and marks them by their numbers. */
+static uint32_t find_pinged(struct swim *s, bool *pinged)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < 3 * SWIM_NEIGHBOURS_MAX; i++) {
+        const char *to;
+        uint32_t seq = next_packet(s, SWIM_PING, &to).seq;
+        unsigned long number = strtoul(to + 1, NULL, 10);
+        count += !pinged[number];
+        pinged[number] = true;
+        answer(s, "x0", SWIM_ACK, seq);
+    }
+    return count;
+}
+
+static void in_a_large_cluster_only_neighbours_are_pinged_and_dead_ones_replaced(void **state)
+{
+    (void)state;
+    enum { COUNT = 200 };
+    bool first[COUNT] = {0}, second[COUNT] = {0};
+    struct swim *s = one_create();
+    add_many(s, COUNT);
+    assert_in_range(find_pinged(s, first), SWIM_RINGS, 2 * SWIM_RINGS);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "x%u", i);
+        struct swim_node dead = one_node(name, 5, 1, SWIM_DEAD);
+        if (first[i]) one_tell(s, SWIM_GOSSIP, &dead, false);
+    }
+    assert_in_range(find_pinged(s, second), SWIM_RINGS, 2 * SWIM_RINGS);
+    for (uint32_t i = 0; i < COUNT; i++)
+        assert_false(first[i] && second[i]);
+    swim_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(in_a_large_cluster_only_neighbours_are_pinged_and_dead_ones_replaced),
         cmocka_unit_test(each_round_pings_everyone_once_in_a_new_order),
         cmocka_unit_test(a_suspect_is_told_first_by_every_ping_to_it),
         cmocka_unit_test(who_is_dead_to_us_is_told_when_it_pings),
