@@ -22,6 +22,7 @@ static void describe(const struct swim_member *m, const struct voter_names *vote
     out->state = m->state;
     out->voter = voter_names_has(voters, m->name);
     out->edge = !out->voter && node_meta_is_edge(m->meta);
+    out->learner = !out->voter && !out->edge && node_meta_replicates(m->meta);
     out->ready = node_meta_is_ready(m->meta);
     out->boot = m->boot;
     out->namespaces = node_meta_namespaces(m->meta);
