@@ -151,11 +151,23 @@ static void replace_tick(struct node *n)
     node_change_wish(n, WIRE_WISH_VOTERS, &names, true);
 }
 
+/* A peer that has served a cluster waits for it for ever. One that has only heard of it is as new as
+ * any other: when all machines restart, the first ones still hear of the last. */
+static void note_history(struct node *n)
+{
+    struct node_candidates *c = &n->candidates;
+    if (n->sees_history || n->state.sealed || n->was_ready) {
+        c->sighted_ms = node_stamp(n);
+        if (c->history_ms == 0) c->history_ms = c->sighted_ms;
+    } else if (n->shared.now_ms - c->sighted_ms >= FOUNDING_MS) {
+        c->history_ms = 0;
+    }
+}
+
 void node_candidates_tick(struct node *n)
 {
     if (n->config.voters_wanted == 0 || !swim_joined(n->swim)) return;
-    if (n->candidates.history_ms == 0 && (n->sees_history || n->state.sealed))
-        n->candidates.history_ms = node_stamp(n);
+    note_history(n);
     found_tick(n);
     if (n->config.replace_after_ms != 0 && vsr_view_sealed(vsr_log_view(n->groups[0])))
         replace_tick(n);

@@ -141,6 +141,7 @@ struct node_candidates {
     struct roster choice; /* of founders */
     uint64_t choice_ms;
     uint64_t history_ms;           /* when we first saw a cluster; 0 = never */
+    uint64_t sighted_ms;           /* when we last did */
     bool agreed;                   /* by bootstrap_expect candidates */
     uint64_t spare_boot, spare_ms; /* who would replace a dead voter, and since when */
 };

@@ -51,6 +51,9 @@ void node_voters_update(struct node *n)
     const struct roster *names = vsr_roster(n->groups[0]);
     n->seals_seen = shared->seals;
     count_sealed(n);
+    /* Group 0 may have been lost with all that had it, while we copied the others. */
+    for (uint32_t g = 1; names->count == 0 && n->state.sealed && g < n->config.group_count; g++)
+        names = vsr_roster(n->groups[g]);
     if (names->count == 0) names = n->candidates.agreed ? &n->candidates.choice : &shared->listed;
     set_voters(n, names);
     shared->founders = shared->forced.count != 0 ? shared->forced : n->voters;
