@@ -90,6 +90,10 @@ static void found_tick(struct node *n)
 {
     struct node_candidates *c = &n->candidates;
     bool over = c->history_ms != 0 && n->shared.now_ms - c->history_ms >= FOUNDING_MS;
+    /* Those that agreed may have restarted, and chosen others. */
+    if (!c->agreed || count_candidates(n, n->state.choice) >= n->config.bootstrap_expect)
+        c->agreed_ms = n->shared.now_ms;
+    over |= c->history_ms == 0 && n->shared.now_ms - c->agreed_ms >= FOUNDING_MS;
     if (c->agreed && !over && all_alive(n, &c->choice)) return;
     if (c->agreed || over) c->choice = (struct roster){0};
     c->agreed = false;

@@ -142,6 +142,7 @@ struct node_candidates {
     uint64_t choice_ms;
     uint64_t history_ms;           /* when we first saw a cluster; 0 = never */
     uint64_t sighted_ms;           /* when we last did */
+    uint64_t agreed_ms;            /* when enough candidates last shared our choice */
     bool agreed;                   /* by bootstrap_expect candidates */
     uint64_t spare_boot, spare_ms; /* who would replace a dead voter, and since when */
 };

@@ -186,6 +186,8 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
         sim_fail(s, "%s has other members than its peers in configuration %" PRIu64 " of group %u",
                  p->name, number, group);
     note_head(c, p, now->op);
+    if (had->log_era != now->log_era && had->commit > c->commit_first)
+        c->commit_first = had->commit; /* in the last era */
     check_quorum(s, p, group, c, now->commit);
     if (now->log_view > c->view_max && !now->primary)
         sim_fail(s, "%s is in a view of group %u that no primary has started", p->name, group);
