@@ -125,6 +125,7 @@ dun_e2e_test(mixed 900 LOAD 4) # builds the previous release
 dun_e2e_test(balancer 100)
 dun_e2e_test(browser 200 LOAD 4)
 dun_e2e_test(dashboard 300 LOAD 4)
+dun_e2e_test(dashboard_cost 600 LOAD 4 LONG)
 dun_e2e_test(node_client 200)
 dun_e2e_test(sdks 400 LOAD 4)
 dun_e2e_test(examples 200 LOAD 2)

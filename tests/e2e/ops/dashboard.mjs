@@ -149,6 +149,33 @@ story('it follows a kill, a restart, the loss of the majority, and the death of 
   await picture('back');
 });
 
+story('a hundred edges stay readable, and those in trouble stand out', async () => {
+  // The edges, Kafka and the disks are added to the peer's responses in the page.
+  const extend = (data) => {
+    const { report } = data.peers[0];
+    for (const peer of data.peers) peer.report = { ...report, ...peer.report, disk: { bytes: 3e8, free_bytes: 9e10, sync_ms: 1.4 } };
+    for (let i = 1; i <= 100; i++) {
+      const edge = { voter: `n${(i % 3) + 1}`, behind_ms: i % 7, cache_bytes: (report.figures.store_max * ((i * 37) % 80)) / 100 };
+      const own = i === 42 ? { state: 'dead' } : { state: 'alive', report: { ...report, clients: 9000 + ((i * 7919) % 9000), edge } };
+      data.peers.push({ name: `dunlin-edge-${i}`, role: 'edge', zone: 'eu-west-1a', ...own });
+    }
+    for (const sample of data.samples) Object.assign(sample, { kafka_lag: 12, sync_ms: 1.4, gaps: { expired: 2, evicted: 1 } });
+    return data;
+  };
+  await page.value(`{ const real = fetch; window.fetch = async (...a) => Response.json((${extend})(await (await real(...a)).json())); }`);
+  await page.shows('#edges', '99 of 100 ready');
+  await page.shows('#edges tbody', /^\s*dunlin-edge-42\s+dead[^\n]*\s*$/);
+  await page.shows('#charts', /Gaps[^]*expired[^]*evicted[^]*Kafka lag\s+12[^]*Disk sync\s+1.4/);
+  await page.shows('#peers', 'sync 1.4 ms');
+  assert.equal(await page.count('.tiles li'), 100);
+  assert.ok((await page.value(`document.querySelector('#edges').offsetHeight`)) < 600);
+  await picture('edges');
+  await checkOnPhone('edges');
+  await page.tabTo('#edges button');
+  await page.press('Enter');
+  await page.shows('#edges tbody', /dunlin-edge-100\s+ready\s+edge[^]*n2, 2 ms behind/);
+});
+
 story('a page of another origin can neither frame it nor call it', async () => {
   const other = await servePages({ '/': `<iframe src="${n1.admin}/" onload="window.loaded=1"></iframe>` }, {});
   await page.go(other.replace('localhost', '127.0.0.1'));

@@ -53,8 +53,8 @@ function chartsOf(samples) {
     { title: 'Recoveries', unit: 'without loss', bars: true, series: [{ name: 'Recoveries', kind: 'good', of: (s) => s.recoveries }] },
     { title: 'Gaps', unit: 'told to clients', bars: true, series: reasons.filter(({ of }) => samples.some(of)) },
   ];
-  if (samples.some((s) => s.kafka_lag !== undefined)) charts.push(simple('Kafka lag', 'records, worst peer', (s) => s.kafka_lag));
-  if (samples.some((s) => s.sync_ms !== undefined)) charts.push(simple('Disk sync', 'ms, worst peer', (s) => s.sync_ms));
+  if (samples.some((s) => s.kafka_lag !== undefined)) charts.push(simple('Kafka lag', 'records', (s) => s.kafka_lag));
+  if (samples.some((s) => s.sync_ms !== undefined)) charts.push(simple('Disk sync', 'ms', (s) => s.sync_ms));
   return charts;
 }
 

@@ -73,6 +73,10 @@ export function showHealth(cluster) {
     const condition = conditionOf(peer);
     return el(`li.${condition.level}`, {}, el('b', {}, peer.name), el('span', {}, condition.text));
   });
+  const edges = cluster.peers.filter(({ role, state }) => role === 'edge' && state !== 'left');
+  const ready = edges.filter((peer) => conditionOf(peer).level === 'ok').length;
+  if (edges.length > 0 && !cluster.only_here)
+    voters.push(el(`li.${ready === edges.length ? 'ok' : 'warning'}`, {}, el('b', {}, 'Edges'), el('span', {}, `${ready} of ${edges.length}`)));
   const lines = [el('p', {}, reason), remedy && el('p.remedy', {}, remedy), cluster.only_here && el('p.muted', {}, 'No voter answers this edge, so the figures lack the other edges.')];
   drawVerdict(level, headline, lines, el('ul.voters', {}, ...voters));
 }

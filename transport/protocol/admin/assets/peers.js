@@ -122,7 +122,7 @@ function showEdges(cluster) {
     const detail = level === 'ok' ? compact(peer.report?.clients ?? 0) : text;
     const title = [peer.name, peer.zone, text, peer.report && count(peer.report.clients, 'client')].filter(Boolean).join(', ');
     const colour = colourOf(cluster, peer.report?.edge?.voter);
-    return el(`li.${level}`, { title }, el('b', {}, labels[i]), el('span', {}, detail), bar(memoryOf(peer)?.share ?? 0, colour));
+    return el(`li.${level}`, { title }, el('b', {}, labels[i] === peer.name ? peer.name : `…${labels[i]}`), el('span', {}, detail), bar(memoryOf(peer)?.share ?? 0, colour));
   });
   const troubled = edges.filter((peer) => ['warning', 'down'].includes(conditionOf(peer).level));
   const ready = edges.filter((peer) => conditionOf(peer).level === 'ok').length;
