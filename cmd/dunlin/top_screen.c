@@ -6,7 +6,18 @@
 
 #include <stdio.h>
 
-enum { CHART_SAMPLES = 40, SIZE_TEXT_MAX = 24 };
+enum { CHART_SAMPLES = 40, EVENTS_MAX = 20, SIZE_TEXT_MAX = 24 };
+
+/* Fills @out with the last items of an array, at most @max, and returns their number. */
+static uint32_t last_items(struct dun_slice object, const char *name, struct dun_slice *out,
+                           uint32_t max)
+{
+    struct json_iter it = field_items(object, name);
+    uint32_t count = 0;
+    for (struct json_member m; json_next_item(&it, &m); out[count++] = m.value)
+        if (count == max) memmove(out, out + 1, --count * sizeof *out);
+    return count;
+}
 
 static void write_field_line(struct dun_slice object, const char *name, struct dun_buf *out)
 {
@@ -85,10 +96,7 @@ static void write_figures(const struct top_screen *s, struct dun_buf *out)
                 {"Kafka lag", "kafka_lag", 0, true},
                 {"disk sync ms", "sync_ms", 2, true}};
     struct dun_slice samples[CHART_SAMPLES];
-    uint32_t count = 0;
-    struct json_iter it = field_items(s->data, "samples");
-    for (struct json_member m; json_next_item(&it, &m); samples[count++] = m.value)
-        if (count == CHART_SAMPLES) memmove(samples, samples + 1, --count * sizeof *samples);
+    uint32_t count = last_items(s->data, "samples", samples, CHART_SAMPLES);
     if (count == 0) return;
     struct table t = table_begin("FIGURE NOW MAX LAST_40_S");
     for (size_t i = 0; i < DUN_COUNT(rows); i++) {
@@ -187,23 +195,23 @@ static void write_busiest(const struct top_screen *s, struct dun_buf *out)
     table_end(&t, out);
 }
 
+/* The newest first, since a short terminal cuts the end off. */
 static void write_events(const struct top_screen *s, struct dun_buf *out)
 {
     struct table t = table_begin("AGO EVENT PEERS");
-    struct json_member m;
-    uint32_t left = 0;
-    for (struct json_iter it = field_items(s->data, "events"); json_next_item(&it, &m);)
-        left++;
-    for (struct json_iter it = field_items(s->data, "events"); json_next_item(&it, &m); left--) {
-        if (left > s->rows_max) continue;
-        double seconds = field_number(m.value, "age_ms") / 1000;
+    struct dun_slice events[EVENTS_MAX];
+    uint32_t count = last_items(s->data, "events", events, EVENTS_MAX);
+    for (uint32_t i = 0; i < count && i < s->rows_max; i++) {
+        struct dun_slice event = events[count - 1 - i];
+        double seconds = field_number(event, "age_ms") / 1000;
         if (seconds < 120)
             table_addf(&t, "%.0fs", seconds);
+        else if (seconds < 7200)
+            table_addf(&t, "%.0fm", seconds / 60);
         else
-            table_addf(&t, seconds < 7200 ? "%.0fm" : "%.0fh",
-                       seconds / (seconds < 7200 ? 60 : 3600));
-        table_add(&t, field_text(m.value, "type"));
-        table_add(&t, field_text(m.value, "names"));
+            table_addf(&t, "%.0fh", seconds / 3600);
+        table_add(&t, field_text(event, "type"));
+        table_add(&t, field_text(event, "names"));
     }
     dun_buf_byte(out, '\n');
     table_end(&t, out);

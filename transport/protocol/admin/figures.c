@@ -3,12 +3,6 @@
 
 #include "base/assert.h"
 
-int32_t figures_spare(const struct node_status *n)
-{
-    if (n->change.names.count > 0) return n->change.spare;
-    return (int32_t)n->voters - (int32_t)n->missing_count - (int32_t)(n->voters / 2 + 1);
-}
-
 /* Zeros at the end are left out. */
 static void write_totals(struct json_obj *o, const char *name, const uint64_t *at, uint32_t count)
 {
@@ -48,7 +42,7 @@ void figures_write(struct json_obj *report, const struct hub_status *st, uint64_
     json_obj_u64(&o, "store", st->store.bytes);
     json_obj_u64(&o, "store_max", st->limits.store_bytes);
     if (st->node.voter) {
-        json_obj_i64_always(&o, "spare", figures_spare(&st->node));
+        json_obj_i64_always(&o, "spare", st->node.change.spare);
         write_leads(&o, st);
     }
     json_obj_end(&o);

@@ -17,8 +17,6 @@ struct figures {
     int32_t spare;                     /* of a voter; see struct change_status */
 };
 
-/* Further voters that can fail, as this voter sees it; below 0: there is no majority. */
-int32_t figures_spare(const struct node_status *n);
 /* Writes the member "figures". It also has the memory, and the groups that the peer leads: a
  * hexadecimal digit for each four, the first group in the lowest bit. */
 void figures_write(struct json_obj *report, const struct hub_status *st, uint64_t now_ms);

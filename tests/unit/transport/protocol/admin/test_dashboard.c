@@ -49,6 +49,7 @@ static int three_voters(void **state)
     }
     f->member_count = f->node.voters = 3;
     f->node.voter = true;
+    f->node.change.spare = 1;
     f->node.code = "";
     f->node.era_ms = 1;
     f->hub.ops.report = give_report;
@@ -96,7 +97,7 @@ static void health_says_how_many_can_be_lost_and_what_to_do(void **state)
 static void a_voter_that_lacks_a_group_is_not_spare(void **state)
 {
     (void)state;
-    f->node.change = (struct change_status){.names = {.count = 3}, .spare = 0};
+    f->node.change.spare = 0;
     fx_has(tick(), "Can lose 0 more voters\",\"reason\":\"A voter does not hold all groups");
 }
 
