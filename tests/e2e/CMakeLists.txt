@@ -59,6 +59,9 @@ dun_e2e_test(late 200 FULL tsan)
 dun_e2e_test(narrow 200)
 dun_e2e_test(in_order 400 LOAD 2 FULL asan)
 dun_e2e_test(eras 200)
+dun_e2e_test(voters 400 LOAD 2 FULL asan tsan)
+dun_e2e_test(voters_churn 1800 LOAD 2 FULL asan tsan)
+dun_e2e_test(candidates 200)
 dun_e2e_test(current_reads 200 FULL asan tsan)
 
 # Overload. These allow no view change and no disconnect.

@@ -10,7 +10,8 @@ import { Cluster, run, story } from '../lib/peers.mjs';
 import { previousRelease } from '../lib/previous.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { connected, jwt } from '../lib/raw.mjs';
-import { until } from '../lib/wait.mjs';
+import { followManual, planCluster, settled, startAll, startLoad, statusOf, succeeds, tool } from '../lib/voters.mjs';
+import { sleep, until } from '../lib/wait.mjs';
 
 const { previous, foreign } = previousRelease();
 const config =
@@ -71,6 +72,57 @@ story('a rolling upgrade from the previous release, and back, loses nothing', as
   disconnectAll();
 });
 
+story('the upgrade keeps epochs and history, with a kill at each step, and can be undone until its command', async () => {
+  const { peers } = await planCluster(3, 4);
+  const [n1, n2, n3, n4] = peers;
+  const voters = { peers: [n1, n2, n3] };
+  for (const peer of voters.peers) peer.program = previous;
+  await startAll(voters.peers);
+  const load = await startLoad(peers);
+  async function crash(peer, program = peer.program) {
+    await peer.kill();
+    peer.program = program;
+    peer.start();
+    await whole(voters);
+    await load.goesOn();
+  }
+  const refusal = async (peer, ...args) => {
+    const { status, stderr } = await tool([peer], ...args);
+    assert.equal(status, 1, stderr);
+    return stderr;
+  };
+  await crash(n1, dunlind);
+  assert.match(await refusal(n2, 'cluster', 'upgrade'), /runs an older version/);
+  assert.match(await refusal(n1, 'cluster', 'upgrade'), /old_voter/);
+  await crash(n2, dunlind);
+  await crash(n3, dunlind);
+  await until('status asks for the command', 10_000, async () => /^upgrade: .* dunlin cluster upgrade$/m.test((await tool([n1], 'status')).stdout));
+  assert.match(await refusal(n1, 'voters', 'remove', 'n3'), /not_upgraded/);
+  await succeeds([n1], 'cluster', 'upgrade', '--dry-run');
+  await crash(n2, previous);
+  await crash(n2, dunlind);
+  assert.equal((await statusOf(n1)).cluster.upgraded, false);
+
+  // The peer that took the request dies while the groups change over.
+  await until('the upgrade begins', 20_000, () => call(n1, 'cluster_upgrade', {}));
+  await sleep(Math.random() * 100);
+  await crash(n1);
+  await followManual('upgrading.md', 'Versions and upgrades', [n2]);
+  await until('all know it', 20_000, async () => (await Promise.all(voters.peers.map(statusOf))).every(({ cluster }) => cluster.upgraded));
+  await crash(n3);
+
+  // There is no way back, and the others go on.
+  await n3.kill();
+  n3.program = previous;
+  n3.start();
+  await until('the old release says why it is not ready', 20_000, async () => (await n3.readyz()).json().causes.n1 === 'other_version');
+  await n3.kill();
+  await startAll([n4]);
+  await succeeds([n1], 'voters', 'replace', 'n3', 'n4');
+  await settled([n1, n2, n4], ['n1', 'n2', 'n4']);
+  await load.finish();
+});
+
 story('a call that names a session hits no other connection at a peer of the previous release', async () => {
   const secret = 'the secret of the tokens';
   const options = { headers: { 'X-API-Key': 'the key of the API' } };
@@ -111,8 +163,11 @@ story('large messages wait until no peer of the previous release is left', async
 });
 
 story('a peer goes back to the previous release after publishes with options', async () => {
-  const cluster = await startWith(dunlind);
+  const cluster = await new Cluster({ config }).plan();
   const [n1, , n3] = cluster.peers;
+  n3.program = previous; // a cluster that only new peers found has no way back
+  await whole(await cluster.start());
+  await replace(n3, dunlind);
   await whole(cluster);
   for (const options of [{ version: 7 }, { skip_history: true }])
     await call(n1, 'publish', { channel: Object.keys(options)[0], data: 1, ...options });
