@@ -5,20 +5,19 @@ import { gauge } from '../lib/idlers.mjs';
 import { Cluster, startCluster, story } from '../lib/peers.mjs';
 import { until } from '../lib/wait.mjs';
 
-story('a majority of its own voters stays ready beside as many strangers', async () => {
+story('peers with another list found nothing beside a cluster, and do not count for its majority', async () => {
   const cluster = await new Cluster({ peers: 5 }).plan();
-  const [n1, n2, n3, n4] = cluster.peers;
+  const [n1, n2, n3, n4, n5] = cluster.peers;
   for (const peer of [n1, n2, n3]) peer.voters = ['n1', 'n2', 'n3'];
-  for (const peer of cluster.peers) peer.start();
-  for (const peer of [n1, n2, n3]) await peer.ready();
+  for (const peer of [n1, n2, n4, n5]) peer.start();
+  await n4.logged(/cluster_mismatch peer=n1/, 20_000);
   await until('a stranger says why it waits', 20_000, async () => (await n4.readyz()).json().code === 'cluster_mismatch');
-  await n3.kill();
-  for (const peer of [n1, n2]) {
-    await peer.logged(/cluster_mismatch peer=n4/);
-    await peer.logged(/cluster_mismatch peer=n5/);
-    await peer.logged(/=n3 .*state=dead/, 20_000);
-    await call(peer, 'publish', { channel: 'a', data: 1 });
-  }
+  n3.start();
+  for (const peer of cluster.peers) await peer.ready();
+  assert.deepEqual((await n4.status()).cluster.names, ['n1', 'n2', 'n3']);
+  for (const peer of [n3, n4, n5]) await peer.kill();
+  await n1.logged(/=n3 .*state=dead/, 20_000);
+  for (const peer of [n1, n2]) await until('a publish is taken', 20_000, () => call(peer, 'publish', { channel: 'a', data: 1 }));
 });
 
 story('the start of the era survives a rolling restart, and not a total loss', async () => {

@@ -117,6 +117,7 @@ story('lose a majority, as the manual says: the history of the survivor stays, u
   await Promise.all([n2.kill(), n3.kill()]);
   for (const peer of [n4, n5]) peer.start();
   await until('n1 sees the new peers', 20_000, async () => (await statusOf(n1)).others.length === 2);
+  await until('n1 is not ready', 20_000, async () => (await n1.readyz()).json().code === 'no_majority');
   await says(n1, 'status', /^voters: no majority of n1,n2,n3 /m);
   await refused(n1, 1, /no_majority: .*--force/, 'set', 'n1,n4,n5');
   await followManual('operations.md', 'Lose a majority', [n1]);

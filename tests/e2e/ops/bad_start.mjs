@@ -219,24 +219,14 @@ story('a voter that thaws after another took its name stops and says where that 
   for (const peer of [n1, n2, heir]) assert.equal((await peer.readyz()).status, 200, peer.name);
 });
 
-story('a peer with other voters is refused by name and does not become ready', async () => {
-  const cluster = await startCluster();
-  const [n1, n2, n3] = cluster.peers;
+story('a voter whose file has other voters follows the running list, and says so', async () => {
+  const [n1, , n3] = (await startCluster()).peers;
+  const { epoch } = await call(n1, 'publish', DATA);
   await n3.kill();
   n3.voters = ['n1', 'n3', 'n9'];
-  n3.start();
-  await until('a log names the difference', 15_000, () =>
-    n3.log.some((line) => /cluster_mismatch/.test(line) && /n[12]/.test(line)),
-  );
-  await until('so do the others', 15_000, () =>
-    [...n1.log, ...n2.log].some((line) => /cluster_mismatch/.test(line) && /n3/.test(line)),
-  );
-  await until('it is not ready', 10_000, async () => (await n3.readyz()).status === 503);
-  for (let n = 1; n < 20; n++) assert.equal((await call(n1, 'publish', DATA)).offset, n);
-  await n3.kill();
-  n3.voters = undefined;
-  n3.start();
-  await n3.ready();
+  await n3.start().ready();
+  await n3.logged(/ voters_differ name=n3 running=n1,n2,n3 /);
+  assert.deepEqual(await call(n3, 'publish', DATA), { epoch, offset: 2 });
 });
 
 story('a page of a stranger cannot use an open peer through a browser', async () => {
