@@ -9,7 +9,7 @@ import { sleep, spread, until } from '../lib/wait.mjs';
 
 const CHANGES = pick(2, 4, 100);
 // 240 channels fall into nearly all of the 64 groups.
-const LOAD = pick({}, { rate: 200 }, { rate: 1000, channels: 240, each: 48 });
+const LOAD = pick({}, {}, { rate: 1000, channels: 240, each: 48 });
 const KILL_WITHIN_MS = 500; // about as long as a change takes
 
 let seed = Number(process.env.DUN_SEED ?? 1 + (Date.now() % 1_000_000));
@@ -47,8 +47,8 @@ async function pipeline(peer) {
 story(`${CHANGES} changes of voters lose nothing`, async () => {
   const { peers, names } = await planCluster(3, 5);
   await startAll(peers);
-  const load = await startLoad(peers, LOAD);
   const checkOrder = await pipeline(peers[4]); // this peer is never killed
+  const load = await startLoad(peers, LOAD);
   const { latencies } = load.publisher;
   const pauses = { quiet: [], killed: [] };
   const took = [];

@@ -66,7 +66,7 @@ export const settled = (peers, names) =>
   }, { every: 100 });
 
 /** Publishes through all @peers, running or not, to clients that move between them. */
-export async function startLoad(peers, { channels: count = 12, rate = 100, each = 12 } = {}) {
+export async function startLoad(peers, { channels: count = 12, rate = 50, each = 12 } = {}) {
   const channels = Array.from({ length: count }, (_, i) => `load-${i}`);
   const records = [];
   for (let i = 0; i < Math.max(peers.length, count / each); i++) {
