@@ -49,4 +49,14 @@ static inline const struct store_internal_channel *store_internal_channel(struct
     return NULL;
 }
 
+/* A data directory has this in place of the data of a message that may not persist. */
+#define STORE_BLANK_DATA "null"
+
+static inline bool store_may_persist(struct dun_slice channel)
+{
+    if (channel.len == 0 || channel.data[0] != '~') return true;
+    const struct store_internal_channel *row = store_internal_channel(channel);
+    return row == NULL || row->may_persist;
+}
+
 #endif

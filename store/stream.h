@@ -52,6 +52,8 @@ struct store_stream_out;
  * before the group is replaced or reset. */
 struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group, uint64_t op);
 void store_stream_out_destroy(struct store_stream_out *o); /* NULL is fine */
+/* Blanks the messages that may not persist; see internal_channels.h. */
+void store_stream_out_for_disk(struct store_stream_out *o);
 /* About the bytes that store_stream_out_create() has encoded. */
 size_t store_stream_out_table_bytes(const struct store_stream_out *o);
 /* The next chunk, with a reference for the caller. It ends with the record that takes it past

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/internal_channels.h"
 #include "store/record.h"
 #include "store/retention.h"
 #include "store/rules.h"
@@ -19,7 +20,7 @@ struct store_stream_out {
     struct dun_buf chunk;    /* being written, as a blob */
     struct store_walk walk;  /* over the messages that were there at the start */
     size_t table_bytes;
-    bool ended;
+    bool ended, for_disk;
 };
 
 static size_t chunk_size(const struct store_stream_out *o)
@@ -104,6 +105,11 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     return o;
 }
 
+void store_stream_out_for_disk(struct store_stream_out *o)
+{
+    o->for_disk = true;
+}
+
 size_t store_stream_out_table_bytes(const struct store_stream_out *o)
 {
     return o->table_bytes;
@@ -127,14 +133,15 @@ void store_stream_out_destroy(struct store_stream_out *o)
     dun_free(o);
 }
 
-static void write_message(struct dun_buf *b, const struct store_msg *m)
+static void write_message(struct dun_buf *b, const struct store_msg *m, bool for_disk)
 {
+    bool blank = for_disk && !store_may_persist(dun_slice(m->channel, m->channel_len));
     mp_write_array(b, STORE_MESSAGE_ELEMENTS);
     mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
     mp_write_uint(b, m->seq);
     mp_write_uint(b, m->epoch);
     mp_write_uint(b, m->time_ms);
-    mp_write_bytes(b, m->data);
+    mp_write_bytes(b, blank ? dun_slice_str(STORE_BLANK_DATA) : m->data);
     mp_write_bytes(b, m->tags);
     mp_write_bytes(b, m->info);
 }
@@ -152,7 +159,7 @@ static void write_record(struct store_stream_out *o, const struct store_stream_l
     }
     const struct store_msg *m = store_walk_next(&o->walk);
     if (m != NULL) {
-        write_message(record(o, STORE_RECORD_MESSAGE), m);
+        write_message(record(o, STORE_RECORD_MESSAGE), m, o->for_disk);
         return;
     }
     mp_write_array(record(o, STORE_RECORD_END), 0);

@@ -1,0 +1,329 @@
+/* store/journal.c: what a journal knows of each group; see the header. journal_open.c reads the
+ * files, and journal_batch.c and journal_snapshot.c write them. */
+#include "store/journal_internal.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/group.h"
+#include "store/internal_channels.h"
+#include "store/journal_rules.h"
+
+enum { SEGMENT_BYTES_MIN = 1 << 20, SEGMENT_BYTES_MAX = 64 << 20, STEP_BYTES = 256 << 10 };
+
+struct journal *journal_create(const struct journal_config *c)
+{
+    DUN_ASSERT(!dun_id_is_none(c->id));
+    struct journal *j = dun_calloc(1, sizeof *j);
+    uint64_t segment = c->store->max_memory / 8;
+    if (segment < SEGMENT_BYTES_MIN) segment = SEGMENT_BYTES_MIN;
+    if (segment > SEGMENT_BYTES_MAX) segment = SEGMENT_BYTES_MAX;
+    j->config = *c;
+    if (c->segment_bytes == 0) j->config.segment_bytes = segment;
+    if (c->step_bytes == 0) j->config.step_bytes = STEP_BYTES;
+    if (c->backlog_bytes == 0) j->config.backlog_bytes = JOURNAL_BACKLOG_BYTES;
+    if (c->keep_ms == 0) j->config.keep_ms = JOURNAL_KEEP_MS;
+    j->id = c->id;
+    j->group_count = c->store->replicated_count;
+    j->groups = dun_calloc(j->group_count, sizeof *j->groups);
+    for (uint32_t i = 0; i < j->group_count; i++)
+        journal_tail_reset(&j->groups[i].tail, 0);
+    j->urgent.journal = j->compacting.journal = j;
+    j->starting = j->log_due = true;
+    return j;
+}
+
+void journal_destroy(struct journal *j)
+{
+    if (j == NULL) return;
+    journal_writer_abort(&j->urgent);
+    journal_writer_abort(&j->compacting);
+    for (uint32_t i = 0; i < j->group_count; i++) {
+        journal_tail_reset(&j->groups[i].tail, 0);
+        dun_buf_deinit(&j->groups[i].state);
+    }
+    for (uint32_t i = 0; i < j->batch.count; i++)
+        dun_blob_unref(j->batch.at[i].bytes);
+    dun_free(j->batch.at);
+    dun_free(j->garbage);
+    dun_free(j->segments);
+    dun_free(j->groups);
+    dun_free(j);
+}
+
+struct dun_id journal_id(const struct journal *j)
+{
+    return j->id;
+}
+
+struct journal_found journal_found(const struct journal *j, uint32_t group)
+{
+    const struct journal_group *g = &j->groups[group];
+    return (struct journal_found){.state = dun_buf_view(&g->state),
+                                  .seed = j->seed,
+                                  .first = g->tail.first,
+                                  .commit = g->commit,
+                                  .head = g->tail.head,
+                                  .clock_ms = g->clock_ms};
+}
+
+struct journal_entry journal_entry(const struct journal *j, uint32_t group, uint64_t op)
+{
+    return journal_tail_at(&j->groups[group].tail, op);
+}
+
+/* ---- shared with the other files ---- */
+
+void journal_add_io(struct journal *j, enum journal_io_type type, struct journal_file file,
+                    uint64_t offset, struct dun_blob *bytes)
+{
+    DUN_ASSERT(!j->in_flight);
+    struct journal_batch *b = &j->batch;
+    if (b->count == j->batch_capacity) {
+        j->batch_capacity = 2 * j->batch_capacity + 16;
+        b->at = dun_realloc(b->at, j->batch_capacity * sizeof *b->at);
+    }
+    b->at[b->count++] = (struct journal_io){type, file, offset, bytes};
+    if (bytes != NULL) j->written_bytes += bytes->len;
+}
+
+void journal_add_garbage(struct journal *j, struct journal_file file)
+{
+    j->garbage = dun_realloc(j->garbage, (j->garbage_count + 1) * sizeof *j->garbage);
+    j->garbage[j->garbage_count++] = file;
+}
+
+void journal_add_segment(struct journal *j, struct journal_segment s)
+{
+    j->segments = dun_realloc(j->segments, (j->segment_count + 1) * sizeof *j->segments);
+    j->segments[j->segment_count++] = s;
+    j->log_bytes += s.bytes;
+}
+
+static void set_counted(bool *flag, uint32_t *count, bool value)
+{
+    *count = *count - (uint32_t)*flag + (uint32_t)value;
+    *flag = value;
+}
+
+static void set_backlog(struct journal *j, struct journal_group *g, uint64_t bytes)
+{
+    j->backlog_bytes += bytes - g->backlog_bytes;
+    g->backlog_bytes = bytes;
+}
+
+void journal_set_stale(struct journal *j, uint32_t group, bool stale)
+{
+    struct journal_group *g = &j->groups[group];
+    set_counted(&g->stale, &j->stale_count, stale);
+    set_backlog(j, g, 0);
+    g->changed |= stale;
+}
+
+void journal_rebase(struct journal *j, uint32_t group, struct journal_snapshot snapshot)
+{
+    struct journal_group *g = &j->groups[group];
+    DUN_ASSERT(snapshot.op == g->commit);
+    if (g->snapshot.number != 0 && g->snapshot.number != snapshot.number)
+        journal_add_garbage(j, journal_snapshot_file(group, g->snapshot.number));
+    g->snapshot = snapshot;
+    g->logged_head = g->logged_commit = snapshot.op;
+    g->base_due = g->state_due = j->log_due = true;
+    journal_set_stale(j, group, false);
+    set_counted(&g->excused, &j->excused_count, g->exempt);
+}
+
+static struct journal_writer *writer_of(struct journal *j, uint32_t group)
+{
+    if (j->urgent.stream != NULL && j->urgent.group == group) return &j->urgent;
+    return j->compacting.stream != NULL && j->compacting.group == group ? &j->compacting : NULL;
+}
+
+void journal_trim(struct journal *j, uint32_t group)
+{
+    struct journal_group *g = &j->groups[group];
+    const struct journal_writer *w = writer_of(j, group);
+    uint64_t first = g->commit + 1;
+    if (!g->stale && g->logged_head < g->commit) first = g->logged_head + 1;
+    if (w != NULL && w->next_op < first) first = w->next_op;
+    j->tail_bytes -= g->tail.bytes;
+    journal_tail_drop_before(&g->tail, first);
+    j->tail_bytes += g->tail.bytes;
+}
+
+void journal_writer_abort(struct journal_writer *w)
+{
+    if (w->stream == NULL) return;
+    struct journal_file file = journal_snapshot_file(w->group, w->made.number);
+    file.temporary = true;
+    journal_add_garbage(w->journal, file);
+    w->journal->log_due = true;
+    store_stream_out_destroy(w->stream);
+    dun_buf_deinit(&w->blank);
+    w->stream = NULL;
+}
+
+bool journal_will_be_complete(const struct journal *j)
+{
+    bool all_written = j->stopping && j->stale_count == 0;
+    return (j->config.always || all_written) && j->excused_count == 0;
+}
+
+struct dun_slice journal_persistable(const struct dun_blob *op, struct dun_buf *blank)
+{
+    struct store_op decoded;
+    dun_err e = store_op_decode(dun_blob_slice(op), &decoded);
+    DUN_ASSERT(e == DUN_OK);
+    if (decoded.type != STORE_OP_PUBLISH || store_may_persist(decoded.publish.channel))
+        return dun_blob_slice(op);
+    decoded.publish.data = dun_slice_str(STORE_BLANK_DATA);
+    blank->len = 0;
+    store_op_encode(&decoded, blank);
+    return dun_buf_view(blank);
+}
+
+/* ---- what happens to a group ---- */
+
+uint64_t journal_head(const struct journal *j, uint32_t group)
+{
+    return j->groups[group].tail.head;
+}
+
+void journal_append(struct journal *j, uint32_t group, struct journal_entry e)
+{
+    struct journal_group *g = &j->groups[group];
+    uint64_t cost = e.op->len + JOURNAL_ENTRY_OVERHEAD;
+    DUN_ASSERT(!g->exempt);
+    dun_blob_ref(e.op);
+    journal_tail_append(&g->tail, e);
+    j->tail_bytes += cost;
+    if (g->stale) return;
+    set_backlog(j, g, g->backlog_bytes + cost);
+    j->log_due = true;
+}
+
+void journal_truncate(struct journal *j, uint32_t group, uint64_t head)
+{
+    struct journal_group *g = &j->groups[group];
+    DUN_ASSERT(head >= g->commit);
+    if (head >= g->tail.head) return;
+    j->tail_bytes -= g->tail.bytes;
+    journal_tail_truncate(&g->tail, head);
+    j->tail_bytes += g->tail.bytes;
+    if (g->logged_head > head) {
+        g->logged_head = head;
+        g->cut_due = true;
+    }
+    g->changed = j->log_due = true;
+}
+
+void journal_release(struct journal *j, uint32_t group)
+{
+    struct journal_writer *w = writer_of(j, group);
+    if (w != NULL) journal_writer_abort(w);
+}
+
+void journal_commit(struct journal *j, uint32_t group, uint64_t commit, uint64_t clock_ms)
+{
+    struct journal_group *g = &j->groups[group];
+    DUN_ASSERT(commit >= g->commit && commit <= g->tail.head);
+    g->clock_ms = clock_ms;
+    if (commit == g->commit) return;
+    g->commit = commit;
+    j->commit_due = true;
+    /* (3) Other peers commit without us. Only a group that holds more than its share gives way. */
+    uint64_t limit = 4 * j->config.backlog_bytes;
+    bool pinned = g->logged_head < commit || writer_of(j, group) != NULL;
+    if (pinned && j->tail_bytes > limit && g->tail.bytes > limit / j->group_count) {
+        journal_release(j, group);
+        journal_set_stale(j, group, true);
+    }
+    journal_trim(j, group);
+}
+
+void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state)
+{
+    struct journal_group *g = &j->groups[group];
+    DUN_ASSERT(state.len <= JOURNAL_STATE_MAX);
+    if (dun_slice_eq(state, dun_buf_view(&g->state))) return;
+    g->state.len = 0;
+    dun_buf_slice(&g->state, state);
+    g->state_due = g->changed = j->log_due = true;
+}
+
+void journal_replaced(struct journal *j, uint32_t group, uint64_t commit)
+{
+    struct journal_group *g = &j->groups[group];
+    DUN_ASSERT(writer_of(j, group) == NULL);
+    j->tail_bytes -= g->tail.bytes;
+    journal_tail_reset(&g->tail, commit);
+    g->commit = commit;
+    set_counted(&g->exempt, &j->exempt_count, false);
+    journal_set_stale(j, group, true);
+}
+
+void journal_exempt(struct journal *j, uint32_t group)
+{
+    struct journal_group *g = &j->groups[group];
+    if (g->exempt) return;
+    journal_release(j, group);
+    journal_replaced(j, group, 0);
+    g->state.len = 0;
+    set_counted(&g->exempt, &j->exempt_count, true);
+    set_counted(&g->excused, &j->excused_count, true);
+}
+
+bool journal_is_exempt(const struct journal *j, uint32_t group)
+{
+    return j->groups[group].exempt;
+}
+
+bool journal_binds(const struct journal *j)
+{
+    if (!rules_clean_mark_goes() && !j->config.always) return false;
+    return j->complete || j->complete_in_flight || journal_will_be_complete(j);
+}
+
+static bool settled(const struct journal_group *g)
+{
+    return !g->changed && !g->changed_in_flight && !g->exempt;
+}
+
+bool journal_settled(const struct journal *j, uint32_t group)
+{
+    return !journal_binds(j) || settled(&j->groups[group]) || !rules_view_waits_for_sync();
+}
+
+uint64_t journal_durable(const struct journal *j, uint32_t group)
+{
+    const struct journal_group *g = &j->groups[group];
+    if (!journal_binds(j) || !rules_ack_waits_for_sync()) return UINT64_MAX;
+    if (settled(g)) return g->durable_head;
+    return rules_view_waits_for_sync() ? 0 : UINT64_MAX;
+}
+
+bool journal_backlogged(const struct journal *j)
+{
+    return j->backlog_bytes > j->config.backlog_bytes;
+}
+
+uint64_t journal_batch_ms(const struct journal *j)
+{
+    return j->batch_ms;
+}
+
+void journal_stats(const struct journal *j, uint64_t now_ms, struct journal_stats *out)
+{
+    uint64_t age_ms = j->in_flight ? now_ms - j->taken_ms : 0;
+    *out = (struct journal_stats){.always = j->config.always,
+                                  .in_use = j->exempt_count == 0,
+                                  .bytes = j->log_bytes + 2 * (uint64_t)JOURNAL_SLOT_SIZE,
+                                  .backlog_bytes = j->backlog_bytes,
+                                  .written_bytes = j->written_bytes,
+                                  .batches = j->batches,
+                                  .snapshots = j->snapshots,
+                                  .batch_ms = age_ms > j->batch_ms ? age_ms : j->batch_ms};
+    for (uint32_t i = 0; i < j->group_count; i++)
+        out->bytes += j->groups[i].snapshot.bytes;
+    if (j->urgent.stream != NULL) out->bytes += j->urgent.made.bytes;
+    if (j->compacting.stream != NULL) out->bytes += j->compacting.made.bytes;
+}

@@ -1,0 +1,176 @@
+/* store/journal.h: the replicated groups of a peer in a data directory.
+ * Why: with it, history survives a stop of all peers. It decides one thing for replication: whether
+ * the peer keeps its id. Files that may be incomplete are only a seed, under a new id.
+ * Sans-I/O: it reads through a table at the start, and then hands out batches of file operations.
+ *
+ * All groups share one log, so one sync serves them all. A batch is synced, then its end is written
+ * to the head file and synced, and only then it counts. So bad bytes after that end are a torn
+ * write, and before it they are damage (Alagappan et al., Protocol-Aware Recovery, FAST 2018).
+ *
+ * Life: journal_open(); tell it each group; perform batches while journal_starting(); run, with one
+ * batch in flight at most; journal_stop(), and perform batches until there is none.
+ * (1) A batch has each group as it was at one journal_take(), so no group is read half changed.
+ * (2) If the files say that they are complete, journal_settled() and journal_durable() are true of
+ *     them. The caller reports no more than that.
+ * (3) Memory is bounded when the disk stalls: a group that is too far ahead of the files stays as it
+ *     is there, and gets a snapshot later.
+ * All calls belong to the store's writer. */
+#ifndef DUN_STORE_JOURNAL_H
+#define DUN_STORE_JOURNAL_H
+
+#include "store/journal_format.h"
+#include "store/store.h"
+
+enum {
+    JOURNAL_BACKGROUND_MS = 50,       /* between batches without `always` */
+    JOURNAL_COMMIT_MS = 200,          /* a commit alone causes a batch after so long */
+    JOURNAL_KEEP_MS = 30 * 60 * 1000, /* a segment of this age is replaced by snapshots */
+    JOURNAL_BACKLOG_BYTES = 32 << 20, /* unwritten; then a primary takes no more */
+};
+
+/* ---- opening ---- */
+
+struct journal_reader {
+    void *ctx;
+    /* Calls @each with every name in the directory. */
+    dun_err (*list)(void *ctx, void (*each)(void *arg, const char *name), void *arg);
+    /* *@got is less than @size only at the end of the file.
+     * Errors: DUN_E_IO the medium is bad, which is damage; any other ends journal_open(). */
+    dun_err (*read)(void *ctx, const char *name, uint64_t offset, void *to, size_t size,
+                    size_t *got);
+};
+
+struct journal_config {
+    struct store *store; /* empty; borrowed for the life of the journal */
+    const char *name;    /* of the peer; NULL: any, and take no batch */
+    struct dun_id id;    /* random: the peer's, unless it keeps the one of the files */
+    bool always;         /* store.sync */
+    bool restored;       /* the files may be old, or another peer's */
+    bool discard;        /* start empty, whatever they hold */
+    uint64_t wall_ms;
+    /* For tests; 0: as they ship. */
+    uint64_t segment_bytes, step_bytes, backlog_bytes, keep_ms;
+};
+
+enum journal_verdict {
+    JOURNAL_EMPTY,
+    JOURNAL_COMPLETE, /* the peer keeps its id */
+    JOURNAL_SHORT,    /* intact, but they may lack what was promised: a seed */
+    JOURNAL_DAMAGED   /* what is intact is a seed */
+};
+
+struct journal_report {
+    enum journal_verdict verdict;
+    /* The first damage, or the reason of an error. */
+    char file[JOURNAL_NAME_SIZE];
+    uint64_t offset;
+    const char *why; /* static */
+    uint32_t format;
+    struct journal_end end; /* of the last batch; zero: there is none */
+    bool torn;              /* an unfinished batch was left out */
+    uint32_t segments, snapshots;
+    uint64_t log_bytes, snapshot_bytes;
+    uint64_t operations; /* committed ever, in all groups */
+};
+
+struct journal;
+
+/* Reads the files into the store, up to what each group knew to be committed. Changes no file.
+ * @report is always written. Errors, after which the store may hold a part: DUN_E_VERSION a later
+ * format; DUN_E_CONFLICT another peer's files, or another number of groups; those of @reader. */
+dun_err journal_open(struct journal **out, const struct journal_config *c,
+                     const struct journal_reader *reader,
+                     struct journal_report *report) DUN_MUST_USE;
+void journal_destroy(struct journal *j); /* before the store; NULL is fine */
+struct dun_id journal_id(const struct journal *j);
+
+struct journal_entry {
+    uint64_t time_ms;
+    struct dun_blob *op;
+};
+
+/* A group as it was read; valid until the journal is told a change. */
+struct journal_found {
+    struct dun_slice state;       /* empty: it has none */
+    bool seed;                    /* the id is new; then head == commit */
+    uint64_t first, commit, head; /* journal_entry() has first to head */
+    uint64_t clock_ms;            /* advanced by the time that the peer was down */
+};
+struct journal_found journal_found(const struct journal *j, uint32_t group);
+struct journal_entry journal_entry(const struct journal *j, uint32_t group, uint64_t op);
+
+/* ---- what happens to a group ---- */
+
+uint64_t journal_head(const struct journal *j, uint32_t group);
+/* Appends the operation after the head, with a reference of its own. */
+void journal_append(struct journal *j, uint32_t group, struct journal_entry e);
+void journal_truncate(struct journal *j, uint32_t group, uint64_t head);
+/* The store has applied up to @commit. */
+void journal_commit(struct journal *j, uint32_t group, uint64_t commit, uint64_t clock_ms);
+/* Views, votes and members, which only replication understands. */
+void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state);
+/* Call it before the group is replaced or reset in the store, and journal_replaced() after. */
+void journal_release(struct journal *j, uint32_t group);
+/* The store has the group as of operation @commit, and its log is empty. */
+void journal_replaced(struct journal *j, uint32_t group, uint64_t commit);
+/* The group is not kept until journal_replaced(), and the files are incomplete for so long. */
+void journal_exempt(struct journal *j, uint32_t group);
+bool journal_is_exempt(const struct journal *j, uint32_t group);
+
+/* Might a start find files that claim to be complete? If not, nothing waits for the disk. */
+bool journal_binds(const struct journal *j);
+/* May the group's state be reported? */
+bool journal_settled(const struct journal *j, uint32_t group);
+/* The last operation that may be reported as held. UINT64_MAX: nothing waits for the disk. */
+uint64_t journal_durable(const struct journal *j, uint32_t group);
+bool journal_backlogged(const struct journal *j); /* see JOURNAL_BACKLOG_BYTES */
+
+/* ---- batches ---- */
+
+enum journal_io_type {
+    JOURNAL_IO_CREATE, /* an empty file, in place of any other of its name */
+    JOURNAL_IO_WRITE,
+    JOURNAL_IO_TRUNCATE,
+    JOURNAL_IO_SYNC,
+    JOURNAL_IO_RENAME, /* a temporary file gets its final name */
+    JOURNAL_IO_REMOVE,
+    JOURNAL_IO_SYNC_DIRECTORY
+};
+
+struct journal_io {
+    enum journal_io_type type;
+    struct journal_file file;
+    uint64_t offset;        /* WRITE, TRUNCATE */
+    struct dun_blob *bytes; /* WRITE */
+};
+
+/* Perform them in order. If one fails, end the process: after a failed sync nobody knows what the
+ * disk holds, and a second one may report success. */
+struct journal_batch {
+    struct journal_io *at;
+    uint32_t count;
+};
+
+bool journal_starting(const struct journal *j); /* until then the peer must send nothing */
+bool journal_due(const struct journal *j, uint64_t now_ms, uint64_t wall_ms);
+/* Call it only if one is due, and once the journal was told all changes of all groups. Any one
+ * thread may read the batch until journal_done(). */
+const struct journal_batch *journal_take(struct journal *j, uint64_t now_ms, uint64_t wall_ms);
+/* All of the batch was performed. @woken gets a bit for each group that may report more now. */
+void journal_done(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_GROUPS_MAX / 64]);
+/* The peer will send nothing more. The last batch marks the files as complete. */
+void journal_stop(struct journal *j);
+
+uint64_t journal_batch_ms(const struct journal *j); /* the longest that one took lately */
+
+struct journal_stats {
+    bool always;
+    bool in_use;            /* no group is exempt */
+    uint64_t bytes;         /* of all files */
+    uint64_t backlog_bytes; /* of operations that are in no batch yet */
+    uint64_t written_bytes, batches, snapshots;
+    uint64_t batch_ms; /* the longest lately, or the age of the one in flight */
+};
+void journal_stats(const struct journal *j, uint64_t now_ms, struct journal_stats *out);
+
+#endif

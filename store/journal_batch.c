@@ -1,0 +1,247 @@
+/* store/journal_batch.c: turns what has changed into a batch of file operations; see journal.h.
+ * The order: snapshots; the log and its sync; the head and its sync; then the removal of what only
+ * an older head needs. */
+#include "store/journal_internal.h"
+
+#include "base/assert.h"
+#include "store/journal_rules.h"
+
+enum { OPS_RECORD_BYTES = 256 << 10, GROUP_BYTES = 48 /* of a group's records, usually */ };
+
+static const struct journal_file head_file = {.kind = JOURNAL_HEAD};
+
+static void write_ops(struct journal *j, uint32_t group, struct dun_buf *b)
+{
+    struct journal_group *g = &j->groups[group];
+    struct dun_buf blank = {0};
+    do {
+        size_t start = journal_record_begin(b, JOURNAL_OPS);
+        mp_write_uint(b, group);
+        mp_write_uint(b, g->logged_head + 1);
+        while (g->logged_head < g->tail.head && b->len - start < OPS_RECORD_BYTES) {
+            struct journal_entry e = journal_tail_at(&g->tail, ++g->logged_head);
+            mp_write_uint(b, e.time_ms);
+            mp_write_bytes(b, journal_persistable(e.op, &blank));
+        }
+        journal_record_end(b, start, &j->chain);
+    } while (g->logged_head < g->tail.head);
+    dun_buf_deinit(&blank);
+}
+
+static void write_numbers(struct journal *j, struct dun_buf *b, enum journal_record type,
+                          const uint64_t numbers[4])
+{
+    size_t start = journal_record_begin(b, type);
+    for (size_t i = 0; i < 4; i++)
+        mp_write_uint(b, numbers[i]);
+    journal_record_end(b, start, &j->chain);
+}
+
+static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, uint64_t wall_ms)
+{
+    struct journal_group *g = &j->groups[group];
+    const struct journal_snapshot *s = &g->snapshot;
+    if (g->base_due) {
+        write_numbers(j, b, JOURNAL_BASE, (uint64_t[]){group, s->number, s->op, s->checksum});
+        g->base_segment = journal_last_segment(j);
+    }
+    if (g->cut_due || g->logged_head < g->tail.head) write_ops(j, group, b);
+    if (g->state_due) {
+        size_t start = journal_record_begin(b, JOURNAL_STATE);
+        mp_write_uint(b, group);
+        mp_write_bytes(b, dun_buf_view(&g->state));
+        journal_record_end(b, start, &j->chain);
+    }
+    if (g->base_due || g->logged_commit != g->commit)
+        write_numbers(j, b, JOURNAL_COMMIT, (uint64_t[]){group, g->commit, g->clock_ms, wall_ms});
+    g->logged_commit = g->commit;
+    g->base_due = g->cut_due = g->state_due = false;
+    g->changed_in_flight = g->changed;
+    g->changed = false;
+    g->head_in_flight = g->logged_head;
+    j->backlog_bytes -= g->backlog_bytes;
+    g->backlog_bytes = 0;
+    if (g->tail.first <= g->commit) journal_trim(j, group);
+}
+
+static void begin_segment(struct journal *j, struct dun_buf *b, uint64_t wall_ms)
+{
+    journal_add_segment(j, (struct journal_segment){0, wall_ms});
+    uint64_t number = journal_last_segment(j);
+    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_SEGMENT, j->id, number, wall_ms, j->chain};
+    j->chain = journal_header_write(b, &h);
+    journal_add_io(j, JOURNAL_IO_CREATE, journal_segment_file(number), 0, NULL);
+    j->roll = false;
+}
+
+static void drop_segments(struct journal *j)
+{
+    uint64_t needed = journal_last_segment(j);
+    for (uint32_t i = 0; i < j->group_count; i++)
+        if (j->groups[i].base_segment < needed) needed = j->groups[i].base_segment;
+    for (; j->first_segment < needed; j->first_segment++) {
+        journal_add_garbage(j, journal_segment_file(j->first_segment));
+        j->log_bytes -= j->segments[0].bytes;
+        memmove(j->segments, j->segments + 1, --j->segment_count * sizeof *j->segments);
+    }
+}
+
+static bool changes_names(const struct journal_batch *b)
+{
+    for (uint32_t i = 0; i < b->count; i++)
+        if (b->at[i].type == JOURNAL_IO_RENAME ||
+            (b->at[i].type == JOURNAL_IO_CREATE && !b->at[i].file.temporary))
+            return true;
+    return false;
+}
+
+static void write_log(struct journal *j, uint64_t wall_ms)
+{
+    struct dun_buf b = {0};
+    dun_blob_begin(&b, j->backlog_bytes + (size_t)j->group_count * GROUP_BYTES);
+    if (j->roll) begin_segment(j, &b, wall_ms);
+    if (j->starting || changes_names(&j->batch))
+        journal_add_io(j, JOURNAL_IO_SYNC_DIRECTORY, head_file, 0, NULL);
+    for (uint32_t i = 0; i < j->group_count; i++)
+        if (!j->groups[i].stale) write_group(j, i, &b, wall_ms);
+    drop_segments(j);
+    j->complete_in_flight =
+        journal_will_be_complete(j) || (j->complete && !rules_clean_mark_goes());
+    struct journal_end end = {++j->last_batch,  j->id,          j->complete_in_flight,
+                              j->first_segment, j->group_count, ""};
+    memcpy(end.name, j->config.name, strlen(j->config.name));
+    size_t start = journal_record_begin(&b, JOURNAL_END);
+    journal_end_write(&b, &end);
+    journal_record_end(&b, start, &j->chain);
+
+    struct journal_segment *s = &j->segments[j->segment_count - 1];
+    struct journal_file file = journal_segment_file(journal_last_segment(j));
+    struct dun_blob *bytes = dun_blob_take(&b);
+    journal_add_io(j, JOURNAL_IO_WRITE, file, s->bytes, bytes);
+    journal_add_io(j, JOURNAL_IO_SYNC, file, 0, NULL);
+    s->bytes += bytes->len;
+    j->log_bytes += bytes->len;
+    j->roll = s->bytes >= j->config.segment_bytes;
+}
+
+static void write_slot(const struct journal *j, struct dun_buf *b, uint64_t wall_ms)
+{
+    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_HEAD, j->id, j->last_batch, wall_ms, 0};
+    uint64_t chain = journal_header_write(b, &h);
+    size_t start = journal_record_begin(b, JOURNAL_PROMISE);
+    mp_write_uint(b, j->first_segment);
+    mp_write_uint(b, journal_last_segment(j));
+    mp_write_uint(b, j->segments[j->segment_count - 1].bytes);
+    mp_write_uint(b, j->chain);
+    journal_record_end(b, start, &chain);
+}
+
+static void write_head(struct journal *j, uint64_t wall_ms)
+{
+    struct dun_buf b = {0};
+    dun_blob_begin(&b, 2 * (size_t)JOURNAL_HEADER_SIZE);
+    if (j->has_head) {
+        write_slot(j, &b, wall_ms);
+        journal_add_io(j, JOURNAL_IO_WRITE, head_file, (uint64_t)j->next_slot * JOURNAL_SLOT_SIZE,
+                       dun_blob_take(&b));
+        journal_add_io(j, JOURNAL_IO_SYNC, head_file, 0, NULL);
+        j->next_slot ^= 1;
+        return;
+    }
+    struct journal_file file = {.kind = JOURNAL_HEAD, .temporary = true};
+    for (size_t slot = 1; slot <= 2; slot++) {
+        write_slot(j, &b, wall_ms);
+        while (b.len < sizeof(struct dun_blob) + slot * JOURNAL_SLOT_SIZE)
+            dun_buf_byte(&b, 0);
+    }
+    journal_add_io(j, JOURNAL_IO_CREATE, file, 0, NULL);
+    journal_add_io(j, JOURNAL_IO_WRITE, file, 0, dun_blob_take(&b));
+    journal_add_io(j, JOURNAL_IO_SYNC, file, 0, NULL);
+    journal_add_io(j, JOURNAL_IO_RENAME, file, 0, NULL);
+    journal_add_io(j, JOURNAL_IO_SYNC_DIRECTORY, head_file, 0, NULL);
+    j->has_head = true;
+}
+
+bool journal_starting(const struct journal *j)
+{
+    return j->starting;
+}
+
+static bool log_is_due(const struct journal *j, uint64_t now_ms)
+{
+    uint64_t since_ms = now_ms - j->logged_ms;
+    /* A new log replaces a damaged one only when it has all groups. */
+    if (j->starting || j->stopping) return j->stale_count == 0;
+    if (!j->config.always) {
+        bool much = j->backlog_bytes >= 4 * j->config.step_bytes;
+        return much || ((j->log_due || j->commit_due) && since_ms >= JOURNAL_BACKGROUND_MS);
+    }
+    return j->log_due || (j->commit_due && since_ms >= JOURNAL_COMMIT_MS);
+}
+
+bool journal_due(const struct journal *j, uint64_t now_ms, uint64_t wall_ms)
+{
+    if (j->in_flight || j->stopped) return false;
+    return log_is_due(j, now_ms) || journal_snapshots_due(j, wall_ms);
+}
+
+static bool any_base_due(const struct journal *j)
+{
+    for (uint32_t i = 0; i < j->group_count; i++)
+        if (j->groups[i].base_due) return true;
+    return false;
+}
+
+const struct journal_batch *journal_take(struct journal *j, uint64_t now_ms, uint64_t wall_ms)
+{
+    DUN_ASSERT(!j->in_flight && !j->stopped);
+    if (journal_snapshots_due(j, wall_ms)) journal_snapshots_write(j, wall_ms);
+    /* While the peer runs, a BASE is written at once, before its group can change again. */
+    bool running = !j->starting && !j->stopping;
+    j->log_in_flight =
+        log_is_due(j, now_ms) || (running && (j->batch.count == 0 || any_base_due(j)));
+    if (j->log_in_flight) {
+        write_log(j, wall_ms);
+        write_head(j, wall_ms);
+        for (uint32_t i = 0; i < j->garbage_count; i++)
+            journal_add_io(j, JOURNAL_IO_REMOVE, j->garbage[i], 0, NULL);
+        j->garbage_count = 0;
+        j->log_due = j->commit_due = false;
+        j->logged_ms = now_ms;
+        j->stopped = j->stopping;
+    }
+    j->in_flight = true;
+    j->taken_ms = now_ms;
+    return &j->batch;
+}
+
+void journal_done(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_GROUPS_MAX / 64])
+{
+    DUN_ASSERT(j->in_flight);
+    for (uint32_t i = 0; i < j->batch.count; i++)
+        dun_blob_unref(j->batch.at[i].bytes);
+    j->batch.count = 0;
+    j->in_flight = false;
+    memset(woken, 0, DUN_GROUPS_MAX / 8);
+    if (!j->log_in_flight) return;
+    bool unbound = j->complete && !j->complete_in_flight;
+    for (uint32_t i = 0; i < j->group_count; i++) {
+        struct journal_group *g = &j->groups[i];
+        bool news = g->changed_in_flight || g->durable_head != g->head_in_flight;
+        if (unbound || (news && j->config.always)) woken[i / 64] |= (uint64_t)1 << i % 64;
+        g->changed_in_flight = false;
+        g->durable_head = g->head_in_flight;
+    }
+    uint64_t took_ms = j->starting ? 0 : now_ms - j->taken_ms;
+    j->batch_ms -= (j->batch_ms + 3) / 4;
+    if (took_ms > j->batch_ms) j->batch_ms = took_ms;
+    j->complete = j->complete_in_flight;
+    j->starting = false;
+    j->batches++;
+}
+
+void journal_stop(struct journal *j)
+{
+    j->stopping = true;
+    journal_writer_abort(&j->compacting);
+}

@@ -1,0 +1,134 @@
+/* store/journal_internal.h: the state of a journal, shared by store/journal*.c only. */
+#ifndef DUN_STORE_JOURNAL_INTERNAL_H
+#define DUN_STORE_JOURNAL_INTERNAL_H
+
+#include "store/journal.h"
+#include "store/stream.h"
+
+enum { JOURNAL_ENTRY_OVERHEAD = 16 }; /* counted for an operation beside its bytes */
+
+/* Operations first to head of a group, in a ring. Empty: first == head + 1. */
+struct journal_tail {
+    struct journal_entry *slots;
+    uint64_t capacity; /* 0 or a power of two */
+    uint64_t first, head;
+    uint64_t bytes;
+};
+
+struct journal_snapshot {
+    uint64_t number; /* 0: none, the group begins empty */
+    uint64_t op, checksum, bytes;
+    uint64_t messages; /* that the group retained when the snapshot began */
+};
+
+struct journal_group {
+    struct journal_tail tail; /* what is uncommitted, not in the log, or needed by a snapshot */
+    uint64_t commit, clock_ms;
+    struct dun_buf state;
+
+    /* What the log has, with the batch in flight. */
+    struct journal_snapshot snapshot;
+    uint64_t base_segment; /* with the group's last BASE record */
+    uint64_t logged_head, logged_commit;
+    uint64_t backlog_bytes; /* of the operations after logged_head */
+    bool base_due, cut_due, state_due;
+
+    bool stale;   /* the log cannot follow the group, which needs a snapshot */
+    bool exempt;  /* see journal_exempt() */
+    bool excused; /* exempt, or without a snapshot since */
+
+    bool changed, changed_in_flight; /* in another way than by appending */
+    uint64_t durable_head, head_in_flight;
+};
+
+/* A snapshot that is being written. */
+struct journal_writer {
+    struct store_stream_out *stream; /* NULL: none */
+    struct journal *journal;
+    uint32_t group;
+    struct journal_snapshot made;
+    uint64_t next_op, synced_bytes;
+    struct dun_buf blank; /* the last operation, if its data was left out */
+};
+
+struct journal_segment {
+    uint64_t bytes, wall_ms;
+};
+
+struct journal {
+    struct journal_config config;
+    uint32_t group_count;
+    struct dun_id id;
+    bool seed;
+    struct journal_group *groups;
+    uint32_t stale_count, excused_count, exempt_count;
+    uint64_t backlog_bytes, tail_bytes; /* of all groups */
+
+    /* Segments first_segment and on. The last one is written to, unless @roll. */
+    struct journal_segment *segments;
+    uint32_t segment_count;
+    uint64_t first_segment, log_bytes, chain;
+    bool roll;
+    uint64_t last_batch, last_snapshot;
+    uint32_t next_slot;
+    bool has_head;
+    uint64_t compact_below; /* snapshots are being made to remove the segments before this */
+
+    /* A stale group does not wait for the snapshot of a large one that only saves space. */
+    struct journal_writer urgent, compacting;
+    struct journal_file *garbage; /* removed after the next write of the head */
+    uint32_t garbage_count;
+
+    bool starting, stopping, stopped;
+    bool log_due, commit_due;
+    bool complete, complete_in_flight; /* as the files say; as they will */
+    struct journal_batch batch;
+    uint32_t batch_capacity;
+    bool in_flight, log_in_flight;
+    uint64_t taken_ms, logged_ms, batch_ms;
+    uint64_t written_bytes, batches, snapshots;
+};
+
+/* journal_tail.c */
+struct journal_entry journal_tail_at(const struct journal_tail *t, uint64_t op);
+void journal_tail_append(struct journal_tail *t, struct journal_entry e); /* takes the reference */
+void journal_tail_truncate(struct journal_tail *t, uint64_t head);
+void journal_tail_drop_before(struct journal_tail *t, uint64_t first);
+void journal_tail_reset(struct journal_tail *t, uint64_t head); /* also frees it */
+
+/* journal.c */
+struct journal *journal_create(const struct journal_config *c);
+/* Adds to the next batch, and takes the reference to @bytes. */
+void journal_add_io(struct journal *j, enum journal_io_type type, struct journal_file file,
+                    uint64_t offset, struct dun_blob *bytes);
+void journal_add_garbage(struct journal *j, struct journal_file file);
+void journal_add_segment(struct journal *j, struct journal_segment s);
+void journal_set_stale(struct journal *j, uint32_t group, bool stale);
+/* The next batch begins the group anew in the log, from @snapshot. */
+void journal_rebase(struct journal *j, uint32_t group, struct journal_snapshot snapshot);
+void journal_trim(struct journal *j, uint32_t group);
+void journal_writer_abort(struct journal_writer *w);
+bool journal_will_be_complete(const struct journal *j);
+/* @op as it may be written; in @blank if its data must stay in memory. */
+struct dun_slice journal_persistable(const struct dun_blob *op, struct dun_buf *blank);
+
+static inline struct journal_file journal_snapshot_file(uint32_t group, uint64_t number)
+{
+    return (struct journal_file){.kind = JOURNAL_SNAPSHOT, .group = group, .number = number};
+}
+
+static inline struct journal_file journal_segment_file(uint64_t number)
+{
+    return (struct journal_file){.kind = JOURNAL_SEGMENT, .number = number};
+}
+
+static inline uint64_t journal_last_segment(const struct journal *j)
+{
+    return j->first_segment + j->segment_count - 1;
+}
+
+/* journal_snapshot.c */
+bool journal_snapshots_due(const struct journal *j, uint64_t wall_ms);
+void journal_snapshots_write(struct journal *j, uint64_t wall_ms); /* a step, into the batch */
+
+#endif

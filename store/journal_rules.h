@@ -1,0 +1,71 @@
+/* store/journal_rules.h: the rules that make a data directory safe, one function each. As in rules.h,
+ * the simulator (tests/sim/disk) can break each one, and must find what follows. */
+#ifndef DUN_STORE_JOURNAL_RULES_H
+#define DUN_STORE_JOURNAL_RULES_H
+
+#include "store/rules.h"
+
+/* X(constant, name, what it breaks) */
+#define JOURNAL_MUTATION_MAP(X)                                                                \
+    X(ACK_BEFORE_SYNC, ack_before_sync, "an operation counts as held before it is synced")     \
+    X(VIEW_NOT_SYNCED, view_not_synced, "a view or a vote is reported before it is synced")    \
+    X(CLEAN_MARK_STAYS, clean_mark_stays, "the mark of a clean stop outlasts the next start")  \
+    X(SHORT_FILES_KEEP_ID, short_files_keep_id, "files that may be incomplete keep their id")  \
+    X(SEED_KEEPS_VIEW, seed_keeps_view, "a seed is offered as the whole log of its view")      \
+    X(DAMAGE_TAKEN_AS_TORN, damage_taken_as_torn, "bad bytes before the promised end are cut") \
+    X(RENAME_BEFORE_SYNC, rename_before_sync, "a snapshot is used before it is synced")        \
+    X(POWER_CUT_KEEPS_EPOCH, power_cut_keeps_epoch,                                            \
+      "an era that starts from a seed keeps the epoch")
+
+#define X(constant, name, text) MUTATION_##constant,
+enum journal_mutation { JOURNAL_MUTATION_FIRST = 1000, JOURNAL_MUTATION_MAP(X) };
+#undef X
+
+/* An operation is sent, acknowledged or counted as our copy only once it is synced. */
+static inline bool rules_ack_waits_for_sync(void)
+{
+    return !DUN_MUTATE(MUTATION_ACK_BEFORE_SYNC);
+}
+
+/* A group says nothing while its view, its vote or a change of its log's past is not synced. */
+static inline bool rules_view_waits_for_sync(void)
+{
+    return !DUN_MUTATE(MUTATION_VIEW_NOT_SYNCED);
+}
+
+/* The first batch of a run removes the mark of a clean stop. */
+static inline bool rules_clean_mark_goes(void)
+{
+    return !DUN_MUTATE(MUTATION_CLEAN_MARK_STAYS);
+}
+
+/* Only files that hold all that an id has promised may go on under that id. */
+static inline bool rules_files_keep_id(bool complete)
+{
+    return complete || DUN_MUTATE(MUTATION_SHORT_FILES_KEEP_ID);
+}
+
+/* A seed is in no view: its log may be shorter than the one that its view began with. */
+static inline bool rules_seed_has_no_view(void)
+{
+    return !DUN_MUTATE(MUTATION_SEED_KEEPS_VIEW);
+}
+
+/* A log that ends before the end in the head is damaged, not torn. */
+static inline bool rules_promised_end_is_needed(void)
+{
+    return !DUN_MUTATE(MUTATION_DAMAGE_TAKEN_AS_TORN);
+}
+
+static inline bool rules_sync_before_rename(void)
+{
+    return !DUN_MUTATE(MUTATION_RENAME_BEFORE_SYNC);
+}
+
+/* A seed may lack acknowledged messages, so an era that starts from one gives a new epoch. */
+static inline bool rules_seed_needs_epoch(void)
+{
+    return !DUN_MUTATE(MUTATION_POWER_CUT_KEEPS_EPOCH);
+}
+
+#endif

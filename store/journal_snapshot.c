@@ -1,0 +1,187 @@
+/* store/journal_snapshot.c: writes snapshots, a step in each batch, and decides which are needed.
+ * A stale group needs one before the log can follow it again. The others get one when the log is
+ * larger than the store, or old, so that its segments can go. Meanwhile the log follows them as
+ * usual, so an unfinished snapshot can be dropped at any time.
+ * (1) A step is several times the bytes of the batch's operations, so snapshots outrun the log.
+ * (2) A snapshot is synced and has its name before the log refers to it. */
+#include "store/journal_internal.h"
+
+#include "base/assert.h"
+#include "store/group.h"
+#include "store/journal_rules.h"
+
+enum {
+    STEP_FACTOR = 4,
+    SYNC_BYTES = 4 << 20, /* so that the last sync of a large snapshot delays no batch for long */
+    FILE_COST = 16 << 10, /* counted in a step for the syncs of each snapshot */
+};
+
+static struct journal_file temporary_file(const struct journal_writer *w)
+{
+    struct journal_file file = journal_snapshot_file(w->group, w->made.number);
+    file.temporary = true;
+    return file;
+}
+
+static uint64_t retained(const struct journal *j, uint32_t group)
+{
+    return j->config.store->groups[group].messages;
+}
+
+static void append(struct journal_writer *w, struct dun_buf *b)
+{
+    struct dun_blob *bytes = dun_blob_take(b);
+    journal_add_io(w->journal, JOURNAL_IO_WRITE, temporary_file(w), w->made.bytes, bytes);
+    w->made.bytes += bytes->len;
+}
+
+static void begin(struct journal_writer *w, uint32_t group, uint64_t wall_ms)
+{
+    struct journal *j = w->journal;
+    uint64_t commit = j->groups[group].commit;
+    *w = (struct journal_writer){.journal = j, .group = group, .next_op = commit + 1};
+    w->made.number = ++j->last_snapshot;
+    w->made.messages = retained(j, group);
+    w->stream = store_stream_out_create(j->config.store, group, commit);
+    store_stream_out_for_disk(w->stream);
+    journal_add_io(j, JOURNAL_IO_CREATE, temporary_file(w), 0, NULL);
+    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_SNAPSHOT, j->id, w->made.number, wall_ms, 0};
+    struct dun_buf b = {0};
+    dun_blob_begin(&b, JOURNAL_HEADER_SIZE);
+    w->made.checksum = journal_header_write(&b, &h);
+    append(w, &b);
+}
+
+static bool next_op(void *ctx, uint64_t *time_ms, struct dun_slice *op)
+{
+    struct journal_writer *w = ctx;
+    const struct journal_group *g = &w->journal->groups[w->group];
+    if (w->next_op > g->commit) return false;
+    struct journal_entry e = journal_tail_at(&g->tail, w->next_op++);
+    *time_ms = e.time_ms;
+    *op = journal_persistable(e.op, &w->blank);
+    w->made.messages = UINT64_MAX; /* the count says nothing about these */
+    return true;
+}
+
+/* The state makes the file a seed by itself, in case the log is damaged. */
+static void finish(struct journal_writer *w)
+{
+    struct journal *j = w->journal;
+    const struct journal_group *g = &j->groups[w->group];
+    struct dun_buf b = {0};
+    dun_blob_begin(&b, g->state.len + JOURNAL_HEADER_SIZE);
+    size_t start = journal_record_begin(&b, JOURNAL_STATE);
+    mp_write_uint(&b, w->group);
+    mp_write_bytes(&b, dun_buf_view(&g->state));
+    journal_record_end(&b, start, &w->made.checksum);
+    append(w, &b);
+    if (rules_sync_before_rename()) journal_add_io(j, JOURNAL_IO_SYNC, temporary_file(w), 0, NULL);
+    journal_add_io(j, JOURNAL_IO_RENAME, temporary_file(w), 0, NULL);
+    store_stream_out_destroy(w->stream);
+    dun_buf_deinit(&w->blank);
+    w->stream = NULL;
+    w->made.op = w->next_op - 1;
+    journal_rebase(j, w->group, w->made);
+    j->snapshots++;
+}
+
+/* Writes one chunk, and returns what that counts in a step. */
+static uint64_t write_chunk(struct journal_writer *w)
+{
+    struct dun_blob *chunk =
+        store_stream_out_next(w->stream, &(struct store_stream_log){next_op, w});
+    uint64_t cost = chunk->len;
+    struct dun_buf b = {0};
+    dun_blob_begin(&b, chunk->len + JOURNAL_HEADER_SIZE);
+    size_t start = journal_record_begin(&b, JOURNAL_CHUNK);
+    mp_write_bytes(&b, dun_blob_slice(chunk));
+    journal_record_end(&b, start, &w->made.checksum);
+    dun_blob_unref(chunk);
+    append(w, &b);
+    if (store_stream_out_ended(w->stream)) {
+        finish(w);
+        return cost + FILE_COST;
+    }
+    if (w->made.bytes - w->synced_bytes >= SYNC_BYTES) {
+        journal_add_io(w->journal, JOURNAL_IO_SYNC, temporary_file(w), 0, NULL);
+        w->synced_bytes = w->made.bytes;
+    }
+    journal_trim(w->journal, w->group);
+    return cost;
+}
+
+static bool begin_urgent(struct journal *j, uint64_t wall_ms)
+{
+    for (uint32_t i = 0; i < j->group_count && j->stale_count != 0; i++) {
+        if (!j->groups[i].stale) continue;
+        if (j->groups[i].commit != 0) {
+            begin(&j->urgent, i, wall_ms);
+            return true;
+        }
+        journal_rebase(j, i, (struct journal_snapshot){0});
+    }
+    return false;
+}
+
+static bool is_old(const struct journal *j, uint32_t segment, uint64_t wall_ms)
+{
+    uint64_t begun_ms = j->segments[segment].wall_ms; /* the clock may have been set back */
+    return (wall_ms > begun_ms ? wall_ms - begun_ms : begun_ms - wall_ms) >= j->config.keep_ms;
+}
+
+static bool is_long(const struct journal *j)
+{
+    uint64_t live = j->config.store->total.bytes + j->tail_bytes;
+    uint64_t least = 2 * j->config.segment_bytes;
+    return j->segment_count > 1 && j->log_bytes > (live > least ? live : least);
+}
+
+static bool may_compact(const struct journal *j)
+{
+    return !j->starting && !j->stopping;
+}
+
+static bool begin_compacting(struct journal *j, uint64_t wall_ms)
+{
+    if (j->compact_below <= j->first_segment) {
+        if (!is_long(j) && !is_old(j, 0, wall_ms)) return false;
+        /* A new BASE must go to a later segment than those that are to be removed. */
+        j->compact_below = is_long(j) ? j->first_segment + 1 : journal_last_segment(j) + 1;
+        if (j->compact_below > journal_last_segment(j)) j->roll = j->log_due = true;
+    }
+    for (uint32_t i = 0; i < j->group_count; i++) {
+        const struct journal_group *g = &j->groups[i];
+        if (g->stale || g->base_due || g->base_segment >= j->compact_below) continue;
+        bool same = g->snapshot.op == g->commit &&
+                    (g->commit == 0 || g->snapshot.messages == retained(j, i));
+        if (!same) {
+            begin(&j->compacting, i, wall_ms);
+            return true;
+        }
+        journal_rebase(j, i, g->snapshot);
+    }
+    j->log_due = true; /* the batch removes the segments */
+    return false;
+}
+
+bool journal_snapshots_due(const struct journal *j, uint64_t wall_ms)
+{
+    if (j->stale_count != 0) return true;
+    return may_compact(j) &&
+           (j->compact_below > j->first_segment || is_long(j) || is_old(j, 0, wall_ms));
+}
+
+void journal_snapshots_write(struct journal *j, uint64_t wall_ms)
+{
+    uint64_t step = j->config.step_bytes + STEP_FACTOR * j->backlog_bytes, spent = 0;
+    /* A stale group has no backlog, but its stream carries its operations. */
+    uint64_t more =
+        j->urgent.stream != NULL ? STEP_FACTOR * j->groups[j->urgent.group].tail.bytes : 0;
+    while (spent < step + more && (j->urgent.stream != NULL || begin_urgent(j, wall_ms)))
+        spent += write_chunk(&j->urgent);
+    spent = 0;
+    while (spent < step && may_compact(j) &&
+           (j->compacting.stream != NULL || begin_compacting(j, wall_ms)))
+        spent += write_chunk(&j->compacting);
+}

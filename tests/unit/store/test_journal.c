@@ -1,0 +1,378 @@
+/* tests/unit/store/test_journal.c: a journal on a disk in memory. tests/sim/disk runs whole clusters. */
+#include "tests/unit/store/fixture.h"
+
+#include "store/internal_channels.h"
+#include "tests/lib/memory_disk.h"
+
+enum { GROUPS = 4, MINUTE_MS = 60000 };
+
+struct peer {
+    struct memory_disk disk;
+    struct journal_config config;
+    struct journal *j;
+    struct journal_report report;
+    uint64_t max_memory, now_ms, ids;
+};
+
+static dun_err try_open(struct peer *p)
+{
+    struct store_config c = fx_config();
+    struct journal_reader reader = memory_disk_reader(&p->disk);
+    if (p->max_memory != 0) c.max_memory = p->max_memory;
+    if (p->config.name == NULL) p->config.name = "n1";
+    p->config.store = fx_create(&c);
+    p->config.id = (struct dun_id){7, ++p->ids};
+    p->config.wall_ms = ++p->now_ms;
+    p->j = NULL;
+    return journal_open(&p->j, &p->config, &reader, &p->report);
+}
+
+static void crash(struct peer *p)
+{
+    journal_destroy(p->j);
+    store_destroy(p->config.store);
+}
+
+/* Performs @most operations of the next batch at most. true: that was all of it. */
+static bool perform(struct peer *p, uint32_t most)
+{
+    uint64_t woken[DUN_GROUPS_MAX / 64];
+    const struct journal_batch *b = journal_take(p->j, p->now_ms, p->now_ms);
+    for (uint32_t i = 0; i < b->count && i < most; i++)
+        memory_disk_perform(&p->disk, &b->at[i]);
+    if (most < b->count) return false;
+    journal_done(p->j, p->now_ms, woken);
+    return true;
+}
+
+static void settle(struct peer *p)
+{
+    p->now_ms += JOURNAL_COMMIT_MS;
+    for (int n = 0; journal_due(p->j, p->now_ms, p->now_ms); n++) {
+        assert_true(n < 10000);
+        perform(p, UINT32_MAX);
+    }
+}
+
+static void start(struct peer *p, enum journal_verdict want)
+{
+    assert_int_equal(try_open(p), DUN_OK);
+    assert_int_equal(p->report.verdict, want);
+    settle(p);
+    assert_false(journal_starting(p->j));
+}
+
+static void finish(struct peer *p)
+{
+    crash(p);
+    memory_disk_deinit(&p->disk);
+}
+
+static void prepare(struct peer *p, uint32_t group, const char *channel, const char *data)
+{
+    struct store_op op = {0};
+    fx_publish_op(&op, channel, data);
+    struct dun_blob *blob = fx_blob(&op);
+    journal_append(p->j, group, (struct journal_entry){p->now_ms, blob});
+    dun_blob_unref(blob);
+}
+
+static void publish(struct peer *p, uint32_t group, const char *channel, const char *data)
+{
+    struct store_result result;
+    prepare(p, group, channel, data);
+    uint64_t op = journal_head(p->j, group);
+    struct journal_entry e = journal_entry(p->j, group, op);
+    store_apply(p->config.store, group, e.time_ms, e.op, &result);
+    journal_commit(p->j, group, op, p->now_ms);
+}
+
+static uint64_t seq_of(const struct peer *p, uint32_t group, const char *channel)
+{
+    return fx_position(p->config.store, group, channel).seq;
+}
+
+static bool disk_has(const struct peer *p, const char *text)
+{
+    for (uint32_t i = 0; i < p->disk.now.count; i++) {
+        const struct dun_buf *b = &p->disk.now.at[i].inode->data;
+        if (b->len != 0 && memmem(b->data, b->len, text, strlen(text)) != NULL) return true;
+    }
+    return false;
+}
+
+/* Several segments and snapshots, and an uncommitted operation in group 0. */
+static void fill(struct peer *p)
+{
+    *p = (struct peer){.config = {.always = true, .segment_bytes = 700}, .now_ms = 1000};
+    start(p, JOURNAL_EMPTY);
+    journal_set_state(p->j, 0, dun_slice_str("view 1"));
+    for (uint32_t i = 0; i < 90; i++) {
+        publish(p, i % 3, "one:a", "\"0123456789\"");
+        if (i % 5 == 0) settle(p);
+    }
+    prepare(p, 0, "one:a", "1");
+    settle(p);
+}
+
+static void complete_files_bring_back_everything_and_the_id(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill(&p);
+    struct dun_id id = journal_id(p.j);
+    uint64_t digest = store_digest(p.config.store, 1);
+    crash(&p);
+    p.now_ms += 5000;
+    assert_int_equal(try_open(&p), DUN_OK);
+    struct journal_found found = journal_found(p.j, 0);
+    assert_int_equal(p.report.verdict, JOURNAL_COMPLETE);
+    assert_true(p.report.segments > 1 && p.report.snapshots > 0 && !p.report.torn);
+    assert_true(dun_id_equal(journal_id(p.j), id) && !found.seed);
+    assert_true(found.commit == 30 && found.head == 31 && dun_slice_is(found.state, "view 1"));
+    assert_true(found.clock_ms + 2 * (uint64_t)JOURNAL_COMMIT_MS >= p.now_ms);
+    assert_int_equal(store_digest(p.config.store, 1), digest);
+    finish(&p);
+}
+
+static void nothing_is_reported_before_it_is_synced(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill(&p);
+    prepare(&p, 0, "one:a", "2");
+    assert_true(journal_settled(p.j, 0) && journal_durable(p.j, 0) == 31);
+    settle(&p);
+    assert_int_equal(journal_durable(p.j, 0), 32);
+    journal_truncate(p.j, 0, 30);
+    journal_set_state(p.j, 1, dun_slice_str("view 2"));
+    assert_false(journal_settled(p.j, 0) || journal_settled(p.j, 1));
+    assert_true(journal_durable(p.j, 0) == 0 && journal_settled(p.j, 2));
+    settle(&p);
+    assert_true(journal_settled(p.j, 1) && journal_durable(p.j, 0) == 30);
+    crash(&p);
+    start(&p, JOURNAL_COMPLETE);
+    assert_int_equal(journal_head(p.j, 0), 30);
+    finish(&p);
+}
+
+static void a_power_cut_at_any_step_is_no_damage(void **state)
+{
+    (void)state;
+    struct peer p;
+    struct dun_prng prng;
+    uint32_t torn = 0;
+    dun_prng_seed(&prng, 1);
+    fill(&p);
+    for (int round = 0; round < 1500; round++) {
+        uint64_t promised = seq_of(&p, 1, "one:a");
+        publish(&p, 1, "one:a", "\"0123456789\"");
+        promised += perform(&p, (uint32_t)dun_prng_range(&prng, 0, 12)) &&
+                    journal_durable(p.j, 1) == journal_head(p.j, 1);
+        do { /* also in the start that follows */
+            crash(&p);
+            memory_disk_power_cut(&p.disk, &prng);
+            assert_int_equal(try_open(&p), DUN_OK);
+            assert_int_equal(p.report.verdict, JOURNAL_COMPLETE);
+            torn += p.report.torn;
+        } while (!perform(&p, (uint32_t)dun_prng_range(&prng, 0, 20)));
+        assert_true(seq_of(&p, 1, "one:a") >= promised);
+    }
+    assert_true(torn > 50);
+    finish(&p);
+}
+
+/* Damages a copy, which must be reported with that file, and be whole again after one start. */
+static void expect_damage(const struct peer *whole, uint32_t file, enum memory_damage how,
+                          uint64_t at)
+{
+    struct peer p = {.config = whole->config, .now_ms = whole->now_ms, .ids = 100};
+    const char *name = whole->disk.now.at[file].name;
+    memory_disk_copy(&p.disk, &whole->disk);
+    memory_disk_damage(&p.disk, file, how, at);
+    assert_int_equal(try_open(&p), DUN_OK);
+    if (strcmp(name, "head") == 0 && p.report.verdict == JOURNAL_COMPLETE) {
+        /* A bad newer slot looks torn, and loses nothing: the log has its batch. */
+        assert_true(how != MEMORY_DELETE && journal_head(p.j, 0) == 31);
+        finish(&p);
+        return;
+    }
+    assert_int_equal(p.report.verdict, JOURNAL_DAMAGED);
+    settle(&p);
+    if (how != MEMORY_CUT) assert_string_equal(p.report.file, name);
+    if (how == MEMORY_FLIP) assert_true(p.report.offset <= at / 8);
+    assert_false(dun_id_equal(journal_id(p.j), journal_id(whole->j)));
+    uint64_t seq = seq_of(&p, 0, "one:a");
+    assert_true(seq <= 30 && journal_head(p.j, 0) == seq);
+    crash(&p);
+    start(&p, JOURNAL_COMPLETE);
+    assert_int_equal(seq_of(&p, 0, "one:a"), seq);
+    finish(&p);
+}
+
+static void every_flipped_bit_cut_and_missing_file_is_damage(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill(&p);
+    for (uint32_t i = 0; i < p.disk.now.count; i++) {
+        const struct dun_buf *b = &p.disk.now.at[i].inode->data;
+        bool head = strcmp(p.disk.now.at[i].name, "head") == 0;
+        expect_damage(&p, i, MEMORY_DELETE, 0);
+        for (uint64_t at = 0; at < b->len; at += 3) {
+            if (head && at % JOURNAL_SLOT_SIZE > JOURNAL_HEADER_SIZE + 20) continue; /* unused */
+            expect_damage(&p, i, MEMORY_FLIP, 8 * at + at % 8);
+            expect_damage(&p, i, MEMORY_CUT, at);
+        }
+    }
+    finish(&p);
+}
+
+static void background_files_are_complete_only_after_a_clean_stop(void **state)
+{
+    (void)state;
+    struct peer p = {0};
+    start(&p, JOURNAL_EMPTY);
+    publish(&p, 0, "a", "1");
+    assert_int_equal(journal_durable(p.j, 0), UINT64_MAX);
+    journal_stop(p.j);
+    settle(&p);
+    crash(&p);
+    start(&p, JOURNAL_COMPLETE);
+    publish(&p, 0, "a", "2");
+    prepare(&p, 0, "a", "3");
+    settle(&p);
+    crash(&p);
+    start(&p, JOURNAL_SHORT);
+    assert_true(seq_of(&p, 0, "a") == 2 && journal_head(p.j, 0) == 2);
+    finish(&p);
+}
+
+static void foreign_and_later_files_are_refused(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill(&p);
+    crash(&p);
+    p.config.name = "n2";
+    assert_int_equal(try_open(&p), DUN_E_CONFLICT);
+    crash(&p);
+    p.config.restored = true;
+    start(&p, JOURNAL_SHORT);
+    assert_int_equal(seq_of(&p, 0, "one:a"), 30);
+    crash(&p);
+    struct dun_buf b = {0};
+    journal_header_write(&b, &(struct journal_header){.format = JOURNAL_FORMAT + 1});
+    memory_disk_put(&p.disk, "head", dun_buf_view(&b));
+    dun_buf_deinit(&b);
+    assert_int_equal(try_open(&p), DUN_E_VERSION);
+    assert_int_equal(p.report.format, JOURNAL_FORMAT + 1);
+    finish(&p);
+}
+
+static void an_exempt_group_makes_the_files_incomplete(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill(&p);
+    journal_exempt(p.j, 3);
+    assert_false(journal_settled(p.j, 3));
+    settle(&p);
+    assert_true(journal_settled(p.j, 3) && journal_durable(p.j, 0) == UINT64_MAX);
+    crash(&p);
+    start(&p, JOURNAL_SHORT);
+    finish(&p);
+}
+
+static void secret_expired_and_removed_messages_leave_the_disk(void **state)
+{
+    (void)state;
+    struct peer p = {.config.always = true};
+    start(&p, JOURNAL_EMPTY);
+    struct store_namespace spaces[] = {fx_namespaces[0], fx_namespaces[4]};
+    strcpy(spaces[1].name, STORE_TLS_NAMESPACE);
+    assert_int_equal(store_set_namespaces(p.config.store, spaces, 2), DUN_OK);
+    publish(&p, 0, STORE_TLS_NAMESPACE ":tickets", "\"SECRET\"");
+    publish(&p, 1, "long:a", "\"EXPIRES\"");
+    publish(&p, 2, "long:b", "\"REMOVED\"");
+    publish(&p, 2, STORE_REMOVE_PREFIX "0", "long:b");
+    settle(&p);
+    assert_true(disk_has(&p, "REMOVED") && !disk_has(&p, "SECRET"));
+    p.now_ms += JOURNAL_KEEP_MS;
+    settle(&p);
+    assert_true(disk_has(&p, "EXPIRES") && !disk_has(&p, "REMOVED") && !disk_has(&p, "SECRET"));
+    p.now_ms += 31 * (uint64_t)MINUTE_MS;
+    store_trim(p.config.store, 1, p.now_ms);
+    struct journal_stats before, after;
+    journal_stats(p.j, p.now_ms, &before);
+    settle(&p);
+    journal_stats(p.j, p.now_ms, &after);
+    assert_false(disk_has(&p, "EXPIRES"));
+    assert_int_equal(after.snapshots, before.snapshots + 1); /* only the group that has changed */
+    crash(&p);
+    start(&p, JOURNAL_COMPLETE);
+    assert_true(seq_of(&p, 1, "long:a") == 1 && seq_of(&p, 0, STORE_TLS_NAMESPACE ":tickets") == 1);
+    finish(&p);
+}
+
+/* The load moves on, so that each group's snapshot is made when it fills the store. */
+static void the_directory_stays_within_its_bound(void **state)
+{
+    (void)state;
+    static char data[4001];
+    struct peer p = {.config = {.always = true, .step_bytes = 1}, .max_memory = 4 << 20};
+    uint64_t most = 0;
+    memset(data, '1', sizeof data - 1);
+    start(&p, JOURNAL_EMPTY);
+    for (uint32_t i = 0; i < 9000; i++) {
+        p.now_ms++;
+        publish(&p, i / 1100 % GROUPS, "long:a", data);
+        if (i % 16 != 0) continue;
+        perform(&p, UINT32_MAX);
+        if (memory_disk_bytes(&p.disk) > most) most = memory_disk_bytes(&p.disk);
+    }
+    print_message("at most %.2f times max_memory\n", (double)most / (double)p.max_memory);
+    assert_true(most < 4 * p.max_memory);
+    settle(&p);
+    crash(&p);
+    start(&p, JOURNAL_COMPLETE);
+    assert_int_equal(seq_of(&p, 3, "long:a"), 2200);
+    finish(&p);
+}
+
+static void a_stalled_disk_takes_bounded_memory(void **state)
+{
+    (void)state;
+    struct peer p = {.config = {.always = true, .backlog_bytes = 1000}};
+    struct journal_stats stats;
+    start(&p, JOURNAL_EMPTY);
+    for (int i = 0; i < 1000; i++) {
+        publish(&p, 0, "long:a", "1");
+        journal_stats(p.j, p.now_ms, &stats);
+        assert_true(stats.backlog_bytes <= 4100);
+    }
+    assert_false(journal_settled(p.j, 0));
+    settle(&p);
+    assert_int_equal(journal_durable(p.j, 0), 1000);
+    crash(&p);
+    start(&p, JOURNAL_COMPLETE);
+    assert_int_equal(fx_read(p.config.store, 0, "long:a", 500, 500), 500);
+    finish(&p);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(complete_files_bring_back_everything_and_the_id),
+        cmocka_unit_test(nothing_is_reported_before_it_is_synced),
+        cmocka_unit_test(a_power_cut_at_any_step_is_no_damage),
+        cmocka_unit_test(every_flipped_bit_cut_and_missing_file_is_damage),
+        cmocka_unit_test(background_files_are_complete_only_after_a_clean_stop),
+        cmocka_unit_test(foreign_and_later_files_are_refused),
+        cmocka_unit_test(an_exempt_group_makes_the_files_incomplete),
+        cmocka_unit_test(secret_expired_and_removed_messages_leave_the_disk),
+        cmocka_unit_test(the_directory_stays_within_its_bound),
+        cmocka_unit_test(a_stalled_disk_takes_bounded_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
