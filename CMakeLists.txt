@@ -114,9 +114,10 @@ endforeach()
 file(CONFIGURE OUTPUT assets.c CONTENT
      "#include \"transport/protocol/admin/assets.h\"\nconst struct asset assets[] = {${asset_rows}{0}};\n")
 target_sources(dun_protocol PRIVATE ${CMAKE_BINARY_DIR}/openapi.c ${CMAKE_BINARY_DIR}/assets.c)
+dun_library(dun_disk DIRS transport/disk LINK dun_store)
 dun_library(dun_tls DIRS transport/tls LINK dun_base PkgConfig::OPENSSL Threads::Threads)
 dun_library(dun_net DIRS transport/net LINK dun_hub dun_tls PkgConfig::UV Threads::Threads)
-dun_library(dun_loop DIRS transport/loop LINK dun_protocol dun_net dun_client PkgConfig::UV
+dun_library(dun_loop DIRS transport/loop LINK dun_protocol dun_net dun_client dun_disk PkgConfig::UV
             Threads::Threads)
 dun_library(dun_link DIRS transport/link transport/link/nng transport/link/tcp
             LINK dun_cluster nng::nng PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
@@ -139,6 +140,7 @@ foreach(program dunlin dunlin-bench)
   add_executable(${program} ${sources})
   target_link_libraries(${program} dun_args dun_client)
 endforeach()
+target_link_libraries(dunlin dun_disk)
 
 option(DUN_COVERAGE "count the executed lines of store/ and cluster/ (scripts/coverage)" OFF)
 if(DUN_COVERAGE)
@@ -154,7 +156,7 @@ if(CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
     endif()
   endforeach()
   target_link_options(dun_base INTERFACE
-    $<IF:$<IN_LIST:$<TARGET_PROPERTY:NAME>,dunlind$<SEMICOLON>dunlin-sim>,-flto=auto,-fno-lto>)
+    $<IF:$<IN_LIST:$<TARGET_PROPERTY:NAME>,dunlind$<SEMICOLON>dunlin-sim-disk$<SEMICOLON>dunlin-sim>,-flto=auto,-fno-lto>)
 endif()
 
 if(NOT DUN_SANITIZE AND NOT DUN_COVERAGE)

@@ -167,6 +167,11 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
         node_destroy(n);
         return e;
     }
+    e = node_disk_load(n, why, why_size);
+    if (e != DUN_OK) {
+        node_destroy(n);
+        return e;
+    }
     node_voters_update(n);
     *out = n;
     return DUN_OK;
@@ -369,6 +374,7 @@ static void note_recovery(struct node *n)
     for (uint32_t g = 0; g < n->config.group_count; g++)
         if (vsr_status(n->groups[g]) != VSR_NORMAL || (voter && !vsr_is_member(n->groups[g])))
             return;
+    if (n->shared.journal != NULL && !node_disk_settled(n)) return;
     n->recovered = true;
     dun_log(n->config.log, DUN_LOG_INFO, "recovered groups=%u", n->config.group_count);
 }
@@ -406,6 +412,7 @@ static void flush(struct node *n)
     if (!n->recovered) note_recovery(n);
     end_rest_if_needed(n);
     vsr_streams_flush(&n->shared);
+    if (n->shared.journal != NULL) node_disk_flush(n);
     node_drain(n);
     node_peer_flush_all(n);
 }
@@ -510,8 +517,10 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     DUN_ASSERT(n->shared.outbox.cut_count == 0);
     DUN_ASSERT(ev->now_ms >= n->shared.now_ms);
     note_pause(n, ev->now_ms);
+    bool first = n->shared.now_ms == 0;
     n->shared.now_ms = ev->now_ms;
     n->shared.wall_ms = ev->wall_ms;
+    if (first && n->shared.journal != NULL) node_disk_begin(n);
     switch (ev->type) {
     case NODE_EV_TICK: tick(n); return DUN_OK;
     case NODE_EV_FLUSH: flush(n); return DUN_OK;
@@ -527,6 +536,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_SEEDS: return node_seeds(n, ev);
     case NODE_EV_NAMESPACES: return set_namespaces(n, ev);
     case NODE_EV_EDGE: return node_edge_request(n, ev->edge);
+    case NODE_EV_SYNCED: node_disk_synced(n); return DUN_OK;
     case NODE_EV_DRAIN: n->draining = n->shared.draining = true; return DUN_OK;
     case NODE_EV_LEAVE: {
         const struct swim_out *so;

@@ -25,6 +25,9 @@
 #include "cluster/view.h"
 #include "store/store.h"
 
+struct journal; /* store/journal.h */
+struct journal_batch;
+
 enum node_plane { NODE_GOSSIP, NODE_REPLICATION };
 
 /* Its strings are borrowed for the life of the node, except the seeds. */
@@ -50,6 +53,9 @@ struct node_config {
     uint64_t namespaces_hash; /* gossiped, so that operators see a difference; 0: not known */
     uint32_t group_count;
     struct store *store; /* borrowed; this node is its only writer */
+    /* NULL, or just opened on that store, and @id is its id. Borrowed. The caller performs its first
+     * batches between node_create() and the first step. */
+    struct journal *journal;
     /* If a group cannot continue without a silent voter: how long to wait before that voter's
      * memory is declared lost, as by NODE_EV_FORGET. 0: the operator decides. */
     uint64_t loss_timeout_ms;
@@ -77,6 +83,7 @@ enum node_event_type {
     NODE_EV_SEEDS,      /* new addresses to join by */
     NODE_EV_NAMESPACES, /* a reload: the store keeps these from now on */
     NODE_EV_EDGE,       /* a local client needs a channel that an edge may not have */
+    NODE_EV_SYNCED,     /* node_out.batch was performed */
     NODE_EV_DRAIN,      /* hand primaries over and accept no new ones (graceful stop) */
     NODE_EV_LEAVE       /* tell the other peers that we leave; after DRAIN */
 };
@@ -185,6 +192,7 @@ struct node_out {
      * epoch): every subscriber of theirs must compare its cursor with the log. */
     bool resync[DUN_GROUPS_MAX];
     bool resync_any;
+    const struct journal_batch *batch; /* to perform on any thread, or NULL; valid until SYNCED */
     /* != 0: what this node holds must not count any more. Create it anew, with an empty store, a new
      * id and a boot above this one. */
     uint64_t outlived_boot;
@@ -221,6 +229,7 @@ dun_err node_step(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 const struct node_out *node_out(struct node *n);
 void node_out_clear(struct node *n);
 uint64_t node_deadline_ms(const struct node *n);
+void node_journal_update(struct node *n); /* after the last step, before journal_stop() */
 
 /* A voter that is not in contact, or that a group waits for. */
 struct node_missing {

@@ -340,6 +340,13 @@ void node_service_tick(struct node *n);
 /* node_edge.c */
 dun_err node_edge_request(struct node *n, const struct edge_request *r) DUN_MUST_USE;
 
+/* node_disk.c; all but the first only with a journal */
+dun_err node_disk_load(struct node *n, char *why, size_t why_size) DUN_MUST_USE;
+void node_disk_begin(struct node *n);
+bool node_disk_settled(const struct node *n); /* no group's view waits for the disk */
+void node_disk_flush(struct node *n);
+void node_disk_synced(struct node *n);
+
 /* node_seeds.c */
 dun_err node_seeds(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 

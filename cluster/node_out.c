@@ -123,6 +123,7 @@ void node_out_clear(struct node *n)
     o->new_boot = 0;
     if (o->resync_any) memset(o->resync, 0, sizeof o->resync);
     o->resync_any = false;
+    o->batch = NULL;
 }
 
 void node_out_deinit(struct node *n)

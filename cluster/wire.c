@@ -134,7 +134,7 @@ static void write_summary(struct dun_buf *b, const struct wire_frame *f)
     mp_write_uint(b, f->start_op);
     mp_write_uint(b, f->head);
     mp_write_uint(b, f->commit);
-    mp_write_uint(b, vsr_view_sealed(f->view) ? f->would_vote : f->whole);
+    mp_write_uint(b, vsr_view_sealed(f->view) ? f->would_vote + 2u * f->seed : f->whole);
     mp_write_uint(b, vsr_view_sealed(f->view) ? f->works : f->vouched);
     mp_write_uint(b, f->clock_ms);
 }
@@ -150,7 +150,9 @@ static void read_summary(struct mp_reader *r, struct wire_frame *f)
     f->head = mp_read_uint(r);
     f->commit = mp_read_uint(r);
     if (vsr_view_sealed(f->view)) {
-        f->would_vote = mp_read_uint(r) != 0;
+        uint64_t bits = mp_read_uint(r);
+        f->would_vote = (bits & 1) != 0;
+        f->seed = (bits & 2) != 0;
         f->works = mp_read_uint(r) != 0;
     } else {
         f->whole = mp_read_uint(r);

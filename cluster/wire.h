@@ -131,6 +131,7 @@ struct wire_frame {
     uint64_t vouched; /* voters that the sender vouches for; see vsr_recovery.c */
     /* In a sealed view, these two take the place of the last two. */
     bool would_vote;   /* for a new era */
+    bool seed;         /* its log is one (vsr/vsr_seed.c); a bit beside the last */
     bool works;        /* its log is current, so the group has a quorum */
     uint64_t clock_ms; /* the group's clock as the sender has it */
     uint64_t first_op; /* of entries; wanted, in GET_STATE */

@@ -8,8 +8,8 @@
 #define BIT(status) (1u << (status))
 
 static const uint8_t legal[VSR_STATUS_COUNT] = {
-    [VSR_RECOVERING] = BIT(VSR_NORMAL),
-    [VSR_VIEW_CHANGE] = BIT(VSR_NORMAL) | BIT(VSR_VIEW_CHANGE),
+    [VSR_RECOVERING] = BIT(VSR_NORMAL) | BIT(VSR_VIEW_CHANGE), /* the second from the disk */
+    [VSR_VIEW_CHANGE] = BIT(VSR_NORMAL) | BIT(VSR_VIEW_CHANGE) | BIT(VSR_RECOVERING), /* a seed */
     [VSR_NORMAL] = BIT(VSR_NORMAL) | BIT(VSR_VIEW_CHANGE),
 };
 
@@ -160,6 +160,7 @@ static void add_applied(struct vsr *v, const struct store_result *r)
 void vsr_resync(struct vsr *v)
 {
     add_applied(v, &(struct store_result){.resync = true});
+    vsr_disk_replaced(v);
 }
 
 void vsr_summary(const struct vsr *v, struct wire_frame *f)
@@ -170,8 +171,9 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->log_view = v->log_view;
     f->start_view = v->start_view;
     f->start_op = v->start_op;
-    f->head = v->log.head;
-    f->commit = v->commit;
+    f->head = vsr_held(v);
+    f->commit = v->commit < f->head ? v->commit : f->head;
+    f->seed = v->seed;
     bool sealed = vsr_view_sealed(v->view);
     f->would_vote = sealed && vsr_era_would_vote(v);
     f->works = sealed && vsr_works(v);
@@ -194,12 +196,13 @@ void vsr_commit_to(struct vsr *v, uint64_t op)
         add_applied(v, &r);
         if (r.type == STORE_OP_SEAL) vsr_seal_applied(v, e->op);
     }
+    if (v->shared->journal != NULL) vsr_disk_note(v);
     vsr_log_trim(v);
 }
 
 void vsr_commit_alone(struct vsr *v)
 {
-    if (v->roster.quorum == 1) vsr_commit_to(v, v->log.head);
+    if (v->roster.quorum == 1) vsr_commit_to(v, vsr_held(v));
 }
 
 /* ---- how far behind ---- */
@@ -279,8 +282,9 @@ dun_err vsr_append(struct vsr *v, struct dun_blob *op)
     if (v->log.head - vsr_decided(v) >= shared->max_inflight ||
         vsr_log_bytes_after(&v->log, vsr_decided(v)) > 2 * shared->log_bytes_max)
         return DUN_E_OVERLOADED;
+    if (shared->journal != NULL && journal_backlogged(shared->journal)) return DUN_E_OVERLOADED;
     vsr_log_append(&v->log, vsr_clock_stamp(v), dun_blob_ref(op));
-    if (rules_primary_commits_alone(v->roster.quorum)) vsr_commit_to(v, v->log.head);
+    if (rules_primary_commits_alone(v->roster.quorum)) vsr_commit_to(v, vsr_held(v));
     return DUN_OK;
 }
 
@@ -320,7 +324,7 @@ void vsr_tick(struct vsr *v)
         v->missing = v->form_since_ms = 0;
         return;
     }
-    if (!vsr_promised(v)) status_tick(v);
+    if (!vsr_promised(v) && !v->seed) status_tick(v);
     if (vsr_form_applies(v))
         vsr_form_tick(v);
     else
@@ -334,6 +338,7 @@ static void write_state(struct vsr *v, uint32_t to, const struct wire_frame *f)
     struct outbox *o = &v->shared->outbox;
     bool other =
         vsr_view_sealed(v->log_view) && vsr_config_cmp(v->peers[to].log_view, v->log_view) != 0;
+    other |= vsr_view_sealed(v->log_view) && v->peers[to].seed;
     if (vsr_era_ours(v)) wire_write_roster(outbox_frames(o, to), WIRE_PROPOSAL, f, &v->proposal);
     if (other)
         wire_write_roster(outbox_frames(o, to), WIRE_ROSTER, f, &v->roster);
@@ -347,7 +352,8 @@ void vsr_flush(struct vsr *v)
     DUN_ASSERT(v->shared->applied_count == 0);
     DUN_ASSERT(v->shared->outbox.cut_count == 0);
     struct vsr_shared *shared = v->shared;
-    if (v->silent) return;
+    if (shared->journal != NULL) vsr_disk_note(v);
+    if (v->silent || !vsr_settled(v)) return;
     if (v->state_due) {
         struct wire_frame f;
         vsr_summary(v, &f);
@@ -397,6 +403,7 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
     p->commit = f->commit;
     p->would_vote = f->would_vote;
     p->works = f->works;
+    p->seed = f->seed;
     p->whole = f->whole;
     p->vouched = f->vouched < v->roster.count ? (uint32_t)f->vouched : 0;
 }
@@ -405,6 +412,7 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
 static bool same_config(const struct vsr *v, const struct vsr_peer *p)
 {
     if (!vsr_view_sealed(p->view)) return vsr_is_v5(v);
+    if (v->seed || p->seed) return false;
     return vsr_has_memory(v) && !vsr_promised(v) && p->status != VSR_RECOVERING &&
            vsr_config_cmp(p->view, v->view) == 0 && vsr_config_cmp(p->log_view, v->view) == 0;
 }
@@ -443,7 +451,8 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
         uint64_t led = led_ms(v);
         mark(v, p->head, led < p->echo_ms ? led : p->echo_ms);
     }
-    if (order == 0 && vsr_is_primary(v)) mark(v, v->log.head, led_ms(v));
+    if (order == 0 && vsr_is_primary(v))
+        mark(v, vsr_settled(v) ? vsr_held(v) : v->log.head, led_ms(v));
     if (p->status == VSR_NORMAL && p->commit >= v->snap_out_op) vsr_snapshot_taken(v, from);
     if (v->status == VSR_NORMAL && p->status != VSR_RECOVERING && order < 0)
         vsr_announce(v); /* the peer is behind: show it our view */
@@ -457,16 +466,10 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     return DUN_OK;
 }
 
-static bool view_in_range(struct vsr_view view)
-{
-    return view.era < (uint64_t)1 << 63 && view.num < (uint64_t)1 << 63 &&
-           vsr_view_number(view) < 1u << 31 && (view.era != 0 || view.num == 0);
-}
-
 static bool in_range(const struct wire_frame *f)
 {
     return f->head < op_max && f->commit < op_max && f->first_op < op_max && f->start_op < op_max &&
-           f->snap_op < op_max && view_in_range(f->view) && view_in_range(f->log_view);
+           f->snap_op < op_max && vsr_view_in_range(f->view) && vsr_view_in_range(f->log_view);
 }
 
 static dun_err recv_frame(struct vsr *v, uint32_t from, const struct wire_frame *f)
@@ -541,7 +544,9 @@ void vsr_check(const struct vsr *v)
         DUN_ASSERT(v->fetch.kind == VSR_FETCH_NONE || v->fetch.kind == VSR_FETCH_APPEND ||
                    vsr_copying(v));
     }
-    if (v->status == VSR_VIEW_CHANGE) DUN_ASSERT(vsr_view_cmp(v->log_view, v->view) < 0);
+    vsr_disk_check(v);
+    if (v->status == VSR_VIEW_CHANGE && !v->seed)
+        DUN_ASSERT(vsr_view_cmp(v->log_view, v->view) < 0);
     if (v->status == VSR_RECOVERING) {
         DUN_ASSERT(v->log_view.era == 0);
         DUN_ASSERT(v->commit == 0 && v->log.head == 0);

@@ -38,6 +38,7 @@
 #include "cluster/roster.h"
 #include "cluster/v5/vsr_v5.h"
 #include "cluster/wire.h"
+#include "store/journal.h"
 #include "store/store.h"
 
 /* An operation that a group has applied to the store. */
@@ -76,6 +77,8 @@ struct vsr_shared {
      * trimmed for it only down to its share, log_bytes_max. */
     uint64_t log_budget, log_bytes_max;
     struct store *store;
+    struct journal *journal; /* NULL: there is no data directory */
+    uint64_t sync_ms;        /* the longest that a batch of it took lately */
     struct dun_prng prng;
     const struct dun_log *log;
 
@@ -157,6 +160,14 @@ void vsr_members_match(struct vsr *v); /* the id of a slot has become known */
 void vsr_announce(struct vsr *v);
 /* Primary: starts to hand the group over if another peer should lead it. false: we keep it. */
 bool vsr_handover(struct vsr *v);
+
+/* ---- only with a journal (vsr_disk.c) ---- */
+
+/* Takes what was read from the files. Errors: DUN_E_MALFORMED. */
+dun_err vsr_disk_load(struct vsr *v) DUN_MUST_USE;
+void vsr_disk_begin(struct vsr *v);  /* at the first step, which tells the time */
+void vsr_disk_note(struct vsr *v);   /* tells the journal what has changed */
+void vsr_disk_synced(struct vsr *v); /* more of the group is on the disk */
 
 /* ---- queries ---- */
 

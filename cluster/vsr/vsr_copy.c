@@ -25,7 +25,9 @@ static bool lists_us(const struct vsr *v, const struct roster *roster)
 static bool may_enter(const struct vsr *v, const struct wire_frame *f)
 {
     if (!vsr_view_sealed(f->log_view) || vsr_view_cmp(f->log_view, v->view) < 0) return false;
+    if (f->seed) return false;
     if (!vsr_has_memory(v)) return true;
+    if (v->seed) return vsr_seed_may_enter(v, f);
     /* What we have committed must be a part of that era's history. */
     if (vsr_promised(v))
         return f->log_view.era == v->view.era && f->lineage.era == v->log_view.era &&
@@ -40,6 +42,8 @@ static bool may_enter(const struct vsr *v, const struct wire_frame *f)
 static bool is_source(const struct vsr *v, uint32_t i)
 {
     const struct vsr_peer *p = &v->peers[i];
+    bool short_of_seed = v->seed && p->log_view.era == v->log_view.era && p->commit < v->commit;
+    if (p->seed || short_of_seed) return false;
     return vsr_peer_has_state(v, i) && vsr_hears_us(v->shared, i) && p->head >= v->commit &&
            vsr_config_cmp(p->log_view, v->offer.view) == 0;
 }
@@ -150,6 +154,7 @@ static void meet(struct vsr *v, uint32_t from, const struct wire_frame *f)
     /* Of two eras that have both lost their majority, the next one must start from the later. */
     bool yields = other_era && f->type == WIRE_ROSTER && f->log_view.era > v->log_view.era &&
                   vsr_era_lost(v) && was_given_up(v, f);
+    if (v->seed && !stuck && vsr_view_sealed(f->view)) return; /* it gives way by itself */
     if (!yields && !(works && (other_era || stuck))) return;
     struct vsr_foreign *o = &v->foreign;
     uint64_t now_ms = v->shared->now_ms;
@@ -187,6 +192,7 @@ static bool has_its_seal(const struct vsr *v, const struct wire_frame *f)
 void vsr_copy_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     if (f->status == VSR_RECOVERING || f->type == WIRE_PROPOSAL) return;
+    vsr_seed_heard(v, f);
     bool same_history = f->log_view.era == v->log_view.era || !vsr_view_sealed(f->log_view);
     if (same_history && vsr_config_cmp(f->log_view, v->log_view) < 0) vsr_announce(v);
     if (f->type == WIRE_ROSTER && has_its_seal(v, f))

@@ -14,6 +14,7 @@
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
+#include "store/journal_rules.h"
 
 enum { ERA_LEARNERS_MS = 1000 }; /* a proposer waits so long for the logs of unlisted peers */
 
@@ -92,11 +93,12 @@ static void promise(struct vsr *v, struct vsr_view view)
     v->state_due = true;
 }
 
-/* Does a peer that we hear have a newer configuration of that era than @log_view? */
+/* Does a peer that we hear have a newer configuration of that era than @log_view? A seed
+ * cannot be copied, so it counts only if it is listed, by its own refusal. */
 static bool superseded(const struct vsr *v, struct vsr_view log_view)
 {
     for (uint32_t i = 0; i < v->shared->replicas.count; i++)
-        if (heard(v, i) && v->peers[i].log_view.era == log_view.era &&
+        if (heard(v, i) && !v->peers[i].seed && v->peers[i].log_view.era == log_view.era &&
             vsr_config_cmp(v->peers[i].log_view, log_view) > 0)
             return true;
     return false;
@@ -161,6 +163,8 @@ static bool all_voted(const struct vsr *v)
     return true;
 }
 
+static bool nothing_lost(const struct vsr *v);
+
 void vsr_era_count(struct vsr *v)
 {
     if (!vsr_era_ours(v) || v->fetch.kind != VSR_FETCH_NONE || !all_voted(v)) return;
@@ -170,6 +174,7 @@ void vsr_era_count(struct vsr *v)
             vsr_config_cmp(v->peers[i].log_view, v->log_view) <= 0)
             logs |= replica_bit(i);
     v->votes = logs;
+    vsr_seed_choose(v, !nothing_lost(v));
     vsr_view_choose_log(v);
 }
 
@@ -187,7 +192,8 @@ static bool nothing_lost(const struct vsr *v)
 void vsr_era_start(struct vsr *v)
 {
     DUN_ASSERT(vsr_era_ours(v));
-    bool first = !vsr_has_memory(v), loss = !nothing_lost(v);
+    bool first = !vsr_has_memory(v),
+         loss = v->from_seed ? rules_seed_needs_epoch() : !nothing_lost(v);
     uint64_t known = loss ? vsr_view_known_commit(v) : v->log.head;
     v->lineage = (struct wire_lineage){v->log_view.era, known};
     vsr_config_enter(v, &v->proposal, v->view, (struct vsr_view){0, 0});

@@ -41,7 +41,7 @@ enum {
 /* The last STATE of a replica under its newest boot, and what it acknowledged. */
 struct vsr_peer {
     bool valid;
-    bool would_vote, works; /* as in wire_frame */
+    bool would_vote, works, seed; /* as in wire_frame */
     /* The next three are of wire version 5. */
     bool same_boots;  /* it knows the same boot of every voter as we do */
     bool whole;       /* as vsr.whole */
@@ -103,6 +103,12 @@ struct vsr_foreign {
     bool given_up; /* it has gone on from ours, or without our id */
 };
 
+/* The state that the journal has. */
+struct vsr_noted {
+    struct vsr_view view, log_view;
+    bool seed;
+};
+
 /* Each flush visits every group, so the fields that it reads come first, here and in vsr_peer. */
 struct vsr {
     struct vsr_shared *shared;
@@ -130,6 +136,9 @@ struct vsr {
     struct roster roster;
     struct wire_lineage lineage; /* of log_view.era */
     struct vsr_peer peers[REPLICA_SLOTS];
+    bool seed; /* see vsr_seed.c; then the status is VIEW_CHANGE, though log_view may be view */
+    bool from_seed; /* the era that we are starting has only the seed in @votes, or ours */
+    struct vsr_noted noted;
     struct vsr_offer offer;
     struct vsr_foreign foreign;
     struct vsr_fetch fetch;
@@ -165,6 +174,12 @@ void vsr_deinit(struct vsr *v);
 static inline bool vsr_has_memory(const struct vsr *v)
 {
     return v->status != VSR_RECOVERING;
+}
+
+static inline bool vsr_view_in_range(struct vsr_view view)
+{
+    return view.era < (uint64_t)1 << 63 && view.num < (uint64_t)1 << 63 &&
+           vsr_view_number(view) < 1u << 31 && (view.era != 0 || view.num == 0);
 }
 
 /* Is the group under the rules of wire version 5? */
@@ -230,6 +245,36 @@ void vsr_commit_alone(struct vsr *v); /* primary: commits the log if we are a qu
 dun_err vsr_append(struct vsr *v, struct dun_blob *op) DUN_MUST_USE; /* the core of vsr_submit() */
 void vsr_summary(const struct vsr *v, struct wire_frame *f); /* fills in the fields of a STATE */
 void vsr_resync(struct vsr *v); /* tells the node that the group's state was replaced */
+
+/* vsr_disk.c */
+bool vsr_disk_settled(const struct vsr *v);
+uint64_t vsr_disk_held(const struct vsr *v);
+void vsr_disk_replaced(struct vsr *v);
+void vsr_disk_check(const struct vsr *v);
+
+/* May the group speak? Not while its view or its vote waits for the disk. */
+static inline bool vsr_settled(const struct vsr *v)
+{
+    return v->shared->journal == NULL || vsr_disk_settled(v);
+}
+
+/* The last operation that we may report as ours. With a data directory it must be synced. */
+static inline uint64_t vsr_held(const struct vsr *v)
+{
+    return v->shared->journal == NULL ? v->log.head : vsr_disk_held(v);
+}
+
+static inline bool vsr_waits_for_disk(const struct vsr *v)
+{
+    return v->shared->journal != NULL && journal_binds(v->shared->journal);
+}
+
+/* vsr_seed.c */
+void vsr_seed_heard(struct vsr *v, const struct wire_frame *f); /* may drop our seed */
+bool vsr_seed_may_enter(const struct vsr *v,
+                        const struct wire_frame *f); /* does it continue ours? */
+/* Leaves in v->votes the one seed to start an era from, or none. @loss: it will get an EPOCH. */
+void vsr_seed_choose(struct vsr *v, bool loss);
 
 /* vsr_handover.c */
 bool vsr_handover_pending(const struct vsr *v);

@@ -92,6 +92,7 @@ const struct vsr_entry *vsr_log_at(const struct vsr_log *l, uint64_t op)
 void vsr_log_truncate(struct vsr_log *l, uint64_t head)
 {
     DUN_ASSERT(head + 1 >= l->first);
+    if (head < l->head && head < l->cut_to) l->cut_to = head;
     for (; l->head > head; l->head--)
         release(l, l->head);
     fit(l);

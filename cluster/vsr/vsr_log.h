@@ -20,6 +20,7 @@ struct vsr_log {
     struct vsr_entry *slots;
     uint32_t capacity; /* 0 or a power of two */
     uint64_t first, head;
+    uint64_t cut_to; /* the lowest head that a truncation has left since its user set this */
     uint64_t bytes;  /* the cost of the operations held */
     uint64_t *total; /* if not NULL, a sum over several logs that includes @bytes */
 };

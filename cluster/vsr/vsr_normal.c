@@ -25,7 +25,7 @@ static uint64_t held_by(const struct vsr *v, uint64_t members, uint32_t quorum)
     uint32_t count = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         if (!rules_ack_counts(replica_in(members, i))) continue;
-        uint64_t head = i == shared->replicas.self ? v->log.head : v->peers[i].ack;
+        uint64_t head = i == shared->replicas.self ? vsr_held(v) : v->peers[i].ack;
         uint32_t at = count++;
         for (; at > 0 && heads[at - 1] < head; at--)
             heads[at] = heads[at - 1];
@@ -77,7 +77,8 @@ void vsr_backup_commit(struct vsr *v, uint64_t known)
 {
     DUN_ASSERT(v->status == VSR_NORMAL);
     bool quorum = rules_backup_commits(v->roster.quorum) && rules_own_copy_counts(vsr_is_member(v));
-    if (known > v->log.head || quorum) known = v->log.head;
+    if (known > v->log.head) known = v->log.head;
+    if (quorum && known < vsr_held(v)) known = vsr_held(v);
     vsr_commit_to(v, known);
 }
 
@@ -104,7 +105,7 @@ dun_err vsr_recv_prepare(struct vsr *v, uint32_t from, const struct wire_frame *
         vsr_log_append(&v->log, w->time_ms, dun_blob_copy(w->op.data, w->op.len));
         vsr_clock_entry(v, w->time_ms);
     }
-    v->ack_due = true;
+    v->ack_due |= vsr_held(v) == v->log.head; /* else after the sync */
     vsr_backup_commit(v, f->commit);
     return DUN_OK;
 }
@@ -117,7 +118,8 @@ static bool prepare_some(struct vsr *v, uint32_t to)
     struct vsr_peer *p = &v->peers[to];
     struct vsr_shared *shared = v->shared;
     if (p->sent + 1 < v->log.first) return false; /* it needs older operations and must fetch */
-    if (p->sent >= v->log.head || p->sent - acked(p) >= shared->max_inflight) return false;
+    uint64_t head = vsr_held(v);
+    if (p->sent >= head || p->sent - acked(p) >= shared->max_inflight) return false;
     if (!outbox_room(&shared->outbox, to)) return false;
     struct wire_frame *f = &shared->scratch;
     f->group = v->group;
@@ -126,8 +128,7 @@ static bool prepare_some(struct vsr *v, uint32_t to)
     f->first_op = p->sent + 1;
     f->entry_count = 0;
     size_t bytes = 0;
-    while (p->sent < v->log.head && f->entry_count < WIRE_ENTRIES_MAX &&
-           bytes < DUN_PACKET_SOFT_MAX) {
+    while (p->sent < head && f->entry_count < WIRE_ENTRIES_MAX && bytes < DUN_PACKET_SOFT_MAX) {
         const struct vsr_entry *e = vsr_log_at(&v->log, ++p->sent);
         f->entries[f->entry_count++] = (struct wire_entry){e->time_ms, dun_blob_slice(e->op)};
         bytes += e->op->len;
@@ -136,7 +137,7 @@ static bool prepare_some(struct vsr *v, uint32_t to)
     p->sent_bytes = outbox_written(&shared->outbox, to);
     outbox_wrote(&v->shared->outbox, to);
     p->commit_sent = f->commit;
-    return p->sent < v->log.head;
+    return p->sent < head;
 }
 
 static void primary_flush(struct vsr *v)
@@ -151,9 +152,10 @@ static void primary_flush(struct vsr *v)
         if (p->sent == acked(p)) p->progress_ms = shared->now_ms;
         while (prepare_some(v, i))
             continue;
-        /* With a quorum of two the members commit by themselves. */
+        /* With a quorum of two the members commit by themselves, unless a disk is slow. */
         uint64_t commit = v->commit;
-        if ((v->roster.quorum > 2 || !replica_in(v->members, i)) && p->commit_sent < commit) {
+        bool tell = v->roster.quorum > 2 || !replica_in(v->members, i) || vsr_waits_for_disk(v);
+        if (tell && p->commit_sent < commit) {
             struct wire_frame f;
             f.group = v->group;
             f.view = v->view;
@@ -177,7 +179,7 @@ void vsr_normal_flush(struct vsr *v)
     struct wire_frame f;
     f.group = v->group;
     f.view = v->view;
-    f.head = v->log.head;
+    f.head = vsr_held(v);
     wire_write_prepare_ok(outbox_frames(&v->shared->outbox, primary), &f);
     outbox_wrote(&v->shared->outbox, primary);
     v->ack_due = false;

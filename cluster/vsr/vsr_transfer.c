@@ -134,6 +134,7 @@ void vsr_fetch_tick(struct vsr *v)
 
 void vsr_snapshots_drop(struct vsr *v)
 {
+    if (v->shared->journal != NULL) journal_release(v->shared->journal, v->group);
     vsr_snapshot_drop(v);
     for (uint32_t i = 0; i < v->shared->replicas.count; i++)
         vsr_stream_out_drop(v, i);
@@ -149,7 +150,7 @@ static uint32_t give_log(struct vsr *v, uint32_t to, uint64_t first_op)
     f->first_op = first_op;
     f->entry_count = 0;
     size_t bytes = 0;
-    for (uint64_t op = first_op; op <= v->log.head; op++) {
+    for (uint64_t op = first_op; op <= f->head; op++) {
         if (f->entry_count == WIRE_ENTRIES_MAX || bytes >= DUN_PACKET_SOFT_MAX) break;
         const struct vsr_entry *e = vsr_log_at(&v->log, op);
         f->entries[f->entry_count++] = (struct wire_entry){e->time_ms, dun_blob_slice(e->op)};
@@ -167,13 +168,13 @@ static void give_log_ahead(struct vsr *v, uint32_t to, uint64_t first_op)
     struct outbox *outbox = &v->shared->outbox;
     struct vsr_peer *p = &v->peers[to];
     bool in_flight = p->given >= first_op && !outbox_arrived(outbox, to, p->given_bytes);
-    if (in_flight && p->given >= v->log.head) return;
+    if (in_flight && p->given >= vsr_held(v)) return;
     if (!in_flight) p->given = first_op - 1;
     uint64_t start = outbox_written(outbox, to);
     do {
         p->given += give_log(v, to, p->given + 1);
         p->given_bytes = outbox_written(outbox, to);
-    } while (p->given < v->log.head && p->given_bytes - start < VSR_STREAM_STEP_BYTES &&
+    } while (p->given < vsr_held(v) && p->given_bytes - start < VSR_STREAM_STEP_BYTES &&
              outbox_spare_room(outbox, to));
 }
 
@@ -184,7 +185,7 @@ void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f
         vsr_announce(v); /* our STATE shows @from that it must ask another peer */
         return;
     }
-    if (f->first_op == 0) return;
+    if (f->first_op == 0 || !vsr_settled(v)) return;
     bool streams = f->snap_op == 0 && f->offset == WIRE_OFFSET_STREAMS && !v->shared->streams_off;
     streams |= vsr_view_sealed(v->view);
     /* A peer without state would have to apply all of a long log, even what has been trimmed. */

@@ -50,7 +50,8 @@ bool vsr_is_vote(const struct vsr *v, uint32_t slot)
 static uint32_t best_log(const struct vsr *v)
 {
     uint32_t best = v->shared->replicas.self;
-    struct vsr_view view = v->log_view;
+    bool yields = v->seed || v->from_seed; /* see vsr_seed_choose() */
+    struct vsr_view view = yields ? (struct vsr_view){0, 0} : v->log_view;
     uint64_t head = v->log.head;
     for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         if (!replica_in(v->votes, i)) continue;
@@ -118,7 +119,8 @@ void vsr_view_choose_log(struct vsr *v)
     }
     const struct vsr_peer *p = &v->peers[best];
     if (diverged(v, best, p->head)) return;
-    vsr_fetch_start(v, VSR_FETCH_START, best, own_part(v, p->log_view, p->head), p->head);
+    uint64_t kept = p->seed ? v->commit : own_part(v, p->log_view, p->head);
+    vsr_fetch_start(v, VSR_FETCH_START, best, kept, p->head);
 }
 
 uint64_t vsr_view_known_commit(const struct vsr *v)
@@ -233,6 +235,7 @@ void vsr_view_enter(struct vsr *v, struct vsr_view view, struct vsr_view start_v
     vsr_fetch_forget(v);
     vsr_enter(v, VSR_NORMAL);
     v->primary_boot = v->shared->boots[vsr_primary(v)];
+    v->seed = v->from_seed = false;
     v->ack_due = true; /* a primary does not look at it */
     v->whole = false;
 }
@@ -275,9 +278,11 @@ void vsr_view_tick(struct vsr *v)
         return;
     }
     bool quorum = vsr_is_v5(v) ? vsr_form_memory(v) >= v->roster.quorum : vsr_era_has_quorum(v);
-    if (!quorum) return; /* only a new era helps */
+    if (!quorum) return;                                 /* only a new era helps */
+    if (!vsr_settled(v)) v->entered_ms = shared->now_ms; /* our vote has not left yet */
     uint64_t waited_ms = vsr_waited_ms(shared, v->entered_ms);
     bool hopeless = p != shared->replicas.self && !vsr_handover_trusts(v, p) && waited_ms > 50;
-    if (hopeless || waited_ms > vsr_patience_ms(shared->round_trip_ms, v->change_ms))
+    if (hopeless ||
+        waited_ms > vsr_patience_ms(shared->round_trip_ms + shared->sync_ms, v->change_ms))
         vsr_view_next(v, "no_progress");
 }

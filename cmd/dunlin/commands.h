@@ -18,6 +18,7 @@ int dunlin_status(int argc, char **argv);
 int dunlin_doctor(int argc, char **argv);
 int dunlin_voters(int argc, char **argv);
 int dunlin_cluster(int argc, char **argv);
+int dunlin_store(int argc, char **argv);
 int dunlin_bench(int argc, char **argv);
 int dunlin_token(int argc, char **argv);
 int dunlin_keygen(int argc, char **argv);

@@ -119,6 +119,9 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
                                .namespaces_hash = config_namespaces_hash(c),
                                .group_count = DUN_GROUPS_DEFAULT,
                                .store_memory = c->max_memory,
+                               .store_dir = c->store_dir,
+                               .store_sync_always = c->store_sync == 0,
+                               .store_restored = a->line->restored,
                                .feeds = feed_hub(&a->feed),
                                .tls = a->tls,
                                .log = &a->log,
@@ -425,6 +428,9 @@ static int check_host(struct config *c, struct dun_cgroup_limits available)
                     "applications are good here too\n");
     if (resources_memory_short(c, available, &notes)) dun_buf_byte(&notes, '\n');
     listen_try(c, &notes);
+    if (c->store_dir != NULL && access(c->store_dir, F_OK) != 0)
+        config_fault(c, config_source_of(c, "store.dir"),
+                     "store.dir: %s is missing; mount its volume, or create it", c->store_dir);
     struct backend_options backend = config_backend(c);
     if (loop_conn_max(resources_workers(c, available), &backend, &conn_max, why, sizeof why) !=
         DUN_OK)
@@ -450,6 +456,8 @@ static int run_program(int argc, char **argv)
     app.available = resources_available();
     config_init(&app.config);
     status = configure(&app.config, &cl);
+    if (status == -1 && cl.restored && app.config.store_dir == NULL)
+        status = fail(DUN_E_CONFIG, "--restored needs store.dir");
     if (cl.check) options_tell_checked_file(&app.config, cl.file);
     if (cl.check || cl.print) tell("warning: ", &app.config.warnings); /* a start logs them */
     if (status == -1 && cl.print) print(&app.config);

@@ -15,7 +15,7 @@
 static const char usage[] =
     "usage: dunlind [--config FILE] [--name NAME] [--voters A,B,C] [--join HOST:PORT,...]\n"
     "               [--client ADDR:PORT] [--gossip ADDR:PORT] [--replication ADDR:PORT]\n"
-    "               [--admin ADDR:PORT]\n"
+    "               [--admin ADDR:PORT] [--restored]\n"
     "               [--set KEY=VALUE]... [--check] [--print-config] [--dev] [--version] [--help]\n";
 
 static const char help[] =
@@ -32,6 +32,7 @@ static const char help[] =
     "  --admin ADDR:PORT    health, metrics and the dashboard (default :7948, with --dev\n"
     "                       127.0.0.1:7948); or none\n"
     "  --set KEY=VALUE      any key of the file, e.g. --set store.max_memory=1GiB\n"
+    "  --restored           store.dir comes from a backup; give it for one start only\n"
     "  --check              report all errors in the configuration and exit; without other\n"
     "                       options it checks /etc/dunlin/dunlin.yaml\n"
     "  --print-config       print it, with the source of each value and without secrets, and exit\n"
@@ -40,15 +41,27 @@ static const char help[] =
     "Later wins: file, environment (DUNLIN_STORE_MAX_MEMORY=...), --set, the options above.\n"
     "Each secret can be a value or a file: DUNLIN_API_KEY or DUNLIN_API_KEY_FILE.\n"
     "Exit status: 0 clean stop, 64 bad usage, 71 an address cannot be bound or output not\n"
-    "written, 78 bad configuration, or another live peer has this one's name.\n";
+    "written, 74 store.dir cannot be written, 78 bad configuration, or another live peer has\n"
+    "this one's name.\n";
 
-enum { OPT_CONFIG = 256, OPT_SET, OPT_CHECK, OPT_PRINT, OPT_DEV, OPT_VERSION, OPT_HELP, OPT_KEY };
+enum {
+    OPT_CONFIG = 256,
+    OPT_SET,
+    OPT_CHECK,
+    OPT_PRINT,
+    OPT_DEV,
+    OPT_RESTORED,
+    OPT_VERSION,
+    OPT_HELP,
+    OPT_KEY
+};
 
 static const struct option options[] = {{"config", required_argument, NULL, OPT_CONFIG},
                                         {"set", required_argument, NULL, OPT_SET},
                                         {"check", no_argument, NULL, OPT_CHECK},
                                         {"print-config", no_argument, NULL, OPT_PRINT},
                                         {"dev", no_argument, NULL, OPT_DEV},
+                                        {"restored", no_argument, NULL, OPT_RESTORED},
                                         {"version", no_argument, NULL, OPT_VERSION},
                                         {"help", no_argument, NULL, OPT_HELP},
                                         {"name", required_argument, NULL, OPT_KEY},
@@ -84,6 +97,8 @@ int options_parse(int argc, char **argv, const char *commit, struct command_line
             cl->print = true;
         } else if (o == OPT_DEV) {
             cl->dev = true;
+        } else if (o == OPT_RESTORED) {
+            cl->restored = true;
         } else if (o == OPT_VERSION) {
             printf("dunlind %s (%s)\n", DUN_VERSION, commit);
             return EXIT_CLEAN;

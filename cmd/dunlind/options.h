@@ -17,7 +17,7 @@ struct command_line {
     const char *sets[OPTIONS_SETS_MAX];
     int set_count;
     const char *values[OPTIONS_KEYS];
-    bool check, print, dev;
+    bool check, print, dev, restored;
 };
 
 /* @commit: for --version. Returns -1 to go on, or else the exit status. */

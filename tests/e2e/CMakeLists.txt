@@ -64,6 +64,12 @@ dun_e2e_test(voters_churn 1800 LOAD 2 FULL asan tsan)
 dun_e2e_test(candidates 200)
 dun_e2e_test(current_reads 200 FULL asan tsan)
 
+# The data directory.
+add_library(false_disk MODULE lib/false_disk.c)
+set_target_properties(false_disk PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+dun_e2e_test(power_cut 3600 LOAD 3 FULL asan tsan)
+dun_e2e_test(data_dir 400 LOAD 2 GATE tsan FULL asan)
+
 # Overload. These allow no view change and no disconnect.
 dun_e2e_test(overload_slow 300 ALONE LONG FULL asan tsan)
 dun_e2e_test(overload_crowd 400 ALONE LONG FULL asan tsan)

@@ -22,6 +22,16 @@ struct hub_tls {
     uint64_t handed_over;                 /* to the kernel */
 };
 
+/* The data directory; all 0 without one. A sync is a batch of writes with its syncs. */
+struct hub_disk {
+    const char *sync;   /* as store.sync; static, as the next */
+    const char *unused; /* why it is not in use yet, or NULL */
+    bool in_use;
+    uint64_t bytes, free_bytes, backlog_bytes, written_bytes;
+    uint64_t snapshots, syncs, sync_us;
+    uint64_t recent_us; /* of one sync */
+};
+
 /* Another voter, as this peer sees it. Planes by enum node_plane. */
 struct hub_peer {
     char name[DUN_NAME_MAX + 1];
@@ -64,6 +74,7 @@ struct hub_status {
     struct store_stats store;
     struct hub_links links;
     struct hub_tls tls;
+    struct hub_disk disk;
     struct hub_addrs addrs;
     /* All that gossip knows, sorted by name. Borrowed until the end of the worker's turn. */
     const struct hub_member *members;

@@ -19,6 +19,7 @@
 #include "transport/loop/batch.h"
 #include "transport/loop/core_bus.h"
 #include "transport/loop/core_service.h"
+#include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/worker.h"
 
@@ -187,6 +188,7 @@ static void perform(struct core *c)
     const struct link_ops *link = &c->l->link;
     const struct node_out *o = node_out(c->node);
     if (o->new_boot != 0) link->set_boot(link->ctx, c->nc.boot = o->new_boot);
+    if (o->batch != NULL) disk_write(c->l->disk, o->batch);
     for (uint32_t i = 0; i < o->packet_count; i++) {
         const struct node_packet *p = &o->packets[i];
         link->send(link->ctx, p);
@@ -257,6 +259,17 @@ static void on_seeds(struct core *c, struct loop_seeds *s)
     dun_free(old);
 }
 
+/* Under a new id, unless the data directory has one. @discard: whatever that holds is dropped. */
+static dun_err create_node(struct core *c, bool discard, char *why, size_t why_size)
+{
+    struct disk *disk = c->l->disk;
+    randombytes_buf(&c->nc.id, sizeof c->nc.id);
+    dun_err e = disk == NULL ? DUN_OK : disk_load(disk, &c->nc, discard, why, why_size);
+    if (e == DUN_OK) e = node_create(&c->node, &c->nc, why, why_size);
+    if (e == DUN_OK && disk != NULL) disk_start(disk);
+    return e;
+}
+
 /* The cluster has gone on without this life of ours, so nothing of it may count. */
 static void begin_again(struct core *c, uint64_t outlived_boot)
 {
@@ -272,6 +285,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
     core_service_set(c->l, NODE_STARTS, c->phase != CORE_RUNNING);
     to_workers(c, WORKER_FAIL_PENDING, (uint32_t)-DUN_E_TIMEOUT);
     node_destroy(c->node);
+    if (c->l->disk != NULL) disk_unload(c->l->disk);
     for (uint32_t g = 0; g < lc->group_count; g++)
         store_reset(c->l->store, g);
     struct dun_prng prng;
@@ -281,8 +295,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
     dun_log(lc->log, DUN_LOG_WARN, "boot_outlived name=%s known=%llu new=%llu", c->nc.name,
             (unsigned long long)outlived_boot, (unsigned long long)c->nc.boot);
     c->l->link.set_boot(c->l->link.ctx, c->nc.boot);
-    randombytes_buf(&c->nc.id, sizeof c->nc.id);
-    dun_err e = node_create(&c->node, &c->nc, why, sizeof why);
+    dun_err e = create_node(c, true, why, sizeof why);
     DUN_ASSERT(e == DUN_OK); /* the same configuration was accepted before */
     if (c->seeds != NULL) apply_seeds(c);
 }
@@ -398,6 +411,9 @@ static void handle(struct core *c, struct inbox_item *item)
         return;
     case CORE_REFILLED: feed_relay_refilled(c->node, item->ptr); return;
     case CORE_FED: feed_relay_take(c->l, c->node, item->ptr); return;
+    case CORE_SYNCED:
+        if (disk_take_done(c->l->disk)) step_and_perform(c, NODE_EV_SYNCED);
+        return;
     case CORE_DRAIN: begin_drain(c); return;
     case CORE_DRAINED: c->drained++; return;
     }
@@ -568,6 +584,7 @@ static void run(void *arg)
 {
     struct core *c = arg;
     uv_run(&c->uv, UV_RUN_DEFAULT);
+    if (c->l->disk != NULL) disk_stop(c->l->disk, c->node);
 }
 
 struct core *core_create(struct loop *l)
@@ -598,9 +615,12 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.boot = boot;
     c->nc.feeds = feed_relay_init(c->l);
     core_bus_init(&c->bus, c->l, c->nc.name);
-    randombytes_buf(&c->nc.id, sizeof c->nc.id);
     pthread_mutex_lock(&c->own);
-    dun_err e = node_create(&c->node, &c->nc, why, why_size);
+    dun_err e = DUN_OK;
+    if (c->l->config.store_dir != NULL)
+        e = disk_create(&c->l->disk, &c->l->config, &c->gossip,
+                        (struct inbox_item){.type = CORE_SYNCED}, why, why_size);
+    if (e == DUN_OK) e = create_node(c, false, why, why_size);
     pthread_mutex_unlock(&c->own);
     if (e != DUN_OK) return e;
     uv_timer_start(&c->deadline, on_deadline, 0, 0);
@@ -646,6 +666,7 @@ void core_destroy(struct core *c)
     } else {
         node_destroy(c->node);
     }
+    disk_destroy(c->l->disk);
     while (c->item_at < c->item_count)
         drop(&c->items[c->item_at++]);
     drop_all(&c->inbox);

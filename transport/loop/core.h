@@ -18,6 +18,7 @@ enum core_item {
     CORE_EDGE,       /* ptr: struct loop_edge */
     CORE_REFILLED,   /* ptr: struct loop_refilled, for an edge; see feed_relay.h */
     CORE_FED,        /* ptr: struct loop_batch, one reference; or NULL. See feed_relay.h */
+    CORE_SYNCED,     /* the disk's thread has performed a batch */
     CORE_DRAIN,
     CORE_DRAINED /* a worker has no clients any more */
 };

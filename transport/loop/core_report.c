@@ -3,6 +3,7 @@
 
 #include "base/addr.h"
 #include "base/clock.h"
+#include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/tls/tls_server.h"
 
@@ -164,6 +165,7 @@ void core_report_status(struct core_report *r, const struct node *node, const st
     st.history_short = history_short(r, &st.store);
     fill_leads(node, &st);
     fill_links(&l->link, &st.links);
+    if (l->disk != NULL) disk_status(l->disk, n->voters <= 1, &st.disk);
     if (l->config.tls != NULL) fill_tls(r, &st.tls);
     struct voter_names voters = voters_of(r->nc, n);
     struct loop_members *members = loop_members_update(l->members, r->nc, node, &voters);

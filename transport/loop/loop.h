@@ -43,6 +43,8 @@ struct loop_config {
     uint64_t namespaces_hash; /* of all options of session.namespaces; 0: not known */
     uint32_t group_count;
     uint64_t store_memory;
+    const char *store_dir; /* must outlive the loop; NULL: history is in memory only */
+    bool store_sync_always, store_restored;
     uint64_t worker_inbox_bytes; /* commits one worker has yet to deliver; beyond it its cursors are
                                   * compared with the logs instead. 0 = 64 MiB */
     const struct hub_feeds *feeds; /* must outlive the loop; NULL: there are none */

@@ -17,6 +17,7 @@
 
 struct worker;
 struct core;
+struct disk;
 struct admin_loop;
 
 struct loop {
@@ -25,6 +26,7 @@ struct loop {
     struct store *store;
     pthread_rwlock_t locks[DUN_GROUPS_MAX];
     struct core *core;
+    struct disk *disk; /* the core's; NULL: there is no data directory */
     struct worker *workers[LOOP_WORKERS_MAX];
     struct admin_loop *admin; /* NULL: no such listener */
     /* Of all threads, the admin listener included; see worker_ops_count_bad(). */

@@ -105,7 +105,9 @@ void tickets_tick(struct tickets *t)
         t->since_ms = now_ms;
         t->asked_ms = 0;
     }
-    bool due = pos.seq == 0 || t->count == 0 || now_ms - t->since_ms >= ROTATE_MS;
+    /* A data directory has no keys. After a start from one, we need two that the others have too. */
+    bool lacking = t->count == 0 || (t->count == 1 && pos.seq > 1);
+    bool due = pos.seq == 0 || lacking || now_ms - t->since_ms >= ROTATE_MS;
     if (!due || (t->asked_ms != 0 && now_ms - t->asked_ms < AGAIN_MS)) return;
     t->asked_ms = now_ms;
     publish(t);

@@ -138,6 +138,8 @@ struct config {
     uint64_t new_channels; /* a minute for each client; 0 = the default */
     uint64_t max_message_size;
     uint64_t loss_timeout_ms, max_inflight, max_memory, workers; /* workers 0 = auto */
+    char *store_dir;     /* NULL: history is in memory only */
+    uint32_t store_sync; /* 0: always */
     struct hub_namespace namespaces[DUN_NAMESPACES_MAX];
     uint32_t namespace_count;
     uint64_t edge_cache_memory; /* 0: max_memory */

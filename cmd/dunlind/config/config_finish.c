@@ -212,6 +212,9 @@ void config_finish(struct config *c)
     }
     config_voters_finish(c);
     check_ping(c);
+    if (c->store_dir == NULL && c->store_sync != 0)
+        config_warn(c, config_source_of(c, "store.sync"),
+                    "store.sync has no effect, and history is in memory only; set store.dir");
     fill_networks(c);
     if (c->cluster_key != NULL) parse_cluster_key(c);
     (void)config_namespace(c, "", (struct config_source){0});

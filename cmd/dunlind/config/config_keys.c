@@ -113,6 +113,8 @@ static const struct key keys[] = {
     {"backend.refresh_grace", DURATION, AT(backend.refresh_grace_ms), 25000, 1ull << 40, NULL, 0,
      "25s"},
     {"store.max_memory", SIZE, AT(max_memory), 1 << 20, 1ull << 50, NULL, 0, "512MiB"},
+    {"store.dir", TEXT, AT(store_dir), 1, 4095, NULL, KEY_PATH, NULL},
+    {"store.sync", WORD, AT(store_sync), 0, 0, "always, background", 0, NULL},
     {"store.max_message_size", SIZE, AT(max_message_size), 1 << 10, DUN_PAYLOAD_MAX, NULL, 0,
      "64KiB"},
     {"edge.cache_memory", SIZE, AT(edge_cache_memory), 0, 1ull << 50, "auto", 0, NULL},

@@ -106,6 +106,14 @@ static const struct prom_row metrics[] = {
      AT(store.over_bytes), PROM_ONE},
     {"store_evicted_total", "Messages dropped for memory.", AT(store.evicted), PROM_ONE},
     {"store_expired_total", "Messages dropped for age.", AT(store.expired), PROM_ONE},
+    {"disk_in_use", "1 while history is written to store.dir.", AT(disk.in_use), PROM_ONE},
+    {"disk_bytes", "Size of the files in store.dir.", AT(disk.bytes), PROM_ONE},
+    {"disk_free_bytes", "Free space on its file system.", AT(disk.free_bytes), PROM_ONE},
+    {"disk_backlog_bytes", "Operations that wait to be written.", AT(disk.backlog_bytes), PROM_ONE},
+    {"disk_written_bytes_total", "Bytes written.", AT(disk.written_bytes), PROM_ONE},
+    {"disk_snapshots_total", "Snapshots of groups written.", AT(disk.snapshots), PROM_ONE},
+    {"disk_syncs_total", "Batches written and synced.", AT(disk.syncs), PROM_ONE},
+    {"disk_sync_seconds_total", "Time that these took.", AT(disk.sync_us), PROM_US},
 };
 
 /* These have the names that all programs give them. */

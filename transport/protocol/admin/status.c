@@ -51,6 +51,17 @@ static void write_role(struct json_obj *o, const struct hub_status *st)
     json_obj_end(&edge);
 }
 
+static void write_disk(struct json_obj *report, const struct hub_disk *d)
+{
+    struct json_obj o = json_obj_object(report, "disk");
+    json_obj_str(&o, "sync", d->sync);
+    if (d->unused != NULL) json_obj_str(&o, "unused", d->unused);
+    json_obj_u64_always(&o, "bytes", d->bytes);
+    json_obj_u64_always(&o, "free_bytes", d->free_bytes);
+    json_obj_fixed(&o, "sync_ms", (double)d->recent_us / 1000, 2);
+    json_obj_end(&o);
+}
+
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     const struct node_status *n = &st->node;
@@ -78,6 +89,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     json_obj_bool(&o, "file_differs", n->change.file_differs);
     json_obj_text(&o, "two_clusters", dun_slice_str(n->change.other_cluster));
     figures_write(&o, st, h->now_ms);
+    if (st->disk.sync != NULL) write_disk(&o, &st->disk);
     if (h->ops.feeds != NULL) {
         json_obj_key(&o, h->ops.feeds->name);
         h->ops.feeds->report(h->ops.feeds->ctx, false, b);

@@ -1,0 +1,217 @@
+/* cluster/vsr/vsr_disk.c: a group in the data directory (store/journal.h).
+ * The group works in memory as without one, and this file tells the journal what has changed. What
+ * waits for the disk is only what the group reports:
+ * (1) An operation is sent, acknowledged, or counted as our copy only once it is synced. So with a
+ *     quorum of two, a backup that has synced an operation still knows of two copies.
+ * (2) After any other change the group is silent until that is synced. The node's heartbeats go on,
+ *     and the group still applies what others report as committed.
+ * (3) A group under the rules of wire version 5 is not written.
+ *
+ * Its state, in msgpack: view, log_view, lineage (two numbers each), whether it is a seed, and
+ * [name, id, id, ...] of its members. Empty: it has no state, and has promised nothing. */
+#include "cluster/vsr/vsr_internal.h"
+
+#include "base/assert.h"
+#include "base/name.h"
+#include "store/journal_rules.h"
+
+enum { SEAT_FIELDS = 3 };
+
+struct kept_state {
+    struct vsr_view view, log_view;
+    struct wire_lineage lineage;
+    bool seed;
+    struct roster roster;
+};
+
+static void write_state(const struct vsr *v, struct dun_buf *b)
+{
+    const uint64_t numbers[] = {v->view.era,     v->view.num,    v->log_view.era,
+                                v->log_view.num, v->lineage.era, v->lineage.op};
+    uint32_t count = vsr_has_memory(v) ? v->roster.count : 0;
+    if (v->view.era == 0) return;
+    for (size_t i = 0; i < DUN_COUNT(numbers); i++)
+        mp_write_uint(b, numbers[i]);
+    mp_write_bool(b, v->seed);
+    mp_write_array(b, SEAT_FIELDS * count);
+    for (uint32_t k = 0; k < count; k++) {
+        mp_write_bytes(b, dun_slice_str(v->roster.names[k]));
+        mp_write_uint(b, v->roster.ids[k].hi);
+        mp_write_uint(b, v->roster.ids[k].lo);
+    }
+}
+
+static struct vsr_view read_view(struct mp_reader *r)
+{
+    struct vsr_view view = {.era = mp_read_uint(r)};
+    view.num = mp_read_uint(r);
+    r->failed |= !vsr_view_in_range(view) || (view.era != 0 && !vsr_view_sealed(view));
+    return view;
+}
+
+static bool read_state(struct dun_slice bytes, struct kept_state *out)
+{
+    struct mp_reader r = mp_reader(bytes);
+    *out = (struct kept_state){0};
+    if (bytes.len == 0) return true;
+    out->view = read_view(&r);
+    out->log_view = read_view(&r);
+    out->lineage.era = mp_read_uint(&r);
+    out->lineage.op = mp_read_uint(&r);
+    out->seed = mp_read_bool(&r);
+    uint32_t fields = mp_read_array(&r, SEAT_FIELDS * DUN_VOTERS_MAX);
+    for (uint32_t i = 0; i < fields; i += SEAT_FIELDS) {
+        char name[DUN_NAME_MAX + 1] = "";
+        struct dun_slice text = mp_read_bytes(&r, DUN_NAME_MAX);
+        struct dun_id id = {.hi = mp_read_uint(&r)};
+        id.lo = mp_read_uint(&r);
+        if (!dun_name_ok(text)) return false;
+        memcpy(name, text.data, text.len);
+        if (roster_has(&out->roster, name)) return false;
+        roster_add(&out->roster, name, id);
+    }
+    return mp_at_end(&r) && (out->log_view.era == 0) == (fields == 0) &&
+           vsr_view_cmp(out->log_view, out->view) <= 0;
+}
+
+static bool is_exempt(const struct vsr *v)
+{
+    return (v->view.era != 0 && !vsr_view_sealed(v->view)) ||
+           (vsr_has_memory(v) && !vsr_view_sealed(v->log_view));
+}
+
+/* The rest of the state changes only with one of these. */
+static bool state_is_noted(const struct vsr *v)
+{
+    return vsr_view_cmp(v->noted.view, v->view) == 0 &&
+           vsr_view_cmp(v->noted.log_view, v->log_view) == 0 && v->noted.seed == v->seed;
+}
+
+static void note_state(struct vsr *v)
+{
+    struct dun_buf b = {0};
+    if (!is_exempt(v)) {
+        write_state(v, &b);
+        journal_set_state(v->shared->journal, v->group, dun_buf_view(&b));
+        dun_buf_deinit(&b);
+    }
+    v->noted = (struct vsr_noted){v->view, v->log_view, v->seed};
+}
+
+void vsr_disk_note(struct vsr *v)
+{
+    struct journal *j = v->shared->journal;
+    if (is_exempt(v)) {
+        journal_exempt(j, v->group);
+    } else {
+        if (journal_is_exempt(j, v->group))
+            journal_replaced(j, v->group, v->commit);
+        else if (v->log.cut_to != UINT64_MAX)
+            journal_truncate(j, v->group, v->log.cut_to);
+        for (uint64_t op = journal_head(j, v->group) + 1; op <= v->log.head; op++) {
+            const struct vsr_entry *e = vsr_log_at(&v->log, op);
+            journal_append(j, v->group, (struct journal_entry){e->time_ms, e->op});
+        }
+        journal_commit(j, v->group, v->commit, vsr_clock(v));
+    }
+    v->log.cut_to = UINT64_MAX;
+    if (!state_is_noted(v)) note_state(v);
+}
+
+void vsr_disk_replaced(struct vsr *v)
+{
+    struct journal *j = v->shared->journal;
+    if (j == NULL || journal_is_exempt(j, v->group)) return;
+    journal_replaced(j, v->group, v->commit);
+    v->log.cut_to = UINT64_MAX;
+}
+
+/* Has something other than an append happened that the journal does not know of yet? */
+static bool has_news(const struct vsr *v)
+{
+    return (!state_is_noted(v) || v->log.cut_to != UINT64_MAX) && rules_view_waits_for_sync() &&
+           vsr_waits_for_disk(v);
+}
+
+bool vsr_disk_settled(const struct vsr *v)
+{
+    return !has_news(v) && journal_settled(v->shared->journal, v->group);
+}
+
+uint64_t vsr_disk_held(const struct vsr *v)
+{
+    uint64_t durable = has_news(v) ? 0 : journal_durable(v->shared->journal, v->group);
+    return durable < v->log.head ? durable : v->log.head;
+}
+
+void vsr_disk_synced(struct vsr *v)
+{
+    if (v->status != VSR_NORMAL || vsr_copying(v)) return;
+    if (vsr_is_primary(v)) {
+        vsr_commit_alone(v);
+    } else {
+        v->ack_due = true;
+        vsr_backup_commit(v, v->commit);
+    }
+    vsr_seal_finish(v);
+}
+
+static void enter_kept(struct vsr *v, const struct kept_state *s)
+{
+    v->view = s->view;
+    v->log_view = s->log_view;
+    v->lineage = s->lineage;
+    v->seed = s->seed;
+    v->shared->sealed |= s->view.era != 0;
+    if (s->log_view.era == 0) return;
+    vsr_members_set(v, &s->roster);
+    bool in_view = !s->seed && vsr_view_cmp(s->view, s->log_view) == 0;
+    vsr_enter(v, in_view ? VSR_NORMAL : VSR_VIEW_CHANGE);
+    v->change_ms = VSR_VIEW_CHANGE_MS;
+    if (!vsr_is_primary(v)) return;
+    /* What the backups have acknowledged is forgotten, so a primary asks for the next view. */
+    v->view.num++;
+    vsr_enter(v, VSR_VIEW_CHANGE);
+}
+
+dun_err vsr_disk_load(struct vsr *v)
+{
+    struct journal *j = v->shared->journal;
+    struct journal_found found = journal_found(j, v->group);
+    struct kept_state s;
+    if (!read_state(found.state, &s) || (s.log_view.era == 0 && found.head != 0))
+        return DUN_E_MALFORMED;
+    if (found.seed) {
+        /* The promises of the old id end with it. */
+        s.seed = s.log_view.era != 0 && rules_seed_has_no_view();
+        if (s.seed) s.log_view.num -= vsr_view_number(s.log_view);
+        s.view = s.log_view;
+    }
+    vsr_log_reset(&v->log, found.first - 1);
+    v->clock_ms = found.clock_ms;
+    vsr_clock_entry(v, store_group_clock(v->shared->store, v->group));
+    for (uint64_t op = found.first; op <= found.head; op++) {
+        struct journal_entry e = journal_entry(j, v->group, op);
+        vsr_log_append(&v->log, e.time_ms, dun_blob_ref(e.op));
+        vsr_clock_entry(v, e.time_ms);
+    }
+    v->log.cut_to = UINT64_MAX;
+    v->commit = found.commit;
+    enter_kept(v, &s);
+    note_state(v);
+    return DUN_OK;
+}
+
+void vsr_disk_begin(struct vsr *v)
+{
+    v->clock_at_ms = v->entered_ms = v->era_ms = v->shared->now_ms;
+}
+
+void vsr_disk_check(const struct vsr *v)
+{
+    struct dun_buf b = {0};
+    if (v->shared->journal == NULL || is_exempt(v) || !state_is_noted(v)) return;
+    write_state(v, &b);
+    DUN_ASSERT(dun_slice_eq(dun_buf_view(&b), journal_found(v->shared->journal, v->group).state));
+    dun_buf_deinit(&b);
+}

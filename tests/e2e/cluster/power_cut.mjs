@@ -1,0 +1,97 @@
+// All peers are killed under load, and lose what they had not synced. DUN_TEST_FULL: 100 rounds each.
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { DAMAGE, diskCluster, expectAll, filesOf, historyOf, powerCut, random } from '../lib/disk.mjs';
+import { pick } from '../lib/env.mjs';
+import { call } from '../lib/http.mjs';
+import { story } from '../lib/peers.mjs';
+import { Publisher } from '../lib/publisher.mjs';
+import { spread, until } from '../lib/wait.mjs';
+
+const ROUNDS = Number(process.env.DUN_ROUNDS ?? pick(1, 2, 100));
+const CHANNELS = Array.from({ length: 6 }, (_, i) => `c${i}`);
+
+/** Messages without history make the log outgrow the store, so that cuts also hit snapshots. */
+function withFiller(cluster) {
+  const data = 'x'.repeat(60_000);
+  let running = true;
+  const done = (async () => {
+    for (let n = 0; running; n++) {
+      const body = { channel: `filler${n % 8}`, data, skip_history: true };
+      await call(cluster.peers[n % 3], 'publish', body).catch(() => {});
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+  })();
+  return () => {
+    running = false;
+    return done;
+  };
+}
+
+async function rounds(t, between) {
+  const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=32MiB'] })).start();
+  const publisher = new Publisher(cluster.peers, CHANNELS, { rate: 40 }).start();
+  const stopFiller = withFiller(cluster);
+  const times = [];
+  let lost = 0;
+  for (let round = 0; round < ROUNDS; round++) {
+    const goal = publisher.acked + 15 + random(30);
+    await until('publishes are acknowledged', 60_000, () => publisher.acked >= goal, { every: 3 });
+    lost += await powerCut(cluster);
+    const begun = performance.now();
+    await between(cluster, round);
+    times.push(performance.now() - begun);
+  }
+  await stopFiller();
+  await publisher.stop();
+  await expectAll(publisher, cluster.peers);
+  t.diagnostic(`${ROUNDS} cuts, ${publisher.acked} acknowledged, ${lost} unsynced bytes discarded; ms to ready: ${spread(times)}`);
+  return cluster;
+}
+
+story('always: nothing acknowledged is lost, and a majority is enough to go on', async (t) => {
+  const cluster = await rounds(t, async ({ peers }, round) => {
+    const late = peers[round % 3];
+    await Promise.all(peers.filter((peer) => peer !== late).map((peer) => peer.start().ready(60_000)));
+    await late.start().ready(60_000);
+  });
+  for (const peer of cluster.peers) assert.doesNotMatch(peer.log.join('\n'), /disk_damaged|disk_incomplete|reform /);
+});
+
+story('always: nothing is lost if the files of one peer are damaged too', async (t) => {
+  await rounds(t, async (cluster) => {
+    const victim = cluster.peers[random(3)];
+    const files = filesOf(victim);
+    Object.values(DAMAGE)[random(3)](join(victim.dir, files[random(files.length)]));
+    await cluster.start(60_000);
+  });
+});
+
+story('background: what reached a disk stays, and every loss comes with a new epoch', async (t) => {
+  const cluster = await (await diskCluster({ sync: 'background' })).start();
+  const epochs = new Set();
+  let acked = 0;
+  let lost = 0;
+  for (let round = 0; round < ROUNDS; round++) {
+    const channel = `c${round}`;
+    const answers = [];
+    const load = cluster.peers.map(async (peer, k) => {
+      for (let n = 0; ; n++) answers.push({ id: `${k}.${n}`, ...(await call(peer, 'publish', { channel, data: `${k}.${n}` })) });
+    });
+    const ended = Promise.allSettled(load);
+    const begun = performance.now();
+    await until('publishes for some time', 60_000, () => answers.length > 50 && performance.now() - begun > 600);
+    await powerCut(cluster);
+    await ended;
+    await cluster.start(60_000);
+    const [first, ...others] = await Promise.all(cluster.peers.map((peer) => historyOf(peer, channel)));
+    for (const other of others) assert.deepEqual(other, first);
+    for (const { epoch } of answers) epochs.add(epoch);
+    assert.ok(!epochs.has(first.epoch), 'the epoch is new');
+    assert.ok(first.messages.size > 0, 'the older messages are kept');
+    for (const { id, offset } of answers) if (offset <= first.offset) assert.equal(first.messages.get(offset), id);
+    acked += answers.length;
+    lost += answers.filter(({ offset }) => offset > first.offset).length;
+  }
+  t.diagnostic(`${ROUNDS} cuts, ${acked} acknowledged, ${lost} lost and told`);
+});

@@ -1,0 +1,42 @@
+// Makes the sample of the format that the built programs write; see README.md.
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { checkStore, diskCluster } from '../e2e/lib/disk.mjs';
+import { dunlin } from '../e2e/lib/env.mjs';
+import { call } from '../e2e/lib/http.mjs';
+import { story } from '../e2e/lib/peers.mjs';
+import { until } from '../e2e/lib/wait.mjs';
+
+const CHANNELS = ['plain', 'keyed', 'versioned', 'tagged', 'removed'];
+
+async function publishEachKind(peer, n) {
+  await call(peer, 'publish', { channel: 'plain', data: { n, text: 'grüß' } });
+  await call(peer, 'publish', { channel: 'keyed', data: n, idempotency_key: `key-${n}` });
+  await call(peer, 'publish', { channel: 'versioned', data: n, version: n, version_epoch: 'e' });
+  await call(peer, 'publish', { channel: 'tagged', data: n, tags: { colour: 'red' } });
+  await call(peer, 'publish', { channel: 'removed', data: n });
+  await call(peer, 'history_remove', { channel: 'removed' });
+}
+
+story('a directory with each kind of message in a snapshot and in the log, and a change of voters', async () => {
+  const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=8MiB'] })).start();
+  const [n1, n2] = cluster.peers;
+  await publishEachKind(n1, 1);
+  await publishEachKind(n2, 2);
+  await until('the log was replaced by snapshots', 60_000, async () => {
+    await call(n1, 'publish', { channel: 'filler', data: 'x'.repeat(60_000), skip_history: true });
+    return /^dunlin_disk_snapshots_total 64$/m.test(await n1.metrics());
+  });
+  await publishEachKind(n2, 3);
+  execFileSync(dunlin, ['voters', 'set', 'n1', '--server', n1.url]);
+  await publishEachKind(n1, 4);
+  const histories = {};
+  for (const channel of CHANNELS) histories[channel] = await call(n1, 'history', { channel, limit: 100 });
+  await n1.terminate();
+  const check = await checkStore(n1.dir);
+  writeFileSync(join(n1.dir, 'expected.json'), `${JSON.stringify({ check, histories }, null, 2)}\n`);
+  const sample = fileURLToPath(new URL(`format-${check.format}.tar.gz`, import.meta.url));
+  execFileSync('tar', ['-C', n1.dir, '--owner=0', '--group=0', '-czf', sample, '.']);
+});

@@ -1,0 +1,143 @@
+/* tests/sim/disk/check.c: the claims of world.h. */
+#include "world.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+const char *const channel_names[CHANNELS] = {"a", "b", "c", "d"};
+
+void world_fail(struct world *w, const char *fmt, ...)
+{
+    if (world_failed(w)) return;
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(w->violation, sizeof w->violation, fmt, ap);
+    va_end(ap);
+}
+
+void world_trace(const struct world *w, const char *fmt, ...)
+{
+    char line[512];
+    if (!w->trace) return;
+    va_list ap;
+    va_start(ap, fmt);
+    (void)vsnprintf(line, sizeof line, fmt, ap);
+    va_end(ap);
+    printf("[%6" PRIu64 "] %s\n", w->now_ms, line);
+}
+
+void check_position(struct world *w, struct position at)
+{
+    w->cover[COVER_ACKED] += at.acked;
+    for (uint32_t i = w->position_count; i-- != 0;) {
+        struct position *known = &w->positions[i];
+        if (known->channel != at.channel) continue;
+        if (w->lossless && known->epoch != at.epoch)
+            world_fail(w, "channel %u has a new epoch, though a majority kept its state",
+                       at.channel);
+        if (known->epoch == at.epoch && known->seq == at.seq) {
+            if (known->message != at.message)
+                world_fail(w, "offset %" PRIu64 " of channel %u is message %u and %u", at.seq,
+                           at.channel, known->message, at.message);
+            known->acked |= at.acked;
+            return;
+        }
+        if (w->lossless && known->message == at.message)
+            world_fail(w, "message %u is published twice", at.message);
+    }
+    w->positions = dun_realloc(w->positions, (w->position_count + 1) * sizeof *w->positions);
+    w->positions[w->position_count++] = at;
+}
+
+static uint32_t number_of(const struct store_msg *m)
+{
+    uint32_t number = 0;
+    for (size_t i = 0; i < m->data.len && m->data.data[i] != ' '; i++)
+        number = number * 10 + (uint32_t)(m->data.data[i] - '0');
+    return number;
+}
+
+void check_message(struct world *w, const struct store_msg *m)
+{
+    uint32_t channel = (uint32_t)(m->channel[0] - 'a');
+    if (m->seq != 0) /* a delivery binds as an acknowledgement does */
+        check_position(w, (struct position){m->epoch, m->seq, channel, number_of(m), false});
+}
+
+void check_views(struct world *w, const struct peer *p)
+{
+    for (uint32_t g = 0; g < w->group_count; g++) {
+        struct node_group group;
+        node_group(p->node, g, &group);
+        if (group.status != VSR_NORMAL) continue;
+        struct vsr_view view = {group.log_era, group.log_view};
+        struct view_record *own = NULL;
+        for (uint32_t i = w->view_counts[g]; i-- != 0 && w->views[g][i].view.era >= view.era;) {
+            struct view_record *r = &w->views[g][i];
+            if (r->view.era != view.era) continue;
+            if (r->view.num == view.num) own = r;
+            if (r->view.num < view.num && r->commit > group.op)
+                world_fail(w, "%s is in a view of group %u without operation %" PRIu64, p->name, g,
+                           r->commit);
+        }
+        if (own == NULL && w->view_counts[g] < VIEWS_MAX) {
+            own = &w->views[g][w->view_counts[g]++];
+            own->view = view;
+        }
+        if (own != NULL && group.commit > own->commit) own->commit = group.commit;
+    }
+}
+
+void check_report(struct world *w, const struct peer *p, const struct journal_report *r)
+{
+    w->cover[COVER_TORN] += r->torn;
+    w->cover[COVER_DAMAGED] += r->verdict == JOURNAL_DAMAGED;
+    w->cover[COVER_SEEDS] += r->verdict == JOURNAL_SHORT;
+    if (p->damaged || p->restored) return;
+    if (r->verdict == JOURNAL_DAMAGED)
+        world_fail(w, "%s reports damage in %s at %" PRIu64 ": %s", p->name, r->file, r->offset,
+                   r->why);
+    if (p->expect_complete && r->verdict != JOURNAL_COMPLETE)
+        world_fail(w, "%s does not find its files complete", p->name);
+}
+
+bool check_converged(const struct world *w)
+{
+    for (uint32_t i = 0; i < w->peer_count; i++) {
+        if (!peer_ready(&w->peers[i])) return false;
+        for (uint32_t g = 0; g < w->group_count; g++) {
+            struct node_group first, own;
+            node_group(w->peers[0].node, g, &first);
+            node_group(w->peers[i].node, g, &own);
+            if (own.status != VSR_NORMAL || !own.member || own.era != first.era ||
+                own.view != first.view || own.commit != first.op || own.op != first.op)
+                return false;
+        }
+    }
+    return true;
+}
+
+static void check_kept(struct world *w, const struct peer *p, const struct position *at)
+{
+    struct dun_slice name = dun_slice_str(channel_names[at->channel]);
+    uint32_t group = store_group_of(name, w->group_count), count = 0;
+    struct store_msg *m = NULL;
+    if (!w->lossless && store_position(p->store, group, name).epoch != at->epoch) return;
+    dun_err e = store_read(p->store, group, name, at->seq - 1, &m, 1, &count);
+    if (e != DUN_OK || count != 1 || number_of(m) != at->message || m->epoch != at->epoch)
+        world_fail(w, "%s has lost message %u, offset %" PRIu64 " of channel %u, in the same epoch",
+                   p->name, at->message, at->seq, at->channel);
+    store_msg_unref(m);
+}
+
+void check_stores(struct world *w)
+{
+    for (uint32_t i = 0; i < w->peer_count; i++) {
+        const struct peer *p = &w->peers[i];
+        for (uint32_t g = 0; g < w->group_count; g++)
+            if (store_digest(p->store, g) != store_digest(w->peers[0].store, g))
+                world_fail(w, "%s has another state of group %u", p->name, g);
+        for (uint32_t k = 0; k < w->position_count; k++)
+            check_kept(w, p, &w->positions[k]);
+    }
+}

@@ -1,0 +1,172 @@
+/* tests/sim/disk/story.c: what happens in one seed: the options, the load, the faults, the end. */
+#include "world.h"
+
+enum { FAULTS_MS = 20000, CONVERGE_MS = 90000, QUIET_MS = 1000 };
+
+static void draw_options(struct world *w)
+{
+    static const uint32_t sizes[] = {1, 2, 3, 3, 3, 3, 4, 5};
+    dun_prng_seed(&w->prng, w->seed);
+    w->peer_count = sizes[world_draw(w, 0, DUN_COUNT(sizes) - 1)];
+    w->group_count = (uint32_t)world_draw(w, 1, GROUPS_MAX);
+    w->delay_ms_max = (uint32_t)world_draw(w, 0, 8);
+    w->loss_ppm = world_draw(w, 0, 2) == 0 ? 10000 : 0;
+    w->sync_ms_max = (uint32_t)world_draw(w, 1, 20);
+    w->data_bytes_max = world_draw(w, 0, 2) == 0 ? 2000 : 20;
+    w->publish_ppm = (uint32_t)world_draw(w, 10000, 100000);
+    w->log_bytes_max = (uint64_t)1 << world_draw(w, 12, 18);
+    w->lossless = world_draw(w, 0, 1) == 0;
+    w->journal.always = world_draw(w, 0, 2) != 0;
+    w->journal.segment_bytes = (uint64_t)1 << world_draw(w, 11, 17);
+    w->journal.step_bytes = (uint64_t)1 << world_draw(w, 0, 18);
+    w->journal.backlog_bytes = (uint64_t)1 << world_draw(w, 12, 20);
+    w->journal.keep_ms = world_draw(w, 2000, 30000);
+    world_trace(w, "peers=%u groups=%u always=%d lossless=%d", w->peer_count, w->group_count,
+                w->journal.always, w->lossless);
+}
+
+static void run_ms(struct world *w, uint64_t ms, bool load)
+{
+    for (uint64_t end = w->now_ms + ms; w->now_ms < end && !world_failed(w); w->now_ms++) {
+        if (load && w->message_count < MESSAGES_MAX && dun_prng_chance(&w->prng, w->publish_ppm)) {
+            struct peer *p = &w->peers[world_draw(w, 0, w->peer_count - 1)];
+            uint64_t kind = world_draw(w, 0, 9);
+            uint32_t message = kind == 0   ? (uint32_t)world_draw(w, 0, w->message_count)
+                               : kind == 1 ? UINT32_MAX
+                                           : w->message_count++;
+            peer_publish(p, message,
+                         (uint32_t)world_draw(w, 0, kind == 1 ? 4000 : w->data_bytes_max));
+        }
+        for (uint32_t i = 0; i < w->peer_count; i++)
+            peer_run(&w->peers[i]);
+    }
+}
+
+static void converge(struct world *w, const char *when)
+{
+    for (uint64_t end = w->now_ms + CONVERGE_MS; !world_failed(w) && !check_converged(w);) {
+        if (w->now_ms >= end) world_fail(w, "the peers do not agree %s", when);
+        run_ms(w, 20, false);
+    }
+    if (!world_failed(w)) check_stores(w);
+}
+
+/* May @p lose its id now? A peer without `always` may still lose it while it starts or stops. */
+static bool may_forget(const struct world *w, const struct peer *p)
+{
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < w->peer_count; i++)
+        count += &w->peers[i] != p && w->peers[i].amnesic;
+    return !w->lossless || count <= (w->peer_count - 1) / 2;
+}
+
+static void crash(struct world *w, struct peer *p, bool power_cut, uint64_t down_ms)
+{
+    if (!w->journal.always && !may_forget(w, p)) return;
+    peer_crash(p, power_cut);
+    p->start_ms = w->now_ms + down_ms;
+}
+
+static void stop(struct world *w, struct peer *p, uint64_t down_ms)
+{
+    if (p->node == NULL || p->phase != PEER_RUNNING) return;
+    if (p->flush_due) peer_run(p);
+    if (p->node == NULL || p->phase != PEER_RUNNING) return;
+    peer_stop(p);
+    p->start_ms = w->now_ms + down_ms;
+}
+
+static void damage(struct world *w, struct peer *p, uint64_t down_ms)
+{
+    if (!may_forget(w, p)) return;
+    crash(w, p, true, down_ms);
+    p->amnesic = true;
+    if (p->backup.now.count != 0 && world_draw(w, 0, 3) == 0) {
+        world_trace(w, "%s IS RESTORED", p->name);
+        memory_disk_copy(&p->disk, &p->backup);
+        p->restored = true;
+        return;
+    }
+    p->damaged = true;
+    if (world_draw(w, 0, 9) == 0) memory_disk_deinit(&p->disk);
+    if (p->disk.now.count == 0) return;
+    uint32_t file = (uint32_t)world_draw(w, 0, p->disk.now.count - 1);
+    uint64_t len = p->disk.now.at[file].inode->data.len;
+    enum memory_damage how = (enum memory_damage)world_draw(w, 0, MEMORY_DAMAGES - 1);
+    world_trace(w, "%s IS DAMAGED file=%s how=%d", p->name, p->disk.now.at[file].name, how);
+    if (len != 0)
+        memory_disk_damage(&p->disk, file, how,
+                           world_draw(w, 0, (how == MEMORY_FLIP ? 8 * len : len) - 1));
+}
+
+static uint64_t draw_span(struct world *w)
+{
+    return world_draw(w, 0, (uint64_t)1 << world_draw(w, 2, 12));
+}
+
+static void fault(struct world *w)
+{
+    struct peer *p = &w->peers[world_draw(w, 0, w->peer_count - 1)];
+    uint64_t kind = world_draw(w, 0, 11);
+    if (kind <= 2)
+        crash(w, p, kind != 0, draw_span(w)); /* 0 is also a full disk, or a failed sync */
+    if (kind == 3) stop(w, p, draw_span(w));
+    if (kind == 4) damage(w, p, draw_span(w));
+    if (kind == 5 || kind == 6) p->cut_until_ms = w->now_ms + draw_span(w) + 1000 * (kind - 5);
+    if (kind == 7) p->slow_until_ms = w->now_ms + draw_span(w) + 1000;
+    if (kind == 8 && !p->damaged && !p->restored) memory_disk_copy(&p->backup, &p->disk);
+    for (uint32_t i = 0; kind >= 9 && i < w->peer_count; i++) {
+        if (kind == 9)
+            stop(w, &w->peers[i], draw_span(w));
+        else
+            crash(w, &w->peers[i], true, draw_span(w));
+    }
+}
+
+/* (6) */
+static void last_power_cut(struct world *w)
+{
+    struct store_position before[CHANNELS];
+    run_ms(w, QUIET_MS + 40 * (uint64_t)w->sync_ms_max, false);
+    converge(w, "before the last power cut");
+    for (int round = 0; round < 2 && !world_failed(w); round++) {
+        for (uint32_t c = 0; c < CHANNELS; c++) {
+            struct dun_slice name = dun_slice_str(channel_names[c]);
+            struct store_position at =
+                store_position(w->peers[0].store, store_group_of(name, w->group_count), name);
+            if (round == 0) before[c] = at;
+            if (round == 1 && (at.seq != before[c].seq || at.first_seq != 1))
+                world_fail(w, "channel %u has lost what was on all disks", c);
+            if (round == 1 && (at.epoch == before[c].epoch) != w->journal.always)
+                world_fail(w, "channel %u has the wrong epoch after a power cut", c);
+        }
+        if (round == 1) return;
+        w->lossless &= w->journal.always;
+        for (uint32_t i = 0; i < w->peer_count; i++)
+            crash(w, &w->peers[i], true, draw_span(w));
+        converge(w, "after the last power cut");
+    }
+}
+
+void story_run(struct world *w)
+{
+    draw_options(w);
+    for (uint32_t i = 0; i < w->peer_count; i++)
+        peer_init(w, i);
+    converge(w, "at the first start");
+    run_ms(w, 500, true);
+    uint64_t pause_ms_max = (uint64_t)1 << world_draw(w, 9, 12);
+    for (uint64_t end = w->now_ms + FAULTS_MS; w->now_ms < end && !world_failed(w);) {
+        fault(w);
+        run_ms(w, world_draw(w, 1, world_draw(w, 0, 3) == 0 ? 100 : pause_ms_max), true);
+    }
+    world_trace(w, "THE FAULTS END");
+    for (uint32_t i = 0; i < w->peer_count; i++)
+        w->peers[i].cut_until_ms = w->peers[i].slow_until_ms = 0;
+    w->loss_ppm = 0;
+    converge(w, "after the faults");
+    if (!world_failed(w)) last_power_cut(w);
+    for (uint32_t i = 0; i < w->peer_count; i++)
+        peer_deinit(&w->peers[i]);
+    dun_free(w->positions);
+}

@@ -1,0 +1,294 @@
+/* transport/loop/disk.c: see the header. */
+#include "transport/loop/disk.h"
+
+#include "base/clock.h"
+#include "transport/disk/directory.h"
+#include "transport/loop/loop_impl.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum {
+    EXIT_DISK = 74, /* EX_IOERR */
+    FREE_EVERY_MS = 5000,
+    SLOW_MS = 1000,
+    WARN_AGAIN_MS = 60000,
+    HUNG_LOOKS = 150, /* of disk_status(): 30 s in which this process ran */
+    UNUSED_MS = 5000, /* an upgrade passes through that state */
+};
+
+static const char waits_for_upgrade[] = "the cluster is not upgraded; run dunlin cluster upgrade";
+
+struct disk {
+    const struct loop_config *config;
+    struct directory *directory;
+    struct journal *journal; /* NULL: none is loaded */
+    struct inbox *inbox;
+    struct inbox_item done_item;
+    uint64_t unused_ms; /* since when the journal is not in use; 0: it is */
+    bool unused_told;
+    uint32_t looks; /* at the batch in flight */
+    struct dun_log_throttle slow_log;
+
+    pthread_t thread;
+    pthread_mutex_t lock; /* for all below */
+    pthread_cond_t changed;
+    const struct journal_batch *batch; /* waiting, or being performed */
+    bool done, ending;
+    uint64_t batches, batch_us, free_bytes;
+    uint64_t recent_us; /* a moving average of the batches */
+};
+
+static void perform(struct disk *d, const struct journal_batch *batch)
+{
+    struct directory_failure f;
+    if (directory_perform(d->directory, batch, &f) == DUN_OK) return;
+    dun_log(d->config->log, DUN_LOG_ERROR,
+            "disk_failed file=%s/%s offset=%" PRIu64 " why=\"%s: %s\" remedy=\"%s\"",
+            d->config->store_dir, f.file, f.offset, f.call, strerror(f.error),
+            f.error == ENOSPC || f.error == EDQUOT
+                ? "make room, and start this peer again; nothing acknowledged is lost"
+                : "check the disk; if you replace it, start with an empty directory, and this peer "
+                  "copies from the others");
+    _exit(EXIT_DISK);
+}
+
+static void *run(void *arg)
+{
+    struct disk *d = arg;
+    uint64_t free_at_us = 0, free_bytes = 0;
+    pthread_mutex_lock(&d->lock);
+    while (!d->ending) {
+        const struct journal_batch *batch = d->batch;
+        if (batch == NULL) {
+            pthread_cond_wait(&d->changed, &d->lock);
+            continue;
+        }
+        pthread_mutex_unlock(&d->lock);
+        uint64_t start_us = dun_clock_mono_us();
+        perform(d, batch);
+        uint64_t took_us = dun_clock_mono_us() - start_us;
+        if (start_us >= free_at_us) {
+            free_bytes = directory_free_bytes(d->directory);
+            free_at_us = start_us + (uint64_t)FREE_EVERY_MS * 1000;
+        }
+        pthread_mutex_lock(&d->lock);
+        d->batch = NULL;
+        d->done = true;
+        d->recent_us = d->batches++ == 0 ? took_us : (7 * d->recent_us + took_us) / 8;
+        d->batch_us += took_us;
+        d->free_bytes = free_bytes;
+        pthread_cond_broadcast(&d->changed);
+        pthread_mutex_unlock(&d->lock);
+        dun_err e = inbox_force(d->inbox, d->done_item);
+        (void)e; /* the core has ended, and disk_stop() goes on */
+        pthread_mutex_lock(&d->lock);
+    }
+    pthread_mutex_unlock(&d->lock);
+    return NULL;
+}
+
+dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox *inbox,
+                    struct inbox_item done, char *why, size_t why_size)
+{
+    char wrong[512];
+    struct directory *directory = NULL;
+    dun_err e = directory_open(&directory, c->store_dir, true, wrong, sizeof wrong);
+    if (e != DUN_OK) {
+        (void)snprintf(why, why_size, "store.dir: %s", wrong);
+        return e;
+    }
+    struct disk *d = dun_calloc(1, sizeof *d);
+    *d = (struct disk){.config = c, .directory = directory, .inbox = inbox, .done_item = done};
+    d->free_bytes = directory_free_bytes(directory);
+    pthread_mutex_init(&d->lock, NULL);
+    pthread_cond_init(&d->changed, NULL);
+    int r = pthread_create(&d->thread, NULL, run, d);
+    DUN_ASSERT(r == 0);
+    *out = d;
+    return DUN_OK;
+}
+
+/* true: a batch was performed that the journal does not know of yet. */
+static bool wait_until_idle(struct disk *d)
+{
+    pthread_mutex_lock(&d->lock);
+    while (d->batch != NULL)
+        pthread_cond_wait(&d->changed, &d->lock);
+    pthread_mutex_unlock(&d->lock);
+    return disk_take_done(d);
+}
+
+void disk_unload(struct disk *d)
+{
+    (void)wait_until_idle(d);
+    journal_destroy(d->journal);
+    d->journal = NULL;
+}
+
+void disk_destroy(struct disk *d)
+{
+    if (d == NULL) return;
+    disk_unload(d);
+    pthread_mutex_lock(&d->lock);
+    d->ending = true;
+    pthread_cond_broadcast(&d->changed);
+    pthread_mutex_unlock(&d->lock);
+    pthread_join(d->thread, NULL);
+    pthread_cond_destroy(&d->changed);
+    pthread_mutex_destroy(&d->lock);
+    directory_close(d->directory);
+    dun_free(d);
+}
+
+static void log_report(const struct disk *d, const struct journal_report *r, bool restored,
+                       uint64_t took_ms)
+{
+    static const char *const states[] = {[JOURNAL_EMPTY] = "empty",
+                                         [JOURNAL_COMPLETE] = "complete",
+                                         [JOURNAL_SHORT] = "incomplete",
+                                         [JOURNAL_DAMAGED] = "damaged"};
+    const struct loop_config *c = d->config;
+    dun_log(c->log, DUN_LOG_INFO,
+            "disk_read dir=%s state=%s sync=%s bytes=%" PRIu64 " torn=%d ms=%" PRIu64, c->store_dir,
+            states[r->verdict], c->store_sync_always ? "always" : "background",
+            r->log_bytes + r->snapshot_bytes, r->torn, took_ms);
+    if (r->verdict == JOURNAL_DAMAGED)
+        dun_log(c->log, DUN_LOG_ERROR,
+                "disk_damaged file=%s/%s offset=%" PRIu64
+                " why=\"%s\" remedy=\"check the disk; this "
+                "peer keeps the intact part under a new id, fetches the rest from the others, and "
+                "replaces its files\"",
+                c->store_dir, r->file, r->offset, r->why);
+    else if (r->verdict == JOURNAL_SHORT)
+        dun_log(c->log, DUN_LOG_WARN,
+                "disk_incomplete dir=%s why=\"%s, so this peer takes a new id\" remedy=\"%s\"",
+                c->store_dir,
+                restored ? "the files were restored" : "the last writes may be missing",
+                restored ? "leave --restored out of the next start"
+                         : "none needed: it fetches them from the others, or clients are told");
+}
+
+dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *why, size_t why_size)
+{
+    DUN_ASSERT(d->journal == NULL);
+    char wrong[512];
+    struct journal_report report;
+    uint64_t start_ms = dun_clock_mono_ms();
+    struct journal_config c = {.store = nc->store,
+                               .name = nc->name,
+                               .id = {loop_random() | 1, loop_random()},
+                               .always = d->config->store_sync_always,
+                               .restored = d->config->store_restored,
+                               .discard = discard,
+                               .wall_ms = dun_clock_wall_ms()};
+    if (directory_read(d->directory, &c, &d->journal, &report, wrong, sizeof wrong) != DUN_OK) {
+        (void)snprintf(why, why_size, "store.dir: %s", wrong);
+        return DUN_E_CONFIG;
+    }
+    log_report(d, &report, c.restored, dun_clock_mono_ms() - start_ms);
+    nc->journal = d->journal;
+    nc->id = journal_id(d->journal);
+    return DUN_OK;
+}
+
+static void perform_next(struct disk *d)
+{
+    uint64_t woken[DUN_GROUPS_MAX / 64];
+    perform(d, journal_take(d->journal, dun_clock_mono_ms(), dun_clock_wall_ms()));
+    journal_done(d->journal, dun_clock_mono_ms(), woken);
+}
+
+void disk_start(struct disk *d)
+{
+    while (journal_starting(d->journal))
+        perform_next(d);
+}
+
+void disk_stop(struct disk *d, struct node *node)
+{
+    uint64_t woken[DUN_GROUPS_MAX / 64];
+    if (wait_until_idle(d)) journal_done(d->journal, dun_clock_mono_ms(), woken);
+    node_journal_update(node);
+    journal_stop(d->journal);
+    while (journal_due(d->journal, dun_clock_mono_ms(), dun_clock_wall_ms()))
+        perform_next(d);
+}
+
+void disk_write(struct disk *d, const struct journal_batch *batch)
+{
+    pthread_mutex_lock(&d->lock);
+    DUN_ASSERT(d->batch == NULL && !d->done);
+    d->batch = batch;
+    d->looks = 0;
+    pthread_mutex_unlock(&d->lock);
+    pthread_cond_broadcast(&d->changed);
+}
+
+bool disk_take_done(struct disk *d)
+{
+    pthread_mutex_lock(&d->lock);
+    bool done = d->done;
+    d->done = false;
+    pthread_mutex_unlock(&d->lock);
+    return done;
+}
+
+static void log_changes(struct disk *d, const struct journal_stats *s, uint64_t now_ms)
+{
+    const struct loop_config *c = d->config;
+    if (s->in_use || d->unused_ms == 0) d->unused_ms = s->in_use ? 0 : now_ms;
+    if (s->in_use && d->unused_told) {
+        d->unused_told = false;
+        dun_log(c->log, DUN_LOG_INFO, "disk_in_use dir=%s", c->store_dir);
+    } else if (!s->in_use && !d->unused_told && now_ms - d->unused_ms >= UNUSED_MS) {
+        d->unused_told = true;
+        dun_log(c->log, DUN_LOG_WARN,
+                "disk_unused dir=%s why=\"the cluster is not upgraded, so history is in memory "
+                "only\" remedy=\"when all voters run this release: dunlin cluster upgrade\"",
+                c->store_dir);
+    }
+    if (s->batch_ms >= SLOW_MS && dun_log_due(&d->slow_log, now_ms, WARN_AGAIN_MS))
+        dun_log(c->log, DUN_LOG_WARN,
+                "disk_slow dir=%s ms=%" PRIu64 " why=\"a write and its sync take this long, which "
+                "delays publishes\" remedy=\"check the disk, and what else uses it\"",
+                c->store_dir, s->batch_ms);
+}
+
+/* Its heartbeats would keep this peer the primary of groups that can commit nothing. */
+static void end_if_hung(struct disk *d)
+{
+    if (++d->looks < HUNG_LOOKS) return;
+    dun_log(
+        d->config->log, DUN_LOG_ERROR,
+        "disk_failed file=%s offset=0 why=\"a write has not ended for 30 s\" remedy=\"check the "
+        "disk, and start this peer again; the others take over its groups\"",
+        d->config->store_dir);
+    _exit(EXIT_DISK);
+}
+
+void disk_status(struct disk *d, bool alone, struct hub_disk *out)
+{
+    struct journal_stats s;
+    uint64_t now_ms = dun_clock_mono_ms();
+    if (d->journal == NULL) return;
+    journal_stats(d->journal, now_ms, &s);
+    log_changes(d, &s, now_ms);
+    pthread_mutex_lock(&d->lock);
+    *out = (struct hub_disk){.sync = s.always ? "always" : "background",
+                             .unused = s.in_use ? NULL : waits_for_upgrade,
+                             .in_use = s.in_use,
+                             .bytes = s.bytes,
+                             .free_bytes = d->free_bytes,
+                             .backlog_bytes = s.backlog_bytes,
+                             .written_bytes = s.written_bytes,
+                             .snapshots = s.snapshots,
+                             .syncs = d->batches,
+                             .sync_us = d->batch_us,
+                             .recent_us = d->recent_us};
+    if (d->batch != NULL && s.batch_ms >= SLOW_MS) out->recent_us = s.batch_ms * 1000;
+    if (d->batch != NULL && !alone) end_if_hung(d);
+    pthread_mutex_unlock(&d->lock);
+}

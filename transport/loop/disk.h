@@ -1,0 +1,36 @@
+/* transport/loop/disk.h: the data directory of a running peer, and the thread that writes and syncs
+ * it, so that the core never waits for the disk.
+ * (1) A failed write or sync ends the process at once: nothing that depends on it may be reported.
+ * Threads: whoever is the core. */
+#ifndef DUN_TRANSPORT_LOOP_DISK_H
+#define DUN_TRANSPORT_LOOP_DISK_H
+
+#include "store/journal.h"
+#include "transport/hub/status.h"
+#include "transport/loop/inbox.h"
+#include "transport/loop/loop.h"
+
+struct disk;
+
+/* Locks @c->store_dir. After each batch, the thread pushes @done to @inbox. @c is borrowed.
+ * Errors: as directory_open(). */
+dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox *inbox,
+                    struct inbox_item done, char *why, size_t why_size) DUN_MUST_USE;
+void disk_destroy(struct disk *d); /* before the store; NULL is fine */
+
+/* Reads the files into @nc->store, and sets @nc->journal and @nc->id for a new node. @discard: it
+ * starts without them. Errors: DUN_E_CONFIG. */
+dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *why,
+                  size_t why_size) DUN_MUST_USE;
+/* Waits for the batch in flight, and drops the journal. Call it before the store is reset. */
+void disk_unload(struct disk *d);
+/* These two block: after node_create() and before its first step; after its last step. */
+void disk_start(struct disk *d);
+void disk_stop(struct disk *d, struct node *node);
+
+void disk_write(struct disk *d, const struct journal_batch *batch); /* from node_out */
+bool disk_take_done(struct disk *d); /* true once for each batch that was performed */
+/* Also logs what has changed. Unless the peer is @alone, a disk that hangs ends the process. */
+void disk_status(struct disk *d, bool alone, struct hub_disk *out);
+
+#endif
