@@ -17,7 +17,7 @@ enum { ELEMENTS = 9, ELEMENTS_WITH_SESSION = 10 };
 
 enum { REMEMBER_MS = 20000 /* longer than anybody repeats a query */, REMEMBERED_MAX = 1 << 16 };
 
-/* A command that has affected clients of this worker. */
+/* A command that was carried out here. Its repeat must not reach clients that have come since. */
 struct command {
     struct dun_map_node node; /* its hash is that of the command, which has a random number */
     struct dun_slist_node in_age;
@@ -147,7 +147,6 @@ uint64_t control_run(struct hub *h, struct dun_slice bytes)
         DUN_ITEM(dun_map_find(&p->commands, hash, has_hash, &hash), struct command, node);
     if (c != NULL) return c->count;
     uint64_t count = run_command(h, bytes);
-    if (count == 0) return 0;
     if (p->commands.count == REMEMBERED_MAX) forget_oldest(p);
     c = dun_malloc(sizeof *c);
     *c = (struct command){.at_ms = h->now_ms, .count = count};

@@ -326,6 +326,26 @@ static void a_command_outlasts_the_voter_of_its_edge_and_counts_once(void **stat
     }
 }
 
+/* While v00 waits for a silent edge, e00 asks again, so a second gather follows the answer. */
+static void a_repeated_command_spares_a_client_that_came_later(void **state)
+{
+    (void)state;
+    struct fx_client *c = subscriber(1, "who:other");
+    char body[128], id[HUB_CLIENT_ID_MAX];
+    struct hub_client who;
+    c->s.proto->identify(&c->s, id, &who);
+    snprintf(body, sizeof body, "{\"client\":\"%.*s\",\"channel\":\"seen:x\"}", (int)who.id.len,
+             (const char *)who.id.data);
+    w.peers[5].dead = true;
+    struct fx_client *call = api_send(0, "unsubscribe", body);
+    run(2000);
+    fx_say(c, "{\"id\":3,\"subscribe\":{\"channel\":\"seen:x\"}}");
+    declare_dead(5);
+    run(3000);
+    fx_has(fx_http(call), "{\"result\":{\"num_clients\":0}}");
+    assert_non_null(hub_find(&w.peers[1].f->hub, dun_slice_str("seen:x")));
+}
+
 static void clients_leave_when_their_edge_dies_not_when_it_moves(void **state)
 {
     (void)state;
@@ -389,6 +409,7 @@ int main(void)
         TEST(a_long_list_reaches_an_edge_in_pieces),
         TEST(an_edge_between_two_voters_is_waited_for),
         TEST(a_command_outlasts_the_voter_of_its_edge_and_counts_once),
+        TEST(a_repeated_command_spares_a_client_that_came_later),
         TEST(clients_leave_when_their_edge_dies_not_when_it_moves),
         TEST(a_new_keeper_repeats_no_joins),
         TEST(messages_by_name_and_reports_reach_whom_they_should),
