@@ -8,8 +8,8 @@ import { planCluster, settled, startAll, startLoad, succeeds } from '../lib/vote
 import { sleep, spread, until } from '../lib/wait.mjs';
 
 const CHANGES = pick(2, 4, 100);
-// 240 channels fall into nearly all of the 64 groups.
-const LOAD = pick({}, {}, { rate: 1000, channels: 240, each: 48 });
+const RATE = pick(100, 200, 1000); // publishes a second of one connection, beside those of startLoad()
+const CHANNELS = Array.from({ length: pick(24, 24, 320) }, (_, i) => `ordered-${i}`); // 320 reach nearly all groups
 const KILL_WITHIN_MS = 500; // about as long as a change takes
 
 let seed = Number(process.env.DUN_SEED ?? 1 + (Date.now() % 1_000_000));
@@ -26,34 +26,61 @@ function otherVoters(names, present) {
   }
 }
 
-/** One connection publishes rising numbers without waiting. Resolves to a function that checks their order. */
+/** One connection publishes rising numbers without waiting for replies, and receives them all. */
 async function pipeline(peer) {
   const raw = await connected(peer);
-  await raw.ask({ subscribe: { channel: 'ordered' } });
-  let sent = 0;
-  const timer = setInterval(() => raw.batch(...[1, 2].map(() => ({ publish: { channel: 'ordered', data: sent++ } }))), 50);
+  await raw.reply(raw.batch(...CHANNELS.map((channel) => ({ subscribe: { channel } }))).at(-1));
+  await until('it is subscribed', 20_000, () => raw.replies.length === raw.nextId - 1);
+  const firstId = raw.nextId;
+  const sentAt = [];
+  const latencies = [];
+  raw.replies.length = 0;
+  raw.socket.on('message', () => {
+    const now = performance.now();
+    while (latencies.length < raw.replies.length) latencies.push(now - sentAt[raw.replies[latencies.length].id - firstId]);
+  });
+  const begun = performance.now();
+  const timer = setInterval(() => {
+    const now = performance.now();
+    const commands = [];
+    for (let n = sentAt.length; n < ((now - begun) / 1000) * RATE; n = sentAt.push(now))
+      commands.push({ publish: { channel: CHANNELS[n % CHANNELS.length], data: n } });
+    if (commands.length > 0) raw.batch(...commands);
+  }, 10);
   timer.unref();
-  return async () => {
+
+  async function finish() {
     clearInterval(timer);
-    await until('all are answered', 20_000, () => raw.replies.length === raw.nextId - 1);
-    const taken = raw.replies.filter((reply) => reply.publish).length;
-    await until('all are delivered', 20_000, () => raw.pubs('ordered').length >= taken);
-    const got = raw.pubs('ordered').map(({ data }) => data);
-    got.forEach((n, i) => assert.ok(i === 0 || n > got[i - 1], `${n} follows ${got[i - 1]}`));
-    console.log(`one connection: ${sent} sent, ${taken} acknowledged, ${got.length} delivered in order`);
-  };
+    const rate = Math.round(sentAt.length / ((performance.now() - begun) / 1000));
+    await until('all are answered', 30_000, () => raw.replies.length === sentAt.length);
+    const ids = (keep) => raw.replies.filter(keep).map(({ id }) => id - firstId);
+    const taken = ids(({ publish }) => publish);
+    const refused = new Set(ids(({ error }) => error && error.code !== 1000));
+    const pubs = () => raw.pushes.filter(({ pub }) => pub);
+    await until('all that was acknowledged is delivered', 30_000, () => {
+      const got = new Set(pubs().map(({ pub }) => pub.data));
+      return taken.every((n) => got.has(n));
+    }, { every: 200 });
+    const last = new Map();
+    for (const { channel, pub } of pubs()) {
+      const before = last.get(channel) ?? { data: -1, offset: 0 };
+      assert.ok(pub.data > before.data && pub.offset === before.offset + 1, `${channel}: ${JSON.stringify([before, pub])}`);
+      assert.ok(!refused.has(pub.data), `${pub.data} was refused`);
+      last.set(channel, pub);
+    }
+    console.log(`one connection: ${sentAt.length} publishes, ${rate} a second, ${taken.length} acknowledged, ${refused.size} refused`);
+  }
+  return { latencies, finish };
 }
 
 story(`${CHANGES} changes of voters lose nothing`, async () => {
-  const { peers, names } = await planCluster(3, 5);
+  const { peers, names } = await planCluster(3, 5, { extra: ['--set', 'client.channel_limit=512'] });
   await startAll(peers);
-  const checkOrder = await pipeline(peers[4]); // this peer is never killed
-  const load = await startLoad(peers, LOAD);
-  const { latencies } = load.publisher;
+  const { latencies, finish } = await pipeline(peers[4]); // this peer is never killed
+  const load = await startLoad(peers);
   const pauses = { quiet: [], killed: [] };
   const took = [];
   let voters = names.slice(0, 3);
-  const begun = performance.now();
   for (let i = 0; i < CHANGES; i++) {
     voters = otherVoters(names, voters);
     const victim = i % 2 === 1 && peers[below(4)];
@@ -63,13 +90,12 @@ story(`${CHANGES} changes of voters lose nothing`, async () => {
     if (!victim) took.push(performance.now() - at);
     await settled(peers, voters);
     await load.goesOn();
-    pauses[victim ? 'killed' : 'quiet'].push(latencies.slice(from).reduce((a, b) => Math.max(a, b)));
+    pauses[victim ? 'killed' : 'quiet'].push(latencies.slice(from).reduce((a, b) => Math.max(a, b), 0));
   }
-  const seconds = (performance.now() - begun) / 1000;
-  await checkOrder();
+  await finish();
   await load.finish();
   const { acked, retries, lagMaxMs } = load.publisher;
-  console.log(`${acked} publishes, ${Math.round(acked / seconds)} a second, ${retries} tried again`);
+  console.log(`through all peers: ${acked} publishes, ${retries} tried again`);
   console.log(`ms for a change without a kill: ${spread(took)}`);
   console.log(`ms of the slowest publish of each change without a kill: ${spread(pauses.quiet)}`);
   console.log(`the same with a kill: ${spread(pauses.killed)}; the test itself stalled for ${Math.round(lagMaxMs)} ms at most`);

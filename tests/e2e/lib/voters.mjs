@@ -66,20 +66,20 @@ export const settled = (peers, names) =>
   }, { every: 100 });
 
 /** Publishes through all @peers, running or not, to clients that move between them. */
-export async function startLoad(peers, { channels: count = 12, rate = 50, each = 12 } = {}) {
-  const channels = Array.from({ length: count }, (_, i) => `load-${i}`);
-  const records = [];
-  for (let i = 0; i < Math.max(peers.length, count / each); i++) {
-    const client = sdkClient(peers.map((_, k) => peers[(i + k) % peers.length]));
-    for (let k = 0; k < each; k++) records.push(new Record(client, channels[(i * each + k) % count], { recoverable: true }));
+export async function startLoad(peers) {
+  const channels = Array.from({ length: 12 }, (_, i) => `load-${i}`);
+  const records = peers.flatMap((_, i) => {
+    const client = sdkClient([...peers.slice(i), ...peers.slice(0, i)]);
+    const own = channels.map((channel) => new Record(client, channel, { recoverable: true }));
     client.connect();
-  }
+    return own;
+  });
   await until('all clients are subscribed', 30_000, () => records.every((record) => record.subscribed));
-  const publisher = new Publisher(peers, channels, { rate }).start();
+  const publisher = new Publisher(peers, channels, { rate: 50 }).start();
   return {
     publisher,
     goesOn(from = publisher.acked) {
-      return until('publishing goes on', 30_000, () => publisher.acked > from + count);
+      return until('publishing goes on', 30_000, () => publisher.acked > from + channels.length);
     },
     /** Throws if a message was lost, repeated or reordered, or an epoch changed. */
     async finish() {
