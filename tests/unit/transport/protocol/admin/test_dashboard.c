@@ -1,4 +1,4 @@
-/* Claims of timeline.h, health.h and console.h in transport/protocol/admin. */
+/* Claims of timeline.h, health.h, console.h and view.h in transport/protocol/admin. */
 #include "../../hub_fixture.h"
 
 #include "transport/protocol/admin/dashboard.h"
@@ -194,6 +194,56 @@ static void the_admin_port_opens_no_more_than_the_client_port(void **state)
     expect_options("127.0.0.1", "HTTP/1.1 403 ");
 }
 
+static struct dun_buf casts[8];
+static uint32_t cast_count;
+
+static dun_err keep_cast(void *ctx, const char *to_name, struct dun_slice bytes)
+{
+    (void)ctx;
+    assert_string_equal(to_name, "n2");
+    assert_true(cast_count < DUN_COUNT(casts));
+    dun_buf_slice(&casts[cast_count++], bytes);
+    return DUN_OK;
+}
+
+/* The hub plays the edge's voter too. The cast number @lost is dropped. */
+static void request_at_edge(struct fx_client *c, uint32_t lost)
+{
+    static const char request[] = "GET /dashboard/data HTTP/1.1\r\nHost: h\r\n\r\n";
+    cast_count = 0;
+    fx_feed(c, request, sizeof request - 1);
+    for (uint32_t i = 0; i < cast_count; i++) {
+        if (i != lost) bus_receive(&f->hub, "n2", dun_buf_view(&casts[i]));
+        dun_buf_deinit(&casts[i]);
+    }
+}
+
+static void an_edge_passes_on_a_long_view_or_else_gives_its_own(void **state)
+{
+    (void)state;
+    f->hub.ops.cast = keep_cast;
+    f->node.edge = (struct edge_status){.cached = true, .voter = "n2"};
+    view_listen(&f->hub);
+    for (uint32_t i = 0; i < TIMELINE_SAMPLES; i++)
+        tick();
+    struct fx_client *c = fx_admin(f);
+    request_at_edge(c, UINT32_MAX);
+    assert_true(cast_count >= 3);
+    const char *body = strstr(fx_http(c), "\r\n\r\n");
+    assert_non_null(body);
+    assert_int_equal(json_check(dun_slice_str(body)), DUN_OK);
+    assert_non_null(strstr(body, "],\"via\":\"n1\"}"));
+
+    request_at_edge(c, 1);
+    assert_string_equal(fx_http(c), "");
+    tick();
+    assert_null(strstr(fx_http(c), "\"via\""));
+    fx_has((const char *)c->text.data, "\"only_here\":true");
+    request_at_edge(c, UINT32_MAX);
+    assert_int_equal(cast_count, 0);
+    fx_client_destroy(c);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, three_voters, end)
 
 int main(void)
@@ -205,6 +255,7 @@ int main(void)
         TEST(rates_go_by_the_clock_of_each_report),
         TEST(each_change_is_one_event),
         TEST(the_rings_keep_the_newest),
+        TEST(an_edge_passes_on_a_long_view_or_else_gives_its_own),
         TEST(the_admin_port_opens_no_more_than_the_client_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
