@@ -15,6 +15,7 @@ const NOT_AVAILABLE = 108;
 /** @type {Record<string, string>} why the tail has a hole */
 const ENDS = {
   too_fast: 'Messages skipped: the channel is faster than this tail.',
+  renew: 'The tail reconnected here, as it does each minute.',
   gap: 'Messages skipped: the history no longer has them.',
 };
 
@@ -94,7 +95,7 @@ async function followTail(signal) {
       return;
     }
     if (end === 'unavailable') tailState = 'reconnecting';
-    if (end !== 'renew' || document.hidden) addToTail({ note: ENDS[end] ?? 'The tail was interrupted here.' });
+    if (end !== 'renew' || tail.length > 0 || document.hidden) addToTail({ note: ENDS[end] ?? 'The tail was interrupted here.' });
     drawTail();
     if (end !== 'renew') await sleep(RETRY_MS);
     await untilVisible();
