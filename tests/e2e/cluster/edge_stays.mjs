@@ -131,16 +131,17 @@ story('clients of edges stay while their voters are killed, fall silent and stop
 });
 
 story('an edge becomes a voter and an edge again, and keeps its clients', async () => {
-  const cluster = await startCluster({ config, peers: 2, edges: 2 });
-  const [edge, other] = cluster.edges;
-  const load = await new Load().start(cluster.edges);
+  const cluster = await startCluster({ config, edges: 1 });
+  const [other, , third, edge] = cluster.all;
+  const load = await new Load().start([edge, third]); // they trade places
   const change = async (set, role) => {
     await until(`the voters are ${set}`, 40_000, async () => (await call(cluster.peers[0], 'voters_change', { set })).done, { every: 100 });
     await edge.becomes(role);
+    await third.becomes(role === 'edge' ? 'voter' : 'edge');
     await load.flows();
   };
   for (let round = 0; round < pick(1, 1, 5); round++) {
-    for (const [set, role] of [[['n1', 'n2', 'e1'], 'voter'], [['n1', 'n2'], 'edge']]) {
+    for (const [set, role] of [[['n1', 'n2', 'e1'], 'voter'], [['n1', 'n2', 'n3'], 'edge']]) {
       const since = performance.now();
       await change(set, role);
       console.log(`pause in ms on the way to ${role}: ${load.pause(edge, since).toFixed(0)}`);

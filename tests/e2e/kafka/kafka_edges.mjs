@@ -38,7 +38,7 @@ const [, relayed] = edges;
 const numbers = (from, to) => Array.from({ length: to - from + 1 }, (_, i) => from + i);
 const produce = (topic, key, list, more) => kafka.produce(topic, list.map((n) => ({ key, value: JSON.stringify({ n }), ...more })));
 const kafkaIsOk = (peer) => until(`Kafka is ok at ${peer.name}`, SOON, async () => (await peer.readyz()).json().kafka === 'ok');
-const topicsAt = async (peer) => (await peer.status()).kafka.topics.all ?? 0;
+const topicsAt = async (peer) => (await peer.metrics()).match(/^dunlin_kafka_position\{/gm)?.length ?? 0;
 const voterOf = (edge) => until(`${edge.name} has a voter`, SOON, async () => cluster.get((await edge.status()).edge.voter));
 for (const peer of cluster.all) await kafkaIsOk(peer);
 
@@ -163,9 +163,10 @@ story('a topic that is made anew gets the same new epoch at voters and edges', a
     return tops.every(({ epoch }) => epoch !== before.epoch && epoch === tops[0].epoch);
   }, { every: 200 });
   await until('the streams are told', SOON, () => streams.every((stream) => stream.events.some(({ type }) => type === 'gap')));
+  const again = edges.map((edge, i) => eventStream(`${edge.url}/events/reborn:key`, { lastEventId: streams[i].id }));
   await produce(reborn, 'key', [4]);
-  await until('they go on', SOON, () => streams.every((stream) => stream.events.at(-1).data === '{"n":4}'));
-  for (const stream of streams) stream.close();
+  await until('they go on', SOON, () => again.every((stream) => stream.events[0]?.data === '{"n":4}'));
+  for (const stream of again) stream.close();
 });
 
 story('an edge that is promoted begins to read, and its clients miss nothing', async () => {

@@ -198,7 +198,7 @@ story('the limits on connections and on channels', async () => {
   const clients = [];
   while (clients.length < 5) clients.push(await connected(peer, as('ann')));
   await assert.rejects(new Raw(peer).opened, /HTTP 503/);
-  assert.equal((await call(peer, 'info', {}, { headers })).nodes[0].num_clients, 5);
+  assert.equal((await call(peer, 'info', {}, { headers })).nodes.find(({ name }) => name === peer.name).num_clients, 5);
   assert.match(await peer.metrics(), /^dunlin_clients_max 5$/m);
   clients.pop().close();
   const last = await until('there is room again', 5000, () => connected(peer, as('ann')));

@@ -391,7 +391,7 @@ story('presence counts clients on all peers', async () => {
 
 story('info lists the peers', async () => {
   const { nodes } = await result(n2, 'info', {});
-  assert.deepEqual(nodes.map((node) => node.name).sort(), ['n1', 'n2', 'n3']);
+  assert.deepEqual(nodes.map((node) => node.name).sort(), cluster.all.map((peer) => peer.name));
   const own = nodes.find((node) => node.name === 'n2');
   assert.ok(own.uptime >= 0);
   assert.match(own.version, /\d/);
@@ -405,7 +405,8 @@ story('pages for operators', async () => {
   assert.match(metrics.headers['content-type'], /^text\/plain/);
   assert.match(metrics.text, /^dunlin_ready 1$/m);
   const names = [...metrics.text.matchAll(/^# TYPE (\S+)/gm)].map((m) => m[1]);
-  for (const name of names) assert.match(metrics.text, new RegExp(`^${name}(_count)?(\\{| )`, 'm'));
+  const ofVoters = (name) => cluster.hidden && name.startsWith('dunlin_peer_'); // an edge has no such links
+  for (const name of names.filter((it) => !ofVoters(it))) assert.match(metrics.text, new RegExp(`^${name}(_count)?(\\{| )`, 'm'));
   const page = await request(`${n1.admin}/`);
   assert.match(page.headers['content-type'], /^text\/html/);
   assert.match(page.text, /n1/);
