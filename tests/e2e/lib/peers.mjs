@@ -284,7 +284,10 @@ export class Cluster {
     for (const name of this.edgeNames) this.edges.push(await this.#newPeer(name, []));
     if (!atEdge) return this;
     this.hidden = await this.#newPeer('voter', ['voter']);
-    this.hidden.extra = ['--set', `client.proxy_protocol=127.0.0.1:${await freePort()}`]; // not the test's
+    // It must neither take the test's port, nor add to the requests that the test counts.
+    const port = await freePort();
+    this.hidden.extra = ['--set', `client.proxy_protocol=127.0.0.1:${port}`];
+    if (`${this.config}${this.extra}`.includes('jwks_url')) this.hidden.extra.push('--set', `token.jwks_url=http://127.0.0.1:${port}/`);
     return this;
   }
 

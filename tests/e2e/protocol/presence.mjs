@@ -84,7 +84,7 @@ story('while a peer hangs, an answer waits until its clients are counted out', a
   await frozen.pause();
   const stats = await call(others[0], 'presence_stats', { channel: 'room' });
   assert.deepEqual(stats, { num_clients: 2, num_users: 1 });
-  assert.equal((await call(others[0], 'info', {})).nodes.length, 2);
+  assert.equal((await call(others[0], 'info', {})).nodes.length, cluster.all.length - 1);
   frozen.resume();
   await frozen.ready(30_000);
   for (const raw of clients) raw.close();

@@ -174,7 +174,7 @@ story('browsers of other origins are refused, in WebSocket and streams', async (
 });
 
 story('without a key in the configuration the API stays shut', async () => {
-  assert.equal((await call(n1, 'info', {}, { headers })).nodes.length, 3);
+  assert.equal((await call(n1, 'info', {}, { headers })).nodes.length, cluster.all.length);
   const shut = await startCluster({ peers: 1, config: 'client: {insecure: false}\n' });
   const res = await request(`${shut.peers[0].url}/api/info`, {
     method: 'POST',

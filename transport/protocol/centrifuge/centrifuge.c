@@ -46,6 +46,7 @@ static void unsubscribe(struct session *s, struct sub *sub)
     }
     centrifuge_subs_abandon(sub, CMD_ERR_PERMISSION_DENIED);
     end_sub(s, sub, CMD_UNSUB_SERVER);
+    if (s->extra->backlog.len > 0) session_wake(s); /* see follows_subscribe() */
 }
 
 static bool refresh(struct session *s, struct dun_slice terms)
@@ -73,7 +74,27 @@ static bool is_waiting(const struct session *s)
 
 static bool is_busy(const struct session *s)
 {
-    return is_waiting(s) || centrifuge_conn(s)->extra->parked != NULL;
+    return is_waiting(s) || centrifuge_conn(s)->extra->parked != NULL ||
+           (s->waiting > 0 && s->extra->backlog.len > 0);
+}
+
+static struct dun_slice channel_of(const struct cmd *c)
+{
+    if (c->type == CMD_SUBSCRIBE) return c->subscribe.channel;
+    if (c->type == CMD_UNSUBSCRIBE) return c->unsubscribe.channel;
+    if (c->type == CMD_PUBLISH) return c->publish.channel;
+    if (c->type == CMD_HISTORY) return c->history.channel;
+    if (c->type == CMD_SUB_REFRESH) return c->sub_refresh.channel;
+    if (c->type == CMD_PRESENCE || c->type == CMD_PRESENCE_STATS) return c->presence.channel;
+    return dun_slice("", 0);
+}
+
+/* At an edge, a subscribe often waits for the voter. No command for its channel passes it. */
+static bool follows_subscribe(const struct session *s, const struct cmd *c)
+{
+    if (s->waiting == 0 || s->hub->edge.turn == 0 || c->bad_value) return false;
+    const struct sub *sub = sub_find(s, channel_of(c));
+    return sub != NULL && sub->extra->parked != NULL;
 }
 
 /* false: the command is malformed, and the session is closed. */
@@ -109,7 +130,7 @@ static bool run_next(struct session *s, struct dun_slice *commands)
         commands->len = 0;
     if (is_waiting(s) || !codec->next(commands, &one)) return false;
     if (!decode(s, one, &c)) return true;
-    if (!centrifuge_backend_may_pass(s, &c)) {
+    if (!centrifuge_backend_may_pass(s, &c) || follows_subscribe(s, &c)) {
         *commands = all;
         return false;
     }

@@ -187,6 +187,7 @@ void centrifuge_cmd_started(struct session *s, struct sub *sub, const struct sub
         write_started(s, sub, st);
     }
     flush(s);
+    if (!s->in_input && s->extra->backlog.len > 0) session_wake(s); /* commands may have waited */
 }
 
 static bool is_well_formed(const struct cmd_subscribe *q)

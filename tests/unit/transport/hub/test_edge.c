@@ -106,6 +106,26 @@ static void a_subscription_begins_where_its_channel_was_opened(void **state)
     destroy_edge(f);
 }
 
+static void no_command_for_its_channel_passes_a_subscribe(void **state)
+{
+    (void)state;
+    struct fx *f = create_edge();
+    struct fx_client *c = fx_ws(f, true);
+    fx_say(c, subscribe);
+    fx_say(c, "{\"id\":3,\"publish\":{\"channel\":\"a\",\"data\":6}}\n"
+              "{\"id\":4,\"unsubscribe\":{\"channel\":\"a\"}}");
+    assert_int_equal(f->submit_count, 0);
+    reply_to_open(f, DUN_OK);
+    assert_true(c->s.held);
+    session_resume(&c->s);
+    assert_int_equal(f->submit_count, 1);
+    const char *text = fx_text(c);
+    fx_has(text, "{\"id\":4,\"unsubscribe\"");
+    fx_lacks(text, "error");
+    fx_client_destroy(c);
+    destroy_edge(f);
+}
+
 static void a_voter_that_does_not_answer_causes_neither_gap_nor_close(void **state)
 {
     (void)state;
@@ -208,6 +228,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(subscribers_share_one_open_and_one_close),
         cmocka_unit_test(a_subscription_begins_where_its_channel_was_opened),
+        cmocka_unit_test(no_command_for_its_channel_passes_a_subscribe),
         cmocka_unit_test(a_voter_that_does_not_answer_causes_neither_gap_nor_close),
         cmocka_unit_test(a_cursor_asks_again_until_the_voter_names_the_gap),
         cmocka_unit_test(clients_of_a_channel_that_cannot_be_opened_are_sent_away),
