@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/name.h"
+#include "store/cache.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -26,6 +27,7 @@ void node_drain(struct node *n)
     node_peer_flush_cuts(n);
     for (uint32_t i = 0; i < shared->applied_count; i++) {
         const struct vsr_applied *a = &shared->applied[i];
+        if (node_edge_applied(n, a)) continue;
         if (a->result.msg != NULL) node_out_commit(n, a->group, a->op, a->result.msg);
         if (a->result.resync) n->out.resync[a->group] = n->out.resync_any = true;
         node_submit_applied(n, a);
@@ -158,6 +160,7 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     n->state.replicates = !c->as_first_release;
     n->state.candidate = c->voters_wanted != 0;
     init_replicas(n);
+    node_role_init(n);
     init_groups(n);
     n->state.features = c->as_first_release ? 0 : WIRE_FEATURES;
     n->state.agreed = node_features_agreed(n);
@@ -167,6 +170,7 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
         node_destroy(n);
         return e;
     }
+    node_edge_init(n);
     e = node_disk_load(n, why, why_size);
     if (e != DUN_OK) {
         node_destroy(n);
@@ -183,12 +187,39 @@ void node_destroy(struct node *n)
     for (uint32_t g = 0; n->groups != NULL && g < n->config.group_count; g++)
         vsr_destroy(n->groups[g]);
     node_submit_deinit(n);
+    node_edge_deinit(n);
     dun_free(n->groups);
     vsr_shared_deinit(&n->shared);
     if (n->swim != NULL) swim_destroy(n->swim);
     node_out_deinit(n);
     dun_buf_deinit(&n->scratch);
     dun_free(n);
+}
+
+void node_drop_groups(struct node *n)
+{
+    struct vsr_shared *shared = &n->shared;
+    struct replicas *r = &shared->replicas;
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (!replica_in(r->used, i) || i == r->self) continue;
+        node_peer_clear(n, i);
+        n->peers[i] = (struct node_peer){.absence = "not_found"};
+        replicas_remove(r, i);
+    }
+    r->ids[r->self] = (struct dun_id){dun_prng_next(&shared->prng), n->origin_id};
+    n->voters = shared->listed = shared->founders = shared->forced = (struct roster){0};
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
+        vsr_destroy(n->groups[g]);
+        store_reset(n->config.store, g);
+        n->groups[g] = vsr_create(shared, g);
+        node_take_forget(n, g, true);
+    }
+    n->voter_slots = n->seats = n->wanted = shared->given_up = shared->answering = 0;
+    n->all_sealed = n->recovered = n->contact = shared->contact = shared->sealed = false;
+    n->wish = (struct node_wish){0};
+    n->candidates = (struct node_candidates){0};
+    n->foreign = REPLICA_NONE;
+    n->survey_due = true;
 }
 
 /* ---- time ---- */
@@ -303,8 +334,6 @@ static void groups_tick(struct node *n)
     n->ticked_ms = shared->now_ms;
     if (due(n, &n->move_ms, NODE_MOVE_TICK_MS)) move_tick(n);
     if (due(n, &n->idle_ms, NODE_IDLE_PART_MS)) idle_parts(n, since_ms);
-    node_submit_tick(n);
-    node_service_tick(n);
 }
 
 static bool group_busy(const struct vsr *v)
@@ -352,6 +381,7 @@ static void flush_groups(struct node *n)
     for (uint32_t i = 0; i < count; i++) {
         vsr_flush(n->groups[groups[i]]);
         node_drain(n);
+        node_edge_group(n, groups[i]);
         if (group_busy(n->groups[groups[i]])) n->active_ms = n->shared.now_ms;
     }
     for (uint32_t i = 0; i < count && prepares_first; i++) {
@@ -400,10 +430,8 @@ static void end_rest_if_needed(struct node *n)
         n->tick_ms = now_ms + NODE_TICK_MS;
 }
 
-static void flush(struct node *n)
+static void flush_replicas(struct node *n)
 {
-    if (n->shared.diverged) n->out.outlived_boot = n->config.boot;
-    if (n->outlived != 0) node_peer_new_boot(n);
     if (n->seals_seen != n->shared.seals) {
         node_voters_update(n);
         node_seal_tick(n);
@@ -417,9 +445,19 @@ static void flush(struct node *n)
     node_peer_flush_all(n);
 }
 
+static void flush(struct node *n)
+{
+    if (n->shared.diverged) n->out.outlived_boot = n->config.boot;
+    if (n->outlived != 0) node_peer_new_boot(n);
+    node_edge_flush_first(n);
+    if (!n->edge.dormant) flush_replicas(n);
+    node_edge_flush_last(n);
+}
+
 static bool busy(const struct node *n)
 {
     if (n->pending_count != 0) return true;
+    if (n->edge.dormant) return !n->state.ready && n->sees_history;
     for (uint32_t g = 0; g < n->config.group_count; g++)
         if (group_busy(n->groups[g])) return true;
     return false;
@@ -433,9 +471,16 @@ static void tick(struct node *n)
         node_members_swim(n, so);
     }
     if (n->shared.now_ms >= n->tick_ms) {
-        groups_tick(n);
+        if (n->edge.dormant)
+            node_members_tick(n);
+        else
+            groups_tick(n);
+        node_edge_tick(n);
+        node_submit_tick(n);
+        node_service_tick(n);
         n->tick_ms = n->shared.now_ms + (busy(n) ? NODE_TICK_MS : NODE_TICK_IDLE_MS);
-        if (n->shared.now_ms - n->active_ms >= NODE_REST_MS) n->tick_ms = n->state_ms;
+        if (n->shared.now_ms - n->active_ms >= NODE_REST_MS && (!n->edge.dormant || !busy(n)))
+            n->tick_ms = n->edge.dormant ? n->shared.now_ms + EDGE_BEAT_MS / 2 : n->state_ms;
     }
     flush(n);
 }
@@ -451,12 +496,20 @@ uint64_t node_deadline_ms(const struct node *n)
 static dun_err recv_packet(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->packet.from_name != NULL);
-    if (ev->packet.plane == NODE_REPLICATION)
-        return node_peer_packet(n, ev->packet.from_name, ev->packet.from_boot, ev->packet.bytes);
+    if (ev->packet.plane == NODE_REPLICATION) {
+        const char *from = ev->packet.from_name;
+        if (edge_is_packet(ev->packet.bytes) && !n->config.as_first_release)
+            return strcmp(from, n->name) == 0
+                       ? DUN_E_DENIED
+                       : node_edge_packet(n, from, ev->packet.from_boot, ev->packet.bytes);
+        if (!node_role_hears(n, ev->packet.bytes)) return DUN_E_STALE;
+        return node_peer_packet(n, from, ev->packet.from_boot, ev->packet.bytes);
+    }
     const struct swim_out *so;
     dun_err e = swim_recv(n->swim, ev->now_ms, ev->packet.from_name, ev->packet.from_boot,
                           ev->packet.bytes, &so);
     if (e == DUN_OK) node_members_swim(n, so);
+    if (e == DUN_OK) node_role_gossip(n, ev->packet.from_name);
     uint32_t from = replicas_find(&n->shared.replicas, ev->packet.from_name);
     if (e == DUN_OK && from != REPLICA_NONE) n->peers[from].gossip_ms = ev->now_ms;
     if (e == DUN_E_MALFORMED) node_peer_foreign(n, ev->packet.from_name);
@@ -472,6 +525,8 @@ static void link_lost(struct node *n, const struct node_event *ev)
         node_members_swim(n, so);
         return;
     }
+    node_edge_link_lost(n, ev->link.addr);
+    if (n->edge.dormant) return;
     node_peer_link_lost(n, ev->link.addr);
     node_touch_all(n);
     node_peer_refresh(n);
@@ -483,7 +538,7 @@ static void link_lost(struct node *n, const struct node_event *ev)
 
 static void cast(struct node *n, const struct node_event *ev)
 {
-    DUN_ASSERT(ev->cast.bytes.len <= DUN_PACKET_SOFT_MAX);
+    DUN_ASSERT(ev->cast.bytes.len <= WIRE_CAST_MAX);
     for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
         bool wanted =
             ev->cast.to_name == NULL || strcmp(ev->cast.to_name, n->shared.replicas.names[i]) == 0;
@@ -520,6 +575,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     bool first = n->shared.now_ms == 0;
     n->shared.now_ms = ev->now_ms;
     n->shared.wall_ms = ev->wall_ms;
+    node_edge_step(n);
     if (first && n->shared.journal != NULL) node_disk_begin(n);
     switch (ev->type) {
     case NODE_EV_TICK: tick(n); return DUN_OK;
@@ -528,11 +584,16 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_SUBMIT: return node_submit(n, ev);
     case NODE_EV_LINK_LOST: link_lost(n, ev); return DUN_OK;
     case NODE_EV_CAST:
-        if (ev->cast.bytes.len > DUN_PACKET_SOFT_MAX) return DUN_E_TOO_BIG;
+        if (ev->cast.by_session) return node_edge_cast(n, ev);
+        if (ev->cast.bytes.len > (n->state.sealed ? WIRE_CAST_MAX : DUN_PACKET_SOFT_MAX))
+            return DUN_E_TOO_BIG;
         cast(n, ev);
         return DUN_OK;
     case NODE_EV_FORGET: return node_change_forget(n, ev->forget.name);
-    case NODE_EV_CHANGE: node_change(n, ev->change.asked, ev->change.verdict); return DUN_OK;
+    case NODE_EV_CHANGE:
+        if (n->edge.cached) return node_edge_change(n, ev->change.asked, ev->change.verdict);
+        node_change(n, ev->change.asked, ev->change.verdict);
+        return DUN_OK;
     case NODE_EV_SEEDS: return node_seeds(n, ev);
     case NODE_EV_NAMESPACES: return set_namespaces(n, ev);
     case NODE_EV_EDGE: return node_edge_request(n, ev->edge);
@@ -576,6 +637,7 @@ void node_group(const struct node *n, uint32_t group, struct node_group *out)
 void node_check(const struct node *n)
 {
     swim_check(n->swim);
+    store_cache_check(n->config.store);
     uint32_t waiting = 0;
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         vsr_check(n->groups[g]);

@@ -67,6 +67,7 @@ struct node_config {
     bool as_first_release;      /* for tests: use only the formats of release 0.1.0 */
     bool found_as_v5; /* for tests: a new cluster needs an upgrade, as that release's does */
     const struct dun_log *log;
+    bool stays_learner;             /* for tests: it holds all groups even if it is no voter */
     uint64_t cache_bytes;           /* of messages at an edge; 0 = the store's max_memory */
     const struct edge_feeds *feeds; /* borrowed; NULL: edges get no feeds from this peer */
 };
@@ -223,6 +224,7 @@ void node_destroy(struct node *n);
  * PACKET: DUN_E_MALFORMED, DUN_E_STALE, DUN_E_VERSION, DUN_E_CONFLICT (other voters list).
  * NAMESPACES: as store_set_namespaces().
  * SEEDS: DUN_E_CONFIG (an address does not parse).
+ * CHANGE: DUN_E_MORE (an edge has asked its voter: flush, and ask again in a moment).
  * FORGET: DUN_E_DENIED (no such voter, or it is this peer), DUN_E_CONFLICT (the voter is heard). */
 dun_err node_step(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 /* What the steps since the last clear ask for; valid until the next step. */

@@ -155,12 +155,12 @@ static void replace_tick(struct node *n)
     node_change_wish(n, WIRE_WISH_VOTERS, &names, true);
 }
 
-/* A peer that has served a cluster waits for it for ever. One that has only heard of it is as new as
+/* A peer that has served a cluster waits for it for ever; for an edge, see node_role.c. One that has only heard of it is as new as
  * any other: when all machines restart, the first ones still hear of the last. */
 static void note_history(struct node *n)
 {
     struct node_candidates *c = &n->candidates;
-    if (n->sees_history || n->state.sealed || n->was_ready) {
+    if (n->sees_history || n->state.sealed || (n->was_ready && !n->edge.dormant)) {
         c->sighted_ms = node_stamp(n);
         if (c->history_ms == 0) c->history_ms = c->sighted_ms;
     } else if (n->shared.now_ms - c->sighted_ms >= FOUNDING_MS) {

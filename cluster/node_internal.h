@@ -4,6 +4,7 @@
 
 #include "base/map.h"
 #include "cluster/node.h"
+#include "cluster/node_edge.h"
 #include "cluster/rules.h"
 #include "cluster/v5/node_v5.h"
 #include "cluster/vsr/vsr.h"
@@ -123,7 +124,9 @@ struct node_state {
     bool replicates;     /* it holds the groups, or would if it could */
     bool sealed;         /* it holds some that are past wire version 5 */
     bool candidate;
-    uint64_t choice; /* hash of the names that it would found a cluster with; 0: none */
+    bool edge;         /* as edge_status.cached */
+    bool serves_edges; /* it is a voter whose logs may be read */
+    uint64_t choice;   /* hash of the names that it would found a cluster with; 0: none */
 };
 
 /* What the operator has asked for; see node_change.c. */
@@ -176,6 +179,8 @@ struct node {
     bool survey_due;
     bool sees_v5, sees_history; /* a cluster that is not upgraded; one that is */
     bool history_unlinked;      /* a peer of the latter has no slot */
+    bool sees_edges;
+    struct node_edge edge;
     struct node_state state;
     struct vsr_shared shared;
     struct vsr **groups; /* [group_count] */
@@ -213,10 +218,11 @@ struct node {
     struct node_packet_slot *packet_slots;
     char (*forgotten)[DUN_ADDR_MAX + 1]; /* [out.forgotten_count] */
     uint32_t forgotten_cap;
-    uint32_t packet_cap, commit_cap, reply_cap, cast_cap;
+    uint32_t packet_cap, commit_cap, reply_cap, cast_cap, page_cap;
     struct node_cast_slot {
         char from_name[DUN_NAME_MAX + 1];
         struct dun_buf bytes;
+        enum edge_hop hop;
     } * cast_slots;
 };
 
@@ -242,6 +248,7 @@ static inline void node_touch_all(struct node *n)
 /* Carries out what a group asks for. Call it after each call into one: its effects must be known
  * before anything else looks at the submits. */
 void node_drain(struct node *n);
+void node_drop_groups(struct node *n); /* and all that it knows of the other replicas */
 void node_warn(struct node *n, struct dun_log_throttle *throttle, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -251,7 +258,9 @@ void node_out_packet(struct node *n, enum node_plane plane, const char *addr, co
 /* Takes over the caller's reference to @msg. */
 void node_out_commit(struct node *n, uint32_t group, uint64_t op, struct store_msg *msg);
 void node_out_reply(struct node *n, const struct node_reply *reply);
-void node_out_cast(struct node *n, const char *from_name, struct dun_slice bytes);
+void node_out_cast(struct node *n, const char *from_name, struct dun_slice bytes,
+                   enum edge_hop hop);
+void node_out_page(struct node *n, const struct edge_page *page); /* takes its own references */
 void node_out_forget(struct node *n, const char *addr);
 void node_out_deinit(struct node *n);
 
@@ -332,13 +341,11 @@ uint32_t node_seal_groups_with(const struct node *n, const struct roster *names)
 void node_candidates_tick(struct node *n);
 
 /* node_status.c */
-bool node_ready(const struct node *n); /* as node_status.ready */
+void node_status_of_groups(const struct node *n, struct node_status *s); /* as if it were no edge */
+bool node_ready(const struct node *n);                                   /* as node_status.ready */
 
 /* node_service.c */
 void node_service_tick(struct node *n);
-
-/* node_edge.c */
-dun_err node_edge_request(struct node *n, const struct edge_request *r) DUN_MUST_USE;
 
 /* node_disk.c; all but the first only with a journal */
 dun_err node_disk_load(struct node *n, char *why, size_t why_size) DUN_MUST_USE;
@@ -356,13 +363,19 @@ dun_err node_seeds(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 dun_err node_take(struct node *n, uint32_t group, const struct node_request *r,
                   struct dun_blob *op) DUN_MUST_USE;
 void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame *f);
+/* Takes an edge's publish, or forwards it. Errors: as those of a REFUSE. */
+dun_err node_take_for_edge(struct node *n, uint32_t group, const struct node_request *r,
+                           struct dun_slice op) DUN_MUST_USE;
 void node_take_forget(struct node *n, uint32_t group, bool all); /* origins that are idle */
 uint64_t node_take_backlog_ms(const struct node *n);             /* see NODE_BACKLOG_MS */
 
 /* node_submit.c: publishes of local clients */
 dun_err node_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 void node_submit_applied(struct node *n, const struct vsr_applied *a);
-void node_submit_refused(struct node *n, const struct wire_frame *f);
+void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err);
+void node_submit_outcome(struct node *n, const struct edge_frame *f); /* as our voter tells it */
+/* Submits to a channel of @group whose name begins with @prefix, without a reply. */
+dun_err node_submit_own(struct node *n, const char *prefix, uint32_t group) DUN_MUST_USE;
 bool node_submit_uses_slot(const struct node *n); /* does a request of version 5 still wait? */
 void node_submit_clear_versions(struct node *n, uint32_t group); /* if a voter cannot keep them */
 void node_submit_tick(struct node *n);

@@ -31,7 +31,8 @@ bool node_members_can_vote(const struct node *n, const char *name)
 static bool has_other_list(const struct node *n, const struct node_meta *meta)
 {
     return meta->cluster_hash != n->cluster_hash && meta->cluster_hash != 0 &&
-           n->cluster_hash != 0 && !meta->state.sealed && !n->shared.sealed;
+           n->cluster_hash != 0 && !meta->state.sealed && !n->shared.sealed && !meta->state.edge &&
+           !(n->edge.cached && n->was_ready);
 }
 
 static void learn_peer(struct node *n, uint32_t i, const struct swim_member *m,
@@ -155,7 +156,7 @@ static void swim_event(struct node *n, enum swim_event_type type, const struct s
 static void survey(struct node *n)
 {
     uint32_t same_list = 0, other_list = 0;
-    n->survey_due = n->sees_v5 = n->sees_history = n->history_unlinked = false;
+    n->survey_due = n->sees_v5 = n->sees_history = n->history_unlinked = n->sees_edges = false;
     for (uint32_t i = 0; i < n->shared.replicas.count; i++)
         n->peers[i].linked = false;
     for (uint32_t i = 0; i < swim_count(n->swim); i++) {
@@ -166,7 +167,11 @@ static void survey(struct node *n)
         other_list += has_other_list(n, &meta);
         if (strcmp(m.name, n->name) == 0 || n->config.as_first_release) continue;
         bool old = (meta.state.features & WIRE_VERSION_6) == 0;
-        n->sees_v5 |= !meta.state.sealed && meta.cluster_hash != 0 && (old || meta.state.ready);
+        n->sees_v5 |= !meta.state.sealed && !meta.state.edge && meta.cluster_hash != 0 &&
+                      (old || meta.state.ready);
+        n->sees_edges |= meta.state.edge;
+        n->sees_history |= n->edge.dormant && meta.state.replicates && meta.state.sealed;
+        if (n->edge.dormant) continue;
         if (!meta.state.replicates || !(meta.state.sealed || n->state.sealed)) continue;
         uint32_t slot = add_learner(n, m.name);
         n->peers[slot].linked = true;

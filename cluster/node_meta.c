@@ -14,7 +14,13 @@ enum {
                                       (int)sizeof(uint64_t) + 2 + META_STATE_MAX)
 };
 
-enum { META_REPLICATES = 1 << 0, META_SEALED = 1 << 1, META_CANDIDATE = 1 << 2 };
+enum {
+    META_REPLICATES = 1 << 0,
+    META_SEALED = 1 << 1,
+    META_CANDIDATE = 1 << 2,
+    META_EDGE = 1 << 3,
+    META_SERVES_EDGES = 1 << 4
+};
 
 void node_meta_write(const struct node *n, struct dun_buf *out)
 {
@@ -41,9 +47,10 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
     mp_write_uint(out, n->state.agreed);
     mp_write_bool(out, n->state.ready);
     mp_write_uint(out, n->state.namespaces);
-    mp_write_uint(out, (n->state.replicates ? META_REPLICATES : 0u) |
-                           (n->state.sealed ? META_SEALED : 0u) |
-                           (n->state.candidate ? META_CANDIDATE : 0u));
+    mp_write_uint(
+        out, (n->state.replicates ? META_REPLICATES : 0u) | (n->state.sealed ? META_SEALED : 0u) |
+                 (n->state.candidate ? META_CANDIDATE : 0u) | (n->state.edge ? META_EDGE : 0u) |
+                 (n->state.serves_edges ? META_SERVES_EDGES : 0u));
     mp_write_uint(out, n->state.choice);
     mp_write_bytes(out, dun_slice_str(n->config.zone != NULL ? n->config.zone : ""));
 }
@@ -71,6 +78,8 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
         m->state.replicates = (flags & META_REPLICATES) != 0;
         m->state.sealed = (flags & META_SEALED) != 0;
         m->state.candidate = (flags & META_CANDIDATE) != 0;
+        m->state.edge = (flags & META_EDGE) != 0;
+        m->state.serves_edges = (flags & META_SERVES_EDGES) != 0;
         m->state.choice = mp_read_uint(&r);
         m->zone = mp_read_bytes(&r, DUN_ZONE_MAX);
     }

@@ -58,15 +58,27 @@ void node_out_reply(struct node *n, const struct node_reply *reply)
     o->replies[o->reply_count++] = *reply;
 }
 
-void node_out_cast(struct node *n, const char *from_name, struct dun_slice bytes)
+void node_out_cast(struct node *n, const char *from_name, struct dun_slice bytes, enum edge_hop hop)
 {
-    DUN_ASSERT(bytes.len <= DUN_PACKET_SOFT_MAX);
+    DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
     struct node_out *o = &n->out;
     n->cast_slots = grow(n->cast_slots, o->cast_count, &n->cast_cap, sizeof *n->cast_slots);
     struct node_cast_slot *s = &n->cast_slots[o->cast_count++];
     copy_text(s->from_name, sizeof s->from_name, from_name);
     s->bytes.len = 0;
     dun_buf_slice(&s->bytes, bytes);
+    s->hop = hop;
+}
+
+void node_out_page(struct node *n, const struct edge_page *page)
+{
+    struct node_out *o = &n->out;
+    o->pages = grow(o->pages, o->page_count, &n->page_cap, sizeof *o->pages);
+    struct edge_page *p = &o->pages[o->page_count++];
+    *p = *page;
+    p->msgs = page->count == 0 ? NULL : dun_malloc(page->count * sizeof(struct store_msg *));
+    for (uint32_t i = 0; i < page->count; i++)
+        p->msgs[i] = store_msg_ref(page->msgs[i]);
 }
 
 void node_out_forget(struct node *n, const char *addr)
@@ -91,8 +103,9 @@ const struct node_out *node_out(struct node *n)
     if (o->cast_count != 0) {
         o->casts = dun_realloc(o->casts, n->cast_cap * sizeof *o->casts);
         for (uint32_t i = 0; i < o->cast_count; i++)
-            o->casts[i] = (struct node_cast){n->cast_slots[i].from_name,
-                                             dun_buf_view(&n->cast_slots[i].bytes), EDGE_HOP_NONE};
+            o->casts[i] =
+                (struct node_cast){n->cast_slots[i].from_name,
+                                   dun_buf_view(&n->cast_slots[i].bytes), n->cast_slots[i].hop};
     }
     if (o->forgotten_count != 0) {
         o->forgotten = dun_realloc(o->forgotten, n->forgotten_cap * sizeof *o->forgotten);
@@ -118,6 +131,12 @@ void node_out_clear(struct node *n)
         keep(&n->packet_slots[i].bytes, &packets);
     for (uint32_t i = 0; i < o->cast_count; i++)
         keep(&n->cast_slots[i].bytes, &casts);
+    for (uint32_t i = 0; i < o->page_count; i++) {
+        for (uint32_t k = 0; k < o->pages[i].count; k++)
+            store_msg_unref(o->pages[i].msgs[k]);
+        dun_free(o->pages[i].msgs);
+    }
+    o->page_count = 0;
     o->packet_count = o->commit_count = o->reply_count = o->cast_count = 0;
     o->forgotten_count = 0;
     o->new_boot = 0;
@@ -141,4 +160,5 @@ void node_out_deinit(struct node *n)
     dun_free(n->out.commits);
     dun_free(n->out.replies);
     dun_free(n->out.casts);
+    dun_free(n->out.pages);
 }

@@ -364,7 +364,7 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
     join_heartbeat(n);
     switch (f->type) {
     case WIRE_FORWARD: node_take_forwarded(n, from, f); return;
-    case WIRE_REFUSE: node_submit_refused(n, f); return;
+    case WIRE_REFUSE: node_edge_refused(n, f); return;
     case WIRE_STATE:
     case WIRE_ROSTER:
     case WIRE_PROPOSAL:
@@ -417,7 +417,7 @@ static dun_err frames(struct node *n, uint32_t from, uint64_t order, struct mp_r
             for (uint32_t g = 0; g < n->config.group_count; g++)
                 vsr_announce(n->groups[g]);
         } else if (f->type == WIRE_CAST) {
-            node_out_cast(n, n->shared.replicas.names[from], f->bytes);
+            node_out_cast(n, n->shared.replicas.names[from], f->bytes, EDGE_HOP_NONE);
         } else if (f->type == WIRE_ID) {
             if (dun_id_is_none(f->id)) return DUN_E_MALFORMED;
             if (!take_id(n, from, f->id, order)) return DUN_E_STALE;
@@ -509,6 +509,11 @@ dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_bo
     }
     struct flow *flow = &shared->outbox.flows[from];
     if (h.sent_bytes > flow->received) flow->received = h.sent_bytes;
+    /* We have had a slot for this boot before, and it has kept counting. */
+    if (h.taken_bytes > flow->sent && h.version != WIRE_VERSION_OLDEST) {
+        flow->sent = h.taken_bytes;
+        flow_lost(flow);
+    }
     flow_took(flow, shared->now_ms, h.taken_bytes);
     shared->echo_ms = h.echo_ms <= shared->now_ms ? h.echo_ms : 0;
     if (shared->echo_ms > p->echo_ms) p->echo_ms = shared->echo_ms;

@@ -17,8 +17,20 @@ static bool speaks(const struct node *n, const struct node_peer *p)
     return at_ms > n->ready_ms && vsr_waited_ms(&n->shared, at_ms) < NODE_SPEAKS_MS;
 }
 
+/* An edge stays with a voter that is not ready only if it knows of no better one. */
+static enum elsewhere look_from_edge(const struct node *n)
+{
+    struct edge_health h;
+    edge_client_health(n->edge.client, &h);
+    if (h.voter_unready) return ELSEWHERE_UNREADY;
+    bool spoke = n->edge.spoke_ms > n->ready_ms &&
+                 vsr_waited_ms(&n->shared, n->edge.spoke_ms) < NODE_SPEAKS_MS;
+    return spoke ? ELSEWHERE_READY : ELSEWHERE_UNKNOWN;
+}
+
 static enum elsewhere look_elsewhere(const struct node *n)
 {
+    if (n->edge.cached) return look_from_edge(n);
     const struct vsr_shared *shared = &n->shared;
     uint32_t silent = 0;
     bool unknown = false;

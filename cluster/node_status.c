@@ -166,7 +166,7 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
     return "";
 }
 
-void node_status(const struct node *n, struct node_status *s)
+void node_status_of_groups(const struct node *n, struct node_status *s)
 {
     DUN_ASSERT(n->pending_count <= DUN_PENDING_MAX);
     const struct vsr_shared *shared = &n->shared;
@@ -192,6 +192,12 @@ void node_status(const struct node *n, struct node_status *s)
     s->ready = s->code[0] == '\0';
     s->service = s->ready ? NODE_SERVES : n->unready_service;
     largest_skew(n, s);
+}
+
+void node_status(const struct node *n, struct node_status *s)
+{
+    node_status_of_groups(n, s);
+    node_role_status(n, s);
 }
 
 bool node_ready(const struct node *n)

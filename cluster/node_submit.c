@@ -10,7 +10,8 @@
  * (4) A submit waits here until there is room for it to the primary (flow.h), and while the group
  *     has a backlog (node_take.c).
  * (5) Submits are sent in order. If one has to be sent again, so are all after it.
- * (6) Requests under our id wait for those of wire version 5, which have our slot as their origin. */
+ * (6) Requests under our id wait for those of wire version 5, which have our slot as their origin.
+ * An edge sends its submits to its voter instead, and is told their results. */
 #include "cluster/node_internal.h"
 
 #include "base/alloc.h"
@@ -69,7 +70,8 @@ static void answer(struct node *n, uint32_t group, struct node_pending *p, struc
 static void give_up(struct node *n, uint32_t group, struct node_pending *p)
 {
     DUN_ASSERT(p->op != NULL);
-    bool busy = n->contact && !vsr_moving(n->groups[group]);
+    bool busy = n->edge.cached ? edge_client_is_ready(n->edge.client)
+                               : n->contact && !vsr_moving(n->groups[group]);
     dun_err err = p->sends != 0 ? DUN_E_TIMEOUT : busy ? DUN_E_OVERLOADED : DUN_E_UNREADY;
     answer(n, group, p, (struct node_reply){.err = err});
 }
@@ -121,10 +123,23 @@ static bool forward(struct node *n, uint32_t group, const struct node_request *r
     return true;
 }
 
+static bool send_to_voter(struct node *n, uint32_t group, struct node_pending *p)
+{
+    struct node_queue *q = &n->queues[group];
+    if (!edge_client_publish(n->edge.client, group, waiting_before(q, p->request),
+                             dun_blob_slice(p->op)))
+        return false;
+    q->written = edge_client_written(n->edge.client);
+    p->sends++;
+    p->sent_ms = n->shared.now_ms;
+    return true;
+}
+
 /* Hands one submit to the group's primary. false: it has to wait. */
 static bool dispatch(struct node *n, uint32_t group, struct node_pending *p)
 {
     DUN_ASSERT(p->op != NULL);
+    if (n->edge.cached) return send_to_voter(n, group, p);
     const struct vsr *v = n->groups[group];
     const struct node_queue *q = &n->queues[group];
     uint32_t self = n->shared.replicas.self;
@@ -151,6 +166,7 @@ static bool dispatch(struct node *n, uint32_t group, struct node_pending *p)
 
 static bool arrived(const struct node *n, uint32_t group)
 {
+    if (n->edge.cached) return edge_client_arrived(n->edge.client, n->queues[group].written);
     return outbox_arrived(&n->shared.outbox, vsr_primary(n->groups[group]),
                           n->queues[group].written);
 }
@@ -165,16 +181,27 @@ static bool pushed_back(const struct node *n, uint32_t group)
     return q->first < q->unsent && now_ms - slot(q, q->first)->sent_ms > node_take_backlog_ms(n);
 }
 
+/* Submits are sent again whenever *@view changes. false: they cannot be sent now. */
+static bool route(const struct node *n, uint32_t group, struct vsr_view *view)
+{
+    if (n->edge.cached) {
+        *view = (struct vsr_view){.num = edge_client_session(n->edge.client)};
+        return view->num != 0;
+    }
+    *view = vsr_view(n->groups[group]);
+    return vsr_status(n->groups[group]) == VSR_NORMAL;
+}
+
 /* Sends waiting submits in order, as long as the primary takes them. */
 static void feed(struct node *n, uint32_t group)
 {
     DUN_ASSERT(n->queues[group].unsent >= n->queues[group].first);
     DUN_ASSERT(n->queues[group].unsent <= n->queues[group].next);
     struct node_queue *q = &n->queues[group];
-    const struct vsr *v = n->groups[group];
-    if (vsr_status(v) != VSR_NORMAL) return;
-    if (vsr_view_cmp(vsr_view(v), q->view) != 0) {
-        q->view = vsr_view(v);
+    struct vsr_view view;
+    if (!route(n, group, &view)) return;
+    if (vsr_view_cmp(view, q->view) != 0) {
+        q->view = view;
         q->unsent = q->first;
         q->refused_ms = q->retries = 0;
     }
@@ -201,11 +228,15 @@ static dun_err check(const struct node *n, const struct node_event *ev)
         ev->submit.data.len > node_payload_max(n) || ev->submit.tags.len > DUN_TAGS_MAX ||
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
-    if (!n->recovered || n->draining || !n->contact) return DUN_E_UNREADY;
+    const struct edge_client *edge = n->edge.cached ? n->edge.client : NULL;
+    bool ready = edge != NULL ? edge_client_is_ready(edge) : n->recovered && n->contact;
+    if (!ready || n->draining) return DUN_E_UNREADY;
     if (n->pending_count >= DUN_PENDING_MAX || n->pending_bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
-    if (ev->submit.key.len != 0 && store_keys_full(n->config.store)) return DUN_E_OVERLOADED;
-    return DUN_OK;
+    if (ev->submit.key.len == 0) return DUN_OK;
+    bool full =
+        edge != NULL ? edge_client_state(edge)->keys_full : store_keys_full(n->config.store);
+    return full ? DUN_E_OVERLOADED : DUN_OK;
 }
 
 /* The store keeps this blob. If the estimate of its size would waste much, it is copied to fit. */
@@ -237,13 +268,15 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
                           .origin = n->shared.replicas.self,
                           .origin_boot = n->shared.boots[n->shared.replicas.self],
                           .request = q->next};
-    if (q->by_id_from == 0 && vsr_view_sealed(vsr_log_view(n->groups[group])))
+    if (q->by_id_from == 0 && (n->edge.cached || vsr_view_sealed(vsr_log_view(n->groups[group]))))
         q->by_id_from = q->next;
     if (by_id(q, q->next)) {
         op.origin = STORE_ORIGIN_BY_ID;
         op.origin_boot = n->origin_id;
         op.unanswered = q->first;
-        op.born_ms = vsr_clock(n->groups[group]) & STORE_BORN_MS_MAX;
+        op.born_ms =
+            n->edge.cached ? edge_client_clock(n->edge.client) : vsr_clock(n->groups[group]);
+        op.born_ms &= STORE_BORN_MS_MAX;
     }
     op.publish.channel = ev->submit.channel;
     op.publish.key = ev->submit.key;
@@ -275,23 +308,28 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* A voter that goes back to release 0.1.0 gets no versions with its state, and may pass this state
- * on. After the next upgrade, peers would disagree on which publishes are outdated. So each peer that
- * has versions submits a publish that clears them everywhere. Any primary takes it, also the older one. */
-void node_submit_clear_versions(struct node *n, uint32_t group)
+dun_err node_submit_own(struct node *n, const char *prefix, uint32_t group)
 {
     char name[32];
     uint32_t number = 0;
-    if (!store_has_versions(n->config.store, group) || !node_any_lacks(n, WIRE_PUBLISH_OPTIONS))
-        return;
     do {
-        (void)snprintf(name, sizeof name, "%s%u", STORE_CLEAR_VERSIONS_PREFIX, number++);
+        (void)snprintf(name, sizeof name, "%s%u", prefix, number++);
     } while (store_group_of(dun_slice_str(name), n->config.group_count) != group);
     struct node_event ev = {.type = NODE_EV_SUBMIT, .now_ms = n->shared.now_ms};
     ev.submit.cookie = NODE_COOKIE_NONE;
     ev.submit.channel = dun_slice_str(name);
     ev.submit.data = dun_slice_str("0");
-    dun_err e = node_submit(n, &ev);
+    return node_submit(n, &ev);
+}
+
+/* A voter that goes back to release 0.1.0 gets no versions with its state, and may pass this state
+ * on. After the next upgrade, peers would disagree on which publishes are outdated. So each peer that
+ * has versions submits a publish that clears them everywhere. Any primary takes it, also the older one. */
+void node_submit_clear_versions(struct node *n, uint32_t group)
+{
+    if (!store_has_versions(n->config.store, group) || !node_any_lacks(n, WIRE_PUBLISH_OPTIONS))
+        return;
+    dun_err e = node_submit_own(n, STORE_CLEAR_VERSIONS_PREFIX, group);
     (void)e; /* the next tick tries again */
 }
 
@@ -315,12 +353,8 @@ void node_submit_applied(struct node *n, const struct vsr_applied *a)
         (struct node_reply){.err = err, .duplicate = r->duplicate, .seq = seq, .epoch = r->epoch});
 }
 
-void node_submit_refused(struct node *n, const struct wire_frame *f)
+void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_err err)
 {
-    uint32_t group = f->group;
-    uint64_t request = f->request;
-    dun_err err = (dun_err)f->err;
-    if (f->origin != 0 && f->origin != n->origin_id) return;
     DUN_ASSERT(group < n->config.group_count);
     struct node_queue *q = &n->queues[group];
     struct node_pending *p = find(n, group, request);
@@ -328,10 +362,31 @@ void node_submit_refused(struct node *n, const struct wire_frame *f)
     /* If an earlier copy may still commit, the client must not be told of a refusal. */
     if (--p->sends == 0 && err == DUN_E_OVERLOADED) {
         answer(n, group, p, (struct node_reply){.err = err});
-    } else if (request < q->unsent && !vsr_is_primary(n->groups[group])) {
+    } else if (request < q->unsent && (n->edge.cached || !vsr_is_primary(n->groups[group]))) {
         q->unsent = err == DUN_E_MORE ? q->first : request;
         q->refused_ms = node_stamp(n);
     }
+}
+
+void node_submit_outcome(struct node *n, const struct edge_frame *f)
+{
+    uint32_t group = (uint32_t)f->group;
+    dun_err err = (dun_err) - (int)f->err;
+    const struct node_pending *p = find(n, group, f->request);
+    if (f->type == EDGE_F_VIEW) n->queues[group].view = (struct vsr_view){0};
+    if (f->type == EDGE_F_REFUSE) node_submit_refused(n, group, f->request, err);
+    if (f->type != EDGE_F_RESULT || p == NULL) return;
+    /* We do not know the eras, but a single copy can have been in only one. */
+    struct vsr_applied a = {.group = group,
+                            .era = p->sends == 1 ? p->era : ~p->era,
+                            .result = {.err = err,
+                                       .duplicate = (f->flags & EDGE_FLAG_DUPLICATE) != 0,
+                                       .origin = STORE_ORIGIN_BY_ID,
+                                       .origin_boot = n->origin_id,
+                                       .request = f->request,
+                                       .seq = f->seq,
+                                       .epoch = f->epoch}};
+    node_submit_applied(n, &a);
 }
 
 /* Has the oldest submit been lost on its way? Not while others are applied, or copies are still on
@@ -340,19 +395,19 @@ static bool retry_due(const struct node *n, uint32_t group)
 {
     const struct node_queue *q = &n->queues[group];
     const struct vsr *v = n->groups[group];
-    if (q->first == q->unsent || vsr_status(v) != VSR_NORMAL || vsr_fetching(v)) return false;
+    bool waits = vsr_status(v) != VSR_NORMAL || vsr_fetching(v) || vsr_is_primary(v);
+    if (q->first == q->unsent || (waits && !n->edge.cached)) return false;
     uint64_t since_ms = slot(q, q->first)->sent_ms;
     if (since_ms < q->applied_ms) since_ms = q->applied_ms;
     uint64_t wait_ms = (uint64_t)NODE_RETRY_MS << q->retries;
-    return !vsr_is_primary(v) && arrived(n, group) &&
-           vsr_waited_ms(&n->shared, since_ms) >= wait_ms;
+    return arrived(n, group) && vsr_waited_ms(&n->shared, since_ms) >= wait_ms;
 }
 
 static void queue_tick(struct node *n, uint32_t group)
 {
     struct node_queue *q = &n->queues[group];
-    while (q->first < q->next &&
-           (n->shared.now_ms >= slot(q, q->first)->deadline_ms || !n->shared.contact))
+    bool contact = n->edge.cached ? edge_client_is_ready(n->edge.client) : n->shared.contact;
+    while (q->first < q->next && (n->shared.now_ms >= slot(q, q->first)->deadline_ms || !contact))
         give_up(n, group, slot(q, q->first));
     if (!retry_due(n, group)) return;
     q->unsent = q->first;

@@ -118,6 +118,41 @@ dun_err node_take(struct node *n, uint32_t group, const struct node_request *r, 
     return e;
 }
 
+/* Errors: what to refuse it with. */
+static dun_err take_copy(struct node *n, uint32_t group, const struct node_request *r,
+                         struct dun_slice op)
+{
+    struct dun_blob *blob = dun_blob_copy(op.data, op.len);
+    dun_err e = node_take(n, group, r, blob);
+    dun_blob_unref(blob);
+    node_drain(n);
+    if (e == DUN_OK) return e;
+    /* We took an earlier copy, which may yet commit: do not refuse this one. */
+    const struct taken *t = find_taken(n, group, r);
+    if (t != NULL && r->number <= t->request) return DUN_OK;
+    return e == DUN_E_OVERLOADED && r->ordered ? DUN_E_FULL : e;
+}
+
+dun_err node_take_for_edge(struct node *n, uint32_t group, const struct node_request *r,
+                           struct dun_slice op)
+{
+    const struct vsr *v = n->groups[group];
+    struct outbox *o = &n->shared.outbox;
+    if (vsr_is_primary(v)) return take_copy(n, group, r, op);
+    uint32_t primary = vsr_status(v) == VSR_NORMAL ? vsr_primary(v) : REPLICA_NONE;
+    if (n->shared.boots[primary] == 0) return DUN_E_NOTPRIMARY;
+    if (!outbox_room(o, primary)) return DUN_E_FULL;
+    struct wire_frame f;
+    f.group = group;
+    f.bytes = op;
+    f.ordered = true;
+    f.request = r->after;
+    wire_write_forward(outbox_frames(o, primary), &f);
+    outbox_wrote(o, primary);
+    node_drain(n);
+    return DUN_OK;
+}
+
 void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame *f)
 {
     DUN_ASSERT(f->group < n->config.group_count);
@@ -129,19 +164,13 @@ void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame 
         return; /* only a broken peer sends this; its client gets a timeout */
     struct node_request r = {op.origin,  op.origin_boot, op.request, op.unanswered,
                              op.born_ms, f->ordered,     f->request};
-    struct dun_blob *blob = dun_blob_copy(f->bytes.data, f->bytes.len);
-    dun_err e = node_take(n, f->group, &r, blob);
-    dun_blob_unref(blob);
-    node_drain(n);
-    /* We took an earlier copy, which may yet commit: do not refuse this one. */
+    dun_err e = take_copy(n, f->group, &r, f->bytes);
     if (e == DUN_OK) return;
-    const struct taken *t = find_taken(n, f->group, &r);
-    if (t != NULL && r.number <= t->request) return;
     struct wire_frame refusal;
     refusal.group = f->group;
     refusal.request = r.number;
     refusal.origin = r.origin == STORE_ORIGIN_BY_ID ? r.boot : 0;
-    refusal.err = e == DUN_E_OVERLOADED && r.ordered ? DUN_E_FULL : e;
+    refusal.err = e;
     wire_write_refuse(outbox_frames(&n->shared.outbox, from), &refusal);
     outbox_wrote(&n->shared.outbox, from);
     node_drain(n);

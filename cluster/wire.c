@@ -297,7 +297,7 @@ void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f)
 
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes)
 {
-    DUN_ASSERT(bytes.len <= DUN_PACKET_SOFT_MAX);
+    DUN_ASSERT(bytes.len <= WIRE_CAST_MAX);
     begin(b, 2, WIRE_CAST);
     mp_write_bytes(b, bytes);
 }
@@ -395,7 +395,7 @@ static void read_body(struct mp_reader *r, struct wire_frame *f, bool more)
         break;
     case WIRE_CHUNK:
     case WIRE_CHUNK_OK: read_chunk(r, f); break;
-    case WIRE_CAST: f->bytes = mp_read_bytes(r, DUN_PACKET_SOFT_MAX); break;
+    case WIRE_CAST: f->bytes = mp_read_bytes(r, WIRE_CAST_MAX); break;
     case WIRE_ID: f->id = read_id(r); break;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL:

@@ -20,6 +20,8 @@
 #include "cluster/view.h"
 
 enum { WIRE_ENTRIES_MAX = DUN_INFLIGHT_MAX };
+/* With an envelope, which only an upgraded cluster uses. */
+enum { WIRE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512 };
 
 enum { WIRE_VERSION_OLDEST = 5, WIRE_VERSION_NEWEST = 6 };
 

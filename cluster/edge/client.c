@@ -179,7 +179,7 @@ static void watch_voter(struct edge_client *c)
     }
 }
 
-static uint64_t clock_of(const struct edge_client *c)
+uint64_t edge_client_clock(const struct edge_client *c)
 {
     return c->state.clock_ms == 0 ? 0 : c->state.clock_ms + (c->host->now_ms - c->state_ms);
 }
@@ -191,13 +191,15 @@ void edge_client_tick(struct edge_client *c)
     connect_source(c);
     /* The gossip needs a moment to show that another voter is ready. */
     bool refused = c->connected && c->serial != 0 && !c->voter_ready;
+    c->ready |= c->heard_ready;
+    c->heard_ready = false;
     if (edge_host_waited(c->host, c->ready_ms, refused ? 2 * EDGE_BEAT_MS : READY_MS))
         c->ready = false;
     edge_channels_tick(c);
     edge_reads_tick(c);
     if (now_ms >= c->trim_ms) {
         c->trim_ms = now_ms + TRIM_MS;
-        store_cache_trim(c->store, clock_of(c));
+        store_cache_trim(c->store, edge_client_clock(c));
     }
     if (!c->connected || now_ms < c->beat_ms) return;
     c->beat_ms = now_ms + EDGE_BEAT_MS;
@@ -214,14 +216,20 @@ void edge_client_flush(struct edge_client *c)
 
 /* ---- incoming ---- */
 
-static void take_state(struct edge_client *c, const struct edge_frame *f)
+static dun_err take_state(struct edge_client *c, const struct edge_frame *f)
 {
-    c->state = (struct edge_state){.clock_ms = f->time_ms < STORE_BORN_MS_MAX / 2 ? f->time_ms : 0,
-                                   .era_ms = f->era,
-                                   .features = f->features,
-                                   .keys_full = (f->flags & EDGE_FLAG_KEYS_FULL) != 0};
-    if (f->data.len != 0) memcpy(c->state.lagging, f->data.data, f->data.len);
+    struct edge_state state = {.clock_ms = f->time_ms,
+                               .era_ms = f->era,
+                               .keys_full = (f->flags & EDGE_FLAG_KEYS_FULL) != 0,
+                               .changing = (f->flags & EDGE_FLAG_CHANGING) != 0,
+                               .groups_done = (uint16_t)f->count,
+                               .heard = (uint8_t)f->heard,
+                               .spare = (uint8_t)f->spare - DUN_VOTERS_MAX};
+    if (!edge_read_names(f->info, &state.names)) return DUN_E_MALFORMED;
+    if (f->data.len != 0) memcpy(state.lagging, f->data.data, f->data.len);
+    c->state = state;
     c->state_ms = c->host->now_ms;
+    return DUN_OK;
 }
 
 static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
@@ -238,7 +246,8 @@ static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
         if (f->group >= c->host->group_count) break;
         edge_host_outcome(c->host, f);
         return DUN_OK;
-    case EDGE_F_STATE: take_state(c, f); return DUN_OK;
+    case EDGE_F_STATE: return take_state(c, f);
+    case EDGE_F_VERDICT: edge_host_verdict(c->host, f); return DUN_OK;
     case EDGE_F_CAST:
         edge_host_cast(c->host, c->voter.name, EDGE_HOP_FROM_VOTER, f->data);
         return DUN_OK;
@@ -247,6 +256,7 @@ static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
     case EDGE_F_RESUMED:
     case EDGE_F_READ:
     case EDGE_F_PUBLISH:
+    case EDGE_F_CHANGE:
     case EDGE_F_TYPES: break;
     }
     return DUN_E_MALFORMED;
@@ -260,7 +270,7 @@ static void take_header(struct edge_client *c, const struct edge_header *h)
         dun_log(c->host->log, DUN_LOG_INFO, "voter_chosen voter=%s channels=%zu", c->voter.name,
                 c->channels.count);
     c->serial = h->serial;
-    c->voter_ready = h->kind == EDGE_DOWN;
+    c->voter_ready = h->kind == EDGE_DOWN || c->source == EDGE_SOURCE_SELF;
     c->lag_ms = h->lag_ms;
     if (h->time_ms > now_ms || h->time_ms < c->echo_ms) return;
     if (first || h->time_ms > c->echo_ms) {
@@ -269,7 +279,7 @@ static void take_header(struct edge_client *c, const struct edge_header *h)
     }
     c->echo_ms = h->time_ms;
     if (!c->voter_ready) return;
-    c->ready = true;
+    c->heard_ready = true;
     c->ready_ms = c->echo_ms;
 }
 
@@ -327,6 +337,32 @@ dun_err edge_client_cast(struct edge_client *c, struct dun_slice bytes)
     return DUN_OK;
 }
 
+bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change)
+{
+    struct dun_buf names = {0};
+    if (!c->connected || c->serial == 0) return false;
+    edge_write_names(&names, &change->names);
+    struct edge_frame f = {.type = EDGE_F_CHANGE,
+                           .request = request,
+                           .flags = (change->type == CHANGE_UPGRADE ? EDGE_FLAG_UPGRADE : 0U) |
+                                    (change->force ? EDGE_FLAG_FORCE : 0U) |
+                                    (change->dry_run ? EDGE_FLAG_DRY_RUN : 0U),
+                           .info = dun_buf_view(&names)};
+    edge_client_write(c, &f);
+    dun_buf_deinit(&names);
+    return true;
+}
+
+bool edge_client_is_ready(const struct edge_client *c)
+{
+    return c->ready;
+}
+
+const struct edge_state *edge_client_state(const struct edge_client *c)
+{
+    return &c->state;
+}
+
 uint64_t edge_client_session(const struct edge_client *c)
 {
     return c->connected ? c->session : 0;
@@ -354,7 +390,7 @@ void edge_client_health(const struct edge_client *c, struct edge_health *out)
     out->voter_unready = out->contact && !c->voter_ready;
     out->ready = c->ready;
     out->state = c->state;
-    out->state.clock_ms = clock_of(c);
+    out->from_other = out->contact && c->source == EDGE_SOURCE_VOTER;
 }
 
 void edge_client_status(const struct edge_client *c, struct edge_status *out)

@@ -21,7 +21,8 @@ struct edge_health {
     bool ready;              /* it has a ready voter, or had one a moment ago */
     bool contact;            /* its voter answers */
     bool voter_unready;      /* and says so */
-    struct edge_state state; /* as last told; the clock has run on since */
+    bool from_other;         /* it has contact, and its voter is another peer */
+    struct edge_state state; /* as last told */
 };
 
 struct edge_client;
@@ -51,7 +52,12 @@ bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after,
                          struct dun_slice op);
 /* Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
 dun_err edge_client_cast(struct edge_client *c, struct dun_slice bytes) DUN_MUST_USE;
+/* Passes an operator's change on to the voter. false: there is none. */
+bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change);
 
+bool edge_client_is_ready(const struct edge_client *c);
+const struct edge_state *edge_client_state(const struct edge_client *c);
+uint64_t edge_client_clock(const struct edge_client *c);   /* the groups', now */
 uint64_t edge_client_session(const struct edge_client *c); /* its number; 0: there is none */
 /* Bytes written in this session, and whether the voter has had so many. */
 uint64_t edge_client_written(const struct edge_client *c);

@@ -37,10 +37,15 @@ static bool is_loaded(const struct edge_channel *ch)
     return ch->cached->log->epoch != 0;
 }
 
+static void reply(struct edge_client *c, const struct edge_channel *ch, uint64_t cookie)
+{
+    edge_host_reply(c->host, cookie, ch->cached->log->epoch, ch->cached->log->seq);
+}
+
 static void answer_waiters(struct edge_client *c, struct edge_channel *ch)
 {
     for (uint32_t i = 0; i < ch->waiters.count; i++)
-        edge_host_reply(c->host, ch->waiters.at[i]);
+        reply(c, ch, ch->waiters.at[i]);
     dun_free(ch->waiters.at);
     ch->waiters = (struct edge_cookies){0};
 }
@@ -89,7 +94,7 @@ dun_err edge_client_open(struct edge_client *c, struct dun_slice channel, uint64
     if (ch == NULL) return DUN_E_FULL;
     ch->users++;
     dun_list_remove(&ch->idle);
-    if (cookie != EDGE_COOKIE_NONE && is_loaded(ch)) edge_host_reply(c->host, cookie);
+    if (cookie != EDGE_COOKIE_NONE && is_loaded(ch)) reply(c, ch, cookie);
     if (cookie != EDGE_COOKIE_NONE && !is_loaded(ch)) edge_cookies_add(&ch->waiters, cookie);
     return DUN_OK;
 }

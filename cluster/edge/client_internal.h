@@ -51,8 +51,8 @@ struct edge_client {
     uint64_t trip_ms, lag_ms;
     uint64_t look_ms, better_ms; /* the next look for a better voter; since when there is one */
 
-    bool ready;
-    uint64_t ready_ms; /* as echo_ms, of any voter that was ready; 0: never */
+    bool ready, heard_ready; /* only a tick makes it ready, so that the node can act first */
+    uint64_t ready_ms;       /* as echo_ms, of any voter that was ready; 0: never */
     struct edge_state state;
     uint64_t state_ms, trim_ms;
     uint64_t moves, reads;

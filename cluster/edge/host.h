@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/prng.h"
+#include "cluster/change.h"
 #include "cluster/edge/stream.h"
 
 #define EDGE_COOKIE_NONE UINT64_MAX
@@ -34,8 +35,12 @@ struct edge_peer {
 struct edge_state {
     uint64_t clock_ms; /* the highest of the groups' */
     uint64_t era_ms;   /* as in node_status */
-    uint64_t features; /* that all voters have */
     bool keys_full;
+    /* As in struct change_status. */
+    bool changing;
+    uint32_t groups_done, heard;
+    int32_t spare;
+    struct voter_names names;
     uint8_t lagging[DUN_GROUPS_MAX / 8];
 };
 
@@ -60,24 +65,27 @@ void edge_host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
 
 struct edge_candidate {
     struct edge_peer peer;
-    bool suspect;
+    bool suspect; /* or not ready */
 };
-/* The peers that say that they are ready and serve edges; at most @max. */
+/* The peers that say that they serve edges; at most @max. */
 uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max);
 void edge_host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m);
 void edge_host_resync(struct edge_host *h, uint32_t group);
-void edge_host_reply(struct edge_host *h, uint64_t cookie);
+/* To an OPEN; the channel is at this position. */
+void edge_host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq);
 void edge_host_page(struct edge_host *h, const struct edge_page *page); /* borrowed */
 /* A RESULT, REFUSE or VIEW for our publishes. */
 void edge_host_outcome(struct edge_host *h, const struct edge_frame *f);
+void edge_host_verdict(struct edge_host *h, const struct edge_frame *f);
 
 /* ---- for a voter ---- */
 
 /* Passes an edge's publish on to the primary. Errors: as those of a REFUSE. */
 dun_err edge_host_forward(struct edge_host *h, const struct store_op *op,
                           const struct edge_frame *f) DUN_MUST_USE;
-/* Submits a read barrier. Returns its request number; 0: not now. */
-uint64_t edge_host_barrier(struct edge_host *h, uint32_t group);
+uint64_t edge_host_next_request(const struct edge_host *h, uint32_t group); /* of our own */
+bool edge_host_barrier(struct edge_host *h, uint32_t group); /* submits one; false: not now */
+void edge_host_change(struct edge_host *h, const struct change *c, struct change_verdict *out);
 uint64_t edge_host_applied(const struct edge_host *h, uint32_t group); /* its last op */
 
 #endif

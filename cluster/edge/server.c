@@ -79,10 +79,14 @@ static void write_state(struct edge_server *s, struct edge_session *e)
     while (len > 0 && s->state.lagging[len - 1] == 0)
         len--;
     struct edge_frame f = {.type = EDGE_F_STATE,
-                           .time_ms = s->state.clock_ms,
+                           .time_ms = s->state.clock_ms + (s->host->now_ms - s->state_ms),
                            .era = s->state.era_ms,
-                           .features = s->state.features,
-                           .flags = s->state.keys_full ? EDGE_FLAG_KEYS_FULL : 0,
+                           .count = s->state.groups_done,
+                           .heard = s->state.heard,
+                           .spare = (uint64_t)(s->state.spare + DUN_VOTERS_MAX),
+                           .info = dun_buf_view(&s->names),
+                           .flags = (s->state.keys_full ? EDGE_FLAG_KEYS_FULL : 0U) |
+                                    (s->state.changing ? EDGE_FLAG_CHANGING : 0U),
                            .data = dun_slice(s->state.lagging, len)};
     e->state_ms = s->host->now_ms;
     edge_session_write(s, e, &f);
@@ -148,6 +152,7 @@ void edge_server_destroy(struct edge_server *s)
     dun_map_deinit(&s->by_origin);
     dun_map_deinit(&s->topics);
     dun_map_deinit(&s->refills);
+    dun_buf_deinit(&s->names);
     dun_free(s);
 }
 
@@ -160,6 +165,9 @@ void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_ex
     s->ready = ready;
     s->edges_exist = edges_exist;
     s->state = *state;
+    s->state_ms = s->host->now_ms;
+    s->names.len = 0;
+    edge_write_names(&s->names, &state->names);
     if (open && !news) return;
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
         if (open) {
@@ -199,22 +207,27 @@ static void prove(struct edge_server *s, struct edge_barrier *b)
     }
 }
 
-static void send_barriers(struct edge_server *s)
+/* Any request of ours from b->request on proves what the barrier would. */
+bool edge_server_send_barriers(struct edge_server *s)
 {
     uint64_t now_ms = s->host->now_ms;
+    bool wanted = s->barrier_wanted;
     s->barrier_wanted = false;
-    for (uint32_t g = 0; g < s->host->group_count; g++) {
+    for (uint32_t g = 0; wanted && g < s->host->group_count; g++) {
         struct edge_barrier *b = &s->barriers[g];
         bool waited = !dun_list_empty(&b->later) || !dun_list_empty(&b->covered);
-        if (!waited || (b->request != 0 && now_ms - b->sent_ms < BARRIER_AGAIN_MS)) continue;
-        if (!dun_rate_take(&s->barrier_rate, barrier_limit, now_ms * 1000)) return;
-        uint64_t request = edge_host_barrier(s->host, g);
-        if (request == 0) continue;
-        b->sent_ms = now_ms;
-        if (b->request != 0) continue; /* whichever is applied proves as much as the first */
-        b->request = request;
-        dun_list_splice(&b->covered, &b->later);
+        if (!waited || (b->request != 0 && now_ms < b->again_ms)) continue;
+        if (!dun_rate_take(&s->barrier_rate, barrier_limit, now_ms * 1000)) {
+            s->barrier_wanted = true;
+            break;
+        }
+        if (b->request == 0) {
+            b->request = edge_host_next_request(s->host, g);
+            dun_list_splice(&b->covered, &b->later);
+        }
+        b->again_ms = now_ms + (edge_host_barrier(s->host, g) ? BARRIER_AGAIN_MS : 1);
     }
+    return wanted;
 }
 
 /* ---- rounds ---- */
@@ -248,7 +261,6 @@ static void send_result(struct edge_server *s, const struct edge_result *r)
                            .group = r->job.group,
                            .request = r->request,
                            .err = (uint64_t)-r->err,
-                           .era = r->era,
                            .epoch = r->epoch,
                            .seq = r->seq,
                            .flags = r->duplicate ? EDGE_FLAG_DUPLICATE : 0};
@@ -292,7 +304,6 @@ static void serve(struct edge_server *s, struct edge_session *e)
 
 void edge_server_flush(struct edge_server *s)
 {
-    if (s->barrier_wanted) send_barriers(s);
     while (!dun_list_empty(&s->active))
         serve(s, DUN_ITEM(dun_list_first(&s->active), struct edge_session, active));
     edge_recent_trim(s, false);
@@ -313,7 +324,7 @@ void edge_server_tick(struct edge_server *s)
 
 /* ---- from the groups ---- */
 
-void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t era, uint64_t op,
+void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
                          const struct store_result *r)
 {
     if (r->msg != NULL) edge_recent_add(s, op, r->msg);
@@ -326,7 +337,6 @@ void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t era, ui
     struct edge_result *result = dun_malloc(sizeof *result);
     *result = (struct edge_result){.job = {.session = e, .group = group, .type = EDGE_JOB_RESULT},
                                    .request = r->request,
-                                   .era = era,
                                    .epoch = r->epoch,
                                    .seq = r->seq,
                                    .err = r->err,
@@ -350,9 +360,9 @@ void edge_server_resync(struct edge_server *s, uint32_t group)
     }
 }
 
-void edge_server_view(struct edge_server *s, uint32_t group, uint64_t era)
+void edge_server_view(struct edge_server *s, uint32_t group)
 {
-    struct edge_frame f = {.type = EDGE_F_VIEW, .group = group, .era = era};
+    struct edge_frame f = {.type = EDGE_F_VIEW, .group = group};
     DUN_LIST_EACH (e, &s->sessions, struct edge_session, link) {
         if (e->publishes[group]) edge_session_write(s, e, &f);
         e->publishes[group] = false;
@@ -397,11 +407,33 @@ static dun_err take_publish(struct edge_server *s, struct edge_session *e,
     return DUN_OK;
 }
 
+static dun_err take_change(struct edge_server *s, struct edge_session *e,
+                           const struct edge_frame *f)
+{
+    bool upgrade = (f->flags & EDGE_FLAG_UPGRADE) != 0;
+    struct change c = {.type = upgrade ? CHANGE_UPGRADE : CHANGE_VOTERS,
+                       .force = (f->flags & EDGE_FLAG_FORCE) != 0,
+                       .dry_run = (f->flags & EDGE_FLAG_DRY_RUN) != 0};
+    struct change_verdict verdict;
+    if (!edge_read_names(f->info, &c.names) || (!upgrade && c.names.count == 0))
+        return DUN_E_MALFORMED;
+    edge_host_change(s->host, &c, &verdict);
+    write_state(s, e);
+    struct edge_frame answer = {.type = EDGE_F_VERDICT,
+                                .request = f->request,
+                                .flags = verdict.done ? EDGE_FLAG_DONE : 0,
+                                .data = dun_slice_str(verdict.code),
+                                .tags = dun_slice_str(verdict.reason)};
+    edge_session_write(s, e, &answer);
+    return DUN_OK;
+}
+
 static dun_err take_frame(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
 {
     if (f->type == EDGE_F_OPEN) return edge_cursor_open(s, e, f);
     if (f->type == EDGE_F_READ) return edge_read_begin(s, e, f);
     if (f->type == EDGE_F_PUBLISH) return take_publish(s, e, f);
+    if (f->type == EDGE_F_CHANGE) return take_change(s, e, f);
     if (f->type == EDGE_F_CLOSE) {
         struct edge_cursor *c = edge_cursor_find(e, f->id);
         if (c == NULL) return DUN_E_MALFORMED;

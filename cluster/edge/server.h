@@ -23,12 +23,12 @@ void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_ex
 /* Errors: DUN_E_MALFORMED, DUN_E_STALE. */
 dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_t from_boot,
                            const struct edge_header *h, struct mp_reader *frames) DUN_MUST_USE;
-void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t era, uint64_t op,
+void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
                          const struct store_result *r);
 void edge_server_fed(struct edge_server *s, struct store_msg *m);
 void edge_server_refilled(struct edge_server *s, const struct edge_request *reply);
 void edge_server_resync(struct edge_server *s, uint32_t group);
-void edge_server_view(struct edge_server *s, uint32_t group, uint64_t era); /* a new primary */
+void edge_server_view(struct edge_server *s, uint32_t group); /* a new primary */
 void edge_server_refused(struct edge_server *s, uint64_t origin, uint32_t group, uint64_t request,
                          dun_err err);
 void edge_server_link_lost(struct edge_server *s, const char *addr);
@@ -36,6 +36,7 @@ void edge_server_link_lost(struct edge_server *s, const char *addr);
 dun_err edge_server_cast(struct edge_server *s, const char *to_name,
                          struct dun_slice bytes) DUN_MUST_USE;
 void edge_server_tick(struct edge_server *s);
+bool edge_server_send_barriers(struct edge_server *s); /* false: none was due */
 void edge_server_flush(struct edge_server *s);
 
 bool edge_server_in_use(const struct edge_server *s);

@@ -61,7 +61,7 @@ struct edge_read {
 
 struct edge_result {
     struct edge_job job;
-    uint64_t request, era, epoch, seq;
+    uint64_t request, epoch, seq;
     dun_err err;
     bool duplicate;
 };
@@ -89,7 +89,7 @@ struct edge_session {
 
 struct edge_barrier {
     struct dun_list covered, later; /* jobs that came before the one in flight; after */
-    uint64_t request, sent_ms;      /* request 0: none is in flight */
+    uint64_t request, again_ms;     /* request 0: none is in flight */
 };
 
 struct edge_server {
@@ -106,6 +106,8 @@ struct edge_server {
     bool barrier_wanted;
     struct dun_rate barrier_rate;
     struct edge_state state;
+    uint64_t state_ms;
+    struct dun_buf names; /* those of the state, encoded */
     bool open, ready, edges_exist;
     uint64_t cursor_count, cursor_bytes, casts_dropped;
     struct dun_log_throttle warned;

@@ -1,7 +1,7 @@
 /* cluster/edge/stream.c: see the header. */
 #include "cluster/edge/stream.h"
 
-#include "base/assert.h"
+#include "base/name.h"
 
 enum {
     NUMBERS_MAX = 9,
@@ -23,6 +23,10 @@ struct layout {
 #define CHANNEL                     \
     {                               \
         F(channel), DUN_CHANNEL_MAX \
+    }
+#define NAMES                 \
+    {                         \
+        F(info), DUN_INFO_MAX \
     }
 #define PAYLOAD                                   \
     {F(data), DUN_OP_MAX}, {F(tags), DUN_OP_MAX}, \
@@ -46,13 +50,16 @@ static const struct layout layouts[EDGE_F_TYPES] = {
     [EDGE_F_ITEM] = {.numbers = {F(request), F(epoch), F(seq), F(after), F(time_ms)},
                      .texts = {PAYLOAD}},
     [EDGE_F_PAGE] = {.numbers = {F(request), F(id), F(epoch), F(seq), F(floor), F(flags)}},
-    [EDGE_F_RESULT] = {.numbers = {F(group), F(request), F(err), F(era), F(epoch), F(seq),
-                                   F(flags)}},
+    [EDGE_F_RESULT] = {.numbers = {F(group), F(request), F(err), F(epoch), F(seq), F(flags)}},
     [EDGE_F_REFUSE] = {.numbers = {F(group), F(request), F(err)}},
-    [EDGE_F_VIEW] = {.numbers = {F(group), F(era)}},
-    /* data: a bit for each group that lags */
-    [EDGE_F_STATE] = {.numbers = {F(time_ms), F(era), F(features), F(flags)},
-                      .texts = {{F(data), DUN_GROUPS_MAX / 8}}},
+    [EDGE_F_VIEW] = {.numbers = {F(group)}},
+    [EDGE_F_CHANGE] = {.numbers = {F(request), F(flags)}, .texts = {NAMES}},
+    /* data: the code; tags: the reason */
+    [EDGE_F_VERDICT] = {.numbers = {F(request), F(flags)},
+                        .texts = {{F(data), DUN_NAME_MAX}, {F(tags), DUN_TAGS_MAX}}},
+    /* count: groups that have these names; data: a bit for each group that lags */
+    [EDGE_F_STATE] = {.numbers = {F(time_ms), F(era), F(flags), F(count), F(heard), F(spare)},
+                      .texts = {{F(data), DUN_GROUPS_MAX / 8}, NAMES}},
 };
 
 void edge_write_header(struct dun_buf *b, const struct edge_header *h)
@@ -102,6 +109,27 @@ dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out)
         *(struct dun_slice *)(void *)(base + l->texts[i].at) = mp_read_bytes(r, l->texts[i].max);
     bool named = l->texts[0].at != F(channel) || out->channel.len != 0;
     return mp_ok(r) && named && out->err <= INT16_MAX ? DUN_OK : DUN_E_MALFORMED;
+}
+
+void edge_write_names(struct dun_buf *b, const struct voter_names *names)
+{
+    mp_write_array(b, names->count);
+    for (uint32_t k = 0; k < names->count; k++)
+        mp_write_bytes(b, dun_slice_str(names->at[k]));
+}
+
+bool edge_read_names(struct dun_slice text, struct voter_names *out)
+{
+    struct mp_reader r = mp_reader(text);
+    *out = (struct voter_names){.count = mp_read_array(&r, DUN_VOTERS_MAX)};
+    for (uint32_t k = 0; k < out->count; k++) {
+        struct dun_slice name = mp_read_bytes(&r, DUN_NAME_MAX);
+        if (!dun_name_ok(name)) return false;
+        memcpy(out->at[k], name.data, name.len);
+        for (uint32_t i = 0; i < k; i++)
+            if (strcmp(out->at[i], out->at[k]) == 0) return false;
+    }
+    return mp_at_end(&r);
 }
 
 bool edge_stream_cast_room(const struct edge_stream *s)

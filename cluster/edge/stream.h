@@ -8,6 +8,7 @@
 #define DUN_CLUSTER_EDGE_STREAM_H
 
 #include "base/mp.h"
+#include "cluster/change.h"
 #include "cluster/edge/edge.h"
 #include "cluster/flow.h"
 
@@ -48,6 +49,7 @@ enum edge_frame_type {
     EDGE_F_RESUMED, /* all channels that were open have been named */
     EDGE_F_READ,
     EDGE_F_PUBLISH,
+    EDGE_F_CHANGE, /* an operator's */
     /* both ways */
     EDGE_F_CAST,
     /* down */
@@ -60,6 +62,7 @@ enum edge_frame_type {
     EDGE_F_RESULT,
     EDGE_F_REFUSE,
     EDGE_F_VIEW, /* the group has another primary: publishes must be sent again */
+    EDGE_F_VERDICT,
     EDGE_F_STATE,
     EDGE_F_TYPES
 };
@@ -70,7 +73,12 @@ enum edge_flag {
     EDGE_FLAG_EVICTED = 4,
     EDGE_FLAG_DUPLICATE = 8,
     EDGE_FLAG_KEYS_FULL = 16,
-    EDGE_FLAG_SOURCE = 32
+    EDGE_FLAG_CHANGING = 32,
+    EDGE_FLAG_DONE = 64,
+    EDGE_FLAG_UPGRADE = 128,
+    EDGE_FLAG_FORCE = 256,
+    EDGE_FLAG_DRY_RUN = 512,
+    EDGE_FLAG_SOURCE = 1024
 };
 
 struct edge_frame {
@@ -81,8 +89,9 @@ struct edge_frame {
     uint64_t epoch, seq, floor;
     uint64_t after, last; /* a range; the seq before a message; the request before a publish */
     uint64_t op;          /* in the group's log: the position of messages that have no seq */
-    uint64_t time_ms, count, bytes, flags, features;
-    uint64_t err; /* negated */
+    uint64_t time_ms, count, bytes, flags;
+    uint64_t heard, spare; /* voters; the latter + DUN_VOTERS_MAX */
+    uint64_t err;          /* negated */
     struct dun_slice channel, data, tags, info;
 };
 
@@ -103,6 +112,9 @@ dun_err edge_read_header(struct mp_reader *r, struct edge_header *out) DUN_MUST_
 dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out) DUN_MUST_USE;
 void edge_write_header(struct dun_buf *b, const struct edge_header *h);
 void edge_write_frame(struct dun_buf *b, const struct edge_frame *f);
+/* Names as the text of a frame. */
+void edge_write_names(struct dun_buf *b, const struct voter_names *names);
+bool edge_read_names(struct dun_slice text, struct voter_names *out); /* valid and distinct? */
 
 /* May bulk data be written? */
 static inline bool edge_stream_room(const struct edge_stream *s)

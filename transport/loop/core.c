@@ -32,6 +32,7 @@ enum {
     CORE_GOSSIP_BYTES_MAX = 16 << 20,
     CORE_SLICE_MS = 2,
     CORE_LOOK_MS = 20, /* between looks at readiness; a peer that serves looks only on ticks */
+    CHANGE_WAIT_MS = 450,
     DRAIN_CLIENTS_MS = 2000,
     DRAIN_PRIMARIES_MS = 3000,
     LEAVE_MS = 150, /* for the last packets to go out */
@@ -485,17 +486,30 @@ bool core_submits(struct core *c, struct inbox_item *items, uint32_t count)
     return true;
 }
 
-dun_err core_change(struct core *c, struct hub_change *change)
+static dun_err try_change(struct core *c, struct hub_change *change)
 {
     struct timespec until; /* a core that hangs must not take the health checks with it */
     (void)clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec++;
     if (pthread_mutex_timedlock(&c->own, &until) != 0) return DUN_E_UNREADY;
     bool runs = c->node != NULL && c->phase == CORE_RUNNING;
-    if (runs) core_change_step(c->node, c->l->config.log, change);
+    dun_err e = runs ? core_change_step(c->node, c->l->config.log, change) : DUN_E_UNREADY;
     pthread_mutex_unlock(&c->own);
     if (runs) inbox_wake(&c->inbox); /* its thread flushes */
-    return runs ? DUN_OK : DUN_E_UNREADY;
+    return e;
+}
+
+/* An edge asks its voter. Operators' commands are rare enough to wait for that round trip. */
+dun_err core_change(struct core *c, struct hub_change *change)
+{
+    uint64_t until_ms = dun_clock_mono_ms() + CHANGE_WAIT_MS;
+    for (;; uv_sleep(1)) {
+        struct hub_change attempt = *change;
+        dun_err e = try_change(c, &attempt);
+        if (e == DUN_E_MORE && dun_clock_mono_ms() < until_ms) continue;
+        *change = attempt;
+        return e == DUN_E_MORE ? DUN_E_UNREADY : e;
+    }
 }
 
 /* ---- time, stop ---- */

@@ -76,7 +76,7 @@ static void log_request(const struct dun_log *log, const struct hub_change *c, b
                 names_text(&c->asked.names, to), c->asked.force, result);
 }
 
-void core_change_step(struct node *node, const struct dun_log *log, struct hub_change *c)
+dun_err core_change_step(struct node *node, const struct dun_log *log, struct hub_change *c)
 {
     struct voter_names *to = &c->asked.names;
     struct node_status n;
@@ -85,17 +85,19 @@ void core_change_step(struct node *node, const struct dun_log *log, struct hub_c
     c->before = n.change.names;
     c->groups = n.groups;
     if (c->asked.type == CHANGE_UPGRADE) *to = c->before;
-    if (c->asked.type == CHANGE_VOTERS && to->count == 0 && !resolve(c)) return;
+    if (c->asked.type == CHANGE_VOTERS && to->count == 0 && !resolve(c)) return DUN_OK;
     qsort(to->at, to->count, sizeof to->at[0], by_name);
     struct node_event ev = {.type = NODE_EV_CHANGE,
                             .now_ms = dun_clock_mono_ms(),
                             .wall_ms = dun_clock_wall_ms(),
                             .change = {.asked = &c->asked, .verdict = &c->verdict}};
     dun_err e = node_step(node, &ev);
+    if (e == DUN_E_MORE) return e;
     if (e != DUN_OK) (void)refuse(c, "failed", "", dun_err_text(e));
     if (voter_names_equal(to, &c->before)) c->groups_done = n.change.groups_done;
     if (c->verdict.done) c->groups_done = c->groups;
     log_request(log, c, n.change.changing && c->verdict.code[0] == '\0');
+    return DUN_OK;
 }
 
 void core_change_log(struct core_change_log *last, const struct node_config *nc,

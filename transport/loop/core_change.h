@@ -6,8 +6,9 @@
 #include "cluster/node.h"
 #include "transport/hub/voters.h"
 
-/* Fills in the result of @c. The caller flushes the node. */
-void core_change_step(struct node *node, const struct dun_log *log, struct hub_change *c);
+/* Fills in the result of @c. The caller flushes the node.
+ * Errors: DUN_E_MORE, as NODE_EV_CHANGE. */
+dun_err core_change_step(struct node *node, const struct dun_log *log, struct hub_change *c);
 
 struct core_change_log {
     struct voter_names names; /* in the last line */

@@ -32,7 +32,9 @@ struct net {
     struct node *node[NET_PEERS]; /* NULL: down */
     struct store *store[NET_PEERS];
     bool as_first_release[NET_PEERS];
-    bool found_as_v5;
+    bool found_as_v5, stays_learner;
+    bool checks_rarely;                                                   /* for long stories */
+    void (*observe)(struct net *t, uint32_t i, const struct node_out *o); /* may be NULL */
     uint32_t candidates; /* not 0: no peer has a list, and the cluster is to have so many voters */
     const char *zones[NET_PEERS];
     bool cut[NET_PEERS][NET_PEERS]; /* [from][to] */
@@ -67,6 +69,7 @@ static inline void net_up(struct net *t, uint32_t i)
                             .replace_after_ms = 3000,
                             .zone = t->zones[i],
                             .found_as_v5 = t->found_as_v5,
+                            .stays_learner = t->stays_learner,
                             .gossip_addr = gossip,
                             .replication_addr = replication,
                             .client_addr = "10.0.0.9:8000",
@@ -137,6 +140,7 @@ static inline void net_perform(struct net *t, uint32_t i)
         t->replies[o->replies[k].cookie] = o->replies[k];
         t->replied[o->replies[k].cookie] = true;
     }
+    if (t->observe != NULL) t->observe(t, i, o);
     t->commits[i] += o->commit_count;
     t->closed[i] += o->forgotten_count;
     node_out_clear(t->node[i]);
@@ -182,7 +186,7 @@ static inline void net_run(struct net *t, uint64_t ms)
             dun_err e =
                 net_event(t, i, (struct node_event){.type = tick ? NODE_EV_TICK : NODE_EV_FLUSH});
             DUN_ASSERT(e == DUN_OK);
-            node_check(t->node[i]);
+            if (!t->checks_rarely || t->now_ms % 100 == 0) node_check(t->node[i]);
             net_perform(t, i);
         }
     }
@@ -218,6 +222,27 @@ static inline dun_err net_publish(struct net *t, uint32_t i, uint64_t cookie, co
     ev.submit.data = dun_slice_str(data);
     t->replied[cookie] = false;
     return net_event(t, i, ev);
+}
+
+/* An edge has to ask its voter, which takes a moment. */
+static inline struct change_verdict net_ask(struct net *t, uint32_t i, struct change c)
+{
+    struct change_verdict verdict;
+    struct node_event ev = {.type = NODE_EV_CHANGE, .change = {&c, &verdict}};
+    dun_err e;
+    while ((e = net_event(t, i, ev)) == DUN_E_MORE)
+        net_run(t, 1);
+    DUN_ASSERT(e == DUN_OK);
+    return verdict;
+}
+
+/* @digits: "124" for n1, n2 and n4. */
+static inline struct change net_voters(const char *digits)
+{
+    struct change c = {.type = CHANGE_VOTERS};
+    for (; *digits != '\0'; digits++)
+        (void)snprintf(c.names.at[c.names.count++], sizeof c.names.at[0], "n%c", *digits);
+    return c;
 }
 
 static inline bool net_until_reply(struct net *t, uint64_t cookie, uint64_t ms)

@@ -99,6 +99,7 @@ static void the_longest_names_of_all_voters_fit_the_metadata(void **state)
     memset(version, '1', sizeof version - 1);
     struct net *t = net_create(1, 1, 0);
     net_up(t, 0); /* lends its store */
+    node_destroy(t->node[0]);
     struct node_config c = {.voter_count = DUN_VOTERS_MAX,
                             .gossip_addr = addr,
                             .replication_addr = addr,
@@ -121,7 +122,7 @@ static void the_longest_names_of_all_voters_fit_the_metadata(void **state)
     assert_true(dun_slice_is(node_meta_client_addr(m.meta), addr));
     assert_int_equal(node_meta_client_addr(dun_slice(m.meta.data, m.meta.len - 1)).len, 0);
     assert_int_equal(node_meta_client_addr(dun_slice("\x02", 1)).len, 0); /* another version */
-    node_destroy(n);
+    t->node[0] = n;
     net_destroy(t);
 }
 
@@ -560,7 +561,7 @@ static void a_guest_is_known_to_all_and_takes_part_in_nothing(void **state)
     struct dun_buf b = {0};
     wire_write_header(&b, &h, 3);
     assert_int_equal(packet(t, 0, "n4", t->boot[3], &b), DUN_E_CONFLICT);
-    assert_int_equal(packet(t, 3, "n1", t->boot[0], &b), DUN_E_DENIED);
+    assert_int_equal(packet(t, 3, "n1", t->boot[0], &b), DUN_E_STALE);
     dun_buf_deinit(&b);
 
     struct node_event cast = {.type = NODE_EV_CAST}, lost = {.type = NODE_EV_LINK_LOST};

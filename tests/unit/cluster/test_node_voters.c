@@ -35,14 +35,20 @@ static void settle(struct net *t)
         if (t->node[i] != NULL) assert_string_equal(status(t, i).reason, "");
 }
 
-static struct net *start(uint32_t voters, uint32_t peers)
+static struct net *start_with(uint32_t voters, uint32_t peers, bool learners)
 {
     struct net *t = net_create(peers, GROUPS, 0);
+    t->stays_learner = learners;
     t->voters = voters;
     for (uint32_t i = 0; i < peers; i++)
         net_up(t, i);
     settle(t);
     return t;
+}
+
+static struct net *start(uint32_t voters, uint32_t peers)
+{
+    return start_with(voters, peers, false);
 }
 
 static struct node_reply publish(struct net *t, uint32_t i)
@@ -53,28 +59,11 @@ static struct node_reply publish(struct net *t, uint32_t i)
     return t->replies[1];
 }
 
-/* @digits: "124" for n1, n2 and n4. */
-static struct change voters(const char *digits)
-{
-    struct change c = {.type = CHANGE_VOTERS};
-    for (; *digits != '\0'; digits++)
-        (void)snprintf(c.names.at[c.names.count++], sizeof c.names.at[0], "n%c", *digits);
-    return c;
-}
-
-static struct change_verdict ask(struct net *t, uint32_t i, struct change c)
-{
-    struct change_verdict verdict;
-    struct node_event ev = {.type = NODE_EV_CHANGE, .change = {&c, &verdict}};
-    assert_int_equal(net_event(t, i, ev), DUN_OK);
-    return verdict;
-}
-
 static void change(struct net *t, uint32_t i, struct change c)
 {
-    assert_string_equal(ask(t, i, c).reason, "");
+    assert_string_equal(net_ask(t, i, c).reason, "");
     c.dry_run = true;
-    for (uint64_t end = t->now_ms + PATIENCE_MS; !ask(t, i, c).done; net_run(t, 10))
+    for (uint64_t end = t->now_ms + PATIENCE_MS; !net_ask(t, i, c).done; net_run(t, 10))
         assert_true(t->now_ms < end);
     settle(t);
 }
@@ -136,7 +125,7 @@ static void any_set_may_follow_any_other(void **state)
     struct net *t = start(3, 6);
     struct node_reply last = publish(t, 5);
     for (uint32_t k = 0; k < DUN_COUNT(sets); k++) {
-        change(t, k, voters(sets[k]));
+        change(t, k, net_voters(sets[k]));
         assert_goes_on(t, 5 - k, &last);
     }
     net_down(t, 1);
@@ -158,16 +147,16 @@ static void a_change_that_cannot_work_is_refused(void **state)
     net_down(t, 2);
     net_run(t, 2000);
     assert_int_equal(status(t, 3).change.spare, 0);
-    assert_string_equal(ask(t, 0, voters("125")).code, "unknown_peer");
-    assert_string_equal(ask(t, 0, voters("13")).code, "would_lose_majority");
-    assert_string_equal(ask(t, 0, voters("1234")).code, "voter_absent");
-    change(t, 3, voters("124"));
+    assert_string_equal(net_ask(t, 0, net_voters("125")).code, "unknown_peer");
+    assert_string_equal(net_ask(t, 0, net_voters("13")).code, "would_lose_majority");
+    assert_string_equal(net_ask(t, 0, net_voters("1234")).code, "voter_absent");
+    change(t, 3, net_voters("124"));
     assert_goes_on(t, 3, &last);
     net_down(t, 0);
     net_down(t, 1);
     net_run(t, 2000);
-    assert_string_equal(ask(t, 3, voters("4")).code, "no_majority");
-    struct change forced = voters("4");
+    assert_string_equal(net_ask(t, 3, net_voters("4")).code, "no_majority");
+    struct change forced = net_voters("4");
     forced.force = true;
     change(t, 3, forced);
     assert_new_epoch(t, 3, &last);
@@ -177,7 +166,7 @@ static void a_change_that_cannot_work_is_refused(void **state)
 static void a_learner_saves_the_history_when_all_voters_restart(void **state)
 {
     (void)state;
-    struct net *t = start(3, 4);
+    struct net *t = start_with(3, 4, true);
     struct node_reply last = publish(t, 3);
     for (uint32_t i = 0; i < 3; i++)
         restart(t, i);
@@ -236,21 +225,21 @@ static void an_upgrade_needs_all_voters_and_keeps_waiting_publishes(void **state
         net_up(t, i);
     settle(t);
     struct node_reply last = publish(t, 0);
-    assert_string_equal(ask(t, 0, upgrade).code, "old_voter");
-    assert_string_equal(ask(t, 0, voters("12")).code, "not_upgraded");
+    assert_string_equal(net_ask(t, 0, upgrade).code, "old_voter");
+    assert_string_equal(net_ask(t, 0, net_voters("12")).code, "not_upgraded");
     t->as_first_release[2] = false;
     restart(t, 2);
     settle(t);
     net_up(t, 3);
     net_run(t, 1000);
     assert_string_equal(status(t, 3).code, "not_a_voter");
-    assert_string_equal(ask(t, 0, upgrade).code, "");
+    assert_string_equal(net_ask(t, 0, upgrade).code, "");
     for (uint64_t cookie = 2; cookie < 400; cookie++) {
         assert_int_equal(net_publish(t, 1, cookie, "news", "", "1"), DUN_OK);
         net_run(t, 1);
     }
     settle(t);
-    assert_true(ask(t, 1, upgrade).done);
+    assert_true(net_ask(t, 1, upgrade).done);
     for (uint64_t cookie = 2; cookie < 400; cookie++) {
         assert_true(net_until_reply(t, cookie, 1000));
         assert_int_equal(t->replies[cookie].seq, ++last.seq);
@@ -272,13 +261,13 @@ static void candidates_found_a_cluster_and_replace_a_dead_voter_by_zone(void **s
     assert_string_equal(status(t, 0).code, "no_voters"); /* five are expected */
     net_up(t, 4);
     settle(t);
-    assert_true(ask(t, 1, voters("134")).done);
+    assert_true(net_ask(t, 1, net_voters("134")).done);
     struct node_reply last = publish(t, 1);
     net_down(t, 3);
     net_run(t, 3000);
     assert_string_equal(status(t, 0).change.names.at[2], "n4");
     net_run(t, 3000);
-    assert_true(ask(t, 0, voters("135")).done);
+    assert_true(net_ask(t, 0, net_voters("135")).done);
     assert_goes_on(t, 4, &last);
     net_destroy(t);
 }
