@@ -198,6 +198,7 @@ struct swim {
     uint32_t seed_count, seed_token;
     bool seeds_known; /* false: they are still being looked up */
     uint64_t seed_note_ms;
+    uint64_t seed_asked_ms;
     char needed[DUN_VOTERS_MAX][DUN_NAME_MAX + 1];
     uint32_t needed_count;
     uint64_t joined_after_ms; /* from then on the answer of another newcomer is enough */

@@ -5,11 +5,14 @@
  * (1) No two seeds share an address. No two share a token either, even if one of them was replaced
  *     long ago, so a late answer never counts for another seed.
  * (2) We ask the seeds as long as a needed member is missing. If the cluster is split, at least one
- *     half misses a member, so the halves meet again.
+ *     half misses a member, so the halves meet again. Two clusters may each be complete, so we ask
+ *     now and then in any case where a peer has once answered.
  * (3) A configured entry is reached when one of its addresses answers. The log names the others
  *     every SWIM_SEED_NOTE_MS. */
 #include "base/assert.h"
 #include "cluster/swim/swim_internal.h"
+
+enum { SEED_LOOK_MS = 20000 }; /* between two questions while nobody is missing */
 
 static struct swim_seed *by_addr(struct swim_seed *seeds, uint32_t count, const char *addr)
 {
@@ -114,9 +117,13 @@ bool swim_seeds_wanted(const struct swim *s)
 
 void swim_seed_ask_lost(struct swim *s)
 {
-    if (!swim_seeds_wanted(s)) return;
-    for (uint32_t i = 0; i < s->seed_count; i++)
-        if (!s->seeds[i].self && !lives(s, &s->seeds[i])) ask(s, &s->seeds[i]);
+    bool wanted = swim_seeds_wanted(s);
+    if (!wanted && s->now_ms - s->seed_asked_ms < SEED_LOOK_MS) return;
+    s->seed_asked_ms = s->now_ms;
+    for (uint32_t i = 0; i < s->seed_count; i++) {
+        const struct swim_seed *seed = &s->seeds[i];
+        if (!seed->self && (wanted || seed->answered) && !lives(s, seed)) ask(s, seed);
+    }
 }
 
 /* ---- what the log says ---- */
