@@ -19,7 +19,7 @@ enum {
     FLOW_SPAN_MS = 100,
 };
 
-/* Zero-initialise to start. All numbers of bytes count from then on. */
+/* Zero-initialise to start. While the peer runs, `sent` must never go down. */
 struct flow {
     uint64_t sent, taken; /* bytes written to the peer; of these, received by it */
     uint64_t received,

@@ -201,6 +201,7 @@ struct node {
     uint64_t started_ms;                                    /* the first tick */
     uint64_t ticked_ms;                                     /* the last one */
     uint32_t idle_part;    /* part of the groups that idle_tick() treats next */
+    uint64_t sent_max;     /* bytes, over any link that has been reset */
     uint64_t packet_order; /* of the last one that was written */
     uint64_t forms_logged, reforms_logged;
     bool recovered; /* all groups have been normal once; at a voter, with it as a member */

@@ -35,7 +35,12 @@ static void reset_link(struct node *n, uint32_t slot)
     shared->answering &= ~replica_bit(slot);
     shared->reaches[slot] = 0;
     outbox_clear(&shared->outbox, slot);
-    shared->outbox.flows[slot] = (struct flow){0};
+    /* The peer may still know what we sent before its slot was freed. A lower count would never be
+     * acknowledged. */
+    struct flow *flow = &shared->outbox.flows[slot];
+    if (flow->sent > n->sent_max) n->sent_max = flow->sent;
+    *flow = (struct flow){.sent = n->sent_max};
+    flow_lost(flow);
 }
 
 static void set_boot(struct node *n, uint32_t slot, uint64_t boot)
