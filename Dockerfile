@@ -15,13 +15,15 @@ RUN --mount=type=cache,id=dunlin-ccache,target=/ccache \
     mkdir -p .git/objects .git/refs && \
     CCACHE_DIR=/ccache scripts/quickstart --build-only && \
     deploy/container/collect build/release /rootfs && \
-    rm -rf build
+    mkdir /empty && rm -rf build
 
 FROM scratch
 LABEL org.opencontainers.image.title="Dunlin" \
       org.opencontainers.image.description="Real-time messaging cluster" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=build /rootfs /
+# For store.dir. A new volume takes the owner of its mount point.
+COPY --from=build --chown=65532:65532 /empty /var/lib/dunlin
 ENV PATH=/usr/bin
 USER 65532:65532
 # Clients, gossip, replication, admin.

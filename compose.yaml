@@ -7,6 +7,7 @@ x-peer: &peer
   command:
     - --voters=n1,n2,n3
     - --join=n1:7946,n2:7946,n3:7946
+    - --set=store.dir=/var/lib/dunlin
     # Clients whose token names a user may subscribe, and get what they missed while they were away.
     - --set=namespaces..allow_subscribe_for_client=true
     - --set=namespaces..history_size=10000
@@ -33,12 +34,21 @@ services:
     <<: *peer
     build: . # once, for all three
     hostname: n1
+    volumes: ["n1:/var/lib/dunlin"]
     ports: ["127.0.0.1:8000:8000"]
   n2:
     <<: *peer
     hostname: n2
+    volumes: ["n2:/var/lib/dunlin"]
     ports: ["127.0.0.1:8001:8000"]
   n3:
     <<: *peer
     hostname: n3
+    volumes: ["n3:/var/lib/dunlin"]
     ports: ["127.0.0.1:8002:8000"]
+
+# The history. `docker compose down --volumes` deletes it.
+volumes:
+  n1:
+  n2:
+  n3:

@@ -131,6 +131,15 @@ groups:
             Clients that return may miss messages. Raise store.max_memory, or lower history_size or history_ttl.
           runbook: docs/troubleshooting.md#clients-get-errors
 
+      - alert: DunlinDiskNearlyFull
+        expr: dunlin_disk_in_use == 1 and dunlin_disk_free_bytes < 4 * dunlin_store_bytes_max - dunlin_disk_bytes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has less room for its data directory than it may need."
+          description: A full disk ends the peer. Provide four times store.max_memory.
+          runbook: docs/troubleshooting.md#a-disk-is-full-slow-or-damaged
+
       - alert: DunlinClientsNearLimit
         expr: dunlin_clients / dunlin_clients_max > 0.8
         for: 10m

@@ -32,6 +32,8 @@ client:
 
 store:
   max_memory: 512MiB
+  # History survives a power cut. Provide four times max_memory. Without this line it is in memory only.
+  dir: /var/lib/dunlin
 
 # To bring the topic "prices" of Kafka to clients, add kafka: {brokers: ["kafka1:9092"], topics: [prices]}
 # Its record with the key EURUSD is a message in /prices/EURUSD, where every client whose token names a

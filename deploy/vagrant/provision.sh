@@ -44,6 +44,11 @@ peer() {
     systemctl restart dnsmasq
     install -m 640 -g dunlin "$deploy/vagrant/$HOSTNAME.yaml" /etc/dunlin/dunlin.yaml
     install -m 640 -g dunlin /dev/stdin /etc/dunlin/cluster.key <<<"$CLUSTER_KEY"
+    # Not in the files, because scripts/lab runs all of these on one machine.
+    [[ $HOSTNAME == edge* ]] ||
+        printf '[Service]\nEnvironment=DUNLIN_STORE_DIR=/var/lib/dunlin\n' |
+        install -D -m 644 /dev/stdin /etc/systemd/system/dunlind.service.d/store.conf
+    systemctl daemon-reload
     systemctl restart dunlind
     echo "dunlind: $(systemctl show -P StatusText dunlind)"
 }

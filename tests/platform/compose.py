@@ -84,6 +84,12 @@ class Container:
         for target, source in {"/etc/resolv.conf": WORK / "resolv.conf", **mounts}.items():
             mount = {"destination": target, "source": str(source), "options": ["bind", "ro"]}
             spec["mounts"].append(mount)
+        # As an engine makes a new volume: a copy of the image's directory, with its owner.
+        data = self.bundle / "data"
+        if not data.exists():
+            run("cp", "-a", ROOT / "var/lib/dunlin", data)
+        assert "/var/lib/dunlin" in str(self.service["volumes"])
+        spec["mounts"].append({"destination": "/var/lib/dunlin", "source": str(data), "options": ["bind", "rw"]})
         for namespace in spec["linux"]["namespaces"]:
             if namespace["type"] == "network":
                 namespace["path"] = f"/run/netns/{self.name}"

@@ -113,6 +113,10 @@ tests:
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="1"}', values: '0+100x60'}
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="+Inf"}', values: '0+100x60'}
       - {series: 'dunlin_store_history_short{instance="a"}', values: '1x60'}
+      - {series: 'dunlin_disk_in_use{instance="a"}', values: '1x60'}
+      - {series: 'dunlin_disk_bytes{instance="a"}', values: '100x60'}
+      - {series: 'dunlin_disk_free_bytes{instance="a"}', values: '200x60'}
+      - {series: 'dunlin_store_bytes_max{instance="a"}', values: '100x60'}
       - {series: 'dunlin_clients{instance="a"}', values: '900x60'}
       - {series: 'dunlin_clients_max{instance="a"}', values: '1000x60'}
     promql_expr_test:
@@ -123,6 +127,7 @@ tests:
           - {labels: '{alertname="DunlinPublishesFail"}', value: 1}
           - {labels: '{alertname="DunlinPublishesSlow"}', value: 1}
           - {labels: '{alertname="DunlinHistoryShort"}', value: 1}
+          - {labels: '{alertname="DunlinDiskNearlyFull"}', value: 1}
           - {labels: '{alertname="DunlinClientsNearLimit"}', value: 1}
 
   - name: of Kafka, a broker that is away, a hanging transaction, bad records and lost publishes

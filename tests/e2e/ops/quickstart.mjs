@@ -2,7 +2,7 @@
 // `dunlin dev`; and its file for a real cluster.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { request } from '../lib/http.mjs';
@@ -143,7 +143,8 @@ story('the file of the package serves, once its three secrets are filled in', as
     .replace('key: "..."', `key: "${apiKey}"`)
     .replace('hmac_secret: "..."', `hmac_secret: "${secret}"`)
     .replace('allowed_origins: []', 'allowed_origins: ["https://app.example"]');
-  const cluster = await startCluster({ config }); // with addresses of this host
+  const withDir = () => config.replace('dir: /var/lib/dunlin', `dir: ${mkdtempSync(join(scratchDir(), 'data-'))}`);
+  const cluster = await startCluster({ config: withDir }); // with addresses of this host
   const [n1, n2, n3] = cluster.peers;
 
   const env = { DUNLIN_API_KEY: apiKey, DUNLIN_TOKEN_HMAC_SECRET: secret };
