@@ -257,7 +257,7 @@ void journal_replaced(struct journal *j, uint32_t group, uint64_t commit)
     j->tail_bytes -= g->tail.bytes;
     journal_tail_reset(&g->tail, commit);
     g->commit = commit;
-    set_counted(&g->exempt, &j->exempt_count, false);
+    g->exempt = false;
     journal_set_stale(j, group, true);
 }
 
@@ -268,7 +268,7 @@ void journal_exempt(struct journal *j, uint32_t group)
     journal_release(j, group);
     journal_replaced(j, group, 0);
     g->state.len = 0;
-    set_counted(&g->exempt, &j->exempt_count, true);
+    g->exempt = true;
     set_counted(&g->excused, &j->excused_count, true);
 }
 
@@ -315,7 +315,8 @@ void journal_stats(const struct journal *j, uint64_t now_ms, struct journal_stat
 {
     uint64_t age_ms = j->in_flight ? now_ms - j->taken_ms : 0;
     *out = (struct journal_stats){.always = j->config.always,
-                                  .in_use = j->exempt_count == 0,
+                                  .in_use =
+                                      j->excused_count == 0 && (j->complete || !j->config.always),
                                   .bytes = j->log_bytes + 2 * (uint64_t)JOURNAL_SLOT_SIZE,
                                   .backlog_bytes = j->backlog_bytes,
                                   .written_bytes = j->written_bytes,

@@ -165,7 +165,7 @@ uint64_t journal_batch_ms(const struct journal *j); /* the longest that one took
 
 struct journal_stats {
     bool always;
-    bool in_use;            /* no group is exempt */
+    bool in_use;            /* no group is exempt, or waits for its first snapshot since */
     uint64_t bytes;         /* of all files */
     uint64_t backlog_bytes; /* of operations that are in no batch yet */
     uint64_t written_bytes, batches, snapshots;

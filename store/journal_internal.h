@@ -61,7 +61,7 @@ struct journal {
     struct dun_id id;
     bool seed;
     struct journal_group *groups;
-    uint32_t stale_count, excused_count, exempt_count;
+    uint32_t stale_count, excused_count;
     uint64_t backlog_bytes, tail_bytes; /* of all groups */
 
     /* Segments first_segment and on. The last one is written to, unless @roll. */

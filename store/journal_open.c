@@ -12,6 +12,7 @@
 
 /* Of committed operations, kept for peers that stopped a moment earlier. */
 enum { RECENT_BYTES = 1 << 20 };
+enum { DAY_MS = 24 * 3600 * 1000 };
 
 /* Advances the group's clock by the time since @wall_ms, or expired messages would return. */
 static void set_clock(const struct journal *j, struct journal_group *g, uint64_t clock_ms,
@@ -19,6 +20,9 @@ static void set_clock(const struct journal *j, struct journal_group *g, uint64_t
 {
     uint64_t down_ms = j->config.wall_ms > wall_ms ? j->config.wall_ms - wall_ms : 0;
     g->clock_ms = clock_ms == 0 ? 0 : clock_ms + down_ms;
+    /* The wall clock was far behind then, as on a host that had not set it yet. */
+    if (clock_ms > wall_ms + DAY_MS && g->clock_ms > j->config.wall_ms)
+        g->clock_ms = clock_ms > j->config.wall_ms ? clock_ms : j->config.wall_ms;
 }
 
 static bool read_state(struct journal_group *g, struct mp_reader *r)

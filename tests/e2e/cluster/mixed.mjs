@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { checkComplete } from '../lib/check.mjs';
 import { disconnectAll } from '../lib/client.mjs';
+import { HISTORY, historyOf, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { back, subscribeAll } from '../lib/fleet.mjs';
 import { api, call, eventStream } from '../lib/http.mjs';
@@ -192,4 +193,24 @@ story('a release with packets that nobody here can read is named, and stops no o
   });
   await replace(n1, dunlind);
   await whole(cluster);
+});
+
+story('a data directory waits for the upgrade, and then keeps the older history too', async () => {
+  const cluster = await new Cluster({ extra: HISTORY }).plan();
+  const [n1] = cluster.peers;
+  for (const peer of cluster.peers) peer.program = previous;
+  await cluster.start();
+  const { epoch } = await call(n1, 'publish', { channel: 'a', data: 1 });
+  for (const peer of cluster.peers) {
+    useDirectory(peer, 'always');
+    await replace(peer, dunlind);
+    await whole(cluster);
+  }
+  await n1.logged(/disk_unused .*dunlin cluster upgrade/, 20_000);
+  assert.equal((await run(dunlin, ['cluster', 'upgrade', '--server', n1.url]).exited).status, 0);
+  for (const peer of cluster.peers)
+    await until('it uses its directory', 20_000, async () => /^dunlin_disk_in_use 1$/m.test(await peer.metrics()));
+  await cluster.killAll();
+  await cluster.start();
+  assert.deepEqual(await historyOf(n1, 'a'), { epoch, offset: 1, messages: new Map([[1, 1]]) });
 });

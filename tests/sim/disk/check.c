@@ -97,14 +97,17 @@ void check_report(struct world *w, const struct peer *p, const struct journal_re
     if (r->verdict == JOURNAL_DAMAGED)
         world_fail(w, "%s reports damage in %s at %" PRIu64 ": %s", p->name, r->file, r->offset,
                    r->why);
-    if (p->expect_complete && r->verdict != JOURNAL_COMPLETE)
+    if (p->expect_complete && !w->upgrading && r->verdict != JOURNAL_COMPLETE)
         world_fail(w, "%s does not find its files complete", p->name);
 }
 
 bool check_converged(const struct world *w)
 {
     for (uint32_t i = 0; i < w->peer_count; i++) {
+        struct journal_stats stats;
         if (!peer_ready(&w->peers[i])) return false;
+        journal_stats(w->peers[i].journal, UINT32_MAX, &stats);
+        if (w->healing && !stats.in_use) return false;
         for (uint32_t g = 0; g < w->group_count; g++) {
             struct node_group first, own;
             node_group(w->peers[0].node, g, &first);

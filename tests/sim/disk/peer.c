@@ -75,6 +75,7 @@ static void create_node(struct peer *p)
                             .store = p->store,
                             .journal = p->journal,
                             .log_bytes_max = w->log_bytes_max,
+                            .found_as_v5 = w->upgrading,
                             .log = &p->log};
     for (uint32_t i = 0; i < w->peer_count; i++) {
         c.voters[i] = w->peers[i].name;
@@ -156,6 +157,15 @@ static void must_step(struct peer *p, enum node_event_type type)
 {
     dun_err e = step(p, (struct node_event){.type = type});
     DUN_ASSERT(e == DUN_OK);
+}
+
+void peer_change(struct peer *p, const struct change *asked)
+{
+    struct change_verdict verdict;
+    if (p->node == NULL || p->phase != PEER_RUNNING) return;
+    (void)step(p, (struct node_event){.type = NODE_EV_CHANGE, .change = {asked, &verdict}});
+    world_trace(p->world, "%s IS ASKED type=%d voters=%u: %s", p->name, asked->type,
+                asked->names.count, verdict.code);
 }
 
 /* The data is the message's number, then padding. Padding alone makes the log outgrow the store. */

@@ -21,6 +21,8 @@ static void draw_options(struct world *w)
     w->journal.step_bytes = (uint64_t)1 << world_draw(w, 0, 18);
     w->journal.backlog_bytes = (uint64_t)1 << world_draw(w, 12, 20);
     w->journal.keep_ms = world_draw(w, 2000, 30000);
+    w->upgrading = !w->lossless && world_draw(w, 0, 3) == 0;
+    w->changing = w->lossless && w->journal.always && world_draw(w, 0, 2) == 0;
     world_trace(w, "peers=%u groups=%u always=%d lossless=%d", w->peer_count, w->group_count,
                 w->journal.always, w->lossless);
 }
@@ -42,10 +44,22 @@ static void run_ms(struct world *w, uint64_t ms, bool load)
     }
 }
 
+/* Asks for the upgrade, or for the peers in the set @voters. */
+static void operate(struct world *w, uint64_t voters)
+{
+    struct change asked = {.type = w->upgrading ? CHANGE_UPGRADE : CHANGE_VOTERS};
+    for (uint32_t i = 0; i < w->peer_count; i++)
+        if ((voters >> i & 1) != 0)
+            memcpy(asked.names.at[asked.names.count++], w->peers[i].name, sizeof w->peers[i].name);
+    if (w->upgrading || w->changing)
+        peer_change(&w->peers[world_draw(w, 0, w->peer_count - 1)], &asked);
+}
+
 static void converge(struct world *w, const char *when)
 {
     for (uint64_t end = w->now_ms + CONVERGE_MS; !world_failed(w) && !check_converged(w);) {
         if (w->now_ms >= end) world_fail(w, "the peers do not agree %s", when);
+        if (w->healing && world_draw(w, 0, 20) == 0) operate(w, UINT64_MAX);
         run_ms(w, 20, false);
     }
     if (!world_failed(w)) check_stores(w);
@@ -78,7 +92,7 @@ static void stop(struct world *w, struct peer *p, uint64_t down_ms)
 
 static void damage(struct world *w, struct peer *p, uint64_t down_ms)
 {
-    if (!may_forget(w, p)) return;
+    if (!may_forget(w, p) || w->changing) return;
     crash(w, p, true, down_ms);
     p->amnesic = true;
     if (p->backup.now.count != 0 && world_draw(w, 0, 3) == 0) {
@@ -157,6 +171,10 @@ void story_run(struct world *w)
     run_ms(w, 500, true);
     uint64_t pause_ms_max = (uint64_t)1 << world_draw(w, 9, 12);
     for (uint64_t end = w->now_ms + FAULTS_MS; w->now_ms < end && !world_failed(w);) {
+        if (world_draw(w, 0, 2) == 0) {
+            operate(w, world_draw(w, 1, (1u << w->peer_count) - 1));
+            run_ms(w, draw_span(w) / 4, true);
+        }
         fault(w);
         run_ms(w, world_draw(w, 1, world_draw(w, 0, 3) == 0 ? 100 : pause_ms_max), true);
     }
@@ -164,7 +182,9 @@ void story_run(struct world *w)
     for (uint32_t i = 0; i < w->peer_count; i++)
         w->peers[i].cut_until_ms = w->peers[i].slow_until_ms = 0;
     w->loss_ppm = 0;
+    w->healing = true;
     converge(w, "after the faults");
+    w->upgrading = false;
     if (!world_failed(w)) last_power_cut(w);
     for (uint32_t i = 0; i < w->peer_count; i++)
         peer_deinit(&w->peers[i]);

@@ -82,9 +82,12 @@ struct world {
     uint32_t publish_ppm;
     uint64_t log_bytes_max;
     bool lossless; /* the faults keep to (3) */
+    /* In some seeds the cluster begins under wire version 5; in some the operator changes the voters. */
+    bool upgrading, changing;
     struct journal_config journal;
 
     struct peer peers[PEERS_MAX];
+    bool healing; /* the faults have ended */
     uint32_t message_count;
     struct position *positions;
     uint32_t position_count;
@@ -111,6 +114,7 @@ void peer_run(struct peer *p); /* for this millisecond */
 void peer_crash(struct peer *p, bool power_cut);
 void peer_stop(struct peer *p); /* in good order; it takes its time */
 void peer_publish(struct peer *p, uint32_t message, uint32_t data_bytes);
+void peer_change(struct peer *p, const struct change *asked);
 bool peer_ready(const struct peer *p);
 
 /* check.c */

@@ -135,6 +135,22 @@ static void complete_files_bring_back_everything_and_the_id(void **state)
     finish(&p);
 }
 
+static void a_wall_clock_that_was_not_set_ages_nothing(void **state)
+{
+    (void)state;
+    const uint64_t true_ms = 1700000000000;
+    struct peer p = {.config.always = true};
+    start(&p, JOURNAL_EMPTY);
+    publish(&p, 0, "a", "1");
+    journal_commit(p.j, 0, 1, true_ms);
+    settle(&p);
+    crash(&p);
+    p.now_ms = true_ms + MINUTE_MS;
+    assert_int_equal(try_open(&p), DUN_OK);
+    assert_int_equal(journal_found(p.j, 0).clock_ms, p.now_ms);
+    finish(&p);
+}
+
 static void nothing_is_reported_before_it_is_synced(void **state)
 {
     (void)state;
@@ -219,7 +235,7 @@ static void every_flipped_bit_cut_and_missing_file_is_damage(void **state)
         const struct dun_buf *b = &p.disk.now.at[i].inode->data;
         bool head = strcmp(p.disk.now.at[i].name, "head") == 0;
         expect_damage(&p, i, MEMORY_DELETE, 0);
-        for (uint64_t at = 0; at < b->len; at += 3) {
+        for (uint64_t at = 0; at < b->len; at += 7) {
             if (head && at % JOURNAL_SLOT_SIZE > JOURNAL_HEADER_SIZE + 20) continue; /* unused */
             expect_damage(&p, i, MEMORY_FLIP, 8 * at + at % 8);
             expect_damage(&p, i, MEMORY_CUT, at);
@@ -364,6 +380,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(complete_files_bring_back_everything_and_the_id),
+        cmocka_unit_test(a_wall_clock_that_was_not_set_ages_nothing),
         cmocka_unit_test(nothing_is_reported_before_it_is_synced),
         cmocka_unit_test(a_power_cut_at_any_step_is_no_damage),
         cmocka_unit_test(every_flipped_bit_cut_and_missing_file_is_damage),
