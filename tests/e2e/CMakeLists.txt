@@ -10,6 +10,8 @@ endif()
 #   GATE sanitizer...   the gate also runs it under these (asan, tsan): it adds a parser or a thread
 #   FULL sanitizer...   only scripts/test --full runs it under these
 #   WITH program        a wrapper for the test
+# Each test in protocol/ is also NAME_at_edge, in which all its peers are edges. The gate has these:
+set(gate_at_edge rights server_subs sse)
 function(dun_e2e_test name timeout)
   cmake_parse_arguments(ARG "ALONE;ONLINE;LONG" "WITH;LOAD;LOCK" "GATE;FULL" ${ARGN})
   set(options ${ARG_UNPARSED_ARGUMENTS})
@@ -44,6 +46,14 @@ function(dun_e2e_test name timeout)
   endif()
   dun_test(e2e/${name} e2e ${timeout} ${options} COMMAND ${ARG_WITH} ${NODE} ${script})
   set_tests_properties(e2e/${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  if(DUN_SANITIZE OR NOT script MATCHES "/protocol/[^/]*$")
+    return()
+  endif()
+  if(NOT name IN_LIST gate_at_edge)
+    list(APPEND options LONG)
+  endif()
+  dun_test(e2e/${name}_at_edge e2e ${timeout} ${options} COMMAND ${ARG_WITH} env DUN_AT_EDGE=1 ${NODE} ${script})
+  set_tests_properties(e2e/${name}_at_edge PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
 endfunction()
 
 # Faults of peers.
@@ -63,6 +73,8 @@ dun_e2e_test(voters 400 LOAD 2 FULL asan tsan)
 dun_e2e_test(voters_churn 1800 LOAD 2 FULL asan tsan)
 dun_e2e_test(candidates 200)
 dun_e2e_test(current_reads 200 FULL asan tsan)
+dun_e2e_test(edge_stays 600 LOAD 2 FULL asan tsan)
+dun_e2e_test(edge_cache 200 GATE asan FULL tsan)
 
 # The data directory.
 add_library(false_disk MODULE lib/false_disk.c)
@@ -161,5 +173,6 @@ if(DUN_KAFKA)
   dun_e2e_test(kafka_lossless 900 LOAD 3)
   dun_e2e_test(kafka_login 400 LOAD 2)
   dun_e2e_test(kafka_topics 900 LOAD 3 FULL asan)
+  dun_e2e_test(kafka_edges 600 LOAD 3 LONG FULL asan)
   dun_e2e_test(kafka_leaders 600 LOAD 4 LONG)
 endif()
