@@ -81,6 +81,9 @@ struct edge_feeds {
      * cookie. Errors: DUN_E_GONE the source cannot have it; any other: not now. May be NULL. */
     dun_err (*refill)(void *ctx, uint64_t id, struct dun_slice channel,
                       const struct edge_range *range);
+    /* Do other peers read what this one cannot? Then edges that use its feeds go elsewhere. May be
+     * NULL. */
+    bool (*starved)(void *ctx);
 };
 
 /* How a cast has come. */

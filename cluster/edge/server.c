@@ -54,7 +54,9 @@ static void activate(struct edge_server *s, struct edge_session *e)
 
 static void send_packet(struct edge_server *s, struct edge_session *e)
 {
-    struct edge_header h = {.kind = s->ready ? EDGE_DOWN : EDGE_DOWN_UNREADY,
+    const struct edge_feeds *feeds = s->host->feeds;
+    bool starved = e->fed && feeds->starved != NULL && feeds->starved(feeds->ctx);
+    struct edge_header h = {.kind = s->ready && !starved ? EDGE_DOWN : EDGE_DOWN_UNREADY,
                             .origin = e->origin,
                             .session = e->number,
                             .serial = e->serial,

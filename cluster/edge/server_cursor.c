@@ -119,6 +119,7 @@ dun_err edge_cursor_open(struct edge_server *s, struct edge_session *e, const st
     s->cursor_bytes += cost;
     s->cursor_count++;
     struct log l = log_at(s, c);
+    e->fed |= l.fed;
     bool known = c->epoch == l.pos.epoch && c->seq <= l.pos.seq &&
                  c->op <= edge_host_applied(s->host, t->group);
     if (c->epoch == 0 || known) {

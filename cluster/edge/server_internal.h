@@ -85,6 +85,7 @@ struct edge_session {
     uint32_t parked_count, parked[DUN_GROUPS_MAX]; /* cursors */
     bool publishes[DUN_GROUPS_MAX];                /* since the group's last VIEW */
     bool resumed, self;
+    bool fed; /* it has had a cursor in a feed */
 };
 
 struct edge_barrier {

@@ -80,6 +80,11 @@ void feed_relay_refilled(struct node *node, struct loop_refilled *r)
     loop_refilled_free(r);
 }
 
+static bool feed_starved(void *ctx)
+{
+    return atomic_load(&((struct loop *)ctx)->feed_health.starved);
+}
+
 const struct edge_feeds *feed_relay_init(struct loop *l)
 {
     if (l->config.feeds == NULL) return NULL;
@@ -87,7 +92,8 @@ const struct edge_feeds *feed_relay_init(struct loop *l)
                                          .position = feed_position,
                                          .read = feed_read,
                                          .read_until = feed_read_until,
-                                         .refill = feed_refill};
+                                         .refill = feed_refill,
+                                         .starved = feed_starved};
     return &l->relay.feeds;
 }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { disconnectAll, stockClient } from '../lib/client.mjs';
 import { call, eventStream } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
+import { KafkaPath } from '../lib/kafka_path.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 import { until } from '../lib/wait.mjs';
@@ -17,13 +18,15 @@ const [prices, orders, strays, states, reborn] = [
   await kafka.createTopic('states'),
   await kafka.createTopic('reborn'),
 ];
+const paths = {};
+for (const name of ['n1', 'n2', 'n3']) paths[name] = await new KafkaPath().start(kafka.bootstrap);
 const kept = 'history_size: 5, history_ttl: 10m, force_recovery: true';
 const cluster = await startCluster({
   edges: 2,
   config: (peer) => `
 client: {insecure: true}
 workers: 1
-kafka: {brokers: [${kafka.bootstrap}], read: ${peer.name === 'e1'}}
+kafka: {brokers: [${(paths[peer.name] ?? kafka).bootstrap}], read: ${peer.name === 'e1'}}
 namespaces:
   - {name: prices, kafka_topic: ${prices}, ${kept}}
   - {name: orders, kafka_topic: ${orders}, kafka_direction: both, ${kept}}
@@ -93,8 +96,10 @@ story('a position from a voter is resumed, from Kafka where no history has it', 
   for (const peer of cluster.all) await topAt(peer, 'prices:old', offset + 33);
   await allGet(await listenAtEdges('prices:old', { since: { epoch, offset } }), numbers(1, 30));
   await allGet(await listenAtEdges('prices:old', { since: { epoch, offset: offset + 30 } }), numbers(28, 30));
-  const query = { channel: 'prices:old', limit: 3, reverse: true };
-  for (const edge of edges) assert.deepEqual(await call(edge, 'history', query), await call(voters[0], 'history', query));
+  for (const edge of edges) {
+    const { publications } = await call(edge, 'history', { channel: 'prices:old', limit: 3, reverse: true });
+    assert.deepEqual(publications.map((pub) => [pub.offset - offset, pub.data.n]), [[33, 30], [32, 29], [31, 28]]);
+  }
   disconnectAll();
 });
 
@@ -128,6 +133,18 @@ story("a key's first record may come in any partition", async () => {
     await produce(strays, key, [1, 2], { partition });
     await allGet(listeners, [1, 2]);
   }
+  disconnectAll();
+});
+
+story('an edge leaves a voter that has lost Kafka', async () => {
+  const listener = await listen(relayed, 'prices:cut');
+  const voter = await voterOf(relayed);
+  paths[voter.name].cut();
+  await produce(prices, 'cut', numbers(1, 10));
+  await allGet([listener], numbers(1, 10));
+  paths[voter.name].open();
+  await voter.ready(SOON);
+  await kafkaIsOk(voter);
   disconnectAll();
 });
 
