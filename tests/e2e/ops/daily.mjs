@@ -119,7 +119,7 @@ story('the calls of the dashboard need a key and its scope', async () => {
   assert.equal((await request(`${n1.admin}/dashboard/data?after=x`)).status, 400);
 });
 
-story('without a key, they are open only to the host of an insecure peer', async () => {
+story('an insecure peer needs no key from its own host', async () => {
   const [peer] = (await startCluster({ peers: 1 })).peers;
   assert.equal((await dashboard(peer, 'publish', { channel: 'a', data: 1 }, { headers: {} })).json().result.offset, 1);
 });
@@ -144,6 +144,26 @@ story('a tail shows any message, is no client, and gives up on a fast channel', 
   await until('the tail ends', 30_000, async () => (await publishMany('plain:a', 200)) ?? got.at(-1).end);
   await within('its connection ends', 10_000, ended);
   assert.equal(got.at(-1).end, 'too_fast');
+});
+
+story('an edge shows the other edges, and the channels that it does not have', async () => {
+  const { peers: [voter], edges: [e1, e2] } = await startCluster({ peers: 1, edges: 2 });
+  const top = async () => (await objects('top', '--server', e1.admin))[0];
+  const subscriber = await connected(e2);
+  await subscriber.ask({ subscribe: { channel: 'elsewhere' } });
+  await until('e1 shows the client and the channel of e2', 30_000, async () => {
+    await call(e2, 'publish', { channel: 'elsewhere', data: 1 });
+    const { peers, figures, busiest, only_here: onlyHere } = await top();
+    const { role, report } = peers.find(({ name }) => name === 'e2');
+    return !onlyHere && role === 'edge' && report.edge.voter === 'n1' && figures.clients === 1 && busiest.channels[0].channel === 'elsewhere';
+  });
+  assert.equal((await dashboard(e1, 'publish', { channel: 'new', data: 7 })).json().result.offset, 1);
+  assert.equal((await dashboard(e1, 'history', { channel: 'new', limit: 1 })).json().result.publications[0].data, 7);
+  await voter.kill();
+  await until('e1 answers by itself', 30_000, async () => {
+    const { health, only_here: onlyHere } = await top();
+    return onlyHere && health.level === 'down' && /n1 has stopped responding/.test(health.reason);
+  });
 });
 
 story('top shows the load, and goes on at another peer when its own dies', async () => {

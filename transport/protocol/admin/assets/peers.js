@@ -61,7 +61,7 @@ function memoryCell(peer) {
 function diskCell({ report }) {
   if (report?.disk === undefined) return '–';
   const { unused, bytes: used = 0, free_bytes: free = 0, sync_ms: sync = 0 } = report.disk;
-  if (unused) return el('span.muted', { title: unused === true ? undefined : unused }, 'not in use');
+  if (unused) return el('span.muted', { title: unused }, 'not in use');
   return el('div.disk', {}, bytes(used), el('span.muted', {}, `, ${bytes(free)} free`), el('div.muted', {}, `sync ${duration(sync)}`));
 }
 

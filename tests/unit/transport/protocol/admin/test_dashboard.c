@@ -130,6 +130,14 @@ static void rates_go_by_the_clock_of_each_report(void **state)
     fx_has(tick(), "\"publishes\":0.0,\"deliveries\":0.0,\"clients\":20");
 }
 
+static void kafka_lag_and_sync_time_are_those_of_the_worst_peer(void **state)
+{
+    (void)state;
+    assert_null(strstr(tick(), "kafka_lag"));
+    (void)snprintf(report, sizeof report, "{\"kafka\":{\"lag\":7},\"disk\":{\"sync_ms\":1.25}}");
+    fx_has(tick(), "\"kafka_lag\":7,\"sync_ms\":1.25");
+}
+
 static void each_change_is_one_event(void **state)
 {
     (void)state;
@@ -253,6 +261,7 @@ int main(void)
         TEST(a_voter_that_lacks_a_group_is_not_spare),
         TEST(a_peer_that_does_not_vote_goes_by_the_voters),
         TEST(rates_go_by_the_clock_of_each_report),
+        TEST(kafka_lag_and_sync_time_are_those_of_the_worst_peer),
         TEST(each_change_is_one_event),
         TEST(the_rings_keep_the_newest),
         TEST(an_edge_passes_on_a_long_view_or_else_gives_its_own),
