@@ -139,18 +139,18 @@ packages_install() (
     done
 )
 
-# packages_promtool DIR: puts the program promtool there, unless the machine has it. Debian's package
-# also starts a service, so the program is taken out of it and nothing is installed.
-packages_promtool() {
+# packages_prometheus DIR: puts prometheus and promtool there, unless the machine has them. Debian's package
+# also starts a service, so the programs are taken out of it and nothing is installed.
+packages_prometheus() {
     local dir=$1 temp status=0
-    if command -v promtool >/dev/null || [[ -x $dir/promtool ]]; then return 0; fi
+    if PATH=$dir:$PATH type prometheus promtool >/dev/null 2>&1; then return 0; fi
     temp=$(mktemp -d)
     mkdir -p "$dir"
     (
         cd "$temp" || exit
         # The lists may be old, or not there at all, as in an image with all other packages.
         apt-get -q download prometheus >&2 || { apt-get -q update && apt-get -q download prometheus; } >&2 || exit
-        dpkg-deb -x prometheus_*.deb . && mv usr/bin/promtool "$OLDPWD/$dir/promtool"
+        dpkg-deb -x prometheus_*.deb . && mv usr/bin/{prometheus,promtool} "$OLDPWD/$dir/"
     ) || status=1
     rm -rf "$temp"
     return "$status"
