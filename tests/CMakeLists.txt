@@ -128,6 +128,7 @@ dun_test(release/surface release 300 LOAD 2 COMMAND ${NODE} ${here}/release/surf
 dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/production/production)
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)
+dun_test(platform/helm platform 1800 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/platform/helm)
 dun_test(platform/debian13 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/debian13)
 dun_test(platform/arm64 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/arm64)
 

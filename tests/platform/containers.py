@@ -27,8 +27,8 @@ def run(*words, **options):
     return result.stdout
 
 
-def until(what, condition):
-    deadline = time.monotonic() + DEADLINE_S
+def until(what, condition, seconds=DEADLINE_S):
+    deadline = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < deadline, f"gave up waiting until {what}"
         time.sleep(0.1)

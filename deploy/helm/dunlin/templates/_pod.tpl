@@ -1,0 +1,133 @@
+{{/* The pod of a peer. It takes a list: the root, and "voter" or "edge". */}}
+{{- define "dunlin.pod" -}}
+{{- $root := first . -}}
+{{- $values := $root.Values -}}
+{{- $votes := eq (last .) "voter" -}}
+{{- $own := $votes | ternary $values.voters $values.edges -}}
+{{- $disk := and $votes $values.voters.persistence.enabled -}}
+{{- $name := include "dunlin.name" $root -}}
+{{- $selector := include "dunlin.roleSelector" . -}}
+metadata:
+  labels:
+    {{- $selector | nindent 4 }}
+  annotations:
+    checksum/config: {{ toYaml $values.config | sha256sum | quote }}
+    {{- with $own.podAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  terminationGracePeriodSeconds: {{ add $values.drainSeconds 25 }}
+  securityContext:
+    {{- toYaml $values.podSecurityContext | nindent 4 }}
+  topologySpreadConstraints:
+    {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+    - topologyKey: {{ . }}
+      maxSkew: 1
+      whenUnsatisfiable: {{ $own.spread }}
+      labelSelector:
+        matchLabels:
+          {{- $selector | nindent 10 }}
+    {{- end }}
+  {{- range $key, $value := pick $own "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+  {{- if $value }}
+  {{- dict $key $value | toYaml | nindent 2 }}
+  {{- end }}
+  {{- end }}
+  {{- with $values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  containers:
+    - name: dunlin
+      image: {{ printf "%s:%s" $values.image.repository $values.image.tag | quote }}
+      imagePullPolicy: {{ $values.image.pullPolicy }}
+      args:
+        - --config=/etc/dunlin/dunlin.yaml
+        - --name=$(POD_NAME)
+        - --join={{ $name }}-voter.{{ $root.Release.Namespace }}.svc.{{ $values.clusterDomain }}:7946
+        {{- if $votes }}
+        - --voters={{ include "dunlin.voters" $root }}
+        {{- end }}
+        {{- if $disk }}
+        - --set=store.dir=/var/lib/dunlin
+        {{- end }}
+        {{- if $values.tlsSecret }}
+        - --set=client.tls.cert=/etc/dunlin-tls/tls.crt
+        - --set=client.tls.key=/etc/dunlin-tls/tls.key
+        {{- end }}
+      envFrom:
+        - secretRef: {name: {{ quote $values.existingSecret }}}
+      env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef: {fieldPath: metadata.name}
+        # Empty unless Kubernetes copies the node's zone to the pod.
+        - name: DUNLIN_ZONE
+          valueFrom:
+            fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+        # Named, so that the pod does not start without it.
+        - name: DUNLIN_CLUSTER_KEY
+          valueFrom:
+            secretKeyRef: {name: {{ quote $values.existingSecret }}, key: DUNLIN_CLUSTER_KEY}
+        {{- with $own.env }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      ports:
+        - {name: client, containerPort: 8000}
+        - {name: gossip, containerPort: 7946}
+        - {name: replication, containerPort: 7947}
+        - {name: admin, containerPort: 7948}
+      startupProbe:
+        httpGet: {path: /healthz, port: admin}
+        periodSeconds: 1
+        failureThreshold: 600
+      # Not /readyz: a peer that only waits for the others must keep what it holds.
+      livenessProbe:
+        httpGet: {path: /healthz, port: admin}
+        periodSeconds: 10
+        timeoutSeconds: 5
+        failureThreshold: 6
+      # A voter is ready once it is a member of every group, so a rolling update waits for its state.
+      readinessProbe:
+        httpGet: {path: /readyz, port: admin}
+        periodSeconds: 2
+        timeoutSeconds: 2
+        failureThreshold: 2
+      {{- with $values.drainSeconds }}
+      lifecycle:
+        preStop:
+          sleep: {seconds: {{ . }}}
+      {{- end }}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      resources:
+        {{- toYaml $own.resources | nindent 8 }}
+      terminationMessagePolicy: FallbackToLogsOnError
+      volumeMounts:
+        - {name: config, mountPath: /etc/dunlin, readOnly: true}
+        {{- if $disk }}
+        - {name: data, mountPath: /var/lib/dunlin}
+        {{- end }}
+        {{- if $values.tlsSecret }}
+        - {name: tls, mountPath: /etc/dunlin-tls, readOnly: true}
+        {{- end }}
+        {{- with $values.extraVolumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  volumes:
+    - name: config
+      configMap: {name: {{ $name }}}
+    {{- with $values.tlsSecret }}
+    - name: tls
+      secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
+    {{- end }}
+    {{- with $values.extraVolumes }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}

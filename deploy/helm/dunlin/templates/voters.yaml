@@ -1,0 +1,61 @@
+{{- $role := list . "voter" -}}
+{{- $name := printf "%s-voter" (include "dunlin.name" .) -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int -}}
+{{- $count := int .Values.voters.count -}}
+{{- if and (lt $count $running) (ne $count (int .Values.voters.shrunkTo)) -}}
+{{- fail (printf "voters.count falls from %d to %d, which can cost the majority. First run: kubectl -n %s exec %s-0 -- dunlin voters set %s. Then repeat this with --set voters.shrunkTo=%d." $running $count .Release.Namespace $name (include "dunlin.voters" .) $count) -}}
+{{- end -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "dunlin.roleMetadata" $role | nindent 2 }}
+spec:
+  replicas: {{ .Values.voters.count }}
+  serviceName: {{ $name }}
+  # A lone voter is never ready, so the first pod must not hold back the others.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  selector:
+    matchLabels:
+      {{- include "dunlin.roleSelector" $role | nindent 6 }}
+  template:
+    {{- include "dunlin.pod" $role | nindent 4 }}
+  {{- with .Values.voters.persistence }}
+  {{- if .enabled }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .size }}}
+  {{- end }}
+  {{- end }}
+---
+# All peers join by this name. Voters must find each other before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "dunlin.roleMetadata" $role | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "dunlin.roleSelector" $role | nindent 4 }}
+  ports:
+    - {name: gossip, port: 7946, targetPort: gossip}
+    - {name: replication, port: 7947, targetPort: replication}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "dunlin.roleMetadata" $role | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "dunlin.roleSelector" $role | nindent 6 }}

@@ -1,0 +1,107 @@
+# docs/kubernetes.md explains how to install, update and resize a cluster.
+
+image:
+  # Required. Build the Dockerfile, and push it to your registry.
+  repository: ""
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Required: a Secret whose keys become variables. It needs DUNLIN_CLUSTER_KEY, and usually has DUNLIN_API_KEY and
+# DUNLIN_TOKEN_HMAC_SECRET.
+existingSecret: ""
+
+# The configuration file of all peers: docs/configuration.md. The chart sets name, voters, join and store.dir.
+config:
+  # `auto` would count all processors of the node, and each worker needs memory.
+  workers: 2
+  namespaces:
+    - name: ""
+      allow_subscribe_for_client: true
+      history_size: 1000
+      history_ttl: 300s
+      force_recovery: true
+
+# A Secret of type kubernetes.io/tls. With it, the peers themselves speak TLS to clients.
+tlsSecret: ""
+
+voters:
+  # 1, 3, 5 or 7. A running cluster also needs `dunlin voters`: after you raise this, and before you lower it.
+  count: 3
+  # To lower the count, repeat it here once `dunlin voters` has returned.
+  shrunkTo: 0
+  # A volume for each voter, so that history survives when all of them stop. Kubernetes cannot change this later.
+  persistence:
+    enabled: true
+    # At least four times store.max_memory, plus 256 MiB.
+    size: 4Gi
+    storageClass: ""
+  # DoNotSchedule insists on an even spread over zones and nodes. It needs nodes with a zone.
+  spread: ScheduleAnyway
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 2Gi}
+  env: []
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+
+edges:
+  # Without edges, the voters serve the clients.
+  enabled: true
+  # With the autoscaler, this is the least number.
+  count: 2
+  autoscaling:
+    enabled: true
+    max: 10
+    # Of the CPU request. The rest is room for the clients of an edge that fails.
+    cpuPercent: 60
+  spread: ScheduleAnyway
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+    limits: {memory: 2Gi}
+  env: []
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+
+# For all peers, such as the certificates of Kafka.
+extraVolumes: []
+extraVolumeMounts: []
+
+# A stopping peer goes on serving for so long, while balancers take it off their lists.
+drainSeconds: 5
+
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+# For clients and the API.
+service:
+  type: ClusterIP
+  port: 8000
+  annotations: {}
+
+ingress:
+  enabled: false
+  className: ""
+  host: ""
+  tlsSecret: ""
+  annotations: {}
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+
+clusterDomain: cluster.local

@@ -1,0 +1,259 @@
+"""A stand-in for the scheduler, the kubelet and the cluster's DNS, for the pods of one namespace.
+
+It runs each pod with runc, exactly as the API server describes it, under an address that no pod had before. It
+asks the pod's probes and reports the result, so the real controllers decide what happens next. It ignores
+resources and the seccomp profile.
+"""
+
+import base64
+import json
+import os
+import re
+import signal
+import subprocess
+import threading
+import time
+import urllib.request
+from pathlib import Path
+
+from containers import GATEWAY, NETWORK, ROOT, RUNC, WORK, attempt, run
+from control_plane import api, create, get
+
+NODE = "node"
+ZONE = "zone-a"
+
+
+class Pod:
+    def __init__(self, described, number, image):
+        self.described, self.image = described, image
+        self.name, self.namespace = described["metadata"]["name"], described["metadata"]["namespace"]
+        self.spec = described["spec"]
+        (self.container,) = self.spec["containers"]
+        self.id = f"{WORK.name}-{number}"  # it names a cgroup, so it must be unique on this machine
+        self.link, self.address = f"pod{number}", f"{NETWORK}.{number}"
+        self.bundle = WORK / self.link
+        self.process = self.ready = self.stop_at = None
+        self.started = self.signalled = False
+
+    def read(self, kind, name):
+        found = get(f"/api/v1/namespaces/{self.namespace}/{kind}/{name}")["data"]
+        if kind == "secrets":
+            return {key: base64.b64decode(value).decode() for key, value in found.items()}
+        return found
+
+    def variables(self):
+        metadata = self.described["metadata"]
+        fields = {f"metadata.labels['{key}']": value for key, value in metadata["labels"].items()}
+        fields["metadata.name"] = self.name
+        found = {}
+        for source in self.container["envFrom"]:
+            found |= self.read("secrets", source["secretRef"]["name"])
+        for variable in self.container["env"]:
+            source = variable.get("valueFrom", {})
+            if "fieldRef" in source:
+                value = fields.get(source["fieldRef"]["fieldPath"], "")
+            elif "secretKeyRef" in source:
+                value = self.read("secrets", source["secretKeyRef"]["name"])[source["secretKeyRef"]["key"]]
+            else:
+                value = variable["value"]
+            found[variable["name"]] = value
+        return found
+
+    def volume(self, name):
+        """The volume's folder, which belongs to root and to the pod's fsGroup."""
+        (volume,) = (v for v in self.spec["volumes"] if v["name"] == name)
+        group = self.spec["securityContext"]["fsGroup"]
+        if "persistentVolumeClaim" in volume:
+            folder = WORK / "claims" / self.namespace / volume["persistentVolumeClaim"]["claimName"]
+            if not folder.exists():
+                (folder / "lost+found").mkdir(parents=True)
+                os.chown(folder, 0, group)
+                folder.chmod(0o2775)
+            return folder
+        source = volume.get("configMap") or volume["secret"]
+        kind, key = ("configmaps", "name") if "configMap" in volume else ("secrets", "secretName")
+        folder = self.bundle / name
+        (folder / "..data").mkdir(parents=True)
+        for file, text in self.read(kind, source[key]).items():
+            path = folder / "..data" / file
+            path.write_text(text)
+            os.chown(path, 0, group)
+            path.chmod(source["defaultMode"])
+            (folder / file).symlink_to(f"..data/{file}")
+        return folder
+
+    def write_spec(self):
+        run("runc", "spec", cwd=self.bundle)
+        spec = json.loads((self.bundle / "config.json").read_text())
+        variables, user = self.variables(), self.spec["securityContext"]
+        limits = self.container["securityContext"]
+        arguments = [re.sub(r"\$\((\w+)\)", lambda m: variables[m[1]], a) for a in self.container["args"]]
+        assert limits["capabilities"] == {"drop": ["ALL"]}
+        spec["process"].update(
+            terminal=False,
+            user={"uid": user["runAsUser"], "gid": user["runAsGroup"], "additionalGids": [user["fsGroup"]]},
+            args=[*self.image["Entrypoint"], *arguments],
+            env=[*self.image["Env"], *(f"{name}={value}" for name, value in variables.items())],
+            noNewPrivileges=not limits["allowPrivilegeEscalation"],
+            capabilities={},
+            rlimits=[],
+        )
+        spec["root"] = {"path": str(ROOT), "readonly": limits["readOnlyRootFilesystem"]}
+        spec["hostname"] = self.name
+        resolver = self.bundle / "resolv.conf"
+        search = f"{self.namespace}.svc.cluster.local svc.cluster.local cluster.local"
+        resolver.write_text(f"search {search}\nnameserver {GATEWAY}\noptions ndots:5\n")
+        mounts = [("/etc/resolv.conf", resolver, True)]
+        mounts += [(m["mountPath"], self.volume(m["name"]), m.get("readOnly")) for m in self.container["volumeMounts"]]
+        for target, source, read_only in mounts:
+            options = ["bind", "ro" if read_only else "rw"]
+            spec["mounts"].append({"destination": target, "source": str(source), "options": options})
+        for namespace in spec["linux"]["namespaces"]:
+            if namespace["type"] == "network":
+                namespace["path"] = f"/run/netns/{self.link}"
+        (self.bundle / "config.json").write_text(json.dumps(spec))
+
+    def start(self):
+        self.bundle.mkdir()
+        self.write_spec()
+        run("ip", "netns", "add", self.link)
+        veth = ["type", "veth", "peer", "name", "eth0", "netns", self.link]
+        run("ip", "link", "add", self.link, "up", "master", "containers", *veth)
+        run("ip", "-n", self.link, "address", "add", f"{self.address}/24", "dev", "eth0")
+        for device in ("lo", "eth0"):
+            run("ip", "-n", self.link, "link", "set", device, "up")
+        with (self.bundle / "log").open("w") as log:
+            words = [*RUNC, "run", "--bundle", self.bundle, self.id]
+            self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def url(self, port, path):
+        (number,) = (p["containerPort"] for p in self.container["ports"] if p["name"] == port)
+        return f"http://{self.address}:{number}{path}"
+
+    def passes(self, probe):
+        asks = self.container[probe]["httpGet"]
+        try:
+            with urllib.request.urlopen(self.url(asks["port"], asks["path"]), timeout=10):
+                return True
+        except OSError:
+            return False
+
+    def stop_gently(self):
+        """Returns whether the pod has ended."""
+        if self.stop_at is None:
+            hook = self.container.get("lifecycle", {}).get("preStop", {"sleep": {"seconds": 0}})
+            self.stop_at = time.monotonic() + hook["sleep"]["seconds"]
+        if not self.signalled and time.monotonic() >= self.stop_at:
+            self.signalled = True
+            run(*RUNC, "kill", self.id, "TERM")
+        assert self.process.poll() in (None, 0), f"{self.name} ended with {self.process.returncode}"
+        return self.process.poll() == 0
+
+    def remove(self):
+        attempt(*RUNC, "delete", "--force", self.id)
+        attempt("ip", "link", "delete", self.link)
+
+    def exec(self, *words):
+        return run(*RUNC, "exec", self.id, *words)
+
+    def log(self):
+        return (self.bundle / "log").read_text() if self.process else ""
+
+
+class Kubelet:
+    def __init__(self, namespace, image):
+        self.namespace, self.image = namespace, image
+        self.path = f"/api/v1/namespaces/{namespace}/pods"
+        self.pods = {}  # by uid, while they run
+        self.all = []
+        self.names = ""
+        self.held = set()  # names of pods that cannot start, as if their image did not arrive
+        self.before_stop = lambda _pod: None
+        self.error = None
+        self.lock = threading.Lock()
+        create("/api/v1/nodes", {"metadata": {"name": NODE}})
+        threading.Thread(target=self.loop, daemon=True).start()
+
+    def loop(self):
+        try:
+            while True:
+                with self.lock:
+                    self.sync()
+                time.sleep(0.3)
+        except Exception as error:  # the test's own thread reports it
+            self.error = error
+
+    def running(self, role):
+        if self.error:
+            raise self.error
+        pods = [pod for pod in list(self.pods.values()) if f"-{role}-" in pod.name]
+        return sorted(pods, key=lambda pod: pod.name)
+
+    def sync(self):
+        described = {pod["metadata"]["uid"]: pod for pod in get(self.path)["items"]}
+        for uid in self.pods.keys() - described.keys():
+            self.pods.pop(uid).remove()
+        for uid, pod in described.items():
+            name = pod["metadata"]["name"]
+            if "deletionTimestamp" in pod["metadata"]:
+                self.stop(uid, name)
+            elif "nodeName" not in pod["spec"]:
+                self.schedule(name)
+            elif uid in self.pods:
+                self.probe(self.pods[uid])
+            elif name not in self.held:
+                self.all.append(Pod(pod, 10 + len(self.all), self.image))
+                self.all[-1].start()
+                self.pods[uid] = self.all[-1]
+        self.publish_names()
+
+    def schedule(self, name):
+        if name.endswith("-0"):  # some clusters copy the node's zone to the pod, and some do not
+            api(f"{self.path}/{name}", "PATCH", {"metadata": {"labels": {"topology.kubernetes.io/zone": ZONE}}})
+        api(f"{self.path}/{name}/binding", "POST", {"metadata": {"name": name}, "target": {"name": NODE}})
+
+    def stop(self, uid, name):
+        pod = self.pods.get(uid)
+        if pod and pod.stop_at is None:
+            self.before_stop(pod)
+        if pod is None or pod.stop_gently():
+            api(f"{self.path}/{name}", "DELETE", {"gracePeriodSeconds": 0, "preconditions": {"uid": uid}})
+
+    def probe(self, pod):
+        assert pod.process.poll() is None, f"{pod.name} ended with {pod.process.returncode}"
+        pod.started = pod.started or pod.passes("startupProbe")
+        assert not pod.started or pod.passes("livenessProbe"), f"{pod.name} failed its liveness probe"
+        ready = pod.started and pod.passes("readinessProbe")
+        if ready == pod.ready:
+            return
+        now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        status = {"phase": "Running", "podIP": pod.address, "podIPs": [{"ip": pod.address}]}
+        status["conditions"] = [{"type": "Ready", "status": str(ready), "lastTransitionTime": now}]
+        api(f"{self.path}/{pod.name}/status", "PATCH", {"status": status})
+        pod.ready = ready
+
+    def endpoints(self):
+        """Service and address of each endpoint that the real controller calls ready."""
+        slices = get(f"/apis/discovery.k8s.io/v1/namespaces/{self.namespace}/endpointslices")["items"]
+        return [
+            (piece["metadata"]["labels"]["kubernetes.io/service-name"], endpoint["addresses"][0])
+            for piece in slices
+            for endpoint in piece["endpoints"] or []
+            if endpoint["conditions"]["ready"]
+        ]
+
+    def publish_names(self):
+        names = "".join(f"{at} {name}.{self.namespace}.svc.cluster.local\n" for name, at in self.endpoints())
+        if names != self.names:
+            self.names = names
+            (WORK / "names/services").write_text(names)
+            os.kill(int(Path("/run/dnsmasq.pid").read_text()), signal.SIGHUP)  # so that it forgets old ones
+
+    def cut_power(self, pods):
+        """Kills the pods at once. Their controllers make new ones."""
+        with self.lock:
+            for pod in pods:
+                run(*RUNC, "kill", pod.id, "KILL")
+            for pod in pods:
+                self.pods.pop(pod.described["metadata"]["uid"]).remove()
+                api(f"{self.path}/{pod.name}", "DELETE", {"gracePeriodSeconds": 0})
