@@ -86,6 +86,12 @@ async function restarts() {
   }
 }
 
+function edge() {
+  expect(0, /^edge1 .* ready$/m, '--name', one, 'up', 'edge1');
+  const status = ['dunlin', 'status', '--server', 'edge1:7948'];
+  expect(0, /^edge1 +ready +edge .* node\d +\d+ms/m, '--name', one, 'exec', 'client', ...status);
+}
+
 /** The fourth machine takes the seat of a dead one. */
 function spare() {
   expect(0, /^node4 .* ready$/m, '--name', one, 'up', 'node4');
@@ -112,6 +118,7 @@ try {
   assert.equal(left(two), false);
   harm();
   await restarts();
+  edge();
   spare();
 } finally {
   for (const name of [one, two]) run('--name', name, 'down');
