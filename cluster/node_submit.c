@@ -126,8 +126,15 @@ static bool forward(struct node *n, uint32_t group, const struct node_request *r
 static bool send_to_voter(struct node *n, uint32_t group, struct node_pending *p)
 {
     struct node_queue *q = &n->queues[group];
-    if (!edge_client_publish(n->edge.client, group, waiting_before(q, p->request),
-                             dun_blob_slice(p->op)))
+    struct dun_slice bytes = dun_blob_slice(p->op);
+    struct store_op op;
+    if (rules_edge_repeats_as_new(p->sends) && store_op_decode(bytes, &op) == DUN_OK) {
+        op.request += DUN_INFLIGHT_MAX;
+        n->scratch.len = 0;
+        store_op_encode(&op, &n->scratch);
+        bytes = dun_buf_view(&n->scratch);
+    }
+    if (!edge_client_publish(n->edge.client, group, waiting_before(q, p->request), bytes))
         return false;
     q->written = edge_client_written(n->edge.client);
     p->sends++;

@@ -39,6 +39,11 @@
     X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")        \
     X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")     \
     X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")                     \
+    X(EDGE_RESUMES_AT_HEAD, edge_resumes_at_head, "an edge comes to a voter without positions") \
+    X(EDGE_RETRIES_AS_NEW, edge_retries_as_new, "an edge repeats a publish as a new one")       \
+    X(EDGE_SKIPS_BARRIER, edge_skips_barrier, "a voter answers edges from a log that may lag")  \
+    X(EDGE_ANSWER_FIRST, edge_answer_first, "an answer to an edge overtakes messages")          \
+    X(NO_FLOOR_RETENTION, no_floor_retention, "a voter keeps only the history for edges")       \
     X(OP_AFTER_SEAL, op_after_seal, "a log that ends in a SEAL takes operations")               \
     X(SEAL_COUNTS_NEW_MEMBERS, seal_counts_new_members, "the new members commit a SEAL")        \
     X(COUNT_BY_NAME, count_by_name, "a peer with a member's name is that member")               \
@@ -247,6 +252,38 @@ static inline bool rules_requests_keep_order(void)
 static inline uint64_t rules_entry_ms(uint64_t clock_ms, uint64_t wall_ms)
 {
     return DUN_MUTATE(MUTATION_WALL_CLOCK) && wall_ms > clock_ms ? wall_ms : clock_ms;
+}
+
+/* ---- edges ---- */
+
+/* An edge tells each new voter where it is in a channel. Epoch 0 would mean: at the end. */
+static inline uint64_t rules_edge_resumes_in(uint64_t epoch)
+{
+    return DUN_MUTATE(MUTATION_EDGE_RESUMES_AT_HEAD) ? 0 : epoch;
+}
+
+/* An edge's publish has the same number through every voter, so it counts once. */
+static inline bool rules_edge_repeats_as_new(uint32_t sends)
+{
+    return sends != 0 && DUN_MUTATE(MUTATION_EDGE_RETRIES_AS_NEW);
+}
+
+/* A voter judges a position that its log does not reach only after a read barrier. */
+static inline bool rules_edge_needs_barrier(bool log_will_do)
+{
+    return !log_will_do && !DUN_MUTATE(MUTATION_EDGE_SKIPS_BARRIER);
+}
+
+/* An edge gets an answer after the messages that were committed before it. */
+static inline bool rules_edge_answers_last(void)
+{
+    return !DUN_MUTATE(MUTATION_EDGE_ANSWER_FIRST);
+}
+
+/* A voter keeps every message for as long as an edge may need to come from another voter. */
+static inline uint64_t rules_edge_recent_ms(uint64_t ms)
+{
+    return DUN_MUTATE(MUTATION_NO_FLOOR_RETENTION) ? 0 : ms;
 }
 
 #endif

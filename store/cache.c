@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/retention.h"
+#include "store/rules.h"
 
 enum {
     TRIM_PARTS = 10,
@@ -291,7 +292,7 @@ struct store_position store_position(const struct store *s, uint32_t group,
                                    .guess_epoch = stray.guess_epoch,
                                    .guess_from = stray.guess_from,
                                    .cached = true,
-                                   .partial = floor > c->gone};
+                                   .partial = rules_cache_is_partial(floor > c->gone)};
 }
 
 dun_err store_read(const struct store *s, uint32_t group, struct dun_slice channel,

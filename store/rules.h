@@ -14,6 +14,7 @@
 /* X(constant, name, what it breaks) */
 #define STORE_MUTATION_MAP(X)                                                              \
     X(FORGET_IDEMPOTENCY, forget_idempotency, "a known idempotency key publishes again")   \
+    X(EDGE_INVENTS_GAP, edge_invents_gap, "what a cache lacks is taken for lost")          \
     X(FORGET_REQUESTS, forget_requests, "an internal retry is applied again")              \
     X(SNAPSHOT_DROPS_KEYS, snapshot_drops_keys, "a snapshot forgets idempotency keys")     \
     X(REFUSED_IS_DONE, refused_is_done, "the repeat of a refused request is acknowledged") \
@@ -59,6 +60,12 @@ static inline bool rules_refusal_lasts(bool refused)
 static inline bool rules_snapshot_has_keys(void)
 {
     return !DUN_MUTATE(MUTATION_SNAPSHOT_DROPS_KEYS);
+}
+
+/* What an edge's cache lacks is a miss, unless its voter has said that it is gone. */
+static inline bool rules_cache_is_partial(bool lacks_some)
+{
+    return lacks_some && !DUN_MUTATE(MUTATION_EDGE_INVENTS_GAP);
 }
 
 #endif

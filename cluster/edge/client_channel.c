@@ -2,6 +2,7 @@
 #include "cluster/edge/client_internal.h"
 
 #include "base/alloc.h"
+#include "cluster/rules.h"
 
 enum {
     LINGER_MS = 30000, /* a client that reconnects finds its channel as it left it */
@@ -144,7 +145,7 @@ void edge_channels_send(struct edge_client *c)
         struct edge_channel *ch = DUN_ITEM(dun_list_pop(&c->unopened), struct edge_channel, link);
         struct edge_frame f = {.type = EDGE_F_OPEN,
                                .id = ch->node.hash,
-                               .epoch = ch->cached->log->epoch,
+                               .epoch = rules_edge_resumes_in(ch->cached->log->epoch),
                                .seq = ch->cached->log->seq,
                                .op = ch->op,
                                .channel = name_of(ch)};

@@ -2,6 +2,7 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
+#include "cluster/rules.h"
 #include "store/cache.h"
 
 #include <stdio.h>
@@ -247,6 +248,7 @@ static void begin_round(struct edge_server *s, struct edge_session *e)
 {
     e->goal = s->recent_number;
     e->round_ms = e->news_ms;
+    if (!rules_edge_answers_last()) dun_list_splice(&e->round, &e->answers);
     dun_list_splice(&e->round, &e->news);
     if (!e->resumed) return;
     if (e->parked_count == 0) dun_list_splice(&e->round, &e->answers);

@@ -4,6 +4,7 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
+#include "cluster/rules.h"
 #include "store/cache.h"
 
 enum { READ_BATCH = 32 };
@@ -122,7 +123,7 @@ dun_err edge_cursor_open(struct edge_server *s, struct edge_session *e, const st
     e->fed |= l.fed;
     bool known = c->epoch == l.pos.epoch && c->seq <= l.pos.seq &&
                  c->op <= edge_host_applied(s->host, t->group);
-    if (c->epoch == 0 || known) {
+    if (!rules_edge_needs_barrier(c->epoch == 0 || known)) {
         edge_cursor_place(s, c);
     } else {
         set_parked(c, true);
@@ -292,7 +293,7 @@ dun_err edge_read_begin(struct edge_server *s, struct edge_session *e, const str
     struct log l = log_of(s, r->job.group, f->channel, f->epoch);
     uint64_t named = f->last != UINT64_MAX ? f->last : f->after;
     bool known = (f->epoch == 0 || f->epoch == l.pos.epoch) && named <= l.pos.seq;
-    if (known && (l.fed || (f->flags & EDGE_FLAG_CURRENT) == 0))
+    if (!rules_edge_needs_barrier(known && (l.fed || (f->flags & EDGE_FLAG_CURRENT) == 0)))
         edge_session_queue(s, &r->job);
     else
         edge_barrier_wait(s, &r->job);

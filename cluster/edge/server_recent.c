@@ -4,6 +4,7 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
+#include "cluster/rules.h"
 #include "store/cache.h"
 #include "store/internal_channels.h"
 
@@ -138,7 +139,9 @@ void edge_recent_trim(struct edge_server *s, bool all)
     uint64_t bytes_max = all ? 0 : store_max_memory(store) / RECENT_SHARE;
     while (!dun_slist_empty(&s->recents)) {
         struct edge_recent *r = DUN_ITEM(dun_slist_first(&s->recents), struct edge_recent, by_age);
-        if (s->recent_bytes <= bytes_max && s->host->now_ms - r->at_ms < RECENT_MS) break;
+        if (s->recent_bytes <= bytes_max &&
+            s->host->now_ms - r->at_ms < rules_edge_recent_ms(RECENT_MS))
+            break;
         DUN_LIST_EACH (c, &r->topic->cursors, struct edge_cursor, in_topic)
             if (c->next == r) pass(s, c, r);
         (void)dun_slist_pop(&s->recents);

@@ -404,6 +404,7 @@ void sim_check_step(struct sim *s, struct sim_peer *p)
     for (; p->commits_seen < out->commit_count && !s->failed; p->commits_seen++) {
         const struct node_commit *c = &out->commits[p->commits_seen];
         struct node_group now;
+        if (s->o.edges && c->msg->channel[0] == '~') continue; /* a read barrier */
         node_group(p->node, c->group, &now);
         check_commit(s, p, c, now.log_era, out->resync[c->group]);
     }

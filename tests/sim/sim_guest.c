@@ -1,6 +1,6 @@
 /* tests/sim/sim_guest.c: peers that are no voters join, leave, crash and come
  * back with a new boot, some under a name or at an address that another one had.
- * They take part in the gossip only, and must neither disturb the voters nor be
+ * Unless they are edges (sim_edge.c), they serve no clients. They must neither disturb the voters nor be
  * taken for somebody else. */
 #include "sim.h"
 
@@ -59,6 +59,8 @@ static void later(struct sim *s, uint32_t index)
 {
     uint64_t in_us =
         dun_prng_range(&s->prng, 20000, dun_prng_chance(&s->prng, 500000) ? 300000 : 4000000);
+    const struct sim_peer *p = &s->peers[index];
+    if (s->o.edges && p->up && !p->paused) in_us *= 10; /* it must outlive some voters */
     sim_push(s, s->now_us + in_us, SIM_EV_GUEST, index, 0);
 }
 

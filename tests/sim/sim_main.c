@@ -50,7 +50,7 @@ _Static_assert(sizeof(struct record) <= 512, "a pipe takes so much at once (PIPE
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
     "                  [--profile default|loss|any] [--swarm 1..6] [--jobs N]\n"
-    "                  [--members v5|upgrade|fixed|changes|candidates|any]\n"
+    "                  [--members v5|upgrade|fixed|changes|candidates|any] [--edges 1..100|any]\n"
     "                  [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
@@ -228,6 +228,8 @@ static void print_totals(const struct settings *set, const struct totals *t, dou
     if (set->choice.voters != 0) printf(" --voters %u", set->choice.voters);
     if (set->choice.loss_profile >= 0)
         printf(" --profile %s", set->choice.loss_profile != 0 ? "loss" : "default");
+    if (set->choice.edges < 0) printf(" --edges any");
+    if (set->choice.edges > 0) printf(" --edges %d", set->choice.edges);
     if (set->choice.members != SIM_MEMBERS_ANY)
         printf(" --members %s", members_names[set->choice.members]);
     printf(" --events\n");
@@ -348,6 +350,10 @@ static bool option(struct settings *set, const char *arg, const char *value)
     if (strcmp(arg, "--voters") == 0 && strcmp(value, "any") == 0) return true;
     if (strcmp(arg, "--voters") == 0 && number(value, 3, SIM_VOTERS_MAX, &v))
         return (set->choice.voters = (uint32_t)v) != 0;
+    if (strcmp(arg, "--edges") == 0 && strcmp(value, "any") == 0)
+        return (set->choice.edges = -1) != 0;
+    if (strcmp(arg, "--edges") == 0 && number(value, 1, SIM_EDGES_MAX, &v))
+        return (set->choice.edges = (int)v) != 0;
     if (strcmp(arg, "--jobs") == 0 && number(value, 1, JOBS_MAX, &v))
         return (set->jobs = (uint32_t)v) != 0;
     if (strcmp(arg, "--profile") == 0) {

@@ -26,11 +26,6 @@ enum {
 enum gap { GAP_EPOCH_CHANGED, GAP_EXPIRED, GAP_EVICTED };
 static const char *const gap_names[] = {"epoch_changed", "expired", "evicted"};
 
-static uint32_t number(const struct sim *s, const struct sim_subscriber *u)
-{
-    return (uint32_t)(u - s->subscribers);
-}
-
 static struct dun_slice channel_name(const struct sim *s, const struct sim_subscriber *u)
 {
     return dun_slice_str(s->channels[u->channel].name);
@@ -56,6 +51,9 @@ static bool may_expire(const struct sim *s, const struct sim_subscriber *u,
                        const struct store_position *pos)
 {
     if (pos->seq - u->at.seq > s->o.history_size) return true;
+    /* An edge may hear that before it has the later messages. */
+    uint64_t ousting = u->at.seq + 1 + s->o.history_size;
+    if (pos->cached && sim_check_at(s, u->channel, u->at.epoch, ousting) >= 0) return true;
     int64_t next = sim_check_at(s, u->channel, u->at.epoch, u->at.seq + 1);
     if (next < 0) return true; /* after a loss: nobody knows when it was published */
     return sim_clock_may_have_passed(s, s->attempts[next].at_us, s->o.history_ttl_ms);
@@ -80,16 +78,23 @@ static bool honest(const struct sim *s, const struct sim_subscriber *u,
 static void tell_gap(struct sim *s, struct sim_subscriber *u, const struct sim_peer *p,
                      const struct store_position *pos, enum gap gap)
 {
-    SIM_TRACE(s, "%s TELLS subscriber %u %s: epoch=%" PRIu64 " seq=%" PRIu64, p->name, number(s, u),
+    SIM_TRACE(s, "%s TELLS subscriber %u %s: epoch=%" PRIu64 " seq=%" PRIu64, p->name, u->number,
               gap_names[gap], pos->epoch, pos->seq);
     SIM_COVER(s, GAPS);
     if (!honest(s, u, pos, gap))
         sim_fail(s,
                  "%s tells subscriber %u of %s '%s', which is not so: it saw epoch %" PRIu64
                  " seq %" PRIu64 ", the log has epoch %" PRIu64 " seq %" PRIu64 " to %" PRIu64,
-                 p->name, number(s, u), s->channels[u->channel].name, gap_names[gap], u->at.epoch,
+                 p->name, u->number, s->channels[u->channel].name, gap_names[gap], u->at.epoch,
                  u->at.seq, pos->epoch, pos->first_seq, pos->seq);
     u->at = (struct sim_cursor){true, pos->epoch, pos->seq};
+}
+
+void sim_subscriber_gap(struct sim *s, struct sim_subscriber *u, const struct sim_peer *p,
+                        const struct store_position *pos)
+{
+    enum gap lost = pos->evicted ? GAP_EVICTED : GAP_EXPIRED;
+    tell_gap(s, u, p, pos, pos->epoch != u->at.epoch ? GAP_EPOCH_CHANGED : lost);
 }
 
 /* ---- what it gets ---- */
@@ -109,8 +114,8 @@ static bool had_before(struct sim_subscriber *u, uint32_t attempt)
     return had;
 }
 
-static void deliver(struct sim *s, struct sim_subscriber *u, struct sim_peer *p,
-                    const struct store_msg *m)
+void sim_subscriber_deliver(struct sim *s, struct sim_subscriber *u, struct sim_peer *p,
+                            const struct store_msg *m)
 {
     uint32_t channel = 0;
     int64_t attempt = sim_check_identify(s, p, m, &channel);
@@ -121,15 +126,15 @@ static void deliver(struct sim *s, struct sim_subscriber *u, struct sim_peer *p,
         sim_fail(s,
                  "subscriber %u gets epoch %" PRIu64 " seq %" PRIu64 " of %s from %s after epoch"
                  " %" PRIu64 " seq %" PRIu64,
-                 number(s, u), m->epoch, m->seq, m->channel, p->name, u->at.epoch, u->at.seq);
+                 u->number, m->epoch, m->seq, m->channel, p->name, u->at.epoch, u->at.seq);
     if (at != attempt)
         sim_fail(s,
                  "subscriber %u gets attempt %" PRId64 " from %s at epoch %" PRIu64 " seq %" PRIu64
                  " of %s, where attempt %" PRId64 " is",
-                 number(s, u), attempt, p->name, m->epoch, m->seq, m->channel, at);
+                 u->number, attempt, p->name, m->epoch, m->seq, m->channel, at);
     if (had_before(u, (uint32_t)attempt) && sim_loss_barred(s))
-        sim_fail(s, "subscriber %u gets attempt %" PRId64 " twice, now from %s", number(s, u),
-                 attempt, p->name);
+        sim_fail(s, "subscriber %u gets attempt %" PRId64 " twice, now from %s", u->number, attempt,
+                 p->name);
     u->at.seq = m->seq;
 }
 
@@ -148,7 +153,7 @@ static void catch_up(struct sim *s, struct sim_subscriber *u, struct sim_peer *p
             sim_fail(s,
                      "the log of %s on %s goes back to seq %" PRIu64 ", subscriber %u got %" PRIu64
                      " from it",
-                     s->channels[u->channel].name, p->name, pos.seq, number(s, u), u->at.seq);
+                     s->channels[u->channel].name, p->name, pos.seq, u->number, u->at.seq);
             return;
         }
         if (pos.seq == u->at.seq) return;
@@ -158,7 +163,7 @@ static void catch_up(struct sim *s, struct sim_subscriber *u, struct sim_peer *p
             return;
         }
         for (uint32_t i = 0; i < count; i++) {
-            if (!s->failed) deliver(s, u, p, m[i]);
+            if (!s->failed) sim_subscriber_deliver(s, u, p, m[i]);
             store_msg_unref(m[i]);
         }
     }
@@ -177,7 +182,7 @@ void sim_subscriber_offer(struct sim *s, struct sim_peer *p, const struct node_o
             if (strcmp(m->channel, s->channels[u->channel].name) != 0) continue;
             if (m->epoch == u->at.epoch && m->seq <= u->at.seq) continue; /* read already */
             moved = m->epoch != u->at.epoch || m->prev_seq != u->at.seq;
-            if (!moved) deliver(s, u, p, m);
+            if (!moved) sim_subscriber_deliver(s, u, p, m);
         }
         if (moved) catch_up(s, u, p);
     }
@@ -213,7 +218,7 @@ static void give_up(struct sim *s, struct sim_subscriber *u, struct sim_peer *p)
         sim_fail(s,
                  "%s says it is ready, but has %s at seq %" PRIu64
                  "; subscriber %u saw seq %" PRIu64 " in the same epoch",
-                 p->name, s->channels[u->channel].name, pos.seq, number(s, u), u->at.seq);
+                 p->name, s->channels[u->channel].name, pos.seq, u->number, u->at.seq);
         return;
     }
     tell_gap(s, u, p, &pos, GAP_EPOCH_CHANGED);
@@ -237,7 +242,7 @@ static void come(struct sim *s, struct sim_subscriber *u)
     u->life = p->life;
     if (resume(s, u, p)) return;
     SIM_COVER(s, WAITED);
-    SIM_TRACE(s, "subscriber %u waits for the log of %s", number(s, u), p->name);
+    SIM_TRACE(s, "subscriber %u waits for the log of %s", u->number, p->name);
     u->state = SIM_SUB_WAITS;
     u->waits_since_us = s->now_us;
 }
@@ -266,13 +271,14 @@ static void look(struct sim *s, struct sim_subscriber *u)
 static void later(struct sim *s, const struct sim_subscriber *u)
 {
     sim_push(s, s->now_us + dun_prng_range(&s->prng, LOOK_US_MIN, LOOK_US_MAX), SIM_EV_SUBSCRIBER,
-             number(s, u), 0);
+             u->number, 0);
 }
 
 void sim_subscriber_start(struct sim *s)
 {
     for (uint32_t i = 0; i < s->o.subscribers; i++) {
         struct sim_subscriber *u = &s->subscribers[i];
+        u->number = i;
         u->channel = (uint32_t)dun_prng_range(&s->prng, 0, s->o.channels - 1);
         u->peer = (uint32_t)dun_prng_range(&s->prng, 0, s->o.voters - 1);
         u->slow = dun_prng_chance(&s->prng, 250000);
