@@ -1,5 +1,6 @@
 // Random changes of voters under load, every second one with a kill -9 at a random moment. Nothing
-// is lost, repeated or reordered, and the epochs stay. DUN_SEED repeats the choices of a run.
+// is lost, repeated or reordered, and the epochs stay. DUN_SEED repeats the choices of a run, and
+// DUN_CHANGES sets its length.
 import assert from 'node:assert/strict';
 import { pick } from '../lib/env.mjs';
 import { story } from '../lib/peers.mjs';
@@ -7,7 +8,7 @@ import { connected } from '../lib/raw.mjs';
 import { planCluster, settled, startAll, startLoad, succeeds } from '../lib/voters.mjs';
 import { sleep, spread, until } from '../lib/wait.mjs';
 
-const CHANGES = pick(2, 4, 100);
+const CHANGES = Number(process.env.DUN_CHANGES ?? pick(2, 4, 100));
 const RATE = pick(100, 200, 1000); // publishes a second of one connection, beside those of startLoad()
 const CHANNELS = Array.from({ length: pick(24, 24, 320) }, (_, i) => `ordered-${i}`); // 320 reach nearly all groups
 const KILL_WITHIN_MS = 500; // about as long as a change takes
@@ -48,11 +49,18 @@ async function pipeline(peer) {
     if (commands.length > 0) raw.batch(...commands);
   }, 10);
   timer.unref();
+  let closed;
+  raw.closed.then((how) => (closed = how));
+  const check = () => assert.equal(closed, undefined, `the connection was closed: ${JSON.stringify(closed)}`);
 
   async function finish() {
     clearInterval(timer);
     const rate = Math.round(sentAt.length / ((performance.now() - begun) / 1000));
-    await until('all are answered', 30_000, () => raw.replies.length === sentAt.length);
+    await until('all are answered', 30_000, () => {
+      check();
+      assert.equal(raw.replies.length, sentAt.length);
+      return true;
+    });
     const ids = (keep) => raw.replies.filter(keep).map(({ id }) => id - firstId);
     const taken = ids(({ publish }) => publish);
     const refused = new Set(ids(({ error }) => error && error.code !== 1000));
@@ -70,13 +78,13 @@ async function pipeline(peer) {
     }
     console.log(`one connection: ${sentAt.length} publishes, ${rate} a second, ${taken.length} acknowledged, ${refused.size} refused`);
   }
-  return { latencies, finish };
+  return { latencies, check, finish };
 }
 
 story(`${CHANGES} changes of voters lose nothing`, async () => {
   const { peers, names } = await planCluster(3, 5, { extra: ['--set', 'client.channel_limit=512'] });
   await startAll(peers);
-  const { latencies, finish } = await pipeline(peers[4]); // this peer is never killed
+  const { latencies, check, finish } = await pipeline(peers[4]); // this peer is never killed
   const load = await startLoad(peers);
   const pauses = { quiet: [], killed: [] };
   const took = [];
@@ -90,6 +98,7 @@ story(`${CHANGES} changes of voters lose nothing`, async () => {
     if (!victim) took.push(performance.now() - at);
     await settled(peers, voters);
     await load.goesOn();
+    check();
     pauses[victim ? 'killed' : 'quiet'].push(latencies.slice(from).reduce((a, b) => Math.max(a, b), 0));
   }
   await finish();
