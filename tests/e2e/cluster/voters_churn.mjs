@@ -46,7 +46,7 @@ async function pipeline(peer) {
     const commands = [];
     for (let n = sentAt.length; n < ((now - begun) / 1000) * RATE; n = sentAt.push(now))
       commands.push({ publish: { channel: CHANNELS[n % CHANNELS.length], data: n } });
-    if (commands.length > 0) raw.batch(...commands);
+    while (commands.length > 0) raw.batch(...commands.splice(0, 200)); // after a stall, all would be too large
   }, 10);
   timer.unref();
   let closed;
