@@ -62,18 +62,14 @@ static bool resolve(struct hub_change *c)
     return true;
 }
 
-/* The tool repeats its request until the change is done; only the first is logged. */
-static void log_request(const struct dun_log *log, const struct hub_change *c, bool repeated)
+/* The node logs what it accepts, once however often the tool repeats it. */
+static void log_refusal(const struct dun_log *log, const struct hub_change *c)
 {
-    char from[NAMES_TEXT_MAX], to[NAMES_TEXT_MAX];
-    if (c->asked.dry_run || c->verdict.done || repeated) return;
-    const char *result = c->verdict.code[0] == '\0' ? "accepted" : c->verdict.code;
-    if (c->asked.type == CHANGE_UPGRADE)
-        dun_log(log, DUN_LOG_INFO, "cluster_upgrade result=%s", result);
-    else
-        dun_log(log, c->asked.force ? DUN_LOG_WARN : DUN_LOG_INFO,
-                "voters_change from=%s to=%s force=%d result=%s", names_text(&c->before, from),
-                names_text(&c->asked.names, to), c->asked.force, result);
+    char names[NAMES_TEXT_MAX];
+    if (c->asked.dry_run || c->verdict.code[0] == '\0') return;
+    dun_log(log, DUN_LOG_INFO, "%s voters=%s code=%s",
+            c->asked.type == CHANGE_UPGRADE ? "upgrade_refused" : "voters_refused",
+            names_text(&c->asked.names, names), c->verdict.code);
 }
 
 dun_err core_change_step(struct node *node, const struct dun_log *log, struct hub_change *c)
@@ -96,7 +92,7 @@ dun_err core_change_step(struct node *node, const struct dun_log *log, struct hu
     if (e != DUN_OK) (void)refuse(c, "failed", "", dun_err_text(e));
     if (voter_names_equal(to, &c->before)) c->groups_done = n.change.groups_done;
     if (c->verdict.done) c->groups_done = c->groups;
-    log_request(log, c, n.change.changing && c->verdict.code[0] == '\0');
+    log_refusal(log, c);
     return DUN_OK;
 }
 
