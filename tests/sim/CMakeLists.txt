@@ -34,7 +34,8 @@ endif()
 
 # Only scripts/test --full runs these. Most are about wire version 5 alone.
 set(sim_long seeds_v5 clean_four swim_hundred mutation_form_without_all mutation_give_up_memory
-    mutation_trust_mark mutation_old_mark mutation_same_mark mutation_keep_mark mutation_gone_marks)
+    mutation_trust_mark mutation_old_mark mutation_same_mark mutation_keep_mark mutation_gone_marks
+    mutation_ignore_boots mutation_recover_from_one mutation_boot_by_clock)
 
 function(sim_test name)
   set(options COMPUTE)
