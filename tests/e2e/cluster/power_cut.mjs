@@ -6,43 +6,47 @@ import { pick } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
 import { story } from '../lib/peers.mjs';
 import { Publisher } from '../lib/publisher.mjs';
-import { spread, until } from '../lib/wait.mjs';
+import { sleep, spread, until } from '../lib/wait.mjs';
 
 const ROUNDS = Number(process.env.DUN_ROUNDS ?? pick(1, 2, 100));
 const CHANNELS = Array.from({ length: 6 }, (_, i) => `c${i}`);
 
-/** Messages without history make the log outgrow the store, so that cuts also hit snapshots. */
-function withFiller(cluster) {
-  const data = 'x'.repeat(60_000);
+/** One publish at a time in each channel, so that a busy machine gets less load. Messages without
+ *  history make the log outgrow the store, so that cuts also hit snapshots. Returns its stop. */
+function startLoad(publisher) {
+  const filler = { channel: 'filler', data: 'x'.repeat(60_000), skip_history: true };
   let running = true;
-  const done = (async () => {
+  const loops = CHANNELS.map(async (channel, k) => {
     for (let n = 0; running; n++) {
-      const body = { channel: `filler${n % 8}`, data, skip_history: true };
-      await call(cluster.peers[n % 3], 'publish', body).catch(() => {});
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await publisher.send(channel, `${channel}.${n}`, n + k);
+      if (n % 2 === 0) await call(publisher.peers[n % 3], 'publish', filler).catch(() => {});
+      await sleep(random(40));
     }
-  })();
+  });
   return () => {
     running = false;
-    return done;
+    return Promise.all(loops);
   };
 }
 
 async function rounds(t, between) {
   const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=32MiB'] })).start();
-  const publisher = new Publisher(cluster.peers, CHANNELS, { rate: 40 }).start();
-  const stopFiller = withFiller(cluster);
+  const publisher = new Publisher(cluster.peers, CHANNELS, { retryForMs: 180_000 });
+  const stopLoad = startLoad(publisher);
   const times = [];
   let lost = 0;
   for (let round = 0; round < ROUNDS; round++) {
     const goal = publisher.acked + 15 + random(30);
-    await until('publishes are acknowledged', 60_000, () => publisher.acked >= goal, { every: 3 });
+    await until('publishes are acknowledged', 60_000, () => {
+      assert.ok(publisher.acked >= goal, `${publisher.acked} of ${goal}, ${publisher.retries} retries`);
+      return true;
+    });
     lost += await powerCut(cluster);
     const begun = performance.now();
     await between(cluster, round);
     times.push(performance.now() - begun);
   }
-  await stopFiller();
+  await stopLoad();
   await publisher.stop();
   await expectAll(publisher, cluster.peers);
   t.diagnostic(`${ROUNDS} cuts, ${publisher.acked} acknowledged, ${lost} unsynced bytes discarded; ms to ready: ${spread(times)}`);
@@ -62,8 +66,15 @@ story('always: nothing is lost if the files of one peer are damaged too', async 
   await rounds(t, async (cluster) => {
     const victim = cluster.peers[random(3)];
     const files = filesOf(victim);
-    Object.values(DAMAGE)[random(3)](join(victim.dir, files[random(files.length)]));
+    const file = random(3) === 0 ? 'head' : files[random(files.length)];
+    Object.values(DAMAGE)[random(3)](join(victim.dir, file));
+    for (const peer of cluster.peers) peer.log.splice(0, peer.log.length - 20);
+    const known = cluster.peers.map((peer) => peer.log.length);
     await cluster.start(60_000);
+    cluster.peers.forEach((peer, i) => {
+      const unexpected = peer === victim ? /reform / : /reform |disk_damaged|disk_incomplete/;
+      assert.doesNotMatch(peer.log.slice(known[i]).join('\n'), unexpected);
+    });
   });
 });
 

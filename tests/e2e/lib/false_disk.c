@@ -1,6 +1,6 @@
 /* tests/e2e/lib/false_disk.c: preloaded into a peer, it stands for the disk under its data directory.
- * A sync of DIR/NAME writes to DIR.disk/NAME what a power cut would leave: the file's length, or all
- * of the head file, which alone is overwritten. disk.mjs does the cutting.
+ * A sync of DIR/NAME writes to DIR.disk/NAME what a power cut would leave: the file's length, and the
+ * bytes of a small one such as the head, which alone is overwritten. disk.mjs does the cutting.
  * If DIR.disk/fault exists, it says how the disk misbehaves: "slow MS", "sync" or "full". */
 #include <errno.h>
 #include <fcntl.h>
@@ -62,7 +62,7 @@ int fdatasync(int fildes)
     int record = open_beside(fildes, NULL, O_WRONLY | O_CREAT);
     if (record < 0) return -1;
     int len = snprintf(bytes, sizeof bytes, "%20lld", (long long)st.st_size);
-    if (st.st_size == HEAD_BYTES) len += (int)pread(fildes, bytes + len, HEAD_BYTES - 20, 0);
+    if (st.st_size <= HEAD_BYTES) len += (int)pread(fildes, bytes + len, HEAD_BYTES - 20, 0);
     ssize_t written = write(record, bytes, (size_t)len);
     close(record);
     return written == len ? 0 : -1;

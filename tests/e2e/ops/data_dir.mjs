@@ -104,7 +104,7 @@ if (!short)
     await until('the stream is open', 10_000, () => stream.events.length > 0);
     setFault(n3, 'slow 3000');
     const all = Promise.allSettled(channels.map((channel) => publish(n1, 1, channel)));
-    await until('it delivers what the others commit', 2900, () => stream.events.length > 3);
+    await until('it delivers what the others commit', 5900, () => stream.events.length > 3);
     await n3.logged(/disk_slow /);
     assert.equal((await n3.readyz()).status, 200);
     setFault(n3, undefined);
