@@ -101,9 +101,10 @@ static bool may_change(const struct node *n, const struct roster *names, bool fo
 {
     uint32_t groups = n->config.group_count, done = node_seal_groups_with(n, &n->voters);
     if (!n->state.sealed && (n->recovered || n->sees_v5))
-        return refuse(out, "not_upgraded",
-                      "the cluster still runs by the rules of release 0.1.0; run `dunlin cluster "
-                      "upgrade` first");
+        return refuse(
+            out, "not_upgraded",
+            "the cluster still runs by the rules of release 0.1.0; start all voters, a lost "
+            "one under its old name, and run `dunlin cluster upgrade` first");
     if (!n->state.sealed)
         return refuse(out, "no_majority", "%s has no state yet; ask a peer that has", n->name);
     if (force) return all_can_vote(n, names, true, out);
@@ -111,7 +112,12 @@ static bool may_change(const struct node *n, const struct roster *names, bool fo
         return refuse(out, "no_majority",
                       "no majority of the voters is left; start the missing ones, or give up what "
                       "only they hold with --force");
-    if (roster_same_names(names, &n->voters)) return true;
+    bool same = roster_same_names(names, &n->voters);
+    if (same && n->wish.until_ms != 0 && !n->wish.ours && !roster_same_names(names, &n->wish.names))
+        return refuse(out, "busy",
+                      "%s is pursuing another change; take it back there, or wait for it",
+                      n->shared.replicas.names[n->wish.peer]);
+    if (same) return true;
     if (done != groups)
         return refuse(out, "busy", "another change has reached %u of %u groups; try again after it",
                       done, groups);
@@ -247,7 +253,7 @@ static void give_up(struct node *n)
 
 /* ---- telling the others ---- */
 
-void node_change_heard(struct node *n, const struct wire_frame *f)
+void node_change_heard(struct node *n, uint32_t from, const struct wire_frame *f)
 {
     uint64_t until_ms = n->shared.now_ms + WISH_LEASE_MS;
     struct node_wish *w = &n->wish;
@@ -259,7 +265,8 @@ void node_change_heard(struct node *n, const struct wire_frame *f)
     if (w->ours && f->wish != WIRE_WISH_FORCE) return;
     if (w->ours && w->type == WIRE_WISH_FORCE) return;
     if (w->until_ms == 0) n->active_ms = n->tick_ms = n->shared.now_ms;
-    *w = (struct node_wish){(enum wire_wish)f->wish, f->roster, f->from, until_ms, false, false};
+    *w = (struct node_wish){
+        (enum wire_wish)f->wish, f->roster, f->from, until_ms, false, false, from};
     memset(w->names.ids, 0, sizeof w->names.ids);
 }
 

@@ -137,6 +137,7 @@ struct node_wish {
     uint64_t until_ms; /* 0: there is no wish */
     bool ours;         /* this peer was asked */
     bool automatic;    /* by node_candidates.c */
+    uint32_t peer;     /* the slot that was asked, if not ours */
 };
 
 struct node_candidates {
@@ -167,12 +168,12 @@ struct node {
     /* Sets of slots: the voters; those and all that some group lists; those and all that are to be. */
     uint64_t voter_slots, seats, wanted;
     uint64_t wanted_ms;  /* when another peer last said that we are wanted */
+    uint64_t claimed_ms; /* the same from an upgraded cluster that the gossip does not show */
     uint64_t seals_seen; /* shared.seals when these were brought up to date */
     bool all_sealed;     /* every group is past wire version 5 */
     uint32_t foreign;    /* the slot of a peer of another cluster; REPLICA_NONE: none */
-    struct dun_log_throttle foreign_warned;
-    uint64_t origin_id; /* of our requests */
-    uint64_t outlived;  /* a newer boot of our name, which the next flush goes above; 0: none */
+    uint64_t origin_id;  /* of our requests */
+    uint64_t outlived;   /* a newer boot of our name, which the next flush goes above; 0: none */
     struct node_wish wish;
     struct node_candidates candidates;
     /* What the gossip shows; see node_members_tick(). */
@@ -330,7 +331,7 @@ void node_change(struct node *n, const struct change *c, struct change_verdict *
 dun_err node_change_forget(struct node *n, const char *name) DUN_MUST_USE;
 void node_change_wish(struct node *n, enum wire_wish type, const struct roster *names,
                       bool automatic);
-void node_change_heard(struct node *n, const struct wire_frame *f);
+void node_change_heard(struct node *n, uint32_t from, const struct wire_frame *f);
 void node_change_tick(struct node *n, bool heartbeat);
 
 /* node_seal.c */

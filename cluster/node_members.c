@@ -3,6 +3,7 @@
  */
 #include "cluster/node_internal.h"
 
+#include "base/addr.h"
 #include "base/assert.h"
 
 #include <stdio.h>
@@ -11,7 +12,7 @@ enum {
     /* No learner gets these slots: they are for the voters before and after a change. */
     SLOTS_RESERVED = 2 * DUN_VOTERS_MAX,
     SLOTS_TICK_MS = 1000,
-    ALONE_MS = 2000, /* a single voter waits so long for its seeds: the cluster may have grown */
+    ALONE_MS = 1500, /* a single voter listens for so long before it founds a cluster */
 };
 
 static bool is_up(const struct swim_member *m)
@@ -199,6 +200,20 @@ static void free_slots(struct node *n)
     }
 }
 
+/* A single voter may have been joined by others since its file was written. If they are not among its
+ * seeds, only their greetings tell it so. On loopback it starts at once, as a developer expects. */
+static bool has_listened(const struct node *n)
+{
+    struct dun_addr addr;
+    uint64_t waited_ms = vsr_waited_ms(&n->shared, n->started_ms);
+    if (n->claimed_ms != 0 && vsr_waited_ms(&n->shared, n->claimed_ms) < ALONE_MS) return false;
+    if (n->voters.count != 1) return swim_joined(n->swim);
+    return waited_ms >= ALONE_MS || n->state.sealed ||
+           (swim_joined(n->swim) &&
+            dun_addr_parse(n->config.gossip_addr, DUN_ADDR_CONNECT, &addr, NULL) == DUN_OK &&
+            dun_addr_is_loopback(&addr));
+}
+
 void node_members_tick(struct node *n)
 {
     struct vsr_shared *shared = &n->shared;
@@ -209,8 +224,7 @@ void node_members_tick(struct node *n)
     if (n->survey_due) survey(n);
     look_up_new_slots(n);
     if (n->started_ms == 0) n->started_ms = node_stamp(n);
-    bool alone = n->voters.count == 1 && vsr_waited_ms(shared, n->started_ms) >= ALONE_MS;
-    shared->may_found = (swim_joined(n->swim) || alone) && !n->history_unlinked;
+    shared->may_found = has_listened(n) && !n->history_unlinked;
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (n->peers[i].linked && n->peers[i].sealed && !shared->fresh[i] &&
             !replica_in(shared->given_up, i))

@@ -427,7 +427,7 @@ static dun_err frames(struct node *n, uint32_t from, uint64_t order, struct mp_r
             if (dun_id_is_none(f->id)) return DUN_E_MALFORMED;
             if (!take_id(n, from, f->id, order)) return DUN_E_STALE;
         } else if (f->type == WIRE_WISH) {
-            node_change_heard(n, f);
+            node_change_heard(n, from, f);
         } else {
             frame_for_group(n, from, f, &e);
         }
@@ -480,11 +480,22 @@ static dun_err read_header(struct node *n, uint32_t from, uint64_t from_boot, st
     return DUN_OK;
 }
 
+/* A voter without seeds hears its old cluster here before the gossip finds it. */
+static void note_claim(struct node *n, struct dun_slice packet)
+{
+    const uint64_t flags = WIRE_ALL_SEALED | WIRE_WANTED;
+    struct mp_reader r = mp_reader(packet);
+    struct wire_header h;
+    if (wire_read_header(&r, &h) == DUN_OK && (h.flags & flags) == flags)
+        n->claimed_ms = node_stamp(n);
+}
+
 dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_boot,
                          struct dun_slice bytes)
 {
     struct vsr_shared *shared = &n->shared;
     uint32_t from = node_members_slot(n, from_name);
+    if (from == REPLICA_NONE) note_claim(n, bytes);
     if (from == REPLICA_NONE || from == shared->replicas.self) return DUN_E_DENIED;
     struct node_peer *p = &n->peers[from];
     struct mp_reader r = mp_reader(bytes);

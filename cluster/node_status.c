@@ -114,9 +114,10 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
     uint32_t behind = s->groups_behind;
     if (n->voters.count == 0) return without_voters(n, why, size);
     if (n->foreign != REPLICA_NONE && !rules_may_serve(behind, s->groups)) {
-        snprintf(why, size,
-                 "%s belongs to a cluster with another history; restart this peer to join it",
-                 s->change.other_cluster);
+        snprintf(
+            why, size,
+            "%s belongs to a cluster with another history; stop all peers of the one that is to go",
+            s->change.other_cluster);
         return "two_clusters";
     }
     if (!s->contact && n->outnumbered) {
@@ -134,8 +135,10 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
     if (!s->contact) {
         snprintf(why, size,
                  "no majority: %u of %u voters are in contact; check the other peers and the "
-                 "network. If they are lost: dunlin voters set --force",
-                 s->voters_heard, s->voters);
+                 "network. If they are lost: %s",
+                 s->voters_heard, s->voters,
+                 n->state.sealed ? "dunlin voters set --force"
+                                 : "start new ones under their names");
         return "no_majority";
     }
     if (waits != 0) {

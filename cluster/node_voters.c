@@ -78,12 +78,6 @@ void node_voters_check_eras(struct node *n)
         const struct vsr *v = n->groups[g];
         needed |= vsr_status(v) != VSR_RECOVERING && !vsr_outcast(v) && !vsr_works(v);
     }
-    if (n->foreign != REPLICA_NONE)
-        node_warn(n, &n->foreign_warned,
-                  "two_clusters peer=%s why=\"it has another history, and both are kept\" "
-                  "remedy=\"stop all peers of the cluster whose messages may go, then start them "
-                  "again\"",
-                  n->shared.replicas.names[n->foreign]);
     if (!outcast || needed || n->shared.diverged) return;
     dun_log(n->config.log, DUN_LOG_WARN,
             "given_up name=%s why=\"the cluster has begun a new era without this peer\" "

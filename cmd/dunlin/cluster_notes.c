@@ -173,7 +173,8 @@ void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)
     note_peers(&n, "others", &differ);
     if (differ.len > 0)
         add_note(&n, DOCTOR_WARN, "file_differs",
-                 "write that list into voters and reload; it counts if all peers stop",
+                 "write that list into voters and reload, once it has an odd number; it counts if "
+                 "all peers stop",
                  "%.*s %s other voters configured than the running %s", (int)differ.len,
                  (const char *)differ.data, memchr(differ.data, ',', differ.len) ? "have" : "has",
                  n.names);

@@ -110,9 +110,11 @@ void core_change_log(struct core_change_log *last, const struct node_config *nc,
     if (now->file_differs && dun_log_due(&last->file, dun_clock_mono_ms(), FILE_AGAIN_MS))
         dun_log(nc->log, DUN_LOG_WARN,
                 "voters_differ name=%s running=%s why=\"the configuration names other voters, "
-                "which count only if all peers stop\" remedy=\"write the running list into "
-                "voters, and reload\"",
-                nc->name, names_text(&now->names, names));
+                "which count only if all peers stop\" remedy=\"%s\"",
+                nc->name, names_text(&now->names, names),
+                now->names.count % 2 == 0
+                    ? "add or remove a voter: a file takes only an odd number"
+                    : "write the running list into voters, name the others in join, and reload");
     if (now->other_cluster[0] != '\0' &&
         dun_log_due(&last->two_clusters, dun_clock_mono_ms(), TWO_CLUSTERS_AGAIN_MS))
         dun_log(nc->log, DUN_LOG_WARN,

@@ -33,6 +33,7 @@ struct net {
     struct store *store[NET_PEERS];
     bool as_first_release[NET_PEERS];
     bool found_as_v5, stays_learner;
+    bool no_seeds[NET_PEERS];
     bool checks_rarely;                                                   /* for long stories */
     void (*observe)(struct net *t, uint32_t i, const struct node_out *o); /* may be NULL */
     uint32_t candidates; /* not 0: no peer has a list, and the cluster is to have so many voters */
@@ -85,7 +86,7 @@ static inline void net_up(struct net *t, uint32_t i)
     for (uint32_t k = 0; k < t->count; k++) {
         if (k < t->voters) c.voters[k] = t->names[k];
         snprintf(seed[k], sizeof seed[k], "10.0.0.%u:1", k);
-        c.seeds[c.seed_count++] = seed[k];
+        if (!t->no_seeds[i]) c.seeds[c.seed_count++] = seed[k];
     }
     e = node_create(&t->node[i], &c, why, sizeof why);
     DUN_ASSERT(e == DUN_OK);

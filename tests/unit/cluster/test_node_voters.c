@@ -139,6 +139,37 @@ static void any_set_may_follow_any_other(void **state)
     net_destroy(t);
 }
 
+static void a_founder_without_seeds_returns_to_its_grown_cluster(void **state)
+{
+    (void)state;
+    struct net *t = start(1, 3);
+    t->refusal = DUN_E_DENIED;
+    struct node_reply last = publish(t, 0);
+    change(t, 0, net_voters("123"));
+    net_down(t, 0);
+    net_run(t, 70000); /* the gossip has forgotten it */
+    t->no_seeds[0] = true;
+    net_up(t, 0);
+    settle(t);
+    assert_goes_on(t, 0, &last);
+    net_destroy(t);
+}
+
+static void a_change_is_taken_back_only_where_it_was_asked(void **state)
+{
+    (void)state;
+    struct net *t = start(3, 4);
+    t->cut[3][0] = t->cut[3][1] = true; /* so it cannot end */
+    t->cut[3][2] = true;
+    assert_string_equal(net_ask(t, 0, net_voters("124")).code, "");
+    net_run(t, 300);
+    assert_string_equal(net_ask(t, 1, net_voters("123")).code, "busy");
+    assert_true(net_ask(t, 0, net_voters("123")).done);
+    net_run(t, 1500);
+    assert_true(net_ask(t, 1, net_voters("123")).done);
+    net_destroy(t);
+}
+
 static void a_change_that_cannot_work_is_refused(void **state)
 {
     (void)state;
@@ -277,6 +308,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_rolling_restart_keeps_the_epoch_with_any_number_of_voters),
         cmocka_unit_test(any_set_may_follow_any_other),
+        cmocka_unit_test(a_founder_without_seeds_returns_to_its_grown_cluster),
+        cmocka_unit_test(a_change_is_taken_back_only_where_it_was_asked),
         cmocka_unit_test(a_change_that_cannot_work_is_refused),
         cmocka_unit_test(a_learner_saves_the_history_when_all_voters_restart),
         cmocka_unit_test(a_voter_that_was_given_up_returns_with_a_new_id),
