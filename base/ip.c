@@ -45,3 +45,9 @@ const char *dun_ip_print(const struct dun_ip *ip, char out[DUN_IP_TEXT_MAX + 1])
     DUN_ASSERT(text != NULL);
     return out;
 }
+
+bool dun_ip_is_loopback(const struct dun_ip *ip)
+{
+    static const struct dun_ip v6 = {.at = {[15] = 1}};
+    return dun_ip_is_v4(ip) ? ip->at[12] == 127 : memcmp(ip, &v6, sizeof v6) == 0;
+}

@@ -19,5 +19,6 @@ dun_err dun_ip_parse(struct dun_slice text, bool v6, struct dun_ip *out) DUN_MUS
 bool dun_ip_is_v4(const struct dun_ip *ip);
 /* Returns @out. */
 const char *dun_ip_print(const struct dun_ip *ip, char out[DUN_IP_TEXT_MAX + 1]);
+bool dun_ip_is_loopback(const struct dun_ip *ip);
 
 #endif

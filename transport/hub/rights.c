@@ -115,12 +115,6 @@ static bool parse_address(struct dun_slice host, struct dun_ip *ip)
     return dun_ip_parse(v6 ? dun_slice(host.data + 1, host.len - 2) : host, v6, ip) == DUN_OK;
 }
 
-static bool is_loopback(const struct dun_ip *ip)
-{
-    static const struct dun_ip v6 = {.at = {[15] = 1}};
-    return dun_ip_is_v4(ip) ? ip->at[12] == 127 : memcmp(ip, &v6, sizeof v6) == 0;
-}
-
 /* An insecure peer serves only web pages of its own host. Otherwise any page could use it through
  * the browser of a user who can reach it. Host names prove nothing here: the owner of a name can
  * point it to our address. */
@@ -129,7 +123,7 @@ static bool insecure_origin_ok(struct dun_slice origin, struct dun_slice host)
     struct dun_slice page = without_port(authority_of(origin));
     struct dun_ip ip;
     if (!parse_address(page, &ip)) return dun_slice_is(page, "localhost");
-    return is_loopback(&ip) || dun_slice_eq(page, without_port(host));
+    return dun_ip_is_loopback(&ip) || dun_slice_eq(page, without_port(host));
 }
 
 static bool origin_matches(const char *pattern, struct dun_slice origin)

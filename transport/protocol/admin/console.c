@@ -185,12 +185,6 @@ static void send_calls(struct session *s, uint32_t scopes)
     send_result(s, &reply, &result);
 }
 
-static bool is_loopback(const struct dun_ip *ip)
-{
-    static const struct dun_ip v6 = {.at = {[15] = 1}};
-    return dun_ip_is_v4(ip) ? ip->at[12] == 127 : memcmp(ip, &v6, sizeof v6) == 0;
-}
-
 /* Why no key helps; NULL: one may. */
 static const char *why_closed(const struct session *s)
 {
@@ -198,7 +192,7 @@ static const char *why_closed(const struct session *s)
     if (o->api_needs_certificate)
         return "The API needs a client certificate (api.client_ca), which the admin port cannot "
                "take. Use the dunlin tool or the client port.";
-    if (!proto_api_has_keys(o) && !(o->insecure && is_loopback(&s->ip)))
+    if (!proto_api_has_keys(o) && !(o->insecure && dun_ip_is_loopback(&s->ip)))
         return "This peer has no API key. Set api.key to use channels and clients here.";
     return NULL;
 }
