@@ -135,7 +135,8 @@ static void position_new(struct sim *s, uint32_t channel, const struct store_msg
     struct sim_publish *pub = &s->publishes[a->publish];
     a->committed++;
     pub->position_count++;
-    if (a->definitely_not)
+    /* A majority may be lost with its refusal, while another log ends in a copy of the request. */
+    if (a->definitely_not && (!a->full || sim_loss_barred(s)))
         sim_fail(s, "attempt %u was refused for certain, but is committed", attempt);
     if (!a->submitted) sim_fail(s, "attempt %u is committed before it was submitted", attempt);
     bool again = pub->position_count > 1 && (sim_loss_barred(s) || pub->position_epoch == m->epoch);
