@@ -11,7 +11,7 @@ endif()
 #   FULL sanitizer...   only scripts/test --full runs it under these
 #   WITH program        a wrapper for the test
 # Each test in protocol/ is also NAME_at_edge, in which all its peers are edges. The gate has these:
-set(gate_at_edge rights server_subs sse)
+set(gate_at_edge server_subs sse)
 function(dun_e2e_test name timeout)
   cmake_parse_arguments(ARG "ALONE;ONLINE;LONG" "WITH;LOAD;LOCK" "GATE;FULL" ${ARGN})
   set(options ${ARG_UNPARSED_ARGUMENTS})

@@ -206,6 +206,7 @@ story('the limits on connections and on channels', async () => {
 
   const ids = last.batch(...Array.from({ length: 301 }, (_, i) => ({ subscribe: { channel: `feed:${i}` } })));
   assert.equal((await last.reply(ids.at(-1))).error.code, 106);
+  await Promise.all(ids.map((id) => last.reply(id))); // at an edge, a refusal comes sooner than a grant
   assert.equal(last.replies.filter((r) => r.subscribe).length, 300);
   await call(peer, 'publish', { channel: 'feed:299', data: 1 }, { headers });
   await until('the last channel delivers', 5000, () => last.pubs('feed:299').length === 1);
