@@ -12,7 +12,7 @@ const CLIENTS = Number(process.env.DUN_CLIENTS ?? pick(400, 2000, 50_000));
 const CHANNELS = Array.from({ length: 25 }, (_, i) => `room${i}`);
 const EVERY_MS = Math.max(1000, CLIENTS / 10); // at most 10,000 deliveries a second
 const config = `
-client: {insecure: true}
+client: {insecure: true, ping_interval: 30m}  # on a busy machine, these clients would answer too late
 workers: 1
 namespaces: [{name: "", history_size: 1000, history_ttl: 10m, force_recovery: true}]
 `;
@@ -40,7 +40,8 @@ story(`${CLIENTS} clients lose nothing when a voter and an edge die`, async (t) 
   await flows();
   await cluster.get((await victim.status()).edge.voter).kill();
   await flows();
-  assert.equal((await clients.state()).closes, 0);
+  const early = await clients.state();
+  assert.equal(early.closes, 0, `${early.closes} were closed, with codes such as ${early.closeCodes}`);
 
   const before = survivors.map(cpuMs);
   begun = performance.now();

@@ -45,12 +45,13 @@ export class Listeners {
     return this;
   }
 
-  /** Totals of all clients: { live, closes, recovered, deliveries, faults }. */
+  /** Totals of all clients: { live, closes, recovered, deliveries, faults, closeCodes }. */
   async state() {
     const states = await Promise.all(this.#children.map((child) => child.ask()));
     const sum = (key) => states.reduce((total, state) => total + state[key], 0);
     const totals = ['live', 'closes', 'recovered', 'deliveries'].map((key) => [key, sum(key)]);
-    return { ...Object.fromEntries(totals), faults: states.flatMap(({ faults }) => faults) };
+    const closeCodes = states.map(({ closeCode }) => closeCode); // the last in each process
+    return { ...Object.fromEntries(totals), closeCodes, faults: states.flatMap(({ faults }) => faults) };
   }
 
   async allLive() {

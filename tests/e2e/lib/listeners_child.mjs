@@ -97,7 +97,10 @@ class Client {
       if (start > bytes.length) break;
       const end = start + (size < 126 ? size : size === 126 ? bytes.readUInt16BE(at + 2) : bytes.readUInt32BE(at + 6));
       if (end > bytes.length) break;
-      if ((bytes[at] & 15) === CLOSE) return void this.socket.destroy();
+      if ((bytes[at] & 15) === CLOSE) {
+        state.closeCode = bytes.readUInt16BE(start);
+        return void this.socket.destroy();
+      }
       for (const line of bytes.toString('latin1', start, end).split('\n')) this.#line(line);
       at = end;
     }
