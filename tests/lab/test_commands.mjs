@@ -86,10 +86,13 @@ async function restarts() {
   }
 }
 
-function edge() {
+async function edge() {
   expect(0, /^edge1 .* ready$/m, '--name', one, 'up', 'edge1');
   const status = ['dunlin', 'status', '--server', 'edge1:7948'];
-  expect(0, /^edge1 +ready +edge .* node\d +\d+ms/m, '--name', one, 'exec', 'client', ...status);
+  await until("the edge has the voters' reports", 20_000, () => {
+    expect(0, /^edge1 +ready +edge .* node\d +\d+ms/m, '--name', one, 'exec', 'client', ...status);
+    return true;
+  });
 }
 
 /** The fourth machine takes the seat of a dead one. */
@@ -118,7 +121,7 @@ try {
   assert.equal(left(two), false);
   harm();
   await restarts();
-  edge();
+  await edge();
   spare();
 } finally {
   for (const name of [one, two]) run('--name', name, 'down');
