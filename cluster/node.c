@@ -539,6 +539,7 @@ static void link_lost(struct node *n, const struct node_event *ev)
 static void cast(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->cast.bytes.len <= WIRE_CAST_MAX);
+    if (n->edge.dormant) return;
     for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
         bool wanted =
             ev->cast.to_name == NULL || strcmp(ev->cast.to_name, n->shared.replicas.names[i]) == 0;

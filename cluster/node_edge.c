@@ -200,8 +200,8 @@ static void tell_server(struct node *n)
         if (vsr_clock(n->groups[g]) > state.clock_ms) state.clock_ms = vsr_clock(n->groups[g]);
     }
     bool edges = e->edges_ms != 0 && n->shared.now_ms - e->edges_ms < EDGES_MS;
-    edge_server_set(e->server, n->all_sealed && n->recovered, s.ready && e->turn == 0, edges,
-                    &state);
+    edge_server_set(e->server, n->all_sealed && n->recovered && !e->dormant,
+                    s.ready && e->turn == 0, edges, &state);
 }
 
 void node_edge_tick(struct node *n)

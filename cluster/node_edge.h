@@ -23,12 +23,12 @@ struct node_edge {
     struct edge_server *server;
     struct dun_slist to_self; /* packets between the two */
 
-    bool dormant; /* it holds no groups */
-    bool cached;  /* as in struct edge_status, like the next */
+    bool dormant;       /* it takes no part in replication */
+    uint64_t silent_ms; /* since when it is dormant but still has its groups; 0: not */
+    bool cached;        /* as in struct edge_status, like the next */
     uint64_t turn;
     bool opened;          /* EDGE_OPENED has come in this turn */
     bool promoting;       /* its session is with itself, so that readers can change sides */
-    bool was_member;      /* of some group, under its present id */
     uint64_t needed_ms;   /* when its groups last were */
     uint64_t promoted_ms; /* 0: never */
     uint64_t edges_ms;    /* when the gossip last showed an edge; 0: never */

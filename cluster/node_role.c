@@ -6,7 +6,8 @@
 #include <stdio.h>
 
 enum {
-    NEEDED_MS = 2000,  /* longer than the lease of a wish */
+    NEEDED_MS = 2000, /* longer than the lease of a wish */
+    SILENT_MS = VSR_PATIENCE_MS_MAX + 1000,
     READS_ON_MS = 5000 /* after a promotion, for questions that were on their way */
 };
 
@@ -64,6 +65,7 @@ static void wake(struct node *n)
     dun_log(n->config.log, DUN_LOG_INFO, "learning name=%s why=\"it is wanted as a voter\"",
             n->name);
     e->dormant = false;
+    e->silent_ms = 0;
     e->needed_ms = n->active_ms = n->tick_ms = n->shared.now_ms;
     n->state.replicates = n->survey_due = true;
     if (!n->was_ready) { /* it has no clients, and is ready when it votes */
@@ -124,13 +126,19 @@ static bool may_promote(const struct node *n, const struct edge_health *h)
 
 /* ---- towards an edge ---- */
 
-/* A member that leaves may have the only copy until a quorum of the new members has taken over. */
-static bool groups_are_needed(struct node *n)
+static bool has_state(const struct node *n)
 {
-    struct node_edge *e = &n->edge;
-    bool handed_over = n->all_sealed;
     for (uint32_t g = 0; g < n->config.group_count; g++)
-        e->was_member |= vsr_is_member(n->groups[g]);
+        if (vsr_status(n->groups[g]) != VSR_RECOVERING) return true;
+    return false;
+}
+
+/* Silence proves nothing. A member that leaves may have the only copy until a quorum of the new
+ * members has taken over, and a learner that is cut off may have been made a member meanwhile. */
+static bool groups_are_needed(const struct node *n)
+{
+    const struct node_edge *e = &n->edge;
+    bool handed_over = n->all_sealed;
     if (replica_in(n->wanted, n->shared.replicas.self) || n->wish.ours ||
         n->wanted_ms > e->needed_ms || node_submit_uses_slot(n))
         return true;
@@ -139,7 +147,7 @@ static bool groups_are_needed(struct node *n)
         handed_over = vsr_works(v) && !vsr_outdated(v) && vsr_known_to_all(v) &&
                       vsr_members_usable(v) >= vsr_roster(v)->quorum;
     }
-    return !handed_over && (e->was_member || (!e->cached && n->was_ready));
+    return !handed_over && has_state(n);
 }
 
 static bool is_spare(const struct node *n)
@@ -147,17 +155,28 @@ static bool is_spare(const struct node *n)
     return vsr_waited_ms(&n->shared, n->edge.needed_ms) >= NEEDED_MS;
 }
 
-static void drop_groups(struct node *n)
+static void fall_silent(struct node *n)
 {
     struct node_edge *e = &n->edge;
-    dun_log(n->config.log, DUN_LOG_INFO, "groups_dropped name=%s why=\"it is no voter\"", n->name);
     edge_server_set(e->server, false, false, false, &(struct edge_state){0});
-    node_drop_groups(n);
     e->dormant = true;
-    e->was_member = false;
+    e->silent_ms = node_stamp(n);
     e->edges_ms = 0;
-    n->state.replicates = n->state.sealed = false;
+    n->state.replicates = false;
     n->state.edge = true;
+    node_meta_announce(n);
+}
+
+/* A primary may still count us as keeping up, and seal our id into a seat. So we keep that id, as a
+ * paused peer would, until no primary does. */
+static void silent_tick(struct node *n, const struct edge_health *h)
+{
+    if (!n->draining && h->contact && has_name(&h->state.names, n->name)) wake(n);
+    if (!n->edge.dormant || vsr_waited_ms(&n->shared, n->edge.silent_ms) < SILENT_MS) return;
+    dun_log(n->config.log, DUN_LOG_INFO, "groups_dropped name=%s why=\"it is no voter\"", n->name);
+    node_drop_groups(n);
+    n->edge.silent_ms = 0;
+    n->state.sealed = false;
     node_meta_announce(n);
 }
 
@@ -174,8 +193,8 @@ static void learner_tick(struct node *n, const struct edge_health *h)
     if (e->turn == 0) begin_turn(n);
     if (!n->was_ready) show_cache(n, true);
     /* The groups can serve again until another voter does. */
-    if (e->cached && (!n->was_ready || !e->was_member || (h->from_other && h->ready)))
-        drop_groups(n);
+    if (e->cached && (!n->was_ready || !has_state(n) || (h->from_other && h->ready)))
+        fall_silent(n);
 }
 
 static enum edge_source source_of(const struct node *n)
@@ -191,7 +210,9 @@ void node_role_tick(struct node *n)
     struct node_edge *e = &n->edge;
     struct edge_health h;
     edge_client_health(e->client, &h);
-    if (e->dormant)
+    if (e->silent_ms != 0)
+        silent_tick(n, &h);
+    else if (e->dormant)
         dormant_tick(n, &h);
     else if (may_be_edge(n))
         learner_tick(n, &h);
@@ -285,7 +306,8 @@ void node_role_status(const struct node *n, struct node_status *s)
         s->groups_behind += s->lagging[g];
     }
     if (e->dormant) s->groups_normal = h.ready ? s->groups : 0;
-    if (n->voters.count == 0 && h.state.names.count != 0) describe_cluster(n, &h.state, s);
+    if ((e->dormant || n->voters.count == 0) && h.state.names.count != 0)
+        describe_cluster(n, &h.state, s);
     s->code = unready(n, &h, s);
     s->ready = s->code[0] == '\0';
     s->service = s->ready ? NODE_SERVES : n->unready_service;

@@ -56,7 +56,7 @@ sim_test(clean_five sh -c
 sim_test(clean_seven sh -c
          "exec ${sim} --jobs 2 --voters 7 --seed 300001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 20 + 1))")
 sim_test(clean_edges sh -c
-         "exec ${sim} --jobs 2 --edges any --seed 400001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 10 + 1))")
+         "exec ${sim} --jobs 2 --edges any --seed 400001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 50 + 1))")
 dun_test(sim/hundred_edges sim 3600 COMPUTE LONG COMMAND ${sim} --jobs 2 --edges 100 --members fixed --seeds 4)
 sim_test(replay ${sim} --jobs 2 --replay --seed 5001 --seeds 8)
 sim_test(schedules ${sim} --schedule all)

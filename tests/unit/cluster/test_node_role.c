@@ -249,6 +249,41 @@ static void a_leaver_keeps_its_groups_while_the_new_voters_need_them(void **stat
     finish(t);
 }
 
+static void a_newcomer_that_is_cut_off_keeps_its_groups(void **state)
+{
+    (void)state;
+    struct net *t = start(1, 2);
+    struct node_group g;
+    t->refusal = DUN_E_DENIED;
+    assert_string_equal(net_ask(t, 0, net_voters("2")).reason, "");
+    do {
+        net_run(t, 1);
+        node_group(t->node[1], 0, &g);
+    } while (g.status != VSR_NORMAL);
+    assert_false(g.member);
+    t->cut[0][1] = true; /* it would not hear of a SEAL that names it */
+    run(t, 8000);
+    node_group(t->node[1], 0, &g);
+    assert_int_not_equal(g.status, VSR_RECOVERING);
+    finish(t);
+}
+
+static void voters_that_are_taken_back_at_once_keep_the_epoch(void **state)
+{
+    (void)state;
+    struct net *t = start(3, 5);
+    uint64_t epoch = net_position(t, 2, "kept").epoch;
+    assert_string_equal(net_ask(t, 2, net_voters("345")).reason, "");
+    for (uint64_t end = t->now_ms + PATIENCE_MS; !status(t, 0).edge.cached; run(t, 5))
+        assert_true(t->now_ms < end);
+    run(t, 300); /* they have left, but the voters have heard them a moment ago */
+    assert_string_equal(net_ask(t, 2, net_voters("123")).reason, "");
+    run(t, 3000);
+    assert_true(net_ask(t, 2, net_voters("123")).done);
+    assert_true(net_position(t, 0, "kept").epoch == epoch);
+    finish(t);
+}
+
 static void a_stopped_edge_costs_its_voter_one_window(void **state)
 {
     (void)state;
@@ -371,6 +406,8 @@ int main(void)
         cmocka_unit_test(an_edge_returns_to_its_first_choice),
         cmocka_unit_test(roles_change_under_the_clients),
         cmocka_unit_test(a_leaver_keeps_its_groups_while_the_new_voters_need_them),
+        cmocka_unit_test(a_newcomer_that_is_cut_off_keeps_its_groups),
+        cmocka_unit_test(voters_that_are_taken_back_at_once_keep_the_epoch),
         cmocka_unit_test(a_stopped_edge_costs_its_voter_one_window),
         cmocka_unit_test(pages_fill_the_cache_and_equal_reads_share_one),
         cmocka_unit_test(an_edge_gives_up_its_clients_only_if_it_hears_no_voter),
