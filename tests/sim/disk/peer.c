@@ -161,7 +161,7 @@ static void must_step(struct peer *p, enum node_event_type type)
 
 void peer_change(struct peer *p, const struct change *asked)
 {
-    struct change_verdict verdict;
+    struct change_verdict verdict = {.code = ""};
     if (p->node == NULL || p->phase != PEER_RUNNING) return;
     (void)step(p, (struct node_event){.type = NODE_EV_CHANGE, .change = {asked, &verdict}});
     world_trace(p->world, "%s IS ASKED type=%d voters=%u: %s", p->name, asked->type,
