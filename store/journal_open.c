@@ -77,6 +77,7 @@ static dun_err read_snapshot(struct journal *j, struct journal_cursor *c, uint32
     g->commit = op;
     journal_tail_reset(&g->tail, op);
     set_clock(j, g, store_group_clock(j->config.store, group), c->header.wall_ms);
+    store_trim(j->config.store, group, g->clock_ms);
     return DUN_OK;
 }
 
@@ -149,6 +150,8 @@ static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r
     while (g->tail.bytes > RECENT_BYTES && g->tail.first <= commit)
         journal_tail_drop_before(&g->tail, g->tail.first + 1);
     set_clock(j, g, clock_ms, wall_ms);
+    store_trim(j->config.store, group,
+               g->clock_ms); /* or expired messages would evict valid ones */
     return true;
 }
 
@@ -207,7 +210,7 @@ static void begin_new_log(struct journal *j, const struct journal_scan *s)
         struct journal_file f = s->files[i];
         if (f.kind == JOURNAL_SEGMENT && f.number >= j->first_segment)
             j->first_segment = f.number + 1;
-        if (f.kind != JOURNAL_HEAD) journal_add_garbage(j, f);
+        if (f.kind != JOURNAL_HEAD && !f.temporary) journal_add_garbage(j, f);
     }
     j->segment_count = 0;
     j->log_bytes = 0;
@@ -226,8 +229,8 @@ static void continue_log(struct journal *j, const struct journal_scan *s)
         bool segment = f.kind == JOURNAL_SEGMENT, snapshot = f.kind == JOURNAL_SNAPSHOT;
         if (segment && f.number > last.number)
             journal_add_io(j, JOURNAL_IO_REMOVE, f, 0, NULL); /* its name will be used again */
-        else if (f.temporary || (segment && f.number < j->first_segment) ||
-                 (snapshot &&
+        else if ((f.temporary && !snapshot) || (segment && f.number < j->first_segment) ||
+                 (snapshot && !f.temporary &&
                   (f.group >= j->group_count || f.number != j->groups[f.group].snapshot.number)))
             journal_add_garbage(j, f);
     }
@@ -261,9 +264,13 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
     j->seed = report->verdict != JOURNAL_COMPLETE;
     if (!j->seed) j->id = s->last.end.id;
     j->last_batch = s->last.end.batch;
-    for (uint32_t i = 0; i < s->file_count; i++)
-        if (s->files[i].kind == JOURNAL_SNAPSHOT && s->files[i].number > j->last_snapshot)
-            j->last_snapshot = s->files[i].number;
+    for (uint32_t i = 0; i < s->file_count; i++) {
+        struct journal_file f = s->files[i];
+        if (f.kind != JOURNAL_SNAPSHOT) continue;
+        if (f.number > j->last_snapshot) j->last_snapshot = f.number;
+        /* Before any write: it may be what has filled the disk. */
+        if (f.temporary) journal_add_io(j, JOURNAL_IO_REMOVE, f, 0, NULL);
+    }
     for (uint32_t i = 0; i < j->group_count; i++) {
         struct journal_group *g = &j->groups[i];
         g->logged_head = g->durable_head = g->head_in_flight = g->tail.head;

@@ -80,7 +80,8 @@ static int check(struct directory *d, struct store *store, bool json)
     store_stats(store, &stats);
     (void)snprintf(id, sizeof id, "%016" PRIx64 "%016" PRIx64, report.end.id.hi, report.end.id.lo);
     (json ? print_json : print_text)(&report, id, &stats);
-    return report.verdict == JOURNAL_DAMAGED ? EXIT_REFUSED : EXIT_FINE;
+    return report.verdict == JOURNAL_DAMAGED || report.verdict == JOURNAL_EMPTY ? EXIT_REFUSED
+                                                                                : EXIT_FINE;
 }
 
 int dunlin_store(int argc, char **argv)
@@ -92,7 +93,7 @@ int dunlin_store(int argc, char **argv)
         .summary =
             "Verifies every checksum of a data directory (store.dir) or of its backup, and\n"
             "says what a peer would do with it. It changes nothing. The peer must be stopped.",
-        .more = "Exit status: 0 intact, 1 damaged, 71 it cannot be read, or is in use.",
+        .more = "Exit status: 0 intact, 1 damaged or empty, 71 it cannot be read, or is in use.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_min = 2,

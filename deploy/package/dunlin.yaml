@@ -33,6 +33,7 @@ client:
 store:
   max_memory: 512MiB
   # History survives a power cut. Provide four times max_memory. Without this line it is in memory only.
+  # Remove it on an edge, which would otherwise hold every channel.
   dir: /var/lib/dunlin
 
 # To bring the topic "prices" of Kafka to clients, add kafka: {brokers: ["kafka1:9092"], topics: [prices]}

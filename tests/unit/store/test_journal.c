@@ -135,6 +135,32 @@ static void complete_files_bring_back_everything_and_the_id(void **state)
     finish(&p);
 }
 
+static void expired_messages_in_the_log_evict_no_valid_ones(void **state)
+{
+    (void)state;
+    char data[2000];
+    struct store_stats stats;
+    struct peer p = {.config.always = true, .max_memory = 200000, .now_ms = 1000};
+    memset(data, '1', sizeof data);
+    data[sizeof data - 1] = '\0';
+    start(&p, JOURNAL_EMPTY);
+    publish(&p, 0, "long:a", data);
+    for (int i = 0; i < 120; i++) {
+        char channel[32];
+        (void)snprintf(channel, sizeof channel, "short:%d", i);
+        publish(&p, 1, channel, data);
+        settle(&p);
+        p.now_ms += 1000;
+        store_trim(p.config.store, 1, p.now_ms);
+    }
+    crash(&p);
+    assert_int_equal(try_open(&p), DUN_OK);
+    store_stats(p.config.store, &stats);
+    assert_int_equal(stats.evicted, 0);
+    assert_int_equal(fx_position(p.config.store, 0, "long:a").first_seq, 1);
+    finish(&p);
+}
+
 static void a_wall_clock_that_was_not_set_ages_nothing(void **state)
 {
     (void)state;
@@ -380,6 +406,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(complete_files_bring_back_everything_and_the_id),
+        cmocka_unit_test(expired_messages_in_the_log_evict_no_valid_ones),
         cmocka_unit_test(a_wall_clock_that_was_not_set_ages_nothing),
         cmocka_unit_test(nothing_is_reported_before_it_is_synced),
         cmocka_unit_test(a_power_cut_at_any_step_is_no_damage),
