@@ -257,7 +257,7 @@ bool edge_cursor_send(struct edge_server *s, struct edge_cursor *c)
         }
         bool follows = r == NULL || comes_next(c, r->msg);
         if ((c->compare || !follows) && close_in(s, c)) continue;
-        c->compare = false;
+        if (r == NULL) c->compare = false; /* until then the end of the log was not compared */
         if (r == NULL || r->number > e->goal) break;
         if (c->epoch != 0) send_message(s, c, r->msg, r->op);
         c->next = edge_recent_after(r);
