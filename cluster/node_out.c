@@ -76,6 +76,14 @@ void node_out_page(struct node *n, const struct edge_page *page)
     o->pages = grow(o->pages, o->page_count, &n->page_cap, sizeof *o->pages);
     struct edge_page *p = &o->pages[o->page_count++];
     *p = *page;
+    /* Thousands of clients may wait for one answer, so its pages share their messages. */
+    const struct edge_page *last = o->page_count > 1 ? p - 1 : NULL;
+    if (last != NULL && last->count == page->count && page->count != 0 &&
+        last->msgs[0] == page->msgs[0] &&
+        last->msgs[page->count - 1] == page->msgs[page->count - 1]) {
+        p->msgs = last->msgs;
+        return;
+    }
     p->msgs = page->count == 0 ? NULL : dun_malloc(page->count * sizeof(struct store_msg *));
     for (uint32_t i = 0; i < page->count; i++)
         p->msgs[i] = store_msg_ref(page->msgs[i]);
@@ -132,6 +140,7 @@ void node_out_clear(struct node *n)
     for (uint32_t i = 0; i < o->cast_count; i++)
         keep(&n->cast_slots[i].bytes, &casts);
     for (uint32_t i = 0; i < o->page_count; i++) {
+        if (i + 1 < o->page_count && o->pages[i + 1].msgs == o->pages[i].msgs) continue;
         for (uint32_t k = 0; k < o->pages[i].count; k++)
             store_msg_unref(o->pages[i].msgs[k]);
         dun_free(o->pages[i].msgs);

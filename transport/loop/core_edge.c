@@ -135,23 +135,48 @@ static void forget_refusals(struct core_edge *e)
     }
 }
 
-static void send_page(struct loop *l, const struct edge_page *page)
+struct loop_page_msgs {
+    atomic_uint refs;
+    uint32_t count;
+    struct store_msg *at[];
+};
+
+static struct loop_page_msgs *hold_messages(const struct edge_page *page)
+{
+    struct loop_page_msgs *m = dun_malloc(sizeof *m + page->count * sizeof(struct store_msg *));
+    atomic_init(&m->refs, 1);
+    m->count = page->count;
+    for (uint32_t i = 0; i < page->count; i++)
+        m->at[i] = store_msg_ref(page->msgs[i]);
+    return m;
+}
+
+static void release_messages(struct loop_page_msgs *m)
+{
+    if (m == NULL || atomic_fetch_sub(&m->refs, 1) != 1) return;
+    for (uint32_t i = 0; i < m->count; i++)
+        store_msg_unref(m->at[i]);
+    dun_free(m);
+}
+
+/* @msgs: those of @page; NULL if it has none. */
+static void send_page(struct loop *l, const struct edge_page *page, struct loop_page_msgs *msgs)
 {
     uint32_t w = (uint32_t)(page->cookie >> 56);
     DUN_ASSERT(w < l->config.workers);
-    struct loop_page *p = dun_malloc(sizeof *p + page->count * sizeof(struct store_msg *));
-    p->page = *page;
-    p->page.msgs = p->msgs;
-    for (uint32_t i = 0; i < page->count; i++)
-        p->msgs[i] = store_msg_ref(page->msgs[i]);
+    struct loop_page *p = dun_malloc(sizeof *p);
+    *p = (struct loop_page){*page, msgs};
+    if (msgs != NULL) {
+        atomic_fetch_add(&msgs->refs, 1);
+        p->page.msgs = msgs->at;
+    }
     struct inbox_item item = {.type = WORKER_PAGE, .ptr = p};
     if (inbox_force(worker_inbox(l->workers[w]), item) != DUN_OK) loop_page_free(p);
 }
 
 void loop_page_free(struct loop_page *p)
 {
-    for (uint32_t i = 0; i < p->page.count; i++)
-        store_msg_unref(p->msgs[i]);
+    release_messages(p->shared);
     dun_free(p);
 }
 
@@ -168,7 +193,8 @@ void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *i
         return;
     dun_err err = core_edge_step(node, r);
     if (err == DUN_OK) return;
-    if (r->type == EDGE_READ) send_page(l, &(struct edge_page){.cookie = r->cookie, .err = err});
+    if (r->type == EDGE_READ)
+        send_page(l, &(struct edge_page){.cookie = r->cookie, .err = err}, NULL);
     if (r->type != EDGE_OPEN) return;
     dun_map_insert(&e->refused, dun_calloc(1, sizeof(struct dun_map_node)), key_of(r->cookie));
     loop_replied(l, &(struct node_reply){.cookie = r->cookie, .err = err});
@@ -176,8 +202,15 @@ void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *i
 
 void core_edge_send_pages(struct loop *l, const struct node_out *o)
 {
-    for (uint32_t i = 0; i < o->page_count; i++)
-        send_page(l, &o->pages[i]);
+    struct loop_page_msgs *msgs = NULL;
+    for (uint32_t i = 0; i < o->page_count; i++) {
+        if (i == 0 || o->pages[i].msgs != o->pages[i - 1].msgs) {
+            release_messages(msgs);
+            msgs = hold_messages(&o->pages[i]);
+        }
+        send_page(l, &o->pages[i], msgs);
+    }
+    release_messages(msgs);
 }
 
 /* ---- changes of role ---- */
