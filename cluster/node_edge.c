@@ -207,7 +207,7 @@ static void tell_server(struct node *n)
 void node_edge_tick(struct node *n)
 {
     struct node_edge *e = &n->edge;
-    if (n->sees_edges && !e->dormant) e->edges_ms = node_stamp(n);
+    if ((n->sees_edges || e->turn != 0) && !e->dormant) e->edges_ms = node_stamp(n);
     if (e->edges_ms != 0 || edge_server_in_use(e->server)) tell_server(n);
     if (n->shared.now_ms - e->edges_ms >= EDGES_MS || e->dormant) e->edges_ms = 0;
     edge_server_tick(e->server);

@@ -170,7 +170,9 @@ static void survey(struct node *n)
         bool old = (meta.state.features & WIRE_VERSION_6) == 0;
         n->sees_v5 |= !meta.state.sealed && !meta.state.edge && meta.cluster_hash != 0 &&
                       (old || meta.state.ready);
-        n->sees_edges |= meta.state.edge;
+        /* A learner may come as an edge at any moment, and miss what was on its way. */
+        bool learner = meta.state.sealed && n->state.sealed && !roster_has(&n->voters, m.name);
+        n->sees_edges |= meta.state.edge || (learner && !n->config.stays_learner);
         n->sees_history |= n->edge.dormant && meta.state.replicates && meta.state.sealed;
         if (n->edge.dormant) continue;
         if (!meta.state.replicates || !(meta.state.sealed || n->state.sealed)) continue;

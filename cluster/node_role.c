@@ -229,7 +229,8 @@ void node_role_tick(struct node *n)
 void node_role_switch(struct node *n)
 {
     struct node_edge *e = &n->edge;
-    bool due = e->cached ? e->promoting : e->turn != 0 && e->opened;
+    bool due =
+        e->cached ? e->promoting : e->turn != 0 && e->opened && edge_client_is_ready(e->client);
     if (!due || !edge_client_is_loaded(e->client) || !edge_server_self_is_current(e->server))
         return;
     show_cache(n, !e->cached);

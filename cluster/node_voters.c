@@ -20,6 +20,7 @@ static void set_voters(struct node *n, const struct roster *names)
     if (n->state.sealed)
         dun_log(n->config.log, DUN_LOG_INFO, "voters names=%s", roster_text(names, text));
     n->voters = *names;
+    n->survey_due |= n->all_sealed && !n->config.stays_learner;
     n->voter_slots = slots_of(n, names);
     for (uint32_t k = 0; k < names->count; k++)
         needed[k] = names->names[k];

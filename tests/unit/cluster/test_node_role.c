@@ -230,6 +230,25 @@ static void roles_change_under_the_clients(void **state)
     finish(t);
 }
 
+/* No other edge makes the voters keep recent messages here. */
+static void the_only_edge_misses_nothing_on_its_way(void **state)
+{
+    (void)state;
+    struct net *t = start(3, 3);
+    listen_at(t, 2);
+    for (uint32_t k = 0; k < 2; k++) {
+        assert_string_equal(net_ask(t, 0, net_voters(k == 0 ? "12" : "123")).reason, "");
+        uint64_t settled_ms = t->now_ms + 3000;
+        for (; t->now_ms < settled_ms; net_run(t, 1)) {
+            follow_turn(t, 2);
+            publish(t, 0, PLAIN, 1);
+        }
+        assert_int_equal(status(t, 2).edge.cached, k == 0);
+        run(t, 8000);
+    }
+    finish(t);
+}
+
 static void a_leaver_keeps_its_groups_while_the_new_voters_need_them(void **state)
 {
     (void)state;
@@ -405,6 +424,7 @@ int main(void)
         cmocka_unit_test(clients_miss_nothing_when_voters_die),
         cmocka_unit_test(an_edge_returns_to_its_first_choice),
         cmocka_unit_test(roles_change_under_the_clients),
+        cmocka_unit_test(the_only_edge_misses_nothing_on_its_way),
         cmocka_unit_test(a_leaver_keeps_its_groups_while_the_new_voters_need_them),
         cmocka_unit_test(a_newcomer_that_is_cut_off_keeps_its_groups),
         cmocka_unit_test(voters_that_are_taken_back_at_once_keep_the_epoch),
