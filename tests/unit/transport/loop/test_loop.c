@@ -225,7 +225,7 @@ static void gossip(struct peer *p, enum swim_packet_type type, const char *from_
     dun_buf_deinit(&b);
 }
 
-static void an_outlived_boot_begins_again_above_it_and_serves(void **state)
+static void an_outlived_peer_raises_its_boot_and_keeps_its_memory(void **state)
 {
     (void)state;
     struct peer *p = peer_start(2, 0, NULL);
@@ -236,17 +236,18 @@ static void an_outlived_boot_begins_again_above_it_and_serves(void **state)
     assert_true(hear_until(fd, &events, "\n\nid: ") || has(&events, "id: "));
     uint64_t known = dun_clock_wall_ms() + 1000000; /* a life of ours with a clock ahead */
     gossip(p, SWIM_GOSSIP, "127.0.0.1:1", known);
-    while (hear(fd, &events)) /* whoever was connected is sent away */
-        ;
-    close(fd);
-    await_ready(p->port);
+    uint64_t until = dun_clock_mono_ms() + DEADLINE_MS;
+    while (atomic_load(&p->boot) <= known && dun_clock_mono_ms() < until)
+        usleep(1000);
     assert_true(atomic_load(&p->boot) > known);
     publish(p->port, &again);
+    assert_true(hear_until(fd, &events, ":2\n")); /* its client has stayed */
+    close(fd);
     const char *a = strstr((const char *)first.data, "\"epoch\":"),
                *b = strstr((const char *)again.data, "\"epoch\":");
     assert_non_null(a);
     assert_non_null(b);
-    assert_string_not_equal(a, b); /* its memory is gone, and it says so */
+    assert_string_equal(a, b);
     dun_buf_deinit(&first);
     dun_buf_deinit(&again);
     dun_buf_deinit(&events);
@@ -820,7 +821,7 @@ int main(void)
         cmocka_unit_test(pipelined_requests_beyond_the_output_bound_are_all_answered),
         cmocka_unit_test(one_address_has_so_many_connections_and_no_more),
         cmocka_unit_test(who_ends_its_half_still_gets_its_answers),
-        cmocka_unit_test(an_outlived_boot_begins_again_above_it_and_serves),
+        cmocka_unit_test(an_outlived_peer_raises_its_boot_and_keeps_its_memory),
         cmocka_unit_test(a_name_that_is_taken_is_fatal_and_says_by_whom),
         cmocka_unit_test(a_publish_wakes_no_worker_without_a_subscriber),
         cmocka_unit_test(subscribers_get_everything_in_order_when_inboxes_overflow),
