@@ -122,7 +122,7 @@ story('clients of edges stay while their voters are killed, fall silent and stop
       await fail(voter);
       await load.flows();
       pauses.push(load.pause(edge, since));
-      assert.notEqual(await voterOf(cluster, edge), voter);
+      await until(`${edge.name} names another voter`, 20_000, async () => (await voterOf(cluster, edge)) !== voter);
       mend(voter);
     }
     console.log(`pause in ms when the voter is ${name}: ${spread(pauses)}`);

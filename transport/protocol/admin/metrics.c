@@ -145,9 +145,9 @@ static void write_voters(struct prom *p, const struct change_status *c)
 static void write_edge_voter(struct prom *p, const struct edge_status *e)
 {
     prom_family(p, "edge_voter", "1 at an edge; the label names its voter.");
-    if (!e->cached || e->voter[0] == '\0') return;
-    prom_label(p, "voter", e->voter);
-    prom_value(p, 1, PROM_ONE);
+    bool has_voter = e->cached && e->voter[0] != '\0';
+    if (has_voter) prom_label(p, "voter", e->voter);
+    prom_value(p, has_voter, PROM_ONE);
 }
 
 static void write_build(struct prom *p, const char *commit)
