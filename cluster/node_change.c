@@ -23,6 +23,7 @@ static bool refuse(struct change_verdict *out, const char *code, const char *fmt
 {
     va_list ap;
     va_start(ap, fmt);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): false for a file that is built twice */
     (void)vsnprintf(out->reason, sizeof out->reason, fmt, ap);
     va_end(ap);
     out->code = code;
