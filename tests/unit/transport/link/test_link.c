@@ -558,11 +558,17 @@ static void a_host_that_never_greets_is_dialled_anew_and_is_no_loss(void **state
     close_pair();
 }
 
-static uint32_t open_files(void)
+/* Ends of connections to @port. Other descriptors of the process come and go. */
+static uint32_t connection_ends(int port)
 {
     uint32_t count = 0;
-    for (int fd = 0; fd < 1024; fd++)
-        count += fcntl(fd, F_GETFD) != -1;
+    for (int fd = 0; fd < 1024; fd++) {
+        struct sockaddr_in own = {0}, other = {0};
+        socklen_t own_len = sizeof own, other_len = sizeof other;
+        if (getsockname(fd, (struct sockaddr *)&own, &own_len) == 0 && own.sin_family == AF_INET &&
+            getpeername(fd, (struct sockaddr *)&other, &other_len) == 0)
+            count += ntohs(own.sin_port) == port || ntohs(other.sin_port) == port;
+    }
     return count;
 }
 
@@ -574,20 +580,19 @@ static void gossip_closes_idle_connections_beyond_a_few(void **state)
     peer_open(&a, &(struct peer_options){.name = "a1", .boot = 1, .key = 1});
     peer_open(&b, &(struct peer_options){.name = "b2", .boot = 2, .key = 1, .gossip = "0.0.0.0:0"});
     const char *port = strrchr(link_addr(b.link, NODE_GOSSIP), ':');
-    uint32_t before = open_files();
+    int number = atoi(port + 1);
     for (uint32_t i = 1; i <= PEERS; i++) {
         snprintf(addr, sizeof addr, "127.0.0.%u%s", i, port);
         assert_int_equal(peer_send(&a, NODE_GOSSIP, addr, "", 16, i), DUN_OK);
         assert_true(peer_wait(&b, &b.packets[NODE_GOSSIP], i));
     }
     /* Both ends of each connection are in this process. */
-    for (uint64_t until = now_ms() + DEADLINE_MS; open_files() > before + 2 * LINK_KEPT_MAX;) {
+    for (uint64_t until = now_ms() + DEADLINE_MS; connection_ends(number) > 2 * LINK_KEPT_MAX;) {
         assert_true(now_ms() < until);
         assert_int_equal(peer_send(&a, NODE_GOSSIP, addr, "", 16, 0), DUN_OK);
         pause_ms(50);
     }
-    /* The rest stay. The first count may include a descriptor that was about to be closed. */
-    assert_true(open_files() + 4 >= before + 2 * LINK_KEPT_MAX);
+    assert_int_equal(connection_ends(number), 2 * LINK_KEPT_MAX);
     assert_int_equal(peer_read(&a, &a.lost[NODE_GOSSIP]), 0);
     close_pair();
 }
