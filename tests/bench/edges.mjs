@@ -11,7 +11,7 @@ import { Listeners } from '../e2e/lib/listeners.mjs';
 import { Cluster, run, scratchDir, startCluster } from '../e2e/lib/peers.mjs';
 import { connected } from '../e2e/lib/raw.mjs';
 import { cpuMs } from '../e2e/lib/usage.mjs';
-import { quantile, sleep } from '../e2e/lib/wait.mjs';
+import { quantile, sleep, until } from '../e2e/lib/wait.mjs';
 
 const CLIENTS = Number(process.argv[2] ?? 500);
 const MESSAGES = Number(process.argv[3] ?? 100);
@@ -88,7 +88,8 @@ async function channelForEachUser({ peers, edges }) {
     await Promise.all(lanes);
     await clients.check();
   });
-  await sleep(500); // until the metrics have it
+  const stale = await received(); // heartbeats add bytes, so a higher figure was taken after the load
+  await until('the metrics are new', 10_000, async () => (await received()).every((bytes, i) => bytes > stale[i]));
   const shares = (await received()).map((bytes, i) => (bytes - before[i]) / (plans.length * padding.length));
   console.log(
     `a channel for each of ${plans.length} users, at ${EDGES} edges: an edge receives at most ` +
