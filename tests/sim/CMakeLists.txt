@@ -32,10 +32,8 @@ else()
   set(sim_mutation_seeds 5000)
 endif()
 
-# Only scripts/test --full runs these. Most are about wire version 5 alone.
-set(sim_long seeds_v5 clean_four swim_hundred mutation_form_without_all mutation_give_up_memory
-    mutation_trust_mark mutation_old_mark mutation_same_mark mutation_keep_mark mutation_gone_marks
-    mutation_ignore_boots mutation_recover_from_one mutation_boot_by_clock)
+# Only scripts/test --full runs these.
+set(sim_long clean_four swim_hundred)
 
 function(sim_test name)
   set(options COMPUTE)
@@ -60,9 +58,7 @@ sim_test(clean_edges sh -c
 dun_test(sim/hundred_edges sim 3600 COMPUTE LONG COMMAND ${sim} --jobs 2 --edges 100 --members fixed --seeds 4)
 sim_test(replay ${sim} --jobs 2 --replay --seed 5001 --seeds 8)
 sim_test(schedules ${sim} --schedule all)
-foreach(name seeds seeds_v5)
-  sim_test(${name} ${CMAKE_CURRENT_SOURCE_DIR}/run_seeds ${sim} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.txt)
-endforeach()
+sim_test(seeds ${CMAKE_CURRENT_SOURCE_DIR}/run_seeds ${sim} ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 sim_test(usage sh -c "${sim} --voters 8 && exit 1 || test $? -eq 64 && ${sim} --seeds 0 && exit 1 || test $? -eq 64")
 
 set(crowd $<TARGET_FILE:dunlin-sim-swim>)

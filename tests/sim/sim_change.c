@@ -1,4 +1,4 @@
-/* tests/sim/sim_change.c: an operator who upgrades the cluster or changes its voters while all other
+/* tests/sim/sim_change.c: an operator who changes the voters while all other
  * faults go on. Each command goes to any peer and is repeated at others, or is dropped for the next
  * one. Once a change is done, the machines that left may be stopped at once.
  * (1) When all peers are healed, a repeated command gets done.
@@ -82,8 +82,7 @@ static uint32_t draw_names(struct sim *s)
 
 static struct change_verdict ask(struct sim *s, uint32_t at, bool force)
 {
-    struct change asked = {.type = s->change.names == 0 ? CHANGE_UPGRADE : CHANGE_VOTERS,
-                           .force = force};
+    struct change asked = {.type = CHANGE_VOTERS, .force = force};
     for (uint32_t i = 0; i < s->o.voters; i++)
         if ((s->change.names >> i & 1) != 0)
             (void)snprintf(asked.names.at[asked.names.count++], DUN_NAME_MAX + 1, "%s",
@@ -116,10 +115,6 @@ static void stop_leavers(struct sim *s)
 static void done(struct sim *s)
 {
     s->change.open = false;
-    if (s->change.names == 0) {
-        SIM_COVER(s, UPGRADES);
-        return;
-    }
     SIM_COVER(s, CHANGES);
     s->change.accepted = 0;
     if (chance(s, 40)) stop_leavers(s);
@@ -132,7 +127,6 @@ static void later(struct sim *s, uint64_t us_max)
 
 void sim_change_start(struct sim *s)
 {
-    s->change.open = s->o.founding == SIM_UPGRADED;
     if (s->o.change_ms_max != 0) later(s, s->o.change_ms_max * 1000ULL);
 }
 
@@ -182,8 +176,8 @@ bool sim_change_may_go(const struct sim *s, uint32_t index)
     for (uint32_t i = 0; i < s->o.voters; i++)
         if (i != index && has_memory(s, &s->peers[i])) kept |= 1U << s->peers[i].name_index;
     /* Peers that remember nothing and reach nobody who does may found a second cluster. */
-    if (s->o.founding == SIM_BY_COUNT ? set_size(all & ~kept) >= s->o.bootstrap_expect
-                                      : (kept & ((1U << s->o.founders) - 1)) == 0)
+    if (s->o.candidates ? set_size(all & ~kept) >= s->o.bootstrap_expect
+                        : (kept & ((1U << s->o.founders) - 1)) == 0)
         return false;
     uint32_t next = s->change.accepted;
     return (next == 0 || 2 * set_size(next & kept) > set_size(next)) &&

@@ -397,11 +397,7 @@ static void check_group(struct sim *s, struct sim_peer *p, uint32_t group, bool 
 void sim_check_step(struct sim *s, struct sim_peer *p)
 {
     const struct node_out *out = node_out(p->node);
-    if (!sim_is_voter(s, p->index)) {
-        if (out->commit_count != 0 && s->o.founding == SIM_V5)
-            sim_fail(s, "%s, which is no voter, commits", p->name);
-        return;
-    }
+    if (!sim_is_voter(s, p->index)) return;
     for (; p->commits_seen < out->commit_count && !s->failed; p->commits_seen++) {
         const struct node_commit *c = &out->commits[p->commits_seen];
         struct node_group now;

@@ -79,7 +79,7 @@ bool sim_config_awaits(const struct sim *s, const struct sim_peer *p, uint32_t g
     const struct sim_config *c = sim_config_newest(s, group);
     if (c == NULL || !roster_has(&c->roster, p->name)) return false;
     if (!roster_is_member(&c->roster, p->name, p->id)) return true;
-    return vsr_view_sealed(log_view_of(&p->had[group])) && !p->had[group].member;
+    return p->had[group].log_era != 0 && !p->had[group].member;
 }
 
 bool sim_config_outcast(const struct sim *s, const struct sim_peer *p)
@@ -105,7 +105,7 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
         sim_fail(s, "%s: group %u has a new era, though no majority was lost", p->name, group);
     bool alive = seats_left(s, &old->roster, SIM_PEERS_MAX) != 0;
     if (alive && (gave_up(s) || !roster_same_names(&old->roster, now->roster))) s->forked = true;
-    if (s->o.founding == SIM_BY_COUNT) s->forked = true;
+    if (s->o.candidates) s->forked = true;
     for (uint32_t i = 0; i < s->o.voters && !s->forked && !gave_up(s); i++) {
         const struct sim_peer *q = &s->peers[i];
         if (q->up && roster_is_member(&old->roster, q->name, q->id) &&
@@ -174,10 +174,6 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
         sim_fail(s, "%s takes op %" PRIu64 " of group %u after a SEAL", p->name, now->op, group);
     note_head(find(g, now->log_era, number - 1), p, now->commit);
     note_head(find(g, now->log_era, number), p, now->op);
-    if (number == 0 && now->primary && !p->was_normal[group] && g->config_count != 0) {
-        g->config_count = 0; /* founded anew, under wire version 5 */
-        s->forked = true;
-    }
     if (number == 0 || now->status != VSR_NORMAL) return;
     struct sim_config *c = find(g, now->log_era, number);
     bool is_new = c == NULL;

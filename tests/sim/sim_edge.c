@@ -77,7 +77,7 @@ void sim_edge_draw(struct sim_options *o, int edges)
 {
     struct dun_prng p;
     dun_prng_seed(&p, o->seed ^ 0xed6e5ed6e5ed6e50U);
-    if (edges == 0 || o->founding == SIM_V5 || o->hot || o->shortage != SIM_PLENTY) return;
+    if (edges == 0 || o->hot || o->shortage != SIM_PLENTY) return;
     o->edges = true;
     o->guests = edges > 0 ? (uint32_t)edges : (uint32_t)dun_prng_range(&p, 1, SIM_GUESTS_MAX);
     if (dun_prng_chance(&p, 300000)) o->history_size = 0;
@@ -421,7 +421,7 @@ bool sim_edge_converged(const struct sim *s, const struct sim_peer *voter, char 
 {
     for (uint32_t i = s->o.voters; i < s->peer_count; i++) {
         const struct sim_peer *p = &s->peers[i];
-        if (!p->up || status_of(p).ready || !status_of(voter).change.upgraded) continue;
+        if (!p->up || status_of(p).ready) continue;
         (void)snprintf(why, size, "%s is not ready: %s", p->name, status_of(p).reason);
         return false;
     }

@@ -55,7 +55,7 @@ bool sim_converged(struct sim *s, char *why, size_t size)
     }
     for (uint32_t g = 0; g < s->o.groups; g++)
         if (!group_converged(s, g, why, size)) return false;
-    if (s->o.founding != SIM_V5 && !sim_change_converged(s, why, size)) return false;
+    if (!sim_change_converged(s, why, size)) return false;
     for (uint32_t i = 0; i < s->o.voters && s->edges != NULL; i++)
         if (healed(s, i) && !sim_edge_converged(s, &s->peers[i], why, size)) return false;
     if (s->pending == 0 && sim_client_unanswered(s) == 0) return true;

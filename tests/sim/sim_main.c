@@ -26,8 +26,8 @@ static const struct {
 #undef X
 };
 
-static const char *const members_names[SIM_MEMBERS_COUNT] = {"any",   "v5",      "upgrade",
-                                                             "fixed", "changes", "candidates"};
+static const char *const members_names[SIM_MEMBERS_COUNT] = {"any", "fixed", "changes",
+                                                             "candidates"};
 
 struct settings {
     uint64_t seeds, first, minutes;
@@ -50,7 +50,7 @@ _Static_assert(sizeof(struct record) <= 512, "a pipe takes so much at once (PIPE
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
     "                  [--profile default|loss|any] [--swarm 1..6] [--jobs N]\n"
-    "                  [--members v5|upgrade|fixed|changes|candidates|any] [--edges 1..100|any]\n"
+    "                  [--members fixed|changes|candidates|any] [--edges 1..100|any]\n"
     "                  [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
@@ -61,14 +61,14 @@ static const char usage_text[] =
 
 static void print_line(const struct sim *s)
 {
-    static const char *const foundings[] = {"v5", "upgrade", "list", "count"};
     printf("seed=%" PRIu64
            " commit=%s voters=%u founding=%s founders=%u profile=%s loss_timeout_ms=%" PRIu64
            " groups=%u ops=%" PRIu64 " publishes=%u faults=%u virtual_ms=%" PRIu64
            " converged_ms=%" PRIu64 " events=%" PRIu64 " digest=%016" PRIx64 "\n",
-           s->o.seed, DUN_GIT_COMMIT, s->o.voters, foundings[s->o.founding], s->o.founders,
-           s->o.loss_profile ? "loss" : "default", s->o.loss_timeout_ms, s->o.groups, s->commits,
-           s->publish_count, s->fault_count, s->now_us / 1000, s->converged_ms, s->events, s->hash);
+           s->o.seed, DUN_GIT_COMMIT, s->o.voters, s->o.candidates ? "count" : "list",
+           s->o.founders, s->o.loss_profile ? "loss" : "default", s->o.loss_timeout_ms, s->o.groups,
+           s->commits, s->publish_count, s->fault_count, s->now_us / 1000, s->converged_ms,
+           s->events, s->hash);
     if (s->failed)
         printf("seed=%" PRIu64 " VIOLATION at %" PRIu64 ".%03" PRIu64 " ms: %s\n", s->o.seed,
                s->now_us / 1000, s->now_us % 1000, s->violation);

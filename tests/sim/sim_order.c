@@ -7,7 +7,6 @@
 void sim_order_check(struct sim *s, const struct sim_positions *pos, uint64_t seq)
 {
     const struct sim_attempt *a = &s->attempts[pos->attempts[seq] - 1];
-    if (s->o.old_voters != 0) return; /* release 0.1.0 does not promise it */
     /* The nearest on each side: those beyond were compared with them. */
     for (int step = -1; step <= 1; step += 2) {
         for (int64_t at = (int64_t)seq + step; at >= 1 && at <= (int64_t)pos->seq_max; at += step) {

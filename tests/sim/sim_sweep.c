@@ -9,7 +9,7 @@ enum { FORM_MS = 5000, CHANGE_MS = 5000, AGREE_MS = 30000, POLL_MS = 50, APART_M
 
 struct sweep {
     uint32_t peers, groups;
-    uint32_t names; /* that follow n1, n2 and n3; 0: an upgrade */
+    uint32_t names; /* that follow n1, n2 and n3 */
     bool majority;  /* two of these three crash at once */
 };
 
@@ -20,8 +20,7 @@ static struct sim *begin(const struct sweep *w, bool trace)
     struct sim *s = &stage;
     struct sim_options o = {.seed = 2012,
                             .voters = w->peers,
-                            .founding = w->names == 0 ? SIM_UPGRADED : SIM_BY_LIST,
-                            .founders = w->names == 0 ? 0 : 3,
+                            .founders = 3,
                             .loss_profile = w->majority,
                             .groups = w->groups,
                             .channels = 4,
@@ -114,11 +113,6 @@ static bool sweep(struct sweep w, bool trace)
             if (!end(s)) return false;
         }
     }
-}
-
-bool sim_sweep_upgrade(bool trace)
-{
-    return sweep((struct sweep){.peers = 3, .groups = 2}, trace);
 }
 
 bool sim_sweep_replace(bool trace)

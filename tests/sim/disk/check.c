@@ -97,7 +97,7 @@ void check_report(struct world *w, const struct peer *p, const struct journal_re
     if (r->verdict == JOURNAL_DAMAGED)
         world_fail(w, "%s reports damage in %s at %" PRIu64 ": %s", p->name, r->file, r->offset,
                    r->why);
-    if (p->expect_complete && !w->upgrading && r->verdict != JOURNAL_COMPLETE)
+    if (p->expect_complete && r->verdict != JOURNAL_COMPLETE)
         world_fail(w, "%s does not find its files complete", p->name);
 }
 

@@ -75,7 +75,6 @@ static void create_node(struct peer *p)
                             .store = p->store,
                             .journal = p->journal,
                             .log_bytes_max = w->log_bytes_max,
-                            .found_as_v5 = w->upgrading,
                             .log = &p->log};
     for (uint32_t i = 0; i < w->peer_count; i++) {
         c.voters[i] = w->peers[i].name;

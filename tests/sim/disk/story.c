@@ -21,7 +21,6 @@ static void draw_options(struct world *w)
     w->journal.step_bytes = (uint64_t)1 << world_draw(w, 0, 18);
     w->journal.backlog_bytes = (uint64_t)1 << world_draw(w, 12, 20);
     w->journal.keep_ms = world_draw(w, 2000, 30000);
-    w->upgrading = !w->lossless && world_draw(w, 0, 3) == 0;
     w->changing = w->lossless && w->journal.always && world_draw(w, 0, 2) == 0;
     world_trace(w, "peers=%u groups=%u always=%d lossless=%d", w->peer_count, w->group_count,
                 w->journal.always, w->lossless);
@@ -44,15 +43,14 @@ static void run_ms(struct world *w, uint64_t ms, bool load)
     }
 }
 
-/* Asks for the upgrade, or for the peers in the set @voters. */
+/* Asks for the peers in the set @voters. */
 static void operate(struct world *w, uint64_t voters)
 {
-    struct change asked = {.type = w->upgrading ? CHANGE_UPGRADE : CHANGE_VOTERS};
+    struct change asked = {.type = CHANGE_VOTERS};
     for (uint32_t i = 0; i < w->peer_count; i++)
         if ((voters >> i & 1) != 0)
             memcpy(asked.names.at[asked.names.count++], w->peers[i].name, sizeof w->peers[i].name);
-    if (w->upgrading || w->changing)
-        peer_change(&w->peers[world_draw(w, 0, w->peer_count - 1)], &asked);
+    if (w->changing) peer_change(&w->peers[world_draw(w, 0, w->peer_count - 1)], &asked);
 }
 
 static void converge(struct world *w, const char *when)
@@ -184,7 +182,6 @@ void story_run(struct world *w)
     w->loss_ppm = 0;
     w->healing = true;
     converge(w, "after the faults");
-    w->upgrading = false;
     if (!world_failed(w)) last_power_cut(w);
     for (uint32_t i = 0; i < w->peer_count; i++)
         peer_deinit(&w->peers[i]);

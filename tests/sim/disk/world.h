@@ -82,8 +82,7 @@ struct world {
     uint32_t publish_ppm;
     uint64_t log_bytes_max;
     bool lossless; /* the faults keep to (3) */
-    /* In some seeds the cluster begins under wire version 5; in some the operator changes the voters. */
-    bool upgrading, changing;
+    bool changing; /* the operator changes the voters */
     struct journal_config journal;
 
     struct peer peers[PEERS_MAX];
