@@ -639,6 +639,8 @@ void node_check(const struct node *n)
 {
     swim_check(n->swim);
     store_cache_check(n->config.store);
+    edge_client_check(n->edge.client);
+    edge_server_check(n->edge.server);
     uint32_t waiting = 0;
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         vsr_check(n->groups[g]);

@@ -1,6 +1,8 @@
 /* cluster/edge/choice.c: see the header. */
 #include "cluster/edge/choice.h"
 
+#include "base/assert.h"
+
 #include <sodium.h>
 #include <stdio.h>
 
@@ -24,6 +26,7 @@ void edge_choice_failed(struct edge_choice *c, const char *voter, uint64_t now_m
     for (size_t i = 1; known == NULL && i < DUN_COUNT(c->failures); i++)
         if (c->failures[i].until_ms < f->until_ms) f = &c->failures[i];
     if (known == NULL || now_ms > f->until_ms + FORGIVE_MS) f->count = 0;
+    DUN_ASSERT(f->count <= AVOID_STEPS);
     (void)snprintf(f->name, sizeof f->name, "%s", voter);
     f->until_ms = now_ms + ((uint64_t)AVOID_MS << f->count);
     if (f->count < AVOID_STEPS) f->count++;
@@ -41,6 +44,7 @@ static uint32_t weight(const char *self, const char *voter)
     char pair[2 * (DUN_NAME_MAX + 1)];
     uint8_t hash[crypto_shorthash_BYTES];
     int len = snprintf(pair, sizeof pair, "%s %s", self, voter);
+    DUN_ASSERT(len > 0 && (size_t)len < sizeof pair);
     crypto_shorthash(hash, (const uint8_t *)pair, (unsigned)len, key);
     return (uint32_t)hash[0] << 24 | (uint32_t)hash[1] << 16 | (uint32_t)hash[2] << 8 | hash[3];
 }

@@ -2,6 +2,7 @@
 #include "cluster/edge/client_internal.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 
 #include <stdio.h>
 
@@ -37,6 +38,8 @@ void edge_client_destroy(struct edge_client *c)
 
 static void send_packet(struct edge_client *c, enum edge_kind kind)
 {
+    DUN_ASSERT(c->connected);
+    DUN_ASSERT(kind == EDGE_UP || kind == EDGE_UP_BYE);
     struct edge_header h = {.kind = kind,
                             .origin = c->host->origin,
                             .session = c->session,
@@ -50,6 +53,8 @@ static void send_packet(struct edge_client *c, enum edge_kind kind)
 
 void edge_client_write(struct edge_client *c, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->type <= EDGE_F_CAST);
+    DUN_ASSERT(c->connected);
     edge_write_frame(&c->stream.frames, f);
     if (c->stream.frames.len >= DUN_PACKET_SOFT_MAX) send_packet(c, EDGE_UP);
 }
@@ -58,6 +63,7 @@ void edge_client_write(struct edge_client *c, const struct edge_frame *f)
 
 static void end(struct edge_client *c)
 {
+    DUN_ASSERT(c->connected);
     c->connected = false;
     dun_buf_deinit(&c->stream.frames);
     c->stream = (struct edge_stream){0};
@@ -67,6 +73,9 @@ static void end(struct edge_client *c)
 
 static void begin(struct edge_client *c, const struct edge_peer *voter)
 {
+    DUN_ASSERT(!c->connected && c->source != EDGE_SOURCE_NONE);
+    DUN_ASSERT(dun_list_empty(&c->opened) && c->asked_count == 0);
+    DUN_ASSERT(edge_client_written(c) == 0);
     uint64_t now_ms = c->host->now_ms;
     c->moves += c->session != 0;
     c->session++;
@@ -168,6 +177,7 @@ static void return_to_best(struct edge_client *c)
 
 static void watch_voter(struct edge_client *c)
 {
+    DUN_ASSERT(c->connected && c->source == EDGE_SOURCE_VOTER);
     uint64_t now_ms = c->host->now_ms;
     if (edge_host_waited(c->host, c->echo_ms, SILENT_MS + 2 * c->trip_ms)) {
         give_up(c, "it does not answer");
@@ -218,6 +228,7 @@ void edge_client_flush(struct edge_client *c)
 
 static dun_err take_state(struct edge_client *c, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->data.len <= sizeof c->state.lagging);
     struct edge_state state = {.clock_ms = f->time_ms,
                                .era_ms = f->era,
                                .keys_full = (f->flags & EDGE_FLAG_KEYS_FULL) != 0,
@@ -294,6 +305,7 @@ static void begin_again(struct edge_client *c)
 dun_err edge_client_packet(struct edge_client *c, const char *from_name,
                            const struct edge_header *h, struct mp_reader *frames)
 {
+    DUN_ASSERT(h->kind >= EDGE_DOWN && h->kind < EDGE_KINDS);
     struct edge_frame f;
     if (!c->connected || strcmp(from_name, c->voter.name) != 0 || h->origin != c->host->origin ||
         h->session != c->session)
@@ -322,6 +334,7 @@ dun_err edge_client_packet(struct edge_client *c, const char *from_name,
 
 bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after, struct dun_slice op)
 {
+    DUN_ASSERT(group < c->host->group_count);
     if (c->connected && !c->resumed) edge_channels_send(c);
     if (!c->connected || !c->resumed || !edge_stream_room(&c->stream)) return false;
     edge_client_write(c, &(struct edge_frame){
@@ -331,6 +344,7 @@ bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after, 
 
 dun_err edge_client_cast(struct edge_client *c, struct dun_slice bytes)
 {
+    DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
     if (!c->connected || c->source != EDGE_SOURCE_VOTER) return DUN_E_UNREADY;
     if (!edge_stream_cast_room(&c->stream)) return DUN_E_OVERLOADED;
     edge_client_write(c, &(struct edge_frame){.type = EDGE_F_CAST, .data = bytes});

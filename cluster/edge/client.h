@@ -4,6 +4,15 @@
  * (1) A session first names all open channels, and only then reads or publishes.
  * (2) The cache changes only as the voter says, in the order in which it says it.
  * (3) Every read is answered once, by a page or by its deadline.
+ * (4) Without a session, no channel counts as named, no read as sent, and no byte as written.
+ * (5) Each open channel owns one entry of the cache, and is named at most once in a session.
+ * (6) An OPEN waits only while its channel has no position. A channel is idle exactly when it has
+ *     no user, and the one that has been idle for longest is closed first.
+ * (7) Reads are sent in the order of their deadlines. Callers share a read only while it is
+ *     unanswered, and a read of a current log only until it is sent.
+ * (8) The page being received belongs to a read that was sent, and is unbroken.
+ * (9) Each counter equals what it counts, and is within its limit.
+ * edge_client_check() asserts (1) for reads, and (4) to (9).
  * A node that holds the groups can be its own voter. That is how it changes roles without a hole. */
 #ifndef DUN_CLUSTER_EDGE_CLIENT_H
 #define DUN_CLUSTER_EDGE_CLIENT_H
@@ -65,5 +74,6 @@ bool edge_client_arrived(const struct edge_client *c, uint64_t written);
 bool edge_client_is_loaded(const struct edge_client *c); /* no channel or read waits */
 void edge_client_health(const struct edge_client *c, struct edge_health *out);
 void edge_client_status(const struct edge_client *c, struct edge_status *out);
+void edge_client_check(const struct edge_client *c); /* slow, for tests */
 
 #endif

@@ -2,6 +2,7 @@
 #include "cluster/edge/client_internal.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "cluster/rules.h"
 
 enum {
@@ -11,6 +12,7 @@ enum {
 
 void edge_cookies_add(struct edge_cookies *list, uint64_t cookie)
 {
+    DUN_ASSERT(list->count <= list->cap);
     if (list->count == list->cap) {
         list->cap = list->cap == 0 ? 2 : 2 * list->cap;
         list->at = dun_realloc(list->at, list->cap * sizeof *list->at);
@@ -53,6 +55,9 @@ static void answer_waiters(struct edge_client *c, struct edge_channel *ch)
 
 static void destroy(struct edge_client *c, struct edge_channel *ch)
 {
+    DUN_ASSERT(ch->cached->user == ch);
+    DUN_ASSERT(c->cursor_bytes >= EDGE_CURSOR_BYTES + name_of(ch).len);
+    DUN_ASSERT(is_loaded(ch) || c->unloaded != 0);
     if (c->connected && ch->session == c->session)
         edge_client_write(c, &(struct edge_frame){.type = EDGE_F_CLOSE, .id = ch->node.hash});
     c->unloaded -= !is_loaded(ch);
@@ -90,6 +95,7 @@ static struct edge_channel *create(struct edge_client *c, struct dun_slice name)
 
 dun_err edge_client_open(struct edge_client *c, struct dun_slice channel, uint64_t cookie)
 {
+    DUN_ASSERT(channel.len != 0 && channel.len <= DUN_CHANNEL_MAX);
     const struct store_cached *cached = store_cache_find(c->store, channel);
     struct edge_channel *ch = cached != NULL ? cached->user : create(c, channel);
     if (ch == NULL) return DUN_E_FULL;
@@ -128,12 +134,14 @@ void edge_channels_destroy(struct edge_client *c)
     dun_list_splice(&c->opened, &c->unopened);
     DUN_LIST_EACH_SAFE (ch, &c->opened, struct edge_channel, link)
         destroy(c, ch);
+    DUN_ASSERT(c->channels.count == 0 && c->cursor_bytes == 0 && c->unloaded == 0);
     dun_map_deinit(&c->channels);
 }
 
 void edge_channels_tick(struct edge_client *c)
 {
     for (uint32_t n = 0; n < CLOSES_MAX && longest_idle(c) != NULL; n++) {
+        DUN_ASSERT(longest_idle(c)->users == 0);
         if (c->host->now_ms - longest_idle(c)->idle_ms < LINGER_MS) break;
         destroy(c, longest_idle(c));
     }
@@ -141,6 +149,7 @@ void edge_channels_tick(struct edge_client *c)
 
 void edge_channels_send(struct edge_client *c)
 {
+    DUN_ASSERT(c->connected);
     while (!dun_list_empty(&c->unopened) && edge_stream_room(&c->stream)) {
         struct edge_channel *ch = DUN_ITEM(dun_list_pop(&c->unopened), struct edge_channel, link);
         struct edge_frame f = {.type = EDGE_F_OPEN,
@@ -149,6 +158,7 @@ void edge_channels_send(struct edge_client *c)
                                .seq = ch->cached->log->seq,
                                .op = ch->op,
                                .channel = name_of(ch)};
+        DUN_ASSERT(ch->session < c->session); /* the voter refuses a second OPEN of an id */
         ch->session = c->session;
         dun_list_append(&c->opened, &ch->link);
         edge_client_write(c, &f);
@@ -181,6 +191,8 @@ struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge
 static void take_position(struct edge_client *c, struct edge_channel *ch,
                           const struct edge_frame *f)
 {
+    DUN_ASSERT(f->epoch != 0);
+    DUN_ASSERT(is_loaded(ch) || c->unloaded != 0);
     bool jumps = is_loaded(ch);
     struct store_stray stray = {.seq = f->last, .guess_epoch = f->era, .guess_from = f->after};
     store_cache_begin(c->store, ch->cached, f->epoch, f->seq, stray.seq != 0 ? &stray : NULL);
@@ -206,6 +218,7 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
 
 dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->type == EDGE_F_POSITION || f->type == EDGE_F_GONE || f->type == EDGE_F_MESSAGE);
     struct edge_channel *ch = edge_channel_find(c, f->id);
     if (ch == NULL) return DUN_OK; /* we have closed it since */
     if (f->type == EDGE_F_MESSAGE) return take_message(c, ch, f);

@@ -4,6 +4,7 @@
 #include "cluster/edge/client_internal.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 
 enum { PAGE_SLACK = 2 * DUN_OP_MAX };
 
@@ -33,6 +34,7 @@ static uint64_t hash_of(const struct edge_client *c, const struct key *k)
 dun_err edge_client_read(struct edge_client *c, struct dun_slice channel,
                          const struct edge_range *range, uint64_t cookie)
 {
+    DUN_ASSERT(channel.len != 0 && channel.len <= DUN_CHANNEL_MAX);
     struct edge_range bounded = *range;
     struct key key = {channel, &bounded};
     if (c->waiter_count >= DUN_PENDING_MAX) return DUN_E_OVERLOADED;
@@ -65,6 +67,7 @@ static void close_to_others(struct edge_client *c, struct edge_question *q)
 
 static void destroy(struct edge_client *c, struct edge_question *q)
 {
+    DUN_ASSERT(c->waiter_count >= q->waiters.count);
     close_to_others(c, q);
     dun_list_remove(&q->link);
     c->waiter_count -= q->waiters.count;
@@ -74,6 +77,7 @@ static void destroy(struct edge_client *c, struct edge_question *q)
 
 static void answer(struct edge_client *c, struct edge_question *q, struct edge_page page)
 {
+    DUN_ASSERT(c->waiter_count >= q->waiters.count);
     for (uint32_t i = 0; i < q->waiters.count; i++) {
         page.cookie = q->waiters.at[i];
         edge_host_page(c->host, &page);
@@ -85,6 +89,7 @@ static void answer(struct edge_client *c, struct edge_question *q, struct edge_p
 
 void edge_reads_send(struct edge_client *c)
 {
+    DUN_ASSERT(c->connected && c->resumed);
     while (!dun_list_empty(&c->unasked) && c->asked_count < EDGE_READS_MAX &&
            edge_stream_room(&c->stream)) {
         struct edge_question *q = DUN_ITEM(dun_list_pop(&c->unasked), struct edge_question, link);
@@ -145,12 +150,14 @@ void edge_reads_destroy(struct edge_client *c)
     edge_reads_rewind(c);
     DUN_LIST_EACH_SAFE (q, &c->unasked, struct edge_question, link)
         destroy(c, q);
+    DUN_ASSERT(c->questions.count == 0 && c->waiter_count == 0);
     dun_map_deinit(&c->questions);
 }
 
 static dun_err take_item(struct edge_client *c, const struct edge_question *q,
                          const struct edge_frame *f)
 {
+    DUN_ASSERT(c->page.count <= q->range.count_max);
     struct edge_page *p = &c->page;
     c->page_bytes += f->data.len + f->tags.len + f->info.len;
     if (p->count == q->range.count_max || c->page_bytes > q->range.bytes_max + PAGE_SLACK ||
@@ -164,6 +171,7 @@ static dun_err take_item(struct edge_client *c, const struct edge_question *q,
 
 static void take_page(struct edge_client *c, struct edge_question *q, const struct edge_frame *f)
 {
+    DUN_ASSERT(c->asked_count != 0);
     const struct edge_channel *ch = edge_channel_find(c, f->id);
     bool evicted = (f->flags & EDGE_FLAG_EVICTED) != 0;
     c->page.position = (struct store_position){
@@ -180,6 +188,7 @@ static void take_page(struct edge_client *c, struct edge_question *q, const stru
 
 dun_err edge_reads_take(struct edge_client *c, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->type == EDGE_F_ITEM || f->type == EDGE_F_PAGE);
     /* The page in progress keeps its request as cookie, so that no other can mix with it. */
     if (c->page.count != 0 && c->page.cookie != f->request) return DUN_E_MALFORMED;
     c->page.cookie = f->request;

@@ -2,6 +2,7 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "cluster/rules.h"
 #include "store/cache.h"
 
@@ -10,8 +11,7 @@
 enum {
     SILENT_MS = 10000, /* then an edge's cursors go; it can open them again */
     BARRIER_AGAIN_MS = 1000,
-    PLACES_MAX = 1024,                /* in one tick */
-    RESULTS_MAX = 2 * DUN_PENDING_MAX /* more are repeats, and the edge will repeat again */
+    PLACES_MAX = 1024 /* in one tick */
 };
 
 /* Clients without the right to publish must not keep the cluster writing at full speed. */
@@ -71,6 +71,7 @@ static void send_packet(struct edge_server *s, struct edge_session *e)
 
 void edge_session_write(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->type >= EDGE_F_CAST);
     edge_write_frame(&e->stream.frames, f);
     if (e->stream.frames.len >= DUN_PACKET_SOFT_MAX) send_packet(s, e);
     activate(s, e);
@@ -98,6 +99,7 @@ static void write_state(struct edge_server *s, struct edge_session *e)
 static struct edge_session *begin(struct edge_server *s, const struct edge_peer *peer,
                                   uint64_t boot, const struct edge_header *h)
 {
+    DUN_ASSERT(s->open && s->by_name.count < DUN_PEERS_MAX);
     struct edge_session *e = dun_calloc(1, sizeof *e);
     e->peer = *peer;
     e->self = edge_host_is_self(s->host, peer);
@@ -114,8 +116,10 @@ static struct edge_session *begin(struct edge_server *s, const struct edge_peer 
 
 static void free_results(struct dun_list *jobs)
 {
-    DUN_LIST_EACH_SAFE (job, jobs, struct edge_job, link)
+    DUN_LIST_EACH_SAFE (job, jobs, struct edge_job, link) {
+        DUN_ASSERT(job->type == EDGE_JOB_RESULT);
         dun_free(job);
+    }
 }
 
 static void end(struct edge_server *s, struct edge_session *e)
@@ -128,6 +132,8 @@ static void end(struct edge_server *s, struct edge_session *e)
     }
     DUN_LIST_EACH_SAFE (r, &e->reads, struct edge_read, in_session)
         edge_read_destroy(s, r);
+    DUN_ASSERT(e->cursor_bytes == 0 && e->parked_count == 0 && e->read_count == 0);
+    DUN_ASSERT(dun_list_empty(&e->news));
     free_results(&e->round);
     free_results(&e->answers);
     dun_map_deinit(&e->cursors);
@@ -151,6 +157,7 @@ void edge_server_destroy(struct edge_server *s)
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link)
         end(s, e);
     edge_recent_trim(s, true);
+    DUN_ASSERT(s->cursor_count == 0 && s->topics.count == 0 && s->refills.count == 0);
     dun_map_deinit(&s->by_name);
     dun_map_deinit(&s->by_origin);
     dun_map_deinit(&s->topics);
@@ -193,12 +200,15 @@ void edge_server_link_lost(struct edge_server *s, const char *addr)
 
 void edge_barrier_wait(struct edge_server *s, struct edge_job *job)
 {
+    DUN_ASSERT(job->type != EDGE_JOB_RESULT);
+    DUN_ASSERT(job->group < s->host->group_count);
     dun_list_append(&s->barriers[job->group].later, &job->link);
     s->barrier_wanted = true;
 }
 
 static void prove(struct edge_server *s, struct edge_barrier *b)
 {
+    DUN_ASSERT(b->request != 0);
     b->request = 0;
     s->barrier_wanted = true;
     while (!dun_list_empty(&b->covered)) {
@@ -246,6 +256,7 @@ void edge_session_queue(struct edge_server *s, struct edge_job *job)
 /* An answer waits while a cursor of its group is parked, or may be yet to come. */
 static void begin_round(struct edge_server *s, struct edge_session *e)
 {
+    DUN_ASSERT(dun_list_empty(&e->round));
     e->goal = s->recent_number;
     e->round_ms = e->news_ms;
     if (!rules_edge_answers_last()) dun_list_splice(&e->round, &e->answers);
@@ -261,6 +272,7 @@ static void begin_round(struct edge_server *s, struct edge_session *e)
 
 static void send_result(struct edge_server *s, const struct edge_result *r)
 {
+    DUN_ASSERT(r->job.session->result_count != 0);
     struct edge_frame f = {.type = EDGE_F_RESULT,
                            .group = r->job.group,
                            .request = r->request,
@@ -331,13 +343,14 @@ void edge_server_tick(struct edge_server *s)
 void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
                          const struct store_result *r)
 {
+    DUN_ASSERT(group < s->host->group_count);
     if (r->msg != NULL) edge_recent_add(s, op, r->msg);
     if (r->request == 0 || r->origin != STORE_ORIGIN_BY_ID) return;
     struct edge_barrier *b = &s->barriers[group];
     if (r->origin_boot == s->host->origin && b->request != 0 && r->request >= b->request)
         prove(s, b);
     struct edge_session *e = of_origin(s, r->origin_boot);
-    if (e == NULL || e->result_count == RESULTS_MAX) return;
+    if (e == NULL || e->result_count == EDGE_RESULTS_MAX) return;
     struct edge_result *result = dun_malloc(sizeof *result);
     *result = (struct edge_result){.job = {.session = e, .group = group, .type = EDGE_JOB_RESULT},
                                    .request = r->request,
@@ -356,6 +369,7 @@ void edge_server_fed(struct edge_server *s, struct store_msg *m)
 
 void edge_server_resync(struct edge_server *s, uint32_t group)
 {
+    DUN_ASSERT(group < s->host->group_count);
     DUN_LIST_EACH (t, &s->watched[group], struct edge_topic, in_group) {
         DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
             c->compare = c->tell_gone = true;
@@ -366,6 +380,7 @@ void edge_server_resync(struct edge_server *s, uint32_t group)
 
 void edge_server_view(struct edge_server *s, uint32_t group)
 {
+    DUN_ASSERT(group < s->host->group_count);
     struct edge_frame f = {.type = EDGE_F_VIEW, .group = group};
     DUN_LIST_EACH (e, &s->sessions, struct edge_session, link) {
         if (e->publishes[group]) edge_session_write(s, e, &f);
@@ -384,6 +399,7 @@ void edge_server_refused(struct edge_server *s, uint64_t origin, uint32_t group,
 
 dun_err edge_server_cast(struct edge_server *s, const char *to_name, struct dun_slice bytes)
 {
+    DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
     struct edge_session *e = named(s, to_name);
     if (e == NULL || e->self) return DUN_E_UNREADY;
     if (!edge_stream_cast_room(&e->stream)) {
@@ -476,6 +492,8 @@ static bool may_begin(const struct edge_server *s, const struct edge_header *h)
 dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_t from_boot,
                            const struct edge_header *h, struct mp_reader *frames)
 {
+    DUN_ASSERT(h->kind < EDGE_DOWN);
+    DUN_ASSERT(h->addr.len <= DUN_ADDR_MAX);
     struct edge_peer peer = {0};
     (void)snprintf(peer.name, sizeof peer.name, "%s", from_name);
     memcpy(peer.addr, h->addr.data, h->addr.len);

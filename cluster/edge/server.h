@@ -5,7 +5,16 @@
  * (2) Work for an edge goes in rounds: first the cursors that had news when the round began, then
  *     the answers that were due by then. So no answer overtakes a message that was committed before
  *     it, and no busy channel starves the others.
- * (3) An edge costs at most EDGE_CURSORS_BYTES_MAX, a flow window, and its unanswered requests. */
+ * (3) An edge costs at most EDGE_CURSORS_BYTES_MAX, a flow window, and its unanswered requests.
+ * (4) An edge has at most one session, and there are sessions only while the logs are open.
+ * (5) No work is forgotten. A cursor that may have something to send is queued, a session that can
+ *     send is due at the next flush, and a job at a barrier has one in flight or due.
+ * (6) A job is in the one list that its state names; a read that waits for a source is in none.
+ * (7) A topic exists exactly while it has cursors or recent messages. Those are in the order of
+ *     their arrival, and a cursor points only at one of its own topic.
+ * (8) Each counter equals what it counts.
+ * edge_server_check() asserts that a parked cursor waits as (1) says, the limits of (3), and (4) to
+ * (8). */
 #ifndef DUN_CLUSTER_EDGE_SERVER_H
 #define DUN_CLUSTER_EDGE_SERVER_H
 
@@ -45,5 +54,6 @@ bool edge_server_self_is_current(const struct edge_server *s);
 uint32_t edge_server_edges(const struct edge_server *s, struct dun_slice channel,
                            struct edge_attached *out, uint32_t max);
 void edge_server_status(const struct edge_server *s, struct edge_status *out);
+void edge_server_check(const struct edge_server *s); /* slow, for tests */
 
 #endif

@@ -4,6 +4,7 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "cluster/rules.h"
 #include "store/cache.h"
 
@@ -86,6 +87,7 @@ void edge_cursor_wake(struct edge_server *s, struct edge_cursor *c)
 static void set_parked(struct edge_cursor *c, bool parked)
 {
     if (c->parked == parked) return;
+    DUN_ASSERT(parked || c->job.session->parked[c->job.group] != 0);
     uint32_t step = parked ? 1 : UINT32_MAX;
     c->parked = parked;
     c->job.session->parked[c->job.group] += step;
@@ -94,6 +96,7 @@ static void set_parked(struct edge_cursor *c, bool parked)
 
 void edge_cursor_place(struct edge_server *s, struct edge_cursor *c)
 {
+    DUN_ASSERT(!dun_list_linked(&c->job.link));
     set_parked(c, false);
     if (c->epoch != 0 && c->epoch == log_at(s, c).pos.epoch) c->next = edge_recent_resume(s, c);
     c->compare = true;
@@ -103,6 +106,8 @@ void edge_cursor_place(struct edge_server *s, struct edge_cursor *c)
 
 dun_err edge_cursor_open(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->type == EDGE_F_OPEN);
+    DUN_ASSERT(f->channel.len != 0 && f->channel.len <= DUN_CHANNEL_MAX);
     uint64_t cost = EDGE_CURSOR_BYTES + f->channel.len;
     if (edge_cursor_find(e, f->id) != NULL || e->cursor_bytes + cost > EDGE_CURSORS_BYTES_MAX)
         return DUN_E_MALFORMED;
@@ -136,6 +141,7 @@ void edge_cursor_close(struct edge_server *s, struct edge_cursor *c)
 {
     struct edge_session *e = c->job.session;
     uint64_t cost = EDGE_CURSOR_BYTES + (uint64_t)c->topic->name_len;
+    DUN_ASSERT(e->cursor_bytes >= cost && s->cursor_bytes >= e->cursor_bytes);
     set_parked(c, false);
     dun_list_remove(&c->job.link);
     dun_map_remove(&e->cursors, &c->node);
@@ -151,6 +157,8 @@ void edge_cursor_close(struct edge_server *s, struct edge_cursor *c)
 static void send_message(struct edge_server *s, struct edge_cursor *c, const struct store_msg *m,
                          uint64_t op)
 {
+    DUN_ASSERT(c->epoch != 0);
+    DUN_ASSERT(m->seq == 0 || m->seq > c->seq);
     struct edge_frame f = frame_of(EDGE_F_MESSAGE, m);
     f.id = c->node.hash;
     f.op = op;
@@ -165,6 +173,8 @@ static void send_message(struct edge_server *s, struct edge_cursor *c, const str
 static void jump(struct edge_server *s, struct edge_cursor *c, const struct log *l, uint64_t epoch,
                  uint64_t seq)
 {
+    DUN_ASSERT(epoch != 0);
+    DUN_ASSERT(epoch != c->epoch || seq > c->seq);
     bool waits = c->next != NULL && c->next->op != 0;
     struct edge_frame f = {.type = EDGE_F_POSITION,
                            .id = c->node.hash,
@@ -247,6 +257,8 @@ static void send_gone(struct edge_server *s, struct edge_cursor *c)
 
 bool edge_cursor_send(struct edge_server *s, struct edge_cursor *c)
 {
+    DUN_ASSERT(!c->parked);
+    DUN_ASSERT(c->next == NULL || c->next->topic == c->topic);
     const struct edge_session *e = c->job.session;
     for (;;) {
         const struct edge_recent *r = c->next;
@@ -270,6 +282,8 @@ bool edge_cursor_send(struct edge_server *s, struct edge_cursor *c)
 
 dun_err edge_read_begin(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->type == EDGE_F_READ);
+    DUN_ASSERT(f->channel.len != 0 && f->channel.len <= DUN_CHANNEL_MAX);
     if (e->read_count == EDGE_READS_MAX || f->count > EDGE_PAGE_COUNT_MAX ||
         f->bytes > EDGE_PAGE_BYTES_MAX)
         return DUN_E_MALFORMED;
@@ -302,6 +316,7 @@ dun_err edge_read_begin(struct edge_server *s, struct edge_session *e, const str
 
 void edge_read_destroy(struct edge_server *s, struct edge_read *r)
 {
+    DUN_ASSERT(r->job.session->read_count != 0);
     if (r->refilling) dun_map_remove(&s->refills, &r->in_refills);
     for (uint32_t i = 0; r->refilled != NULL && i < r->refilled->count; i++)
         store_msg_unref(r->refilled->msgs[i]);
@@ -398,6 +413,7 @@ void edge_server_refilled(struct edge_server *s, const struct edge_request *repl
         dun_map_find(&s->refills, reply->cookie, edge_same_hash, &reply->cookie);
     if (node == NULL) return; /* its session has ended */
     struct edge_read *r = DUN_CONTAINER(node, struct edge_read, in_refills);
+    DUN_ASSERT(r->refilling && r->refilled == NULL);
     struct edge_page *page = r->refilled = dun_calloc(1, sizeof *page);
     dun_map_remove(&s->refills, node);
     r->refilling = false;
@@ -433,6 +449,7 @@ static void send_refilled(struct edge_server *s, const struct edge_read *r)
 
 bool edge_read_send(struct edge_server *s, struct edge_read *r)
 {
+    DUN_ASSERT(!r->refilling);
     if (r->refilled != NULL) {
         send_refilled(s, r);
         return true;

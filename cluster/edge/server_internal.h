@@ -6,6 +6,11 @@
 #include "base/rate.h"
 #include "cluster/edge/server.h"
 
+enum {
+    EDGE_RESULTS_MAX = 2 * DUN_PENDING_MAX, /* more are repeats, and the edge will repeat again */
+    EDGE_RECENT_OVERHEAD = 160              /* a struct edge_recent, and a topic of its own */
+};
+
 /* A channel that has cursors or recent messages. */
 struct edge_topic {
     struct dun_map_node node;
@@ -117,6 +122,11 @@ struct edge_server {
 static inline struct dun_slice edge_topic_name(const struct edge_topic *t)
 {
     return dun_slice(t->name, t->name_len);
+}
+
+static inline size_t edge_recent_cost(const struct edge_recent *r)
+{
+    return store_msg_cost(r->msg) + EDGE_RECENT_OVERHEAD;
 }
 
 static inline bool edge_same_hash(const struct dun_map_node *node, const void *key)

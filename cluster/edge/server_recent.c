@@ -4,14 +4,14 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "cluster/rules.h"
 #include "store/cache.h"
 #include "store/internal_channels.h"
 
 enum {
     RECENT_MS = 10000,
-    RECENT_SHARE = 4,     /* at most this part of the store's memory */
-    RECENT_OVERHEAD = 160 /* a struct edge_recent, and a topic of its own */
+    RECENT_SHARE = 4 /* at most this part of the store's memory */
 };
 
 static bool has_name(const struct dun_map_node *node, const void *key)
@@ -32,6 +32,7 @@ struct edge_topic *edge_topic_find(const struct edge_server *s, struct dun_slice
 
 struct edge_topic *edge_topic_get(struct edge_server *s, struct dun_slice name)
 {
+    DUN_ASSERT(name.len != 0 && name.len <= DUN_CHANNEL_MAX);
     uint64_t hash = store_name_hash(s->host->store, name);
     struct edge_topic *t = find(s, hash, name);
     if (t != NULL) return t;
@@ -77,11 +78,6 @@ struct edge_recent *edge_recent_resume(const struct edge_server *s, const struct
     return first;
 }
 
-static size_t cost_of(const struct edge_recent *r)
-{
-    return store_msg_cost(r->msg) + RECENT_OVERHEAD;
-}
-
 static void tell_removal(struct edge_server *s, struct dun_slice channel)
 {
     struct edge_topic *t = edge_topic_find(s, channel);
@@ -114,7 +110,7 @@ void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m)
                               .at_ms = s->host->now_ms};
     dun_slist_append(&s->recents, &r->by_age);
     dun_list_append(&t->recents, &r->in_topic);
-    s->recent_bytes += cost_of(r);
+    s->recent_bytes += edge_recent_cost(r);
     DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
         if (c->next == NULL && !c->parked) c->next = r;
         edge_cursor_wake(s, c);
@@ -124,6 +120,7 @@ void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m)
 /* A cursor that loses a message with a seq finds it in the log, or jumps. */
 static void pass(struct edge_server *s, struct edge_cursor *c, const struct edge_recent *r)
 {
+    DUN_ASSERT(c->next == r && !c->parked);
     c->next = edge_recent_after(r);
     c->compare = true;
     if (r->msg->seq != 0 || !dun_log_due(&s->warned, s->host->now_ms, RECENT_MS)) return;
@@ -144,10 +141,12 @@ void edge_recent_trim(struct edge_server *s, bool all)
             break;
         DUN_LIST_EACH (c, &r->topic->cursors, struct edge_cursor, in_topic)
             if (c->next == r) pass(s, c, r);
+        DUN_ASSERT(dun_list_first(&r->topic->recents) == &r->in_topic);
         (void)dun_slist_pop(&s->recents);
         dun_list_remove(&r->in_topic);
         edge_topic_release(s, r->topic);
-        s->recent_bytes -= cost_of(r);
+        DUN_ASSERT(s->recent_bytes >= edge_recent_cost(r));
+        s->recent_bytes -= edge_recent_cost(r);
         store_msg_unref(r->msg);
         dun_free(r);
     }

@@ -1,6 +1,7 @@
 /* cluster/edge/stream.c: see the header. */
 #include "cluster/edge/stream.h"
 
+#include "base/assert.h"
 #include "base/name.h"
 
 enum {
@@ -62,8 +63,13 @@ static const struct layout layouts[EDGE_F_TYPES] = {
                       .texts = {{F(data), DUN_GROUPS_MAX / 8}, NAMES}},
 };
 
+_Static_assert(sizeof(struct edge_frame) <= UINT8_MAX, "a layout holds each offset in a byte");
+_Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "both ends hold the length of a name in a byte");
+
 void edge_write_header(struct dun_buf *b, const struct edge_header *h)
 {
+    DUN_ASSERT(h->kind < EDGE_KINDS);
+    DUN_ASSERT(h->addr.len <= DUN_ADDR_MAX);
     const uint64_t numbers[] = {EDGE_MAGIC, h->kind,  h->origin,  h->session, h->serial,
                                 h->offset,  h->taken, h->time_ms, h->lag_ms,  h->groups};
     for (size_t i = 0; i < DUN_COUNT(numbers); i++)
@@ -86,6 +92,8 @@ dun_err edge_read_header(struct mp_reader *r, struct edge_header *out)
 
 void edge_write_frame(struct dun_buf *b, const struct edge_frame *f)
 {
+    DUN_ASSERT(f->type < EDGE_F_TYPES);
+    DUN_ASSERT(f->channel.len <= DUN_CHANNEL_MAX);
     const struct layout *l = &layouts[f->type];
     const char *base = (const char *)f;
     mp_write_uint(b, f->type);
@@ -113,6 +121,7 @@ dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out)
 
 void edge_write_names(struct dun_buf *b, const struct voter_names *names)
 {
+    DUN_ASSERT(names->count <= DUN_VOTERS_MAX);
     mp_write_array(b, names->count);
     for (uint32_t k = 0; k < names->count; k++)
         mp_write_bytes(b, dun_slice_str(names->at[k]));
@@ -134,6 +143,7 @@ bool edge_read_names(struct dun_slice text, struct voter_names *out)
 
 bool edge_stream_cast_room(const struct edge_stream *s)
 {
+    DUN_ASSERT(s->flow.taken <= s->flow.sent);
     struct flow roomier = s->flow;
     uint64_t waiting = s->flow.sent - s->flow.taken + s->frames.len;
     roomier.taken = roomier.sent;
@@ -162,4 +172,11 @@ void edge_stream_sent(struct edge_stream *s)
     s->flow.reported = s->flow.received;
     s->frames.len = 0;
     if (s->frames.cap > KEEP_BYTES) dun_buf_deinit(&s->frames);
+}
+
+void edge_stream_check(const struct edge_stream *s)
+{
+    DUN_ASSERT(s->flow.taken <= s->flow.sent);
+    DUN_ASSERT(s->flow.reported <= s->flow.received);
+    DUN_ASSERT(s->frames.len < DUN_PACKET_SOFT_MAX);
 }

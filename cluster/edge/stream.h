@@ -131,5 +131,7 @@ dun_err edge_stream_take(struct edge_stream *s, const struct edge_header *h, siz
 /* Completes @h for a packet with all frames that wait; call edge_stream_sent() after it. */
 void edge_stream_stamp(const struct edge_stream *s, struct edge_header *h);
 void edge_stream_sent(struct edge_stream *s);
+/* Asserts that the byte counts agree, and that no full packet waits. */
+void edge_stream_check(const struct edge_stream *s);
 
 #endif

@@ -1,0 +1,124 @@
+/* cluster/edge/client_check.c: asserts the invariants of client.h, by their numbers there. */
+#include "cluster/edge/client_internal.h"
+
+#include "base/assert.h"
+
+struct channel_sums {
+    uint64_t count, bytes, unloaded, unused;
+};
+
+struct read_sums {
+    uint64_t count, joinable, waiters;
+    const struct edge_question *last;
+};
+
+/* (1), (4) */
+static void check_session(const struct edge_client *c)
+{
+    edge_stream_check(&c->stream);
+    if (c->connected) {
+        DUN_ASSERT(c->session != 0 && c->source != EDGE_SOURCE_NONE);
+        DUN_ASSERT(edge_host_is_self(c->host, &c->voter) == (c->source == EDGE_SOURCE_SELF));
+        DUN_ASSERT(c->resumed || dun_list_empty(&c->asked));
+        DUN_ASSERT(c->echo_ms <= c->host->now_ms);
+    } else {
+        DUN_ASSERT(dun_list_empty(&c->opened) && dun_list_empty(&c->asked));
+        DUN_ASSERT(c->stream.flow.sent == 0 && c->stream.flow.received == 0);
+        DUN_ASSERT(c->stream.frames.len == 0);
+    }
+}
+
+/* (5), (6) */
+static void check_channel(const struct edge_client *c, const struct edge_channel *ch, bool named,
+                          struct channel_sums *sums)
+{
+    struct dun_slice name = store_channel_name(ch->cached->log);
+    bool loaded = ch->cached->log->epoch != 0;
+    DUN_ASSERT(ch->cached->user == ch && store_cache_find(c->store, name) == ch->cached);
+    DUN_ASSERT(ch->node.hash != 0 && ch->node.hash <= c->last_id);
+    DUN_ASSERT(named == (c->connected && ch->session == c->session));
+    DUN_ASSERT(!loaded || ch->waiters.count == 0);
+    DUN_ASSERT(ch->waiters.count <= ch->users);
+    DUN_ASSERT(dun_list_linked(&ch->idle) == (ch->users == 0));
+    sums->count++;
+    sums->bytes += EDGE_CURSOR_BYTES + name.len;
+    sums->unloaded += !loaded;
+    sums->unused += ch->users == 0;
+}
+
+/* (6), (9) */
+static void check_channels(const struct edge_client *c)
+{
+    struct channel_sums sums = {0};
+    uint64_t idle_count = 0, idle_ms = 0;
+    DUN_LIST_EACH (ch, &c->opened, const struct edge_channel, link)
+        check_channel(c, ch, true, &sums);
+    DUN_LIST_EACH (ch, &c->unopened, const struct edge_channel, link)
+        check_channel(c, ch, false, &sums);
+    DUN_LIST_EACH (ch, &c->idle, const struct edge_channel, idle) {
+        DUN_ASSERT(ch->idle_ms >= idle_ms);
+        idle_ms = ch->idle_ms;
+        idle_count++;
+    }
+    DUN_ASSERT(idle_count == sums.unused);
+    DUN_ASSERT(c->channels.count == sums.count);
+    DUN_ASSERT(c->unloaded == sums.unloaded);
+    DUN_ASSERT(c->cursor_bytes == sums.bytes);
+    DUN_ASSERT(c->cursor_bytes <= EDGE_CURSORS_BYTES_MAX);
+}
+
+/* (7) */
+static void check_read(const struct edge_question *q, bool sent, struct read_sums *sums)
+{
+    DUN_ASSERT(sums->last == NULL || sums->last->request < q->request);
+    DUN_ASSERT(sums->last == NULL || sums->last->deadline_ms <= q->deadline_ms);
+    DUN_ASSERT(!q->joinable || q->waiters.count != 0);
+    DUN_ASSERT(!(q->joinable && sent && q->range.current));
+    DUN_ASSERT(q->range.count_max <= EDGE_PAGE_COUNT_MAX);
+    DUN_ASSERT(q->range.bytes_max <= EDGE_PAGE_BYTES_MAX);
+    sums->count++;
+    sums->joinable += q->joinable;
+    sums->waiters += q->waiters.count;
+    sums->last = q;
+}
+
+/* (9) */
+static void check_reads(const struct edge_client *c)
+{
+    struct read_sums sums = {0};
+    DUN_LIST_EACH (q, &c->asked, const struct edge_question, link)
+        check_read(q, true, &sums);
+    DUN_ASSERT(c->asked_count == sums.count);
+    DUN_ASSERT(c->asked_count <= EDGE_READS_MAX);
+    DUN_LIST_EACH (q, &c->unasked, const struct edge_question, link)
+        check_read(q, false, &sums);
+    DUN_ASSERT(c->questions.count == sums.joinable);
+    DUN_ASSERT(c->waiter_count == sums.waiters);
+    DUN_ASSERT(c->waiter_count <= DUN_PENDING_MAX);
+}
+
+/* (8) */
+static void check_page(const struct edge_client *c)
+{
+    const struct edge_page *p = &c->page;
+    bool has_read = false;
+    uint64_t bytes = 0;
+    DUN_LIST_EACH (q, &c->asked, const struct edge_question, link)
+        has_read |= q->request == p->cookie && p->count <= q->range.count_max;
+    DUN_ASSERT(p->count == 0 || has_read);
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct store_msg *m = p->msgs[i];
+        DUN_ASSERT(m->prev_seq < m->seq);
+        DUN_ASSERT(i == 0 || m->prev_seq == p->msgs[i - 1]->seq);
+        bytes += m->data.len + m->tags.len + m->info.len;
+    }
+    DUN_ASSERT(c->page_bytes == bytes);
+}
+
+void edge_client_check(const struct edge_client *c)
+{
+    check_session(c);
+    check_channels(c);
+    check_reads(c);
+    check_page(c);
+}
