@@ -335,7 +335,8 @@ dun_err edge_client_packet(struct edge_client *c, const char *from_name,
 bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after, struct dun_slice op)
 {
     DUN_ASSERT(group < c->host->group_count);
-    if (c->connected && !c->resumed) edge_channels_send(c);
+    /* A subscription that came before the publish must get it, so its OPEN goes first. */
+    if (c->connected) edge_channels_send(c);
     if (!c->connected || !c->resumed || !edge_stream_room(&c->stream)) return false;
     edge_client_write(c, &(struct edge_frame){
                              .type = EDGE_F_PUBLISH, .group = group, .after = after, .data = op});

@@ -1,0 +1,151 @@
+/* The channels that an edge has open. */
+#include "tests/unit/cluster/edge/session.h"
+
+enum { LINGER_MS = 30000 };
+
+static void users_share_one_cursor_and_each_gets_the_position(void **state)
+{
+    (void)state;
+    commit("a", 3);
+    open_channel("a", 1);
+    open_channel("a", 2);
+    EXPECT(up(), "OPEN a 0:0");
+    assert_false(edge_client_is_loaded(edge.client));
+    EXPECT(down(), "POSITION 7:3");
+    EXPECT(effects(&edge), "reply 1 at 7:3, reply 2 at 7:3");
+    assert_true(edge_client_is_loaded(edge.client));
+    open_channel("a", 3);
+    EXPECT(effects(&edge), "reply 3 at 7:3");
+    EXPECT(up(), "");
+}
+
+static void a_user_that_has_gone_gets_no_reply(void **state)
+{
+    (void)state;
+    for (uint64_t cookie = 1; cookie <= 3; cookie++)
+        open_channel("a", cookie);
+    edge_client_close(edge.client, S("a"), 2);
+    edge_client_close(edge.client, S("unknown"), 1);
+    (void)round_trip();
+    EXPECT(effects(&edge), "reply 1 at 7:0, reply 3 at 7:0");
+}
+
+static void messages_enter_the_cache_unless_they_have_no_position(void **state)
+{
+    (void)state;
+    commit("a", 1);
+    load_channel("a");
+    commit("a", 1);
+    commit_unlogged("a", "u");
+    commit("a", 1);
+    (void)down();
+    EXPECT(effects(&edge), "commit a 2 m, commit a 0 u, commit a 3 m");
+    assert_int_equal(fx_read(edge.host.store, group_of("a"), "a", 1, 10), 2);
+    assert_true(cached("a").partial); /* only the voter can say whether message 1 is gone */
+}
+
+static void an_unused_channel_lingers_and_a_new_user_keeps_it(void **state)
+{
+    (void)state;
+    load_channel("a");
+    load_channel("b");
+    edge_client_close(edge.client, S("a"), EDGE_COOKIE_NONE);
+    edge_client_close(edge.client, S("b"), EDGE_COOKIE_NONE);
+    edge_client_close(edge.client, S("b"), EDGE_COOKIE_NONE); /* one too many has no effect */
+    run(LINGER_MS - 100);
+    assert_int_equal(status_of(&edge).channels, 2);
+    open_channel("b", EDGE_COOKIE_NONE);
+    tick(100);
+    commit("a", 1);
+    EXPECT(down(), "MESSAGE 1"); /* it crosses the CLOSE */
+    EXPECT(effects(&edge), "");
+    EXPECT(up(), "CLOSE");
+    assert_int_equal(cached("a").epoch, 0);
+    assert_int_equal(cached("b").epoch, EPOCH);
+    assert_int_equal(status_of(&near).cursors, 1);
+}
+
+static void a_channel_that_this_session_has_not_named_is_closed_silently(void **state)
+{
+    (void)state;
+    load_channel("a");
+    lose_near();
+    open_channel("b", 1);
+    edge_client_close_all(edge.client);
+    EXPECT(effects(&edge), "reply 1 at 0:0");
+    EXPECT(up(), "RESUMED");
+    assert_int_equal(status_of(&edge).channels, 0);
+}
+
+static void a_jump_empties_the_cache_and_makes_subscribers_compare(void **state)
+{
+    (void)state;
+    load_channel("a");
+    commit("a", 2);
+    (void)down();
+    (void)effects(&edge);
+    assert_int_equal(forge_down(FRAME(POSITION, .id = 1, .epoch = EPOCH, .seq = 9, .floor = 9,
+                                      .flags = EDGE_FLAG_EVICTED)),
+                     DUN_OK);
+    EXPECT(effects(&edge), "resync");
+    struct store_position pos = cached("a");
+    assert_true(pos.seq == 9 && pos.first_seq == 10 && pos.evicted && !pos.partial);
+}
+
+static void a_message_that_does_not_follow_the_cache_is_malformed(void **state)
+{
+    (void)state;
+    const struct edge_frame t[] = {
+        {.type = EDGE_F_MESSAGE, .id = 1, .epoch = EPOCH, .after = 3, .seq = 4},
+        {.type = EDGE_F_MESSAGE, .id = 1, .epoch = EPOCH, .after = 1, .seq = 3},
+        {.type = EDGE_F_MESSAGE, .id = 1, .epoch = EPOCH, .after = 2, .seq = 2},
+        {.type = EDGE_F_MESSAGE, .id = 1, .epoch = EPOCH + 1, .after = 2, .seq = 3},
+        {.type = EDGE_F_MESSAGE, .id = 2}, /* before the channel's position */
+        {.type = EDGE_F_POSITION, .id = 1, .seq = 5}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        commit("a", 2);
+        load_channel("a");
+        open_channel("b", 1);
+        assert_int_equal(forge_down(&t[i]), DUN_E_MALFORMED);
+        assert_null(strstr(effects(&edge), "commit"));
+        assert_true(cached("a").epoch == EPOCH && cached("a").seq == 2);
+        story_restart();
+    }
+}
+
+static void many_channels_are_named_a_window_at_a_time(void **state)
+{
+    (void)state;
+    enum { COUNT = 1500 };
+    char name[DUN_CHANNEL_MAX + 1];
+    for (uint32_t i = 0; i < COUNT; i++) {
+        (void)snprintf(name, sizeof name, "%0250u", i);
+        open_channel(name, EDGE_COOKIE_NONE);
+    }
+    lose_near();
+    read_range("a", range_after(0), 1);
+    const char *first = up();
+    uint32_t named = occurrences(first, "OPEN");
+    assert_in_range(named, 1, COUNT - 1);
+    assert_int_equal(occurrences(first, "RESUMED") + occurrences(first, "READ"), 0);
+    assert_false(publish("a", "p", 1));
+    (void)down();
+    const char *second = up();
+    assert_int_equal(named + occurrences(second, "OPEN"), COUNT);
+    assert_non_null(strstr(second, "RESUMED, READ a"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        STORY(users_share_one_cursor_and_each_gets_the_position),
+        STORY(a_user_that_has_gone_gets_no_reply),
+        STORY(messages_enter_the_cache_unless_they_have_no_position),
+        STORY(an_unused_channel_lingers_and_a_new_user_keeps_it),
+        STORY(a_channel_that_this_session_has_not_named_is_closed_silently),
+        STORY(a_jump_empties_the_cache_and_makes_subscribers_compare),
+        STORY(a_message_that_does_not_follow_the_cache_is_malformed),
+        STORY(many_channels_are_named_a_window_at_a_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
