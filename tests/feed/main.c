@@ -126,7 +126,8 @@ static void run_seeds(uint64_t first, uint64_t last)
         run_seed(seed);
 }
 
-/* In a process of its own, which the oracle ends, or an assertion of the hub. */
+/* In a process of its own, which the oracle must end. A crash does not show that the oracle would
+ * notice the fault. */
 static bool is_found(int mutation, const char *name, uint64_t first, uint64_t last)
 {
     int status = 0;
@@ -139,9 +140,16 @@ static bool is_found(int mutation, const char *name, uint64_t first, uint64_t la
         run_seeds(first, last);
         _exit(0);
     }
-    bool found = waitpid(child, &status, 0) == child && status != 0;
-    if (!found) puts("NOT found");
-    return found;
+    pid_t ended = waitpid(child, &status, 0);
+    DUN_ASSERT(ended == child);
+    if (WIFEXITED(status) && WEXITSTATUS(status) == ORACLE_STATUS) return true;
+    if (status == 0)
+        puts("NOT found");
+    else if (WIFSIGNALED(status))
+        printf("NOT found: the run crashed with signal %d\n", WTERMSIG(status));
+    else
+        printf("NOT found: the run failed with status %d\n", WEXITSTATUS(status));
+    return false;
 }
 
 static bool find_mutations(const char *which, uint64_t first, uint64_t last)

@@ -119,7 +119,9 @@ void client_step(struct model *m, struct client *c);
 void client_disconnect(struct client *c);
 const char *client_transport(const struct client *c);
 
-/* ---- oracle.c; each ends the process with status 1 if the rule is broken ---- */
+/* ---- oracle.c; each ends the process with ORACLE_STATUS if the rule is broken ---- */
+
+enum { ORACLE_STATUS = 3 }; /* a sanitizer that finds an error exits with 1 */
 
 void oracle_gap(struct model *m, const struct client *c, struct cursor *at, struct told_gap gap);
 void oracle_position(struct model *m, const struct client *c, struct cursor *at, uint32_t partition,

@@ -13,7 +13,7 @@ static void broken(const struct model *m, const struct client *c, const struct c
            client_transport(c), at->key, at->partition, (unsigned long long)at->seq, what,
            partition, (unsigned long long)seq);
     fflush(stdout);
-    _Exit(1);
+    _Exit(ORACLE_STATUS);
 }
 
 static const struct record *record_at(const struct model *m, uint32_t partition, uint64_t seq)

@@ -157,6 +157,8 @@ void scan_take(struct scan *s, struct store_msg *m)
         j->bytes += store_msg_cost(m);
         s->bytes += sizeof(struct store_msg *);
         if (j->bytes < j->bytes_max) continue;
+        /* A step that ended on a repeat would fail the hub's assertion before any client saw it. */
+        if (DUN_MUTATE(MUTATION_SHARED_REPEATS) && m->seq <= j->after) continue;
         dun_list_remove(&j->node);
         dun_list_append(&full, &j->node);
     }
