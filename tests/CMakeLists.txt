@@ -137,6 +137,9 @@ dun_test(platform/debian13 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/plat
 dun_test(platform/arm64 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/arm64)
 
 dun_test(scripts/seeded_mistakes scripts 300 LOAD 4 ONLINE COMMAND ${here}/scripts/seeded_mistakes)
+if(DUN_KAFKA)
+  dun_test(scripts/kafka scripts 300 LOAD 2 COMMAND ${here}/scripts/kafka_start)
+endif()
 dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report.py)
 
 # The replication rules under the model checker (docs/model).

@@ -16,6 +16,16 @@ kafka_die() { # STATUS TEXT...
     exit "$1"
 }
 
+# kafka_failed STATUS VERSION TEXT NODE...: ends the script after a failed start. The logs are copied, because the
+# next start, or the end of the cluster's owner, deletes the folder that has them.
+kafka_failed() {
+    local n kept
+    kept=$PWD/build/kafka/failed/$2-$(date -u +%Y%m%dT%H%M%S)-$BASHPID
+    mkdir -p "$kept"
+    for n in "${@:4}"; do cp "$dir/$n/log" "$kept/$n.log"; done
+    kafka_die "$1" "$3. The logs are in $kept."
+}
+
 # ---- the programs ----
 
 # kafka_get VERSION: downloads and prepares it, unless that is done.
@@ -33,11 +43,11 @@ kafka_get() (
         rm -rf "$home/part"
         mvn -q -B -C -Dstyle.color=never -f tests/kafka/pom.xml "$KAFKA_COPY" -Dkafka.version="$1" \
             -DincludeScope=runtime -DoutputDirectory="$PWD/$home/part" </dev/null >&2 ||
-            kafka_die 69 "Maven could not get Kafka $1; it says why above."
+            kafka_die 69 "Maven could not get Kafka $1; it says why above. A test has no network, so first run:" \
+                "scripts/kafka fetch $1"
         mv "$home/part" "$home/libs"
     fi
-    [[ -d $home/formatted ]] || kafka_rehearse "$1" ||
-        kafka_die 69 "Kafka $1 does not run here${why:+: $why}; see $home/rehearsal/1/log."
+    [[ -d $home/formatted ]] || kafka_rehearse "$1" || kafka_failed 69 "$1" "Kafka $1 does not run here: $why" 1
     [[ $home/tool/KafkaTool.class -nt tests/kafka/KafkaTool.java ]] ||
         javac -Xlint:all -Werror -cp "$home/libs/*" -d "$home/tool" tests/kafka/KafkaTool.java >&2 ||
         kafka_die 69 "tests/kafka/KafkaTool.java does not compile; javac says why above."
@@ -71,7 +81,7 @@ kafka_rehearse() {
     rm -rf "$dir" "$home/classes.jsa"
     kafka_java "$1"
     kafka_plan
-    "${java[@]}" kafka.tools.StorageTool format -t "$(kafka_id)" -c "$dir/1/properties" >"$dir/1/log" 2>&1 || return 1
+    kafka_storage_tool "$(kafka_id)" || return 1
     cp -r "$dir/1/data" "$dir/formatted"
     java=("${java[@]/-XX:SharedArchiveFile=/-XX:ArchiveClassesAtExit=}")
     trap 'kafka_end KILL 0 1' EXIT
@@ -82,9 +92,17 @@ kafka_rehearse() {
     rm -rf "$dir"
 }
 
-kafka_id() { # 16 random bytes, as Kafka writes them
-    local id
-    id=$(head -c 16 /dev/urandom | base64)
+# kafka_storage_tool CLUSTER_ID: formats the data folder of node 1. On failure why says more.
+kafka_storage_tool() {
+    "${java[@]}" kafka.tools.StorageTool format --cluster-id="$1" -c "$dir/1/properties" >"$dir/1/log" 2>&1 && return
+    why="its storage tool failed: $(tail -n 1 "$dir/1/log")"
+    return 1
+}
+
+# kafka_id: 16 random bytes, as Kafka writes them. No id begins with "-", which programs take for an option.
+kafka_id() {
+    local id=+
+    while [[ $id == +* ]]; do id=$(head -c 16 /dev/urandom | base64); done
     id=${id//+/-}
     id=${id//\//_}
     printf '%s' "${id%==}"
