@@ -1,11 +1,12 @@
 // The part of a build's surface that a running cluster shows: routes, JSON fields and metrics.
 // Some fields appear only after a failure, so the cluster loses one peer and then its majority.
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import http from 'node:http';
 import net from 'node:net';
 import { join } from 'node:path';
 import { request } from '../e2e/lib/http.mjs';
-import { devPort, run } from '../e2e/lib/peers.mjs';
+import { devPort, run, scratchDir } from '../e2e/lib/peers.mjs';
 import { until, within } from '../e2e/lib/wait.mjs';
 
 const ROUTES = [
@@ -38,7 +39,7 @@ const SECRET = 'a secret of sixteen bytes and more';
 // Keys that are data: ids of clients, names of peers, and close codes.
 const DATA_KEY = /^([0-9a-f-]{16,}|n\d|\d+)$/;
 // Fields that come and go with the timing of a run.
-const TRANSIENT = /\.(skew_ms|skew_peer|partial|kafka\.why|kafka\.remedy|closes\.\*|errors\.\*)$/;
+const TRANSIENT = /\.(skew_ms|skew_peer|partial|kafka\.why|kafka\.remedy|closes\.\*|errors\.\*|figures\.(published|delivered|gaps|commits|store))$/;
 
 /** One fact for each field of @value, with its type. */
 function addJson(facts, where, value, path = '') {
@@ -70,9 +71,9 @@ class Probe {
     this.admin = `http://127.0.0.1:${port - 52}`;
   }
 
-  async start(options) {
+  async start(options, shape) {
     const secret = ['--set', `token.hmac_secret=${SECRET}`];
-    this.dev = run(this.dunlin, ['dev', '--port', `${this.port}`, '--', ...secret, ...options]);
+    this.dev = run(this.dunlin, ['dev', '--port', `${this.port}`, ...shape, '--', ...secret, ...options]);
     await until('the cluster is ready', 60_000, () => /^ready$/m.test(this.dev.stdout));
     const line = /^peer=n1 .*/m.exec(this.dev.stdout)[0];
     for (const [, name] of line.matchAll(/(\w+)=/g)) this.facts.add(`output dunlin dev ${name}=`);
@@ -127,11 +128,30 @@ async function addBenchmarks(p) {
   await p.benchmark('overload', 'crowd', '--pid', p.pid('n1'), ...small);
 }
 
+async function addApiTool(p) {
+  const server = ['--server', p.urls[0]];
+  for (const command of ['history', 'presence']) await p.tool(command, 'news', ...server);
+  for (const command of ['channels', 'connections']) await p.tool(command, ...server);
+  await p.tool('disconnect', '--user', 'nobody', ...server);
+  for (const words of [['voters', 'list'], ['voters', 'set', 'n1,n2,n3'], ['cluster', 'upgrade']])
+    addJson(p.facts, `dunlin ${words.slice(0, 2).join(' ')}`, await p.json([p.dunlin, ...words], '--server', p.admin));
+}
+
+/** What a voter reports of an edge, and `store check` of the sample directory. */
+async function addEdgeAndStore(facts, build) {
+  const serves = ({ others: [{ ready, report }] }) => ready && report.ready && report.edge.voter;
+  await withCluster(facts, build, [], (p) => p.page('/status', serves), ['--peers', '1', '--edges', '1']);
+  execFileSync('tar', ['-C', scratchDir(), '-xzf', join(build.source, 'tests/samples/format-1.tar.gz')]);
+  await new Probe(facts, build, 0).tool('store', 'check', scratchDir());
+}
+
 async function addApi(p) {
   const { token } = await p.json([p.dunlin, 'token'], '--secret', SECRET, '--user', 'anna');
   const sub = run(p.dunlin, ['sub', 'news', '--token', token, '--server', p.urls[0]]);
   await until('the client is subscribed', 20_000, () => sub.stderr.includes('subscribed at'));
   for (const [method, body] of CALLS) {
+    // The tool's commands need the subscriber, which the last call disconnects.
+    if (method === 'disconnect' && p.facts.has('command dunlin history')) await addApiTool(p);
     const options = { method: 'POST', body: JSON.stringify(body), agent: false };
     const res = await request(`${p.urls[0]}/api/${method}`, options);
     if (res.status === 200) addJson(p.facts, `/api/${method}`, res.json());
@@ -177,10 +197,10 @@ async function addLostMajority(p) {
   await p.tool('voters', 'forget', 'n9', '--server', p.admin);
 }
 
-async function withCluster(facts, build, options, steps) {
+async function withCluster(facts, build, options, steps, shape = []) {
   const p = new Probe(facts, build, await devPort(3));
   try {
-    await p.start(options);
+    await p.start(options, shape);
     await steps(p);
   } finally {
     p.dev.child.kill('SIGKILL'); // the peers die with it
@@ -213,4 +233,5 @@ export async function addLive(facts, build) {
     await addRecovery(p);
     await addLostMajority(p);
   });
+  if (facts.has('command dunlin store')) await addEdgeAndStore(facts, build);
 }

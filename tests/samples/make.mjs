@@ -1,4 +1,4 @@
-// Makes the sample of the format that the built programs write; see README.md.
+// Makes the sample of the release whose programs are in DUN_BIN; see README.md.
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,6 +37,7 @@ story('a directory with each kind of message in a snapshot and in the log, and a
   await n1.terminate();
   const check = await checkStore(n1.dir);
   writeFileSync(join(n1.dir, 'expected.json'), `${JSON.stringify({ check, histories }, null, 2)}\n`);
-  const sample = fileURLToPath(new URL(`format-${check.format}.tar.gz`, import.meta.url));
+  const [, version] = execFileSync(dunlin, ['--version'], { encoding: 'utf8' }).split(/\s/);
+  const sample = fileURLToPath(new URL(`${version}.tar.gz`, import.meta.url));
   execFileSync('tar', ['-C', n1.dir, '--owner=0', '--group=0', '-czf', sample, '.']);
 });

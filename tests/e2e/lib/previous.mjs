@@ -47,26 +47,35 @@ export function build(src, targets) {
   return out;
 }
 
-/** { previous, foreign }: programs; the packets of the second have a version that nobody knows.
- *  Ends the process as skipped if the history does not reach back to the commit. */
-export function previousRelease() {
-  const dir = join(binDir, 'previous', commit);
-  const [previous, foreign] = ['previous', 'foreign'].map((name) => join(dir, `dunlind-${name}`));
-  if (existsSync(previous) && existsSync(foreign)) return { previous, foreign };
+/** The sources of @revision; ends the process as skipped if the history does not reach back to it. */
+function sourcesOf(revision, dir) {
   const src = join(dir, 'src');
   try {
-    unpack(commit, src);
+    unpack(revision, src);
   } catch {
-    console.log(`skipped: commit ${commit} is not here; fetch the whole history (git fetch --unshallow)`);
+    console.log(`skipped: commit ${revision} is not here; fetch the whole history (git fetch --unshallow)`);
     process.exit(SKIPPED);
   }
-  copyFileSync(join(build(src, ['dunlind']), 'dunlind'), previous);
+  return src;
+}
 
-  const wire = join(src, 'cluster/wire.h');
-  const text = readFileSync(wire, 'utf8');
-  const other = text.replace(/\b(WIRE_VERSION\w*) = \d+/g, '$1 = 99');
-  if (other === text) throw new Error(`${wire} has no WIRE_VERSION`);
-  writeFileSync(wire, other);
-  copyFileSync(join(build(src, ['dunlind']), 'dunlind'), foreign);
-  return { previous, foreign };
+/** { dunlind, dunlin, foreign }: the programs of a release, by default the previous one. The packets of `foreign`,
+ *  which is only built for that one, have a version that nobody knows. Tests that call this need LOCK previous. */
+export function release(revision = commit) {
+  const dir = join(binDir, 'previous', revision);
+  const programs = Object.fromEntries(['dunlind', 'dunlin', 'foreign'].map((name) => [name, join(dir, name)]));
+  if (existsSync(join(dir, 'done'))) return programs;
+  const src = sourcesOf(revision, dir);
+  const out = build(src, ['dunlind', 'dunlin']);
+  for (const name of ['dunlind', 'dunlin']) copyFileSync(join(out, name), programs[name]);
+  if (revision === commit) {
+    const wire = join(src, 'cluster/wire.h');
+    const text = readFileSync(wire, 'utf8');
+    const other = text.replace(/\b(WIRE_VERSION\w*) = (\d+)\b(?! <<)/g, '$1 = 9$2');
+    if (other === text) throw new Error(`${wire} has no WIRE_VERSION`);
+    writeFileSync(wire, other);
+    copyFileSync(join(build(src, ['dunlind']), 'dunlind'), programs.foreign);
+  }
+  writeFileSync(join(dir, 'done'), '');
+  return programs;
 }
