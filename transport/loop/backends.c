@@ -17,7 +17,7 @@ static void say_failure(struct backends *b, const char *url, const char *why)
             url, why);
 }
 
-/* 202 Accepted or 206 Partial Content is no decision. Calls and events need none. */
+/* Calls and events grant nothing, so backend.accept_2xx does not apply to them. */
 static bool is_good_status(const struct backends *b, enum backend_kind kind, int status)
 {
     bool any_2xx = b->accept_2xx || kind == BACKEND_RPC || kind == BACKEND_EVENTS;

@@ -119,6 +119,9 @@ void config_backend_check(struct config *c)
     check_headers(c, "backend.headers", &b->headers);
     check_headers(c, "backend.emulated_headers", &b->emulated_headers);
     write_static_headers(c);
+    /* With both, a bare "202 Accepted" would grant. Only the operator may choose that. */
+    if (b->empty_answer_grants && config_source_of(c, "backend.accept_2xx")->from.len == 0)
+        c->backend.accept_2xx = false;
     config_backend_check_authority(c, "backend.ca_file", b->ca_file);
     if (b->key != NULL && strpbrk(b->key, "\r\n") != NULL)
         config_fault(c, config_source_of(c, "backend.key"),

@@ -106,7 +106,7 @@ static const struct key keys[] = {
      KEY_SECRET | KEY_HEADERS, NULL},
     {"backend.ca_file", TEXT, AT(backend.ca_file), 1, 4095, NULL, KEY_PATH, NULL},
     {"backend.concurrency", COUNT, AT(backend.concurrency), 1, 128, NULL, 0, "8"},
-    {"backend.accept_2xx", BOOL, AT(backend.accept_2xx), 0, 0, NULL, 0, NULL},
+    {"backend.accept_2xx", BOOL, AT(backend.accept_2xx), 0, 0, NULL, 0, "true"},
     {"backend.empty_answer_grants", BOOL, AT(backend.empty_answer_grants), 0, 0, NULL, 0, NULL},
     {"backend.refresh_tokens", WORD, AT(backend.refresh_tokens), 0, 0, "late, always, never", 0,
      NULL},

@@ -110,6 +110,7 @@ export const KNOWN = {
     at(/backend refresh answers \{"error"/, /end/, /"nothing"/),
     at(/backend connect answers user twice/, WHOLE, /"lower"/),
   ],
+  'Status 201 of a backend': [/^backend (connect|subscribe|publish) answers with status 201 /],
   'Subscribes that the backend decides': [at(/backend subscribe to a slow and a fast/, /fastIsFirst/, /true/)],
   'A failed `rpc`': [
     /^backend rpc answers .* \| \.error\.(code: 100 \/ 1000|message: "internal server error" \/ "outcome unknown"|temporary: true \/ none)$/,

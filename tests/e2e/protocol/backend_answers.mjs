@@ -80,13 +80,15 @@ story('answers that are written for Centrifugo keep their meaning', async () => 
   assert.deepEqual(Object.keys(both.result.subs), ['#cleo']);
 });
 
-story('only status 200 grants, unless backend.accept_2xx is set', async () => {
-  const peer = await startPeer();
+story('any 2xx status grants, unless backend.accept_2xx is off or empty answers grant', async () => {
+  const strict = [await startPeer({ accept_2xx: false }), await startPeer({ empty_answer_grants: true })];
   for (const status of [201, 202, 203, 206]) {
-    assert.deepEqual(await outcomes(peer, { status }), [100, 100, 100, 'yes']);
-    assert.deepEqual(await outcomes(lenient, { status }), ['yes', 'yes', 'yes', 'yes']);
+    for (const peer of [usual, lenient]) assert.deepEqual(await outcomes(peer, { status }), ['yes', 'yes', 'yes', 'yes']);
+    for (const peer of strict) assert.deepEqual(await outcomes(peer, { status }), [100, 100, 100, 'yes']);
+    assert.deepEqual(await outcomes(usual, { status, answer: '{}' }), [3501, 103, 103, 'yes']);
   }
-  await peer.logged(/backend_failed .*status is 201; respond with 200, or set backend\.accept_2xx/);
+  assert.deepEqual((await outcomes(usual, { status: 204 })).slice(0, 3), [100, 100, 100], 'no body grants nothing');
+  for (const peer of strict) await peer.logged(/backend_failed .*status is 201; respond with 200, or set backend\.accept_2xx/);
 });
 
 story('the backend decides on a # channel, unless that lists users or is personal', async () => {
