@@ -583,6 +583,7 @@ static dun_err set_value(const struct setting *s, void *at, const char *value, b
     copy[len] = '\0';
     dun_err e = is_placeholder(s, copy) ? bad(s, copy, TEMPLATE_UNRENDERED)
                                         : parse_value(s, at, copy, narrow);
+    if (e == DUN_OK && (s->key->flags & KEY_SIGNS) != 0) set_text(at, value);
     sodium_memzero(copy, len);
     dun_free(copy);
     return e;

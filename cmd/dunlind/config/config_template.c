@@ -90,6 +90,21 @@ bool template_is_all(const char *secret)
     return false;
 }
 
+bool template_is_accident(const char *secret)
+{
+    size_t rest = 0;
+    bool symbol = false;
+    for (const char *p = secret; *p != '\0';) {
+        size_t len = placeholder_at(p, false);
+        if (len == 0) {
+            symbol |= strchr(LETTERS DIGITS "-_.:/=,{} \r\n", *p) == NULL;
+            rest++;
+        }
+        p += len == 0 ? 1 : len;
+    }
+    return symbol && rest >= CONFIG_SECRET_MIN;
+}
+
 /* The NAME of the ${NAME} at @p; empty: something else stands there. */
 static struct dun_slice variable_at(const char *p)
 {

@@ -39,5 +39,8 @@ bool template_occurs(const char *value, bool channel);
 bool template_is_all(const char *secret);
 /* The same without forms such as $NAME or @NAME@, which people also choose as passwords. */
 bool template_is_marked(const char *secret);
+/* Does @secret look random, so that a placeholder in it is an accident? Then it is long enough
+ * without its placeholders, and has a symbol there that no prefix such as "app-1." has. */
+bool template_is_accident(const char *secret);
 
 #endif

@@ -11,10 +11,18 @@
 
 enum { FILE_MAX = 1 << 20 };
 
+/* A secret that ends in a line break makes two keys: a backend that reads the same variable signs
+ * with the line break, and one that trims it signs without. */
 static void add_secret(struct config *c, const char *secret)
 {
     if (secret == NULL) return;
-    const struct jwt_key key = jwt_key_of_secret(dun_slice_str(secret));
+    size_t len = strlen(secret);
+    while (len > 0 && (secret[len - 1] == '\n' || secret[len - 1] == '\r'))
+        len--;
+    struct jwt_key key = jwt_key_of_secret(dun_slice(secret, len));
+    jwt_keyring_add(&c->token_keys, &key);
+    if (secret[len] == '\0') return;
+    key = jwt_key_of_secret(dun_slice_str(secret));
     jwt_keyring_add(&c->token_keys, &key);
 }
 

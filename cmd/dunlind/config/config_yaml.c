@@ -134,10 +134,17 @@ static char *expanded(const struct file *f, const char *key, const yaml_node_t *
     struct template_expansion x = {.variables = f->variables,
                                    .channel = config_option_is_channel(key)};
     char *text = NULL;
-    if (template_expand(&x, text_of(n)) == DUN_OK)
+    if (template_expand(&x, text_of(n)) == DUN_OK) {
         text = dun_strdup((const char *)x.text.data);
-    else
+    } else if (config_is_secret(key) && template_is_accident(text_of(n))) {
+        text = dun_strdup(text_of(n));
+        config_warn(f->c, at,
+                    "%s: a part of this secret looks like a variable or a template, and is taken "
+                    "as written; if that is right, put " TEMPLATE_LITERAL_TAG " before it",
+                    key);
+    } else {
         config_fault(f->c, at, "%s: %s", key, x.why);
+    }
     at->literal = x.escaped;
     if (x.text.len > 0) sodium_memzero(x.text.data, x.text.len);
     dun_buf_deinit(&x.text);

@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import { dunlin, dunlind, patience } from '../lib/env.mjs';
 import { api } from '../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
-import { connected, jwt } from '../lib/raw.mjs';
+import { Raw, connected, jwt } from '../lib/raw.mjs';
 import { within } from '../lib/wait.mjs';
 
 const secret = () => randomBytes(16).toString('hex');
@@ -150,4 +150,30 @@ story('a line break after a secret is dropped, by the peer and by the tool', asy
 
   const doctor = await finish(dunlin, ['doctor', '--config', cluster.configFile(peer)]);
   assert.match(doctor.stdout, /\.yaml is valid/, 'the doctor has the variables of the running peer');
+});
+
+story('a backend may sign with the line break that ends a token secret', async () => {
+  const [now, previous] = [secret(), secret()];
+  const env = { DUNLIN_TOKEN_HMAC_SECRET: `${now}\n` };
+  const [peer] = (await startCluster({ peers: 1, config: `token:\n  hmac_secret_previous: |\n    ${previous}\n`, env })).peers;
+  for (const key of [now, `${now}\n`, previous, `${previous}\n`]) (await connected(peer, { token: jwt(key, { sub: 'ann' }) })).close();
+  const raw = await new Raw(peer).opened;
+  raw.batch({ connect: { token: jwt(`${now}\n\n`, { sub: 'ann' }) } });
+  assert.equal((await raw.end()).code, 3500);
+});
+
+story('a random secret in the file may hold the marks of a template by accident', async () => {
+  for (const [i, marks] of ['${k8#]Z}', '${Qz}', '{{x;7}}', '<%a^%>'].entries()) {
+    const key = `u7!Rw+2f${marks}9pL&c4Xe${i}`;
+    const config = JSON.stringify({ api: { key, keys: { b: `b${key}` }, scopes: { b: 'all' } }, token: { hmac_secret: key } });
+    const [peer] = (await startCluster({ peers: 1, config })).peers;
+    for (const given of [key, `b${key}`])
+      assert.equal((await api(peer, 'info', {}, { headers: { 'X-API-Key': given } })).status, 200, marks);
+    (await connected(peer, { token: jwt(key, { sub: 'ann' }) })).close();
+    const warning = await peer.logged(/token\.hmac_secret: .*is taken as written/);
+    assert.ok(!warning.includes(marks), warning);
+  }
+  for (const guessable of ['the-shop-in-production-{{ secret }}', 'the_shop_in_production.${UNSET}', 'p@ss!${A_VARIABLE_THAT_IS_NOT_SET}'])
+    await refused(/unrendered template|is not set/, `api: {key: "${guessable}"}\n`);
+  await refused(/unrendered template/, 'token: {issuer: "https://login.example/?tenant={{ tenant }}"}\n');
 });
