@@ -75,14 +75,14 @@ bool sub_any_in(const struct session *s, bool fed)
     return false;
 }
 
-bool sub_state_fits(const struct session *s, size_t bytes, const struct sub *renewed)
+bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed)
 {
-    if (bytes == 0) return true;
+    if (filter + info == 0) return true;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
-        bytes += dun_blob_text(sub->extra->filter).len;
-        if (sub != renewed) bytes += dun_blob_text(sub->extra->chan_info).len;
+        filter += dun_blob_text(sub->extra->filter).len;
+        if (sub != renewed) info += dun_blob_text(sub->extra->chan_info).len;
     }
-    return bytes <= SUB_STATE_BYTES_MAX;
+    return filter <= SUB_FILTERS_MAX && info <= SUB_INFOS_MAX;
 }
 
 struct sub *sub_create(struct session *s, struct dun_slice channel, const struct hub_namespace *ns,

@@ -6,8 +6,9 @@
 #include "transport/hub/gap.h"
 #include "transport/hub/session.h"
 
-/* Filters and chan_info of all subscriptions of a session: 512 bytes each, or 15 large filters. */
-enum { SUB_STATE_BYTES_MAX = 64 * 1024 };
+/* Bytes in all subscriptions of a session. Any client can choose filters, but chan_info comes from
+ * the operator's backend, so each subscription may have as much as a publisher can show. */
+enum { SUB_FILTERS_MAX = 64 * 1024, SUB_INFOS_MAX = DUN_CLIENT_CHANNELS_MAX * DUN_INFO_MAX };
 
 /* Where a client wants to begin. */
 struct sub_resume {
@@ -124,9 +125,9 @@ static inline struct sub *sub_next_with_joins(const struct sub *sub)
 struct sub *sub_find(const struct session *s, struct dun_slice channel);
 /* Is @s subscribed to a feed's channel (@fed), or to a replicated one? */
 bool sub_any_in(const struct session *s, bool fed);
-/* Whether @s stays within SUB_STATE_BYTES_MAX with @bytes more of filters and chan_info.
- * @renewed: the subscription whose chan_info they replace, or NULL. */
-bool sub_state_fits(const struct session *s, size_t bytes, const struct sub *renewed);
+/* Whether @s stays within SUB_FILTERS_MAX and SUB_INFOS_MAX with so many more bytes.
+ * @renewed: the subscription whose chan_info is replaced, or NULL. */
+bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed);
 /* Registers the subscription for delivery. The caller then calls sub_start(). */
 struct sub *sub_create(struct session *s, struct dun_slice channel, const struct hub_namespace *ns,
                        const struct sub_options *o);

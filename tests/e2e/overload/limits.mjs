@@ -151,18 +151,18 @@ async function stateByFilter(bytes, client) {
 }
 
 async function stateByToken(bytes, client) {
-  await holdFilters(client);
-  return client.ask({ subscribe: { channel: 'a', token: infoToken('a', bytes - 60 * KiB) } });
+  for (let i = 0; i < 63; i++) assert.equal(await client.ask({ subscribe: { channel: `${i}`, token: infoToken(`${i}`, 8 * KiB) } }), 'ok');
+  return client.ask({ subscribe: { channel: 'a', token: infoToken('a', bytes - 504 * KiB) } });
 }
 
 async function stateByRefresh(bytes, client) {
-  assert.equal(await stateByToken(62 * KiB, client), 'ok');
-  return client.ask({ sub_refresh: { channel: 'a', token: infoToken('a', bytes - 60 * KiB) } });
+  assert.equal(await stateByToken(510 * KiB, client), 'ok');
+  return client.ask({ sub_refresh: { channel: 'a', token: infoToken('a', bytes - 504 * KiB) } });
 }
 
 async function stateByApi(bytes, client) {
-  assert.equal(await stateByToken(62 * KiB, client), 'ok');
-  const body = { client: client.replies[0].connect.client, channel: 'b', info: text(bytes - 62 * KiB - 2) };
+  assert.equal(await stateByToken(510 * KiB, client), 'ok');
+  const body = { client: client.replies[0].connect.client, channel: 'b', info: text(bytes - 510 * KiB - 2) };
   return (await call(peer, 'subscribe', body, withKey)).num_clients === 1 ? 'ok' : 'not subscribed';
 }
 
@@ -247,10 +247,10 @@ const LIMITS = [
   ['bytes of a filter in a list', 4 * KiB, clients(), subscribeWith((n) => ({ key: 'k', cmp: 'in', vals: times(n - 1, () => 'v') })), BAD],
   ['bytes of a filter in many nodes', 4 * KiB, clients(),
     subscribeWith((n) => ({ op: 'and', nodes: times(32, (i) => ({ key: 'k', cmp: 'in', vals: ['a', 'b', text(i > 0 ? 125 : n - 3971)] })) })), BAD],
-  ['bytes of subscription state, by a filter', 64 * KiB, clients(), stateByFilter, OVER],
-  ['bytes of subscription state, by a token', 64 * KiB, clients(), stateByToken, OVER],
-  ['bytes of subscription state, by a refresh', 64 * KiB, clients(), stateByRefresh, OVER],
-  ['bytes of subscription state, by the API', 64 * KiB, clients(isWebSocket), stateByApi, 'not subscribed'],
+  ['bytes of all filters', 64 * KiB, clients(), stateByFilter, OVER],
+  ['bytes of subscription info, by a token', 512 * KiB, clients(), stateByToken, OVER],
+  ['bytes of subscription info, by a refresh', 512 * KiB, clients(), stateByRefresh, OVER],
+  ['bytes of subscription info, by the API', 512 * KiB, clients(isWebSocket), stateByApi, 'not subscribed'],
 
   ['channels of a broadcast', 4096, apiCalls('broadcast'), (n) => message({ channels: channelsOf(n) }), BAD],
   ['commands of a batch', 1024, apiCalls('batch'), (n) => ({ commands: times(n, () => ({ history: { channel: 'log:a' } })) }), BAD],

@@ -224,7 +224,7 @@ static void on_subscribe(struct session *s, const struct cmd *c)
     if (!authorize(s, c, &grant)) return;
     struct filter_writer filter = {0};
     if (!read_filter(s, c, &filter) ||
-        !centrifuge_subs_fit(s, c->id, filter.out.len + grant.sub.chan_info.len, NULL)) {
+        !centrifuge_subs_fit(s, c->id, filter.out.len, grant.sub.chan_info.len, NULL)) {
         dun_buf_deinit(&filter.out);
         return;
     }

@@ -195,7 +195,7 @@ void centrifuge_login_sub_refresh(struct session *s, const struct cmd *c)
         centrifuge_conn_close(s, CMD_CLOSE_INVALID_TOKEN);
         return;
     }
-    if (!centrifuge_subs_fit(s, c->id, grant.sub.chan_info.len, sub)) return;
+    if (!centrifuge_subs_fit(s, c->id, 0, grant.sub.chan_info.len, sub)) return;
     sub_renew(sub, &grant.sub);
     centrifuge_conn_arm(s);
     reply_refreshed(s, c, sub->extra->expires_s);

@@ -113,18 +113,19 @@ struct sub *centrifuge_subs_create(struct session *s, struct dun_slice channel,
     return sub;
 }
 
-bool centrifuge_subs_fit(struct session *s, uint32_t id, size_t bytes, const struct sub *renewed)
+bool centrifuge_subs_fit(struct session *s, uint32_t id, size_t filter, size_t info,
+                         const struct sub *renewed)
 {
-    if (sub_state_fits(s, bytes, renewed)) return true;
+    if (sub_state_fits(s, filter, info, renewed)) return true;
     struct cmd_result r = {.id = id,
                            .error = CMD_ERR_LIMIT_EXCEEDED,
                            .error_text =
-                               "limit exceeded: filters and info of this connection's "
-                               "subscriptions are over 65536 bytes; unsubscribe from some"};
+                               "limit exceeded: this connection's subscriptions have over 64 KiB "
+                               "of filters, or 512 KiB of info; unsubscribe from some"};
     centrifuge_conn_reply(s, &r);
     return false;
 }
-_Static_assert(SUB_STATE_BYTES_MAX == 65536, "as the text above says");
+_Static_assert(SUB_FILTERS_MAX == 64 << 10 && SUB_INFOS_MAX == 512 << 10, "as the text above says");
 
 /* The namespace of @channel is known. Errors: as access_decide(); @terms are malformed;
  * DUN_E_FULL also by sub_state_fits(). */
@@ -141,7 +142,7 @@ static dun_err create_one(struct session *s, struct dun_slice channel, struct du
     q.wishes.recoverable = hub_ns(s->hub, channel)->allow_recovery;
     dun_err e = terms.len == 0 ? DUN_OK : jwt_read_claims(terms, &scratch, &claims);
     if (e == DUN_OK) e = access_decide(s->hub, &q, &granted);
-    if (e == DUN_OK && !sub_state_fits(s, granted.sub.chan_info.len, NULL)) e = DUN_E_FULL;
+    if (e == DUN_OK && !sub_state_fits(s, 0, granted.sub.chan_info.len, NULL)) e = DUN_E_FULL;
     if (e == DUN_OK) {
         *out = centrifuge_subs_create(s, channel, &granted);
         (*out)->tag = CENTRIFUGE_BY_SERVER;

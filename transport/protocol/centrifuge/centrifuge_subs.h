@@ -35,6 +35,7 @@ bool centrifuge_subs_same(const struct session *s, const struct jwt_claims *clai
 /* Has any entry of the token's `subs` ended? */
 bool centrifuge_subs_ended(const struct session *s, const struct jwt_claims *claims);
 /* Like sub_state_fits(), but replies to the command @id with an error if it returns false. */
-bool centrifuge_subs_fit(struct session *s, uint32_t id, size_t bytes, const struct sub *renewed);
+bool centrifuge_subs_fit(struct session *s, uint32_t id, size_t filter, size_t info,
+                         const struct sub *renewed);
 
 #endif
