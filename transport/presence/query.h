@@ -12,7 +12,7 @@ enum query_kind {
     QUERY_STATS = 1,      /* a channel: the number of its clients and users */
     QUERY_INFO = 2,       /* no subject: a struct query_node for each peer */
     QUERY_CONTROL = 3,    /* what control_write() wrote: the number of clients that it affected */
-    QUERY_CHANNELS = 4,   /* a pattern of fnmatch(), or none for all: struct row_channel */
+    QUERY_CHANNELS = 4,   /* a pattern with *, or none for all: struct row_channel */
     QUERY_CONNECTIONS = 5 /* what query_write_connections() wrote: struct row_connection */
 };
 

@@ -72,9 +72,8 @@ static void list_presence(const struct hub_channel *c, struct list *l)
 }
 
 /* Only `*` is special. The first match of each part between two of them leaves most for the rest. */
-static bool matches(struct dun_slice pattern, const struct hub_channel *c)
+static bool matches(struct dun_slice pattern, struct dun_slice name)
 {
-    struct dun_slice name = hub_channel_name(c);
     if (pattern.len == 0) return true;
     if (memchr(pattern.data, '*', pattern.len) == NULL) return dun_slice_eq(pattern, name);
     struct dun_slice part = dun_slice_take(&pattern, '*');
@@ -90,12 +89,31 @@ static bool matches(struct dun_slice pattern, const struct hub_channel *c)
            memcmp(name.data + name.len - pattern.len, pattern.data, pattern.len) == 0;
 }
 
+/* Callers that write for a shell's patterns put a backslash before ?, [, ] and itself. Returns
+ * @pattern without those backslashes, in @out. */
+static struct dun_slice unescape_pattern(struct dun_slice pattern, uint8_t out[DUN_CHANNEL_MAX])
+{
+    size_t len = 0;
+    if (pattern.len > DUN_CHANNEL_MAX) return pattern;
+    for (size_t i = 0; i < pattern.len; i++) {
+        if (pattern.data[i] == '\\' && i + 1 < pattern.len &&
+            memchr("?[]\\", pattern.data[i + 1], 4) != NULL)
+            i++;
+        out[len++] = pattern.data[i];
+    }
+    return dun_slice(out, len);
+}
+
 static void list_channels(const struct hub *h, struct dun_slice pattern, struct list *l)
 {
+    uint8_t bytes[DUN_CHANNEL_MAX];
+    struct dun_slice unescaped = unescape_pattern(pattern, bytes);
     for (const struct dun_map_node *n = NULL; (n = dun_map_next(&h->channels, n)) != NULL;) {
         const struct hub_channel *c = DUN_CONTAINER(n, const struct hub_channel, node);
-        if (!matches(pattern, c)) continue;
-        row_write_channel(&l->rows, &(struct row_channel){hub_channel_name(c), c->sub_count});
+        struct dun_slice name = hub_channel_name(c);
+        if (!matches(pattern, name) && (unescaped.len == pattern.len || !matches(unescaped, name)))
+            continue;
+        row_write_channel(&l->rows, &(struct row_channel){name, c->sub_count});
         if (!list_added(l)) return;
     }
 }

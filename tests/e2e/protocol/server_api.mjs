@@ -39,6 +39,21 @@ story('channels and connections of all peers', async () => {
   assert.equal((await ids({})).length, 4);
 });
 
+story('only * is special in a pattern, but other characters may be escaped', async () => {
+  const raw = await client(n2, { sub: 'paula', channels: ['p1', 'p?', 'p[1]', 'p\\q', 'p\\?'] });
+  for (const [pattern, names] of [
+    ['p?', ['p?']],
+    ['p[1]', ['p[1]']],
+    ['p\\q', ['p\\q']],
+    ['p\\[1\\]', ['p[1]']],
+    ['p\\[*', ['p[1]']],
+    ['p\\\\q', ['p\\q']],
+    ['p\\?', ['p?', 'p\\?']],
+  ])
+    assert.deepEqual(Object.keys((await admin('channels', { pattern })).channels ?? {}).sort(), names, pattern);
+  raw.close();
+});
+
 story('refresh changes the info and the end of connections', async () => {
   const [carla, dora] = await Promise.all(['carla', 'dora'].map((sub) => client(n2, { sub })));
   assert.deepEqual(await admin('refresh', { user: 'carla', info: 'new', expire_at: inSeconds(600) }), { num_clients: 1 });
