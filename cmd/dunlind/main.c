@@ -156,6 +156,12 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->token_ops = keys_token_ops(&a->keys);
     for (uint32_t i = 0; i < c->origins.count; i++)
         o->origins[o->origin_count++] = c->origins.at[i];
+    const char *own[] = {c->client_advertise, c->gossip_advertise, c->replication_advertise,
+                         c->admin_listen};
+    for (size_t i = 0; i < DUN_COUNT(own); i++)
+        if (own[i] != NULL) o->addresses[o->address_count++] = own[i];
+    for (uint32_t i = 0; i < c->join.count; i++)
+        o->addresses[o->address_count++] = c->join.at[i];
     o->namespaces = c->namespaces;
     o->namespace_count = c->namespace_count;
 }

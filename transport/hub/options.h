@@ -2,6 +2,7 @@
 #ifndef DUN_TRANSPORT_HUB_OPTIONS_H
 #define DUN_TRANSPORT_HUB_OPTIONS_H
 
+#include "base/limits.h"
 #include "transport/codec/jwt.h"
 #include "transport/hub/backend.h"
 #include "transport/hub/namespace.h"
@@ -10,6 +11,7 @@
 
 enum {
     HUB_ORIGINS_MAX = 64,
+    HUB_ADDRESSES_MAX = DUN_JOIN_MAX + 4,
     HUB_SCOPED_KEYS_MAX = 16,
     HUB_CHANNEL_LIMIT_MAX = 10000, /* a command looks through the subscriptions of its client */
 };
@@ -47,6 +49,9 @@ struct hub_options {
     const char *issuer, *audience;        /* that a token must name; NULL: any */
     const char *origins[HUB_ORIGINS_MAX]; /* a * stands for any text */
     uint32_t origin_count;
+    const char
+        *addresses[HUB_ADDRESSES_MAX]; /* HOST:PORT or HOST, by which the operator names peers */
+    uint32_t address_count;
     const struct hub_namespace *namespaces;
     uint32_t namespace_count;
     uint32_t group_count, worker_count;

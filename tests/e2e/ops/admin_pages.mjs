@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { request } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 
-const config = 'client: {allowed_origins: ["*", "http://listed.example:7948"]}\n';
+const config = 'client: {allowed_origins: ["*", "http://listed.example:7948"], advertise: "push.corp.example:443"}\n';
 const [peer] = (await startCluster({ peers: 1, config })).peers;
 const URLS = [
   ...['/', '/metrics', '/status', '/readyz'].map((path) => peer.admin + path),
@@ -35,6 +35,13 @@ story('a browser must use a name that no stranger can point at the peer', async 
   await expect(403, { 'User-Agent': 'curl/8', 'Accept-Language': '*', Host: 'rebound.example' });
   for (const Host of ['localhost:7948', '[::1]:7948', '10.0.0.11:7948', 'node1:7948', 'listed.example:7948'])
     await expect(200, { ...BROWSER, Host });
+});
+
+story('a browser may use a private domain, and the name that the peer advertises', async () => {
+  for (const name of ['push.corp.example', 'n1.corp.internal', 'dunlin-0.dunlin.shop.svc.cluster.local', 'pi.home.arpa', 'n1.localhost'])
+    await expect(200, { ...BROWSER, Host: `${name}:7948` });
+  for (const Host of ['push.corp.example.rebound.example', 'push.corp', 'x.push.corp.example', 'n1.internal.example', 'rebound.notlocal'])
+    await expect(403, { ...BROWSER, Host });
 });
 
 story('programs may use any name', async () => {

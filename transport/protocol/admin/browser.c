@@ -1,9 +1,11 @@
 /* transport/protocol/admin/browser.c: see the header. */
 #include "transport/protocol/admin/browser.h"
 
+#include "base/assert.h"
 #include "base/ip.h"
 
 #include <string.h>
+#include <strings.h>
 
 static bool has_header(const struct http_request *req, const char *name)
 {
@@ -37,7 +39,28 @@ static bool is_origin_of(struct dun_slice origin, struct dun_slice host)
            dun_slice_eq(dun_slice(origin.data + scheme, origin.len - scheme), host);
 }
 
-/* A stranger cannot own an address, a name without a dot, or a name that the operator has given. */
+/* Public DNS never delegates these domains: RFC 6761, 6762 and 8375, and ICANN's .internal. */
+static bool is_private_name(struct dun_slice name)
+{
+    static const char *const domains[] = {".localhost", ".local", ".home.arpa", ".internal"};
+    for (size_t i = 0; i < DUN_COUNT(domains); i++) {
+        size_t len = strlen(domains[i]);
+        if (name.len > len && http_same(dun_slice(name.data + name.len - len, len), domains[i]))
+            return true;
+    }
+    return memchr(name.data, '.', name.len) == NULL;
+}
+
+static bool is_configured_name(const struct hub_options *o, struct dun_slice name)
+{
+    for (uint32_t i = 0; i < o->address_count; i++)
+        if (strcspn(o->addresses[i], ":") == name.len &&
+            strncasecmp(o->addresses[i], (const char *)name.data, name.len) == 0)
+            return true;
+    return http_same(name, o->name);
+}
+
+/* A stranger cannot own an address, a private name, or a name that the operator has given. */
 static bool is_known_host(const struct hub_options *o, struct dun_slice host)
 {
     struct dun_ip ip;
@@ -48,7 +71,7 @@ static bool is_known_host(const struct hub_options *o, struct dun_slice host)
         return dun_ip_parse(dun_slice_take(&rest, ']'), true, &ip) == DUN_OK;
     }
     struct dun_slice name = dun_slice_take(&rest, ':');
-    if (memchr(name.data, '.', name.len) == NULL || http_same(name, o->name) ||
+    if (is_private_name(name) || is_configured_name(o, name) ||
         dun_ip_parse(name, false, &ip) == DUN_OK)
         return true;
     for (uint32_t i = 0; i < o->origin_count; i++)
