@@ -199,9 +199,14 @@ void ask_info(struct ask *asks, uint32_t count, const char *api_key)
     for (uint32_t i = 0; i < count; i++)
         aim_at_port(&asks[i], asks[i].client_port ? 0 : client_port_of(&asks[i]));
     ask_once(asks, count, get("/healthz"), on_healthz);
-    for (uint32_t i = 0; i < count; i++)
-        if (asks[i].client_port && asks[i].readyz_code != 0)
-            parse_known(&asks[i].server, asks[i].url);
+    for (struct ask *a = asks; a < asks + count; a++) {
+        struct json_member m;
+        if (a->client_port && a->readyz_code != 0) parse_known(&a->server, a->url);
+        /* The peer would count the request as a refused key, and operators watch that count. */
+        if (api_key == NULL && a->answered &&
+            json_find(dun_buf_view(&a->status), "api_needs_key", &m))
+            a->server.count = 0;
+    }
     const struct client_http_options info = {
         .method = "POST", .path = "/api/info", .body = dun_slice_str("{}"), .api_key = api_key};
     ask_once(asks, count, info, on_info);

@@ -332,6 +332,7 @@ story('status --json has /readyz and /api/info of each server, and uses the API 
   }
   const keyless = await status(peer.url);
   assert.deepEqual([keyless.readyz.ready, keyless.info, keyless.stderr], [true, undefined, '']);
+  assert.match(await peer.metrics(), /^dunlin_api_keys_refused_total 0$/m);
   assert.match((await status(peer.url, '--api-key', 'wrong')).stderr, /refuses this API key/);
 
   // A script may pass both secrets to every command.

@@ -6,6 +6,7 @@
 #include "transport/codec/json_obj.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/figures.h"
+#include "transport/protocol/api/api.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -239,6 +240,7 @@ void status_write(const struct hub *h, const struct hub_status *st, struct dun_b
     write_cluster(&st->node, &o);
     json_obj_bool_always(&o, "whole", whole);
     json_obj_bool(&o, "namespaces_differ", namespaces_differ(st));
+    json_obj_bool(&o, "api_needs_key", !proto_api_is_open(h->options));
     if (st->node.skew_peer[0] != '\0') {
         json_obj_text_always(&o, "skew_peer", dun_slice_str(st->node.skew_peer));
         json_obj_i64_always(&o, "skew_ms", st->node.skew_ms);

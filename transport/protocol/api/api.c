@@ -103,6 +103,11 @@ bool proto_api_has_keys(const struct hub_options *o)
     return o->api_key[0] != '\0' || o->scoped_key_count > 0;
 }
 
+bool proto_api_is_open(const struct hub_options *o)
+{
+    return o->insecure && !proto_api_has_keys(o);
+}
+
 static bool key_of(struct session *s, const struct http_request *req, struct dun_slice *key)
 {
     if (http_find(&req->headers, "X-API-Key", key) && key->len > 0) return true;

@@ -8,6 +8,8 @@
 /* A proto_http_handler, but for @method. It is empty for POST /api, whose body names methods. */
 void proto_api_request(struct session *s, const struct http_request *req, struct dun_slice method);
 bool proto_api_has_keys(const struct hub_options *o);
+/* May a request without a key call it? */
+bool proto_api_is_open(const struct hub_options *o);
 /* The methods that the request may call, see api_method_scope(); 0: its key is wrong. */
 uint32_t proto_api_scopes(struct session *s, const struct http_request *req);
 /* Answers with its OpenAPI description. */
