@@ -21,7 +21,7 @@ enum {
     /* messages */
     DUN_CHANNEL_MAX = 255,     /* channel name, bytes */
     DUN_PAYLOAD_MAX = 1 << 20, /* data of one publication: the highest store.max_message_size */
-    DUN_PAYLOAD_DEFAULT = 64 << 10, /* its default, and the limit of release 0.1.0 */
+    DUN_PAYLOAD_DEFAULT = 64 << 10, /* its default */
     DUN_KEY_MAX = 128,              /* idempotency key */
     DUN_TAGS_MAX = 4 * 1024,        /* tags of one publication as JSON */
     DUN_INFO_MAX = 4 * 1024,        /* publisher info as JSON */

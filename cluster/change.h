@@ -17,7 +17,7 @@ struct voter_names {
 struct change {
     enum {
         CHANGE_VOTERS, /* to @names, which are valid and distinct, in any order */
-        CHANGE_UPGRADE /* from wire version 5; there is no way back */
+        CHANGE_UPGRADE /* turns on the newest formats; every cluster of this release has them */
     } type;
     struct voter_names names;
     /* Without a majority: give up the voters that nobody hears, and all that only they hold. */
@@ -37,9 +37,9 @@ struct change_verdict {
 /* The voters as the running cluster has them, whatever the configuration file says. */
 struct change_status {
     struct voter_names names; /* sorted; empty: not known yet */
-    bool upgraded;            /* every group is past wire version 5 */
-    bool changing;            /* a change of names or an upgrade is under way */
-    uint32_t groups_done;     /* groups that have @names and are past wire version 5 */
+    bool upgraded;            /* this peer has the state of every group, in the newest formats */
+    bool changing;            /* a change of names is under way */
+    uint32_t groups_done;     /* groups that have @names */
     bool file_differs;        /* node_config.voters is another list */
     int32_t spare;            /* further voters that can fail; below 0: a group has no majority */
     uint64_t seals;           /* configurations that this peer has entered, in all groups */

@@ -85,9 +85,7 @@ static void init_replicas(struct node *n)
     const struct node_config *c = &n->config;
     roster_init(&n->file, c->voters, c->voter_count);
     n->cluster_hash = roster_hash(&n->file, c->group_count);
-    if (roster_has(&n->file, n->name)) shared->listed = n->file;
-    for (uint32_t i = 0; i < shared->listed.count; i++)
-        (void)replicas_add(&shared->replicas, shared->listed.names[i]);
+    n->listed = roster_has(&n->file, n->name);
     uint32_t self = shared->replicas.self = replicas_add(&shared->replicas, n->name);
     struct dun_prng prng;
     dun_prng_seed(&prng, c->prng_seed ^ roster_name_hash(n->name, c->boot));
@@ -109,7 +107,6 @@ static void init_groups(struct node *n)
     shared->max_inflight = c->max_inflight;
     shared->log_bytes_max = c->log_bytes_max;
     shared->log_budget = c->log_bytes_max * c->group_count;
-    shared->streams_off = c->as_first_release;
     shared->store = c->store;
     shared->log = c->log;
     dun_prng_seed(&shared->prng, c->prng_seed);
@@ -157,13 +154,12 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     if (n->config.bootstrap_expect < c->voters_wanted)
         n->config.bootstrap_expect = c->voters_wanted;
     n->state.namespaces = c->namespaces_hash;
-    n->state.replicates = !c->as_first_release;
+    n->state.replicates = true;
     n->state.candidate = c->voters_wanted != 0;
     init_replicas(n);
     node_role_init(n);
     init_groups(n);
-    n->state.features = c->as_first_release ? 0 : WIRE_FEATURES;
-    n->state.agreed = node_features_agreed(n);
+    n->state.features = WIRE_FEATURES;
     e = init_swim(n);
     if (e != DUN_OK) {
         snprintf(why, why_size, "gossip: %s", dun_err_text(e));
@@ -207,7 +203,7 @@ void node_drop_groups(struct node *n)
         replicas_remove(r, i);
     }
     r->ids[r->self] = (struct dun_id){dun_prng_next(&shared->prng), n->origin_id};
-    n->voters = shared->listed = shared->founders = shared->forced = (struct roster){0};
+    n->voters = shared->founders = shared->forced = (struct roster){0};
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         vsr_destroy(n->groups[g]);
         store_reset(n->config.store, g);
@@ -215,7 +211,8 @@ void node_drop_groups(struct node *n)
         node_take_forget(n, g, true);
     }
     n->voter_slots = n->seats = n->wanted = shared->given_up = shared->answering = 0;
-    n->all_sealed = n->recovered = n->contact = shared->contact = shared->sealed = false;
+    n->has_all_groups = n->recovered = n->contact = shared->contact = shared->has_view = false;
+    n->listed = false;
     n->wish = (struct node_wish){0};
     n->candidates = (struct node_candidates){0};
     n->foreign = REPLICA_NONE;
@@ -266,7 +263,6 @@ static void idle_tick(struct node *n)
     for (uint32_t g = n->idle_part; g < n->config.group_count; g += NODE_IDLE_PARTS) {
         store_trim(n->config.store, g, vsr_clock(n->groups[g]));
         drop_idle(n, g);
-        node_submit_clear_versions(n, g);
         node_take_forget(n, g, false);
     }
     n->idle_part = (n->idle_part + 1) % NODE_IDLE_PARTS;
@@ -498,7 +494,7 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     DUN_ASSERT(ev->packet.from_name != NULL);
     if (ev->packet.plane == NODE_REPLICATION) {
         const char *from = ev->packet.from_name;
-        if (edge_is_packet(ev->packet.bytes) && !n->config.as_first_release)
+        if (edge_is_packet(ev->packet.bytes))
             return strcmp(from, n->name) == 0
                        ? DUN_E_DENIED
                        : node_edge_packet(n, from, ev->packet.from_boot, ev->packet.bytes);
@@ -586,8 +582,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_LINK_LOST: link_lost(n, ev); return DUN_OK;
     case NODE_EV_CAST:
         if (ev->cast.by_session) return node_edge_cast(n, ev);
-        if (ev->cast.bytes.len > (n->state.sealed ? WIRE_CAST_MAX : DUN_PACKET_SOFT_MAX))
-            return DUN_E_TOO_BIG;
+        if (ev->cast.bytes.len > WIRE_CAST_MAX) return DUN_E_TOO_BIG;
         cast(n, ev);
         return DUN_OK;
     case NODE_EV_FORGET: return node_change_forget(n, ev->forget.name);

@@ -64,8 +64,6 @@ struct node_config {
     uint32_t max_inflight;      /* per group; 0 = DUN_INFLIGHT_MAX */
     uint64_t log_bytes_max;     /* each group's share; 0 = DUN_LOG_BYTES_MAX */
     uint64_t submit_timeout_ms; /* 0 = 5000 */
-    bool as_first_release;      /* for tests: use only the formats of release 0.1.0 */
-    bool found_as_v5; /* for tests: a new cluster needs an upgrade, as that release's does */
     const struct dun_log *log;
     bool stays_learner;             /* for tests: it holds all groups even if it is no voter */
     uint64_t cache_bytes;           /* of messages at an edge; 0 = the store's max_memory */
@@ -105,10 +103,7 @@ struct node_event {
         struct {
             uint64_t cookie;                                 /* comes back in the reply */
             struct dun_slice channel, key, data, tags, info; /* as in store_op publish; borrowed */
-            /* While a voter cannot apply them, they are ignored. With must_skip_history the submit is
-             * refused then, with DUN_E_CONFIG. */
             struct store_publish_options options;
-            bool must_skip_history;
         } submit;
         struct {
             enum node_plane plane;
@@ -255,8 +250,7 @@ struct node_status {
     bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
     enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
-     * "draining", "cluster_mismatch", "wire_version", "not_a_voter" (of a cluster that is not upgraded),
-     * "no_voters", "two_clusters"; "" when ready. A static string. */
+     * "draining", "cluster_mismatch", "wire_version", "not_a_voter", "no_voters", "two_clusters"; "" when ready. A static string. */
     const char *code;
     char reason[160]; /* the same for people */
     struct node_missing missing[DUN_VOTERS_MAX];
@@ -277,7 +271,6 @@ struct node_status {
     uint64_t reforms; /* groups we started again after a majority had lost its memory */
     uint64_t era_ms;  /* when the present history began, since 1970; 0: not known yet */
     uint64_t ops_committed;
-    uint32_t payload_max;    /* that all voters can replicate */
     uint64_t snapshot_bytes; /* of streams, encoded or read */
     bool drained;            /* DRAIN was asked for and no group has us as primary */
     struct edge_status edge;
@@ -292,7 +285,7 @@ uint64_t node_meta_namespaces(struct dun_slice meta);
 /* Its node_config.zone; "" when it has none. Borrowed. */
 struct dun_slice node_meta_zone(struct dun_slice meta);
 
-bool node_meta_replicates(struct dun_slice meta); /* it holds the groups of an upgraded cluster */
+bool node_meta_replicates(struct dun_slice meta); /* it holds the groups of a cluster */
 bool node_meta_is_edge(struct dun_slice meta);    /* as its edge_status.cached */
 bool node_meta_is_ready(struct dun_slice meta);   /* as its node_status.ready */
 /* The edges of this voter; if @channel is not empty, those that have it open, and those that

@@ -97,7 +97,7 @@ static void found_tick(struct node *n)
     if (c->agreed && !over && all_alive(n, &c->choice)) return;
     if (c->agreed || over) c->choice = (struct roster){0};
     c->agreed = false;
-    if (c->history_ms == 0 && !n->sees_v5 && n->voters.count == 0) choose(n);
+    if (c->history_ms == 0 && n->unupgraded[0] == '\0' && n->voters.count == 0) choose(n);
     bool settled = c->choice.count == n->config.voters_wanted &&
                    n->shared.now_ms - c->choice_ms >= CHOICE_SETTLE_MS;
     uint64_t choice = settled ? roster_hash(&c->choice, n->config.group_count) : 0;
@@ -160,7 +160,7 @@ static void replace_tick(struct node *n)
 static void note_history(struct node *n)
 {
     struct node_candidates *c = &n->candidates;
-    if (n->sees_history || n->state.sealed || (n->was_ready && !n->edge.dormant)) {
+    if (n->sees_history || n->state.has_history || (n->was_ready && !n->edge.dormant)) {
         c->sighted_ms = node_stamp(n);
         if (c->history_ms == 0) c->history_ms = c->sighted_ms;
     } else if (n->shared.now_ms - c->sighted_ms >= FOUNDING_MS) {
@@ -173,6 +173,6 @@ void node_candidates_tick(struct node *n)
     if (n->config.voters_wanted == 0 || !swim_joined(n->swim)) return;
     note_history(n);
     found_tick(n);
-    if (n->config.replace_after_ms != 0 && vsr_view_sealed(vsr_log_view(n->groups[0])))
+    if (n->config.replace_after_ms != 0 && vsr_status(n->groups[0]) != VSR_RECOVERING)
         replace_tick(n);
 }

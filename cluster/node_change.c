@@ -1,5 +1,4 @@
-/* cluster/node_change.c: what the operator asks of the voters: other names, an upgrade, or giving
- * one up.
+/* cluster/node_change.c: what the operator asks of the voters: other names, or giving one up.
  * The peer that was asked checks it, and repeats it to all others with each heartbeat until it is
  * done. They hold it for a moment only, so nothing outlasts that peer. The primaries carry it out
  * (node_seal.c), or a new era does. */
@@ -35,26 +34,20 @@ static bool in_contact(const struct node *n, uint32_t slot)
     return slot == n->shared.replicas.self || node_peer_in_contact(n, slot);
 }
 
-static bool may_upgrade(const struct node *n, struct change_verdict *out)
+static bool refuse_unupgraded(const struct node *n, const char *code, struct change_verdict *out)
 {
-    const struct roster *voters = &n->shared.listed;
-    if (n->shared.sealed) return true;
-    if (voters->count == 0 || !n->recovered)
+    node_unupgraded_reason(n, out->reason, sizeof out->reason);
+    out->code = code;
+    return false;
+}
+
+/* A cluster that this peer could join has all formats already, so there is nothing to turn on. */
+static bool is_upgraded(const struct node *n, struct change_verdict *out)
+{
+    if (n->unupgraded[0] != '\0') return refuse_unupgraded(n, "old_voter", out);
+    if (!n->shared.has_view)
         return refuse(out, "voter_not_ready", "%s is not a ready voter; ask one that is", n->name);
-    for (uint32_t i = 0; i < voters->count; i++) {
-        bool ready = in_contact(n, i) && !node_v5_marked(n, i);
-        if (ready && !node_peer_speaks_6(n, i))
-            return refuse(out, "old_voter",
-                          "%s runs an older release; upgrade and restart it first",
-                          voters->names[i]);
-        for (uint32_t g = 0; i != n->shared.replicas.self && g < n->config.group_count; g++)
-            ready = ready && vsr_peer_has_state(n->groups[g], i);
-        if (!ready)
-            return refuse(out, "voter_not_ready",
-                          "%s is down, forgotten or starting; an upgrade needs all voters",
-                          voters->names[i]);
-    }
-    return true;
+    return n->has_all_groups;
 }
 
 static bool has_majority(const struct node *n)
@@ -101,12 +94,8 @@ static bool may_change(const struct node *n, const struct roster *names, bool fo
                        struct change_verdict *out)
 {
     uint32_t groups = n->config.group_count, done = node_seal_groups_with(n, &n->voters);
-    if (!n->state.sealed && (n->recovered || n->sees_v5))
-        return refuse(
-            out, "not_upgraded",
-            "the cluster still runs by the rules of release 0.1.0; start all voters, a lost "
-            "one under its old name, and run `dunlin cluster upgrade` first");
-    if (!n->state.sealed)
+    if (n->unupgraded[0] != '\0') return refuse_unupgraded(n, "not_upgraded", out);
+    if (!n->state.has_history)
         return refuse(out, "no_majority", "%s has no state yet; ask a peer that has", n->name);
     if (force) return all_can_vote(n, names, true, out);
     if (!has_majority(n))
@@ -131,9 +120,7 @@ void node_change_wish(struct node *n, enum wire_wish type, const struct roster *
     char text[ROSTER_TEXT_MAX];
     struct node_wish *w = &n->wish;
     if (!w->ours || w->type != type || !roster_same_names(&w->names, names))
-        dun_log(n->config.log, DUN_LOG_INFO, "%s voters=%s",
-                type == WIRE_WISH_UPGRADE ? "upgrade_asked" : "voters_asked",
-                roster_text(names, text));
+        dun_log(n->config.log, DUN_LOG_INFO, "voters_asked voters=%s", roster_text(names, text));
     *w = (struct node_wish){.type = type,
                             .names = *names,
                             .from = roster_hash(&n->voters, n->config.group_count),
@@ -157,9 +144,7 @@ void node_change(struct node *n, const struct change *c, struct change_verdict *
 {
     *out = (struct change_verdict){.code = ""};
     if (c->type == CHANGE_UPGRADE) {
-        out->done = n->all_sealed && known_to_all(n);
-        if (may_upgrade(n, out) && !n->shared.sealed && !c->dry_run)
-            node_change_wish(n, WIRE_WISH_UPGRADE, &n->shared.listed, false);
+        out->done = is_upgraded(n, out);
         return;
     }
     DUN_ASSERT(c->names.count != 0);
@@ -182,12 +167,11 @@ void node_change(struct node *n, const struct change *c, struct change_verdict *
 static void forget(struct node *n, uint32_t slot)
 {
     struct node_peer *p = &n->peers[slot];
-    if (!p->forgotten && !node_v5_marked(n, slot))
+    if (!p->forgotten)
         dun_log(n->config.log, DUN_LOG_WARN,
                 "forgotten peer=%s why=\"it was declared lost: its memory no longer counts\" "
                 "remedy=\"none needed: if it comes back, it gets all state from the others\"",
                 n->shared.replicas.names[slot]);
-    node_v5_forget(n, slot);
     p->forgotten = true;
 }
 
@@ -245,8 +229,7 @@ static void give_up(struct node *n)
         bool asked = p->forgotten || shared->now_ms < p->forgotten_until_ms ||
                      (force && !roster_has(&shared->forced, shared->replicas.names[i]));
         if (i == shared->replicas.self) continue;
-        if (node_v5_marked(n, i) || (asked && !node_peer_heard(n, i)))
-            shared->given_up |= replica_bit(i);
+        if (asked && !node_peer_heard(n, i)) shared->given_up |= replica_bit(i);
         if (p->forgotten && (!replica_in(shared->given_up, i) || !has_seat(n, i)))
             p->forgotten = false;
     }
@@ -276,7 +259,7 @@ static void tell_others(struct node *n, enum wire_wish type, uint64_t from,
 {
     struct outbox *o = &n->shared.outbox;
     for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
-        if (!n->shared.fresh[i] || !node_peer_speaks_6(n, i)) continue;
+        if (!n->shared.fresh[i]) continue;
         wire_write_wish(outbox_frames(o, i), type, from, names);
         outbox_wrote(o, i);
     }
@@ -287,7 +270,6 @@ static bool is_over(const struct node *n)
 {
     const struct node_wish *w = &n->wish;
     if (n->shared.now_ms >= w->until_ms) return true;
-    if (w->type == WIRE_WISH_UPGRADE) return n->state.sealed;
     if (w->type == WIRE_WISH_FORCE)
         return node_seal_groups_with(n, &w->names) == n->config.group_count && has_majority(n);
     for (uint32_t k = 0; w->ours && k < w->names.count; k++)

@@ -154,12 +154,10 @@ dun_err edge_host_forward(struct edge_host *h, const struct store_op *op,
                           const struct edge_frame *f)
 {
     struct node *n = h->node;
-    struct node_request r = {.origin = op->origin,
-                             .boot = op->origin_boot,
+    struct node_request r = {.origin_id = op->origin_boot,
                              .number = op->request,
                              .unanswered = op->unanswered,
                              .born_ms = op->born_ms,
-                             .ordered = true,
                              .after = f->after};
     node_touch(n, (uint32_t)f->group);
     n->active_ms = n->shared.now_ms;
@@ -200,7 +198,7 @@ static void tell_server(struct node *n)
         if (vsr_clock(n->groups[g]) > state.clock_ms) state.clock_ms = vsr_clock(n->groups[g]);
     }
     bool edges = e->edges_ms != 0 && n->shared.now_ms - e->edges_ms < EDGES_MS;
-    edge_server_set(e->server, n->all_sealed && n->recovered && !e->dormant,
+    edge_server_set(e->server, n->has_all_groups && n->recovered && !e->dormant,
                     s.ready && e->turn == 0, edges, &state);
 }
 
@@ -351,7 +349,7 @@ bool node_edge_applied(struct node *n, const struct vsr_applied *a)
 
 void node_edge_refused(struct node *n, const struct wire_frame *f)
 {
-    if (f->origin == 0 || (f->origin == n->origin_id && !n->edge.cached))
+    if (f->origin == n->origin_id && !n->edge.cached)
         node_submit_refused(n, f->group, f->request, (dun_err)f->err);
     else
         edge_server_refused(n->edge.server, f->origin, f->group, f->request, (dun_err)f->err);

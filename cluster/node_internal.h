@@ -6,7 +6,6 @@
 #include "cluster/node.h"
 #include "cluster/node_edge.h"
 #include "cluster/rules.h"
-#include "cluster/v5/node_v5.h"
 #include "cluster/vsr/vsr.h"
 
 enum {
@@ -57,22 +56,19 @@ struct node_peer {
     uint64_t trip_ms, trip_past_ms, trips_since_ms;
     uint64_t back_ms; /* when we heard it again after it had been given up */
     uint64_t hello_ms;
-    uint64_t greeted_ms;     /* its last packet, whether it counted or not */
-    uint64_t lost_ms;        /* when the link last broke */
-    uint64_t gossip_ms;      /* its last packet on that plane; 0 = never */
-    bool ready, tells_ready; /* by its gossip; release 0.1.0 does not tell */
+    uint64_t greeted_ms; /* its last packet, whether it counted or not */
+    uint64_t lost_ms;    /* when the link last broke */
+    uint64_t gossip_ms;  /* its last packet on that plane; 0 = never */
+    bool ready;          /* by its gossip */
     bool hello_due, link_lost, suspect;
     bool linked;                 /* the gossip says that it lives and replicates */
-    bool sealed;                 /* and that it has a group past wire version 5 */
-    bool all_sealed;             /* its packets say that all are */
-    uint64_t v6_boot;            /* the boot of it that is known to read version 6 */
+    bool has_history;            /* as in struct node_state */
+    bool unupgraded;             /* see node_unupgraded.c */
     uint64_t cluster_hash;       /* of the voters in its file */
     bool forgotten;              /* the operator has told us to give it up, */
     uint64_t forgotten_until_ms; /* or has told another peer */
     uint64_t unheard_ms;         /* since when nobody hears this voter; 0 = somebody does */
-    bool features_known;
-    uint64_t features, agreed; /* as in struct node_state, from its last gossip */
-    const char *absence;       /* why it is missing, if it is: see struct node_missing */
+    const char *absence;         /* why it is missing, if it is: see struct node_missing */
     struct dun_log_throttle warned;
     /* Its wall clock less ours. A packet's delay makes the difference smaller, so the largest value
      * in NODE_SKEW_MS is nearest to the truth. These are the values of the present span and the
@@ -93,9 +89,8 @@ struct node_pending {
 
 /* A publish as the primary sees it. */
 struct node_request {
-    uint32_t origin; /* as in struct store_op, like the next four */
-    uint64_t boot, number, unanswered, born_ms;
-    bool ordered;   /* false: from release 0.1.0 */
+    uint64_t origin_id;
+    uint64_t number, unanswered, born_ms; /* as in struct store_op */
     uint64_t after; /* the request before it for which the origin still waits; 0: none */
 };
 
@@ -110,7 +105,6 @@ struct node_queue {
     uint64_t refused_ms;  /* when the primary refused one; 0: we have sent since */
     uint64_t applied_ms;  /* when the last one was applied, */
     uint32_t retries;     /* and how often all were sent again since */
-    uint64_t by_id_from;  /* requests below this one have our slot as their origin; 0: all have */
     struct dun_map taken; /* as the primary; see node_take.c */
     struct vsr_view view; /* in which they were last sent; in another view all are sent again */
 };
@@ -118,11 +112,10 @@ struct node_queue {
 /* What a peer gossips about itself beside its addresses. */
 struct node_state {
     uint64_t features;   /* enum wire_feature: the formats that it reads */
-    uint64_t agreed;     /* the features that all voters have, as far as it knows */
     bool ready;          /* as node_status.ready */
     uint64_t namespaces; /* hash of its namespaces; 0: not known */
     bool replicates;     /* it holds the groups, or would if it could */
-    bool sealed;         /* it holds some that are past wire version 5 */
+    bool has_history;    /* it has the state of some group */
     bool candidate;
     bool edge;         /* as edge_status.cached */
     bool serves_edges; /* it is a voter whose logs may be read */
@@ -164,13 +157,14 @@ struct node {
     struct node_peer peers[REPLICA_SLOTS]; /* see replicas.h */
     struct roster file;                    /* the voters of the configuration file */
     uint64_t cluster_hash;                 /* of these */
-    struct roster voters;                  /* the names that count now; empty: not known */
+    bool listed;          /* the file names us, and we have not been demoted since */
+    struct roster voters; /* the names that count now; empty: not known */
     /* Sets of slots: the voters; those and all that some group lists; those and all that are to be. */
     uint64_t voter_slots, seats, wanted;
     uint64_t wanted_ms;  /* when another peer last said that we are wanted */
-    uint64_t claimed_ms; /* the same from an upgraded cluster that the gossip does not show */
+    uint64_t claimed_ms; /* the same from a peer that the gossip does not show */
     uint64_t seals_seen; /* shared.seals when these were brought up to date */
-    bool all_sealed;     /* every group is past wire version 5 */
+    bool has_all_groups; /* we have had the state of every group */
     uint32_t foreign;    /* the slot of a peer of another cluster; REPLICA_NONE: none */
     uint64_t origin_id;  /* of our requests */
     uint64_t outlived;   /* a newer boot of our name, which the next flush goes above; 0: none */
@@ -178,8 +172,10 @@ struct node {
     struct node_candidates candidates;
     /* What the gossip shows; see node_members_tick(). */
     bool survey_due;
-    bool sees_v5, sees_history; /* a cluster that is not upgraded; one that is */
-    bool history_unlinked;      /* a peer of the latter has no slot */
+    bool sees_history;     /* a peer that has the state of some group */
+    bool history_unlinked; /* such a peer has no slot */
+    /* A peer of a cluster that is not upgraded, if we see no other cluster; else "". */
+    char unupgraded[DUN_NAME_MAX + 1];
     bool sees_edges;
     struct node_edge edge;
     struct node_state state;
@@ -195,7 +191,6 @@ struct node {
     uint64_t active_ms;                /* when the peer last was not at rest */
     struct swim *swim;
     struct wire_frame frame; /* the one being decoded */
-    struct dun_log_throttle options_warned;
     struct dun_buf scratch;
 
     uint64_t tick_ms, state_ms, move_ms, idle_ms, slots_ms; /* next time for each */
@@ -274,7 +269,7 @@ void node_peer_clear(struct node *n, uint32_t slot); /* forgets its boot, its id
 void node_peer_outlived(struct node *n,
                         uint64_t boot);  /* others know this newer boot of our name */
 void node_peer_new_boot(struct node *n); /* goes above n->outlived */
-bool node_peer_speaks_6(const struct node *n, uint32_t slot);
+void node_peer_set_unupgraded(struct node *n, uint32_t slot, bool unupgraded);
 void node_peer_redial(struct node *n);
 uint64_t node_peer_missing(const struct node *n);         /* the slots that some group waits for */
 void node_peer_foreign(struct node *n, const char *name); /* its packets have an unknown version */
@@ -289,27 +284,25 @@ void node_peer_flush_all(struct node *n);
 struct node_meta { /* borrowed */
     struct dun_slice replication, client, version, voters, zone;
     uint64_t cluster_hash;
-    bool extended; /* false: an older release, which sends none of the fields below */
     struct node_state state;
 };
 void node_meta_write(const struct node *n, struct dun_buf *out);
+/* The software version of the peer @name, if it is known and safe to log; else "unknown". */
+struct dun_slice node_meta_version_of(const struct node *n, const char *name);
 void node_meta_announce(struct node *n);                          /* gossips a change of n->state */
 bool node_meta_read(struct dun_slice bytes, struct node_meta *m); /* false: another version */
 
 /* node_features.c */
-/* Does every voter read the format @feature? Only then may an operation use it. */
-static inline bool node_all_have(const struct node *n, enum wire_feature feature)
-{
-    return (n->state.agreed & feature) == feature;
-}
-static inline uint32_t node_payload_max(const struct node *n)
-{
-    return node_all_have(n, WIRE_LARGE_MESSAGES) ? DUN_PAYLOAD_MAX : DUN_PAYLOAD_DEFAULT;
-}
-/* Is a voter known not to read it? Until we have heard of all voters, both may be false. */
-bool node_any_lacks(const struct node *n, enum wire_feature feature);
-void node_features_learn(struct node *n, uint32_t voter, const struct node_state *state);
-uint64_t node_features_agreed(const struct node *n); /* the value for node_state.agreed */
+/* The formats (enum wire_feature) that every peer of the cluster reads, and that may be written. */
+uint64_t node_features_agreed(const struct node *n);
+
+/* node_unupgraded.c */
+bool node_unupgraded_meta(const struct node_meta *meta); /* does this gossip show such a peer? */
+bool node_unupgraded_frame(const struct wire_frame *f);  /* does this frame? */
+bool node_unupgraded_shuns(const struct node *n,
+                           uint32_t slot);   /* we exchange no packets with it */
+void node_unupgraded_survey(struct node *n); /* sets n->unupgraded, after n->sees_history */
+void node_unupgraded_reason(const struct node *n, char *why, size_t size);
 
 /* node_members.c */
 void node_members_swim(struct node *n, const struct swim_out *so); /* carries out a step of SWIM */
@@ -319,7 +312,7 @@ void node_members_tick(struct node *n);
 /* The slot of a peer that has sent a packet, a new one if need be; REPLICA_NONE: it gets none. */
 uint32_t node_members_slot(struct node *n, const char *name);
 bool node_members_can_vote(const struct node *n,
-                           const char *name); /* it lives and knows version 6 */
+                           const char *name); /* it lives, and reads our packets */
 
 /* node_voters.c */
 void node_voters_update(
@@ -336,7 +329,7 @@ void node_change_tick(struct node *n, bool heartbeat);
 
 /* node_seal.c */
 void node_seal_tick(struct node *n);
-/* The number of groups that are past wire version 5 and have these names. */
+/* The number of groups that have these names. */
 uint32_t node_seal_groups_with(const struct node *n, const struct roster *names);
 
 /* node_candidates.c */
@@ -378,8 +371,6 @@ void node_submit_refused(struct node *n, uint32_t group, uint64_t request, dun_e
 void node_submit_outcome(struct node *n, const struct edge_frame *f); /* as our voter tells it */
 /* Submits to a channel of @group whose name begins with @prefix, without a reply. */
 dun_err node_submit_own(struct node *n, const char *prefix, uint32_t group) DUN_MUST_USE;
-bool node_submit_uses_slot(const struct node *n); /* does a request of version 5 still wait? */
-void node_submit_clear_versions(struct node *n, uint32_t group); /* if a voter cannot keep them */
 void node_submit_tick(struct node *n);
 void node_submit_flush(struct node *n, uint32_t group);
 void node_submit_deinit(struct node *n);

@@ -28,12 +28,12 @@ bool node_members_can_vote(const struct node *n, const char *name)
            (meta.state.features & WIRE_VERSION_6) != 0;
 }
 
-/* The lists in the files matter only until there is an upgraded cluster. */
+/* The lists in the files matter only until there is a cluster. */
 static bool has_other_list(const struct node *n, const struct node_meta *meta)
 {
     return meta->cluster_hash != n->cluster_hash && meta->cluster_hash != 0 &&
-           n->cluster_hash != 0 && !meta->state.sealed && !n->shared.sealed && !meta->state.edge &&
-           !(n->edge.cached && n->was_ready);
+           n->cluster_hash != 0 && !meta->state.has_history && !n->shared.has_view &&
+           !meta->state.edge && !(n->edge.cached && n->was_ready);
 }
 
 static void learn_peer(struct node *n, uint32_t i, const struct swim_member *m,
@@ -45,16 +45,16 @@ static void learn_peer(struct node *n, uint32_t i, const struct swim_member *m,
     if (moved) node_out_forget(n, p->addr);
     memcpy(p->addr, meta->replication.data, meta->replication.len);
     p->addr[meta->replication.len] = '\0';
-    p->absence = has_other_list(n, meta) ? "other_voters" : "no_replication";
     p->ready = meta->state.ready && !has_other_list(n, meta);
-    p->tells_ready = meta->extended;
-    p->sealed = meta->state.sealed;
+    p->has_history = meta->state.has_history;
     p->cluster_hash = meta->cluster_hash;
     p->hello_due = true;
-    if (v6 && m->boot > p->v6_boot) p->v6_boot = m->boot;
-    if (!v6 && n->shared.sealed) node_peer_foreign(n, m->name);
-    node_features_learn(n, i, &meta->state);
     node_peer_boot(n, i, m->boot);
+    if (v6 && m->boot == n->shared.boots[i] && node_unupgraded_meta(meta))
+        node_peer_set_unupgraded(n, i, true);
+    p->absence = has_other_list(n, meta) ? "other_voters" : "no_replication";
+    if (!v6 || p->unupgraded) p->absence = "other_version";
+    if (!v6 && n->shared.has_view) node_peer_foreign(n, m->name);
 }
 
 static bool read_meta(const struct swim_member *m, struct node_meta *meta)
@@ -111,8 +111,7 @@ static uint32_t add_learner(struct node *n, const char *name)
 uint32_t node_members_slot(struct node *n, const char *name)
 {
     uint32_t slot = replicas_find(&n->shared.replicas, name);
-    if (slot == REPLICA_NONE && !n->config.as_first_release && node_members_can_vote(n, name))
-        slot = add_learner(n, name);
+    if (slot == REPLICA_NONE && node_members_can_vote(n, name)) slot = add_learner(n, name);
     if (n->shared.replicas.added != 0) look_up_new_slots(n);
     n->peers[slot].greeted_ms = n->shared.now_ms;
     return slot;
@@ -157,7 +156,7 @@ static void swim_event(struct node *n, enum swim_event_type type, const struct s
 static void survey(struct node *n)
 {
     uint32_t same_list = 0, other_list = 0;
-    n->survey_due = n->sees_v5 = n->sees_history = n->history_unlinked = n->sees_edges = false;
+    n->survey_due = n->sees_history = n->history_unlinked = n->sees_edges = false;
     for (uint32_t i = 0; i < n->shared.replicas.count; i++)
         n->peers[i].linked = false;
     for (uint32_t i = 0; i < swim_count(n->swim); i++) {
@@ -166,24 +165,23 @@ static void survey(struct node *n)
         if (!is_up(&m) || !read_meta(&m, &meta)) continue;
         same_list += meta.cluster_hash == n->cluster_hash;
         other_list += has_other_list(n, &meta);
-        if (strcmp(m.name, n->name) == 0 || n->config.as_first_release) continue;
-        bool old = (meta.state.features & WIRE_VERSION_6) == 0;
-        n->sees_v5 |= !meta.state.sealed && !meta.state.edge && meta.cluster_hash != 0 &&
-                      (old || meta.state.ready);
+        if (strcmp(m.name, n->name) == 0) continue;
         /* A learner may come as an edge at any moment, and miss what was on its way. */
-        bool learner = meta.state.sealed && n->state.sealed && !roster_has(&n->voters, m.name);
+        bool learner =
+            meta.state.has_history && n->state.has_history && !roster_has(&n->voters, m.name);
         n->sees_edges |= meta.state.edge || (learner && !n->config.stays_learner);
-        n->sees_history |= n->edge.dormant && meta.state.replicates && meta.state.sealed;
+        n->sees_history |= n->edge.dormant && meta.state.replicates && meta.state.has_history;
         if (n->edge.dormant) continue;
-        if (!meta.state.replicates || !(meta.state.sealed || n->state.sealed)) continue;
+        if (!meta.state.replicates || !(meta.state.has_history || n->state.has_history)) continue;
         uint32_t slot = add_learner(n, m.name);
         n->peers[slot].linked = true;
-        n->sees_history |= meta.state.sealed;
-        n->history_unlinked |= meta.state.sealed && slot == REPLICA_NONE;
+        n->sees_history |= meta.state.has_history;
+        n->history_unlinked |= meta.state.has_history && slot == REPLICA_NONE;
     }
     /* If we have no majority, is our list the likely cause? With a majority we serve whatever others
      * say, or any newcomer could stop a cluster. */
     n->outnumbered = other_list != 0 && other_list >= same_list;
+    node_unupgraded_survey(n);
 }
 
 static void free_slots(struct node *n)
@@ -191,8 +189,8 @@ static void free_slots(struct node *n)
     struct replicas *r = &n->shared.replicas;
     for (uint32_t i = 0; i < r->count; i++) {
         struct node_peer *p = &n->peers[i];
-        if (!replica_in(r->used & ~n->wanted, i) || i == r->self || node_v5_votes(n, i) ||
-            p->linked || n->shared.fresh[i] || n->shared.now_ms - p->greeted_ms < SLOTS_TICK_MS)
+        if (!replica_in(r->used & ~n->wanted, i) || i == r->self || p->linked ||
+            n->shared.fresh[i] || n->shared.now_ms - p->greeted_ms < SLOTS_TICK_MS)
             continue;
         if (p->addr[0] != '\0') node_out_forget(n, p->addr);
         node_peer_clear(n, i);
@@ -210,7 +208,7 @@ static bool has_listened(const struct node *n)
     uint64_t waited_ms = vsr_waited_ms(&n->shared, n->started_ms);
     if (n->claimed_ms != 0 && vsr_waited_ms(&n->shared, n->claimed_ms) < ALONE_MS) return false;
     if (n->voters.count != 1) return swim_joined(n->swim);
-    return waited_ms >= ALONE_MS || n->state.sealed ||
+    return waited_ms >= ALONE_MS || n->state.has_history ||
            (swim_joined(n->swim) &&
             dun_addr_parse(n->config.gossip_addr, DUN_ADDR_CONNECT, &addr, NULL) == DUN_OK &&
             dun_addr_is_loopback(&addr));
@@ -226,9 +224,9 @@ void node_members_tick(struct node *n)
     if (n->survey_due) survey(n);
     look_up_new_slots(n);
     if (n->started_ms == 0) n->started_ms = node_stamp(n);
-    shared->may_found = has_listened(n) && !n->history_unlinked;
+    shared->may_found = has_listened(n) && !n->history_unlinked && n->unupgraded[0] == '\0';
     for (uint32_t i = 0; i < shared->replicas.count; i++)
-        if (n->peers[i].linked && n->peers[i].sealed && !shared->fresh[i] &&
+        if (n->peers[i].linked && n->peers[i].has_history && !shared->fresh[i] &&
             !replica_in(shared->given_up, i))
             shared->may_found = false;
 }
@@ -240,12 +238,7 @@ void node_members_swim(struct node *n, const struct swim_out *so)
                         so->packets[i].bytes, dun_slice("", 0));
     for (uint32_t i = 0; i < so->event_count; i++)
         swim_event(n, so->events[i].type, &so->events[i].member);
-    if (so->event_count == 0) return;
-    n->survey_due = true;
-    uint64_t agreed = node_features_agreed(n);
-    if (agreed == n->state.agreed) return;
-    n->state.agreed = agreed;
-    node_meta_announce(n);
+    n->survey_due |= so->event_count != 0;
 }
 
 void node_meta_announce(struct node *n)

@@ -4,6 +4,7 @@
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
+#include "base/name.h"
 
 enum {
     META_VERSION = 1,
@@ -16,7 +17,7 @@ enum {
 
 enum {
     META_REPLICATES = 1 << 0,
-    META_SEALED = 1 << 1,
+    META_HISTORY = 1 << 1,
     META_CANDIDATE = 1 << 2,
     META_EDGE = 1 << 3,
     META_SERVES_EDGES = 1 << 4
@@ -44,13 +45,14 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
     mp_write_bytes(out, dun_slice(voters, len));
     /* A reader ignores what follows the fields that it knows, so new ones go last. */
     mp_write_uint(out, n->state.features);
-    mp_write_uint(out, n->state.agreed);
+    mp_write_uint(out, node_features_agreed(n));
     mp_write_bool(out, n->state.ready);
     mp_write_uint(out, n->state.namespaces);
-    mp_write_uint(
-        out, (n->state.replicates ? META_REPLICATES : 0u) | (n->state.sealed ? META_SEALED : 0u) |
-                 (n->state.candidate ? META_CANDIDATE : 0u) | (n->state.edge ? META_EDGE : 0u) |
-                 (n->state.serves_edges ? META_SERVES_EDGES : 0u));
+    mp_write_uint(out, (n->state.replicates ? META_REPLICATES : 0u) |
+                           (n->state.has_history ? META_HISTORY : 0u) |
+                           (n->state.candidate ? META_CANDIDATE : 0u) |
+                           (n->state.edge ? META_EDGE : 0u) |
+                           (n->state.serves_edges ? META_SERVES_EDGES : 0u));
     mp_write_uint(out, n->state.choice);
     mp_write_bytes(out, dun_slice_str(n->config.zone != NULL ? n->config.zone : ""));
 }
@@ -64,19 +66,17 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
     m->version = mp_read_bytes(&r, DUN_NAME_MAX);
     m->cluster_hash = mp_read_uint(&r);
     m->voters = mp_read_bytes(&r, DUN_META_MAX);
-    m->extended = mp_ok(&r) && !mp_at_end(&r);
     m->state = (struct node_state){0};
-    if (m->extended) {
+    m->zone = dun_slice("", 0);
+    /* A peer without wire version 6 ends here. Its address and version still serve the operator. */
+    if (mp_ok(&r) && !mp_at_end(&r)) {
         m->state.features = mp_read_uint(&r);
-        m->state.agreed = mp_read_uint(&r);
+        (void)mp_read_uint(&r); /* the features that it takes as agreed */
         m->state.ready = mp_read_bool(&r);
         m->state.namespaces = mp_read_uint(&r);
-    }
-    m->zone = dun_slice("", 0);
-    if (mp_ok(&r) && !mp_at_end(&r)) {
         uint64_t flags = mp_read_uint(&r);
         m->state.replicates = (flags & META_REPLICATES) != 0;
-        m->state.sealed = (flags & META_SEALED) != 0;
+        m->state.has_history = (flags & META_HISTORY) != 0;
         m->state.candidate = (flags & META_CANDIDATE) != 0;
         m->state.edge = (flags & META_EDGE) != 0;
         m->state.serves_edges = (flags & META_SERVES_EDGES) != 0;
@@ -84,6 +84,15 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
         m->zone = mp_read_bytes(&r, DUN_ZONE_MAX);
     }
     return mp_ok(&r);
+}
+
+struct dun_slice node_meta_version_of(const struct node *n, const char *name)
+{
+    struct swim_member m;
+    struct node_meta meta;
+    bool known =
+        swim_find(n->swim, name, &m) && node_meta_read(m.meta, &meta) && dun_name_ok(meta.version);
+    return known ? meta.version : dun_slice_str("unknown");
 }
 
 struct dun_slice node_meta_client_addr(struct dun_slice bytes)
@@ -101,7 +110,7 @@ struct dun_slice node_meta_zone(struct dun_slice meta)
 bool node_meta_replicates(struct dun_slice meta)
 {
     struct node_meta m;
-    return node_meta_read(meta, &m) && m.state.replicates && m.state.sealed;
+    return node_meta_read(meta, &m) && m.state.replicates && m.state.has_history;
 }
 
 uint64_t node_meta_namespaces(struct dun_slice meta)

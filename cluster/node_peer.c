@@ -13,8 +13,6 @@
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
-#include "base/name.h"
-#include "cluster/v5/rules.h"
 
 static void reset_groups(struct node *n, uint32_t slot)
 {
@@ -43,14 +41,29 @@ static void reset_link(struct node *n, uint32_t slot)
     flow_lost(flow);
 }
 
+static void reset_peer(struct node *n, uint32_t slot)
+{
+    reset_link(n, slot);
+    reset_groups(n, slot);
+}
+
+void node_peer_set_unupgraded(struct node *n, uint32_t slot, bool unupgraded)
+{
+    struct node_peer *p = &n->peers[slot];
+    if (p->unupgraded == unupgraded) return;
+    p->unupgraded = unupgraded;
+    p->absence = unupgraded ? "other_version" : "no_replication";
+    n->survey_due = true;
+    if (node_unupgraded_shuns(n, slot)) reset_peer(n, slot);
+}
+
 static void set_boot(struct node *n, uint32_t slot, uint64_t boot)
 {
     n->shared.boots[slot] = boot;
     n->peers[slot].order = 0;
     n->shared.replicas.ids[slot] = (struct dun_id){0, 0};
-    n->peers[slot].all_sealed = false;
-    reset_link(n, slot);
-    reset_groups(n, slot);
+    node_peer_set_unupgraded(n, slot, false);
+    reset_peer(n, slot);
 }
 
 void node_peer_clear(struct node *n, uint32_t slot)
@@ -67,19 +80,13 @@ void node_peer_boot(struct node *n, uint32_t slot, uint64_t boot)
         node_peer_outlived(n, boot);
         return;
     }
-    boot = node_v5_boot(n, slot, boot);
     set_boot(n, slot, boot);
 }
 
-/* Under the rules of version 5 a boot names a memory, so only a new node may have a new one. */
+/* A peer without groups has no promises to keep, and simply starts again. */
 void node_peer_outlived(struct node *n, uint64_t boot)
 {
-    bool keeps = n->state.sealed && !node_submit_uses_slot(n);
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        struct vsr_view view = vsr_view(n->groups[g]);
-        keeps = keeps && (view.era == 0 || vsr_view_sealed(view));
-    }
-    uint64_t *known = keeps ? &n->outlived : &n->out.outlived_boot;
+    uint64_t *known = n->state.has_history ? &n->outlived : &n->out.outlived_boot;
     if (boot > *known) *known = boot;
 }
 
@@ -97,25 +104,16 @@ void node_peer_new_boot(struct node *n)
         if (i != shared->replicas.self) reset_link(n, i);
 }
 
-bool node_peer_speaks_6(const struct node *n, uint32_t slot)
-{
-    if (n->config.as_first_release) return false;
-    return slot == n->shared.replicas.self ||
-           (n->peers[slot].v6_boot == n->shared.boots[slot] && n->shared.boots[slot] != 0);
-}
-
 uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance)
 {
     uint64_t first = wall_ms << WIRE_BOOT_CHANCE_BITS, count = 1u << WIRE_BOOT_CHANCE_BITS;
-    if (first <= known || (known & 1) != 0) {
+    if (first <= known) {
         first = known + 1;
-        /* Skip a random number of ids: up to 17 minutes' worth, and only a part of what is left.
-         * But stay just above the mark of a voter that was declared gone, whatever the clock
-         * says: see rules_life_follows_mark(). */
-        if ((known & 1) == 0) count = (uint64_t)1 << 32;
+        /* Skip a random number of ids: up to 17 minutes' worth, and only a part of what is left. */
+        count = (uint64_t)1 << 32;
         if (count > (WIRE_BOOT_MAX - known) / 16) count = (WIRE_BOOT_MAX - known) / 16 + 1;
     }
-    uint64_t boot = first + rules_boot_chance(chance) % count;
+    uint64_t boot = first + chance % count;
     return boot + (boot & 1);
 }
 
@@ -236,22 +234,12 @@ void node_peer_refresh(struct node *n)
                                                            << shared->replicas.self;
 }
 
-/* The version in the gossip metadata of the peer @name, if it is known and safe to log. */
-static struct dun_slice version_of(const struct node *n, const char *name)
-{
-    struct swim_member m;
-    struct node_meta meta;
-    bool known =
-        swim_find(n->swim, name, &m) && node_meta_read(m.meta, &meta) && dun_name_ok(meta.version);
-    return known ? meta.version : dun_slice_str("unknown");
-}
-
 void node_peer_foreign(struct node *n, const char *name)
 {
     uint32_t i = replicas_find(&n->shared.replicas, name);
     if (i == REPLICA_NONE) return;
     n->peers[i].absence = "other_version";
-    struct dun_slice theirs = version_of(n, name);
+    struct dun_slice theirs = node_meta_version_of(n, name);
     node_warn(n, &n->peers[i].warned,
               "version_mismatch peer=%s ours=%s why=\"its packets have another format\" "
               "remedy=\"install the same dunlind on all peers\" theirs=%.*s",
@@ -272,42 +260,37 @@ void node_peer_link_lost(struct node *n, const char *addr)
     }
 }
 
-static void describe(const struct node *n, uint32_t to, struct wire_header *h)
-{
-    const struct vsr_shared *shared = &n->shared;
-    h->version = WIRE_VERSION_NEWEST;
-    h->cluster = n->config.group_count;
-    h->id = shared->replicas.ids[shared->replicas.self];
-    h->flags = (n->all_sealed ? WIRE_ALL_SEALED : 0u) | (shared->contact ? WIRE_CONTACT : 0u) |
-               (replica_in(n->wanted, to) ? WIRE_WANTED : 0u);
-    for (uint32_t i = 0; i < shared->replicas.count; i++)
-        if (shared->fresh[i] || shared->usable[i])
-            h->heard[h->heard_count++] = shared->replicas.tags[i] << 1 | shared->usable[i];
-}
-
 static void write_header(struct node *n, struct dun_buf *b, uint32_t to)
 {
     DUN_ASSERT(to < n->shared.replicas.count);
     DUN_ASSERT(to != n->shared.replicas.self);
     const struct vsr_shared *shared = &n->shared;
     struct flow *flow = &n->shared.outbox.flows[to];
-    struct wire_header h = {.wall_ms = shared->wall_ms,
+    struct wire_header h = {.group_count = n->config.group_count,
+                            .flags = WIRE_UPGRADED | (shared->contact ? WIRE_CONTACT : 0u) |
+                                     (replica_in(n->wanted, to) ? WIRE_WANTED : 0u),
+                            .id = shared->replicas.ids[shared->replicas.self],
+                            .wall_ms = shared->wall_ms,
                             .sent_ms = shared->now_ms,
                             .echo_ms = n->peers[to].sent_ms,
                             .to_boot = shared->boots[to],
                             .order = ++n->packet_order,
                             .sent_bytes = flow->sent,
                             .taken_bytes = flow->received};
-    bool v5 = node_v5_speaks_to(n, to);
     flow->reported = flow->received;
-    if (v5)
-        node_v5_write_header(n, &h);
-    else
-        describe(n, to, &h);
+    for (uint32_t i = 0; i < shared->replicas.count; i++)
+        if (shared->fresh[i] || shared->usable[i])
+            h.heard[h.heard_count++] = shared->replicas.tags[i] << 1 | shared->usable[i];
     b->len = 0;
-    wire_write_header(b, &h, shared->listed.count);
-    if (v5 && node_peer_speaks_6(n, to))
-        wire_write_id(b, shared->replicas.ids[shared->replicas.self]);
+    wire_write_header(b, &h);
+}
+
+/* Peers whose files list different voters must not found a cluster together. Once there is one, no
+ * list counts. */
+static bool lists_differ(const struct node *n, const struct node_peer *p)
+{
+    return p->cluster_hash != n->cluster_hash && p->cluster_hash != 0 && n->cluster_hash != 0 &&
+           !p->has_history && !n->shared.has_view;
 }
 
 static void send_frames(struct node *n, uint32_t to, struct dun_slice frames)
@@ -316,6 +299,7 @@ static void send_frames(struct node *n, uint32_t to, struct dun_slice frames)
     const struct node_peer *p = &n->peers[to];
     n->shared.outbox.flows[to].sent += frames.len;
     if (p->addr[0] == '\0' || !swim_joined(n->swim)) return;
+    if (lists_differ(n, p) || node_unupgraded_shuns(n, to)) return;
     write_header(n, &n->scratch, to);
     node_out_packet(n, NODE_REPLICATION, p->addr, n->shared.replicas.names[to],
                     dun_buf_view(&n->scratch), frames);
@@ -378,14 +362,12 @@ static void frame_for_group(struct node *n, uint32_t from, struct wire_frame *f,
     case WIRE_COMMIT:
     case WIRE_GET_STATE:
     case WIRE_NEW_STATE:
-    case WIRE_SNAPSHOT:
     case WIRE_CHUNK:
     case WIRE_CHUNK_OK:
         *e = vsr_recv(n->groups[f->group], from, f);
         node_drain(n);
         return;
     case WIRE_HELLO:
-    case WIRE_ID:
     case WIRE_WISH:
     case WIRE_CAST: break;
     }
@@ -401,7 +383,6 @@ static bool take_id(struct node *n, uint32_t from, struct dun_id id, uint64_t or
     if (newest) p->order = order;
     if (dun_id_equal(id, known)) return true;
     if (!newest) return false;
-    p->v6_boot = n->shared.boots[from];
     n->shared.replicas.ids[from] = id;
     if (!dun_id_is_none(known)) reset_groups(n, from);
     for (uint32_t g = 0; g < n->config.group_count; g++)
@@ -417,15 +398,15 @@ static dun_err frames(struct node *n, uint32_t from, uint64_t order, struct mp_r
         if (e == DUN_E_MORE) return DUN_OK;
         if (e != DUN_OK) return e;
         f->order = order;
-        if (f->type == WIRE_HELLO) {
+        if (node_unupgraded_frame(f)) {
+            node_peer_set_unupgraded(n, from, true);
+            if (node_unupgraded_shuns(n, from)) return DUN_E_STALE;
+        } else if (f->type == WIRE_HELLO) {
             node_touch_all(n);
             for (uint32_t g = 0; g < n->config.group_count; g++)
                 vsr_announce(n->groups[g]);
         } else if (f->type == WIRE_CAST) {
             node_out_cast(n, n->shared.replicas.names[from], f->bytes, EDGE_HOP_NONE);
-        } else if (f->type == WIRE_ID) {
-            if (dun_id_is_none(f->id)) return DUN_E_MALFORMED;
-            if (!take_id(n, from, f->id, order)) return DUN_E_STALE;
         } else if (f->type == WIRE_WISH) {
             node_change_heard(n, from, f);
         } else {
@@ -447,12 +428,13 @@ static void compare_clocks(const struct node *n, struct node_peer *p, uint64_t w
     if (skew_ms > p->skew_ms) p->skew_ms = skew_ms;
 }
 
-/* Takes what a header of version 6 says of its sender, and turns its names into our slots. */
-static dun_err read_header(struct node *n, uint32_t from, uint64_t from_boot, struct wire_header *h)
+/* Takes what a header says of its sender. An error means that the packet does not count. */
+static dun_err read_header(struct node *n, uint32_t from, uint64_t from_boot,
+                           const struct wire_header *h)
 {
     struct vsr_shared *shared = &n->shared;
     struct node_peer *p = &n->peers[from];
-    if (h->cluster != n->config.group_count) {
+    if (h->group_count != n->config.group_count) {
         p->absence = "other_voters";
         node_warn(n, &p->warned,
                   "cluster_mismatch peer=%s why=\"it has another number of groups\" remedy=\"give "
@@ -460,33 +442,39 @@ static dun_err read_header(struct node *n, uint32_t from, uint64_t from_boot, st
                   shared->replicas.names[from]);
         return DUN_E_CONFLICT;
     }
-    if ((h->flags & WIRE_ALL_SEALED) != 0 && node_v5_marked(n, from)) node_peer_clear(n, from);
+    if (lists_differ(n, p)) return DUN_E_CONFLICT;
     node_peer_boot(n, from, from_boot);
     if (from_boot != shared->boots[from] || !take_id(n, from, h->id, h->order)) return DUN_E_STALE;
+    if ((h->flags & WIRE_UPGRADED) != 0) node_peer_set_unupgraded(n, from, false);
+    if (node_unupgraded_shuns(n, from)) return DUN_E_STALE;
+    /* Release 0.2.0 may hold an odd number for a voter that it was told to forget. */
     if (h->to_boot % 2 == 0) node_peer_boot(n, shared->replicas.self, h->to_boot);
     if ((h->flags & WIRE_WANTED) != 0) n->wanted_ms = node_stamp(n);
-    p->all_sealed |= (h->flags & WIRE_ALL_SEALED) != 0;
-    h->hears = replica_bit(from);
-    h->reaches = (h->flags & WIRE_CONTACT) != 0 ? replica_bit(from) : 0;
+    return DUN_OK;
+}
+
+/* Turns the peers that the header names into our slots. */
+static void read_heard(struct node *n, uint32_t from, const struct wire_header *h)
+{
+    const struct replicas *r = &n->shared.replicas;
+    struct node_peer *p = &n->peers[from];
+    p->hears = replica_bit(from);
+    p->reaches = (h->flags & WIRE_CONTACT) != 0 ? replica_bit(from) : 0;
     for (uint32_t k = 0; k < h->heard_count; k++) {
-        for (uint32_t i = 0; i < shared->replicas.count; i++) {
-            if (shared->replicas.tags[i] != h->heard[k] >> 1) continue;
-            h->hears |= replica_bit(i);
-            if ((h->heard[k] & WIRE_HEARD_REACHED) != 0) h->reaches |= replica_bit(i);
+        for (uint32_t i = 0; i < r->count; i++) {
+            if (r->tags[i] != h->heard[k] >> 1) continue;
+            p->hears |= replica_bit(i);
+            if ((h->heard[k] & WIRE_HEARD_REACHED) != 0) p->reaches |= replica_bit(i);
         }
     }
-    shared->no_boots = true;
-    shared->same_boots = false;
-    return DUN_OK;
 }
 
 /* A voter without seeds hears its old cluster here before the gossip finds it. */
 static void note_claim(struct node *n, struct dun_slice packet)
 {
-    const uint64_t flags = WIRE_ALL_SEALED | WIRE_WANTED;
     struct mp_reader r = mp_reader(packet);
     struct wire_header h;
-    if (wire_read_header(&r, &h) == DUN_OK && (h.flags & flags) == flags)
+    if (wire_read_header(&r, &h) == DUN_OK && (h.flags & WIRE_WANTED) != 0)
         n->claimed_ms = node_stamp(n);
 }
 
@@ -501,14 +489,14 @@ dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_bo
     struct mp_reader r = mp_reader(bytes);
     struct wire_header h;
     dun_err e = wire_read_header(&r, &h);
-    if (e == DUN_OK && h.version != WIRE_VERSION_OLDEST && n->config.as_first_release)
-        e = DUN_E_VERSION;
     if (e == DUN_E_VERSION) node_peer_foreign(n, from_name);
+    if (e == DUN_E_STALE) {
+        node_peer_boot(n, from, from_boot);
+        p->hello_due = true; /* the header of our hello ends its use of the retired version */
+    }
+    if (e == DUN_OK) e = read_header(n, from, from_boot, &h);
     if (e != DUN_OK) return e;
-    e = h.version == WIRE_VERSION_OLDEST ? node_v5_read_header(n, from, from_boot, &h)
-                                         : read_header(n, from, from_boot, &h);
-    if (e != DUN_OK) return e;
-    if (!rules_life_counts(h.to_boot, shared->boots[shared->replicas.self])) {
+    if (h.to_boot != shared->boots[shared->replicas.self]) {
         p->hello_due = true; /* it does not know our boot; the header of our hello says it */
         return DUN_OK;
     }
@@ -517,16 +505,15 @@ dun_err node_peer_packet(struct node *n, const char *from_name, uint64_t from_bo
     /* A packet that arrives so soon may have been on its way when the link broke. It does not show
      * that the peer lives. */
     if (n->shared.now_ms - p->lost_ms > NODE_LINK_ECHO_MS) p->link_lost = false;
-    shared->majority = (h.reaches >> from & 1) != 0;
+    shared->majority = (h.flags & WIRE_CONTACT) != 0;
     if (h.sent_ms >= p->sent_ms) { /* no newer packet has overtaken this one */
         p->sent_ms = h.sent_ms;
-        p->reaches = h.reaches;
-        p->hears = h.hears;
+        read_heard(n, from, &h);
     }
     struct flow *flow = &shared->outbox.flows[from];
     if (h.sent_bytes > flow->received) flow->received = h.sent_bytes;
     /* We have had a slot for this boot before, and it has kept counting. */
-    if (h.taken_bytes > flow->sent && h.version != WIRE_VERSION_OLDEST) {
+    if (h.taken_bytes > flow->sent) {
         flow->sent = h.taken_bytes;
         flow_lost(flow);
     }

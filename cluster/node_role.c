@@ -40,12 +40,12 @@ static void show_cache(struct node *n, bool cached)
 /* Files name one id for good, so a peer that has them never drops its groups. */
 static bool may_be_edge(const struct node *n)
 {
-    return !n->config.as_first_release && !n->config.stays_learner && n->config.journal == NULL;
+    return !n->config.stays_learner && n->config.journal == NULL;
 }
 
 void node_role_init(struct node *n)
 {
-    if (n->shared.listed.count != 0 || !may_be_edge(n)) return;
+    if (n->listed || !may_be_edge(n)) return;
     n->edge.dormant = n->state.edge = true;
     n->state.replicates = false;
 }
@@ -138,9 +138,9 @@ static bool has_state(const struct node *n)
 static bool groups_are_needed(const struct node *n)
 {
     const struct node_edge *e = &n->edge;
-    bool handed_over = n->all_sealed;
+    bool handed_over = n->has_all_groups;
     if (replica_in(n->wanted, n->shared.replicas.self) || n->wish.ours ||
-        n->wanted_ms > e->needed_ms || node_submit_uses_slot(n))
+        n->wanted_ms > e->needed_ms)
         return true;
     for (uint32_t g = 0; handed_over && g < n->config.group_count; g++) {
         const struct vsr *v = n->groups[g];
@@ -176,7 +176,7 @@ static void silent_tick(struct node *n, const struct edge_health *h)
     dun_log(n->config.log, DUN_LOG_INFO, "groups_dropped name=%s why=\"it is no voter\"", n->name);
     node_drop_groups(n);
     n->edge.silent_ms = 0;
-    n->state.sealed = false;
+    n->state.has_history = false;
     node_meta_announce(n);
 }
 
@@ -218,7 +218,7 @@ void node_role_tick(struct node *n)
         learner_tick(n, &h);
     edge_client_use(e->client, source_of(n));
     if (e->turn != 0 && !e->dormant) n->active_ms = n->shared.now_ms;
-    bool serves = n->all_sealed && n->recovered && !e->cached &&
+    bool serves = n->has_all_groups && n->recovered && !e->cached &&
                   replica_in(n->voter_slots, n->shared.replicas.self);
     if (serves == n->state.serves_edges && e->cached == n->state.edge) return;
     n->state.serves_edges = serves;

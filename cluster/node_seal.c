@@ -8,16 +8,12 @@
 
 #include "base/assert.h"
 
-static bool is_sealed(const struct vsr *v)
-{
-    return vsr_view_sealed(vsr_log_view(v));
-}
-
 uint32_t node_seal_groups_with(const struct node *n, const struct roster *names)
 {
     uint32_t count = 0;
     for (uint32_t g = 0; g < n->config.group_count; g++)
-        count += is_sealed(n->groups[g]) && roster_same_names(vsr_roster(n->groups[g]), names);
+        count += vsr_status(n->groups[g]) != VSR_RECOVERING &&
+                 roster_same_names(vsr_roster(n->groups[g]), names);
     return count;
 }
 
@@ -32,11 +28,11 @@ static bool fill_seats(const struct node *n, const struct vsr *v, const struct r
     for (uint32_t k = 0; k < names->count; k++) {
         uint32_t slot = replicas_find(&shared->replicas, names->names[k]);
         uint32_t seat = roster_find(now, names->names[k]);
-        if (vsr_peer_keeps_up(v, slot) && node_peer_speaks_6(n, slot))
+        if (vsr_peer_keeps_up(v, slot))
             to->ids[k] = shared->replicas.ids[slot];
         else if (replica_in(shared->given_up, slot))
             to->ids[k] = (struct dun_id){0, 0};
-        else if (seat < now->count && is_sealed(v))
+        else if (seat < now->count)
             to->ids[k] = now->ids[seat];
         else if (shared->fresh[slot] || dun_id_is_none(names->ids[k]))
             return false;
@@ -70,27 +66,13 @@ static bool may_change_names(const struct node *n)
     return true;
 }
 
-/* The members of any group that is past version 5; NULL: none is. */
-static const struct roster *any_sealed_roster(const struct node *n)
-{
-    for (uint32_t g = 0; g < n->config.group_count; g++)
-        if (is_sealed(n->groups[g])) return vsr_roster(n->groups[g]);
-    return NULL;
-}
-
 /* The names that @group should have, if they may differ from its own. Else NULL. */
 static const struct roster *next_names(const struct node *n, uint32_t group)
 {
     const struct vsr *first = n->groups[0];
-    bool wished = n->wish.until_ms != 0;
-    if (!is_sealed(n->groups[group])) {
-        /* Once one group is upgraded there is no way back, so the others follow by themselves. */
-        if (n->state.sealed) return any_sealed_roster(n);
-        return wished && n->wish.type == WIRE_WISH_UPGRADE ? &n->shared.listed : NULL;
-    }
-    if (wished && n->wish.type == WIRE_WISH_FORCE) return &n->wish.names;
+    if (n->wish.until_ms != 0 && n->wish.type == WIRE_WISH_FORCE) return &n->wish.names;
     if (group == 0) return may_change_names(n) ? &n->wish.names : NULL;
-    bool known = is_sealed(first) && !vsr_outdated(first) && vsr_works(first);
+    bool known = !vsr_outdated(first) && vsr_works(first);
     return known ? vsr_roster(first) : NULL;
 }
 
@@ -110,8 +92,8 @@ static bool try_seal(struct node *n, uint32_t group, const struct roster *names)
 /* Has every seat its member, and nothing is asked for? That is so nearly all the time. */
 static bool settled(const struct node *n, const struct vsr *v)
 {
-    return is_sealed(v) && n->wish.until_ms == 0 && n->shared.given_up == 0 &&
-           vsr_seats(v) == n->voter_slots && vsr_members(v) == vsr_seats(v);
+    return n->wish.until_ms == 0 && n->shared.given_up == 0 && vsr_seats(v) == n->voter_slots &&
+           vsr_members(v) == vsr_seats(v);
 }
 
 void node_seal_tick(struct node *n)
@@ -122,7 +104,6 @@ void node_seal_tick(struct node *n)
     for (uint32_t g = 0; g < n->config.group_count && moving < NODE_MOVES_MAX; g++) {
         const struct vsr *v = n->groups[g];
         if (!vsr_is_primary(v) || vsr_moving(v) || settled(n, v)) continue;
-        moving +=
-            try_seal(n, g, next_names(n, g)) || (is_sealed(v) && try_seal(n, g, vsr_roster(v)));
+        moving += try_seal(n, g, next_names(n, g)) || try_seal(n, g, vsr_roster(v));
     }
 }

@@ -44,7 +44,7 @@ static enum elsewhere look_elsewhere(const struct node *n)
         if (!replica_in(n->voter_slots, i)) continue;
         if (!speaks(n, p) && !node_peer_heard(n, i))
             silent++;
-        else if (ready || !p->tells_ready)
+        else if (ready)
             unknown = true;
     }
     /* The silent ones may be a majority of their own. */

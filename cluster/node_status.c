@@ -40,6 +40,10 @@ static void list_missing(const struct node *n, struct node_status *s)
         memcpy(m->name, n->shared.replicas.names[i], sizeof m->name);
         m->cause = in_contact ? "starting" : p->absence != NULL ? p->absence : "not_found";
     }
+    if (s->missing_count == 0 && n->unupgraded[0] != '\0') {
+        s->missing[s->missing_count++].cause = "other_version";
+        memcpy(s->missing[0].name, n->unupgraded, sizeof n->unupgraded);
+    }
 }
 
 static void describe_voters(const struct node *n, struct change_status *s)
@@ -47,17 +51,17 @@ static void describe_voters(const struct node *n, struct change_status *s)
     const struct roster *names = n->voters.count != 0 ? &n->voters : &n->file;
     s->names.count = names->count;
     memcpy(s->names.at, names->names, sizeof s->names.at);
-    s->upgraded = n->all_sealed;
+    s->upgraded = n->has_all_groups;
     s->changing = n->wish.until_ms != 0;
     s->file_differs = n->file.count != 0 && !roster_same_names(&n->file, names);
     s->seals = n->shared.seals;
     s->spare = DUN_VOTERS_MAX;
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         const struct vsr *v = n->groups[g];
-        bool done = vsr_view_sealed(vsr_log_view(v)) && vsr_seats(v) == n->voter_slots;
+        bool done = vsr_status(v) != VSR_RECOVERING && vsr_seats(v) == n->voter_slots;
         int32_t spare = (int32_t)vsr_members_usable(v) - (int32_t)(vsr_roster(v)->count / 2 + 1);
         s->groups_done += done;
-        s->changing |= !done && n->state.sealed && vsr_status(v) != VSR_RECOVERING;
+        s->changing |= !done && n->state.has_history && vsr_status(v) != VSR_RECOVERING;
         if (spare < s->spare) s->spare = spare;
     }
     if (n->foreign != REPLICA_NONE)
@@ -85,10 +89,9 @@ static void largest_skew(const struct node *n, struct node_status *s)
 
 static const char *without_voters(const struct node *n, char *why, size_t size)
 {
-    if (n->sees_v5 || (n->file.count != 0 && !n->sees_history)) {
+    if (n->file.count != 0 && !n->sees_history) {
         snprintf(why, size,
-                 "%.32s is not in voters, and sees no upgraded cluster: start the voters, or run "
-                 "dunlin cluster upgrade",
+                 "%.32s is not in voters, and sees no cluster: start the voters, or check join",
                  n->name);
         return "not_a_voter";
     }
@@ -112,6 +115,10 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
 {
     uint64_t waits = node_peer_missing(n);
     uint32_t behind = s->groups_behind;
+    if (n->unupgraded[0] != '\0') {
+        node_unupgraded_reason(n, why, size);
+        return "wire_version";
+    }
     if (n->voters.count == 0) return without_voters(n, why, size);
     if (n->foreign != REPLICA_NONE && !rules_may_serve(behind, s->groups)) {
         snprintf(
@@ -137,8 +144,8 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
                  "no majority: %u of %u voters are in contact; check the other peers and the "
                  "network. If they are lost: %s",
                  s->voters_heard, s->voters,
-                 n->state.sealed ? "dunlin voters set --force"
-                                 : "start new ones under their names");
+                 n->state.has_history ? "dunlin voters set --force"
+                                      : "start new ones under their names");
         return "no_majority";
     }
     if (waits != 0) {
@@ -184,7 +191,6 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
                               .snapshots_in = shared->snapshots_in,
                               .snapshots_out = shared->snapshots_out,
                               .snapshot_bytes = shared->snapshot_bytes,
-                              .payload_max = node_payload_max(n),
                               .reforms = shared->reforms,
                               .ops_committed = shared->ops_committed};
     uint64_t since_ms = count_groups(n, s);

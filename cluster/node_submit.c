@@ -10,13 +10,11 @@
  * (4) A submit waits here until there is room for it to the primary (flow.h), and while the group
  *     has a backlog (node_take.c).
  * (5) Submits are sent in order. If one has to be sent again, so are all after it.
- * (6) Requests under our id wait for those of wire version 5, which have our slot as their origin.
  * An edge sends its submits to its voter instead, and is told their results. */
 #include "cluster/node_internal.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/internal_channels.h"
 
 #include <stdio.h>
 
@@ -84,27 +82,6 @@ static uint64_t waiting_before(const struct node_queue *q, uint64_t request)
     return 0;
 }
 
-static bool by_id(const struct node_queue *q, uint64_t request)
-{
-    return q->by_id_from != 0 && request >= q->by_id_from;
-}
-
-bool node_submit_uses_slot(const struct node *n)
-{
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        const struct node_queue *q = &n->queues[g];
-        if (q->first != q->next && !by_id(q, q->first)) return true;
-    }
-    return false;
-}
-
-static bool is_ours(const struct node *n, uint32_t origin, uint64_t boot)
-{
-    uint32_t self = n->shared.replicas.self;
-    if (origin == STORE_ORIGIN_BY_ID) return boot == n->origin_id;
-    return origin == self && boot == n->shared.boots[self];
-}
-
 static bool forward(struct node *n, uint32_t group, const struct node_request *r,
                     const struct dun_blob *op)
 {
@@ -114,8 +91,6 @@ static bool forward(struct node *n, uint32_t group, const struct node_request *r
     struct wire_frame f;
     f.group = group;
     f.bytes = dun_blob_slice(op);
-    f.ordered =
-        r->ordered && (n->state.sealed || (n->peers[primary].features & WIRE_ORDERED_FORWARD) != 0);
     f.request = r->after;
     wire_write_forward(outbox_frames(o, primary), &f);
     n->queues[group].written = outbox_written(o, primary);
@@ -149,20 +124,11 @@ static bool dispatch(struct node *n, uint32_t group, struct node_pending *p)
     if (n->edge.cached) return send_to_voter(n, group, p);
     const struct vsr *v = n->groups[group];
     const struct node_queue *q = &n->queues[group];
-    uint32_t self = n->shared.replicas.self;
-    struct node_request r = {.origin = STORE_ORIGIN_BY_ID,
-                             .boot = n->origin_id,
+    struct node_request r = {.origin_id = n->origin_id,
                              .number = p->request,
                              .unanswered = q->first,
                              .born_ms = p->born_ms,
-                             .ordered = (n->state.features & WIRE_ORDERED_FORWARD) != 0,
                              .after = waiting_before(q, p->request)};
-    if (!by_id(q, p->request)) {
-        r.origin = self;
-        r.boot = n->shared.boots[self];
-    } else if (!by_id(q, q->first)) {
-        return false;
-    }
     if (vsr_is_primary(v) ? node_take(n, group, &r, p->op) != DUN_OK
                           : !forward(n, group, &r, p->op))
         return false;
@@ -232,7 +198,7 @@ static dun_err check(const struct node *n, const struct node_event *ev)
 {
     if (ev->submit.channel.len == 0 || ev->submit.data.len == 0) return DUN_E_MALFORMED;
     if (ev->submit.channel.len > DUN_CHANNEL_MAX || ev->submit.key.len > DUN_KEY_MAX ||
-        ev->submit.data.len > node_payload_max(n) || ev->submit.tags.len > DUN_TAGS_MAX ||
+        ev->submit.data.len > DUN_PAYLOAD_MAX || ev->submit.tags.len > DUN_TAGS_MAX ||
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
     const struct edge_client *edge = n->edge.cached ? n->edge.client : NULL;
@@ -271,33 +237,20 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     struct node_queue *q = &n->queues[group];
     if (q->next - q->first >= n->shared.max_inflight || q->bytes >= n->config.log_bytes_max)
         return DUN_E_OVERLOADED;
+    uint64_t clock_ms =
+        n->edge.cached ? edge_client_clock(n->edge.client) : vsr_clock(n->groups[group]);
     struct store_op op = {.type = STORE_OP_PUBLISH,
-                          .origin = n->shared.replicas.self,
-                          .origin_boot = n->shared.boots[n->shared.replicas.self],
-                          .request = q->next};
-    if (q->by_id_from == 0 && (n->edge.cached || vsr_view_sealed(vsr_log_view(n->groups[group]))))
-        q->by_id_from = q->next;
-    if (by_id(q, q->next)) {
-        op.origin = STORE_ORIGIN_BY_ID;
-        op.origin_boot = n->origin_id;
-        op.unanswered = q->first;
-        op.born_ms =
-            n->edge.cached ? edge_client_clock(n->edge.client) : vsr_clock(n->groups[group]);
-        op.born_ms &= STORE_BORN_MS_MAX;
-    }
+                          .origin = STORE_ORIGIN_BY_ID,
+                          .origin_boot = n->origin_id,
+                          .request = q->next,
+                          .unanswered = q->first,
+                          .born_ms = clock_ms & STORE_BORN_MS_MAX};
     op.publish.channel = ev->submit.channel;
     op.publish.key = ev->submit.key;
     op.publish.data = ev->submit.data;
     op.publish.tags = ev->submit.tags;
     op.publish.info = ev->submit.info;
-    if (node_all_have(n, WIRE_PUBLISH_OPTIONS)) {
-        op.publish.options = ev->submit.options;
-    } else if (!store_publish_is_plain(&ev->submit.options)) {
-        if (ev->submit.must_skip_history) return DUN_E_CONFIG;
-        node_warn(n, &n->options_warned,
-                  "publish_option_ignored why=\"a voter runs a release without version and "
-                  "skip_history\" remedy=\"upgrade all voters\"");
-    }
+    op.publish.options = ev->submit.options;
     if (q->next - q->first == q->capacity) queue_grow(q);
     struct node_pending *p = slot(q, q->next);
     *p = (struct node_pending){.cookie = ev->submit.cookie,
@@ -329,22 +282,12 @@ dun_err node_submit_own(struct node *n, const char *prefix, uint32_t group)
     return node_submit(n, &ev);
 }
 
-/* A voter that goes back to release 0.1.0 gets no versions with its state, and may pass this state
- * on. After the next upgrade, peers would disagree on which publishes are outdated. So each peer that
- * has versions submits a publish that clears them everywhere. Any primary takes it, also the older one. */
-void node_submit_clear_versions(struct node *n, uint32_t group)
-{
-    if (!store_has_versions(n->config.store, group) || !node_any_lacks(n, WIRE_PUBLISH_OPTIONS))
-        return;
-    dun_err e = node_submit_own(n, STORE_CLEAR_VERSIONS_PREFIX, group);
-    (void)e; /* the next tick tries again */
-}
-
 void node_submit_applied(struct node *n, const struct vsr_applied *a)
 {
     DUN_ASSERT(a->group < n->config.group_count);
     const struct store_result *r = &a->result;
-    if (r->request == 0 || !is_ours(n, r->origin, r->origin_boot)) return;
+    if (r->request == 0 || r->origin != STORE_ORIGIN_BY_ID || r->origin_boot != n->origin_id)
+        return;
     struct node_pending *p = find(n, a->group, r->request);
     if (p == NULL) return;
     n->queues[a->group].applied_ms = n->shared.now_ms;

@@ -6,8 +6,7 @@
  * (2) Nor is it appended before the one that its origin still waits for. By (1) that one could
  *     never follow.
  * (3) The payload of a request that is applied is not replicated again.
- * (4) While the group's oldest uncommitted operation is old, new requests wait at their origins.
- * Release 0.1.0 keeps none of these rules. For its requests only (3) holds. */
+ * (4) While the group's oldest uncommitted operation is old, new requests wait at their origins. */
 #include "cluster/node_internal.h"
 
 #include "base/alloc.h"
@@ -18,8 +17,7 @@ enum { TAKEN_KEEP_MS = 60000 }; /* far longer than an origin waits */
 /* The highest request of one origin in the log that we lead in @view. */
 struct taken {
     struct dun_map_node node;
-    uint32_t origin;
-    uint64_t boot;
+    uint64_t origin_id;
     struct vsr_view view;
     uint64_t request, used_ms;
 };
@@ -28,13 +26,13 @@ static bool is_origin(const struct dun_map_node *node, const void *key)
 {
     const struct taken *t = DUN_CONTAINER(node, struct taken, node);
     const struct node_request *r = key;
-    return t->origin == r->origin && t->boot == r->boot;
+    return t->origin_id == r->origin_id;
 }
 
-/* Ids and the low bits of boots are random. */
+/* An id is random, so it is its own hash. */
 static struct taken *find_taken(const struct node *n, uint32_t group, const struct node_request *r)
 {
-    struct dun_map_node *node = dun_map_find(&n->queues[group].taken, r->boot >> 1, is_origin, r);
+    struct dun_map_node *node = dun_map_find(&n->queues[group].taken, r->origin_id, is_origin, r);
     return node != NULL ? DUN_CONTAINER(node, struct taken, node) : NULL;
 }
 
@@ -58,12 +56,13 @@ static uint64_t *newest(struct node *n, uint32_t group, const struct node_reques
     struct taken *t = find_taken(n, group, r);
     if (t == NULL) {
         t = dun_calloc(1, sizeof *t);
-        *t = (struct taken){.origin = r->origin, .boot = r->boot};
-        dun_map_insert(&n->queues[group].taken, &t->node, r->boot >> 1);
+        *t = (struct taken){.origin_id = r->origin_id};
+        dun_map_insert(&n->queues[group].taken, &t->node, r->origin_id);
     }
     if (vsr_view_cmp(t->view, vsr_view(v)) != 0) {
-        uint64_t applied = store_last_request(n->config.store, group, r->origin, r->boot);
-        uint64_t logged = vsr_last_request(v, r->origin, r->boot, UINT64_MAX);
+        uint64_t applied =
+            store_last_request(n->config.store, group, STORE_ORIGIN_BY_ID, r->origin_id);
+        uint64_t logged = vsr_last_request(v, r->origin_id, UINT64_MAX);
         t->view = vsr_view(v);
         t->request = applied > logged ? applied : logged;
     }
@@ -76,8 +75,8 @@ static uint64_t *newest(struct node *n, uint32_t group, const struct node_reques
 static dun_err repeat(struct node *n, uint32_t group, const struct node_request *r)
 {
     struct store_op op = {.type = STORE_OP_PUBLISH,
-                          .origin = r->origin,
-                          .origin_boot = r->boot,
+                          .origin = STORE_ORIGIN_BY_ID,
+                          .origin_boot = r->origin_id,
                           .request = r->number,
                           .unanswered = r->unanswered,
                           .born_ms = r->born_ms};
@@ -101,17 +100,15 @@ dun_err node_take(struct node *n, uint32_t group, const struct node_request *r, 
 {
     struct vsr *v = n->groups[group];
     if (!vsr_is_primary(v)) return DUN_E_NOTPRIMARY;
-    if (r->origin == STORE_ORIGIN_BY_ID && !vsr_view_sealed(vsr_view(v))) return DUN_E_NOTPRIMARY;
     uint64_t *last = newest(n, group, r);
-    bool in_order = r->ordered && rules_requests_keep_order();
+    bool in_order = rules_requests_keep_order();
     if (r->number <= *last && r->number != 0) {
-        if (store_has_request(n->config.store, group, r->origin, r->boot, r->number))
+        if (store_has_request(n->config.store, group, STORE_ORIGIN_BY_ID, r->origin_id, r->number))
             return repeat(n, group, r);
         /* Either it is in the log, or its origin has given it up. */
-        if (in_order || vsr_last_request(v, r->origin, r->boot, r->number) == r->number)
-            return DUN_OK;
+        if (in_order || vsr_last_request(v, r->origin_id, r->number) == r->number) return DUN_OK;
     }
-    if (r->ordered && vsr_backlog_ms(v) > node_take_backlog_ms(n)) return DUN_E_OVERLOADED;
+    if (vsr_backlog_ms(v) > node_take_backlog_ms(n)) return DUN_E_OVERLOADED;
     if (in_order && r->after > *last) return DUN_E_MORE;
     dun_err e = vsr_submit(v, op);
     if (e == DUN_OK && r->number > *last) *last = r->number;
@@ -130,7 +127,7 @@ static dun_err take_copy(struct node *n, uint32_t group, const struct node_reque
     /* We took an earlier copy, which may yet commit: do not refuse this one. */
     const struct taken *t = find_taken(n, group, r);
     if (t != NULL && r->number <= t->request) return DUN_OK;
-    return e == DUN_E_OVERLOADED && r->ordered ? DUN_E_FULL : e;
+    return e == DUN_E_OVERLOADED ? DUN_E_FULL : e;
 }
 
 dun_err node_take_for_edge(struct node *n, uint32_t group, const struct node_request *r,
@@ -145,7 +142,6 @@ dun_err node_take_for_edge(struct node *n, uint32_t group, const struct node_req
     struct wire_frame f;
     f.group = group;
     f.bytes = op;
-    f.ordered = true;
     f.request = r->after;
     wire_write_forward(outbox_frames(o, primary), &f);
     outbox_wrote(o, primary);
@@ -159,17 +155,16 @@ void node_take_forwarded(struct node *n, uint32_t from, const struct wire_frame 
     DUN_ASSERT(from != n->shared.replicas.self);
     struct store_op op;
     if (store_op_decode(f->bytes, &op) != DUN_OK || op.type != STORE_OP_PUBLISH ||
-        (op.origin != from && op.origin != STORE_ORIGIN_BY_ID) ||
+        op.origin != STORE_ORIGIN_BY_ID ||
         store_group_of(op.publish.channel, n->config.group_count) != f->group)
         return; /* only a broken peer sends this; its client gets a timeout */
-    struct node_request r = {op.origin,  op.origin_boot, op.request, op.unanswered,
-                             op.born_ms, f->ordered,     f->request};
+    struct node_request r = {op.origin_boot, op.request, op.unanswered, op.born_ms, f->request};
     dun_err e = take_copy(n, f->group, &r, f->bytes);
     if (e == DUN_OK) return;
     struct wire_frame refusal;
     refusal.group = f->group;
     refusal.request = r.number;
-    refusal.origin = r.origin == STORE_ORIGIN_BY_ID ? r.boot : 0;
+    refusal.origin = r.origin_id;
     refusal.err = e;
     wire_write_refuse(outbox_frames(&n->shared.outbox, from), &refusal);
     outbox_wrote(&n->shared.outbox, from);

@@ -1,7 +1,6 @@
 /* cluster/replicas.h: the peers that hold the groups, voters and learners, as this peer numbers them.
  * Why: each group has its own members, but contact and flow control are per peer. A slot indexes
- * the tables of both, and means nothing to another peer. Only the voters of wire version 5 have the
- * same slots everywhere: their seats, from 0. */
+ * the tables of both, and means nothing to another peer. */
 #ifndef DUN_CLUSTER_REPLICAS_H
 #define DUN_CLUSTER_REPLICAS_H
 

@@ -2,7 +2,7 @@
  * Why: each rule is a line or two, and easily lost in a change to the code around it. Here a reader
  * finds all of them, each with its source. The simulator can break them one at a time and must find
  * what follows (store/rules.h has the switch). The argument as a whole: docs/model/README.md.
- * R1 to R6 and F1 to F4 are its names for them. Those of wire version 5 are in v5/rules.h.
+ * R1 to R6 and F1 to F4 are its names for them.
  * Source: Liskov, Cowling, Viewstamped Replication Revisited (2012), "VRR". */
 #ifndef DUN_CLUSTER_RULES_H
 #define DUN_CLUSTER_RULES_H
@@ -15,15 +15,11 @@
     X(QUORUM_F, quorum_f, "f copies commit, not f + 1")                                         \
     X(VOTE_QUORUM_F, vote_quorum_f, "f votes start a view, not f + 1")                          \
     X(CHOOSE_LOG_BY_HEAD, choose_log_by_head, "a new view takes the longest log, however old")  \
-    X(IGNORE_BOOTS, ignore_boots, "votes of a peer's earlier life count in a quorum")           \
     X(ACK_BEFORE_COMMIT, ack_before_commit, "a publish is answered when it is prepared")        \
     X(DELIVER_UNCOMMITTED, deliver_uncommitted, "operations are delivered when prepared")       \
-    X(RECOVER_FROM_ONE, recover_from_one, "one answer ends a recovery, not f + 1")              \
     X(ACCEPT_OLD_VIEW, accept_old_view, "messages of an older view are taken as current")       \
     X(REFORM_KEEPS_EPOCH, reform_keeps_epoch, "re-forming after a loss keeps the epoch")        \
     X(SKIP_STAGING, skip_staging, "state is taken over before it has arrived whole")            \
-    X(FORM_WITHOUT_ALL, form_without_all, "an era starts without voters that are not reached")  \
-    X(GIVE_UP_MEMORY, give_up_memory, "a voter forgets a group and keeps its boot id")          \
     X(HALF_CONTACT, half_contact, "a peer that we hear is taken to hear us")                    \
     X(READY_BEHIND, ready_behind, "a peer says of a lagging log that it is current")            \
     X(SHED_AT_ONCE, shed_at_once, "an unready peer closes its clients, though none is better")  \
@@ -31,14 +27,8 @@
     X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")   \
     X(REQUESTS_OVERTAKE, requests_overtake, "a primary takes requests in any order")            \
     X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")             \
-    X(TRUST_MARK, trust_mark, "any life above the mark of a gone voter is taken for a new one") \
-    X(OLD_MARK, old_mark, "a packet to an earlier life declares a voter gone")                  \
-    X(SAME_MARK, same_mark, "the mark of a gone voter holds no chance")                         \
-    X(KEEP_MARK, keep_mark, "an era begins with a mark that may be out of date")                \
-    X(GONE_MARKS, gone_marks, "a voter that is gone may declare another one gone")              \
     X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")        \
     X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")     \
-    X(BOOT_BY_CLOCK, boot_by_clock, "a boot id holds no chance, only time")                     \
     X(EDGE_RESUMES_AT_HEAD, edge_resumes_at_head, "an edge comes to a voter without positions") \
     X(EDGE_RETRIES_AS_NEW, edge_retries_as_new, "an edge repeats a publish as a new one")       \
     X(EDGE_SKIPS_BARRIER, edge_skips_barrier, "a voter answers edges from a log that may lag")  \

@@ -10,7 +10,7 @@ enum vsr_status { VSR_RECOVERING, VSR_VIEW_CHANGE, VSR_NORMAL, VSR_STATUS_COUNT 
 
 /* (era, configuration, number), ordered. An era is one unbroken history, and a configuration one set
  * of members. @num has the configuration in its upper half, and VR's view number in the lower.
- * {0, 0} is "no view yet". */
+ * Configurations count from 1. {0, 0} is "no view yet". */
 struct vsr_view {
     uint64_t era, num;
 };
@@ -27,16 +27,8 @@ static inline uint32_t vsr_view_number(struct vsr_view v)
     return (uint32_t)v.num;
 }
 
-/* Configuration 0 has the rules of wire version 5 (cluster/v5/). The first SEAL ends them. */
-static inline bool vsr_view_sealed(struct vsr_view v)
-{
-    return vsr_view_config(v) != 0;
-}
-
-/* Configuration 0 is below all others, because its eras may change while a SEAL commits. */
 static inline int vsr_view_cmp(struct vsr_view a, struct vsr_view b)
 {
-    if (vsr_view_sealed(a) != vsr_view_sealed(b)) return vsr_view_sealed(b) ? -1 : 1;
     if (a.era != b.era) return a.era < b.era ? -1 : 1;
     if (a.num != b.num) return a.num < b.num ? -1 : 1;
     return 0;

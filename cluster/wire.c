@@ -18,19 +18,13 @@ static struct dun_id read_id(struct mp_reader *r)
     return id;
 }
 
-void wire_write_header(struct dun_buf *b, const struct wire_header *h, uint32_t voter_count)
+void wire_write_header(struct dun_buf *b, const struct wire_header *h)
 {
-    DUN_ASSERT(voter_count <= DUN_VOTERS_MAX && h->heard_count <= DUN_REPLICAS_MAX);
-    bool v5 = h->version == WIRE_VERSION_OLDEST;
-    mp_write_uint(b, h->version);
-    mp_write_uint(b, h->cluster);
-    if (v5) {
-        mp_write_uint(b, h->reaches);
-        mp_write_uint(b, h->hears);
-    } else {
-        mp_write_uint(b, h->flags);
-        write_id(b, h->id);
-    }
+    DUN_ASSERT(h->heard_count <= DUN_REPLICAS_MAX);
+    mp_write_uint(b, WIRE_VERSION);
+    mp_write_uint(b, h->group_count);
+    mp_write_uint(b, h->flags);
+    write_id(b, h->id);
     mp_write_uint(b, h->wall_ms);
     mp_write_uint(b, h->sent_ms);
     mp_write_uint(b, h->echo_ms);
@@ -38,34 +32,19 @@ void wire_write_header(struct dun_buf *b, const struct wire_header *h, uint32_t 
     mp_write_uint(b, h->order);
     mp_write_uint(b, h->sent_bytes);
     mp_write_uint(b, h->taken_bytes);
-    uint32_t count = v5 ? voter_count : h->heard_count;
-    mp_write_array(b, count);
-    for (uint32_t i = 0; i < count; i++)
-        mp_write_uint(b, v5 ? h->boots[i] : h->heard[i]);
-}
-
-static dun_err read_heard(struct mp_reader *r, struct wire_header *out)
-{
-    out->heard_count = mp_read_array(r, DUN_REPLICAS_MAX);
-    for (uint32_t i = 0; i < out->heard_count; i++)
-        out->heard[i] = (uint32_t)mp_read_uint(r);
-    bool valid = mp_ok(r) && !dun_id_is_none(out->id) && out->to_boot < WIRE_BOOT_MAX;
-    return valid ? DUN_OK : DUN_E_MALFORMED;
+    mp_write_array(b, h->heard_count);
+    for (uint32_t i = 0; i < h->heard_count; i++)
+        mp_write_uint(b, h->heard[i]);
 }
 
 dun_err wire_read_header(struct mp_reader *r, struct wire_header *out)
 {
-    *out = (struct wire_header){.version = mp_read_uint(r)};
-    if (mp_ok(r) && (out->version < WIRE_VERSION_OLDEST || out->version > WIRE_VERSION_NEWEST))
-        return DUN_E_VERSION;
-    out->cluster = mp_read_uint(r);
-    if (out->version == WIRE_VERSION_OLDEST) {
-        out->reaches = mp_read_uint(r);
-        out->hears = mp_read_uint(r);
-    } else {
-        out->flags = mp_read_uint(r);
-        out->id = read_id(r);
-    }
+    uint64_t version = mp_read_uint(r);
+    if (mp_ok(r) && version != WIRE_VERSION)
+        return version == WIRE_VERSION_RETIRED ? DUN_E_STALE : DUN_E_VERSION;
+    *out = (struct wire_header){.group_count = mp_read_uint(r)};
+    out->flags = mp_read_uint(r);
+    out->id = read_id(r);
     out->wall_ms = mp_read_uint(r);
     out->sent_ms = mp_read_uint(r);
     out->echo_ms = mp_read_uint(r);
@@ -73,14 +52,11 @@ dun_err wire_read_header(struct mp_reader *r, struct wire_header *out)
     out->order = mp_read_uint(r);
     out->sent_bytes = mp_read_uint(r);
     out->taken_bytes = mp_read_uint(r);
-    if (out->version != WIRE_VERSION_OLDEST) return read_heard(r, out);
-    uint32_t n = mp_read_array(r, DUN_VOTERS_MAX);
-    for (uint32_t i = 0; i < n; i++)
-        out->boots[i] = mp_read_uint(r);
-    if (!mp_ok(r)) return DUN_E_MALFORMED;
-    for (uint32_t i = 0; i < n; i++)
-        if (out->boots[i] >= WIRE_BOOT_MAX) return DUN_E_MALFORMED;
-    return DUN_OK;
+    out->heard_count = mp_read_array(r, DUN_REPLICAS_MAX);
+    for (uint32_t i = 0; i < out->heard_count; i++)
+        out->heard[i] = (uint32_t)mp_read_uint(r);
+    bool valid = mp_ok(r) && !dun_id_is_none(out->id) && out->to_boot < WIRE_BOOT_MAX;
+    return valid ? DUN_OK : DUN_E_MALFORMED;
 }
 
 static void begin(struct dun_buf *b, uint32_t fields, enum wire_type type)
@@ -134,8 +110,8 @@ static void write_summary(struct dun_buf *b, const struct wire_frame *f)
     mp_write_uint(b, f->start_op);
     mp_write_uint(b, f->head);
     mp_write_uint(b, f->commit);
-    mp_write_uint(b, vsr_view_sealed(f->view) ? f->would_vote + 2u * f->seed : f->whole);
-    mp_write_uint(b, vsr_view_sealed(f->view) ? f->works : f->vouched);
+    mp_write_uint(b, f->would_vote + 2u * f->seed);
+    mp_write_uint(b, f->works);
     mp_write_uint(b, f->clock_ms);
 }
 
@@ -149,15 +125,10 @@ static void read_summary(struct mp_reader *r, struct wire_frame *f)
     f->start_op = mp_read_uint(r);
     f->head = mp_read_uint(r);
     f->commit = mp_read_uint(r);
-    if (vsr_view_sealed(f->view)) {
-        uint64_t bits = mp_read_uint(r);
-        f->would_vote = (bits & 1) != 0;
-        f->seed = (bits & 2) != 0;
-        f->works = mp_read_uint(r) != 0;
-    } else {
-        f->whole = mp_read_uint(r);
-        f->vouched = mp_read_uint(r);
-    }
+    uint64_t bits = mp_read_uint(r);
+    f->would_vote = (bits & 1) != 0;
+    f->seed = (bits & 2) != 0;
+    f->works = mp_read_uint(r) != 0;
     f->clock_ms = mp_read_uint(r);
 }
 
@@ -232,19 +203,19 @@ void wire_write_commit(struct dun_buf *b, const struct wire_frame *f)
 void wire_write_forward(struct dun_buf *b, const struct wire_frame *f)
 {
     DUN_ASSERT(f->bytes.len <= DUN_OP_MAX);
-    begin(b, f->ordered ? 4 : 3, WIRE_FORWARD);
+    begin(b, 4, WIRE_FORWARD);
     mp_write_uint(b, f->group);
     mp_write_bytes(b, f->bytes);
-    if (f->ordered) mp_write_uint(b, f->request);
+    mp_write_uint(b, f->request);
 }
 
 void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, f->origin != 0 ? 5 : 4, WIRE_REFUSE);
+    begin(b, 5, WIRE_REFUSE);
     mp_write_uint(b, f->group);
     mp_write_uint(b, f->request);
     mp_write_uint(b, (uint64_t)-f->err);
-    if (f->origin != 0) mp_write_uint(b, f->origin);
+    mp_write_uint(b, f->origin);
 }
 
 void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f)
@@ -253,8 +224,8 @@ void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f)
     mp_write_uint(b, f->group);
     write_view(b, f->view);
     mp_write_uint(b, f->first_op);
-    mp_write_uint(b, f->snap_op);
-    mp_write_uint(b, f->offset);
+    mp_write_uint(b, 0); /* two retired fields */
+    mp_write_uint(b, 0);
 }
 
 void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f)
@@ -262,17 +233,6 @@ void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f)
     begin(b, 1 + SUMMARY_FIELDS + 2, WIRE_NEW_STATE);
     write_summary(b, f);
     write_entries(b, f);
-}
-
-void wire_write_snapshot(struct dun_buf *b, const struct wire_frame *f)
-{
-    DUN_ASSERT(f->bytes.len <= DUN_SNAPSHOT_CHUNK);
-    begin(b, 1 + SUMMARY_FIELDS + 4, WIRE_SNAPSHOT);
-    write_summary(b, f);
-    mp_write_uint(b, f->snap_op);
-    mp_write_uint(b, f->offset);
-    mp_write_uint(b, f->total);
-    mp_write_bytes(b, f->bytes);
 }
 
 void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f)
@@ -300,12 +260,6 @@ void wire_write_cast(struct dun_buf *b, struct dun_slice bytes)
     DUN_ASSERT(bytes.len <= WIRE_CAST_MAX);
     begin(b, 2, WIRE_CAST);
     mp_write_bytes(b, bytes);
-}
-
-void wire_write_id(struct dun_buf *b, struct dun_id id)
-{
-    begin(b, 3, WIRE_ID);
-    write_id(b, id);
 }
 
 void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire_frame *f,
@@ -341,8 +295,7 @@ static void read_chunk(struct mp_reader *r, struct wire_frame *f)
     if (!ack) f->bytes = mp_read_bytes(r, CHUNK_MAX);
 }
 
-/* @more: a FORWARD or REFUSE has its optional last field. */
-static void read_body(struct mp_reader *r, struct wire_frame *f, bool more)
+static void read_body(struct mp_reader *r, struct wire_frame *f)
 {
     switch (f->type) {
     case WIRE_HELLO: break;
@@ -366,37 +319,28 @@ static void read_body(struct mp_reader *r, struct wire_frame *f, bool more)
     case WIRE_FORWARD:
         f->group = (uint32_t)mp_read_uint(r);
         f->bytes = mp_read_bytes(r, DUN_OP_MAX);
-        f->ordered = more;
-        if (more) f->request = mp_read_uint(r);
+        f->request = mp_read_uint(r);
         break;
     case WIRE_REFUSE:
         f->group = (uint32_t)mp_read_uint(r);
         f->request = mp_read_uint(r);
         f->err = -(int64_t)(mp_read_uint(r) & 0xffff);
-        if (more) f->origin = mp_read_uint(r);
+        f->origin = mp_read_uint(r);
         break;
     case WIRE_GET_STATE:
         f->group = (uint32_t)mp_read_uint(r);
         f->view = read_view(r);
         f->first_op = mp_read_uint(r);
-        f->snap_op = mp_read_uint(r);
-        f->offset = mp_read_uint(r);
+        (void)mp_read_uint(r); /* two retired fields */
+        (void)mp_read_uint(r);
         break;
     case WIRE_NEW_STATE:
         read_summary(r, f);
         read_entries(r, f);
         break;
-    case WIRE_SNAPSHOT:
-        read_summary(r, f);
-        f->snap_op = mp_read_uint(r);
-        f->offset = mp_read_uint(r);
-        f->total = mp_read_uint(r);
-        f->bytes = mp_read_bytes(r, DUN_SNAPSHOT_CHUNK);
-        break;
     case WIRE_CHUNK:
     case WIRE_CHUNK_OK: read_chunk(r, f); break;
     case WIRE_CAST: f->bytes = mp_read_bytes(r, WIRE_CAST_MAX); break;
-    case WIRE_ID: f->id = read_id(r); break;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL:
         read_summary(r, f);
@@ -421,15 +365,13 @@ static uint32_t field_count(uint64_t type)
     case WIRE_PREPARE: return 7;
     case WIRE_PREPARE_OK: return 5;
     case WIRE_COMMIT: return 5;
-    case WIRE_FORWARD: return 3;
-    case WIRE_REFUSE: return 4;
+    case WIRE_FORWARD: return 4;
+    case WIRE_REFUSE: return 5;
     case WIRE_GET_STATE: return 7;
     case WIRE_NEW_STATE: return 1 + SUMMARY_FIELDS + 2;
-    case WIRE_SNAPSHOT: return 1 + SUMMARY_FIELDS + 4;
     case WIRE_CAST: return 2;
     case WIRE_CHUNK: return 8;
     case WIRE_CHUNK_OK: return 4;
-    case WIRE_ID: return 3;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL: return 1 + SUMMARY_FIELDS + 3;
     case WIRE_WISH: return 4;
@@ -442,12 +384,10 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
     if (mp_at_end(r)) return DUN_E_MORE;
     uint32_t fields = mp_read_array(r, 32);
     uint64_t type = mp_read_uint(r);
-    bool more = (type == WIRE_FORWARD || type == WIRE_REFUSE) && fields == field_count(type) + 1;
-    fields -= more;
     if (!mp_ok(r) || type > WIRE_WISH || field_count(type) != fields || fields == 0)
         return DUN_E_MALFORMED;
     memset(out, 0, offsetof(struct wire_frame, entries));
     out->type = (enum wire_type)type;
-    read_body(r, out, more);
+    read_body(r, out);
     return mp_ok(r) ? DUN_OK : DUN_E_MALFORMED;
 }

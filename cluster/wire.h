@@ -3,12 +3,9 @@
  * whether groups, views and operation numbers are in range.
  *
  * A packet is a header, then frames up to its end. A frame is [type, fields...]. The header:
- *   version 6: version, number of groups, flags, the sender's id, TIMES, [peer that it hears, ...]
- *   version 5: version, cluster hash, voters that the sender reaches, voters that it hears, TIMES,
- *              [boot of each voter]
- *   TIMES:     its wall clock, time of sending, newest such time received from the recipient,
- *              recipient's boot, order, bytes sent and received
- * The voters of a cluster that is not upgraded use version 5 (cluster/v5/). */
+ *   version, number of groups, flags, the sender's id, its wall clock, time of sending, newest such
+ *   time received from the recipient, recipient's boot, order, bytes sent and received,
+ *   [peer that it hears, ...] */
 #ifndef DUN_CLUSTER_WIRE_H
 #define DUN_CLUSTER_WIRE_H
 
@@ -20,52 +17,46 @@
 #include "cluster/view.h"
 
 enum { WIRE_ENTRIES_MAX = DUN_INFLIGHT_MAX };
-/* With an envelope, which only an upgraded cluster uses. */
-enum { WIRE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512 };
+enum { WIRE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512 /* for the envelope of the bus */ };
 
-enum { WIRE_VERSION_OLDEST = 5, WIRE_VERSION_NEWEST = 6 };
+enum {
+    WIRE_VERSION = 6,
+    /* A starting peer of release 0.2.0 sends this version until it receives WIRE_UPGRADED. */
+    WIRE_VERSION_RETIRED = 5
+};
 
-/* Formats that came after release 0.1.0, a bit each. A peer gossips those that it reads, and is sent
- * no others. */
+/* The formats that a peer reads, a bit each, as it gossips them. Version 6 includes the first three,
+ * but release 0.2.0 asks for each bit. */
 enum wire_feature {
-    WIRE_ORDERED_FORWARD = 1 << 6, /* a FORWARD names the request that must go before it */
-    WIRE_PUBLISH_OPTIONS = 1 << 4, /* struct store_publish_options in an operation */
     WIRE_LARGE_MESSAGES = 1 << 0,  /* data of over DUN_PAYLOAD_DEFAULT bytes */
-    WIRE_VERSION_6 = 1 << 1,       /* ids, SEAL, and all of the above */
+    WIRE_PUBLISH_OPTIONS = 1 << 4, /* struct store_publish_options in an operation */
+    WIRE_ORDERED_FORWARD = 1 << 6, /* a FORWARD names the request that must go before it */
+    WIRE_VERSION_6 = 1 << 1,
     WIRE_FEATURES =
         WIRE_ORDERED_FORWARD | WIRE_LARGE_MESSAGES | WIRE_PUBLISH_OPTIONS | WIRE_VERSION_6
 };
 
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The
- * time may be some years ahead. Ids from WIRE_BOOT_MAX (the year 2527) are invalid. */
+ * time may be some years ahead. Ids from WIRE_BOOT_MAX (the year 2527) are invalid, and so are odd
+ * ones. */
 enum { WIRE_BOOT_CHANCE_BITS = 12 };
 #define WIRE_BOOT_MAX ((uint64_t)1 << (44 + WIRE_BOOT_CHANCE_BITS))
 
 enum wire_header_flag {
-    WIRE_ALL_SEALED = 1 << 0, /* the sender has no group under the rules of version 5 */
-    WIRE_CONTACT = 1 << 1,    /* it is in contact with a majority of the voters */
-    WIRE_WANTED = 1 << 2,     /* it knows the recipient as a voter, or as one that is to be */
+    WIRE_UPGRADED = 1 << 0, /* the sender has no group of a retired version; we always set it */
+    WIRE_CONTACT = 1 << 1,  /* it is in contact with a majority of the voters */
+    WIRE_WANTED = 1 << 2,   /* it knows the recipient as a voter, or as one that is to be */
 };
 
 /* An element of wire_header.heard is a tag (replicas.h), shifted left by one. */
 enum { WIRE_HEARD_REACHED = 1 /* in contact with the sender, and with a majority */ };
 
 struct wire_header {
-    uint64_t version;
-    uint64_t cluster; /* version 6: the number of groups; version 5: roster_hash() */
-    /* Version 6: */
+    uint64_t group_count;
     uint64_t flags;
     struct dun_id id;
     uint32_t heard_count;
     uint32_t heard[DUN_REPLICAS_MAX];
-    /* Version 5. Bit per voter that the sender is in contact with, if that voter is in contact with a
-     * majority. The sender's own bit says whether it is in contact with a majority itself. */
-    uint64_t reaches;
-    uint64_t hears; /* bit per voter that the sender has heard lately */
-    /* The crash vector of Michael et al., Recovering Shared Objects Without Stable Storage (DISC
-     * 2017), section 3: the newest boot known of each voter. */
-    uint64_t boots[DUN_VOTERS_MAX];
-    /* Both: */
     uint64_t wall_ms; /* its wall clock; only used to report how far clocks differ */
     /* The sender's monotonic clock, and the newest such time that it received from the recipient.
      * So a packet that returns our own time was sent after it, however long the packet took. */
@@ -77,23 +68,22 @@ struct wire_header {
     uint64_t sent_bytes, taken_bytes;
 };
 
+/* 10 and 14 are retired. */
 enum wire_type {
     WIRE_HELLO = 1, /* the header is the message */
     WIRE_STATE,     /* a summary of the sender's group; by its status it is the paper's
-                       DOVIEWCHANGE, STARTVIEW or RECOVERYRESPONSE */
+                       DOVIEWCHANGE or STARTVIEW */
     WIRE_PREPARE,
     WIRE_PREPARE_OK,
     WIRE_COMMIT,
-    WIRE_FORWARD,   /* a publish, to the primary */
-    WIRE_REFUSE,    /* the primary did not take a forwarded publish */
-    WIRE_GET_STATE, /* log from first_op on, or snapshot chunk at offset */
-    WIRE_NEW_STATE, /* its answer with log entries */
-    WIRE_SNAPSHOT,  /* its answer with a chunk */
-    WIRE_CAST,      /* opaque to the cluster */
-    WIRE_CHUNK,     /* a part of a streamed snapshot; without bytes: the stream is queued */
-    WIRE_CHUNK_OK,  /* the next chunk that the receiver needs, or WIRE_CHUNK_STOP */
-    WIRE_ID,        /* the sender's id, after a header of version 5 */
-    WIRE_ROSTER,    /* a STATE with the members of its log_view, for a peer that has others */
+    WIRE_FORWARD,     /* a publish, to the primary */
+    WIRE_REFUSE,      /* the primary did not take a forwarded publish */
+    WIRE_GET_STATE,   /* asks for the log from first_op on */
+    WIRE_NEW_STATE,   /* its answer with log entries */
+    WIRE_CAST = 11,   /* opaque to the cluster */
+    WIRE_CHUNK,       /* a part of a streamed snapshot; without bytes: the stream is queued */
+    WIRE_CHUNK_OK,    /* the next chunk that the receiver needs, or WIRE_CHUNK_STOP */
+    WIRE_ROSTER = 15, /* a STATE with the members of its log_view, for a peer that has others */
     WIRE_PROPOSAL, /* a STATE whose view is in a new era that the sender proposes, with its members */
     WIRE_WISH      /* what the operator has asked the sender for; repeated while it holds */
 };
@@ -102,8 +92,7 @@ enum wire_wish {
     WIRE_WISH_VOTERS, /* these names, in place of those with the hash in `from` */
     WIRE_WISH_FORCE,  /* the same, and the voters that nobody hears are given up */
     WIRE_WISH_FORGET, /* these voters are given up */
-    WIRE_WISH_UPGRADE,
-    WIRE_WISH_COUNT
+    WIRE_WISH_COUNT   /* 3 is retired */
 };
 
 /* How an era began: with the operations of era @era up to @op. All 0: with none. */
@@ -111,9 +100,6 @@ struct wire_lineage {
     uint64_t era, op;
 };
 
-/* The offset of a GET_STATE that continues no snapshot (snap_op 0), if its sender reads streams.
- * Release 0.1.0 sends 0 and ignores it. The gossip could say the same, but may come later. */
-enum { WIRE_OFFSET_STREAMS = 1 };
 #define WIRE_CHUNK_STOP UINT64_MAX
 
 struct wire_entry {
@@ -129,24 +115,19 @@ struct wire_frame {
     uint32_t status;
     struct vsr_view view, log_view, start_view;
     uint64_t head, commit, start_op;
-    uint64_t whole;   /* 1: as vsr.whole */
-    uint64_t vouched; /* voters that the sender vouches for; see vsr_recovery.c */
-    /* In a sealed view, these two take the place of the last two. */
-    bool would_vote;   /* for a new era */
-    bool seed;         /* its log is one (vsr/vsr_seed.c); a bit beside the last */
-    bool works;        /* its log is current, so the group has a quorum */
-    uint64_t clock_ms; /* the group's clock as the sender has it */
-    uint64_t first_op; /* of entries; wanted, in GET_STATE */
-    uint64_t snap_op, offset, total;
+    /* The next three are false while the sender has no view. */
+    bool would_vote;        /* for a new era */
+    bool seed;              /* its log is one (vsr/vsr_seed.c); a bit beside the last */
+    bool works;             /* its log is current, so the group has a quorum */
+    uint64_t clock_ms;      /* the group's clock as the sender has it */
+    uint64_t first_op;      /* of entries; wanted, in GET_STATE */
     uint64_t stream, chunk; /* their numbers */
     uint64_t request;       /* refused; in a FORWARD the one before it that still waits, 0: none */
-    bool ordered;           /* the FORWARD has that field */
-    uint64_t origin;        /* the id of a refused request's origin; 0: it has a slot */
+    uint64_t origin;        /* the id of a refused request's origin */
     /* Of a REFUSE. DUN_E_OVERLOADED is for the client. After the others the origin sends again:
      * DUN_E_NOTPRIMARY; DUN_E_FULL not now; DUN_E_MORE an earlier request is missing. */
     int64_t err;
     struct dun_slice bytes; /* op, chunk or cast */
-    struct dun_id id;
     uint64_t wish, from;
     struct wire_lineage lineage;
     uint32_t entry_count;
@@ -154,17 +135,17 @@ struct wire_frame {
     struct roster roster;
 };
 
-/* @voter_count: of h->boots, in version 5. */
-void wire_write_header(struct dun_buf *b, const struct wire_header *h, uint32_t voter_count);
-/* Errors: DUN_E_MALFORMED, DUN_E_VERSION. *r is left at the first frame. The sender may have
- * another number of voters; its cluster hash shows that. */
+void wire_write_header(struct dun_buf *b, const struct wire_header *h);
+/* Leaves *r at the first frame.
+ * Errors: DUN_E_MALFORMED; DUN_E_STALE: WIRE_VERSION_RETIRED; DUN_E_VERSION: any other version. */
 dun_err wire_read_header(struct mp_reader *r, struct wire_header *out) DUN_MUST_USE;
 /* Errors: DUN_E_MALFORMED; DUN_E_MORE at the end of the packet. Slices borrow from the packet. */
 dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out) DUN_MUST_USE;
 
 /* Writers take the fields from the frame: */
 void wire_write_hello(struct dun_buf *b);
-/* its summary: group status view log_view start_view start_op head commit whole vouched clock_ms */
+/* its summary: group status view log_view start_view start_op head commit would_vote seed works
+ * clock_ms */
 void wire_write_state(struct dun_buf *b, const struct wire_frame *f);
 /* group view commit first_op entries */
 void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f);
@@ -172,23 +153,20 @@ void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f);
 void wire_write_prepare_ok(struct dun_buf *b, const struct wire_frame *f);
 /* group view commit */
 void wire_write_commit(struct dun_buf *b, const struct wire_frame *f);
-/* group bytes ordered request */
+/* group bytes request */
 void wire_write_forward(struct dun_buf *b, const struct wire_frame *f);
 /* group request err origin */
 void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f);
-/* group view first_op snap_op offset */
+/* group view first_op */
 void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f);
 /* its summary, first_op entries */
 void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f);
-/* its summary, snap_op offset total bytes */
-void wire_write_snapshot(struct dun_buf *b, const struct wire_frame *f);
 /* group view first_op stream chunk bytes */
 void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f);
 /* group stream chunk */
 void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f);
 /* bytes */
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes);
-void wire_write_id(struct dun_buf *b, struct dun_id id);
 /* its summary, lineage; @type is WIRE_ROSTER or WIRE_PROPOSAL */
 void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire_frame *f,
                        const struct roster *roster);

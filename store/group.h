@@ -2,7 +2,7 @@
  * Only the files of store/ may include it.
  *
  * Every change of a group lies between store_group_enter() and store_group_leave(). They take the
- * guard and add the difference in the group's use of memory to the store's total. store_restore()
+ * guard and add the difference in the group's use of memory to the store's total. A stream's reader
  * builds a group apart, which counts in the total only from when it replaces the old one. */
 #ifndef DUN_STORE_GROUP_H
 #define DUN_STORE_GROUP_H

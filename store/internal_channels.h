@@ -18,8 +18,8 @@
  * if that were forgotten, an old epoch would name a new log. No namespace may have this name. */
 #define STORE_GENERATION_PREFIX "~f:"
 
-/* A publish to a channel that begins with this clears the versions of all channels of its group; see
- * cluster/node_submit.c. For release 0.1.0 it is a publish like any other. */
+/* A publish to a channel that begins with this clears the versions of all channels of its group.
+ * No peer submits one, but the log of an upgraded cluster may still have some. */
 #define STORE_CLEAR_VERSIONS_PREFIX "~versions:"
 
 /* The namespace of the keys for TLS session tickets; see transport/loop/tickets.c. */

@@ -99,12 +99,6 @@ void journal_add_segment(struct journal *j, struct journal_segment s)
     j->log_bytes += s.bytes;
 }
 
-static void set_counted(bool *flag, uint32_t *count, bool value)
-{
-    *count = *count - (uint32_t)*flag + (uint32_t)value;
-    *flag = value;
-}
-
 static void set_backlog(struct journal *j, struct journal_group *g, uint64_t bytes)
 {
     j->backlog_bytes += bytes - g->backlog_bytes;
@@ -114,7 +108,8 @@ static void set_backlog(struct journal *j, struct journal_group *g, uint64_t byt
 void journal_set_stale(struct journal *j, uint32_t group, bool stale)
 {
     struct journal_group *g = &j->groups[group];
-    set_counted(&g->stale, &j->stale_count, stale);
+    j->stale_count = j->stale_count - (uint32_t)g->stale + (uint32_t)stale;
+    g->stale = stale;
     set_backlog(j, g, 0);
     g->changed |= stale;
 }
@@ -129,7 +124,6 @@ void journal_rebase(struct journal *j, uint32_t group, struct journal_snapshot s
     g->logged_head = g->logged_commit = snapshot.op;
     g->base_due = g->state_due = j->log_due = true;
     journal_set_stale(j, group, false);
-    set_counted(&g->excused, &j->excused_count, g->exempt);
 }
 
 static struct journal_writer *writer_of(struct journal *j, uint32_t group)
@@ -165,7 +159,7 @@ void journal_writer_abort(struct journal_writer *w)
 bool journal_will_be_complete(const struct journal *j)
 {
     bool all_written = j->stopping && j->stale_count == 0;
-    return (j->config.always || all_written) && j->excused_count == 0;
+    return j->config.always || all_written;
 }
 
 struct dun_slice journal_persistable(const struct dun_blob *op, struct dun_buf *blank)
@@ -192,7 +186,6 @@ void journal_append(struct journal *j, uint32_t group, struct journal_entry e)
 {
     struct journal_group *g = &j->groups[group];
     uint64_t cost = e.op->len + JOURNAL_ENTRY_OVERHEAD;
-    DUN_ASSERT(!g->exempt);
     dun_blob_ref(e.op);
     journal_tail_append(&g->tail, e);
     j->tail_bytes += cost;
@@ -257,24 +250,7 @@ void journal_replaced(struct journal *j, uint32_t group, uint64_t commit)
     j->tail_bytes -= g->tail.bytes;
     journal_tail_reset(&g->tail, commit);
     g->commit = commit;
-    g->exempt = false;
     journal_set_stale(j, group, true);
-}
-
-void journal_exempt(struct journal *j, uint32_t group)
-{
-    struct journal_group *g = &j->groups[group];
-    if (g->exempt) return;
-    journal_release(j, group);
-    journal_replaced(j, group, 0);
-    g->state.len = 0;
-    g->exempt = true;
-    set_counted(&g->excused, &j->excused_count, true);
-}
-
-bool journal_is_exempt(const struct journal *j, uint32_t group)
-{
-    return j->groups[group].exempt;
 }
 
 bool journal_binds(const struct journal *j)
@@ -285,7 +261,7 @@ bool journal_binds(const struct journal *j)
 
 static bool settled(const struct journal_group *g)
 {
-    return !g->changed && !g->changed_in_flight && !g->exempt;
+    return !g->changed && !g->changed_in_flight;
 }
 
 bool journal_settled(const struct journal *j, uint32_t group)
@@ -315,8 +291,7 @@ void journal_stats(const struct journal *j, uint64_t now_ms, struct journal_stat
 {
     uint64_t age_ms = j->in_flight ? now_ms - j->taken_ms : 0;
     *out = (struct journal_stats){.always = j->config.always,
-                                  .in_use =
-                                      j->excused_count == 0 && (j->complete || !j->config.always),
+                                  .in_use = j->complete || !j->config.always,
                                   .bytes = j->log_bytes + 2 * (uint64_t)JOURNAL_SLOT_SIZE,
                                   .backlog_bytes = j->backlog_bytes,
                                   .written_bytes = j->written_bytes,

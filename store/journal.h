@@ -113,9 +113,6 @@ void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state
 void journal_release(struct journal *j, uint32_t group);
 /* The store has the group as of operation @commit, and its log is empty. */
 void journal_replaced(struct journal *j, uint32_t group, uint64_t commit);
-/* The group is not kept until journal_replaced(), and the files are incomplete for so long. */
-void journal_exempt(struct journal *j, uint32_t group);
-bool journal_is_exempt(const struct journal *j, uint32_t group);
 
 /* Might a start find files that claim to be complete? If not, nothing waits for the disk. */
 bool journal_binds(const struct journal *j);
@@ -165,7 +162,7 @@ uint64_t journal_batch_ms(const struct journal *j); /* the longest that one took
 
 struct journal_stats {
     bool always;
-    bool in_use;            /* no group is exempt, or waits for its first snapshot since */
+    bool in_use;            /* false with `always` until the files are marked as complete */
     uint64_t bytes;         /* of all files */
     uint64_t backlog_bytes; /* of operations that are in no batch yet */
     uint64_t written_bytes, batches, snapshots;

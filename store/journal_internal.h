@@ -33,9 +33,7 @@ struct journal_group {
     uint64_t backlog_bytes; /* of the operations after logged_head */
     bool base_due, cut_due, state_due;
 
-    bool stale;   /* the log cannot follow the group, which needs a snapshot */
-    bool exempt;  /* see journal_exempt() */
-    bool excused; /* exempt, or without a snapshot since */
+    bool stale; /* the log cannot follow the group, which needs a snapshot */
 
     bool changed, changed_in_flight; /* in another way than by appending */
     uint64_t durable_head, head_in_flight;
@@ -61,7 +59,7 @@ struct journal {
     struct dun_id id;
     bool seed;
     struct journal_group *groups;
-    uint32_t stale_count, excused_count;
+    uint32_t stale_count;
     uint64_t backlog_bytes, tail_bytes; /* of all groups */
 
     /* Segments first_segment and on. The last one is written to, unless @roll. */

@@ -20,12 +20,12 @@ enum store_op_type {
 
 enum { STORE_DROP_MAX = 256 /* channels in one DROP */ };
 
-/* As store_op.origin: the origin is known by a random id. Not in wire version 5, nor is SEAL. */
+/* As store_op.origin: the origin is known by a random id. Peers submit nothing else, but the log
+ * of an upgraded cluster may still have requests whose origin is a voter's index. */
 enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
 
 #define STORE_BORN_MS_MAX ((uint64_t)INT64_MAX)
 
-/* Release 0.1.0 cannot decode a publish that has any of these set. */
 struct store_publish_options {
     bool skip_history; /* it goes to subscribers, but gets no position and is not retained */
     /* Not 0: it is published only if this is above the channel's last version, or if version_epoch

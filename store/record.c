@@ -34,8 +34,10 @@ bool store_checksum_matches(struct dun_slice bytes)
 {
     uint8_t checksum[STORE_CHECKSUM_SIZE];
     if (bytes.len < STORE_CHECKSUM_ENCODED_SIZE) return false;
-    store_fixed_hash(bytes.data, bytes.len - STORE_CHECKSUM_ENCODED_SIZE, checksum);
-    return memcmp(checksum, bytes.data + bytes.len - STORE_CHECKSUM_SIZE, STORE_CHECKSUM_SIZE) == 0;
+    size_t len = bytes.len - STORE_CHECKSUM_ENCODED_SIZE;
+    store_fixed_hash(bytes.data, len, checksum);
+    struct mp_reader r = mp_reader(dun_slice(bytes.data + len, STORE_CHECKSUM_ENCODED_SIZE));
+    return dun_slice_eq(mp_read_bytes(&r, sizeof checksum), dun_slice(checksum, sizeof checksum));
 }
 
 void store_write_origin(struct dun_buf *b, uint32_t origin, const struct store_request *w)

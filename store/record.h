@@ -1,5 +1,5 @@
 /* store/record.h: the entries of a group's tables in msgpack.
- * Why: snapshots, streams and the digest write the same records; snapshot.c lists their fields.
+ * Why: streams and the digest write the same records; stream.h lists their fields.
  * Each reader checks every value, and adds the entry to a group that is not yet in the store.
  * Only the files of store/ may include it. */
 #ifndef DUN_STORE_RECORD_H
@@ -11,7 +11,7 @@
 enum {
     STORE_ORIGIN_ELEMENTS = 5,
     STORE_KEY_ELEMENTS = 4,
-    STORE_CHANNEL_ELEMENTS = 5, /* in a stream, as the next */
+    STORE_CHANNEL_ELEMENTS = 5,
     STORE_MESSAGE_ELEMENTS = 7,
     STORE_VERSION_ELEMENTS = 2, /* that a channel with a version has more */
     STORE_CHECKSUM_SIZE = 8,
@@ -28,7 +28,7 @@ void store_write_origin(struct dun_buf *b, uint32_t origin, const struct store_r
 void store_write_key(struct dun_buf *b, const struct store_key *k);
 void store_write_channel(struct dun_buf *b, const struct store_group *g,
                          const struct store_channel *c);
-/* The same; nothing if @c has no version. The format of release 0.1.0 has no place for it. */
+/* The same; nothing if @c has no version. */
 void store_write_version(struct dun_buf *b, const struct store_group *g,
                          const struct store_channel *c);
 /* @all: include what is local to this peer. */

@@ -1,6 +1,7 @@
 /* store/request.h: which requests of one peer, their origin, a group has applied.
  * Why: a peer repeats a request to the next primary when it does not know whether the last one
  * committed it. With this table the request is applied once.
+ * It serves the origins that are named by a voter's index (op.h); origins.h serves those with an id.
  * (1) The table has a bit for each of the last DUN_REQUEST_WINDOW numbers up to `max`. Every lower
  *     number counts as applied.
  * (2) It also has the results of the last DUN_INFLIGHT_MAX numbers. An origin never waits for an

@@ -16,7 +16,6 @@ enum {
     SWEEP_MAX = 8192,            /* channels and messages that one store_trim() spends on a sweep */
     EVICT_SLACK_SHARE = 1024,    /* evict this part of the budget more than needed, ... */
     EVICT_SLACK_MAX = 64 * 1024, /* ... at most this, so not every publish evicts */
-    SORT_BINS = 32,              /* 2^32 messages */
 };
 
 void store_retention_add(struct store_group *g, struct store_channel *c, struct store_msg *m)
@@ -128,42 +127,6 @@ bool store_retention_evict_aside(const struct store *s, struct store_group *g)
     }
     if (oldest != NULL) pop_head(g, oldest, true);
     return oldest != NULL;
-}
-
-/* Merges @earlier into @f, and leaves it empty. Of two equal times, that of @earlier is first. */
-static void merge(struct store_fifo *earlier, struct store_fifo *f)
-{
-    struct dun_list later = {0};
-    dun_list_splice(&later, &f->msgs);
-    while (!dun_list_empty(&earlier->msgs) && !dun_list_empty(&later)) {
-        const struct store_msg *m = DUN_ITEM(dun_list_first(&later), struct store_msg, fifo);
-        bool older = m->time_ms < store_fifo_head(earlier)->time_ms;
-        dun_list_append(&f->msgs, dun_list_pop(older ? &later : &earlier->msgs));
-    }
-    dun_list_splice(&f->msgs, &earlier->msgs);
-    dun_list_splice(&f->msgs, &later);
-}
-
-/* Merge sort; bins[i] holds 2^i messages that came before those of lower bins. */
-static void sort(struct store_fifo *f)
-{
-    struct store_fifo bins[SORT_BINS] = {0}, run = {0};
-    while (!dun_list_empty(&f->msgs)) {
-        dun_list_append(&run.msgs, dun_list_pop(&f->msgs));
-        size_t i = 0;
-        for (; !dun_list_empty(&bins[i].msgs); i++)
-            merge(&bins[i], &run);
-        DUN_ASSERT(i < SORT_BINS - 1);
-        dun_list_splice(&bins[i].msgs, &run.msgs);
-    }
-    for (size_t i = 0; i < SORT_BINS; i++)
-        merge(&bins[i], f);
-}
-
-void store_retention_sort(struct store_group *g, uint32_t namespace_count)
-{
-    for (uint32_t i = 0; i < namespace_count; i++)
-        sort(&g->fifos[i]);
 }
 
 void store_retention_init(struct store *s)

@@ -14,8 +14,6 @@ void store_retention_clear(struct store_group *g, struct store_channel *c);
 /* Removes up to @max messages of @c that its namespace no longer allows; returns their number. */
 uint32_t store_retention_shrink(const struct store *s, struct store_group *g,
                                 struct store_channel *c, uint32_t max);
-/* Orders the lists of a group that was filled channel by channel. */
-void store_retention_sort(struct store_group *g, uint32_t namespace_count);
 
 /* For a group that is aside. May a message of @c from @time_ms go before all of its namespace? */
 bool store_retention_fits_before(const struct store_group *g, const struct store_channel *c,

@@ -229,12 +229,6 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
         store_idempotency_add(&g->keys, s->hash_key, &id, out->seq, out->epoch, g->clock_ms);
 }
 
-bool store_has_versions(const struct store *s, uint32_t group)
-{
-    DUN_ASSERT(group < s->group_count);
-    return s->groups[group].versions.map.count != 0;
-}
-
 static void apply_drop(const struct store *s, struct store_group *g, const struct store_op *op,
                        struct store_result *out)
 {
@@ -443,4 +437,12 @@ void store_stats(const struct store *s, struct store_stats *out)
                                 .expired = s->expired};
     uint64_t counted = store_counted(s);
     if (counted > s->max_memory) out->over_bytes = counted - s->max_memory;
+}
+
+void store_reset(struct store *s, uint32_t group)
+{
+    DUN_ASSERT(group < s->group_count);
+    struct store_group fresh;
+    store_group_init(&fresh, s->namespace_count);
+    store_group_replace(s, group, &fresh);
 }

@@ -176,14 +176,8 @@ dun_err store_read(const struct store *s, uint32_t group, struct dun_slice chann
 uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
                           uint64_t last_seq, struct store_msg **out, uint32_t max);
 
-/* Snapshot of one replicated group in one piece, for peers of release 0.1.0; see stream.h. */
-void store_snapshot(const struct store *s, uint32_t group, struct dun_buf *out);
-/* Replaces the group by a snapshot. Errors: DUN_E_MALFORMED, DUN_E_TOO_BIG; nothing changed. */
-dun_err store_restore(struct store *s, uint32_t group, struct dun_slice snapshot) DUN_MUST_USE;
 /* Empties a group: a recovering peer starts from nothing, or a feed reads its source anew. */
 void store_reset(struct store *s, uint32_t group);
-
-bool store_has_versions(const struct store *s, uint32_t group); /* does any of its channels? */
 
 uint64_t store_group_epoch(const struct store *s,
                            uint32_t group); /* reader; 0 before the first EPOCH */

@@ -11,10 +11,12 @@
  *
  * A chunk is records, then a checksum (record.h). A record is its type, then one msgpack array:
  *   HEAD     [version, operation number, epoch, epoch floor, clock, forget]    first
- *   SLOT, ORIGIN, KEY   as in snapshot.c                                       the tables
+ *   SLOT     [slot, epoch, [tag, epoch, seq, evicted, ...]]                    ascending; parked.h
+ *   ORIGIN   [origin, boot, max, bits, [seq, epoch, ...]]                      request.h
+ *   KEY      [id, seq, epoch, time]                                            oldest first
  *   CHANNEL  [name, epoch, seq, active, evicted, (version, its epoch)]         longest idle first
- *   BORN_MIN [time]     only if an origin was removed; see origins.h           these two are not in
- *   BY_ID    as in origins.h, longest idle first                               wire version 5
+ *   BORN_MIN [time]     only if an origin was removed; see origins.h
+ *   BY_ID    as in origins.h, longest idle first
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info]                     the tables
  *   END      []                                                                last

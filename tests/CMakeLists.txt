@@ -145,7 +145,6 @@ dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report
 # The replication rules under the model checker (docs/model).
 dun_test(model/quick model 1800 COMPUTE LOCK model COMMAND ${CMAKE_SOURCE_DIR}/scripts/model --quick)
 dun_test(model/vsr model 3600 COMPUTE LONG LOCK model COMMAND ${CMAKE_SOURCE_DIR}/scripts/model)
-dun_test(model/v5 model 3600 COMPUTE LONG LOCK model COMMAND ${CMAKE_SOURCE_DIR}/scripts/model_v5)
 
 dun_test(vagrant/vagrantfile lab 120 LOAD 2 COMMAND ${here}/vagrant/vagrantfile)
 add_subdirectory(lab)

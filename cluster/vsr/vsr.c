@@ -20,11 +20,10 @@ void vsr_init(struct vsr *v, struct vsr_shared *shared, uint32_t group)
 {
     DUN_ASSERT(shared->log_bytes_max > 0 && shared->log_budget >= shared->log_bytes_max);
     *v = (struct vsr){.shared = shared, .group = group, .status = VSR_RECOVERING};
-    vsr_members_set(v, &shared->listed);
     vsr_log_reset(&v->log, 0);
     v->log.total = &shared->log_bytes;
     vsr_log_reset(&v->fetch.stage, 0);
-    v->handover_to = v->broken.peer = REPLICA_NONE;
+    v->handover_to = REPLICA_NONE;
     v->handover_wait_ms = VSR_HANDOVER_WAIT_MS;
     v->entered_ms = v->current_ms = shared->now_ms;
     v->state_due = true;
@@ -35,8 +34,6 @@ void vsr_deinit(struct vsr *v)
     DUN_ASSERT(v->shared != NULL);
     vsr_log_deinit(&v->log);
     vsr_log_deinit(&v->fetch.stage);
-    dun_buf_deinit(&v->fetch.snap);
-    vsr_fetch_forget(v);
     vsr_stream_in_drop(v);
     vsr_snapshots_drop(v);
 }
@@ -103,14 +100,15 @@ uint64_t vsr_missing(const struct vsr *v, uint64_t for_ms)
     return v->shared->now_ms - v->form_since_ms >= for_ms ? v->missing : 0;
 }
 
-uint64_t vsr_last_request(const struct vsr *v, uint32_t origin, uint64_t boot, uint64_t max)
+uint64_t vsr_last_request(const struct vsr *v, uint64_t origin_id, uint64_t max)
 {
     struct store_op op;
     uint64_t last = 0;
     for (uint64_t at = v->commit + 1; at <= v->log.head; at++) {
         dun_err e = store_op_decode(dun_blob_slice(vsr_log_at(&v->log, at)->op), &op);
         DUN_ASSERT(e == DUN_OK); /* operations are checked before they enter the log */
-        if (op.origin == origin && op.origin_boot == boot && op.request <= max && op.request > last)
+        if (op.origin == STORE_ORIGIN_BY_ID && op.origin_boot == origin_id && op.request <= max &&
+            op.request > last)
             last = op.request;
     }
     return last;
@@ -174,12 +172,9 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->head = vsr_held(v);
     f->commit = v->commit < f->head ? v->commit : f->head;
     f->seed = v->seed;
-    bool sealed = vsr_view_sealed(v->view);
-    f->would_vote = sealed && vsr_era_would_vote(v);
-    f->works = sealed && vsr_works(v);
+    f->would_vote = v->view.era != 0 && vsr_era_would_vote(v);
+    f->works = vsr_works(v);
     f->lineage = v->lineage;
-    f->whole = v->whole;
-    f->vouched = sealed ? 0 : vsr_vouched(v);
     f->clock_ms = vsr_clock(v);
 }
 
@@ -301,9 +296,7 @@ static void status_tick(struct vsr *v)
     vsr_seal_finish(v);
     vsr_log_forget(v);
     switch (v->status) {
-    case VSR_RECOVERING:
-        if (vsr_is_v5(v)) vsr_recover_try(v);
-        break;
+    case VSR_RECOVERING: break;
     case VSR_VIEW_CHANGE: vsr_view_tick(v); break;
     case VSR_NORMAL: vsr_normal_tick(v); break;
     case VSR_STATUS_COUNT: DUN_UNREACHABLE();
@@ -314,8 +307,6 @@ static void status_tick(struct vsr *v)
 void vsr_tick(struct vsr *v)
 {
     DUN_ASSERT(v->shared->applied_count == 0);
-    struct vsr_shared *shared = v->shared;
-    if (shared->now_ms - v->snap_out_ms > VSR_SNAPSHOT_KEEP_MS) vsr_snapshot_drop(v);
     vsr_fetch_tick(v);
     vsr_stream_out_tick(v);
     vsr_seal_finish(v);
@@ -325,10 +316,7 @@ void vsr_tick(struct vsr *v)
         return;
     }
     if (!vsr_promised(v) && !v->seed) status_tick(v);
-    if (vsr_form_applies(v))
-        vsr_form_tick(v);
-    else
-        vsr_era_tick(v);
+    vsr_era_tick(v);
     vsr_seal_finish(v);
 }
 
@@ -336,9 +324,8 @@ void vsr_tick(struct vsr *v)
 static void write_state(struct vsr *v, uint32_t to, const struct wire_frame *f)
 {
     struct outbox *o = &v->shared->outbox;
-    bool other =
-        vsr_view_sealed(v->log_view) && vsr_config_cmp(v->peers[to].log_view, v->log_view) != 0;
-    other |= vsr_view_sealed(v->log_view) && v->peers[to].seed;
+    bool other = vsr_has_memory(v) &&
+                 (v->peers[to].seed || vsr_config_cmp(v->peers[to].log_view, v->log_view) != 0);
     if (vsr_era_ours(v)) wire_write_roster(outbox_frames(o, to), WIRE_PROPOSAL, f, &v->proposal);
     if (other)
         wire_write_roster(outbox_frames(o, to), WIRE_ROSTER, f, &v->roster);
@@ -391,7 +378,6 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
 {
     p->order = f->order;
     p->valid = true;
-    p->same_boots = v->shared->same_boots;
     p->state_ms = v->shared->now_ms;
     p->echo_ms = v->shared->echo_ms;
     p->status = (enum vsr_status)f->status;
@@ -404,14 +390,11 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
     p->would_vote = f->would_vote;
     p->works = f->works;
     p->seed = f->seed;
-    p->whole = f->whole;
-    p->vouched = f->vouched < v->roster.count ? (uint32_t)f->vouched : 0;
 }
 
 /* Do the sender and we both take part in one configuration? */
 static bool same_config(const struct vsr *v, const struct vsr_peer *p)
 {
-    if (!vsr_view_sealed(p->view)) return vsr_is_v5(v);
     if (v->seed || p->seed) return false;
     return vsr_has_memory(v) && !vsr_promised(v) && p->status != VSR_RECOVERING &&
            vsr_config_cmp(p->view, v->view) == 0 && vsr_config_cmp(p->log_view, v->view) == 0;
@@ -453,10 +436,8 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     }
     if (order == 0 && vsr_is_primary(v))
         mark(v, vsr_settled(v) ? vsr_held(v) : v->log.head, led_ms(v));
-    if (p->status == VSR_NORMAL && p->commit >= v->snap_out_op) vsr_snapshot_taken(v, from);
     if (v->status == VSR_NORMAL && p->status != VSR_RECOVERING && order < 0)
         vsr_announce(v); /* the peer is behind: show it our view */
-    if (vsr_is_v5(v) && vsr_recover_heard(v, from)) return DUN_OK;
     if (order > 0) {
         vsr_view_change(v, p->view, "higher_view_heard");
         if (p->status == VSR_NORMAL && v->status == VSR_VIEW_CHANGE) vsr_view_join(v, from);
@@ -469,7 +450,7 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
 static bool in_range(const struct wire_frame *f)
 {
     return f->head < op_max && f->commit < op_max && f->first_op < op_max && f->start_op < op_max &&
-           f->snap_op < op_max && vsr_view_in_range(f->view) && vsr_view_in_range(f->log_view);
+           vsr_view_in_range(f->view) && vsr_view_in_range(f->log_view);
 }
 
 static dun_err recv_frame(struct vsr *v, uint32_t from, const struct wire_frame *f)
@@ -489,13 +470,11 @@ static dun_err recv_frame(struct vsr *v, uint32_t from, const struct wire_frame 
         return DUN_OK;
     case WIRE_GET_STATE: vsr_recv_get_state(v, from, f); return DUN_OK;
     case WIRE_NEW_STATE: return vsr_recv_new_state(v, from, f);
-    case WIRE_SNAPSHOT: return vsr_recv_snapshot(v, from, f);
     case WIRE_CHUNK: vsr_recv_chunk(v, from, f); return DUN_OK;
     case WIRE_CHUNK_OK: vsr_stream_acked(v, from, f); return DUN_OK;
     case WIRE_HELLO:
     case WIRE_FORWARD:
     case WIRE_REFUSE:
-    case WIRE_ID:
     case WIRE_WISH:
     case WIRE_CAST: break; /* the node's */
     }
@@ -508,8 +487,6 @@ dun_err vsr_recv(struct vsr *v, uint32_t from, const struct wire_frame *f)
     DUN_ASSERT(from < v->shared->replicas.count);
     DUN_ASSERT(from != v->shared->replicas.self);
     if (!in_range(f)) return DUN_E_MALFORMED;
-    bool of_v5 = f->view.era != 0 && !vsr_view_sealed(f->view);
-    if (of_v5 && v->shared->no_boots && !vsr_view_sealed(v->view)) return DUN_OK;
     dun_err e = recv_frame(v, from, f);
     vsr_seal_finish(v);
     return e;
@@ -521,13 +498,8 @@ void vsr_peer_reset(struct vsr *v, uint32_t slot)
     DUN_ASSERT(slot != v->shared->replicas.self);
     vsr_members_match(v);
     v->peers[slot] = (struct vsr_peer){0};
-    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
-        v->peers[i].same_boots = false; /* until their packets show that they know this boot */
-    vsr_snapshot_taken(v, slot);
-    vsr_form_reset(v);
     /* The view that we are about to start may rest on a vote of its earlier life: count again. */
     if (v->fetch.kind == VSR_FETCH_START || v->fetch.peer == slot) vsr_fetch_stop(v);
-    if (v->broken.peer == slot) vsr_fetch_forget(v);
     if (v->stream_in != NULL && v->stream_in->peer == slot) vsr_stream_in_drop(v);
     vsr_stream_out_drop(v, slot);
     v->state_due = true;
@@ -538,7 +510,6 @@ void vsr_check(const struct vsr *v)
     DUN_ASSERT(vsr_decided(v) <= v->log.head);
     DUN_ASSERT(v->log.first <= v->commit + 1);
     DUN_ASSERT(v->seal == NULL);
-    DUN_ASSERT((v->snap_out.len == 0) == (v->snap_out_takers == 0));
     if (v->status == VSR_NORMAL) {
         DUN_ASSERT(vsr_view_cmp(v->log_view, v->view) == 0);
         DUN_ASSERT(v->fetch.kind == VSR_FETCH_NONE || v->fetch.kind == VSR_FETCH_APPEND ||

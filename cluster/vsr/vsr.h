@@ -36,7 +36,6 @@
 #include "cluster/pauses.h"
 #include "cluster/replicas.h"
 #include "cluster/roster.h"
-#include "cluster/v5/vsr_v5.h"
 #include "cluster/wire.h"
 #include "store/journal.h"
 #include "store/store.h"
@@ -82,22 +81,11 @@ struct vsr_shared {
     struct dun_prng prng;
     const struct dun_log *log;
 
-    /* Only for wire version 5: */
-    struct roster listed; /* its voters, if we are one of them; else empty */
-    bool found_sealed;    /* a group without a history need not begin under its rules */
-    bool no_boots;        /* the packet being read has no boots, so its frames do not count there */
-    bool same_boots;      /* its sender knows the same boots as we do */
-    bool streams_off;     /* for tests: behave as release 0.1.0 */
-    /* A group has raised the marks in boots (vsr_form.c (5)). The node clears this when a life
-     * begins or is declared gone. */
-    bool marks_renewed;
-
     /* The groups write the rest. */
-    bool sealed;    /* some group has had a view past configuration 0 */
+    bool has_view;  /* some group has entered a view, or voted for one */
     uint64_t seals; /* configurations entered */
     bool diverged;  /* a group's history contradicts the others': the peer must start again */
     struct wire_frame scratch;              /* for writing frames with entries: 24 KiB */
-    uint32_t snapshots_serving;             /* in one piece */
     struct dun_list streams[REPLICA_SLOTS]; /* of all groups to each voter; see vsr_stream.h */
     uint64_t stream_id;                     /* the last one given */
     uint64_t snapshot_bytes;                /* encoded or read so far */
@@ -182,9 +170,9 @@ bool vsr_moving(const struct vsr *v);              /* the view is about to chang
 bool vsr_fetching(const struct vsr *v); /* it lacks operations and asks another peer for them */
 /* Slots, a bit each, that a new era has waited for during the last @for_ms or longer. */
 uint64_t vsr_missing(const struct vsr *v, uint64_t for_ms);
-/* The highest request of that boot of @origin, up to @max, that is in the log and not applied yet.
- * 0: none. */
-uint64_t vsr_last_request(const struct vsr *v, uint32_t origin, uint64_t boot, uint64_t max);
+/* The highest request of the origin with that id, up to @max, that is in the log and not applied
+ * yet. 0: none. */
+uint64_t vsr_last_request(const struct vsr *v, uint64_t origin_id, uint64_t max);
 /* Primary: for how long its oldest uncommitted operation has waited in this view; 0: none does. */
 uint64_t vsr_backlog_ms(const struct vsr *v);
 /* When the group's history began, since 1970. 0: it has none. */

@@ -24,7 +24,7 @@ static bool lists_us(const struct vsr *v, const struct roster *roster)
 
 static bool may_enter(const struct vsr *v, const struct wire_frame *f)
 {
-    if (!vsr_view_sealed(f->log_view) || vsr_view_cmp(f->log_view, v->view) < 0) return false;
+    if (f->log_view.era == 0 || vsr_view_cmp(f->log_view, v->view) < 0) return false;
     if (f->seed) return false;
     if (!vsr_has_memory(v)) return true;
     if (v->seed) return vsr_seed_may_enter(v, f);
@@ -32,9 +32,7 @@ static bool may_enter(const struct vsr *v, const struct wire_frame *f)
     if (vsr_promised(v))
         return f->log_view.era == v->view.era && f->lineage.era == v->log_view.era &&
                f->lineage.op >= v->commit;
-    if (f->log_view.era == v->log_view.era) return vsr_config_cmp(f->log_view, v->log_view) > 0;
-    /* In configuration 0 the era may have changed without a loss. */
-    return !vsr_view_sealed(v->view) && f->lineage.era == 0 && lists_us(v, &f->roster);
+    return f->log_view.era == v->log_view.era && vsr_config_cmp(f->log_view, v->log_view) > 0;
 }
 
 /* ---- copying ---- */
@@ -149,13 +147,11 @@ static void meet(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     bool other_era = vsr_has_memory(v) && f->log_view.era != v->log_view.era;
     bool stuck = vsr_promised(v) && vsr_view_cmp(f->view, v->view) < 0;
-    /* Version 5 does not say whether it works, and may only lag behind the first SEAL. */
-    bool works = vsr_view_sealed(f->view) ? f->works : f->status == VSR_NORMAL && !vsr_is_member(v);
     /* Of two eras that have both lost their majority, the next one must start from the later. */
     bool yields = other_era && f->type == WIRE_ROSTER && f->log_view.era > v->log_view.era &&
                   vsr_era_lost(v) && was_given_up(v, f);
-    if (v->seed && !stuck && vsr_view_sealed(f->view)) return; /* it gives way by itself */
-    if (!yields && !(works && (other_era || stuck))) return;
+    if (v->seed && !stuck) return; /* it gives way by itself */
+    if (!yields && !(f->works && (other_era || stuck))) return;
     struct vsr_foreign *o = &v->foreign;
     uint64_t now_ms = v->shared->now_ms;
     if (o->heard_ms == 0 || now_ms - o->heard_ms > OUTCAST_MS) o->since_ms = now_ms;
@@ -193,8 +189,8 @@ void vsr_copy_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     if (f->status == VSR_RECOVERING || f->type == WIRE_PROPOSAL) return;
     vsr_seed_heard(v, f);
-    bool same_history = f->log_view.era == v->log_view.era || !vsr_view_sealed(f->log_view);
-    if (same_history && vsr_config_cmp(f->log_view, v->log_view) < 0) vsr_announce(v);
+    if (f->log_view.era == v->log_view.era && vsr_config_cmp(f->log_view, v->log_view) < 0)
+        vsr_announce(v);
     if (f->type == WIRE_ROSTER && has_its_seal(v, f))
         vsr_commit_to(v, f->start_op);
     else if (f->type == WIRE_ROSTER && may_enter(v, f))

@@ -5,7 +5,6 @@
  *     quorum of two, a backup that has synced an operation still knows of two copies.
  * (2) After any other change the group is silent until that is synced. The node's heartbeats go on,
  *     and the group still applies what others report as committed.
- * (3) A group under the rules of wire version 5 is not written.
  *
  * Its state, in msgpack: view, log_view, lineage (two numbers each), whether it is a seed, and
  * [name, id, id, ...] of its members. Empty: it has no state, and has promised nothing. */
@@ -45,7 +44,7 @@ static struct vsr_view read_view(struct mp_reader *r)
 {
     struct vsr_view view = {.era = mp_read_uint(r)};
     view.num = mp_read_uint(r);
-    r->failed |= !vsr_view_in_range(view) || (view.era != 0 && !vsr_view_sealed(view));
+    r->failed |= !vsr_view_in_range(view);
     return view;
 }
 
@@ -74,12 +73,6 @@ static bool read_state(struct dun_slice bytes, struct kept_state *out)
            vsr_view_cmp(out->log_view, out->view) <= 0;
 }
 
-static bool is_exempt(const struct vsr *v)
-{
-    return (v->view.era != 0 && !vsr_view_sealed(v->view)) ||
-           (vsr_has_memory(v) && !vsr_view_sealed(v->log_view));
-}
-
 /* The rest of the state changes only with one of these. */
 static bool state_is_noted(const struct vsr *v)
 {
@@ -90,30 +83,21 @@ static bool state_is_noted(const struct vsr *v)
 static void note_state(struct vsr *v)
 {
     struct dun_buf b = {0};
-    if (!is_exempt(v)) {
-        write_state(v, &b);
-        journal_set_state(v->shared->journal, v->group, dun_buf_view(&b));
-        dun_buf_deinit(&b);
-    }
+    write_state(v, &b);
+    journal_set_state(v->shared->journal, v->group, dun_buf_view(&b));
+    dun_buf_deinit(&b);
     v->noted = (struct vsr_noted){v->view, v->log_view, v->seed};
 }
 
 void vsr_disk_note(struct vsr *v)
 {
     struct journal *j = v->shared->journal;
-    if (is_exempt(v)) {
-        journal_exempt(j, v->group);
-    } else {
-        if (journal_is_exempt(j, v->group))
-            journal_replaced(j, v->group, v->commit);
-        else if (v->log.cut_to != UINT64_MAX)
-            journal_truncate(j, v->group, v->log.cut_to);
-        for (uint64_t op = journal_head(j, v->group) + 1; op <= v->log.head; op++) {
-            const struct vsr_entry *e = vsr_log_at(&v->log, op);
-            journal_append(j, v->group, (struct journal_entry){e->time_ms, e->op});
-        }
-        journal_commit(j, v->group, v->commit, vsr_clock(v));
+    if (v->log.cut_to != UINT64_MAX) journal_truncate(j, v->group, v->log.cut_to);
+    for (uint64_t op = journal_head(j, v->group) + 1; op <= v->log.head; op++) {
+        const struct vsr_entry *e = vsr_log_at(&v->log, op);
+        journal_append(j, v->group, (struct journal_entry){e->time_ms, e->op});
     }
+    journal_commit(j, v->group, v->commit, vsr_clock(v));
     v->log.cut_to = UINT64_MAX;
     if (!state_is_noted(v)) note_state(v);
 }
@@ -121,7 +105,7 @@ void vsr_disk_note(struct vsr *v)
 void vsr_disk_replaced(struct vsr *v)
 {
     struct journal *j = v->shared->journal;
-    if (j == NULL || journal_is_exempt(j, v->group)) return;
+    if (j == NULL) return;
     journal_replaced(j, v->group, v->commit);
     v->log.cut_to = UINT64_MAX;
 }
@@ -162,7 +146,7 @@ static void enter_kept(struct vsr *v, const struct kept_state *s)
     v->log_view = s->log_view;
     v->lineage = s->lineage;
     v->seed = s->seed;
-    v->shared->sealed |= s->view.era != 0;
+    v->shared->has_view |= s->view.era != 0;
     if (s->log_view.era == 0) return;
     vsr_members_set(v, &s->roster);
     bool in_view = !s->seed && vsr_view_cmp(s->view, s->log_view) == 0;
@@ -210,7 +194,7 @@ void vsr_disk_begin(struct vsr *v)
 void vsr_disk_check(const struct vsr *v)
 {
     struct dun_buf b = {0};
-    if (v->shared->journal == NULL || is_exempt(v) || !state_is_noted(v)) return;
+    if (v->shared->journal == NULL || !state_is_noted(v)) return;
     write_state(v, &b);
     DUN_ASSERT(dun_slice_eq(dun_buf_view(&b), journal_found(v->shared->journal, v->group).state));
     dun_buf_deinit(&b);

@@ -33,7 +33,7 @@ static bool seat_empty(const struct vsr *v, uint32_t seat)
     if (dun_id_is_none(v->roster.ids[seat]) || replica_in(shared->given_up, slot)) return true;
     if (slot == shared->replicas.self) return !vsr_is_member(v) || vsr_promised(v);
     if (!replica_in(v->members, slot)) return replica_in(shared->answering, slot);
-    return p->valid && vsr_view_sealed(p->view) && p->view.era > v->log_view.era;
+    return p->valid && p->view.era > v->log_view.era;
 }
 
 /* @proposal: if not NULL, the names to which it gives no member are given up. */
@@ -51,7 +51,7 @@ static uint32_t seats_left(const struct vsr *v, const struct roster *proposal)
 
 bool vsr_era_lost(const struct vsr *v)
 {
-    return vsr_view_sealed(v->log_view) && seats_left(v, NULL) < v->roster.quorum;
+    return vsr_has_memory(v) && seats_left(v, NULL) < v->roster.quorum;
 }
 
 bool vsr_era_would_vote(const struct vsr *v)
@@ -81,7 +81,7 @@ static bool history_in_sight(const struct vsr *v)
 
 static void promise(struct vsr *v, struct vsr_view view)
 {
-    v->shared->sealed = true;
+    v->shared->has_view = true;
     v->offer = (struct vsr_offer){0};
     if (vsr_has_memory(v)) {
         vsr_view_change(v, view, "new_era");
@@ -108,14 +108,13 @@ static bool may_vote(const struct vsr *v, const struct wire_frame *f)
 {
     const struct vsr_shared *shared = v->shared;
     bool listed = roster_has(&f->roster, shared->replicas.names[shared->replicas.self]);
-    if (!vsr_view_sealed(f->view) || f->view.era <= f->log_view.era) return false;
-    if (vsr_view_sealed(v->view) && f->view.era <= v->view.era) return false;
+    if (f->view.era <= f->log_view.era || f->view.era <= v->view.era) return false;
     if (superseded(v, f->log_view)) return false;
     if (!vsr_has_memory(v) && f->status != VSR_RECOVERING) return listed;
     if (!vsr_has_memory(v))
         return listed && shared->may_found && !history_in_sight(v) &&
                (shared->founders.count == 0 || roster_same_names(&shared->founders, &f->roster));
-    if (!vsr_view_sealed(v->log_view) || vsr_config_cmp(f->log_view, v->log_view) < 0) return false;
+    if (vsr_config_cmp(f->log_view, v->log_view) < 0) return false;
     if (!listed && f->log_view.era != v->log_view.era) return false;
     return !vsr_is_member(v) || seats_left(v, &f->roster) < v->roster.quorum;
 }
@@ -139,8 +138,7 @@ static bool voted(const struct vsr *v, uint32_t slot)
 
 static bool has_our_history(const struct vsr *v, uint32_t slot)
 {
-    return vsr_peer_has_state(v, slot) && vsr_view_sealed(v->peers[slot].log_view) &&
-           v->peers[slot].log_view.era == v->log_view.era;
+    return vsr_peer_has_state(v, slot) && v->peers[slot].log_view.era == v->log_view.era;
 }
 
 static bool all_voted(const struct vsr *v)

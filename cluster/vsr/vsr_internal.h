@@ -42,10 +42,6 @@ enum {
 struct vsr_peer {
     bool valid;
     bool would_vote, works, seed; /* as in wire_frame */
-    /* The next three are of wire version 5. */
-    bool same_boots;  /* it knows the same boot of every voter as we do */
-    bool whole;       /* as vsr.whole */
-    uint32_t vouched; /* number of other voters that it vouches for; see vsr_recovery.c */
     enum vsr_status status;
     uint64_t ack;   /* primary: it acknowledged everything up to here in this view; 0 = nothing */
     uint64_t floor; /* primary: commit when the view started; flow control before the first ack */
@@ -68,7 +64,6 @@ enum vsr_fetch_kind {
     VSR_FETCH_JOIN,   /* a backup entering a view */
     VSR_FETCH_START,  /* a primary-elect getting the chosen log */
     VSR_FETCH_COPY,   /* a peer entering another configuration */
-    VSR_FETCH_RECOVER /* of wire version 5 */
 };
 
 struct vsr_fetch {
@@ -78,11 +73,9 @@ struct vsr_fetch {
     uint64_t target;                /* head to reach */
     struct vsr_log stage;           /* what was fetched so far; it follows the part we keep */
     uint64_t source_commit, source_clock_ms;
-    bool snapshot; /* snap or the group's stream has a whole one; the stage goes on from snap_op */
+    bool snapshot;       /* the group's stream has ended; the stage goes on from snap_op */
     uint64_t asked_head; /* of our log, when we last asked */
-    bool resumed; /* snap comes from an interrupted fetch, and the peer has not continued it yet */
-    uint64_t snap_op, snap_total;
-    struct dun_buf snap;
+    uint64_t snap_op;
     uint64_t sent_ms;
     uint32_t tries;
 };
@@ -129,7 +122,6 @@ struct vsr {
     struct vsr_view log_view;   /* last view entered; {0,0}: no state */
     struct vsr_view start_view; /* log_view of the log that `view` started from, */
     uint64_t start_op;          /* and its head; 0,0 when not known */
-    uint64_t primary_boot;      /* boot of the primary we entered the view with */
     /* The group's clock (vsr_clock.c): clock_ms when ours showed clock_at_ms. */
     uint64_t clock_ms, clock_at_ms, clock_slew_ms;
     uint64_t entry_ms; /* time of the newest entry */
@@ -144,10 +136,9 @@ struct vsr {
     struct vsr_fetch fetch;
     struct vsr_stream_in *stream_in;                   /* NULL: none */
     struct vsr_stream_out *streams_out[REPLICA_SLOTS]; /* by slot; NULL: none */
-    struct vsr_broken broken;
-    uint64_t entered_ms;      /* the present status and view */
-    uint64_t era_ms;          /* since when view.era is what it is */
-    uint64_t change_ms;       /* we wait so long for this view to start */
+    uint64_t entered_ms;                               /* the present status and view */
+    uint64_t era_ms;                                   /* since when view.era is what it is */
+    uint64_t change_ms;                                /* we wait so long for this view to start */
     uint64_t form_since_ms;   /* too few voters with memory have been heard since; 0 = not */
     uint64_t missing;         /* the slots that are waited for because of that */
     struct vsr_view proposed; /* the last view this life proposed in an era of its own, */
@@ -158,14 +149,6 @@ struct vsr {
     uint64_t current_ms, mark_op, mark_ms;
     uint32_t handover_to; /* a slot; REPLICA_NONE: none */
     uint64_t handover_ms, handover_wait_ms;
-    /* The rest is of wire version 5.
-     * Primary: every voter voted for this view, and each knew the present life of all others. So no
-     * vote of an earlier life can count any more, and a voter without memory may join at once. */
-    bool whole;
-    bool loss;               /* fewer than a quorum of the votes came with memory: a new epoch */
-    struct dun_buf snap_out; /* snapshot being served; empty = none */
-    uint64_t snap_out_op, snap_out_ms;
-    uint64_t snap_out_takers; /* bit per voter that is fetching it */
 };
 
 void vsr_init(struct vsr *v, struct vsr_shared *shared, uint32_t group);
@@ -179,19 +162,14 @@ static inline bool vsr_has_memory(const struct vsr *v)
 static inline bool vsr_view_in_range(struct vsr_view view)
 {
     return view.era < (uint64_t)1 << 63 && view.num < (uint64_t)1 << 63 &&
-           vsr_view_number(view) < 1u << 31 && (view.era != 0 || view.num == 0);
-}
-
-/* Is the group under the rules of wire version 5? */
-static inline bool vsr_is_v5(const struct vsr *v)
-{
-    return v->shared->listed.count != 0 && !vsr_view_sealed(v->view);
+           vsr_view_number(view) < 1u << 31 &&
+           (view.era != 0 ? vsr_view_config(view) != 0 : view.num == 0);
 }
 
 /* Have we voted for an era that we have not entered? */
 static inline bool vsr_promised(const struct vsr *v)
 {
-    return vsr_view_sealed(v->view) && vsr_config_cmp(v->view, v->log_view) != 0;
+    return vsr_config_cmp(v->view, v->log_view) != 0;
 }
 
 /* Our own configuration is over, so meanwhile our log stands still. */
@@ -212,8 +190,7 @@ static inline uint32_t vsr_primary_of(const struct vsr *v, struct vsr_view view)
 static inline bool vsr_peer_is_out(const struct vsr *v, uint32_t slot)
 {
     const struct vsr_peer *p = &v->peers[slot];
-    bool later = vsr_view_sealed(v->view) && vsr_view_sealed(p->view) && p->view.era > v->view.era;
-    return p->valid && (p->status == VSR_RECOVERING || later);
+    return p->valid && (p->status == VSR_RECOVERING || p->view.era > v->view.era);
 }
 
 /* Do our frames reach @voter? A link may fail in one direction only. */
@@ -226,13 +203,6 @@ static inline bool vsr_hears_us(const struct vsr_shared *shared, uint32_t voter)
 static inline uint64_t vsr_decided(const struct vsr *v)
 {
     return v->decided > v->commit ? v->decided : v->commit;
-}
-
-static inline void vsr_log_bad_snapshot(const struct vsr *v, uint32_t from, dun_err e)
-{
-    dun_log(v->shared->log, DUN_LOG_ERROR,
-            "bad_snapshot group=%u peer=%s why=\"%s\" remedy=\"run the same version on all peers\"",
-            v->group, v->shared->replicas.names[from], dun_err_text(e));
 }
 
 void vsr_enter(struct vsr *v, enum vsr_status to); /* only writer of status */
@@ -305,7 +275,6 @@ uint64_t vsr_clock_stamp(struct vsr *v);                /* primary: time of a ne
 void vsr_view_change(struct vsr *v, struct vsr_view to, const char *why);
 void vsr_view_next(struct vsr *v, const char *why);
 void vsr_votes_count(struct vsr *v);
-bool vsr_is_vote(const struct vsr *v, uint32_t slot); /* is its last STATE one for our view? */
 /* Starts the view from the best log of ours and v->votes, at once or after a fetch. */
 void vsr_view_choose_log(struct vsr *v);
 /* The last operation of our log that is committed, as far as v->votes show. */
@@ -356,7 +325,6 @@ void vsr_fetch_stop(struct vsr *v);
 void vsr_fetch_tick(struct vsr *v);
 void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f);
 dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame *f) DUN_MUST_USE;
-dun_err vsr_recv_snapshot(struct vsr *v, uint32_t from, const struct wire_frame *f) DUN_MUST_USE;
 void vsr_recv_chunk(struct vsr *v, uint32_t from, const struct wire_frame *f);
 void vsr_snapshots_drop(
     struct vsr *v); /* all that we serve; before the group's state is replaced */

@@ -220,9 +220,7 @@ void vsr_normal_tick(struct vsr *v)
         return;
     }
     if (!shared->contact) return; /* without a majority a view change cannot end */
-    if (vsr_is_v5(v) && shared->boots[primary] != v->primary_boot)
-        vsr_view_next(v, "primary_restarted");
-    else if (vsr_peer_is_out(v, primary))
+    if (vsr_peer_is_out(v, primary))
         vsr_view_next(v, "primary_left");
     else if (!vsr_handover_trusts(v, primary))
         vsr_view_next(v, "primary_unreachable");

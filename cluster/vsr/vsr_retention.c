@@ -45,7 +45,6 @@ void vsr_log_forget(struct vsr *v)
         return;
     uint64_t held = held_by_all(v), now_ms = vsr_clock(v), first = v->log.first;
     uint64_t end = vsr_stream_out_needs(v);
-    if (v->snap_out.len != 0 && v->snap_out_op + 1 < end) end = v->snap_out_op + 1;
     if (v->commit + 1 < end) end = v->commit + 1;
     if (first + FORGET_OPS < end) end = first + FORGET_OPS;
     while (first < end &&

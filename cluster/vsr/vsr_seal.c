@@ -30,8 +30,7 @@ void vsr_members_match(struct vsr *v)
     for (uint32_t k = 0; k < v->roster.count; k++) {
         struct dun_id id = v->roster.ids[k];
         bool same_id = dun_id_equal(id, v->shared->replicas.ids[v->slots[k]]);
-        if (!vsr_view_sealed(v->log_view) || (!dun_id_is_none(id) && rules_id_counts(same_id)))
-            v->members |= replica_bit(v->slots[k]);
+        if (!dun_id_is_none(id) && rules_id_counts(same_id)) v->members |= replica_bit(v->slots[k]);
     }
     v->members &= ~replica_bit(REPLICA_NONE);
 }
@@ -184,13 +183,13 @@ void vsr_seal_finish(struct vsr *v)
 void vsr_config_enter(struct vsr *v, const struct roster *roster, struct vsr_view view,
                       struct vsr_view start_view)
 {
-    DUN_ASSERT(vsr_view_sealed(view));
+    DUN_ASSERT(vsr_view_config(view) != 0);
     char names[ROSTER_TEXT_MAX];
     vsr_view_enter(v, view, start_view, start_view.era != 0 ? v->log.head : 0);
     vsr_members_set(v, roster);
     v->offer = (struct vsr_offer){0};
     v->foreign = (struct vsr_foreign){0};
-    v->shared->sealed = true;
+    v->shared->has_view = true;
     v->shared->seals++;
     dun_log(v->shared->log, DUN_LOG_DEBUG, "configuration group=%u era=%llu number=%llu voters=%s",
             v->group, (unsigned long long)view.era, (unsigned long long)vsr_view_config(view),

@@ -25,7 +25,7 @@ static void drop_seed(struct vsr *v)
     v->commit = v->decided = v->clock_ms = v->entry_ms = 0;
     v->seed = false;
     vsr_log_reset(&v->log, 0);
-    vsr_members_set(v, &v->shared->listed);
+    vsr_members_set(v, &(struct roster){0});
     vsr_enter(v, VSR_RECOVERING);
     vsr_resync(v);
 }

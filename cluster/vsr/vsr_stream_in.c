@@ -83,7 +83,10 @@ void vsr_stream_recv(struct vsr *v, uint32_t from, const struct wire_frame *f, b
     }
     dun_err e = is_current(v, from, f->stream) ? take_chunk(v, f) : DUN_OK;
     if (e != DUN_OK) {
-        vsr_log_bad_snapshot(v, from, e);
+        dun_log(
+            shared->log, DUN_LOG_ERROR,
+            "bad_snapshot group=%u peer=%s why=\"%s\" remedy=\"run the same version on all peers\"",
+            v->group, shared->replicas.names[from], dun_err_text(e));
         vsr_stream_in_drop(v);
     }
     struct wire_frame ack;

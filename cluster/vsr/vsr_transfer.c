@@ -1,6 +1,5 @@
 /* cluster/vsr/vsr_transfer.c: state transfer (VRR section 5.3): the log after some operation, or a
- * snapshot and the log after it. The snapshot is a stream (vsr_stream.h), unless one of the two peers
- * is of release 0.1.0 (vsr_snapshot_v5.c).
+ * snapshot and the log after it. The snapshot is a stream (vsr_stream.h).
  * (1) The pieces are put together in vsr_fetch, and replace our own state only when complete. Only
  *     a backup that fills a hole in the log of its own view takes each piece at once.
  * (2) The log comes from one peer in one view. If that changes, the fetch starts over. The snapshot
@@ -13,7 +12,6 @@ void vsr_fetch_stop(struct vsr *v)
 {
     struct vsr_fetch *t = &v->fetch;
     vsr_log_reset(&t->stage, 0);
-    vsr_snapshot_suspend(v);
     struct vsr_log stage = t->stage;
     *t = (struct vsr_fetch){.kind = VSR_FETCH_NONE, .stage = stage};
 }
@@ -27,8 +25,6 @@ static void ask(struct vsr *v)
     f.group = v->group;
     f.view = t->view;
     f.first_op = t->stage.head + 1;
-    f.snap_op = !t->snapshot && t->snap.len != 0 ? t->snap_op : 0;
-    f.offset = f.snap_op != 0 ? t->snap.len : v->shared->streams_off ? 0 : WIRE_OFFSET_STREAMS;
     wire_write_get_state(outbox_frames(&v->shared->outbox, t->peer), &f);
     outbox_wrote(&v->shared->outbox, t->peer);
     t->sent_ms = v->shared->now_ms;
@@ -47,9 +43,8 @@ static bool adopt_stream(struct vsr *v)
 {
     struct vsr_fetch *t = &v->fetch;
     const struct vsr_stream_in *in = v->stream_in;
-    if (t->kind == VSR_FETCH_NONE || t->snapshot || t->snap.len != 0 || in == NULL ||
-        in->peer != t->peer || !store_stream_in_ended(in->reader) ||
-        vsr_view_cmp(in->view, t->view) > 0)
+    if (t->kind == VSR_FETCH_NONE || t->snapshot || in == NULL || in->peer != t->peer ||
+        !store_stream_in_ended(in->reader) || vsr_view_cmp(in->view, t->view) > 0)
         return false;
     uint64_t op = store_stream_in_op(in->reader);
     if (op <= t->stage.head || op < v->commit || overtaken(v, op)) {
@@ -58,7 +53,6 @@ static bool adopt_stream(struct vsr *v)
     }
     t->snapshot = true;
     t->snap_op = op;
-    t->snap_total = 0;
     vsr_log_reset(&t->stage, op);
     return true;
 }
@@ -83,16 +77,13 @@ void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uin
     DUN_ASSERT(kept <= v->log.head);
     /* Another donor would start from nothing. Ours will soon be in this view too. */
     uint32_t donor = vsr_stream_donor(v);
-    if (donor != peer && donor != REPLICA_NONE &&
-        (kind == VSR_FETCH_JOIN || kind == VSR_FETCH_RECOVER))
-        return;
+    if (donor != peer && donor != REPLICA_NONE && kind == VSR_FETCH_JOIN) return;
     t->kind = kind;
     t->peer = peer;
     t->view = v->peers[peer].valid && kind != VSR_FETCH_APPEND ? v->peers[peer].view : v->view;
     t->log_view = v->peers[peer].log_view;
     t->target = target;
     vsr_log_reset(&t->stage, kept);
-    vsr_snapshot_resume(v);
     (void)adopt_stream(v);
     v->shared->transfers++;
     if (skip_staging(v, kept)) return;
@@ -102,8 +93,6 @@ void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uin
 void vsr_fetch_tick(struct vsr *v)
 {
     struct vsr_fetch *t = &v->fetch;
-    if (v->broken.snap.len != 0 && v->commit >= v->broken.snap_op)
-        vsr_fetch_forget(v); /* we have committed all of it in another way */
     struct vsr_stream_in *in = v->stream_in;
     if (in != NULL && t->kind != VSR_FETCH_NONE && t->peer == in->peer)
         in->wanted_ms = v->shared->now_ms;
@@ -135,7 +124,6 @@ void vsr_fetch_tick(struct vsr *v)
 void vsr_snapshots_drop(struct vsr *v)
 {
     if (v->shared->journal != NULL) journal_release(v->shared->journal, v->group);
-    vsr_snapshot_drop(v);
     for (uint32_t i = 0; i < v->shared->replicas.count; i++)
         vsr_stream_out_drop(v, i);
 }
@@ -186,19 +174,15 @@ void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f
         return;
     }
     if (f->first_op == 0 || !vsr_settled(v)) return;
-    bool streams = f->snap_op == 0 && f->offset == WIRE_OFFSET_STREAMS && !v->shared->streams_off;
-    streams |= vsr_view_sealed(v->view);
     /* A peer without state would have to apply all of a long log, even what has been trimmed. */
     bool long_log = f->first_op == 1 && v->commit > VSR_STEP_OPS;
-    if (streams && (f->first_op < v->log.first || long_log)) {
+    if (f->first_op < v->log.first || long_log) {
         vsr_stream_offer(v, from, f->first_op);
         return;
     }
     if (!outbox_room(&v->shared->outbox, from)) return; /* the peer will ask again */
     const struct vsr_peer *p = &v->peers[from];
-    if (!streams && vsr_snapshot_serve(v, from, f)) return;
-    if (!streams ||
-        (vsr_is_primary(v) && p->status == VSR_NORMAL && vsr_view_cmp(p->view, v->view) == 0))
+    if (vsr_is_primary(v) && p->status == VSR_NORMAL && vsr_view_cmp(p->view, v->view) == 0)
         (void)give_log(v, from, f->first_op); /* our PREPAREs bring it the rest */
     else
         give_log_ahead(v, from, f->first_op);
@@ -227,28 +211,18 @@ static bool answers(struct vsr *v, uint32_t from, const struct wire_frame *f)
     return true;
 }
 
-static bool take_snapshot(struct vsr *v)
+static void take_snapshot(struct vsr *v)
 {
     DUN_ASSERT(v->fetch.snapshot);
-    DUN_ASSERT(v->fetch.snap.len == v->fetch.snap_total);
     struct vsr_fetch *t = &v->fetch;
-    dun_err e = DUN_OK;
     vsr_snapshots_drop(v);
-    if (t->snap.len == 0)
-        vsr_stream_install(v);
-    else
-        e = store_restore(v->shared->store, v->group, dun_buf_view(&t->snap));
-    if (e != DUN_OK) {
-        vsr_log_bad_snapshot(v, t->peer, e);
-        return false;
-    }
+    vsr_stream_install(v);
     DUN_ASSERT(t->snap_op >= v->commit);
     v->commit = v->decided = t->snap_op;
     vsr_clock_entry(v, store_group_clock(v->shared->store, v->group));
     vsr_log_reset(&v->log, t->snap_op);
     v->shared->snapshots_in++;
     vsr_resync(v);
-    return true;
 }
 
 /* Moves the stage into the log. */
@@ -268,11 +242,7 @@ static void finish(struct vsr *v)
     DUN_ASSERT(v->fetch.kind != VSR_FETCH_NONE);
     DUN_ASSERT(v->fetch.stage.head >= v->fetch.target);
     struct vsr_fetch *t = &v->fetch;
-    bool snapshot = t->snapshot && !overtaken(v, t->snap_op);
-    if (snapshot && !take_snapshot(v)) {
-        vsr_fetch_stop(v);
-        return;
-    }
+    if (t->snapshot && !overtaken(v, t->snap_op)) take_snapshot(v);
     take_entries(v);
     vsr_stream_in_drop(v);
     /* The last entry may be hours old, and no STATE of the primary may have reached us. */
@@ -286,8 +256,7 @@ static void finish(struct vsr *v)
         v->log_view = log_view; /* we hold the chosen log now */
         vsr_view_start(v);
         return;
-    case VSR_FETCH_JOIN:
-    case VSR_FETCH_RECOVER: vsr_view_enter(v, view, (struct vsr_view){0, 0}, 0); break;
+    case VSR_FETCH_JOIN: vsr_view_enter(v, view, (struct vsr_view){0, 0}, 0); break;
     case VSR_FETCH_COPY: vsr_copy_enter(v, log_view, view); break;
     case VSR_FETCH_APPEND: v->ack_due = true; break;
     case VSR_FETCH_NONE: DUN_UNREACHABLE();
@@ -332,12 +301,8 @@ dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame
     dun_err e = vsr_entries_valid(f);
     if (e != DUN_OK) return e;
     if (!answers(v, from, f)) return DUN_OK;
-    if (t->snap.len != 0 && !t->snapshot && !t->resumed)
-        return DUN_OK;                           /* the answer to an earlier question */
     if (f->first_op > t->stage.head + 1) ask(v); /* one before it is lost, or late */
     if (f->first_op != t->stage.head + 1) return DUN_OK;
-    if (t->resumed) dun_buf_deinit(&t->snap); /* the log is enough */
-    t->resumed = false;
     for (uint32_t i = 0; i < f->entry_count; i++) {
         const struct wire_entry *w = &f->entries[i];
         vsr_log_append(&t->stage, w->time_ms, dun_blob_copy(w->op.data, w->op.len));
@@ -350,27 +315,6 @@ dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame
         vsr_fetch_stop(v); /* the log outgrew the stage: the next fetch gets a snapshot */
         return DUN_OK;
     }
-    go_on(v);
-    return DUN_OK;
-}
-
-dun_err vsr_recv_snapshot(struct vsr *v, uint32_t from, const struct wire_frame *f)
-{
-    struct vsr_fetch *t = &v->fetch;
-    if (f->total > VSR_V5_SNAPSHOT_BYTES_MAX || f->total == 0) return DUN_E_MALFORMED;
-    if (vsr_view_sealed(f->view) || !answers(v, from, f)) return DUN_OK;
-    if (overtaken(v, f->snap_op) || f->snap_op < v->commit) {
-        vsr_fetch_stop(v);
-        return DUN_OK;
-    }
-    if (!vsr_snapshot_add(v, f)) return DUN_OK;
-    t->tries = 0;
-    if (t->snap.len < t->snap_total) {
-        ask(v);
-        return DUN_OK;
-    }
-    t->snapshot = true;
-    vsr_log_reset(&t->stage, t->snap_op);
     go_on(v);
     return DUN_OK;
 }

@@ -25,7 +25,6 @@ void vsr_view_change(struct vsr *v, struct vsr_view to, const char *why)
     v->view = to;
     v->start_view = (struct vsr_view){0, 0};
     v->start_op = 0;
-    v->whole = false;
     vsr_enter(v, VSR_VIEW_CHANGE);
     shared->view_changes++;
     dun_log(shared->log, DUN_LOG_DEBUG, "view_change group=%u era=%llu view=%llu why=\"%s\"",
@@ -39,7 +38,8 @@ void vsr_view_next(struct vsr *v, const char *why)
     if (vsr_is_member(v) && !vsr_promised(v)) vsr_view_change(v, vsr_handover_next_view(v), why);
 }
 
-bool vsr_is_vote(const struct vsr *v, uint32_t slot)
+/* Is the last STATE of @slot a vote for our view? */
+static bool is_vote(const struct vsr *v, uint32_t slot)
 {
     const struct vsr_peer *p = &v->peers[slot];
     return replica_in(v->members, slot) && p->valid && p->status != VSR_NORMAL &&
@@ -90,8 +90,7 @@ static uint64_t own_part(const struct vsr *v, struct vsr_view start_view, uint64
 /* A vote for the era itself has no log of this configuration. */
 static bool has_log(const struct vsr *v, const struct vsr_peer *p)
 {
-    return p->status == VSR_VIEW_CHANGE &&
-           (vsr_is_v5(v) || vsr_config_cmp(p->log_view, v->view) == 0);
+    return p->status == VSR_VIEW_CHANGE && vsr_config_cmp(p->log_view, v->view) == 0;
 }
 
 void vsr_votes_count(struct vsr *v)
@@ -99,14 +98,10 @@ void vsr_votes_count(struct vsr *v)
     struct vsr_shared *shared = v->shared;
     if (v->status == VSR_NORMAL || vsr_primary(v) != shared->replicas.self) return;
     if (v->fetch.kind != VSR_FETCH_NONE) return;
-    /* Without memory we may only lead our own proposal: its voters know our present life. */
-    if (!vsr_has_memory(v) && !vsr_form_ours(v)) return;
     v->votes = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++)
-        if (vsr_is_vote(v, i) && has_log(v, &v->peers[i])) v->votes |= replica_bit(i);
-    v->whole = vsr_is_v5(v) && vsr_form_whole(v);
-    v->loss = vsr_has_memory(v) + replica_count(v->votes) < rules_vote_quorum(v->roster.quorum);
-    if (!v->loss || v->whole) vsr_view_choose_log(v);
+        if (is_vote(v, i) && has_log(v, &v->peers[i])) v->votes |= replica_bit(i);
+    if (1 + replica_count(v->votes) >= rules_vote_quorum(v->roster.quorum)) vsr_view_choose_log(v);
 }
 
 void vsr_view_choose_log(struct vsr *v)
@@ -141,7 +136,7 @@ static void insert_epoch(struct vsr *v, uint64_t after)
     DUN_ASSERT(after == v->commit);
     if (!rules_loss_needs_epoch(store_group_epoch(v->shared->store, v->group))) return;
     struct store_op op = {.type = STORE_OP_EPOCH};
-    if (!rules_epoch_before_tail() && !vsr_is_v5(v)) after = v->log.head;
+    if (!rules_epoch_before_tail()) after = v->log.head;
     op.epoch.epoch = v->view.era;
     struct dun_buf b = {0};
     store_op_encode(&op, &b);
@@ -198,22 +193,10 @@ void vsr_view_start(struct vsr *v)
         vsr_era_start(v);
         return;
     }
-    DUN_ASSERT(v->whole || !v->loss);
     struct vsr_shared *shared = v->shared;
     DUN_ASSERT(vsr_primary(v) == shared->replicas.self);
-    bool whole = v->whole, first = v->log_view.era == 0;
-    uint64_t known = vsr_view_known_commit(v);
-    /* After a loss no backup may enter by cutting its own log: the EPOCH operation would be
-     * missing. */
-    if (v->loss)
-        vsr_view_enter(v, v->view, (struct vsr_view){0, 0}, 0);
-    else
-        vsr_view_enter(v, v->view, v->log_view, v->log.head);
-    v->whole = whole;
-    if (v->loss)
-        vsr_view_new_epoch(v, known, first);
-    else
-        vsr_view_lead(v);
+    vsr_view_enter(v, v->view, v->log_view, v->log.head);
+    vsr_view_lead(v);
     dun_log(shared->log, DUN_LOG_DEBUG,
             "view_start group=%u era=%llu view=%llu head=%llu commit=%llu", v->group,
             (unsigned long long)v->view.era, (unsigned long long)v->view.num,
@@ -232,12 +215,9 @@ void vsr_view_enter(struct vsr *v, struct vsr_view view, struct vsr_view start_v
     v->log_view = view;
     v->start_view = start_view;
     v->start_op = start_op;
-    vsr_fetch_forget(v);
     vsr_enter(v, VSR_NORMAL);
-    v->primary_boot = v->shared->boots[vsr_primary(v)];
     v->seed = v->from_seed = false;
     v->ack_due = true; /* a primary does not look at it */
-    v->whole = false;
 }
 
 /* @from is NORMAL in our view, so the view has started: enter it. That is possible at once if our
@@ -277,8 +257,7 @@ void vsr_view_tick(struct vsr *v)
         vsr_view_join(v, p);
         return;
     }
-    bool quorum = vsr_is_v5(v) ? vsr_form_memory(v) >= v->roster.quorum : vsr_era_has_quorum(v);
-    if (!quorum) return;                                 /* only a new era helps */
+    if (!vsr_era_has_quorum(v)) return;                  /* only a new era helps */
     if (!vsr_settled(v)) v->entered_ms = shared->now_ms; /* our vote has not left yet */
     uint64_t waited_ms = vsr_waited_ms(shared, v->entered_ms);
     bool hopeless = p != shared->replicas.self && !vsr_handover_trusts(v, p) && waited_ms > 50;

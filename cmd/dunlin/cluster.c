@@ -1,4 +1,4 @@
-/* cmd/dunlin/cluster.c: ends an upgrade from wire version 5. */
+/* cmd/dunlin/cluster.c: ends an upgrade from an older release. */
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
@@ -14,10 +14,10 @@ int dunlin_cluster(int argc, char **argv)
     const struct args_opt opts[] = {CHANGE_OPTS(s, request)};
     const struct args args = {
         .usage = "cluster upgrade [OPTION]...",
-        .summary = "Ends the upgrade of a cluster that an older version has founded. Run it once\n"
-                   "all voters have this version and are ready. The cluster keeps serving, with\n"
-                   "its epochs and history. Only afterwards can voters change and other peers\n"
-                   "join, and no peer can go back to the older version. It may be repeated.",
+        .summary = "Turns on the newest formats, once all peers run this version and are ready.\n"
+                   "The cluster keeps serving, with its epochs and history. Afterwards no peer\n"
+                   "can go back to a version that lacks them. It may be repeated, and has nothing\n"
+                   "to do in a cluster that uses them already.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_min = 1,

@@ -18,20 +18,19 @@ struct story_event {
     struct dun_blob *bytes; /* of a packet */
 };
 
-static struct story {
-    bool recorded, sealed;
+static struct {
+    bool recorded;
     struct roster members;
     struct story_event at[STORY_MAX];
     uint32_t count;
     uint64_t end_ms, boots[3];
-    uint64_t cluster; /* hash, from a packet's header */
-    uint64_t order;   /* the highest of a packet */
-} stories[2], *story; /* of wire version 5, and of version 6 */
+    uint64_t order; /* the highest of a packet */
+} story;
 
 static void note(struct node_event ev, uint64_t now_ms)
 {
-    DUN_ASSERT(story->count < STORY_MAX);
-    struct story_event *e = &story->at[story->count++];
+    DUN_ASSERT(story.count < STORY_MAX);
+    struct story_event *e = &story.at[story.count++];
     ev.now_ms = now_ms;
     ev.wall_ms = 1700000000000u + now_ms;
     e->ev = ev;
@@ -42,8 +41,7 @@ static void note(struct node_event ev, uint64_t now_ms)
         e->bytes = dun_blob_copy(ev.packet.bytes.data, ev.packet.bytes.len);
         e->ev.packet.bytes = dun_blob_slice(e->bytes);
         if (ev.packet.plane == NODE_REPLICATION && wire_read_header(&r, &h) == DUN_OK) {
-            story->cluster = h.cluster;
-            if (h.order > story->order) story->order = h.order;
+            if (h.order > story.order) story.order = h.order;
         }
     }
 }
@@ -65,11 +63,11 @@ static void note_packets(const struct net *t)
 
 static void record_ms(struct net *t)
 {
-    uint32_t before = story->count;
+    uint32_t before = story.count;
     note_packets(t);
     if (node_deadline_ms(t->node[0]) <= t->now_ms) {
         note((struct node_event){.type = NODE_EV_TICK}, t->now_ms);
-    } else if (story->count != before) {
+    } else if (story.count != before) {
         note((struct node_event){.type = NODE_EV_FLUSH}, t->now_ms);
     }
     net_run(t, 1);
@@ -80,11 +78,10 @@ static void record(void)
     static const char *const channels[] = {"a", "b", "c", "d"};
     struct net *t = net_create(3, GROUPS, 0);
     struct node_group g;
-    t->found_as_v5 = !story->sealed;
     for (uint32_t i = 0; i < 3; i++)
         net_up(t, i);
     for (uint32_t i = 0; i < 3; i++)
-        story->boots[i] = t->boot[i];
+        story.boots[i] = t->boot[i];
     while (!(net_ready(t, 0) && net_ready(t, 1) && net_ready(t, 2))) {
         DUN_ASSERT(t->now_ms < STORY_MS_MAX);
         record_ms(t);
@@ -95,11 +92,11 @@ static void record(void)
         for (int ms = 0; ms < 50; ms++)
             record_ms(t);
     }
-    story->end_ms = t->now_ms;
+    story.end_ms = t->now_ms;
     node_group(t->node[0], 0, &g);
-    story->members = *g.roster;
+    story.members = *g.roster;
     net_destroy(t);
-    story->recorded = true;
+    story.recorded = true;
 }
 
 struct peer {
@@ -132,15 +129,15 @@ static void settle(struct peer *p)
 
 static void replay(struct peer *p)
 {
-    for (uint32_t i = 0; i < story->count; i++) {
-        struct node_event ev = story->at[i].ev;
+    for (uint32_t i = 0; i < story.count; i++) {
+        struct node_event ev = story.at[i].ev;
         (void)!node_step(p->t->node[0], &ev);
         if (ev.type != NODE_EV_PACKET) {
             (void)node_out(p->t->node[0]);
             node_out_clear(p->t->node[0]);
         }
     }
-    p->now_ms = story->end_ms;
+    p->now_ms = story.end_ms;
     DUN_ASSERT(net_ready(p->t, 0));
 }
 
@@ -159,24 +156,18 @@ static void packet(struct peer *p, enum node_plane plane, uint32_t from, struct 
 /* @late: it was overtaken by the ones before. */
 static void write_header(struct peer *p, uint32_t from, bool late, struct dun_buf *b)
 {
-    struct wire_header h = {.version = WIRE_VERSION_OLDEST,
-                            .cluster = story->cluster,
-                            .reaches = 7,
+    struct wire_header h = {.group_count = GROUPS,
+                            .flags = WIRE_CONTACT,
+                            .id = story.members.ids[from],
+                            .echo_ms = p->now_ms,
                             .to_boot = p->boots[0],
                             .order = late ? 1 : ++p->order};
-    if (story->sealed) {
-        h.version = WIRE_VERSION_NEWEST;
-        h.flags = WIRE_ALL_SEALED | WIRE_CONTACT;
-        h.id = story->members.ids[from];
-        h.id.lo += p->boots[from] - story->boots[from];
-        h.echo_ms = p->now_ms;
-        for (; h.heard_count < 3; h.heard_count++)
-            h.heard[h.heard_count] = (uint32_t)(roster_name_hash(net_names[h.heard_count], 0) >> 34)
-                                         << 1 |
-                                     WIRE_HEARD_REACHED;
+    h.id.lo += p->boots[from] - story.boots[from];
+    for (; h.heard_count < 3; h.heard_count++) {
+        uint32_t tag = (uint32_t)(roster_name_hash(net_names[h.heard_count], 0) >> 34);
+        h.heard[h.heard_count] = tag << 1 | WIRE_HEARD_REACHED;
     }
-    memcpy(h.boots, p->boots, sizeof p->boots);
-    wire_write_header(b, &h, 3);
+    wire_write_header(b, &h);
 }
 
 /* A number near @n: what is off by one or two is what breaks protocols. */
@@ -191,7 +182,7 @@ static uint64_t near(struct fuzz_in *in, uint64_t n)
 static struct vsr_view near_view(struct fuzz_in *in, uint64_t era, uint64_t num)
 {
     uint8_t d = fuzz_u8(in);
-    if (story->sealed && (d & 0x20)) num += (uint64_t)1 << VSR_VIEW_NUMBER_BITS;
+    if (d & 0x20) num += (uint64_t)1 << VSR_VIEW_NUMBER_BITS;
     return (struct vsr_view){d & 0x80 ? era + 1 : d & 0x40 ? 0 : era, num + (d & 7)};
 }
 
@@ -203,7 +194,7 @@ static void fill_op(struct fuzz_in *in, const struct node_group *g, struct dun_b
         dun_buf_slice(b, fuzz_take(in, fuzz_u8(in)));
         return;
     }
-    if (story->sealed && (d & 14) == 14) {
+    if ((d & 14) == 14) {
         op.type = STORE_OP_SEAL;
         op.seal.era = g->era;
         op.seal.num = g->view + ((uint64_t)1 << VSR_VIEW_NUMBER_BITS);
@@ -211,12 +202,12 @@ static void fill_op(struct fuzz_in *in, const struct node_group *g, struct dun_b
         op.seal.era += op.seal.era == 0;
         for (uint32_t k = 0; k < op.seal.count; k++)
             op.seal.members[k] =
-                (struct store_member){dun_slice_str(net_names[k]), story->members.ids[k]};
+                (struct store_member){dun_slice_str(net_names[k]), story.members.ids[k]};
     } else if (d & 2) {
         op.type = STORE_OP_EPOCH;
         op.epoch.epoch = 77u + (d >> 4);
     } else {
-        op.origin = d >> 2 & 3;
+        op.origin = (d & 4) != 0 ? d >> 3 & 1 : STORE_ORIGIN_BY_ID;
         op.origin_boot = 1000;
         op.request = d >> 4;
         op.publish.channel = dun_slice_str(d & 16 ? "a" : "b");
@@ -238,19 +229,17 @@ static void write_frame(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_REFUSE: wire_write_refuse(b, f); return;
     case WIRE_GET_STATE: wire_write_get_state(b, f); return;
     case WIRE_NEW_STATE: wire_write_new_state(b, f); return;
-    case WIRE_SNAPSHOT: wire_write_snapshot(b, f); return;
     case WIRE_CHUNK: wire_write_chunk(b, f); return;
     case WIRE_CHUNK_OK: wire_write_chunk_ok(b, f); return;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return;
-    case WIRE_ID: wire_write_id(b, f->roster.ids[0]); return;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL: wire_write_roster(b, f->type, f, &f->roster); return;
     case WIRE_WISH:
-        wire_write_wish(b, (enum wire_wish)(f->offset % WIRE_WISH_COUNT),
-                        roster_hash(&story->members, GROUPS), &f->roster);
+        wire_write_wish(b, (enum wire_wish)(f->chunk % WIRE_WISH_COUNT),
+                        roster_hash(&story.members, GROUPS), &f->roster);
         return;
     }
-    DUN_UNREACHABLE();
+    /* The remaining types are retired. */
 }
 
 /* One well-formed frame with numbers near where n1's group stands. */
@@ -259,8 +248,7 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
     struct wire_frame *f = dun_calloc(1, sizeof *f);
     struct node_group g;
     struct dun_buf op = {0};
-    f->type =
-        (enum wire_type)(WIRE_HELLO + fuzz_u8(in) % (story->sealed ? WIRE_WISH : WIRE_CHUNK_OK));
+    f->type = (enum wire_type)(WIRE_HELLO + fuzz_u8(in) % WIRE_WISH);
     f->group = fuzz_u8(in) % GROUPS;
     node_group(p->t->node[0], f->group, &g);
     f->status = fuzz_u8(in) % (VSR_STATUS_COUNT + 1);
@@ -271,23 +259,22 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
     f->commit = near(in, g.commit);
     f->start_op = near(in, 0);
     f->first_op = near(in, g.op);
-    f->snap_op = near(in, g.commit);
-    f->offset = near(in, 0);
+    f->origin = near(in, 1000);
+    f->chunk = near(in, 0);
     f->request = f->stream = near(in, 1);
-    f->chunk = f->offset;
     f->err = -(int64_t)fuzz_u8(in);
     fill_op(in, &g, &op);
     f->bytes = dun_buf_view(&op);
-    f->total = near(in, op.len);
+    f->seed = fuzz_u8(in) == 255;
     f->entry_count = fuzz_u8(in) % 5;
     for (uint32_t i = 0; i < f->entry_count; i++)
         f->entries[i] = (struct wire_entry){near(in, 1700000000000u), dun_buf_view(&op)};
     f->would_vote = (f->err & 1) != 0;
     f->works = (f->err & 2) != 0;
     f->lineage = (struct wire_lineage){(f->err & 4) != 0 ? g.log_era : 0, f->commit};
-    for (uint32_t k = 0; f->type >= WIRE_ID && k < 4; k++) {
+    for (uint32_t k = 0; f->type >= WIRE_ROSTER && k < 4; k++) {
         uint8_t d = fuzz_u8(in);
-        struct dun_id id = d & 2 ? (struct dun_id){0, d >> 2} : story->members.ids[k];
+        struct dun_id id = d & 2 ? (struct dun_id){0, d >> 2} : story.members.ids[k];
         if (!(d & 1) || (k == 3 && f->roster.count == 0)) roster_add(&f->roster, net_names[k], id);
     }
     write_frame(b, f);
@@ -325,7 +312,7 @@ static void other(struct peer *p, uint32_t from, uint8_t what)
         ev.link.addr = addr;
         (void)!hand(p, ev);
         return;
-    case 2: p->boots[from] += story->sealed ? 2 : 1; return; /* it was started again */
+    case 2: p->boots[from] += 2; return; /* it was started again */
     case 3:
         if (what == 255) (void)!hand(p, (struct node_event){.type = NODE_EV_DRAIN});
         return;
@@ -365,14 +352,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
     uint8_t mode = fuzz_u8(&in);
-    story = &stories[mode >> 7];
-    story->sealed = mode >> 7;
-    if (!story->recorded) record();
-    struct peer p = {.now_ms = 1, .order = story->order};
+    if (!story.recorded) record();
+    struct peer p = {.now_ms = 1, .order = story.order};
     p.t = net_create(3, GROUPS, mode & 2 ? 2000 : 0);
-    p.t->found_as_v5 = !story->sealed;
     net_up(p.t, 0);
-    memcpy(p.boots, story->boots, sizeof p.boots);
+    memcpy(p.boots, story.boots, sizeof p.boots);
     if (!(mode & 1)) replay(&p);
     for (int n = 0; in.len > 0 && n < STEPS_MAX; n++)
         step(&p, &in);

@@ -15,11 +15,9 @@ static bool write_again(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_REFUSE: wire_write_refuse(b, f); return true;
     case WIRE_GET_STATE: wire_write_get_state(b, f); return true;
     case WIRE_NEW_STATE: wire_write_new_state(b, f); return true;
-    case WIRE_SNAPSHOT: wire_write_snapshot(b, f); return true;
     case WIRE_CHUNK: wire_write_chunk(b, f); return true;
     case WIRE_CHUNK_OK: wire_write_chunk_ok(b, f); return true;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return true;
-    case WIRE_ID: wire_write_id(b, f->id); return true;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL: wire_write_roster(b, f->type, f, &f->roster); return true;
     case WIRE_WISH: wire_write_wish(b, (enum wire_wish)f->wish, f->from, &f->roster); return true;
@@ -34,11 +32,10 @@ static void check_same(const struct wire_frame *a, const struct wire_frame *b)
     DUN_ASSERT(vsr_view_cmp(a->log_view, b->log_view) == 0);
     DUN_ASSERT(vsr_view_cmp(a->start_view, b->start_view) == 0);
     DUN_ASSERT(a->head == b->head && a->commit == b->commit && a->start_op == b->start_op);
-    DUN_ASSERT(a->first_op == b->first_op && a->snap_op == b->snap_op);
-    DUN_ASSERT(a->offset == b->offset && a->total == b->total);
-    DUN_ASSERT(a->request == b->request && a->ordered == b->ordered && a->err == b->err);
+    DUN_ASSERT(a->first_op == b->first_op);
+    DUN_ASSERT(a->request == b->request && a->err == b->err);
     DUN_ASSERT(a->would_vote == b->would_vote && a->works == b->works && a->origin == b->origin);
-    DUN_ASSERT(dun_id_equal(a->id, b->id) && a->wish == b->wish && a->from == b->from);
+    DUN_ASSERT(a->wish == b->wish && a->from == b->from);
     DUN_ASSERT(a->lineage.era == b->lineage.era && a->lineage.op == b->lineage.op);
     DUN_ASSERT(a->type < WIRE_ROSTER || roster_equal(&a->roster, &b->roster));
     DUN_ASSERT(dun_slice_eq(a->bytes, b->bytes) && a->entry_count == b->entry_count);
@@ -66,33 +63,31 @@ static void check_frame(const struct wire_frame *f, struct dun_slice packet)
     dun_buf_deinit(&once);
 }
 
-static void check_header(const struct wire_header *h, uint32_t voters)
+static void check_header(const struct wire_header *h)
 {
     struct dun_buf b = {0};
     struct wire_header again;
-    wire_write_header(&b, h, voters);
+    wire_write_header(&b, h);
     struct mp_reader r = mp_reader(dun_buf_view(&b));
     dun_err e = wire_read_header(&r, &again);
     DUN_ASSERT(e == DUN_OK && mp_at_end(&r));
-    DUN_ASSERT(again.cluster == h->cluster && again.reaches == h->reaches);
+    DUN_ASSERT(again.group_count == h->group_count);
     DUN_ASSERT(again.to_boot == h->to_boot && again.order == h->order);
     DUN_ASSERT(again.flags == h->flags && dun_id_equal(again.id, h->id));
     DUN_ASSERT(memcmp(again.heard, h->heard, sizeof h->heard) == 0);
-    DUN_ASSERT(memcmp(again.boots, h->boots, voters * sizeof h->boots[0]) == 0);
     dun_buf_deinit(&b);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
-    uint32_t voters = 1 + fuzz_u8(&in) % DUN_VOTERS_MAX;
     struct dun_slice packet = fuzz_copy(fuzz_rest(&in));
     struct mp_reader r = mp_reader(packet);
     struct wire_header h;
     struct wire_frame *f = dun_malloc(sizeof *f);
     dun_err e = wire_read_header(&r, &h);
     if (e == DUN_OK) {
-        check_header(&h, voters);
+        check_header(&h);
         while ((e = wire_read_frame(&r, f)) == DUN_OK)
             check_frame(f, packet);
         DUN_ASSERT(e == DUN_E_MORE ? mp_at_end(&r) : e == DUN_E_MALFORMED);

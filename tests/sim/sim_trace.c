@@ -76,10 +76,9 @@ static const char *const frame_names[] = {
     [WIRE_PREPARE] = "PREPARE",     [WIRE_PREPARE_OK] = "PREPARE_OK",
     [WIRE_COMMIT] = "COMMIT",       [WIRE_FORWARD] = "FORWARD",
     [WIRE_REFUSE] = "REFUSE",       [WIRE_GET_STATE] = "GET_STATE",
-    [WIRE_NEW_STATE] = "NEW_STATE", [WIRE_SNAPSHOT] = "SNAPSHOT",
-    [WIRE_CAST] = "CAST",           [WIRE_CHUNK] = "CHUNK",
-    [WIRE_CHUNK_OK] = "CHUNK_OK",   [WIRE_ROSTER] = "ROSTER",
-    [WIRE_PROPOSAL] = "PROPOSAL"};
+    [WIRE_NEW_STATE] = "NEW_STATE", [WIRE_CAST] = "CAST",
+    [WIRE_CHUNK] = "CHUNK",         [WIRE_CHUNK_OK] = "CHUNK_OK",
+    [WIRE_ROSTER] = "ROSTER",       [WIRE_PROPOSAL] = "PROPOSAL"};
 
 enum { VIEW_TEXT_MAX = 48 };
 
@@ -94,8 +93,8 @@ static const char *view_text(struct vsr_view v, char out[VIEW_TEXT_MAX])
 static void trace_frame(struct sim *s, const char *from, const char *to, const struct wire_frame *f)
 {
     static const char *const status[] = {"RECOVERING", "VIEW_CHANGE", "NORMAL"};
-    bool standing = f->type == WIRE_STATE || f->type == WIRE_NEW_STATE ||
-                    f->type == WIRE_SNAPSHOT || f->type == WIRE_ROSTER || f->type == WIRE_PROPOSAL;
+    bool standing = f->type == WIRE_STATE || f->type == WIRE_NEW_STATE || f->type == WIRE_ROSTER ||
+                    f->type == WIRE_PROPOSAL;
     char text[256] = "", a[VIEW_TEXT_MAX], b[VIEW_TEXT_MAX];
     const char *name = (size_t)f->type < DUN_COUNT(frame_names) ? frame_names[f->type] : NULL;
     if (name == NULL) {
@@ -111,9 +110,9 @@ static void trace_frame(struct sim *s, const char *from, const char *to, const s
                  f->would_vote ? " would_vote" : "");
     sim_tracef(s,
                "%s>%s %s group=%u view=%s%s head=%" PRIu64 " commit=%" PRIu64 " first=%" PRIu64
-               " count=%u snap=%" PRIu64 " offset=%" PRIu64 " of %" PRIu64 " bytes=%zu",
+               " count=%u bytes=%zu",
                from, to, name, f->group, view_text(f->view, a), text, f->head, f->commit,
-               f->first_op, f->entry_count, f->snap_op, f->offset, f->total, f->bytes.len);
+               f->first_op, f->entry_count, f->bytes.len);
 }
 
 void sim_trace_packet(struct sim *s, const struct sim_packet *p)

@@ -145,7 +145,7 @@ static dun_err check_tags(struct dun_slice tags, struct api_refusal *why)
     return DUN_OK;
 }
 
-/* Release 0.1.0 took any value for these two, so none is refused. A number in quotes is how Protocol
+/* Callers may send any value for these two, so none is refused. A number in quotes is how Protocol
  * Buffers write 64 bits in JSON. */
 static void read_version(const struct body *body, struct dun_buf *scratch, struct api_publish *out)
 {
@@ -193,7 +193,7 @@ dun_err api_decode_publish(struct dun_slice body, struct dun_buf *scratch, struc
     return DUN_OK;
 }
 
-/* Release 0.1.0 ignored these members, so a bad one must not fail the publish. */
+/* Callers may rely on these members being ignored, so a bad one must not fail the publish. */
 void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
                               struct api_publish *out)
 {

@@ -73,21 +73,12 @@ struct hub_options {
     bool census; /* something needs census.h: joins and leaves, or events for the backend */
     /* Counters of quota.c by namespace, for all workers. NULL: namespaces have no limit. */
     atomic_uint_least64_t *begun;
-    uint32_t max_message_size;              /* 0 = DUN_PAYLOAD_DEFAULT */
-    const atomic_uint *cluster_payload_max; /* what all voters can replicate; NULL: any size */
+    uint32_t max_message_size; /* 0 = DUN_PAYLOAD_DEFAULT */
 };
 
 static inline uint32_t hub_max_message_size(const struct hub_options *o)
 {
     return o->max_message_size != 0 ? o->max_message_size : DUN_PAYLOAD_DEFAULT;
-}
-
-/* The size of data that may be published now. An older voter limits it. */
-static inline uint32_t hub_payload_max(const struct hub_options *o)
-{
-    uint32_t size = hub_max_message_size(o);
-    if (size <= DUN_PAYLOAD_DEFAULT || o->cluster_payload_max == NULL) return size;
-    return size <= atomic_load(o->cluster_payload_max) ? size : DUN_PAYLOAD_DEFAULT;
 }
 
 /* A limit on input, raised from @usual if a message needs more: in base64, and with its envelope. */

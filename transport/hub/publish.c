@@ -30,11 +30,11 @@ static dun_err choose_data(const struct hub *h, struct hub_publish *pub)
     bool binary = pub->ns->publication_data_format != 0;
     if (pub->reads_as_json && !binary) pub->data = payload_bytes(pub->data);
     if (payload_is_binary(pub->data) && !binary) return DUN_E_MALFORMED;
-    return pub->data.len > hub_payload_max(h->options) ? DUN_E_TOO_BIG : DUN_OK;
+    return pub->data.len > hub_max_message_size(h->options) ? DUN_E_TOO_BIG : DUN_OK;
 }
 
 /* Keeps the options that apply. Only a message that is stored has a version. Where skip_history is
- * impossible, the operator gets an error. A backend's wish is ignored, as release 0.1.0 did. */
+ * impossible, the operator gets an error. A backend's wish is ignored. */
 static dun_err choose_options(struct hub *h, struct hub_publish *pub)
 {
     struct store_publish_options *o = &pub->options;

@@ -24,7 +24,7 @@ struct publish_request {
  *   DUN_E_TOO_BIG     the info is over DUN_INFO_MAX
  *   DUN_E_MORE        ask the backend, and call again with `approved`
  *   DUN_E_MALFORMED   the data is not JSON, and the namespace takes nothing else
- *   DUN_E_TOO_BIG     the data is over hub_payload_max()
+ *   DUN_E_TOO_BIG     the data is over hub_max_message_size()
  *   DUN_E_CONFIG      the operator asks to skip the history of a Kafka channel
  * and those of hub_ops.submit. */
 dun_err publish_submit(struct hub *h, const struct publish_request *q) DUN_MUST_USE;

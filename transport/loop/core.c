@@ -314,7 +314,6 @@ static void on_submit(struct core *c, struct loop_submit *s)
     ev.submit.tags = dun_slice(p += s->data, s->tags);
     ev.submit.info = dun_slice(p + s->tags, s->info);
     ev.submit.options = s->options;
-    ev.submit.must_skip_history = s->must_skip_history;
     dun_err e = step(c, &ev);
     if (e != DUN_OK) {
         struct node_reply r = {.cookie = s->cookie, .err = e};

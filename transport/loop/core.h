@@ -26,7 +26,6 @@ enum core_item {
 struct loop_submit {
     uint64_t cookie;
     uint32_t channel, key, data, tags, info; /* lengths, in this order in bytes */
-    bool must_skip_history;
     struct store_publish_options options;
     uint8_t bytes[];
 };

@@ -41,7 +41,6 @@ void core_service_look(struct core_report *r, const struct node *node, bool stop
     if (swim_count(node_swim(node)) > 1) atomic_store(&l->joined, true);
     tell_lagging(l, &n);
     core_edge_look(l, &n);
-    atomic_store(&l->payload_max, n.payload_max);
     if (!stopping) core_report_log(r, &n, was == NODE_SERVES);
     if (stopping || n.service == was) {
         core_report_refresh(r, node, &n, stopping);

@@ -16,10 +16,7 @@ enum {
     SLOW_MS = 1000,
     WARN_AGAIN_MS = 60000,
     HUNG_LOOKS = 150, /* of disk_status(): 30 s in which this process ran */
-    UNUSED_MS = 5000, /* an upgrade passes through that state */
 };
-
-static const char waits_for_upgrade[] = "the cluster is not upgraded; run dunlin cluster upgrade";
 
 struct disk {
     const struct loop_config *config;
@@ -27,8 +24,6 @@ struct disk {
     struct journal *journal; /* NULL: none is loaded */
     struct inbox *inbox;
     struct inbox_item done_item;
-    uint64_t unused_ms; /* since when the journal is not in use; 0: it is */
-    bool unused_told;
     uint32_t looks; /* at the batch in flight */
     struct dun_log_throttle slow_log;
 
@@ -236,20 +231,9 @@ bool disk_take_done(struct disk *d)
     return done;
 }
 
-static void log_changes(struct disk *d, const struct journal_stats *s, uint64_t now_ms)
+static void warn_if_slow(struct disk *d, const struct journal_stats *s, uint64_t now_ms)
 {
     const struct loop_config *c = d->config;
-    if (s->in_use || d->unused_ms == 0) d->unused_ms = s->in_use ? 0 : now_ms;
-    if (s->in_use && d->unused_told) {
-        d->unused_told = false;
-        dun_log(c->log, DUN_LOG_INFO, "disk_in_use dir=%s", c->store_dir);
-    } else if (!s->in_use && !d->unused_told && now_ms - d->unused_ms >= UNUSED_MS) {
-        d->unused_told = true;
-        dun_log(c->log, DUN_LOG_WARN,
-                "disk_unused dir=%s why=\"the cluster is not upgraded, so history is in memory "
-                "only\" remedy=\"when all voters run this release: dunlin cluster upgrade\"",
-                c->store_dir);
-    }
     if (s->batch_ms >= SLOW_MS && dun_log_due(&d->slow_log, now_ms, WARN_AGAIN_MS))
         dun_log(c->log, DUN_LOG_WARN,
                 "disk_slow dir=%s ms=%" PRIu64 " why=\"a write and its sync take this long, which "
@@ -275,10 +259,10 @@ void disk_status(struct disk *d, bool alone, struct hub_disk *out)
     uint64_t now_ms = dun_clock_mono_ms();
     if (d->journal == NULL) return;
     journal_stats(d->journal, now_ms, &s);
-    log_changes(d, &s, now_ms);
+    warn_if_slow(d, &s, now_ms);
     pthread_mutex_lock(&d->lock);
     *out = (struct hub_disk){.sync = s.always ? "always" : "background",
-                             .unused = s.in_use ? NULL : waits_for_upgrade,
+                             .unused = s.in_use ? NULL : "the first write has not ended yet",
                              .in_use = s.in_use,
                              .bytes = s.bytes,
                              .free_bytes = d->free_bytes,

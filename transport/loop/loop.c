@@ -195,7 +195,6 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     o->group_count = c->group_count;
     o->worker_count = c->workers;
     o->begun = l->begun;
-    o->cluster_payload_max = &l->payload_max;
     o->census = settings_need_census(o);
     if (o->ping_s == 0) o->ping_s = DUN_PING_S_DEFAULT;
     if (o->pong_s == 0) o->pong_s = DUN_PONG_S_DEFAULT;

@@ -39,7 +39,6 @@ struct loop {
     atomic_bool readable; /* the logs may be shown; changed before anything makes them unfit */
     _Atomic enum node_service service;   /* as the workers were told last */
     atomic_bool joined;                  /* another peer was seen */
-    atomic_uint payload_max;             /* as node_status.payload_max, a moment ago */
     atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */
     atomic_uint shut;                    /* workers that clients cannot connect to */
     /* A bit for each worker that has a subscriber in the group, or in any. It is set before the

@@ -78,7 +78,6 @@ static dun_err ops_submit(void *ctx, uint64_t cookie, const struct hub_publish *
     s->tags = (uint32_t)p->tags.len;
     s->info = (uint32_t)p->info.len;
     s->options = p->options;
-    s->must_skip_history = p->options.skip_history && !p->from_client; /* see publish.c */
     uint8_t *at = put(put(put(s->bytes, p->channel), p->key), p->data);
     put(put(at, p->tags), p->info);
     o->submits[o->submit_count++] =

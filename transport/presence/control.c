@@ -11,8 +11,7 @@
 #include "transport/presence/client_index.h"
 #include "transport/presence/state.h"
 
-/* Release 0.1.0 reads exactly ELEMENTS, and does nothing for a longer command. So a session travels
- * as a further element: such a peer must not apply the command to all clients of the user. */
+/* A command has its last element only if it names a session. */
 enum { ELEMENTS = 9, ELEMENTS_WITH_SESSION = 10 };
 
 enum { REMEMBER_MS = 20000 /* longer than anybody repeats a query */, REMEMBERED_MAX = 1 << 16 };

@@ -57,7 +57,7 @@ bool row_list_ok(struct dun_slice rows, uint64_t count)
 }
 
 /* ---- other rows ----
- * Wire version 5 gives them the layout of a client: text, text, JSON, JSON. */
+ * On the wire they have the layout of a client: text, text, JSON, JSON. */
 
 void row_write_channel(struct dun_buf *b, const struct row_channel *row)
 {

@@ -57,7 +57,7 @@ static char *key_of_line(struct config *c, const struct config_source *at, char 
     return word;
 }
 
-/* Release 0.1.0 skips indented lines. Its peers must be able to read what we encrypt. */
+/* An indented key only decrypts: existing files indent a key to put it out of use. */
 static void encrypt_with_last_key(struct config *c, const struct config_source *at)
 {
     uint8_t key[CONFIG_KEY_BYTES];

@@ -180,7 +180,7 @@ void peer_publish(struct peer *p, uint32_t message, uint32_t data_bytes)
         dun_slice_str(channel_names[(message + data_bytes * (message == UINT32_MAX)) % CHANNELS]);
     ev.submit.key = dun_slice(data, message == UINT32_MAX ? 0 : (size_t)len);
     ev.submit.data = dun_slice(data, (size_t)len + data_bytes);
-    ev.submit.options.skip_history = ev.submit.must_skip_history = message == UINT32_MAX;
+    ev.submit.options.skip_history = message == UINT32_MAX;
     (void)step(p, ev);
 }
 

@@ -31,8 +31,7 @@ struct net {
     uint64_t boot[NET_PEERS], loss_timeout_ms;
     struct node *node[NET_PEERS]; /* NULL: down */
     struct store *store[NET_PEERS];
-    bool as_first_release[NET_PEERS];
-    bool found_as_v5, stays_learner;
+    bool stays_learner;
     bool no_seeds[NET_PEERS];
     bool checks_rarely;                                                   /* for long stories */
     void (*observe)(struct net *t, uint32_t i, const struct node_out *o); /* may be NULL */
@@ -69,7 +68,6 @@ static inline void net_up(struct net *t, uint32_t i)
                             .bootstrap_expect = t->voters,
                             .replace_after_ms = 3000,
                             .zone = t->zones[i],
-                            .found_as_v5 = t->found_as_v5,
                             .stays_learner = t->stays_learner,
                             .gossip_addr = gossip,
                             .replication_addr = replication,
@@ -81,7 +79,6 @@ static inline void net_up(struct net *t, uint32_t i)
                             .store = t->store[i],
                             .loss_timeout_ms = t->loss_timeout_ms,
                             .unready_grace_ms = 5000,
-                            .as_first_release = t->as_first_release[i],
                             .log = t->log};
     for (uint32_t k = 0; k < t->count; k++) {
         if (k < t->voters) c.voters[k] = t->names[k];

@@ -20,7 +20,6 @@ static struct net *formed(uint32_t peers, uint32_t voters, uint32_t groups)
 {
     struct net *t = net_create(peers, groups, 60000);
     t->voters = voters;
-    t->found_as_v5 = true;
     for (uint32_t i = 0; i < peers; i++)
         net_up(t, i);
     assert_true(net_until_ready(t, 10000));
@@ -57,7 +56,7 @@ static void a_bad_configuration_is_refused_with_the_reason(void **state)
     c[n].group_count = 0, whys[n++] = "groups";
     c[n].group_count = DUN_GROUPS_MAX + 1, whys[n++] = "groups";
     c[n].boot = 0, whys[n++] = "boot";
-    c[n].boot = 3, whys[n++] = "boot"; /* says that a voter is gone */
+    c[n].boot = 3, whys[n++] = "boot"; /* odd */
     c[n].gossip_addr = "h 1", whys[n++] = "gossip";
     assert_int_equal(n, DUN_COUNT(c));
     for (uint32_t i = 0; i < n; i++) {
@@ -188,16 +187,18 @@ static dun_err packet(struct net *t, uint32_t to, const char *from, uint64_t fro
     return net_event(t, to, ev);
 }
 
-/* A header as peer n2 writes it to n1. */
+/* A header as voter @from writes it to voter @to. */
+static struct wire_header header_between(const struct net *t, uint32_t from, uint32_t to)
+{
+    struct node_group g;
+    node_group(t->node[to], 0, &g);
+    struct dun_id id = g.roster->count != 0 ? g.roster->ids[from] : (struct dun_id){1, 1};
+    return (struct wire_header){.group_count = t->groups, .id = id, .to_boot = t->boot[to]};
+}
+
 static struct wire_header header(const struct net *t)
 {
-    struct roster roster;
-    roster_init(&roster, net_names, t->voters);
-    struct wire_header h = {.version = WIRE_VERSION_OLDEST,
-                            .cluster = roster_hash(&roster, t->groups),
-                            .to_boot = t->boot[0]};
-    memcpy(h.boots, t->boot, t->voters * sizeof h.boots[0]);
-    return h;
+    return header_between(t, 1, 0);
 }
 
 static void a_packet_counts_only_from_another_voter_of_this_cluster(void **state)
@@ -206,22 +207,21 @@ static void a_packet_counts_only_from_another_voter_of_this_cluster(void **state
     uint32_t mismatches = 0;
     const struct dun_log log = {.write = count_mismatches, .ctx = &mismatches};
     struct net *t = net_create(3, 2, 60000);
-    t->found_as_v5 = true;
     t->log = &log;
     for (uint32_t i = 0; i < 3; i++)
         net_up(t, i);
     assert_true(net_until_ready(t, 10000));
     struct wire_header h = header(t);
     struct dun_buf b = {0};
-    wire_write_header(&b, &h, 3);
+    wire_write_header(&b, &h);
     assert_int_equal(packet(t, 0, "n2", t->boot[1], &b), DUN_OK);
     assert_int_equal(packet(t, 0, "n1", t->boot[0], &b), DUN_E_DENIED); /* its own name */
     assert_int_equal(packet(t, 0, "n9", t->boot[1], &b), DUN_E_DENIED);
-    assert_int_equal(packet(t, 0, "n2", t->boot[1] - 1, &b), DUN_E_MALFORMED); /* not its boot */
+    assert_int_equal(packet(t, 0, "n2", t->boot[1] - 2, &b), DUN_E_STALE); /* an earlier boot */
     assert_int_equal(mismatches, 0);
-    h.cluster++;
+    h.group_count++;
     b.len = 0;
-    wire_write_header(&b, &h, 3);
+    wire_write_header(&b, &h);
     static const uint64_t waits_ms[] = {0, 0, 1, 6000}; /* said once in a while */
     static const uint32_t said[] = {1, 1, 1, 2};
     for (size_t k = 0; k < DUN_COUNT(waits_ms); k++) {
@@ -279,9 +279,9 @@ static void a_peer_of_another_version_is_named(void **state)
     net_run(t, 10);
     struct wire_header h = header(t);
     struct dun_buf b = {0};
-    wire_write_header(&b, &h, 3);
-    assert_int_equal(b.data[0], WIRE_VERSION_OLDEST); /* msgpack: a small number is itself */
-    b.data[0] = WIRE_VERSION_NEWEST + 1;
+    wire_write_header(&b, &h);
+    assert_int_equal(b.data[0], WIRE_VERSION); /* msgpack: a small number is itself */
+    b.data[0] = WIRE_VERSION + 1;
     assert_int_equal(packet(t, 0, "n2", 2, &b), DUN_E_VERSION);
     assert_int_equal(mismatches, 1);
     struct node_event gossip = {.type = NODE_EV_PACKET};
@@ -314,7 +314,7 @@ static void a_version_mismatch_names_both_builds(void **state)
     net_up(t, 0);
     net_up(t, 1);
     net_run(t, 3000);
-    dun_buf_byte(&b, WIRE_VERSION_NEWEST + 1);
+    dun_buf_byte(&b, WIRE_VERSION + 1);
     assert_int_equal(packet(t, 0, "n2", t->boot[1], &b), DUN_E_VERSION);
     dun_buf_byte(&said, '\0');
     assert_non_null(strstr((const char *)said.data, "peer=n2 ours=test "));
@@ -340,7 +340,7 @@ static void late_packets_say_nothing_of_the_senders_clock(void **state)
         struct wire_header h = header(t);
         struct dun_buf b = {0};
         h.wall_ms = 1700000000000u + t->now_ms - late_ms[i];
-        wire_write_header(&b, &h, 3);
+        wire_write_header(&b, &h);
         assert_int_equal(packet(t, 0, "n2", t->boot[1], &b), DUN_OK);
         dun_buf_deinit(&b);
     }
@@ -358,7 +358,7 @@ static void an_overtaken_packet_does_not_cost_a_primary_its_groups(void **state)
     struct wire_header h = header(t);
     struct dun_buf b = {0};
     struct node_status before, after;
-    wire_write_header(&b, &h, 3);
+    wire_write_header(&b, &h);
     net_run(t, 5000);
     node_status(t->node[0], &before);
     for (uint32_t ms = 0; ms < 200; ms++) {
@@ -368,36 +368,6 @@ static void an_overtaken_packet_does_not_cost_a_primary_its_groups(void **state)
     node_status(t->node[0], &after);
     assert_int_equal(after.view_changes, before.view_changes);
     dun_buf_deinit(&b);
-    net_destroy(t);
-}
-
-/* Each time a voter is forgotten its next boot is higher by far. The last number is never reached:
- * nobody would read a packet that has it. */
-static void a_voter_can_be_forgotten_however_high_its_boot_is(void **state)
-{
-    (void)state;
-    static const uint64_t left[] = {1000, 18, 2};
-    struct net *t = formed(3, 3, 1);
-    net_down(t, 2);
-    net_run(t, 2000);
-    for (size_t i = 0; i < DUN_COUNT(left); i++) {
-        struct wire_header h = header(t);
-        struct dun_buf b = {0};
-        h.boots[2] = WIRE_BOOT_MAX - left[i];
-        wire_write_header(&b, &h, 3);
-        assert_int_equal(packet(t, 0, "n2", t->boot[1], &b), DUN_OK);
-        struct node_event ev = {.type = NODE_EV_FORGET};
-        ev.forget.name = "n3";
-        assert_int_equal(net_event(t, 0, ev), DUN_OK);
-        net_run(t, 2000);
-        assert_true(net_ready(t, 0) && net_ready(t, 1));
-        dun_buf_deinit(&b);
-    }
-    t->boot[2] = 0;
-    net_up(t, 2);
-    for (uint64_t end = t->now_ms + 5000; t->now_ms < end; net_run(t, 1))
-        if (node_out(t->node[2])->outlived_boot != 0) break;
-    assert_int_equal(node_out(t->node[2])->outlived_boot, WIRE_BOOT_MAX - 1);
     net_destroy(t);
 }
 
@@ -423,7 +393,7 @@ static void a_frame_of_an_unknown_group_is_malformed(void **state)
     struct wire_frame *f = calloc(1, sizeof *f);
     struct dun_buf b = {0};
     f->group = 2;
-    wire_write_header(&b, &h, 3);
+    wire_write_header(&b, &h);
     wire_write_state(&b, f);
     assert_int_equal(packet(t, 0, "n2", t->boot[1], &b), DUN_E_MALFORMED);
     free(f);
@@ -437,20 +407,20 @@ static void a_forward_that_no_peer_should_send_is_not_taken(void **state)
     struct net *t = formed(3, 3, 2);
     uint32_t group = store_group_of(dun_slice_str("c"), 2), leader = net_primary(t, group);
     uint32_t sender = (leader + 1) % 3;
-    struct wire_header h = header(t);
-    h.to_boot = t->boot[leader];
+    struct wire_header h = header_between(t, sender, leader);
     struct wire_frame *f = calloc(1, sizeof *f);
     for (uint32_t k = 0; k < 5; k++) {
-        struct store_op op = {.type = STORE_OP_PUBLISH, .origin = sender, .request = 1000};
+        struct store_op op = {
+            .type = STORE_OP_PUBLISH, .origin = STORE_ORIGIN_BY_ID, .request = 1000};
         op.publish.channel = dun_slice_str("c");
         op.publish.data = dun_slice_str("1");
-        if (k == 1) op.origin = leader;
-        if (k == 2) op = (struct store_op){.type = STORE_OP_EPOCH, .origin = sender};
+        if (k == 1) op.origin = sender;
+        if (k == 2) op = (struct store_op){.type = STORE_OP_EPOCH, .origin = STORE_ORIGIN_BY_ID};
         struct dun_buf bytes = {0}, b = {0};
         store_op_encode(&op, &bytes);
         f->group = k == 3 ? 1 - group : group;
         f->bytes = dun_slice(bytes.data, bytes.len - (k == 4));
-        wire_write_header(&b, &h, 3);
+        wire_write_header(&b, &h);
         wire_write_forward(&b, f);
         assert_int_equal(packet(t, leader, net_names[sender], t->boot[sender], &b), DUN_OK);
         net_run(t, 100);
@@ -460,8 +430,9 @@ static void a_forward_that_no_peer_should_send_is_not_taken(void **state)
     }
     struct dun_buf b = {0};
     f->group = group;
+    f->origin = 1;
     f->request = 77; /* none that waits */
-    wire_write_header(&b, &h, 3);
+    wire_write_header(&b, &h);
     wire_write_refuse(&b, f);
     assert_int_equal(packet(t, leader, net_names[sender], t->boot[sender], &b), DUN_OK);
     dun_buf_deinit(&b);
@@ -492,19 +463,18 @@ static void a_request_of_a_new_life_is_no_repeat(void **state)
     uint32_t leader = net_primary(t, 0), sender = (leader + 1) % 3;
     struct wire_frame *f = calloc(1, sizeof *f);
     for (uint32_t k = 0; k < 3; k++) { /* taken; repeated at a leader without contact; new life */
-        struct store_op op = {.type = STORE_OP_PUBLISH, .origin = sender, .request = 1000};
-        struct wire_header h = header(t);
+        struct store_op op = {
+            .type = STORE_OP_PUBLISH, .origin = STORE_ORIGIN_BY_ID, .request = 1000};
+        struct wire_header h = header_between(t, sender, leader);
         struct dun_buf bytes = {0}, b = {0};
-        h.to_boot = t->boot[leader];
-        if (k == 2) h.boots[sender] += 2;
-        op.origin_boot = h.boots[sender];
+        op.origin_boot = k == 2 ? 8 : 7;
         op.publish.channel = op.publish.data = dun_slice_str("1");
         store_op_encode(&op, &bytes);
         f->group = 0;
         f->bytes = dun_buf_view(&bytes);
-        wire_write_header(&b, &h, 3);
+        wire_write_header(&b, &h);
         wire_write_forward(&b, f);
-        assert_int_equal(packet(t, leader, net_names[sender], h.boots[sender], &b), DUN_OK);
+        assert_int_equal(packet(t, leader, net_names[sender], t->boot[sender], &b), DUN_OK);
         assert_int_equal(sends_a_refusal(t, leader, f), k == 2);
         net_run(t, 100);
         for (uint32_t i = 0; i < 3; i++)
@@ -521,7 +491,7 @@ static void a_cast_is_bounded_and_a_large_one_goes_out_at_once(void **state)
 {
     (void)state;
     struct net *t = formed(3, 3, 1);
-    static uint8_t bytes[DUN_PACKET_SOFT_MAX + 1];
+    static uint8_t bytes[WIRE_CAST_MAX + 1];
     struct node_event ev = {.type = NODE_EV_CAST};
     ev.cast.bytes = dun_slice(bytes, sizeof bytes);
     assert_int_equal(net_event(t, 0, ev), DUN_E_TOO_BIG);
@@ -536,11 +506,11 @@ static void a_cast_is_bounded_and_a_large_one_goes_out_at_once(void **state)
     net_deliver(t);
     assert_int_equal(node_out(t->node[2])->cast_count, 1);
     assert_string_equal(node_out(t->node[2])->casts[0].from_name, "n1");
-    assert_int_equal(node_out(t->node[2])->casts[0].bytes.len, DUN_PACKET_SOFT_MAX);
+    assert_int_equal(node_out(t->node[2])->casts[0].bytes.len, WIRE_CAST_MAX);
     net_destroy(t);
 }
 
-static void a_guest_is_known_to_all_and_takes_part_in_nothing(void **state)
+static void an_edge_is_known_to_all_and_replicates_nothing(void **state)
 {
     (void)state;
     struct net *t = formed(4, 3, 4);
@@ -552,15 +522,11 @@ static void a_guest_is_known_to_all_and_takes_part_in_nothing(void **state)
         assert_true(dun_slice_is(node_meta_client_addr(m.meta), "10.0.0.9:8000"));
     }
     node_status(t->node[3], &s);
-    assert_false(s.ready || s.voter || s.contact);
-    assert_int_equal(s.voters_heard, 0);
-    assert_non_null(strstr(s.reason, "n4 is not in voters"));
-    assert_int_equal(net_publish(t, 3, 1, "c", "", "1"), DUN_E_UNREADY);
+    assert_false(s.voter);
 
     struct wire_header h = header(t);
     struct dun_buf b = {0};
-    wire_write_header(&b, &h, 3);
-    assert_int_equal(packet(t, 0, "n4", t->boot[3], &b), DUN_E_CONFLICT);
+    wire_write_header(&b, &h);
     assert_int_equal(packet(t, 3, "n1", t->boot[0], &b), DUN_E_STALE);
     dun_buf_deinit(&b);
 
@@ -681,32 +647,30 @@ static void a_twin_is_told_that_its_name_is_taken(void **state)
     net_destroy(t);
 }
 
-static void a_majority_of_its_own_voters_stays_ready_beside_strangers(void **state)
+static void peers_with_other_lists_found_no_cluster_together(void **state)
 {
     (void)state;
     struct net *t = net_create(3, 1, 0);
     t->refusal = DUN_E_CONFLICT;
-    t->found_as_v5 = true;
-    t->voters = 1;
+    t->voters = 2;
     net_up(t, 0);
-    assert_true(net_until_ready(t, 5000));
     t->voters = 3; /* the list that the second one is given */
     net_up(t, 1);
     net_run(t, 5000);
-    struct node_status s;
-    node_status(t->node[0], &s);
-    assert_true(s.ready);
-    assert_int_equal(net_publish(t, 0, 0, "c", "", "1"), DUN_OK);
-    node_status(t->node[1], &s);
-    assert_string_equal(s.code, "cluster_mismatch");
-    assert_int_equal(net_publish(t, 1, 1, "c", "", "1"), DUN_E_UNREADY);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct node_status s;
+        node_status(t->node[i], &s);
+        assert_string_equal(s.code, "cluster_mismatch");
+        assert_string_equal(cause_of(t, i, net_names[1 - i]), "other_voters");
+        assert_int_equal(net_publish(t, i, 1, "c", "", "1"), DUN_E_UNREADY);
+    }
     net_destroy(t);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_majority_of_its_own_voters_stays_ready_beside_strangers),
+        cmocka_unit_test(peers_with_other_lists_found_no_cluster_together),
         cmocka_unit_test(a_bad_configuration_is_refused_with_the_reason),
         cmocka_unit_test(seven_voters_go_on_without_three_and_not_without_four),
         cmocka_unit_test(the_longest_names_of_all_voters_fit_the_metadata),
@@ -718,13 +682,12 @@ int main(void)
         cmocka_unit_test(a_packet_counts_only_from_another_voter_of_this_cluster),
         cmocka_unit_test(late_packets_say_nothing_of_the_senders_clock),
         cmocka_unit_test(an_overtaken_packet_does_not_cost_a_primary_its_groups),
-        cmocka_unit_test(a_voter_can_be_forgotten_however_high_its_boot_is),
         cmocka_unit_test(a_voter_that_another_one_hears_is_not_forgotten),
         cmocka_unit_test(a_frame_of_an_unknown_group_is_malformed),
         cmocka_unit_test(a_forward_that_no_peer_should_send_is_not_taken),
         cmocka_unit_test(a_request_of_a_new_life_is_no_repeat),
         cmocka_unit_test(a_cast_is_bounded_and_a_large_one_goes_out_at_once),
-        cmocka_unit_test(a_guest_is_known_to_all_and_takes_part_in_nothing),
+        cmocka_unit_test(an_edge_is_known_to_all_and_replicates_nothing),
         cmocka_unit_test(peers_with_other_groups_say_so_and_do_not_form_together),
         cmocka_unit_test(a_voter_whose_metadata_nobody_can_read_is_a_member_without_address),
         cmocka_unit_test(a_twin_is_told_that_its_name_is_taken),

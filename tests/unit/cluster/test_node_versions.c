@@ -1,4 +1,4 @@
-/* Publishes with a version or skip_history, through restarts and beside voters of release 0.1.0. */
+/* Publishes with a version or skip_history, through restarts. */
 #include "tests/unit/cluster/cluster_net.h"
 
 #include <setjmp.h>
@@ -15,7 +15,6 @@ static dun_err submit(struct net *t, uint32_t peer, const char *channel,
     ev.submit.channel = dun_slice_str(channel);
     ev.submit.data = dun_slice_str("1");
     ev.submit.options = options;
-    ev.submit.must_skip_history = options.skip_history;
     t->replied[0] = false;
     dun_err e = net_event(t, peer, ev);
     if (e != DUN_OK) return e;
@@ -36,13 +35,12 @@ static void publish_all(struct net *t, uint32_t peer, uint64_t version, uint64_t
     net_run(t, 500);
     for (uint32_t g = 0; g < GROUPS; g++)
         for (uint32_t i = 1; i < t->count; i++)
-            assert_true(store_has_versions(t->store[0], g) == store_has_versions(t->store[i], g));
+            assert_true(store_digest(t->store[0], g) == store_digest(t->store[i], g));
 }
 
-static void restart(struct net *t, uint32_t peer, bool as_first_release)
+static void restart(struct net *t, uint32_t peer)
 {
     net_down(t, peer);
-    t->as_first_release[peer] = as_first_release;
     net_up(t, peer);
     assert_true(net_until_ready(t, 10000));
     net_run(t, 3000);
@@ -51,7 +49,6 @@ static void restart(struct net *t, uint32_t peer, bool as_first_release)
 static struct net *start(void)
 {
     struct net *t = net_create(3, GROUPS, 0);
-    t->found_as_v5 = true;
     for (uint32_t i = 0; i < t->count; i++)
         net_up(t, i);
     assert_true(net_until_ready(t, 10000));
@@ -64,7 +61,7 @@ static void versions_outlive_the_restart_of_every_peer(void **state)
     (void)state;
     publish_all(t, 0, 5, 1);
     for (uint32_t peer = 0; peer < t->count; peer++) {
-        restart(t, peer, false);
+        restart(t, peer);
         publish_all(t, peer, 5, 1);
     }
     publish_all(t, 1, 6, 2);
@@ -85,28 +82,11 @@ static void a_skipped_message_reaches_all_peers_and_no_log(void **state)
     net_destroy(t);
 }
 
-static void an_older_voter_makes_all_forget_their_versions(void **state)
-{
-    struct net *t = start();
-    (void)state;
-    publish_all(t, 0, 5, 1);
-    restart(t, 2, true);
-    assert_int_equal(submit(t, 0, "a", (struct store_publish_options){.skip_history = true}),
-                     DUN_E_CONFIG);
-    publish_all(t, 0, 4, 2);
-    restart(t, 1, false); /* some groups come from the older voter */
-    restart(t, 2, false);
-    publish_all(t, 0, 3, 3);
-    publish_all(t, 1, 3, 3);
-    net_destroy(t);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(versions_outlive_the_restart_of_every_peer),
         cmocka_unit_test(a_skipped_message_reaches_all_peers_and_no_log),
-        cmocka_unit_test(an_older_voter_makes_all_forget_their_versions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

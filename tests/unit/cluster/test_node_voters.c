@@ -245,37 +245,25 @@ static void a_forgotten_voter_is_not_waited_for_later(void **state)
     net_destroy(t);
 }
 
-static void an_upgrade_needs_all_voters_and_keeps_waiting_publishes(void **state)
+static void a_new_cluster_is_upgraded_already(void **state)
 {
     (void)state;
     struct net *t = net_create(4, GROUPS, 0);
     const struct change upgrade = {.type = CHANGE_UPGRADE};
     t->voters = 3;
-    t->as_first_release[2] = true;
-    for (uint32_t i = 0; i < 3; i++)
-        net_up(t, i);
-    settle(t);
-    struct node_reply last = publish(t, 0);
-    assert_string_equal(net_ask(t, 0, upgrade).code, "old_voter");
-    assert_string_equal(net_ask(t, 0, net_voters("12")).code, "not_upgraded");
-    t->as_first_release[2] = false;
-    restart(t, 2);
-    settle(t);
+    net_up(t, 0);
     net_up(t, 3);
     net_run(t, 1000);
     assert_string_equal(status(t, 3).code, "not_a_voter");
-    assert_string_equal(net_ask(t, 0, upgrade).code, "");
-    for (uint64_t cookie = 2; cookie < 400; cookie++) {
-        assert_int_equal(net_publish(t, 1, cookie, "news", "", "1"), DUN_OK);
-        net_run(t, 1);
-    }
+    assert_string_equal(net_ask(t, 0, upgrade).code, "voter_not_ready");
+    net_up(t, 1);
+    net_up(t, 2);
     settle(t);
-    assert_true(net_ask(t, 1, upgrade).done);
-    for (uint64_t cookie = 2; cookie < 400; cookie++) {
-        assert_true(net_until_reply(t, cookie, 1000));
-        assert_int_equal(t->replies[cookie].seq, ++last.seq);
+    for (uint32_t i = 0; i < t->count; i++) { /* the last one is an edge */
+        struct change_verdict verdict = net_ask(t, i, upgrade);
+        assert_string_equal(verdict.code, "");
+        assert_true(verdict.done && status(t, i).change.upgraded);
     }
-    assert_goes_on(t, 3, &last);
     net_destroy(t);
 }
 
@@ -314,7 +302,7 @@ int main(void)
         cmocka_unit_test(a_learner_saves_the_history_when_all_voters_restart),
         cmocka_unit_test(a_voter_that_was_given_up_returns_with_a_new_id),
         cmocka_unit_test(a_forgotten_voter_is_not_waited_for_later),
-        cmocka_unit_test(an_upgrade_needs_all_voters_and_keeps_waiting_publishes),
+        cmocka_unit_test(a_new_cluster_is_upgraded_already),
         cmocka_unit_test(candidates_found_a_cluster_and_replace_a_dead_voter_by_zone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,10 +21,8 @@ static struct wire_frame *sample(void)
                              .head = 70009,
                              .commit = 70001,
                              .first_op = 70002,
-                             .snap_op = 60000,
-                             .offset = 49152,
-                             .total = 1 << 20,
                              .request = 12345,
+                             .origin = 99,
                              .err = -202,
                              .bytes = {op, sizeof op},
                              .entry_count = 2};
@@ -44,30 +42,9 @@ static void write_all(struct dun_buf *b, const struct wire_frame *f)
     wire_write_refuse(b, f);
     wire_write_get_state(b, f);
     wire_write_new_state(b, f);
-    wire_write_snapshot(b, f);
     wire_write_cast(b, f->bytes);
     wire_write_chunk(b, f);
     wire_write_chunk_ok(b, f);
-}
-
-static void a_forward_may_name_the_request_before_it(void **state)
-{
-    (void)state;
-    struct wire_frame *in = sample(), *out = calloc(1, sizeof *out);
-    struct dun_buf b = {0};
-    wire_write_forward(&b, in);
-    in->ordered = true;
-    wire_write_forward(&b, in);
-    struct mp_reader r = mp_reader(dun_buf_view(&b));
-    for (int ordered = 0; ordered < 2; ordered++) {
-        assert_int_equal(wire_read_frame(&r, out), DUN_OK);
-        assert_int_equal(out->ordered, ordered);
-        assert_int_equal(out->request, ordered ? in->request : 0);
-        assert_true(dun_slice_eq(out->bytes, in->bytes));
-    }
-    dun_buf_deinit(&b);
-    free(in);
-    free(out);
 }
 
 static void every_frame_survives_the_trip(void **state)
@@ -80,10 +57,11 @@ static void every_frame_survives_the_trip(void **state)
     write_all(&b, in);
     struct mp_reader r = mp_reader(dun_buf_view(&b));
     for (int type = WIRE_HELLO; type <= WIRE_CHUNK_OK; type++) {
+        if (type == 10) continue; /* retired */
         assert_int_equal(wire_read_frame(&r, out), DUN_OK);
         assert_int_equal(out->type, type);
         if (type != WIRE_HELLO && type != WIRE_CAST) assert_int_equal(out->group, in->group);
-        if (type == WIRE_STATE || type == WIRE_NEW_STATE || type == WIRE_SNAPSHOT) {
+        if (type == WIRE_STATE || type == WIRE_NEW_STATE) {
             assert_int_equal(out->status, in->status);
             assert_memory_equal(&out->view, &in->view, sizeof in->view);
             assert_memory_equal(&out->log_view, &in->log_view, sizeof in->log_view);
@@ -99,18 +77,14 @@ static void every_frame_survives_the_trip(void **state)
             assert_true(dun_slice_eq(out->entries[0].op, in->entries[0].op));
             assert_int_equal(out->entries[1].op.len, 0);
         }
+        if (type == WIRE_FORWARD) assert_int_equal(out->request, in->request);
         if (type == WIRE_REFUSE) {
+            assert_int_equal(out->origin, in->origin);
             assert_int_equal(out->request, in->request);
             assert_int_equal(out->err, in->err);
         }
-        if (type == WIRE_SNAPSHOT) {
-            assert_int_equal(out->snap_op, in->snap_op);
-            assert_int_equal(out->offset, in->offset);
-            assert_int_equal(out->total, in->total);
-        }
         if (type >= WIRE_CHUNK) assert_true(out->stream == 7 && out->chunk == 8);
-        if (type == WIRE_FORWARD || type == WIRE_SNAPSHOT || type == WIRE_CHUNK ||
-            type == WIRE_CAST)
+        if (type == WIRE_FORWARD || type == WIRE_CHUNK || type == WIRE_CAST)
             assert_true(dun_slice_eq(out->bytes, in->bytes));
     }
     assert_int_equal(wire_read_frame(&r, out), DUN_E_MORE);
@@ -145,7 +119,8 @@ static void types_and_lengths_that_do_not_exist_are_malformed(void **state)
     static const uint8_t frames[][4] = {
         {0x90, 0},             /* nothing, which type 0 would take */
         {0x91, 0},             /* type 0 */
-        {0x91, WIRE_CAST + 1}, /* the first one that is not */
+        {0x91, WIRE_WISH + 1}, /* the first one that is not */
+        {0x93, 14, 1, 1},      /* a retired one */
         {0x92, WIRE_HELLO, 0}, /* a field too many */
         {0x91, WIRE_CAST},     /* one too few */
         {0xa1, WIRE_HELLO},    /* no array */
@@ -184,24 +159,32 @@ static void random_damage_never_reads_outside(void **state)
     free(out);
 }
 
-static void a_header_carries_the_crash_vector(void **state)
+static void a_header_survives_the_trip_in_its_own_version(void **state)
 {
     (void)state;
-    struct wire_header in = {.version = WIRE_VERSION_OLDEST,
-                             .cluster = 9,
-                             .reaches = 1,
+    struct wire_header in = {.group_count = 9,
+                             .flags = WIRE_CONTACT,
+                             .id = {1, 2},
                              .to_boot = 77,
                              .order = 300,
-                             .boots = {1, 2, 3}},
+                             .heard_count = 3,
+                             .heard = {1, 2, 3}},
                        out;
     struct dun_buf b = {0};
-    wire_write_header(&b, &in, 3);
+    wire_write_header(&b, &in);
     struct mp_reader r = mp_reader(dun_buf_view(&b));
     assert_int_equal(wire_read_header(&r, &out), DUN_OK);
-    assert_memory_equal(&in, &out, sizeof in);
+    assert_true(out.group_count == 9 && out.flags == WIRE_CONTACT && dun_id_equal(out.id, in.id));
+    assert_true(out.to_boot == 77 && out.order == 300 && out.heard_count == 3);
+    assert_memory_equal(in.heard, out.heard, sizeof in.heard);
     for (size_t len = 0; len < b.len; len++) {
         r = mp_reader(dun_slice(b.data, len));
         assert_int_equal(wire_read_header(&r, &out), DUN_E_MALFORMED);
+    }
+    static const dun_err by_version[] = {[4] = DUN_E_VERSION, DUN_E_STALE, DUN_OK, DUN_E_VERSION};
+    for (b.data[0] = 4; b.data[0] < sizeof by_version / sizeof by_version[0]; b.data[0]++) {
+        r = mp_reader(dun_buf_view(&b));
+        assert_int_equal(wire_read_header(&r, &out), by_version[b.data[0]]);
     }
     dun_buf_deinit(&b);
 }
@@ -210,11 +193,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_frame_survives_the_trip),
-        cmocka_unit_test(a_forward_may_name_the_request_before_it),
         cmocka_unit_test(every_truncation_is_malformed_or_a_clean_end),
         cmocka_unit_test(types_and_lengths_that_do_not_exist_are_malformed),
         cmocka_unit_test(random_damage_never_reads_outside),
-        cmocka_unit_test(a_header_carries_the_crash_vector),
+        cmocka_unit_test(a_header_survives_the_trip_in_its_own_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,9 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/prng.h"
+#include "store/record.h"
 #include "store/store.h"
+#include "store/stream.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -208,6 +210,41 @@ static inline void fx_trim(struct store *s, uint64_t now_ms)
 {
     for (uint32_t i = 0; i < 4; i++)
         store_trim(s, i, now_ms);
+}
+
+static inline bool fx_no_op(void *ctx, uint64_t *time_ms, struct dun_slice *op)
+{
+    (void)ctx, (void)time_ms, (void)op;
+    return false;
+}
+
+/* The stream of a group at rest, as a single chunk. */
+static inline struct dun_buf fx_snapshot(struct store *s, uint32_t group)
+{
+    struct dun_buf b = {0};
+    struct store_stream_out *out = store_stream_out_create(s, group, 0);
+    while (!store_stream_out_ended(out)) {
+        struct dun_blob *chunk =
+            store_stream_out_next(out, &(struct store_stream_log){fx_no_op, NULL});
+        dun_buf_add(&b, chunk->data, chunk->len - STORE_CHECKSUM_ENCODED_SIZE);
+        dun_blob_unref(chunk);
+    }
+    store_stream_out_destroy(out);
+    store_checksum_append(&b, 0);
+    return b;
+}
+
+/* Replaces a group by such a chunk. Errors: as store_stream_in_add(); nothing changed. */
+static inline dun_err fx_restore(struct store *s, uint32_t group, struct dun_slice snapshot)
+{
+    struct store_stream_in *in = store_stream_in_create(s);
+    dun_err e = store_stream_in_add(in, snapshot);
+    if (e == DUN_OK && !store_stream_in_ended(in)) e = DUN_E_MALFORMED;
+    if (e == DUN_OK)
+        store_stream_in_install(in, group);
+    else
+        store_stream_in_destroy(in);
+    return e;
 }
 
 static inline void fx_check(const struct store *s, uint32_t group_count)

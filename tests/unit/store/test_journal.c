@@ -312,20 +312,6 @@ static void foreign_and_later_files_are_refused(void **state)
     finish(&p);
 }
 
-static void an_exempt_group_makes_the_files_incomplete(void **state)
-{
-    (void)state;
-    struct peer p;
-    fill(&p);
-    journal_exempt(p.j, 3);
-    assert_false(journal_settled(p.j, 3));
-    settle(&p);
-    assert_true(journal_settled(p.j, 3) && journal_durable(p.j, 0) == UINT64_MAX);
-    crash(&p);
-    start(&p, JOURNAL_SHORT);
-    finish(&p);
-}
-
 static void secret_expired_and_removed_messages_leave_the_disk(void **state)
 {
     (void)state;
@@ -413,7 +399,6 @@ int main(void)
         cmocka_unit_test(every_flipped_bit_cut_and_missing_file_is_damage),
         cmocka_unit_test(background_files_are_complete_only_after_a_clean_stop),
         cmocka_unit_test(foreign_and_later_files_are_refused),
-        cmocka_unit_test(an_exempt_group_makes_the_files_incomplete),
         cmocka_unit_test(secret_expired_and_removed_messages_leave_the_disk),
         cmocka_unit_test(the_directory_stays_within_its_bound),
         cmocka_unit_test(a_stalled_disk_takes_bounded_memory),

@@ -1,4 +1,4 @@
-/* Claims of store/store.h about snapshots and digests. */
+/* Claims of store/stream.h and store_digest() about the snapshot of a group at rest. */
 #include "fixture.h"
 
 #include "base/mp.h"
@@ -30,13 +30,6 @@ static void fill(struct store *s, uint32_t group)
     }
 }
 
-static struct dun_buf snapshot(const struct store *s, uint32_t group)
-{
-    struct dun_buf b = {0};
-    store_snapshot(s, group, &b);
-    return b;
-}
-
 static bool same_bytes(const struct dun_buf *a, const struct dun_buf *b)
 {
     return dun_slice_eq(dun_buf_view(a), dun_buf_view(b));
@@ -49,8 +42,8 @@ static void a_round_trip_keeps_state_and_messages(void **state)
     fill(a, 0);
     fill(b, 1);
     fx_publish(b, 0, 99999, "old", "1"); /* to be replaced */
-    struct dun_buf snap = snapshot(a, 0);
-    assert_int_equal(store_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
+    struct dun_buf snap = fx_snapshot(a, 0);
+    assert_int_equal(fx_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
     fx_check(b, 4);
     assert_true(store_digest(a, 0) == store_digest(b, 0));
     assert_int_equal(fx_position(b, 0, "old").seq, 0);
@@ -73,7 +66,7 @@ static void a_round_trip_keeps_state_and_messages(void **state)
             store_msg_unref(n[k]);
         }
     }
-    struct dun_buf again = snapshot(b, 0);
+    struct dun_buf again = fx_snapshot(b, 0);
     assert_true(same_bytes(&snap, &again));
     struct store_op idle[2]; /* the same channels in the same order */
     assert_true(store_idle(a, 0, 6531, &idle[0]) && store_idle(b, 0, 6531, &idle[1]));
@@ -98,10 +91,10 @@ static void an_empty_group_survives_the_round_trip(void **state)
     (void)state;
     struct store *s = fx_store();
     uint64_t empty = store_digest(s, 0);
-    struct dun_buf snap = snapshot(s, 0);
+    struct dun_buf snap = fx_snapshot(s, 0);
     fill(s, 0);
     assert_true(store_digest(s, 0) != empty);
-    assert_int_equal(store_restore(s, 0, dun_buf_view(&snap)), DUN_OK);
+    assert_int_equal(fx_restore(s, 0, dun_buf_view(&snap)), DUN_OK);
     assert_true(store_digest(s, 0) == empty);
     assert_int_equal(fx_stats(s).bytes, 0);
     fill(s, 0);
@@ -119,7 +112,7 @@ static void digest_and_snapshot_do_not_depend_on_the_hash_key(void **state)
     struct store *a = fx_create(&c), *b = fx_create(&d);
     fill(a, 0);
     fill(b, 0);
-    struct dun_buf x = snapshot(a, 0), y = snapshot(b, 0);
+    struct dun_buf x = fx_snapshot(a, 0), y = fx_snapshot(b, 0);
     assert_true(store_digest(a, 0) == store_digest(b, 0));
     assert_true(same_bytes(&x, &y));
     dun_buf_deinit(&x);
@@ -164,8 +157,8 @@ static void a_peer_keeps_of_a_snapshot_what_its_namespaces_ask_for(void **state)
     c.namespace_count = DUN_COUNT(ns);
     struct store *a = fx_store(), *b = fx_create(&c);
     fill(a, 0);
-    struct dun_buf snap = snapshot(a, 0);
-    assert_int_equal(store_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
+    struct dun_buf snap = fx_snapshot(a, 0);
+    assert_int_equal(fx_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
     struct store_position p = fx_position(b, 0, "a"), q = fx_position(b, 0, "long:f");
     assert_int_equal(p.first_seq, p.seq - 2);
     assert_int_equal(q.first_seq, q.seq + 1);
@@ -188,8 +181,8 @@ static void restored_history_is_evicted_to_the_budget_oldest_first(void **state)
         snprintf(name, sizeof name, "long:%d", (int)(i * 7 % 10));
         fx_publish(a, 0, 1000 + i, name, "1");
     }
-    struct dun_buf snap = snapshot(a, 0);
-    assert_int_equal(store_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
+    struct dun_buf snap = fx_snapshot(a, 0);
+    assert_int_equal(fx_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
     fx_check(b, 4);
     uint64_t kept = fx_stats(b).messages;
     assert_in_range(kept, 20, 200);
@@ -218,9 +211,9 @@ static void why_a_message_is_missing_survives_unless_count_took_more(void **stat
     struct store_position p = fx_position(a, 0, "c");
     assert_true(p.evicted);
     assert_in_range(p.seq - p.first_seq + 1, 3, 9);
-    struct dun_buf snap = snapshot(a, 0);
-    assert_int_equal(store_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
-    assert_int_equal(store_restore(c, 0, dun_buf_view(&snap)), DUN_OK);
+    struct dun_buf snap = fx_snapshot(a, 0);
+    assert_int_equal(fx_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
+    assert_int_equal(fx_restore(c, 0, dun_buf_view(&snap)), DUN_OK);
     assert_true(fx_position(b, 0, "c").evicted);
     assert_false(fx_position(c, 0, "c").evicted);
     dun_buf_deinit(&snap);
@@ -237,12 +230,12 @@ static void a_damaged_snapshot_changes_nothing(void **state)
     fx_publish(b, 0, 500, "mine", "1");
     uint64_t digest = store_digest(b, 0);
     uint64_t bytes = fx_stats(b).bytes;
-    struct dun_buf snap = snapshot(a, 0);
+    struct dun_buf snap = fx_snapshot(a, 0);
     for (size_t n = 0; n < snap.len; n++) {
         uint8_t *exact = dun_malloc(n + 1);
         memcpy(exact, snap.data, n);
         if (n != 0) exact = dun_realloc(exact, n);
-        assert_int_equal(store_restore(b, 0, dun_slice(exact, n)), DUN_E_MALFORMED);
+        assert_int_equal(fx_restore(b, 0, dun_slice(exact, n)), DUN_E_MALFORMED);
         dun_free(exact);
     }
     struct dun_prng prng;
@@ -251,14 +244,14 @@ static void a_damaged_snapshot_changes_nothing(void **state)
         size_t at = (size_t)dun_prng_range(&prng, 0, snap.len - 1);
         uint8_t flip = (uint8_t)dun_prng_range(&prng, 1, 255);
         snap.data[at] ^= flip;
-        if (store_restore(b, 0, dun_buf_view(&snap)) == DUN_OK) fail_msg("byte %zu", at);
+        if (fx_restore(b, 0, dun_buf_view(&snap)) == DUN_OK) fail_msg("byte %zu", at);
         snap.data[at] ^= flip;
     }
     assert_true(store_digest(b, 0) == digest);
     assert_int_equal(fx_stats(b).bytes, bytes);
     assert_int_equal(fx_read(b, 0, "mine", 0, 10), 1);
     fx_check(b, 4);
-    assert_int_equal(store_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
+    assert_int_equal(fx_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
     dun_buf_deinit(&snap);
     store_destroy(a);
     store_destroy(b);
@@ -278,7 +271,7 @@ static void damage_under_a_right_checksum_is_found_or_harmless(void **state)
     struct store *a = fx_store(), *b = fx_store();
     int refused = 0, restored = 0;
     fill(a, 0);
-    struct dun_buf snap = snapshot(a, 0);
+    struct dun_buf snap = fx_snapshot(a, 0);
     struct dun_prng prng;
     dun_prng_seed(&prng, 5);
     for (int i = 0; i < 20000; i++) {
@@ -295,9 +288,9 @@ static void damage_under_a_right_checksum_is_found_or_harmless(void **state)
         }
         write_checksum(&bad);
         uint64_t digest = store_digest(b, 0);
-        if (store_restore(b, 0, dun_buf_view(&bad)) == DUN_OK) {
+        if (fx_restore(b, 0, dun_buf_view(&bad)) == DUN_OK) {
             restored++;
-            struct dun_buf out = snapshot(b, 0);
+            struct dun_buf out = fx_snapshot(b, 0);
             dun_buf_deinit(&out);
         } else {
             refused++;
@@ -348,27 +341,30 @@ enum part {
     MSG_TIME,
     MSG2_TIME,
     DATA_LEN,
-    CHANNELS_SAID,
-    KEYS_SAID,
     TAIL,
     PARTS
 };
 
 static const uint64_t sound[PARTS] = {
-    [VERSION] = 3,    [EPOCH] = 9,      [FLOOR] = 8,       [SLOT2] = 1023,      [SLOT_FLOOR] = 9,
+    [VERSION] = 1,    [EPOCH] = 9,      [FLOOR] = 8,       [SLOT2] = 1023,      [SLOT_FLOOR] = 9,
     [PLACES] = 8,     [TAG2] = 2,       [PLACE_EPOCH] = 9, [PLACE_SEQ] = 1,     [CLOCK] = 1000,
     [ORIGIN2] = 1,    [BOOT] = 5,       [MAX] = 8,         [BITS_FIRST] = 0x06, [BITS_LAST] = 0x01,
     [RESULTS] = 6,    [FORGET] = 400,   [KEY2_ID] = 'd',   [KEY_ID_LEN] = 16,   [KEY_SEQ] = 1,
     [KEY_EPOCH] = 9,  [KEY_TIME] = 500, [KEY2_TIME] = 600, [NAME2] = 'd',       [NAME_LEN] = 1,
     [CH_EPOCH] = 9,   [CH_SEQ] = 2,     [CH_ACTIVE] = 700, [CH2_ACTIVE] = 800,  [MSG_EPOCH] = 3,
-    [MSG2_EPOCH] = 9, [MSG_TIME] = 500, [MSG2_TIME] = 700, [DATA_LEN] = 1,      [CHANNELS_SAID] = 2,
-    [KEYS_SAID] = 2,  [TAIL] = 0,
+    [MSG2_EPOCH] = 9, [MSG_TIME] = 500, [MSG2_TIME] = 700, [DATA_LEN] = 1,      [TAIL] = 0,
 };
+
+static void put_record(struct dun_buf *b, enum store_record type, uint32_t elements)
+{
+    mp_write_uint(b, type);
+    mp_write_array(b, elements);
+}
 
 static void put_origin(struct dun_buf *b, uint64_t origin, const uint64_t v[PARTS])
 {
     uint8_t bits[DUN_REQUEST_WINDOW / 8] = {(uint8_t)v[BITS_FIRST], (uint8_t)v[BITS_LAST]};
-    mp_write_array(b, 5);
+    put_record(b, STORE_RECORD_ORIGIN, 5);
     mp_write_uint(b, origin);
     mp_write_uint(b, v[BOOT]);
     mp_write_uint(b, v[MAX]);
@@ -380,7 +376,7 @@ static void put_origin(struct dun_buf *b, uint64_t origin, const uint64_t v[PART
 
 static void put_slot(struct dun_buf *b, uint64_t slot, const uint64_t v[PARTS])
 {
-    mp_write_array(b, 3);
+    put_record(b, STORE_RECORD_SLOT, 3);
     mp_write_uint(b, slot);
     mp_write_uint(b, v[SLOT_FLOOR]);
     mp_write_array(b, (uint32_t)v[PLACES]);
@@ -395,7 +391,7 @@ static void put_slot(struct dun_buf *b, uint64_t slot, const uint64_t v[PARTS])
 static void put_key(struct dun_buf *b, char id, uint64_t time_ms, const uint64_t v[PARTS])
 {
     char bytes[17] = {id};
-    mp_write_array(b, 4);
+    put_record(b, STORE_RECORD_KEY, 4);
     mp_write_bytes(b, dun_slice(bytes, (size_t)v[KEY_ID_LEN]));
     mp_write_uint(b, v[KEY_SEQ]);
     mp_write_uint(b, v[KEY_EPOCH]);
@@ -404,43 +400,47 @@ static void put_key(struct dun_buf *b, char id, uint64_t time_ms, const uint64_t
 
 static void put_channel(struct dun_buf *b, char name, uint64_t active_ms, const uint64_t v[PARTS])
 {
-    mp_write_array(b, 6);
+    put_record(b, STORE_RECORD_CHANNEL, 5);
     mp_write_bytes(b, dun_slice(&name, (size_t)v[NAME_LEN]));
     mp_write_uint(b, v[CH_EPOCH]);
     mp_write_uint(b, v[CH_SEQ]);
     mp_write_uint(b, active_ms);
     mp_write_bool(b, false);
-    mp_write_array(b, 2);
-    for (int i = 0; i < 2; i++) {
-        mp_write_array(b, 5);
-        mp_write_uint(b, v[i == 0 ? MSG_EPOCH : MSG2_EPOCH]);
-        mp_write_uint(b, v[i == 0 ? MSG_TIME : MSG2_TIME]);
-        mp_write_bytes(b, dun_slice("1", (size_t)v[DATA_LEN]));
-        mp_write_bytes(b, dun_slice("", 0));
-        mp_write_bytes(b, dun_slice("", 0));
-    }
+}
+
+/* @i: 0 for the older of the channel's two messages, 1 for the newer. */
+static void put_message(struct dun_buf *b, char name, uint64_t i, const uint64_t v[PARTS])
+{
+    put_record(b, STORE_RECORD_MESSAGE, 7);
+    mp_write_bytes(b, dun_slice(&name, 1));
+    mp_write_uint(b, v[CH_SEQ] - 1 + i);
+    mp_write_uint(b, v[i == 0 ? MSG_EPOCH : MSG2_EPOCH]);
+    mp_write_uint(b, v[i == 0 ? MSG_TIME : MSG2_TIME]);
+    mp_write_bytes(b, dun_slice("1", (size_t)v[DATA_LEN]));
+    mp_write_bytes(b, dun_slice("", 0));
+    mp_write_bytes(b, dun_slice("", 0));
 }
 
 static struct dun_buf make_snapshot(const uint64_t v[PARTS])
 {
     struct dun_buf b = {0};
-    mp_write_array(&b, 10);
-    for (int i = VERSION; i <= FLOOR; i++)
-        mp_write_uint(&b, v[i]);
-    mp_write_array(&b, 2);
+    const uint64_t head[] = {v[VERSION], 0, v[EPOCH], v[FLOOR], v[CLOCK], v[FORGET]};
+    put_record(&b, STORE_RECORD_HEAD, DUN_COUNT(head));
+    for (size_t i = 0; i < DUN_COUNT(head); i++)
+        mp_write_uint(&b, head[i]);
     put_slot(&b, 3, v);
     put_slot(&b, v[SLOT2], v);
-    mp_write_uint(&b, v[CLOCK]);
-    mp_write_array(&b, 2);
     put_origin(&b, 0, v);
     put_origin(&b, v[ORIGIN2], v);
-    mp_write_uint(&b, v[FORGET]);
-    mp_write_array(&b, (uint32_t)v[KEYS_SAID]);
     put_key(&b, 'c', v[KEY_TIME], v);
     put_key(&b, (char)v[KEY2_ID], v[KEY2_TIME], v);
-    mp_write_array(&b, (uint32_t)v[CHANNELS_SAID]);
     put_channel(&b, 'c', v[CH_ACTIVE], v);
     put_channel(&b, (char)v[NAME2], v[CH2_ACTIVE], v);
+    for (uint64_t i = 2; i-- > 0;) {
+        put_message(&b, 'c', i, v);
+        put_message(&b, (char)v[NAME2], i, v);
+    }
+    put_record(&b, STORE_RECORD_END, 0);
     for (uint64_t i = 0; i < v[TAIL]; i++)
         mp_write_uint(&b, 0);
     uint8_t place[crypto_shorthash_BYTES] = {0};
@@ -454,8 +454,8 @@ static const struct {
     uint64_t value;
     dun_err want;
 } rules[] = {
-    {VERSION, 3, DUN_OK}, /* of peers that are not upgraded yet */
-    {VERSION, 2, DUN_E_MALFORMED},
+    {VERSION, 1, DUN_OK},
+    {VERSION, 2, DUN_E_VERSION},
     {FLOOR, 10, DUN_E_MALFORMED},
     {SLOT2, 1024, DUN_E_MALFORMED},
     {SLOT2, 3, DUN_E_MALFORMED}, /* twice */
@@ -511,9 +511,6 @@ static const struct {
     {MSG2_TIME, 701, DUN_E_MALFORMED},
     {DATA_LEN, 0, DUN_E_MALFORMED},
     {TAIL, 1, DUN_E_MALFORMED},
-    {KEYS_SAID, DUN_IDEMPOTENCY_PER_GROUP_MAX + 1, DUN_E_TOO_BIG},
-    {CHANNELS_SAID, DUN_CHANNELS_PER_GROUP_MAX + 1, DUN_E_TOO_BIG},
-    {CHANNELS_SAID, DUN_CHANNELS_PER_GROUP_MAX, DUN_E_MALFORMED},
 };
 
 static void each_rule_of_a_snapshot_is_checked(void **state)
@@ -522,20 +519,20 @@ static void each_rule_of_a_snapshot_is_checked(void **state)
     struct store *s = fx_store();
     fx_publish(s, 0, 77, "mine", "1");
     uint64_t mine = store_digest(s, 0);
-    struct dun_buf before = snapshot(s, 0);
+    struct dun_buf before = fx_snapshot(s, 0);
     for (size_t i = 0; i < DUN_COUNT(rules); i++) {
         uint64_t v[PARTS];
         memcpy(v, sound, sizeof v);
         v[rules[i].part] = rules[i].value;
         struct dun_buf b = make_snapshot(v);
-        dun_err e = store_restore(s, 0, dun_buf_view(&b));
+        dun_err e = fx_restore(s, 0, dun_buf_view(&b));
         if (e != rules[i].want) fail_msg("row %zu: %d, want %d", i, e, rules[i].want);
         if (e == DUN_OK)
             assert_int_equal(fx_stats(s).messages, 4);
         else
             assert_true(store_digest(s, 0) == mine);
         store_check(s, 0);
-        assert_int_equal(store_restore(s, 0, dun_buf_view(&before)), DUN_OK);
+        assert_int_equal(fx_restore(s, 0, dun_buf_view(&before)), DUN_OK);
         dun_buf_deinit(&b);
     }
     dun_buf_deinit(&before);
@@ -550,7 +547,7 @@ static void the_highest_seq_leaves_room_to_publish_and_drop(void **state)
     v[CH_SEQ] = INT64_MAX / 2;
     struct store *s = fx_store();
     struct dun_buf made = make_snapshot(v);
-    assert_int_equal(store_restore(s, 0, dun_buf_view(&made)), DUN_OK);
+    assert_int_equal(fx_restore(s, 0, dun_buf_view(&made)), DUN_OK);
     uint64_t seq = fx_publish(s, 0, 1000, "c", "1").seq;
     assert_true(seq == v[CH_SEQ] + 1);
     fx_drop(s, 0, 1000, "c");
@@ -591,9 +588,9 @@ static void a_hundred_thousand_messages_move_fast(void **state)
         dun_blob_unref(ops[i]);
     }
     double t1 = seconds();
-    struct dun_buf snap = snapshot(a, 0);
+    struct dun_buf snap = fx_snapshot(a, 0);
     double t2 = seconds();
-    assert_int_equal(store_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
+    assert_int_equal(fx_restore(b, 0, dun_buf_view(&snap)), DUN_OK);
     double t3 = seconds();
     print_message("apply %.0f ns, snapshot %.0f ms of %zu bytes, restore %.0f ms\n",
                   (t1 - t0) / MESSAGES * 1e9, (t2 - t1) * 1e3, snap.len, (t3 - t2) * 1e3);

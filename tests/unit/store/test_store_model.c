@@ -268,12 +268,10 @@ static void step_stream(struct store *s)
 
 static void step_snapshot(struct run *r, struct store *s)
 {
-    step_forget_versions(r); /* this format has none */
-    struct dun_buf b = {0};
     uint64_t digest = store_digest(s, 0), messages = fx_stats(s).messages;
-    store_snapshot(s, 0, &b);
+    struct dun_buf b = fx_snapshot(s, 0);
     if (dun_prng_chance(&r->prng, 500000)) store_reset(s, 0);
-    assert_int_equal(store_restore(s, 0, dun_buf_view(&b)), DUN_OK);
+    assert_int_equal(fx_restore(s, 0, dun_buf_view(&b)), DUN_OK);
     assert_true(store_digest(s, 0) == digest);
     if (s == r->a) assert_int_equal(fx_stats(s).messages, messages);
     dun_buf_deinit(&b);

@@ -81,10 +81,9 @@ static void write_all(struct shared *sh)
         if (i % 900 == 0) fx_epoch(sh->s, group, 0);
         if (i % 1300 == 0) change_history(sh->s, i / 1300);
         if (i % 1100 == 0) {
-            struct dun_buf b = {0};
-            store_snapshot(sh->s, group, &b);
+            struct dun_buf b = fx_snapshot(sh->s, group);
             if (i % 3300 == 0) store_reset(sh->s, group);
-            assert_int_equal(store_restore(sh->s, group, dun_buf_view(&b)), DUN_OK);
+            assert_int_equal(fx_restore(sh->s, group, dun_buf_view(&b)), DUN_OK);
             dun_buf_deinit(&b);
         }
     }

@@ -38,7 +38,7 @@ static const struct prom_row metrics[] = {
      PROM_ONE},
     {"voters_file_differs", "1 when the configuration names other voters than the cluster has.",
      AT(node.change.file_differs), PROM_ONE},
-    {"cluster_upgraded", "1 when all groups are past wire version 5, so that voters can change.",
+    {"cluster_upgraded", "1 when this peer has all groups in the newest formats.",
      AT(node.change.upgraded), PROM_ONE},
     {"seals_total",
      "New sets of members that groups entered, after restarts and changes of voters.",

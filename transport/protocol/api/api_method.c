@@ -53,8 +53,7 @@ static void not_published(struct session *s, dun_err e)
         api_call_unready(s);
     } else if (e == DUN_E_CONFIG) {
         api_call_error(s, convert_error(e),
-                       "skip_history needs a channel that is not in Kafka, and no voter of release "
-                       "0.1.0; not published");
+                       "skip_history needs a channel that is not in Kafka; not published");
     } else if (e == DUN_E_TIMEOUT) {
         api_call_error(s, convert_error(e),
                        "it may be published, or yet be; repeat it with the same idempotency_key");
@@ -69,10 +68,7 @@ static dun_err check_size(const struct hub_options *o, const struct api_publish 
                           struct api_refusal *why)
 {
     size_t size = q->data.len - q->reads_as_json;
-    if (size <= hub_payload_max(o)) return DUN_OK;
-    if (size <= hub_max_message_size(o))
-        return refuse(why, CMD_ERR_BAD_REQUEST,
-                      "data is over 65536 bytes, the limit until no peer of release 0.1.0 is left");
+    if (size <= hub_max_message_size(o)) return DUN_OK;
     bool binary = payload_is_binary(q->data) && !q->reads_as_json;
     if (hub_max_message_size(o) != DUN_PAYLOAD_DEFAULT)
         return refuse(why, CMD_ERR_BAD_REQUEST, "data is over store.max_message_size");

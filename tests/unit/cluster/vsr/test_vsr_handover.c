@@ -72,8 +72,9 @@ static void a_group_that_came_back_waits_longer_until_it_stood_for_long(void **s
 static struct one *leading(const uint8_t *order)
 {
     struct one *o = one_create(3);
+    struct vsr_view view = one_backup(o);
     memcpy(o->v.order, order, 3);
-    struct vsr_view view = one_elected(o, one_backup(o).num);
+    view = one_elected(o, view.num);
     for (uint32_t i = 1; i < 3; i++)
         one_normal(o, i, view, 0);
     return o;
@@ -150,6 +151,7 @@ static void the_centre_leads_only_if_no_voter_reaches_all(void **state)
              {ring_heard_by_3, 1},
              {nobody, 5}};
     struct one *o = one_create(5);
+    (void)one_backup(o);
     for (size_t i = 0; i < sizeof t / sizeof *t; i++) {
         memcpy(o->shared.reaches, t[i].reaches, sizeof full);
         assert_int_equal(vsr_handover_centre(&o->v),
@@ -173,7 +175,7 @@ static void a_backup_leaves_a_centre_out_of_reach_only_once_nobody_reaches_it(vo
     memcpy(o->shared.reaches, ring_heard_by_3, sizeof ring);
     assert_int_not_equal(vsr_primary(&o->v), 1);
     struct vsr_view next = vsr_handover_next_view(&o->v);
-    assert_int_equal(o->v.order[next.num % 5], 1);
+    assert_int_equal(o->v.order[vsr_view_number(next) % 5], 1);
     one_destroy(o);
 }
 

@@ -9,7 +9,7 @@ static void numbers_no_cluster_reaches_are_malformed(void **state)
     struct vsr_view view = one_backup(o);
     const uint64_t huge = (uint64_t)1 << 56;
     struct wire_frame *f = &o->in;
-    uint64_t *const fields[] = {&f->head, &f->commit, &f->first_op, &f->start_op, &f->snap_op};
+    uint64_t *const fields[] = {&f->head, &f->commit, &f->first_op, &f->start_op};
     for (size_t k = 0; k < DUN_COUNT(fields); k++) {
         one_frame(o, WIRE_STATE, VSR_NORMAL, view);
         *fields[k] = huge;
@@ -17,7 +17,9 @@ static void numbers_no_cluster_reaches_are_malformed(void **state)
     }
     one_frame(o, WIRE_STATE, VSR_NORMAL, view)->view.era = (uint64_t)1 << 63;
     assert_int_equal(one_recv(o, 1), DUN_E_MALFORMED);
-    one_frame(o, WIRE_STATE, VSR_NORMAL, view)->view.num = UINT32_MAX;
+    one_frame(o, WIRE_STATE, VSR_NORMAL, view)->view.num |= UINT32_MAX;
+    assert_int_equal(one_recv(o, 1), DUN_E_MALFORMED);
+    one_frame(o, WIRE_STATE, VSR_NORMAL, view)->view.num = 1; /* in configuration 0 */
     assert_int_equal(one_recv(o, 1), DUN_E_MALFORMED);
     one_frame(o, WIRE_STATE, VSR_STATUS_COUNT, view);
     assert_int_equal(one_recv(o, 1), DUN_E_MALFORMED);

@@ -45,9 +45,9 @@ static void round_trip(struct pair *p, uint64_t lost)
 
 static void hears_donor(struct pair *p)
 {
-    one_frame(p->taker, WIRE_STATE, VSR_NORMAL, p->view)->head = p->donor->v.log.head;
-    p->taker->in.vouched = 1;
-    assert_int_equal(one_recv(p->taker, OTHER), DUN_OK);
+    one_normal(p->taker, OTHER, p->view, p->donor->v.log.head);
+    p->taker->shared.now_ms += 100; /* it has waited for the primary to offer itself */
+    vsr_copy_try(&p->taker->v);
 }
 
 /* A megabyte of history, of which the donor's log has only the end. */
@@ -60,7 +60,7 @@ static struct pair asking(void)
     one_write_op(&p.donor->op, 10000);
     commit(&p, OPS);
     hears_donor(&p);
-    assert_int_equal(p.taker->v.fetch.kind, VSR_FETCH_RECOVER);
+    assert_int_equal(p.taker->v.fetch.kind, VSR_FETCH_COPY);
     return p;
 }
 

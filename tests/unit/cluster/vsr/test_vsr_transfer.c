@@ -10,7 +10,7 @@ static void an_answer_counts_only_from_the_peer_that_was_asked(void **state)
     one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view);
     one_entries(o, 1, 2);
     assert_int_equal(one_recv(o, 2), DUN_OK);
-    assert_int_equal(o->v.fetch.kind, VSR_FETCH_RECOVER);
+    assert_int_equal(o->v.fetch.kind, VSR_FETCH_COPY);
     assert_int_equal(o->v.status, VSR_RECOVERING);
     assert_int_equal(one_recv(o, 1), DUN_OK);
     assert_int_equal(o->v.status, VSR_NORMAL);
@@ -26,7 +26,7 @@ static void a_giver_that_stands_elsewhere_now_is_left(void **state)
     for (uint32_t k = 0; k < 3; k++) {
         struct one *o = one_create(3);
         struct vsr_view view = one_recovering(o, 2);
-        one_frame(o, WIRE_NEW_STATE, k == 0 ? VSR_VIEW_CHANGE : VSR_NORMAL, view);
+        one_frame(o, WIRE_NEW_STATE, k == 0 ? VSR_RECOVERING : VSR_NORMAL, view);
         one_entries(o, 1, 2);
         if (k == 1) o->in.view.num++;
         if (k == 2) o->in.view.era++;
@@ -42,7 +42,7 @@ static void the_log_of_a_view_is_fetched_from_a_peer_that_hears_us(void **state)
     (void)state;
     struct one *o = one_create(5);
     struct vsr_view view = one_view(o, one_backup(o).num, 2);
-    one_frame(o, WIRE_STATE, VSR_VIEW_CHANGE, view);
+    one_frame(o, WIRE_STATE, VSR_VIEW_CHANGE, view)->log_view = o->v.log_view;
     assert_int_equal(one_recv(o, 2), DUN_OK);
     assert_int_equal(o->v.status, VSR_VIEW_CHANGE);
     o->shared.hears[1] = 0; /* its packets reach us, and ours do not reach it */
@@ -57,21 +57,17 @@ static void the_log_of_a_view_is_fetched_from_a_peer_that_hears_us(void **state)
 static void of_equal_peers_one_that_hears_us_gives_the_state(void **state)
 {
     (void)state;
-    for (uint64_t vouched = 0; vouched <= 2; vouched += 2) { /* with 2 one answer is enough */
-        struct one *o = one_create(5);
-        struct vsr_view view = one_view(o, 0, 1);
-        o->shared.hears[1] = o->shared.hears[3] = 0;
-        o->shared.fresh[1] = o->shared.fresh[2] = false; /* their answers do not count yet */
-        for (uint32_t i = 1; i < 4; i++) {
-            one_frame(o, WIRE_STATE, VSR_NORMAL, view)->head = 3;
-            o->in.vouched = vouched;
-            if (i == 3) o->shared.fresh[1] = o->shared.fresh[2] = true;
-            assert_int_equal(one_recv(o, i), DUN_OK);
-        }
-        assert_int_equal(o->v.fetch.kind, VSR_FETCH_RECOVER);
-        assert_int_equal(o->v.fetch.peer, 2);
-        one_destroy(o);
-    }
+    struct one *o = one_create(5);
+    struct vsr_view view = one_view(o, 0, 1);
+    o->shared.hears[1] = o->shared.hears[3] = 0;
+    for (uint32_t i = 1; i < 4; i++)
+        one_normal(o, i, view, 3);
+    assert_int_equal(o->v.fetch.kind, VSR_FETCH_NONE); /* the primary may yet hear us */
+    o->shared.now_ms += VSR_FETCH_MS;
+    one_tick(o);
+    assert_int_equal(o->v.fetch.kind, VSR_FETCH_COPY);
+    assert_int_equal(o->v.fetch.peer, 2);
+    one_destroy(o);
 }
 
 static void an_elect_takes_only_the_log_it_chose(void **state)
@@ -180,137 +176,13 @@ static void a_backup_takes_each_piece_of_a_hole_at_once(void **state)
     one_destroy(o);
 }
 
-/* A chunk of a snapshot at operation 9. */
-static void chunk(struct one *o, struct vsr_view view, uint64_t offset, uint64_t total,
-                  struct dun_slice bytes)
-{
-    one_frame(o, WIRE_SNAPSHOT, VSR_NORMAL, view);
-    o->in.snap_op = 9;
-    o->in.offset = offset;
-    o->in.total = total;
-    o->in.bytes = bytes;
-}
-
-static void a_chunk_that_does_not_go_on_is_not_taken(void **state)
-{
-    (void)state;
-    static const uint8_t bytes[8] = {0};
-    static const struct {
-        uint64_t snap_op, offset, total;
-        size_t len;
-    } chunks[] = {
-        {9, 4, 9, 4},  /* another size than was said first */
-        {9, 3, 8, 4},  /* a piece that we have */
-        {9, 5, 8, 2},  /* a piece behind a hole */
-        {9, 4, 8, 0},  /* nothing */
-        {9, 4, 8, 5},  /* past the end */
-        {10, 4, 8, 4}, /* another snapshot, from its middle */
-        {0, 0, 8, 4},  /* of nothing */
-    };
-    struct one *o = one_create(3);
-    struct vsr_view view = one_recovering(o, 9);
-    chunk(o, view, 0, 8, dun_slice(bytes, 4));
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    assert_int_equal(one_sent(o, 1, WIRE_GET_STATE), 1);
-    assert_int_equal(o->out.snap_op, 9);
-    assert_int_equal(o->out.offset, 4);
-    for (size_t k = 0; k < DUN_COUNT(chunks); k++) {
-        chunk(o, view, chunks[k].offset, chunks[k].total, dun_slice(bytes, chunks[k].len));
-        o->in.snap_op = chunks[k].snap_op;
-        assert_int_equal(one_recv(o, 1), DUN_OK);
-        assert_int_equal(o->v.fetch.snap.len, 4);
-        assert_int_equal(one_sent(o, 1, WIRE_GET_STATE), 0);
-    }
-    one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view); /* answers what was asked before */
-    one_entries(o, 1, 1);
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    assert_int_equal(o->v.fetch.stage.head, 0);
-    chunk(o, view, 0, 8, dun_slice(bytes, 4));
-    assert_int_equal(one_recv(o, 2), DUN_OK); /* not the one that was asked */
-    assert_int_equal(o->v.fetch.snap.len, 4);
-    chunk(o, view, 0, 6, dun_slice(bytes, 6)); /* a newer one takes the place */
-    o->in.snap_op = 10;
-    o->in.total = 7;
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    assert_int_equal(o->v.fetch.snap_op, 10);
-    assert_int_equal(o->v.fetch.snap.len, 6);
-    one_destroy(o);
-}
-
-/* With views that change faster than a snapshot arrives, it would never be whole. */
-static void a_broken_snapshot_goes_on_in_the_next_view(void **state)
-{
-    (void)state;
-    static const uint8_t bytes[8] = {0};
-    for (uint32_t by_log = 0; by_log < 2; by_log++) {
-        struct one *o = one_create(3);
-        struct vsr_view view = one_recovering(o, 9);
-        chunk(o, view, 0, 8, dun_slice(bytes, 4));
-        assert_int_equal(one_recv(o, 1), DUN_OK);
-        view = one_view(o, view.num, 1);
-        one_frame(o, WIRE_SNAPSHOT, VSR_NORMAL, view); /* it has gone on: the fetch ends */
-        o->in.total = 1;
-        assert_int_equal(one_recv(o, 1), DUN_OK);
-        assert_int_equal(o->v.fetch.kind, VSR_FETCH_NONE);
-        one_normal(o, 1, view, 9);
-        assert_int_equal(o->v.fetch.kind, VSR_FETCH_RECOVER);
-        assert_int_equal(one_sent(o, 1, WIRE_GET_STATE), 1);
-        assert_int_equal(o->out.snap_op, 9);
-        assert_int_equal(o->out.offset, 4);
-        if (by_log) { /* it may have the log still, and gives that */
-            one_frame(o, WIRE_NEW_STATE, VSR_NORMAL, view);
-            one_entries(o, 1, 9);
-            assert_int_equal(one_recv(o, 1), DUN_OK);
-            assert_int_equal(o->v.status, VSR_NORMAL);
-            assert_int_equal(o->v.log.head, 9);
-        } else {
-            chunk(o, view, 4, 8, dun_slice(bytes, 2));
-            assert_int_equal(one_recv(o, 1), DUN_OK);
-            assert_int_equal(o->v.fetch.snap.len, 6);
-            vsr_fetch_stop(&o->v);
-            one_normal(o, 1, view, 9);
-            chunk(o, view, 0, 7, dun_slice(bytes, 3)); /* made anew, and smaller */
-            assert_int_equal(one_recv(o, 1), DUN_OK);
-            assert_int_equal(o->v.fetch.snap.len, 3);
-            assert_int_equal(o->v.fetch.snap_total, 7);
-        }
-        one_destroy(o);
-    }
-}
-
-/* If two voters lead in turn, we must not begin both snapshots anew each time. */
-static void the_longest_part_of_a_snapshot_outlives_a_fetch_from_another(void **state)
-{
-    (void)state;
-    static const uint8_t bytes[8] = {0};
-    struct one *o = one_create(3);
-    struct vsr_view view = one_recovering(o, 9);
-    static const struct {
-        uint32_t voter;
-        uint64_t offset;
-        size_t len;
-    } steps[] = {{1, 0, 4}, {2, 0, 2}, {1, 4, 3}};
-    for (size_t k = 0; k < DUN_COUNT(steps); k++) {
-        uint32_t voter = steps[k].voter;
-        if (k != 0) {
-            view = one_view(o, view.num, voter);
-            one_normal(o, voter, view, 9);
-        }
-        chunk(o, view, steps[k].offset, 8, dun_slice(bytes, steps[k].len));
-        assert_int_equal(one_recv(o, voter), DUN_OK);
-        assert_int_equal(o->v.fetch.snap.len, steps[k].offset + steps[k].len);
-        vsr_fetch_stop(&o->v);
-    }
-    one_destroy(o);
-}
-
 static void a_peer_that_does_not_hear_us_is_not_waited_for(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
     (void)one_recovering(o, 9);
     one_tick(o);
-    assert_int_equal(o->v.fetch.kind, VSR_FETCH_RECOVER);
+    assert_int_equal(o->v.fetch.kind, VSR_FETCH_COPY);
     o->shared.hears[o->v.fetch.peer] = 0;
     o->shared.now_ms += VSR_FETCH_MS;
     vsr_fetch_tick(&o->v);
@@ -340,7 +212,15 @@ static void late_prepare(struct one *o, struct vsr_view view)
     assert_int_equal(o->out.head, 5);
 }
 
-/* The one piece of a snapshot of operations 1 to 3. */
+/* The first chunk of a stream that answers our question for operation 1. */
+static void first_chunk(struct one *o, struct vsr_view view, struct dun_slice bytes)
+{
+    one_frame(o, WIRE_CHUNK, VSR_NORMAL, view);
+    o->in.first_op = o->in.stream = 1;
+    o->in.bytes = bytes;
+}
+
+/* The only chunk of a snapshot of operations 1 to 3. */
 static void snapshot_of_three(struct one *o, struct vsr_view view, struct dun_buf *bytes)
 {
     struct one *giver = one_create(5);
@@ -349,12 +229,12 @@ static void snapshot_of_three(struct one *o, struct vsr_view view, struct dun_bu
     one_entries(giver, 1, 3);
     assert_int_equal(one_recv(giver, 1), DUN_OK);
     assert_int_equal(giver->v.commit, 3);
-    store_snapshot(giver->store, 0, bytes);
+    vsr_stream_offer(&giver->v, 2, 1);
+    vsr_streams_flush(&giver->shared);
+    assert_int_equal(one_sent(giver, 2, WIRE_CHUNK), 2); /* the first says that it is queued */
+    dun_buf_slice(bytes, giver->out.bytes);
     one_destroy(giver);
-    chunk(o, view, 0, bytes->len, dun_buf_view(bytes));
-    o->in.snap_op = 3;
-    o->in.head = 5;
-    o->in.commit = 3;
+    first_chunk(o, view, dun_buf_view(bytes));
 }
 
 static void what_was_acknowledged_outlives_a_snapshot_that_comes_late(void **state)
@@ -375,6 +255,7 @@ static void what_was_acknowledged_outlives_a_snapshot_that_comes_late(void **sta
             one_entries(o, 4, 2);
             assert_int_equal(one_recv(o, 1), DUN_OK);
         }
+        one_tick(o);
         assert_int_equal(o->v.fetch.kind, VSR_FETCH_NONE);
         assert_int_equal(o->v.log.head, 5);
         assert_int_equal(o->v.log.first, 1);
@@ -385,27 +266,6 @@ static void what_was_acknowledged_outlives_a_snapshot_that_comes_late(void **sta
         dun_buf_deinit(&bytes);
         one_destroy(o);
     }
-}
-
-static void a_broken_snapshot_is_let_go_once_it_is_of_no_use(void **state)
-{
-    (void)state;
-    struct one *o = one_create(5);
-    struct dun_buf bytes = {0};
-    struct vsr_view view = backup_with_a_hole(o);
-    snapshot_of_three(o, view, &bytes);
-    o->in.bytes.len--;
-    assert_int_equal(one_recv(o, 1), DUN_OK);
-    vsr_fetch_stop(&o->v);
-    late_prepare(o, view);
-    for (uint64_t commit = 2; commit <= 3; commit++) {
-        one_frame(o, WIRE_COMMIT, VSR_NORMAL, view)->commit = commit;
-        assert_int_equal(one_recv(o, 1), DUN_OK);
-        one_tick(o);
-        assert_int_equal(o->v.broken.snap.len, commit < 3 ? bytes.len - 1 : 0);
-    }
-    dun_buf_deinit(&bytes);
-    one_destroy(o);
 }
 
 /* What a backup asks for may only be waiting for room, and would go out twice. */
@@ -445,30 +305,16 @@ static void a_snapshot_ahead_of_the_log_is_taken_over(void **state)
     one_destroy(o);
 }
 
-static void a_snapshot_of_no_size_or_a_huge_one_is_malformed(void **state)
-{
-    (void)state;
-    static const uint64_t totals[] = {0, (uint64_t)VSR_V5_SNAPSHOT_BYTES_MAX + 1};
-    struct one *o = one_create(3);
-    struct vsr_view view = one_recovering(o, 9);
-    for (size_t k = 0; k < DUN_COUNT(totals); k++) {
-        chunk(o, view, 0, totals[k], dun_slice("x", 1));
-        assert_int_equal(one_recv(o, 1), DUN_E_MALFORMED);
-        assert_int_equal(o->v.fetch.snap.len, 0);
-    }
-    one_destroy(o);
-}
-
 static void a_snapshot_that_does_not_restore_is_reported_and_changes_nothing(void **state)
 {
     (void)state;
     struct one *o = one_create(3);
     struct vsr_view view = one_recovering(o, 9);
     uint64_t digest = store_digest(o->store, 0);
-    chunk(o, view, 0, 5, dun_slice("wrong", 5));
+    first_chunk(o, view, dun_slice("wrong", 5));
     assert_int_equal(one_recv(o, 1), DUN_OK);
     assert_int_equal(o->errors, 1);
-    assert_int_equal(o->v.fetch.kind, VSR_FETCH_NONE);
+    assert_null(o->v.stream_in);
     assert_int_equal(o->v.status, VSR_RECOVERING);
     assert_int_equal(o->resyncs, 0);
     assert_int_equal(store_digest(o->store, 0), digest);
@@ -477,7 +323,7 @@ static void a_snapshot_that_does_not_restore_is_reported_and_changes_nothing(voi
 
 enum { LONG_OPS = 4096 };
 
-/* A backup with @count operations, more than a peer of release 0.1.0 can fetch. */
+/* A backup with @count operations. */
 static struct vsr_view long_backup(struct one *o, uint64_t count)
 {
     struct vsr_view view = one_backup(o);
@@ -490,13 +336,10 @@ static struct vsr_view long_backup(struct one *o, uint64_t count)
     return view;
 }
 
-static void ask(struct one *o, struct vsr_view view, uint64_t first_op, uint64_t snap_op,
-                uint64_t offset)
+static void ask(struct one *o, struct vsr_view view, uint64_t first_op)
 {
     one_frame(o, WIRE_GET_STATE, VSR_NORMAL, view);
     o->in.first_op = first_op;
-    o->in.snap_op = snap_op;
-    o->in.offset = offset;
     assert_int_equal(one_recv(o, 2), DUN_OK);
 }
 
@@ -506,23 +349,24 @@ static void the_log_is_given_a_packet_at_a_time(void **state)
     struct one *o = one_create(3);
     struct vsr_view view = long_backup(o, LONG_OPS);
     uint64_t head = o->v.log.head;
-    ask(o, view, head - 2000, 0, 0);
+    view = one_elected(o, view.num); /* only a primary leaves the rest to its PREPAREs */
+    one_normal(o, 2, view, 0);
+    ask(o, view, head - 2000);
     assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 1);
     assert_int_equal(o->out.entry_count, WIRE_ENTRIES_MAX);
-    ask(o, view, head, 0, 0);
+    ask(o, view, head);
     assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 1);
     assert_int_equal(o->out.entry_count, 1);
-    ask(o, view, head + 1, 0, 0);
+    ask(o, view, head + 1);
     assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 1);
     assert_int_equal(o->out.entry_count, 0);
 
     o->op.len = 0;
     one_write_op(&o->op, DUN_PAYLOAD_DEFAULT);
-    one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
-    one_entries(o, head + 1, 3);
-    assert_int_equal(one_recv(o, 1), DUN_OK);
+    for (int i = 0; i < 3; i++)
+        one_submit(o, DUN_OK);
     uint32_t packets = o->packets[2];
-    ask(o, view, head + 1, 0, 0);
+    ask(o, view, head + 1);
     assert_int_equal(o->packets[2], packets + 1); /* one operation fills it */
     one_destroy(o);
 }
@@ -533,46 +377,19 @@ static void a_question_that_does_not_fit_is_answered_with_where_we_stand(void **
     struct one *o = one_create(3);
     struct vsr_view view = one_recovering(o, 1), other = {view.era, view.num + 1};
     o->v.state_due = false;
-    ask(o, view, 1, 0, 0); /* we have nothing ourselves */
+    ask(o, view, 1); /* we have nothing ourselves */
     assert_true(o->v.state_due);
     one_destroy(o);
 
     o = one_create(3);
     view = one_backup(o);
     o->v.state_due = false;
-    ask(o, view, 0, 0, 0); /* there is no operation 0 */
+    ask(o, view, 0); /* there is no operation 0 */
     assert_false(o->v.state_due);
     assert_int_equal(o->shared.outbox.frames[2].len, 0);
-    ask(o, other, 1, 0, 0);
+    ask(o, other, 1);
     assert_true(o->v.state_due);
     assert_int_equal(o->shared.outbox.frames[2].len, 0);
-    one_destroy(o);
-}
-
-static void snapshots_served_at_a_time_are_bounded_and_let_go(void **state)
-{
-    (void)state;
-    struct one *o = one_create(3);
-    struct vsr_view view = long_backup(o, LONG_OPS);
-    o->shared.snapshots_serving = DUN_SNAPSHOTS_OUT_MAX; /* other groups' */
-    ask(o, view, 1, 0, 0);
-    assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 0);
-    o->shared.snapshots_serving--;
-    ask(o, view, 1, 0, 0);
-    assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1);
-    assert_int_equal(o->out.snap_op, LONG_OPS);
-    assert_int_equal(o->shared.snapshots_serving, DUN_SNAPSHOTS_OUT_MAX);
-    uint64_t total = o->out.total;
-    ask(o, view, 1, LONG_OPS, 1); /* goes on where it says */
-    assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1);
-    assert_int_equal(o->out.offset, 1);
-    ask(o, view, 1, LONG_OPS, total + 1); /* past the end: from the start */
-    assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1);
-    assert_int_equal(o->out.offset, 0);
-    o->shared.now_ms += VSR_SNAPSHOT_KEEP_MS + 1;
-    one_tick(o);
-    assert_int_equal(o->shared.snapshots_serving, DUN_SNAPSHOTS_OUT_MAX - 1);
-    assert_int_equal(o->v.snap_out.len, 0);
     one_destroy(o);
 }
 
@@ -583,14 +400,15 @@ static void the_log_is_kept_for_a_while_and_for_snapshots(void **state)
     struct vsr_view view = long_backup(o, LONG_OPS);
     one_tick(o);
     assert_int_equal(o->v.log.first, 1);
-    ask(o, view, 1, 0, 0);
+    vsr_stream_offer(&o->v, 2, 1);
+    vsr_streams_flush(&o->shared);
     one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
     one_entries(o, LONG_OPS + 1, DUN_INFLIGHT_MAX);
     assert_int_equal(one_recv(o, 1), DUN_OK);
     o->shared.now_ms += VSR_LOG_KEEP_MS + 1;
     vsr_log_forget(&o->v);
     assert_int_equal(o->v.log.first, LONG_OPS + 1);
-    vsr_snapshot_drop(&o->v);
+    vsr_snapshots_drop(&o->v);
     vsr_log_forget(&o->v);
     assert_int_equal(o->v.log.bytes, 0);
     one_destroy(o);
@@ -615,13 +433,13 @@ static void a_peer_that_joins_is_sent_the_log_ahead_of_its_questions(void **stat
     (void)state;
     struct one *o = one_create(3);
     struct vsr_view view = long_backup(o, LONG_OPS);
-    ask(o, view, 2, 0, WIRE_OFFSET_STREAMS);
+    ask(o, view, 2);
     assert_int_equal(o->v.peers[2].given, LONG_OPS);
     o->shared.outbox.flows[2].sent = o->v.peers[2].given_bytes;
-    ask(o, view, 1026, 0, WIRE_OFFSET_STREAMS); /* the rest is in flight */
+    ask(o, view, 1026); /* the rest is in flight */
     assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 0);
     o->shared.outbox.flows[2].taken = o->shared.outbox.flows[2].sent;
-    ask(o, view, LONG_OPS, 0, WIRE_OFFSET_STREAMS); /* it was lost */
+    ask(o, view, LONG_OPS); /* it was lost */
     assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), 1);
     one_destroy(o);
 }
@@ -632,7 +450,7 @@ static void a_silent_giver_is_asked_again_and_then_left(void **state)
     for (uint32_t gone = 0; gone < 2; gone++) {
         struct one *o = one_create(3);
         (void)one_recovering(o, 1);
-        o->v.peers[2].valid = false; /* or we begin again at once */
+        o->v.peers[1].valid = false; /* or we begin again at once */
         uint32_t asked = 0;
         for (uint32_t k = 0; k <= VSR_FETCH_TRIES_MAX && o->v.fetch.kind != VSR_FETCH_NONE; k++) {
             outbox_clear(&o->shared.outbox, 1);
@@ -643,35 +461,6 @@ static void a_silent_giver_is_asked_again_and_then_left(void **state)
         }
         assert_int_equal(asked, gone == 1 ? 0 : VSR_FETCH_TRIES_MAX);
         assert_int_equal(o->v.fetch.kind, VSR_FETCH_NONE);
-        one_destroy(o);
-    }
-}
-
-static void the_first_release_gets_no_operation_that_it_cannot_read(void **state)
-{
-    (void)state;
-    for (uint32_t kind = 0; kind < 3; kind++) {
-        struct one *o = one_create(3);
-        struct vsr_view view = one_backup(o);
-        struct store_op op = {.type = STORE_OP_PUBLISH};
-        op.publish.channel = op.publish.data = dun_slice_str("1");
-        op.publish.options = (struct store_publish_options){.version = kind, .skip_history = !kind};
-        for (uint64_t head = 1; head <= 4; head++) {
-            o->op.len = 0;
-            if (head % 2 != 0)
-                one_write_op(&o->op, 1);
-            else if (kind == 2)
-                one_write_op(&o->op, DUN_PAYLOAD_DEFAULT + 1);
-            else
-                store_op_encode(&op, &o->op);
-            one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
-            one_entries(o, head, 1);
-            assert_int_equal(one_recv(o, 1), DUN_OK);
-            ask(o, view, head, 0, 0);
-            assert_int_equal(one_sent(o, 2, WIRE_NEW_STATE), head % 2);
-            assert_int_equal(one_sent(o, 2, WIRE_SNAPSHOT), 1 - head % 2);
-            if (head % 2 == 0) assert_int_equal(o->out.snap_op, head);
-        }
         one_destroy(o);
     }
 }
@@ -689,24 +478,17 @@ int main(void)
         cmocka_unit_test(a_log_far_beyond_the_budget_is_given_up),
         cmocka_unit_test(a_long_log_is_applied_in_several_steps),
         cmocka_unit_test(a_backup_takes_each_piece_of_a_hole_at_once),
-        cmocka_unit_test(a_chunk_that_does_not_go_on_is_not_taken),
-        cmocka_unit_test(a_broken_snapshot_goes_on_in_the_next_view),
-        cmocka_unit_test(the_longest_part_of_a_snapshot_outlives_a_fetch_from_another),
         cmocka_unit_test(a_peer_that_does_not_hear_us_is_not_waited_for),
         cmocka_unit_test(what_was_acknowledged_outlives_a_snapshot_that_comes_late),
-        cmocka_unit_test(a_broken_snapshot_is_let_go_once_it_is_of_no_use),
         cmocka_unit_test(the_log_is_given_when_the_link_has_room),
         cmocka_unit_test(a_snapshot_ahead_of_the_log_is_taken_over),
-        cmocka_unit_test(a_snapshot_of_no_size_or_a_huge_one_is_malformed),
         cmocka_unit_test(a_snapshot_that_does_not_restore_is_reported_and_changes_nothing),
         cmocka_unit_test(the_log_is_given_a_packet_at_a_time),
         cmocka_unit_test(a_question_that_does_not_fit_is_answered_with_where_we_stand),
         cmocka_unit_test(the_log_is_kept_for_a_while_and_for_snapshots),
         cmocka_unit_test(one_log_may_use_the_budget_of_all),
         cmocka_unit_test(a_peer_that_joins_is_sent_the_log_ahead_of_its_questions),
-        cmocka_unit_test(snapshots_served_at_a_time_are_bounded_and_let_go),
         cmocka_unit_test(a_silent_giver_is_asked_again_and_then_left),
-        cmocka_unit_test(the_first_release_gets_no_operation_that_it_cannot_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,11 +14,13 @@
 
 #include <cmocka.h>
 
-enum { ONE_BOOT = 100, ONE_ERA = 1 << 20 /* any era above the boots */ };
+enum { ONE_BOOT = 100, ONE_ERA = 1 << 20 };
+#define ONE_CONFIG ((uint64_t)1 << VSR_VIEW_NUMBER_BITS) /* vsr_view.num of its first view */
 
 struct one {
     struct vsr_shared shared;
     struct vsr v;
+    struct roster members; /* of the configuration that the others have; a seat is also a slot */
     struct store *store;
     struct dun_log log;
     uint32_t applied, resyncs, errors;
@@ -86,16 +88,16 @@ static inline struct one *one_create(uint32_t voters)
     o->shared = (struct vsr_shared){.now_ms = 1000,
                                     .wall_ms = 1700000000000u,
                                     .contact = true,
-                                    .same_boots = true,
                                     .max_inflight = DUN_INFLIGHT_MAX,
                                     .log_bytes_max = DUN_LOG_BYTES_MAX,
                                     .log_budget = DUN_LOG_BYTES_MAX,
                                     .store = o->store,
                                     .log = &o->log};
-    roster_init(&o->shared.listed, names, voters);
+    roster_init(&o->members, names, voters);
     for (uint32_t i = 0; i < voters; i++) {
         assert_int_equal(replicas_add(&o->shared.replicas, names[i]), i);
         o->shared.boots[i] = ONE_BOOT;
+        o->shared.replicas.ids[i] = o->members.ids[i] = (struct dun_id){1, i};
         o->shared.fresh[i] = o->shared.usable[i] = i != 0;
         o->shared.hears[i] = ((uint64_t)1 << voters) - 1;
     }
@@ -116,8 +118,11 @@ static inline void one_destroy(struct one *o)
 /* The first view after number @after that @voter leads. */
 static inline struct vsr_view one_view(const struct one *o, uint64_t after, uint32_t voter)
 {
-    struct vsr_view view = {ONE_ERA, after + 1};
-    while (o->v.order[view.num % o->v.roster.count] != voter)
+    uint8_t order[DUN_VOTERS_MAX];
+    struct vsr_view view = {ONE_ERA, (after | ONE_CONFIG) + 1};
+    roster_order(&o->members, 0, order);
+    if (vsr_has_memory(&o->v)) memcpy(order, o->v.order, sizeof order); /* a test may choose it */
+    while (order[vsr_view_number(view) % o->members.count] != voter)
         view.num++;
     return view;
 }
@@ -146,7 +151,7 @@ static inline void one_entries(struct one *o, uint64_t first_op, uint32_t count)
 /* Delivers o->in, and forgets what there was to send before. */
 static inline dun_err one_recv(struct one *o, uint32_t from)
 {
-    for (uint32_t i = 0; i < o->v.roster.count; i++)
+    for (uint32_t i = 0; i < o->members.count; i++)
         outbox_clear(&o->shared.outbox, i);
     dun_err e = vsr_recv(&o->v, from, &o->in);
     one_drain(o);
@@ -157,18 +162,18 @@ static inline dun_err one_recv(struct one *o, uint32_t from)
 /* Voter @from is normal in @view with @head operations. */
 static inline void one_normal(struct one *o, uint32_t from, struct vsr_view view, uint64_t head)
 {
-    one_frame(o, WIRE_STATE, VSR_NORMAL, view)->head = head;
+    one_frame(o, vsr_has_memory(&o->v) ? WIRE_STATE : WIRE_ROSTER, VSR_NORMAL, view)->head = head;
+    o->in.works = true;
+    o->in.roster = o->members;
     assert_int_equal(one_recv(o, from), DUN_OK);
 }
 
-/* We begin to recover @head operations from voter 1, which leads the view returned. */
+/* We have no state, and begin to copy @head operations from voter 1, which leads the view returned. */
 static inline struct vsr_view one_recovering(struct one *o, uint64_t head)
 {
     struct vsr_view view = one_view(o, 0, 1);
-    for (uint32_t i = 1; i <= vsr_recovery_quorum(&o->v); i++)
-        one_normal(o, i, view, i == 1 ? head : 0);
-    assert_int_equal(o->v.fetch.kind, VSR_FETCH_RECOVER);
-    o->v.fetch.peer = 1; /* of equal logs, the group's order may have chosen another one */
+    one_normal(o, 1, view, head);
+    assert_int_equal(o->v.fetch.kind, VSR_FETCH_COPY);
     return view;
 }
 
@@ -180,6 +185,8 @@ static inline struct vsr_view one_backup(struct one *o)
     one_entries(o, 1, 0);
     assert_int_equal(one_recv(o, 1), DUN_OK);
     assert_int_equal(o->v.status, VSR_NORMAL);
+    for (uint32_t i = 2; i <= o->members.count / 2 + 1 && i < o->members.count; i++)
+        one_normal(o, i, view, 0);
     return view;
 }
 
@@ -188,7 +195,8 @@ static inline struct vsr_view one_elected(struct one *o, uint64_t after)
 {
     struct vsr_view view = one_view(o, after, 0);
     for (uint32_t i = 1; i < o->v.roster.quorum; i++) {
-        one_frame(o, WIRE_STATE, VSR_VIEW_CHANGE, view)->log_view = (struct vsr_view){ONE_ERA, 1};
+        one_frame(o, WIRE_STATE, VSR_VIEW_CHANGE, view)->log_view =
+            (struct vsr_view){ONE_ERA, ONE_CONFIG + 1};
         assert_int_equal(one_recv(o, i), DUN_OK);
     }
     assert_true(vsr_is_primary(&o->v));

@@ -1,8 +1,8 @@
 /* Claims of transport/hub/bus.h. */
 #include "../hub_fixture.h"
 
-/* The first bytes of each message, as release 0.1.0 writes them: an array header and the type. */
-static void messages_begin_as_in_wire_version_5(void **state)
+/* The first bytes of each message, as every release writes them: an array header and the type. */
+static void messages_begin_as_in_every_release(void **state)
 {
     (void)state;
     static const struct {
@@ -46,7 +46,7 @@ static void a_handler_gets_its_own_type_only(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(messages_begin_as_in_wire_version_5),
+        cmocka_unit_test(messages_begin_as_in_every_release),
         cmocka_unit_test(a_handler_gets_its_own_type_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -506,7 +506,7 @@ static void a_host_name_is_looked_up(void **state)
     close_pair();
 }
 
-/* As release 0.1.0 has them. The packets go from a through NNG to b. */
+/* Both framings are the same. The packets go from a through NNG to b. */
 static void the_replication_plane_talks_to_sockets_of_nng(void **state)
 {
     (void)state;

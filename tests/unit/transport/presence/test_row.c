@@ -1,4 +1,4 @@
-/* Claims of transport/presence/row.h. The bytes are those that release 0.1.0 sends. */
+/* Claims of transport/presence/row.h. The bytes are those that every release sends. */
 #include "../hub_fixture.h"
 #include "transport/presence/row.h"
 
