@@ -452,6 +452,7 @@ void session_watch(struct session *s)
 
 void session_unmute(struct session *s)
 {
+    DUN_ASSERT(s->quiet);
     s->quiet = false;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
         if (sub->behind) hub_lag(s);

@@ -20,7 +20,7 @@ static void push(struct hub *h, struct dun_slice channel, const struct hub_clien
     bool pushed = false;
     for (struct sub *sub = sub_first_with_joins(c); sub != NULL; sub = sub_next_with_joins(sub)) {
         struct session *s = sub->owner;
-        if (!join_is_present(sub) || s->quiet || s == except || s->out_bytes > JOIN_OUT_MAX ||
+        if (!join_is_present(sub) || s == except || s->out_bytes > JOIN_OUT_MAX ||
             s->encoding->joined == NULL)
             continue;
         struct dun_blob **blob = hub_encoded(&encoded, s->encoding, false);

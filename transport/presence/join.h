@@ -7,10 +7,11 @@
 
 #include "transport/hub/sub.h"
 
-/* Only a client with an identity is present in a channel; see identify() in hub/protocol.h. */
+/* Only a client with an identity is present in a channel; see identify() in hub/protocol.h.
+ * A quiet client can be sent no push, not even its own join, so it joins when it is unmuted. */
 static inline bool join_is_present(const struct sub *sub)
 {
-    return sub->started && sub->owner->proto->identify != NULL;
+    return sub->started && !sub->owner->quiet && sub->owner->proto->identify != NULL;
 }
 
 /* Announces at all peers that @who, the client of @sub, has joined or left. */

@@ -75,11 +75,11 @@ static void on_session_watched(struct session *s)
     keep_fact(s->hub, s, census_add(s->hub, CENSUS_CLIENT, dun_slice("", 0), &who));
 }
 
-/* The client got no joins until now. */
+/* The subscriptions that began while the client was quiet become present together. */
 static void on_session_unmuted(struct session *s)
 {
     for (struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (join_is_present(sub)) query_expire_for(sub);
+        on_subscribed(sub);
 }
 
 static void on_session_closed(struct session *s)

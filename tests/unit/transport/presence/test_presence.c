@@ -149,6 +149,59 @@ static uint32_t times(const char *text, const char *part)
     return n;
 }
 
+/* A connect that names who:x, and a position in another channel that needs a read barrier. At an
+ * edge, every channel that is not open yet delays the reply in the same way. */
+static struct fx_client *connect_slowly(struct fx *f)
+{
+    static const char body[] =
+        "{\"subs\":{\"who:x\":{},\"a\":{\"recover\":true,\"epoch\":\"def\",\"offset\":1}}}";
+    struct fx_client *c = fx_client(f);
+    struct dun_buf b = {0};
+    dun_buf_printf(&b,
+                   "POST /connection/uni_http_stream HTTP/1.1\r\nHost: h\r\n"
+                   "Content-Length: %zu\r\n\r\n%s",
+                   strlen(body), body);
+    fx_feed(c, b.data, b.len);
+    dun_buf_deinit(&b);
+    fx_lacks(fx_http(c), "\"connect\"");
+    return c;
+}
+
+static void a_client_whose_connect_waits_gets_its_own_join(void **state)
+{
+    (void)state;
+    struct fx *f = fx_create();
+    struct fx_client *other = in_channel(f, "who:x");
+    fx_text(other);
+    struct fx_client *c = connect_slowly(f);
+    fx_barrier(f, DUN_OK);
+    hub_barriers(&f->hub);
+    member_announce_joins(&f->hub);
+    const char *text = fx_http(c), *reply = strstr(text, "\"connect\"");
+    assert_non_null(reply);
+    assert_int_equal(times(reply, "\"join\""), 1);
+    assert_int_equal(times(fx_text(other), "\"join\""), 1);
+    fx_client_destroy(c);
+    assert_int_equal(times(fx_text(other), "\"leave\""), 1);
+    fx_client_destroy(other);
+    fx_destroy(f);
+}
+
+static void a_client_is_not_present_before_its_connect_is_answered(void **state)
+{
+    (void)state;
+    struct fx *f = fx_create();
+    struct fx_client *other = in_channel(f, "who:x");
+    fx_text(other);
+    struct fx_client *c = connect_slowly(f);
+    fx_say(other, "{\"id\":3,\"presence_stats\":{\"channel\":\"who:x\"}}");
+    fx_client_destroy(c);
+    assert_string_equal(fx_text(other),
+                        "{\"id\":3,\"presence_stats\":{\"num_clients\":1,\"num_users\":1}}");
+    fx_client_destroy(other);
+    fx_destroy(f);
+}
+
 static void a_join_and_leave_in_one_message_is_not_announced(void **state)
 {
     (void)state;
@@ -893,6 +946,8 @@ int main(void)
         cmocka_unit_test(the_api_asks_too),
         cmocka_unit_test(a_join_and_leave_in_one_message_is_not_announced),
         cmocka_unit_test(joins_and_leaves_are_pushed_on_every_peer),
+        cmocka_unit_test(a_client_whose_connect_waits_gets_its_own_join),
+        cmocka_unit_test(a_client_is_not_present_before_its_connect_is_answered),
         cmocka_unit_test(a_thousand_questions_are_gathered_once_and_answered_within_the_limits),
         cmocka_unit_test(a_lost_part_of_an_answer_is_noticed),
         cmocka_unit_test(a_new_subscriber_gets_no_older_list_of_clients),
