@@ -172,14 +172,19 @@ bool proto_http_origin_ok(struct session *s)
 
 /* ---- streams ---- */
 
-void proto_http_stream(struct session *s, const char *content_type)
+void proto_http_stream_head(struct session *s, const char *content_type, struct dun_buf *out)
 {
     static const char unbuffered[] =
         "Cache-Control: no-cache, no-store\r\nX-Accel-Buffering: no\r\n";
-    struct dun_buf b = {0};
-    http_write_stream_head(&b, 200, content_type, finish_headers(s, unbuffered));
-    session_out_move(s, &b);
+    http_write_stream_head(out, 200, content_type, finish_headers(s, unbuffered));
     dun_buf_deinit(&http_of(s)->cors);
+}
+
+void proto_http_stream(struct session *s, const char *content_type)
+{
+    struct dun_buf b = {0};
+    proto_http_stream_head(s, content_type, &b);
+    session_out_move(s, &b);
 }
 
 static void turn_away(struct session *s, const struct http_request *req, const char *text,

@@ -50,6 +50,8 @@ bool proto_http_has_room(struct session *s, const struct http_request *req);
 void proto_http_later(struct session *s, const struct http_request *req, const char *text);
 /* Begins an answer that ends with the connection. The caller goes on with another protocol. */
 void proto_http_stream(struct session *s, const char *content_type);
+/* The same, but it appends the head to @out, for a caller that sends it later. */
+void proto_http_stream_head(struct session *s, const char *content_type, struct dun_buf *out);
 /* A heartbeat is due. Clients that send no pongs are ended here if they have stopped reading.
  * true: send it. */
 bool proto_http_heartbeat(struct session *s);

@@ -1,6 +1,9 @@
 /* transport/protocol/events/events.c: see the header.
  * (1) No id leads past a loss that the client was not told before, or in the same event.
- * (2) With several channels the session is quiet until all have begun: only then is there an id. */
+ * (2) With several channels the session is quiet until all have begun: only then is there an id.
+ * (3) Without an id, the head of the response waits as long. A page takes it to mean that no later
+ *     message will be missed, which at an edge is true only once the voter has opened the channels.
+ *     A client with an id misses nothing, and may have to wait for Kafka longer than for a head. */
 #include "transport/protocol/events/events.h"
 
 #include "base/alloc.h"
@@ -26,6 +29,7 @@ enum {
 struct events {
     struct identity who;
     struct dun_blob *came_with; /* its id, while the session is quiet */
+    struct dun_buf held;        /* the response so far; see (3) */
     uint64_t channels_end_s; /* see events_wanted; a refresh of the connection does not move it */
     enum events_form form;
     uint32_t unbegun; /* subscriptions */
@@ -34,6 +38,25 @@ struct events {
 };
 
 static const struct dun_slice none = {(const uint8_t *)"", 0};
+
+/* Sends and frees @b; see (3). */
+static void emit(struct session *s, struct dun_buf *b)
+{
+    struct events *e = s->state;
+    if (s->quiet && e->came_with == NULL) {
+        dun_buf_slice(&e->held, dun_buf_view(b));
+        dun_buf_deinit(b);
+    } else {
+        session_out_move(s, b);
+    }
+}
+
+static void finish(struct session *s, uint32_t within_s)
+{
+    struct events *e = s->state;
+    session_out_move(s, &e->held);
+    session_finish(s, within_s);
+}
 
 /* ---- events ---- */
 
@@ -109,13 +132,16 @@ static void precede(struct session *s)
     struct events *e = s->state;
     struct dun_buf b = {0};
     if (e->form == EVENTS_POLL) {
-        if (e->count++ > 0) session_out_copy(s, dun_slice_str(","));
+        if (e->count++ > 0) {
+            dun_buf_byte(&b, ',');
+            emit(s, &b);
+        }
         session_wake(s); /* see input() */
     } else if (e->form == EVENTS_MANY && s->quiet) {
         dun_buf_str(&b, "id: ");
         dun_buf_slice(&b, dun_blob_text(e->came_with));
         dun_buf_byte(&b, '\n');
-        session_out_move(s, &b);
+        emit(s, &b);
     } else if (e->form == EVENTS_MANY) {
         resume_send_id(s);
     }
@@ -134,7 +160,7 @@ static void send_gap(struct session *s, const struct sub *sub, const struct sub_
     char id[ID_MAX];
     precede(s);
     write_gap(&b, e->form, write_id(id, sub->epoch, sub->seq), hub_channel_name(sub->channel), gap);
-    session_out_move(s, &b);
+    emit(s, &b);
 }
 
 /* It has data, because EventSource libraries forget the id of an event without. */
@@ -143,7 +169,7 @@ static void send_position(struct session *s, struct dun_slice id)
     struct dun_buf b = {0};
     precede(s);
     sse_write_event(&b, id, dun_slice_str("position"), dun_slice_str("{}"));
-    session_out_move(s, &b);
+    emit(s, &b);
 }
 
 /* Moves idle cursors forward, and returns the id for the event that follows. A position that is
@@ -166,7 +192,7 @@ static void send_ping(struct session *s)
     if (moved) precede(s);
     sse_write_comment(&b, dun_slice_str("ping"));
     sse_write_event(&b, id, dun_slice_str("ping"), dun_slice_str("{}"));
-    session_out_move(s, &b);
+    emit(s, &b);
 }
 
 /* ---- the end ---- */
@@ -184,8 +210,8 @@ static void end_poll(struct session *s, struct dun_slice disconnect)
     json_obj_raw(&o, "disconnect", disconnect);
     dun_buf_str(&b, "}\n");
     dun_buf_deinit(&id);
-    session_out_move(s, &b);
-    session_finish(s, HEARTBEAT_S); /* the answer may be long, and the client slow */
+    emit(s, &b);
+    finish(s, HEARTBEAT_S); /* the answer may be long, and the client slow */
 }
 
 /* The client of a stream comes back by itself, unless an event tells it not to. Only people see the
@@ -208,8 +234,8 @@ static void disconnect(struct session *s, uint16_t code, struct dun_slice reason
         sse_write_comment(&b, reason);
     }
     dun_buf_deinit(&why);
-    session_out_move(s, &b);
-    session_finish(s, PROTO_HTTP_FINISH_S);
+    emit(s, &b);
+    finish(s, PROTO_HTTP_FINISH_S);
 }
 
 static void end(struct session *s, enum cmd_close why)
@@ -234,7 +260,7 @@ static void lost(struct session *s, struct sub *sub, const struct sub_gap *gap)
     sub_skip_gap(sub, gap);
     send_gap(s, sub, gap);
     if (e->form == EVENTS_POLL) end_poll(s, none);
-    session_finish(s, PROTO_HTTP_FINISH_S);
+    finish(s, PROTO_HTTP_FINISH_S);
 }
 
 /* ---- life ---- */
@@ -290,6 +316,7 @@ static void all_begun(struct session *s)
     struct events *e = s->state;
     bool is_new = e->came_with == NULL;
     dun_blob_set(&e->came_with, none);
+    session_out_move(s, &e->held);
     session_unmute(s);
     if (e->form == EVENTS_MANY) send_position(s, none);
     if (e->form != EVENTS_POLL) return;
@@ -343,6 +370,7 @@ static void deinit(struct session *s)
     struct events *e = s->state;
     identity_deinit(&e->who);
     dun_blob_unref(e->came_with);
+    dun_buf_deinit(&e->held);
     dun_free(e);
 }
 
@@ -371,7 +399,6 @@ static void subscribe(struct session *s, const struct events_wanted *w, uint32_t
 void events_begin(struct session *s, const struct events_wanted *w)
 {
     struct events *e = dun_malloc(sizeof *e);
-    struct dun_buf b = {0};
     *e = (struct events){.form = w->form, .unbegun = w->count, .wait_s = w->wait_s};
     identity_init(&e->who);
     e->who.expires_s = w->expires_s;
@@ -380,13 +407,13 @@ void events_begin(struct session *s, const struct events_wanted *w)
     dun_blob_set(&e->who.info, w->info);
     dun_blob_set(&e->came_with, w->id);
     if (w->form == EVENTS_POLL) {
-        proto_http_stream(s, "application/json");
-        dun_buf_str(&b, "{\"events\":[");
+        proto_http_stream_head(s, "application/json", &e->held);
+        dun_buf_str(&e->held, "{\"events\":[");
     } else {
-        proto_http_stream(s, "text/event-stream");
-        sse_write_retry(&b, PROTO_HTTP_RETRY_MS);
+        proto_http_stream_head(s, "text/event-stream", &e->held);
+        sse_write_retry(&e->held, PROTO_HTTP_RETRY_MS);
     }
-    session_out_move(s, &b);
+    if (e->came_with != NULL) session_out_move(s, &e->held);
     session_become(s, &protocol_events, e);
     s->encoding = &encodings[w->form];
     s->quiet = true;

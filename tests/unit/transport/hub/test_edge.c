@@ -106,6 +106,39 @@ static void a_subscription_begins_where_its_channel_was_opened(void **state)
     destroy_edge(f);
 }
 
+/* Without history a stream has no position, so its head alone says that it has begun. */
+static void an_event_stream_opens_only_when_its_channel_is_open(void **state)
+{
+    (void)state;
+    static const char get[] = "GET /events/a HTTP/1.1\r\nHost: h\r\n\r\n";
+    for (int opens = 0; opens < 2; opens++) {
+        struct fx *f = create_edge();
+        struct fx_client *c = fx_client(f);
+        fx_feed(c, get, sizeof get - 1);
+        assert_string_equal(fx_http(c), "");
+        reply_to_open(f, opens ? DUN_OK : DUN_E_FULL);
+        const char *text = fx_http(c);
+        assert_memory_equal(text, "HTTP/1.1 200", 12); /* an EventSource retries after no other */
+        assert_int_equal(strstr(text, "event: position") != NULL, opens);
+        assert_int_equal(c->s.phase == SESSION_OPEN, opens);
+        fx_client_destroy(c);
+        destroy_edge(f);
+    }
+}
+
+/* dunlin-client leaves a server whose stream does not open within 2 s. */
+static void an_event_stream_with_a_position_opens_at_once(void **state)
+{
+    (void)state;
+    static const char get[] = "GET /events/a HTTP/1.1\r\nHost: h\r\nLast-Event-ID: abc:5\r\n\r\n";
+    struct fx *f = create_edge();
+    struct fx_client *c = fx_client(f);
+    fx_feed(c, get, sizeof get - 1);
+    fx_has(fx_http(c), "HTTP/1.1 200");
+    fx_client_destroy(c);
+    destroy_edge(f);
+}
+
 static void no_command_for_its_channel_passes_a_subscribe(void **state)
 {
     (void)state;
@@ -228,6 +261,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(subscribers_share_one_open_and_one_close),
         cmocka_unit_test(a_subscription_begins_where_its_channel_was_opened),
+        cmocka_unit_test(an_event_stream_opens_only_when_its_channel_is_open),
+        cmocka_unit_test(an_event_stream_with_a_position_opens_at_once),
         cmocka_unit_test(no_command_for_its_channel_passes_a_subscribe),
         cmocka_unit_test(a_voter_that_does_not_answer_causes_neither_gap_nor_close),
         cmocka_unit_test(a_cursor_asks_again_until_the_voter_names_the_gap),
