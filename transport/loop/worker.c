@@ -64,6 +64,7 @@ struct worker {
     struct tickets tickets; /* of the first worker */
     uint32_t drain_each;
     uint64_t served_ns; /* when part (1) of a turn ended last */
+    uint64_t ticked_ms; /* when the tick ran last; 0: never, or it put the deadlines off */
     bool draining, stopping, drained;
 };
 
@@ -192,11 +193,20 @@ static void send_report(struct worker *w)
     dun_buf_deinit(&message);
 }
 
+/* Timers run before sockets are read. After a stall of this thread, a pong or a request that came
+ * in time would be taken for missing, so the deadlines wait for one more tick, but never for two. */
+static void check_deadlines(struct worker *w)
+{
+    bool stalled = w->ticked_ms != 0 && w->hub.now_ms - w->ticked_ms > 2 * (uint64_t)TICK_MS;
+    w->ticked_ms = stalled ? 0 : w->hub.now_ms;
+    if (!stalled) hub_tick(&w->hub);
+}
+
 static void on_tick(uv_timer_t *t)
 {
     struct worker *w = t->data;
     conns_time(&w->conns);
-    hub_tick(&w->hub);
+    check_deadlines(w);
     accept_tick(&w->accept);
     conns_tick(&w->conns);
     if (w->index == 0) send_report(w);

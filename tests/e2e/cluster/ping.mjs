@@ -5,7 +5,7 @@ import { Record, disconnectAll, sdkClient } from '../lib/client.mjs';
 import { call } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
-import { until } from '../lib/wait.mjs';
+import { sleep, until } from '../lib/wait.mjs';
 
 const PING_MS = 3000;
 const DELAY_MS = 1000; // the SDK's maxServerPingDelay
@@ -55,4 +55,19 @@ story('clients leave a stopped peer when its ping is missing', async () => {
   frozen.resume();
   await frozen.ready(30_000);
   disconnectAll();
+});
+
+story('a peer that was stopped reads the pongs that came meanwhile before it closes a client', async () => {
+  const { peers: [peer] } = await startCluster({ peers: 1, config: 'client: {insecure: true, ping_interval: 4s, pong_timeout: 3s}\n' });
+  const [client, mute] = [await connected(peer), await connected(peer)];
+  client.autoPong = mute.autoPong = false;
+  await until('it gets a ping', 10_000, () => client.pings === 1);
+  await peer.pause();
+  client.send('{}');
+  client.autoPong = true;
+  await sleep(4000); // beyond pong_timeout
+  peer.resume();
+  await until('it gets the next ping, or is closed', 10_000, () => client.pings > 1 || client.socket.readyState > 1);
+  assert.equal(client.socket.readyState, 1);
+  assert.equal((await mute.end()).code, 3012);
 });
