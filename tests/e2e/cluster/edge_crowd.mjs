@@ -12,7 +12,7 @@ const CLIENTS = Number(process.env.DUN_CLIENTS ?? pick(400, 2000, 50_000));
 const CHANNELS = Array.from({ length: 25 }, (_, i) => `room${i}`);
 const EVERY_MS = Math.max(1000, CLIENTS / 10); // at most 10,000 deliveries a second
 const config = `
-client: {insecure: true, ping_interval: 30m}  # on a busy machine, these clients would answer too late
+client: {insecure: true}
 workers: 1
 namespaces: [{name: "", history_size: 1000, history_ttl: 10m, force_recovery: true}]
 `;
@@ -51,8 +51,10 @@ story(`${CLIENTS} clients lose nothing when a voter and an edge die`, async (t) 
   const spentMs = survivors.reduce((sum, edge, i) => sum + cpuMs(edge) - before[i], 0);
   t.diagnostic(`the edge's clients resumed elsewhere in ${seconds(begun)} s, for ${spentMs.toFixed(0)} ms of CPU there`);
   await flows();
+  await until('the clients have had a ping each', 60_000, async () => (await clients.state()).pings >= CLIENTS, { every: 500 });
   await stop();
   const { closes, recovered, deliveries } = await clients.check();
   assert.deepEqual([closes, recovered], [CLIENTS / 4, CLIENTS / 4]);
+  assert.deepEqual(clients.errors, []);
   t.diagnostic(`${deliveries} deliveries; load average ${loadavg()[0].toFixed(1)}`);
 });

@@ -20,7 +20,7 @@ const FILES_RESERVED = 256;
 const SHARED = ['all', 'plain:all']; // with and without history
 const dir = enter(import.meta.url);
 const config = `
-client: {insecure: true, ping_interval: 30m}  # on a busy machine, these clients would answer too late
+client: {insecure: true}
 workers: 1
 cluster: {key_file: ${dir}/key}
 namespaces: [{name: "", history_size: 1000, history_ttl: 10m, force_recovery: true, presence: true}, {name: plain}]
@@ -97,9 +97,9 @@ story(`clients of ${EDGES} edges stay while each voter is killed ${ROUNDS} times
     await voter.start().ready(60_000);
   }
   await stop();
-  const { closes, closeCodes, deliveries } = await clients.check();
+  const { closes, closeCodes, deliveries, pings } = await clients.check();
   assert.equal(closes, 0, `${closes} were closed, with codes such as ${closeCodes}`);
-  t.diagnostic(`${deliveries} deliveries; ${clients.retries} publishes repeated; load average ${loadavg()[0].toFixed(1)}`);
+  t.diagnostic(`${deliveries} deliveries; ${pings} pings; ${clients.retries} publishes repeated; load average ${loadavg()[0].toFixed(1)}`);
   t.diagnostic(`longest ms between two messages around a kill, with one every ${EVERY_MS / 2}: ${spread(pauses)}`);
 
   const stats = await until('presence is complete', 30_000, async () => {
@@ -108,4 +108,5 @@ story(`clients of ${EDGES} edges stay while each voter is killed ${ROUNDS} times
   });
   assert.equal(stats.num_clients, EDGES * CLIENTS_EACH);
   assert.equal((await call(edges.at(-1), 'info', {})).nodes.length, EDGES + peers.length);
+  assert.equal(clients.errors.length, 0, `${clients.errors.length} publishes failed: ${[...new Set(clients.errors)].slice(0, 10)}`);
 });

@@ -4,7 +4,8 @@
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import http from 'node:http';
-import { call } from './http.mjs';
+import { setPriority } from 'node:os';
+import { api } from './http.mjs';
 import { sleep, until } from './wait.mjs';
 
 const PER_PROCESS = 13_000; // below the usual limits of open files
@@ -16,6 +17,9 @@ class Child {
   constructor(plans) {
     this.plans = plans;
     this.process = fork(new URL('listeners_child.mjs', import.meta.url));
+    // Real clients have processors of their own. With the share of one process among a hundred peers,
+    // these would fall behind their messages, and answer pings too late.
+    if (process.getuid() === 0) setPriority(this.process.pid, -10);
     this.process.on('message', (answer) => {
       this.#open.get(answer.id)(answer);
       this.#open.delete(answer.id);
@@ -34,6 +38,7 @@ export class Listeners {
   #sent = new Map(); // by channel
   #agent = new http.Agent({ keepAlive: true });
   retries = 0;
+  errors = []; // the retries that a peer has caused by replying with an error
 
   /** @plans: for each client { peers, channels }; it connects to the first of its peers. */
   async start(plans) {
@@ -45,11 +50,11 @@ export class Listeners {
     return this;
   }
 
-  /** Totals of all clients: { live, closes, recovered, deliveries, faults, closeCodes }. */
+  /** Totals of all clients: { live, closes, recovered, deliveries, pings, faults, closeCodes }. */
   async state() {
     const states = await Promise.all(this.#children.map((child) => child.ask()));
     const sum = (key) => states.reduce((total, state) => total + state[key], 0);
-    const totals = ['live', 'closes', 'recovered', 'deliveries'].map((key) => [key, sum(key)]);
+    const totals = ['live', 'closes', 'recovered', 'deliveries', 'pings'].map((key) => [key, sum(key)]);
     const closeCodes = states.map(({ closeCode }) => closeCode); // the last in each process
     return { ...Object.fromEntries(totals), closeCodes, faults: states.flatMap(({ faults }) => faults) };
   }
@@ -72,10 +77,17 @@ export class Listeners {
     const body = { channel, data: { n, padding }, idempotency_key: `${n}` };
     let turn = 0;
     await until(`${channel} takes ${n}`, 60_000, () =>
-      call(peers[turn++ % peers.length], 'publish', body, { agent: this.#agent }),
+      this.#tryPublish(peers[turn++ % peers.length], body),
     );
     this.retries += turn - 1;
     this.#sent.set(channel, n);
+  }
+
+  async #tryPublish(peer, body) {
+    const { error } = (await api(peer, 'publish', body, { agent: this.#agent })).json();
+    if (error === undefined) return true;
+    this.errors.push(`${error.code} at ${peer.name}`);
+    throw new Error(error.message);
   }
 
   /** Publishes to each of @channels about every @everyMs, through @peers in turns. Returns how to stop it. */

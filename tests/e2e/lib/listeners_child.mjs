@@ -12,7 +12,7 @@ const PUSH = /^\{"push":\{"channel":"([^"]+)","pub":\{"data":\{"n":(\d+)/;
 
 const clients = [];
 const waiting = [];
-const state = { live: 0, closes: 0, recovered: 0, deliveries: 0, faults: [] };
+const state = { live: 0, closes: 0, recovered: 0, deliveries: 0, pings: 0, faults: [] };
 let connecting = 0;
 let goal; // { deliveries, id } of an open `reach`
 
@@ -110,7 +110,10 @@ class Client {
   #line(line) {
     const push = PUSH.exec(line);
     if (push !== null) return this.#message(this.subs.find(({ channel }) => channel === push[1]), Number(push[2]));
-    if (line === '{}') return this.socket.write(frame('{}'));
+    if (line === '{}') {
+      state.pings++;
+      return this.socket.write(frame('{}'));
+    }
     const { id, subscribe, error } = JSON.parse(line);
     if (error?.temporary) return this.socket.destroy();
     if (id === undefined || error !== undefined) return fault(`unexpected: ${line}`);
