@@ -1,5 +1,6 @@
 // A backend that publishes through all peers and does not give up: every message has an idempotency
 // key, and is retried through another peer until one acknowledges it.
+import assert from 'node:assert/strict';
 import http from 'node:http';
 import { patience } from './env.mjs';
 import { api } from './http.mjs';
@@ -22,6 +23,7 @@ export class Publisher {
     this.unplaced = []; // [channel, id]: Kafka has it, but the peer could not tell where
     this.epochs = new Map(channels.map((c) => [c, new Set()]));
     this.faults = [];
+    this.errors = []; // { peer, code, at } of each reply that made it retry
     this.retries = 0;
     this.sent = 0;
     this.waiting = 0;
@@ -61,7 +63,8 @@ export class Publisher {
       this.lagMaxMs = Math.max(this.lagMaxMs, now - last - 5);
       last = now;
       due = ((now - begun) / 1000) * this.rate;
-      if (due - this.sent > this.rate) due = this.sent + this.rate; // no more than a second behind
+      // A starved process that sent all that is due would time out on its own backlog, and retry for ever.
+      due = Math.min(due, this.sent + Math.max(5, this.rate / 50));
       while (this.sent < due && this.waiting < WAITING_MAX) this.#one(this.sent++);
     }
   }
@@ -98,6 +101,7 @@ export class Publisher {
           this.faults.push(`${id}: ${res.text}`);
           break;
         }
+        this.errors.push({ peer: this.peers[k], code: answer.error.code, at: performance.now() });
       } catch {
         // a lost connection or no answer: the outcome is unknown, so ask again with the same key
       }
@@ -106,7 +110,7 @@ export class Publisher {
         break;
       }
       this.retries++;
-      if (turn - n >= 2) await sleep(20);
+      await sleep(turn - n >= 2 ? 20 : 0);
     }
     this.waiting--;
   }
@@ -125,6 +129,12 @@ export class Publisher {
       this.faults.push(`${channel}: ${offset} given to ${log.get(offset)} and ${id}`);
     log.set(offset, id);
     this.epochs.get(channel).add(epoch);
+  }
+
+  /** Throws if a peer refused a publish or left its outcome unknown, unless @excused(error). */
+  checkNoErrors(excused = () => false) {
+    const errors = this.errors.filter((error) => !excused(error)).map(({ peer, code }) => `${code} at ${peer.name}`);
+    assert.equal(errors.length, 0, `${errors.length} publishes failed: ${[...new Set(errors)].join(', ')}`);
   }
 
   /** The longest time without an acknowledgement that begins within [from, to]: of any channel, of

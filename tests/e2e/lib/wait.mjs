@@ -1,6 +1,13 @@
 // Waiting for conditions with a deadline. No test sleeps for a guessed time.
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as afterIo, setTimeout as timeout } from 'node:timers/promises';
 import { patience } from './env.mjs';
+
+/** Resolves after @ms, and after the sockets were read. Node runs timers for as long as one is due, so
+ *  on a busy machine, loops that work in their timers can keep a test from reading for minutes. */
+export async function sleep(ms) {
+  await timeout(ms);
+  await afterIo();
+}
 
 /** Polls @fn until it returns something truthy, which is returned; throws after @ms. */
 export async function until(what, ms, fn, { every = 20 } = {}) {
@@ -53,5 +60,3 @@ export function quantile(values, q) {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.max(0, Math.ceil(q * sorted.length) - 1)];
 }
-
-export { sleep };
