@@ -1,9 +1,10 @@
 // The clients of an edge stay, and get every message once and in order, while its voters are killed,
 // fall silent or stop, and while the edge becomes a voter and an edge again. No publisher repeats
-// anything here, and no publish has an idempotency key.
+// anything here, no publish has an idempotency key, and every one must be acknowledged.
 import assert from 'node:assert/strict';
 import { pick } from '../lib/env.mjs';
 import { api, call } from '../lib/http.mjs';
+import { strictCheck } from '../lib/open_faults.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 import { sleep, spread, until } from '../lib/wait.mjs';
@@ -24,6 +25,7 @@ const UNKNOWN = 1000; // the error of a publish whose outcome is not known
 class Load {
   running = true;
   sent = new Map(); // id -> 'taken', 'refused' or 'unknown'
+  failures = []; // the errors of publishes since the last checkAllTaken()
   clients = [];
   senders = [];
 
@@ -43,11 +45,25 @@ class Load {
 
   async #send(edge, lane) {
     for (let n = 0; this.running; n++) {
-      const id = `${lane.channel} ${edge.name} ${n}`;
-      const { error } = (await api(edge, 'publish', { ...lane, data: id }, { timeoutMs: 30_000 })).json();
-      this.sent.set(id, error === undefined ? 'taken' : error.code === UNKNOWN ? 'unknown' : 'refused');
+      await this.#publish(edge, lane, `${lane.channel} ${edge.name} ${n}`);
       await sleep(pick(100, 50, 10));
     }
+  }
+
+  /** Resolves to whether it was acknowledged. */
+  async #publish(edge, lane, id) {
+    const { error } = (await api(edge, 'publish', { ...lane, data: id }, { timeoutMs: 30_000 })).json();
+    this.sent.set(id, error === undefined ? 'taken' : error.code === UNKNOWN ? 'unknown' : 'refused');
+    if (error !== undefined) this.failures.push(`${edge.name}: ${error.code} ${error.detail ?? error.message}`);
+    return error === undefined;
+  }
+
+  /** No publish since the last call was refused, or left with an unknown outcome. */
+  checkAllTaken(scenario) {
+    const failures = this.failures.splice(0);
+    strictCheck(`e2e/edge_stays/${scenario}`, () =>
+      assert.equal(failures.length, 0, `${scenario}: ${failures.length} publishes failed: ${[...new Set(failures)].join('; ')}`),
+    );
   }
 
   /** Waits until every client has a message of each lane that was published after now. */
@@ -56,10 +72,7 @@ class Load {
     for (const lane of LANES) {
       const id = await until(`${lane.channel} takes a publish`, 30_000, async () => {
         const data = `${lane.channel} mark ${this.sent.size}`;
-        this.sent.set(data, 'unknown');
-        await call(this.clients[0].edge, 'publish', { ...lane, data }, { timeoutMs: 30_000 });
-        this.sent.set(data, 'taken');
-        return data;
+        return (await this.#publish(this.clients[0].edge, lane, data)) && data;
       });
       marks.push([lane.channel, id]);
     }
@@ -74,7 +87,8 @@ class Load {
     return Math.max(...times.slice(1).map((at, i) => at - times[i]));
   }
 
-  async finish() {
+  /** Ends the last @scenario. */
+  async finish(scenario) {
     this.running = false;
     await Promise.all(this.senders);
     await this.flows();
@@ -92,6 +106,7 @@ class Load {
     }
     const count = (outcome) => [...this.sent.values()].filter((it) => it === outcome).length;
     console.log(`publishes: ${count('taken')} taken, ${count('refused')} refused, ${count('unknown')} unknown`);
+    this.checkAllTaken(scenario);
   }
 }
 
@@ -112,11 +127,10 @@ story('clients of edges stay while their voters are killed, fall silent and stop
     silent: [(voter) => voter.pause(), (voter) => voter.resume()],
     stopped: [(voter) => voter.terminate(), (voter) => voter.start()],
   };
+  await whole(cluster);
   for (const [name, [fail, mend]] of Object.entries(faults)) {
     const pauses = [];
     for (let round = 0; round < pick(1, 1, 10); round++) {
-      await whole(cluster);
-      await load.flows();
       const voter = await voterOf(cluster, edge);
       const since = performance.now();
       await fail(voter);
@@ -124,10 +138,13 @@ story('clients of edges stay while their voters are killed, fall silent and stop
       pauses.push(load.pause(edge, since));
       await until(`${edge.name} names another voter`, 20_000, async () => (await voterOf(cluster, edge)) !== voter);
       mend(voter);
+      await whole(cluster);
+      await load.flows();
     }
     console.log(`pause in ms when the voter is ${name}: ${spread(pauses)}`);
+    if (name !== 'stopped') load.checkAllTaken(name);
   }
-  await load.finish();
+  await load.finish('stopped');
 });
 
 story('an edge becomes a voter and an edge again, and keeps its clients', async () => {
@@ -153,5 +170,5 @@ story('an edge becomes a voter and an edge again, and keeps its clients', async 
       client.close();
     }
   }
-  await load.finish();
+  await load.finish('roles');
 });

@@ -1,5 +1,5 @@
-// kill -9 of each peer in turn under load: nothing acknowledged is lost, repeated or reordered, and
-// every client comes back by itself with its position recovered.
+// kill -9 of each peer in turn under load: nothing acknowledged is lost, repeated or reordered, the
+// other peers refuse no publish, and every client comes back with its position recovered.
 import assert from 'node:assert/strict';
 import { checkComplete } from '../lib/check.mjs';
 import { disconnectAll } from '../lib/client.mjs';
@@ -120,6 +120,7 @@ story('killed peers lose, repeat and reorder nothing', async () => {
       `peer ready after restart, ms: ${spread(rounds.map((r) => r.readyMs))}\n` +
       `(the test's own event loop stood still for up to ${publisher.lagMaxMs.toFixed(0)} ms)`,
   );
+  publisher.checkNoErrors();
   assert.ok(resumes.length > 0, 'no client was ever struck');
   if (!short) {
     const slack = full ? 1 : LOOSE;

@@ -68,6 +68,7 @@ story('publishing resumes while a primary is paused', async () => {
     records.every((r) => r.subscribed && r.got.length >= publisher.logs.get(r.channel).size),
   );
   checkComplete(publisher, records);
+  publisher.checkNoErrors(({ peer }) => peer === frozen);
   for (const channel of CHANNELS) {
     await caughtUp(cluster.peers, channel, publisher.logs.get(channel).size);
     const tops = await Promise.all(cluster.peers.map((p) => call(p, 'history', { channel })));

@@ -100,6 +100,7 @@ story('a peer with a full cache comes back under load', async () => {
     `ready after ${readyMs.toFixed(0)} ms; publishing paused for up to ${gap.toFixed(0)} ms`,
   );
   checkComplete(publisher, []);
+  publisher.checkNoErrors();
   for (const channel of busy) {
     await caughtUp([killed], channel, publisher.logs.get(channel).size);
     const { publications } = await call(killed, 'history', { channel, limit: -1 });

@@ -38,6 +38,7 @@ async function startLoaded({ megabytes, size, roundTripMs }) {
   const quiet = await Promise.all(
     Array.from({ length: QUIET_CHANNELS }, (_, i) => new Pump(`quiet-${i}`, 10).open(i % 2 ? n1 : n2)),
   );
+  busy.refused = 0; // the burst was as fast as the cluster let it be
   busy.start(RATE);
   for (const pump of quiet) pump.start(50);
   return { healthy: [n1, n2], away: n3, busy, quiet, count };
@@ -48,10 +49,11 @@ async function publishMore(pump, count) {
   await until('publishing goes on', 60_000, () => pump.offset > offset + count);
 }
 
-/** Stops the load. No client of the healthy peers was closed, and @away has the history that they have. */
+/** Stops the load. The healthy peers closed no client and refused no publish, and @away has their history. */
 async function checkWhole({ healthy, away, busy, quiet, count }) {
   for (const pump of [busy, ...quiet]) assert.equal(pump.closed, undefined, pump.channel);
   await Promise.all([busy, ...quiet].map((pump) => pump.stop()));
+  for (const pump of [busy, ...quiet]) assert.equal(pump.refused, 0, `publishes to ${pump.channel} failed`);
   for (const reverse of [false, true]) {
     const query = { channel: busy.channel, limit: 50, reverse };
     const theirs = await call(healthy[0], 'history', query);

@@ -54,6 +54,7 @@ story('grow, shrink and replace a machine, as the manual says, under load', asyn
   await startAll([n1, n3]);
   await settled([n1, n2, n3, n4], ['n1', 'n2', 'n4']);
   await load.finish();
+  load.publisher.checkNoErrors(({ peer, code }) => peer === n5 && code === 100); // it was stopped by SIGTERM
 });
 
 story('a peer without voters waits for the cluster, serves clients, and is no voter', async () => {

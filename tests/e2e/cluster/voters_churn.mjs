@@ -1,17 +1,22 @@
 // Random changes of voters under load, every second one with a kill -9 at a random moment. Nothing
-// is lost, repeated or reordered, and the epochs stay. DUN_SEED repeats the choices of a run, and
+// is lost, repeated, reordered or refused, and the epochs stay. With DUN_TEST_FULL=1, which has the
+// machine to itself, the pauses are checked too. DUN_SEED repeats the choices of a run, and
 // DUN_CHANGES sets its length.
 import assert from 'node:assert/strict';
-import { pick } from '../lib/env.mjs';
+import { full, pick } from '../lib/env.mjs';
+import { call } from '../lib/http.mjs';
+import { strictCheck } from '../lib/open_faults.mjs';
 import { story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
-import { planCluster, settled, startAll, startLoad, succeeds } from '../lib/voters.mjs';
+import { planCluster, settled, startAll, startLoad, statusOf, succeeds } from '../lib/voters.mjs';
 import { sleep, spread, until } from '../lib/wait.mjs';
 
 const CHANGES = Number(process.env.DUN_CHANGES ?? pick(2, 4, 100));
 const RATE = pick(100, 200, 1000); // publishes a second of one connection, beside those of startLoad()
 const CHANNELS = Array.from({ length: pick(24, 24, 320) }, (_, i) => `ordered-${i}`); // 320 reach nearly all groups
 const KILL_WITHIN_MS = 500; // about as long as a change takes
+const TICK_MS = 10;
+const PAUSE_MAX_MS = 200;
 
 let seed = Number(process.env.DUN_SEED ?? 1 + (Date.now() % 1_000_000));
 console.log(`DUN_SEED=${seed}`);
@@ -19,6 +24,13 @@ function below(n) {
   seed = (seed * 48271) % 2147483647;
   return seed % n;
 }
+
+const longest = (times) => times.reduce((a, b) => Math.max(a, b), 0);
+
+const checkPauses = (scenario, times) =>
+  strictCheck(`e2e/voters_churn/${scenario}`, () =>
+    assert.ok(longest(times) <= PAUSE_MAX_MS, `${scenario}: a publish waited for ${longest(times).toFixed(0)} ms`),
+  );
 
 function otherVoters(names, present) {
   for (;;) {
@@ -35,26 +47,39 @@ async function pipeline(peer) {
   const firstId = raw.nextId;
   const sentAt = [];
   const latencies = [];
+  const stalls = []; // of this process, between two ticks
   raw.replies.length = 0;
   raw.socket.on('message', () => {
     const now = performance.now();
     while (latencies.length < raw.replies.length) latencies.push(now - sentAt[raw.replies[latencies.length].id - firstId]);
   });
   const begun = performance.now();
-  const timer = setInterval(() => {
-    const now = performance.now();
-    const commands = [];
-    for (let n = sentAt.length; n < ((now - begun) / 1000) * RATE; n = sentAt.push(now))
-      commands.push({ publish: { channel: CHANNELS[n % CHANNELS.length], data: n } });
-    while (commands.length > 0) raw.batch(...commands.splice(0, 200)); // after a stall, all would be too large
-  }, 10);
-  timer.unref();
   let closed;
-  raw.closed.then((how) => (closed = how));
-  const check = () => assert.equal(closed, undefined, `the connection was closed: ${JSON.stringify(closed)}`);
+  let running = true;
+  const sending = (async () => {
+    for (let tickedAt = begun; running && !closed; await sleep(TICK_MS)) {
+      const now = performance.now();
+      stalls.push(now - tickedAt - TICK_MS);
+      tickedAt = now;
+      const commands = [];
+      for (let n = sentAt.length; n < ((now - begun) / 1000) * RATE; n = sentAt.push(now))
+        commands.push({ publish: { channel: CHANNELS[n % CHANNELS.length], data: n } });
+      while (commands.length > 0) raw.batch(...commands.splice(0, 200)); // after a stall, all would be too large
+    }
+  })();
+  raw.closed.then((how) => (closed = { ...how, at: new Date() }));
+  const check = () =>
+    assert.ok(!closed, `the connection was closed: ${JSON.stringify(closed)}; this process stalled for ${longest(stalls).toFixed(0)} ms at most`);
+
+  /** Returns a function for the slowest publish from now on, less the longest stall of this process. */
+  function watchPause() {
+    const [from, fromTick] = [latencies.length, stalls.length];
+    return () => Math.max(0, longest(latencies.slice(from)) - longest(stalls.slice(fromTick)));
+  }
 
   async function finish() {
-    clearInterval(timer);
+    running = false;
+    await sending;
     const rate = Math.round(sentAt.length / ((performance.now() - begun) / 1000));
     await until('all are answered', 30_000, () => {
       check();
@@ -77,14 +102,16 @@ async function pipeline(peer) {
       last.set(channel, pub);
     }
     console.log(`one connection: ${sentAt.length} publishes, ${rate} a second, ${taken.length} acknowledged, ${refused.size} refused`);
+    const errors = raw.replies.filter(({ error }) => error).map(({ error }) => `${error.code} ${error.message}`);
+    assert.equal(errors.length, 0, `${errors.length} publishes failed: ${[...new Set(errors)].join('; ')}`);
   }
-  return { latencies, check, finish };
+  return { watchPause, check, finish };
 }
 
 story(`${CHANGES} changes of voters lose nothing`, async () => {
   const { peers, names } = await planCluster(3, 5, { extra: ['--set', 'client.channel_limit=512'] });
   await startAll(peers);
-  const { latencies, check, finish } = await pipeline(peers[4]); // this peer is never killed
+  const { watchPause, check, finish } = await pipeline(peers[4]); // this peer is never killed
   const load = await startLoad(peers);
   const pauses = { quiet: [], killed: [] };
   const took = [];
@@ -92,14 +119,14 @@ story(`${CHANGES} changes of voters lose nothing`, async () => {
   for (let i = 0; i < CHANGES; i++) {
     voters = otherVoters(names, voters);
     const victim = i % 2 === 1 && peers[below(4)];
-    const [from, at] = [latencies.length, performance.now()];
+    const [pause, at] = [watchPause(), performance.now()];
     const killed = victim && sleep(below(KILL_WITHIN_MS)).then(async () => (await victim.kill(), victim.start()));
     await Promise.all([succeeds(peers, 'voters', 'set', voters.join()), killed]);
     if (!victim) took.push(performance.now() - at);
     await settled(peers, voters);
     await load.goesOn();
     check();
-    pauses[victim ? 'killed' : 'quiet'].push(latencies.slice(from).reduce((a, b) => Math.max(a, b), 0));
+    pauses[victim ? 'killed' : 'quiet'].push(pause());
   }
   await finish();
   await load.finish();
@@ -108,4 +135,31 @@ story(`${CHANGES} changes of voters lose nothing`, async () => {
   console.log(`ms for a change without a kill: ${spread(took)}`);
   console.log(`ms of the slowest publish of each change without a kill: ${spread(pauses.quiet)}`);
   console.log(`the same with a kill: ${spread(pauses.killed)}; the test itself stalled for ${Math.round(lagMaxMs)} ms at most`);
+  load.publisher.checkNoErrors();
+  if (full) for (const [scenario, times] of Object.entries(pauses)) checkPauses(scenario, times);
 });
+
+// Random kills rarely hit this moment.
+if (full)
+  story('a voter dies while another one is late for a change', async () => {
+    const pauses = [];
+    for (let round = 0; round < 6; round++) {
+      const cluster = await planCluster(5, 5);
+      const [source, late, victim] = await startAll(cluster.peers);
+      await settled(cluster.peers, cluster.names);
+      const raw = await connected(late);
+      await late.pause();
+      await call(source, 'voters_change', { remove: ['n4', 'n5'] });
+      await until('the change has begun', 20_000, async () => (await statusOf(source)).cluster.names.length === 3);
+      await victim.kill();
+      late.resume();
+      const begun = performance.now();
+      const ids = raw.batch(...CHANNELS.map((channel) => ({ publish: { channel, data: round } })));
+      await until('all are answered', 30_000, () => raw.replies.length > ids.length, { every: 5 });
+      pauses.push(performance.now() - begun);
+      assert.deepEqual(raw.replies.filter(({ error }) => error), []);
+      await cluster.killAll();
+    }
+    console.log(`ms until the late voter has published to all groups: ${spread(pauses)}`);
+    checkPauses('killed', pauses);
+  });
