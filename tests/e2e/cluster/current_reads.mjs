@@ -1,7 +1,7 @@
 // A read at any peer reflects every publish that another peer has acknowledged.
 import assert from 'node:assert/strict';
 import http from 'node:http';
-import { full } from '../lib/env.mjs';
+import { pick } from '../lib/env.mjs';
 import { api, call, eventStream } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -53,7 +53,7 @@ story('a read at another peer misses no acknowledged publish', async () => {
   for (const [name, read] of Object.entries(READS)) {
     const times = [];
     misses[name] = 0;
-    for (let round = 0; round < (full ? 3000 : 300); round++) {
+    for (let round = 0; round < pick(300, 300, 1000, 3000); round++) {
       const channel = `price-${round % 7}`;
       const reader = (round + 1 + (round % 2)) % 3;
       const { epoch } = await call(peers[round % 3], 'publish', { channel, data: ++value }, options);

@@ -1,6 +1,6 @@
 // Many real edges join by one DNS name, and each voter is killed again and again: no client of an edge
-// is disconnected, misses a message or gets one twice. With DUN_TEST_FULL=1 there are 100 edges and ten
-// rounds; DUN_EDGES and DUN_ROUNDS choose other sizes.
+// is disconnected, misses a message or gets one twice. With DUN_TEST_FULL=1 there are 100 edges, and in a
+// soak ten rounds; DUN_EDGES and DUN_ROUNDS choose other sizes.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { loadavg } from 'node:os';
@@ -13,7 +13,7 @@ import { cpuMs, openFiles, residentMb } from '../lib/usage.mjs';
 import { sleep, spread, until } from '../lib/wait.mjs';
 
 const EDGES = Number(process.env.DUN_EDGES ?? pick(4, 12, 100));
-const ROUNDS = Number(process.env.DUN_ROUNDS ?? pick(1, 1, 10));
+const ROUNDS = Number(process.env.DUN_ROUNDS ?? pick(1, 1, 2, 10));
 const CLIENTS_EACH = 5;
 const EVERY_MS = 100; // between the messages of a channel
 const FILES_RESERVED = 256;

@@ -130,7 +130,7 @@ story('clients of edges stay while their voters are killed, fall silent and stop
   await whole(cluster);
   for (const [name, [fail, mend]] of Object.entries(faults)) {
     const pauses = [];
-    for (let round = 0; round < pick(1, 1, 10); round++) {
+    for (let round = 0; round < pick(1, 1, 5, 10); round++) {
       const voter = await voterOf(cluster, edge);
       const since = performance.now();
       await fail(voter);
@@ -157,7 +157,7 @@ story('an edge becomes a voter and an edge again, and keeps its clients', async 
     await third.becomes(role === 'edge' ? 'voter' : 'edge');
     await load.flows();
   };
-  for (let round = 0; round < pick(1, 1, 5); round++) {
+  for (let round = 0; round < pick(1, 1, 2, 5); round++) {
     for (const [set, role] of [[['n1', 'n2', 'e1'], 'voter'], [['n1', 'n2', 'n3'], 'edge']]) {
       const since = performance.now();
       await change(set, role);

@@ -10,7 +10,7 @@ import { startCluster, story } from '../lib/peers.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { quantile, spread, until } from '../lib/wait.mjs';
 
-const KILLS = pick(2, 3, 10);
+const KILLS = pick(2, 3, 6, 10);
 const RATE = pick(150, 1000);
 const SUBSCRIBERS = pick(9, 20);
 const CHANNELS = 10;

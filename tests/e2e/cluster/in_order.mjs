@@ -10,7 +10,7 @@ import { sleep, until } from '../lib/wait.mjs';
 
 const CHANNELS = Array.from({ length: 12 }, (_, i) => `c${i}`);
 const AT_ONCE = 6; // for each channel; two connections together overfill a pipeline
-const ROUNDS = pick(1, 1, 5);
+const ROUNDS = pick(1, 1, 2, 5);
 
 /** Publishes rising numbers without waiting for each answer, until it is told to stop. */
 function pour(raw, from) {

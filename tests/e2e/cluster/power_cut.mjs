@@ -1,4 +1,4 @@
-// All peers are killed under load, and lose what they had not synced. DUN_TEST_FULL: 100 rounds each.
+// All peers are killed under load, and lose what they had not synced. A soak has 100 rounds each.
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAMAGE, diskCluster, expectAll, filesOf, historyOf, powerCut, random } from '../lib/disk.mjs';
@@ -8,7 +8,7 @@ import { story } from '../lib/peers.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { sleep, spread, until } from '../lib/wait.mjs';
 
-const ROUNDS = Number(process.env.DUN_ROUNDS ?? pick(1, 2, 100));
+const ROUNDS = Number(process.env.DUN_ROUNDS ?? pick(1, 2, 12, 100));
 const CHANNELS = Array.from({ length: 6 }, (_, i) => `c${i}`);
 
 /** One publish at a time in each channel, so that a busy machine gets less load. Messages without

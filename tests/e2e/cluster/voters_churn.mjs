@@ -11,7 +11,7 @@ import { connected } from '../lib/raw.mjs';
 import { planCluster, settled, startAll, startLoad, statusOf, succeeds } from '../lib/voters.mjs';
 import { sleep, spread, until } from '../lib/wait.mjs';
 
-const CHANGES = Number(process.env.DUN_CHANGES ?? pick(2, 4, 100));
+const CHANGES = Number(process.env.DUN_CHANGES ?? pick(2, 4, 30, 100));
 const RATE = pick(100, 200, 1000); // publishes a second of one connection, beside those of startLoad()
 const CHANNELS = Array.from({ length: pick(24, 24, 320) }, (_, i) => `ordered-${i}`); // 320 reach nearly all groups
 const KILL_WITHIN_MS = 500; // about as long as a change takes

@@ -1,5 +1,5 @@
 // A real Kafka and three peers: records reach clients once and in order, and what clients publish is in the topic,
-// though peers and brokers die meanwhile. Clients that come back do not make a peer ask Kafka. The full run has
+// though peers and brokers die meanwhile. Clients that come back do not make a peer ask Kafka. A soak has
 // millions of records.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -16,11 +16,11 @@ const CLIENTS = pick(6, 12, 100);
 const EACH = 10; // keys of a client
 const SIZE = pick(200, 200, 512); // bytes of a record
 const RATE = pick(300, 1500, 12_500); // records a second; fewer if the clients do not keep up
-const PORTIONS = pick(10, 15, 400); // each a second's
+const PORTIONS = pick(10, 15, 40, 400); // each a second's
 const BEHIND = 5; // portions that clients may lack before producing waits for them
-const KILLS = pick(1, 1, 9);
+const KILLS = pick(1, 1, 3, 9);
 const PUBLISHES = pick(50, 100, 50); // a second
-const MOVES = pick(5, 10, 50);
+const MOVES = pick(5, 10, 10, 50);
 const CALM_MS = 3000;
 const COUNTED_MS = 1500; // librdkafka counts once a second
 const PARTITIONS = 4;

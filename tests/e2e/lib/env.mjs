@@ -7,7 +7,9 @@ import { fileURLToPath } from 'node:url';
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..');
 
 export const short = process.env.DUN_TEST_SHORT === '1';
-export const full = process.env.DUN_TEST_FULL === '1';
+// A soak is the full form with more rounds of the same cases. The manual's figures come from it.
+export const soak = process.env.DUN_SOAK === '1';
+export const full = soak || process.env.DUN_TEST_FULL === '1';
 // Every peer that a test talks to is an edge, of a voter that the test does not see.
 export const atEdge = process.env.DUN_AT_EDGE === '1';
 export const binDir = resolve(process.env.DUN_BIN ?? join(root, 'build/release'));
@@ -24,8 +26,9 @@ for (const program of [dunlind, dunlin]) {
   }
 }
 
-/** One of three values: for the short, the usual and the full run. */
-export function pick(inShort, usual, inFull = usual) {
+/** The value for the short, the usual or the full run, or for a soak. */
+export function pick(inShort, usual, inFull = usual, inSoak = inFull) {
+  if (soak) return inSoak;
   return full ? inFull : short ? inShort : usual;
 }
 

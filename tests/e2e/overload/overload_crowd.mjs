@@ -16,7 +16,7 @@ story(`${CROWD} connections, and a message to all`, async () => {
     watched: WATCHED,
     rate: pick(20, 100, 300),
     seconds: pick(2, 3, 10),
-    rounds: pick(2, 2, 3),
+    rounds: pick(2, 2, 2, 3),
   };
   const { figures } = await overload('crowd', options, 1000);
   const of = (name) =>

@@ -13,7 +13,7 @@ const OPTIONS = {
   rate: pick(20, 50, 40),
   size: 4000,
   seconds: pick(2, 4, 10),
-  rounds: pick(1, 2, 3),
+  rounds: pick(1, 2, 2, 3),
 };
 
 async function check(history) {

@@ -14,7 +14,7 @@ story('a publish storm is slowed down, and loses nothing', async () => {
     watched: WATCHED,
     rate: pick(20, 100),
     seconds: pick(2, 3),
-    rounds: pick(1, 1, 4), // in turns, so that calm and load see the same machine
+    rounds: pick(1, 1, 2, 4), // in turns, so that calm and load see the same machine
     factor: pick(300, 1000), // the measured capacity is what a disturbed machine gave in seconds
   };
   const { figures, results } = await overload('storm', options, 1_000_000);

@@ -29,7 +29,7 @@ story('random requests get the answers that it describes', async () => {
   await (await connected(peer)).ask({ subscribe: { channel: 'news' } }); // so that lists have entries
   const checks = 'not_a_server_error,content_type_conformance,response_schema_conformance,ignored_auth';
   const words = ['run', url, '-H', `X-API-Key: ${KEY}`, '--checks', checks, '--phases', 'examples,fuzzing'];
-  words.push('--max-examples', `${pick(20, 20, 500)}`, '--generation-deterministic', '--suppress-health-check', 'all');
+  words.push('--max-examples', `${pick(20, 20, 60, 500)}`, '--generation-deterministic', '--suppress-health-check', 'all');
   const { status, stdout, stderr } = await run(here('../../../build/sdk/python/bin/schemathesis'), words, { cwd: scratchDir() }).exited;
   console.log(stdout.slice(-600));
   assert.equal(status, 0, stdout + stderr);

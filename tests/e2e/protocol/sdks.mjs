@@ -19,7 +19,7 @@ import { sleep, until } from '../lib/wait.mjs';
 
 const CHANNEL = 'all';
 const EVERY_MS = 40; // between two publishes of a client
-const KILLS = pick(1, 2, 9);
+const KILLS = pick(1, 2, 3, 9);
 const CALM_MS = pick(500, 1000);
 const TERMINAL_MS = 30_000;
 const NUMBERS = 1_000_000; // of each client, so that no two publish the same
