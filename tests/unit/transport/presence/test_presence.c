@@ -671,8 +671,8 @@ static void clients_are_found_while_others_come_and_go(void **state)
     fx_destroy(f);
 }
 
-/* Release 0.1.0 carries out a command of nine elements, and ignores any other. */
-static void only_a_command_with_a_session_is_new_on_the_wire(void **state)
+/* Peers of every release read these two layouts. */
+static void only_a_command_with_a_session_has_a_tenth_element(void **state)
 {
     (void)state;
     const struct dun_slice none = dun_slice("", 0);
@@ -960,7 +960,7 @@ int main(void)
         cmocka_unit_test(a_call_for_one_user_or_client_does_not_look_at_the_others),
         cmocka_unit_test(a_hundred_parallel_calls_in_a_crowd_all_succeed),
         cmocka_unit_test(clients_are_found_while_others_come_and_go),
-        cmocka_unit_test(only_a_command_with_a_session_is_new_on_the_wire),
+        cmocka_unit_test(only_a_command_with_a_session_has_a_tenth_element),
         cmocka_unit_test(a_flood_of_one_user_delays_neither_the_api_nor_other_users),
         cmocka_unit_test(clients_cannot_take_the_memory_of_the_api),
         cmocka_unit_test(a_long_list_for_the_api_does_not_delay_a_disconnect),
