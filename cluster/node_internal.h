@@ -206,6 +206,7 @@ struct node {
     bool contact;
     bool was_ready;
     uint64_t ready_ms;                 /* when it last was */
+    uint64_t news_from_ms;             /* only later packets can show that another peer is */
     enum node_service unready_service; /* what we do when we are not ready */
     uint64_t better_ms, doubt_ms;      /* since when another voter is ready, or may be; 0 = not */
     bool draining;

@@ -7,14 +7,18 @@
  * Times are those in which this peer ran. */
 #include "cluster/node_internal.h"
 
+enum {
+    BACKLOG_MS = 2 * NODE_STATE_MS
+}; /* of running; up to half goes by before a pause is noticed */
+
 enum elsewhere { ELSEWHERE_UNREADY, ELSEWHERE_UNKNOWN, ELSEWHERE_READY };
 
 /* Gossip about a voter that has stopped still says that it is ready. So we believe it only if the
- * voter itself has spoken since we were last ready. */
+ * voter itself has spoken since we have been unready. */
 static bool speaks(const struct node *n, const struct node_peer *p)
 {
     uint64_t at_ms = p->heard_ms > p->gossip_ms ? p->heard_ms : p->gossip_ms;
-    return at_ms > n->ready_ms && vsr_waited_ms(&n->shared, at_ms) < NODE_SPEAKS_MS;
+    return at_ms > n->news_from_ms && vsr_waited_ms(&n->shared, at_ms) < NODE_SPEAKS_MS;
 }
 
 /* An edge stays with a voter that is not ready only if it knows of no better one. */
@@ -23,7 +27,7 @@ static enum elsewhere look_from_edge(const struct node *n)
     struct edge_health h;
     edge_client_health(n->edge.client, &h);
     if (h.voter_unready) return ELSEWHERE_UNREADY;
-    bool spoke = n->edge.spoke_ms > n->ready_ms &&
+    bool spoke = n->edge.spoke_ms > n->news_from_ms &&
                  vsr_waited_ms(&n->shared, n->edge.spoke_ms) < NODE_SPEAKS_MS;
     return spoke ? ELSEWHERE_READY : ELSEWHERE_UNKNOWN;
 }
@@ -51,6 +55,14 @@ static enum elsewhere look_elsewhere(const struct node *n)
     return unknown || silent >= n->voters.quorum ? ELSEWHERE_UNKNOWN : ELSEWHERE_UNREADY;
 }
 
+/* Have we just woken up unready from a pause? What came before the pause or during it is then no
+ * sign that its sender still runs. */
+static bool reads_backlog(const struct node *n)
+{
+    uint64_t ran_ms = vsr_waited_ms(&n->shared, n->ready_ms);
+    return ran_ms < n->shared.now_ms - n->ready_ms && ran_ms < BACKLOG_MS;
+}
+
 /* Has @holds been true for @ms? *@since_ms: 0 while it is not. */
 static bool lasts(const struct node *n, bool holds, uint64_t *since_ms, uint64_t ms)
 {
@@ -63,6 +75,7 @@ void node_service_tick(struct node *n)
     bool ready = node_ready(n);
     n->was_ready |= ready;
     if (ready) n->ready_ms = n->shared.now_ms;
+    if (ready || reads_backlog(n)) n->news_from_ms = n->shared.now_ms;
     if (ready != n->state.ready) {
         n->state.ready = ready;
         node_meta_announce(n);
