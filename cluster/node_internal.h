@@ -82,7 +82,6 @@ struct node_pending {
     uint64_t cookie, request;
     uint64_t deadline_ms, sent_ms;
     uint64_t born_ms;    /* as in struct store_op */
-    uint64_t era;        /* when it was first sent */
     uint32_t sends;      /* copies that were not refused */
     struct dun_blob *op; /* NULL: answered; the slot is freed after those before it */
 };

@@ -132,7 +132,7 @@ static bool dispatch(struct node *n, uint32_t group, struct node_pending *p)
     if (vsr_is_primary(v) ? node_take(n, group, &r, p->op) != DUN_OK
                           : !forward(n, group, &r, p->op))
         return false;
-    if (p->sends++ == 0) p->era = vsr_view(v).era;
+    p->sends++;
     p->sent_ms = n->shared.now_ms;
     return true;
 }
@@ -294,9 +294,10 @@ void node_submit_applied(struct node *n, const struct vsr_applied *a)
     n->queues[a->group].retries = 0;
     /* STALE: applied before, through a snapshot or an earlier copy; its position may be known. */
     dun_err err = r->err == DUN_E_STALE ? DUN_OK : r->err;
-    /* This era refused it. But an earlier copy may have been published and delivered in the last
-     * era, before a majority lost its memory. */
-    if (err != DUN_OK && p->era != a->era) err = DUN_E_TIMEOUT;
+    /* The group has refused this copy. Another one may be in the log of an earlier view, and commit if
+     * the majority is lost. A single copy follows the same operations in every log that has it, so
+     * it is refused in all. */
+    if (err != DUN_OK && p->sends != 1) err = DUN_E_TIMEOUT;
     uint64_t seq = r->seq == STORE_SEQ_SKIPPED ? 0 : r->seq;
     answer(
         n, a->group, p,
@@ -322,13 +323,10 @@ void node_submit_outcome(struct node *n, const struct edge_frame *f)
 {
     uint32_t group = (uint32_t)f->group;
     dun_err err = (dun_err) - (int)f->err;
-    const struct node_pending *p = find(n, group, f->request);
     if (f->type == EDGE_F_VIEW) n->queues[group].view = (struct vsr_view){0};
     if (f->type == EDGE_F_REFUSE) node_submit_refused(n, group, f->request, err);
-    if (f->type != EDGE_F_RESULT || p == NULL) return;
-    /* We do not know the eras, but a single copy can have been in only one. */
+    if (f->type != EDGE_F_RESULT) return;
     struct vsr_applied a = {.group = group,
-                            .era = p->sends == 1 ? p->era : ~p->era,
                             .result = {.err = err,
                                        .duplicate = (f->flags & EDGE_FLAG_DUPLICATE) != 0,
                                        .origin = STORE_ORIGIN_BY_ID,

@@ -150,8 +150,7 @@ static void add_applied(struct vsr *v, const struct store_result *r)
         shared->applied =
             dun_realloc(shared->applied, shared->applied_cap * sizeof *shared->applied);
     }
-    shared->applied[shared->applied_count++] =
-        (struct vsr_applied){v->group, v->commit, v->view.era, *r};
+    shared->applied[shared->applied_count++] = (struct vsr_applied){v->group, v->commit, *r};
     if (r->msg != NULL) store_msg_ref(r->msg);
 }
 

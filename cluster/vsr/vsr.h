@@ -44,7 +44,6 @@
 struct vsr_applied {
     uint32_t group;
     uint64_t op;
-    uint64_t era;               /* of the group when it applied the operation */
     struct store_result result; /* with a reference to its msg */
 };
 
