@@ -50,8 +50,11 @@ static bool is_upgraded(const struct node *n, struct change_verdict *out)
     return n->has_all_groups;
 }
 
+/* Peers may answer under all names, and yet have lost the members' state. */
 static bool has_majority(const struct node *n)
 {
+    for (uint32_t g = 0; g < n->config.group_count; g++)
+        if (vsr_era_lost(n->groups[g])) return false;
     return n->contact && node_peer_missing(n) == 0;
 }
 

@@ -196,6 +196,8 @@ bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot);
 bool vsr_known_to_all(const struct vsr *v);
 bool vsr_outdated(const struct vsr *v); /* we have heard of a newer configuration */
 bool vsr_works(const struct vsr *v);    /* it is current, and has not lost its quorum */
+/* Fewer than a quorum of its members are left, so only a new era can follow. */
+bool vsr_era_lost(const struct vsr *v);
 /* The group goes on without us, and only a new id can join it. */
 bool vsr_outcast(const struct vsr *v);
 /* The slot of a peer with an unrelated history that works; REPLICA_NONE: none. */

@@ -308,7 +308,6 @@ void vsr_copy_try(struct vsr *v);
 void vsr_copy_enter(struct vsr *v, struct vsr_view log_view, struct vsr_view source_view);
 
 /* vsr_era.c */
-bool vsr_era_lost(const struct vsr *v);       /* fewer than a quorum of the seats are left */
 bool vsr_era_has_quorum(const struct vsr *v); /* we hear a quorum of those that are left */
 bool vsr_era_would_vote(const struct vsr *v);
 bool vsr_era_ours(const struct vsr *v); /* the present view is our own proposal */
