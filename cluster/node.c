@@ -27,6 +27,7 @@ void node_drain(struct node *n)
     node_peer_flush_cuts(n);
     for (uint32_t i = 0; i < shared->applied_count; i++) {
         const struct vsr_applied *a = &shared->applied[i];
+        if (n->config.observe != NULL) n->config.observe(n->config.observe_ctx, a);
         if (node_edge_applied(n, a)) continue;
         if (a->result.msg != NULL) node_out_commit(n, a->group, a->op, a->result.msg);
         if (a->result.resync) n->out.resync[a->group] = n->out.resync_any = true;
@@ -610,6 +611,11 @@ dun_err node_step(struct node *n, const struct node_event *ev)
 const struct swim *node_swim(const struct node *n)
 {
     return n->swim;
+}
+
+struct dun_id node_id(const struct node *n)
+{
+    return n->shared.replicas.ids[n->shared.replicas.self];
 }
 
 void node_group(const struct node *n, uint32_t group, struct node_group *out)

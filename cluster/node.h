@@ -27,6 +27,7 @@
 
 struct journal; /* store/journal.h */
 struct journal_batch;
+struct vsr_applied; /* cluster/vsr/vsr.h */
 
 enum node_plane { NODE_GOSSIP, NODE_REPLICATION };
 
@@ -65,9 +66,12 @@ struct node_config {
     uint64_t log_bytes_max;     /* each group's share; 0 = DUN_LOG_BYTES_MAX */
     uint64_t submit_timeout_ms; /* 0 = 5000 */
     const struct dun_log *log;
-    bool stays_learner;             /* for tests: it holds all groups even if it is no voter */
     uint64_t cache_bytes;           /* of messages at an edge; 0 = the store's max_memory */
     const struct edge_feeds *feeds; /* borrowed; NULL: edges get no feeds from this peer */
+    /* For the simulator, or NULL: sees each operation that a group applies. node_out() lacks those
+     * while the readers see the cache. */
+    void (*observe)(void *ctx, const struct vsr_applied *a);
+    void *observe_ctx;
 };
 
 enum node_event_type {
@@ -306,6 +310,7 @@ struct node_group {
     bool sealing;                /* the log ends in a SEAL that is not applied */
 };
 void node_group(const struct node *n, uint32_t group, struct node_group *out);
+struct dun_id node_id(const struct node *n); /* it changes when the node drops its groups */
 /* Asserts every internal invariant; slow, for tests. */
 void node_check(const struct node *n);
 

@@ -169,7 +169,7 @@ static void survey(struct node *n)
         /* A learner may come as an edge at any moment, and miss what was on its way. */
         bool learner =
             meta.state.has_history && n->state.has_history && !roster_has(&n->voters, m.name);
-        n->sees_edges |= meta.state.edge || (learner && !n->config.stays_learner);
+        n->sees_edges |= meta.state.edge || learner;
         n->sees_history |= n->edge.dormant && meta.state.replicates && meta.state.has_history;
         if (n->edge.dormant) continue;
         if (!meta.state.replicates || !(meta.state.has_history || n->state.has_history)) continue;

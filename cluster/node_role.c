@@ -40,7 +40,7 @@ static void show_cache(struct node *n, bool cached)
 /* Files name one id for good, so a peer that has them never drops its groups. */
 static bool may_be_edge(const struct node *n)
 {
-    return !n->config.stays_learner && n->config.journal == NULL;
+    return n->config.journal == NULL;
 }
 
 void node_role_init(struct node *n)

@@ -20,7 +20,7 @@ static void set_voters(struct node *n, const struct roster *names)
     if (n->state.has_history)
         dun_log(n->config.log, DUN_LOG_INFO, "voters names=%s", roster_text(names, text));
     n->voters = *names;
-    n->survey_due |= n->has_all_groups && !n->config.stays_learner;
+    n->survey_due |= n->has_all_groups;
     n->voter_slots = slots_of(n, names);
     for (uint32_t k = 0; k < names->count; k++)
         needed[k] = names->names[k];

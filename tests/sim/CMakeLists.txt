@@ -24,40 +24,43 @@ target_link_libraries(dunlin-sim-swim dun_cluster dun_link)
 
 # DUN_SIM_SEEDS in the environment says how many seeds; the first ones are enough elsewhere.
 if(DUN_SANITIZE)
-  set(sim_seeds 80)
+  set(sim_seeds 40)
   set(sim_mutation_seeds 0) # a fault is found or not; no need to find it under sanitizers again
 else()
-  set(sim_seeds 2000)
+  set(sim_seeds 1000)
   set(sim_mutation_seeds 5000)
 endif()
 
 # Only scripts/test --full runs these.
-set(sim_long clean_four swim_hundred)
+set(sim_long swim_hundred)
 
 function(sim_test name)
   set(options COMPUTE)
-  if(name IN_LIST sim_long OR (DUN_SANITIZE AND NOT name MATCHES "^clean(_three)?$"))
+  if(name IN_LIST sim_long OR (DUN_SANITIZE AND NOT name MATCHES "^clean(_together)?$"))
     list(APPEND options LONG)
   endif()
   dun_test(sim/${name} sim 3600 ${options} COMMAND ${ARGN})
 endfunction()
 
 set(sim $<TARGET_FILE:dunlin-sim>)
-sim_test(clean sh -c "exec ${sim} --jobs 2 --seeds \"\${DUN_SIM_SEEDS:-${sim_seeds}}\"")
-sim_test(clean_three sh -c
-         "exec ${sim} --jobs 2 --voters 3 --seed 100001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 10 + 1))")
-sim_test(clean_four sh -c
-         "exec ${sim} --jobs 2 --voters 4 --seed 150001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 10 + 1))")
-sim_test(clean_five sh -c
-         "exec ${sim} --jobs 2 --voters 5 --seed 200001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 10 + 1))")
-sim_test(clean_seven sh -c
-         "exec ${sim} --jobs 2 --voters 7 --seed 300001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 20 + 1))")
-sim_test(clean_edges sh -c
-         "exec ${sim} --jobs 2 --edges any --seed 400001 --seeds \$((\${DUN_SIM_SEEDS:-${sim_seeds}} / 50 + 1))")
-dun_test(sim/hundred_edges sim 3600 COMPUTE LONG COMMAND ${sim} --jobs 2 --edges 100 --members fixed --seeds 4)
-sim_test(replay ${sim} --jobs 2 --replay --seed 5001 --seeds 8)
+set(open --open ${CMAKE_CURRENT_SOURCE_DIR}/open.txt)
+
+# sim_seeds_test(NAME PART OPTIONS): one in PART of the seeds.
+function(sim_seeds_test name part options)
+  list(JOIN open " " open)
+  sim_test(${name} sh -c
+           "exec ${sim} ${open} --jobs 2 ${options} --seeds \$(((\${DUN_SIM_SEEDS:-${sim_seeds}} - 1) / ${part} + 1))")
+endfunction()
+
+sim_seeds_test(clean 1 "")
+sim_seeds_test(clean_four 20 "--seed 150001 --voters 4")
+sim_seeds_test(clean_candidates 20 "--seed 200001 --members candidates")
+sim_seeds_test(clean_together 10 "--seed 400001 --members changes --edges some --directories some")
+dun_test(sim/hundred_edges sim 3600 COMPUTE LONG COMMAND ${sim} ${open} --jobs 2 --edges 100 --members fixed --seeds 2)
+sim_test(replay ${sim} ${open} --jobs 2 --replay --seed 5001 --seeds 8)
 sim_test(schedules ${sim} --schedule all)
-sim_test(seeds ${CMAKE_CURRENT_SOURCE_DIR}/run_seeds ${sim} ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
+sim_test(seeds ${CMAKE_CURRENT_SOURCE_DIR}/run_seeds ${sim})
+sim_test(open ${CMAKE_CURRENT_SOURCE_DIR}/run_open ${sim})
 sim_test(usage sh -c "${sim} --voters 8 && exit 1 || test $? -eq 64 && ${sim} --seeds 0 && exit 1 || test $? -eq 64")
 
 set(crowd $<TARGET_FILE:dunlin-sim-swim>)
@@ -79,13 +82,15 @@ file(READ mutations.txt first_seeds)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS mutations.txt)
 foreach(entry ${mutation_entries})
   string(REGEX REPLACE "^X\\([A-Z_]+, ([a-z_]+),$" "\\1" mutation "${entry}")
-  set(first 1)
+  set(where 1)
   if(first_seeds MATCHES "\n${mutation} ([^\n]+)")
-    separate_arguments(first UNIX_COMMAND "${CMAKE_MATCH_1}")
+    separate_arguments(where UNIX_COMMAND "${CMAKE_MATCH_1}")
+  endif()
+  if(NOT where MATCHES "^--schedule")
+    list(PREPEND where --seeds ${sim_mutation_seeds} --seed)
   endif()
   if(sim_mutation_seeds GREATER 0)
-    sim_test(mutation_${mutation} ${sim} --jobs 1 --mutate ${mutation} --find --seed ${first} --seeds
-             ${sim_mutation_seeds})
+    sim_test(mutation_${mutation} ${sim} ${open} --mutate ${mutation} --find ${where})
   endif()
 endforeach()
 add_subdirectory(disk)

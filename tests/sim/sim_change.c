@@ -1,8 +1,10 @@
-/* tests/sim/sim_change.c: an operator who changes the voters while all other
- * faults go on. Each command goes to any peer and is repeated at others, or is dropped for the next
- * one. Once a change is done, the machines that left may be stopped at once.
+/* tests/sim/sim_change.c: operators who change the voters while all other faults go on.
+ * A command sets the names, or adds, removes or replaces some, as `dunlin voters` does. It goes to any
+ * peer and is repeated at others, or is dropped for the next one. Two operators may be at work at
+ * once. Once a change is done, the machines that left may be stopped at once.
  * (1) When all peers are healed, a repeated command gets done.
- * (2) Candidates replace a voter that stays dead. */
+ * (2) Candidates replace a voter that stays dead.
+ * (3) A command that adds or removes some names leaves the others as the last command has set them. */
 #include "sim.h"
 
 #include <stdio.h>
@@ -11,6 +13,7 @@ enum {
     REPEAT_US_MAX = 150000,
     NOTICED_US = 5000000, /* after the healing: the operator sees that a majority is missing */
     FORCE_EVERY_US = 2000000,
+    STUCK_US = 15000000,
 };
 
 static uint32_t pick(struct sim *s, uint32_t min, uint32_t max)
@@ -40,12 +43,23 @@ static uint32_t set_size(uint32_t set)
     return (uint32_t)__builtin_popcount(set);
 }
 
-static uint32_t set_of(const struct sim *s, const struct sim_config *c)
+static uint32_t set_of(const struct sim *s, const struct roster *r)
 {
     uint32_t set = 0;
-    for (uint32_t i = 0; c != NULL && i < s->o.voters; i++)
-        if (roster_has(&c->roster, s->names[i])) set |= 1U << i;
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        if (roster_has(r, s->names[i])) set |= 1U << i;
     return set;
+}
+
+/* The voters as @p knows them. */
+static uint32_t set_at(const struct sim *s, const struct sim_peer *p)
+{
+    struct node_status now;
+    struct roster names = {0};
+    node_status(p->node, &now);
+    for (uint32_t k = 0; k < now.change.names.count; k++)
+        roster_add(&names, now.change.names.at[k], (struct dun_id){0, 0});
+    return set_of(s, &names);
 }
 
 /* 0 if @set is empty. */
@@ -57,9 +71,9 @@ static uint32_t one_of(struct sim *s, uint32_t set)
     return set & ~(set - 1);
 }
 
-static uint32_t draw_names(struct sim *s)
+static uint32_t draw_names(struct sim *s, uint32_t now)
 {
-    uint32_t all = (1U << s->o.voters) - 1, now = set_of(s, sim_config_newest(s, 0)), set = now;
+    uint32_t all = (1U << s->o.voters) - 1, set = now;
     switch (pick(s, 0, 6)) {
     case 0: set |= one_of(s, all & ~now); break;
     case 1: set &= ~one_of(s, now); break;
@@ -80,72 +94,106 @@ static uint32_t draw_names(struct sim *s)
 
 /* ---- commands ---- */
 
-static struct change_verdict ask(struct sim *s, uint32_t at, bool force)
+static void draw_command(struct sim *s, struct sim_command *c)
 {
+    uint32_t now = set_of(s, &sim_config_newest(s, 0)->roster), names = draw_names(s, now);
+    s->change.abandoned |= c->open;
+    *c = (struct sim_command){.open = true, .names = names};
+    if (s->o.relative_ppm != 0 && dun_prng_chance(&s->prng, s->o.relative_ppm) && names != now)
+        *c = (struct sim_command){.open = true, .add = names & ~now, .remove = now & ~names};
+}
+
+/* true: it is done. */
+static bool ask(struct sim *s, struct sim_command *c, uint32_t at, bool force)
+{
+    const struct sim_peer *p = &s->peers[at];
     struct change asked = {.type = CHANGE_VOTERS, .force = force};
+    uint32_t before = set_at(s, p);
+    uint32_t names = c->names != 0 ? c->names : (before & ~c->remove) | c->add;
+    if (c->names == 0 && before == 0) return false;
+    if (names == 0) names = c->remove; /* the other operator has removed the rest */
     for (uint32_t i = 0; i < s->o.voters; i++)
-        if ((s->change.names >> i & 1) != 0)
+        if ((names >> i & 1) != 0)
             (void)snprintf(asked.names.at[asked.names.count++], DUN_NAME_MAX + 1, "%s",
                            s->names[i]);
     struct change_verdict verdict = {.code = ""};
     struct node_event ev = {.type = NODE_EV_CHANGE, .change = {&asked, &verdict}};
     dun_err e = sim_peer_command(s, at, &ev);
-    const struct sim_peer *p = &s->peers[at];
-    SIM_TRACE(s, "%s CHANGE names=0x%x force=%d done=%d %s %s", p->name, s->change.names, force,
-              verdict.done, verdict.code, verdict.reason);
-    if (e != DUN_OK) sim_fail(s, "%s: change: %s", p->name, dun_err_text(e));
+    SIM_TRACE(s, "%s CHANGE names=0x%x add=0x%x remove=0x%x force=%d done=%d %s %s", p->name, names,
+              c->add, c->remove, force, verdict.done, e == DUN_OK ? verdict.code : "forwarded",
+              verdict.reason);
+    if (e != DUN_OK && (e != DUN_E_MORE || !p->cached))
+        sim_fail(s, "%s: change: %s", p->name, dun_err_text(e));
     bool refused = verdict.code[0] != '\0';
     if (refused && verdict.reason[0] == '\0') sim_fail(s, "%s refuses without a reason", p->name);
-    if (!refused && force) {
-        s->gave_up = true;
+    if (refused) return false;
+    c->names = names; /* the tool repeats the list that the first peer has made */
+    if (force) {
+        s->gave_up = s->change.abandoned = true;
         SIM_COVER(s, FORCED);
     }
-    if (!refused && !verdict.done) s->change.accepted |= s->change.names;
-    if (verdict.done && !s->failed) sim_config_check_done(s, p);
-    return verdict;
+    if (!verdict.done) s->change.accepted |= names;
+    if (verdict.done && !s->failed && !p->cached) sim_config_check_done(s, p);
+    return verdict.done;
 }
 
-static void stop_leavers(struct sim *s)
+static bool any_open(const struct sim *s)
 {
+    for (uint32_t i = 0; i < SIM_OPERATORS; i++)
+        if (s->change.commands[i].open) return true;
+    return false;
+}
+
+/* (3) */
+static void check_others_kept(struct sim *s, const struct sim_command *c)
+{
+    uint32_t touched = c->add | c->remove, last = s->change.settled;
+    if (touched == 0 || last == 0 || s->change.abandoned || !sim_loss_barred(s)) return;
+    if (((c->names ^ last) & ~touched) != 0)
+        sim_fail_named(s, "change_undone",
+                       "adding 0x%x and removing 0x%x makes the voters 0x%x of 0x%x", c->add,
+                       c->remove, c->names, last);
+}
+
+static void done(struct sim *s, struct sim_command *c)
+{
+    c->open = false;
+    SIM_COVER(s, CHANGES);
+    check_others_kept(s, c);
+    s->change.settled = c->names;
+    if (any_open(s)) {
+        SIM_COVER(s, CHANGES_AT_ONCE);
+        return;
+    }
+    s->change.accepted = 0;
+    if (!chance(s, 40)) return;
     for (uint32_t i = 0; i < s->o.voters; i++)
-        if ((s->change.names >> s->peers[i].name_index & 1) == 0)
+        if ((c->names >> s->peers[i].name_index & 1) == 0)
             sim_push(s, s->now_us, SIM_EV_FAULT, i, SIM_FAULT_CRASH + 1);
 }
 
-static void done(struct sim *s)
+static void later(struct sim *s, const struct sim_command *c, uint64_t us_max)
 {
-    s->change.open = false;
-    SIM_COVER(s, CHANGES);
-    s->change.accepted = 0;
-    if (chance(s, 40)) stop_leavers(s);
-}
-
-static void later(struct sim *s, uint64_t us_max)
-{
-    sim_push(s, s->now_us + dun_prng_range(&s->prng, 1000, us_max), SIM_EV_CHANGE, 0, 0);
+    sim_push(s, s->now_us + dun_prng_range(&s->prng, 1000, us_max), SIM_EV_CHANGE,
+             (uint32_t)(c - s->change.commands), 0);
 }
 
 void sim_change_start(struct sim *s)
 {
-    if (s->o.change_ms_max != 0) later(s, s->o.change_ms_max * 1000ULL);
+    for (uint32_t i = 0; s->o.change_ms_max != 0 && (i == 0 || i < s->o.operators); i++)
+        later(s, &s->change.commands[i], s->o.change_ms_max * 1000ULL);
 }
 
-void sim_change_event(struct sim *s)
+void sim_change_event(struct sim *s, struct sim_command *c)
 {
     if (!s->faults_on) return;
-    bool impatient = sim_change_names(s) && chance(s, 5);
-    if (sim_change_names(s) && s->formed && (!s->change.open || impatient)) {
-        s->change.names = draw_names(s);
-        s->change.open = true;
-    }
+    bool impatient = chance(s, 5);
+    if (s->formed && (!c->open || impatient)) draw_command(s, c);
     uint32_t at = pick(s, 0, s->o.voters - 1);
-    if (s->change.open && listens(&s->peers[at]) &&
-        ask(s, at, dun_prng_chance(&s->prng, s->o.force_ppm)).done)
-        done(s);
-    if (s->change.open)
-        later(s, REPEAT_US_MAX);
-    else if (sim_change_names(s))
-        later(s, s->o.change_ms_max * 1000ULL);
+    if (c->open && listens(&s->peers[at]) &&
+        ask(s, c, at, dun_prng_chance(&s->prng, s->o.force_ppm)))
+        done(s, c);
+    later(s, c, c->open ? REPEAT_US_MAX : s->o.change_ms_max * 1000ULL);
 }
 
 void sim_change_aim(struct sim *s, uint32_t index)
@@ -172,15 +220,20 @@ static bool has_memory(const struct sim *s, const struct sim_peer *p)
 
 bool sim_change_may_go(const struct sim *s, uint32_t index)
 {
-    uint32_t kept = 0, all = (1U << s->o.voters) - 1;
-    for (uint32_t i = 0; i < s->o.voters; i++)
-        if (i != index && has_memory(s, &s->peers[i])) kept |= 1U << s->peers[i].name_index;
-    /* Peers that remember nothing and reach nobody who does may found a second cluster. */
-    if (s->o.candidates ? set_size(all & ~kept) >= s->o.bootstrap_expect
+    uint32_t kept = 0, edges = 0, all = (1U << s->o.voters) - 1;
+    for (uint32_t i = 0; i < s->o.voters; i++) {
+        const struct sim_peer *p = &s->peers[i];
+        if (i != index && has_memory(s, p)) kept |= 1U << p->name_index;
+        if (i != index && p->cached && p->was_ready && sim_config_counts_on(p))
+            edges |= 1U << p->name_index;
+    }
+    /* Peers that remember nothing and reach nobody who does may found a second cluster. An edge
+     * remembers its voters. */
+    if (s->o.candidates ? set_size(all & ~(kept | edges)) >= s->o.bootstrap_expect
                         : (kept & ((1U << s->o.founders) - 1)) == 0)
         return false;
     uint32_t next = s->change.accepted;
-    return (next == 0 || 2 * set_size(next & kept) > set_size(next)) &&
+    return (next == 0 || 2 * set_size(next & (kept | edges)) > set_size(next)) &&
            sim_config_survives(s, index);
 }
 
@@ -202,45 +255,78 @@ static uint32_t healed_peer(struct sim *s)
     return at;
 }
 
+/* Is the newest configuration of @group only in the incomplete files of peers that it does not name?
+ * Nobody copies such files, and only a voter proposes an era. */
+static bool only_outsiders_have(const struct sim *s, uint32_t group)
+{
+    struct vsr_view newest = {0, 0};
+    bool voter_has_it = true;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++) {
+        const struct node_group *had = &p->had[group];
+        struct vsr_view view = {had->log_era, had->log_view};
+        int order = vsr_config_cmp(view, newest);
+        if (!p->up || had->log_era == 0 || order < 0) continue;
+        bool usable = p->was_normal[group] || roster_has(had->roster, p->name);
+        voter_has_it = usable || (order == 0 && voter_has_it);
+        newest = view;
+    }
+    return !voter_has_it;
+}
+
+static bool waits_for_files(struct sim *s)
+{
+    for (uint32_t g = 0; g < s->o.groups && s->now_us >= s->healed_us + STUCK_US; g++) {
+        if (!only_outsiders_have(s, g)) continue;
+        sim_fail_named(s, "files_at_non_voter",
+                       "no voter takes group %u from the files of a peer that is none", g);
+        return !s->failed;
+    }
+    return false;
+}
+
 void sim_change_operate(struct sim *s)
 {
     uint32_t healed = healed_names(s), at = healed_peer(s);
     if (!listens(&s->peers[at])) return;
-    if (set_size(healed) == s->o.voters) {
-        if (s->change.open && ask(s, at, false).done) done(s);
-        return;
+    for (struct sim_command *c = s->change.commands; c < s->change.commands + SIM_OPERATORS; c++) {
+        if (c->open && set_size(healed) != s->o.voters) {
+            c->open = false;
+            s->change.abandoned = true;
+        }
+        if (c->open && !s->failed && ask(s, c, at, false)) done(s, c);
     }
-    s->change.open = false;
+    if (set_size(healed) == s->o.voters && !waits_for_files(s)) return;
     if (!sim_change_names(s) || sim_loss_barred(s) || s->now_us < s->healed_us + NOTICED_US ||
         s->now_us < s->change.forced_us + FORCE_EVERY_US || sim_config_survives(s, SIM_PEERS_MAX))
         return;
     bool history = false;
     for (uint32_t i = 0; i < s->o.voters; i++)
         for (uint32_t g = 0; g < s->o.groups && listens(&s->peers[i]); g++)
-            history |= s->peers[i].was_normal[g];
+            history |= s->peers[i].had[g].log_era != 0;
     if (!history) { /* there is nothing to force: the founders are needed */
         (void)sim_fault_repair(s);
         return;
     }
-    s->change.names = healed;
     s->change.forced_us = s->now_us;
-    (void)ask(s, at, true);
+    (void)ask(s, &(struct sim_command){.names = healed}, at, true);
 }
 
-bool sim_change_converged(const struct sim *s, char *why, size_t size)
+bool sim_change_converged(const struct sim *s, const struct sim_peer *voter, char *why, size_t size)
 {
-    uint32_t healed = healed_names(s), voters = set_of(s, sim_config_newest(s, 0));
+    uint32_t healed = healed_names(s), voters = set_of(s, voter->had[0].roster);
     bool all = set_size(healed) == s->o.voters;
     bool spare = s->o.replace_after_ms != 0 && (healed & ~voters) != 0;
     const char *what = NULL;
-    if (s->change.open) what = "the last change is not done";
+    if (any_open(s)) what = "the last change is not done";
     if (spare && (voters & ~healed) != 0) what = "a dead voter is not replaced";
-    for (uint32_t g = 0; g < s->o.groups && !s->forked; g++) {
-        const struct sim_config *c = sim_config_newest(s, g);
-        if ((all || spare) && set_of(s, c) != voters) what = "the groups have different voters";
-        for (uint32_t i = 0; i < s->o.voters; i++)
-            if (listens(&s->peers[i]) && sim_config_awaits(s, &s->peers[i], g))
+    for (uint32_t g = 0; g < s->o.groups; g++) {
+        const struct roster *r = voter->had[g].roster;
+        if ((all || spare) && set_of(s, r) != voters) what = "the groups have different voters";
+        for (uint32_t i = 0; i < s->o.voters; i++) {
+            const struct sim_peer *p = &s->peers[i];
+            if (listens(p) && roster_has(r, p->name) && !roster_is_member(r, p->name, p->id))
                 what = "a voter has no seat";
+        }
     }
     if (what != NULL) (void)snprintf(why, size, "%s", what);
     return what == NULL;

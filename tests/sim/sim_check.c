@@ -10,10 +10,13 @@
  * (6) Default profile: the epoch never moves, also when channels are dropped, and ops go on in one
  *     history.
  * (7) Equal commit numbers (after a loss: of one view) mean equal digests.
- * (8) Within a life a peer's view never goes down, and it never gives up memory. */
+ * (8) Within a life a peer's view never goes down, and under one id it never gives up memory.
+ * (9) A peer that reads its groups reports exactly what they apply. */
 #include "sim.h"
 
 #include "base/alloc.h"
+#include "cluster/vsr/vsr.h"
+#include "store/cache.h"
 
 #include <stdlib.h>
 
@@ -105,13 +108,13 @@ int64_t sim_check_identify(struct sim *s, struct sim_peer *p, const struct store
 }
 
 /* The log's time alone is no excuse: a fault may have moved it ahead. */
-static bool key_may_expire(const struct sim *s, const struct sim_publish *pub,
+static bool key_may_expire(struct sim *s, const struct sim_publish *pub,
                            const struct store_msg *repeat)
 {
     bool few_keys = s->o.keys_max != 0 || s->o.max_memory < DUN_KEYS_SHARE * DUN_KEYS_BYTES_MIN;
     uint64_t kept_ms = few_keys ? DUN_IDEMPOTENCY_KEEP_MS : DUN_IDEMPOTENCY_TTL_MS;
     return repeat->time_ms >= pub->position_time_ms + kept_ms &&
-           sim_clock_may_have_passed(s, pub->position_sent_us, kept_ms);
+           sim_clock_may_have_aged(s, pub->position_sent_us, kept_ms, "a key");
 }
 
 /* The first report of a position. */
@@ -135,8 +138,7 @@ static void position_new(struct sim *s, uint32_t channel, const struct store_msg
     struct sim_publish *pub = &s->publishes[a->publish];
     a->committed++;
     pub->position_count++;
-    /* A majority may be lost with its refusal, while another log ends in a copy of the request. */
-    if (a->definitely_not && (!a->full || sim_loss_barred(s)))
+    if (a->definitely_not)
         sim_fail(s, "attempt %u was refused for certain, but is committed", attempt);
     if (!a->submitted) sim_fail(s, "attempt %u is committed before it was submitted", attempt);
     bool again = pub->position_count > 1 && (sim_loss_barred(s) || pub->position_epoch == m->epoch);
@@ -266,13 +268,13 @@ static void adopt_channel(struct sim *s, struct sim_peer *p, uint32_t channel)
 {
     struct sim_channel *c = &s->channels[channel];
     struct dun_slice name = dun_slice_str(c->name);
-    struct store_position pos = store_position(p->store, c->group, name);
+    struct store_position pos = store_log_position(p->store, c->group, name);
     p->cursor[channel] = (struct sim_cursor){true, pos.epoch, pos.seq};
     uint64_t after = pos.first_seq == 0 ? 0 : pos.first_seq - 1;
     while (!s->failed && after < pos.seq) {
         struct store_msg *m[READ_MAX];
         uint32_t count = 0;
-        if (store_read(p->store, c->group, name, after, m, READ_MAX, &count) != DUN_OK ||
+        if (store_log_read(p->store, c->group, name, after, m, READ_MAX, &count) != DUN_OK ||
             count == 0) {
             sim_fail(s, "%s cannot read %s after seq %" PRIu64 " of %" PRIu64, p->name, c->name,
                      after, pos.seq);
@@ -342,6 +344,9 @@ static void epoch_new(struct sim *s, uint32_t group, uint64_t epoch, uint64_t er
 static void check_life(struct sim *s, struct sim_peer *p, uint32_t group,
                        const struct node_group *now)
 {
+    /* What incomplete files held binds nobody, so the peer may drop it (cluster/vsr/vsr_seed.c). */
+    if (p->journal != NULL && !p->was_normal[group] && now->status == VSR_RECOVERING)
+        p->had[group] = *now;
     const struct node_group *had = &p->had[group];
     if (now->era < had->era || (now->era == had->era && now->view < had->view))
         sim_fail(s,
@@ -394,34 +399,88 @@ static void check_group(struct sim *s, struct sim_peer *p, uint32_t group, bool 
     }
 }
 
-void sim_check_step(struct sim *s, struct sim_peer *p)
+void sim_check_observe(void *peer, const struct vsr_applied *a)
 {
-    const struct node_out *out = node_out(p->node);
-    if (!sim_is_voter(s, p->index)) return;
-    for (; p->commits_seen < out->commit_count && !s->failed; p->commits_seen++) {
-        const struct node_commit *c = &out->commits[p->commits_seen];
-        struct node_group now;
-        if (s->o.edges && c->msg->channel[0] == '~') continue; /* a read barrier */
-        node_group(p->node, c->group, &now);
-        check_commit(s, p, c, now.log_era, out->resync[c->group]);
+    struct sim_peer *p = peer;
+    p->resync[a->group] |= a->result.resync;
+    if (a->result.msg == NULL) return;
+    if (p->applied_count == p->applied_cap) {
+        p->applied_cap = p->applied_cap == 0 ? 16 : 2 * p->applied_cap;
+        p->applied = dun_realloc(p->applied, p->applied_cap * sizeof *p->applied);
     }
-    for (uint32_t g = 0; g < s->o.groups && !s->failed; g++)
-        check_group(s, p, g, out->resync_any && out->resync[g]);
+    p->applied[p->applied_count++] =
+        (struct node_commit){a->group, a->op, store_msg_ref(a->result.msg)};
 }
 
-void sim_check_peer_new(struct sim *s, struct sim_peer *p)
+/* (9) */
+static void check_reported(struct sim *s, struct sim_peer *p)
+{
+    const struct node_out *out = node_out(p->node);
+    bool same = out->commit_count - p->commits_seen == p->applied_count;
+    for (uint32_t i = 0; i < p->applied_count && same; i++)
+        same = out->commits[p->commits_seen + i].msg == p->applied[i].msg;
+    for (uint32_t g = 0; g < s->o.groups; g++)
+        same &= !p->resync[g] || (out->resync_any && out->resync[g]);
+    if (!same) sim_fail(s, "%s does not report what its groups have applied", p->name);
+    p->commits_seen = out->commit_count;
+}
+
+static void check_groups(struct sim *s, struct sim_peer *p)
+{
+    for (uint32_t i = 0; i < p->applied_count; i++) {
+        const struct node_commit *c = &p->applied[i];
+        struct node_group now;
+        node_group(p->node, c->group, &now);
+        bool barrier = c->msg->channel[0] == '~';
+        if (!barrier && !s->failed) check_commit(s, p, c, now.log_era, p->resync[c->group]);
+        store_msg_unref(c->msg);
+    }
+    p->applied_count = 0;
+    for (uint32_t g = 0; g < s->o.groups; g++) {
+        if (!s->failed) check_group(s, p, g, p->resync[g]);
+        p->resync[g] = false;
+    }
+}
+
+void sim_check_step(struct sim *s, struct sim_peer *p)
+{
+    if (!sim_is_voter(s, p->index)) {
+        if (p->applied_count != 0) sim_fail(s, "%s holds groups, but nobody wants it", p->name);
+        return;
+    }
+    if (!p->cached) check_reported(s, p);
+    if (dun_id_equal(node_id(p->node), p->id)) check_groups(s, p); /* else it has dropped them */
+}
+
+static void reset_groups(struct sim *s, struct sim_peer *p)
 {
     for (uint32_t g = 0; g < s->o.groups; g++) {
-        p->was_normal[g] = false;
         p->range_first[g] = 1;
         p->range_last[g] = 0;
         p->range_era[g] = 0;
         p->epoch_seen[g] = 0;
         p->had[g] = (struct node_group){0};
     }
-    for (uint32_t c = 0; c < s->o.channels; c++)
-        p->cursor[c] = (struct sim_cursor){0};
+    memset(p->cursor, 0, sizeof p->cursor);
+}
+
+void sim_check_groups_new(struct sim *s, struct sim_peer *p)
+{
+    reset_groups(s, p);
+    memset(p->was_normal, 0, sizeof p->was_normal);
+    memset(p->on_disk, 0, sizeof p->on_disk);
+}
+
+void sim_check_start(struct sim *s, struct sim_peer *p)
+{
     p->commits_seen = 0;
+    if (p->keeps_id)
+        reset_groups(s, p);
+    else
+        sim_check_groups_new(s, p);
+    if (p->journal == NULL) return;
+    memset(p->resync, true, sizeof p->resync); /* the store has what the files had */
+    check_groups(s, p);
 }
 
 /* What the digests of a group stand for: unchanged, they need no new look. */

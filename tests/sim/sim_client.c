@@ -260,7 +260,7 @@ static void refused_full(struct sim *s, uint32_t attempt)
     struct sim_attempt *a = &s->attempts[attempt];
     struct sim_publish *pub = &s->publishes[a->publish];
     SIM_COVER(s, FULLS);
-    a->definitely_not = a->full = true;
+    a->definitely_not = true;
     if (a->committed != 0) sim_fail(s, "attempt %u was answered 'full' but is committed", attempt);
     if (s->o.keys_max == 0 && s->o.channels_max == 0)
         sim_fail(s, "attempt %u was answered 'full', but the tables have room", attempt);

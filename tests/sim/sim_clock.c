@@ -69,6 +69,16 @@ bool sim_clock_may_have_passed(const struct sim *s, uint64_t since_us, uint64_t 
     return (s->now_us - since_us) * RATES >= ms * 1000;
 }
 
+bool sim_clock_may_have_aged(struct sim *s, uint64_t since_us, uint64_t ms, const char *what)
+{
+    if (sim_clock_may_have_passed(s, since_us, ms)) return true;
+    uint64_t rest_ms = ms > s->false_downtime_ms ? ms - s->false_downtime_ms : 0;
+    if (!sim_clock_may_have_passed(s, since_us, rest_ms)) return false;
+    sim_fail_named(s, "clock_at_start", "%s has expired by the wall clock of a starting peer",
+                   what);
+    return true;
+}
+
 uint64_t sim_clock_at_us(const struct sim *s, const struct sim_peer *p, uint64_t mono_ms)
 {
     uint64_t now_ms = sim_mono_ms(s, p);

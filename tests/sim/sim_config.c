@@ -48,7 +48,7 @@ static bool is_over(const struct sim_group *g, const struct sim_config *c)
 
 bool sim_config_counts_on(const struct sim_peer *p)
 {
-    return p->up && !p->draining && !p->broken && !p->replaced;
+    return sim_peer_remembers(p) && !p->broken && !p->replaced;
 }
 
 /* Seats whose memory is there, apart from that of @without. */
@@ -101,11 +101,14 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
+    if (sim_loss_barred(s) && !s->formed) {
+        sim_fail_named(s, "founding_race", "%s founds group %u a second time", p->name, group);
+        s->loss_excused = true;
+    }
     if (sim_loss_barred(s) && s->o.voters % 2 != 0)
         sim_fail(s, "%s: group %u has a new era, though no majority was lost", p->name, group);
     bool alive = seats_left(s, &old->roster, SIM_PEERS_MAX) != 0;
     if (alive && (gave_up(s) || !roster_same_names(&old->roster, now->roster))) s->forked = true;
-    if (s->o.candidates) s->forked = true;
     for (uint32_t i = 0; i < s->o.voters && !s->forked && !gave_up(s); i++) {
         const struct sim_peer *q = &s->peers[i];
         if (q->up && roster_is_member(&old->roster, q->name, q->id) &&

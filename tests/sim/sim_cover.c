@@ -20,3 +20,16 @@ void sim_cover_peer(struct sim *s, const struct sim_peer *p)
     c[SIM_COVER_EXPIRED] += t.expired;
     c[SIM_COVER_EVICTED] += t.evicted;
 }
+
+void sim_cover_run(struct sim *s)
+{
+    uint64_t *c = s->cover.counts;
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        if (s->peers[i].up) sim_cover_peer(s, &s->peers[i]);
+    c[SIM_COVER_FAULTS] = s->fault_count;
+    c[SIM_COVER_PUBLISHES] = s->publish_count;
+    c[SIM_COVER_WITH_EDGES] = c[SIM_COVER_EDGE_COMMITS] != 0;
+    c[SIM_COVER_WITH_DIRECTORIES] = s->o.directories != 0;
+    c[SIM_COVER_WITH_ALL] = c[SIM_COVER_WITH_EDGES] != 0 && c[SIM_COVER_WITH_DIRECTORIES] != 0 &&
+                            c[SIM_COVER_CHANGES] != 0 && c[SIM_COVER_UNEVEN] != 0;
+}

@@ -1,4 +1,5 @@
-/* tests/sim/sim_edge.c: guests as edges, with clients that publish and read as transport/hub does.
+/* tests/sim/sim_edge.c: edges, with clients that publish and read as transport/hub does.
+ * Where the voters change, the readers also come to those, and stay while a peer changes its role.
  * sim_subscriber.c judges what the readers get. Beyond that:
  * (1) An edge commits what was committed at each position, without a hole or a repeat. It jumps only
  *     to a new epoch, or over a message that its voter need not have any more.
@@ -21,6 +22,7 @@ enum {
     ASK_PPM = 100000,
     BREAK_PPM = 100000, /* of the publishes, those after which the connection breaks */
     RECENT_MS = 10000,  /* what a voter promises */
+    NOTICE_US = 500000, /* until a voter acts on the gossip */
     PLENTY = 64 << 20
 };
 
@@ -73,13 +75,12 @@ static struct node_status status_of(const struct sim_peer *p)
     return now;
 }
 
-void sim_edge_draw(struct sim_options *o, int edges)
+void sim_edge_draw(struct sim_options *o, uint32_t count)
 {
     struct dun_prng p;
     dun_prng_seed(&p, o->seed ^ 0xed6e5ed6e5ed6e50U);
-    if (edges == 0 || o->hot || o->shortage != SIM_PLENTY) return;
     o->edges = true;
-    o->guests = edges > 0 ? (uint32_t)edges : (uint32_t)dun_prng_range(&p, 1, SIM_GUESTS_MAX);
+    o->guests = count != 0 ? count : (uint32_t)dun_prng_range(&p, 1, SIM_GUESTS_MAX);
     if (dun_prng_chance(&p, 300000)) o->history_size = 0;
     if (o->groups <= 2 && dun_prng_chance(&p, 200000)) { /* a round takes several packets */
         o->data_bytes_max = 60000;
@@ -89,12 +90,19 @@ void sim_edge_draw(struct sim_options *o, int edges)
     if (dun_prng_chance(&p, 300000)) o->cache_bytes = (uint32_t)dun_prng_range(&p, 500, 20000);
 }
 
+/* The first of the peers that readers come to. */
+static uint32_t first_place(const struct sim *s)
+{
+    return sim_change_names(s) ? 0 : s->o.voters;
+}
+
 void sim_edge_start(struct sim *s)
 {
-    if (!s->o.edges) return;
+    uint32_t places = s->peer_count - first_place(s);
+    if (!s->o.edges && !sim_change_names(s)) return;
     struct sim_edges *e = s->edges = dun_calloc(1, sizeof *e);
     dun_prng_seed(&e->prng, s->o.seed ^ 0xed6eU);
-    e->count = READERS_PER_EDGE * s->o.guests;
+    e->count = s->o.edges ? READERS_PER_EDGE * places : places;
     e->readers = dun_calloc(e->count, sizeof *e->readers);
     e->cookie = COOKIE_BASE;
     for (uint32_t i = 0; i < e->count; i++) {
@@ -122,6 +130,12 @@ static dun_err request(struct sim *s, const struct reader *r, struct edge_reques
     q.turn = status_of(&s->peers[r->u.peer]).edge.turn;
     q.channel = name_of(s, r->u.channel);
     return sim_peer_command(s, r->u.peer, &ev);
+}
+
+static void leave(struct sim *s, struct reader *r)
+{
+    r->state = READER_AWAY;
+    (void)request(s, r, (struct edge_request){.type = EDGE_CLOSE, .cookie = r->opened});
 }
 
 static void ask(struct sim *s, struct reader *r, struct edge_range range)
@@ -184,7 +198,13 @@ static void place(struct sim *s, struct reader *r)
     struct sim_subscriber *u = &r->u;
     struct store_position pos = position(s, &s->peers[u->peer], u->channel);
     if (!u->at.valid) u->at = (struct sim_cursor){true, pos.epoch, pos.seq};
-    if (pos.epoch != u->at.epoch || pos.seq < u->at.seq || chance(s, 200000)) {
+    bool placed = pos.epoch == u->at.epoch && pos.seq >= u->at.seq;
+    if (!pos.cached && !placed) { /* at a voter it waits for a log that lags */
+        uint32_t group = s->channels[u->channel].group;
+        bool newer = sim_check_epoch(s, group, pos.epoch) > sim_check_epoch(s, group, u->at.epoch);
+        if (pos.epoch == u->at.epoch || !(newer || s->forked)) return;
+    }
+    if (pos.cached && (!placed || chance(s, 200000))) {
         ask(s, r, (struct edge_range){.last = UINT64_MAX, .current = true});
         return;
     }
@@ -226,14 +246,14 @@ static void take_page(struct sim *s, struct reader *r, const struct edge_page *p
 
 static void come(struct sim *s, struct reader *r)
 {
-    uint32_t index = s->o.voters + pick(s, s->o.guests);
+    uint32_t index = first_place(s) + pick(s, s->peer_count - first_place(s));
     struct sim_peer *p = &s->peers[index];
-    if (!p->up || p->paused || !status_of(p).ready) return;
+    if (!p->up || p->paused || p->broken || !status_of(p).ready) return;
     r->u.peer = index;
     r->u.life = p->life;
     r->state = READER_OPENS;
     r->opened = r->asked = ++s->edges->cookie;
-    if (position(s, p, r->u.channel).epoch == 0) p->cursor[r->u.channel].valid = false;
+    if (position(s, p, r->u.channel).epoch == 0) p->shown[r->u.channel].valid = false;
     dun_err e = request(s, r, (struct edge_request){.type = EDGE_OPEN, .cookie = r->opened});
     if (e != DUN_OK) sim_fail(s, "%s does not open a channel: %s", p->name, dun_err_text(e));
 }
@@ -241,15 +261,14 @@ static void come(struct sim *s, struct reader *r)
 static void look(struct sim *s, struct reader *r)
 {
     const struct sim_peer *p = &s->peers[r->u.peer];
-    if (r->state != READER_AWAY && (!p->up || p->life != r->u.life)) r->state = READER_AWAY;
+    if (!p->up || p->life != r->u.life || p->broken) r->state = READER_AWAY;
     if (r->state == READER_AWAY) {
         come(s, r);
     } else if (p->paused) {
         return;
     } else if (status_of(p).service < NODE_KEEPS || (s->faults_on && chance(s, MOVE_PPM))) {
-        r->state = READER_AWAY;
-        (void)request(s, r, (struct edge_request){.type = EDGE_CLOSE, .cookie = r->opened});
-    } else if (r->state == READER_LIVE && s->load_on && chance(s, ASK_PPM)) {
+        leave(s, r);
+    } else if (r->state == READER_LIVE && p->cached && s->load_on && chance(s, ASK_PPM)) {
         ask(s, r, (struct edge_range){.last = UINT64_MAX, .current = true});
     } else if (r->state == READER_LIVE) {
         read_on(s, r);
@@ -258,17 +277,44 @@ static void look(struct sim *s, struct reader *r)
     }
 }
 
+static bool is_at(const struct reader *r, const struct sim_peer *p)
+{
+    return r->state != READER_AWAY && r->u.peer == p->index && r->u.life == p->life;
+}
+
+bool sim_edge_is_read(const struct sim *s, const struct sim_peer *p, uint32_t channel)
+{
+    for (uint32_t i = 0; s->edges != NULL && i < s->edges->count; i++) {
+        const struct reader *r = &s->edges->readers[i];
+        if (is_at(r, p) && r->state != READER_OPENS && r->u.channel == channel) return true;
+    }
+    return false;
+}
+
+void sim_edge_new_turn(struct sim *s, const struct sim_peer *p)
+{
+    for (uint32_t i = 0; i < s->edges->count && !s->failed; i++) {
+        struct reader *r = &s->edges->readers[i];
+        if (!is_at(r, p)) continue;
+        r->opened = NODE_COOKIE_NONE;
+        if (r->state == READER_OPENS) r->opened = r->asked = ++s->edges->cookie;
+        if (request(s, r, (struct edge_request){.type = EDGE_OPEN, .cookie = r->opened}) != DUN_OK)
+            sim_fail(s, "%s does not open a channel again", p->name);
+    }
+}
+
 /* ---- what an edge reports ---- */
 
 static void check_jump(struct sim *s, const struct sim_peer *p, uint32_t channel)
 {
-    const struct sim_cursor *had = &p->cursor[channel];
+    const struct sim_cursor *had = &p->shown[channel];
     struct node_status now = status_of(p);
     int64_t lost = sim_check_at(s, channel, had->epoch, had->seq + 1);
     SIM_COVER(s, EDGE_JUMPS);
     for (uint32_t i = 0; i < s->o.voters && lost >= 0 && s->o.max_memory >= PLENTY; i++) {
         uint64_t at_us = s->attempts[lost].at_us;
         if (strcmp(s->peers[i].name, now.edge.voter) == 0 && at_us > s->edges->whole_us[i] &&
+            at_us > s->peers[i].runs_since_us + NOTICE_US && /* its files lack recent messages */
             !sim_clock_may_have_passed(s, at_us, RECENT_MS))
             sim_fail(s, "%s passes over seq %" PRIu64 " of %s, which %s must still have", p->name,
                      had->seq + 1, s->channels[channel].name, now.edge.voter);
@@ -279,7 +325,7 @@ static void check_jump(struct sim *s, const struct sim_peer *p, uint32_t channel
 static void check_next(struct sim *s, struct sim_peer *p, uint32_t channel, struct sim_cursor at,
                        bool resync)
 {
-    struct sim_cursor *had = &p->cursor[channel];
+    struct sim_cursor *had = &p->shown[channel];
     uint32_t group = s->channels[channel].group;
     bool same = had->epoch == at.epoch;
     if (had->valid && (!same || had->seq != at.seq)) {
@@ -300,10 +346,9 @@ static void check_next(struct sim *s, struct sim_peer *p, uint32_t channel, stru
 void sim_edge_check_step(struct sim *s, struct sim_peer *p)
 {
     const struct node_out *out = node_out(p->node);
-    if (sim_is_voter(s, p->index)) {
-        if (out->resync_any) s->edges->whole_us[p->index] = s->now_us;
-        return;
-    }
+    if (sim_is_voter(s, p->index) && (out->resync_any || p->cached))
+        s->edges->whole_us[p->index] = s->now_us;
+    if (!p->cached) return;
     for (; p->commits_seen < out->commit_count && !s->failed; p->commits_seen++) {
         const struct node_commit *c = &out->commits[p->commits_seen];
         uint32_t channel = 0;
@@ -314,12 +359,12 @@ void sim_edge_check_step(struct sim *s, struct sim_peer *p)
                      c->msg->channel);
         check_next(s, p, channel, (struct sim_cursor){true, c->msg->epoch, c->msg->prev_seq},
                    out->resync[c->group]);
-        p->cursor[channel].seq = c->msg->seq;
+        p->shown[channel].seq = c->msg->seq;
         SIM_COVER(s, EDGE_COMMITS);
     }
     for (uint32_t c = 0; c < s->o.channels && !s->failed; c++) {
         struct store_position pos = position(s, p, c);
-        if (pos.epoch != 0)
+        if (pos.cached && pos.epoch != 0)
             check_next(s, p, c, (struct sim_cursor){true, pos.epoch, pos.seq},
                        out->resync[s->channels[c].group]);
     }
@@ -335,7 +380,7 @@ bool sim_edge_reply(struct sim *s, const struct sim_peer *p, const struct node_r
     struct sim_cursor at = {true, r->epoch, r->seq};
     if (r->epoch != e->acked[channel].epoch || r->seq > e->acked[channel].seq)
         e->acked[channel] = at;
-    if (sim_is_voter(s, p->index)) return false;
+    if (!p->cached) return false;
     struct store_position pos = position(s, p, channel);
     check_floor(s, p, channel, at, &pos);
     SIM_COVER(s, EDGE_PUBLISHES);
@@ -359,7 +404,7 @@ void sim_edge_offer(struct sim *s, const struct sim_peer *p, const struct node_o
     if (out->commit_count == 0 && out->page_count == 0 && !out->resync_any) return;
     for (uint32_t i = 0; i < s->edges->count && !s->failed; i++) {
         struct reader *r = &s->edges->readers[i];
-        if (r->state == READER_AWAY || r->u.peer != p->index || r->u.life != p->life) continue;
+        if (!is_at(r, p)) continue;
         if (r->state == READER_LIVE && !r->u.slow) offer(s, r, out);
         for (uint32_t k = 0; k < out->page_count; k++)
             if (out->pages[k].cookie == r->asked) take_page(s, r, &out->pages[k]);
@@ -396,7 +441,6 @@ static void publish(struct sim *s, uint32_t index)
 
 void sim_edge_sample(struct sim *s)
 {
-    enum { NOTICE_US = 500000 }; /* until a voter acts on the gossip */
     struct sim_edges *e = s->edges;
     for (uint32_t i = 0; i < s->o.voters; i++) {
         const struct sim_peer *p = &s->peers[i];
@@ -411,7 +455,7 @@ void sim_edge_sample(struct sim *s)
         if (moves > e->moves[i]) SIM_COVER(s, EDGE_MOVES);
         e->moves[i] = moves;
         node_check(p->node);
-        if (s->load_on && chance(s, PUBLISH_PPM / s->o.guests)) publish(s, i);
+        if (s->o.edges && s->load_on && chance(s, PUBLISH_PPM / s->o.guests)) publish(s, i);
     }
     for (uint32_t i = 0; i < e->count && !s->failed; i++)
         look(s, &e->readers[i]);

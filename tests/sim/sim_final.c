@@ -9,12 +9,17 @@ static bool healed(const struct sim *s, uint32_t i)
     return s->peers[i].up && !s->peers[i].paused && !s->peers[i].broken;
 }
 
+static bool reads_groups(const struct sim *s, uint32_t i)
+{
+    return healed(s, i) && !s->peers[i].cached;
+}
+
 static bool group_converged(struct sim *s, uint32_t group, char *why, size_t size)
 {
     struct node_group first = {.status = VSR_STATUS_COUNT};
     uint32_t primaries = 0;
     for (uint32_t i = 0; i < s->o.voters; i++) {
-        if (!healed(s, i)) continue;
+        if (!reads_groups(s, i)) continue;
         struct node_group now;
         node_group(s->peers[i].node, group, &now);
         if (first.status == VSR_STATUS_COUNT) first = now;
@@ -55,9 +60,12 @@ bool sim_converged(struct sim *s, char *why, size_t size)
     }
     for (uint32_t g = 0; g < s->o.groups; g++)
         if (!group_converged(s, g, why, size)) return false;
-    if (!sim_change_converged(s, why, size)) return false;
-    for (uint32_t i = 0; i < s->o.voters && s->edges != NULL; i++)
-        if (healed(s, i) && !sim_edge_converged(s, &s->peers[i], why, size)) return false;
+    const struct sim_peer *voter = s->peers;
+    while (!reads_groups(s, voter->index))
+        voter++; /* there is one, since each group has a primary */
+    if (!sim_change_converged(s, voter, why, size)) return false;
+    if (!sim_role_converged(s, voter->had[0].roster, why, size)) return false;
+    if (s->edges != NULL && !sim_edge_converged(s, voter, why, size)) return false;
     if (s->pending == 0 && sim_client_unanswered(s) == 0) return true;
     snprintf(why, size, "%u publishes are not settled, %u tries not answered", s->pending,
              sim_client_unanswered(s));
@@ -156,18 +164,24 @@ static void check_peer(struct sim *s, struct sim_peer *p)
                          p->name, g, now.commit, group->histories[h].op_max);
         store_check(p->store, g);
     }
-    for (uint32_t c = 0; c < s->o.channels && !s->failed; c++) {
+    for (uint32_t c = 0; c < s->o.channels && !s->failed; c++)
         check_epoch_whole(s, p, c);
-        check_log(s, p, c);
-    }
     node_check(p->node);
 }
 
-void sim_check_final(struct sim *s)
+void sim_check_apart(struct sim *s)
 {
     sim_check_digests(s, true);
     for (uint32_t i = 0; i < s->attempt_count && !s->failed; i++)
         if (s->attempts[i].acked) check_acked(s, i);
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        for (uint32_t c = 0; c < s->o.channels && reads_groups(s, i) && !s->failed; c++)
+            check_log(s, &s->peers[i], c);
+}
+
+void sim_check_final(struct sim *s)
+{
+    sim_check_apart(s);
     for (uint32_t i = 0; i < s->publish_count && !s->failed; i++) {
         const struct sim_publish *pub = &s->publishes[i];
         if (pub->keyed && pub->state == SIM_PUB_ACKED && pub->position_count != 1 &&
@@ -175,5 +189,5 @@ void sim_check_final(struct sim *s)
             sim_fail(s, "key k%u has %u messages", i, pub->position_count);
     }
     for (uint32_t i = 0; i < s->o.voters && !s->failed; i++)
-        if (healed(s, i)) check_peer(s, &s->peers[i]);
+        if (reads_groups(s, i)) check_peer(s, &s->peers[i]);
 }

@@ -1,10 +1,11 @@
 /* tests/sim/sim_main.c: dunlin-sim: runs seeds and says which ones fail. Each
  * job is a process of its own, so an assertion inside a peer costs one seed. */
-#include "sim.h"
+#include "sim_report.h"
 
 #include "cluster/rules.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <math.h>
 #include <poll.h>
 #include <signal.h>
@@ -26,95 +27,99 @@ static const struct {
 #undef X
 };
 
-static const char *const members_names[SIM_MEMBERS_COUNT] = {"any", "fixed", "changes",
-                                                             "candidates"};
-
 struct settings {
-    uint64_t seeds, first, minutes;
+    uint64_t seeds, first;
+    double minutes;
     uint32_t jobs;
     struct sim_choice choice;
     double until_s;
     bool events, verbose, find, replay;
-    const char *schedule;
+    const char *schedule, *json;
 };
-
-struct record { /* what a job tells the parent */
-    uint64_t seed;
-    uint64_t hash;
-    uint32_t state; /* 0 started, 1 passed, 2 failed */
-    struct sim_cover cover;
-};
-
-_Static_assert(sizeof(struct record) <= 512, "a pipe takes so much at once (PIPE_BUF)");
 
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
-    "                  [--profile default|loss|any] [--swarm 1..6] [--jobs N]\n"
-    "                  [--members fixed|changes|candidates|any] [--edges 1..100|any]\n"
+    "                  [--profile default|loss|any] [--swarm 1..7] [--jobs N]\n"
+    "                  [--members fixed|changes|candidates|any] [--edges 1..100|some|none|any]\n"
+    "                  [--directories some|none|any] [--open FILE] [--json FILE]\n"
     "                  [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
-    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..5:\n"
+    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..6:\n"
     "what a seed meant before later swarms added dimensions (sim_options.c).\n"
+    "--open: a fault that FILE lists is reported, and fails no seed (tests/sim/open.txt).\n"
+    "--json: write the totals and each fault, with the command that replays it, to FILE.\n"
     "--replay runs each seed twice and compares; --find ends well at the first violation.\n"
     "exit status: 0 clean, 1 violation, 64 bad usage\n";
 
 static void print_line(const struct sim *s)
 {
-    printf("seed=%" PRIu64
-           " commit=%s voters=%u founding=%s founders=%u profile=%s loss_timeout_ms=%" PRIu64
-           " groups=%u ops=%" PRIu64 " publishes=%u faults=%u virtual_ms=%" PRIu64
-           " converged_ms=%" PRIu64 " events=%" PRIu64 " digest=%016" PRIx64 "\n",
+    printf("seed=%" PRIu64 " commit=%s voters=%u founding=%s founders=%u edges=%u directories=0x%x"
+           " sync=%s profile=%s loss_timeout_ms=%" PRIu64 " groups=%u ops=%" PRIu64
+           " publishes=%u faults=%u virtual_ms=%" PRIu64 " converged_ms=%" PRIu64 " events=%" PRIu64
+           " digest=%016" PRIx64 "\n",
            s->o.seed, DUN_GIT_COMMIT, s->o.voters, s->o.candidates ? "count" : "list",
-           s->o.founders, s->o.loss_profile ? "loss" : "default", s->o.loss_timeout_ms, s->o.groups,
-           s->commits, s->publish_count, s->fault_count, s->now_us / 1000, s->converged_ms,
-           s->events, s->hash);
-    if (s->failed)
-        printf("seed=%" PRIu64 " VIOLATION at %" PRIu64 ".%03" PRIu64 " ms: %s\n", s->o.seed,
-               s->now_us / 1000, s->now_us % 1000, s->violation);
+           s->o.founders, s->o.guests, s->o.directories, s->o.sync_always ? "always" : "background",
+           s->o.loss_profile ? "loss" : "default", s->o.loss_timeout_ms, s->o.groups, s->commits,
+           s->publish_count, s->fault_count, s->now_us / 1000, s->converged_ms, s->events, s->hash);
+    if (s->open_check != NULL)
+        printf("seed=%" PRIu64 " open fault sim/%s: %s\n", s->o.seed, s->open_check,
+               s->open_message);
+    sim_print_violation(s);
     fflush(stdout);
 }
 
-static struct sim_cover run_cover; /* of the last run */
+static void set_fault(struct sim_result *r, enum sim_outcome outcome, const char *check,
+                      const char *message)
+{
+    r->outcome = outcome;
+    snprintf(r->check, sizeof r->check, "%s", check != NULL ? check : "violation");
+    snprintf(r->message, sizeof r->message, "%s", message);
+}
 
-static bool run_once(const struct settings *set, uint64_t seed, bool quiet, uint64_t *hash)
+static struct sim_result run_once(const struct settings *set, uint64_t seed, bool quiet,
+                                  uint64_t *hash)
 {
     static struct sim s; /* large */
     struct sim_options o;
     sim_options_swarm(&o, seed, &set->choice);
     sim_init(&s, &o, set->events && !quiet);
     sim_run(&s);
-    bool ok = !s.failed;
+    sim_cover_run(&s);
+    struct sim_result r = {.seed = seed, .outcome = SIM_PASSED, .cover = s.cover};
+    if (s.open_check != NULL) set_fault(&r, SIM_MET_OPEN_FAULT, s.open_check, s.open_message);
+    bool listed = s.check != NULL && sim_open_is_listed(s.check); /* but the run could not go on */
+    if (s.failed) set_fault(&r, listed ? SIM_MET_OPEN_FAULT : SIM_FAILED, s.check, s.violation);
     *hash = s.hash;
-    if (!quiet) run_cover = s.cover;
-    if (!quiet && (set->verbose || (!ok && !set->find))) print_line(&s);
-    if (!quiet && !ok && set->find && set->verbose) print_line(&s);
+    if (!quiet && (set->verbose || (r.outcome != SIM_PASSED && !set->find))) print_line(&s);
     sim_deinit(&s);
-    return ok;
+    return r;
 }
 
-static bool run_seed(const struct settings *set, uint64_t seed, uint64_t *hash)
+static struct sim_result run_seed(const struct settings *set, uint64_t seed)
 {
-    bool ok = run_once(set, seed, false, hash);
-    uint64_t again = 0;
-    if (!ok && set->find && dun_mutation != 0) {
+    uint64_t hash = 0, again = 0;
+    struct sim_result r = run_once(set, seed, false, &hash);
+    if (r.outcome == SIM_FAILED && set->find && dun_mutation != 0) {
         int mutation = dun_mutation; /* the finding counts if it is the mutation's */
         dun_mutation = 0;
-        ok = !run_once(set, seed, true, &again);
+        if (run_once(set, seed, true, &again).outcome == SIM_FAILED) r.outcome = SIM_PASSED;
         dun_mutation = mutation;
     }
-    if (!set->replay) return ok;
-    bool ok_again = run_once(set, seed, true, &again);
-    if (ok == ok_again && *hash == again) return ok;
+    if (!set->replay) return r;
+    if (run_once(set, seed, true, &again).outcome == r.outcome && hash == again) return r;
     printf("seed=%" PRIu64 " REPLAY differs: digest=%016" PRIx64 " and %016" PRIx64 "\n", seed,
-           *hash, again);
+           hash, again);
     fflush(stdout);
-    return false;
+    set_fault(&r, SIM_FAILED, "replay", "two runs of the seed differ");
+    return r;
 }
 
-static void tell(int fd, struct record r)
+_Static_assert(sizeof(struct sim_result) <= PIPE_BUF, "a pipe takes so much at once");
+
+static void tell(int fd, const struct sim_result *r)
 {
-    if (write(fd, &r, sizeof r) != (ssize_t)sizeof r) _exit(2); /* the parent has gone */
+    if (write(fd, r, sizeof *r) != (ssize_t)sizeof *r) _exit(2); /* the parent has gone */
 }
 
 /* For the end of a hunt and the speed only; a run knows virtual time alone. */
@@ -129,12 +134,10 @@ static double seconds(void)
 static void job(const struct settings *set, uint64_t seed, uint64_t end, uint64_t step, int fd)
 {
     for (; seed < end && seconds() < set->until_s; seed += step) {
-        tell(fd, (struct record){.seed = seed});
-        uint64_t hash = 0;
-        bool ok = run_seed(set, seed, &hash);
-        tell(fd,
-             (struct record){.seed = seed, .hash = hash, .state = ok ? 1 : 2, .cover = run_cover});
-        if (!ok && set->find) break;
+        tell(fd, &(struct sim_result){.seed = seed, .outcome = SIM_STARTED});
+        struct sim_result r = run_seed(set, seed);
+        tell(fd, &r);
+        if (r.outcome == SIM_FAILED && set->find) break;
     }
 }
 
@@ -164,38 +167,19 @@ static bool spawn(struct worker *w, const struct settings *set, uint64_t end)
     return true;
 }
 
-struct totals {
-    uint64_t passed, failed, first_found;
-    struct sim_cover cover;                /* sums */
-    uint64_t cover_seeds[SIM_COVER_COUNT]; /* seeds in which it happened at all */
-};
-
-static void count(struct totals *t, uint64_t seed, bool ok, const struct sim_cover *c)
-{
-    for (uint32_t i = 0; i < SIM_COVER_COUNT; i++) {
-        t->cover.counts[i] += c->counts[i];
-        t->cover_seeds[i] += c->counts[i] != 0;
-    }
-    if (ok)
-        t->passed++;
-    else
-        t->failed++;
-    if (!ok && (t->first_found == 0 || seed < t->first_found)) t->first_found = seed;
-}
-
-/* One record, or the end of the job: then what it was at has failed, and a new
+/* One result, or the end of the job: then what it was at has failed, and a new
  * job goes on behind it. false: nothing more to come from it. */
 static bool worker_read(struct worker *w, const struct settings *set, uint64_t end,
-                        struct totals *t)
+                        struct sim_report *t)
 {
-    struct record r;
+    struct sim_result r;
     ssize_t n = read(w->fd, &r, sizeof r);
     if (n == (ssize_t)sizeof r) {
-        w->in_seed = r.state == 0;
+        w->in_seed = r.outcome == SIM_STARTED;
         w->running = r.seed;
-        if (r.state != 0) {
+        if (!w->in_seed) {
             w->next = r.seed + set->jobs;
-            count(t, r.seed, r.state == 1, &r.cover);
+            sim_report_add(t, &r);
         }
         return true;
     }
@@ -203,43 +187,39 @@ static bool worker_read(struct worker *w, const struct settings *set, uint64_t e
     close(w->fd);
     waitpid(w->pid, &status, 0);
     if (!w->in_seed) return false;
-    count(t, w->running, false, &(struct sim_cover){{0}});
-    if (!set->find)
-        printf("seed=%" PRIu64 " commit=%s VIOLATION: the peers' code ended the process (%s %d)\n",
-               w->running, DUN_GIT_COMMIT, WIFSIGNALED(status) ? "signal" : "status",
-               WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    r = (struct sim_result){.seed = w->running, .outcome = SIM_FAILED, .check = "crash"};
+    snprintf(r.message, sizeof r.message, "the peers' code ended the process (%s %d)",
+             WIFSIGNALED(status) ? "signal" : "status",
+             WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    sim_report_add(t, &r);
+    if (!set->find || set->verbose)
+        printf("seed=%" PRIu64 " commit=%s VIOLATION: %s\n", r.seed, DUN_GIT_COMMIT, r.message);
     w->next = w->running + set->jobs;
     return !set->find && w->next < end && spawn(w, set, end);
 }
 
-static void print_totals(const struct settings *set, const struct totals *t, double spent_s)
+static void print_progress(const struct sim_report *t, double spent_s)
 {
-    uint64_t all = t->passed + t->failed;
-    for (uint32_t i = 0; all > 1 && i < SIM_COVER_COUNT; i++)
-        printf("  %-20s %10" PRIu64 "  in %5.1f %% of the seeds\n", sim_cover_names[i],
-               t->cover.counts[i], 100.0 * (double)t->cover_seeds[i] / (double)all);
-    if (all > 1)
-        printf("seeds from %" PRIu64 ", %.0f s, %.1f seeds/s, %u jobs\n", set->first, spent_s,
-               (double)all / spent_s, set->jobs);
-    printf("%" PRIu64 " passed, %" PRIu64 " failed\n", t->passed, t->failed);
-    if (t->failed == 0 || all == 1) return;
-    printf("first failure: dunlin-sim --swarm %u --seed %" PRIu64, set->choice.swarm,
-           t->first_found);
-    if (set->choice.voters != 0) printf(" --voters %u", set->choice.voters);
-    if (set->choice.loss_profile >= 0)
-        printf(" --profile %s", set->choice.loss_profile != 0 ? "loss" : "default");
-    if (set->choice.edges < 0) printf(" --edges any");
-    if (set->choice.edges > 0) printf(" --edges %d", set->choice.edges);
-    if (set->choice.members != SIM_MEMBERS_ANY)
-        printf(" --members %s", members_names[set->choice.members]);
-    printf(" --events\n");
+    fprintf(stderr, "%.0f min: %" PRIu64 " seeds, %" PRIu64 " failed, %.1f seeds/s\n", spent_s / 60,
+            t->seeds, t->failed, (double)t->seeds / spent_s);
 }
 
-static void print_progress(const struct totals *t, double spent_s)
+static int conclude(const struct settings *set, struct sim_report *t, double spent_s)
 {
-    uint64_t all = t->passed + t->failed;
-    fprintf(stderr, "%.0f min: %" PRIu64 " seeds, %" PRIu64 " failed, %.1f seeds/s\n", spent_s / 60,
-            all, t->failed, (double)all / spent_s);
+    bool ok = set->find ? t->failed > 0 : t->failed == 0;
+    if (set->find) {
+        printf("mutation=%s %s", mutations[dun_mutation].name, ok ? "found" : "NOT FOUND");
+        if (ok) printf(" seed=%" PRIu64, t->first_failed);
+        printf(" after %" PRIu64 " seeds\n", t->seeds);
+    } else {
+        sim_report_print(t, spent_s);
+    }
+    if (set->json != NULL && !sim_report_write_json(t, set->json)) {
+        fprintf(stderr, "dunlin-sim: cannot write %s: %s\n", set->json, strerror(errno));
+        ok = false;
+    }
+    dun_buf_deinit(&t->faults);
+    return ok ? 0 : 1;
 }
 
 static int run_all(const struct settings *set)
@@ -247,7 +227,7 @@ static int run_all(const struct settings *set)
     double begun_s = seconds(), told_s = begun_s;
     struct worker workers[JOBS_MAX] = {0};
     struct pollfd fds[JOBS_MAX];
-    struct totals t = {0};
+    struct sim_report t = {.first = set->first, .choice = set->choice};
     uint64_t end = set->first + set->seeds;
     uint32_t alive = 0;
     for (uint32_t i = 0; i < set->jobs; i++) {
@@ -274,17 +254,27 @@ static int run_all(const struct settings *set)
             alive -= !more;
         }
     }
-    if (set->find) {
-        for (uint32_t i = 0; i < set->jobs; i++)
-            if (fds[i].fd >= 0) kill(workers[i].pid, SIGKILL); /* our own jobs */
-        printf("mutation=%s %s", mutations[dun_mutation].name,
-               t.failed > 0 ? "found" : "NOT FOUND");
-        if (t.failed > 0) printf(" seed=%" PRIu64, t.first_found);
-        printf(" after %" PRIu64 " seeds\n", t.passed + t.failed);
-        return t.failed > 0 ? 0 : 1;
+    for (uint32_t i = 0; i < set->jobs; i++)
+        if (fds[i].fd >= 0) kill(workers[i].pid, SIGKILL); /* our own jobs */
+    return conclude(set, &t, seconds() - begun_s);
+}
+
+/* The story must pass as it is, and end badly with the mutation. That may be in an assertion. */
+static bool finds_mutation(const struct sim_schedule *k, bool trace)
+{
+    int mutation = dun_mutation, status = 0;
+    dun_mutation = 0;
+    if (!k->run(false)) return false;
+    dun_mutation = mutation;
+    fflush(stdout);
+    pid_t pid = fork();
+    if (pid == 0) {
+        bool ok = k->run(trace);
+        fflush(stdout);
+        _exit(ok ? 0 : 1);
     }
-    print_totals(set, &t, seconds() - begun_s);
-    return t.failed > 0 ? 1 : 0;
+    if (pid < 0 || waitpid(pid, &status, 0) != pid) return false;
+    return WIFEXITED(status) ? WEXITSTATUS(status) == 1 : WTERMSIG(status) == SIGABRT;
 }
 
 static int run_schedules(const struct settings *set)
@@ -293,7 +283,7 @@ static int run_schedules(const struct settings *set)
     for (uint32_t i = 0; i < sim_schedule_count; i++) {
         const struct sim_schedule *k = &sim_schedules[i];
         if (strcmp(set->schedule, "all") != 0 && strcmp(set->schedule, k->name) != 0) continue;
-        bool ok = k->run(set->events);
+        bool ok = set->find ? finds_mutation(k, set->events) : k->run(set->events);
         printf("%s %s\n", ok ? "ok" : "FAILED", k->name);
         fflush(stdout);
         passed += ok;
@@ -337,6 +327,21 @@ static bool flag(struct settings *set, const char *arg)
     return false;
 }
 
+static bool minutes(const char *text, double *out)
+{
+    char *end = NULL;
+    *out = strtod(text, &end);
+    return *end == '\0' && *out > 0 && *out < 1e6;
+}
+
+static bool wanted(const char *text, enum sim_wanted *out)
+{
+    *out = strcmp(text, "some") == 0   ? SIM_WITH
+           : strcmp(text, "none") == 0 ? SIM_WITHOUT
+                                       : SIM_DRAWN;
+    return *out != SIM_DRAWN || strcmp(text, "any") == 0;
+}
+
 static bool option(struct settings *set, const char *arg, const char *value)
 {
     uint64_t v = 0;
@@ -344,16 +349,20 @@ static bool option(struct settings *set, const char *arg, const char *value)
     if (strcmp(arg, "--seeds") == 0) return number(value, 1, 1u << 30, &set->seeds);
     if (strcmp(arg, "--seed") == 0) return number(value, 1, UINT64_MAX / 2, &set->first);
     if (strcmp(arg, "--schedule") == 0) return (set->schedule = value) != NULL;
-    if (strcmp(arg, "--minutes") == 0) return number(value, 1, 1u << 20, &set->minutes);
+    if (strcmp(arg, "--minutes") == 0) return minutes(value, &set->minutes);
+    if (strcmp(arg, "--open") == 0) return sim_open_load(value);
+    if (strcmp(arg, "--json") == 0) return (set->json = value) != NULL;
+    if (strcmp(arg, "--directories") == 0) return wanted(value, &set->choice.directories);
     if (strcmp(arg, "--swarm") == 0 && number(value, 1, SIM_SWARMS, &v))
         return (set->choice.swarm = (uint32_t)v) != 0;
     if (strcmp(arg, "--voters") == 0 && strcmp(value, "any") == 0) return true;
     if (strcmp(arg, "--voters") == 0 && number(value, 3, SIM_VOTERS_MAX, &v))
         return (set->choice.voters = (uint32_t)v) != 0;
-    if (strcmp(arg, "--edges") == 0 && strcmp(value, "any") == 0)
-        return (set->choice.edges = -1) != 0;
-    if (strcmp(arg, "--edges") == 0 && number(value, 1, SIM_EDGES_MAX, &v))
-        return (set->choice.edges = (int)v) != 0;
+    if (strcmp(arg, "--edges") == 0 && number(value, 1, SIM_EDGES_MAX, &v)) {
+        set->choice.edge_count = (uint32_t)v;
+        value = "some";
+    }
+    if (strcmp(arg, "--edges") == 0) return wanted(value, &set->choice.edges);
     if (strcmp(arg, "--jobs") == 0 && number(value, 1, JOBS_MAX, &v))
         return (set->jobs = (uint32_t)v) != 0;
     if (strcmp(arg, "--profile") == 0) {
@@ -361,7 +370,7 @@ static bool option(struct settings *set, const char *arg, const char *value)
         return set->choice.loss_profile != 0 || strcmp(value, "default") == 0;
     }
     for (int i = 0; strcmp(arg, "--members") == 0 && i < SIM_MEMBERS_COUNT; i++)
-        if (strcmp(value, members_names[i]) == 0) {
+        if (strcmp(value, sim_members_names[i]) == 0) {
             set->choice.members = (enum sim_members)i;
             return true;
         }
@@ -388,7 +397,7 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--list-mutations") == 0 || strcmp(argv[i], "--list-schedules") == 0)
             return list(argv[i]);
-        if (flag(&set, argv[i])) continue;
+        if (flag(&set, argv[i]) || strcmp(argv[i], "--keep-going") == 0) continue;
         if (option(&set, argv[i], i + 1 < argc ? argv[i + 1] : NULL)) {
             i++;
             continue;
@@ -399,7 +408,7 @@ int main(int argc, char **argv)
     if (set.schedule != NULL) return run_schedules(&set);
     if (set.minutes != 0) {
         set.seeds = UINT64_MAX / 2;
-        set.until_s = seconds() + 60.0 * (double)set.minutes;
+        set.until_s = seconds() + 60.0 * set.minutes;
     }
     return run_all(&set);
 }

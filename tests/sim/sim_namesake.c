@@ -7,6 +7,7 @@ enum { THAW_MS_MAX = 6000 };
 
 static void rename_peer(struct sim *s, struct sim_peer *p, uint32_t name)
 {
+    p->renamed_us = s->now_us;
     p->name_index = name;
     p->name = s->names[name];
 }
@@ -16,14 +17,16 @@ void sim_namesake_begin(struct sim *s, uint32_t index)
     struct sim_peer *frozen = &s->peers[index], *spare = NULL;
     for (uint32_t i = 0; i < s->o.voters; i++) {
         if (s->peers[i].replaced) return;
-        if (i != index && !s->peers[i].up) spare = &s->peers[i];
+        if (i != index && !s->peers[i].up && !s->peers[i].keeps_id) spare = &s->peers[i];
     }
     if (spare == NULL || frozen->paused || !s->formed || !sim_fault_may_go_down(s, index)) return;
+    if (!s->o.loss_profile && !sim_change_may_go(s, index)) return; /* its files will not count */
     SIM_COVER(s, NAMESAKES);
     sim_peer_pause(s, index);
     sim_push(s, s->now_us + sim_fault_span_us(s, THAW_MS_MAX), SIM_EV_RESUME, index, 0);
     frozen->replaced = s->gave_up = true;
     s->free_name = spare->name_index;
+    sim_disk_erase(spare);
     rename_peer(s, spare, frozen->name_index);
     sim_peer_start(s, spare->index, sim_peer_boot_next(s, spare->index));
     frozen->has_namesake = spare->has_namesake = true;

@@ -72,6 +72,11 @@ bool sim_net_admit(struct sim *s, const struct sim_packet *p)
     return true;
 }
 
+static uint64_t sending_time_us(const struct sim_packet *p, uint32_t bytes_per_ms)
+{
+    return bytes_per_ms == 0 ? 0 : p->bytes->len * 1000ULL / bytes_per_ms;
+}
+
 static void transmit(struct sim *s, struct sim_packet *p)
 {
     struct sim_peer *a = &s->peers[p->from], *b = &s->peers[p->to];
@@ -84,10 +89,12 @@ static void transmit(struct sim *s, struct sim_packet *p)
     uint32_t loss = s->o.loss_ppm + a->lossy_ppm + b->lossy_ppm;
     if (loss != 0 && dun_prng_chance(&s->prng, loss)) return;
     uint64_t at = s->now_us + delay_us(s, a, b);
-    if (!s->o.reorder) {
+    uint64_t sending_us = sending_time_us(p, s->o.bytes_per_ms) +
+                          sending_time_us(p, b->in_bytes_per_ms) +
+                          sending_time_us(p, a->out_bytes_per_ms);
+    if (!s->o.reorder || sending_us != 0) { /* a narrow link is a queue */
         if (at < l->last_at_us[p->plane]) at = l->last_at_us[p->plane];
-        if (s->o.bytes_per_ms != 0) at += p->bytes->len * 1000ull / s->o.bytes_per_ms;
-        if (b->in_bytes_per_ms != 0) at += p->bytes->len * 1000 / b->in_bytes_per_ms;
+        at += sending_us;
         l->last_at_us[p->plane] = at;
     }
     bool late = s->o.late_ppm != 0 && dun_prng_chance(&s->prng, s->o.late_ppm);
@@ -165,8 +172,8 @@ void sim_net_split(struct sim *s, uint32_t side, bool on)
 
 void sim_net_clear(struct sim *s)
 {
-    for (uint32_t i = 0; i < SIM_PEERS_MAX; i++)
-        for (uint32_t j = 0; j < SIM_PEERS_MAX; j++)
+    for (uint32_t i = 0; i < s->peer_count; i++)
+        for (uint32_t j = 0; j < s->peer_count; j++)
             for (int plane = 0; plane < SIM_PLANES; plane++) {
                 s->links[i][j].cuts[plane] = 0;
                 s->links[i][j].hold[plane] = false;
@@ -175,7 +182,7 @@ void sim_net_clear(struct sim *s)
     for (uint32_t i = 0; i < s->peer_count; i++) {
         struct sim_peer *p = &s->peers[i];
         p->slow_us = p->work_us = 0;
-        p->lossy_ppm = 0;
+        p->lossy_ppm = p->in_bytes_per_ms = p->out_bytes_per_ms = 0;
         sim_clock_rate(s, p, sim_clock_rate_usual(s, p));
     }
     s->o.loss_ppm = s->o.dup_ppm = s->o.late_ppm = 0;

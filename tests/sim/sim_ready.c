@@ -3,8 +3,8 @@
  *
  * (1) A ready peer does not call a group current while another one has had operations for
  *     over two seconds that are missing in its log.
- * (2) Nor while too few voters for a majority have been connected with it, in
- *     both directions, for so long.
+ * (2) Nor is it ready while too few of the voters that it names have been connected with it, in
+ *     both directions, for so long. An edge needs one, within three seconds.
  * (3) As long as voters reach a majority, in both directions, one of them is ready and
  *     publishing through it goes on. That is not asked once voters have started again
  *     without memory: with a short loss_timeout those that are cut off may have been
@@ -20,8 +20,9 @@
 enum {
     SAMPLE_US = 100000, /* sim_run.c looks this often */
     PATIENCE_MS = 2000,
-    SLACK_MS = 500,    /* delays, and the next look at the clock */
-    SETTLE_MS = 12000, /* the groups move to who reaches a majority */
+    EDGE_PATIENCE_MS = 3000, /* it gives up a silent voter, and the next */
+    SLACK_MS = 500,          /* delays, and the next look at the clock */
+    SETTLE_MS = 12000,       /* the groups move to who reaches a majority */
     PUBLISH_MS = 10000,
     BACKLOG_MS = 1000, /* more for each publish that waits: a pipeline may hold one only */
     RECOVER_MS = 30000
@@ -31,7 +32,7 @@ _Static_assert(SIM_HEADS *SAMPLE_US / 1000 > 2 * (PATIENCE_MS + SLACK_MS),
 
 static uint64_t patience_us(const struct sim_peer *p)
 {
-    uint64_t us = (PATIENCE_MS + SLACK_MS) * 1000;
+    uint64_t us = ((p->cached ? EDGE_PATIENCE_MS : PATIENCE_MS) + SLACK_MS) * 1000;
     return p->clock.rate_ppm < SIM_PPM ? us * SIM_PPM / p->clock.rate_ppm : us;
 }
 
@@ -78,24 +79,51 @@ static bool joined(const struct sim *s, uint32_t i, uint32_t j)
 
 void sim_ready_links(struct sim *s, uint32_t index)
 {
-    for (uint32_t i = 0; i < s->o.voters; i++)
+    uint32_t others = sim_is_voter(s, index) ? s->peer_count : s->o.voters;
+    for (uint32_t i = 0; i < others; i++)
         if (i != index && joined(s, i, index))
             s->links[i][index].whole_us[NODE_REPLICATION] =
                 s->links[index][i].whole_us[NODE_REPLICATION] = s->now_us;
 }
 
-/* Voters that @p was connected with lately, itself included. */
-static uint32_t connected(const struct sim *s, const struct sim_peer *p)
+static bool connected_lately(const struct sim *s, const struct sim_peer *p,
+                             const struct sim_peer *q)
 {
-    uint32_t n = 1;
-    for (uint32_t i = 0; i < s->o.voters; i++) {
-        uint64_t out_us = s->links[p->index][i].whole_us[NODE_REPLICATION];
-        uint64_t in_us = s->links[i][p->index].whole_us[NODE_REPLICATION];
-        uint64_t whole_us = in_us > out_us ? in_us : out_us;
-        n += i != p->index &&
-             whole_us + patience_us(p) + s->peers[i].slow_us + p->slow_us > s->now_us;
+    const struct sim_link *out = &s->links[p->index][q->index], *in = &s->links[q->index][p->index];
+    /* Packets that were queued on a narrow link still arrive after a cut. */
+    const uint64_t times_us[] = {out->whole_us[NODE_REPLICATION], in->whole_us[NODE_REPLICATION],
+                                 in->last_at_us[NODE_REPLICATION] *
+                                     (in->cuts[NODE_REPLICATION] != 0)};
+    for (size_t i = 0; i < DUN_COUNT(times_us); i++)
+        if (times_us[i] + patience_us(p) + q->slow_us + p->slow_us > s->now_us) return true;
+    return p == q;
+}
+
+/* How many of @voters was @p connected with lately, itself included? */
+static uint32_t connected(const struct sim *s, const struct sim_peer *p,
+                          const struct voter_names *voters)
+{
+    uint32_t n = 0;
+    for (uint32_t k = 0; k < voters->count; k++) {
+        bool any = false;
+        for (uint32_t i = 0; i < s->o.voters; i++) {
+            const struct sim_peer *q = &s->peers[i];
+            /* A machine that has lost its name to a namesake may have been that voter a moment ago. */
+            bool named =
+                strcmp(q->name, voters->at[k]) == 0 || q->renamed_us + patience_us(p) > s->now_us;
+            any |= named && connected_lately(s, p, q);
+        }
+        n += any;
     }
     return n;
+}
+
+static void judge_edge(struct sim *s, const struct sim_peer *p)
+{
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        if (i != p->index && connected_lately(s, p, &s->peers[i])) return;
+    if (!p->had[0].member) /* else it may be its own voter */
+        sim_fail(s, "%s says it is ready, but is connected with no voter for too long", p->name);
 }
 
 static void judge(struct sim *s, struct sim_peer *p)
@@ -104,11 +132,15 @@ static void judge(struct sim *s, struct sim_peer *p)
     if (!calm(s, p)) return;
     node_status(p->node, &now);
     if (!now.ready) return;
-    uint32_t n = connected(s, p);
-    if (n <= s->o.voters / 2 && !sim_change_names(s) &&
-        s->late_until_us + patience_us(p) < s->now_us)
-        sim_fail(s, "%s says it is ready, but is connected with %u voters only for too long",
-                 p->name, n);
+    bool links_known = s->late_until_us + patience_us(p) < s->now_us;
+    if (p->cached) {
+        if (links_known) judge_edge(s, p);
+        return;
+    }
+    uint32_t n = connected(s, p, &now.change.names);
+    if (n <= now.change.names.count / 2 && links_known)
+        sim_fail(s, "%s says it is ready, but is connected with %u of %u voters only for too long",
+                 p->name, n, now.change.names.count);
     for (uint32_t g = 0; g < s->o.groups && !s->failed; g++)
         if (!now.lagging[g] && behind(s, p, g))
             sim_fail(s,
@@ -123,7 +155,7 @@ void sim_ready_sample(struct sim *s)
         sim_ready_links(s, i);
     for (uint32_t g = 0; g < s->o.groups; g++)
         head_note(s, g);
-    for (uint32_t i = 0; i < s->o.voters && !s->failed; i++) {
+    for (uint32_t i = 0; i < s->peer_count && !s->failed; i++) {
         struct sim_peer *p = &s->peers[i];
         if (!p->up) continue;
         if (p->paused || p->work_us != 0 || p->held_count != 0) p->calm_since_us = s->now_us;

@@ -10,6 +10,7 @@
  * (2) no step back: neither to an older epoch nor to a lower seq;
  * (3) no loss without being told, and none told that did not happen: the epoch
  *     rose, or the log let go of messages that are old, many or too large.
+ * They leave a peer that becomes an edge; the readers of sim_edge.c stay.
  * Where the clients' connections are cut off from peers is not simulated. */
 #include "sim.h"
 
@@ -47,7 +48,7 @@ static void leave(struct sim *s, struct sim_subscriber *u)
 /* ---- what it may be told ---- */
 
 /* Could the message behind @u have gone by age or number? */
-static bool may_expire(const struct sim *s, const struct sim_subscriber *u,
+static bool may_expire(struct sim *s, const struct sim_subscriber *u,
                        const struct store_position *pos)
 {
     if (pos->seq - u->at.seq > s->o.history_size) return true;
@@ -56,11 +57,11 @@ static bool may_expire(const struct sim *s, const struct sim_subscriber *u,
     if (pos->cached && sim_check_at(s, u->channel, u->at.epoch, ousting) >= 0) return true;
     int64_t next = sim_check_at(s, u->channel, u->at.epoch, u->at.seq + 1);
     if (next < 0) return true; /* after a loss: nobody knows when it was published */
-    return sim_clock_may_have_passed(s, s->attempts[next].at_us, s->o.history_ttl_ms);
+    return sim_clock_may_have_aged(s, s->attempts[next].at_us, s->o.history_ttl_ms, "a message");
 }
 
-static bool honest(const struct sim *s, const struct sim_subscriber *u,
-                   const struct store_position *pos, enum gap gap)
+static bool honest(struct sim *s, const struct sim_subscriber *u, const struct store_position *pos,
+                   enum gap gap)
 {
     enum { PLENTY = 64 << 20 };
     uint32_t group = s->channels[u->channel].group;
@@ -171,7 +172,7 @@ static void catch_up(struct sim *s, struct sim_subscriber *u, struct sim_peer *p
 
 void sim_subscriber_offer(struct sim *s, struct sim_peer *p, const struct node_out *out)
 {
-    if (out->commit_count == 0 && !out->resync_any) return;
+    if (p->cached || (out->commit_count == 0 && !out->resync_any)) return;
     for (uint32_t i = 0; i < s->o.subscribers && !s->failed; i++) {
         struct sim_subscriber *u = &s->subscribers[i];
         if (u->state != SIM_SUB_LIVE || u->peer != p->index || u->life != p->life || u->slow)
@@ -235,7 +236,7 @@ static bool ready(const struct sim_peer *p)
 static void come(struct sim *s, struct sim_subscriber *u)
 {
     struct sim_peer *p = &s->peers[u->peer];
-    if (!p->up || p->paused || !ready(p)) {
+    if (!p->up || p->paused || p->cached || !ready(p)) {
         leave(s, u);
         return;
     }
@@ -253,7 +254,7 @@ static void look(struct sim *s, struct sim_subscriber *u)
     struct sim_peer *p = &s->peers[u->peer];
     struct node_status now = {0};
     if (p->up) node_status(p->node, &now);
-    if (!p->up || p->life != u->life || (!p->paused && now.service < NODE_KEEPS) ||
+    if (!p->up || p->life != u->life || p->cached || (!p->paused && now.service < NODE_KEEPS) ||
         dun_prng_chance(&s->prng, MOVE_PPM)) {
         leave(s, u);
         return;
@@ -301,7 +302,7 @@ void sim_subscriber_final(struct sim *s)
     for (uint32_t i = 0; i < s->o.subscribers && !s->failed; i++) {
         struct sim_subscriber *u = &s->subscribers[i];
         u->peer = (uint32_t)dun_prng_range(&s->prng, 0, s->o.voters - 1);
-        while (s->peers[u->peer].broken)
+        while (s->peers[u->peer].broken || s->peers[u->peer].cached)
             u->peer = (u->peer + 1) % s->o.voters;
         struct sim_peer *p = &s->peers[u->peer];
         if (!resume(s, u, p)) give_up(s, u, p);

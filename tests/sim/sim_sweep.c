@@ -43,14 +43,14 @@ static struct sim *begin(const struct sweep *w, bool trace)
         sim_run_ms(s, POLL_MS);
     sim_subscriber_start(s);
     sim_run_ms(s, 300);
-    s->change = (struct sim_change){.open = true, .names = w->names};
+    s->change.commands[0] = (struct sim_command){.open = true, .names = w->names};
     return s;
 }
 
 static bool end(struct sim *s)
 {
     bool ok = !s->failed;
-    if (!ok) printf("at %" PRIu64 " ms: %s\n", s->now_us / 1000, s->violation);
+    sim_print_violation(s);
     sim_deinit(s);
     return ok;
 }
@@ -74,14 +74,15 @@ static bool run_to(struct sim *s, uint32_t step)
     s->load_on = true;
     for (uint32_t i = 0; i < s->o.clients; i++)
         sim_push(s, s->now_us, SIM_EV_CLIENT, i, 0);
-    for (uint32_t ms = 0; ms < CHANGE_MS && s->change.open && !s->failed; ms += POLL_MS) {
+    for (uint32_t ms = 0; ms < CHANGE_MS && s->change.commands[0].open && !s->failed;
+         ms += POLL_MS) {
         sim_change_operate(s);
         for (uint64_t until_us = s->now_us + POLL_MS * 1000ULL; sim_step(s, until_us);) {
             if (progress(s) != last && --step == 0) return true;
             last = progress(s);
         }
     }
-    if (s->change.open) sim_fail(s, "the change does not end");
+    if (s->change.commands[0].open) sim_fail(s, "the change does not end");
     return false;
 }
 
@@ -97,7 +98,7 @@ static void crash(struct sim *s, const struct sweep *w, uint32_t victim, bool st
     sim_run_ms(s, 100);
     s->load_on = false;
     sim_converge(s, AGREE_MS);
-    s->change.open = true;
+    s->change.commands[0].open = true;
     if (!s->failed && sim_fault_repair(s)) sim_converge(s, AGREE_MS);
     if (s->loss_excused) sim_fail(s, "one crash has cost a configuration its quorum");
 }

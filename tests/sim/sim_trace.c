@@ -46,6 +46,26 @@ void sim_tracef(struct sim *s, const char *fmt, ...)
     putchar('\n');
 }
 
+static void trace_peers(struct sim *s)
+{
+    char text[ROSTER_TEXT_MAX];
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->peer_count; p++) {
+        struct node_status now;
+        if (!p->up) continue;
+        node_status(p->node, &now);
+        sim_tracef(s, "STANDING %s edge=%d ready=%d %s", p->name, p->cached, now.ready, now.reason);
+        for (uint32_t g = 0; g < s->o.groups && sim_is_voter(s, p->index); g++) {
+            struct node_group at;
+            node_group(p->node, g, &at);
+            sim_tracef(s,
+                       "STANDING %s group=%u status=%d era=%" PRIu64 " log_era=%" PRIu64
+                       " op=%" PRIu64 " commit=%" PRIu64 " member=%d %s",
+                       p->name, g, (int)at.status, at.era & 0xffff, at.log_era & 0xffff, at.op,
+                       at.commit, at.member, roster_text(at.roster, text));
+        }
+    }
+}
+
 void sim_fail(struct sim *s, const char *fmt, ...)
 {
     if (s->failed) return; /* the first one is the cause */
@@ -54,7 +74,16 @@ void sim_fail(struct sim *s, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(s->violation, sizeof s->violation, fmt, ap);
     va_end(ap);
+    if (s->trace) trace_peers(s);
     SIM_TRACE(s, "VIOLATION %s", s->violation);
+}
+
+void sim_print_violation(const struct sim *s)
+{
+    if (!s->failed) return;
+    printf("seed=%" PRIu64 " VIOLATION%s%s at %" PRIu64 ".%03" PRIu64 " ms: %s\n", s->o.seed,
+           s->check != NULL ? " of sim/" : "", s->check != NULL ? s->check : "", s->now_us / 1000,
+           s->now_us % 1000, s->violation);
 }
 
 static void write_log(void *ctx, enum dun_log_level level, const char *line)

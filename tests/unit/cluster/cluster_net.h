@@ -31,7 +31,6 @@ struct net {
     uint64_t boot[NET_PEERS], loss_timeout_ms;
     struct node *node[NET_PEERS]; /* NULL: down */
     struct store *store[NET_PEERS];
-    bool stays_learner;
     bool no_seeds[NET_PEERS];
     bool checks_rarely;                                                   /* for long stories */
     void (*observe)(struct net *t, uint32_t i, const struct node_out *o); /* may be NULL */
@@ -68,7 +67,6 @@ static inline void net_up(struct net *t, uint32_t i)
                             .bootstrap_expect = t->voters,
                             .replace_after_ms = 3000,
                             .zone = t->zones[i],
-                            .stays_learner = t->stays_learner,
                             .gossip_addr = gossip,
                             .replication_addr = replication,
                             .client_addr = "10.0.0.9:8000",

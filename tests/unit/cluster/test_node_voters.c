@@ -35,20 +35,14 @@ static void settle(struct net *t)
         if (t->node[i] != NULL) assert_string_equal(status(t, i).reason, "");
 }
 
-static struct net *start_with(uint32_t voters, uint32_t peers, bool learners)
+static struct net *start(uint32_t voters, uint32_t peers)
 {
     struct net *t = net_create(peers, GROUPS, 0);
-    t->stays_learner = learners;
     t->voters = voters;
     for (uint32_t i = 0; i < peers; i++)
         net_up(t, i);
     settle(t);
     return t;
-}
-
-static struct net *start(uint32_t voters, uint32_t peers)
-{
-    return start_with(voters, peers, false);
 }
 
 static struct node_reply publish(struct net *t, uint32_t i)
@@ -194,18 +188,6 @@ static void a_change_that_cannot_work_is_refused(void **state)
     net_destroy(t);
 }
 
-static void a_learner_saves_the_history_when_all_voters_restart(void **state)
-{
-    (void)state;
-    struct net *t = start_with(3, 4, true);
-    struct node_reply last = publish(t, 3);
-    for (uint32_t i = 0; i < 3; i++)
-        restart(t, i);
-    settle(t);
-    assert_new_epoch(t, 3, &last);
-    net_destroy(t);
-}
-
 static void a_voter_that_was_given_up_returns_with_a_new_id(void **state)
 {
     (void)state;
@@ -299,7 +281,6 @@ int main(void)
         cmocka_unit_test(a_founder_without_seeds_returns_to_its_grown_cluster),
         cmocka_unit_test(a_change_is_taken_back_only_where_it_was_asked),
         cmocka_unit_test(a_change_that_cannot_work_is_refused),
-        cmocka_unit_test(a_learner_saves_the_history_when_all_voters_restart),
         cmocka_unit_test(a_voter_that_was_given_up_returns_with_a_new_id),
         cmocka_unit_test(a_forgotten_voter_is_not_waited_for_later),
         cmocka_unit_test(a_new_cluster_is_upgraded_already),

@@ -1,0 +1,154 @@
+/* tests/sim/sim_disk.c: the data directories of the peers that have one.
+ * The journal that ships runs on a disk in memory (tests/lib/memory_disk.h). Each sync takes time, so
+ * a crash can come between any two, and a power cut loses, tears and reorders what is not synced.
+ * Starts and clean stops take no time here: disk/world.h cuts into those, and damages files.
+ * (1) No start reports damage.
+ * (2) Files that were kept with `always`, or by a clean stop, are complete. */
+#include "sim.h"
+
+#include "tests/lib/memory_disk.h"
+
+enum { POWER_CUT_PPM = 500000 }; /* of the crashes */
+
+struct sim_disk {
+    struct memory_disk files;
+    const struct journal_batch *batch; /* NULL, or in flight until the node has had SYNCED */
+    uint32_t performed;                /* operations of that batch */
+    int64_t skew_ms_min; /* the lowest error that the wall clock had when the files were written */
+};
+
+static bool has_directory(const struct sim *s, const struct sim_peer *p)
+{
+    return sim_is_voter(s, p->index) && (s->o.directories >> p->index & 1) != 0;
+}
+
+static void note_wall_clock(struct sim_peer *p)
+{
+    if (p->clock.wall_skew_ms < p->disk->skew_ms_min) p->disk->skew_ms_min = p->clock.wall_skew_ms;
+}
+
+dun_err sim_disk_open(struct sim *s, struct sim_peer *p)
+{
+    if (!has_directory(s, p)) return DUN_OK;
+    if (p->disk == NULL) {
+        p->disk = dun_calloc(1, sizeof *p->disk);
+        p->disk->skew_ms_min = p->clock.wall_skew_ms;
+    }
+    note_wall_clock(p);
+    s->false_downtime_ms += (uint64_t)(p->clock.wall_skew_ms - p->disk->skew_ms_min);
+    struct journal_reader reader = memory_disk_reader(&p->disk->files);
+    struct journal_report report;
+    struct journal_config c = {.store = p->store,
+                               .name = p->name,
+                               .id = p->id,
+                               .always = s->o.sync_always,
+                               .wall_ms = sim_wall_ms(s, p),
+                               .segment_bytes = s->o.segment_bytes};
+    dun_err e = journal_open(&p->journal, &c, &reader, &report);
+    if (e != DUN_OK) return e;
+    SIM_TRACE(s, "%s OPENS its files: verdict=%d torn=%d", p->name, report.verdict, report.torn);
+    if (report.verdict == JOURNAL_DAMAGED)
+        sim_fail(s, "%s reports damage in %s: %s", p->name, report.file, report.why);
+    if (p->keeps_id && report.verdict != JOURNAL_COMPLETE)
+        sim_fail(s, "%s does not find its files complete", p->name);
+    if (report.verdict != JOURNAL_EMPTY) SIM_COVER(s, STARTS_FROM_FILES);
+    p->id = journal_id(p->journal);
+    return DUN_OK;
+}
+
+static void finish_batch(struct sim *s, struct sim_peer *p)
+{
+    struct sim_disk *d = p->disk;
+    uint64_t woken[DUN_GROUPS_MAX / 64];
+    while (d->performed < d->batch->count)
+        memory_disk_perform(&d->files, &d->batch->at[d->performed++]);
+    d->batch = NULL;
+    journal_done(p->journal, sim_mono_ms(s, p), woken);
+}
+
+/* false: none is due. */
+static bool perform_next_batch(struct sim *s, struct sim_peer *p)
+{
+    if (!journal_due(p->journal, sim_mono_ms(s, p), sim_wall_ms(s, p))) return false;
+    p->disk->batch = journal_take(p->journal, sim_mono_ms(s, p), sim_wall_ms(s, p));
+    p->disk->performed = 0;
+    finish_batch(s, p);
+    return true;
+}
+
+void sim_disk_start(struct sim *s, struct sim_peer *p)
+{
+    while (p->journal != NULL && journal_starting(p->journal) && !s->failed)
+        if (!perform_next_batch(s, p)) sim_fail(s, "the journal of %s does not start", p->name);
+}
+
+void sim_disk_write(struct sim *s, struct sim_peer *p, const struct journal_batch *batch)
+{
+    DUN_ASSERT(p->disk->batch == NULL);
+    note_wall_clock(p);
+    p->disk->batch = batch;
+    p->disk->performed = 0;
+    sim_push(s, s->now_us, SIM_EV_DISK, p->index, 0);
+}
+
+void sim_disk_work(struct sim *s, struct sim_peer *p)
+{
+    struct sim_disk *d = p->disk;
+    while (d->performed < d->batch->count) {
+        memory_disk_perform(&d->files, &d->batch->at[d->performed++]);
+        if (d->performed == d->batch->count) break;
+        enum journal_io_type next = d->batch->at[d->performed].type;
+        if (next != JOURNAL_IO_SYNC && next != JOURNAL_IO_SYNC_DIRECTORY) continue;
+        uint64_t sync_us = dun_prng_range(&s->prng, 1, s->o.sync_us_max);
+        sim_push(s, s->now_us + sync_us, SIM_EV_DISK, p->index, 0);
+        return;
+    }
+    sim_push(s, s->now_us, SIM_EV_SYNCED, p->index, 0);
+}
+
+void sim_disk_synced(struct sim_peer *p)
+{
+    p->disk->batch = NULL;
+}
+
+void sim_disk_stop(struct sim *s, struct sim_peer *p)
+{
+    if (p->journal == NULL) return;
+    note_wall_clock(p);
+    if (p->disk->batch != NULL) finish_batch(s, p);
+    do {
+        node_journal_update(p->node);
+        journal_stop(p->journal);
+    } while (perform_next_batch(s, p));
+    p->stopped_cleanly = true;
+    memcpy(p->on_disk, p->was_normal, sizeof p->on_disk);
+    SIM_COVER(s, CLEAN_STOPS);
+}
+
+bool sim_disk_durable(const struct sim *s, const struct sim_peer *p)
+{
+    return has_directory(s, p) && s->o.sync_always && !p->has_namesake;
+}
+
+void sim_disk_close(struct sim *s, struct sim_peer *p)
+{
+    if (p->journal == NULL) return;
+    journal_destroy(p->journal);
+    p->journal = NULL;
+    p->disk->batch = NULL;
+    p->keeps_id = sim_disk_durable(s, p) || p->stopped_cleanly;
+    p->stopped_cleanly = false;
+    if (!dun_prng_chance(&s->prng, POWER_CUT_PPM)) return;
+    SIM_TRACE(s, "%s LOSES POWER", p->name);
+    SIM_COVER(s, POWER_CUTS);
+    memory_disk_power_cut(&p->disk->files, &s->prng);
+}
+
+void sim_disk_erase(struct sim_peer *p)
+{
+    DUN_ASSERT(p->journal == NULL);
+    if (p->disk != NULL) memory_disk_deinit(&p->disk->files);
+    dun_free(p->disk);
+    p->disk = NULL;
+    p->keeps_id = false;
+}
