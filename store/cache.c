@@ -140,7 +140,7 @@ void store_cache_close(struct store *s, struct store_cached *c)
     leave(s, c->group);
     drop_oldest(s->cache, c, c->log->count);
     store_channel_destroy(c->log);
-    dun_free(c->stray);
+    dun_free(c->feed);
     dun_free(c);
 }
 
@@ -163,17 +163,63 @@ static void evict(struct store *s)
     }
 }
 
-void store_cache_begin(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq,
-                       const struct store_stray *stray)
+static struct store_feed_facts *facts_of(struct store_cached *c)
+{
+    if (c->feed == NULL) c->feed = dun_calloc(1, sizeof *c->feed);
+    return c->feed;
+}
+
+/* Under the guard. Within one epoch, what an earlier voter has told stays true. */
+static void take_facts(struct store_cached *c, const struct store_position *at)
+{
+    if (at->epoch != c->log->epoch) {
+        dun_free(c->feed);
+        c->feed = NULL;
+        c->had_message = false;
+    }
+    if (at->end_seq != 0 && at->end_seq > facts_of(c)->end_seq) c->feed->end_seq = at->end_seq;
+    if (at->moved_seq == 0 && at->stray_seq == 0) return;
+    struct store_feed_facts *f = facts_of(c);
+    if (at->moved_seq > f->moved_seq) f->moved_seq = at->moved_seq;
+    f->stray_seq = at->stray_seq;
+    f->guess_epoch = at->guess_epoch;
+    f->guess_from = at->guess_from;
+    c->had_message = true;
+}
+
+void store_cache_begin(struct store *s, struct store_cached *c, const struct store_position *at)
 {
     enter(s, c->group);
-    dun_free(c->stray);
-    c->stray = stray == NULL ? NULL : memcpy(dun_malloc(sizeof *stray), stray, sizeof *stray);
+    take_facts(c, at);
     drop_oldest(s->cache, c, c->log->count);
-    c->log->epoch = epoch;
-    c->log->seq = seq;
+    c->log->epoch = at->epoch;
+    c->log->seq = at->seq;
     c->log->evicted = false;
-    c->gone = history_of(s, c) == NULL ? seq : 0;
+    c->gone = history_of(s, c) == NULL ? at->seq : 0;
+    leave(s, c->group);
+}
+
+void store_cache_moved(struct store *s, struct store_cached *c, uint64_t seq)
+{
+    if (seq == 0) return;
+    enter(s, c->group);
+    if (seq > facts_of(c)->moved_seq) c->feed->moved_seq = seq;
+    c->had_message = true;
+    leave(s, c->group);
+}
+
+void store_cache_other_log(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq)
+{
+    DUN_ASSERT(epoch != 0 && epoch != c->log->epoch);
+    if (c->had_message) return;
+    enter(s, c->group);
+    struct store_feed_facts *f = facts_of(c);
+    for (size_t i = 0; i < DUN_COUNT(f->other_logs); i++) {
+        if (f->other_logs[i].epoch != 0 && f->other_logs[i].epoch != epoch) continue;
+        f->other_logs[i].epoch = epoch;
+        if (seq > f->other_logs[i].seq) f->other_logs[i].seq = seq;
+        break;
+    }
     leave(s, c->group);
 }
 
@@ -196,6 +242,7 @@ void store_cache_append(struct store *s, struct store_cached *c, struct store_ms
     uint32_t keep = ns == NULL ? 0 : ns->history_size - 1, count = c->log->count;
     drop_oldest(s->cache, c, count > keep ? count - keep : 0);
     c->log->seq = m->seq;
+    c->had_message = true;
     if (ns == NULL) {
         c->gone = m->seq;
     } else {
@@ -283,16 +330,35 @@ struct store_position store_position(const struct store *s, uint32_t group,
     const struct store_cached *c = find(s, s->shown[group], group, channel);
     if (c == NULL) return (struct store_position){.first_seq = 1, .cached = true};
     uint64_t floor = store_channel_floor(c->log);
-    struct store_stray stray = c->stray != NULL ? *c->stray : (struct store_stray){0};
+    static const struct store_feed_facts none;
+    const struct store_feed_facts *f = c->feed != NULL ? c->feed : &none;
     return (struct store_position){.epoch = c->log->epoch,
                                    .seq = c->log->seq,
                                    .first_seq = floor + 1,
                                    .evicted = c->log->evicted && floor == c->gone,
-                                   .stray_seq = stray.seq,
-                                   .guess_epoch = stray.guess_epoch,
-                                   .guess_from = stray.guess_from,
+                                   .moved_seq = f->moved_seq,
+                                   .stray_seq = f->stray_seq,
+                                   .guess_epoch = f->guess_epoch,
+                                   .guess_from = f->guess_from,
+                                   .end_seq = f->end_seq,
                                    .cached = true,
                                    .partial = rules_cache_is_partial(floor > c->gone)};
+}
+
+struct store_position store_cache_position_in(const struct store *s, uint32_t group,
+                                              struct dun_slice channel, uint64_t epoch)
+{
+    struct store_position pos = store_position(s, group, channel);
+    if (!pos.cached || epoch == 0 || epoch == pos.epoch) return pos;
+    const struct store_cached *c = find(s, s->shown[group], group, channel);
+    if (c == NULL || c->feed == NULL || c->had_message) return pos;
+    for (size_t i = 0; i < DUN_COUNT(c->feed->other_logs); i++) {
+        uint64_t seq = c->feed->other_logs[i].seq;
+        if (c->feed->other_logs[i].epoch != epoch) continue;
+        return (struct store_position){
+            .epoch = epoch, .seq = seq, .first_seq = seq + 1, .cached = true, .partial = seq != 0};
+    }
+    return pos;
 }
 
 dun_err store_read(const struct store *s, uint32_t group, struct dun_slice channel,

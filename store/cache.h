@@ -11,18 +11,26 @@
 #include "store/channel.h"
 #include "store/store.h"
 
-/* As in struct store_position. */
-struct store_stray {
-    uint64_t seq, guess_epoch, guess_from;
+enum { STORE_OTHER_LOGS_MAX = 4 };
+
+/* What the voter has told of a feed's channel, beyond its position. */
+struct store_feed_facts {
+    uint64_t moved_seq, stray_seq, guess_epoch, guess_from, end_seq; /* as in store_position */
+    /* While no message of the channel is known, its log is a guess, and a reader may know better.
+     * These are the other logs that readers have named, and how far the voter had read each. */
+    struct {
+        uint64_t epoch, seq;
+    } other_logs[STORE_OTHER_LOGS_MAX];
 };
 
 struct store_cached {
     struct dun_map_node node;
-    struct dun_list_node holding; /* while it has messages */
-    struct store_channel *log;    /* epoch 0: not loaded */
-    uint64_t gone;                /* the voter has nothing up to this seq */
-    struct store_stray *stray;    /* NULL: the channel is no feed's, or began where expected */
+    struct dun_list_node holding;  /* while it has messages */
+    struct store_channel *log;     /* epoch 0: not loaded */
+    uint64_t gone;                 /* the voter has nothing up to this seq */
+    struct store_feed_facts *feed; /* NULL: there are none */
     uint32_t group;
+    bool had_message; /* in this epoch, so its log is no guess */
     void *user;
 };
 
@@ -35,9 +43,16 @@ struct store_cached *store_cache_find(const struct store *s, struct dun_slice ch
 struct store_cached *store_cache_open(struct store *s, struct dun_slice channel);
 void store_cache_close(struct store *s, struct store_cached *c);
 
-/* Empties @c, which goes on from this position. @stray may be NULL. */
-void store_cache_begin(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq,
-                       const struct store_stray *stray);
+/* Empties @c, which goes on from the epoch and seq of @at, with what that says of a feed. */
+void store_cache_begin(struct store *s, struct store_cached *c, const struct store_position *at);
+/* The channel came from another log with message @seq, or a later one. 0: no move is known. */
+void store_cache_moved(struct store *s, struct store_cached *c, uint64_t seq);
+/* The voter accepts @epoch as the log of @c too, and has read it up to @seq. Has no effect if the
+ * cache knows better, or has STORE_OTHER_LOGS_MAX such logs. */
+void store_cache_other_log(struct store *s, struct store_cached *c, uint64_t epoch, uint64_t seq);
+/* Reader. As store_position(), but in @epoch if that is one of the channel's other logs. */
+struct store_position store_cache_position_in(const struct store *s, uint32_t group,
+                                              struct dun_slice channel, uint64_t epoch);
 /* The voter has nothing up to @seq, so we drop it too. */
 void store_cache_gone(struct store *s, struct store_cached *c, uint64_t seq, bool evicted);
 /* @m is the next message. It is not shared yet; the cache takes its own reference. */

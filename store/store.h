@@ -153,6 +153,9 @@ struct store_position {
     /* With stray_seq, unless 0: the log in which the channel was expected, and the seq from which on
      * it is known to have had no message there. The source knows these, not the feed's store. */
     uint64_t guess_epoch, guess_from;
+    /* In a feed, as an edge's voter sees it: messages up to this seq are not new, though the voter
+     * may have yet to read them. 0: none is unread. */
+    uint64_t end_seq;
     bool
         cached; /* it is that of an edge's cache; epoch 0: the channel is not open, or not loaded */
     bool partial; /* the edge's voter may have messages below first_seq */

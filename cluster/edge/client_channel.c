@@ -194,10 +194,17 @@ static void take_position(struct edge_client *c, struct edge_channel *ch,
     DUN_ASSERT(f->epoch != 0);
     DUN_ASSERT(is_loaded(ch) || c->unloaded != 0);
     bool jumps = is_loaded(ch);
-    struct store_stray stray = {.seq = f->last, .guess_epoch = f->era, .guess_from = f->after};
-    store_cache_begin(c->store, ch->cached, f->epoch, f->seq, stray.seq != 0 ? &stray : NULL);
+    bool unread = (f->flags & EDGE_FLAG_UNREAD) != 0;
+    struct store_position at = {.epoch = f->epoch,
+                                .seq = f->seq,
+                                .moved_seq = f->era == 0 ? f->last : 0,
+                                .stray_seq = f->era != 0 ? f->last : 0,
+                                .guess_epoch = f->era,
+                                .guess_from = f->after,
+                                .end_seq = unread ? f->op : 0};
+    store_cache_begin(c->store, ch->cached, &at);
     store_cache_gone(c->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
-    ch->op = f->op;
+    ch->op = unread ? 0 : f->op;
     c->unloaded -= !jumps;
     if (jumps) edge_host_resync(c->host, ch->cached->group);
     answer_waiters(c, ch);

@@ -176,9 +176,13 @@ static void take_page(struct edge_client *c, struct edge_question *q, const stru
     bool evicted = (f->flags & EDGE_FLAG_EVICTED) != 0;
     c->page.position = (struct store_position){
         .epoch = f->epoch, .seq = f->seq, .first_seq = f->floor + 1, .evicted = evicted};
+    if ((f->flags & EDGE_FLAG_MOVED) != 0) c->page.position.moved_seq = q->range.after + 1;
     if (ch != NULL && ch->cached->log->epoch == f->epoch) {
+        store_cache_moved(c->store, ch->cached, c->page.position.moved_seq);
         store_cache_gone(c->store, ch->cached, f->floor, evicted);
         store_cache_extend(c->store, ch->cached, c->page.msgs, c->page.count);
+    } else if (ch != NULL && f->epoch != 0 && f->epoch == q->range.epoch) {
+        store_cache_other_log(c->store, ch->cached, f->epoch, f->seq);
     }
     answer(c, q, c->page);
     clear_page(c);

@@ -187,6 +187,12 @@ static void jump(struct edge_server *s, struct edge_cursor *c, const struct log 
         f.last = l->pos.stray_seq;
         f.era = l->pos.guess_epoch;
         f.after = l->pos.guess_from;
+    } else if (epoch == l->pos.epoch) {
+        f.last = l->pos.moved_seq;
+    }
+    if (epoch == l->pos.epoch && l->pos.end_seq > seq) {
+        f.flags |= EDGE_FLAG_UNREAD;
+        f.op = l->pos.end_seq;
     }
     c->epoch = epoch;
     c->seq = seq;
@@ -472,6 +478,8 @@ bool edge_read_send(struct edge_server *s, struct edge_read *r)
                            .seq = end,
                            .floor = floor_of(&l) < end ? floor_of(&l) : end,
                            .flags = flags_of(&l)};
+    if (r->range.epoch == l.pos.epoch && r->range.after < l.pos.moved_seq)
+        f.flags |= EDGE_FLAG_MOVED;
     edge_session_write(s, r->job.session, &f);
     return true;
 }

@@ -53,7 +53,8 @@ enum edge_frame_type {
     /* both ways */
     EDGE_F_CAST,
     /* down */
-    /* The cursor begins here, or jumps here. last, era, after: a struct store_stray. */
+    /* The cursor begins here, or jumps here. In a feed, last, era and after are stray_seq,
+     * guess_epoch and guess_from of struct store_position; without an era, last is moved_seq. */
     EDGE_F_POSITION,
     EDGE_F_GONE, /* clients can no longer get its messages up to `floor` */
     EDGE_F_MESSAGE,
@@ -78,7 +79,9 @@ enum edge_flag {
     EDGE_FLAG_UPGRADE = 128,
     EDGE_FLAG_FORCE = 256,
     EDGE_FLAG_DRY_RUN = 512,
-    EDGE_FLAG_SOURCE = 1024
+    EDGE_FLAG_SOURCE = 1024,
+    EDGE_FLAG_UNREAD = 2048, /* in a POSITION: op is end_seq, since a feed has no operations */
+    EDGE_FLAG_MOVED = 4096   /* in a PAGE: the channel came to this log after the range began */
 };
 
 struct edge_frame {

@@ -222,8 +222,9 @@ struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t 
 static dun_err read_page(const struct backfill *b, const struct edge_page *page, uint64_t *reached)
 {
     const struct store_position *pos = &page->position;
-    /* With another epoch, the cursor finds that in the cache when it tries again. */
-    if (page->err != DUN_OK || pos->epoch != b->epoch) return DUN_E_UNREADY;
+    /* The cursor finds another epoch, or a move, in the cache when it tries again. */
+    if (page->err != DUN_OK || pos->epoch != b->epoch || sub_missed_move(b->sub, b->after, pos))
+        return DUN_E_UNREADY;
     if (pos->first_seq > b->after + 1) {
         *reached = pos->first_seq - 1 < b->last ? pos->first_seq - 1 : b->last;
         return DUN_E_GONE;

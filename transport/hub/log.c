@@ -1,6 +1,7 @@
 /* transport/hub/log.c: see the header. */
 #include "transport/hub/log.h"
 
+#include "store/cache.h"
 #include "store/feed_rules.h"
 #include "transport/hub/epoch.h"
 #include "transport/hub/options.h"
@@ -40,8 +41,9 @@ struct store_position hub_log_position_in(const struct hub *h, const struct hub_
                                           struct hub_feed *source)
 {
     if (log->fed) return hub_log_feed_position(h->ops.feeds, log, channel, epoch, source);
-    struct store_position pos = store_position(log->store, log->group, channel);
-    if (source != NULL) *source = (struct hub_feed){0};
+    struct store_position pos =
+        store_cache_position_in(log->store, log->group, channel, log->relayed ? epoch : 0);
+    if (source != NULL) *source = (struct hub_feed){.end = pos.end_seq};
     /* The peer has just been promoted, and the groups know nothing of a feed's channel. */
     return log->relayed && !pos.cached ? (struct store_position){.cached = true} : pos;
 }
@@ -104,10 +106,11 @@ bool hub_log_can_backfill(const struct hub *h, const struct hub_log *log,
     return log->relayed || (source->positions && h->ops.feeds->refill != NULL);
 }
 
-/* The store of the feeds keeps a channel's old log until the channel has a message in @epoch. */
+/* The store of the feeds, or an edge's cache, keeps a channel's old log until the channel has a
+ * message in @epoch. */
 static bool is_outdated(const struct hub_log *log, struct dun_slice channel, uint64_t epoch)
 {
-    return log->fed && store_position(log->store, log->group, channel).epoch != epoch;
+    return hub_log_is_sparse(log) && store_position(log->store, log->group, channel).epoch != epoch;
 }
 
 dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,

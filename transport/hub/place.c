@@ -139,6 +139,15 @@ static void read_first(const struct sub *sub, const struct sub_resume *r, uint64
     keep_first(out, max == 0 || skipped ? 0 : hub_log_first_hole(out->msgs, out->count));
 }
 
+/* An edge's cache may have only guessed the log of a feed's channel. So before a client that names
+ * another @epoch is told of a gap, the voter is asked about that one. In cache mode the page is
+ * needed for the newest message, which makes up for the gap. */
+static bool doubts_cache(const struct sub *sub, uint64_t epoch, const struct store_position *pos)
+{
+    const struct hub_channel *c = sub->channel;
+    return c->log.relayed && c->ns->force_recovery_mode == 0 && epoch != 0 && epoch != pos->epoch;
+}
+
 /* Errors: DUN_E_STALE the log cannot place the position, and is not known to be current; or
  * the position is ahead of a feed. DUN_E_MORE only an edge's voter can place it. */
 static dun_err recover(const struct sub *sub, const struct sub_resume *r,
@@ -158,6 +167,7 @@ static dun_err recover(const struct sub *sub, const struct sub_resume *r,
     }
     if (!possible || epoch != pos->epoch || ahead) {
         if (possible && !current && (past == 0 || epoch != past)) return DUN_E_STALE;
+        if (possible && r->page == NULL && doubts_cache(sub, epoch, pos)) return DUN_E_MORE;
         bool moved = possible && epoch != pos->epoch;
         out->gap = (struct sub_gap){moved ? HUB_GAP_EPOCH_CHANGED : HUB_GAP_UNKNOWN_POSITION, 1,
                                     end, pos->epoch};
@@ -317,6 +327,8 @@ static struct edge_range page_for(const struct sub *sub, const struct sub_resume
     const struct hub_channel *c = sub->channel;
     struct edge_range range = {
         .epoch = pos->epoch, .last = pos->first_seq - 1, .bytes_max = INLINE_BYTES_MAX};
+    if (doubts_cache(sub, epoch_of(r), pos) && !hub_log_guessed_wrong(epoch_of(r), r->seq, pos))
+        return (struct edge_range){.epoch = epoch_of(r)};
     if (!r->recover || c->ns->force_recovery_mode != 0) {
         range.newest = true;
         range.count_max = states_max(sub);
@@ -386,7 +398,10 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     if (e == DUN_OK && c->log.fed && (pos.epoch == 0 || (source.unsure && !r->recover)))
         e = DUN_E_IO;
     if (e == DUN_OK && edge_lacks(&pos)) e = DUN_E_IO;
-    if (e == DUN_OK && r->page != NULL) e = extend_by_page(&pos, r->page);
+    /* The voter accepts the client's epoch, but the cache has had messages in another. */
+    bool overruled = r->page != NULL && r->page->position.epoch == epoch_of(r) &&
+                     doubts_cache(sub, epoch_of(r), &pos);
+    if (e == DUN_OK && r->page != NULL && !overruled) e = extend_by_page(&pos, r->page);
     if (e == DUN_OK && !current && (lags(h, &c->log) || reads_state(sub, r))) e = DUN_E_STALE;
     if (e == DUN_OK && r->recover) e = resume(sub, *r, &pos, &source, current, out);
     if (r->opened != NULL && r->opened->epoch == pos.epoch && !r->recover && !c->ns->latest)

@@ -92,6 +92,46 @@ static void a_jump_empties_the_cache_and_makes_subscribers_compare(void **state)
     assert_true(pos.seq == 9 && pos.first_seq == 10 && pos.evicted && !pos.partial);
 }
 
+static void what_a_voter_tells_of_a_feed_lasts_for_the_epoch(void **state)
+{
+    (void)state;
+    load_channel("a");
+    assert_int_equal(forge_down(FRAME(POSITION, .id = 1, .epoch = 8, .seq = 5, .last = 4, .op = 20,
+                                      .flags = EDGE_FLAG_UNREAD)),
+                     DUN_OK);
+    assert_int_equal(forge_down(FRAME(POSITION, .id = 1, .epoch = 8, .seq = 6)), DUN_OK);
+    struct store_position pos = cached("a");
+    assert_true(pos.moved_seq == 4 && pos.end_seq == 20 && pos.stray_seq == 0);
+    assert_int_equal(edge_channel_find(edge.client, 1)->op, 0);
+    assert_int_equal(
+        forge_down(FRAME(POSITION, .id = 1, .epoch = 9, .seq = 5, .last = 4, .era = 8, .after = 2)),
+        DUN_OK);
+    pos = cached("a");
+    assert_true(pos.moved_seq == 0 && pos.end_seq == 0);
+    assert_true(pos.stray_seq == 4 && pos.guess_epoch == 8 && pos.guess_from == 2);
+}
+
+static uint64_t epoch_for_reader_in(uint64_t epoch)
+{
+    return store_cache_position_in(edge.host.store, group_of("a"), S("a"), epoch).epoch;
+}
+
+static void a_channel_without_a_message_may_be_in_the_logs_that_the_voter_accepts(void **state)
+{
+    (void)state;
+    load_channel("a");
+    for (uint64_t i = 0; i <= STORE_OTHER_LOGS_MAX; i++) {
+        read_range("a", (struct edge_range){.epoch = 20 + i}, i);
+        (void)up();
+        assert_int_equal(epoch_for_reader_in(20 + i), EPOCH);
+        assert_int_equal(forge_down(FRAME(PAGE, .request = 2 + i, .id = 1, .epoch = 20 + i)),
+                         DUN_OK);
+        assert_int_equal(epoch_for_reader_in(20 + i), i < STORE_OTHER_LOGS_MAX ? 20 + i : EPOCH);
+    }
+    assert_int_equal(forge_down(FRAME(MESSAGE, .id = 1, .epoch = EPOCH, .seq = 1)), DUN_OK);
+    assert_int_equal(epoch_for_reader_in(20), EPOCH);
+}
+
 static void a_message_that_does_not_follow_the_cache_is_malformed(void **state)
 {
     (void)state;
@@ -144,6 +184,8 @@ int main(void)
         STORY(an_unused_channel_lingers_and_a_new_user_keeps_it),
         STORY(a_channel_that_this_session_has_not_named_is_closed_silently),
         STORY(a_jump_empties_the_cache_and_makes_subscribers_compare),
+        STORY(what_a_voter_tells_of_a_feed_lasts_for_the_epoch),
+        STORY(a_channel_without_a_message_may_be_in_the_logs_that_the_voter_accepts),
         STORY(a_message_that_does_not_follow_the_cache_is_malformed),
         STORY(many_channels_are_named_a_window_at_a_time),
     };
