@@ -5,15 +5,22 @@ foreach(file store/ingest.c transport/hub/backfill.c transport/hub/log.c transpo
              transport/hub/sub.c transport/kafka/consume/scan.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()
-add_executable(feed_model ${sources})
+# Of the relay, the model uses only the table of feeds. The linker drops the rest, which needs threads.
+add_executable(feed_model ${sources} ${CMAKE_SOURCE_DIR}/transport/loop/feed_relay.c)
+set_property(SOURCE ${CMAKE_SOURCE_DIR}/transport/loop/feed_relay.c PROPERTY COMPILE_OPTIONS -ffunction-sections)
+target_link_options(feed_model PRIVATE -Wl,--gc-sections)
 target_compile_definitions(feed_model PRIVATE DUN_SIM_MUTATIONS)
-target_link_libraries(feed_model dun_protocol)
+target_link_libraries(feed_model dun_test_edge_host dun_protocol)
 
 set(model $<TARGET_FILE:feed_model>)
 if(DUN_SANITIZE)
   dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 4)
+  dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND ${model} --edge 1 4)
 else()
   dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 30)
+  dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND
+           sh -c "${model} --edge 1 30 && ${model} --edge 56 56 && ${model} --edge 328 328") # these two once failed
   dun_test(feed/model_long sim 3600 COMPUTE LONG COMMAND ${model} 31 1200)
+  dun_test(feed/model_at_edge_long sim 3600 COMPUTE LONG COMMAND ${model} --edge 31 400)
   dun_test(feed/mutations sim 600 COMPUTE COMMAND ${model} 1 500 all)
 endif()

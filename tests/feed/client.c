@@ -88,18 +88,19 @@ static void write_token(struct client *c)
     dun_buf_deinit(&b);
 }
 
-static void connect_to(struct client *c, struct peer *p)
+static void connect_to(struct model *m, struct client *c)
 {
+    struct peer *p = m->peers[below(m, PEERS)];
     const struct transport *t = c->transport;
     struct dun_buf b = {0}, body = {0};
-    c->peer = p;
+    c->hub = m->edge != NULL && !one_in(m, 5) ? edge_hub(m) : peer_hub(p);
     c->has_head = false;
     for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
         at->gap_count = 0;
         for (uint32_t i = 0; i < PARTITIONS; i++)
             at->old_below[i] = peer_end(p, i);
     }
-    session_init(&c->session, peer_hub(p), &protocol_http);
+    session_init(&c->session, c->hub, &protocol_http);
     write_connect(&body, c);
     if (t->framing == WEBSOCKET) {
         dun_buf_printf(&b,
@@ -128,8 +129,8 @@ static void connect_to(struct client *c, struct peer *p)
 
 void client_disconnect(struct client *c)
 {
-    if (c->peer != NULL) session_deinit(&c->session);
-    c->peer = NULL;
+    if (c->hub != NULL) session_deinit(&c->session);
+    c->hub = NULL;
     dun_buf_deinit(&c->input);
 }
 
@@ -354,10 +355,10 @@ void client_step(struct model *m, struct client *c)
 {
     if (!m->calm && one_in(m, 300)) c->wake_step = m->step + below(m, 300);
     if (!m->calm && one_in(m, 150)) client_disconnect(c);
-    if (!m->calm && c->peer == NULL && one_in(m, 100)) choose_channels(m, c);
+    if (!m->calm && c->hub == NULL && one_in(m, 100)) choose_channels(m, c);
     bool sleeps = !m->calm && m->step < c->wake_step;
-    if (c->peer == NULL && !sleeps) connect_to(c, m->peers[below(m, PEERS)]);
-    if (c->peer == NULL) return;
+    if (c->hub == NULL && !sleeps) connect_to(m, c);
+    if (c->hub == NULL) return;
     read_socket(c, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
     const struct session *s = &c->session;
     bool stays = sleeps || take_input(m, c);

@@ -1,5 +1,5 @@
 /* tests/feed/main.c: runs the model; see model.h.
- * Usage: feed_model FIRST_SEED LAST_SEED [MUTATION | all]
+ * Usage: feed_model [--edge] FIRST_SEED LAST_SEED [MUTATION | all]
  * With a mutation (store/feed_rules.h), it succeeds if one of the seeds finds that fault. */
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -15,6 +15,7 @@ enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000 };
 
 int dun_mutation;
 struct tally tally;
+static bool with_edge;
 
 static void write_record(struct model *m, uint32_t key)
 {
@@ -55,16 +56,23 @@ static void move_key(struct model *m)
 static void start_peer(struct model *m, uint32_t i)
 {
     m->peers[i] = peer_create(m, 1 + below(m, 30), one_in(m, 2) ? 0 : below(m, 400));
+    if (with_edge) edge_voter_start(m, i);
+}
+
+static void end_clients(struct model *m, struct hub *h)
+{
+    bool orderly = one_in(m, 2);
+    if (orderly) hub_drain(h, UINT32_MAX);
+    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++) {
+        if (c->hub == h && orderly) client_step(m, c);
+        if (c->hub == h) client_disconnect(c);
+    }
 }
 
 static void stop_peer(struct model *m, uint32_t i)
 {
-    bool orderly = one_in(m, 2);
-    if (orderly) hub_drain(peer_hub(m->peers[i]), UINT32_MAX);
-    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++) {
-        if (c->peer == m->peers[i] && orderly) client_step(m, c);
-        if (c->peer == m->peers[i]) client_disconnect(c);
-    }
+    end_clients(m, peer_hub(m->peers[i]));
+    if (with_edge) edge_voter_stop(m, i);
     peer_destroy(m->peers[i]);
 }
 
@@ -82,6 +90,10 @@ static void disturb(struct model *m)
         start_peer(m, i);
         oracle_restart(m);
     }
+    if (with_edge && one_in(m, 400)) {
+        end_clients(m, edge_hub(m));
+        edge_restart(m);
+    }
 }
 
 static void step(struct model *m)
@@ -91,6 +103,7 @@ static void step(struct model *m)
     if (!m->calm) produce(m);
     for (uint32_t i = 0; i < PEERS; i++)
         peer_step(m->peers[i]);
+    if (with_edge) edge_step(m);
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
         client_step(m, c);
 }
@@ -103,6 +116,7 @@ static void run_seed(uint64_t seed)
     bool other_partitioner = one_in(m, 2);
     for (uint32_t key = 0; key < KEYS; key++)
         m->keys[key].partition = other_partitioner ? below(m, PARTITIONS) : key % PARTITIONS;
+    if (with_edge) edge_create(m);
     for (uint32_t i = 0; i < PEERS; i++)
         start_peer(m, i);
     for (uint32_t i = 0; i < CLIENTS; i++)
@@ -116,7 +130,8 @@ static void run_seed(uint64_t seed)
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
         client_disconnect(c);
     for (uint32_t i = 0; i < PEERS; i++)
-        peer_destroy(m->peers[i]);
+        stop_peer(m, i);
+    if (with_edge) edge_destroy(m);
     dun_free(m);
 }
 
@@ -174,14 +189,19 @@ static bool report_tally(void)
     printf("%s %llu\n", #name, (unsigned long long)tally.name); \
     all &= tally.name > 0;
     TALLY_MAP(X)
+    if (!with_edge) return all;
+    EDGE_TALLY_MAP(X)
 #undef X
     return all;
 }
 
 int main(int argc, char **argv)
 {
+    with_edge = argc > 1 && strcmp(argv[1], "--edge") == 0;
+    argc -= with_edge;
+    argv += with_edge;
     if (argc < 3 || argc > 4) {
-        fputs("usage: feed_model FIRST_SEED LAST_SEED [MUTATION | all]\n", stderr);
+        fputs("usage: feed_model [--edge] FIRST_SEED LAST_SEED [MUTATION | all]\n", stderr);
         return 64;
     }
     uint64_t first = strtoull(argv[1], NULL, 10), last = strtoull(argv[2], NULL, 10);

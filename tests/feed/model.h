@@ -1,7 +1,9 @@
 /* tests/feed/model.h: a seeded model of Kafka, peers that read it, and their clients.
  * The hub, the protocols, the feeds' store and the shared reads of backfills are the shipping code.
  * Kafka, the reader and the sockets are the model's. oracle.c judges all that a client is told by
- * one rule: it gets every record of its channels that Kafka still has, once and in order. */
+ * one rule: it gets every record of its channels that Kafka still has, once and in order.
+ * With an edge, most clients connect there, and the peers are its voters. Both ends of its session
+ * and the voters' relay of feeds are the shipping code too. */
 #ifndef DUN_TESTS_FEED_MODEL_H
 #define DUN_TESTS_FEED_MODEL_H
 
@@ -12,7 +14,8 @@ enum {
     KEYS = 8,
     PEERS = 2,
     CLIENTS = 18,
-    CURSORS = 2,      /* of a client with several channels */
+    CURSORS = 2, /* of a client with several channels */
+    STEP_MS = 50,
     FIRST_EPOCH = 16, /* partition i has this epoch + i */
     RECORDS_MAX = 1 << 14
 };
@@ -55,6 +58,7 @@ struct cursor {
 };
 
 struct peer;
+struct edge;
 struct transport;
 
 struct client {
@@ -63,7 +67,7 @@ struct client {
     uint32_t cursor_count;
     uint32_t speed;     /* bytes that it reads in a step */
     uint64_t wake_step; /* it neither reads nor connects before */
-    struct peer *peer;  /* NULL: it is not connected */
+    struct hub *hub;    /* NULL: it is not connected */
     struct session session;
     struct dun_buf input;
     bool has_head;
@@ -77,6 +81,7 @@ struct model {
     struct partition partitions[PARTITIONS];
     struct key keys[KEYS];
     struct peer *peers[PEERS];
+    struct edge *edge; /* NULL: there is none */
     struct client clients[CLIENTS];
 };
 
@@ -84,9 +89,15 @@ struct model {
 #define TALLY_MAP(X) \
     X(messages)      \
     X(backfills) X(shared_passes) X(put_off) X(expired) X(unreadable) X(moves) X(strays) X(restarts)
+#define EDGE_TALLY_MAP(X) \
+    X(edge_messages)      \
+    X(edge_pages)         \
+    X(edge_backfills)     \
+    X(edge_jumps) X(edge_barriers) X(sessions_lost) X(voter_changes) X(edge_restarts)
 struct tally {
 #define X(name) uint64_t name;
     TALLY_MAP(X)
+    EDGE_TALLY_MAP(X)
 #undef X
 };
 extern struct tally tally;
@@ -103,6 +114,19 @@ static inline bool one_in(struct model *m, uint32_t count)
 
 /* ---- peer.c ---- */
 
+/* What a thread has yet to take from its inbox. */
+struct item {
+    struct dun_list_node node;
+    enum { MESSAGES, REFILLED, CHANGED } type;
+    uint64_t id, reached;
+    dun_err err;
+    uint32_t count;
+    struct store_msg *msgs[];
+};
+
+void item_free(struct item *it); /* and takes it out of its inbox */
+struct hub_namespace feed_namespace(uint32_t history_size);
+
 /* It begins to read each partition at the records that are at most @window steps old. */
 struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window);
 void peer_destroy(struct peer *p); /* its clients must be gone */
@@ -111,6 +135,21 @@ struct hub *peer_hub(struct peer *p);
 bool peer_has_read_all(const struct peer *p);
 uint64_t peer_from(const struct peer *p, uint32_t partition); /* where it has read from */
 uint64_t peer_end(const struct peer *p, uint32_t partition);  /* at its start */
+
+bool peer_is_starved(const struct peer *p);       /* it reads nothing, though Kafka is up */
+struct dun_list *peer_core_inbox(struct peer *p); /* the items for its edge */
+
+/* ---- edge.c ---- */
+
+void edge_create(struct model *m);                  /* sets m->edge */
+void edge_destroy(struct model *m);                 /* its clients must be gone */
+void edge_restart(struct model *m);                 /* likewise */
+void edge_voter_start(struct model *m, uint32_t i); /* after peer_create() */
+void edge_voter_stop(struct model *m, uint32_t i);  /* before peer_destroy() */
+void edge_step(struct model *m);
+struct hub *edge_hub(const struct model *m);
+/* peer_end() of the voter that told the edge that @key is in @partition. */
+uint64_t edge_end(const struct model *m, uint32_t key, uint32_t partition);
 
 /* ---- client.c ---- */
 

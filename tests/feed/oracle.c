@@ -21,6 +21,11 @@ static const struct record *record_at(const struct model *m, uint32_t partition,
     return &m->partitions[partition].records[seq - 1];
 }
 
+static bool is_at_edge(const struct model *m, const struct client *c)
+{
+    return m->edge != NULL && c->hub == edge_hub(m);
+}
+
 static bool is_reason(const struct told_gap *gap, const char *reason)
 {
     return strcmp(gap->reason, reason) == 0;
@@ -117,7 +122,7 @@ void oracle_position(struct model *m, const struct client *c, struct cursor *at,
     if (partition >= PARTITIONS || seq > m->partitions[partition].end)
         broken(m, c, at, "gets a position that Kafka does not have:", partition, seq);
     if (!at->placed) {
-        if (seq < at->old_below[partition])
+        if (seq < (is_at_edge(m, c) ? edge_end(m, at->key, partition) : at->old_below[partition]))
             broken(m, c, at, "begins in history, at", partition, seq);
         at->since_step = m->step;
     } else if (!check_gaps(m, c, at, partition)) {
@@ -144,6 +149,7 @@ void oracle_message(struct model *m, const struct client *c, struct cursor *at, 
         broken(m, c, at, "gets the wrong record", partition, seq);
     at->seq = seq;
     tally.messages++;
+    tally.edge_messages += is_at_edge(m, c);
 }
 
 /* The limits in docs/kafka.md: a new peer does not know where a key was before its history. */

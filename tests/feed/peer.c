@@ -3,18 +3,9 @@
 #include "tests/feed/model.h"
 #include "tests/unit/transport/hub_fake.h"
 #include "transport/kafka/consume/scan.h"
+#include "transport/loop/core.h"
 
-enum { FED = FX_GROUPS - 1, STEP_MS = 50, TTL_MS = 10000, REFILL_MS = 3500 };
-
-/* What the worker has yet to take from its inbox. */
-struct item {
-    struct dun_list_node node;
-    enum { MESSAGES, REFILLED, CHANGED } type;
-    uint64_t id, reached;
-    dun_err err;
-    uint32_t count;
-    struct store_msg *msgs[];
-};
+enum { FED = FX_GROUPS - 1, TTL_MS = 10000, REFILL_MS = 3500 };
 
 struct reading {
     uint64_t from, position, end;
@@ -28,20 +19,30 @@ struct peer {
     struct hub_feeds feeds;
     struct hub_namespace namespaces[2];
     struct reading partitions[PARTITIONS];
-    struct dun_list inbox;
+    struct dun_list inbox, core_inbox;
     uint64_t questions;
     uint64_t stalled_until; /* the step until which its reader gets nothing */
     bool has_read, has_strays;
 };
 
-static struct item *post(struct peer *p, uint32_t room)
+static struct item *post(struct dun_list *inbox, uint32_t room)
 {
     struct item *it = dun_calloc(1, sizeof *it + room * sizeof(struct store_msg *));
-    dun_list_append(&p->inbox, &it->node);
+    dun_list_append(inbox, &it->node);
     return it;
 }
 
-static void free_item(struct item *it)
+/* An edge gets what the worker gets. */
+static void post_to_core(struct peer *p, const struct item *it)
+{
+    if (p->m->edge == NULL || (it->type == MESSAGES && it->count == 0)) return;
+    struct item *copy = post(&p->core_inbox, it->count);
+    copy->type = it->type;
+    for (; copy->count < it->count; copy->count++)
+        copy->msgs[copy->count] = store_msg_ref(it->msgs[copy->count]);
+}
+
+void item_free(struct item *it)
 {
     dun_list_remove(&it->node);
     for (uint32_t i = 0; i < it->count; i++)
@@ -90,9 +91,11 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
     struct reading *at = &p->partitions[partition];
     if (at->position < log->low) {
         at->from = at->position = log->low;
-        post(p, 0)->type = CHANGED;
+        struct item *changed = post(&p->inbox, 0);
+        changed->type = CHANGED;
+        post_to_core(p, changed);
     }
-    struct item *it = post(p, max);
+    struct item *it = post(&p->inbox, max);
     for (; at->position < log->end && it->count < max; at->position++) {
         uint32_t key = log->records[at->position].key;
         if (key == KEYS) continue;
@@ -106,6 +109,7 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
         p->has_read = true;
         p->has_strays |= stray;
     }
+    post_to_core(p, it);
 }
 
 /* ---- struct hub_feeds ---- */
@@ -168,7 +172,9 @@ static void cancel_refill(void *ctx, uint64_t id)
 
 static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
 {
-    struct item *it = post(ctx, j->count);
+    struct peer *p = ctx;
+    bool for_edge = j->cookie >> 56 == CORE_NOBODY;
+    struct item *it = post(for_edge ? &p->core_inbox : &p->inbox, j->count);
     it->type = REFILLED;
     it->id = j->cookie;
     it->err = e;
@@ -176,6 +182,7 @@ static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
     for (; e == DUN_OK && it->count < j->count; it->count++)
         it->msgs[it->count] = store_msg_ref(j->msgs[it->count]);
     tally.backfills += e == DUN_OK;
+    tally.edge_backfills += e == DUN_OK && for_edge;
     tally.put_off += e == DUN_E_UNREADY;
 }
 
@@ -216,7 +223,7 @@ static void take_inbox(struct peer *p)
         if (it->type == REFILLED)
             hub_refilled(h, it->id, it->err, it->reached, it->msgs, it->count);
         if (it->type == CHANGED) hub_feeds_changed(h);
-        free_item(it);
+        item_free(it);
     }
 }
 
@@ -225,7 +232,7 @@ static void overflow(struct peer *p)
 {
     const bool groups[DUN_GROUPS_MAX] = {[FED] = true};
     DUN_LIST_EACH_SAFE (it, &p->inbox, struct item, node)
-        if (it->type == MESSAGES) free_item(it);
+        if (it->type == MESSAGES) item_free(it);
     hub_resync(&p->fx.hub, groups);
 }
 
@@ -259,6 +266,14 @@ void peer_step(struct peer *p)
 
 /* ---- life ---- */
 
+struct hub_namespace feed_namespace(uint32_t history_size)
+{
+    return (struct hub_namespace){
+        .store = {.name = "k", .history_size = history_size, .history_ttl_ms = TTL_MS},
+        .source = HUB_SOURCE_IN,
+        .force_recovery = true};
+}
+
 struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window)
 {
     struct peer *p = dun_calloc(1, sizeof *p);
@@ -273,10 +288,7 @@ struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window
     p->m = m;
     fx_init(&p->fx, true, 1 << 20);
     p->namespaces[0] = fx_namespaces[0];
-    p->namespaces[1] = (struct hub_namespace){
-        .store = {.name = "k", .history_size = history_size, .history_ttl_ms = TTL_MS},
-        .source = HUB_SOURCE_IN,
-        .force_recovery = true};
+    p->namespaces[1] = feed_namespace(history_size);
     p->fx.options.namespaces = p->namespaces;
     p->fx.options.namespace_count = DUN_COUNT(p->namespaces);
     p->fx.options.group_count = FED;
@@ -305,6 +317,8 @@ void peer_destroy(struct peer *p)
     for (uint32_t i = 0; i < PARTITIONS; i++)
         scan_deinit(&p->partitions[i].scan);
     take_inbox(p);
+    DUN_LIST_EACH_SAFE (it, &p->core_inbox, struct item, node)
+        item_free(it);
     DUN_ASSERT(p->fx.hub.backfills.count == 0 && p->fx.hub.backfills.bytes == 0);
     fx_deinit(&p->fx);
     store_destroy(p->store);
@@ -331,4 +345,14 @@ uint64_t peer_from(const struct peer *p, uint32_t partition)
 uint64_t peer_end(const struct peer *p, uint32_t partition)
 {
     return p->partitions[partition].end;
+}
+
+bool peer_is_starved(const struct peer *p)
+{
+    return !p->m->kafka_down && p->m->step < p->stalled_until;
+}
+
+struct dun_list *peer_core_inbox(struct peer *p)
+{
+    return &p->core_inbox;
 }

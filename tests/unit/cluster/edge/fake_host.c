@@ -188,7 +188,11 @@ void edge_host_page(struct edge_host *h, const struct edge_page *page)
 
 void edge_host_outcome(struct edge_host *h, const struct edge_frame *f)
 {
-    DESCRIBE(add_effect(h), "outcome %" PRIu64, f->request);
+    struct fake_effect *e = add_effect(h);
+    e->type = FAKE_OUTCOME;
+    e->group = f->group;
+    e->request = f->request;
+    DESCRIBE(e, "outcome %" PRIu64, f->request);
 }
 
 void edge_host_verdict(struct edge_host *h, const struct edge_frame *f)
@@ -199,7 +203,11 @@ void edge_host_verdict(struct edge_host *h, const struct edge_frame *f)
 dun_err edge_host_forward(struct edge_host *h, const struct store_op *op,
                           const struct edge_frame *f)
 {
-    DESCRIBE(add_effect(h), "forward %" PRIu64 " after %" PRIu64, op->request, f->after);
+    struct fake_effect *e = add_effect(h);
+    e->type = FAKE_FORWARD;
+    e->group = f->group;
+    e->request = op->request;
+    DESCRIBE(e, "forward %" PRIu64 " after %" PRIu64, op->request, f->after);
     return fake_of(h)->forward_error;
 }
 

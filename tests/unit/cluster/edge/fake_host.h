@@ -16,9 +16,18 @@ struct fake_packet {
 /* One call of host.h. */
 struct fake_effect {
     struct dun_slist_node link;
-    enum { FAKE_COMMIT, FAKE_RESYNC, FAKE_REPLY, FAKE_PAGE, FAKE_OTHER } type;
+    enum {
+        FAKE_COMMIT,
+        FAKE_RESYNC,
+        FAKE_REPLY,
+        FAKE_PAGE,
+        FAKE_FORWARD,
+        FAKE_OUTCOME,
+        FAKE_OTHER
+    } type;
     struct store_msg *msg;       /* of a commit; the effect has a reference */
     uint64_t cookie, epoch, seq; /* of a reply */
+    uint64_t group, request;     /* of a publish that is forwarded, or has its outcome */
     struct edge_page page;       /* the effect has a reference to each message */
     char text[96];               /* the call in words, for a test to compare */
 };
