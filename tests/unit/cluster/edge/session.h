@@ -87,8 +87,10 @@ static inline const char *effects(struct fake_host *f)
 static inline uint32_t occurrences(const char *text, const char *word)
 {
     uint32_t count = 0;
-    for (; (text = strstr(text, word)) != NULL; text++)
-        count++;
+    size_t len = strlen(word);
+    for (; *text != '\0';
+         text++) /* not strstr(): AddressSanitizer would read all of @text each time */
+        count += *text == *word && strncmp(text, word, len) == 0;
     return count;
 }
 
