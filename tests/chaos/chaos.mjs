@@ -1,10 +1,10 @@
 // A run: cluster, clients, faults, judgement. Started by scripts/chaos inside the hub's namespace.
 // (1) At most f of 2f+1 peers are harmed at once, but for kinds that say otherwise; one counts as
 //     harmed until /readyz says 200 again.
-// (2) A fault begins only when every peer is ready and every channel is published to.
+// (2) A fault begins only when the founders are the voters, every peer is ready and every channel is published to.
 // (3) The verdict is the checker's, from what clients saw; what else was promised is in "broken".
 import { execFileSync } from 'node:child_process';
-import { createWriteStream } from 'node:fs';
+import { createWriteStream, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { dunlin } from '../e2e/lib/env.mjs';
@@ -13,14 +13,17 @@ import { sleep, until } from '../e2e/lib/wait.mjs';
 import { Checker } from './checker.mjs';
 import { BULK, channelsOf, Clients, roams, UNEVEN } from './clients.mjs';
 import { Chance, now } from './clock.mjs';
-import { FAULTS, possible } from './faults.mjs';
+import { FAULTS, possible, unmet } from './faults.mjs';
 import { Honest } from './honest.mjs';
 import { KafkaSide } from './kafka.mjs';
 import { Minority } from './minority.mjs';
+import { addressOf, NETWORK } from '../lab/config.mjs';
 import { Net } from '../lab/net.mjs';
-import { API_HEADERS, Peer } from './peer.mjs';
+import { openKinds } from './open.mjs';
+import { API_HEADERS, FALSE_DISK, Peer } from './peer.mjs';
 import { saveRecord } from './record.mjs';
 import { Report } from './report.mjs';
+import { Resident } from './resident.mjs';
 import { canSkew } from './skew.mjs';
 import { Visitor } from './visitor.mjs';
 import { testify } from './witness.mjs';
@@ -37,6 +40,8 @@ const FRESH_MESSAGES = 300; // read back at each peer at the end
 const FRESH_MS = 10_000; // for one channel
 const AGAIN_MS = 50; // before a stream that ended is opened again
 const STANDS_MS = 5000; // that long publishing may stand still at most, if a majority is well
+const SPARE_HOST = 30; // the last byte of its address; the edges follow it
+const STORES = ['always', 'background', 'memory'];
 
 class Run {
   constructor(options) {
@@ -46,8 +51,15 @@ class Run {
     this.allChannels = [...CHANNELS, ...channelsOf(this.bulk)];
     this.net = new Net(options.prefix);
     this.chance = new Chance(options.seed);
-    this.peers = [];
+    this.peers = []; // the voters
+    this.edges = [];
+    this.serving = []; // both: the peers that clients know
+    this.spare = undefined; // a machine with a disk, which runs only while it stands in for a voter
     this.broken = [];
+    this.crashes = 0; // peers that ended by themselves
+    this.changes = 0; // of voters
+    this.powerCuts = 0;
+    this.discarded = 0; // unsynced bytes
     this.checker = new Checker();
     this.report = new Report(CHANNELS, options.json);
     this.notes = createWriteStream(join(options.dir, 'run.log'));
@@ -60,7 +72,13 @@ class Run {
     this.ends = new Map(); // channel -> the offset of its last message
   }
 
-  problem(text) {
+  crash(text) {
+    this.crashes++;
+    this.problem(text);
+  }
+
+  problem(what) {
+    const text = `${this.checker.during}: ${what}`;
     this.broken.push(text);
     this.note('broken', text);
     if (!this.options.json) console.log(`BROKEN ${text}`);
@@ -92,14 +110,19 @@ class Run {
     execFileSync(dunlin, ['keygen', '--out', join(this.dir, 'cluster.key')], { stdio: 'ignore' });
     if (this.options.kafka) this.kafka = new KafkaSide(this);
     await this.kafka?.start();
-    for (let i = 0; i < this.options.peers; i++) this.peers.push(new Peer(this, i));
-    for (const peer of this.peers) {
+    for (let i = 0; i < this.options.peers; i++) this.peers.push(new Peer(this, `node${i + 1}`, addressOf(i), true));
+    for (let i = 1; i <= this.options.edges; i++)
+      this.edges.push(new Peer(this, `edge${i}`, `${NETWORK}.${SPARE_HOST + i}`, false));
+    this.serving = [...this.peers, ...this.edges];
+    this.spare = new Peer(this, 'spare', `${NETWORK}.${SPARE_HOST}`, true);
+    for (const peer of [...this.serving, this.spare]) {
       this.net.add(peer.port, peer.address);
       peer.configure(this.peers);
       if (this.options.skew) peer.ownClock(this.chance.range(-SKEW_S, SKEW_S));
     }
-    for (const peer of this.peers) peer.start();
+    for (const peer of this.serving) peer.start();
     await this.allReady();
+    await this.whole();
     this.clients = new Clients(this, CHANNELS, this.options.rate, (event) => this.event(event));
     this.clients.machines();
     this.clients.subscribe();
@@ -113,9 +136,9 @@ class Run {
   }
 
   /** Every peer said 200 several times in a row. */
-  async allReady() {
+  async allReady(peers = this.serving) {
     await Promise.all(
-      this.peers.map((peer) => {
+      peers.map((peer) => {
         let good = 0;
         return until(
           `${peer.name} is ready`,
@@ -130,6 +153,26 @@ class Run {
         );
       }),
     );
+  }
+
+  /** All peers name @voters, these are in contact with each other, and the other edges are edges. */
+  whole(voters = this.peers, ms = READY_MS) {
+    const names = voters.map((peer) => peer.name).sort().join();
+    const wrong = async (peer) => {
+      const { role, cluster } = await peer.status();
+      if (cluster.names.join() !== names || cluster.changing) return `has ${cluster.names}, changing: ${cluster.changing}`;
+      if (voters.includes(peer)) return cluster.spare < (voters.length - 1) >> 1 && `can lose ${cluster.spare} voters`;
+      return peer.dir === undefined && role !== 'edge' && `is a ${role}`;
+    };
+    const running = () => [...this.serving, this.spare].filter((peer) => peer.child !== undefined);
+    const check = async () => {
+      for (const peer of running()) {
+        const text = await wrong(peer);
+        if (text) throw new Error(`${peer.name} ${text}`);
+      }
+      return true;
+    };
+    return until(`the voters are ${names}, and in contact`, ms, check, { every: 100 });
   }
 
   /** Every channel has a new acknowledgement. */
@@ -160,11 +203,12 @@ class Run {
     const struck = (peer) => Number(this.lastHarmed.has(peer.name));
     const peers = shuffled.sort((a, b) => struck(a) - struck(b));
     const kind = this.nextKind();
-    const { takes } = FAULTS[kind];
+    const { takes, atEdge } = FAULTS[kind];
+    if (atEdge) return [{ kind, harmed: this.chance.shuffle(this.edges).slice(0, 1), lateMs: 0 }];
     if (takes !== undefined) return [{ kind, harmed: peers.slice(0, takes(f)), lateMs: 0 }];
     const count = this.chance.range(1, f);
     if (count === f && f > 1 && this.chance.next() < 0.4) {
-      const second = this.chance.shuffle(this.options.kinds).find((one) => !FAULTS[one].takes);
+      const second = this.chance.shuffle(this.options.kinds).find((one) => !FAULTS[one].takes && !FAULTS[one].atEdge);
       const lateMs = this.chance.range(0, 2000);
       return [
         { kind, harmed: peers.slice(0, 1), lateMs: 0 },
@@ -186,7 +230,7 @@ class Run {
     this.kafka?.report.strike(kind, names);
     this.note('fault', `${kind} ${names.join(' ')} begins`);
     let watches = [];
-    if (fault.forgets) this.checker.majorityLost();
+    if (fault.forgets?.includes(this.options.store)) this.checker.majorityLost();
     try {
       await fault.begin(this, harmed, memo);
       const text = [kind, names.join(' '), memo.how, `for ${ms} ms`].filter(Boolean).join(' ');
@@ -221,14 +265,53 @@ class Run {
     });
   }
 
+  /** Whether @plan leaves no majority of the voters. */
+  #takesMajority(plan) {
+    const harmed = plan.flatMap((part) => (FAULTS[part.kind].inTurn ? [] : part.harmed));
+    return harmed.filter((peer) => this.peers.includes(peer)).length > (this.peers.length - 1) / 2;
+  }
+
+  /** A client at each peer, with what that peer promises during the faults of @plan. */
+  #residents(plan) {
+    const faults = plan.map(({ kind }) => FAULTS[kind]);
+    const harmed = plan.flatMap((part) => part.harmed);
+    const all = (member) => faults.every((fault) => fault[member]);
+    const anyStays = !this.#takesMajority(plan);
+    return Promise.all(
+      this.serving.map((peer, i) => {
+        const stays = anyStays && (!harmed.includes(peer) || all('keepsClients'));
+        const pauseMs = stays && !(harmed.includes(peer) && all('lags')) ? STANDS_MS : undefined;
+        const promises = { stays, pauseMs, refusesNone: stays && all('refusesNone') };
+        return new Resident(this, peer, CHANNELS[i % CHANNELS.length], promises).start();
+      }),
+    );
+  }
+
+  async #prepare(faults) {
+    for (const fault of faults) await fault.prepare?.(this);
+    // The open fault of `flap` is that an edge holds earlier outages against its voters. Other kinds cause such
+    // outages too, so leaving it out takes edges that remember none.
+    if (this.options.leftOut.includes('flap') && faults.some((fault) => fault.movesEdges))
+      for (const edge of this.edges.filter((one) => one.hasLogged('voter_left'))) {
+        await edge.terminate();
+        edge.start();
+        await this.allReady([edge]);
+        this.clients.home();
+        await this.heard(now());
+      }
+    if (faults.some((fault) => fault.refusesNone)) await this.whole();
+  }
+
   async round() {
     const plan = this.plan();
     const harmed = plan.flatMap((part) => part.harmed);
+    await this.#prepare(plan.map(({ kind }) => FAULTS[kind]));
+    const residents = await this.#residents(plan);
     const visitors = harmed.map((peer) => new Visitor(this, peer, CHANNELS));
     try {
       await this.#faulty(plan);
     } finally {
-      await Promise.all(visitors.map((visitor) => visitor.stop()));
+      await Promise.all([...visitors, ...residents].map((client) => client.stop()));
     }
     if (this.checker.losing) await this.clients.fill();
     // In every round, because the acknowledgement of an epoch's first message may come late.
@@ -243,7 +326,7 @@ class Run {
   /** What was published in a new epoch before any subscriber came back must be there to be read. */
   async readUnseen(channel) {
     let place = this.checker.unseen(channel);
-    const peer = this.chance.shuffle(this.peers)[0];
+    const peer = this.chance.shuffle(this.serving)[0];
     while (place !== undefined) {
       const after = place.offset - 1;
       const since = { epoch: place.epoch, offset: after };
@@ -266,7 +349,7 @@ class Run {
     const kinds = new Set(plan.map((part) => part.kind));
     const kind = kinds.size === 1 ? plan[0].kind : 'two kinds';
     // Without a majority no peer can keep its clients.
-    const unable = harmed.length > (this.peers.length - 1) / 2 ? this.peers : harmed;
+    const unable = this.#takesMajority(plan) ? this.serving : harmed;
     for (const { report, checker } of this.#sides()) {
       report.begin(kind, new Set(unable.map((peer) => peer.name)));
       checker.during = kind;
@@ -282,7 +365,7 @@ class Run {
     await sleep(this.chance.range(...CALM_MS));
     const { gap } = this.report.round;
     if (unable === harmed && gap > STANDS_MS + this.options.slackMs + this.roundLagMs)
-      this.problem(`${kind}: a channel took no publish for ${gap.toFixed(0)} ms, though a majority was well`);
+      this.problem(`a channel took no publish for ${gap.toFixed(0)} ms, though a majority was well`);
     for (const { report } of this.#sides()) report.end(readyMs);
   }
 
@@ -333,7 +416,7 @@ class Run {
 
   /** What newcomers at each peer get of the last messages must be what the others saw. */
   async fresh() {
-    for (const peer of this.peers.filter((one) => one.child !== undefined)) {
+    for (const peer of this.serving.filter((one) => one.child !== undefined)) {
       for (const channel of this.allChannels)
         await this.freshAt(peer, channel).catch((error) =>
           this.problem(`newcomer at ${peer.name}, ${channel}: ${error.message}`),
@@ -383,7 +466,7 @@ class Run {
     this.watchLag();
     const begun = now();
     const end = begun + this.options.minutes * 60_000;
-    this.report.text(`${this.peers.length} peers are ready, seed ${this.options.seed}`);
+    this.report.text(`${this.peers.length} voters and ${this.edges.length} edges are ready, store ${this.options.store}, seed ${this.options.seed}`);
     while (now() < end) {
       try {
         await this.round();
@@ -400,7 +483,7 @@ class Run {
   async stop() {
     this.clients?.stop();
     await this.kafka?.stop();
-    for (const peer of this.peers) {
+    for (const peer of [...this.serving, this.spare].filter(Boolean)) {
       peer.expectExit = true;
       peer.child?.kill('SIGKILL');
     }
@@ -418,12 +501,16 @@ function lacking(kind) {
   return `this kernel has no ${needs}${other}`;
 }
 
+const REQUIRES = { edges: 'edges', disk: 'data directories' };
+
 function listFaults(can) {
+  const open = openKinds();
   for (const [kind, { what }] of Object.entries(FAULTS)) {
     const fault = possible(kind, can);
     const how = fault === undefined ? `skipped: ${lacking(kind)}` : '';
     const instead = fault !== undefined && fault.what !== what ? fault.what : '';
     console.log(`${kind.padEnd(10)} ${what}${how || instead ? ` (${how || instead})` : ''}`);
+    if (open.has(kind)) console.log(`${''.padEnd(10)} Known to fail: ${open.get(kind)}`);
   }
 }
 
@@ -439,6 +526,9 @@ function options() {
       prefix: string,
       dir: string,
       peers: { type: 'string', default: '3' },
+      edges: { type: 'string', default: '2' },
+      store: { type: 'string', default: 'always' },
+      'except-open': { type: 'boolean', default: false },
       minutes: { type: 'string', default: '2' },
       seed: string,
       rate: { type: 'string', default: '160' },
@@ -452,23 +542,38 @@ function options() {
     },
   });
   const peers = Number(values.peers);
+  const edges = Number(values.edges);
   const minutes = Number(values.minutes);
   const rate = Number(values.rate);
   const seed = values.seed === undefined ? Math.floor(Math.random() * 2 ** 32) : Number(values.seed);
   const slackMs = Number(values.slack);
   if (!(slackMs >= 0 && slackMs <= 60_000)) usage('--slack is 0 to 60000.');
   if (peers !== 3 && peers !== 5) usage('--peers is 3 or 5.');
+  if (!/^[0-4]$/.test(values.edges)) usage('--edges is 0 to 4.');
+  if (!STORES.includes(values.store)) usage('--store is always, background or memory.');
   if (!(minutes > 0 && minutes <= 24 * 60)) usage('--minutes is over 0 and at most 1440.');
   if (!(rate >= 8 && rate <= 2000)) usage('--rate is 8 to 2000.');
   if (!(Number.isInteger(seed) && seed >= 0 && seed < 2 ** 32)) usage('--seed is a number below 2^32.');
-  for (const kind of values.only ?? [])
+  for (const kind of values.only ?? []) {
     if (FAULTS[kind] === undefined) usage(`no fault ${kind}; see --list-faults.`);
-  return { ...values, peers, minutes, rate, seed, slackMs };
+    const lacks = unmet(kind, { edges, store: values.store });
+    if (lacks !== undefined) usage(`the fault ${kind} needs ${REQUIRES[lacks]}.`);
+  }
+  if (values.store !== 'memory' && !values['list-faults'] && !existsSync(FALSE_DISK))
+    usage(`no ${FALSE_DISK}; build the target false_disk, or use --store memory.`);
+  return { ...values, peers, edges, minutes, rate, seed, slackMs };
 }
 
 /** The kinds of this run; what the kernel cannot do is said. */
-function kinds({ only }, can, report) {
-  const all = only ?? Object.keys(FAULTS);
+function kinds(options, can, report) {
+  let all = options.only ?? Object.keys(FAULTS).filter((kind) => unmet(kind, options) === undefined);
+  const open = all.filter((kind) => openKinds().has(kind));
+  if (open.length > 0) {
+    const verb = options['except-open'] ? 'left out' : 'known to fail';
+    report.text(`${verb}, as tests/sim/open.txt says: ${open.join(', ')}`);
+  }
+  if (options['except-open']) all = all.filter((kind) => !open.includes(kind));
+  if (all.length === 0) usage('--except-open leaves none of the faults asked for.');
   const missing = all.filter((kind) => possible(kind, can) === undefined);
   for (const kind of missing)
     report.text(`skipped: ${kind}: ${lacking(kind)}`, { skipped: kind });
@@ -495,6 +600,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.exit(130);
   });
 run.options.can = can;
+run.options.leftOut = run.options['except-open'] ? [...openKinds().keys()] : [];
 run.options.kinds = kinds(run.options, can, run.report);
 run.options.skew = run.options.kinds.some((kind) => FAULTS[kind].needs === 'skew');
 let status = 1;

@@ -10,6 +10,7 @@
 // (5) An epoch ends only if a majority of the peers lost its memory (majorityLost()). No client is
 //     away for longer than the history reaches, so there is no other true reason for a gap.
 // (6) Where an epoch did end, its last messages may be lost, and keys forgotten; that is counted.
+// (7) A publish that was refused is never delivered. Only "outcome unknown" and silence leave that open.
 // Memory: one entry a message, none a delivery.
 
 /** Every way to fail, and as what it counts; the self-test sees each of them happen. */
@@ -33,6 +34,7 @@ export const RULES = {
   'told of a gap, but nothing was lost': 'misled',
   'told the wrong reason': 'misled',
   'a reader was told of another epoch, but none had ended': 'misled',
+  'a publish was refused, and yet delivered': 'misled',
 };
 
 const PROBLEMS_MAX = 200;
@@ -74,6 +76,7 @@ export class Checker {
     this.tops = new Map(); // who, channel -> { epoch, offset }: the latest read, at whatever peer
     this.newest = new Map(); // channel -> the epoch that is published to
     this.unplaced = []; // { channel, id, mayBeLost }: acknowledged without an offset
+    this.refusals = []; // { channel, id, during }: publishes that were refused, and not retried
     this.calmUnplaced = 0; // so many of them had time to arrive before the present fault
     this.losing = false; // a majority lost its memory, and its peers are not all back yet
     this.ackedCount = 0;
@@ -181,6 +184,11 @@ export class Checker {
   ackUnplaced(channel, id) {
     this.ackedCount++;
     this.unplaced.push({ channel, id, mayBeLost: this.losing });
+  }
+
+  /** A publisher was told that @id was not published and never will be. */
+  publishRefused(channel, id) {
+    this.refusals.push({ channel, id, during: this.during });
   }
 
   /**
@@ -400,6 +408,9 @@ export class Checker {
         top - last,
       );
     for (const [channel, epochs] of this.logs) this.#finishChannel(channel, epochs);
+    for (const { channel, id, during } of this.refusals)
+      if (this.#anywhere(channel, id))
+        this.#problem('a publish was refused, and yet delivered', `${channel}: ${id}`, 1, during);
     for (const { channel, id, mayBeLost } of this.unplaced) {
       if (this.#anywhere(channel, id)) continue;
       if (mayBeLost) this.lostTold++;

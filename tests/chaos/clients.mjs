@@ -60,12 +60,12 @@ export class Clients extends Workers {
   }
 
   #worker(machine, name, task) {
-    const peers = this.run.peers.map(({ name: n, url, ws }) => ({ name: n, url, ws }));
+    const peers = this.run.serving.map(({ name: n, url, ws }) => ({ name: n, url, ws }));
     return this.worker(machine, name, { peers, channels: this.channels, ...task });
   }
 
   subscribe() {
-    const n = this.run.peers.length;
+    const n = this.run.serving.length;
     const all = [...this.channels, ...channelsOf(this.run.bulk)];
     const streams = Math.max(2 * n, all.length);
     const sdkTask = { who: 'sdk', count: 2 * n, each: SDK_EACH, rate: SDK_RATE };
@@ -109,6 +109,11 @@ export class Clients extends Workers {
     return Promise.race([filled, this.publisher.done]);
   }
 
+  /** Publishes 1 MB of large messages at once. */
+  burst() {
+    this.publisher.stdin.write('burst\n');
+  }
+
   /** Resolves when nobody publishes or reads any more; the subscribers stay. */
   async quiet() {
     this.stoppingTool = true;
@@ -117,7 +122,7 @@ export class Clients extends Workers {
   }
 
   #servers(first) {
-    const { peers } = this.run;
+    const peers = this.run.serving;
     return peers.map((_, k) => peers[(first + k) % peers.length]);
   }
 

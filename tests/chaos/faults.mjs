@@ -2,14 +2,23 @@
 // (1) A kind harms only what it is given: the schedule sees to it that this is a minority, but for
 //     kinds that say how many they take().
 // (2) end() undoes what begin() did, whatever happened in between.
-// @run: { net, peers, chance, kafka, note() }. Members of a kind: minority: it cuts its peers off from the
+// @run: { net, peers (the voters), edges, serving (both), spare, chance, kafka, note() }. Members of a kind: minority: it cuts its peers off from the
 // majority; honest: they may reach one; clientsReach: clients see them meanwhile; takes(f): how many
-// of 2f+1 peers it harms, alone; forgets: a majority loses its memory; hearsNobody: TCP stalls both ways.
+// of 2f+1 peers it harms, alone; forgets: the values of --store under which a majority loses its memory;
+// hearsNobody: TCP stalls both ways; atEdge: it harms one edge, alone; inTurn: it harms one peer at a time;
+// requires: 'edges', 'disk' or both.
+// movesEdges: a voter may turn unready and still answer its edges; prepare(run): comes before the round's promises.
+// The promises that resident.mjs checks: keepsClients: also the harmed peers keep theirs; lags: and may deliver late;
+// refusesNone: a peer that keeps its clients takes every publish.
 
 import { sleep } from '../e2e/lib/wait.mjs';
+import { CHANGES } from './faults_change.mjs';
+import { LINKS } from './faults_link.mjs';
+import { STOPS } from './faults_stop.mjs';
 import { inWords } from './skew.mjs';
 
-const others = (run, harmed) => run.peers.filter((peer) => !harmed.includes(peer));
+const others = (run, harmed) => run.serving.filter((peer) => !harmed.includes(peer));
+const otherVoters = (run, harmed) => run.peers.filter((peer) => !harmed.includes(peer));
 
 const oneOf = (chance, list) => chance.shuffle(list)[0];
 
@@ -62,7 +71,7 @@ const dropping = (what, members) => ({
 const forgetting = (what, takes) => ({
   what,
   takes,
-  forgets: true,
+  forgets: ['memory', 'background'],
   ms: [300, 4000],
   begin: (run, harmed) => Promise.all(harmed.map((peer) => peer.kill())),
   end: (run, harmed) =>
@@ -187,6 +196,22 @@ export const FAULTS = {
       run.net.drop(memo.owner, pairs);
     },
   }),
+  strand: dropping('a voter sees no other voter, but its edges still reach it', {
+    movesEdges: true,
+    requires: ['edges'],
+    ms: [9500, 12_000],
+    minority: true,
+    clientsReach: true,
+    begin: (run, harmed, memo) => run.net.drop(memo.owner, between(harmed, otherVoters(run, harmed))),
+  }),
+  edgecut: dropping('an edge sees no other peer, clients see all', {
+    requires: ['edges'],
+    atEdge: true,
+    ms: [9500, 12_000],
+    minority: true,
+    clientsReach: true,
+    begin: (run, harmed, memo) => run.net.drop(memo.owner, between(harmed, others(run, harmed))),
+  }),
   isolate: dropping('peers see neither peers nor clients', {
     ms: [4000, 10_000],
     minority: true,
@@ -220,14 +245,16 @@ export const FAULTS = {
     },
   }),
   bridge: dropping('two sides see each other only through the peer between them', {
+    movesEdges: true,
     ms: [4000, 9000],
     begin(run, harmed, memo) {
-      const far = run.chance.shuffle(others(run, harmed)).slice(0, (run.peers.length - 1) / 2);
+      const far = run.chance.shuffle(otherVoters(run, harmed)).slice(0, (run.peers.length - 1) / 2);
       memo.how = `from ${far.map((peer) => peer.name).join(' and ')}`;
       run.net.drop(memo.owner, between(harmed, far));
     },
   }),
   unheard: dropping('what a peer sends on its replication connections is lost; all else arrives', {
+    movesEdges: true,
     needs: 'ports',
     ms: [6000, 10_000],
     minority: true,
@@ -242,13 +269,14 @@ export const FAULTS = {
     },
   }),
   oneway: dropping('one TCP connection between two peers passes packets one way only', {
+    movesEdges: true,
     needs: 'ports',
     ms: [6000, 10_000],
     honest: true,
     begin(run, harmed, memo) {
       const plane = oneOf(run.chance, ['replication', 'replication', 'gossip']);
       const answers = run.chance.next() < 0.3;
-      const rest = others(run, harmed);
+      const rest = otherVoters(run, harmed);
       const flows = harmed.map(({ port: from }) => {
         const { port: to } = oneOf(run.chance, rest);
         return { from, to, plane, answers };
@@ -341,9 +369,18 @@ export const FAULTS = {
   },
   majority: forgetting('more than half of the peers are killed at once', (f) => f + 1),
   restart: forgetting('all peers are killed at once', (f) => 2 * f + 1),
+  ...STOPS,
+  ...CHANGES,
+  ...LINKS,
   brokerkill: broker('a broker of Kafka is killed -9, and comes back with its data', 'kill', 'restart'),
   brokerpause: broker('a broker of Kafka is stopped, then goes on: no connection breaks', 'freeze', 'thaw'),
 };
+
+/** What @kind requires and a run with @options lacks: 'edges', 'disk' or undefined. */
+export function unmet(kind, { edges, store }) {
+  const has = { edges: edges > 0, disk: store !== 'memory' };
+  return FAULTS[kind].requires?.find((what) => !has[what]);
+}
 
 /** The kind as this kernel can do it, or undefined. */
 export function possible(kind, can) {

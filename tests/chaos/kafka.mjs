@@ -48,7 +48,7 @@ export class KafkaSide {
 
   async subscribe() {
     const { run } = this;
-    const n = run.peers.length;
+    const n = run.serving.length;
     run.net.add(NAME, MACHINE);
     this.workers = new Workers({
       words: (machine, ...words) => run.net.words(machine, ...words),
@@ -56,7 +56,7 @@ export class KafkaSide {
       problem: (text) => run.problem(`Kafka's clients: ${text}`),
       note: (who, line) => run.note(`kafka ${who}`, line),
     });
-    const peers = run.peers.map(({ name, url, ws }) => ({ name, url, ws }));
+    const peers = run.serving.map(({ name, url, ws }) => ({ name, url, ws }));
     const worker = (kind, task) => this.workers.worker(NAME, kind, { peers, channels: CHANNELS, ...task });
     const streams = Math.max(n, CHANNELS.length);
     const roaming = { roamMs: ROAM_MS, seed: run.options.seed };

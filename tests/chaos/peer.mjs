@@ -1,22 +1,25 @@
 // A peer: dunlind on a machine of its own, with the address and the configuration file of a machine
 // of deploy/vagrant. What the machines do not share there comes by the environment, as secrets do.
 import { spawn } from 'node:child_process';
-import { openSync, writeSync } from 'node:fs';
+import { mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { addressOf, fileOf } from '../lab/config.mjs';
-import { dunlind } from '../e2e/lib/env.mjs';
+import { fileOf } from '../lab/config.mjs';
+import { binDir, dunlind } from '../e2e/lib/env.mjs';
 import { api, request } from '../e2e/lib/http.mjs';
 import { setClock, skewed } from './skew.mjs';
 
 export const API_KEY = 'the-API-key-of-chaos';
 export const API_HEADERS = { 'X-API-Key': API_KEY };
+export const FALSE_DISK = join(binDir, 'false_disk.so'); // records what a power cut would leave
 
 export class Peer {
-  constructor(run, index) {
+  /** @hasDisk: the peer gets a data directory, unless the run keeps everything in memory. */
+  constructor(run, name, address, hasDisk) {
     this.run = run;
-    this.name = `node${index + 1}`;
+    this.name = name;
     this.port = this.name; // of the bridge
-    this.address = addressOf(index);
+    this.address = address;
+    this.dir = hasDisk && run.options.store !== 'memory' ? join(run.dir, `${name}.data`) : undefined;
     this.url = `http://${this.address}:8000`;
     this.admin = `http://${this.address}:7948`; // answers also when the peer is not ready
     this.ws = `ws://${this.address}:8000/connection/websocket`;
@@ -41,15 +44,29 @@ export class Peer {
     setClock(this.clockFile, this.usualSkew + seconds);
   }
 
-  configure(peers) {
-    const names = peers.map((peer) => peer.name);
-    this.file = fileOf(this.name, names, this.run.dir, this.run.kafka?.config);
+  configure(voters) {
+    const names = voters.map((peer) => peer.name);
+    this.file = fileOf(this.name, names, this.run.dir, this.run.kafka?.config, this.address);
+    this.newDisk();
+  }
+
+  /** Gives the stopped peer an empty data directory. false_disk.c keeps its records beside it. */
+  newDisk() {
+    for (const dir of this.dir === undefined ? [] : [this.dir, `${this.dir}.disk`]) {
+      rmSync(dir, { recursive: true, force: true });
+      mkdirSync(dir);
+    }
   }
 
   start() {
     const room = ['--set', 'store.max_memory=1GiB', '--set', 'namespaces..history_size=200000'];
     const program = [dunlind, '--config', this.file, ...(this.run.options.uneven ? room : [])];
-    const timed = this.clockFile === undefined ? program : skewed(this.clockFile, ...program);
+    const preloads = this.dir === undefined ? [] : [FALSE_DISK];
+    if (this.dir !== undefined) program.push('--set', `store.dir=${this.dir}`, '--set', `store.sync=${this.run.options.store}`);
+    const timed =
+      this.clockFile === undefined
+        ? ['env', `LD_PRELOAD=${preloads.join(':')}`, ...program]
+        : skewed(this.clockFile, preloads, ...program);
     const words = this.run.net.words(this.port, ...timed);
     const stdio = ['ignore', this.log, this.log];
     const env = {
@@ -66,9 +83,9 @@ export class Peer {
       child.once('error', (error) => this.run.problem(`${this.name}: ${error.message}`));
       child.once('exit', (code, signal) => {
         this.note(`--- ${this.name} pid ${child.pid} ended: ${code ?? signal}`);
-        if (!this.expectExit) this.run.problem(`${this.name} ended by itself: ${code ?? signal}`);
+        if (!this.expectExit) this.run.crash(`${this.name} ended by itself: ${code ?? signal}`);
         if (this.child === child) this.child = undefined;
-        resolve();
+        resolve(code ?? signal);
       });
     });
   }
@@ -77,10 +94,22 @@ export class Peer {
     writeSync(this.log, `${line}\n`);
   }
 
+  /** Whether the running process has logged @event. */
+  hasLogged(event) {
+    return readFileSync(this.logFile, 'utf8').split(`--- ${this.name} started`).at(-1).includes(` ${event} `);
+  }
+
   async kill() {
     this.expectExit = true;
     this.child?.kill('SIGKILL');
     await this.exited;
+  }
+
+  /** Sends SIGTERM. Resolves to the exit status, or to the signal that ended the process. */
+  terminate() {
+    this.expectExit = true;
+    this.child?.kill('SIGTERM');
+    return this.exited;
   }
 
   pause() {
@@ -100,6 +129,10 @@ export class Peer {
     } catch {
       return 0;
     }
+  }
+
+  async status() {
+    return (await request(`${this.admin}/status`, { timeoutMs: 2000, agent: false })).json();
   }
 
   publish(body, timeoutMs) {

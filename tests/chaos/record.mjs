@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, release, totalmem } from 'node:os';
 import { dunlind } from '../e2e/lib/env.mjs';
-import { FAULTS, possible } from './faults.mjs';
+import { FAULTS, possible, unmet } from './faults.mjs';
 import { table } from './table.mjs';
 
 const medianAndMax = ({ p50, max }) => (max === null ? '-' : `${p50}/${max}`);
@@ -18,20 +18,24 @@ const COLUMNS = [
   ['ready again', (r) => medianAndMax(r.ready_ms)],
 ];
 
-function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven }) {
-  const kinds = (only ?? []).map((kind) => ` --only ${kind}`).join('');
+function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven, edges, store, 'except-open': exceptOpen }) {
+  const kinds = (only ?? []).map((kind) => ` --only ${kind}`).join('') + (exceptOpen ? ' --except-open' : '');
   const slack = slackMs > 0 ? ` --slack ${slackMs}` : '';
-  return `scripts/chaos --peers ${peers} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${uneven ? ' --uneven' : ''}${kinds}`;
+  return `scripts/chaos --peers ${peers} --edges ${edges} --store ${store} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${uneven ? ' --uneven' : ''}${kinds}`;
 }
 
 /** The faults that did not run, and those that this kernel could only imitate. */
-function coverageLines({ can, kafka }, records) {
-  const relevant = Object.keys(FAULTS).filter((kind) => kafka || FAULTS[kind].needs !== 'kafka');
+function coverageLines(options, records) {
+  const { can, kafka, leftOut: open } = options;
+  const relevant = Object.keys(FAULTS)
+    .filter((kind) => kafka || FAULTS[kind].needs !== 'kafka')
+    .filter((kind) => unmet(kind, options) === undefined && !open.includes(kind));
   const untested = relevant.filter((kind) => !records.some((r) => r.fault === kind && r.rounds > 0));
   const imitated = relevant
     .filter((kind) => !untested.includes(kind) && possible(kind, can).what !== FAULTS[kind].what)
     .map((kind) => `${kind} (${possible(kind, can).what})`);
   return [
+    ...(open.length > 0 ? [`- Left out, because they are known to fail: ${open.join(', ')}.`] : []),
     ...(untested.length > 0 ? [`- Not tested: ${untested.join(', ')}.`] : []),
     ...(imitated.length > 0 ? [`- Imitated: ${imitated.join('; ')}.`] : []),
   ];
@@ -44,6 +48,10 @@ function cutOffLines(records) {
   const ending = unready < 0 ? '' : `, and returned 503 within ${unready} ms`;
   return [`- A peer that was cut off refused publishes within ${refused} ms${ending}.`];
 }
+
+const lossLine = (sum) =>
+  `- A majority lost its memory ${sum.majority_losses} times; ${sum.lost_told} acknowledged messages were lost and ` +
+  `${sum.again_told} repeated, and clients were told.`;
 
 const kafkaLine = (sum) =>
   `- **Through Kafka, lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reasons: ` +
@@ -64,9 +72,10 @@ function recordOf(run) {
     `- **Lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reasons: ${sum.misled}.** Other promises broken: ${sum.broken}.`,
     ...(run.kafka === undefined ? [] : [kafkaLine(run.kafka.sum())]),
     ...[...broken, ...checker.problems].map((line) => `- **Broken:** ${line}`),
-    `- A majority lost its memory ${sum.majority_losses} times; ${sum.lost_told} acknowledged messages were lost and ${sum.again_told} repeated, and clients were told.`,
+    `- Changes of voters: ${sum.changes}; power cuts: ${sum.power_cuts}, which discarded ${sum.discarded_bytes} unsynced bytes.`,
+    ...(sum.majority_losses === 0 ? [] : [lossLine(sum)]),
     ...cutOffLines(records),
-    `- Healthy peers disconnected ${sentAway} clients.`,
+    `- Connections that ended at unharmed peers, also by the client's own timeout: ${sentAway}.`,
     ...coverageLines(options, records),
     '',
     `Times in ms, as median/maximum. The harness itself paused for up to ${lagMs.toFixed(0)} ms.`,

@@ -214,7 +214,7 @@ export class Report {
   }
 
   /** The sum of it, in the order of the words that the last line is to begin with. */
-  sum({ checker, broken, options, faultMs }) {
+  sum({ checker, broken, options, faultMs, crashes, changes, powerCuts, discarded }) {
     const all = [...this.kinds.values()];
     const few = ({ p50, p99, max }) => ({ p50, p99, max });
     const { lost, duplicated, reordered, misled } = checker;
@@ -238,7 +238,13 @@ export class Report {
       reads_behind: checker.staleReads,
       reads_behind_max: checker.stalest,
       broken: broken.length,
+      crashes,
+      changes,
+      power_cuts: powerCuts,
+      discarded_bytes: discarded,
       peers: options.peers,
+      edges: options.edges,
+      store: options.store,
       minutes: Number((faultMs / 60_000).toFixed(1)),
       seed: options.seed,
     };

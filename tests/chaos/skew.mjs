@@ -10,10 +10,10 @@ export const LIBRARY = '/usr/$LIB/faketime/libfaketimeMT.so.1'; // the loader kn
 const OWN_SHM = 'mount -t tmpfs tmpfs /dev/shm && exec "$@"';
 export const SEEN_WITHIN_MS = 1000; // how long a peer may go on with the time that it has read
 
-/** The words that run a program with the clock in @file. */
-export function skewed(file, ...words) {
+/** The words that run a program with the clock in @file, and with the libraries @preloads. */
+export function skewed(file, preloads, ...words) {
   const env = [
-    `LD_PRELOAD=${LIBRARY}`,
+    `LD_PRELOAD=${[LIBRARY, ...preloads].join(':')}`,
     `FAKETIME_TIMESTAMP_FILE=${file}`,
     `FAKETIME_CACHE_DURATION=${SEEN_WITHIN_MS / 1000}`,
     'FAKETIME_DONT_FAKE_MONOTONIC=1',
@@ -32,7 +32,7 @@ export function canSkew(file) {
   const ahead = 1_000_000;
   try {
     setClock(file, ahead);
-    const [program, ...args] = skewed(file, 'date', '+%s');
+    const [program, ...args] = skewed(file, [], 'date', '+%s');
     const text = execFileSync(program, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] });
     return Number(text) > Date.now() / 1000 + ahead / 2;
   } catch {

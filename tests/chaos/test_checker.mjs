@@ -1,10 +1,18 @@
 // The checker must find what it is there to find. Run by `scripts/chaos --self-test`.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { Checker, RULES } from './checker.mjs';
 import { Chance, quantiles } from './clock.mjs';
+import { FAULTS } from './faults.mjs';
+import { deadInUse } from './faults_link.mjs';
+import { brokenByStop } from './faults_stop.mjs';
 import { Honest } from './honest.mjs';
 import { Minority } from './minority.mjs';
+import { openKinds } from './open.mjs';
+import { Resident } from './resident.mjs';
+import { WebSocketServer } from '../e2e/node_modules/ws/wrapper.mjs';
 import { sleep } from '../e2e/lib/wait.mjs';
 
 const CH = 'price';
@@ -186,6 +194,23 @@ const STORIES = [
       c.delivered('a', CH, pub(6));
     },
     [0, 0, 0],
+  ],
+  [
+    'what was refused may not come',
+    (c) => {
+      give(c, 1, 2, 3, 4, 5);
+      for (const id of ['m5', 'm6']) c.publishRefused(CH, id);
+    },
+    [0, 0, 0, 1],
+  ],
+  [
+    'a power cut of voters that sync excuses neither a lost message nor a new epoch',
+    (c) => {
+      give(c, 1, 2, 3, 4, 5);
+      c.ack(CH, 'm6', 6, E);
+      begin(c, 'e2');
+    },
+    [1, 0, 0, 2],
   ],
   [
     'an epoch that was left does not come again',
@@ -480,6 +505,78 @@ const watched = (Watch, stories, usual) => async (t) => {
 
 test('a peer that is cut off', { concurrency: true }, watched(Minority, CUT_OFF, []));
 test('a peer that some hear', { concurrency: true }, watched(Honest, PARTLY_HEARD, () => []));
+
+/** What a resident with @promises finds at a peer that replies with @answer, and does @act to its socket. */
+async function reside(promises, { answer = { result: { epoch: E, offset: 1 } }, act, delivers = true }) {
+  const server = createServer((req, res) => res.end(JSON.stringify(answer))).listen(0, '127.0.0.1');
+  const push = (socket, members) => socket.send(JSON.stringify({ push: { channel: CH, ...members } }));
+  new WebSocketServer({ server }).on('connection', (socket) => {
+    const timer = setInterval(() => (delivers ? push(socket, { pub: {} }) : socket.send('{}')), 20);
+    socket.on('close', () => clearInterval(timer));
+    socket.on('message', (text) => {
+      const { id, subscribe } = JSON.parse(text);
+      if (id !== undefined) socket.send(JSON.stringify({ id }));
+      if (subscribe !== undefined) act?.(socket, push);
+    });
+  });
+  await once(server, 'listening');
+  const host = `127.0.0.1:${server.address().port}`;
+  const broken = [];
+  const checker = new Checker();
+  const run = { checker, options: { slackMs: 0 }, roundLagMs: 0, problem: (text) => broken.push(text), note() {} };
+  const resident = await new Resident(run, { name: 'n1', url: `http://${host}`, ws: `ws://${host}` }, CH, promises).start();
+  await sleep(1500);
+  await resident.stop();
+  server.close();
+  return { broken: broken.join('\n'), refusals: checker.refusals.length };
+}
+
+const STAYS = { stays: true, pauseMs: 60_000, refusesNone: true };
+const RESIDENT = [
+  ['serves', STAYS, {}, /^$/],
+  ['closes it', STAYS, { act: (socket) => socket.close(3011, 'not ready') }, /closed its client with 3011/],
+  ['unsubscribes it', STAYS, { act: (socket, push) => push(socket, { unsubscribe: {} }) }, /sent its client .*unsubscribe/],
+  ['only pings it', { ...STAYS, pauseMs: 1000 }, { delivers: false }, /delivered nothing for \d+ ms/],
+  ['may lag', { ...STAYS, pauseMs: undefined }, { delivers: false }, /^$/],
+  ['refuses', STAYS, { answer: REFUSED }, /did not acknowledge \d+ publishes: .*100/, true],
+  ['does not know the outcome', STAYS, { answer: UNKNOWN }, /did not acknowledge \d+ publishes: .*1000/],
+  ['may refuse', { stays: true }, { answer: REFUSED }, /^$/, true],
+];
+
+test('a peer with a client that stays', { concurrency: true }, (t) =>
+  Promise.all(
+    RESIDENT.map(([name, promises, story, want, refuses = false]) =>
+      t.test(name, async () => {
+        const { broken, refusals } = await reside(promises, story);
+        assert.match(broken, want);
+        assert.equal(refusals > 0, refuses, 'the checker learns of refusals, and not of unknown outcomes');
+      }),
+    ),
+  ),
+);
+
+test('a peer that gets SIGTERM ends in time, with status 0, and tells its clients', () => {
+  const good = { status: 0, ms: 3200, code: 3001 };
+  assert.deepEqual(brokenByStop(good, 0), []);
+  assert.deepEqual(brokenByStop({ ...good, status: 'SIGABRT' }, 0), ['ended with SIGABRT']);
+  assert.deepEqual(brokenByStop({ ...good, ms: 3300 }, 0), ['took 3300 ms to end']);
+  assert.deepEqual(brokenByStop({ ...good, code: 1006 }, 0), ['closed its client with 1006, not 3001']);
+});
+
+test('a forgotten connection is in use while bytes wait on it', () => {
+  const [used, idle, fresh] = [1, 2, 3].map((port) => ({ here: `a:${port}`, there: 'b:7947', unacked: port === 2 ? 0 : 90 }));
+  assert.deepEqual(deadInUse([used, idle], [used, idle, fresh]), ['a:1 to b:7947']);
+});
+
+test('with store.sync: always, no kind of fault excuses a loss', () => {
+  assert.deepEqual(Object.keys(FAULTS).filter((kind) => FAULTS[kind].forgets?.includes('always')), []);
+});
+
+test('the open faults are kinds that exist', () => {
+  const list = '# chaos/kill | a | comment\nsim/ready | b | other\nchaos/far | scripts/chaos --only far | Never ready.\n';
+  assert.deepEqual([...openKinds(list)], [['far', 'Never ready.']]);
+  assert.deepEqual([...openKinds().keys()].filter((kind) => FAULTS[kind] === undefined), []);
+});
 
 test('a seed decides', () => {
   const draw = (seed) => {

@@ -26,6 +26,13 @@ for (const count of [3, 5]) {
     });
 }
 
+test('an edge has the same file without the voters', () => {
+  const file = fileOf('edge1', ['node1', 'node2', 'node3'], dir, undefined, '192.168.56.31');
+  assert.doesNotMatch(readFileSync(file, 'utf8'), /^voters:|listen: 192.168.56.11/m);
+  const said = spawnSync(dunlind, ['--check', '--config', file], { env, encoding: 'utf8' });
+  assert.match(said.stdout, /configuration ok/, said.stderr);
+});
+
 test('a file that dunlind refuses is found', () => {
   const bad = { ...env, DUNLIN_GOSSIP_LISTEN: 'nowhere' };
   const args = ['--check', '--config', fileOf('node1', ['node1', 'node2', 'node3'], dir)];

@@ -1,13 +1,13 @@
 // A new run replaces its section of the failover record, and leaves the rest of the page alone.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { withSection } from './record.mjs';
 
-const page = readFileSync(new URL('../../docs/failover-record.md', import.meta.url), 'utf8');
+const TITLES = ['Three voters', 'Five voters', 'Three voters with Kafka'];
+const page = `# Record\n\n${[...TITLES, 'Limits'].map((title) => `## ${title}\n\nold\n`).join('\n')}`;
 const sectionsOf = (text) => text.split(/^(?=## )/m);
 
-for (const title of ['Three voters', 'Five voters', 'Three voters with Kafka']) {
+for (const title of TITLES) {
   test(`a run replaces only the section "${title}"`, () => {
     const heading = `## ${title}\n`;
     const wanted = sectionsOf(page).map((old) => (old.startsWith(heading) ? `${heading}\nnew\n\n` : old));

@@ -8,10 +8,13 @@ import { now } from './clock.mjs';
 import { listen, say, task } from './say.mjs';
 
 const ANSWER_MS = 1500; // then another peer is asked
+const TICK_MS = 100;
+const LAG_FACTOR = 4; // a request on a new connection takes several turns of the loop
 const WAITING_MAX = task.waitingMax ?? 600; // messages without an answer; beyond it the rate falls
 const WAITING_BULK_MAX = 20;
 const WAITING_BUSY_MAX = 100;
 const FILLING = 8; // large messages at once at the start
+const BURST_BYTES = 1_000_000;
 const SLOW_MS = 10_000; // an acknowledgement that takes longer is noted in the log of the run
 const GIVE_UP_MS = 90_000;
 const RETRY_CODES = new Set([100, 111, 1000]); // refused, overloaded, outcome unknown
@@ -19,12 +22,21 @@ const RETRY_CODES = new Set([100, 111, 1000]); // refused, overloaded, outcome u
 const agents = task.peers.map(({ url }) => new (moduleOf(url).Agent)({ keepAlive: true, maxSockets: 256 }));
 let stopping = false;
 
+// A starved process would time out replies that it has only not read yet, and its retries would starve it for good.
+// So a publish waits longer by the recent lag of this event loop, which is next to nothing on an idle machine.
+let lagMs = 0;
+let tickAt = now();
+setInterval(() => {
+  lagMs = Math.max(now() - tickAt - TICK_MS, lagMs * 0.9);
+  tickAt = now();
+}, TICK_MS).unref();
+
 async function attempt(k, body) {
   try {
     const res = await api(task.peers[k], 'publish', body, {
       agent: agents[k],
       headers: task.headers,
-      timeoutMs: ANSWER_MS,
+      timeoutMs: ANSWER_MS + LAG_FACTOR * lagMs,
     });
     return res.json();
   } catch {
@@ -105,6 +117,9 @@ async function run() {
 
 listen({
   fill: fillUp,
+  burst() {
+    for (let bytes = 0; bytes < BURST_BYTES; bytes += bulk.bytes) nextLarge();
+  },
   quiet() {
     stopping = true;
   },

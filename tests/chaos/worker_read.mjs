@@ -31,8 +31,8 @@ async function reader(i) {
   const seen = new Map(); // channel -> { epoch, offset }
   for (let n = i; !stopping; n++) {
     await sleep(task.everyMs);
-    // The numbers of channels and peers have no common divisor, so every pair has its turn.
-    const channel = task.channels[n % task.channels.length];
+    // A channel is read at one peer after another, so every pair has its turn.
+    const channel = task.channels[Math.floor(n / task.peers.length) % task.channels.length];
     const k = n % task.peers.length;
     const top = seen.get(channel);
     const after = Math.max(0, (top?.offset ?? 0) - AGAIN);

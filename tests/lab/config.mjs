@@ -32,14 +32,23 @@ export function textOf(name, names) {
   return change(text, joinOf(COMMITTED), joinOf(names));
 }
 
+/** The file of a peer at @address that has no list of voters, and joins the cluster of @names. */
+function joinerTextOf(name, names, address) {
+  let text = textOf('node1', names);
+  text = change(text, 'name: node1\n', `name: ${name}\n`);
+  text = change(text, `listen: ${addressOf(0)}:`, `listen: ${address}:`);
+  return change(text, `${voters(names)}\n`, '');
+}
+
 /**
  * The path of the same: the file as it is in deploy/vagrant, or one that is put in @dir. @more: { top,
- * namespace }, lines that it has besides.
+ * namespace }, lines that it has besides. A peer that is not among @names needs an @address.
  */
-export function fileOf(name, names, dir, more) {
-  if (more === undefined && names.join() === COMMITTED.join()) return committed(name);
+export function fileOf(name, names, dir, more, address) {
+  const founds = names.includes(name);
+  if (founds && more === undefined && names.join() === COMMITTED.join()) return committed(name);
   const file = join(dir, `${name}.yaml`);
-  let text = textOf(name, names);
+  let text = founds ? textOf(name, names) : joinerTextOf(name, names, address);
   if (more !== undefined) text = change(text, 'namespaces:\n', `${more.top}\nnamespaces:\n  - ${more.namespace}\n`);
   writeFileSync(file, text);
   return file;

@@ -147,6 +147,26 @@ export class Net {
     this.#apply();
   }
 
+  /** The TCP connections of machine @name with other peers: { here, there, unacked }, ends as ADDRESS:PORT. */
+  connections(name) {
+    const planes = Object.values(PORTS).map((port) => `sport = :${port} or dport = :${port}`);
+    const text = run('ss', ['-N', this.space(name), '-tnH', 'state', 'established', planes.join(' or ')]);
+    return text.split('\n').filter(Boolean).map((line) => {
+      const [, unacked, here, there] = line.trim().split(/ +/);
+      return { here, there, unacked: Number(unacked) };
+    });
+  }
+
+  /** What is sent from `here` to `there` on each of @connections is dropped. New connections pass. */
+  dropConnections(owner, connections) {
+    const lines = connections.map(({ here, there }) => {
+      const [[saddr, sport], [daddr, dport]] = [here.split(':'), there.split(':')];
+      return `ip saddr ${saddr} ip daddr ${daddr} tcp sport ${sport} tcp dport ${dport} drop`;
+    });
+    this.rules.set(owner, lines);
+    this.#apply();
+  }
+
   /** Of what @name sends and gets, @thousandths are dropped: loss without netem. */
   lose(owner, name, thousandths) {
     this.rules.set(
@@ -171,6 +191,18 @@ export class Net {
   unshape(name) {
     if (!this.shaped.delete(name)) return;
     run('tc', ['-n', this.space(name), 'qdisc', 'del', 'dev', 'eth0', 'root']);
+  }
+
+  /** Machine @name sends and receives at most @kbit a second. The queue for what it receives sits at the bridge. */
+  narrow(name, kbit) {
+    const queue = ['tbf', 'rate', `${kbit}kbit`, 'burst', '16kb', 'latency', '100ms'];
+    this.shape(name, ...queue);
+    run('tc', ['qdisc', 'replace', 'dev', name, 'root', ...queue]);
+  }
+
+  widen(name) {
+    this.unshape(name);
+    run('tc', ['qdisc', 'del', 'dev', name, 'root']);
   }
 
   /** Of what @name sends, @thousandths go twice: duplication without netem. */
