@@ -140,6 +140,7 @@ dun_test(scripts/seeded_mistakes scripts 300 LOAD 4 ONLINE COMMAND ${here}/scrip
 if(DUN_KAFKA)
   dun_test(scripts/kafka scripts 300 LOAD 2 COMMAND ${here}/scripts/kafka_start)
 endif()
+dun_test(scripts/hunt scripts 120 COMMAND ${here}/scripts/test_hunt.py)
 dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report.py)
 
 # The replication rules under the model checker (docs/model).
