@@ -10,8 +10,13 @@ endif()
 #   GATE sanitizer...   the gate also runs it under these (asan, tsan): it adds a parser or a thread
 #   FULL sanitizer...   only scripts/test --full runs it under these
 #   WITH program        a wrapper for the test
-# Each test in protocol/ is also NAME_at_edge, in which all its peers are edges. The gate has these:
-set(gate_at_edge server_subs sse)
+#
+# Each test in protocol/ is also NAME_at_edge, in which all its peers are edges, and so are these:
+set(also_at_edge abuse current_reads limits namespaces reload reload_states)
+# These test what a peer does before it looks at a channel, or only the client's side. Its role plays no part.
+set(not_at_edge backend_servers certificates example_pages examples key_sets ktls providers standards)
+# These bring other clients to what protocol, transports and http_api do at an edge in the gate.
+set(long_at_edge browser openapi sdks)
 function(dun_e2e_test name timeout)
   cmake_parse_arguments(ARG "ALONE;ONLINE;LONG" "WITH;LOAD;LOCK" "GATE;FULL" ${ARGN})
   set(options ${ARG_UNPARSED_ARGUMENTS})
@@ -46,10 +51,10 @@ function(dun_e2e_test name timeout)
   endif()
   dun_test(e2e/${name} e2e ${timeout} ${options} COMMAND ${ARG_WITH} ${NODE} ${script})
   set_tests_properties(e2e/${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
-  if(DUN_SANITIZE OR NOT script MATCHES "/protocol/[^/]*$")
+  if(DUN_SANITIZE OR name IN_LIST not_at_edge OR NOT (script MATCHES "/protocol/[^/]*$" OR name IN_LIST also_at_edge))
     return()
   endif()
-  if(NOT name IN_LIST gate_at_edge)
+  if(name IN_LIST long_at_edge)
     list(APPEND options LONG)
   endif()
   dun_test(e2e/${name}_at_edge e2e ${timeout} ${options} COMMAND ${ARG_WITH} env DUN_AT_EDGE=1 ${NODE} ${script})
@@ -70,22 +75,22 @@ dun_e2e_test(narrow 200)
 dun_e2e_test(in_order 400 LOAD 2 FULL asan)
 dun_e2e_test(eras 200)
 dun_e2e_test(voters 400 LOAD 2 FULL asan tsan)
-dun_e2e_test(voters_churn 1800 LOAD 2 FULL asan tsan)
+dun_e2e_test(voters_churn 1800 LOAD 4 FULL asan tsan)
 dun_e2e_test(candidates 200)
 dun_e2e_test(current_reads 200 FULL asan tsan)
-dun_e2e_test(edge_stays 600 LOAD 2 FULL asan tsan)
-dun_e2e_test(edge_cache 200 GATE asan FULL tsan)
+dun_e2e_test(edge_stays 600 LOAD 2 GATE asan tsan)
+dun_e2e_test(edge_cache 200 GATE asan tsan)
 
 # The data directory.
 add_library(false_disk MODULE lib/false_disk.c)
 set_target_properties(false_disk PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 dun_e2e_test(power_cut 3600 LOAD 3 FULL asan tsan)
-dun_e2e_test(data_dir 400 LOAD 2 GATE tsan FULL asan)
+dun_e2e_test(data_dir 400 LOAD 2 GATE asan tsan)
 dun_e2e_test(backup 300 FULL asan)
-# Many edges, and their operation.
+# Many edges, and their operation. In the full run, a test with LOAD 4 has the machine to itself.
 dun_e2e_test(edge_ops 300 LOAD 2 FULL asan tsan)
-dun_e2e_test(edge_hundred 1800 ALONE LONG)
-dun_e2e_test(edge_crowd 900 ALONE LONG)
+dun_e2e_test(edge_hundred 1800 LOAD 4)
+dun_e2e_test(edge_crowd 900 LOAD 4)
 
 # Overload. These allow no view change and no disconnect.
 dun_e2e_test(overload_slow 300 ALONE LONG FULL asan tsan)
@@ -179,7 +184,7 @@ if(DUN_KAFKA)
   dun_e2e_test(kafka_lossless 900 LOAD 3)
   dun_e2e_test(kafka_login 400 LOAD 2)
   dun_e2e_test(kafka_topics 900 LOAD 3 FULL asan)
-  dun_e2e_test(kafka_edges 600 LOAD 3 LONG FULL asan)
+  dun_e2e_test(kafka_edges 600 LOAD 3 FULL asan)
   dun_e2e_test(prometheus 1200 LOAD 2 LONG) # waits as long as the alerts do
-  dun_e2e_test(kafka_leaders 600 LOAD 4 LONG)
+  dun_e2e_test(kafka_leaders 600 LOAD 4)
 endif()

@@ -68,8 +68,8 @@ story('a read at another peer misses no acknowledged publish', async () => {
 });
 
 story('a peer that cannot confirm its log gives a temporary error', async () => {
-  const { peers } = await startCluster({ config });
-  const [n1, ...others] = peers;
+  const { peers: [n1, ...voters], hidden } = await startCluster({ config });
+  const others = hidden ? [hidden] : voters;
   await call(n1, 'publish', { channel: 'a', data: 1 });
   await Promise.all(others.map((peer) => peer.pause()));
   const res = await api(n1, 'history', { channel: 'a' });

@@ -1,7 +1,7 @@
 // What an edge's cache lacks comes from its voter, and only the voter reports a gap. Each reply of
 // the edge is compared with the voter's to the same command.
 import assert from 'node:assert/strict';
-import { full } from '../lib/env.mjs';
+import { short } from '../lib/env.mjs';
 import { api, call } from '../lib/http.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -136,7 +136,7 @@ story('a client at its limit of new channels may publish to those that only the 
   client.close();
 });
 
-if (full)
+if (!short)
   story('a channel closes some time after its last subscriber', async () => {
     assert.ok((await edge.status()).edge.channels > 0);
     await until('the edge has no channel', 60_000, async () => !(await edge.status()).edge.channels, { every: 500 });

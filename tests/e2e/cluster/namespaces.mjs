@@ -1,7 +1,7 @@
 // Namespaces change by a reload, one peer after the other. While peers differ, the tool says so, and
 // no client skips a message without a gap.
 import assert from 'node:assert/strict';
-import { dunlin } from '../lib/env.mjs';
+import { atEdge, dunlin } from '../lib/env.mjs';
 import { api, call, eventStream, request } from '../lib/http.mjs';
 import { run, startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -55,7 +55,7 @@ story('a position from a peer with more history gets a gap on every transport', 
 });
 
 story('a stream that passes through a peer without history gets each message once', async () => {
-  const config = (peer) => text(`name: "", ${peer.name === 'n1' ? history(9) : ''}`);
+  const config = (peer) => text(`name: "", ${['n1', 'voter'].includes(peer.name) ? history(9) : ''}`);
   const [n1, n2] = (await startCluster({ config })).peers;
   const { epoch } = await publish(n1, 'a', 1);
   const fresh = await eventStream(`${n2.url}/events/a`).opened;
@@ -73,7 +73,7 @@ story('a stream that passes through a peer without history gets each message onc
   back.close();
 });
 
-story('reloads add a namespace and change a history, and the tool shows the difference', async () => {
+async function reloadVoters() {
   const { peers } = await startCluster({ config: text('name: ""') });
   const [n1, n2] = peers;
   const tool = (command) => run(dunlin, [command, '--server', n2.admin]).exited;
@@ -107,7 +107,24 @@ story('reloads add a namespace and change a history, and the tool shows the diff
   assert.deepEqual(client.pubs('a').map((pub) => pub.data), [1, 2, 3, 4, 5]);
   assert.ok(!peers.some((peer) => peer.log.some((line) => / restart_needed /.test(line))));
   client.close();
-});
+}
+
+async function reloadEdge() {
+  const { peers: [edge], all } = await startCluster({ peers: 1, config: text('name: ""') });
+  const client = await connected(edge);
+  await client.ask({ subscribe: { channel: 'a' } });
+  await publish(edge, 'a', 1);
+  for (const peer of all) await reload(peer, text(`name: "", ${history(5)}`, `name: chat, ${history(5)}`), / reloaded /);
+  assert.ok((await client.ask({ subscribe: { channel: 'chat:a' } })).subscribe.recoverable);
+  for (const data of [2, 3]) for (const channel of ['a', 'chat:a']) await publish(edge, channel, data);
+  assert.deepEqual([await offsets(edge, 'a'), await offsets(edge, 'chat:a')], [[2, 3], [1, 2]]);
+  await until('the client has all', 5000, () => client.pushes.length === 5);
+  assert.deepEqual(['a', 'chat:a'].map((channel) => client.pubs(channel).map((pub) => pub.data)), [[1, 2, 3], [2, 3]]);
+  client.close();
+}
+
+if (atEdge) story('reloads of an edge and its voter add a namespace and a history', reloadEdge);
+else story('reloads add a namespace and change a history, and the tool shows the difference', reloadVoters);
 
 story('a new namespace that needs a restart does not hold up the rest of a reload', async () => {
   const [peer] = (await startCluster({ peers: 1, config: text('name: ""') })).peers;

@@ -93,12 +93,12 @@ story('the cluster key is rotated under load, and nothing is lost', async () => 
   const publisher = new Publisher(cluster.peers, channels, { rate: 200 }).start();
   for (const keys of [[first, second], [second, first], [second]]) {
     write(...keys);
-    for (const peer of cluster.peers)
+    for (const peer of cluster.all)
       await reload(peer, config, / reloaded changed=cluster\.key_file$/);
     const acked = publisher.acked;
     await until('publishing goes on', 20_000, () => publisher.acked > acked + 100);
   }
-  for (let i = 0; i < 30; i++) for (const peer of cluster.peers) peer.signal('SIGHUP');
+  for (let i = 0; i < 30; i++) for (const peer of cluster.all) peer.signal('SIGHUP');
   const acked = publisher.acked;
   await until('publishing goes on', 20_000, () => publisher.acked > acked + 100);
   await publisher.stop();
@@ -110,7 +110,7 @@ story('the cluster key is rotated under load, and nothing is lost', async () => 
   const records = clients.flatMap((client) => client.records);
   checkComplete(publisher, records);
   for (const record of records) assert.equal(record.starts.length, 1, 'no client had to reconnect');
-  for (const peer of cluster.peers) {
+  for (const peer of cluster.all) {
     assert.deepEqual((await peer.readyz()).json().missing, []);
     assert.ok(!peer.log.some((line) => / seal_refused /.test(line)), 'all had a common key');
   }
