@@ -197,6 +197,21 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     if (is_new) sim_loss_check_seats(s);
 }
 
+void sim_config_crashed(struct sim *s, const struct sim_peer *p)
+{
+    for (uint32_t group = 0; group < s->o.groups; group++) {
+        const struct sim_group *g = &s->groups[group];
+        struct vsr_view kept = p->view_on_disk[group];
+        for (uint32_t i = 0; i < g->config_count; i++) {
+            struct sim_config *c = &g->configs[i];
+            if (vsr_config_cmp((struct vsr_view){c->era, c->number << VSR_VIEW_NUMBER_BITS}, kept) >
+                    0 &&
+                roster_is_member(&c->roster, p->name, p->id))
+                c->entered &= ~(1U << roster_find(&c->roster, p->name));
+        }
+    }
+}
+
 void sim_config_check_entry(struct sim *s, const struct sim_peer *p, uint32_t group, uint64_t era)
 {
     const struct sim_group *g = &s->groups[group];

@@ -12,8 +12,9 @@ enum { POWER_CUT_PPM = 500000 }; /* of the crashes */
 
 struct sim_disk {
     struct memory_disk files;
-    const struct journal_batch *batch; /* NULL, or in flight until the node has had SYNCED */
-    uint32_t performed;                /* operations of that batch */
+    const struct journal_batch *batch;     /* NULL, or in flight until the node has had SYNCED */
+    uint32_t performed;                    /* operations of that batch */
+    struct vsr_view views[SIM_GROUPS_MAX]; /* of the logs in that batch; era 0: not normal yet */
     int64_t skew_ms_min; /* the lowest error that the wall clock had when the files were written */
 };
 
@@ -88,6 +89,9 @@ void sim_disk_write(struct sim *s, struct sim_peer *p, const struct journal_batc
     note_wall_clock(p);
     p->disk->batch = batch;
     p->disk->performed = 0;
+    for (uint32_t g = 0; g < s->o.groups; g++)
+        p->disk->views[g] =
+            (struct vsr_view){p->was_normal[g] ? p->had[g].log_era : 0, p->had[g].log_view};
     sim_push(s, s->now_us, SIM_EV_DISK, p->index, 0);
 }
 
@@ -106,9 +110,15 @@ void sim_disk_work(struct sim *s, struct sim_peer *p)
     sim_push(s, s->now_us, SIM_EV_SYNCED, p->index, 0);
 }
 
-void sim_disk_synced(struct sim_peer *p)
+void sim_disk_synced(struct sim *s, struct sim_peer *p)
 {
     p->disk->batch = NULL;
+    sim_peer_plain(s, p->index, NODE_EV_SYNCED);
+    for (uint32_t g = 0; g < s->o.groups; g++) {
+        if (p->disk->views[g].era == 0 || !journal_settled(p->journal, g)) continue;
+        p->on_disk[g] = true;
+        p->view_on_disk[g] = p->disk->views[g];
+    }
 }
 
 void sim_disk_stop(struct sim *s, struct sim_peer *p)

@@ -92,7 +92,10 @@ static void transmit(struct sim *s, struct sim_packet *p)
     uint64_t sending_us = sending_time_us(p, s->o.bytes_per_ms) +
                           sending_time_us(p, b->in_bytes_per_ms) +
                           sending_time_us(p, a->out_bytes_per_ms);
-    if (!s->o.reorder || sending_us != 0) { /* a narrow link is a queue */
+    /* A narrow link is a queue. An edge's session needs the order that TCP gives it, and ends if a
+     * packet overtakes another, so for edges that counts among the faults. */
+    bool in_order = sending_us != 0 || (s->healed && (a->cached || b->cached));
+    if (!s->o.reorder || in_order) {
         if (at < l->last_at_us[p->plane]) at = l->last_at_us[p->plane];
         at += sending_us;
         l->last_at_us[p->plane] = at;
