@@ -397,7 +397,7 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--list-mutations") == 0 || strcmp(argv[i], "--list-schedules") == 0)
             return list(argv[i]);
-        if (flag(&set, argv[i]) || strcmp(argv[i], "--keep-going") == 0) continue;
+        if (flag(&set, argv[i])) continue;
         if (option(&set, argv[i], i + 1 < argc ? argv[i + 1] : NULL)) {
             i++;
             continue;
