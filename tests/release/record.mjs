@@ -1,6 +1,6 @@
 // Records the surface of a release: builds its commit, observes it, and writes surfaces/NAME.txt.
 // Usage: node tests/release/record.mjs COMMIT [--tool-only]
-// NAME is the version of the commit; with --tool-only, which is for commits before 0.1.0, it is COMMIT.
+// NAME is the version of the commit; with --tool-only, which is for commits before the first release, it is COMMIT.
 // The libraries of that commit must be installed: df3dbca needs libcyaml-dev.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
