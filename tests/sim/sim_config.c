@@ -126,6 +126,12 @@ static void note_head(struct sim_config *c, const struct sim_peer *p, uint64_t h
     if (*highest < head) *highest = head;
 }
 
+static void note_entered(struct sim_config *c, const struct sim_peer *p)
+{
+    if (c != NULL && roster_is_member(&c->roster, p->name, p->id))
+        c->entered |= 1U << roster_find(&c->roster, p->name);
+}
+
 static void check_quorum(struct sim *s, const struct sim_peer *p, uint32_t group,
                          const struct sim_config *c, uint64_t commit)
 {
@@ -177,8 +183,9 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
         sim_fail(s, "%s takes op %" PRIu64 " of group %u after a SEAL", p->name, now->op, group);
     note_head(find(g, now->log_era, number - 1), p, now->commit);
     note_head(find(g, now->log_era, number), p, now->op);
-    if (number == 0 || now->status != VSR_NORMAL) return;
     struct sim_config *c = find(g, now->log_era, number);
+    note_entered(c, p); /* also by a start from its files */
+    if (number == 0 || now->status != VSR_NORMAL) return;
     bool is_new = c == NULL;
     if (is_new) c = add(s, p, group, now);
     if (!roster_equal(&c->roster, now->roster))
@@ -192,8 +199,7 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
         sim_fail(s, "%s is in a view of group %u that no primary has started", p->name, group);
     if (now->log_view > c->view_max) c->view_max = now->log_view;
     if (now->commit < c->commit_min) c->commit_min = now->commit;
-    bool member = roster_is_member(&c->roster, p->name, p->id);
-    if (member) c->entered |= 1U << roster_find(&c->roster, p->name);
+    note_entered(c, p);
     if (is_new) sim_loss_check_seats(s);
 }
 

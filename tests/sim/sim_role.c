@@ -33,11 +33,13 @@ static void check_sides(struct sim *s, const struct sim_peer *p)
         if (!p->cached) /* the cache is closed by now */
             cache = (struct store_position){.epoch = p->shown[i].epoch, .seq = p->shown[i].seq};
         bool open = p->cached ? cache.epoch != 0 : sim_edge_is_read(s, p, i);
+        /* The cache may have jumped in this very step. Its readers then compare with the log. */
+        if (!p->cached && node_out(p->node)->resync[c->group]) continue;
         if (open && (cache.epoch != log.epoch || cache.seq != log.seq))
             sim_fail(s,
-                     "%s changes sides with %s at seq %" PRIu64 " in its cache and %" PRIu64
-                     " in its log",
-                     p->name, c->name, cache.seq, log.seq);
+                     "%s changes sides with %s at epoch %" PRIu64 " seq %" PRIu64
+                     " in its cache, and %" PRIu64 " and %" PRIu64 " in its log",
+                     p->name, c->name, cache.epoch, cache.seq, log.epoch, log.seq);
     }
 }
 
