@@ -191,11 +191,13 @@ static bool worker_read(struct worker *w, const struct settings *set, uint64_t e
     snprintf(r.message, sizeof r.message, "the peers' code ended the process (%s %d)",
              WIFSIGNALED(status) ? "signal" : "status",
              WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+    /* A mutation counts as found only if a checker reports it: the seed may crash without it too. */
+    if (set->find) r.outcome = SIM_PASSED;
     sim_report_add(t, &r);
     if (!set->find || set->verbose)
         printf("seed=%" PRIu64 " commit=%s VIOLATION: %s\n", r.seed, DUN_GIT_COMMIT, r.message);
     w->next = w->running + set->jobs;
-    return !set->find && w->next < end && spawn(w, set, end);
+    return w->next < end && spawn(w, set, end);
 }
 
 static void print_progress(const struct sim_report *t, double spent_s)
@@ -259,22 +261,14 @@ static int run_all(const struct settings *set)
     return conclude(set, &t, seconds() - begun_s);
 }
 
-/* The story must pass as it is, and end badly with the mutation. That may be in an assertion. */
+/* The story must pass as it is, and fail with the mutation. */
 static bool finds_mutation(const struct sim_schedule *k, bool trace)
 {
-    int mutation = dun_mutation, status = 0;
+    int mutation = dun_mutation;
     dun_mutation = 0;
-    if (!k->run(false)) return false;
+    bool passes = k->run(false);
     dun_mutation = mutation;
-    fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0) {
-        bool ok = k->run(trace);
-        fflush(stdout);
-        _exit(ok ? 0 : 1);
-    }
-    if (pid < 0 || waitpid(pid, &status, 0) != pid) return false;
-    return WIFEXITED(status) ? WEXITSTATUS(status) == 1 : WTERMSIG(status) == SIGABRT;
+    return passes && !k->run(trace);
 }
 
 static int run_schedules(const struct settings *set)
