@@ -44,9 +44,14 @@ static void destroy_edge(struct fx *f)
     fx_destroy(f);
 }
 
+static void begin_at(struct fx *f, uint64_t seq)
+{
+    store_cache_begin(f->store, cached, &(struct store_position){.epoch = FX_EPOCH, .seq = seq});
+}
+
 static void reply_to_open(struct fx *f, dun_err e)
 {
-    if (e == DUN_OK) store_cache_begin(f->store, cached, FX_EPOCH, 5, NULL);
+    if (e == DUN_OK) begin_at(f, 5);
     hub_replied(&f->hub, &(struct node_reply){.cookie = last[EDGE_OPEN].cookie, .err = e});
     hub_barriers(&f->hub);
     hub_check(&f->hub);
@@ -97,7 +102,7 @@ static void a_subscription_begins_where_its_channel_was_opened(void **state)
     struct fx *f = create_edge();
     struct fx_client *c = fx_ws(f, true);
     fx_say(c, subscribe);
-    store_cache_begin(f->store, cached, FX_EPOCH, 6, NULL); /* the core has gone on */
+    begin_at(f, 6); /* the core has gone on */
     hub_replied(&f->hub, &(struct node_reply){
                              .cookie = last[EDGE_OPEN].cookie, .epoch = FX_EPOCH, .seq = 5});
     fx_publish(f, "a", "6");
