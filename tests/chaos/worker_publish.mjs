@@ -8,6 +8,7 @@ import { now } from './clock.mjs';
 import { listen, say, task } from './say.mjs';
 
 const ANSWER_MS = 1500; // then another peer is asked
+const ANSWER_MAX_MS = 10_000;
 const TICK_MS = 100;
 const LAG_FACTOR = 4; // a request on a new connection takes several turns of the loop
 const WAITING_MAX = task.waitingMax ?? 600; // messages without an answer; beyond it the rate falls
@@ -36,7 +37,7 @@ async function attempt(k, body) {
     const res = await api(task.peers[k], 'publish', body, {
       agent: agents[k],
       headers: task.headers,
-      timeoutMs: ANSWER_MS + LAG_FACTOR * lagMs,
+      timeoutMs: Math.min(ANSWER_MS + LAG_FACTOR * lagMs, ANSWER_MAX_MS),
     });
     return res.json();
   } catch {
@@ -70,7 +71,7 @@ async function send(n, channel, data) {
       break;
     }
     if (now() - begun > GIVE_UP_MS) {
-      say('fault', { text: `publishing ${id}: not acknowledged within ${GIVE_UP_MS} ms` });
+      say('fault', { text: `publishing ${id}: not acknowledged within ${GIVE_UP_MS} ms; failures ${JSON.stringify(failures)}` });
       break;
     }
     if (turn - n >= task.peers.length - 1) await sleep(20);
