@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
+import { setTimeout as timeout } from 'node:timers/promises';
 import { Checker, RULES } from './checker.mjs';
 import { Chance, quantiles } from './clock.mjs';
 import { FAULTS } from './faults.mjs';
@@ -450,7 +451,7 @@ async function watch(Watch, story) {
     name: 'n1',
     readyStatus: async () => (typeof ready === 'function' ? ready() : ready),
     publish: async () => {
-      await sleep(lateMs, undefined, { ref: false });
+      await timeout(lateMs, undefined, { ref: false }); // a reply that never comes must not hold the process
       if (answer === null) throw new Error('no answer');
       return { json: () => answer, text: JSON.stringify(answer) };
     },
