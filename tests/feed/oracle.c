@@ -116,6 +116,31 @@ static void check_switch(const struct model *m, const struct client *c, const st
     tally.strays++;
 }
 
+/* The step of the last record of @key in @partition, up to @last; 0: there is none. */
+static uint64_t last_written(const struct model *m, uint32_t key, uint32_t partition, uint64_t last)
+{
+    for (uint64_t seq = last; seq > m->partitions[partition].low; seq--)
+        if (record_at(m, partition, seq)->key == key) return record_at(m, partition, seq)->step;
+    return 0;
+}
+
+/* A new subscriber must not begin in a partition that its key had left before the peer started.
+ * This is feed/begins_before_move of tests/sim/open.txt, so it fails only with DUN_STRICT=1. */
+static void check_first_partition(const struct model *m, const struct client *c,
+                                  const struct cursor *at, uint32_t partition, uint64_t seq)
+{
+    static bool reported;
+    uint32_t now = m->keys[at->key].partition;
+    if (partition == now || is_at_edge(m, c)) return;
+    uint64_t left = last_written(m, at->key, partition, m->partitions[partition].end);
+    if (left == 0 || last_written(m, at->key, now, at->old_below[now]) <= left) return;
+    const char *strict = getenv("DUN_STRICT");
+    if (strict != NULL && strcmp(strict, "1") == 0)
+        broken(m, c, at, "begins where its key no longer is, at", partition, seq);
+    if (!reported) puts("open fault: feed/begins_before_move");
+    reported = true;
+}
+
 void oracle_position(struct model *m, const struct client *c, struct cursor *at, uint32_t partition,
                      uint64_t seq)
 {
@@ -124,6 +149,7 @@ void oracle_position(struct model *m, const struct client *c, struct cursor *at,
     if (!at->placed) {
         if (seq < (is_at_edge(m, c) ? edge_end(m, at->key, partition) : at->old_below[partition]))
             broken(m, c, at, "begins in history, at", partition, seq);
+        check_first_partition(m, c, at, partition, seq);
         at->since_step = m->step;
     } else if (!check_gaps(m, c, at, partition)) {
         at->since_step = m->step;
