@@ -302,6 +302,8 @@ bool node_unupgraded_frame(const struct wire_frame *f);  /* does this frame? */
 bool node_unupgraded_shuns(const struct node *n,
                            uint32_t slot);   /* we exchange no packets with it */
 void node_unupgraded_survey(struct node *n); /* sets n->unupgraded, after n->sees_history */
+/* Is @name a live peer of the cluster that we may not join? */
+bool node_unupgraded_keeps_us_out(const struct node *n, const char *name);
 void node_unupgraded_reason(const struct node *n, char *why, size_t size);
 
 /* node_members.c */

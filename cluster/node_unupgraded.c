@@ -7,6 +7,7 @@
 #include "cluster/node_internal.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define UPGRADE_STEPS \
     "run release 0.2.0 on all peers, then dunlin cluster upgrade, then this release"
@@ -37,6 +38,15 @@ static bool is_unupgraded(const struct node *n, const struct swim_member *m)
     if (m->state != SWIM_ALIVE && m->state != SWIM_SUSPECT) return false;
     return n->peers[replicas_find(&n->shared.replicas, m->name)].unupgraded ||
            (node_meta_read(m->meta, &meta) && node_unupgraded_meta(&meta));
+}
+
+bool node_unupgraded_keeps_us_out(const struct node *n, const char *name)
+{
+    for (uint32_t i = 0; i < swim_count(n->swim) && n->unupgraded[0] != '\0'; i++) {
+        struct swim_member m = swim_member_at(n->swim, i);
+        if (strcmp(m.name, name) == 0) return is_unupgraded(n, &m);
+    }
+    return false;
 }
 
 void node_unupgraded_survey(struct node *n)

@@ -85,7 +85,9 @@ static int explain(struct run *r, struct dun_slice error)
                        h->url);
     else if (h->status == 405 || dun_slice_is(member(error, "code"), "104"))
         (void)snprintf(r->why, sizeof r->why,
-                       "%s runs an older version; restart all peers with this one first", h->url);
+                       "%s runs a release without this command; upgrade one release at a time, as "
+                       "docs/upgrading.md says",
+                       h->url);
     else if (detail.len >= 2) /* still escaped, so it can do the terminal no harm */
         (void)snprintf(r->why, sizeof r->why, "%s refuses: %.*s", h->url, (int)detail.len - 2,
                        (const char *)detail.data + 1);

@@ -14,7 +14,7 @@ int dunlin_cluster(int argc, char **argv)
     const struct args_opt opts[] = {CHANGE_OPTS(s, request)};
     const struct args args = {
         .usage = "cluster upgrade [OPTION]...",
-        .summary = "Turns on the newest formats, once all peers run this version and are ready.\n"
+        .summary = "Turns on the newest formats, once all peers run one release and are ready.\n"
                    "The cluster keeps serving, with its epochs and history. Afterwards no peer\n"
                    "can go back to a version that lacks them. It may be repeated, and has nothing\n"
                    "to do in a cluster that uses them already.",

@@ -61,10 +61,26 @@ __attribute__((format(printf, 5, 6))) static void add_note(const struct notes *n
     n->cb(n->ctx, &(struct cluster_note){level, check, text, remedy});
 }
 
+/* Is the peer that answered kept out by the release that the others run? */
+static bool has_other_version(const struct notes *n, const char *key)
+{
+    struct dun_slice list = member(n->status, key);
+    struct json_iter it;
+    struct json_member peer;
+    if (list.len == 0 || json_array(list, &it) != DUN_OK) return false;
+    while (json_next_item(&it, &peer))
+        if (dun_slice_eq(member(peer.value, "name"), member(n->status, "name")))
+            return dun_slice_is(member(member(peer.value, "report"), "code"), "wire_version");
+    return false;
+}
+
 static void note_spare(const struct notes *n)
 {
     long long spare = number(n->cluster, "spare");
-    if (n->names[0] == '\0')
+    if (has_other_version(n, "voters") || has_other_version(n, "others"))
+        add_note(n, DOCTOR_FAIL, "voters", CLUSTER_VERSION_REMEDY,
+                 "this peer cannot join the others with the release that it runs");
+    else if (n->names[0] == '\0')
         add_note(n, DOCTOR_FAIL, "voters", "start the others, and compare join and the cluster key",
                  "this peer has found no voters");
     else if (spare < 0)
@@ -82,10 +98,10 @@ static void note_progress(const struct notes *n)
         add_note(n, DOCTOR_WARN, "changing", "wait before you stop a peer",
                  "%lld of %lld groups have the voters %s", number(n->cluster, "groups_done"),
                  number(n->cluster, "groups"), n->names);
-    else if (!is_true(n->cluster, "upgraded") && number(n->cluster, "spare") >= 0 &&
-             n->names[0] != '\0')
+    else if (cluster_is_unupgraded(n->status) && n->names[0] != '\0')
         add_note(n, DOCTOR_WARN, "upgrade",
-                 "once all peers run this version, run dunlin cluster upgrade",
+                 "run release 0.2.0 on all peers, then dunlin cluster upgrade; a later release "
+                 "cannot join before that",
                  "the cluster is not upgraded, so its voters cannot change");
 }
 
@@ -157,6 +173,12 @@ static void note_edges(const struct notes *n)
                      : "");
     dun_buf_deinit(&unready.text);
     dun_buf_deinit(&behind.text);
+}
+
+bool cluster_is_unupgraded(struct dun_slice status)
+{
+    struct dun_slice cluster = member(status, "cluster");
+    return cluster.len > 0 && !is_true(cluster, "upgraded") && number(cluster, "spare") >= 0;
 }
 
 void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)

@@ -5,6 +5,10 @@
 
 #include "cmd/dunlin/doctor.h"
 
+#define CLUSTER_VERSION_REMEDY                                                                  \
+    "restart no further peer; put the old package back, and upgrade one release at a time, as " \
+    "docs/upgrading.md says"
+
 struct cluster_note {
     enum doctor_result level;
     const char *check, *text;
@@ -13,6 +17,8 @@ struct cluster_note {
 
 typedef void (*cluster_note_cb)(void *ctx, const struct cluster_note *note);
 
+/* Does the cluster serve, and still wait for `dunlin cluster upgrade`? */
+bool cluster_is_unupgraded(struct dun_slice status);
 /* Makes none for the @status of an older peer. */
 void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx);
 /* Prints them, one a line. */

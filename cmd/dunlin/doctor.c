@@ -20,7 +20,7 @@ static const char config_path[] = "/etc/dunlin/dunlin.yaml";
 
 /* ---- with a peer that answers ---- */
 
-static const char *remedy_of(const char *cause)
+static const char *remedy_of(const char *cause, bool unupgraded)
 {
     static const char *const remedies[][2] = {
         {"not_found", "start it, and compare join here and there"},
@@ -28,9 +28,13 @@ static const char *remedy_of(const char *cause)
         {"left", "start it again"},
         {"no_replication", "open the replication port (7947) both ways"},
         {"other_key", "give both the same cluster.key_file"},
-        {"other_version", "install the same dunlind on both"},
+        {"other_version", CLUSTER_VERSION_REMEDY},
         {"other_voters", "make voters the same on both"},
     };
+    /* A later release sends such a cluster nothing, which looks like a closed port. */
+    if (unupgraded && strcmp(cause, "no_replication") == 0)
+        return "if it runs a later release, put its old package back; otherwise open the "
+               "replication port (7947) both ways";
     for (size_t i = 0; i < DUN_COUNT(remedies); i++)
         if (strcmp(remedies[i][0], cause) == 0) return remedies[i][1];
     return "wait; if it lasts, look at its log";
@@ -45,7 +49,8 @@ static void copy(const struct json_member *m, char *out, size_t size)
 }
 
 /* Whom this peer misses: so both directions between any two are known. */
-static void check_contact(struct doctor *d, const char *name, struct dun_slice report)
+static void check_contact(struct doctor *d, const char *name, struct dun_slice report,
+                          bool unupgraded)
 {
     struct json_member missing, m;
     struct json_iter it;
@@ -55,8 +60,8 @@ static void check_contact(struct doctor *d, const char *name, struct dun_slice r
     for (; json_next_member(&it, &m); any = true) {
         char cause[32];
         copy(&m, cause, sizeof cause);
-        doctor_say(d, DOCTOR_FAIL, "contact", remedy_of(cause), "%s misses %.*s (%s)", name,
-                   (int)m.key.len, (const char *)m.key.data, cause);
+        doctor_say(d, DOCTOR_FAIL, "contact", remedy_of(cause, unupgraded), "%s misses %.*s (%s)",
+                   name, (int)m.key.len, (const char *)m.key.data, cause);
     }
     if (!any) doctor_say(d, DOCTOR_OK, "contact", NULL, "%s is in contact with all voters", name);
 }
@@ -109,7 +114,7 @@ static void check_peers(struct doctor *d, struct dun_slice status)
         copy(&m, name, sizeof name);
         /* A peer that is cut off sends no report, but the gossip may know its addresses. */
         bool told = json_find(voter.value, "report", &report) && report.type == JSON_OBJECT;
-        if (told) check_contact(d, name, report.value);
+        if (told) check_contact(d, name, report.value, cluster_is_unupgraded(status));
         if (!dun_slice_eq(m.value, self.value))
             doctor_peer(d, name, told ? report.value : voter.value);
     }

@@ -2,7 +2,7 @@
 // epochs and history. A peer that skips a step waits, says what to do, and harms nobody.
 import assert from 'node:assert/strict';
 import { expectAll, useDirectory } from '../lib/disk.mjs';
-import { dunlind } from '../lib/env.mjs';
+import { dunlin, dunlind } from '../lib/env.mjs';
 import { Cluster, run, story } from '../lib/peers.mjs';
 import { release } from '../lib/previous.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
@@ -25,6 +25,25 @@ async function namesTheSteps(peer) {
   await peer.logged(new RegExp(` version_mismatch .*remedy="${STEPS}"`));
 }
 
+const printed = async (peer, ...words) => {
+  const { stdout, stderr } = await run(dunlin, [...words, '--server', peer.admin]).exited;
+  return stdout + stderr;
+};
+
+/** An operator who went on with this release would lose the history, so no remedy may suggest it. */
+async function toolLeadsBack(early, edge, old) {
+  for (const peer of [early, edge]) {
+    const text = await printed(peer, 'doctor');
+    assert.match(text, /put the old package back/);
+    assert.doesNotMatch(text, /install the same|start the missing|start the others/);
+  }
+  assert.match(await printed(early, 'voters', 'forget', old.name), /did not forget/);
+  if (old.program === first.dunlind) return assert.match(await printed(old, 'cluster', 'upgrade'), /one release at a time/);
+  const text = await printed(old, 'doctor');
+  assert.match(text, /run release 0\.2\.0 on all peers/);
+  assert.match(text, /put its old package back/);
+}
+
 /** Installs this release on a voter and an edge of a cluster that is not upgraded, and takes it off again. */
 async function comeTooEarly({ peers, edges: [edge] }, load) {
   const [early, ...others] = peers;
@@ -44,6 +63,7 @@ async function comeTooEarly({ peers, edges: [edge] }, load) {
   }, { every: 100 });
   assert.deepEqual([...wrong], []);
   await Promise.all([early, edge].map(namesTheSteps));
+  await toolLeadsBack(early, edge, others[0]);
   assert.equal(await edge.terminate(), 0);
   await step(peers, load, early, program);
 }
