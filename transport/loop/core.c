@@ -34,8 +34,8 @@ enum {
     CORE_LOOK_MS = 20, /* between looks at readiness; a peer that serves looks only on ticks */
     CHANGE_WAIT_MS = 450,
     DRAIN_CLIENTS_MS = 2000,
-    DRAIN_PRIMARIES_MS = 3000,
-    LEAVE_MS = 150, /* for the last packets to go out */
+    DRAIN_PRIMARIES_MS = 2500, /* leaves time to close the links and the data directory */
+    LEAVE_MS = 150,            /* for the last packets to go out */
 };
 _Static_assert(DRAIN_PRIMARIES_MS + LEAVE_MS < LOOP_STOP_MS, "a stop must end in its time");
 
