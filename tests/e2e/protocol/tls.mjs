@@ -67,24 +67,24 @@ story('large messages pass in both directions', async () => {
 });
 
 story('a ticket of one peer is good at every other, also after kill -9', async () => {
-  // All peers have the same keys a moment after the first start.
+  // A peer makes no tickets until it has read the keys, a moment after its start. n1 started last.
   const tickets = [];
   await until('tickets are made', 20_000, async () => {
-    const socket = await shake(n2);
+    const socket = await shake(n1);
     const session = await Promise.race([
       new Promise((resolve) => socket.once('session', resolve)),
       new Promise((resolve) => setTimeout(resolve, 1000)),
     ]);
     socket.destroy();
     if (session === undefined) return false;
-    const again = await shake(n3, { session });
-    const reused = again.isSessionReused();
-    again.destroy();
+    const others = await Promise.all([n2, n3].map((peer) => shake(peer, { session })));
+    const reused = others.every((again) => again.isSessionReused());
+    for (const again of others) again.destroy();
     return reused;
   });
   const take = async (peer) => {
     const socket = await shake(peer);
-    tickets.push(await new Promise((resolve) => socket.once('session', resolve)));
+    tickets.push(await within('a ticket', 20_000, new Promise((resolve) => socket.once('session', resolve))));
     socket.destroy();
   };
   while (tickets.length < RETURNING) await Promise.all(Array.from({ length: AT_ONCE }, () => take(n1)));
