@@ -179,6 +179,11 @@ uint64_t edge_host_applied(const struct edge_host *h, uint32_t group)
     return vsr_commit(h->node->groups[group]);
 }
 
+uint64_t edge_host_clock(const struct edge_host *h, uint32_t group)
+{
+    return vsr_clock(h->node->groups[group]);
+}
+
 /* ---- a voter's state ---- */
 
 static void tell_server(struct node *n)

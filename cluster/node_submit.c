@@ -238,7 +238,7 @@ dun_err node_submit(struct node *n, const struct node_event *ev)
     if (q->next - q->first >= n->shared.max_inflight || q->bytes >= n->config.log_bytes_max)
         return DUN_E_OVERLOADED;
     uint64_t clock_ms =
-        n->edge.cached ? edge_client_clock(n->edge.client) : vsr_clock(n->groups[group]);
+        n->edge.cached ? edge_client_clock(n->edge.client, group) : vsr_clock(n->groups[group]);
     struct store_op op = {.type = STORE_OP_PUBLISH,
                           .origin = STORE_ORIGIN_BY_ID,
                           .origin_boot = n->origin_id,

@@ -33,6 +33,7 @@
     X(EDGE_RETRIES_AS_NEW, edge_retries_as_new, "an edge repeats a publish as a new one")       \
     X(EDGE_SKIPS_BARRIER, edge_skips_barrier, "a voter answers edges from a log that may lag")  \
     X(EDGE_ANSWER_FIRST, edge_answer_first, "an answer to an edge overtakes messages")          \
+    X(EDGE_ONE_CLOCK, edge_one_clock, "an edge takes the highest clock for that of each group") \
     X(NO_FLOOR_RETENTION, no_floor_retention, "a voter keeps only the history for edges")       \
     X(OP_AFTER_SEAL, op_after_seal, "a log that ends in a SEAL takes operations")               \
     X(SEAL_COUNTS_NEW_MEMBERS, seal_counts_new_members, "the new members commit a SEAL")        \
@@ -268,6 +269,13 @@ static inline bool rules_edge_needs_barrier(bool log_will_do)
 static inline bool rules_edge_answers_last(void)
 {
     return !DUN_MUTATE(MUTATION_EDGE_ANSWER_FIRST);
+}
+
+/* An edge dates a publish by the clock of its group. By a later clock, its id would stay in the
+ * group's table of origins until the group had caught up, and a full table takes no other. */
+static inline bool rules_edge_knows_clocks(bool they_differ)
+{
+    return they_differ && !DUN_MUTATE(MUTATION_EDGE_ONE_CLOCK);
 }
 
 /* A voter keeps every message for as long as an edge may need to come from another voter. */

@@ -281,13 +281,13 @@ static uint32_t surplus(const struct store *s, const struct store_cached *c, uin
     return n < max ? n : max;
 }
 
-void store_cache_trim(struct store *s, uint64_t clock_ms)
+void store_cache_trim(struct store *s, const uint64_t *clocks_ms)
 {
     struct store_cache *cache = s->cache;
     uint64_t turns = cache->holder_count / TRIM_PARTS + 1;
     for (uint32_t work = 0; turns > 0 && cache->holder_count > 0 && work < TRIM_WORK_MAX; turns--) {
         struct store_cached *c = next_holder(cache);
-        uint32_t count = surplus(s, c, clock_ms, TRIM_WORK_MAX - work);
+        uint32_t count = surplus(s, c, clocks_ms[c->group], TRIM_WORK_MAX - work);
         work += count + 1;
         if (count == 0) continue;
         enter(s, c->group);

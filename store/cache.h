@@ -60,8 +60,9 @@ void store_cache_append(struct store *s, struct store_cached *c, struct store_ms
 /* Takes those of the unbroken run @msgs that extend @c backwards. */
 void store_cache_extend(struct store *s, struct store_cached *c, struct store_msg *const *msgs,
                         uint32_t count);
-/* Drops old messages from a part of the channels; call it ten times a second. */
-void store_cache_trim(struct store *s, uint64_t clock_ms);
+/* Drops old messages from a part of the channels; call it ten times a second.
+ * @clocks_ms: one for each group. */
+void store_cache_trim(struct store *s, const uint64_t *clocks_ms);
 uint64_t store_cache_bytes(const struct store *s);
 void store_cache_check(const struct store *s);
 

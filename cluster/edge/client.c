@@ -44,6 +44,7 @@ static void send_packet(struct edge_client *c, enum edge_kind kind)
                             .origin = c->host->origin,
                             .session = c->session,
                             .time_ms = c->host->now_ms,
+                            .features = EDGE_READS_CLOCKS,
                             .groups = c->host->group_count,
                             .addr = dun_slice_str(c->host->addr)};
     edge_stream_stamp(&c->stream, &h);
@@ -189,9 +190,19 @@ static void watch_voter(struct edge_client *c)
     }
 }
 
-uint64_t edge_client_clock(const struct edge_client *c)
+uint64_t edge_client_clock(const struct edge_client *c, uint32_t group)
 {
-    return c->state.clock_ms == 0 ? 0 : c->state.clock_ms + (c->host->now_ms - c->state_ms);
+    DUN_ASSERT(group < c->host->group_count);
+    if (c->state.clock_ms == 0) return 0;
+    return c->state.clock_ms - c->clock_behind_ms[group] + (c->host->now_ms - c->state_ms);
+}
+
+static void trim_cache(struct edge_client *c)
+{
+    uint64_t clocks_ms[DUN_GROUPS_MAX];
+    for (uint32_t g = 0; g < c->host->group_count; g++)
+        clocks_ms[g] = edge_client_clock(c, g);
+    store_cache_trim(c->store, clocks_ms);
 }
 
 void edge_client_tick(struct edge_client *c)
@@ -209,7 +220,7 @@ void edge_client_tick(struct edge_client *c)
     edge_reads_tick(c);
     if (now_ms >= c->trim_ms) {
         c->trim_ms = now_ms + TRIM_MS;
-        store_cache_trim(c->store, edge_client_clock(c));
+        trim_cache(c);
     }
     if (!c->connected || now_ms < c->beat_ms) return;
     c->beat_ms = now_ms + EDGE_BEAT_MS;
@@ -240,7 +251,19 @@ static dun_err take_state(struct edge_client *c, const struct edge_frame *f)
     if (f->data.len != 0) memcpy(state.lagging, f->data.data, f->data.len);
     c->state = state;
     c->state_ms = c->host->now_ms;
+    memset(c->clock_behind_ms, 0, c->host->group_count * sizeof *c->clock_behind_ms);
     return DUN_OK;
+}
+
+static dun_err take_clocks(struct edge_client *c, const struct edge_frame *f)
+{
+    struct mp_reader r = mp_reader(f->data);
+    for (uint32_t g = 0; g < c->host->group_count; g++) {
+        uint64_t behind_ms = mp_read_uint(&r);
+        if (!mp_ok(&r) || behind_ms > c->state.clock_ms) return DUN_E_MALFORMED;
+        c->clock_behind_ms[g] = behind_ms;
+    }
+    return mp_at_end(&r) ? DUN_OK : DUN_E_MALFORMED;
 }
 
 static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
@@ -258,6 +281,7 @@ static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
         edge_host_outcome(c->host, f);
         return DUN_OK;
     case EDGE_F_STATE: return take_state(c, f);
+    case EDGE_F_CLOCKS: return take_clocks(c, f);
     case EDGE_F_VERDICT: edge_host_verdict(c->host, f); return DUN_OK;
     case EDGE_F_CAST:
         edge_host_cast(c->host, c->voter.name, EDGE_HOP_FROM_VOTER, f->data);

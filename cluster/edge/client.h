@@ -66,7 +66,7 @@ bool edge_client_change(struct edge_client *c, uint64_t request, const struct ch
 
 bool edge_client_is_ready(const struct edge_client *c);
 const struct edge_state *edge_client_state(const struct edge_client *c);
-uint64_t edge_client_clock(const struct edge_client *c);   /* the groups', now */
+uint64_t edge_client_clock(const struct edge_client *c, uint32_t group); /* now; 0: unknown */
 uint64_t edge_client_session(const struct edge_client *c); /* its number; 0: there is none */
 /* Bytes written in this session, and whether the voter has had so many. */
 uint64_t edge_client_written(const struct edge_client *c);

@@ -54,6 +54,7 @@ struct edge_client {
     bool ready, heard_ready; /* only a tick makes it ready, so that the node can act first */
     uint64_t ready_ms;       /* as echo_ms, of any voter that was ready; 0: never */
     struct edge_state state;
+    uint64_t clock_behind_ms[DUN_GROUPS_MAX]; /* of each group, behind state.clock_ms */
     uint64_t state_ms, trim_ms;
     uint64_t moves, reads;
     struct dun_log_throttle warned;

@@ -87,5 +87,6 @@ uint64_t edge_host_next_request(const struct edge_host *h, uint32_t group); /* o
 bool edge_host_barrier(struct edge_host *h, uint32_t group); /* submits one; false: not now */
 void edge_host_change(struct edge_host *h, const struct change *c, struct change_verdict *out);
 uint64_t edge_host_applied(const struct edge_host *h, uint32_t group); /* its last op */
+uint64_t edge_host_clock(const struct edge_host *h, uint32_t group);   /* 0: it has none yet */
 
 #endif

@@ -11,7 +11,8 @@
 enum {
     SILENT_MS = 10000, /* then an edge's cursors go; it can open them again */
     BARRIER_AGAIN_MS = 1000,
-    PLACES_MAX = 1024 /* in one tick */
+    CLOCKS_APART_MS = 500, /* a smaller difference is not worth a number for each group */
+    PLACES_MAX = 1024      /* in one tick */
 };
 
 /* Clients without the right to publish must not keep the cluster writing at full speed. */
@@ -93,6 +94,10 @@ static void write_state(struct edge_server *s, struct edge_session *e)
                                     (s->state.changing ? EDGE_FLAG_CHANGING : 0U),
                            .data = dun_slice(s->state.lagging, len)};
     e->state_ms = s->host->now_ms;
+    if (e->reads_clocks && s->clocks.len != 0) {
+        edge_write_frame(&e->stream.frames, &f); /* no packet may end between the two */
+        f = (struct edge_frame){.type = EDGE_F_CLOCKS, .data = dun_buf_view(&s->clocks)};
+    }
     edge_session_write(s, e, &f);
 }
 
@@ -106,6 +111,7 @@ static struct edge_session *begin(struct edge_server *s, const struct edge_peer 
     e->boot = boot;
     e->origin = h->origin;
     e->number = h->session;
+    e->reads_clocks = (h->features & EDGE_READS_CLOCKS) != 0;
     e->serial = dun_prng_next(s->host->prng) | 1;
     dun_map_insert(&s->by_name, &e->by_name, hash_of(s, peer->name));
     dun_map_insert(&s->by_origin, &e->by_origin, h->origin);
@@ -163,7 +169,23 @@ void edge_server_destroy(struct edge_server *s)
     dun_map_deinit(&s->topics);
     dun_map_deinit(&s->refills);
     dun_buf_deinit(&s->names);
+    dun_buf_deinit(&s->clocks);
     dun_free(s);
+}
+
+/* Groups follow the wall clocks of their primaries, so they differ as much as those do. */
+static void encode_clocks(struct edge_server *s)
+{
+    bool apart = false;
+    s->clocks.len = 0;
+    for (uint32_t g = 0; g < s->host->group_count; g++) {
+        uint64_t clock_ms = edge_host_clock(s->host, g);
+        DUN_ASSERT(clock_ms <= s->state.clock_ms);
+        uint64_t behind_ms = clock_ms == 0 ? 0 : s->state.clock_ms - clock_ms;
+        apart |= behind_ms >= CLOCKS_APART_MS;
+        mp_write_uint(&s->clocks, behind_ms);
+    }
+    if (!rules_edge_knows_clocks(apart)) s->clocks.len = 0;
 }
 
 void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_exist,
@@ -178,6 +200,7 @@ void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_ex
     s->state_ms = s->host->now_ms;
     s->names.len = 0;
     edge_write_names(&s->names, &state->names);
+    if (open) encode_clocks(s);
     if (open && !news) return;
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
         if (open) {

@@ -90,7 +90,8 @@ struct edge_session {
     uint32_t parked_count, parked[DUN_GROUPS_MAX]; /* cursors */
     bool publishes[DUN_GROUPS_MAX];                /* since the group's last VIEW */
     bool resumed, self;
-    bool fed; /* it has had a cursor in a feed */
+    bool reads_clocks; /* EDGE_READS_CLOCKS */
+    bool fed;          /* it has had a cursor in a feed */
 };
 
 struct edge_barrier {
@@ -113,7 +114,8 @@ struct edge_server {
     struct dun_rate barrier_rate;
     struct edge_state state;
     uint64_t state_ms;
-    struct dun_buf names; /* those of the state, encoded */
+    struct dun_buf names;  /* those of the state, encoded */
+    struct dun_buf clocks; /* the data of an EDGE_F_CLOCKS; empty while the clocks agree */
     bool open, ready, edges_exist;
     uint64_t cursor_count, cursor_bytes, casts_dropped;
     struct dun_log_throttle warned;

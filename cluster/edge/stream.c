@@ -6,6 +6,7 @@
 
 enum {
     NUMBERS_MAX = 9,
+    NUMBER_BYTES_MAX = 9,
     TEXTS_MAX = 3,
     CAST_SLACK = 1 << 20,
     KEEP_BYTES = 16 << 10 /* of a buffer between two packets; a voter has one for each edge */
@@ -61,6 +62,8 @@ static const struct layout layouts[EDGE_F_TYPES] = {
     /* count: groups that have these names; data: a bit for each group that lags */
     [EDGE_F_STATE] = {.numbers = {F(time_ms), F(era), F(flags), F(count), F(heard), F(spare)},
                       .texts = {{F(data), DUN_GROUPS_MAX / 8}, NAMES}},
+    /* data: a number for each group, the milliseconds by which its clock is behind the STATE's */
+    [EDGE_F_CLOCKS] = {.texts = {{F(data), DUN_GROUPS_MAX *NUMBER_BYTES_MAX}}},
 };
 
 _Static_assert(sizeof(struct edge_frame) <= UINT8_MAX, "a layout holds each offset in a byte");
@@ -70,8 +73,9 @@ void edge_write_header(struct dun_buf *b, const struct edge_header *h)
 {
     DUN_ASSERT(h->kind < EDGE_KINDS);
     DUN_ASSERT(h->addr.len <= DUN_ADDR_MAX);
+    uint64_t either = h->kind < EDGE_DOWN ? h->features : h->lag_ms;
     const uint64_t numbers[] = {EDGE_MAGIC, h->kind,  h->origin,  h->session, h->serial,
-                                h->offset,  h->taken, h->time_ms, h->lag_ms,  h->groups};
+                                h->offset,  h->taken, h->time_ms, either,     h->groups};
     for (size_t i = 0; i < DUN_COUNT(numbers); i++)
         mp_write_uint(b, numbers[i]);
     mp_write_bytes(b, h->addr);
@@ -79,11 +83,13 @@ void edge_write_header(struct dun_buf *b, const struct edge_header *h)
 
 dun_err edge_read_header(struct mp_reader *r, struct edge_header *out)
 {
-    uint64_t magic;
+    uint64_t magic, either;
     uint64_t *numbers[] = {&magic,       &out->kind,  &out->origin,  &out->session, &out->serial,
-                           &out->offset, &out->taken, &out->time_ms, &out->lag_ms,  &out->groups};
+                           &out->offset, &out->taken, &out->time_ms, &either,       &out->groups};
     for (size_t i = 0; i < DUN_COUNT(numbers); i++)
         *numbers[i] = mp_read_uint(r);
+    out->features = out->kind < EDGE_DOWN ? either : 0;
+    out->lag_ms = out->kind < EDGE_DOWN ? 0 : either;
     out->addr = mp_read_bytes(r, DUN_ADDR_MAX);
     if (!mp_ok(r) || magic != EDGE_MAGIC || out->kind >= EDGE_KINDS) return DUN_E_MALFORMED;
     bool has_addr = out->addr.len != 0 && memchr(out->addr.data, 0, out->addr.len) == NULL;

@@ -30,6 +30,9 @@ enum edge_kind {
     EDGE_KINDS
 };
 
+/* Frames that an edge of release 0.2.0 would take for malformed. */
+enum edge_feature { EDGE_READS_CLOCKS = 1 };
+
 struct edge_header {
     uint64_t kind;
     uint64_t origin;  /* the id under which the edge publishes */
@@ -38,6 +41,7 @@ struct edge_header {
     uint64_t offset, taken; /* bytes of frames sent before this packet; received */
     uint64_t time_ms;       /* the edge's clock; down: the newest that was heard */
     uint64_t lag_ms;        /* down: for so long something has waited to be sent */
+    uint64_t features;      /* up, in its place: the edge_feature bits of what the edge reads */
     uint64_t groups;
     struct dun_slice addr; /* up: the edge's */
 };
@@ -65,6 +69,7 @@ enum edge_frame_type {
     EDGE_F_VIEW, /* the group has another primary: publishes must be sent again */
     EDGE_F_VERDICT,
     EDGE_F_STATE,
+    EDGE_F_CLOCKS, /* follows a STATE if the groups' clocks differ */
     EDGE_F_TYPES
 };
 

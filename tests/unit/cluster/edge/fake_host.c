@@ -232,6 +232,11 @@ void edge_host_change(struct edge_host *h, const struct change *c, struct change
     *out = (struct change_verdict){.code = "busy"};
 }
 
+uint64_t edge_host_clock(const struct edge_host *h, uint32_t group)
+{
+    return fake_of(h)->clocks_ms[group];
+}
+
 uint64_t edge_host_applied(const struct edge_host *h, uint32_t group)
 {
     return fake_of(h)->applied[group];

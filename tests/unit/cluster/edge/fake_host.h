@@ -44,7 +44,8 @@ struct fake_host {
     /* The test sets what the node would know. */
     struct edge_candidate voters[DUN_VOTERS_MAX];
     uint32_t voter_count;
-    uint64_t applied[DUN_GROUPS_MAX];  /* the last op of each group */
+    uint64_t applied[DUN_GROUPS_MAX]; /* the last op of each group */
+    uint64_t clocks_ms[DUN_GROUPS_MAX];
     uint64_t requests[DUN_GROUPS_MAX]; /* the last barrier submitted to each group */
     bool refuses_barriers;
     dun_err forward_error;

@@ -43,8 +43,9 @@ static inline const char *end_words(void)
 static inline void describe_frame(const struct edge_frame *f)
 {
     static const char *const names[EDGE_F_TYPES] = {
-        "OPEN",    "CLOSE", "RESUMED", "READ",   "PUBLISH", "CHANGE", "CAST",    "POSITION", "GONE",
-        "MESSAGE", "ITEM",  "PAGE",    "RESULT", "REFUSE",  "VIEW",   "VERDICT", "STATE"};
+        "OPEN",   "CLOSE",    "RESUMED", "READ",    "PUBLISH", "CHANGE",
+        "CAST",   "POSITION", "GONE",    "MESSAGE", "ITEM",    "PAGE",
+        "RESULT", "REFUSE",   "VIEW",    "VERDICT", "STATE",   "CLOCKS"};
     if (f->type == EDGE_F_STATE) return; /* it comes with every heartbeat */
     next_word();
     dun_buf_str(&words, names[f->type]);

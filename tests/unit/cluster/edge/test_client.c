@@ -171,10 +171,14 @@ static void an_edge_returns_to_its_best_voter_once_that_has_all_recent_messages(
 static void a_frame_that_no_voter_sends_makes_the_edge_leave(void **state)
 {
     (void)state;
-    const struct edge_frame t[] = {{.type = EDGE_F_RESUMED},
-                                   {.type = EDGE_F_OPEN, .channel = S("a")},
-                                   {.type = EDGE_F_RESULT, .group = GROUPS},
-                                   {.type = EDGE_F_STATE, .info = S("no names")}};
+    const struct edge_frame t[] = {
+        {.type = EDGE_F_RESUMED},
+        {.type = EDGE_F_OPEN, .channel = S("a")},
+        {.type = EDGE_F_RESULT, .group = GROUPS},
+        {.type = EDGE_F_STATE, .info = S("no names")},
+        {.type = EDGE_F_CLOCKS, .data = dun_slice("\0", 1)}, /* too few */
+        {.type = EDGE_F_CLOCKS, .data = dun_slice("\0\0\0", 3)},
+        {.type = EDGE_F_CLOCKS, .data = dun_slice("\0\x7f", 2)}}; /* before 1970 */
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         assert_int_equal(forge_down(&t[i]), DUN_E_MALFORMED);
         (void)round_trip();
@@ -202,7 +206,39 @@ static void the_voters_state_and_clock_reach_the_edge(void **state)
     assert_true(got->heard == 3 && got->spare == -1 && got->lagging[0] == 2);
     assert_memory_equal(&got->names, &sent.names, sizeof sent.names);
     pass(30);
-    assert_int_equal(edge_client_clock(edge.client), 5030);
+    assert_int_equal(edge_client_clock(edge.client, 1), 5030);
+}
+
+static void set_clocks(uint64_t first_ms, uint64_t second_ms)
+{
+    near.clocks_ms[0] = first_ms;
+    near.clocks_ms[1] = second_ms;
+    edge_server_set(near.server, true, true, true, &(struct edge_state){.clock_ms = second_ms});
+    tick(EDGE_BEAT_MS);
+}
+
+static void an_edge_knows_each_groups_clock_while_they_differ(void **state)
+{
+    (void)state;
+    set_clocks(5000, 905000);
+    EXPECT(round_trip(), "CLOCKS");
+    assert_int_equal(edge_client_clock(edge.client, 0), 5000 + EDGE_BEAT_MS);
+    assert_int_equal(edge_client_clock(edge.client, 1), 905000 + EDGE_BEAT_MS);
+    set_clocks(905900, 906000);
+    EXPECT(round_trip(), "");
+    assert_int_equal(edge_client_clock(edge.client, 0), 906000 + EDGE_BEAT_MS);
+}
+
+static void an_edge_that_cannot_read_the_clocks_gets_none(void **state)
+{
+    (void)state;
+    struct edge_header h = header_up();
+    h.session++;
+    h.offset = 0;
+    set_clocks(5000, 905000);
+    assert_int_equal(forge(&near, &edge, &h, NULL), DUN_OK);
+    assert_int_equal(session()->number, h.session);
+    EXPECT(down(), "");
 }
 
 static void a_node_can_be_its_own_voter(void **state)
@@ -239,6 +275,8 @@ int main(void)
         STORY(an_edge_returns_to_its_best_voter_once_that_has_all_recent_messages),
         STORY(a_frame_that_no_voter_sends_makes_the_edge_leave),
         STORY(the_voters_state_and_clock_reach_the_edge),
+        STORY(an_edge_knows_each_groups_clock_while_they_differ),
+        STORY(an_edge_that_cannot_read_the_clocks_gets_none),
         STORY(a_node_can_be_its_own_voter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

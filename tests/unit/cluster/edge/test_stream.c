@@ -37,7 +37,8 @@ static void each_frame_has_its_fields_in_the_released_order(void **state)
                                                    [EDGE_F_REFUSE] = "0d 03 02 11",
                                                    [EDGE_F_VIEW] = "0e 03",
                                                    [EDGE_F_VERDICT] = "0f 02 0e d t",
-                                                   [EDGE_F_STATE] = "10 0b 04 0e 0c 0f 10 d i"};
+                                                   [EDGE_F_STATE] = "10 0b 04 0e 0c 0f 10 d i",
+                                                   [EDGE_F_CLOCKS] = "11 d"};
     struct edge_frame f = {.id = 1,
                            .request = 2,
                            .group = 3,
@@ -111,7 +112,7 @@ static void a_header_has_the_magic_a_known_kind_and_upwards_an_address(void **st
     assert_true(edge_is_packet(good));
     assert_int_equal(read_header(good, &h), DUN_OK);
     assert_true(h.origin == 1 && h.session == 2 && h.serial == 3 && h.offset == 4);
-    assert_true(h.taken == 5 && h.time_ms == 6 && h.lag_ms == 7 && h.groups == 8);
+    assert_true(h.taken == 5 && h.time_ms == 6 && h.features == 7 && h.groups == 8);
     edge_write_header(&b, &h);
     assert_true(dun_slice_eq(dun_buf_view(&b), good));
     dun_buf_deinit(&b);
@@ -122,6 +123,7 @@ static void a_header_has_the_magic_a_known_kind_and_upwards_an_address(void **st
     assert_int_equal(read_header(BYTES("E\x00" NUMBERS "\xc4\x01\x00"), &h), DUN_E_MALFORMED);
     assert_int_equal(read_header(BYTES("E\x01" NUMBERS "\xc4\x00"), &h), DUN_E_MALFORMED);
     assert_int_equal(read_header(BYTES("E\x02" NUMBERS "\xc4\x00"), &h), DUN_OK);
+    assert_true(h.lag_ms == 7 && h.features == 0);
 }
 
 static void names_must_be_valid_and_distinct(void **state)
