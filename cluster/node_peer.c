@@ -150,12 +150,15 @@ static uint64_t round_trip_ms(const struct node_peer *p)
     return p->trip_ms > p->trip_past_ms ? p->trip_ms : p->trip_past_ms;
 }
 
-/* Is @at_ms recent enough to count on @p? */
-static bool lately(const struct node *n, const struct node_peer *p, uint64_t at_ms,
-                   uint64_t least_ms)
+/* Is @at_ms recent enough to count on a peer whose answers take @trip_ms? */
+static bool lately(const struct node *n, uint64_t trip_ms, uint64_t at_ms, uint64_t least_ms)
 {
-    return at_ms != 0 &&
-           vsr_waited_ms(&n->shared, at_ms) < vsr_patience_ms(round_trip_ms(p), least_ms);
+    return at_ms != 0 && vsr_waited_ms(&n->shared, at_ms) < vsr_patience_ms(trip_ms, least_ms);
+}
+
+static bool answers(const struct node *n, const struct node_peer *p, uint64_t trip_ms)
+{
+    return lately(n, trip_ms, rules_contact_ms(p->echo_ms, p->heard_ms), NODE_CONTACT_MS);
 }
 
 static uint64_t beyond(uint64_t ms, uint64_t usual_ms)
@@ -174,7 +177,7 @@ static void time_round_trip(const struct node *n, struct node_peer *p, const str
         p->trip_ms = 0;
         p->trips_since_ms = now_ms;
     }
-    if (!lately(n, p, p->heard_ms, NODE_FRESH_MS)) p->back_ms = now_ms;
+    if (!lately(n, round_trip_ms(p), p->heard_ms, NODE_FRESH_MS)) p->back_ms = now_ms;
     if (h->echo_ms <= p->echo_ms || h->echo_ms <= p->back_ms || h->echo_ms > now_ms) return;
     uint64_t held_ms = beyond(h->sent_ms, p->sent_ms);
     if (held_ms > heartbeat_ms) held_ms = heartbeat_ms;
@@ -192,7 +195,7 @@ void node_peer_redial(struct node *n)
     for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
         struct node_peer *p = &n->peers[i];
         if (i == n->shared.replicas.self || !n->shared.fresh[i] ||
-            lately(n, p, p->echo_ms, NODE_FRESH_MS)) {
+            lately(n, round_trip_ms(p), p->echo_ms, NODE_FRESH_MS)) {
             p->unanswered_ms = 0;
         } else if (p->unanswered_ms == 0) {
             p->unanswered_ms = now_ms;
@@ -203,22 +206,48 @@ void node_peer_redial(struct node *n)
     }
 }
 
+/* The round trip within which the quickest majority answers. UINT64_MAX: none is in contact. */
+static uint64_t majority_trip_ms(const struct node *n)
+{
+    uint64_t trips_ms[DUN_VOTERS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
+        bool self = i == n->shared.replicas.self;
+        uint64_t trip_ms = self ? 0 : round_trip_ms(&n->peers[i]);
+        if (!replica_in(n->voter_slots, i) || (!self && !answers(n, &n->peers[i], trip_ms)))
+            continue;
+        DUN_ASSERT(count < DUN_VOTERS_MAX);
+        uint32_t at = count++;
+        for (; at > 0 && trips_ms[at - 1] > trip_ms; at--)
+            trips_ms[at] = trips_ms[at - 1];
+        trips_ms[at] = trip_ms;
+    }
+    return count > n->voters.count / 2 ? trips_ms[n->voters.count / 2] : UINT64_MAX;
+}
+
+/* May @p lead groups, as far as its answers tell? */
+static bool keeps_up(const struct node *n, const struct node_peer *p, uint64_t majority_ms)
+{
+    uint64_t trip_ms = rules_trusted_trip_ms(round_trip_ms(p), majority_ms);
+    return answers(n, p, trip_ms) &&
+           lately(n, trip_ms, p->heard_ms, p->suspect ? NODE_SUSPECT_MS : NODE_FRESH_MS);
+}
+
 void node_peer_refresh(struct node *n)
 {
     struct vsr_shared *shared = &n->shared;
     uint32_t heard = replica_in(n->voter_slots, shared->replicas.self), prompt = heard;
-    uint64_t reaches = 0;
+    uint64_t reaches = 0, majority_ms = majority_trip_ms(n);
     shared->round_trip_ms = shared->answering = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         const struct node_peer *p = &n->peers[i];
         if (i == shared->replicas.self) continue;
-        shared->fresh[i] = lately(n, p, p->heard_ms, NODE_FRESH_MS);
+        shared->fresh[i] = lately(n, round_trip_ms(p), p->heard_ms, NODE_FRESH_MS);
         shared->hears[i] = p->hears;
-        bool contact = lately(n, p, rules_contact_ms(p->echo_ms, p->heard_ms), NODE_CONTACT_MS);
-        bool silent = p->suspect ? !lately(n, p, p->heard_ms, NODE_SUSPECT_MS) : !shared->fresh[i];
+        bool contact = answers(n, p, round_trip_ms(p));
         shared->reaches[i] = shared->fresh[i] ? p->reaches : 0;
         shared->usable[i] =
-            contact && !silent && !p->link_lost && (shared->reaches[i] >> i & 1) != 0;
+            keeps_up(n, p, majority_ms) && !p->link_lost && (shared->reaches[i] >> i & 1) != 0;
         reaches |= (uint64_t)shared->usable[i] << i;
         if (contact && shared->fresh[i] && !dun_id_is_none(shared->replicas.ids[i]))
             shared->answering |= replica_bit(i);

@@ -25,6 +25,7 @@
     X(SHED_AT_ONCE, shed_at_once, "an unready peer closes its clients, though none is better")  \
     X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")       \
     X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")   \
+    X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower") \
     X(REQUESTS_OVERTAKE, requests_overtake, "a primary takes requests in any order")            \
     X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")             \
     X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")        \
@@ -207,6 +208,13 @@ static inline bool rules_loss_needs_epoch(uint64_t epoch)
 static inline uint64_t rules_contact_ms(uint64_t echo_ms, uint64_t heard_ms)
 {
     return DUN_MUTATE(MUTATION_HALF_CONTACT) ? heard_ms : echo_ms;
+}
+
+/* The round trip for which a primary is waited for. One that is slow beside a quick majority gets
+ * that majority's: its own grows with the queue on its link, and would excuse ever longer waits. */
+static inline uint64_t rules_trusted_trip_ms(uint64_t own_ms, uint64_t majority_ms)
+{
+    return own_ms < majority_ms || DUN_MUTATE(MUTATION_SLOW_VOTER_LEADS) ? own_ms : majority_ms;
 }
 
 /* A log that is not current is known to lag, so that new subscriptions wait for it. */
