@@ -8,8 +8,10 @@
 
 enum {
     SILENT_MS = 1200,
-    READY_MS = 3000, /* long enough to give up a silent voter, and the next */
-    REST_MS = 100,   /* between sessions that get no answer */
+    READY_MS = 1800, /* without an answer from a ready voter; the manual promises 2 s */
+    READY_MS_MAX = 3000,
+    MOVE_TRIPS = 6, /* two to give a voter up, three to connect to the next, one for its answer */
+    REST_MS = 100,  /* between sessions that get no answer */
     LOOK_MS = 1000,
     /* A better voter must be ready for so long, and so have all recent messages. Its edges then
      * return one by one, within as long again. */
@@ -205,17 +207,23 @@ static void trim_cache(struct edge_client *c)
     store_cache_trim(c->store, clocks_ms);
 }
 
+/* Publishes should wait while we go from a silent voter to the next, on a slow link too. */
+static uint64_t stays_ready_ms(const struct edge_client *c)
+{
+    /* The gossip needs a moment to show that another voter is ready. */
+    if (c->connected && c->serial != 0 && !c->voter_ready) return 2 * (uint64_t)EDGE_BEAT_MS;
+    uint64_t move_ms = SILENT_MS + EDGE_BEAT_MS + MOVE_TRIPS * c->trip_ms;
+    return move_ms < READY_MS ? READY_MS : move_ms < READY_MS_MAX ? move_ms : READY_MS_MAX;
+}
+
 void edge_client_tick(struct edge_client *c)
 {
     uint64_t now_ms = c->host->now_ms;
     if (c->connected && c->source == EDGE_SOURCE_VOTER) watch_voter(c);
     connect_source(c);
-    /* The gossip needs a moment to show that another voter is ready. */
-    bool refused = c->connected && c->serial != 0 && !c->voter_ready;
     c->ready |= c->heard_ready;
     c->heard_ready = false;
-    if (edge_host_waited(c->host, c->ready_ms, refused ? 2 * EDGE_BEAT_MS : READY_MS))
-        c->ready = false;
+    if (edge_host_waited(c->host, c->ready_ms, stays_ready_ms(c))) c->ready = false;
     edge_channels_tick(c);
     edge_reads_tick(c);
     if (now_ms >= c->trim_ms) {
@@ -442,6 +450,7 @@ void edge_client_status(const struct edge_client *c, struct edge_status *out)
     if (c->source == EDGE_SOURCE_VOTER)
         out->behind_ms =
             c->lag_ms + (silent_ms > 2 * (uint64_t)EDGE_BEAT_MS ? silent_ms : c->trip_ms);
+    out->trip_ms = c->trip_ms;
     out->channels = c->channels.count;
     out->cache_bytes = store_cache_bytes(c->store);
     out->moves = c->moves;

@@ -101,6 +101,7 @@ struct edge_status {
     bool cached;                  /* the store's readers see the cache: this peer is an edge */
     char voter[DUN_NAME_MAX + 1]; /* that serves it; "": none */
     uint64_t behind_ms;           /* it has all that its voter had so long ago */
+    uint64_t trip_ms;             /* the last round trip to a voter */
     uint64_t channels, cache_bytes;
     uint64_t moves, reads; /* sessions begun after the first; pages asked of a voter */
     /* As a voter: */

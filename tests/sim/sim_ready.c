@@ -4,7 +4,7 @@
  * (1) A ready peer does not call a group current while another one has had operations for
  *     over two seconds that are missing in its log.
  * (2) Nor is it ready while too few of the voters that it names have been connected with it, in
- *     both directions, for so long. An edge needs one, within three seconds.
+ *     both directions, for so long. An edge needs one, and has three seconds if its link is slow.
  * (3) As long as voters reach a majority, in both directions, one of them is ready and
  *     publishing through it goes on. That is not asked once voters have started again
  *     without memory: with a short loss_timeout those that are cut off may have been
@@ -20,9 +20,10 @@
 enum {
     SAMPLE_US = 100000, /* sim_run.c looks this often */
     PATIENCE_MS = 2000,
-    EDGE_PATIENCE_MS = 3000, /* it gives up a silent voter, and the next */
-    SLACK_MS = 500,          /* delays, and the next look at the clock */
-    SETTLE_MS = 12000,       /* the groups move to who reaches a majority */
+    SLOW_EDGE_MS = 3000,
+    SLOW_TRIP_MS = 100,
+    SLACK_MS = 500,    /* delays, and the next look at the clock */
+    SETTLE_MS = 12000, /* the groups move to who reaches a majority */
     PUBLISH_MS = 10000,
     BACKLOG_MS = 1000, /* more for each publish that waits: a pipeline may hold one only */
     RECOVER_MS = 30000
@@ -32,7 +33,7 @@ _Static_assert(SIM_HEADS *SAMPLE_US / 1000 > 2 * (PATIENCE_MS + SLACK_MS),
 
 static uint64_t patience_us(const struct sim_peer *p)
 {
-    uint64_t us = ((p->cached ? EDGE_PATIENCE_MS : PATIENCE_MS) + SLACK_MS) * 1000;
+    uint64_t us = ((p->cached && p->far ? SLOW_EDGE_MS : PATIENCE_MS) + SLACK_MS) * 1000;
     return p->clock.rate_ppm < SIM_PPM ? us * SIM_PPM / p->clock.rate_ppm : us;
 }
 
@@ -129,9 +130,9 @@ static void judge_edge(struct sim *s, const struct sim_peer *p)
 static void judge(struct sim *s, struct sim_peer *p)
 {
     struct node_status now;
-    if (!calm(s, p)) return;
     node_status(p->node, &now);
-    if (!now.ready) return;
+    p->far = now.edge.trip_ms > SLOW_TRIP_MS;
+    if (!calm(s, p) || !now.ready) return;
     bool links_known = s->late_until_us + patience_us(p) < s->now_us;
     if (p->cached) {
         if (links_known) judge_edge(s, p);

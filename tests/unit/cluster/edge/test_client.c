@@ -115,20 +115,36 @@ static void the_edges_own_pause_is_not_blamed_on_its_voter(void **state)
     assert_true(edge_client_is_ready(edge.client));
 }
 
-static void without_any_voter_an_edge_is_unready_after_three_seconds(void **state)
+static void without_any_voter_an_edge_is_unready_within_two_seconds(void **state)
 {
     (void)state;
     run(200);
     edge.voter_count = 0;
     lose_near();
-    tick(2999);
+    tick(1799);
     assert_true(edge_client_is_ready(edge.client));
     assert_false(publish("a", "p", 1));
     assert_int_equal(edge_client_cast(edge.client, S("c")), DUN_E_UNREADY);
     assert_false(edge_client_change(edge.client, 1, &(struct change){0}));
     tick(1);
     assert_false(edge_client_is_ready(edge.client));
-    assert_int_equal(status_of(&edge).behind_ms, 3000);
+    assert_int_equal(status_of(&edge).behind_ms, 1800);
+}
+
+static void behind_a_slow_link_an_edge_has_the_time_to_move(void **state)
+{
+    (void)state;
+    run(200);
+    tick(EDGE_BEAT_MS);
+    (void)up();
+    pass(200);
+    (void)down();
+    edge.voter_count = 0;
+    lose_near();
+    tick(2399);
+    assert_true(edge_client_is_ready(edge.client));
+    tick(1);
+    assert_false(edge_client_is_ready(edge.client));
 }
 
 static void an_unready_voter_is_left_only_for_a_ready_one(void **state)
@@ -269,7 +285,8 @@ int main(void)
         STORY(a_copy_of_the_session_at_the_voter_ends_it),
         STORY(a_silent_voter_is_left_and_the_edge_stays_ready),
         STORY(the_edges_own_pause_is_not_blamed_on_its_voter),
-        STORY(without_any_voter_an_edge_is_unready_after_three_seconds),
+        STORY(without_any_voter_an_edge_is_unready_within_two_seconds),
+        STORY(behind_a_slow_link_an_edge_has_the_time_to_move),
         STORY(an_unready_voter_is_left_only_for_a_ready_one),
         STORY(a_voter_that_refuses_the_session_is_passed_over),
         STORY(an_edge_returns_to_its_best_voter_once_that_has_all_recent_messages),
