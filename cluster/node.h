@@ -254,7 +254,8 @@ struct node_status {
     bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
     enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
-     * "draining", "cluster_mismatch", "wire_version", "not_a_voter", "no_voters", "two_clusters"; "" when ready. A static string. */
+     * "draining", "cluster_mismatch", "wire_version", "not_a_voter", "no_voters", "two_clusters",
+     * "files_at_non_voter"; "" when ready. A static string. */
     const char *code;
     char reason[160]; /* the same for people */
     struct node_missing missing[DUN_VOTERS_MAX];

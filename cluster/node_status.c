@@ -110,6 +110,20 @@ static const char *without_voters(const struct node *n, char *why, size_t size)
     return "no_voters";
 }
 
+static bool has_stranded_seed(const struct node *n, char *why, size_t size)
+{
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
+        uint32_t slot = vsr_stranded_seed(n->groups[g]);
+        if (slot == REPLICA_NONE) continue;
+        snprintf(why, size,
+                 "%.40s has the newest history, but is no voter: start any missing voter, or else "
+                 "add it with dunlin voters set --force",
+                 n->shared.replicas.names[slot]);
+        return true;
+    }
+    return false;
+}
+
 static const char *unready(const struct node *n, const struct node_status *s, uint64_t since_ms,
                            char *why, size_t size)
 {
@@ -154,13 +168,15 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
                  "missing ones. If one is lost for good: dunlin voters forget NAME");
         return "waiting_for_voters";
     }
+    /* A peer that starts has no clients to keep, so it may as well wait for all groups. */
+    bool lags = n->was_ready ? !rules_may_serve(behind, s->groups) : behind != 0;
+    if ((lags || !n->recovered) && has_stranded_seed(n, why, size)) return "files_at_non_voter";
     if (!n->recovered) {
         snprintf(why, size, "recovering: %u of %u groups are up to date%s", s->groups_normal,
                  s->groups, s->groups_normal == s->groups ? "; it does not vote in all yet" : "");
         return "recovering";
     }
-    /* A peer that starts has no clients to keep, so it may as well wait for all groups. */
-    if (n->was_ready ? !rules_may_serve(behind, s->groups) : behind != 0) {
+    if (lags) {
         if (since_ms == 0)
             snprintf(why, size, "behind: %u of %u groups are not yet known to be up to date",
                      behind, s->groups);

@@ -310,6 +310,7 @@ void vsr_tick(struct vsr *v)
     vsr_stream_out_tick(v);
     vsr_seal_finish(v);
     vsr_copy_try(v);
+    vsr_seed_tick(v);
     if (vsr_copying(v)) {
         v->missing = v->form_since_ms = 0;
         return;
@@ -416,6 +417,7 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     /* A later packet overtook this one. Its old status must not look like a loss of memory. */
     if (f->order < p->order) return DUN_OK;
     take_summary(v, p, f);
+    if (f->type == WIRE_ROSTER) p->named = roster_has(&f->roster, v->shared->replicas.names[from]);
     if (p->status == VSR_RECOVERING) v->shared->recovering_ms[from] = v->shared->now_ms;
     break_promise(v, p);
     if (f->type == WIRE_PROPOSAL) vsr_era_vote(v, f);

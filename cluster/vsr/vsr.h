@@ -194,6 +194,9 @@ bool vsr_peer_has_state(const struct vsr *v, uint32_t slot);
 bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot);
 /* A quorum of the members has entered our configuration, and no peer in contact has an older one. */
 bool vsr_known_to_all(const struct vsr *v);
+/* The slot of a peer whose files the group cannot use until the operator makes it a voter by force
+ * (vsr_seed.c). REPLICA_NONE: there is none. */
+uint32_t vsr_stranded_seed(const struct vsr *v);
 bool vsr_outdated(const struct vsr *v); /* we have heard of a newer configuration */
 bool vsr_works(const struct vsr *v);    /* it is current, and has not lost its quorum */
 /* Fewer than a quorum of its members are left, so only a new era can follow. */

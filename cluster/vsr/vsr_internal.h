@@ -42,6 +42,7 @@ enum {
 struct vsr_peer {
     bool valid;
     bool would_vote, works, seed; /* as in wire_frame */
+    bool named;                   /* among the members of its log_view, by its last ROSTER */
     enum vsr_status status;
     uint64_t ack;   /* primary: it acknowledged everything up to here in this view; 0 = nothing */
     uint64_t floor; /* primary: commit when the view started; flow control before the first ack */
@@ -129,7 +130,9 @@ struct vsr {
     struct wire_lineage lineage; /* of log_view.era */
     struct vsr_peer peers[REPLICA_SLOTS];
     bool seed; /* see vsr_seed.c; then the status is VIEW_CHANGE, though log_view may be view */
-    bool from_seed; /* the era that we are starting has only the seed in @votes, or ours */
+    uint32_t stranded;    /* the slot of a stranded seed, */
+    uint64_t stranded_ms; /* and since when there is one; 0: there is none */
+    bool from_seed;       /* the era that we are starting has only the seed in @votes, or ours */
     struct vsr_noted noted;
     struct vsr_offer offer;
     struct vsr_foreign foreign;
@@ -241,6 +244,7 @@ static inline bool vsr_waits_for_disk(const struct vsr *v)
 
 /* vsr_seed.c */
 void vsr_seed_heard(struct vsr *v, const struct wire_frame *f); /* may drop our seed */
+void vsr_seed_tick(struct vsr *v);
 bool vsr_seed_may_enter(const struct vsr *v,
                         const struct wire_frame *f); /* does it continue ours? */
 /* Leaves in v->votes the one seed to start an era from, or none. @loss: it will get an EPOCH. */

@@ -5,10 +5,15 @@
  * (2) It shortens its own peer's copy of a log that has committed as much. It gives way to a later
  *     era that does not continue it, and to another one that works.
  * (3) A new era starts from a seed alone if that is longer than what any other vote has committed.
- *     Else the seed is ignored: another log may differ from it after its own commit. */
+ *     Else the seed is ignored: another log may differ from it after its own commit.
+ * (4) Only a peer that a configuration names proposes the next era. So a seed is stranded if it has
+ *     the newest configuration in sight, alone, and is not named in it. Its files may be of any age,
+ *     so the operator decides whether they count. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
+
+enum { STRANDED_MS = 2 * VSR_FORM_AGAIN_MS }; /* the voters may begin an era without that seed */
 
 /* The group has no state afterwards, but keeps its promise. */
 static void drop_seed(struct vsr *v)
@@ -62,4 +67,38 @@ void vsr_seed_choose(struct vsr *v, bool loss)
     v->votes &= ~seeds;
     v->from_seed = longest != REPLICA_NONE && loss && length > committed;
     if (v->from_seed) v->votes = replica_bit(longest) & seeds;
+}
+
+/* The slot of a seed that is stranded now, which may be ours. REPLICA_NONE: there is none. */
+static uint32_t find_stranded(const struct vsr *v)
+{
+    const struct replicas *r = &v->shared->replicas;
+    struct vsr_view newest = v->log_view;
+    uint32_t slot = v->seed && !replica_in(v->seats, r->self) ? r->self : REPLICA_NONE;
+    for (uint32_t i = 0; i < r->count; i++) {
+        const struct vsr_peer *p = &v->peers[i];
+        int order = vsr_config_cmp(p->log_view, newest);
+        if (!v->shared->fresh[i] || !vsr_peer_has_state(v, i) || order < 0) continue;
+        if (!p->seed || p->named)
+            slot = REPLICA_NONE;
+        else if (order > 0)
+            slot = i;
+        newest = p->log_view;
+    }
+    return slot;
+}
+
+void vsr_seed_tick(struct vsr *v)
+{
+    v->stranded = vsr_works(v) ? REPLICA_NONE : find_stranded(v);
+    if (v->stranded == REPLICA_NONE)
+        v->stranded_ms = 0;
+    else if (v->stranded_ms == 0)
+        v->stranded_ms = v->shared->now_ms;
+}
+
+uint32_t vsr_stranded_seed(const struct vsr *v)
+{
+    bool lasts = v->stranded_ms != 0 && vsr_waited_ms(v->shared, v->stranded_ms) >= STRANDED_MS;
+    return lasts ? v->stranded : REPLICA_NONE;
 }

@@ -273,15 +273,25 @@ static bool only_outsiders_have(const struct sim *s, uint32_t group)
     return !voter_has_it;
 }
 
+static bool reports_files(const struct sim_peer *p)
+{
+    struct node_status now;
+    if (!listens(p)) return false;
+    node_status(p->node, &now);
+    return strcmp(now.code, "files_at_non_voter") == 0;
+}
+
+/* The operator forces a change only if a peer asks for it, and a peer asks only if nothing else helps. */
 static bool waits_for_files(struct sim *s)
 {
-    for (uint32_t g = 0; g < s->o.groups && s->now_us >= s->healed_us + STUCK_US; g++) {
-        if (!only_outsiders_have(s, g)) continue;
-        sim_fail_named(s, "files_at_non_voter",
-                       "no voter takes group %u from the files of a peer that is none", g);
-        return !s->failed;
-    }
-    return false;
+    bool stranded = false, reported = false;
+    if (s->now_us < s->healed_us + STUCK_US) return false;
+    for (uint32_t g = 0; g < s->o.groups; g++)
+        stranded |= only_outsiders_have(s, g);
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        reported |= reports_files(&s->peers[i]);
+    if (reported && !stranded) sim_fail(s, "a peer asks for a forced change that no group needs");
+    return reported && !s->failed;
 }
 
 void sim_change_operate(struct sim *s)
