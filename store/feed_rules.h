@@ -1,7 +1,8 @@
 /* store/feed_rules.h: the seeded faults of the rule "a client gets every record that the source
  * still has, once and in order".
  * Why: as in rules.h. The model test of feeds (tests/feed) switches each one on, and must find it.
- * They are here because the store, the hub and Kafka's backfill all keep that rule. */
+ * They are here because the store, the hub, an edge's voter and Kafka's backfill all keep that
+ * rule. */
 #ifndef DUN_STORE_FEED_RULES_H
 #define DUN_STORE_FEED_RULES_H
 
@@ -19,11 +20,21 @@
     X(FIRST_IS_MOVE, first_is_move, "a key's first record in another partition is a move")       \
     X(MOVE_IS_FIRST, move_is_first, "a move counts as a key's first record")                     \
     X(IGNORE_EPOCH, ignore_epoch, "the partitioner overrules the partition that a client names") \
+    X(PLACE_EARLY, place_early, "a client is placed before all partitions' history is read")     \
+    X(READ_ORDER, read_order, "a key is in the partition whose history was read last")           \
     X(LATE_JOIN, late_join, "a backfill joins a read that has passed its position")              \
     X(SHARED_REPEATS, shared_repeats, "a shared read gives a client what it has already")
 
+/* The model needs an edge to find these. */
+#define FEED_EDGE_MUTATION_MAP(X)                                                           \
+    X(RELAY_OLD_LOG, relay_old_log, "an edge is sent to a partition that the key has left") \
+    X(RETURN_UNTOLD, return_untold, "an edge is not told that a key was in another partition")
+
 #define X(constant, name, text) MUTATION_##constant,
-enum feed_mutation { FEED_MUTATION_BASE = 1000, FEED_MUTATION_MAP(X) FEED_MUTATION_END };
+enum feed_mutation {
+    FEED_MUTATION_BASE = 1000,
+    FEED_MUTATION_MAP(X) FEED_EDGE_MUTATION_MAP(X) FEED_MUTATION_END
+};
 #undef X
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "store/feed_rules.h"
 #include "store/retention.h"
+#include "store/runs.h"
 
 /* What this store knows of a channel: where it is, or where it was when it was dropped. seq 0:
  * nothing. */
@@ -38,13 +39,46 @@ static void begin_anew(struct store_group *g, struct store_channel *c)
 }
 
 /* The table is bounded like that of dropped channels, and forgets the oldest move in a slot. */
-static void note_move(struct store_group *g, struct dun_slice name, const struct store_msg *m,
+static void note_move(struct store_group *g, struct dun_slice name, uint64_t epoch, uint64_t seq,
                       bool first)
 {
     if (g->moves == NULL) g->moves = dun_calloc(1, sizeof *g->moves);
     store_parked_take(g->moves, name);
-    struct store_place to = {.epoch = m->epoch, .seq = m->seq & STORE_SEQ_MAX, .evicted = first};
+    struct store_place to = {.epoch = epoch, .seq = seq & STORE_SEQ_MAX, .evicted = first};
     store_parked_add(g->moves, name, to, 0);
+}
+
+/* NULL: the order in which messages are read counts. */
+static struct store_run *run_of(const struct store_source *source, uint64_t hash)
+{
+    if (source == NULL || source->runs == NULL || source->written_ms == 0) return NULL;
+    return DUN_MUTATE(MUTATION_READ_ORDER) ? NULL : store_runs_get(source->runs, hash);
+}
+
+static void extend_run(struct store_run *run, const struct store_msg *m, uint64_t written_ms)
+{
+    if (run->epoch != m->epoch) {
+        run->epoch = m->epoch;
+        run->first_seq = m->seq;
+        run->first_ms = run->last_ms = written_ms;
+    }
+    if (run->last_ms < written_ms) run->last_ms = written_ms;
+}
+
+/* Another log has a message of the channel from @written_ms, which is before the end of @run, so
+ * the channel stays @at and has moved there. If that message falls into the run, it is not known
+ * where, so only a reader that has had the whole run is sure to have missed nothing since. */
+static void note_earlier_move(struct store *s, uint32_t group, struct dun_slice name,
+                              struct store_place at, const struct store_run *run,
+                              uint64_t written_ms)
+{
+    struct store_group *g = &s->groups[group];
+    struct store_place known = store_group_last_move(g, name);
+    uint64_t seq = written_ms < run->first_ms ? run->first_seq : at.seq;
+    if (known.epoch == at.epoch && !known.evicted && known.seq >= seq) return;
+    struct store_use before = store_group_enter(s, group);
+    note_move(g, name, at.epoch, seq, false);
+    store_group_leave(s, group, before);
 }
 
 dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
@@ -69,6 +103,12 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     struct store_place was = place.seq != 0 ? place : store_group_last_move(g, name);
     bool moves = was.seq != 0 && was.epoch != m->epoch && source != NULL &&
                  source->has_epoch(source->ctx, was.epoch);
+    struct store_run *run = run_of(source, hash);
+    if (moves && run != NULL && run->epoch == was.epoch && source->written_ms < run->last_ms) {
+        note_earlier_move(s, group, name, was, run, source->written_ms);
+        return DUN_E_GONE;
+    }
+    if (run != NULL) extend_run(run, m, source->written_ms);
     bool first = !moves && (was.seq == 0 || was.epoch != m->epoch);
     bool strays =
         first && source != NULL && source->is_stray != NULL && source->is_stray(source->stray_ctx);
@@ -83,8 +123,8 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     struct store_use before = store_group_enter(s, group);
     g->clock_ms = m->time_ms;
     if (g->epoch < m->epoch) g->epoch = m->epoch;
-    if (moves) note_move(g, name, m, DUN_MUTATE(MUTATION_MOVE_IS_FIRST));
-    if (strays) note_move(g, name, m, !DUN_MUTATE(MUTATION_FIRST_IS_MOVE));
+    if (moves) note_move(g, name, m->epoch, m->seq, DUN_MUTATE(MUTATION_MOVE_IS_FIRST));
+    if (strays) note_move(g, name, m->epoch, m->seq, !DUN_MUTATE(MUTATION_FIRST_IS_MOVE));
     if (c == NULL) c = add(s, g, hash, name);
     if (!same_epoch || m->prev_seq != c->seq) begin_anew(g, c);
     if (m->prev_guessed) c->evicted = true;

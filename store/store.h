@@ -87,6 +87,8 @@ struct store_result {
 void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_blob *op,
                  struct store_result *out);
 
+struct store_runs;
+
 /* A feed's source may have several logs at once, as a topic has partitions, each with its epoch. */
 struct store_source {
     bool (*has_epoch)(const void *ctx, uint64_t epoch); /* now; false for one that is over */
@@ -95,6 +97,10 @@ struct store_source {
      * channel's first one. NULL: never. */
     bool (*is_stray)(void *stray_ctx);
     void *stray_ctx;
+    /* While the source's history is being read, and no reader is placed in it; else NULL. Then a
+     * channel moves only with a message that was written no earlier than its last one. */
+    struct store_runs *runs;
+    uint64_t written_ms; /* of the message, by the source's clock; 0: not known */
 };
 
 /* Adds @m, to which the caller has the only reference, to a feed's @group. Nothing is copied: any
@@ -109,8 +115,9 @@ struct store_source {
  * @source       NULL: it has one log. If it still has the epoch that the channel leaves, the
  *               channel has moved; see store_position.moved_seq.
  * Errors: DUN_E_STALE   seq is not above the channel's newest, as when a source is read again
+ *         DUN_E_GONE    the channel has left this log, and the store notes that move; see `runs`
  *         DUN_E_DENIED  @group is replicated
- * On an error nothing has changed. */
+ * On an error @m is in no log. */
 dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
                      const struct store_source *source) DUN_MUST_USE;
 

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "cluster/rules.h"
 #include "store/cache.h"
+#include "store/feed_rules.h"
 
 enum { READ_BATCH = 32 };
 
@@ -170,11 +171,19 @@ static void send_message(struct edge_server *s, struct edge_cursor *c, const str
     edge_session_write(s, c->job.session, &f);
 }
 
+/* Has a feed's channel been in another log and come back, unknown to the edge? Its seqs may adjoin
+ * all the same. */
+static bool missed_return(const struct edge_cursor *c, const struct log *l)
+{
+    return c->epoch == l->pos.epoch && c->seq < l->pos.moved_seq &&
+           c->moved_seq < l->pos.moved_seq && !DUN_MUTATE(MUTATION_RETURN_UNTOLD);
+}
+
 static void jump(struct edge_server *s, struct edge_cursor *c, const struct log *l, uint64_t epoch,
                  uint64_t seq)
 {
     DUN_ASSERT(epoch != 0);
-    DUN_ASSERT(epoch != c->epoch || seq > c->seq);
+    DUN_ASSERT(epoch != c->epoch || seq > c->seq || missed_return(c, l));
     bool waits = c->next != NULL && c->next->op != 0;
     struct edge_frame f = {.type = EDGE_F_POSITION,
                            .id = c->node.hash,
@@ -196,6 +205,7 @@ static void jump(struct edge_server *s, struct edge_cursor *c, const struct log 
     }
     c->epoch = epoch;
     c->seq = seq;
+    c->moved_seq = f.era == 0 ? f.last : 0;
     c->tell_gone |= f.floor > seq;
     edge_session_write(s, c->job.session, &f);
 }
@@ -233,6 +243,13 @@ static bool close_in(struct edge_server *s, struct edge_cursor *c)
 {
     struct log l = log_at(s, c);
     const struct edge_recent *r = c->next;
+    /* A feed's channel may have left the log of a recent message. The edge is not sent there. */
+    bool elsewhere = l.fed && r != NULL && r->msg->epoch != l.pos.epoch;
+    c->unsure = elsewhere || l.pos.epoch == 0;
+    if (elsewhere && !DUN_MUTATE(MUTATION_RELAY_OLD_LOG)) {
+        c->next = edge_recent_after(r);
+        return true;
+    }
     while (r != NULL && (r->msg->seq == 0 || has_had(c, r->msg)))
         r = edge_recent_after(r);
     uint64_t epoch = r != NULL ? r->msg->epoch : l.pos.epoch;
@@ -242,6 +259,10 @@ static bool close_in(struct edge_server *s, struct edge_cursor *c)
     if (epoch != c->epoch) {
         /* The peers' own channels are small, and an edge needs all of them. */
         jump(s, c, &l, epoch, c->topic->name[0] == '~' ? floor : last);
+        return true;
+    }
+    if (missed_return(c, &l)) {
+        jump(s, c, &l, epoch, c->seq);
         return true;
     }
     if (last <= c->seq) return false;
@@ -274,7 +295,7 @@ bool edge_cursor_send(struct edge_server *s, struct edge_cursor *c)
             continue;
         }
         bool follows = r == NULL || comes_next(c, r->msg);
-        if ((c->compare || !follows) && close_in(s, c)) continue;
+        if ((c->compare || c->unsure || !follows) && close_in(s, c)) continue;
         if (r == NULL) c->compare = false; /* until then the end of the log was not compared */
         if (r == NULL || r->number > e->goal) break;
         if (c->epoch != 0) send_message(s, c, r->msg, r->op);

@@ -47,8 +47,10 @@ struct edge_cursor {
     struct edge_topic *topic;
     struct edge_recent *next; /* the first that it has not passed; NULL: none */
     uint64_t epoch, seq, op;  /* what the edge has */
+    uint64_t moved_seq;       /* the last move into `epoch` that the edge was told of */
     bool parked;              /* at a barrier */
     bool compare;             /* the log may have more than the recent messages say */
+    bool unsure; /* a feed's log was unknown, or not that of a recent message; look again */
     bool tell_gone;
 };
 

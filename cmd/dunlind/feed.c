@@ -175,6 +175,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                             .guard = {lock, unlock, f},
                             .deliver = deliver,
                             .resync = resync,
+                            .filled = resync,
                             .replied = replied,
                             .refilled = refilled,
                             .generation = generation,

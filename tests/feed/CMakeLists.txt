@@ -1,8 +1,8 @@
 # The model test of feeds. The files that have the seeded faults of store/feed_rules.h are compiled
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-foreach(file store/ingest.c transport/hub/backfill.c transport/hub/log.c transport/hub/place.c
-             transport/hub/sub.c transport/kafka/consume/scan.c)
+foreach(file cluster/edge/server_cursor.c store/ingest.c transport/hub/backfill.c transport/hub/log.c
+             transport/hub/place.c transport/hub/sub.c transport/kafka/consume/scan.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()
 # Of the relay, the model uses only the table of feeds. The linker drops the rest, which needs threads.
@@ -14,13 +14,13 @@ target_link_libraries(feed_model dun_test_edge_host dun_protocol)
 
 set(model $<TARGET_FILE:feed_model>)
 if(DUN_SANITIZE)
-  dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 4)
-  dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND ${model} --edge 1 4)
+  dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 5)
+  dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND ${model} --edge 1 5)
 else()
-  dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 30)
+  dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 40)
   dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND
-           sh -c "${model} --edge 1 30 && ${model} --edge 56 56 && ${model} --edge 328 328") # these two once failed
-  dun_test(feed/model_long sim 3600 COMPUTE LONG COMMAND ${model} 31 1200)
-  dun_test(feed/model_at_edge_long sim 3600 COMPUTE LONG COMMAND ${model} --edge 31 400)
+           sh -c "${model} --edge 1 40 && ${model} --edge 56 56 && ${model} --edge 328 328") # these two once failed
+  dun_test(feed/model_long sim 3600 COMPUTE LONG COMMAND ${model} 41 1500)
+  dun_test(feed/model_at_edge_long sim 3600 COMPUTE LONG COMMAND ${model} --edge 41 500)
   dun_test(feed/mutations sim 600 COMPUTE COMMAND ${model} 1 500 all)
 endif()

@@ -97,8 +97,7 @@ static void connect_to(struct model *m, struct client *c)
     c->has_head = false;
     for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
         at->gap_count = 0;
-        for (uint32_t i = 0; i < PARTITIONS; i++)
-            at->old_below[i] = peer_end(p, i);
+        at->backlog = peer_backlog(p);
     }
     session_init(&c->session, c->hub, &protocol_http);
     write_connect(&body, c);
@@ -351,11 +350,22 @@ void client_init(struct model *m, struct client *c, uint32_t index)
     choose_channels(m, c);
 }
 
+/* A peer's history is read within a few steps, and the other clients rarely begin just then. */
+static void visit(struct model *m, struct client *c)
+{
+    uint32_t key = below(m, KEYS);
+    if (m->keys[key].moves == 0 || !c->cursors->placed) return;
+    client_disconnect(c);
+    c->cursor_count = 1;
+    c->cursors[0] = (struct cursor){.key = key, .excused = m->keys[key].blurred};
+}
+
 void client_step(struct model *m, struct client *c)
 {
     if (!m->calm && one_in(m, 300)) c->wake_step = m->step + below(m, 300);
     if (!m->calm && one_in(m, 150)) client_disconnect(c);
     if (!m->calm && c->hub == NULL && one_in(m, 100)) choose_channels(m, c);
+    if (!m->calm && c >= m->clients + CLIENTS - VISITORS) visit(m, c);
     bool sleeps = !m->calm && m->step < c->wake_step;
     if (c->hub == NULL && !sleeps) connect_to(m, c);
     if (c->hub == NULL) return;

@@ -34,10 +34,10 @@ struct edge {
     struct hub_namespace namespaces[2];
     struct dun_list submits;
     uint64_t boot, last_request;
-    uint64_t epochs[KEYS];           /* of the cache, after the last packet */
-    uint64_t ends[KEYS][PARTITIONS]; /* see edge_end() */
-    uint64_t session;                /* the last that a voter has answered, */
-    uint32_t voter;                  /* and which one */
+    uint64_t epochs[KEYS];                     /* of the cache, after the last packet */
+    struct backlog backlogs[KEYS][PARTITIONS]; /* see edge_backlog() */
+    uint64_t session;                          /* the last that a voter has answered, */
+    uint32_t voter;                            /* and which one */
     struct voter voters[PEERS];
 };
 
@@ -166,8 +166,7 @@ static void carry_down(struct model *m, uint32_t i)
         const struct store_cached *c = store_cache_find(e->fx.store, dun_slice(name, sizeof name));
         uint64_t epoch = c == NULL ? 0 : c->log->epoch;
         if (epoch != 0 && epoch != e->epochs[key])
-            e->ends[key][epoch - FIRST_EPOCH] =
-                peer_end(m->peers[i], (uint32_t)(epoch - FIRST_EPOCH));
+            e->backlogs[key][epoch - FIRST_EPOCH] = peer_backlog(m->peers[i]);
         e->epochs[key] = epoch;
     }
     struct edge_status status = {0};
@@ -366,7 +365,7 @@ struct hub *edge_hub(const struct model *m)
     return &m->edge->fx.hub;
 }
 
-uint64_t edge_end(const struct model *m, uint32_t key, uint32_t partition)
+const struct backlog *edge_backlog(const struct model *m, uint32_t key, uint32_t partition)
 {
-    return m->edge->ends[key][partition];
+    return &m->edge->backlogs[key][partition];
 }

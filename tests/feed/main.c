@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000 };
+enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000, QUIET_STEPS = 10 };
 
 int dun_mutation;
 struct tally tally;
@@ -32,6 +32,7 @@ static void write_record(struct model *m, uint32_t key)
 /* Key 0 is busy, and each further one is quieter. */
 static void produce(struct model *m)
 {
+    if (m->trip.moves_left > 0 && m->step < m->trip.quiet_until) return;
     for (uint32_t key = 0; key < KEYS; key++)
         if (one_in(m, 3U << key)) write_record(m, key);
     if (one_in(m, 5)) write_record(m, KEYS);
@@ -42,15 +43,37 @@ static void produce(struct model *m)
 }
 
 /* Peers read partitions at their own pace, so only a move after a pause has an order. */
-static void move_key(struct model *m)
+static bool move_key(struct model *m, uint32_t key, uint32_t partition)
 {
-    struct key *k = &m->keys[below(m, KEYS)];
+    struct key *k = &m->keys[key];
     for (uint32_t i = 0; i < PEERS; i++)
-        if (!peer_has_read_all(m->peers[i])) return;
-    if (k->moved || !k->written) return;
-    k->moved = true;
-    k->partition = (k->partition + 1 + below(m, PARTITIONS - 1)) % PARTITIONS;
-    write_record(m, (uint32_t)(k - m->keys));
+        if (!peer_has_read_all(m->peers[i])) return false;
+    if (!k->written) return false;
+    k->moves++;
+    k->partition = partition;
+    write_record(m, key);
+    return true;
+}
+
+static uint32_t other_partition(struct model *m, uint32_t key)
+{
+    return (m->keys[key].partition + 1 + below(m, PARTITIONS - 1)) % PARTITIONS;
+}
+
+/* After a trip, the key's seqs at home may adjoin, so they do not show that it was away. */
+static void move_keys(struct model *m)
+{
+    struct trip *t = &m->trip;
+    uint32_t key = below(m, KEYS);
+    if (t->moves_left > 0) {
+        if (!move_key(m, t->key, t->moves_left == 1 ? t->home : other_partition(m, t->key))) return;
+        tally.returns += --t->moves_left == 0;
+    } else if (one_in(m, 250)) {
+        move_key(m, key, other_partition(m, key));
+    } else if (one_in(m, 400)) {
+        *t = (struct trip){key, m->keys[key].partition, 2, m->step + QUIET_STEPS};
+        write_record(m, key);
+    }
 }
 
 static void start_peer(struct model *m, uint32_t i)
@@ -79,7 +102,7 @@ static void stop_peer(struct model *m, uint32_t i)
 static void disturb(struct model *m)
 {
     if (one_in(m, m->kafka_down ? 60 : 600)) m->kafka_down = !m->kafka_down;
-    if (one_in(m, 250)) move_key(m);
+    if (!m->separate_topics) move_keys(m);
     if (one_in(m, 300)) {
         struct partition *p = &m->partitions[below(m, PARTITIONS)];
         p->low += below(m, p->end - p->low + 1);
@@ -113,7 +136,8 @@ static void run_seed(uint64_t seed)
     struct model *m = dun_calloc(1, sizeof *m);
     m->seed = seed;
     dun_prng_seed(&m->prng, seed);
-    bool other_partitioner = one_in(m, 2);
+    m->separate_topics = seed % 5 == 0;
+    bool other_partitioner = one_in(m, 2) && !m->separate_topics;
     for (uint32_t key = 0; key < KEYS; key++)
         m->keys[key].partition = other_partitioner ? below(m, PARTITIONS) : key % PARTITIONS;
     if (with_edge) edge_create(m);
@@ -176,6 +200,8 @@ static bool find_mutations(const char *which, uint64_t first, uint64_t last)
         found &= is_found(MUTATION_##constant, #name, first, last); \
     }
     FEED_MUTATION_MAP(X)
+    with_edge = true;
+    FEED_EDGE_MUTATION_MAP(X)
 #undef X
     if (!known) printf("there is no mutation %s\n", which);
     return known && found;

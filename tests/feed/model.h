@@ -13,7 +13,8 @@ enum {
     PARTITIONS = 3,
     KEYS = 8,
     PEERS = 2,
-    CLIENTS = 18,
+    VISITORS = 3, /* the last clients; they keep subscribing anew to keys that have moved */
+    CLIENTS = 18 + VISITORS,
     CURSORS = 2, /* of a client with several channels */
     STEP_MS = 50,
     FIRST_EPOCH = 16, /* partition i has this epoch + i */
@@ -35,13 +36,26 @@ struct partition {
 
 struct key {
     uint32_t partition; /* where its producer writes; the partitioner says key % PARTITIONS */
-    bool written, moved;
+    uint32_t moves;
+    bool written;
     bool blurred; /* a peer has restarted since it moved, so the order of its partitions is lost */
+};
+
+/* A key writes one record at home, one in another partition, and one at home again. */
+struct trip {
+    uint32_t key, home;
+    uint32_t moves_left;
+    uint64_t quiet_until; /* the step until which no other record comes between them */
 };
 
 struct told_gap {
     char reason[24];
     uint64_t from, to;
+};
+
+/* The records that a peer reads at its start: from < seq <= end in each partition. */
+struct backlog {
+    uint64_t from[PARTITIONS], end[PARTITIONS];
 };
 
 /* What a client knows of one channel. */
@@ -51,9 +65,10 @@ struct cursor {
     bool excused; /* a documented limit applies to it */
     uint32_t partition;
     uint64_t seq;
-    uint64_t since_step;            /* when it got its first position */
-    uint64_t old_below[PARTITIONS]; /* what its peer knew to be history when it subscribed */
-    struct told_gap gaps[4];        /* since its last position */
+    uint64_t had_step;       /* when its last record was written */
+    uint64_t since_step;     /* when it got its first position */
+    struct backlog backlog;  /* of the peer that it has connected to, unless that is the edge */
+    struct told_gap gaps[4]; /* since its last position */
     uint32_t gap_count;
 };
 
@@ -78,8 +93,12 @@ struct model {
     uint64_t seed, step;
     struct dun_prng prng;
     bool calm, kafka_down;
+    /* Each partition is a topic of its own, so no key moves, and a peer places clients while it
+     * reads its history. */
+    bool separate_topics;
     struct partition partitions[PARTITIONS];
     struct key keys[KEYS];
+    struct trip trip;
     struct peer *peers[PEERS];
     struct edge *edge; /* NULL: there is none */
     struct client clients[CLIENTS];
@@ -88,7 +107,8 @@ struct model {
 /* How often each case came up, over all seeds. */
 #define TALLY_MAP(X) \
     X(messages)      \
-    X(backfills) X(shared_passes) X(put_off) X(expired) X(unreadable) X(moves) X(strays) X(restarts)
+    X(backfills)     \
+    X(shared_passes) X(put_off) X(expired) X(unreadable) X(moves) X(returns) X(strays) X(restarts)
 #define EDGE_TALLY_MAP(X) \
     X(edge_messages)      \
     X(edge_pages)         \
@@ -133,8 +153,7 @@ void peer_destroy(struct peer *p); /* its clients must be gone */
 void peer_step(struct peer *p);
 struct hub *peer_hub(struct peer *p);
 bool peer_has_read_all(const struct peer *p);
-uint64_t peer_from(const struct peer *p, uint32_t partition); /* where it has read from */
-uint64_t peer_end(const struct peer *p, uint32_t partition);  /* at its start */
+struct backlog peer_backlog(const struct peer *p);
 
 bool peer_is_starved(const struct peer *p);       /* it reads nothing, though Kafka is up */
 struct dun_list *peer_core_inbox(struct peer *p); /* the items for its edge */
@@ -148,8 +167,8 @@ void edge_voter_start(struct model *m, uint32_t i); /* after peer_create() */
 void edge_voter_stop(struct model *m, uint32_t i);  /* before peer_destroy() */
 void edge_step(struct model *m);
 struct hub *edge_hub(const struct model *m);
-/* peer_end() of the voter that told the edge that @key is in @partition. */
-uint64_t edge_end(const struct model *m, uint32_t key, uint32_t partition);
+/* peer_backlog() of the voter that told the edge that @key is in @partition. */
+const struct backlog *edge_backlog(const struct model *m, uint32_t key, uint32_t partition);
 
 /* ---- client.c ---- */
 

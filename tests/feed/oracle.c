@@ -51,6 +51,33 @@ static uint64_t first_missed(const struct model *m, const struct cursor *at, uin
     return 0;
 }
 
+/* The step of the last record of @key in @partition with after < seq <= last; 0: there is none. */
+static uint64_t last_written(const struct model *m, uint32_t key, uint32_t partition,
+                             uint64_t after, uint64_t last)
+{
+    for (uint64_t seq = last; seq > after; seq--)
+        if (record_at(m, partition, seq)->key == key) return record_at(m, partition, seq)->step;
+    return 0;
+}
+
+/* The same among the records of @b that Kafka still has, and that the peer therefore reads. */
+static uint64_t last_in_backlog(const struct model *m, uint32_t key, uint32_t partition,
+                                const struct backlog *b)
+{
+    uint64_t low = m->partitions[partition].low, from = b->from[partition];
+    return last_written(m, key, partition, from > low ? from : low, b->end[partition]);
+}
+
+/* Has the cursor had the one move of its key, and does its peer's history show where that led? A
+ * history does not show exactly when a key came back to a partition; see docs/kafka.md. */
+static bool is_past_move(const struct model *m, const struct client *c, const struct cursor *at)
+{
+    const struct key *k = &m->keys[at->key];
+    return !is_at_edge(m, c) && k->moves == 1 && at->partition == k->partition &&
+           last_written(m, at->key, at->partition, 0, at->seq) != 0 &&
+           last_in_backlog(m, at->key, at->partition, &at->backlog) != 0;
+}
+
 /* Is the cursor still in the partition that was guessed for a key that is written elsewhere? */
 static bool is_guess(const struct model *m, const struct cursor *at)
 {
@@ -62,8 +89,8 @@ static bool may_have_moved(const struct model *m, const struct cursor *at)
 {
     bool unread = false;
     for (uint32_t i = 0; i < PEERS; i++)
-        unread |= at->seq < peer_from(m->peers[i], at->partition);
-    return m->keys[at->key].moved || (is_guess(m, at) && unread);
+        unread |= at->seq < peer_backlog(m->peers[i]).from[at->partition];
+    return m->keys[at->key].moves > 0 || (is_guess(m, at) && unread);
 }
 
 /* false: a gap says that the client's position counts no more. */
@@ -92,6 +119,8 @@ void oracle_gap(struct model *m, const struct client *c, struct cursor *at, stru
     bool known = moved || is_reason(&gap, "expired") || is_reason(&gap, "unreadable");
     if (!known || (moved && !at->excused && !may_have_moved(m, at)))
         broken(m, c, at, gap.reason, at->partition, gap.to);
+    if (moved && is_past_move(m, c, at))
+        broken(m, c, at, "is told of a move that it has had, at", at->partition, gap.to);
     tally.moves += moved;
     tally.expired += is_reason(&gap, "expired");
     tally.unreadable += is_reason(&gap, "unreadable");
@@ -109,36 +138,43 @@ static void check_switch(const struct model *m, const struct client *c, const st
     /* The key may just have moved here, unknown to this peer. Then the client is told later, or
      * oracle_complete() finds that it lacks the record. */
     bool moved_here = m->keys[at->key].partition == at->partition;
-    if (missed != 0 && !moved_here)
+    /* If it was here only after the record that the client goes to, check_return() takes over. */
+    uint64_t next = first_missed(m, at, partition, seq, m->partitions[partition].end);
+    bool later = missed != 0 && next != 0 &&
+                 record_at(m, partition, next)->step < record_at(m, at->partition, missed)->step;
+    if (missed != 0 && !moved_here && !later)
         broken(m, c, at, "leaves its partition without", at->partition, missed);
     missed = first_missed(m, at, partition, m->partitions[partition].low, seq);
     if (missed != 0) broken(m, c, at, "comes to a partition after", partition, missed);
     tally.strays++;
 }
 
-/* The step of the last record of @key in @partition, up to @last; 0: there is none. */
-static uint64_t last_written(const struct model *m, uint32_t key, uint32_t partition, uint64_t last)
+/* A new subscriber must not begin in its peer's history, nor in a partition that this history shows
+ * its key to have left. */
+static void check_first_position(const struct model *m, const struct client *c,
+                                 const struct cursor *at, uint32_t partition, uint64_t seq)
 {
-    for (uint64_t seq = last; seq > m->partitions[partition].low; seq--)
-        if (record_at(m, partition, seq)->key == key) return record_at(m, partition, seq)->step;
-    return 0;
+    const struct backlog *b = is_at_edge(m, c) ? edge_backlog(m, at->key, partition) : &at->backlog;
+    if (seq < b->end[partition]) broken(m, c, at, "begins in history, at", partition, seq);
+    uint64_t here = last_written(m, at->key, partition, 0, m->partitions[partition].end);
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        if (last_in_backlog(m, at->key, i, b) > here)
+            broken(m, c, at, "begins where its key no longer is, at", partition, seq);
 }
 
-/* A new subscriber must not begin in a partition that its key had left before the peer started.
- * This is feed/begins_before_move of tests/sim/open.txt, so it fails only with DUN_STRICT=1. */
-static void check_first_partition(const struct model *m, const struct client *c,
-                                  const struct cursor *at, uint32_t partition, uint64_t seq)
+/* The client gets a record of the step @until, so it must have been told of the records that its
+ * key had in other partitions since the last one that it got. */
+static void check_return(const struct model *m, const struct client *c, const struct cursor *at,
+                         uint64_t until)
 {
-    static bool reported;
-    uint32_t now = m->keys[at->key].partition;
-    if (partition == now || is_at_edge(m, c)) return;
-    uint64_t left = last_written(m, at->key, partition, m->partitions[partition].end);
-    if (left == 0 || last_written(m, at->key, now, at->old_below[now]) <= left) return;
-    const char *strict = getenv("DUN_STRICT");
-    if (strict != NULL && strcmp(strict, "1") == 0)
-        broken(m, c, at, "begins where its key no longer is, at", partition, seq);
-    if (!reported) puts("open fault: feed/begins_before_move");
-    reported = true;
+    uint64_t after = at->had_step > at->since_step ? at->had_step : at->since_step;
+    for (uint32_t i = 0; i < PARTITIONS && after < until; i++) {
+        const struct partition *p = &m->partitions[i];
+        if (i == at->partition) continue;
+        for (uint64_t seq = p->end; seq > p->low && record_at(m, i, seq)->step > after; seq--)
+            if (record_at(m, i, seq)->key == at->key && record_at(m, i, seq)->step < until)
+                broken(m, c, at, "is not told that it has missed", i, seq);
+    }
 }
 
 void oracle_position(struct model *m, const struct client *c, struct cursor *at, uint32_t partition,
@@ -147,9 +183,7 @@ void oracle_position(struct model *m, const struct client *c, struct cursor *at,
     if (partition >= PARTITIONS || seq > m->partitions[partition].end)
         broken(m, c, at, "gets a position that Kafka does not have:", partition, seq);
     if (!at->placed) {
-        if (seq < (is_at_edge(m, c) ? edge_end(m, at->key, partition) : at->old_below[partition]))
-            broken(m, c, at, "begins in history, at", partition, seq);
-        check_first_partition(m, c, at, partition, seq);
+        check_first_position(m, c, at, partition, seq);
         at->since_step = m->step;
     } else if (!check_gaps(m, c, at, partition)) {
         at->since_step = m->step;
@@ -173,6 +207,8 @@ void oracle_message(struct model *m, const struct client *c, struct cursor *at, 
     const struct record *r = record_at(m, partition, seq);
     if (r->key != at->key || r->unreadable)
         broken(m, c, at, "gets the wrong record", partition, seq);
+    if (!at->excused) check_return(m, c, at, r->step);
+    at->had_step = r->step;
     at->seq = seq;
     tally.messages++;
     tally.edge_messages += is_at_edge(m, c);
@@ -183,7 +219,7 @@ void oracle_restart(struct model *m)
 {
     tally.restarts++;
     for (struct key *k = m->keys; k < m->keys + KEYS; k++)
-        k->blurred |= k->moved;
+        k->blurred |= k->moves > 0;
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
         for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
             uint32_t now = m->keys[at->key].partition;

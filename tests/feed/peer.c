@@ -1,5 +1,6 @@
 /* tests/feed/peer.c: a peer with one worker. Its reader, its backfills and its worker each go at a
  * pace of their own, so the hub sees every order in which the real threads can run. */
+#include "store/runs.h"
 #include "tests/feed/model.h"
 #include "tests/unit/transport/hub_fake.h"
 #include "transport/kafka/consume/scan.h"
@@ -22,7 +23,8 @@ struct peer {
     struct dun_list inbox, core_inbox;
     uint64_t questions;
     uint64_t stalled_until; /* the step until which its reader gets nothing */
-    bool has_read, has_strays;
+    bool unsure;            /* as in struct topic */
+    struct store_runs runs;
 };
 
 static struct item *post(struct dun_list *inbox, uint32_t room)
@@ -85,15 +87,27 @@ static bool is_stray(void *stray)
     return *(bool *)stray;
 }
 
+static void post_changed(struct peer *p)
+{
+    struct item *changed = post(&p->inbox, 0);
+    changed->type = CHANGED;
+    post_to_core(p, changed);
+}
+
+static bool is_filling(const struct peer *p)
+{
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        if (p->partitions[i].position < p->partitions[i].end) return true;
+    return false;
+}
+
 static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
 {
     const struct partition *log = &p->m->partitions[partition];
     struct reading *at = &p->partitions[partition];
     if (at->position < log->low) {
         at->from = at->position = log->low;
-        struct item *changed = post(&p->inbox, 0);
-        changed->type = CHANGED;
-        post_to_core(p, changed);
+        post_changed(p);
     }
     struct item *it = post(&p->inbox, max);
     for (; at->position < log->end && it->count < max; at->position++) {
@@ -102,24 +116,26 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
         bool stray = key % PARTITIONS != partition;
         struct store_msg *msg = message_of(p, partition, at->position);
         msg->prev_seq = at->from;
-        dun_err e = store_ingest(p->store, FED, msg,
-                                 &(struct store_source){has_epoch, NULL, is_stray, &stray});
-        DUN_ASSERT(e == DUN_OK);
-        it->msgs[it->count++] = msg;
-        p->has_read = true;
-        p->has_strays |= stray;
+        const struct store_source source = {.has_epoch = has_epoch,
+                                            .is_stray = is_stray,
+                                            .stray_ctx = &stray,
+                                            .runs = p->unsure ? &p->runs : NULL,
+                                            .written_ms =
+                                                log->records[at->position].step * STEP_MS};
+        dun_err e = store_ingest(p->store, FED, msg, &source);
+        DUN_ASSERT(e == DUN_OK || e == DUN_E_GONE);
+        if (e == DUN_OK)
+            it->msgs[it->count++] = msg;
+        else
+            store_msg_unref(msg);
     }
     post_to_core(p, it);
+    if (!p->unsure || is_filling(p)) return;
+    p->unsure = false;
+    post_changed(p);
 }
 
 /* ---- struct hub_feeds ---- */
-
-static bool is_filling(const struct peer *p)
-{
-    for (uint32_t i = 0; i < PARTITIONS; i++)
-        if (p->partitions[i].position < p->partitions[i].end) return true;
-    return false;
-}
 
 static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
 {
@@ -132,7 +148,7 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub
                              .position = at->position,
                              .end = at->end,
                              .confirmed = p->questions,
-                             .unsure = is_filling(p) && (!p->has_read || p->has_strays),
+                             .unsure = p->unsure,
                              .positions = true};
     return true;
 }
@@ -309,6 +325,7 @@ struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window
             from--;
         p->partitions[i] = (struct reading){from, from, log->end, {.reply = reply, .ctx = p}};
     }
+    p->unsure = !m->separate_topics && is_filling(p);
     return p;
 }
 
@@ -320,6 +337,7 @@ void peer_destroy(struct peer *p)
     DUN_LIST_EACH_SAFE (it, &p->core_inbox, struct item, node)
         item_free(it);
     DUN_ASSERT(p->fx.hub.backfills.count == 0 && p->fx.hub.backfills.bytes == 0);
+    store_runs_clear(&p->runs);
     fx_deinit(&p->fx);
     store_destroy(p->store);
     dun_free(p);
@@ -337,14 +355,14 @@ bool peer_has_read_all(const struct peer *p)
     return true;
 }
 
-uint64_t peer_from(const struct peer *p, uint32_t partition)
+struct backlog peer_backlog(const struct peer *p)
 {
-    return p->partitions[partition].from;
-}
-
-uint64_t peer_end(const struct peer *p, uint32_t partition)
-{
-    return p->partitions[partition].end;
+    struct backlog b;
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        b.from[i] = p->partitions[i].from;
+        b.end[i] = p->partitions[i].end;
+    }
+    return b;
 }
 
 bool peer_is_starved(const struct peer *p)

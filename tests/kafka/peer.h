@@ -114,6 +114,11 @@ static inline void peer_resync(void *ctx)
     pthread_mutex_unlock(&p->lock);
 }
 
+static inline void peer_filled(void *ctx)
+{
+    (void)ctx;
+}
+
 static inline void peer_replied(void *ctx, const struct kafka_reply *r)
 {
     struct peer *p = ctx;
@@ -207,6 +212,7 @@ static inline void peer_start(struct peer *p)
                                   .guard = {peer_guard_begin, peer_guard_end, p},
                                   .deliver = peer_deliver,
                                   .resync = peer_resync,
+                                  .filled = peer_filled,
                                   .replied = peer_replied,
                                   .refilled = peer_refilled,
                                   .generation = peer_generation,

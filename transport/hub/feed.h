@@ -25,7 +25,7 @@ struct hub_feed {
     uint64_t from, position; /* see (1) */
     uint64_t end;            /* messages up to this seq are not new, though they may be unread */
     uint64_t confirmed;      /* the last confirm() after which the source still had this epoch */
-    bool unsure;    /* a channel without a message may yet prove to have old ones in another log */
+    bool unsure;    /* unread history may put the channel in another log; a resync ends this */
     bool positions; /* clients may resume. false: sources mix in it, each with its own seq */
 };
 

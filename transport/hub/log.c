@@ -62,7 +62,7 @@ struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
         return (struct store_position){0};
     bool outdated = known && at.epoch != pos.epoch;
     if (outdated && !f->find(f->ctx, channel, epoch, &at)) return (struct store_position){0};
-    if (known && !outdated) at.unsure = false;
+    if (at.unsure && !DUN_MUTATE(MUTATION_PLACE_EARLY)) return (struct store_position){0};
     if (source != NULL) *source = at;
     struct hub_feed guess = {0};
     if (pos.epoch == at.epoch && pos.stray_seq != 0 && f->find(f->ctx, channel, 0, &guess)) {

@@ -12,8 +12,9 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
  * publishes no peer's log acknowledges. */
 bool hub_log_may_lag(const struct hub *h, const struct hub_log *log);
 /* The position of @channel. Call it under ops.log_lock. In a feed, seq is where the source was read
- * up to, so it may be beyond the channel's newest message, and epoch 0 means that the source is not
- * known yet. *source, unless NULL: where the source is; zeroed if there is none. */
+ * up to, so it may be beyond the channel's newest message, and epoch 0 means that the source, or the
+ * channel's log in it, is not known yet. *source, unless NULL: where the source is; zeroed if there
+ * is none. */
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
                                        struct dun_slice channel, struct hub_feed *source);
 /* The same for a reader in @epoch. While this peer knows no message of a feed's channel, the reader

@@ -395,8 +395,7 @@ static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
     struct store_position pos =
         hub_log_position_in(h, &c->log, hub_channel_name(c), epoch_of(r), &source);
     dun_err e = h->ops.readable(h->ops.ctx) && !(c->log.fed && h->starved) ? DUN_OK : DUN_E_UNREADY;
-    if (e == DUN_OK && c->log.fed && (pos.epoch == 0 || (source.unsure && !r->recover)))
-        e = DUN_E_IO;
+    if (e == DUN_OK && c->log.fed && pos.epoch == 0) e = DUN_E_IO;
     if (e == DUN_OK && edge_lacks(&pos)) e = DUN_E_IO;
     /* The voter accepts the client's epoch, but the cache has had messages in another. */
     bool overruled = r->page != NULL && r->page->position.epoch == epoch_of(r) &&

@@ -101,6 +101,8 @@ struct kafka_ops {
     void (*deliver)(void *ctx, struct store_msg *const *msgs, uint32_t count, size_t bytes);
     /* Epochs have changed, or records expired unread: every subscriber compares its position. */
     void (*resync)(void *ctx);
+    /* History has been read, so channels have a place that had none, or an unsure one. */
+    void (*filled)(void *ctx);
     void (*replied)(void *ctx, const struct kafka_reply *r);
     /* The answer to kafka_refill(): all messages with after < seq <= @reached, borrowed and in
      * order. Errors: DUN_E_GONE Kafka has deleted the records up to @reached; DUN_E_UNREADY it

@@ -195,13 +195,33 @@ bool topics_has_epoch(const void *topic, uint64_t epoch)
     return partition_with(topic, epoch) != TOPICS_NONE;
 }
 
-/* May the history that is yet to be read put a key elsewhere than the partitioner does? */
-static bool is_unsure(const struct topic *topic)
+static bool has_unread_history(const struct topic *topic)
 {
-    if (topic->partition_count == 1 || (topic->records > 0 && !topic->has_strays)) return false;
     for (uint32_t i = 0; i < topic->partition_count; i++)
-        if (!cover_filled(&topic->partitions[i].cover)) return true;
+        if (topic->partitions[i].waits || !cover_filled(&topic->partitions[i].cover)) return true;
     return false;
+}
+
+void topics_begin_filling(struct topics *t, struct topic *topic, uint64_t now_ms)
+{
+    dun_list_remove(&topic->in_filling);
+    topic->unsure = topic->partition_count > 1 && has_unread_history(topic);
+    topic->filled_ms = now_ms;
+    if (topic->unsure) dun_list_append(&t->filling, &topic->in_filling);
+}
+
+bool topics_end_filling(struct topics *t, uint64_t now_ms)
+{
+    bool any = false;
+    DUN_LIST_EACH_SAFE (topic, &t->filling, struct topic, in_filling) {
+        if (has_unread_history(topic) && now_ms - topic->filled_ms < TOPICS_STALL_MS) continue;
+        dun_list_remove(&topic->in_filling);
+        pthread_rwlock_wrlock(&t->lock);
+        topic->unsure = false;
+        pthread_rwlock_unlock(&t->lock);
+        any = true;
+    }
+    return any;
 }
 
 /* Can clients be placed in it? The newest record of a key is known only once all has been read. */
@@ -231,7 +251,7 @@ bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
                                         .from = at->cover.from,
                                         .position = at->cover.position,
                                         .end = cover_end(&at->cover),
-                                        .unsure = is_unsure(topic),
+                                        .unsure = topic->unsure,
                                         .positions = true};
         }
         out->confirmed = topic->confirmed;
@@ -332,17 +352,17 @@ uint64_t topics_position(struct topics *t, const char *topic, int32_t partition)
 
 static void status_of(const struct topic *t, struct kafka_topic_status *s)
 {
-    *s = (struct kafka_topic_status){.partitions = t->partition_count,
-                                     .generation = t->generation,
-                                     .records = t->records,
-                                     .bytes = t->bytes,
-                                     .lag = t->lag,
-                                     .epoch_changes = t->epoch_changes,
-                                     .silent_subscriptions = t->advice.count[ADVICE_WHOLE_TOPIC] +
-                                                             t->advice.count[ADVICE_WILDCARD],
-                                     .unrecoverable_subscriptions =
-                                         t->advice.count[ADVICE_NO_POSITIONS],
-                                     .filled = t->partition_count != 0 && t->read && !t->starting};
+    *s = (struct kafka_topic_status){
+        .partitions = t->partition_count,
+        .generation = t->generation,
+        .records = t->records,
+        .bytes = t->bytes,
+        .lag = t->lag,
+        .epoch_changes = t->epoch_changes,
+        .silent_subscriptions =
+            t->advice.count[ADVICE_WHOLE_TOPIC] + t->advice.count[ADVICE_WILDCARD],
+        .unrecoverable_subscriptions = t->advice.count[ADVICE_NO_POSITIONS],
+        .filled = t->partition_count != 0 && t->read && !t->starting && !t->unsure};
     memcpy(s->unread, t->unread, sizeof t->unread);
     memcpy(s->name, t->name, sizeof t->name);
     memcpy(s->why, t->why, sizeof t->why);

@@ -20,6 +20,7 @@
 #include <regex.h>
 
 enum { TOPICS_NONE = UINT32_MAX };
+enum { TOPICS_STALL_MS = 5000 }; /* see topics_end_filling() */
 
 /* Why a partition is no longer being read. */
 enum partition_fault {
@@ -60,8 +61,8 @@ struct topic {
     uint64_t generation;
     uint64_t plan; /* number of the last one that the reader has followed */
     bool read; /* false: the log has proved to be another one, and is not read until peers agree */
-    uint64_t confirmed;     /* see kafka_confirm() */
-    atomic_bool has_strays; /* a key's first record was not where the partitioner puts it */
+    uint64_t confirmed; /* see kafka_confirm() */
+    bool unsure;        /* see topics_begin_filling() */
     /* Of channels in which partitions mix. */
     uint64_t mixed_epoch, mixed_seq;
     uint64_t records, bytes, dropped[KAFKA_DROPS], epoch_changes, lag;
@@ -79,6 +80,8 @@ struct topic {
     uint64_t planned; /* number of the last plan */
     /* The reader's own. */
     uint64_t mixed_next, batch_records, batch_bytes;
+    struct dun_list_node in_filling; /* while `unsure` */
+    uint64_t filled_ms; /* when some of its history was last read, by the monotonic clock */
     struct dun_log_throttle drop_log;
     bool was_read;      /* in some epoch, so it may have subscribers */
     uint32_t misplaced; /* records in another partition than the partitioner gives */
@@ -102,6 +105,7 @@ struct topics {
     bool known;                  /* Kafka has said which there are */
     uint32_t ignored, unmatched; /* see struct kafka_status */
     _Atomic uint64_t questions;  /* calls of kafka_confirm() */
+    struct dun_list filling;     /* the topics that are `unsure`; the reader's own */
 };
 
 /* @o must live as long. Errors: DUN_E_CONFIG; @why says what is wrong, and what to do. */
@@ -124,6 +128,14 @@ bool topics_look(struct topics *t, const struct topic *topic, uint32_t partition
 /* Does a partition of @topic, a struct topic, have @epoch now? Only for the reader, which alone
  * changes that and so needs no lock. */
 bool topics_has_epoch(const void *topic, uint64_t epoch);
+
+/* The reader begins to read @topic; under the lock. Until the history of all partitions is read, a
+ * key's newest record may be in any of them, so the topic is `unsure` if it has several. */
+void topics_begin_filling(struct topics *t, struct topic *topic, uint64_t now_ms);
+/* Ends that for the topics whose history is read, or has not advanced for TOPICS_STALL_MS: a
+ * partition that is out of reach must not hold up the others for good. Only for the reader.
+ * true: there was such a topic. */
+bool topics_end_filling(struct topics *t, uint64_t now_ms);
 
 /* See kafka_find(). */
 bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,

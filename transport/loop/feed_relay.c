@@ -25,7 +25,6 @@ static bool feed_position(void *ctx, struct dun_slice channel, uint64_t epoch,
         atomic_store(&l->relay.wanted, true); /* under the lock, so that no message falls between */
         *out = hub_log_feed_position(f, &log, channel, epoch, &source);
         out->end_seq = source.end;
-        if (source.unsure && epoch == 0) *out = (struct store_position){0};
     }
     pthread_rwlock_unlock(&l->locks[log.group]);
     return found;

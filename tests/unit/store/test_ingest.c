@@ -1,5 +1,6 @@
 /* Claims of store/store.h about feeds, whose sequences have holes. */
 #include "fixture.h"
+#include "store/runs.h"
 
 enum { FEED = 4, FEEDS = 2, EPOCH = 77 }; /* the groups behind those of fx_config() */
 
@@ -266,6 +267,66 @@ static void a_full_group_takes_new_channels_and_leaves_no_silent_gap(void **stat
     store_destroy(s);
 }
 
+static bool has_every_epoch(const void *ctx, uint64_t epoch)
+{
+    (void)ctx, (void)epoch;
+    return true;
+}
+
+/* @record is a log's letter and a digit, which is its seq and its time. */
+static dun_err ingest_record(struct store *s, struct store_runs *runs, const char *record)
+{
+    struct dun_buf b = {0};
+    store_msg_begin(&b, dun_slice_str("c"), 0);
+    struct store_msg *m = store_msg_take(&b);
+    m->epoch = (uint64_t)record[0];
+    m->seq = (uint64_t)(record[1] - '0');
+    const struct store_source source = {
+        .has_epoch = has_every_epoch, .runs = runs, .written_ms = m->seq};
+    dun_err e = store_ingest(s, FEED, m, &source);
+    store_msg_unref(m);
+    return e;
+}
+
+static void a_history_leaves_a_channel_where_it_was_written_last(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *read;
+        uint64_t epoch, seq, moved_seq;
+    } t[] = {{"A1A2B3B4", 'B', 4, 3}, {"B3B4A1A2", 'B', 4, 3}, {"A1B3A2B4", 'B', 4, 3},
+             {"B3A1B4A2", 'B', 4, 3}, {"A1A3B2A4", 'A', 4, 3}, {"B2A1A3A4", 'A', 4, 3},
+             {"A2A4B3C1", 'A', 4, 4}, {"A1B1", 'B', 1, 1}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct store *s = feed_store(FX_BIG, 0);
+        struct store_runs runs = {0};
+        for (const char *record = t[i].read; *record != '\0'; record += 2) {
+            dun_err e = ingest_record(s, &runs, record);
+            assert_true(e == DUN_OK || e == DUN_E_GONE);
+        }
+        struct store_position p = fx_position(s, FEED, "c");
+        if (p.epoch != t[i].epoch || p.seq != t[i].seq || p.moved_seq != t[i].moved_seq)
+            fail_msg("%s: at %c%d, moved with %d", t[i].read, (int)p.epoch, (int)p.seq,
+                     (int)p.moved_seq);
+        /* After the history, a producer whose clock is behind can move it. */
+        assert_int_equal(ingest_record(s, NULL, "D1"), DUN_OK);
+        fx_check(s, FEED + FEEDS);
+        store_runs_clear(&runs);
+        store_destroy(s);
+    }
+}
+
+static void the_times_of_a_history_take_bounded_memory(void **state)
+{
+    (void)state;
+    struct store_runs runs = {0};
+    for (uint64_t hash = 0; hash < STORE_RUNS_MAX; hash++)
+        assert_non_null(store_runs_get(&runs, hash));
+    assert_null(store_runs_get(&runs, STORE_RUNS_MAX));
+    assert_non_null(store_runs_get(&runs, 0));
+    store_runs_clear(&runs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -282,6 +343,8 @@ int main(void)
         cmocka_unit_test(epochs_that_are_over_leave_no_doubt_about_new_ones),
         cmocka_unit_test(an_idle_channel_is_dropped_and_goes_on_where_it_was),
         cmocka_unit_test(a_full_group_takes_new_channels_and_leaves_no_silent_gap),
+        cmocka_unit_test(a_history_leaves_a_channel_where_it_was_written_last),
+        cmocka_unit_test(the_times_of_a_history_take_bounded_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

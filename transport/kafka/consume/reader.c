@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/runs.h"
 #include "transport/kafka/consume/nudge.h"
 #include "transport/kafka/consume/record.h"
 #include "transport/kafka/consume/room.h"
@@ -63,7 +64,8 @@ struct reader {
     uint64_t clock_base_ms; /* the feeds' clock is a time of day that is never set */
     uint64_t now_ms, wall_ms, trimmed_ms;
     struct dun_slist moved; /* partitions, by the present batch */
-    bool resync_due;
+    bool filled_due;
+    struct store_runs runs; /* of the topics that are `unsure` */
     struct dun_log_throttle latest_log;
     struct spent spent;
     struct store_msg *msgs[READER_BATCH];
@@ -188,9 +190,7 @@ static bool is_stray(void *ctx)
             ? topics_guess(a->topics, a->topic, dun_slice(a->channel->text, a->channel->len))
             : partitioner_pick(rule->partitioner, dun_slice(record->key, record->key_len),
                                a->topic->partition_count);
-    bool stray = guess != (uint32_t)record->partition;
-    if (stray) a->topic->has_strays = true;
-    return stray;
+    return guess != (uint32_t)record->partition;
 }
 
 static void take_record(struct reader *r, struct topic *t, struct partition *p,
@@ -228,9 +228,16 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
                      store_group_of(dun_slice(channel.text, channel.len), KAFKA_FEED_GROUPS);
     struct arrival arrival = {r->topics, t, record, &channel};
     bool keyed = !mixed && t->partition_count > 1;
-    const struct store_source source = {topics_has_epoch, t, keyed ? is_stray : NULL, &arrival};
+    struct store_source source = {.has_epoch = topics_has_epoch,
+                                  .ctx = t,
+                                  .is_stray = keyed ? is_stray : NULL,
+                                  .stray_ctx = &arrival};
+    if (keyed && t->unsure) {
+        source.runs = &r->runs;
+        source.written_ms = record_time_ms(record);
+    }
     if (!place(t, p, record, mixed, m) || store_ingest(r->store, group, m, &source) != DUN_OK) {
-        store_msg_unref(m); /* or it is read again, and known */
+        store_msg_unref(m); /* or it is known already, or its key has left the partition */
         return;
     }
     r->msgs[r->msg_count++] = m;
@@ -313,10 +320,11 @@ static void commit(struct reader *r, bool full)
         struct partition *p = DUN_ITEM(dun_slist_pop(&r->moved), struct partition, moved);
         struct topic *t = p->topic;
         bool filled = cover_filled(&p->cover);
+        if (!filled) t->filled_ms = r->now_ms - r->clock_base_ms;
         cover_reach(&p->cover, p->reached);
         /* Its subscribers have been waiting for this; see topics_find(). */
         if (!filled && cover_filled(&p->cover) && r->topics->rules[t->rule].options->latest)
-            r->resync_due = true;
+            r->filled_due = true;
         p->cover.backlog_end = p->backlog_end;
         p->read_to = p->reached;
         p->reached = 0;
@@ -328,6 +336,13 @@ static void commit(struct reader *r, bool full)
         t->batch_records = t->batch_bytes = 0;
     }
     pthread_rwlock_unlock(&r->topics->lock);
+}
+
+static void end_filling(struct reader *r)
+{
+    if (dun_list_empty(&r->topics->filling)) return;
+    r->filled_due |= topics_end_filling(r->topics, r->ops->mono_ms(r->ops->ctx));
+    if (dun_list_empty(&r->topics->filling)) store_runs_clear(&r->runs);
 }
 
 /* Takes up to @max records from the queue, and returns how many. */
@@ -356,6 +371,7 @@ static void read_batch(struct reader *r)
         count += more;
     }
     commit(r, more > 0);
+    end_filling(r);
     fetch_took(r->fetch, r->queue, count, r->read_bytes);
     if (r->nudge != NULL) nudge_read(r->nudge, r->read_bytes);
     if (r->msg_count != 0) r->ops->deliver(r->ops->ctx, r->msgs, r->msg_count, r->msg_bytes);
@@ -422,8 +438,8 @@ static void *run(void *arg)
     while (!atomic_load(&r->ends)) {
         follow_plans(r);
         read_batch(r);
-        if (r->resync_due) r->ops->resync(r->ops->ctx);
-        r->resync_due = false;
+        if (r->filled_due) r->ops->filled(r->ops->ctx);
+        r->filled_due = false;
         trim(r);
     }
     return NULL;
@@ -551,6 +567,7 @@ void reader_destroy(struct reader *r)
         dun_free(plan);
     }
     if (r->seen != NULL) seen_destroy(r->seen);
+    store_runs_clear(&r->runs);
     spent_deinit(&r->spent);
     nudge_destroy(r->nudge);
     rd_kafka_queue_destroy(r->queue);

@@ -788,6 +788,30 @@ static void a_channel_whose_source_is_not_known_yet_is_refused_for_now(void **st
     destroy(f);
 }
 
+static void nobody_is_placed_while_unread_history_may_move_the_key(void **state)
+{
+    (void)state;
+    struct fx *f = create();
+    struct fx_client *c = fx_ws(f, true);
+    source.at.unsure = true;
+    arrive(f, 210, "1"); /* in the partition that the key has left */
+    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
+    fx_has(fx_text(c), "\"temporary\":true");
+    fx_has(resume(c, "bbb", 500), "\"temporary\":true");
+    fx_has(resume(c, "abc", 210), "\"temporary\":true");
+    fx_has(history_since(c, "bbb", 500), "\"temporary\":true");
+    source.at.epoch = OTHER_PARTITION;
+    arrive(f, 500, "2");
+    source.at.unsure = false;
+    fx_has(resume(c, "bbb", 500), "\"recovered\":true");
+    fx_client_destroy(c);
+    c = fx_ws(f, true);
+    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
+    fx_has(fx_text(c), "\"epoch\":\"bbb\"");
+    fx_client_destroy(c);
+    destroy(f);
+}
+
 /* ---- apart from the cluster ---- */
 
 static void lose_majority(struct fx *f)
@@ -886,6 +910,7 @@ int main(void)
         cmocka_unit_test(a_cursor_in_cache_mode_goes_on_after_a_move),
         cmocka_unit_test(a_move_is_told_though_the_channel_was_forgotten),
         cmocka_unit_test(a_channel_whose_source_is_not_known_yet_is_refused_for_now),
+        cmocka_unit_test(nobody_is_placed_while_unread_history_may_move_the_key),
         cmocka_unit_test(a_peer_without_a_majority_keeps_only_the_clients_of_feeds),
         cmocka_unit_test(a_peer_without_a_majority_calls_no_epoch_void),
         cmocka_unit_test(mixed_partitions_are_live_only),

@@ -184,6 +184,38 @@ static void the_status_sums_the_partitions(void **state)
     destroy(t);
 }
 
+static bool is_unsure(struct topics *t, const char *channel)
+{
+    struct kafka_place place;
+    assert_true(topics_find(t, dun_slice_str(channel), 0, &place));
+    return place.unsure;
+}
+
+static void a_key_has_no_sure_partition_until_all_are_read_or_one_stalls(void **state)
+{
+    (void)state;
+    add_rule("re:.", NAMES_DEFAULT, STORE_NAMESPACE_SLASH, true, false);
+    struct topics *t = create();
+    struct topic *one = read_topic(t, "one", 1), *read = read_topic(t, "read", 2);
+    struct topic *stalled = read_topic(t, "stalled", 2);
+    cover_reach(&stalled->partitions[0].cover, 2000);
+    stalled->partitions[0].waits = true;
+    topics_begin_filling(t, one, 100);
+    topics_begin_filling(t, read, 100);
+    topics_begin_filling(t, stalled, 100);
+    assert_false(topics_end_filling(t, 200));
+    assert_false(is_unsure(t, "/one/k") || is_unsure(t, "/read"));
+    assert_true(is_unsure(t, "/read/k") && stalled->unsure);
+
+    cover_reach(&read->partitions[0].cover, 2000);
+    assert_true(topics_end_filling(t, 200));
+    assert_false(is_unsure(t, "/read/k"));
+    assert_false(topics_end_filling(t, 100 + TOPICS_STALL_MS - 1));
+    assert_true(topics_end_filling(t, 100 + TOPICS_STALL_MS));
+    assert_false(stalled->unsure);
+    destroy(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +226,7 @@ int main(void)
         cmocka_unit_test(old_messages_are_in_the_partition_of_their_epoch),
         cmocka_unit_test(publishes_go_to_topics_that_exist),
         cmocka_unit_test(the_status_sums_the_partitions),
+        cmocka_unit_test(a_key_has_no_sure_partition_until_all_are_read_or_one_stalls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
