@@ -296,6 +296,30 @@ story('it stops at the first peer that does not come back', async () => {
   close();
 });
 
+story('it waits while a peer reads its Kafka history, but not beyond the timeout', async () => {
+  const events = [];
+  const peers = [3, Infinity, 0].map((looks, i) => ({ name: `n${i + 1}`, boot: 1, looks }));
+  const answer = (peer, req, res) => {
+    if (req.url === '/restart') {
+      peer.boot++;
+      events.push(`restart ${peer.name}`);
+    } else if (peer.boot > 1 && peer.looks-- === 1) {
+      events.push(`${peer.name} has read it`);
+    }
+    const kafka = peer.boot > 1 && peer.looks > 0 ? 'filling' : 'ok';
+    const counts = { voters: 3, voters_heard: 3, groups: 3, groups_normal: 3, groups_primary: 1 };
+    res.end(JSON.stringify({ name: peer.name, boot: peer.boot, ...counts, kafka }));
+  };
+  const servers = peers.map((peer) => http.createServer((req, res) => answer(peer, req, res)));
+  for (const server of servers) await new Promise((done) => server.listen(0, '127.0.0.1', done));
+  const urls = servers.map((server, i) => `n${i + 1}=http://127.0.0.1:${server.address().port}`);
+  const it = await script(['--restart', 'curl -fsS {url}/restart', '--timeout', '8', ...urls]);
+  for (const server of servers) server.close();
+  assert.equal(it.status, 0, it.stderr);
+  assert.deepEqual(events, ['restart n1', 'n1 has read it', 'restart n2', 'restart n3']);
+  assert.match(it.stdout, /n1: waiting until it has read[^]*n2: still reads its Kafka history/);
+});
+
 story('it names what is wrong with its arguments', async () => {
   const url = 'http://127.0.0.1:9';
   for (const [args, status, said] of [
