@@ -91,6 +91,20 @@ bool sim_config_outcast(const struct sim *s, const struct sim_peer *p)
     return s->forked;
 }
 
+bool sim_config_missed_eras(const struct sim *s, const struct sim_peer *p)
+{
+    for (uint32_t group = 0; group < s->o.groups; group++) {
+        const struct sim_group *g = &s->groups[group];
+        const struct node_group *had = &p->had[group];
+        const struct sim_config *c = find(g, had->log_era, vsr_view_config(log_view_of(had)));
+        uint32_t eras = 0;
+        for (; c != NULL && c + 1 < g->configs + g->config_count; c++)
+            eras += c[1].era != c->era;
+        if (eras >= 2 && !roster_has(&c->roster, p->name)) return true;
+    }
+    return false;
+}
+
 /* Might a voter have been given up, by the operator, by the timer, or for a namesake? */
 static bool gave_up(const struct sim *s)
 {
