@@ -37,6 +37,7 @@ static bool best_candidate(const struct node *n, const struct roster *chosen,
                            struct swim_member *best)
 {
     uint32_t fewest = UINT32_MAX;
+    const char *first = "";
     for (uint32_t i = 0; i < swim_count(n->swim); i++) {
         struct swim_member m = swim_member_at(n->swim, i);
         struct node_meta meta;
@@ -44,8 +45,9 @@ static bool best_candidate(const struct node *n, const struct roster *chosen,
             roster_has(&n->voters, m.name))
             continue;
         uint32_t count = in_zone(n, chosen, meta.zone);
-        if (count > fewest || (count == fewest && strcmp(m.name, best->name) > 0)) continue;
+        if (count > fewest || (count == fewest && strcmp(m.name, first) > 0)) continue;
         fewest = count;
+        first = m.name;
         *best = m;
     }
     return fewest != UINT32_MAX;
