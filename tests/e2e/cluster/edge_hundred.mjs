@@ -99,6 +99,7 @@ story(`clients of ${EDGES} edges stay while each voter is killed ${ROUNDS} times
   }
   await stop();
   const { closes, closeCodes, deliveries, pings } = await clients.check();
+  await clients.dialNoMore();
   assert.equal(closes, 0, `${closes} were closed, with codes such as ${closeCodes}`);
   t.diagnostic(`${deliveries} deliveries; ${pings} pings; ${clients.retries} publishes repeated; load average ${loadavg()[0].toFixed(1)}`);
   t.diagnostic(`longest ms between two messages around a kill, with one every ${EVERY_MS / 2}: ${spread(pauses)}`);

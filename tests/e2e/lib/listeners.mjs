@@ -130,6 +130,12 @@ export class Listeners {
     return state;
   }
 
+  /** The clients stay connected, but none dials again. Call it before all peers stop: the clients
+   *  have the higher priority, and would starve them by dialling closed ports. */
+  async dialNoMore() {
+    await Promise.all(this.#children.map((child) => child.ask({ last: true })));
+  }
+
   stop() {
     for (const child of this.#children) child.process.kill('SIGKILL');
     this.#agent.destroy();

@@ -14,6 +14,7 @@ const clients = [];
 const waiting = [];
 const state = { live: 0, closes: 0, recovered: 0, deliveries: 0, pings: 0, faults: [] };
 let connecting = 0;
+let dials = true;
 let goal; // { deliveries, id } of an open `reach`
 
 function fault(text) {
@@ -28,7 +29,7 @@ function frame(text) {
 }
 
 function dialSome() {
-  while (connecting < CONNECTING_MAX && waiting.length > 0) waiting.shift().dial();
+  while (dials && connecting < CONNECTING_MAX && waiting.length > 0) waiting.shift().dial();
 }
 
 class Client {
@@ -153,7 +154,8 @@ class Client {
 }
 
 process.on('disconnect', () => process.exit(0));
-process.on('message', ({ id, add, reach, pauses }) => {
+process.on('message', ({ id, add, reach, pauses, last }) => {
+  if (last) dials = false;
   if (add !== undefined) {
     for (const plan of add) waiting.push(clients[clients.push(new Client(plan)) - 1]);
     dialSome();
