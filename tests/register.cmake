@@ -25,6 +25,9 @@ function(dun_test name label timeout)
   if(NOT ARG_LOAD)
     set(ARG_LOAD 1)
   endif()
+  if(DUN_COVERAGE) # scripts/test gives this build only the processor time that other tests leave
+    set(timeout 3600)
+  endif()
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
   # The cost makes long tests start first, so that none is left to run by itself at the end.
   set_tests_properties(
