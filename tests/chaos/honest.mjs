@@ -7,7 +7,8 @@ import { now } from './clock.mjs';
 export const NOTICES_MS = 2000; // that long a peer may not know that it is cut off
 const MOVES_MS = 1000; // and so long its clients may need to go elsewhere
 const GRACE_MS = 5500; // more if it hears nobody: client.unready_grace, and a slower pace
-const EVERY_MS = 250;
+const PUBLISH_EVERY_MS = 250;
+const ASK_EVERY_MS = 50; // at /readyz; a peer is charged for up to this much of our own delay
 const PATIENCE_MS = 8000;
 
 export class Honest {
@@ -25,13 +26,17 @@ export class Honest {
   }
 
   async #watch() {
+    let publishAt = this.at;
     while (this.running) {
-      this.#publish(this.n++);
+      if (now() >= publishAt) {
+        publishAt = now() + PUBLISH_EVERY_MS;
+        this.#publish(this.n++);
+      }
       const status = await this.peer.readyStatus();
       if (status === 503) this.unreadyMs ??= now() - this.at;
       if (status !== 200) this.wellAt = now();
       this.worstMs = Math.max(this.worstMs, now() - this.wellAt);
-      await sleep(EVERY_MS);
+      await sleep(ASK_EVERY_MS);
     }
   }
 

@@ -480,6 +480,7 @@ const CUT_OFF = [
   ['has not answered a later one after 2 s', { lateMs: 60_000, forMs: 5000 }, /took \d+.* to refuse/],
   ['never refuses', { lateMs: 60_000 }, /refused no publish/],
   ['says it is ready', { ready: 200 }, /never said 503/],
+  ['says so just in time', { ready: readyFor(1800), forMs: 2500 }, /^$/],
   ['says so too late', { ready: readyFor(2300), forMs: 3000 }, /503 at .readyz only after 2\d+ ms/],
   ['keeps clients', { verdict: ['sdk1'] }, /kept its clients sdk1/],
   ['does not know at first what became of a publish', { answer: UNKNOWN }, /^$/],
