@@ -203,8 +203,9 @@ static void find_other_keys(const struct core_report *r, struct node_status *n)
         n->missing[i].cause = "other_key";
         count++;
     }
+    if (count == 0 || strcmp(n->code, "no_majority") != 0) return;
     /* Would there be a majority if the keys were the same? */
-    if (strcmp(n->code, "no_majority") != 0 || n->voters_heard + count <= n->voters / 2) return;
+    if (n->voters_heard + count <= n->voters / 2) return;
     n->code = "wrong_key";
     snprintf(n->reason, sizeof n->reason,
              "no majority: packets of %u voters are sealed with another cluster key; use the same "

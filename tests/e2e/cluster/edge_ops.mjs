@@ -151,6 +151,20 @@ story('the rolling restart takes edges too', async () => {
   assert.equal((await it.exited).status, 0, it.stderr);
 });
 
+story('an edge blames no key while its voters hear each other and wait for the third', async () => {
+  await Promise.all(peers.slice(1).map((peer) => peer.kill()));
+  peers[1].start();
+  const [edge] = edges;
+  const code = await until('the edge knows of two unready voters', PATIENCE_MS, async () => {
+    const waits = (await peers[0].readyz()).json().code === 'waiting_for_voters';
+    const said = (await edge.readyz()).json();
+    return waits && !said.ready && said.voters_heard === 2 && said.code;
+  });
+  assert.equal(code, 'no_majority');
+  peers[2].start();
+  await Promise.all([...peers, ...edges].map((peer) => peer.ready()));
+});
+
 story('dunlin dev starts edges', async () => {
   const port = await devPort(1);
   const dev = run(dunlin, ['dev', '--peers', '1', '--edges', '2', '--port', `${port}`]);
