@@ -163,6 +163,23 @@ static void *close_all(void *arg)
     return NULL;
 }
 
+static void sleep_ms(uint32_t ms)
+{
+    nanosleep(&(struct timespec){ms / 1000, ms % 1000 * 1000000L}, NULL);
+}
+
+/* Polls, because pthread_timedjoin_np() goes by the wall clock, and ThreadSanitizer does not know
+ * pthread_clockjoin_np(). */
+static bool joins_within(pthread_t thread, uint64_t ms)
+{
+    uint64_t until_ms = dun_clock_mono_ms() + ms;
+    while (pthread_tryjoin_np(thread, NULL) != 0) {
+        if (dun_clock_mono_ms() >= until_ms) return false;
+        sleep_ms(1);
+    }
+    return true;
+}
+
 /* Connections must be quiet before they are closed, see link_out.c (3); the pause also lets the
  * last packets leave. If NNG gets stuck all the same, leak the memory: a peer that cannot stop is
  * worse. */
@@ -172,15 +189,12 @@ void link_destroy(struct link *l)
     const struct dun_log *log = l->log;
     link_out_stop(l->gossip_out);
     link_in_stop(l->gossip_in);
-    struct timespec quiet = {0, LINK_QUIET_MS * 1000000L}, until;
-    nanosleep(&quiet, NULL);
+    sleep_ms(LINK_QUIET_MS);
 
     pthread_t closer;
     int rc = pthread_create(&closer, NULL, close_all, l);
     DUN_ASSERT(rc == 0);
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += LINK_CLOSE_MS_MAX / 1000;
-    if (pthread_timedjoin_np(closer, NULL, &until) == 0) return;
+    if (joins_within(closer, LINK_CLOSE_MS_MAX)) return;
     pthread_detach(closer);
     dun_log(log, DUN_LOG_ERROR,
             "link_stuck why=\"the peer connections did not close in %d ms\" remedy=\"none is "

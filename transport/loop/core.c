@@ -485,12 +485,23 @@ bool core_submits(struct core *c, struct inbox_item *items, uint32_t count)
     return true;
 }
 
+/* Gives up after a second: a core that hangs must not take the health checks with it. The wait goes
+ * by the wall clock (ThreadSanitizer does not know pthread_mutex_clocklock()), so one that a step
+ * of that clock has cut short is repeated. */
+static bool lock_in_time(struct core *c)
+{
+    for (uint64_t until_ms = dun_clock_mono_ms() + 1000; dun_clock_mono_ms() < until_ms;) {
+        struct timespec until;
+        (void)clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_sec++;
+        if (pthread_mutex_timedlock(&c->own, &until) == 0) return true;
+    }
+    return false;
+}
+
 static dun_err try_change(struct core *c, struct hub_change *change)
 {
-    struct timespec until; /* a core that hangs must not take the health checks with it */
-    (void)clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec++;
-    if (pthread_mutex_timedlock(&c->own, &until) != 0) return DUN_E_UNREADY;
+    if (!lock_in_time(c)) return DUN_E_UNREADY;
     bool runs = c->node != NULL && c->phase == CORE_RUNNING;
     dun_err e = runs ? core_change_step(c->node, c->l->config.log, change) : DUN_E_UNREADY;
     pthread_mutex_unlock(&c->own);

@@ -25,6 +25,7 @@ story('after the clock is set back, peers get in and silent strangers are sent a
   await strangers('no greeting'); // now the listeners rest for 100 ms
   setClock(clock, -HOUR_S);
   await first.terminate(); // libfaketime leaves files behind if it is killed
+  assert.deepEqual(first.log.filter((line) => line.includes(' link_stuck ')), []);
   await first.start();
   await first.ready();
   const logged = Date.parse(first.log.findLast((line) => /^\d{4}-/.test(line)).split(' ')[0]);
