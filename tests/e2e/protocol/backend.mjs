@@ -24,7 +24,7 @@ const backend = await startBackend(({ kind, body }, res) => {
   if (body.method === 'huge') return { result: { data: 'x'.repeat(600_000) } };
   return body.data ?? { result: { user: 'anna', b64data: body.b64data } };
 }, tls);
-const { peers: [peer] } = await startCluster({
+const startPeer = (timeout) => startCluster({
   peers: 1,
   env: { SSL_CERT_FILE: tls.cert },
   config: `
@@ -33,7 +33,7 @@ workers: 1
 backend:
 ${['connect', 'refresh', 'subscribe', 'publish', 'rpc'].map((kind) => `  ${kind}_url: ${backend.url}/${kind}`).join('\n')}
   key: ${KEY}
-  timeout: 3s
+  timeout: ${timeout}
   connections: ${CONNECTIONS}
   headers: [Cookie, Authorization]
   emulated_headers: [Authorization, X-Tenant, X-Note]
@@ -41,7 +41,8 @@ namespaces:
   - {name: "", history_size: 100, history_ttl: 300s, presence: true, allow_presence_for_client: true,
      allow_subscribe_for_client: true, subscribe_proxy_enabled: true, publish_proxy_enabled: true}
 `,
-});
+}).then(({ peers }) => peers[0]);
+const peer = await startPeer('3s');
 const last = () => backend.requests.at(-1);
 const yes = (result = {}) => ({ result });
 
@@ -112,8 +113,9 @@ story('the backend is asked again when the time is over, also after a failure', 
 });
 
 story('a crowd shares a few connections', async () => {
+  const patient = await startPeer('20s'); // the last of the crowd waits for all others, however slow this machine is
   const before = backend.connections;
-  for (const raw of await Promise.all(Array.from({ length: 100 }, () => connected(peer)))) raw.close();
+  for (const raw of await Promise.all(Array.from({ length: 100 }, () => connected(patient)))) raw.close();
   assert.ok(backend.connections - before <= 3 * CONNECTIONS, `${backend.connections - before} connections`);
 });
 
