@@ -104,6 +104,7 @@ void edge_host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
 uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max)
 {
     const struct swim *swim = h->node->swim;
+    bool needs_feeds = h->feeds != NULL && h->feeds->from_voter;
     uint32_t count = 0;
     for (uint32_t i = 0; swim_joined(swim) && i < swim_count(swim) && count < max; i++) {
         struct swim_member m = swim_member_at(swim, i);
@@ -113,7 +114,8 @@ uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint3
             strcmp(m.name, h->name) == 0)
             continue;
         struct edge_candidate *c = &out[count++];
-        *c = (struct edge_candidate){.suspect = m.state == SWIM_SUSPECT || !meta.state.ready};
+        *c = (struct edge_candidate){.suspect = m.state == SWIM_SUSPECT || !meta.state.ready,
+                                     .feeds_behind = needs_feeds && meta.state.feeds_behind};
         (void)snprintf(c->peer.name, sizeof c->peer.name, "%s", m.name);
         memcpy(c->peer.addr, meta.replication.data, meta.replication.len);
     }

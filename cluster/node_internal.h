@@ -118,6 +118,7 @@ struct node_state {
     bool candidate;
     bool edge;         /* as edge_status.cached */
     bool serves_edges; /* it is a voter whose logs may be read */
+    bool feeds_behind; /* it is such a voter, and edge_feeds.behind says so */
     uint64_t choice;   /* hash of the names that it would found a cluster with; 0: none */
 };
 

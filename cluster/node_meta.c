@@ -20,7 +20,8 @@ enum {
     META_HISTORY = 1 << 1,
     META_CANDIDATE = 1 << 2,
     META_EDGE = 1 << 3,
-    META_SERVES_EDGES = 1 << 4
+    META_SERVES_EDGES = 1 << 4,
+    META_FEEDS_BEHIND = 1 << 5
 };
 
 void node_meta_write(const struct node *n, struct dun_buf *out)
@@ -52,7 +53,8 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
                            (n->state.has_history ? META_HISTORY : 0u) |
                            (n->state.candidate ? META_CANDIDATE : 0u) |
                            (n->state.edge ? META_EDGE : 0u) |
-                           (n->state.serves_edges ? META_SERVES_EDGES : 0u));
+                           (n->state.serves_edges ? META_SERVES_EDGES : 0u) |
+                           (n->state.feeds_behind ? META_FEEDS_BEHIND : 0u));
     mp_write_uint(out, n->state.choice);
     mp_write_bytes(out, dun_slice_str(n->config.zone != NULL ? n->config.zone : ""));
 }
@@ -80,6 +82,7 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
         m->state.candidate = (flags & META_CANDIDATE) != 0;
         m->state.edge = (flags & META_EDGE) != 0;
         m->state.serves_edges = (flags & META_SERVES_EDGES) != 0;
+        m->state.feeds_behind = (flags & META_FEEDS_BEHIND) != 0;
         m->state.choice = mp_read_uint(&r);
         m->zone = mp_read_bytes(&r, DUN_ZONE_MAX);
     }

@@ -220,8 +220,13 @@ void node_role_tick(struct node *n)
     if (e->turn != 0 && !e->dormant) n->active_ms = n->shared.now_ms;
     bool serves = n->has_all_groups && n->recovered && !e->cached &&
                   replica_in(n->voter_slots, n->shared.replicas.self);
-    if (serves == n->state.serves_edges && e->cached == n->state.edge) return;
+    const struct edge_feeds *feeds = n->config.feeds;
+    bool behind = serves && feeds != NULL && feeds->behind != NULL && feeds->behind(feeds->ctx);
+    if (serves == n->state.serves_edges && behind == n->state.feeds_behind &&
+        e->cached == n->state.edge)
+        return;
     n->state.serves_edges = serves;
+    n->state.feeds_behind = behind;
     n->state.edge = e->cached;
     node_meta_announce(n);
 }
@@ -268,7 +273,7 @@ static void describe_cluster(const struct node *n, const struct edge_state *stat
                                        .groups_done = state->groups_done,
                                        .file_differs = n->file.count != 0 &&
                                                        !roster_same_names(&n->file, &names),
-                                       .spare = state->spare};
+                                       .spare = s->contact ? state->spare : -1};
 }
 
 static const char *unready(const struct node *n, const struct edge_health *h, struct node_status *s)
@@ -285,7 +290,7 @@ static const char *unready(const struct node *n, const struct edge_health *h, st
     }
     if (!n->was_ready && n->edge.dormant) return s->code;
     (void)snprintf(s->reason, sizeof s->reason,
-                   "no voter answers this edge; check the voters and the network");
+                   "no voter serves this edge: they are down, out of reach, or have no state yet");
     return "no_voters";
 }
 

@@ -53,10 +53,10 @@ static uint32_t weight(const char *self, const char *voter)
 static uint64_t rank(const struct edge_choice *c, const char *self, const struct edge_candidate *v,
                      uint64_t now_ms)
 {
-    uint64_t suspect = v->suspect ? 1 : 0;
+    uint64_t flaw = v->suspect ? 2 : v->feeds_behind ? 1 : 0;
     if (!edge_choice_avoids(c, v->peer.name, now_ms))
-        return suspect << 32 | weight(self, v->peer.name);
-    return (2 + suspect) << 32 | (failure_of(c, v->peer.name)->until_ms - now_ms);
+        return flaw << 32 | weight(self, v->peer.name);
+    return (3 + flaw) << 32 | (failure_of(c, v->peer.name)->until_ms - now_ms);
 }
 
 const struct edge_candidate *edge_choice_best(const struct edge_choice *c, const char *self,

@@ -84,6 +84,10 @@ struct edge_feeds {
     /* Do other peers read what this one cannot? Then edges that use its feeds go elsewhere. May be
      * NULL. */
     bool (*starved)(void *ctx);
+    /* Is it still reading their history, or does it read less than other peers? The gossip tells
+     * edges so. May be NULL. */
+    bool (*behind)(void *ctx);
+    bool from_voter; /* as an edge, this peer takes the feeds from its voter */
 };
 
 /* How a cast has come. */

@@ -65,7 +65,8 @@ void edge_host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
 
 struct edge_candidate {
     struct edge_peer peer;
-    bool suspect; /* or not ready */
+    bool suspect;      /* or not ready */
+    bool feeds_behind; /* it could not serve the feeds that this edge needs from it */
 };
 /* The peers that say that they serve edges; at most @max. */
 uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max);

@@ -142,7 +142,9 @@ static const char *state(void *ctx)
 static struct hub_reading reading(void *ctx)
 {
     struct kafka_status *s = status(ctx);
-    struct hub_reading r = {.logs = s->partitions_read, .failing = s->topics_failing};
+    struct hub_reading r = {.logs = s->partitions_read,
+                            .failing = s->topics_failing,
+                            .filling = strcmp(report_state(s), "filling") == 0};
     dun_free(s);
     return r;
 }

@@ -33,6 +33,7 @@ struct hub_feed {
 struct hub_reading {
     uint32_t logs;    /* that it is reading */
     uint32_t failing; /* sources that it cannot read in full */
+    bool filling;     /* it is still reading their history */
 };
 
 /* All sources of a peer. */

@@ -3,7 +3,9 @@
  * (1) A peer without a majority goes on serving them, until it can read less of them than it could
  *     with one. That includes a log that was replaced: its new epoch needs a majority.
  * (2) A peer is starved if a ready peer has reported for FEED_STARVED_LOOKS that it reads more and
- *     fails less. Peers with the same problem are as good as each other, and all stay. */
+ *     fails less. Peers with the same problem are as good as each other, and all stay.
+ * (3) A peer has caught up if it has read the history of its sources, and no peer reads more. Edges
+ *     that take the feeds from their voter prefer such a one. */
 #ifndef DUN_TRANSPORT_LOOP_FEED_HEALTH_H
 #define DUN_TRANSPORT_LOOP_FEED_HEALTH_H
 
@@ -15,9 +17,9 @@ enum { FEED_STARVED_LOOKS = 3 };
 
 /* Zero-initialise to start. */
 struct feed_health {
-    atomic_bool works, starved; /* (1) and (2); any thread may read them */
-    uint32_t failing;           /* when the peer was last ready */
-    uint32_t worse_looks;       /* in a row */
+    atomic_bool works, starved, caught_up; /* (1) to (3); any thread may read them */
+    uint32_t failing;                      /* when the peer was last ready */
+    uint32_t worse_looks;                  /* in a row */
 };
 
 /* Call it once a second, from one thread. @h has feeds; @st is its peer's status. */

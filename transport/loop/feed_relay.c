@@ -85,6 +85,11 @@ static bool feed_starved(void *ctx)
     return atomic_load(&((struct loop *)ctx)->feed_health.starved);
 }
 
+static bool feed_behind(void *ctx)
+{
+    return !atomic_load(&((struct loop *)ctx)->feed_health.caught_up);
+}
+
 const struct edge_feeds *feed_relay_init(struct loop *l)
 {
     if (l->config.feeds == NULL) return NULL;
@@ -93,7 +98,9 @@ const struct edge_feeds *feed_relay_init(struct loop *l)
                                          .read = feed_read,
                                          .read_until = feed_read_until,
                                          .refill = feed_refill,
-                                         .starved = feed_starved};
+                                         .starved = feed_starved,
+                                         .behind = feed_behind,
+                                         .from_voter = l->config.feeds->begin_reading != NULL};
     return &l->relay.feeds;
 }
 

@@ -148,6 +148,37 @@ story('an edge leaves a voter that has lost Kafka', async () => {
   disconnectAll();
 });
 
+story('an edge passes over a voter that has not read its topics', async () => {
+  const restart = async (peer) => {
+    await peer.terminate();
+    await peer.start().ready(SOON);
+  };
+  await restart(relayed); // it forgets which voters have failed it, and takes its first choice
+  const first = await voterOf(relayed);
+  paths[first.name].stall();
+  await first.terminate();
+  first.start();
+  await until(`${first.name} has its groups`, SOON, async () => (await first.readyz()).json().groups_normal === 64);
+  await restart(relayed);
+  const listener = await listen(relayed, 'prices:filling');
+  await produce(prices, 'filling', [1, 2]);
+  await allGet([listener], [1, 2]);
+  const sinceStart = relayed.log.slice(relayed.log.findLastIndex((line) => line.includes(' stopping ')) + 1);
+  assert.doesNotMatch(sinceStart.find((line) => line.includes(' voter_chosen ')), new RegExp(`voter=${first.name} `));
+  paths[first.name].open();
+  await first.ready(SOON);
+  await kafkaIsOk(first);
+  disconnectAll();
+});
+
+story("an edge that does not read reports its voter's state of Kafka", async () => {
+  for (const path of Object.values(paths)) path.cut();
+  await until('it says failing', SOON, async () => (await relayed.readyz()).json().kafka === 'failing');
+  for (const path of Object.values(paths)) path.open();
+  for (const peer of cluster.all) await kafkaIsOk(peer);
+  for (const peer of cluster.all) await peer.ready(SOON);
+});
+
 story('a subscriber gets the latest value', async () => {
   await produce(states, 'key', [1, 2]);
   for (const peer of cluster.all) await topAt(peer, 'states:key', 2);

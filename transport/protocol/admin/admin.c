@@ -3,6 +3,7 @@
 
 #include "base/addr.h"
 #include "base/assert.h"
+#include "transport/codec/json.h"
 #include "transport/codec/json_obj.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/metrics.h"
@@ -20,6 +21,27 @@ static void write_missing(struct json_obj *o, const struct node_status *n)
     status_write_causes(o, "causes", n);
 }
 
+/* An edge that takes the feeds from its voter reads them no better than that voter does. */
+static const char *feeds_state(const struct hub *h, const struct hub_status *st)
+{
+    const struct hub_feeds *feeds = h->ops.feeds;
+    const char *word = feeds->state(feeds->ctx);
+    if (!h->edge.relays_feeds || !st->node.edge.cached || strcmp(word, "ok") != 0) return word;
+    if (!st->node.contact) return "failing";
+    struct dun_buf report = {0};
+    struct json_member theirs, state;
+    h->ops.report(h->ops.ctx, st->node.edge.voter, &report);
+    if (report.len == 0) /* the first one is on its way */
+        word = "filling";
+    else if (!json_find(dun_buf_view(&report), feeds->name, &theirs) ||
+             !json_find(theirs.value, "state", &state))
+        word = "failing";
+    else if (!dun_slice_is(state.value, "\"ok\""))
+        word = dun_slice_is(state.value, "\"filling\"") ? "filling" : "failing";
+    dun_buf_deinit(&report);
+    return word;
+}
+
 /* Name and boot id show which peer answers, and whether it is the life that was meant. */
 static void write_ready(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
@@ -34,8 +56,7 @@ static void write_ready(const struct hub *h, const struct hub_status *st, struct
         if (st->serves_feeds) json_obj_str(&o, "serves", h->ops.feeds->name);
     }
     write_missing(&o, &st->node);
-    if (h->ops.feeds != NULL)
-        json_obj_str(&o, h->ops.feeds->name, h->ops.feeds->state(h->ops.feeds->ctx));
+    if (h->ops.feeds != NULL) json_obj_str(&o, h->ops.feeds->name, feeds_state(h, st));
     struct dun_addr admin; /* only the port: clients can read this, and the address is not theirs */
     if (dun_addr_parse(st->addrs.admin, DUN_ADDR_CONNECT, &admin, NULL) == DUN_OK)
         json_obj_u64_always(&o, "admin_port", admin.port);

@@ -56,6 +56,19 @@ static void a_suspect_voter_comes_after_the_ready_ones_and_before_one_that_faile
     assert_string_equal(best(&c, voters, NOW_MS), voters[first].peer.name);
 }
 
+static void a_voter_whose_feeds_are_behind_comes_before_only_a_suspect_one(void **state)
+{
+    (void)state;
+    const struct edge_choice c = {0};
+    for (size_t behind = 0; behind < 3; behind++) {
+        struct edge_candidate voters[] = {three[0], three[1], three[2]};
+        voters[behind].feeds_behind = voters[(behind + 1) % 3].suspect = true;
+        assert_string_equal(best(&c, voters, NOW_MS), three[(behind + 2) % 3].peer.name);
+        voters[(behind + 2) % 3].suspect = true;
+        assert_string_equal(best(&c, voters, NOW_MS), three[behind].peer.name);
+    }
+}
+
 static void when_all_have_failed_the_one_that_is_forgiven_first_is_chosen(void **state)
 {
     (void)state;
@@ -110,6 +123,7 @@ int main(void)
         cmocka_unit_test(without_voters_there_is_no_choice),
         cmocka_unit_test(edges_spread_evenly_and_only_those_of_a_lost_voter_move),
         cmocka_unit_test(a_suspect_voter_comes_after_the_ready_ones_and_before_one_that_failed),
+        cmocka_unit_test(a_voter_whose_feeds_are_behind_comes_before_only_a_suspect_one),
         cmocka_unit_test(when_all_have_failed_the_one_that_is_forgiven_first_is_chosen),
         cmocka_unit_test(
             each_failure_doubles_the_penalty_up_to_a_limit_and_a_quiet_minute_resets_it),

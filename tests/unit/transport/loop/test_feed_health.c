@@ -26,7 +26,7 @@ static struct fx *create(const char *report)
 static void look(struct feed_health *health, struct fx *f, uint32_t logs, uint32_t failing)
 {
     struct hub_status st;
-    mine = (struct hub_reading){logs, failing};
+    mine = (struct hub_reading){.logs = logs, .failing = failing};
     fx_status(f, &st);
     feed_health_look(health, &f->hub, &st, NULL);
 }
@@ -85,11 +85,32 @@ static void without_a_majority_the_feeds_work_until_something_more_fails(void **
     fx_destroy(f);
 }
 
+static void a_peer_has_caught_up_once_it_has_the_history_and_nobody_reads_more(void **state)
+{
+    (void)state;
+    struct fx *f = create(REPORT(true, 8, 0));
+    struct feed_health health = {0};
+    struct hub_status st;
+    fx_status(f, &st);
+    mine = (struct hub_reading){.logs = 8, .filling = true};
+    feed_health_look(&health, &f->hub, &st, NULL);
+    assert_false(health.caught_up);
+    look(&health, f, 4, 1);
+    assert_false(health.caught_up);
+    look(&health, f, 8, 0);
+    assert_true(health.caught_up);
+    f->hub.edge.relays_feeds = true; /* it has not begun to read */
+    look(&health, f, 0, 0);
+    assert_false(health.caught_up);
+    fx_destroy(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_ready_peer_that_reads_more_and_fails_less_is_better),
         cmocka_unit_test(without_a_majority_the_feeds_work_until_something_more_fails),
+        cmocka_unit_test(a_peer_has_caught_up_once_it_has_the_history_and_nobody_reads_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
