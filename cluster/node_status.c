@@ -117,7 +117,7 @@ static bool has_stranded_seed(const struct node *n, char *why, size_t size)
         if (slot == REPLICA_NONE) continue;
         snprintf(why, size,
                  "%.40s has the newest history, but is no voter: start any missing voter, or else "
-                 "add it with dunlin voters set --force",
+                 "send it dunlin voters set --force, to add it",
                  n->shared.replicas.names[slot]);
         return true;
     }

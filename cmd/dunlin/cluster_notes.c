@@ -74,6 +74,25 @@ static bool has_other_version(const struct notes *n, const char *key)
     return false;
 }
 
+struct tally {
+    uint32_t absent, ready;
+};
+
+static struct tally count_voters(const struct notes *n)
+{
+    struct tally t = {0};
+    struct dun_slice list = member(n->status, "voters");
+    struct json_iter it;
+    struct json_member peer;
+    if (list.len == 0 || json_array(list, &it) != DUN_OK) return t;
+    while (json_next_item(&it, &peer)) {
+        struct dun_slice report = member(peer.value, "report");
+        t.absent += member(peer.value, "missing").len > 0 || report.len == 0;
+        t.ready += is_true(report, "ready");
+    }
+    return t;
+}
+
 static void note_spare(const struct notes *n)
 {
     long long spare = number(n->cluster, "spare");
@@ -85,7 +104,9 @@ static void note_spare(const struct notes *n)
                  "this peer has found no voters");
     else if (spare < 0)
         add_note(n, DOCTOR_FAIL, "voters",
-                 "start the missing ones; if they are lost, see dunlin voters --help",
+                 count_voters(n).absent > 0
+                     ? "start the missing ones; if they are lost, see dunlin voters --help"
+                     : "all of them run, so see why they are not ready",
                  "no majority of %s is in contact and has its state", n->names);
     else
         add_note(n, DOCTOR_OK, "voters", NULL, "the cluster can lose %lld more voter%s", spare,
@@ -158,7 +179,10 @@ static void note_edges(const struct notes *n)
     }
     if (unready.count > 0)
         add_note(n, DOCTOR_WARN, "edges",
-                 "if it lasts, open the replication port (7947) both ways between edges and voters",
+                 count_voters(n).ready == 0
+                     ? "they need a voter that is ready, and that they can reach"
+                     : "if it lasts, open the replication port (7947) both ways between edges and "
+                       "voters",
                  "%u of %u are not ready: %.*s", unready.count, count, (int)unready.text.len,
                  (const char *)unready.text.data);
     if (behind.count > 0)

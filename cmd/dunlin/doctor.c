@@ -66,6 +66,18 @@ static void check_contact(struct doctor *d, const char *name, struct dun_slice r
     if (!any) doctor_say(d, DOCTOR_OK, "contact", NULL, "%s is in contact with all voters", name);
 }
 
+static void check_ready(struct doctor *d, const char *name, struct dun_slice report)
+{
+    struct json_member m;
+    char code[32], reason[256];
+    if (!json_find(report, "code", &m)) return;
+    copy(&m, code, sizeof code);
+    if (!json_find(report, "reason", &m)) return;
+    copy(&m, reason, sizeof reason);
+    doctor_say(d, DOCTOR_WARN, "ready", "if it lasts, look up that code in troubleshooting.md",
+               "%s is not ready (%s): %s", name, code, reason);
+}
+
 static void check_skew(struct doctor *d, struct dun_slice status)
 {
     struct json_member ms, peer;
@@ -115,6 +127,7 @@ static void check_peers(struct doctor *d, struct dun_slice status)
         /* A peer that is cut off sends no report, but the gossip may know its addresses. */
         bool told = json_find(voter.value, "report", &report) && report.type == JSON_OBJECT;
         if (told) check_contact(d, name, report.value, cluster_is_unupgraded(status));
+        if (told) check_ready(d, name, report.value);
         if (!dun_slice_eq(m.value, self.value))
             doctor_peer(d, name, told ? report.value : voter.value);
     }

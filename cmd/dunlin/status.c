@@ -257,8 +257,8 @@ static void print_troubles(const struct ask *a)
             printf("not ready: %.*s (%.*s)\n", (int)who.len, (const char *)who.data,
                    (int)reason.len, (const char *)reason.data);
         if (strcmp(state_of(voter), "SILENT") == 0)
-            printf("silent: %.*s lives, but tells nothing of itself; it has just started, or is of "
-                   "an older version\n",
+            printf("silent: %.*s lives, but tells nothing of itself; it has just started or "
+                   "stopped, or is of an older version\n",
                    (int)who.len, (const char *)who.data);
         print_missing(voter);
         print_kafka(voter);

@@ -122,8 +122,7 @@ static dun_err check(const struct reading *r, const struct store_position *pos, 
     const struct history_query *q = r->q;
     uint64_t epoch = pos->epoch;
     if (!ops->readable(ops->ctx) || (r->hub->stale && !r->log.fed)) return DUN_E_UNREADY;
-    if (pos->epoch == 0 && hub_log_is_sparse(&r->log))
-        return DUN_E_UNREADY; /* its source is not known yet */
+    if (pos->epoch == 0 && hub_log_is_sparse(&r->log)) return DUN_E_IO;
     if (q->has_since && q->since_epoch.len > 0 && !sub_epoch_parse(q->since_epoch, &epoch))
         return DUN_E_GONE;
     if (!current && hub_log_may_lag(r->hub, &r->log)) return DUN_E_STALE;
@@ -177,7 +176,7 @@ static dun_err step(struct reading *r, uint32_t max, bool current, bool *more)
 /* @current: the log is known to hold everything committed before the question.
  * Errors: DUN_E_GONE another epoch; DUN_E_MALFORMED reverse from 0; DUN_E_STALE the log has
  * to be current for this, and is not known to be; DUN_E_MORE only an edge's voter can tell;
- * DUN_E_UNREADY. */
+ * DUN_E_IO the channel's source has not been read; DUN_E_UNREADY. */
 static dun_err read_log(struct hub *h, const struct history_query *q, uint32_t max, bool current,
                         struct history *out)
 {

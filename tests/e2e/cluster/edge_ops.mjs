@@ -161,8 +161,24 @@ story('an edge blames no key while its voters hear each other and wait for the t
     return waits && !said.ready && said.voters_heard === 2 && said.code;
   });
   assert.equal(code, 'no_majority');
+  const doctor = await tool('doctor', '--server', peers[0].admin);
+  assert.match(doctor.stdout, /ready +n1 is not ready \(waiting_for_voters\): all voters are needed/);
   peers[2].start();
   await Promise.all([...peers, ...edges].map((peer) => peer.ready()));
+});
+
+story('with all voters gone, status and doctor at an edge say so', async () => {
+  await Promise.all(peers.map((peer) => peer.kill()));
+  await until('status misses them all', PATIENCE_MS, async () => {
+    const { stdout } = await tool('status', '--server', edges[0].admin);
+    for (const { name } of peers) assert.match(stdout, new RegExp(`^${name} +MISSING `, 'm'));
+    assert.match(stdout, /^voters: no majority of n1,n2,n3 .*start the missing ones/m);
+    assert.doesNotMatch(stdout, /lives|replication port/);
+    return true;
+  }, { every: 200 });
+  const doctor = await tool('doctor', '--server', edges[0].admin);
+  assert.match(doctor.stdout, /^fail +voters +no majority/m);
+  assert.equal(doctor.status, 1);
 });
 
 story('dunlin dev starts edges', async () => {

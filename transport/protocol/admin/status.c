@@ -108,6 +108,32 @@ static int by_name(const void *a, const void *b)
     return strcmp(((const struct voter *)a)->name, ((const struct voter *)b)->name);
 }
 
+/* Adds @name to the @count voters in @out, unless it is there, or they are full. */
+static void mark_missing(struct voter *out, uint32_t *count, const char *name, const char *cause)
+{
+    uint32_t k = 0;
+    while (k < *count && strcmp(out[k].name, name) != 0)
+        k++;
+    if (k == DUN_VOTERS_MAX) return;
+    if (k == *count) out[(*count)++] = (struct voter){.name = name};
+    out[k].missing = cause;
+}
+
+/* An edge replicates with no voter, so it goes by the gossip alone. */
+static void mark_missing_at_edge(const struct hub_status *st, struct voter *out, uint32_t *count)
+{
+    const struct voter_names *names = &st->node.change.names;
+    for (uint32_t i = 0; i < names->count; i++) {
+        const struct voter *v = out;
+        while (v < out + *count && strcmp(v->name, names->at[i]) != 0)
+            v++;
+        if (v == out + *count)
+            mark_missing(out, count, names->at[i], "not_found");
+        else if (v->member != NULL && !hub_member_live(v->member))
+            mark_missing(out, count, v->name, status_state_name(v->member->state));
+    }
+}
+
 /* A voter is in the membership, or else it is missing. */
 static uint32_t list_voters(const struct hub_status *st, struct voter out[DUN_VOTERS_MAX])
 {
@@ -116,14 +142,9 @@ static uint32_t list_voters(const struct hub_status *st, struct voter out[DUN_VO
     for (uint32_t i = 0; i < st->member_count && count < DUN_VOTERS_MAX; i++)
         if (st->members[i].voter)
             out[count++] = (struct voter){.name = st->members[i].name, .member = &st->members[i]};
-    for (uint32_t i = 0; i < n->missing_count; i++) {
-        uint32_t k = 0;
-        while (k < count && strcmp(out[k].name, n->missing[i].name) != 0)
-            k++;
-        if (k == DUN_VOTERS_MAX) break;
-        if (k == count) out[count++] = (struct voter){.name = n->missing[i].name};
-        out[k].missing = n->missing[i].cause;
-    }
+    if (n->edge.cached) mark_missing_at_edge(st, out, &count);
+    for (uint32_t i = 0; i < n->missing_count; i++)
+        mark_missing(out, &count, n->missing[i].name, n->missing[i].cause);
     qsort(out, count, sizeof *out, by_name);
     return count;
 }
