@@ -17,7 +17,8 @@ uint32_t node_seal_groups_with(const struct node *n, const struct roster *names)
     return count;
 }
 
-/* @names has an id for a peer that is new to the group, in case it is not heard any more.
+/* @names has an id for a peer that is new to the group, in case it is not heard any more. Without
+ * one, a wish waits for that peer, while a seat that is vacant in group 0 is vacant here too.
  * false: we must wait for a peer. */
 static bool fill_seats(const struct node *n, const struct vsr *v, const struct roster *names,
                        struct roster *to)
@@ -34,7 +35,7 @@ static bool fill_seats(const struct node *n, const struct vsr *v, const struct r
             to->ids[k] = (struct dun_id){0, 0};
         else if (seat < now->count)
             to->ids[k] = now->ids[seat];
-        else if (shared->fresh[slot] || dun_id_is_none(names->ids[k]))
+        else if (shared->fresh[slot] || (names == &n->wish.names && dun_id_is_none(names->ids[k])))
             return false;
     }
     return true;
