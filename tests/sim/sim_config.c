@@ -111,6 +111,14 @@ static bool gave_up(const struct sim *s)
     return s->gave_up || s->o.loss_timeout_ms != 0;
 }
 
+static bool quorum_is_broken(const struct sim *s, const struct roster *r)
+{
+    uint32_t n = 0;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
+        n += p->broken && sim_peer_remembers(p) && roster_is_member(r, p->name, p->id);
+    return n >= r->quorum;
+}
+
 static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
                           const struct node_group *now, const struct sim_config *old)
 {
@@ -123,6 +131,7 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
         sim_fail(s, "%s: group %u has a new era, though no majority was lost", p->name, group);
     bool alive = seats_left(s, &old->roster, SIM_PEERS_MAX) != 0;
     if (alive && (gave_up(s) || !roster_same_names(&old->roster, now->roster))) s->forked = true;
+    s->era_sleeps |= quorum_is_broken(s, &old->roster);
     for (uint32_t i = 0; i < s->o.voters && !s->forked && !gave_up(s); i++) {
         const struct sim_peer *q = &s->peers[i];
         if (q->up && roster_is_member(&old->roster, q->name, q->id) &&

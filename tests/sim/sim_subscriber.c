@@ -82,6 +82,11 @@ static void tell_gap(struct sim *s, struct sim_subscriber *u, const struct sim_p
     SIM_TRACE(s, "%s TELLS subscriber %u %s: epoch=%" PRIu64 " seq=%" PRIu64, p->name, u->number,
               gap_names[gap], pos->epoch, pos->seq);
     SIM_COVER(s, GAPS);
+    if (gap == GAP_EPOCH_CHANGED && s->era_sleeps && !honest(s, u, pos, gap)) {
+        sim_fail_named(s, "given_up_returns", "%s serves an era whose voters were given up",
+                       p->name);
+        s->forked = true;
+    }
     if (!honest(s, u, pos, gap))
         sim_fail(s,
                  "%s tells subscriber %u of %s '%s', which is not so: it saw epoch %" PRIu64
