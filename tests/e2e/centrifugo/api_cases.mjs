@@ -137,7 +137,13 @@ for (const end of ['*', '-a', '-?', '-[ab]', '-{a,b}', '-none'])
     for (const name of ['a', 'a', 'b']) await s.subscriber(`${s.channel('plain')}.-${name}`);
     return s.api('channels', { pattern: `${s.channel('plain')}.${end}` });
   });
-add('info', async (s) => Object.fromEntries(Object.entries((await s.api('info', {})).result.nodes[0]).map(([key, value]) => [key, typeof value])));
+add('info', async (s) => {
+  // A zero may be left out of the reply, and Centrifugo counts only every few seconds.
+  await s.subscriber(s.channel('anon'));
+  const counted = (node) => node.uptime > 0 && node.num_subs > 0;
+  const node = await until('the server has counted', 20_000, async () => (await s.api('info', {})).result.nodes.find(counted));
+  return Object.fromEntries(Object.entries(node).map(([key, value]) => [key, typeof value]));
+});
 add('connections', async (s) => ({ status: (await s.http('/api/connections', json({ user: s.user }))).status }));
 add('rpc', async (s) => s.api('rpc', { method: 'a', params: { answer: '{"result":{"data":1}}' } }));
 add('rpc without a method', (s) => s.api('rpc', {}));
