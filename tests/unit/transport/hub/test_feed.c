@@ -800,6 +800,12 @@ static void nobody_is_placed_while_unread_history_may_move_the_key(void **state)
     fx_has(resume(c, "bbb", 500), "\"temporary\":true");
     fx_has(resume(c, "abc", 210), "\"temporary\":true");
     fx_has(history_since(c, "bbb", 500), "\"temporary\":true");
+    static const char request[] = "POST /api/history HTTP/1.1\r\nHost: h\r\n"
+                                  "Content-Length: 18\r\n\r\n{\"channel\":\"/t/k\"}";
+    struct fx_client *api = fx_client(f);
+    fx_feed(api, request, sizeof request - 1);
+    fx_has(fx_http(api), "topic has not been read yet");
+    fx_client_destroy(api);
     source.at.epoch = OTHER_PARTITION;
     arrive(f, 500, "2");
     source.at.unsure = false;
