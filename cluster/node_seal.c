@@ -17,9 +17,9 @@ uint32_t node_seal_groups_with(const struct node *n, const struct roster *names)
     return count;
 }
 
-/* @names has an id for a peer that is new to the group, in case it is not heard any more. Without
- * one, a wish waits for that peer, while a seat that is vacant in group 0 is vacant here too.
- * false: we must wait for a peer. */
+/* A peer that is new to the group and is not heard any more gets the id that @names has for it. If
+ * there is none, the operator's wish waits for that peer. But if @names are those of group 0, the
+ * seat is vacant there, and becomes vacant here. false: we must wait for a peer. */
 static bool fill_seats(const struct node *n, const struct vsr *v, const struct roster *names,
                        struct roster *to)
 {

@@ -4,8 +4,8 @@
  *     with one. That includes a log that was replaced: its new epoch needs a majority.
  * (2) A peer is starved if a ready peer has reported for FEED_STARVED_LOOKS that it reads more and
  *     fails less. Peers with the same problem are as good as each other, and all stay.
- * (3) A peer has caught up if it has read the history of its sources, and no peer reads more. Edges
- *     that take the feeds from their voter prefer such a one. */
+ * (3) A peer has caught up if it has read the history of its sources, and no peer is better as in
+ *     (2). An edge that takes the feeds from its voter prefers a voter that has caught up. */
 #ifndef DUN_TRANSPORT_LOOP_FEED_HEALTH_H
 #define DUN_TRANSPORT_LOOP_FEED_HEALTH_H
 
