@@ -11,8 +11,8 @@ dun_err node_disk_load(struct node *n, char *why, size_t why_size)
         if (vsr_disk_load(n->groups[g]) == DUN_OK) continue;
         (void)snprintf(
             why, why_size,
-            "store.dir: the state of group %u cannot be read; empty the directory to copy "
-            "from the other peers",
+            "store.dir: the state of group %u cannot be read; move the files out of the "
+            "directory and keep them, and this peer copies from the others",
             g);
         return DUN_E_CONFIG;
     }

@@ -78,7 +78,8 @@ void node_voters_check_eras(struct node *n)
     if (!outcast || needed || n->shared.diverged) return;
     dun_log(n->config.log, DUN_LOG_WARN,
             "given_up name=%s why=\"the cluster has begun a new era without this peer\" "
-            "remedy=\"none needed: it starts again and takes the others' history\"",
+            "remedy=\"it starts again with the others' history, and sets files with messages "
+            "aside\"",
             n->name);
     n->shared.diverged = true;
 }

@@ -140,6 +140,15 @@ groups:
           description: A full disk ends the peer. Provide four times store.max_memory.
           runbook: docs/troubleshooting.md#a-disk-is-full-slow-or-damaged
 
+      - alert: DunlinFilesSetAside
+        expr: dunlin_disk_aside_sets > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has set files aside, which may hold the only copy of some messages."
+          description: Read them with dunlin store salvage, and then remove them with dunlin store remove.
+          runbook: docs/troubleshooting.md#a-disk-is-full-slow-or-damaged
+
       - alert: DunlinClientsNearLimit
         expr: dunlin_clients / dunlin_clients_max > 0.8
         for: 10m

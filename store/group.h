@@ -79,6 +79,7 @@ struct store {
     uint32_t group_count, replicated_count; /* all groups; the first ones are replicated */
     uint32_t namespace_count;
     struct store_namespace *namespaces; /* each keeps its index */
+    bool one_namespace;                 /* see store_config */
     uint64_t shrinks;                   /* times that the history of one was shortened */
     uint64_t max_memory;
     uint32_t keys_max, channels_max, origins_max; /* of a group */

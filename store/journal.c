@@ -82,7 +82,7 @@ void journal_add_io(struct journal *j, enum journal_io_type type, struct journal
         j->batch_capacity = 2 * j->batch_capacity + 16;
         b->at = dun_realloc(b->at, j->batch_capacity * sizeof *b->at);
     }
-    b->at[b->count++] = (struct journal_io){type, file, offset, bytes};
+    b->at[b->count++] = (struct journal_io){type, file, offset, bytes, NULL};
     if (bytes != NULL) j->written_bytes += bytes->len;
 }
 
@@ -207,6 +207,33 @@ void journal_truncate(struct journal *j, uint32_t group, uint64_t head)
         g->cut_due = true;
     }
     g->changed = j->log_due = true;
+}
+
+bool journal_has_messages(const struct journal *j, uint32_t group)
+{
+    const struct journal_group *g = &j->groups[group];
+    /* Others may know that these are committed. */
+    for (uint64_t op = g->commit + 1; op <= g->tail.head; op++) {
+        struct store_op decoded;
+        dun_err e = store_op_decode(dun_blob_slice(journal_tail_at(&g->tail, op).op), &decoded);
+        DUN_ASSERT(e == DUN_OK);
+        if (decoded.type == STORE_OP_PUBLISH &&
+            store_internal_channel(decoded.publish.channel) == NULL)
+            return true;
+    }
+    return store_has_messages(j->config.store, group);
+}
+
+void journal_set_aside(struct journal *j, const char *reason)
+{
+    if (j->aside_asked || !rules_files_are_set_aside()) return;
+    j->aside_asked = j->log_due = true;
+    j->aside_reason = reason;
+}
+
+void journal_discard(struct journal *j, uint32_t group)
+{
+    if (journal_has_messages(j, group)) journal_set_aside(j, "replaced");
 }
 
 void journal_release(struct journal *j, uint32_t group)

@@ -14,6 +14,8 @@
  *     them. The caller reports no more than that.
  * (3) Memory is bounded when the disk stalls: a group that is too far ahead of the files stays as it
  *     is there, and gets a snapshot later.
+ * (4) A message leaves the files only by retention, or when a synced copy contains it. Files that are
+ *     replaced for any other reason are set aside first, and only the operator removes those.
  * All calls belong to the store's writer. */
 #ifndef DUN_STORE_JOURNAL_H
 #define DUN_STORE_JOURNAL_H
@@ -46,8 +48,12 @@ struct journal_config {
     struct dun_id id;    /* random: the peer's, unless it keeps the one of the files */
     bool always;         /* store.sync */
     bool restored;       /* the files may be old, or another peer's */
-    bool discard;        /* start empty, whatever they hold */
+    bool discard;        /* start empty; files with messages are set aside */
     uint64_t wall_ms;
+    /* Not NULL: gets each intact operation of the files that is not applied to the store, because it
+     * lies behind damage or is not known to be committed. The operation is borrowed. */
+    void (*left_out)(void *ctx, uint64_t time_ms, const struct store_op *op);
+    void *left_out_ctx;
     /* For tests; 0: as they ship. */
     uint64_t segment_bytes, step_bytes, backlog_bytes, keep_ms;
 };
@@ -109,6 +115,8 @@ void journal_truncate(struct journal *j, uint32_t group, uint64_t head);
 void journal_commit(struct journal *j, uint32_t group, uint64_t commit, uint64_t clock_ms);
 /* Views, votes and members, which only replication understands. */
 void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state);
+/* Call it before the group is reset for a history that may lack its messages. */
+void journal_discard(struct journal *j, uint32_t group);
 /* Call it before the group is replaced or reset in the store, and journal_replaced() after. */
 void journal_release(struct journal *j, uint32_t group);
 /* The store has the group as of operation @commit, and its log is empty. */
@@ -131,7 +139,10 @@ enum journal_io_type {
     JOURNAL_IO_SYNC,
     JOURNAL_IO_RENAME, /* a temporary file gets its final name */
     JOURNAL_IO_REMOVE,
-    JOURNAL_IO_SYNC_DIRECTORY
+    JOURNAL_IO_SYNC_DIRECTORY,
+    /* Keeps all files with a final name, as they are, where no other operation reaches them. None of
+     * them is written to afterwards, so a second link is as good as a copy. */
+    JOURNAL_IO_SET_ASIDE
 };
 
 struct journal_io {
@@ -139,6 +150,7 @@ struct journal_io {
     struct journal_file file;
     uint64_t offset;        /* WRITE, TRUNCATE */
     struct dun_blob *bytes; /* WRITE */
+    const char *reason;     /* SET_ASIDE: "damaged" or "replaced"; static */
 };
 
 /* Perform them in order. If one fails, end the process: after a failed sync nobody knows what the

@@ -1,6 +1,6 @@
 /* store/journal_batch.c: turns what has changed into a batch of file operations; see journal.h.
- * The order: snapshots; the log and its sync; the head and its sync; then the removal of what only
- * an older head needs. */
+ * The order: snapshots; setting files aside; the log and its sync; the head and its sync; then the
+ * removal of what only an older head needs. */
 #include "store/journal_internal.h"
 
 #include "base/assert.h"
@@ -162,6 +162,26 @@ static void write_head(struct journal *j, uint64_t wall_ms)
     j->has_head = true;
 }
 
+static void set_files_aside(struct journal *j)
+{
+    journal_add_io(j, JOURNAL_IO_SET_ASIDE, head_file, 0, NULL);
+    j->batch.at[j->batch.count - 1].reason = j->aside_reason;
+    j->aside_reason = NULL;
+    /* The last segment and the head must not be written to again. */
+    j->roll = true;
+    j->has_head = false;
+}
+
+static void name_repaired_snapshots(struct journal *j)
+{
+    for (uint32_t i = 0; i < j->group_count; i++) {
+        struct journal_file file = journal_snapshot_file(i, j->groups[i].snapshot.number);
+        file.temporary = true;
+        if (file.number != 0) journal_add_io(j, JOURNAL_IO_RENAME, file, 0, NULL);
+    }
+    j->repairing = false;
+}
+
 bool journal_starting(const struct journal *j)
 {
     return j->starting;
@@ -201,6 +221,8 @@ const struct journal_batch *journal_take(struct journal *j, uint64_t now_ms, uin
     j->log_in_flight =
         log_is_due(j, now_ms) || (running && (j->batch.count == 0 || any_base_due(j)));
     if (j->log_in_flight) {
+        if (j->aside_reason != NULL) set_files_aside(j);
+        if (j->repairing) name_repaired_snapshots(j);
         write_log(j, wall_ms);
         write_head(j, wall_ms);
         for (uint32_t i = 0; i < j->garbage_count; i++)

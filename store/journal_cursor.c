@@ -1,16 +1,39 @@
 /* store/journal_cursor.c: see the header. */
 #include "store/journal_cursor.h"
 
-enum { READ_BYTES = 256 << 10 };
+enum {
+    READ_BYTES = 256 << 10,
+    BLOCK_BYTES = 4096,
+    BAD_BLOCKS_MAX = 16, /* each may take the disk seconds; the file counts as ended then */
+};
 
 dun_err journal_cursor_fail(struct journal_cursor *c, const char *why)
 {
-    c->why = why;
+    c->why = c->bad_blocks != 0 ? "the disk cannot read it" : why;
     return DUN_E_MALFORMED;
 }
 
-/* The next @size bytes, or fewer at the end of the file. */
-static dun_err peek(struct journal_cursor *c, size_t size, struct dun_slice *out)
+/* A bad block fails the whole read, so the intact ones around it are read one by one. */
+static dun_err read_blocks(struct journal_cursor *c, uint64_t offset, uint8_t *to, size_t size,
+                           size_t *got)
+{
+    for (*got = 0; *got < size && c->bad_blocks < BAD_BLOCKS_MAX;) {
+        size_t want = BLOCK_BYTES - (size_t)((offset + *got) % BLOCK_BYTES), part = 0;
+        if (want > size - *got) want = size - *got;
+        dun_err e = c->reader->read(c->reader->ctx, c->name, offset + *got, to + *got, want, &part);
+        if (e == DUN_E_IO) {
+            memset(to + *got, 0, part = want);
+            c->bad_blocks++;
+        } else if (e != DUN_OK) {
+            return e;
+        }
+        *got += part;
+        if (part < want) break;
+    }
+    return DUN_OK;
+}
+
+dun_err journal_cursor_peek(struct journal_cursor *c, size_t size, struct dun_slice *out)
 {
     struct dun_buf *w = &c->window;
     size_t used = (size_t)(c->offset - c->window_offset);
@@ -22,7 +45,7 @@ static dun_err peek(struct journal_cursor *c, size_t size, struct dun_slice *out
         dun_buf_reserve(w, want);
         dun_err e = c->reader->read(c->reader->ctx, c->name, c->offset + w->len, w->data + w->len,
                                     want, &got);
-        if (e == DUN_E_IO) return journal_cursor_fail(c, "the disk cannot read it");
+        if (e == DUN_E_IO) e = read_blocks(c, c->offset + w->len, w->data + w->len, want, &got);
         if (e != DUN_OK) return e;
         w->len += got;
     }
@@ -30,13 +53,20 @@ static dun_err peek(struct journal_cursor *c, size_t size, struct dun_slice *out
     return DUN_OK;
 }
 
+void journal_cursor_seek(struct journal_cursor *c, struct journal_file file, uint64_t offset,
+                         uint64_t chain)
+{
+    journal_file_name(file, c->name);
+    c->offset = c->record_offset = c->window_offset = offset;
+    c->chain = chain;
+    c->window.len = c->bad_blocks = 0;
+}
+
 dun_err journal_cursor_open(struct journal_cursor *c, struct journal_file file, uint64_t offset)
 {
     struct dun_slice bytes;
-    journal_file_name(file, c->name);
-    c->offset = c->record_offset = c->window_offset = offset;
-    c->window.len = 0;
-    dun_err e = peek(c, JOURNAL_HEADER_SIZE, &bytes);
+    journal_cursor_seek(c, file, offset, c->chain);
+    dun_err e = journal_cursor_peek(c, JOURNAL_HEADER_SIZE, &bytes);
     if (e != DUN_OK) return e;
     if (bytes.len < JOURNAL_HEADER_SIZE) return journal_cursor_fail(c, "the file is cut short");
     e = journal_header_read(bytes, &c->header, &c->chain);
@@ -52,13 +82,13 @@ dun_err journal_cursor_next(struct journal_cursor *c, uint64_t *type, struct mp_
 {
     struct dun_slice bytes;
     c->record_offset = c->offset;
-    dun_err e = peek(c, JOURNAL_LENGTH_SIZE, &bytes);
+    dun_err e = journal_cursor_peek(c, JOURNAL_LENGTH_SIZE, &bytes);
     if (e != DUN_OK) return e;
     if (bytes.len == 0) return DUN_E_MORE;
     if (bytes.len < JOURNAL_LENGTH_SIZE) return journal_cursor_fail(c, "the file is cut short");
     size_t size = journal_record_size(bytes.data);
     if (size == 0) return journal_cursor_fail(c, "wrong length of a record");
-    e = peek(c, size, &bytes);
+    e = journal_cursor_peek(c, size, &bytes);
     if (e != DUN_OK) return e;
     if (bytes.len < size) return journal_cursor_fail(c, "the file ends within a record");
     if (!journal_record_open(bytes, &c->chain, body))

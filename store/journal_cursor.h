@@ -14,11 +14,20 @@ struct journal_cursor {
     const char *why;        /* after DUN_E_MALFORMED */
     struct dun_buf window;  /* of the file, from window_offset on */
     uint64_t window_offset;
+    uint32_t
+        bad_blocks; /* of this file, that the disk could not read; the window has zeros there */
 };
 
 /* Reads the header at @offset. Errors: DUN_E_MALFORMED; DUN_E_VERSION; those of the reader. */
 dun_err journal_cursor_open(struct journal_cursor *c, struct journal_file file,
                             uint64_t offset) DUN_MUST_USE;
+/* Goes on in @file with the record at @offset, which follows the checksum @chain. Reads no header. */
+void journal_cursor_seek(struct journal_cursor *c, struct journal_file file, uint64_t offset,
+                         uint64_t chain);
+/* The next @size bytes, or fewer at the end of the file; valid until the next call.
+ * Errors: those of the reader. */
+dun_err journal_cursor_peek(struct journal_cursor *c, size_t size,
+                            struct dun_slice *out) DUN_MUST_USE;
 /* @body is valid until the next call. Errors: DUN_E_MORE the file has ended; else as above. */
 dun_err journal_cursor_next(struct journal_cursor *c, uint64_t *type,
                             struct mp_reader *body) DUN_MUST_USE;

@@ -145,6 +145,32 @@ bool journal_record_open(struct dun_slice bytes, uint64_t *chain, struct mp_read
     return true;
 }
 
+uint64_t journal_stored_checksum(const uint8_t *end)
+{
+    return get_le(end - JOURNAL_CHECKSUM_SIZE, JOURNAL_CHECKSUM_SIZE);
+}
+
+uint64_t journal_record_checksum(struct dun_slice bytes, uint64_t chain)
+{
+    DUN_ASSERT(bytes.len > JOURNAL_LENGTH_SIZE + JOURNAL_CHECKSUM_SIZE);
+    size_t body = bytes.len - JOURNAL_LENGTH_SIZE - JOURNAL_CHECKSUM_SIZE;
+    struct dun_buf b = {0};
+    add_le(&b, body, JOURNAL_LENGTH_SIZE);
+    dun_buf_add(&b, bytes.data + JOURNAL_LENGTH_SIZE, body);
+    uint64_t sum = checksum(b.data, b.len, chain);
+    dun_buf_deinit(&b);
+    return sum;
+}
+
+bool journal_state_is_seed(struct dun_slice state)
+{
+    enum { NUMBERS = 6 }; /* the view, the last view entered, and the lineage */
+    struct mp_reader r = mp_reader(state);
+    for (int i = 0; i < NUMBERS; i++)
+        (void)mp_read_uint(&r);
+    return mp_read_bool(&r);
+}
+
 void journal_end_write(struct dun_buf *b, const struct journal_end *end)
 {
     mp_write_uint(b, end->batch);

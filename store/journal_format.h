@@ -76,6 +76,14 @@ size_t journal_record_size(const uint8_t *bytes);
 /* @bytes: one whole record. false: its checksum does not continue *@chain. */
 bool journal_record_open(struct dun_slice bytes, uint64_t *chain, struct mp_reader *body);
 
+/* The checksum that is stored in the bytes just before @end. */
+uint64_t journal_stored_checksum(const uint8_t *end);
+/* The checksum that the record @bytes should have after @chain, whatever it says its length is. */
+uint64_t journal_record_checksum(struct dun_slice bytes, uint64_t chain);
+
+/* Does the @state of a STATE record say that the group is a seed? */
+bool journal_state_is_seed(struct dun_slice state);
+
 void journal_end_write(struct dun_buf *b, const struct journal_end *end);
 bool journal_end_read(struct mp_reader *r, struct journal_end *out);
 

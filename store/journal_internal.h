@@ -77,6 +77,14 @@ struct journal {
     struct journal_file *garbage; /* removed after the next write of the head */
     uint32_t garbage_count;
 
+    /* The files are set aside once at most. Only a group that is still as it was read from them can be
+     * discarded, so the first time keeps all such groups. */
+    bool aside_asked;
+    const char *aside_reason; /* not NULL: the next write of the log sets them aside first */
+    /* Damaged files are being replaced. The new snapshots keep their temporary names until all are
+     * written, so a start that is interrupted leaves nothing that the next one would keep. */
+    bool repairing;
+
     bool starting, stopping, stopped;
     bool log_due, commit_due;
     bool complete, complete_in_flight; /* as the files say; as they will */
@@ -104,6 +112,8 @@ void journal_add_segment(struct journal *j, struct journal_segment s);
 void journal_set_stale(struct journal *j, uint32_t group, bool stale);
 /* The next batch begins the group anew in the log, from @snapshot. */
 void journal_rebase(struct journal *j, uint32_t group, struct journal_snapshot snapshot);
+bool journal_has_messages(const struct journal *j, uint32_t group); /* of the application */
+void journal_set_aside(struct journal *j, const char *reason);
 void journal_trim(struct journal *j, uint32_t group);
 void journal_writer_abort(struct journal_writer *w);
 bool journal_will_be_complete(const struct journal *j);

@@ -14,6 +14,8 @@
     X(SEED_KEEPS_VIEW, seed_keeps_view, "a seed is offered as the whole log of its view")      \
     X(DAMAGE_TAKEN_AS_TORN, damage_taken_as_torn, "bad bytes before the promised end are cut") \
     X(RENAME_BEFORE_SYNC, rename_before_sync, "a snapshot is used before it is synced")        \
+    X(FILES_DISCARDED, files_discarded, "files are replaced without being set aside")          \
+    X(HOLE_IS_IGNORED, hole_is_ignored, "a lost record is taken to have replaced nothing")     \
     X(POWER_CUT_KEEPS_EPOCH, power_cut_keeps_epoch,                                            \
       "an era that starts from a seed keeps the epoch")
 
@@ -60,6 +62,18 @@ static inline bool rules_promised_end_is_needed(void)
 static inline bool rules_sync_before_rename(void)
 {
     return !DUN_MUTATE(MUTATION_RENAME_BEFORE_SYNC);
+}
+
+/* Files that are damaged, or whose history gives way to another, may be the only copy. */
+static inline bool rules_files_are_set_aside(void)
+{
+    return !DUN_MUTATE(MUTATION_FILES_DISCARDED);
+}
+
+/* A record that damage has taken may have replaced what the records before it say of a group. */
+static inline bool rules_hole_makes_suspects(void)
+{
+    return !DUN_MUTATE(MUTATION_HOLE_IS_IGNORED);
 }
 
 /* A seed may lack acknowledged messages, so an era that starts from one gives a new epoch. */

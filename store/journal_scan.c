@@ -9,9 +9,13 @@
 
 #include <stdio.h>
 
+/* At most, in the first batch of a directory: the header and the END; the records of a group. */
+enum { FIRST_BATCH_BYTES = 200, EMPTY_GROUP_BYTES = 64 };
+
 struct promise {
     uint64_t batch; /* 0: the slot is bad */
     uint64_t first_segment, segment, offset, chain;
+    struct dun_id id;
 };
 
 /* The state of the pass. */
@@ -21,6 +25,8 @@ struct pass {
     struct journal_base open[DUN_GROUPS_MAX]; /* with those of the unfinished batch */
     bool bases_changed;
     struct journal_point promised; /* batch 0: not reached */
+    bool chain_broken;             /* an intact segment does not follow the one before it */
+    bool has_history;              /* a segment is longer than any first batch */
 };
 
 void journal_scan_damage(struct journal_scan *s, const char *file, uint64_t offset, const char *why)
@@ -52,8 +58,7 @@ bool journal_scan_has(const struct journal_scan *s, struct journal_file file)
     return false;
 }
 
-/* The lowest segment from @least on; 0: none. */
-static uint64_t lowest_segment(const struct journal_scan *s, uint64_t least)
+uint64_t journal_scan_segment_from(const struct journal_scan *s, uint64_t least)
 {
     uint64_t lowest = 0;
     for (uint32_t i = 0; i < s->file_count; i++) {
@@ -77,6 +82,7 @@ static dun_err read_slot(struct journal_cursor *c, uint32_t slot, struct promise
     p.segment = mp_read_uint(&r);
     p.offset = mp_read_uint(&r);
     p.chain = mp_read_uint(&r);
+    p.id = c->header.id;
     if (type == JOURNAL_PROMISE && mp_at_end(&r) && p.first_segment != 0) *out = p;
     return DUN_OK;
 }
@@ -92,21 +98,30 @@ static dun_err read_head(struct journal_scan *s, struct pass *p)
     }
     s->spare_slot = slots[0].batch > slots[1].batch;
     p->promise = slots[s->spare_slot ^ 1];
+    s->head_id = p->promise.id;
     return DUN_OK;
 }
 
-static bool read_base(struct journal_scan *s, struct pass *p, struct mp_reader *r)
+void journal_scan_add_run(struct journal_scan *s, uint64_t segment, struct journal_hole hole)
+{
+    const struct journal_cursor *c = &s->cursor;
+    s->runs = dun_realloc(s->runs, (s->run_count + 1) * sizeof *s->runs);
+    s->runs[s->run_count++] =
+        (struct journal_run){segment, c->offset, c->offset, c->chain, c->header.wall_ms, hole};
+}
+
+bool journal_scan_base(const struct journal_scan *s, uint64_t segment, struct mp_reader *r,
+                       struct journal_base bases[DUN_GROUPS_MAX])
 {
     uint64_t group = mp_read_uint(r);
-    struct journal_base base = {s->cursor.header.number, s->cursor.record_offset, {0}};
+    struct journal_base base = {segment, s->cursor.record_offset, {0}};
     base.snapshot.number = mp_read_uint(r);
     base.snapshot.op = mp_read_uint(r);
     base.snapshot.checksum = mp_read_uint(r);
     if (!mp_at_end(r) || group >= DUN_GROUPS_MAX ||
         (base.snapshot.number == 0) != (base.snapshot.op == 0))
         return false;
-    p->open[group] = base;
-    p->bases_changed = true;
+    bases[group] = base;
     return true;
 }
 
@@ -137,12 +152,17 @@ static dun_err read_segment(struct journal_scan *s, struct pass *p, uint64_t num
     dun_err e = journal_cursor_open(c, journal_segment_file(number), 0);
     if (e != DUN_OK) return e;
     s->report->format = c->header.format;
-    if (number != s->first_segment && c->header.previous != previous)
+    p->chain_broken = number != s->first_segment && c->header.previous != previous;
+    if (p->chain_broken)
         return journal_cursor_fail(c, "the segment before it is cut short, or of another log");
-    while ((e = journal_cursor_next(c, &type, &r)) == DUN_OK)
-        if ((type == JOURNAL_BASE && !read_base(s, p, &r)) ||
+    journal_scan_add_run(s, number, (struct journal_hole){0});
+    while ((e = journal_cursor_next(c, &type, &r)) == DUN_OK) {
+        p->bases_changed |= type == JOURNAL_BASE;
+        if ((type == JOURNAL_BASE && !journal_scan_base(s, number, &r, p->open)) ||
             (type == JOURNAL_END && !read_end(s, p, &r)))
             return journal_cursor_fail(c, "malformed record");
+        s->runs[s->run_count - 1].end = c->offset;
+    }
     return e;
 }
 
@@ -150,7 +170,7 @@ static dun_err read_segment(struct journal_scan *s, struct pass *p, uint64_t num
 static dun_err read_log(struct journal_scan *s, struct pass *p)
 {
     struct journal_cursor *c = &s->cursor;
-    uint64_t number = lowest_segment(s, p->promise.first_segment);
+    uint64_t number = journal_scan_segment_from(s, p->promise.first_segment);
     s->first_segment = number;
     if (number == 0) number = p->promise.first_segment;
     for (; journal_scan_has(s, journal_segment_file(number)); number++) {
@@ -165,12 +185,37 @@ static dun_err read_log(struct journal_scan *s, struct pass *p)
     return DUN_OK;
 }
 
+/* Without a head, only its length tells a damaged log from a first batch that was torn. */
+static dun_err look_for_history(struct journal_scan *s, struct pass *p)
+{
+    const struct journal_reader *reader = s->cursor.reader;
+    uint64_t first_batch_max = FIRST_BATCH_BYTES + (uint64_t)s->group_count * EMPTY_GROUP_BYTES;
+    for (uint32_t i = 0; i < s->file_count && !p->has_history; i++) {
+        char name[JOURNAL_NAME_SIZE];
+        uint8_t byte = 0;
+        size_t got = 0;
+        if (s->files[i].kind != JOURNAL_SEGMENT) continue;
+        journal_file_name(s->files[i], name);
+        dun_err e = reader->read(reader->ctx, name, first_batch_max, &byte, 1, &got);
+        if (e != DUN_OK && e != DUN_E_IO) return e;
+        p->has_history = e == DUN_E_IO || got != 0;
+    }
+    return DUN_OK;
+}
+
 /* The first batch is written before the head, and holds nothing. */
-static bool never_started(const struct journal_scan *s)
+static bool never_started(const struct journal_scan *s, const struct pass *p)
 {
     for (uint32_t i = 0; i < s->file_count; i++)
         if (!s->files[i].temporary && (s->files[i].kind != JOURNAL_SEGMENT)) return false;
-    return s->last.end.batch <= 1;
+    return s->last.end.batch <= 1 && !p->has_history;
+}
+
+/* A torn batch begins one segment at most, and that one continues the log. Anything else comes from
+ * old files that were copied over newer ones. */
+static bool has_later_log(const struct journal_scan *s, const struct pass *p)
+{
+    return p->chain_broken || journal_scan_segment_from(s, p->promise.segment + 2) != 0;
 }
 
 static void judge(struct journal_scan *s, const struct pass *p)
@@ -178,7 +223,7 @@ static void judge(struct journal_scan *s, const struct pass *p)
     const struct journal_cursor *c = &s->cursor;
     uint64_t last = s->last.end.batch, promised = p->promised.end.batch;
     uint64_t spare = (uint64_t)s->spare_slot * JOURNAL_SLOT_SIZE;
-    if (never_started(s)) {
+    if (never_started(s, p)) {
         s->last = (struct journal_point){0};
     } else if (p->good_slots == 0) {
         journal_scan_damage(s, "head", 0,
@@ -188,7 +233,7 @@ static void judge(struct journal_scan *s, const struct pass *p)
             journal_scan_damage(s, c->name, c->record_offset, c->why);
     } else if (p->good_slots == 1 && last == promised) {
         journal_scan_damage(s, "head", spare, "a slot is bad");
-    } else if (p->good_slots == 2 && last > promised + 1) {
+    } else if (p->good_slots == 2 && (last > promised + 1 || has_later_log(s, p))) {
         journal_scan_damage(s, "head", 0, "the file is older than the log");
     } else if (p->good_slots == 2) {
         s->last = p->promised;
@@ -209,6 +254,7 @@ dun_err journal_scan(struct journal_scan *s)
     dun_err e = reader->list(reader->ctx, add_file, s);
     if (e == DUN_OK) e = read_head(s, p);
     if (e == DUN_OK) e = read_log(s, p);
+    if (e == DUN_OK && !s->has_head) e = look_for_history(s, p);
     if (e == DUN_OK) judge(s, p);
     dun_free(p);
     return e;
@@ -218,4 +264,5 @@ void journal_scan_deinit(struct journal_scan *s)
 {
     journal_cursor_deinit(&s->cursor);
     dun_free(s->files);
+    dun_free(s->runs);
 }

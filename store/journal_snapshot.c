@@ -77,7 +77,7 @@ static void finish(struct journal_writer *w)
     journal_record_end(&b, start, &w->made.checksum);
     append(w, &b);
     if (rules_sync_before_rename()) journal_add_io(j, JOURNAL_IO_SYNC, temporary_file(w), 0, NULL);
-    journal_add_io(j, JOURNAL_IO_RENAME, temporary_file(w), 0, NULL);
+    if (!j->repairing) journal_add_io(j, JOURNAL_IO_RENAME, temporary_file(w), 0, NULL);
     store_stream_out_destroy(w->stream);
     dun_buf_deinit(&w->blank);
     w->stream = NULL;

@@ -43,6 +43,7 @@ dun_err store_create(struct store **out, const struct store_config *c)
     dun_err e = check_namespaces(c->namespaces, c->namespace_count);
     if (e != DUN_OK) return e;
     struct store *s = dun_calloc(1, sizeof *s);
+    s->one_namespace = c->one_namespace;
     s->replicated_count = c->group_count;
     s->group_count = c->group_count + c->feed_count;
     s->namespace_count = c->namespace_count;
@@ -91,6 +92,7 @@ uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
 
 const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel)
 {
+    if (s->one_namespace) channel.len = 0;
     return store_namespace_find(s->namespaces, s->namespace_count, channel);
 }
 
@@ -437,6 +439,23 @@ void store_stats(const struct store *s, struct store_stats *out)
                                 .expired = s->expired};
     uint64_t counted = store_counted(s);
     if (counted > s->max_memory) out->over_bytes = counted - s->max_memory;
+}
+
+bool store_has_messages(const struct store *s, uint32_t group)
+{
+    const struct store_group *g = &s->groups[group];
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+        DUN_LIST_EACH (m, &g->fifos[ns].msgs, const struct store_msg, fifo)
+            if (store_internal_channel(dun_slice(m->channel, m->channel_len)) == NULL) return true;
+    return false;
+}
+
+void store_each_message(const struct store *s, uint32_t group,
+                        void (*each)(void *arg, const struct store_msg *m), void *arg)
+{
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+        DUN_LIST_EACH (m, &s->groups[group].fifos[ns].msgs, const struct store_msg, fifo)
+            each(arg, m);
 }
 
 void store_reset(struct store *s, uint32_t group)

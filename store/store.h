@@ -41,6 +41,7 @@ struct store_config {
     const struct store_namespace *namespaces; /* copied; entry "" required */
     uint32_t namespace_count;
     uint64_t max_memory;  /* bytes of retained messages, channels and keys */
+    bool one_namespace;   /* all channels belong to the entry "", whatever their names say */
     uint8_t hash_key[16]; /* keys the tables against flooding; any value */
     /* Entries of a group's tables, the same on every peer; 0: the most. Lower in the
      * simulator, whose short runs must fill them. */
@@ -185,6 +186,13 @@ dun_err store_read(const struct store *s, uint32_t group, struct dun_slice chann
  * with a reference for the caller. Returns their number. */
 uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
                           uint64_t last_seq, struct store_msg **out, uint32_t max);
+
+/* Does @group retain a message of the application? The peers' own channels do not count. */
+bool store_has_messages(const struct store *s, uint32_t group);
+
+/* Calls @each with the retained messages of @group, by namespace and then oldest first. */
+void store_each_message(const struct store *s, uint32_t group,
+                        void (*each)(void *arg, const struct store_msg *m), void *arg);
 
 /* Empties a group: a recovering peer starts from nothing, or a feed reads its source anew. */
 void store_reset(struct store *s, uint32_t group);

@@ -21,6 +21,7 @@ static void drop_seed(struct vsr *v)
     vsr_fetch_stop(v);
     vsr_stream_in_drop(v);
     vsr_snapshots_drop(v);
+    journal_discard(v->shared->journal, v->group);
     store_reset(v->shared->store, v->group);
     if (!vsr_promised(v)) v->view = (struct vsr_view){0, 0};
     v->log_view = (struct vsr_view){0, 0};

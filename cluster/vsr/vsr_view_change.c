@@ -70,8 +70,8 @@ static bool diverged(struct vsr *v, uint32_t from, uint64_t head)
 {
     if (v->commit <= head) return false;
     dun_log(v->shared->log, DUN_LOG_ERROR,
-            "history_differs group=%u peer=%s committed=%llu its_head=%llu remedy=\"none needed: "
-            "this peer starts again and takes the others' history\"",
+            "history_differs group=%u peer=%s committed=%llu its_head=%llu remedy=\"this peer "
+            "starts again with the others' history, and sets its files aside\"",
             v->group, v->shared->replicas.names[from], (unsigned long long)v->commit,
             (unsigned long long)head);
     v->shared->diverged = true;

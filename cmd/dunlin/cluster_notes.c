@@ -141,6 +141,12 @@ static void note_peers(const struct notes *n, const char *key, struct dun_buf *d
                      "stop all peers of the cluster that is to go, then start them again",
                      "%.*s and %.*s have unrelated histories", (int)name.len,
                      (const char *)name.data, (int)other.len, (const char *)other.data);
+        long long aside = number(member(report, "disk"), "aside");
+        if (aside > 0)
+            add_note(n, DOCTOR_WARN, "set_aside", "see dunlin store list, on that host",
+                     "%.*s has set files aside %lld time%s, which may hold the only copy of some "
+                     "messages",
+                     (int)name.len, (const char *)name.data, aside, aside == 1 ? "" : "s");
         if (!is_true(report, "file_differs")) continue;
         if (differ->len > 0) dun_buf_byte(differ, ',');
         dun_buf_slice(differ, name);

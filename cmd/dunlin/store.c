@@ -1,15 +1,19 @@
-/* cmd/dunlin/store.c: verifies and describes a data directory. It reads the files with the code of a
- * start, into a store that keeps no messages, and writes nothing. */
+/* cmd/dunlin/store.c: verifies a data directory, and handles what a peer has set aside in it.
+ * It reads the files with the code of a start. Only `remove` changes anything. */
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "cmd/dunlin/store_salvage.h"
 #include "transport/codec/json_obj.h"
 #include "transport/disk/directory.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <unistd.h>
 
 static const struct {
     const char *word, *meaning;
@@ -19,8 +23,8 @@ static const struct {
     [JOURNAL_SHORT] = {"incomplete", "intact, but the last messages may be missing; the peer "
                                      "takes a new id, and fetches them from the others"},
     [JOURNAL_DAMAGED] = {"damaged",
-                         "a start keeps the intact part, fetches the rest from the other "
-                         "peers, and replaces the files; without others, restore a backup"},
+                         "a start sets the files aside, keeps their intact part, and fetches the "
+                         "rest from the other voters; without others, the peer does not start"},
 };
 
 static void print_text(const struct journal_report *r, const char *id, const struct store_stats *s)
@@ -84,16 +88,105 @@ static int check(struct directory *d, struct store *store, bool json)
                                                                                 : EXIT_FINE;
 }
 
+/* check and salvage. The store of a check keeps no messages, and that of a salvage all. */
+static int read_directory(const char *path, bool salvages, bool json)
+{
+    char why[512];
+    struct directory *d = NULL;
+    struct store *store = NULL;
+    struct store_namespace all = {.history_size = salvages ? DUN_HISTORY_SIZE_MAX : 0,
+                                  .history_ttl_ms = UINT64_MAX / 4};
+    struct store_config c = {.group_count = DUN_GROUPS_DEFAULT,
+                             .namespaces = &all,
+                             .namespace_count = 1,
+                             .one_namespace = true,
+                             .max_memory = UINT64_MAX / 2};
+    if (sodium_init() < 0) return args_fail(EXIT_SYSTEM, "the system gives no random bytes");
+    if (directory_open(&d, path, false, why, sizeof why) != DUN_OK)
+        return args_fail(EXIT_SYSTEM, "%s", why);
+    randombytes_buf(c.hash_key, sizeof c.hash_key);
+    dun_err e = store_create(&store, &c);
+    DUN_ASSERT(e == DUN_OK);
+    int status = salvages ? store_salvage(d, path, store) : check(d, store, json);
+    store_destroy(store);
+    directory_close(d);
+    return status;
+}
+
+struct listing {
+    const char *path;
+    bool json;
+    uint32_t count;
+};
+
+static void print_set(void *arg, const struct aside *set)
+{
+    struct listing *l = arg;
+    l->count++;
+    if (l->json)
+        printf("{\"name\":\"%s\",\"bytes\":%" PRIu64 "}\n", set->name, set->bytes);
+    else
+        printf("%s/%s  %" PRIu64 " bytes\n", l->path, set->name, set->bytes);
+}
+
+/* @path has no slash at its end. */
+static int list_sets(const char *path, bool json)
+{
+    struct listing listing = {path, json, 0};
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), status = EXIT_FINE;
+    if (dir < 0 || aside_list(dir, print_set, &listing) != 0)
+        status = args_fail(EXIT_SYSTEM, "%s: %s; name store.dir, as root or as the peer's user",
+                           path, strerror(errno));
+    else if (listing.count == 0 && !json)
+        puts("nothing is set aside");
+    if (dir >= 0) close(dir);
+    return status;
+}
+
+static int remove_set(char *path)
+{
+    char *slash = strrchr(path, '/');
+    if (slash != NULL) *slash = '\0';
+    int dir = open(slash != NULL ? path : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (slash != NULL) *slash = '/';
+    int error = dir < 0 || aside_remove(dir, slash != NULL ? slash + 1 : path) != 0 ? errno : 0;
+    if (dir >= 0) close(dir);
+    if (error == ENOENT)
+        return args_fail(EXIT_REFUSED,
+                         "%s was not set aside; name a line of: dunlin store list DIR", path);
+    if (error != 0) return args_fail(EXIT_SYSTEM, "%s: %s", path, strerror(error));
+    printf("removed %s\n", path);
+    return EXIT_FINE;
+}
+
+static int run_action(const char *action, char *path, bool json)
+{
+    for (size_t len = strlen(path); len > 1 && path[len - 1] == '/'; len--)
+        path[len - 1] = '\0';
+    if (strcmp(action, "check") == 0) return read_directory(path, false, json);
+    if (strcmp(action, "salvage") == 0) return read_directory(path, true, json);
+    if (strcmp(action, "list") == 0) return list_sets(path, json);
+    if (strcmp(action, "remove") == 0) return remove_set(path);
+    return args_fail(EXIT_USAGE, "unknown action \"%s\"; use check, list, salvage or remove",
+                     action);
+}
+
 int dunlin_store(int argc, char **argv)
 {
     bool json = false;
     const struct args_opt opts[] = {{"json", OPT_FLAG, NULL, "print JSON", &json, 0, 0}};
     const struct args args = {
-        .usage = "store check DIR",
+        .usage = "store check|list|salvage|remove DIR",
         .summary =
-            "Verifies every checksum of a data directory (store.dir) or of its backup, and\n"
-            "says what a peer would do with it. It changes nothing. The peer must be stopped.",
-        .more = "Exit status: 0 intact, 1 damaged or empty, 71 it cannot be read, or is in use.",
+            "check DIR     verifies every checksum of a data directory (store.dir) that no peer\n"
+            "              uses, and says what a peer would do with it\n"
+            "list DIR      lists the files that a peer has set aside in its data directory\n"
+            "salvage DIR   prints every intact message of such a set, or of a data directory that\n"
+            "              no peer uses, as lines of JSON\n"
+            "remove DIR    deletes one such set for good; the others change nothing",
+        .more =
+            "Exit status: 0 success; 1 check: damaged or empty, salvage: empty, remove: no such\n"
+            "set; 71 it cannot be read, or is in use.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_min = 2,
@@ -102,23 +195,9 @@ int dunlin_store(int argc, char **argv)
     struct args_parsed p;
     int status = 0;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
-    if (strcmp(p.words[0], "check") != 0)
-        return args_fail(EXIT_USAGE, "unknown action \"%s\"; use: store check DIR", p.words[0]);
-    if (sodium_init() < 0) return args_fail(EXIT_SYSTEM, "the system gives no random bytes");
-    char why[512];
-    struct directory *d = NULL;
-    if (directory_open(&d, p.words[1], false, why, sizeof why) != DUN_OK)
-        return args_fail(EXIT_SYSTEM, "%s", why);
-    struct store *store = NULL;
-    struct store_config c = {.group_count = DUN_GROUPS_DEFAULT,
-                             .namespaces = &(struct store_namespace){.history_size = 0},
-                             .namespace_count = 1,
-                             .max_memory = UINT64_MAX / 2};
-    randombytes_buf(c.hash_key, sizeof c.hash_key);
-    dun_err e = store_create(&store, &c);
-    DUN_ASSERT(e == DUN_OK);
-    status = check(d, store, json);
-    store_destroy(store);
-    directory_close(d);
+    struct dun_buf path = {0};
+    dun_buf_add(&path, p.words[1], strlen(p.words[1]) + 1);
+    status = run_action(p.words[0], (char *)path.data, json);
+    dun_buf_deinit(&path);
     return status;
 }

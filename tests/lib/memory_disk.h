@@ -35,6 +35,8 @@ struct memory_names {
 /* Zero-initialise to start. */
 struct memory_disk {
     struct memory_names now, synced, changes;
+    struct memory_names aside; /* the files that were set aside last; they share their inodes */
+    uint32_t aside_count;
 };
 
 static inline void memory_inode_forget_writes(struct memory_inode *f)
@@ -89,6 +91,7 @@ static inline void memory_disk_deinit(struct memory_disk *d)
     memory_names_clear(&d->now);
     memory_names_clear(&d->synced);
     memory_names_clear(&d->changes);
+    memory_names_clear(&d->aside);
 }
 
 static inline struct memory_inode *memory_disk_find(const struct memory_disk *d, const char *name)
@@ -148,6 +151,22 @@ static inline void memory_disk_sync_names(struct memory_disk *d, struct dun_prng
     memory_names_clear(&d->changes);
 }
 
+static inline void memory_disk_set_aside(struct memory_disk *d)
+{
+    memory_names_clear(&d->aside);
+    for (uint32_t i = 0; i < d->now.count; i++)
+        if (strchr(d->now.at[i].name, '.') == NULL)
+            memory_names_add(&d->aside, d->now.at[i].name, d->now.at[i].inode);
+    memory_disk_sync_names(d, NULL);
+    d->aside_count++;
+}
+
+/* A directory to read them from. It borrows from @d, and needs no deinit. */
+static inline struct memory_disk memory_disk_aside(const struct memory_disk *d)
+{
+    return (struct memory_disk){.now = d->aside};
+}
+
 static inline void memory_disk_perform(struct memory_disk *d, const struct journal_io *io)
 {
     char name[JOURNAL_NAME_SIZE], final[JOURNAL_NAME_SIZE];
@@ -162,6 +181,8 @@ static inline void memory_disk_perform(struct memory_disk *d, const struct journ
         memory_disk_name(d, name, NULL);
     } else if (io->type == JOURNAL_IO_SYNC_DIRECTORY) {
         memory_disk_sync_names(d, NULL);
+    } else if (io->type == JOURNAL_IO_SET_ASIDE) {
+        memory_disk_set_aside(d);
     } else if (f == NULL) {
         DUN_UNREACHABLE();
     } else if (io->type == JOURNAL_IO_RENAME) {
@@ -223,9 +244,10 @@ static inline void memory_disk_copy(struct memory_disk *to, const struct memory_
         memory_disk_put(to, from->now.at[i].name, dun_buf_view(&from->now.at[i].inode->data));
 }
 
-enum memory_damage { MEMORY_FLIP, MEMORY_CUT, MEMORY_DELETE, MEMORY_DAMAGES };
+enum memory_damage { MEMORY_FLIP, MEMORY_CUT, MEMORY_DELETE, MEMORY_ZERO, MEMORY_DAMAGES };
+enum { MEMORY_SECTOR = 256 };
 
-/* @at: the bit to flip, or the length to keep; within the file. */
+/* @at: the bit to flip, the length to keep, or where a sector of zeros begins; within the file. */
 static inline void memory_disk_damage(struct memory_disk *d, uint32_t file, enum memory_damage how,
                                       uint64_t at)
 {
@@ -233,6 +255,8 @@ static inline void memory_disk_damage(struct memory_disk *d, uint32_t file, enum
     struct dun_buf b = {0};
     dun_buf_slice(&b, dun_buf_view(&old.inode->data));
     if (how == MEMORY_FLIP && b.data != NULL) b.data[at / 8] ^= (uint8_t)(1 << at % 8);
+    for (size_t i = at; how == MEMORY_ZERO && i < b.len && i < at + MEMORY_SECTOR; i++)
+        b.data[i] = 0;
     if (how == MEMORY_CUT) b.len = (size_t)at;
     memory_disk_put(d, old.name, dun_buf_view(&b));
     if (how == MEMORY_DELETE) memory_disk_name(d, old.name, NULL);

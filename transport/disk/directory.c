@@ -142,12 +142,12 @@ dun_err directory_read(struct directory *d, const struct journal_config *c, stru
     if (e == DUN_E_VERSION)
         (void)snprintf(why, why_size,
                        "%s/%s has format %u, and this release reads up to %d; run the release that "
-                       "wrote it, or empty the directory to copy from the other peers",
+                       "wrote it, or move the files away to copy from the other peers",
                        d->path, report->file, report->format, JOURNAL_FORMAT);
     else if (e == DUN_E_CONFLICT)
         (void)snprintf(
             why, why_size,
-            "%s: %s (%s, with %u groups); use this peer's own directory, empty this one, "
+            "%s: %s (%s, with %u groups); use this peer's own directory, move these files away, "
             "or start once with --restored if it is a backup",
             d->path, report->why, report->end.name, report->end.group_count);
     else if (e != DUN_OK)
@@ -185,8 +185,10 @@ static int remove_file(struct directory *d, const char *name)
 }
 
 /* Negative: it failed, see errno. */
-static int perform(struct directory *d, const struct journal_io *io, const char *name)
+static int perform(struct directory *d, const struct journal_io *io,
+                   struct directory_outcome *outcome)
 {
+    const char *name = outcome->file;
     int fd = -1;
     switch (io->type) {
     case JOURNAL_IO_CREATE:
@@ -201,33 +203,46 @@ static int perform(struct directory *d, const struct journal_io *io, const char 
     case JOURNAL_IO_RENAME: return rename_file(d, io->file, name);
     case JOURNAL_IO_REMOVE: return remove_file(d, name);
     case JOURNAL_IO_SYNC_DIRECTORY: return fsync(d->fd);
+    case JOURNAL_IO_SET_ASIDE: return aside_create(d->fd, io->reason, outcome->aside);
     }
     DUN_UNREACHABLE();
 }
 
 dun_err directory_perform(struct directory *d, const struct journal_batch *batch,
-                          struct directory_failure *failure)
+                          struct directory_outcome *outcome)
 {
     static const char *const calls[] = {
-        [JOURNAL_IO_CREATE] = "create",      [JOURNAL_IO_WRITE] = "write",
-        [JOURNAL_IO_TRUNCATE] = "truncate",  [JOURNAL_IO_SYNC] = "sync",
-        [JOURNAL_IO_RENAME] = "rename",      [JOURNAL_IO_REMOVE] = "remove",
-        [JOURNAL_IO_SYNC_DIRECTORY] = "sync"};
+        [JOURNAL_IO_CREATE] = "create",       [JOURNAL_IO_WRITE] = "write",
+        [JOURNAL_IO_TRUNCATE] = "truncate",   [JOURNAL_IO_SYNC] = "sync",
+        [JOURNAL_IO_RENAME] = "rename",       [JOURNAL_IO_REMOVE] = "remove",
+        [JOURNAL_IO_SYNC_DIRECTORY] = "sync", [JOURNAL_IO_SET_ASIDE] = "set aside"};
+    outcome->aside[0] = '\0';
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct journal_io *io = &batch->at[i];
-        journal_file_name(io->file, failure->file);
-        if (perform(d, io, failure->file) >= 0) continue;
-        failure->error = errno;
-        failure->call = calls[io->type];
-        failure->offset = io->offset;
-        if (io->type == JOURNAL_IO_SYNC_DIRECTORY) failure->file[0] = '\0';
+        journal_file_name(io->file, outcome->file);
+        if (perform(d, io, outcome) >= 0) continue;
+        outcome->error = errno;
+        outcome->call = calls[io->type];
+        outcome->offset = io->offset;
+        if (io->type == JOURNAL_IO_SYNC_DIRECTORY || io->type == JOURNAL_IO_SET_ASIDE)
+            outcome->file[0] = '\0';
         return DUN_E_IO;
     }
     return DUN_OK;
 }
 
-uint64_t directory_free_bytes(const struct directory *d)
+static void count_aside(void *arg, const struct aside *set)
 {
+    struct directory_space *space = arg;
+    space->aside_count++;
+    space->aside_bytes += set->bytes;
+}
+
+struct directory_space directory_space(const struct directory *d)
+{
+    struct directory_space space = {0};
     struct statvfs s;
-    return fstatvfs(d->fd, &s) == 0 ? (uint64_t)s.f_bavail * s.f_frsize : 0;
+    if (fstatvfs(d->fd, &s) == 0) space.free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
+    (void)aside_list(d->fd, count_aside, &space); /* a disk that fails shows in the next write */
+    return space;
 }

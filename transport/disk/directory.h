@@ -7,6 +7,7 @@
 #define DUN_TRANSPORT_DISK_DIRECTORY_H
 
 #include "store/journal.h"
+#include "transport/disk/aside.h"
 
 enum { DIRECTORY_FILES_MAX = 6 }; /* open at a time */
 
@@ -21,7 +22,9 @@ void directory_close(struct directory *d); /* NULL is fine */
 dun_err directory_read(struct directory *d, const struct journal_config *c, struct journal **out,
                        struct journal_report *report, char *why, size_t why_size) DUN_MUST_USE;
 
-struct directory_failure {
+struct directory_outcome {
+    char aside[ASIDE_NAME_SIZE]; /* not "": the batch has set the files aside under this name */
+    /* After a failure: */
     const char *call; /* static */
     char file[JOURNAL_NAME_SIZE];
     uint64_t offset;
@@ -30,7 +33,13 @@ struct directory_failure {
 
 /* Errors: DUN_E_IO; nothing more may be written then. */
 dun_err directory_perform(struct directory *d, const struct journal_batch *batch,
-                          struct directory_failure *failure) DUN_MUST_USE;
-uint64_t directory_free_bytes(const struct directory *d); /* on its file system */
+                          struct directory_outcome *outcome) DUN_MUST_USE;
+
+struct directory_space {
+    uint64_t free_bytes; /* on its file system */
+    uint64_t aside_count, aside_bytes;
+};
+/* Unlike the others, this call may run beside any other. */
+struct directory_space directory_space(const struct directory *d);
 
 #endif

@@ -28,6 +28,7 @@ struct hub_disk {
     const char *unused; /* why it is not in use yet, or NULL */
     bool in_use;
     uint64_t bytes, free_bytes, backlog_bytes, written_bytes;
+    uint64_t aside_count, aside_bytes; /* sets of files that wait for the operator */
     uint64_t snapshots, syncs, sync_us;
     uint64_t recent_us; /* of one sync */
 };

@@ -260,14 +260,18 @@ static void on_seeds(struct core *c, struct loop_seeds *s)
     dun_free(old);
 }
 
-/* Under a new id, unless the data directory has one. @discard: whatever that holds is dropped. */
+/* Under a new id, unless the data directory has one. @discard: what that holds is set aside. */
 static dun_err create_node(struct core *c, bool discard, char *why, size_t why_size)
 {
     struct disk *disk = c->l->disk;
     randombytes_buf(&c->nc.id, sizeof c->nc.id);
     dun_err e = disk == NULL ? DUN_OK : disk_load(disk, &c->nc, discard, why, why_size);
     if (e == DUN_OK) e = node_create(&c->node, &c->nc, why, why_size);
-    if (e == DUN_OK && disk != NULL) disk_start(disk);
+    if (e != DUN_OK || disk == NULL) return e;
+    e = disk_start(disk, c->node, why, why_size);
+    if (e == DUN_OK) return e;
+    node_destroy(c->node);
+    c->node = NULL;
     return e;
 }
 
@@ -285,6 +289,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
     core_report_add_past(&c->report, &n);
     core_service_set(c->l, NODE_STARTS, c->phase != CORE_RUNNING);
     to_workers(c, WORKER_FAIL_PENDING, (uint32_t)-DUN_E_TIMEOUT);
+    if (c->l->disk != NULL) disk_stop(c->l->disk, c->node); /* the files must have all of it */
     node_destroy(c->node);
     if (c->l->disk != NULL) disk_unload(c->l->disk);
     for (uint32_t g = 0; g < lc->group_count; g++)

@@ -8,11 +8,12 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
-    EXIT_DISK = 74, /* EX_IOERR */
-    FREE_EVERY_MS = 5000,
+    EXIT_DISK = 74,        /* EX_IOERR */
+    SPACE_EVERY_MS = 2000, /* also while nothing is written: others may fill the disk */
     SLOW_MS = 1000,
     WARN_AGAIN_MS = 60000,
     HUNG_LOOKS = 150, /* of disk_status(): 30 s in which this process ran */
@@ -24,6 +25,7 @@ struct disk {
     struct journal *journal; /* NULL: none is loaded */
     struct inbox *inbox;
     struct inbox_item done_item;
+    bool damaged;   /* the files that were loaded, and the operator has not accepted that */
     uint32_t looks; /* at the batch in flight */
     struct dun_log_throttle slow_log;
 
@@ -32,49 +34,76 @@ struct disk {
     pthread_cond_t changed;
     const struct journal_batch *batch; /* waiting, or being performed */
     bool done, ending;
-    uint64_t batches, batch_us, free_bytes;
+    uint64_t batches, batch_us;
+    struct directory_space space;
     uint64_t recent_us; /* a moving average of the batches */
 };
 
+static const char *remedy_of_failure(const struct disk *d, int error)
+{
+    if (error != ENOSPC && error != EDQUOT)
+        return "check the disk; if you replace it, start with an empty directory, and this peer "
+               "copies from the others";
+    if (d->config->store_sync_always)
+        return "make room, and start this peer again; nothing acknowledged is lost";
+    return "make room, and start this peer again; the last messages were not written, and are lost "
+           "if the other voters have ended too";
+}
+
 static void perform(struct disk *d, const struct journal_batch *batch)
 {
-    struct directory_failure f;
-    if (directory_perform(d->directory, batch, &f) == DUN_OK) return;
+    struct directory_outcome f;
+    dun_err e = directory_perform(d->directory, batch, &f);
+    if (e == DUN_OK && f.aside[0] != '\0')
+        dun_log(d->config->log, DUN_LOG_ERROR,
+                "files_set_aside dir=%s/%s why=\"they may hold the only copy of some messages\" "
+                "remedy=\"read them with dunlin store salvage, then free the space with dunlin "
+                "store remove\"",
+                d->config->store_dir, f.aside);
+    if (e == DUN_OK) return;
     dun_log(d->config->log, DUN_LOG_ERROR,
             "disk_failed file=%s/%s offset=%" PRIu64 " why=\"%s: %s\" remedy=\"%s\"",
             d->config->store_dir, f.file, f.offset, f.call, strerror(f.error),
-            f.error == ENOSPC || f.error == EDQUOT
-                ? "make room, and start this peer again; nothing acknowledged is lost"
-                : "check the disk; if you replace it, start with an empty directory, and this peer "
-                  "copies from the others");
+            remedy_of_failure(d, f.error));
     _exit(EXIT_DISK);
+}
+
+/* The caller holds the lock, which is given up meanwhile. */
+static void measure_space(struct disk *d)
+{
+    pthread_mutex_unlock(&d->lock);
+    struct directory_space space = directory_space(d->directory);
+    pthread_mutex_lock(&d->lock);
+    d->space = space;
 }
 
 static void *run(void *arg)
 {
     struct disk *d = arg;
-    uint64_t free_at_us = 0, free_bytes = 0;
+    uint64_t measure_ms = 0;
     pthread_mutex_lock(&d->lock);
     while (!d->ending) {
         const struct journal_batch *batch = d->batch;
+        if (dun_clock_mono_ms() >= measure_ms) {
+            measure_space(d);
+            measure_ms = dun_clock_mono_ms() + SPACE_EVERY_MS;
+            continue;
+        }
         if (batch == NULL) {
-            pthread_cond_wait(&d->changed, &d->lock);
+            struct timespec until = {(time_t)(measure_ms / 1000),
+                                     (long)(measure_ms % 1000) * 1000000};
+            (void)pthread_cond_clockwait(&d->changed, &d->lock, CLOCK_MONOTONIC, &until);
             continue;
         }
         pthread_mutex_unlock(&d->lock);
         uint64_t start_us = dun_clock_mono_us();
         perform(d, batch);
         uint64_t took_us = dun_clock_mono_us() - start_us;
-        if (start_us >= free_at_us) {
-            free_bytes = directory_free_bytes(d->directory);
-            free_at_us = start_us + (uint64_t)FREE_EVERY_MS * 1000;
-        }
         pthread_mutex_lock(&d->lock);
         d->batch = NULL;
         d->done = true;
         d->recent_us = d->batches++ == 0 ? took_us : (7 * d->recent_us + took_us) / 8;
         d->batch_us += took_us;
-        d->free_bytes = free_bytes;
         pthread_cond_broadcast(&d->changed);
         pthread_mutex_unlock(&d->lock);
         dun_err e = inbox_force(d->inbox, d->done_item);
@@ -97,7 +126,7 @@ dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox
     }
     struct disk *d = dun_calloc(1, sizeof *d);
     *d = (struct disk){.config = c, .directory = directory, .inbox = inbox, .done_item = done};
-    d->free_bytes = directory_free_bytes(directory);
+    d->space = directory_space(directory);
     pthread_mutex_init(&d->lock, NULL);
     pthread_cond_init(&d->changed, NULL);
     int r = pthread_create(&d->thread, NULL, run, d);
@@ -153,9 +182,9 @@ static void log_report(const struct disk *d, const struct journal_report *r, boo
     if (r->verdict == JOURNAL_DAMAGED)
         dun_log(c->log, DUN_LOG_ERROR,
                 "disk_damaged file=%s/%s offset=%" PRIu64
-                " why=\"%s\" remedy=\"check the disk; this "
-                "peer keeps the intact part under a new id, fetches the rest from the others, and "
-                "replaces its files\"",
+                " why=\"%s\" remedy=\"check the disk; if there are "
+                "other voters, this peer sets the files aside, keeps their intact part under a new "
+                "id, and fetches the rest\"",
                 c->store_dir, r->file, r->offset, r->why);
     else if (r->verdict == JOURNAL_SHORT)
         dun_log(c->log, DUN_LOG_WARN,
@@ -184,6 +213,7 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
         return DUN_E_CONFIG;
     }
     log_report(d, &report, c.restored, dun_clock_mono_ms() - start_ms);
+    d->damaged = report.verdict == JOURNAL_DAMAGED && !c.restored;
     nc->journal = d->journal;
     nc->id = journal_id(d->journal);
     return DUN_OK;
@@ -196,10 +226,22 @@ static void perform_next(struct disk *d)
     journal_done(d->journal, dun_clock_mono_ms(), woken);
 }
 
-void disk_start(struct disk *d)
+dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t why_size)
 {
+    struct node_status status;
+    node_status(node, &status);
+    if (d->damaged && status.voter && status.voters == 1) {
+        (void)snprintf(
+            why, why_size,
+            "store.dir: %s is damaged, and no other voter has a copy. No file was "
+            "changed. Restore a backup, or start once with --restored to go on with what "
+            "is intact",
+            d->config->store_dir);
+        return DUN_E_CONFIG;
+    }
     while (journal_starting(d->journal))
         perform_next(d);
+    return DUN_OK;
 }
 
 void disk_stop(struct disk *d, struct node *node)
@@ -265,7 +307,9 @@ void disk_status(struct disk *d, bool alone, struct hub_disk *out)
                              .unused = s.in_use ? NULL : "the first write has not ended yet",
                              .in_use = s.in_use,
                              .bytes = s.bytes,
-                             .free_bytes = d->free_bytes,
+                             .free_bytes = d->space.free_bytes,
+                             .aside_count = d->space.aside_count,
+                             .aside_bytes = d->space.aside_bytes,
                              .backlog_bytes = s.backlog_bytes,
                              .written_bytes = s.written_bytes,
                              .snapshots = s.snapshots,

@@ -24,8 +24,11 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
                   size_t why_size) DUN_MUST_USE;
 /* Waits for the batch in flight, and drops the journal. Call it before the store is reset. */
 void disk_unload(struct disk *d);
-/* These two block: after node_create() and before its first step; after its last step. */
-void disk_start(struct disk *d);
+/* Blocks; after node_create() and before its first step.
+ * Errors: DUN_E_CONFIG the files are damaged, and the peer has nobody to copy from. */
+dun_err disk_start(struct disk *d, const struct node *node, char *why,
+                   size_t why_size) DUN_MUST_USE;
+/* Blocks; after the node's last step. */
 void disk_stop(struct disk *d, struct node *node);
 
 void disk_write(struct disk *d, const struct journal_batch *batch); /* from node_out */

@@ -40,7 +40,7 @@ export function setFault(peer, fault) {
 /** Of a stopped peer: keeps nothing, or a random part, of what was not synced. Returns the bytes lost. */
 export function discardUnsynced(peer) {
   let lost = 0;
-  for (const name of short ? [] : fs.readdirSync(peer.dir)) {
+  for (const name of short ? [] : filesOf(peer)) {
     const path = join(peer.dir, name);
     const recordPath = `${peer.dir}.disk/${name.replace('.tmp', '')}`;
     const record = fs.existsSync(recordPath) ? fs.readFileSync(recordPath) : Buffer.alloc(0);
@@ -77,7 +77,9 @@ export const DAMAGE = {
   remove: (path) => fs.rmSync(path),
 };
 
-export const filesOf = (peer, prefix = '') => fs.readdirSync(peer.dir).filter((name) => name.startsWith(prefix));
+/** The files that hold the peer's history, without those that it has set aside. */
+export const filesOf = (peer, prefix = '') =>
+  fs.readdirSync(peer.dir).filter((name) => /^(head|log-|group-)/.test(name) && name.startsWith(prefix));
 
 /** `dunlin store check`: its JSON and its exit status. */
 export async function checkStore(dir) {

@@ -114,6 +114,7 @@ tests:
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="+Inf"}', values: '0+100x60'}
       - {series: 'dunlin_store_history_short{instance="a"}', values: '1x60'}
       - {series: 'dunlin_disk_in_use{instance="a"}', values: '1x60'}
+      - {series: 'dunlin_disk_aside_sets{instance="a"}', values: '1x60'}
       - {series: 'dunlin_disk_bytes{instance="a"}', values: '100x60'}
       - {series: 'dunlin_disk_free_bytes{instance="a"}', values: '200x60'}
       - {series: 'dunlin_store_bytes_max{instance="a"}', values: '100x60'}
@@ -128,6 +129,7 @@ tests:
           - {labels: '{alertname="DunlinPublishesSlow"}', value: 1}
           - {labels: '{alertname="DunlinHistoryShort"}', value: 1}
           - {labels: '{alertname="DunlinDiskNearlyFull"}', value: 1}
+          - {labels: '{alertname="DunlinFilesSetAside"}', value: 1}
           - {labels: '{alertname="DunlinClientsNearLimit"}', value: 1}
 
   - name: of Kafka, a broker that is away, a hanging transaction, bad records and lost publishes

@@ -101,6 +101,58 @@ void check_report(struct world *w, const struct peer *p, const struct journal_re
         world_fail(w, "%s does not find its files complete", p->name);
 }
 
+struct store *world_create_store(const struct world *w)
+{
+    struct store *store = NULL;
+    struct store_namespace ns = {
+        .history_size = 100000, .history_ttl_ms = 1 << 30, .history_meta_ttl_ms = 1 << 30};
+    struct store_config c = {.group_count = w->group_count,
+                             .namespaces = &ns,
+                             .namespace_count = 1,
+                             .max_memory = 1 << 30};
+    dun_err e = store_create(&store, &c);
+    DUN_ASSERT(e == DUN_OK);
+    return store;
+}
+
+static void note_message(void *by_message, const struct store_msg *m)
+{
+    DUN_ASSERT(number_of(m) <= MESSAGES_MAX);
+    ((bool *)by_message)[number_of(m)] = true;
+}
+
+void check_note_messages(const struct world *w, const struct store *s, bool *by_message)
+{
+    for (uint32_t g = 0; g < w->group_count; g++)
+        store_each_message(s, g, note_message, by_message);
+}
+
+void check_note_aside(struct world *w, const struct peer *p)
+{
+    struct memory_disk files = memory_disk_aside(&p->disk);
+    struct journal_reader reader = memory_disk_reader(&files);
+    struct journal_config c = {.store = world_create_store(w), .id = {1, 1}};
+    struct journal *j = NULL;
+    struct journal_report report;
+    world_trace(w, "%s SETS ITS FILES ASIDE", p->name);
+    w->cover[COVER_ASIDE]++;
+    dun_err e = journal_open(&j, &c, &reader, &report);
+    DUN_ASSERT(e == DUN_OK);
+    check_note_messages(w, c.store, w->set_aside);
+    journal_destroy(j);
+    store_destroy(c.store);
+}
+
+/* (7) */
+static void check_only_copies(struct world *w, const struct peer *p)
+{
+    bool kept[MESSAGES_MAX + 1] = {0};
+    check_note_messages(w, p->store, kept);
+    for (uint32_t m = 0; m <= MESSAGES_MAX; m++)
+        if (p->has_read[m] && !kept[m] && !w->set_aside[m])
+            world_fail(w, "%s has erased message %u, which the cluster lacks", p->name, m);
+}
+
 bool check_converged(const struct world *w)
 {
     for (uint32_t i = 0; i < w->peer_count; i++) {
@@ -142,5 +194,6 @@ void check_stores(struct world *w)
                 world_fail(w, "%s has another state of group %u", p->name, g);
         for (uint32_t k = 0; k < w->position_count; k++)
             check_kept(w, p, &w->positions[k]);
+        check_only_copies(w, p);
     }
 }

@@ -35,10 +35,11 @@ static int run_seeds(uint64_t first, uint64_t count, bool trace)
         if (failed != 0 && dun_mutation != 0) return 0;
     }
     printf("seeds=%" PRIu64 " failed=%" PRIu64 " power_cuts=%" PRIu64 " clean_stops=%" PRIu64
-           " torn=%" PRIu64 " damaged=%" PRIu64 " incomplete=%" PRIu64 " snapshots=%" PRIu64
-           " acknowledged=%" PRIu64 "\n",
+           " torn=%" PRIu64 " damaged=%" PRIu64 " aside=%" PRIu64 " incomplete=%" PRIu64
+           " snapshots=%" PRIu64 " acknowledged=%" PRIu64 "\n",
            count, failed, cover[COVER_POWER_CUTS], cover[COVER_CLEAN_STOPS], cover[COVER_TORN],
-           cover[COVER_DAMAGED], cover[COVER_SEEDS], cover[COVER_SNAPSHOTS], cover[COVER_ACKED]);
+           cover[COVER_DAMAGED], cover[COVER_ASIDE], cover[COVER_SEEDS], cover[COVER_SNAPSHOTS],
+           cover[COVER_ACKED]);
     return failed != 0 || dun_mutation != 0;
 }
 

@@ -86,14 +86,7 @@ static void create_node(struct peer *p)
 static void start(struct peer *p, bool discard)
 {
     struct world *w = p->world;
-    struct store_namespace ns = {
-        .history_size = 100000, .history_ttl_ms = 1 << 30, .history_meta_ttl_ms = 1 << 30};
-    struct store_config sc = {.group_count = w->group_count,
-                              .namespaces = &ns,
-                              .namespace_count = 1,
-                              .max_memory = 1 << 30};
-    dun_err e = store_create(&p->store, &sc);
-    DUN_ASSERT(e == DUN_OK);
+    p->store = world_create_store(w);
     struct journal_config c = w->journal;
     struct journal_reader reader = memory_disk_reader(&p->disk);
     struct journal_report report;
@@ -103,8 +96,9 @@ static void start(struct peer *p, bool discard)
     c.restored = p->restored;
     c.discard = discard;
     c.wall_ms = wall_ms(w);
-    e = journal_open(&p->journal, &c, &reader, &report);
+    dun_err e = journal_open(&p->journal, &c, &reader, &report);
     DUN_ASSERT(e == DUN_OK);
+    check_note_messages(w, p->store, p->has_read);
     world_trace(w, "%s STARTS verdict=%d torn=%d %s", p->name, report.verdict, report.torn,
                 report.why);
     if (!discard) check_report(w, p, &report);
@@ -261,7 +255,9 @@ static bool run_disk(struct peer *p)
             p->batch = NULL;
             return true;
         }
-        memory_disk_perform(&p->disk, &p->batch->at[p->batch_at++]);
+        const struct journal_io *io = &p->batch->at[p->batch_at++];
+        memory_disk_perform(&p->disk, io);
+        if (io->type == JOURNAL_IO_SET_ASIDE) check_note_aside(w, p);
         if (p->batch_at == p->batch->count) continue;
         enum journal_io_type next = p->batch->at[p->batch_at].type;
         if (next == JOURNAL_IO_SYNC || next == JOURNAL_IO_SYNC_DIRECTORY)

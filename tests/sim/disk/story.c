@@ -1,6 +1,8 @@
 /* tests/sim/disk/story.c: what happens in one seed: the options, the load, the faults, the end. */
 #include "world.h"
 
+#include "store/journal_cursor.h"
+
 enum { FAULTS_MS = 20000, CONVERGE_MS = 90000, QUIET_MS = 1000 };
 
 static void draw_options(struct world *w)
@@ -88,11 +90,48 @@ static void stop(struct world *w, struct peer *p, uint64_t down_ms)
     p->start_ms = w->now_ms + down_ms;
 }
 
+/* Does this OPS record replace operations? @heads: by group, the last one of the records before. */
+static bool replaces(struct mp_reader r, uint64_t heads[GROUPS_MAX])
+{
+    uint64_t *head = &heads[mp_read_uint(&r) % GROUPS_MAX], first = mp_read_uint(&r), old = *head;
+    for (*head = first - 1; !mp_at_end(&r); ++*head) {
+        (void)mp_read_uint(&r);
+        (void)mp_read_bytes(&r, DUN_OP_MAX);
+    }
+    return first <= old;
+}
+
+/* Chance alone seldom hits a record that replaces operations. false: the log has none. */
+static bool damage_replacement(struct world *w, struct peer *p)
+{
+    struct journal_reader reader = memory_disk_reader(&p->disk);
+    struct journal_cursor c = {.reader = &reader};
+    bool found = false;
+    for (uint32_t i = 0; i < p->disk.now.count && !found; i++) {
+        uint64_t heads[GROUPS_MAX] = {0}, type = 0;
+        struct journal_file file;
+        struct mp_reader r;
+        if (!journal_file_parse(p->disk.now.at[i].name, &file) || file.kind != JOURNAL_SEGMENT ||
+            journal_cursor_open(&c, file, 0) != DUN_OK)
+            continue;
+        while (!found && journal_cursor_next(&c, &type, &r) == DUN_OK)
+            found = type == JOURNAL_OPS && replaces(r, heads);
+        if (!found) continue;
+        uint64_t at = world_draw(w, c.record_offset, c.offset - 1);
+        bool flips = world_draw(w, 0, 1) == 0;
+        world_trace(w, "%s IS DAMAGED file=%s at a replacement", p->name, c.name);
+        memory_disk_damage(&p->disk, i, flips ? MEMORY_FLIP : MEMORY_ZERO, flips ? 8 * at : at);
+    }
+    journal_cursor_deinit(&c);
+    return found;
+}
+
 static void damage(struct world *w, struct peer *p, uint64_t down_ms)
 {
     if (!may_forget(w, p) || w->changing) return;
     crash(w, p, true, down_ms);
     p->amnesic = true;
+    memset(p->has_read, 0, sizeof p->has_read);
     if (p->backup.now.count != 0 && world_draw(w, 0, 3) == 0) {
         world_trace(w, "%s IS RESTORED", p->name);
         memory_disk_copy(&p->disk, &p->backup);
@@ -101,7 +140,7 @@ static void damage(struct world *w, struct peer *p, uint64_t down_ms)
     }
     p->damaged = true;
     if (world_draw(w, 0, 9) == 0) memory_disk_deinit(&p->disk);
-    if (p->disk.now.count == 0) return;
+    if (p->disk.now.count == 0 || (world_draw(w, 0, 1) == 0 && damage_replacement(w, p))) return;
     uint32_t file = (uint32_t)world_draw(w, 0, p->disk.now.count - 1);
     uint64_t len = p->disk.now.at[file].inode->data.len;
     enum memory_damage how = (enum memory_damage)world_draw(w, 0, MEMORY_DAMAGES - 1);

@@ -8,7 +8,9 @@
  *     a key publishes once.
  * (4) Only files that were damaged are reported as damaged.
  * (5) The log of a view has all that earlier views have committed.
- * (6) After a quiet moment, a power cut of all peers loses nothing in either mode. */
+ * (6) After a quiet moment, a power cut of all peers loses nothing in either mode.
+ * (7) A message that a peer has read from its files is there at the end, or in files that were set
+ *     aside, unless a fault has harmed that peer's files since. */
 #ifndef DUN_TESTS_SIM_DISK_WORLD_H
 #define DUN_TESTS_SIM_DISK_WORLD_H
 
@@ -48,6 +50,7 @@ struct peer {
     uint64_t disk_ms, slow_until_ms; /* when it performs the next operation */
     bool damaged, restored;          /* until a start has replaced the files */
     bool expect_complete;
+    bool has_read[MESSAGES_MAX + 1]; /* by message, from files that no fault has harmed since */
     bool amnesic; /* from the loss of its id until it is a member of all groups again */
 };
 
@@ -67,6 +70,7 @@ enum cover {
     COVER_CLEAN_STOPS,
     COVER_TORN,
     COVER_DAMAGED,
+    COVER_ASIDE,
     COVER_SEEDS,
     COVER_SNAPSHOTS,
     COVER_ACKED,
@@ -88,6 +92,7 @@ struct world {
     struct peer peers[PEERS_MAX];
     bool healing; /* the faults have ended */
     uint32_t message_count;
+    bool set_aside[MESSAGES_MAX + 1]; /* by message */
     struct position *positions;
     uint32_t position_count;
     struct view_record views[GROUPS_MAX][VIEWS_MAX];
@@ -124,6 +129,9 @@ void check_message(struct world *w, const struct store_msg *m);
 void check_position(struct world *w, struct position at);
 void check_views(struct world *w, const struct peer *p);
 void check_report(struct world *w, const struct peer *p, const struct journal_report *r);
+struct store *world_create_store(const struct world *w);
+void check_note_messages(const struct world *w, const struct store *s, bool *by_message);
+void check_note_aside(struct world *w, const struct peer *p); /* it has just set files aside */
 bool check_converged(const struct world *w);
 void check_stores(struct world *w); /* once they have converged */
 

@@ -12,12 +12,15 @@ struct peer {
     struct journal *j;
     struct journal_report report;
     uint64_t max_memory, now_ms, ids;
+    dun_err (*read)(void *, const char *, uint64_t, void *, size_t,
+                    size_t *); /* NULL: the disk's */
 };
 
 static dun_err try_open(struct peer *p)
 {
     struct store_config c = fx_config();
     struct journal_reader reader = memory_disk_reader(&p->disk);
+    if (p->read != NULL) reader.read = p->read;
     if (p->max_memory != 0) c.max_memory = p->max_memory;
     if (p->config.name == NULL) p->config.name = "n1";
     p->config.store = fx_create(&c);
@@ -77,14 +80,19 @@ static void prepare(struct peer *p, uint32_t group, const char *channel, const c
     dun_blob_unref(blob);
 }
 
-static void publish(struct peer *p, uint32_t group, const char *channel, const char *data)
+static void commit_head(struct peer *p, uint32_t group)
 {
     struct store_result result;
-    prepare(p, group, channel, data);
     uint64_t op = journal_head(p->j, group);
     struct journal_entry e = journal_entry(p->j, group, op);
     store_apply(p->config.store, group, e.time_ms, e.op, &result);
     journal_commit(p->j, group, op, p->now_ms);
+}
+
+static void publish(struct peer *p, uint32_t group, const char *channel, const char *data)
+{
+    prepare(p, group, channel, data);
+    commit_head(p, group);
 }
 
 static uint64_t seq_of(const struct peer *p, uint32_t group, const char *channel)
@@ -241,6 +249,8 @@ static void expect_damage(const struct peer *whole, uint32_t file, enum memory_d
     }
     assert_int_equal(p.report.verdict, JOURNAL_DAMAGED);
     settle(&p);
+    assert_int_equal(p.disk.aside_count, 1);
+    assert_int_equal(p.disk.aside.count, whole->disk.now.count - (how == MEMORY_DELETE));
     if (how != MEMORY_CUT) assert_string_equal(p.report.file, name);
     if (how == MEMORY_FLIP) assert_true(p.report.offset <= at / 8);
     assert_false(dun_id_equal(journal_id(p.j), journal_id(whole->j)));
@@ -267,6 +277,226 @@ static void every_flipped_bit_cut_and_missing_file_is_damage(void **state)
             expect_damage(&p, i, MEMORY_CUT, at);
         }
     }
+    finish(&p);
+}
+
+/* One segment, in which each batch has a new operation and the last one's commit for every group. */
+static void fill_all_groups(struct peer *p, uint64_t rounds)
+{
+    *p = (struct peer){.config.always = true, .now_ms = 1000};
+    start(p, JOURNAL_EMPTY);
+    for (uint64_t op = 1; op <= rounds; op++) {
+        for (uint32_t g = 0; g < GROUPS; g++)
+            prepare(p, g, "long:a", "\"0123456789\"");
+        settle(p);
+        for (uint32_t g = 0; g < GROUPS; g++)
+            commit_head(p, g);
+    }
+    settle(p);
+    journal_stop(p->j);
+    settle(p);
+    crash(p);
+}
+
+static uint32_t file_named(const struct peer *p, const char *name)
+{
+    uint32_t file = 0;
+    while (strcmp(p->disk.now.at[file].name, name) != 0)
+        file++;
+    return file;
+}
+
+/* Opens a copy with damage in its first segment, and returns how many groups have lost something. */
+static uint32_t groups_harmed(const struct peer *whole, enum memory_damage how, uint64_t at,
+                              uint64_t rounds)
+{
+    struct peer p = {.config = whole->config, .now_ms = whole->now_ms, .ids = 100};
+    uint32_t harmed = 0;
+    memory_disk_copy(&p.disk, &whole->disk);
+    memory_disk_damage(&p.disk, file_named(&p, "log-0000000001"), how, at);
+    assert_int_equal(try_open(&p), DUN_OK);
+    assert_int_equal(p.report.verdict, JOURNAL_DAMAGED);
+    for (uint32_t g = 0; g < GROUPS; g++)
+        harmed += seq_of(&p, g, "long:a") != rounds;
+    finish(&p);
+    return harmed;
+}
+
+static void a_flipped_bit_in_the_log_costs_one_group_at_most(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill_all_groups(&p, 4);
+    uint64_t len = memory_disk_find(&p.disk, "log-0000000001")->data.len, harmful = 0;
+    for (uint64_t at = 0; at < len; at++) {
+        uint32_t harmed = groups_harmed(&p, MEMORY_FLIP, 8 * at + at % 8, 4);
+        if (harmed > 1) fail_msg("offset %d of %d harms %u groups", (int)at, (int)len, harmed);
+        harmful += harmed;
+    }
+    assert_true(harmful > len / 3);
+    memory_disk_deinit(&p.disk);
+}
+
+static uint64_t offset_of(const struct peer *p, const char *text)
+{
+    const struct dun_buf *b = &memory_disk_find(&p->disk, "log-0000000001")->data;
+    return (uint64_t)((const uint8_t *)memmem(b->data, b->len, text, strlen(text)) - b->data);
+}
+
+static void operations_that_a_lost_record_replaced_are_never_applied(void **state)
+{
+    (void)state;
+    for (enum memory_damage how = MEMORY_FLIP; how <= MEMORY_ZERO; how += MEMORY_ZERO) {
+        struct peer p = {.config.always = true, .now_ms = 1000};
+        start(&p, JOURNAL_EMPTY);
+        prepare(&p, 1, "long:stale", "1");
+        settle(&p);
+        journal_truncate(p.j, 1, 0);
+        prepare(&p, 1, "long:a", "\"REPLACEMENT\"");
+        journal_set_state(p.j, 1, dun_slice_str("view 2"));
+        for (int i = 0; i < 20; i++) {
+            settle(&p);
+            publish(&p, 0, "long:a", "1");
+        }
+        commit_head(&p, 1);
+        publish(&p, 2, "long:a", "1");
+        settle(&p);
+        crash(&p);
+        uint64_t at = offset_of(&p, "REPLACEMENT");
+        memory_disk_damage(&p.disk, file_named(&p, "log-0000000001"), how,
+                           how == MEMORY_FLIP ? 8 * at : at);
+        start(&p, JOURNAL_DAMAGED);
+        assert_int_equal(seq_of(&p, 1, "long:stale"), 0);
+        assert_int_equal(seq_of(&p, 2, "long:a"), 1);
+        finish(&p);
+    }
+}
+
+/* The disk cannot read the second block of any segment. */
+static dun_err read_with_bad_block(void *ctx, const char *name, uint64_t offset, void *to,
+                                   size_t size, size_t *got)
+{
+    if (name[0] == 'l' && offset < 8192 && offset + size > 4096) return DUN_E_IO;
+    return memory_disk_read(ctx, name, offset, to, size, got);
+}
+
+static void an_unreadable_block_costs_only_the_groups_in_it(void **state)
+{
+    (void)state;
+    struct peer p = {.config.always = true, .now_ms = 1000};
+    start(&p, JOURNAL_EMPTY);
+    for (uint32_t i = 0; i < 200; i++) {
+        publish(&p, i < 5 || i >= 195, "long:a", "1");
+        settle(&p);
+    }
+    crash(&p);
+    p.read = read_with_bad_block;
+    assert_int_equal(try_open(&p), DUN_OK);
+    assert_string_equal(p.report.why, "the disk cannot read it");
+    assert_in_range(seq_of(&p, 0, "long:a"), 10, 100);
+    assert_int_equal(seq_of(&p, 1, "long:a"), 10);
+    finish(&p);
+}
+
+static void interrupted_repairs_do_not_pile_up(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill_all_groups(&p, 200);
+    uint64_t bytes = memory_disk_bytes(&p.disk);
+    memory_disk_damage(&p.disk, file_named(&p, "head"), MEMORY_DELETE, 0);
+    p.config.step_bytes = 1;
+    for (int i = 0; i < 20; i++) {
+        assert_int_equal(try_open(&p), DUN_OK);
+        for (int group = 1; group < GROUPS; group++)
+            perform(&p, UINT32_MAX);
+        assert_true(journal_starting(p.j) && memory_disk_bytes(&p.disk) < 2 * bytes);
+        crash(&p);
+    }
+    start(&p, JOURNAL_DAMAGED);
+    assert_true(p.disk.aside_count == 1 && seq_of(&p, 3, "long:a") == 200);
+    finish(&p);
+}
+
+/* The newest offset of "long:a" in group 0 of the files that were set aside. */
+static uint64_t seq_set_aside(const struct peer *p, enum journal_verdict want)
+{
+    struct peer reader = {.disk = memory_disk_aside(&p->disk), .now_ms = p->now_ms};
+    assert_int_equal(try_open(&reader), DUN_OK);
+    assert_int_equal(reader.report.verdict, want);
+    uint64_t seq = seq_of(&reader, 0, "long:a");
+    crash(&reader);
+    return seq;
+}
+
+static void discarded_files_are_set_aside_if_they_have_a_message(void **state)
+{
+    (void)state;
+    for (uint64_t messages = 0; messages < 2; messages++) {
+        struct peer p;
+        fill_all_groups(&p, messages);
+        p.config.discard = true;
+        start(&p, JOURNAL_EMPTY);
+        assert_int_equal(seq_of(&p, 0, "long:a"), 0);
+        assert_int_equal(p.disk.aside_count, messages);
+        if (messages != 0) assert_int_equal(seq_set_aside(&p, JOURNAL_COMPLETE), 1);
+        finish(&p);
+    }
+}
+
+static void files_that_a_running_peer_has_set_aside_stay_as_they_were(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill_all_groups(&p, 3);
+    start(&p, JOURNAL_COMPLETE);
+    for (uint32_t g = 0; g < 2; g++) {
+        journal_discard(p.j, g);
+        store_reset(p.config.store, g);
+        journal_replaced(p.j, g, 0);
+        settle(&p);
+        publish(&p, g, "long:a", "1");
+        settle(&p);
+    }
+    assert_int_equal(p.disk.aside_count, 1);
+    assert_int_equal(seq_set_aside(&p, JOURNAL_COMPLETE), 3);
+    crash(&p);
+    start(&p, JOURNAL_COMPLETE);
+    assert_true(seq_of(&p, 0, "long:a") == 1 && seq_of(&p, 2, "long:a") == 3);
+    finish(&p);
+}
+
+static void old_files_over_newer_ones_erase_nothing(void **state)
+{
+    (void)state;
+    for (int later = 1; later < 60; later++) {
+        struct peer p;
+        struct memory_disk old = {0};
+        fill(&p);
+        memory_disk_copy(&old, &p.disk);
+        for (int i = 0; i < 6 + later; i++) {
+            publish(&p, 3, "long:a", "\"NEWER0123456789012345678901234567890123456789\"");
+            settle(&p);
+        }
+        crash(&p);
+        for (uint32_t i = 0; i < old.now.count; i++)
+            memory_disk_put(&p.disk, old.now.at[i].name, dun_buf_view(&old.now.at[i].inode->data));
+        start(&p, JOURNAL_DAMAGED);
+        assert_true(disk_has(&(struct peer){.disk = memory_disk_aside(&p.disk)}, "NEWER"));
+        memory_disk_deinit(&old);
+        finish(&p);
+    }
+}
+
+static void a_log_without_head_and_first_batch_is_not_taken_for_empty(void **state)
+{
+    (void)state;
+    struct peer p;
+    fill_all_groups(&p, 3);
+    memory_disk_damage(&p.disk, file_named(&p, "head"), MEMORY_DELETE, 0);
+    memory_disk_damage(&p.disk, file_named(&p, "log-0000000001"), MEMORY_FLIP, 0);
+    start(&p, JOURNAL_DAMAGED);
+    assert_int_equal(p.disk.aside_count, 1);
     finish(&p);
 }
 
@@ -397,6 +627,14 @@ int main(void)
         cmocka_unit_test(nothing_is_reported_before_it_is_synced),
         cmocka_unit_test(a_power_cut_at_any_step_is_no_damage),
         cmocka_unit_test(every_flipped_bit_cut_and_missing_file_is_damage),
+        cmocka_unit_test(a_flipped_bit_in_the_log_costs_one_group_at_most),
+        cmocka_unit_test(operations_that_a_lost_record_replaced_are_never_applied),
+        cmocka_unit_test(an_unreadable_block_costs_only_the_groups_in_it),
+        cmocka_unit_test(interrupted_repairs_do_not_pile_up),
+        cmocka_unit_test(discarded_files_are_set_aside_if_they_have_a_message),
+        cmocka_unit_test(files_that_a_running_peer_has_set_aside_stay_as_they_were),
+        cmocka_unit_test(old_files_over_newer_ones_erase_nothing),
+        cmocka_unit_test(a_log_without_head_and_first_batch_is_not_taken_for_empty),
         cmocka_unit_test(background_files_are_complete_only_after_a_clean_stop),
         cmocka_unit_test(foreign_and_later_files_are_refused),
         cmocka_unit_test(secret_expired_and_removed_messages_leave_the_disk),

@@ -59,6 +59,8 @@ static void write_disk(struct json_obj *report, const struct hub_disk *d)
     if (d->unused != NULL) json_obj_str(&o, "unused", d->unused);
     json_obj_u64_always(&o, "bytes", d->bytes);
     json_obj_u64_always(&o, "free_bytes", d->free_bytes);
+    json_obj_u64(&o, "aside", d->aside_count);
+    json_obj_u64(&o, "aside_bytes", d->aside_bytes);
     json_obj_fixed(&o, "sync_ms", (double)d->recent_us / 1000, 2);
     json_obj_end(&o);
 }

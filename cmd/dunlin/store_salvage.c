@@ -1,0 +1,86 @@
+/* cmd/dunlin/store_salvage.c: see the header. */
+#include "cmd/dunlin/store_salvage.h"
+
+#include "cmd/args.h"
+#include "store/internal_channels.h"
+#include "transport/codec/base64.h"
+#include "transport/codec/json_obj.h"
+#include "transport/codec/payload.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct lines {
+    struct dun_buf text;
+    uint64_t count;
+};
+
+/* Of @m only the time, the offset (0: not known), the data and the tags are read. */
+static void add_line(struct lines *to, struct dun_slice channel, const struct store_msg *m)
+{
+    if (store_internal_channel(channel) != NULL) return;
+    struct json_obj o = json_obj_begin(&to->text);
+    json_obj_text_always(&o, "channel", channel);
+    json_obj_u64(&o, "offset", m->seq);
+    json_obj_u64_always(&o, "time", m->time_ms);
+    if (payload_is_binary(m->data)) {
+        json_obj_key(&o, "b64data");
+        dun_buf_byte(&to->text, '"');
+        base64_write(&to->text, payload_bytes(m->data));
+        dun_buf_byte(&to->text, '"');
+    } else {
+        json_obj_raw(&o, "data", m->data);
+    }
+    json_obj_raw(&o, "tags", m->tags);
+    json_obj_end(&o);
+    dun_buf_byte(&to->text, '\n');
+    to->count++;
+}
+
+static void print_lines(struct lines *lines)
+{
+    if (lines->text.len != 0) (void)fwrite(lines->text.data, 1, lines->text.len, stdout);
+    lines->text.len = 0; /* main() reports a failed write */
+}
+
+static void keep_left_out(void *lines, uint64_t time_ms, const struct store_op *op)
+{
+    if (op->type != STORE_OP_PUBLISH) return;
+    struct store_msg m = {.time_ms = time_ms, .data = op->publish.data, .tags = op->publish.tags};
+    add_line(lines, op->publish.channel, &m);
+}
+
+static void print_message(void *lines, const struct store_msg *m)
+{
+    add_line(lines, dun_slice(m->channel, m->channel_len), m);
+    print_lines(lines);
+}
+
+int store_salvage(struct directory *d, const char *path, struct store *store)
+{
+    char why[512];
+    struct lines placed = {0}, left_out = {0};
+    struct journal *j = NULL;
+    struct journal_report report;
+    struct journal_config c = {
+        .store = store, .id = {1, 1}, .left_out = keep_left_out, .left_out_ctx = &left_out};
+    int status = EXIT_FINE;
+    if (directory_read(d, &c, &j, &report, why, sizeof why) != DUN_OK) {
+        status = args_fail(EXIT_SYSTEM, "%s", why);
+    } else if (report.verdict == JOURNAL_EMPTY) {
+        status = args_fail(EXIT_REFUSED, "%s has no files of a peer; see dunlin store list", path);
+    } else {
+        for (uint32_t group = 0; group < DUN_GROUPS_DEFAULT; group++)
+            store_each_message(store, group, print_message, &placed);
+        print_lines(&left_out);
+        (void)fprintf(stderr, "%" PRIu64 " messages with their offsets, and %" PRIu64 " without\n",
+                      placed.count, left_out.count);
+        if (report.verdict == JOURNAL_DAMAGED)
+            (void)fprintf(stderr, "%s is damaged at offset %" PRIu64 ", so some may be missing\n",
+                          report.file, report.offset);
+    }
+    journal_destroy(j);
+    dun_buf_deinit(&placed.text);
+    dun_buf_deinit(&left_out.text);
+    return status;
+}

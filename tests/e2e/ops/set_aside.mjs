@@ -1,0 +1,82 @@
+// Mistakes and damage that must not erase the only copy, and the tool for what was set aside.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { join } from 'node:path';
+import { diskCluster, filesOf, historyOf } from '../lib/disk.mjs';
+import { dunlin } from '../lib/env.mjs';
+import { call } from '../lib/http.mjs';
+import { gauge } from '../lib/idlers.mjs';
+import { run, story } from '../lib/peers.mjs';
+import { until } from '../lib/wait.mjs';
+
+const store = (...words) => run(dunlin, ['store', ...words]).exited;
+const jsonLines = ({ stdout }) => stdout.split('\n').filter(Boolean).map((line) => JSON.parse(line));
+const setsOf = async (peer) => jsonLines(await store('list', peer.dir, '--json')).map(({ name }) => join(peer.dir, name));
+const dataOf = async (peer, channel) => [...(await historyOf(peer, channel)).messages.values()];
+
+function flipIn(peer, text) {
+  const path = join(peer.dir, filesOf(peer, 'log-')[0]);
+  const bytes = fs.readFileSync(path);
+  bytes[bytes.indexOf(text)] ^= 4;
+  fs.writeFileSync(path, bytes);
+}
+
+story('a single voter with a bad bit waits, and then loses only the rest of one group', async () => {
+  const extra = ['history_size=10', 'history_ttl=1h', 'publication_data_format=binary'].flatMap((option) => ['--set', `namespaces.chat.${option}`]);
+  const [n1] = (await (await diskCluster({ peers: 1, extra })).start()).peers;
+  for (const data of ['first', 'second', 'third']) await call(n1, 'publish', { channel: 'a', data });
+  await call(n1, 'publish', { channel: 'chat:b', b64data: 'AAEC', tags: { kind: 'raw' } });
+  await call(n1, 'publish', { channel: 'b', data: 'later' });
+  await n1.terminate();
+  flipIn(n1, 'second');
+  const contents = () => filesOf(n1).map((name) => fs.readFileSync(join(n1.dir, name)));
+  const before = contents();
+  n1.start().expectExit = true;
+  const refused = await n1.process.exited;
+  assert.match(refused.stderr, /no other voter has a copy.*--restored/);
+  assert.deepEqual([refused.status, contents()], [78, before]);
+
+  n1.extra.push('--restored');
+  await n1.start().ready();
+  assert.deepEqual([await dataOf(n1, 'a'), await dataOf(n1, 'b')], [['first'], ['later']]);
+  const [set] = await setsOf(n1);
+  await n1.logged(new RegExp(`files_set_aside dir=${set} `));
+  const salvaged = jsonLines(await store('salvage', set)).map(({ time, ...message }) => (assert.ok(time > 0), message));
+  assert.deepEqual(salvaged.sort((a, b) => a.channel.localeCompare(b.channel)), [
+    { channel: 'a', offset: 1, data: 'first' },
+    { channel: 'a', data: 'third' },
+    { channel: 'b', offset: 1, data: 'later' },
+    { channel: 'chat:b', offset: 1, b64data: 'AAEC', tags: { kind: 'raw' } },
+  ]);
+
+  const reports = (count) => until(`the gauge is ${count}`, 20_000, async () => (await gauge([n1], 'dunlin_disk_aside_sets'))[0] === count);
+  await reports(1);
+  assert.match((await run(dunlin, ['status', '--server', n1.admin]).exited).stdout, /set_aside: n1 has set files aside 1 time,/);
+  for (const wrong of [n1.dir, `${set}/..`, `${set}-x`]) assert.equal((await store('remove', wrong)).status, 1, wrong);
+  assert.equal((await store('remove', `${set}/`)).status, 0);
+  assert.deepEqual(await setsOf(n1), []);
+  await reports(0);
+});
+
+for (const sync of ['always', 'background'])
+  story(`${sync}: a voter that meets a cluster which began without its volume keeps its files`, async () => {
+    const cluster = await (await diskCluster({ sync })).start();
+    const [n1] = cluster.peers;
+    for (const data of ['precious', 'next']) await call(n1, 'publish', { channel: 'a', data });
+    const isWritten = () => fs.readFileSync(join(n1.dir, filesOf(n1, 'log-')[0])).includes('next');
+    await until('n1 has written both, and that the first is committed', 20_000, isWritten);
+    await cluster.killAll();
+    fs.renameSync(n1.dir, `${n1.dir}.volume`);
+    for (const { dir } of cluster.peers) {
+      fs.rmSync(dir, { recursive: true, force: true });
+      fs.mkdirSync(dir);
+    }
+    await cluster.start();
+    await n1.terminate();
+    fs.rmSync(n1.dir, { recursive: true });
+    fs.renameSync(`${n1.dir}.volume`, n1.dir);
+    await n1.start().ready(60_000);
+    await n1.logged(/files_set_aside dir=\S+-replaced /);
+    const [set, ...more] = await setsOf(n1);
+    assert.deepEqual([jsonLines(await store('salvage', set)).map(({ data }) => data), more], [['precious', 'next'], []]);
+  });

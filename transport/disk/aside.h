@@ -1,0 +1,25 @@
+/* transport/disk/aside.h: the files that a peer has set aside (store/journal.h).
+ * Each set is a folder "aside-TIME-REASON" in the data directory, and is a data directory itself.
+ * Its files are second links, so setting aside takes no space, and a crash finds the peer's own files
+ * still in place. Functions take the descriptor of the data directory, and fail with -1 and errno. */
+#ifndef DUN_TRANSPORT_DISK_ASIDE_H
+#define DUN_TRANSPORT_DISK_ASIDE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { ASIDE_NAME_SIZE = 64 };
+
+struct aside {
+    char name[ASIDE_NAME_SIZE];
+    uint64_t bytes;
+};
+
+/* Sets the journal's files aside, and syncs that. @reason: one short word. */
+int aside_create(int dir, const char *reason, char name[ASIDE_NAME_SIZE]);
+/* Calls @each for every set, oldest first. */
+int aside_list(int dir, void (*each)(void *arg, const struct aside *set), void *arg);
+/* ENOENT: @name is no set. ENOTEMPTY: it also holds files that are not ours, and these stay. */
+int aside_remove(int dir, const char *name);
+
+#endif
