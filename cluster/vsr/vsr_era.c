@@ -33,7 +33,10 @@ static bool seat_empty(const struct vsr *v, uint32_t seat)
     if (dun_id_is_none(v->roster.ids[seat]) || replica_in(shared->given_up, slot)) return true;
     if (slot == shared->replicas.self) return !vsr_is_member(v) || vsr_promised(v);
     if (!replica_in(v->members, slot)) return replica_in(shared->answering, slot);
-    return p->valid && p->view.era > v->log_view.era;
+    /* Nobody copies a seed. So a member that is stuck in an earlier configuration never enters ours. */
+    bool stuck = v->seed && p->would_vote && vsr_peer_has_state(v, slot) &&
+                 p->log_view.era == v->log_view.era && vsr_config_cmp(p->log_view, v->log_view) < 0;
+    return p->valid && (p->view.era > v->log_view.era || stuck);
 }
 
 /* @proposal: if not NULL, the names to which it gives no member are given up. */
