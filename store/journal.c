@@ -29,6 +29,7 @@ struct journal *journal_create(const struct journal_config *c)
         journal_tail_reset(&j->groups[i].tail, 0);
     j->urgent.journal = j->compacting.journal = j;
     j->starting = j->log_due = true;
+    j->free_bytes = UINT64_MAX;
     return j;
 }
 

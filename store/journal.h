@@ -87,6 +87,11 @@ struct journal;
 dun_err journal_open(struct journal **out, const struct journal_config *c,
                      const struct journal_reader *reader,
                      struct journal_report *report) DUN_MUST_USE;
+/* Reads only the head and the last END, also while a peer writes, and fills in the format and the end
+ * of @report as far as they are intact. Needs no store in @c. Errors: as journal_open(). */
+dun_err journal_peek(const struct journal_config *c, uint32_t group_count,
+                     const struct journal_reader *reader,
+                     struct journal_report *report) DUN_MUST_USE;
 void journal_destroy(struct journal *j); /* before the store; NULL is fine */
 struct dun_id journal_id(const struct journal *j);
 
@@ -169,6 +174,14 @@ const struct journal_batch *journal_take(struct journal *j, uint64_t now_ms, uin
 void journal_done(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_GROUPS_MAX / 64]);
 /* The peer will send nothing more. The last batch marks the files as complete. */
 void journal_stop(struct journal *j);
+
+/* Files have disappeared, so all groups are written again. Until then the journal is starting, and no
+ * group is settled. Call it before journal_done() of a batch that may have met the loss. */
+void journal_files_lost(struct journal *j);
+/* The disk has so much room. With little of it, the log is compacted early. */
+void journal_set_free(struct journal *j, uint64_t bytes);
+bool journal_will_shrink(
+    const struct journal *j); /* it compacts for lack of room, and can finish */
 
 uint64_t journal_batch_ms(const struct journal *j); /* the longest that one took lately */
 

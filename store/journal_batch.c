@@ -237,15 +237,28 @@ const struct journal_batch *journal_take(struct journal *j, uint64_t now_ms, uin
     return &j->batch;
 }
 
-void journal_done(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_GROUPS_MAX / 64])
+static void begin_rewrite(struct journal *j)
 {
-    DUN_ASSERT(j->in_flight);
-    for (uint32_t i = 0; i < j->batch.count; i++)
-        dun_blob_unref(j->batch.at[i].bytes);
-    j->batch.count = 0;
-    j->in_flight = false;
-    memset(woken, 0, DUN_GROUPS_MAX / 8);
-    if (!j->log_in_flight) return;
+    journal_writer_abort(&j->urgent);
+    journal_writer_abort(&j->compacting);
+    for (; j->segment_count != 0; j->segment_count--)
+        journal_add_garbage(j, journal_segment_file(j->first_segment++));
+    for (uint32_t i = 0; i < j->group_count; i++)
+        journal_set_stale(j, i, true);
+    j->log_bytes = 0;
+    j->starting = j->roll = true;
+    j->rewrite_due = j->repairing = j->stopped = j->has_head = false;
+}
+
+void journal_files_lost(struct journal *j)
+{
+    if (!rules_lost_files_are_rewritten()) return;
+    j->rewrite_due = true;
+    if (!j->in_flight) begin_rewrite(j);
+}
+
+static void note_logged(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_GROUPS_MAX / 64])
+{
     bool unbound = j->complete && !j->complete_in_flight;
     for (uint32_t i = 0; i < j->group_count; i++) {
         struct journal_group *g = &j->groups[i];
@@ -260,6 +273,18 @@ void journal_done(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_GROUPS_
     j->complete = j->complete_in_flight;
     j->starting = false;
     j->batches++;
+}
+
+void journal_done(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_GROUPS_MAX / 64])
+{
+    DUN_ASSERT(j->in_flight);
+    for (uint32_t i = 0; i < j->batch.count; i++)
+        dun_blob_unref(j->batch.at[i].bytes);
+    j->batch.count = 0;
+    j->in_flight = false;
+    memset(woken, 0, DUN_GROUPS_MAX / 8);
+    if (j->log_in_flight) note_logged(j, now_ms, woken);
+    if (j->rewrite_due) begin_rewrite(j);
 }
 
 void journal_stop(struct journal *j)

@@ -150,6 +150,15 @@ uint64_t journal_stored_checksum(const uint8_t *end)
     return get_le(end - JOURNAL_CHECKSUM_SIZE, JOURNAL_CHECKSUM_SIZE);
 }
 
+bool journal_record_open_at(struct dun_slice bytes, size_t at, struct mp_reader *body)
+{
+    if (at < JOURNAL_CHECKSUM_SIZE || bytes.len - at < JOURNAL_LENGTH_SIZE) return false;
+    size_t size = journal_record_size(bytes.data + at);
+    uint64_t chain = journal_stored_checksum(bytes.data + at);
+    return size != 0 && size <= bytes.len - at &&
+           journal_record_open(dun_slice(bytes.data + at, size), &chain, body);
+}
+
 uint64_t journal_record_checksum(struct dun_slice bytes, uint64_t chain)
 {
     DUN_ASSERT(bytes.len > JOURNAL_LENGTH_SIZE + JOURNAL_CHECKSUM_SIZE);

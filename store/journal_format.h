@@ -76,6 +76,8 @@ size_t journal_record_size(const uint8_t *bytes);
 /* @bytes: one whole record. false: its checksum does not continue *@chain. */
 bool journal_record_open(struct dun_slice bytes, uint64_t *chain, struct mp_reader *body);
 
+/* Is there a whole record at @at of @bytes, which continues the checksum that is stored before it? */
+bool journal_record_open_at(struct dun_slice bytes, size_t at, struct mp_reader *body);
 /* The checksum that is stored in the bytes just before @end. */
 uint64_t journal_stored_checksum(const uint8_t *end);
 /* The checksum that the record @bytes should have after @chain, whatever it says its length is. */

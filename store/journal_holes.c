@@ -18,16 +18,6 @@ struct pass {
 
 /* ---- finding the next intact record ---- */
 
-/* Is there a record at @at of @bytes, which continues the checksum that is stored before it? */
-static bool opens_at(struct dun_slice bytes, size_t at, struct mp_reader *body)
-{
-    if (at < JOURNAL_CHECKSUM_SIZE || bytes.len - at <= FRAME_BYTES) return false;
-    size_t size = journal_record_size(bytes.data + at);
-    uint64_t chain = journal_stored_checksum(bytes.data + at);
-    return size != 0 && size <= bytes.len - at &&
-           journal_record_open(dun_slice(bytes.data + at, size), &chain, body);
-}
-
 /* The offset of the first intact END with @id, of a batch after @batch. 0: @bytes have none. */
 static size_t find_end(struct dun_slice bytes, struct dun_id id, uint64_t batch)
 {
@@ -43,7 +33,7 @@ static size_t find_end(struct dun_slice bytes, struct dun_id id, uint64_t batch)
             struct mp_reader r;
             struct journal_end end;
             if (bytes.data[from - back + JOURNAL_LENGTH_SIZE] == JOURNAL_END &&
-                opens_at(bytes, from - back, &r) && mp_read_uint(&r) == JOURNAL_END &&
+                journal_record_open_at(bytes, from - back, &r) && mp_read_uint(&r) == JOURNAL_END &&
                 journal_end_read(&r, &end) && dun_id_equal(end.id, id) && end.batch > batch)
                 found = from - back;
         }
@@ -57,7 +47,8 @@ static size_t walk_back(struct dun_slice bytes, size_t first)
 {
     for (size_t at = first; at-- > 0 && first - at <= JOURNAL_RECORD_MAX + FRAME_BYTES;) {
         struct mp_reader r;
-        if (journal_record_size(bytes.data + at) == first - at && opens_at(bytes, at, &r))
+        if (journal_record_size(bytes.data + at) == first - at &&
+            journal_record_open_at(bytes, at, &r))
             first = at;
     }
     return first;

@@ -109,12 +109,12 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
         begin_new_log(j, s);
 }
 
-static dun_err check_owner(const struct journal *j, struct journal_report *report)
+static dun_err check_owner(const struct journal_config *c, uint32_t group_count,
+                           struct journal_report *report)
 {
-    const struct journal_config *c = &j->config;
     const struct journal_end *end = &report->end;
     if (end->batch == 0) return DUN_OK;
-    if (end->group_count != j->group_count) {
+    if (end->group_count != group_count) {
         report->why = "the files have another number of groups";
         return DUN_E_CONFLICT;
     }
@@ -125,30 +125,52 @@ static dun_err check_owner(const struct journal *j, struct journal_report *repor
     return DUN_OK;
 }
 
+static struct journal_scan *begin_scan(uint32_t group_count, const struct journal_reader *reader,
+                                       struct journal_report *report)
+{
+    struct journal_scan *s = dun_calloc(1, sizeof *s);
+    *report = (struct journal_report){.why = ""};
+    s->cursor.reader = reader;
+    s->report = report;
+    s->group_count = group_count;
+    return s;
+}
+
+/* Returns @e, and reports in which file it occurred. */
+static dun_err end_scan(struct journal_scan *s, dun_err e)
+{
+    if (e != DUN_OK) (void)snprintf(s->report->file, sizeof s->report->file, "%s", s->cursor.name);
+    if (e == DUN_E_VERSION) s->report->format = s->cursor.header.format;
+    journal_scan_deinit(s);
+    dun_free(s);
+    return e;
+}
+
 dun_err journal_open(struct journal **out, const struct journal_config *c,
                      const struct journal_reader *reader, struct journal_report *report)
 {
     DUN_ASSERT(c->name == NULL || strlen(c->name) <= DUN_NAME_MAX);
     struct journal *j = journal_create(c);
-    struct journal_scan *s = dun_calloc(1, sizeof *s);
-    *report = (struct journal_report){.why = ""};
-    s->cursor.reader = reader;
-    s->report = report;
-    s->group_count = j->group_count;
+    struct journal_scan *s = begin_scan(j->group_count, reader, report);
     dun_err e = journal_scan(s);
     if (e == DUN_OK && s->damaged) e = journal_scan_past_holes(s);
     report->end = s->last.end;
-    if (e == DUN_OK) e = check_owner(j, report);
+    if (e == DUN_OK) e = check_owner(c, j->group_count, report);
     if (e == DUN_OK && (s->damaged || s->last.end.batch != 0)) e = journal_replay(j, s);
     if (e == DUN_OK) {
         go_on(j, s, report);
         *out = j;
     } else {
-        (void)snprintf(report->file, sizeof report->file, "%s", s->cursor.name);
-        if (e == DUN_E_VERSION) report->format = s->cursor.header.format;
         journal_destroy(j);
     }
-    journal_scan_deinit(s);
-    dun_free(s);
-    return e;
+    return end_scan(s, e);
+}
+
+dun_err journal_peek(const struct journal_config *c, uint32_t group_count,
+                     const struct journal_reader *reader, struct journal_report *report)
+{
+    struct journal_scan *s = begin_scan(group_count, reader, report);
+    dun_err e = journal_scan_end(s);
+    report->end = s->last.end;
+    return end_scan(s, e == DUN_OK ? check_owner(c, group_count, report) : e);
 }

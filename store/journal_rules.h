@@ -16,6 +16,7 @@
     X(RENAME_BEFORE_SYNC, rename_before_sync, "a snapshot is used before it is synced")        \
     X(FILES_DISCARDED, files_discarded, "files are replaced without being set aside")          \
     X(HOLE_IS_IGNORED, hole_is_ignored, "a lost record is taken to have replaced nothing")     \
+    X(LOST_FILES_IGNORED, lost_files_ignored, "a peer goes on with files that were deleted")   \
     X(POWER_CUT_KEEPS_EPOCH, power_cut_keeps_epoch,                                            \
       "an era that starts from a seed keeps the epoch")
 
@@ -74,6 +75,12 @@ static inline bool rules_files_are_set_aside(void)
 static inline bool rules_hole_makes_suspects(void)
 {
     return !DUN_MUTATE(MUTATION_HOLE_IS_IGNORED);
+}
+
+/* What no start can find is not synced. */
+static inline bool rules_lost_files_are_rewritten(void)
+{
+    return !DUN_MUTATE(MUTATION_LOST_FILES_IGNORED);
 }
 
 /* A seed may lack acknowledged messages, so an era that starts from one gives a new epoch. */

@@ -260,6 +260,33 @@ dun_err journal_scan(struct journal_scan *s)
     return e;
 }
 
+static dun_err read_promised_end(struct journal_scan *s, const struct promise *promise)
+{
+    struct journal_file file = journal_segment_file(promise->segment);
+    uint64_t from = promise->offset > FIRST_BATCH_BYTES ? promise->offset - FIRST_BATCH_BYTES : 0;
+    struct dun_slice bytes;
+    if (promise->batch == 0 || !journal_scan_has(s, file)) return DUN_OK;
+    journal_cursor_seek(&s->cursor, file, from, 0);
+    dun_err e = journal_cursor_peek(&s->cursor, (size_t)(promise->offset - from), &bytes);
+    for (size_t at = 0; e == DUN_OK && at < bytes.len; at++) {
+        struct mp_reader r;
+        if (journal_record_open_at(bytes, at, &r) && mp_read_uint(&r) == JOURNAL_END)
+            (void)journal_end_read(&r, &s->last.end);
+    }
+    return e;
+}
+
+dun_err journal_scan_end(struct journal_scan *s)
+{
+    const struct journal_reader *reader = s->cursor.reader;
+    struct pass *p = dun_calloc(1, sizeof *p);
+    dun_err e = reader->list(reader->ctx, add_file, s);
+    if (e == DUN_OK) e = read_head(s, p);
+    if (e == DUN_OK) e = read_promised_end(s, &p->promise);
+    dun_free(p);
+    return e;
+}
+
 void journal_scan_deinit(struct journal_scan *s)
 {
     journal_cursor_deinit(&s->cursor);

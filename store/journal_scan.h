@@ -53,6 +53,8 @@ struct journal_scan {
 
 /* Errors: DUN_E_VERSION; those of the reader. Damage is none. */
 dun_err journal_scan(struct journal_scan *s) DUN_MUST_USE;
+/* Finds only the END that the head promises, for last.end. Errors: as above. */
+dun_err journal_scan_end(struct journal_scan *s) DUN_MUST_USE;
 void journal_scan_deinit(struct journal_scan *s);
 bool journal_scan_has(const struct journal_scan *s, struct journal_file file);
 /* The lowest segment from @least on; 0: none. */

@@ -1,6 +1,6 @@
 /* store/journal_snapshot.c: writes snapshots, a step in each batch, and decides which are needed.
  * A stale group needs one before the log can follow it again. The others get one when the log is
- * larger than the store, or old, so that its segments can go. Meanwhile the log follows them as
+ * larger than the store, or old, or the disk is nearly full, so that its segments can go. Meanwhile the log follows them as
  * usual, so an unfinished snapshot can be dropped at any time.
  * (1) A step is several times the bytes of the batch's operations, so snapshots outrun the log.
  * (2) A snapshot is synced and has its name before the log refers to it. */
@@ -13,6 +13,8 @@
 enum {
     STEP_FACTOR = 4,
     SYNC_BYTES = 4 << 20, /* so that the last sync of a large snapshot delays no batch for long */
+    GAIN_BYTES_MIN = 256 << 10, /* a compaction for lack of room must free so much */
+    BLOCK_BYTES = 4096,
     FILE_COST = 16 << 10, /* counted in a step for the syncs of each snapshot */
 };
 
@@ -137,6 +139,29 @@ static bool is_long(const struct journal *j)
     return j->segment_count > 1 && j->log_bytes > (live > least ? live : least);
 }
 
+void journal_set_free(struct journal *j, uint64_t bytes)
+{
+    j->free_bytes = bytes;
+}
+
+bool journal_will_shrink(const struct journal *j)
+{
+    const struct store *store = j->config.store;
+    uint64_t live = store->total.bytes + j->tail_bytes, used = j->log_bytes;
+    uint64_t growth = (uint64_t)j->group_count * BLOCK_BYTES, overlap = 0;
+    if (j->free_bytes >= live + j->log_bytes + growth + GAIN_BYTES_MIN) return false;
+    if (j->has_shrunk && j->log_bytes < GAIN_BYTES_MIN) return false;
+    /* The log goes only at the end, but each old snapshot as soon as its group has a new one. */
+    for (uint32_t i = 0; i < j->group_count; i++) {
+        uint64_t old = j->groups[i].snapshot.bytes, next = store_group_use(&store->groups[i]).bytes;
+        uint64_t both = old < next ? old : next;
+        used += old;
+        growth += next - both;
+        if (both > overlap) overlap = both;
+    }
+    return used > live + live / 4 + GAIN_BYTES_MIN && j->free_bytes > growth + overlap;
+}
+
 static bool may_compact(const struct journal *j)
 {
     return !j->starting && !j->stopping;
@@ -145,9 +170,12 @@ static bool may_compact(const struct journal *j)
 static bool begin_compacting(struct journal *j, uint64_t wall_ms)
 {
     if (j->compact_below <= j->first_segment) {
-        if (!is_long(j) && !is_old(j, 0, wall_ms)) return false;
+        bool shrinks = journal_will_shrink(j);
+        if (!shrinks && !is_long(j) && !is_old(j, 0, wall_ms)) return false;
+        j->has_shrunk |= shrinks;
         /* A new BASE must go to a later segment than those that are to be removed. */
-        j->compact_below = is_long(j) ? j->first_segment + 1 : journal_last_segment(j) + 1;
+        j->compact_below =
+            is_long(j) && !shrinks ? j->first_segment + 1 : journal_last_segment(j) + 1;
         if (j->compact_below > journal_last_segment(j)) j->roll = j->log_due = true;
     }
     for (uint32_t i = 0; i < j->group_count; i++) {
@@ -168,8 +196,8 @@ static bool begin_compacting(struct journal *j, uint64_t wall_ms)
 bool journal_snapshots_due(const struct journal *j, uint64_t wall_ms)
 {
     if (j->stale_count != 0) return true;
-    return may_compact(j) &&
-           (j->compact_below > j->first_segment || is_long(j) || is_old(j, 0, wall_ms));
+    return may_compact(j) && (j->compact_below > j->first_segment || is_long(j) ||
+                              is_old(j, 0, wall_ms) || journal_will_shrink(j));
 }
 
 void journal_snapshots_write(struct journal *j, uint64_t wall_ms)

@@ -18,6 +18,7 @@
 #include "cmd/dunlind/notify.h"
 #include "cmd/dunlind/options.h"
 #include "cmd/dunlind/seek.h"
+#include "transport/disk/directory.h"
 #include "transport/link/link.h"
 #include "transport/loop/loop.h"
 #include "transport/protocol/route.h"
@@ -356,11 +357,11 @@ static int run(struct app *a)
     if (e != DUN_OK) goto fail_feed;
     e = open_link(a, boot, why, sizeof why);
     if (e != DUN_OK) goto fail_loop;
+    notify_start(&a->notify, a->loop, &a->log); /* reading the data directory may take long */
     e = start(a, boot, why, sizeof why);
     if (e != DUN_OK) goto fail_link;
     feed_start(&a->feed, a->loop);
     keys_start(&a->keys, a->loop, a->link, a->tls);
-    notify_start(&a->notify, a->loop, &a->log);
     wait_for_signal(a);
     keys_stop(&a->keys);
     notify_stop(&a->notify);
@@ -375,6 +376,7 @@ static int run(struct app *a)
     dun_log(&a->log, DUN_LOG_INFO, "stopped name=%s", a->config.name);
     return EXIT_CLEAN;
 fail_link:
+    notify_stop(&a->notify);
     link_destroy(a->link);
 fail_loop:
     loop_destroy(a->loop);
@@ -418,8 +420,16 @@ static int check_feed(const struct config *c)
     return e == DUN_OK ? -1 : fail(e, why);
 }
 
+static void check_directory(struct config *c, bool restored, struct dun_buf *notes)
+{
+    char why[CONFIG_WHY_MAX];
+    struct journal_config files = {.name = c->name, .restored = restored};
+    if (directory_check(c->store_dir, &files, c->max_memory, notes, why, sizeof why) != DUN_OK)
+        config_fault(c, config_source_of(c, "store.dir"), "store.dir: %s", why);
+}
+
 /* Finds the errors that only a start on this host would show. */
-static int check_host(struct config *c, struct dun_cgroup_limits available)
+static int check_host(struct config *c, struct dun_cgroup_limits available, bool restored)
 {
     char why[CONFIG_WHY_MAX];
     uint32_t conn_max;
@@ -434,9 +444,7 @@ static int check_host(struct config *c, struct dun_cgroup_limits available)
                     "applications are good here too\n");
     if (resources_memory_short(c, available, &notes)) dun_buf_byte(&notes, '\n');
     listen_try(c, &notes);
-    if (c->store_dir != NULL && access(c->store_dir, F_OK) != 0)
-        config_fault(c, config_source_of(c, "store.dir"),
-                     "store.dir: %s is missing; mount its volume, or create it", c->store_dir);
+    if (c->store_dir != NULL) check_directory(c, restored, &notes);
     struct backend_options backend = config_backend(c);
     if (loop_conn_max(resources_workers(c, available), &backend, &conn_max, why, sizeof why) !=
         DUN_OK)
@@ -469,7 +477,7 @@ static int run_program(int argc, char **argv)
     if (status == -1 && cl.print) print(&app.config);
     if (status == -1 && cl.check) status = check_feed(&app.config);
     if (status == -1 && cl.check) {
-        status = check_host(&app.config, app.available);
+        status = check_host(&app.config, app.available, cl.restored);
         if (!cl.print)
             puts(status == EXIT_CLEAN ? "configuration ok"
                                       : "configuration ok, but this host cannot run it");

@@ -37,6 +37,7 @@ struct memory_disk {
     struct memory_names now, synced, changes;
     struct memory_names aside; /* the files that were set aside last; they share their inodes */
     uint32_t aside_count;
+    bool files_deleted; /* under a running journal, so an operation may find no file */
 };
 
 static inline void memory_inode_forget_writes(struct memory_inode *f)
@@ -184,7 +185,7 @@ static inline void memory_disk_perform(struct memory_disk *d, const struct journ
     } else if (io->type == JOURNAL_IO_SET_ASIDE) {
         memory_disk_set_aside(d);
     } else if (f == NULL) {
-        DUN_UNREACHABLE();
+        DUN_ASSERT(d->files_deleted);
     } else if (io->type == JOURNAL_IO_RENAME) {
         memory_disk_name(d, final, f);
         memory_disk_name(d, name, NULL);

@@ -3,14 +3,26 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+
+enum {
+    RESERVE_BYTES_MAX = 8 << 20, /* several batches of `background` */
+    RESERVE_PART = 8,            /* of a small file system */
+    ROOM_FACTOR = 4,             /* times max_memory, */
+    ROOM_BYTES = 256 << 20,      /* plus this, is the most that the files take */
+};
+
+static const char reserve_name[] = "reserve";
 
 struct open_file {
     char name[JOURNAL_NAME_SIZE]; /* "": the slot is free */
@@ -23,34 +35,79 @@ struct directory {
     int fd, mode;
     struct open_file files[DIRECTORY_FILES_MAX];
     uint64_t uses;
-    int read_error; /* errno */
+    int read_error;                   /* errno */
+    char (*names)[JOURNAL_NAME_SIZE]; /* of the journal's files that should be there */
+    uint32_t name_count;
+    struct directory_news news;
+    _Atomic uint64_t *progress_ms;
 };
 
-dun_err directory_open(struct directory **out, const char *path, bool writable, char *why,
-                       size_t why_size)
+static const char *remedy_of_access(int error)
+{
+    if (error == ENOENT) return "mount its volume, or create the directory if it is new";
+    if (error == EROFS) return "mount it writable; under systemd, name it in ReadWritePaths=";
+    return "it must be a directory that this user owns";
+}
+
+/* Without the lock. NULL: @why says why. */
+static struct directory *open_unlocked(const char *path, bool writable, char *why, size_t why_size)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || (writable && faccessat(fd, ".", W_OK | X_OK, AT_EACCESS) != 0)) {
-        (void)snprintf(why, why_size, "%s: %s; %s", path, strerror(errno),
-                       errno == ENOENT ? "mount its volume, or create the directory if it is new"
-                                       : "it must be a directory that this user owns");
+        (void)snprintf(why, why_size, "%s: %s; %s", path, strerror(errno), remedy_of_access(errno));
         if (fd >= 0) close(fd);
-        return DUN_E_CONFIG;
-    }
-    if (flock(fd, (writable ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0) {
-        (void)snprintf(why, why_size, "%s: %s", path,
-                       errno == EWOULDBLOCK
-                           ? "another process is using it; stop that one, or use another directory"
-                           : "it cannot be locked; use a local file system");
-        close(fd);
-        return DUN_E_IN_USE;
+        return NULL;
     }
     struct directory *d = dun_calloc(1, sizeof *d);
     d->path = path;
     d->fd = fd;
     d->mode = writable ? O_RDWR : O_RDONLY;
+    return d;
+}
+
+dun_err directory_open(struct directory **out, const char *path, bool writable, char *why,
+                       size_t why_size)
+{
+    struct directory *d = open_unlocked(path, writable, why, why_size);
+    if (d == NULL) return DUN_E_CONFIG;
+    if (flock(d->fd, (writable ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0) {
+        (void)snprintf(why, why_size, "%s: %s", path,
+                       errno == EWOULDBLOCK
+                           ? "another process is using it; stop that one, or use another directory"
+                           : "it cannot be locked; use a local file system");
+        directory_close(d);
+        return DUN_E_IN_USE;
+    }
     *out = d;
     return DUN_OK;
+}
+
+void directory_report_progress(struct directory *d, _Atomic uint64_t *at_ms)
+{
+    d->progress_ms = at_ms;
+}
+
+static void note_progress(const struct directory *d)
+{
+    if (d->progress_ms != NULL) atomic_store(d->progress_ms, dun_clock_mono_ms());
+}
+
+static void forget_name(struct directory *d, const char *name)
+{
+    for (uint32_t i = 0; i < d->name_count; i++) {
+        if (strcmp(d->names[i], name) != 0) continue;
+        memmove(d->names[i], d->names[--d->name_count], JOURNAL_NAME_SIZE);
+        return;
+    }
+}
+
+/* Other files than the journal's, and temporary ones, are left out. */
+static void expect_name(struct directory *d, const char *name)
+{
+    struct journal_file file;
+    if (!journal_file_parse(name, &file) || file.temporary) return;
+    d->names = dun_realloc(d->names, (d->name_count + 1) * sizeof *d->names);
+    journal_file_name(file, d->names[d->name_count++]);
 }
 
 static void close_slot(struct open_file *f)
@@ -71,6 +128,7 @@ void directory_close(struct directory *d)
     for (size_t i = 0; i < DUN_COUNT(d->files); i++)
         close_slot(&d->files[i]);
     close(d->fd);
+    dun_free(d->names);
     dun_free(d);
 }
 
@@ -110,7 +168,9 @@ static dun_err list_files(void *ctx, void (*each)(void *arg, const char *name), 
     struct dirent **entries = NULL;
     int count = scandirat(d->fd, ".", &entries, NULL, alphasort);
     if (count < 0) return read_failed(d);
+    d->name_count = 0;
     for (int i = 0; i < count; i++) {
+        expect_name(d, entries[i]->d_name);
         each(arg, entries[i]->d_name);
         dun_free(entries[i]);
     }
@@ -130,15 +190,14 @@ static dun_err read_file(void *ctx, const char *name, uint64_t offset, void *to,
         if (n < 0 && errno != EINTR) return read_failed(d);
         if (n > 0) *got += (size_t)n;
     }
+    note_progress(d);
     return DUN_OK;
 }
 
-dun_err directory_read(struct directory *d, const struct journal_config *c, struct journal **out,
-                       struct journal_report *report, char *why, size_t why_size)
+/* Returns @e, the result of reading the files. */
+static dun_err explain(const struct directory *d, dun_err e, const struct journal_report *report,
+                       char *why, size_t why_size)
 {
-    dun_err e = journal_open(out, c, &(struct journal_reader){d, list_files, read_file}, report);
-    for (size_t i = 0; i < DUN_COUNT(d->files); i++)
-        close_slot(&d->files[i]);
     if (e == DUN_E_VERSION)
         (void)snprintf(why, why_size,
                        "%s/%s has format %u, and this release reads up to %d; run the release that "
@@ -156,7 +215,88 @@ dun_err directory_read(struct directory *d, const struct journal_config *c, stru
     return e;
 }
 
+dun_err directory_read(struct directory *d, const struct journal_config *c, struct journal **out,
+                       struct journal_report *report, char *why, size_t why_size)
+{
+    dun_err e = journal_open(out, c, &(struct journal_reader){d, list_files, read_file}, report);
+    for (size_t i = 0; i < DUN_COUNT(d->files); i++)
+        close_slot(&d->files[i]);
+    return explain(d, e, report, why, why_size);
+}
+
+/* ---- checking ---- */
+
+static uint64_t free_bytes(const struct directory *d)
+{
+    struct statvfs s;
+    if (fstatvfs(d->fd, &s) != 0 || s.f_blocks == 0) return UINT64_MAX; /* it does not tell */
+    return (uint64_t)s.f_bavail * s.f_frsize;
+}
+
+bool directory_is_large_enough(struct directory *d, uint64_t max_memory, char *why, size_t why_size)
+{
+    uint64_t room = free_bytes(d), needed = ROOM_FACTOR * max_memory + ROOM_BYTES;
+    struct stat st;
+    for (uint32_t i = 0; i < d->name_count && room < needed; i++)
+        if (fstatat(d->fd, d->names[i], &st, 0) == 0) room += (uint64_t)st.st_size;
+    (void)snprintf(why, why_size,
+                   "the disk has %" PRIu64 " MiB for store.dir, and this store.max_memory may need "
+                   "%" PRIu64 " MiB",
+                   room >> 20, needed >> 20);
+    return room >= needed;
+}
+
+/* Root can open any file, so for its sake the owners are compared too. */
+static dun_err check_files(struct directory *d, struct journal_report *report,
+                           struct dun_buf *notes)
+{
+    struct stat own, st;
+    bool noted = fstat(d->fd, &own) != 0 || own.st_uid == 0 || geteuid() != 0;
+    for (uint32_t i = 0; i < d->name_count; i++) {
+        const char *name = d->names[i];
+        if (faccessat(d->fd, name, R_OK | W_OK, AT_EACCESS) != 0 && errno != ENOENT) {
+            memcpy(report->file, name, sizeof report->file);
+            return read_failed(d);
+        }
+        if (noted || fstatat(d->fd, name, &st, 0) != 0 || st.st_uid == own.st_uid) continue;
+        dun_buf_printf(notes,
+                       "store.dir: %s/%s has another owner than its directory; the user that runs "
+                       "dunlind must own the files\n",
+                       d->path, name);
+        noted = true;
+    }
+    return DUN_OK;
+}
+
+dun_err directory_check(const char *path, const struct journal_config *c, uint64_t max_memory,
+                        struct dun_buf *notes, char *why, size_t why_size)
+{
+    char room[160];
+    struct journal_report report;
+    struct directory *d = open_unlocked(path, true, why, why_size);
+    if (d == NULL) return DUN_E_CONFIG;
+    d->mode = O_RDONLY;
+    dun_err e = journal_peek(c, DUN_GROUPS_DEFAULT,
+                             &(struct journal_reader){d, list_files, read_file}, &report);
+    if (e == DUN_E_DENIED && d->read_error == ENOENT) e = DUN_OK; /* a peer has just removed it */
+    if (e == DUN_OK) e = check_files(d, &report, notes);
+    if (e == DUN_OK && !directory_is_large_enough(d, max_memory, room, sizeof room))
+        dun_buf_printf(notes, "%s; provide more, or lower store.max_memory\n", room);
+    e = explain(d, e, &report, why, why_size);
+    directory_close(d);
+    return e;
+}
+
 /* ---- writing ---- */
+
+/* A write to a deleted file would succeed, and one beyond the end would leave a hole. */
+static bool is_intact(int fd, uint64_t offset)
+{
+    struct stat st;
+    if (fstat(fd, &st) != 0 || (st.st_nlink != 0 && (uint64_t)st.st_size >= offset)) return true;
+    errno = ENOENT;
+    return false;
+}
 
 static int write_all(int fd, struct dun_slice bytes, uint64_t offset)
 {
@@ -175,12 +315,16 @@ static int rename_file(struct directory *d, struct journal_file file, const char
     journal_file_name(file, final);
     close_file(d, name);
     close_file(d, final);
-    return renameat(d->fd, name, d->fd, final);
+    if (renameat(d->fd, name, d->fd, final) != 0) return -1;
+    forget_name(d, final);
+    expect_name(d, final);
+    return 0;
 }
 
 static int remove_file(struct directory *d, const char *name)
 {
     close_file(d, name);
+    forget_name(d, name);
     return unlinkat(d->fd, name, 0) == 0 || errno == ENOENT ? 0 : -1;
 }
 
@@ -192,10 +336,14 @@ static int perform(struct directory *d, const struct journal_io *io,
     int fd = -1;
     switch (io->type) {
     case JOURNAL_IO_CREATE:
-        return remove_file(d, name) != 0 ? -1 : descriptor(d, name, O_CREAT | O_EXCL);
+        fd = remove_file(d, name) != 0 ? -1 : descriptor(d, name, O_CREAT | O_EXCL);
+        if (fd >= 0) expect_name(d, name);
+        return fd;
     case JOURNAL_IO_WRITE:
         fd = descriptor(d, name, 0);
-        return fd < 0 ? -1 : write_all(fd, dun_blob_slice(io->bytes), io->offset);
+        return fd < 0 || !is_intact(fd, io->offset)
+                   ? -1
+                   : write_all(fd, dun_blob_slice(io->bytes), io->offset);
     case JOURNAL_IO_TRUNCATE:
         fd = descriptor(d, name, 0);
         return fd < 0 ? -1 : ftruncate(fd, (off_t)io->offset);
@@ -206,6 +354,23 @@ static int perform(struct directory *d, const struct journal_io *io,
     case JOURNAL_IO_SET_ASIDE: return aside_create(d->fd, io->reason, outcome->aside);
     }
     DUN_UNREACHABLE();
+}
+
+/* Deals with the error in errno. true: the batch can go on. A sync that failed is never repeated. */
+static bool recover(struct directory *d, const struct journal_io *io,
+                    struct directory_outcome *outcome)
+{
+    int error = errno;
+    bool syncs = io->type == JOURNAL_IO_SYNC || io->type == JOURNAL_IO_SYNC_DIRECTORY;
+    if ((error == ENOSPC || error == EDQUOT) && !syncs && unlinkat(d->fd, reserve_name, 0) == 0) {
+        d->news.full = true;
+        /* Some file systems reuse the blocks only after a sync. */
+        if (fsync(d->fd) == 0 && perform(d, io, outcome) >= 0) return true;
+        error = errno;
+    }
+    d->news.lost |= error == ENOENT;
+    errno = error;
+    return error == ENOENT;
 }
 
 dun_err directory_perform(struct directory *d, const struct journal_batch *batch,
@@ -220,7 +385,8 @@ dun_err directory_perform(struct directory *d, const struct journal_batch *batch
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct journal_io *io = &batch->at[i];
         journal_file_name(io->file, outcome->file);
-        if (perform(d, io, outcome) >= 0) continue;
+        note_progress(d);
+        if (perform(d, io, outcome) >= 0 || recover(d, io, outcome)) continue;
         outcome->error = errno;
         outcome->call = calls[io->type];
         outcome->offset = io->offset;
@@ -231,18 +397,76 @@ dun_err directory_perform(struct directory *d, const struct journal_batch *batch
     return DUN_OK;
 }
 
-static void count_aside(void *arg, const struct aside *set)
+bool directory_make_reserve(struct directory *d)
 {
-    struct directory_space *space = arg;
-    space->aside_count++;
-    space->aside_bytes += set->bytes;
+    struct statvfs s;
+    uint64_t bytes = RESERVE_BYTES_MAX;
+    if (fstatvfs(d->fd, &s) == 0 && s.f_blocks != 0 &&
+        s.f_blocks * s.f_frsize / RESERVE_PART < bytes)
+        bytes = s.f_blocks * s.f_frsize / RESERVE_PART;
+    int fd = openat(d->fd, reserve_name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int error = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)bytes);
+    if (fd >= 0) close(fd);
+    /* A reserve that leaves no room would be given up by the next write. */
+    if (error != ENOSPC && error != EDQUOT && free_bytes(d) >= bytes / RESERVE_PART) return true;
+    (void)unlinkat(d->fd, reserve_name, 0);
+    return false;
 }
 
-struct directory_space directory_space(const struct directory *d)
+/* ---- watching ---- */
+
+/* Continues in a new directory in place of ours, which was deleted. false: another is in the way. */
+static bool make_again(struct directory *d)
 {
-    struct directory_space space = {0};
-    struct statvfs s;
-    if (fstatvfs(d->fd, &s) == 0) space.free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
-    (void)aside_list(d->fd, count_aside, &space); /* a disk that fails shows in the next write */
-    return space;
+    (void)mkdir(d->path, 0700); /* whoever deleted it may have made it again */
+    int fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return false;
+    int parent = openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool usable = flock(fd, LOCK_EX | LOCK_NB) == 0 && faccessat(fd, "head", F_OK, 0) != 0 &&
+                  parent >= 0 && fsync(parent) == 0;
+    if (parent >= 0) close(parent);
+    close(usable ? d->fd : fd);
+    if (usable) d->fd = fd;
+    return usable;
+}
+
+static void look_for_files(struct directory *d)
+{
+    struct stat ours, there;
+    if (fstat(d->fd, &ours) != 0) return;
+    if (ours.st_nlink == 0)
+        d->news.moved = !make_again(d);
+    else if (stat(d->path, &there) != 0)
+        d->news.moved = errno == ENOENT;
+    else
+        d->news.moved = there.st_dev != ours.st_dev || there.st_ino != ours.st_ino;
+    for (uint32_t i = d->name_count; i-- > 0;) {
+        if (faccessat(d->fd, d->names[i], F_OK, 0) == 0 || errno != ENOENT) continue;
+        d->news.lost = true;
+        memmove(d->names[i], d->names[--d->name_count], JOURNAL_NAME_SIZE);
+    }
+    if (d->news.lost && !d->news.full) (void)directory_make_reserve(d);
+}
+
+struct directory_news directory_news(struct directory *d, bool look)
+{
+    if (look || d->news.lost) look_for_files(d);
+    struct directory_news news = d->news;
+    news.free_bytes = free_bytes(d);
+    d->news = (struct directory_news){0};
+    return news;
+}
+
+static void count_aside(void *arg, const struct aside *set)
+{
+    struct directory_aside *all = arg;
+    all->count++;
+    all->bytes += set->bytes;
+}
+
+struct directory_aside directory_aside(const struct directory *d)
+{
+    struct directory_aside all = {0};
+    (void)aside_list(d->fd, count_aside, &all); /* a disk that fails shows in the next write */
+    return all;
 }

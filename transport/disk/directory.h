@@ -1,8 +1,10 @@
 /* transport/disk/directory.h: a data directory on a real file system, for a journal
  * (store/journal.h). Its calls block. One thread at a time may use it.
  * (1) It is locked while it is open, so no two processes use it.
- * (2) It is never created: where it is missing, its volume may not be mounted.
- * (3) Only the owner can read the files. */
+ * (2) It is not created at a start: where it is missing, its volume may not be mounted.
+ * (3) Only the owner can read the files.
+ * (4) The file "reserve" holds room back. On a full disk it is given up, so that the peer can write
+ *     what it has and stop, and the next start can compact. */
 #ifndef DUN_TRANSPORT_DISK_DIRECTORY_H
 #define DUN_TRANSPORT_DISK_DIRECTORY_H
 
@@ -17,6 +19,17 @@ struct directory;
 dun_err directory_open(struct directory **out, const char *path, bool writable, char *why,
                        size_t why_size) DUN_MUST_USE;
 void directory_close(struct directory *d); /* NULL is fine */
+
+/* Finds what would keep a peer from starting with @path, short of damage. A peer may be using it.
+ * Writes a line to @notes for each thing that deserves a warning. Errors: as the two beside it. */
+dun_err directory_check(const char *path, const struct journal_config *c, uint64_t max_memory,
+                        struct dun_buf *notes, char *why, size_t why_size) DUN_MUST_USE;
+/* false: the disk has less room than a store of @max_memory may need; @why says both. */
+bool directory_is_large_enough(struct directory *d, uint64_t max_memory, char *why,
+                               size_t why_size);
+
+/* From now on, *@at_ms is the time of the last read or write that ended. NULL: nobody asks. */
+void directory_report_progress(struct directory *d, _Atomic uint64_t *at_ms);
 
 /* journal_open() on its files. Errors: as there; @why has the remedy. */
 dun_err directory_read(struct directory *d, const struct journal_config *c, struct journal **out,
@@ -35,11 +48,22 @@ struct directory_outcome {
 dun_err directory_perform(struct directory *d, const struct journal_batch *batch,
                           struct directory_outcome *outcome) DUN_MUST_USE;
 
-struct directory_space {
-    uint64_t free_bytes; /* on its file system */
-    uint64_t aside_count, aside_bytes;
+/* false: there is no room for it. */
+bool directory_make_reserve(struct directory *d);
+
+/* What has happened to the directory since the last call. */
+struct directory_news {
+    bool lost;  /* files have disappeared, and operations on them were skipped */
+    bool full;  /* the reserve was given up */
+    bool moved; /* its path leads elsewhere now */
+    uint64_t free_bytes;
 };
-/* Unlike the others, this call may run beside any other. */
-struct directory_space directory_space(const struct directory *d);
+/* @look: also looks for each file, and for the directory. If that was deleted, it is made again. */
+struct directory_news directory_news(struct directory *d, bool look);
+
+struct directory_aside {
+    uint64_t count, bytes;
+};
+struct directory_aside directory_aside(const struct directory *d);
 
 #endif

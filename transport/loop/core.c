@@ -417,7 +417,7 @@ static void handle(struct core *c, struct inbox_item *item)
     case CORE_REFILLED: feed_relay_refilled(c->node, item->ptr); return;
     case CORE_FED: feed_relay_take(c->l, c->node, item->ptr); return;
     case CORE_SYNCED:
-        if (disk_take_done(c->l->disk)) step_and_perform(c, NODE_EV_SYNCED);
+        if (disk_attend(c->l->disk, c->node)) step_and_perform(c, NODE_EV_SYNCED);
         return;
     case CORE_DRAIN: begin_drain(c); return;
     case CORE_DRAINED: c->drained++; return;
@@ -648,7 +648,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     dun_err e = DUN_OK;
     if (c->l->config.store_dir != NULL)
         e = disk_create(&c->l->disk, &c->l->config, &c->gossip,
-                        (struct inbox_item){.type = CORE_SYNCED}, why, why_size);
+                        (struct inbox_item){.type = CORE_SYNCED}, &c->l->loading_ms, why, why_size);
     if (e == DUN_OK) e = create_node(c, false, why, why_size);
     pthread_mutex_unlock(&c->own);
     if (e != DUN_OK) return e;

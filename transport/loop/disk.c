@@ -12,8 +12,9 @@
 #include <unistd.h>
 
 enum {
-    EXIT_DISK = 74,        /* EX_IOERR */
-    SPACE_EVERY_MS = 2000, /* also while nothing is written: others may fill the disk */
+    EXIT_DISK = 74, /* EX_IOERR */
+    LOOK_EVERY_MS =
+        2000, /* also while nothing is written: others may fill the disk, or delete files */
     SLOW_MS = 1000,
     WARN_AGAIN_MS = 60000,
     HUNG_LOOKS = 150, /* of disk_status(): 30 s in which this process ran */
@@ -30,12 +31,14 @@ struct disk {
     struct dun_log_throttle slow_log;
 
     pthread_t thread;
-    pthread_mutex_t lock; /* for all below */
+    pthread_mutex_t directory_lock; /* the core uses the directory too, at a start and a stop */
+    pthread_mutex_t lock;           /* for all below */
     pthread_cond_t changed;
     const struct journal_batch *batch; /* waiting, or being performed */
     bool done, ending;
     uint64_t batches, batch_us;
-    struct directory_space space;
+    struct directory_news news; /* that the journal does not know yet */
+    struct directory_aside aside;
     uint64_t recent_us; /* a moving average of the batches */
 };
 
@@ -50,10 +53,36 @@ static const char *remedy_of_failure(const struct disk *d, int error)
            "if the other voters have ended too";
 }
 
+/* The caller holds the directory's lock. true: the core has to act. */
+static bool collect_news(struct disk *d, bool look)
+{
+    struct directory_news news = directory_news(d->directory, look);
+    struct directory_aside aside = look ? directory_aside(d->directory) : d->aside;
+    pthread_mutex_lock(&d->lock);
+    news.lost |= d->news.lost;
+    news.full |= d->news.full;
+    news.moved |= d->news.moved;
+    d->news = news;
+    d->aside = aside;
+    pthread_mutex_unlock(&d->lock);
+    return news.lost || news.moved;
+}
+
+static bool look_at_directory(struct disk *d)
+{
+    pthread_mutex_lock(&d->directory_lock);
+    bool urgent = collect_news(d, true);
+    pthread_mutex_unlock(&d->directory_lock);
+    return urgent;
+}
+
 static void perform(struct disk *d, const struct journal_batch *batch)
 {
     struct directory_outcome f;
+    pthread_mutex_lock(&d->directory_lock);
     dun_err e = directory_perform(d->directory, batch, &f);
+    if (e == DUN_OK) (void)collect_news(d, false);
+    pthread_mutex_unlock(&d->directory_lock);
     if (e == DUN_OK && f.aside[0] != '\0')
         dun_log(d->config->log, DUN_LOG_ERROR,
                 "files_set_aside dir=%s/%s why=\"they may hold the only copy of some messages\" "
@@ -68,30 +97,28 @@ static void perform(struct disk *d, const struct journal_batch *batch)
     _exit(EXIT_DISK);
 }
 
-/* The caller holds the lock, which is given up meanwhile. */
-static void measure_space(struct disk *d)
+static void wake_core(struct disk *d)
 {
-    pthread_mutex_unlock(&d->lock);
-    struct directory_space space = directory_space(d->directory);
-    pthread_mutex_lock(&d->lock);
-    d->space = space;
+    dun_err e = inbox_force(d->inbox, d->done_item);
+    (void)e; /* the core has ended, and disk_stop() goes on */
 }
 
 static void *run(void *arg)
 {
     struct disk *d = arg;
-    uint64_t measure_ms = 0;
+    uint64_t look_ms = dun_clock_mono_ms() + LOOK_EVERY_MS;
     pthread_mutex_lock(&d->lock);
     while (!d->ending) {
         const struct journal_batch *batch = d->batch;
-        if (dun_clock_mono_ms() >= measure_ms) {
-            measure_space(d);
-            measure_ms = dun_clock_mono_ms() + SPACE_EVERY_MS;
+        if (dun_clock_mono_ms() >= look_ms) {
+            pthread_mutex_unlock(&d->lock);
+            if (look_at_directory(d)) wake_core(d);
+            look_ms = dun_clock_mono_ms() + LOOK_EVERY_MS;
+            pthread_mutex_lock(&d->lock);
             continue;
         }
         if (batch == NULL) {
-            struct timespec until = {(time_t)(measure_ms / 1000),
-                                     (long)(measure_ms % 1000) * 1000000};
+            struct timespec until = {(time_t)(look_ms / 1000), (long)(look_ms % 1000) * 1000000};
             (void)pthread_cond_clockwait(&d->changed, &d->lock, CLOCK_MONOTONIC, &until);
             continue;
         }
@@ -106,8 +133,7 @@ static void *run(void *arg)
         d->batch_us += took_us;
         pthread_cond_broadcast(&d->changed);
         pthread_mutex_unlock(&d->lock);
-        dun_err e = inbox_force(d->inbox, d->done_item);
-        (void)e; /* the core has ended, and disk_stop() goes on */
+        wake_core(d);
         pthread_mutex_lock(&d->lock);
     }
     pthread_mutex_unlock(&d->lock);
@@ -115,7 +141,8 @@ static void *run(void *arg)
 }
 
 dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox *inbox,
-                    struct inbox_item done, char *why, size_t why_size)
+                    struct inbox_item done, _Atomic uint64_t *progress_ms, char *why,
+                    size_t why_size)
 {
     char wrong[512];
     struct directory *directory = NULL;
@@ -126,13 +153,41 @@ dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox
     }
     struct disk *d = dun_calloc(1, sizeof *d);
     *d = (struct disk){.config = c, .directory = directory, .inbox = inbox, .done_item = done};
-    d->space = directory_space(directory);
+    pthread_mutex_init(&d->directory_lock, NULL);
     pthread_mutex_init(&d->lock, NULL);
     pthread_cond_init(&d->changed, NULL);
+    directory_report_progress(directory, progress_ms);
+    (void)look_at_directory(d);
     int r = pthread_create(&d->thread, NULL, run, d);
     DUN_ASSERT(r == 0);
     *out = d;
     return DUN_OK;
+}
+
+/* Passes on to the journal what concerns it, and returns all. */
+static struct directory_news tell_journal(struct disk *d)
+{
+    pthread_mutex_lock(&d->lock);
+    struct directory_news news = d->news;
+    d->news.lost = false;
+    pthread_mutex_unlock(&d->lock);
+    journal_set_free(d->journal, news.free_bytes);
+    if (!news.lost || news.moved) return news;
+    dun_log(d->config->log, DUN_LOG_ERROR,
+            "disk_files_lost dir=%s why=\"files were deleted or cut, so this peer writes all again "
+            "from its memory\" remedy=\"find what did that, and keep it away from store.dir\"",
+            d->config->store_dir);
+    journal_files_lost(d->journal);
+    return news;
+}
+
+static bool take_done(struct disk *d)
+{
+    pthread_mutex_lock(&d->lock);
+    bool done = d->done;
+    d->done = false;
+    pthread_mutex_unlock(&d->lock);
+    return done;
 }
 
 /* true: a batch was performed that the journal does not know of yet. */
@@ -142,7 +197,7 @@ static bool wait_until_idle(struct disk *d)
     while (d->batch != NULL)
         pthread_cond_wait(&d->changed, &d->lock);
     pthread_mutex_unlock(&d->lock);
-    return disk_take_done(d);
+    return take_done(d);
 }
 
 void disk_unload(struct disk *d)
@@ -163,6 +218,7 @@ void disk_destroy(struct disk *d)
     pthread_join(d->thread, NULL);
     pthread_cond_destroy(&d->changed);
     pthread_mutex_destroy(&d->lock);
+    pthread_mutex_destroy(&d->directory_lock);
     directory_close(d->directory);
     dun_free(d);
 }
@@ -208,11 +264,20 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
                                .restored = d->config->store_restored,
                                .discard = discard,
                                .wall_ms = dun_clock_wall_ms()};
-    if (directory_read(d->directory, &c, &d->journal, &report, wrong, sizeof wrong) != DUN_OK) {
+    pthread_mutex_lock(&d->directory_lock);
+    dun_err e = directory_read(d->directory, &c, &d->journal, &report, wrong, sizeof wrong);
+    bool large = e != DUN_OK || directory_is_large_enough(d->directory, d->config->store_memory,
+                                                          wrong, sizeof wrong);
+    pthread_mutex_unlock(&d->directory_lock);
+    if (e != DUN_OK) {
         (void)snprintf(why, why_size, "store.dir: %s", wrong);
         return DUN_E_CONFIG;
     }
     log_report(d, &report, c.restored, dun_clock_mono_ms() - start_ms);
+    if (!large)
+        dun_log(d->config->log, DUN_LOG_WARN,
+                "disk_small dir=%s why=\"%s\" remedy=\"provide more, or lower store.max_memory\"",
+                d->config->store_dir, wrong);
     d->damaged = report.verdict == JOURNAL_DAMAGED && !c.restored;
     nc->journal = d->journal;
     nc->id = journal_id(d->journal);
@@ -223,7 +288,37 @@ static void perform_next(struct disk *d)
 {
     uint64_t woken[DUN_GROUPS_MAX / 64];
     perform(d, journal_take(d->journal, dun_clock_mono_ms(), dun_clock_wall_ms()));
+    (void)tell_journal(d);
     journal_done(d->journal, dun_clock_mono_ms(), woken);
+}
+
+static void perform_all_due(struct disk *d)
+{
+    while (journal_due(d->journal, dun_clock_mono_ms(), dun_clock_wall_ms()))
+        perform_next(d);
+}
+
+static bool make_reserve(struct disk *d)
+{
+    pthread_mutex_lock(&d->directory_lock);
+    bool made = directory_make_reserve(d->directory);
+    (void)collect_news(d, false);
+    pthread_mutex_unlock(&d->directory_lock);
+    pthread_mutex_lock(&d->lock);
+    d->news.full = !made;
+    pthread_mutex_unlock(&d->lock);
+    (void)tell_journal(d);
+    return made;
+}
+
+/* The files have all that this peer holds. */
+static _Noreturn void end_when_full(const struct disk *d)
+{
+    dun_log(d->config->log, DUN_LOG_ERROR,
+            "disk_failed file=%s/%s offset=0 why=\"No space left on device\" remedy=\"make room or "
+            "lower store.max_memory, and start this peer again; it has written all that it holds\"",
+            d->config->store_dir, "reserve");
+    _exit(EXIT_DISK);
 }
 
 dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t why_size)
@@ -239,19 +334,52 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
             d->config->store_dir);
         return DUN_E_CONFIG;
     }
+    if (!make_reserve(d) && !journal_will_shrink(d->journal)) end_when_full(d);
     while (journal_starting(d->journal))
         perform_next(d);
+    if (tell_journal(d).full) {
+        perform_all_due(d);
+        if (!make_reserve(d)) {
+            journal_stop(d->journal);
+            perform_all_due(d);
+            end_when_full(d);
+        }
+    }
+    pthread_mutex_lock(&d->directory_lock);
+    directory_report_progress(d->directory, NULL);
+    pthread_mutex_unlock(&d->directory_lock);
     return DUN_OK;
 }
 
 void disk_stop(struct disk *d, struct node *node)
 {
     uint64_t woken[DUN_GROUPS_MAX / 64];
-    if (wait_until_idle(d)) journal_done(d->journal, dun_clock_mono_ms(), woken);
+    bool done = wait_until_idle(d);
+    (void)look_at_directory(d);
+    (void)tell_journal(d);
+    if (done) journal_done(d->journal, dun_clock_mono_ms(), woken);
     node_journal_update(node);
     journal_stop(d->journal);
-    while (journal_due(d->journal, dun_clock_mono_ms(), dun_clock_wall_ms()))
-        perform_next(d);
+    perform_all_due(d);
+}
+
+bool disk_attend(struct disk *d, struct node *node)
+{
+    /* Read first: the news of a batch are there before it is done, and must be told before it is. */
+    pthread_mutex_lock(&d->lock);
+    bool done = d->done;
+    pthread_mutex_unlock(&d->lock);
+    struct directory_news news = tell_journal(d);
+    if (!news.full && !news.moved) return done && take_done(d);
+    if (news.moved)
+        dun_log(
+            d->config->log, DUN_LOG_ERROR,
+            "disk_failed file=%s offset=0 why=\"the path no longer leads to this peer's files\" "
+            "remedy=\"put the directory or its volume back, and start this peer again\"",
+            d->config->store_dir);
+    disk_stop(d, node);
+    if (news.moved) _exit(EXIT_DISK);
+    end_when_full(d);
 }
 
 void disk_write(struct disk *d, const struct journal_batch *batch)
@@ -262,15 +390,6 @@ void disk_write(struct disk *d, const struct journal_batch *batch)
     d->looks = 0;
     pthread_mutex_unlock(&d->lock);
     pthread_cond_broadcast(&d->changed);
-}
-
-bool disk_take_done(struct disk *d)
-{
-    pthread_mutex_lock(&d->lock);
-    bool done = d->done;
-    d->done = false;
-    pthread_mutex_unlock(&d->lock);
-    return done;
 }
 
 static void warn_if_slow(struct disk *d, const struct journal_stats *s, uint64_t now_ms)
@@ -307,9 +426,9 @@ void disk_status(struct disk *d, bool alone, struct hub_disk *out)
                              .unused = s.in_use ? NULL : "the first write has not ended yet",
                              .in_use = s.in_use,
                              .bytes = s.bytes,
-                             .free_bytes = d->space.free_bytes,
-                             .aside_count = d->space.aside_count,
-                             .aside_bytes = d->space.aside_bytes,
+                             .free_bytes = d->news.free_bytes,
+                             .aside_count = d->aside.count,
+                             .aside_bytes = d->aside.bytes,
                              .backlog_bytes = s.backlog_bytes,
                              .written_bytes = s.written_bytes,
                              .snapshots = s.snapshots,

@@ -1,6 +1,8 @@
 /* transport/loop/disk.h: the data directory of a running peer, and the thread that writes and syncs
  * it, so that the core never waits for the disk.
  * (1) A failed write or sync ends the process at once: nothing that depends on it may be reported.
+ * (2) On a full disk the peer first writes all that it holds, into the directory's reserve.
+ * (3) Files that are deleted under the peer are written again.
  * Threads: whoever is the core. */
 #ifndef DUN_TRANSPORT_LOOP_DISK_H
 #define DUN_TRANSPORT_LOOP_DISK_H
@@ -12,10 +14,12 @@
 
 struct disk;
 
-/* Locks @c->store_dir. After each batch, the thread pushes @done to @inbox. @c is borrowed.
+/* Locks @c->store_dir. After each batch, and when it has other news, the thread pushes @done to
+ * @inbox. @c is borrowed. Until disk_start() returns, *@progress_ms follows each read and write.
  * Errors: as directory_open(). */
 dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox *inbox,
-                    struct inbox_item done, char *why, size_t why_size) DUN_MUST_USE;
+                    struct inbox_item done, _Atomic uint64_t *progress_ms, char *why,
+                    size_t why_size) DUN_MUST_USE;
 void disk_destroy(struct disk *d); /* before the store; NULL is fine */
 
 /* Reads the files into @nc->store, and sets @nc->journal and @nc->id for a new node. @discard: it
@@ -32,7 +36,8 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why,
 void disk_stop(struct disk *d, struct node *node);
 
 void disk_write(struct disk *d, const struct journal_batch *batch); /* from node_out */
-bool disk_take_done(struct disk *d); /* true once for each batch that was performed */
+/* Call it for each @done item; it may end the process. true once for each batch that was performed. */
+bool disk_attend(struct disk *d, struct node *node);
 /* Also logs what has changed. Unless the peer is @alone, a disk that hangs ends the process. */
 void disk_status(struct disk *d, bool alone, struct hub_disk *out);
 

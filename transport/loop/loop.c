@@ -270,9 +270,18 @@ dun_err loop_start(struct loop *l, const struct node_config *node, const struct 
         node->voter_count != 1 || strcmp(node->voters[0], node->name) != 0;
     l->config.session.joined = &l->joined;
     l->link = *link;
+    /* Reading the data directory may take minutes, and health checks must be answered meanwhile. */
+    bool loads = l->config.store_dir != NULL;
+    if (loads) atomic_store(&l->loading_ms, dun_clock_mono_ms());
+    if (loads && l->admin != NULL) admin_loop_start(l->admin);
     dun_err e = core_start(l->core, node, boot, why, why_size);
+    if (loads && l->admin != NULL && e != DUN_OK) admin_loop_stop(l->admin);
     if (e != DUN_OK) return e;
-    if (l->admin != NULL) admin_loop_start(l->admin);
+    pthread_mutex_lock(&l->status_lock);
+    l->status_ms = dun_clock_mono_ms();
+    pthread_mutex_unlock(&l->status_lock);
+    atomic_store(&l->loading_ms, 0);
+    if (!loads && l->admin != NULL) admin_loop_start(l->admin);
     for (uint32_t i = 0; i < l->config.workers; i++)
         worker_start(l->workers[i]);
     process_start(&l->process);

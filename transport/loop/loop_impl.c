@@ -7,6 +7,8 @@
 
 #include <stdio.h>
 
+enum { LOADING_PATIENCE_MS = 30000 }; /* for one read or write; then the start counts as stalled */
+
 uint64_t loop_random(void)
 {
     uint64_t v;
@@ -58,11 +60,15 @@ static void add_feed_health(const struct loop *l, struct hub_status *st)
 
 uint64_t loop_status(struct loop *l, struct hub_status *out)
 {
+    uint64_t loading_ms = atomic_load(&l->loading_ms);
     pthread_mutex_lock(&l->status_lock);
     *out = l->status;
     uint64_t then = l->status_ms;
     pthread_mutex_unlock(&l->status_lock);
     await_listeners(l, out);
     add_feed_health(l, out);
-    return dun_clock_mono_ms() - then;
+    if (loading_ms == 0) return dun_clock_mono_ms() - then;
+    snprintf(out->reason, sizeof out->reason, "reading the data directory");
+    uint64_t idle_ms = dun_clock_mono_ms() - loading_ms;
+    return idle_ms < LOADING_PATIENCE_MS ? 0 : idle_ms;
 }

@@ -36,6 +36,8 @@ struct loop {
     atomic_uint clients;  /* likewise; counted only for config.connection_limit */
     struct process process;
     bool started;
+    /* While the data directory is being read: when that last made progress. 0 at other times. */
+    _Atomic uint64_t loading_ms;
     atomic_bool readable; /* the logs may be shown; changed before anything makes them unfit */
     _Atomic enum node_service service;   /* as the workers were told last */
     atomic_bool joined;                  /* another peer was seen */

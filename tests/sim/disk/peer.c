@@ -121,6 +121,7 @@ void peer_crash(struct peer *p, bool power_cut)
     }
     if (power_cut) memory_disk_power_cut(&p->disk, &w->prng);
     w->cover[COVER_POWER_CUTS] += power_cut;
+    p->rewrites = false;
 }
 
 void peer_stop(struct peer *p)
@@ -128,6 +129,17 @@ void peer_stop(struct peer *p)
     world_trace(p->world, "%s STOPS", p->name);
     p->phase = PEER_STOPPING;
     p->world->cover[COVER_CLEAN_STOPS]++;
+}
+
+void peer_lose_files(struct peer *p)
+{
+    struct world *w = p->world;
+    world_trace(w, "%s LOSES FILES", p->name);
+    for (uint64_t n = world_draw(w, 1, p->disk.now.count); n != 0; n--)
+        memory_disk_damage(&p->disk, (uint32_t)world_draw(w, 0, p->disk.now.count - 1),
+                           MEMORY_DELETE, 0);
+    p->disk.files_deleted = p->rewrites = true;
+    journal_files_lost(p->journal);
 }
 
 bool peer_ready(const struct peer *p)
@@ -304,6 +316,7 @@ void peer_run(struct peer *p)
         return;
     }
     if (batch_ended) must_step(p, NODE_EV_SYNCED);
+    if (batch_ended && !journal_starting(p->journal)) p->rewrites = false;
     bool tick = node_deadline_ms(p->node) <= mono_ms(w);
     if (!tick && !p->flush_due) return;
     must_step(p, tick ? NODE_EV_TICK : NODE_EV_FLUSH);

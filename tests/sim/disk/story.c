@@ -155,6 +155,17 @@ static uint64_t draw_span(struct world *w)
     return world_draw(w, 0, (uint64_t)1 << world_draw(w, 2, 12));
 }
 
+/* A peer that keeps running loses nothing by it, so no crash comes until it has written them again. */
+static void delete_files(struct world *w, struct peer *p)
+{
+    if (p->node == NULL || p->phase != PEER_RUNNING || p->disk.now.count == 0) return;
+    peer_lose_files(p);
+    for (uint64_t end = w->now_ms + CONVERGE_MS; p->rewrites && !world_failed(w);) {
+        if (w->now_ms >= end) world_fail(w, "%s does not write its files again", p->name);
+        run_ms(w, 1, true);
+    }
+}
+
 static void fault(struct world *w)
 {
     struct peer *p = &w->peers[world_draw(w, 0, w->peer_count - 1)];
@@ -165,6 +176,7 @@ static void fault(struct world *w)
     if (kind == 4) damage(w, p, draw_span(w));
     if (kind == 5 || kind == 6) p->cut_until_ms = w->now_ms + draw_span(w) + 1000 * (kind - 5);
     if (kind == 7) p->slow_until_ms = w->now_ms + draw_span(w) + 1000;
+    if (kind == 7 && w->seed % 4 == 3) delete_files(w, p);
     if (kind == 8 && !p->damaged && !p->restored) memory_disk_copy(&p->backup, &p->disk);
     for (uint32_t i = 0; kind >= 9 && i < w->peer_count; i++) {
         if (kind == 9)
@@ -174,10 +186,22 @@ static void fault(struct world *w)
     }
 }
 
+static bool publishes_wait(const struct world *w)
+{
+    for (uint32_t i = 0; i < w->peer_count; i++) {
+        struct node_status status = {0};
+        if (w->peers[i].node != NULL) node_status(w->peers[i].node, &status);
+        if (status.pending != 0) return true;
+    }
+    return false;
+}
+
 /* (6) */
 static void last_power_cut(struct world *w)
 {
     struct store_position before[CHANNELS];
+    while (publishes_wait(w) && !world_failed(w))
+        run_ms(w, 20, false); /* each ends by its timeout at the latest */
     run_ms(w, QUIET_MS + 40 * (uint64_t)w->sync_ms_max, false);
     converge(w, "before the last power cut");
     for (int round = 0; round < 2 && !world_failed(w); round++) {

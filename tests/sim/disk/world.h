@@ -50,6 +50,7 @@ struct peer {
     uint64_t disk_ms, slow_until_ms; /* when it performs the next operation */
     bool damaged, restored;          /* until a start has replaced the files */
     bool expect_complete;
+    bool rewrites; /* files were deleted under it, and it has not written them again yet */
     bool has_read[MESSAGES_MAX + 1]; /* by message, from files that no fault has harmed since */
     bool amnesic; /* from the loss of its id until it is a member of all groups again */
 };
@@ -116,7 +117,8 @@ void peer_init(struct world *w, uint32_t index);
 void peer_deinit(struct peer *p);
 void peer_run(struct peer *p); /* for this millisecond */
 void peer_crash(struct peer *p, bool power_cut);
-void peer_stop(struct peer *p); /* in good order; it takes its time */
+void peer_stop(struct peer *p);       /* in good order; it takes its time */
+void peer_lose_files(struct peer *p); /* some are deleted while it runs */
 void peer_publish(struct peer *p, uint32_t message, uint32_t data_bytes);
 void peer_change(struct peer *p, const struct change *asked);
 bool peer_ready(const struct peer *p);

@@ -1,0 +1,138 @@
+// A disk that fills, files that vanish, a slow start, and what --check says of a directory.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import { join } from 'node:path';
+import { diskCluster, filesOf, historyOf, powerCut, setFault } from '../lib/disk.mjs';
+import { dunlind, short } from '../lib/env.mjs';
+import { call, request } from '../lib/http.mjs';
+import { gauge } from '../lib/idlers.mjs';
+import { run, story } from '../lib/peers.mjs';
+import { until } from '../lib/wait.mjs';
+
+const publish = (peer, data, channel = 'a') => call(peer, 'publish', { channel, data });
+const dataOf = async (peer) => [...(await historyOf(peer, 'a')).messages.values()];
+const LARGE = 'x'.repeat(50_000);
+
+async function singlePeer(options) {
+  const cluster = await diskCluster({ peers: 1, extra: ['--set', 'namespaces.none.history_size=0'], ...options });
+  return [cluster.peers[0], cluster];
+}
+
+/** Runs @body with a peer whose directory is a file system of 4 MiB. tests/e2e/lib/own_mounts allows that. */
+async function onSmallDisk(sync, body) {
+  const [n1, cluster] = await singlePeer({ sync });
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'none', n1.dir]);
+  try {
+    await cluster.start();
+    await body(n1);
+  } finally {
+    execFileSync('umount', ['--lazy', n1.dir]);
+  }
+}
+
+story('a small disk is reported, frees itself, and shows what others take', () =>
+  onSmallDisk('always', async (n1) => {
+    await n1.logged(/disk_small .*MiB for store.dir/);
+    const free = async () => (await gauge([n1], 'dunlin_disk_free_bytes'))[0];
+    await until('the gauge has a value', 20_000, async () => (await free()) > 2 << 20);
+    fs.writeFileSync(join(n1.dir, 'other'), Buffer.alloc(2 << 20));
+    await until('the gauge falls, though the peer writes nothing', 20_000, async () => (await free()) < 2 << 20);
+    fs.rmSync(join(n1.dir, 'other'));
+    await publish(n1, 'kept');
+    for (let i = 0; i < 250; i++) await publish(n1, LARGE, 'none:a');
+    await n1.kill();
+    await n1.start().ready();
+    assert.deepEqual(await dataOf(n1), ['kept']);
+  }));
+
+story('background: a full disk ends the peer without a loss, however often it is started', () =>
+  onSmallDisk('background', async (n1) => {
+    const { epoch } = await publish(n1, 0);
+    let acknowledged = 1;
+    n1.expectExit = true;
+    assert.throws(() => fs.writeFileSync(join(n1.dir, 'other'), Buffer.alloc(4 << 20)), /ENOSPC/);
+    await assert.rejects(async () => {
+      for (;;) acknowledged = (await publish(n1, LARGE.slice(0, 200))).offset;
+    });
+    for (let start = 0; start < 3; start++) {
+      if (start > 0) n1.start().expectExit = true;
+      const { status, stderr } = await n1.process.exited;
+      assert.equal(status, 74);
+      assert.match(stderr, /disk_failed .*No space left.*it has written all that it holds/);
+    }
+    fs.rmSync(join(n1.dir, 'other'));
+    await n1.start().ready();
+    const history = await historyOf(n1, 'a');
+    assert.ok(history.epoch === epoch && history.messages.size >= acknowledged);
+  }));
+
+story('files that are deleted or cut under a peer are written again; a moved directory ends it', async () => {
+  const [n1, cluster] = await singlePeer();
+  await cluster.start();
+  const { epoch } = await publish(n1, 0);
+  const inDir = (prefix) => join(n1.dir, filesOf(n1, prefix)[0]);
+  const harms = [
+    () => filesOf(n1).forEach((name) => fs.rmSync(join(n1.dir, name))),
+    () => fs.truncateSync(inDir('log-'), 10),
+    () => fs.rmSync(inDir('head')),
+    () => execFileSync('rm', ['-r', n1.dir]),
+  ];
+  for (const [i, harm] of harms.entries()) {
+    await n1.pause();
+    harm();
+    n1.resume();
+    await publish(n1, i + 1);
+    await powerCut(cluster);
+    await n1.start().ready();
+    assert.deepEqual(await dataOf(n1), Array.from({ length: i + 2 }, (_, k) => k), `after harm ${i}`);
+  }
+  const snapshots = filesOf(n1, 'group-');
+  fs.rmSync(inDir('group-'));
+  await until('an idle peer writes them again too', 20_000, () => filesOf(n1, 'group-').some((name) => !snapshots.includes(name)));
+  await n1.logged(/disk_files_lost .*remedy=/);
+  await publish(n1, 'last');
+
+  n1.expectExit = true;
+  fs.renameSync(n1.dir, `${n1.dir}.moved`);
+  const { status, stderr } = await n1.process.exited;
+  assert.equal(status, 74);
+  assert.match(stderr, /no longer leads to this peer's files/);
+  fs.renameSync(`${n1.dir}.moved`, n1.dir);
+  await n1.start().ready();
+  assert.deepEqual(await publish(n1, 'again'), { offset: 7, epoch });
+});
+
+if (!short)
+  story('a peer answers health checks while it starts on a slow disk', async () => {
+    const [n1] = await singlePeer();
+    setFault(n1, 'slow 2500');
+    n1.start();
+    const reason = async () => (await n1.readyz()).json().reason;
+    await until('it says what it does', 20_000, async () => (await reason()) === 'reading the data directory');
+    for (const path of ['/healthz', '/status', '/metrics']) assert.equal((await request(`${n1.admin}${path}`)).status, 200);
+    setFault(n1, undefined);
+    await n1.ready();
+  });
+
+story('--check finds what a start would refuse, also beside a running peer', async () => {
+  const [n1, cluster] = await singlePeer();
+  await cluster.start();
+  const check = async (dir, name = 'n1', ...more) => run(dunlind, ['--check', '--dev', '--name', name, '--set', `store.dir=${dir}`, ...more]).exited;
+  const fails = async (pattern, ...words) => {
+    const { status, stderr } = await check(...words);
+    assert.match(stderr, pattern);
+    assert.notEqual(status, 0);
+  };
+  assert.doesNotMatch((await check(n1.dir)).stderr, /store\.dir:/);
+  await fails(/belong to another peer \(n1/, n1.dir, 'n9');
+  await fails(/Not a directory/, join(n1.dir, 'head'));
+  await fails(/mount its volume/, join(n1.dir, 'absent'));
+  const other = `${n1.dir}.other`;
+  fs.mkdirSync(other);
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'none', other]);
+  assert.match((await check(other)).stderr, /the disk has 4 MiB for store.dir/);
+  execFileSync('mount', ['-o', 'remount,ro', other]);
+  await fails(/Read-only file system; mount it writable/, other);
+  execFileSync('umount', [other]);
+});
