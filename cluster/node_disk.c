@@ -7,13 +7,13 @@
 dun_err node_disk_load(struct node *n, char *why, size_t why_size)
 {
     n->shared.journal = n->config.journal;
+    n->shared.founders = n->file; /* for restored files; node_voters_update() follows */
     for (uint32_t g = 0; n->config.journal != NULL && g < n->config.group_count; g++) {
         if (vsr_disk_load(n->groups[g]) == DUN_OK) continue;
-        (void)snprintf(
-            why, why_size,
-            "store.dir: the state of group %u cannot be read; move the files out of the "
-            "directory and keep them, and this peer copies from the others",
-            g);
+        (void)snprintf(why, why_size,
+                       "store.dir: the state of group %u cannot be read; move the files out of the "
+                       "directory and keep them, and this peer copies from the others",
+                       g);
         return DUN_E_CONFIG;
     }
     return DUN_OK;

@@ -61,6 +61,7 @@ struct journal_found journal_found(const struct journal *j, uint32_t group)
     const struct journal_group *g = &j->groups[group];
     return (struct journal_found){.state = dun_buf_view(&g->state),
                                   .seed = j->seed,
+                                  .restored = j->config.restored,
                                   .first = g->tail.first,
                                   .commit = g->commit,
                                   .head = g->tail.head,

@@ -73,7 +73,10 @@ struct journal_report {
     const char *why; /* static */
     uint32_t format;
     struct journal_end end; /* of the last batch; zero: there is none */
-    bool torn;              /* an unfinished batch was left out */
+    uint64_t promised_segment,
+        promised_length; /* where the head says the log ends; only by a peek */
+    bool restored;       /* as in the configuration */
+    bool torn;           /* an unfinished batch was left out */
     uint32_t segments, snapshots;
     uint64_t log_bytes, snapshot_bytes;
     uint64_t operations; /* committed ever, in all groups */
@@ -104,6 +107,7 @@ struct journal_entry {
 struct journal_found {
     struct dun_slice state;       /* empty: it has none */
     bool seed;                    /* the id is new; then head == commit */
+    bool restored;                /* the files may come from another cluster's peer */
     uint64_t first, commit, head; /* journal_entry() has first to head */
     uint64_t clock_ms;            /* advanced by the time that the peer was down */
 };

@@ -49,7 +49,9 @@ enum journal_record {
     JOURNAL_STATE,       /* group, bytes */
     JOURNAL_COMMIT,      /* group, operation, the group's clock, wall clock */
     JOURNAL_END,         /* struct journal_end */
-    JOURNAL_CHUNK        /* bytes: a chunk of a stream */
+    JOURNAL_CHUNK,       /* bytes: a chunk of a stream, or of a file in a backup */
+    JOURNAL_FILE,        /* only in a backup: the name of the file that follows */
+    JOURNAL_DONE         /* ends a backup */
 };
 
 /* Ends a batch. Only whole batches count. */

@@ -78,6 +78,7 @@ static enum journal_verdict verdict_of(const struct journal_config *c, const str
 static void go_on(struct journal *j, const struct journal_scan *s, struct journal_report *report)
 {
     report->verdict = verdict_of(&j->config, s);
+    report->restored = j->config.restored;
     report->segments = j->segment_count;
     report->log_bytes = j->log_bytes;
     j->repairing = s->damaged;

@@ -283,6 +283,8 @@ dun_err journal_scan_end(struct journal_scan *s)
     dun_err e = reader->list(reader->ctx, add_file, s);
     if (e == DUN_OK) e = read_head(s, p);
     if (e == DUN_OK) e = read_promised_end(s, &p->promise);
+    s->report->promised_segment = p->promise.segment;
+    s->report->promised_length = p->promise.offset;
     dun_free(p);
     return e;
 }

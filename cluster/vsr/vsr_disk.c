@@ -158,6 +158,18 @@ static void enter_kept(struct vsr *v, const struct kept_state *s)
     vsr_enter(v, VSR_VIEW_CHANGE);
 }
 
+/* Only a peer that a configuration names can go on from it (vsr_seed.c). A backup that is restored
+ * under other names therefore becomes the seed of those. Its members' ids are gone in any case. */
+static void rename_members(const struct vsr *v, struct roster *roster)
+{
+    const struct replicas *r = &v->shared->replicas;
+    const struct roster *founders = &v->shared->founders;
+    if (roster_has(roster, r->names[r->self]) || !roster_has(founders, r->names[r->self])) return;
+    *roster = *founders;
+    for (uint32_t k = 0; k < roster->count; k++)
+        roster->ids[k] = (struct dun_id){1, 1}; /* not none, which would say that it was given up */
+}
+
 dun_err vsr_disk_load(struct vsr *v)
 {
     struct journal *j = v->shared->journal;
@@ -170,6 +182,7 @@ dun_err vsr_disk_load(struct vsr *v)
         s.seed = s.log_view.era != 0 && rules_seed_has_no_view();
         if (s.seed) s.log_view.num -= vsr_view_number(s.log_view);
         s.view = s.log_view;
+        if (found.restored && s.seed) rename_members(v, &s.roster);
     }
     vsr_log_reset(&v->log, found.first - 1);
     v->clock_ms = found.clock_ms;

@@ -1,9 +1,10 @@
-/* cmd/dunlin/store.c: verifies a data directory, and handles what a peer has set aside in it.
- * It reads the files with the code of a start. Only `remove` changes anything. */
+/* cmd/dunlin/store.c: the actions on a data directory. It verifies one with the code of a start, and
+ * lists and removes what a peer has set aside. The other actions have files of their own. */
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "cmd/dunlin/store_backup.h"
 #include "cmd/dunlin/store_salvage.h"
 #include "transport/codec/json_obj.h"
 #include "transport/disk/directory.h"
@@ -165,39 +166,52 @@ static int run_action(const char *action, char *path, bool json)
         path[len - 1] = '\0';
     if (strcmp(action, "check") == 0) return read_directory(path, false, json);
     if (strcmp(action, "salvage") == 0) return read_directory(path, true, json);
+    if (strcmp(action, "accept") == 0) return store_accept(path);
     if (strcmp(action, "list") == 0) return list_sets(path, json);
     if (strcmp(action, "remove") == 0) return remove_set(path);
-    return args_fail(EXIT_USAGE, "unknown action \"%s\"; use check, list, salvage or remove",
-                     action);
+    return args_fail(EXIT_USAGE, "unknown action \"%s\"; see dunlin store --help", action);
 }
 
 int dunlin_store(int argc, char **argv)
 {
-    bool json = false;
-    const struct args_opt opts[] = {{"json", OPT_FLAG, NULL, "print JSON", &json, 0, 0}};
+    bool json = false, replace = false;
+    const struct args_opt opts[] = {
+        {"json", OPT_FLAG, NULL, "check, list: print JSON", &json, 0, 0},
+        {"replace", OPT_FLAG, NULL, "restore: set aside the files that DIR has", &replace, 0, 0}};
     const struct args args = {
-        .usage = "store check|list|salvage|remove DIR",
+        .usage = "store ACTION DIR [FILE]",
         .summary =
-            "check DIR     verifies every checksum of a data directory (store.dir) that no peer\n"
-            "              uses, and says what a peer would do with it\n"
-            "list DIR      lists the files that a peer has set aside in its data directory\n"
-            "salvage DIR   prints every intact message of such a set, or of a data directory that\n"
-            "              no peer uses, as lines of JSON\n"
-            "remove DIR    deletes one such set for good; the others change nothing",
-        .more =
-            "Exit status: 0 success; 1 check: damaged or empty, salvage: empty, remove: no such\n"
-            "set; 71 it cannot be read, or is in use.",
+            "Works on a data directory (store.dir) of this host. FILE may be - for a pipe.\n"
+            "backup DIR FILE    takes a backup, also while the peer runs\n"
+            "restore DIR FILE   fills the directory of a stopped peer from a backup\n"
+            "accept DIR         lets the next start go on from files that are damaged, copied\n"
+            "                   from an earlier time, or another peer's\n"
+            "check DIR          verifies every checksum, and says what a stopped peer would do\n"
+            "list DIR           lists the sets of files that the peer has set aside\n"
+            "salvage SET        prints each intact message of a set, or of the directory of a\n"
+            "                   stopped peer, as a line of JSON\n"
+            "remove SET         deletes a set for good",
+        .more = "Exit status: 0 success; 1 the files or the backup are damaged, missing or in the "
+                "way;\n"
+                "71 they cannot be read or written, or are in use.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_min = 2,
-        .words_max = 2,
+        .words_max = 3,
     };
     struct args_parsed p;
     int status = 0;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
+    const char *action = p.words[0];
+    bool restores = strcmp(action, "restore") == 0, backs_up = strcmp(action, "backup") == 0;
+    if ((restores || backs_up) != (p.word_count == 3))
+        return args_fail(EXIT_USAGE, "backup and restore take DIR and FILE, the others one path");
+    if (replace && !restores) return args_fail(EXIT_USAGE, "only restore takes --replace");
+    if (backs_up) return store_backup(p.words[1], p.words[2]);
+    if (restores) return store_restore(p.words[1], p.words[2], replace);
     struct dun_buf path = {0};
     dun_buf_add(&path, p.words[1], strlen(p.words[1]) + 1);
-    status = run_action(p.words[0], (char *)path.data, json);
+    status = run_action(action, (char *)path.data, json);
     dun_buf_deinit(&path);
     return status;
 }

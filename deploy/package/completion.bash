@@ -47,7 +47,7 @@ _dunlin() {
     fi
     [[ ${COMP_WORDS[1]} != import-centrifugo ]] || compopt -o default
     if [[ $COMP_CWORD -eq 2 && $current != -* ]]; then
-        [[ $previous != store ]] || words='check list salvage remove'
+        [[ $previous != store ]] || words='backup restore accept check list salvage remove'
         [[ $previous != voters ]] || words='list set add remove replace forget'
         [[ $previous != cluster ]] || words=upgrade
         COMPREPLY=($(compgen -W "$words" -- "$current"))

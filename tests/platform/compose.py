@@ -106,6 +106,17 @@ class Container:
                 stderr=log,
             )
 
+    def run_once(self, words, given):
+        """As `docker compose run --entrypoint`, with the bytes `given` on standard input."""
+        self.write_spec((), {})
+        file = self.bundle / "config.json"
+        spec = json.loads(file.read_text())
+        spec["process"]["args"] = words
+        file.write_text(json.dumps(spec))
+        command = [*RUNC, "run", "--bundle", self.bundle, self.id]
+        result = subprocess.run(command, input=given, capture_output=True, check=False)
+        assert result.returncode == 0, result.stderr
+
     def stop(self, signal):
         """Returns the exit status."""
         run(*RUNC, "kill", self.id, signal)
@@ -185,6 +196,34 @@ def check_tls_and_return(n1, read):
     print("n1 is back with TLS, has both messages, and ends with status 0 on SIGTERM")
 
 
+def documented(command):
+    """The words after `command` in docs/data-directory.md, up to a redirection."""
+    page = (REPOSITORY / "docs/data-directory.md").read_text()
+    return re.search(re.escape(command) + r" ([^<>`\n]+)", page).group(1).split()
+
+
+def check_backup_and_restore(peers):
+    """As the manual does it. n1 is stopped when this begins and when it ends."""
+    n1, n2, _ = peers
+    n1.start()
+    until("n1 is ready again", n1.is_ready)
+    taken = [*RUNC, "exec", n1.id, *documented("docker compose exec -T n1")]
+    backup = subprocess.run(taken, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=True).stdout
+    n2.exec("dunlin", "pub", "news", '"later"')
+    for peer in peers:
+        assert peer.stop("TERM") == 0
+    for peer in peers:
+        peer.run_once(["dunlin", *documented('--entrypoint dunlin "$peer"')], backup)
+    for peer in peers:
+        peer.start()
+    for peer in peers:
+        until(f"{peer.name} is ready after the restore", peer.is_ready)
+    history = n2.exec("dunlin", "history", "news")
+    assert '"after"' in history and '"later"' not in history, history
+    assert n1.stop("TERM") == 0
+    print("a backup of the running n1 takes all three back to its two messages")
+
+
 def check_kafka(n1):
     """No broker listens there. Only a librdkafka that runs can report the refused connection."""
     n1.start(["--set=kafka.brokers=n2:9092", "--set=kafka.topics=prices"])
@@ -208,6 +247,7 @@ def main():
     try:
         read = check_cluster(*peers)
         check_tls_and_return(peers[0], read)
+        check_backup_and_restore(peers)
         check_kafka(peers[0])
     except BaseException:
         for peer in peers:

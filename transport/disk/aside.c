@@ -1,10 +1,8 @@
 /* transport/disk/aside.c: see the header. */
 #include "transport/disk/aside.h"
 
-#include "base/alloc.h"
-#include "store/journal_format.h"
+#include "transport/disk/files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -18,40 +16,6 @@ enum { COPY_BYTES = 1 << 20 };
 static const char prefix[] = "aside-";
 static const char unfinished[] =
     "aside.tmp"; /* holds only links to files that are still in place */
-
-typedef int (*visit_fn)(int dir, const char *name, void *arg);
-
-static int close_keeping_errno(int fd, int result)
-{
-    int error = errno;
-    if (fd >= 0) close(fd);
-    errno = error;
-    return result;
-}
-
-static int open_folder(int dir, const char *name)
-{
-    return openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-}
-
-/* Visits the names that @wanted accepts, in order, until a visit fails. */
-static int visit_names(int dir, int (*wanted)(const struct dirent *), visit_fn visit, void *arg)
-{
-    struct dirent **entries = NULL;
-    int count = scandirat(dir, ".", &entries, wanted, alphasort), result = count < 0 ? -1 : 0;
-    for (int i = 0; i < count; i++) {
-        if (result == 0) result = visit(dir, entries[i]->d_name, arg);
-        dun_free(entries[i]);
-    }
-    dun_free((void *)entries);
-    return result;
-}
-
-static int is_journal_file(const struct dirent *entry)
-{
-    struct journal_file file;
-    return journal_file_parse(entry->d_name, &file) && !file.temporary;
-}
 
 /* Few bytes are allowed, so that a name can be printed as it is, and leads nowhere else. */
 static bool is_set_name(const char *name)
@@ -67,25 +31,10 @@ static int is_set(const struct dirent *entry)
 
 /* ---- removing ---- */
 
-static int unlink_file(int dir, const char *name, void *arg)
-{
-    (void)arg;
-    return unlinkat(dir, name, 0);
-}
-
-static int remove_folder(int dir, const char *name)
-{
-    int folder = open_folder(dir, name);
-    if (folder < 0 ||
-        close_keeping_errno(folder, visit_names(folder, is_journal_file, unlink_file, NULL)) != 0)
-        return -1;
-    return unlinkat(dir, name, AT_REMOVEDIR);
-}
-
 int aside_remove(int dir, const char *name)
 {
     errno = ENOENT;
-    return is_set_name(name) ? remove_folder(dir, name) : -1;
+    return is_set_name(name) ? files_remove_folder(dir, name) : -1;
 }
 
 /* ---- creating ---- */
@@ -97,7 +46,7 @@ static int copy_file(int dir, const char *name, int folder)
     ssize_t sent = to < 0 ? -1 : 1;
     while (sent > 0)
         sent = sendfile(to, from, NULL, COPY_BYTES);
-    return close_keeping_errno(from, close_keeping_errno(to, sent < 0 ? -1 : fsync(to)));
+    return files_close(from, files_close(to, sent < 0 ? -1 : fsync(to)));
 }
 
 static int keep_file(int dir, const char *name, void *folder)
@@ -121,11 +70,11 @@ static void choose_name(int dir, const char *reason, char name[ASIDE_NAME_SIZE])
 
 int aside_create(int dir, const char *reason, char name[ASIDE_NAME_SIZE])
 {
-    if (remove_folder(dir, unfinished) != 0 && errno != ENOENT) return -1;
-    int folder = mkdirat(dir, unfinished, 0700) == 0 ? open_folder(dir, unfinished) : -1;
+    if (files_remove_folder(dir, unfinished) != 0 && errno != ENOENT) return -1;
+    int folder = mkdirat(dir, unfinished, 0700) == 0 ? files_open_folder(dir, unfinished) : -1;
     if (folder < 0) return -1;
-    int result = visit_names(dir, is_journal_file, keep_file, &folder);
-    if (close_keeping_errno(folder, result == 0 ? fsync(folder) : -1) != 0) return -1;
+    int result = files_visit_journal(dir, keep_file, &folder);
+    if (files_close(folder, result == 0 ? fsync(folder) : -1) != 0) return -1;
     choose_name(dir, reason, name);
     return renameat(dir, unfinished, dir, name) == 0 ? fsync(dir) : -1;
 }
@@ -148,10 +97,10 @@ static int describe_set(int dir, const char *name, void *arg)
 {
     const struct listing *listing = arg;
     struct aside set = {0};
-    int folder = open_folder(dir, name);
+    int folder = files_open_folder(dir, name);
     if (folder < 0 && (errno == ENOTDIR || errno == ENOENT)) return 0;
     if (folder >= 0) {
-        (void)visit_names(folder, is_journal_file, add_size, &set.bytes);
+        (void)files_visit_journal(folder, add_size, &set.bytes);
         close(folder);
     }
     memcpy(set.name, name, strlen(name));
@@ -161,5 +110,5 @@ static int describe_set(int dir, const char *name, void *arg)
 
 int aside_list(int dir, void (*each)(void *arg, const struct aside *set), void *arg)
 {
-    return visit_names(dir, is_set, describe_set, &(struct listing){each, arg});
+    return files_visit(dir, is_set, describe_set, &(struct listing){each, arg});
 }

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "transport/disk/files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -198,7 +199,11 @@ static dun_err read_file(void *ctx, const char *name, uint64_t offset, void *to,
 static dun_err explain(const struct directory *d, dun_err e, const struct journal_report *report,
                        char *why, size_t why_size)
 {
-    if (e == DUN_E_VERSION)
+    if (e == DUN_E_CONFIG)
+        (void)snprintf(why, why_size,
+                       "%s: a restore was interrupted; run dunlin store restore --replace again",
+                       d->path);
+    else if (e == DUN_E_VERSION)
         (void)snprintf(why, why_size,
                        "%s/%s has format %u, and this release reads up to %d; run the release that "
                        "wrote it, or move the files away to copy from the other peers",
@@ -207,7 +212,7 @@ static dun_err explain(const struct directory *d, dun_err e, const struct journa
         (void)snprintf(
             why, why_size,
             "%s: %s (%s, with %u groups); use this peer's own directory, move these files away, "
-            "or start once with --restored if it is a backup",
+            "or take them over: dunlin store accept DIR, or one start with --restored",
             d->path, report->why, report->end.name, report->end.group_count);
     else if (e != DUN_OK)
         (void)snprintf(why, why_size, "%s/%s: %s; the user that runs dunlind must own the files",
@@ -215,10 +220,32 @@ static dun_err explain(const struct directory *d, dun_err e, const struct journa
     return e;
 }
 
+/* Sets @c->restored if the files are marked. Errors: DUN_E_CONFIG. */
+static dun_err read_mark(const struct directory *d, struct journal_config *c)
+{
+    if (faccessat(d->fd, FILES_RESTORED, F_OK, 0) != 0) return DUN_OK;
+    c->restored = true;
+    return faccessat(d->fd, FILES_RESTORING, F_OK, 0) == 0 ? DUN_E_CONFIG : DUN_OK;
+}
+
+dun_err directory_end_restore(struct directory *d)
+{
+    if (unlinkat(d->fd, FILES_RESTORED, 0) != 0) return errno == ENOENT ? DUN_OK : DUN_E_IO;
+    return fsync(d->fd) == 0 ? DUN_OK : DUN_E_IO;
+}
+
+int directory_descriptor(const struct directory *d)
+{
+    return d->fd;
+}
+
 dun_err directory_read(struct directory *d, const struct journal_config *c, struct journal **out,
                        struct journal_report *report, char *why, size_t why_size)
 {
-    dun_err e = journal_open(out, c, &(struct journal_reader){d, list_files, read_file}, report);
+    struct journal_config marked = *c;
+    dun_err e = read_mark(d, &marked);
+    if (e == DUN_OK)
+        e = journal_open(out, &marked, &(struct journal_reader){d, list_files, read_file}, report);
     for (size_t i = 0; i < DUN_COUNT(d->files); i++)
         close_slot(&d->files[i]);
     return explain(d, e, report, why, why_size);
@@ -272,12 +299,15 @@ dun_err directory_check(const char *path, const struct journal_config *c, uint64
                         struct dun_buf *notes, char *why, size_t why_size)
 {
     char room[160];
-    struct journal_report report;
+    struct journal_report report = {0};
     struct directory *d = open_unlocked(path, true, why, why_size);
     if (d == NULL) return DUN_E_CONFIG;
     d->mode = O_RDONLY;
-    dun_err e = journal_peek(c, DUN_GROUPS_DEFAULT,
-                             &(struct journal_reader){d, list_files, read_file}, &report);
+    struct journal_config marked = *c;
+    dun_err e = read_mark(d, &marked);
+    if (e == DUN_OK)
+        e = journal_peek(&marked, DUN_GROUPS_DEFAULT,
+                         &(struct journal_reader){d, list_files, read_file}, &report);
     if (e == DUN_E_DENIED && d->read_error == ENOENT) e = DUN_OK; /* a peer has just removed it */
     if (e == DUN_OK) e = check_files(d, &report, notes);
     if (e == DUN_OK && !directory_is_large_enough(d, max_memory, room, sizeof room))

@@ -31,7 +31,12 @@ bool directory_is_large_enough(struct directory *d, uint64_t max_memory, char *w
 /* From now on, *@at_ms is the time of the last read or write that ended. NULL: nobody asks. */
 void directory_report_progress(struct directory *d, _Atomic uint64_t *at_ms);
 
-/* journal_open() on its files. Errors: as there; @why has the remedy. */
+int directory_descriptor(const struct directory *d); /* borrowed */
+/* After the first batch of a start: later starts no longer take the files for restored. */
+dun_err directory_end_restore(struct directory *d) DUN_MUST_USE;
+
+/* journal_open() on its files, as restored ones if a restore has marked them.
+ * Errors: as there; DUN_E_CONFIG a restore was interrupted. @why has the remedy. */
 dun_err directory_read(struct directory *d, const struct journal_config *c, struct journal **out,
                        struct journal_report *report, char *why, size_t why_size) DUN_MUST_USE;
 

@@ -223,8 +223,7 @@ void disk_destroy(struct disk *d)
     dun_free(d);
 }
 
-static void log_report(const struct disk *d, const struct journal_report *r, bool restored,
-                       uint64_t took_ms)
+static void log_report(const struct disk *d, const struct journal_report *r, uint64_t took_ms)
 {
     static const char *const states[] = {[JOURNAL_EMPTY] = "empty",
                                          [JOURNAL_COMPLETE] = "complete",
@@ -246,9 +245,11 @@ static void log_report(const struct disk *d, const struct journal_report *r, boo
         dun_log(c->log, DUN_LOG_WARN,
                 "disk_incomplete dir=%s why=\"%s, so this peer takes a new id\" remedy=\"%s\"",
                 c->store_dir,
-                restored ? "the files were restored" : "the last writes may be missing",
-                restored ? "leave --restored out of the next start"
-                         : "none needed: it fetches them from the others, or clients are told");
+                r->restored ? "the files were restored" : "the last writes may be missing",
+                c->store_restored ? "leave --restored out of the next start"
+                : r->restored
+                    ? "none needed: clients are told by a new epoch"
+                    : "none needed: it fetches them from the others, or clients are told");
 }
 
 dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *why, size_t why_size)
@@ -261,7 +262,7 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
                                .name = nc->name,
                                .id = {loop_random() | 1, loop_random()},
                                .always = d->config->store_sync_always,
-                               .restored = d->config->store_restored,
+                               .restored = d->config->store_restored && !discard,
                                .discard = discard,
                                .wall_ms = dun_clock_wall_ms()};
     pthread_mutex_lock(&d->directory_lock);
@@ -273,12 +274,12 @@ dun_err disk_load(struct disk *d, struct node_config *nc, bool discard, char *wh
         (void)snprintf(why, why_size, "store.dir: %s", wrong);
         return DUN_E_CONFIG;
     }
-    log_report(d, &report, c.restored, dun_clock_mono_ms() - start_ms);
+    log_report(d, &report, dun_clock_mono_ms() - start_ms);
     if (!large)
         dun_log(d->config->log, DUN_LOG_WARN,
                 "disk_small dir=%s why=\"%s\" remedy=\"provide more, or lower store.max_memory\"",
                 d->config->store_dir, wrong);
-    d->damaged = report.verdict == JOURNAL_DAMAGED && !c.restored;
+    d->damaged = report.verdict == JOURNAL_DAMAGED && !report.restored;
     nc->journal = d->journal;
     nc->id = journal_id(d->journal);
     return DUN_OK;
@@ -328,9 +329,8 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
     if (d->damaged && status.voter && status.voters == 1) {
         (void)snprintf(
             why, why_size,
-            "store.dir: %s is damaged, and no other voter has a copy. No file was "
-            "changed. Restore a backup, or start once with --restored to go on with what "
-            "is intact",
+            "store.dir: %s is damaged, and no other voter has a copy. No file was changed. "
+            "Restore a backup, or go on with what is intact: dunlin store accept DIR",
             d->config->store_dir);
         return DUN_E_CONFIG;
     }
@@ -347,8 +347,13 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
     }
     pthread_mutex_lock(&d->directory_lock);
     directory_report_progress(d->directory, NULL);
+    dun_err e = directory_end_restore(d->directory);
+    if (e != DUN_OK)
+        (void)snprintf(why, why_size,
+                       "store.dir: %s/restored cannot be removed: %s; check the disk",
+                       d->config->store_dir, strerror(errno));
     pthread_mutex_unlock(&d->directory_lock);
-    return DUN_OK;
+    return e;
 }
 
 void disk_stop(struct disk *d, struct node *node)

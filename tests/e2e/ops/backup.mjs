@@ -2,14 +2,15 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import { diskCluster, historyOf, powerCut, useDirectory } from '../lib/disk.mjs';
+import { diskCluster, filesOf, historyOf, powerCut, useDirectory } from '../lib/disk.mjs';
+import { dunlin } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
-import { story } from '../lib/peers.mjs';
+import { run, story } from '../lib/peers.mjs';
 
 const publish = (peer, data) => call(peer, 'publish', { channel: 'a', data });
 const dataOf = async (peer) => [...(await historyOf(peer, 'a')).messages.values()];
 
-story('a rolling restart turns the directory on and off, and a backup restores a cluster', async () => {
+story('a rolling restart turns the directory on and off, and --restored starts a copy of the files', async () => {
   const cluster = await (await diskCluster({ sync: false })).start();
   const [n1, n2] = cluster.peers;
   const roll = async (sync) => {
@@ -25,7 +26,6 @@ story('a rolling restart turns the directory on and off, and a backup restores a
   await cluster.start();
   assert.deepEqual(await publish(n1, 2), { offset: 2, epoch });
 
-  // The commands of docs/data-directory.md.
   const backup = `${n1.dir}.tar`;
   await n1.terminate();
   execFileSync('tar', ['-C', n1.dir, '-cf', backup, '.']);
@@ -47,4 +47,96 @@ story('a rolling restart turns the directory on and off, and a backup restores a
   await cluster.start();
   for (const peer of cluster.peers) assert.deepEqual(await dataOf(peer), [1, 2]);
   assert.notEqual((await historyOf(n1, 'a')).epoch, epoch);
+});
+
+const store = (...words) => run(dunlin, ['store', ...words]).exited;
+
+async function succeeds(...words) {
+  const { status, stderr } = await store(...words);
+  assert.equal(status, 0, stderr);
+}
+
+story('a backup that is taken under load restores the cluster, and one under other names', async () => {
+  const extra = ['--set', 'store.max_memory=8MiB', '--set', 'namespaces.none.history_size=0'];
+  const cluster = await (await diskCluster({ extra })).start();
+  const [n1, n2] = cluster.peers;
+  const file = `${n1.dir}.backup`;
+  let acknowledged = 0;
+  let running = true;
+  const { epoch } = await publish(n1, acknowledged++);
+  // The large messages make the peer replace snapshots and segments meanwhile.
+  const load = (async () => {
+    for (; running; acknowledged++) {
+      await publish(n1, acknowledged);
+      await call(n2, 'publish', { channel: 'none:a', data: 'x'.repeat(60_000) });
+    }
+  })();
+  for (let i = 0; i < 4; i++) await succeeds('backup', n1.dir, file);
+  const before = acknowledged;
+  await succeeds('backup', n1.dir, file);
+  running = false;
+  await load;
+  await publish(n1, 'after the backup');
+  assert.equal(fs.statSync(file).mode & 0o777, 0o600);
+  const holdsTheBackup = async (peer) => {
+    const history = await historyOf(peer, 'a');
+    const data = [...history.messages.values()];
+    assert.ok(data.length >= before && data.every((value, i) => value === i) && history.epoch !== epoch, `${data} of ${before}`);
+  };
+
+  assert.match((await store('restore', n1.dir, file, '--replace')).stderr, /another process is using it/);
+  await cluster.killAll();
+  assert.match((await store('restore', n1.dir, file)).stderr, /--replace sets them aside/);
+  for (const peer of cluster.peers) await succeeds('restore', peer.dir, file, '--replace');
+  await cluster.start();
+  for (const peer of cluster.peers) await holdsTheBackup(peer);
+  const [set] = (await store('list', n1.dir)).stdout.split(' ');
+  assert.match((await store('salvage', set)).stdout, /after the backup/);
+  const position = await publish(n1, 'x');
+  await powerCut(cluster);
+  await cluster.start();
+  assert.equal((await publish(n1, 'y')).epoch, position.epoch, 'only the first start takes the files for restored');
+  await cluster.killAll();
+
+  for (const peers of [1, 3]) {
+    const other = await diskCluster({ peers });
+    const names = other.peers.map((_, i) => `other${i}`);
+    other.peers.forEach((peer, i) => Object.assign(peer, { name: names[i], voters: names }));
+    await succeeds('restore', other.peers[0].dir, file);
+    await other.start();
+    await holdsTheBackup(other.peers.at(-1));
+    await other.killAll();
+  }
+});
+
+story('a backup goes through a pipe; a bad one, or a bad directory, changes nothing', async () => {
+  const [n1] = (await (await diskCluster({ peers: 1 })).start()).peers;
+  const [target] = (await diskCluster({ peers: 1 })).peers;
+  const file = `${n1.dir}.backup`;
+  await publish(n1, 1);
+  const bytes = execFileSync(dunlin, ['store', 'backup', n1.dir, '-'], { stdio: 'pipe' });
+  const flipped = Buffer.from(bytes);
+  flipped[bytes.length >> 1] ^= 1;
+  for (const [content, pattern] of [[bytes.subarray(0, -1), /cut short/], [flipped, /damaged|cut short/], ['a tar file', /not from dunlin store backup/]]) {
+    fs.writeFileSync(file, content);
+    const { status, stderr } = await store('restore', target.dir, file);
+    assert.match(stderr, pattern);
+    assert.deepEqual([status, fs.readdirSync(target.dir)], [1, []]);
+  }
+  assert.match((await store('backup', target.dir, file)).stderr, /no files of a peer/);
+
+  fs.chownSync(target.dir, process.getuid() || 65534, process.getgid());
+  execFileSync(dunlin, ['store', 'restore', target.dir, '-'], { input: bytes });
+  assert.equal(fs.statSync(`${target.dir}/head`).uid, fs.statSync(target.dir).uid);
+  fs.mkdirSync(`${target.dir}/restore.tmp`);
+  target.start().expectExit = true;
+  assert.match((await target.process.exited).stderr, /a restore was interrupted/);
+  execFileSync(dunlin, ['store', 'restore', target.dir, '-', '--replace'], { input: bytes });
+  await target.start().ready();
+  assert.deepEqual(await dataOf(target), [1]);
+
+  await n1.terminate();
+  fs.truncateSync(`${n1.dir}/${filesOf(n1, 'log-')[0]}`, 5000);
+  assert.match((await store('backup', n1.dir, file)).stderr, /damaged at offset .*back up another voter/);
+  assert.equal(fs.readFileSync(file, 'utf8'), 'a tar file');
 });

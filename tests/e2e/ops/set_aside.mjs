@@ -33,10 +33,10 @@ story('a single voter with a bad bit waits, and then loses only the rest of one 
   const before = contents();
   n1.start().expectExit = true;
   const refused = await n1.process.exited;
-  assert.match(refused.stderr, /no other voter has a copy.*--restored/);
+  assert.match(refused.stderr, /no other voter has a copy.*dunlin store accept/);
   assert.deepEqual([refused.status, contents()], [78, before]);
 
-  n1.extra.push('--restored');
+  assert.equal((await store('accept', n1.dir)).status, 0);
   await n1.start().ready();
   assert.deepEqual([await dataOf(n1, 'a'), await dataOf(n1, 'b')], [['first'], ['later']]);
   const [set] = await setsOf(n1);

@@ -10,7 +10,8 @@
  * (5) The log of a view has all that earlier views have committed.
  * (6) After a quiet moment, a power cut of all peers loses nothing in either mode.
  * (7) A message that a peer has read from its files is there at the end, or in files that were set
- *     aside, unless a fault has harmed that peer's files since. */
+ *     aside, unless a fault has harmed that peer's files since.
+ * (8) Files that are deleted under a running peer cost nothing, once it has written them again. */
 #ifndef DUN_TESTS_SIM_DISK_WORLD_H
 #define DUN_TESTS_SIM_DISK_WORLD_H
 

@@ -1,0 +1,107 @@
+/* cmd/dunlin/store_backup.c: see the header. */
+#include "cmd/dunlin/store_backup.h"
+
+#include "cmd/args.h"
+#include "transport/disk/backup_restore.h"
+#include "transport/disk/backup_take.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static int take_backup(const char *dir, int out, struct journal_report *report)
+{
+    char why[512];
+    dun_err e = backup_take(dir, out, report, why, sizeof why);
+    if (e == DUN_OK) return EXIT_FINE;
+    return args_fail(e == DUN_E_MALFORMED ? EXIT_REFUSED : EXIT_SYSTEM, "%s", why);
+}
+
+static int fail_on(const char *file)
+{
+    return args_fail(EXIT_SYSTEM, "%s: %s", file, strerror(errno));
+}
+
+/* An earlier backup of that name stays until the new one is complete and synced. */
+static int back_up_to_file(const char *dir, const char *file, struct journal_report *report)
+{
+    struct stat st;
+    if (lstat(file, &st) == 0 && !S_ISREG(st.st_mode))
+        return args_fail(EXIT_USAGE, "%s is no plain file; name one, or - for standard output",
+                         file);
+    struct dun_buf name = {0};
+    dun_buf_printf(&name, "%s.XXXXXX", file);
+    dun_buf_byte(&name, 0);
+    char *temporary = (char *)name.data;
+    int out = mkostemp(temporary, O_CLOEXEC); /* for its owner only */
+    int status = out < 0 ? fail_on(file) : take_backup(dir, out, report);
+    if (status == EXIT_FINE && (fsync(out) != 0 || rename(temporary, file) != 0))
+        status = fail_on(file);
+    if (out >= 0 && status != EXIT_FINE) (void)unlink(temporary);
+    if (out >= 0) close(out);
+    int folder = open(dirname(temporary), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (status == EXIT_FINE && folder >= 0 && fsync(folder) != 0) status = fail_on(file);
+    if (folder >= 0) close(folder);
+    dun_buf_deinit(&name);
+    return status;
+}
+
+int store_backup(const char *dir, const char *file)
+{
+    struct journal_report report = {0};
+    struct stat st;
+    bool piped = strcmp(file, "-") == 0;
+    if (piped && isatty(STDOUT_FILENO))
+        return args_fail(
+            EXIT_USAGE, "a backup is no text; redirect it, and in a container ask for no terminal");
+    /* A shell has made that file under its own umask. */
+    if (piped && fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode))
+        (void)fchmod(STDOUT_FILENO, st.st_mode & S_IRWXU);
+    int status =
+        piped ? take_backup(dir, STDOUT_FILENO, &report) : back_up_to_file(dir, file, &report);
+    if (status == EXIT_FINE)
+        (void)fprintf(stderr, "backed up %" PRIu64 " bytes of %s, after %" PRIu64 " operations\n",
+                      report.log_bytes + report.snapshot_bytes, report.end.name, report.operations);
+    return status;
+}
+
+int store_restore(const char *dir, const char *file, bool replace)
+{
+    char why[512], aside[ASIDE_NAME_SIZE];
+    struct directory *d = NULL;
+    if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
+        return args_fail(EXIT_SYSTEM, "%s", why);
+    int in = strcmp(file, "-") == 0 ? dup(STDIN_FILENO) : open(file, O_RDONLY | O_CLOEXEC);
+    int status = in < 0 ? fail_on(file) : EXIT_FINE;
+    if (in >= 0) {
+        dun_err e = backup_restore(d, dir, in, replace, aside, why, sizeof why);
+        if (e != DUN_OK) status = args_fail(e == DUN_E_IO ? EXIT_SYSTEM : EXIT_REFUSED, "%s", why);
+        if (aside[0] != '\0') printf("the former files are in %s/%s\n", dir, aside);
+        close(in);
+    }
+    if (status == EXIT_FINE) printf("restored %s; start the voters as usual\n", dir);
+    directory_close(d);
+    return status;
+}
+
+int store_accept(const char *dir)
+{
+    char why[512];
+    struct directory *d = NULL;
+    int status = EXIT_FINE;
+    if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
+        return args_fail(EXIT_SYSTEM, "%s", why);
+    if (backup_mark_restored(d) == 0)
+        puts("the next start goes on from what is intact, under a new id");
+    else if (errno == ENOENT)
+        status = args_fail(EXIT_REFUSED, "%s has no files of a peer", dir);
+    else
+        status = fail_on(dir);
+    directory_close(d);
+    return status;
+}

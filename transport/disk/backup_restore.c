@@ -1,0 +1,148 @@
+/* transport/disk/backup_restore.c: see the header. */
+#include "transport/disk/backup_restore.h"
+
+#include "store/backup.h"
+#include "transport/disk/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct restore {
+    int dir, staging;
+    int file; /* being written; -1: none */
+};
+
+/* Root restores for the user that owns the directory. */
+static int give_to_owner(const struct restore *r, int dir, const char *name)
+{
+    struct stat st;
+    if (geteuid() != 0) return 0;
+    if (fstat(r->dir, &st) != 0) return -1;
+    return fchownat(dir, name, st.st_uid, st.st_gid, AT_SYMLINK_NOFOLLOW);
+}
+
+static int end_file(struct restore *r)
+{
+    int fd = r->file;
+    r->file = -1;
+    return fd < 0 ? 0 : files_close(fd, fsync(fd));
+}
+
+static int stage_item(struct restore *r, struct backup_item item)
+{
+    char name[JOURNAL_NAME_SIZE] = "";
+    if (item.type == BACKUP_BYTES) return files_write(r->file, item.bytes);
+    if (end_file(r) != 0) return -1;
+    if (item.type != BACKUP_FILE) return 0;
+    memcpy(name, item.bytes.data, item.bytes.len);
+    r->file = openat(r->staging, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return r->file < 0 ? -1 : give_to_owner(r, r->staging, name);
+}
+
+/* Errors: DUN_E_IO, see errno; those of backup_read(), where DUN_E_MORE means that it is cut. */
+static dun_err stage_backup(struct restore *r, int in)
+{
+    struct backup_stream stream = {0};
+    struct backup_item item = {.type = BACKUP_START};
+    struct dun_buf bytes = {0};
+    dun_err e = DUN_OK;
+    while (e == DUN_OK && item.type != BACKUP_DONE) {
+        size_t used = 0;
+        e = backup_read(&stream, dun_buf_view(&bytes), &item, &used);
+        if (e == DUN_OK) {
+            if (stage_item(r, item) != 0) e = DUN_E_IO;
+            dun_buf_drop_front(&bytes, used);
+        } else if (e == DUN_E_MORE) {
+            dun_buf_reserve(&bytes, BACKUP_CHUNK_BYTES);
+            ssize_t n = read(in, bytes.data + bytes.len, BACKUP_CHUNK_BYTES);
+            if (n != 0) e = n < 0 ? DUN_E_IO : DUN_OK;
+            if (n > 0) bytes.len += (size_t)n;
+        }
+    }
+    dun_buf_deinit(&bytes);
+    return e;
+}
+
+static int move_into_place(int staging, const char *name, void *arg)
+{
+    return renameat(staging, name, ((const struct restore *)arg)->dir, name);
+}
+
+static int mark_restored(const struct restore *r)
+{
+    int mark = openat(r->dir, FILES_RESTORED, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (files_close(mark, mark) < 0 || give_to_owner(r, r->dir, FILES_RESTORED) != 0) return -1;
+    return fsync(r->dir);
+}
+
+/* From the mark until the folder is gone, a peer refuses to start. */
+static int install(struct restore *r, bool has_files, char aside[ASIDE_NAME_SIZE])
+{
+    if (has_files &&
+        (aside_create(r->dir, "restore", aside) != 0 || give_to_owner(r, r->dir, aside) != 0))
+        return -1;
+    if (mark_restored(r) != 0 || files_remove_journal(r->dir) != 0 ||
+        files_visit_journal(r->staging, move_into_place, r) != 0 || fsync(r->dir) != 0)
+        return -1;
+    return unlinkat(r->dir, FILES_RESTORING, AT_REMOVEDIR) == 0 ? fsync(r->dir) : -1;
+}
+
+static int note_file(int dir, const char *name, void *found)
+{
+    (void)dir;
+    (void)name;
+    *(bool *)found = true;
+    return 0;
+}
+
+int backup_mark_restored(struct directory *d)
+{
+    struct restore r = {.dir = directory_descriptor(d)};
+    bool has_files = false;
+    if (files_visit_journal(r.dir, note_file, &has_files) != 0) return -1;
+    errno = ENOENT;
+    return has_files ? mark_restored(&r) : -1;
+}
+
+static dun_err restore_files(struct restore *r, int in, bool replace, char aside[ASIDE_NAME_SIZE])
+{
+    bool has_files = false;
+    if (files_visit_journal(r->dir, note_file, &has_files) != 0) return DUN_E_IO;
+    if (has_files && !replace) return DUN_E_CONFLICT;
+    bool was_interrupted = mkdirat(r->dir, FILES_RESTORING, 0700) != 0;
+    if (was_interrupted && errno != EEXIST) return DUN_E_IO;
+    r->staging = files_open_folder(r->dir, FILES_RESTORING);
+    if (r->staging < 0 || files_remove_journal(r->staging) != 0) return DUN_E_IO;
+    dun_err e = stage_backup(r, in);
+    if (e == DUN_OK) return install(r, has_files, aside) == 0 ? DUN_OK : DUN_E_IO;
+    int error = errno;
+    (void)files_remove_journal(r->staging);
+    if (!was_interrupted) (void)unlinkat(r->dir, FILES_RESTORING, AT_REMOVEDIR);
+    errno = error;
+    return e;
+}
+
+dun_err backup_restore(struct directory *d, const char *path, int in, bool replace,
+                       char aside[ASIDE_NAME_SIZE], char *why, size_t why_size)
+{
+    struct restore r = {.dir = directory_descriptor(d), .staging = -1, .file = -1};
+    aside[0] = '\0';
+    dun_err e = restore_files(&r, in, replace, aside);
+    (void)files_close(r.staging, files_close(r.file, 0));
+    if (e == DUN_E_IO)
+        (void)snprintf(why, why_size, "%s: %s; remove the cause, and restore again", path,
+                       strerror(errno));
+    else if (e == DUN_E_CONFLICT)
+        (void)snprintf(why, why_size, "%s has the files of a peer; --replace sets them aside",
+                       path);
+    if (e == DUN_OK || e == DUN_E_IO || e == DUN_E_CONFLICT) return e;
+    (void)snprintf(why, why_size, "%s; nothing was changed",
+                   e == DUN_E_UNKNOWN   ? "that is not from dunlin store backup, or is compressed"
+                   : e == DUN_E_VERSION ? "the backup is from a later release"
+                   : e == DUN_E_MORE    ? "the backup is cut short"
+                                        : "the backup is damaged");
+    return DUN_E_MALFORMED;
+}

@@ -1,0 +1,19 @@
+/* transport/disk/backup_restore.h: fills a data directory from a backup (store/backup.h).
+ * (1) Nothing changes until all of the backup has been read and found intact.
+ * (2) The files are marked, so the next start takes a new id and claims no promise of the old one.
+ * (3) Files that were there are set aside. */
+#ifndef DUN_TRANSPORT_DISK_BACKUP_RESTORE_H
+#define DUN_TRANSPORT_DISK_BACKUP_RESTORE_H
+
+#include "transport/disk/directory.h"
+
+/* @d is writable, and has @path. @aside gets the name of the files that were there, or "".
+ * Errors: DUN_E_CONFLICT it has files, without @replace; DUN_E_MALFORMED; DUN_E_IO. @why has the
+ * remedy. */
+dun_err backup_restore(struct directory *d, const char *path, int in, bool replace,
+                       char aside[ASIDE_NAME_SIZE], char *why, size_t why_size) DUN_MUST_USE;
+
+/* Marks the files of @d as they are, as a restore does. Fails with -1 and errno. */
+int backup_mark_restored(struct directory *d);
+
+#endif
