@@ -19,7 +19,7 @@ int main(int argc, char **argv)
         {"doctor", "look for what is wrong around a peer", dunlin_doctor},
         {"voters", "list or change the voters, or declare one gone", dunlin_voters},
         {"cluster", "end the upgrade from an older version", dunlin_cluster},
-        {"store", "verify and describe a data directory", dunlin_store},
+        {"store", "back up, restore or verify a data directory", dunlin_store},
         {"bench", "measure a running cluster; runs dunlin-bench", dunlin_bench},
         {"token", "make a JWT for a client", dunlin_token},
         {"keygen", "make a cluster key, or a secret for the API or tokens", dunlin_keygen},

@@ -22,7 +22,7 @@ static const struct {
     [JOURNAL_EMPTY] = {"empty", "a peer starts without history"},
     [JOURNAL_COMPLETE] = {"complete", "the peer goes on where it stopped"},
     [JOURNAL_SHORT] = {"incomplete", "intact, but the last messages may be missing; the peer "
-                                     "takes a new id, and fetches them from the others"},
+                                     "takes a new id, and fetches them from any other voter"},
     [JOURNAL_DAMAGED] = {"damaged",
                          "a start sets the files aside, keeps their intact part, and fetches the "
                          "rest from the other voters; without others, the peer does not start"},
@@ -118,13 +118,18 @@ struct listing {
     const char *path;
     bool json;
     uint32_t count;
+    int status;
 };
 
 static void print_set(void *arg, const struct aside *set)
 {
     struct listing *l = arg;
     l->count++;
-    if (l->json)
+    if (!set->readable)
+        l->status =
+            args_fail(EXIT_SYSTEM, "%s/%s cannot be read; run this as root or as the peer's user",
+                      l->path, set->name);
+    else if (l->json)
         printf("{\"name\":\"%s\",\"bytes\":%" PRIu64 "}\n", set->name, set->bytes);
     else
         printf("%s/%s  %" PRIu64 " bytes\n", l->path, set->name, set->bytes);
@@ -133,15 +138,17 @@ static void print_set(void *arg, const struct aside *set)
 /* @path has no slash at its end. */
 static int list_sets(const char *path, bool json)
 {
-    struct listing listing = {path, json, 0};
+    struct listing listing = {path, json, 0, EXIT_FINE};
     int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), status = EXIT_FINE;
     if (dir < 0 || aside_list(dir, print_set, &listing) != 0)
         status = args_fail(EXIT_SYSTEM, "%s: %s; name store.dir, as root or as the peer's user",
                            path, strerror(errno));
+    else if (listing.count == 0 && faccessat(dir, "head", F_OK, 0) != 0)
+        status = args_fail(EXIT_REFUSED, "%s has no files of a peer; name store.dir", path);
     else if (listing.count == 0 && !json)
-        puts("nothing is set aside");
+        printf("%s holds no set of files that were set aside\n", path);
     if (dir >= 0) close(dir);
-    return status;
+    return status != EXIT_FINE ? status : listing.status;
 }
 
 static int remove_set(char *path)
@@ -153,8 +160,8 @@ static int remove_set(char *path)
     int error = dir < 0 || aside_remove(dir, slash != NULL ? slash + 1 : path) != 0 ? errno : 0;
     if (dir >= 0) close(dir);
     if (error == ENOENT)
-        return args_fail(EXIT_REFUSED,
-                         "%s was not set aside; name a line of: dunlin store list DIR", path);
+        return args_fail(EXIT_REFUSED, "%s does not exist, or is no set; see dunlin store list DIR",
+                         path);
     if (error != 0) return args_fail(EXIT_SYSTEM, "%s: %s", path, strerror(error));
     printf("removed %s\n", path);
     return EXIT_FINE;

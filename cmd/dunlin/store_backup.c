@@ -2,6 +2,7 @@
 #include "cmd/dunlin/store_backup.h"
 
 #include "cmd/args.h"
+#include "store/backup.h"
 #include "transport/disk/backup_restore.h"
 #include "transport/disk/backup_take.h"
 
@@ -27,13 +28,39 @@ static int fail_on(const char *file)
     return args_fail(EXIT_SYSTEM, "%s: %s", file, strerror(errno));
 }
 
+static bool is_backup(const char *file)
+{
+    uint8_t start[64];
+    struct backup_item item;
+    size_t used = 0;
+    int fd = open(file, O_RDONLY | O_CLOEXEC);
+    ssize_t len = fd < 0 ? -1 : read(fd, start, sizeof start);
+    if (fd >= 0) close(fd);
+    return len >= 0 && backup_read(&(struct backup_stream){0}, dun_slice(start, (size_t)len), &item,
+                                   &used) != DUN_E_UNKNOWN;
+}
+
+static bool lies_in(const char *dir, const char *file)
+{
+    struct stat ours, its;
+    struct dun_buf copy = {0};
+    dun_buf_add(&copy, file, strlen(file) + 1);
+    bool same = stat(dir, &ours) == 0 && stat(dirname((char *)copy.data), &its) == 0 &&
+                ours.st_dev == its.st_dev && ours.st_ino == its.st_ino;
+    dun_buf_deinit(&copy);
+    return same;
+}
+
 /* An earlier backup of that name stays until the new one is complete and synced. */
 static int back_up_to_file(const char *dir, const char *file, struct journal_report *report)
 {
     struct stat st;
-    if (lstat(file, &st) == 0 && !S_ISREG(st.st_mode))
-        return args_fail(EXIT_USAGE, "%s is no plain file; name one, or - for standard output",
+    if (lies_in(dir, file))
+        return args_fail(EXIT_USAGE, "%s lies in the data directory; name a place outside it",
                          file);
+    if (lstat(file, &st) == 0 && (!S_ISREG(st.st_mode) || !is_backup(file)))
+        return args_fail(
+            EXIT_USAGE, "%s exists, and is no backup to replace; use: store backup DIR FILE", file);
     struct dun_buf name = {0};
     dun_buf_printf(&name, "%s.XXXXXX", file);
     dun_buf_byte(&name, 0);
@@ -74,17 +101,26 @@ int store_restore(const char *dir, const char *file, bool replace)
 {
     char why[512], aside[ASIDE_NAME_SIZE];
     struct directory *d = NULL;
+    struct stat st;
+    if (stat(dir, &st) == 0 && !S_ISDIR(st.st_mode))
+        return args_fail(EXIT_USAGE, "%s is no directory; use: store restore DIR FILE", dir);
     if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
         return args_fail(EXIT_SYSTEM, "%s", why);
     int in = strcmp(file, "-") == 0 ? dup(STDIN_FILENO) : open(file, O_RDONLY | O_CLOEXEC);
     int status = in < 0 ? fail_on(file) : EXIT_FINE;
     if (in >= 0) {
         dun_err e = backup_restore(d, dir, in, replace, aside, why, sizeof why);
-        if (e != DUN_OK) status = args_fail(e == DUN_E_IO ? EXIT_SYSTEM : EXIT_REFUSED, "%s", why);
+        if (e == DUN_E_MALFORMED)
+            status = args_fail(EXIT_REFUSED, "%s: %s", file, why);
+        else if (e != DUN_OK)
+            status = args_fail(e == DUN_E_IO ? EXIT_SYSTEM : EXIT_REFUSED, "%s", why);
         if (aside[0] != '\0') printf("the former files are in %s/%s\n", dir, aside);
         close(in);
     }
-    if (status == EXIT_FINE) printf("restored %s; start the voters as usual\n", dir);
+    if (status == EXIT_FINE)
+        printf("restored %s\nRestore at every voter before you start any: one that keeps its files "
+               "brings its history back.\n",
+               dir);
     directory_close(d);
     return status;
 }
@@ -97,7 +133,8 @@ int store_accept(const char *dir)
     if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
         return args_fail(EXIT_SYSTEM, "%s", why);
     if (backup_mark_restored(d) == 0)
-        puts("the next start goes on from what is intact, under a new id");
+        puts("The next start takes a new id, and goes on from what is intact. It sets damaged "
+             "files aside.");
     else if (errno == ENOENT)
         status = args_fail(EXIT_REFUSED, "%s has no files of a peer", dir);
     else

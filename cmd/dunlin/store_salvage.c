@@ -76,7 +76,9 @@ int store_salvage(struct directory *d, const char *path, struct store *store)
         (void)fprintf(stderr, "%" PRIu64 " messages with their offsets, and %" PRIu64 " without\n",
                       placed.count, left_out.count);
         if (report.verdict == JOURNAL_DAMAGED)
-            (void)fprintf(stderr, "%s is damaged at offset %" PRIu64 ", so some may be missing\n",
+            (void)fprintf(stderr,
+                          "%s is damaged at offset %" PRIu64
+                          "; what was in the damaged part is missing, and of a snapshot all is\n",
                           report.file, report.offset);
     }
     journal_destroy(j);

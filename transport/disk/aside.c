@@ -99,7 +99,8 @@ static int describe_set(int dir, const char *name, void *arg)
     struct aside set = {0};
     int folder = files_open_folder(dir, name);
     if (folder < 0 && (errno == ENOTDIR || errno == ENOENT)) return 0;
-    if (folder >= 0) {
+    set.readable = folder >= 0;
+    if (set.readable) {
         (void)files_visit_journal(folder, add_size, &set.bytes);
         close(folder);
     }

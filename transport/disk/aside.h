@@ -13,6 +13,7 @@ enum { ASIDE_NAME_SIZE = 64 };
 struct aside {
     char name[ASIDE_NAME_SIZE];
     uint64_t bytes;
+    bool readable; /* else its size is not known */
 };
 
 /* Sets the journal's files aside, and syncs that. @reason: one short word. */

@@ -217,7 +217,8 @@ dun_err backup_take(const char *path, int out, struct journal_report *report, ch
         (void)snprintf(why, why_size, "%s has no files of a peer; name a voter's store.dir", path);
     else
         (void)snprintf(why, why_size,
-                       "%s/%s is damaged at offset %" PRIu64 " (%s); back up another voter", path,
-                       report->file, report->offset, report->why);
+                       "%s/%s is damaged at offset %" PRIu64
+                       " (%s); back up another voter, or see dunlin store accept",
+                       path, report->file, report->offset, report->why);
     return e == DUN_E_MALFORMED ? e : DUN_E_IO;
 }

@@ -123,7 +123,13 @@ story('a backup goes through a pipe; a bad one, or a bad directory, changes noth
     assert.match(stderr, pattern);
     assert.deepEqual([status, fs.readdirSync(target.dir)], [1, []]);
   }
-  assert.match((await store('backup', target.dir, file)).stderr, /no files of a peer/);
+  assert.match((await store('backup', n1.dir, file)).stderr, /exists, and is no backup/);
+  for (const name of ['head', 'log-0000000009'])
+    assert.match((await store('backup', n1.dir, `${n1.dir}/${name}`)).stderr, /lies in the data directory/);
+  assert.match((await store('restore', file, target.dir)).stderr, /use: store restore DIR FILE/);
+  fs.writeFileSync(file, bytes);
+  for (const words of [['backup', target.dir, file], ['list', target.dir], ['accept', target.dir]])
+    assert.match((await store(...words)).stderr, /no files of a peer/);
 
   fs.chownSync(target.dir, process.getuid() || 65534, process.getgid());
   execFileSync(dunlin, ['store', 'restore', target.dir, '-'], { input: bytes });
@@ -138,5 +144,5 @@ story('a backup goes through a pipe; a bad one, or a bad directory, changes noth
   await n1.terminate();
   fs.truncateSync(`${n1.dir}/${filesOf(n1, 'log-')[0]}`, 5000);
   assert.match((await store('backup', n1.dir, file)).stderr, /damaged at offset .*back up another voter/);
-  assert.equal(fs.readFileSync(file, 'utf8'), 'a tar file');
+  assert.deepEqual(fs.readFileSync(file), bytes, 'the earlier backup stays');
 });
