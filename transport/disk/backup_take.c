@@ -15,6 +15,7 @@
 
 enum {
     ATTEMPTS = 3, /* one fails if it reads the head while that is written, or just misses a file */
+    SYNC_BYTES = 2 << 20, /* one large sync at the end would hold up those of a peer on that disk */
     COMMIT_WAIT_US = 2 * JOURNAL_COMMIT_MS * 1000,
 };
 
@@ -142,6 +143,7 @@ struct copy {
     struct image *image;
     struct backup_stream stream;
     struct dun_buf encoded;
+    uint64_t unsynced_bytes;
     int out, error; /* errno of the first failure */
     uint8_t chunk[BACKUP_CHUNK_BYTES];
 };
@@ -151,6 +153,10 @@ static void send_item(struct copy *c, enum backup_item_type type, struct dun_sli
     c->encoded.len = 0;
     backup_write(&c->stream, (struct backup_item){type, bytes}, &c->encoded);
     if (c->error == 0 && files_write(c->out, dun_buf_view(&c->encoded)) != 0) c->error = errno;
+    c->unsynced_bytes += c->encoded.len;
+    if (c->error != 0 || c->unsynced_bytes < SYNC_BYTES) return;
+    c->unsynced_bytes = 0;
+    if (fdatasync(c->out) != 0 && errno != EINVAL) c->error = errno; /* a pipe cannot be synced */
 }
 
 static void send_file(void *arg, const char *name)
