@@ -42,7 +42,8 @@ static int stage_item(struct restore *r, struct backup_item item)
     return r->file < 0 ? -1 : give_to_owner(r, r->staging, name);
 }
 
-/* Errors: DUN_E_IO, see errno; those of backup_read(), where DUN_E_MORE means that it is cut. */
+/* Errors: DUN_E_IO, see errno; those of backup_read(), where DUN_E_MORE means that it is cut;
+ * DUN_E_TOO_BIG more follows its end. */
 static dun_err stage_backup(struct restore *r, int in)
 {
     struct backup_stream stream = {0};
@@ -62,6 +63,8 @@ static dun_err stage_backup(struct restore *r, int in)
             if (n > 0) bytes.len += (size_t)n;
         }
     }
+    /* Of several backups that were appended to one file, the first would be the oldest. */
+    if (e == DUN_OK && (bytes.len != 0 || read(in, bytes.data, 1) > 0)) e = DUN_E_TOO_BIG;
     dun_buf_deinit(&bytes);
     return e;
 }
@@ -142,7 +145,9 @@ dun_err backup_restore(struct directory *d, const char *path, int in, bool repla
     (void)snprintf(why, why_size, "%s; nothing was changed",
                    e == DUN_E_UNKNOWN   ? "that is not from dunlin store backup, or is compressed"
                    : e == DUN_E_VERSION ? "the backup is from a later release"
-                   : e == DUN_E_MORE    ? "the backup is cut short"
-                                        : "the backup is damaged");
+                   : e == DUN_E_TOO_BIG
+                       ? "more follows the backup's end; keep each backup in its own file"
+                   : e == DUN_E_MORE ? "the backup is cut short"
+                                     : "the backup is damaged");
     return DUN_E_MALFORMED;
 }

@@ -117,7 +117,8 @@ story('a backup goes through a pipe; a bad one, or a bad directory, changes noth
   const bytes = execFileSync(dunlin, ['store', 'backup', n1.dir, '-'], { stdio: 'pipe' });
   const flipped = Buffer.from(bytes);
   flipped[bytes.length >> 1] ^= 1;
-  for (const [content, pattern] of [[bytes.subarray(0, -1), /cut short/], [flipped, /damaged|cut short/], ['a tar file', /not from dunlin store backup/]]) {
+  for (const [content, pattern] of [[bytes.subarray(0, -1), /cut short/], [flipped, /damaged|cut short/],
+    [Buffer.concat([bytes, bytes]), /more follows/], ['', /cut short/], ['a tar file', /not from dunlin store backup/]]) {
     fs.writeFileSync(file, content);
     const { status, stderr } = await store('restore', target.dir, file);
     assert.match(stderr, pattern);
