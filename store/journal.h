@@ -14,8 +14,8 @@
  *     them. The caller reports no more than that.
  * (3) Memory is bounded when the disk stalls: a group that is too far ahead of the files stays as it
  *     is there, and gets a snapshot later.
- * (4) A message leaves the files only by retention, or when a synced copy contains it. Files that are
- *     replaced for any other reason are set aside first, and only the operator removes those.
+ * (4) A message that the files show as committed leaves them only by retention, or when a synced copy
+ *     contains it. Otherwise they are set aside first, and only the operator removes those.
  * All calls belong to the store's writer. */
 #ifndef DUN_STORE_JOURNAL_H
 #define DUN_STORE_JOURNAL_H
@@ -73,10 +73,10 @@ struct journal_report {
     const char *why; /* static */
     uint32_t format;
     struct journal_end end; /* of the last batch; zero: there is none */
-    uint64_t promised_segment,
-        promised_length; /* where the head says the log ends; only by a peek */
-    bool restored;       /* as in the configuration */
-    bool torn;           /* an unfinished batch was left out */
+    /* Where the head says that the log ends. Only journal_peek() sets these. */
+    uint64_t promised_segment, promised_length;
+    bool restored; /* as in the configuration */
+    bool torn;     /* an unfinished batch was left out */
     uint32_t segments, snapshots;
     uint64_t log_bytes, snapshot_bytes;
     uint64_t operations; /* committed ever, in all groups */
@@ -182,10 +182,10 @@ void journal_stop(struct journal *j);
 /* Files have disappeared, so all groups are written again. Until then the journal is starting, and no
  * group is settled. Call it before journal_done() of a batch that may have met the loss. */
 void journal_files_lost(struct journal *j);
-/* The disk has so much room. With little of it, the log is compacted early. */
+/* Tells how many bytes are free on the disk. When they get few, the log is compacted early. */
 void journal_set_free(struct journal *j, uint64_t bytes);
-bool journal_will_shrink(
-    const struct journal *j); /* it compacts for lack of room, and can finish */
+/* Is a compaction due for lack of room, and does the room suffice to finish it? */
+bool journal_will_shrink(const struct journal *j);
 
 uint64_t journal_batch_ms(const struct journal *j); /* the longest that one took lately */
 

@@ -1,7 +1,7 @@
 /* store/journal_snapshot.c: writes snapshots, a step in each batch, and decides which are needed.
  * A stale group needs one before the log can follow it again. The others get one when the log is
- * larger than the store, or old, or the disk is nearly full, so that its segments can go. Meanwhile the log follows them as
- * usual, so an unfinished snapshot can be dropped at any time.
+ * larger than the store, or old, or the disk is nearly full, so that its segments can go. Meanwhile
+ * the log follows them as usual, so an unfinished snapshot can be dropped at any time.
  * (1) A step is several times the bytes of the batch's operations, so snapshots outrun the log.
  * (2) A snapshot is synced and has its name before the log refers to it. */
 #include "store/journal_internal.h"

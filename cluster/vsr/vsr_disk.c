@@ -158,8 +158,8 @@ static void enter_kept(struct vsr *v, const struct kept_state *s)
     vsr_enter(v, VSR_VIEW_CHANGE);
 }
 
-/* Only a peer that a configuration names can go on from it (vsr_seed.c). A backup that is restored
- * under other names therefore becomes the seed of those. Its members' ids are gone in any case. */
+/* A seed can begin an era only if its members include this peer (vsr_seed.c). So files that are
+ * restored under a new name take the configured voters as their members. */
 static void rename_members(const struct vsr *v, struct roster *roster)
 {
     const struct replicas *r = &v->shared->replicas;

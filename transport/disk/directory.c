@@ -273,7 +273,7 @@ bool directory_is_large_enough(struct directory *d, uint64_t max_memory, char *w
     return room >= needed;
 }
 
-/* Root can open any file, so for its sake the owners are compared too. */
+/* Root can open any file. So when root checks, the owners of files and directory are compared too. */
 static dun_err check_files(struct directory *d, struct journal_report *report,
                            struct dun_buf *notes)
 {

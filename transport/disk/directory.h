@@ -21,18 +21,19 @@ dun_err directory_open(struct directory **out, const char *path, bool writable, 
 void directory_close(struct directory *d); /* NULL is fine */
 
 /* Finds what would keep a peer from starting with @path, short of damage. A peer may be using it.
- * Writes a line to @notes for each thing that deserves a warning. Errors: as the two beside it. */
+ * Writes a line to @notes for each thing that deserves a warning.
+ * Errors: as directory_open() and directory_read(). */
 dun_err directory_check(const char *path, const struct journal_config *c, uint64_t max_memory,
                         struct dun_buf *notes, char *why, size_t why_size) DUN_MUST_USE;
 /* false: the disk has less room than a store of @max_memory may need; @why says both. */
 bool directory_is_large_enough(struct directory *d, uint64_t max_memory, char *why,
                                size_t why_size);
 
-/* From now on, *@at_ms is the time of the last read or write that ended. NULL: nobody asks. */
+/* From now on, *@at_ms is the time of the last file operation. NULL ends that. */
 void directory_report_progress(struct directory *d, _Atomic uint64_t *at_ms);
 
 int directory_descriptor(const struct directory *d); /* borrowed */
-/* After the first batch of a start: later starts no longer take the files for restored. */
+/* Removes the mark of a restore. Call it after the first batch of a start. Errors: DUN_E_IO. */
 dun_err directory_end_restore(struct directory *d) DUN_MUST_USE;
 
 /* journal_open() on its files, as restored ones if a restore has marked them.
@@ -53,7 +54,7 @@ struct directory_outcome {
 dun_err directory_perform(struct directory *d, const struct journal_batch *batch,
                           struct directory_outcome *outcome) DUN_MUST_USE;
 
-/* false: there is no room for it. */
+/* Creates the reserve if it is missing. false: there is no room for it. */
 bool directory_make_reserve(struct directory *d);
 
 /* What has happened to the directory since the last call. */

@@ -370,7 +370,7 @@ void disk_stop(struct disk *d, struct node *node)
 
 bool disk_attend(struct disk *d, struct node *node)
 {
-    /* Read first: the news of a batch are there before it is done, and must be told before it is. */
+    /* The journal must learn of lost files before their batch counts. So `done` is read first. */
     pthread_mutex_lock(&d->lock);
     bool done = d->done;
     pthread_mutex_unlock(&d->lock);
