@@ -31,11 +31,26 @@ static uint32_t positions(const struct world *w, uint32_t log, struct position *
     return count;
 }
 
+/* The primary of @v takes publish @op. That is too late if it has heard of a later era, or if a
+ * member of every quorum has heard of one or voted for one. */
+static void note_publish(struct world *w, const struct view *v, uint32_t op)
+{
+    uint32_t unaware = 0;
+    for (uint32_t j = 0; j < NAMES; j++)
+        unaware +=
+            is_member(w, v, j) && w->peers[j].fence <= v->era && w->peers[j].promise <= v->era;
+    if (bound.fences > 0 && (w->peers[v->primary].fence > v->era || unaware < quorum(v)))
+        w->r.late |= (1 + v->era) << 4 * op;
+}
+
 /* Somebody has committed @log in view @v. */
 static void check_commit(struct world *w, const struct view *v, uint32_t log)
 {
     uint32_t *line = &w->r.committed[v->line], end = seal_end(w, v, log);
     REQUIRE(end == 0 || end == log_head(log), "order: a configuration commits after its SEAL");
+    for (uint32_t rest = log; rest != 0; rest >>= 4)
+        REQUIRE((rest & 15) >= BEGINS || log_at(w->r.late, rest & 15) != 1u + v->era,
+                "fenced: an era commits a publish that it took after it heard of a later one");
     if (log_begins(*line, log)) return;
     REQUIRE(log_begins(log, *line), "order: one era commits two different logs");
     *line = log;
@@ -74,6 +89,28 @@ static void check_leaders(const struct world *w)
         REQUIRE(!FAULT(WITNESS) || v->era == 0 || v->config == 0 || w->r.crashes < bound.crashes ||
                     w->r.ops < bound.ops || log != line || log_at(log, log_head(log) - 1) >= BEGINS,
                 "witness: a publish got through after a loss, a new era and a SEAL");
+    }
+}
+
+/* K3 without a rollback. No heartbeat of a view, however old, reports more than view.commit. */
+static void check_alarms(const struct world *w)
+{
+    for (uint32_t i = 0; i < NAMES; i++) {
+        struct held h = w->peers[i].held;
+        const struct view *ours = &w->views[h.log_view];
+        for (uint32_t k = 0; k < w->r.view_count && h.kind == STATE; k++) {
+            const struct view *v = &w->views[k];
+            bool judges = view_rank(ours) > view_rank(v) || (v == ours && is_primary(w, i));
+            if (judges && v->started && v->line == ours->line)
+                REQUIRE(log_begins(h.log, log_prefix(v->log, v->commit)),
+                        "alarm: a peer is found to differ without a rollback");
+        }
+        for (uint32_t j = 0; j < NAMES && h.kind == STATE && FAULT(NEVER_DIFFERS); j++) {
+            struct held other = w->peers[j].held;
+            if (other.kind == STATE && view_rank(ours) > view_rank(&w->views[other.log_view]))
+                REQUIRE(log_begins(h.log, committed(other)),
+                        "alarm: a peer of an older epoch is found to differ without a rollback");
+        }
     }
 }
 

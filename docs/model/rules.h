@@ -1,5 +1,5 @@
 /* docs/model/rules.h: what a peer may do, by the rules of cluster/vsr/. steps() lists every step
- * that is possible in a state, and Spin tries them all. README.md states the rules R, F and D, and
+ * that is possible in a state, and Spin tries them all. README.md states the rules, and
  * says why the abstractions lose no behaviour. FAULT() marks where a rule can be taken away. */
 #ifndef DUN_MODEL_RULES_H
 #define DUN_MODEL_RULES_H
@@ -18,6 +18,7 @@ enum step_kind {
     PROPOSE,
     VOTE_ERA,
     START_ERA,
+    HEAR_ERA,
 };
 
 struct step {
@@ -57,6 +58,7 @@ static void add(enum step_kind kind, uint32_t who, uint32_t view, struct world *
 {
     if (kind != CRASH && kind != RESTART) check_peer(w, who, &here.peers[who]);
     check_leaders(w);
+    if (bound.fault == NO_FAULT || FAULT(NEVER_DIFFERS)) check_alarms(w);
     drop_unusable(w);
     struct packed to = pack(w);
     if (wrong == NULL && memcmp(&to, &list.from, sizeof to) == 0) return;
@@ -174,6 +176,7 @@ static void lead(uint32_t i)
     if (here.r.ops < bound.ops && (!sealed || FAULT(OP_AFTER_SEAL))) {
         struct world w = here;
         append(&w, i, ++w.r.ops);
+        note_publish(&w, v, w.r.ops);
         add(PUBLISH, i, h.log_view, &w);
     }
     if (here.r.seals == bound.seals || sealed) return;
@@ -185,12 +188,13 @@ static void lead(uint32_t i)
 
 /* ---- following a view: appending, joining and copying are one step ---- */
 
-/* R4 and F4. */
+/* R4, F4 and C6. */
 static bool may_copy(uint32_t i, const struct view *v)
 {
     const struct peer *p = &here.peers[i];
     const struct view *ours = &here.views[p->view], *held = &here.views[p->held.log_view];
     if (v->era < p->promise && !FAULT(VOTE_IS_NO_PROMISE)) return false;
+    if (is_fenced(&here, v, i)) return false;
     if (p->held.kind == BLANK) return true;
     if (p->held.kind == SEED) return v->era >= held->era;
     if (v->era == ours->era) return view_rank(v) >= view_rank(FAULT(COPY_AFTER_VOTE) ? held : ours);
@@ -463,6 +467,17 @@ static void start_era(uint32_t i, uint32_t k)
     add(START_ERA, i, k, &w);
 }
 
+/* C6: @i hears a member of the era that view @k began. */
+static void hear_era(uint32_t i, uint32_t k)
+{
+    const struct peer *p = &here.peers[i];
+    const struct view *e = &here.views[k];
+    if (!e->started || p->held.kind != STATE || e->era <= p->promise || e->era <= p->fence) return;
+    struct world w = here;
+    w.peers[i].fence = e->era;
+    add(HEAR_ERA, i, k, &w);
+}
+
 /* ---- crashes ---- */
 
 /* D4: @length entries as a seed. It knows the newest configuration that they begin. */
@@ -509,6 +524,8 @@ static void restart(uint32_t i)
     uint32_t head = log_head(p->held.log), was = p->held.commit;
     bool leads = is_primary(&here, i);
     w.r.restarts++;
+    if (p->fence != 0) w.r.late = 0; /* a fence is not on the disk */
+    p->fence = 0;
     p->resigned = p->resigned || (leads && !FAULT(PRIMARY_GOES_ON));
     if (head > v->base && (leads ? FAULT(PREPARE_BEFORE_SYNC) : FAULT(ACK_BEFORE_SYNC))) head--;
     if (FAULT(SHORT_FILES_KEEP_ID)) head = v->origin;
@@ -534,6 +551,7 @@ static void peer_steps(uint32_t i)
         follow(i, k);
         if (!proposes_era(v)) continue;
         vote_era(i, k);
+        if (bound.fences > 0) hear_era(i, k);
         if (!v->started && v->primary == i && v->seat[i] == p->id && p->promise == v->era)
             start_era(i, k);
     }

@@ -49,6 +49,7 @@ static void tell(const struct packed *from, const struct step *s)
         [PROPOSE] = "proposes the era of",
         [VOTE_ERA] = "votes for the era of",
         [START_ERA] = "starts the era of",
+        [HEAR_ERA] = "hears a member of",
     };
     struct world after;
     unpack(&s->to, &after);

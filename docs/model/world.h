@@ -25,10 +25,11 @@ enum { SILENT /* in view.said: nothing has come */, BLANK, SEED, STATE };
 
 struct peer {
     struct held held;
-    uint8_t id;      /* with its name; the rules only test ids for equality */
-    uint8_t view;    /* with STATE; it is normal if this is held.log_view */
-    uint8_t promise; /* the latest era that it voted for or entered */
-    bool resigned;   /* it restarted from its files in this view */
+    uint8_t id;           /* with its name; the rules only test ids for equality */
+    uint8_t view;         /* with STATE; it is normal if this is held.log_view */
+    uint8_t promise;      /* the latest era that it voted for or entered */
+    uint8_t resigned : 1; /* it restarted from its files in this view */
+    uint8_t fence : 7;    /* the latest era that it has heard a member of, without a vote for it */
 };
 
 enum { NO_SEAT, VACANT, FIRST_ID };
@@ -54,7 +55,7 @@ struct record {
     uint8_t view_count, ops, changes, seals, eras, crashes, restarts, given_up;
     uint8_t newest_era; /* that has started */
     bool excused;       /* an era began without a name that it needed: properties.h */
-    uint8_t unused[2];
+    uint16_t late;      /* 4 bits a publish: 1 + the era that took it behind a fence, or 0 */
 };
 
 struct world {
@@ -99,6 +100,9 @@ struct world {
     X(SEED_IS_SOURCE, seed_is_source)               \
     X(SEED_MOVES_EPOCH, seed_moves_epoch)           \
     X(SEED_COPIES_LESS, seed_copies_less)           \
+    X(UNFENCED_OLD_ERA, unfenced_old_era)           \
+    X(FENCE_ONLY_PRIMARY, fence_only_primary)       \
+    X(NEVER_DIFFERS, never_differs)                 \
     X(ALWAYS_KEPT, always_kept)                     \
     X(ALWAYS_ONE_ERA, always_one_era)               \
     X(WITNESS, witness)
@@ -109,7 +113,7 @@ enum rule { RULE_MAP(X) RULE_COUNT };
 
 static struct {
     uint32_t from, to; /* a bit for each name: the founders, and the names that a SEAL may bring */
-    uint32_t ops, changes, seals, eras, crashes, restarts, seeds, given_up;
+    uint32_t ops, changes, seals, eras, crashes, restarts, seeds, given_up, fences;
     enum rule fault;
 } bound;
 
@@ -144,10 +148,11 @@ static enum rule rule_parse(const char *text)
 /* The bounds come from the environment, so that one build of the checker serves all searches. */
 static void bound_parse(void)
 {
-    static const char *const keys[] = {"ops",     "views",    "seals", "eras",
-                                       "crashes", "restarts", "seeds", "gone"};
-    uint32_t *const values[] = {&bound.ops,     &bound.changes,  &bound.seals, &bound.eras,
-                                &bound.crashes, &bound.restarts, &bound.seeds, &bound.given_up};
+    static const char *const keys[] = {"ops",      "views", "seals", "eras",  "crashes",
+                                       "restarts", "seeds", "gone",  "fences"};
+    uint32_t *const values[] = {&bound.ops,   &bound.changes,  &bound.seals,
+                                &bound.eras,  &bound.crashes,  &bound.restarts,
+                                &bound.seeds, &bound.given_up, &bound.fences};
     const char *text = getenv("BOUND");
     char key[16], value[32];
     bound.from = names_parse("ABC");
@@ -300,11 +305,18 @@ static bool is_member(const struct world *w, const struct view *v, uint32_t i)
     return FAULT(COUNT_BY_NAME) ? v->seat[i] >= FIRST_ID : v->seat[i] == w->peers[i].id;
 }
 
+/* C6: may @i neither append nor acknowledge in view @v? */
+static bool is_fenced(const struct world *w, const struct view *v, uint32_t i)
+{
+    if (FAULT(UNFENCED_OLD_ERA) || (FAULT(FENCE_ONLY_PRIMARY) && v->primary != i)) return false;
+    return w->peers[i].fence > v->era;
+}
+
 /* F3: a vote for an era ends all work in older ones. */
 static bool is_active(const struct world *w, uint32_t i)
 {
     const struct peer *p = &w->peers[i];
-    return p->held.kind == STATE &&
+    return p->held.kind == STATE && !is_fenced(w, &w->views[p->view], i) &&
            (p->promise <= w->views[p->view].era || FAULT(VOTE_IS_NO_PROMISE));
 }
 

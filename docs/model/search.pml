@@ -1,12 +1,13 @@
-/* docs/model/vsr.pml: one replication group with voters that change, for the model checker Spin.
- * The state is in world.h, the steps in rules.h and what must hold in properties.h, all in C, so
- * that they read like cluster/vsr/. README.md has the argument. scripts/model runs the searches. */
+/* docs/model/search.pml: lets the model checker Spin try every step of a model.
+ * The models are in C, so that they read like cluster/vsr/. MODEL names the header of one: tell.h
+ * (with world.h, rules.h and properties.h), cluster.h or loss.h. README.md has the argument.
+ * scripts/model runs the searches. */
 
 c_decl {
     /* Of the checker that Spin writes. */
     extern int readtrail;
     extern void (*uerror)(char *);
-\#include "tell.h"
+\#include MODEL
 \#define possible steps(&now.group)->count
 }
 
