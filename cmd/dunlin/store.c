@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static const struct {
@@ -167,11 +168,19 @@ static int remove_set(char *path)
     return EXIT_FINE;
 }
 
+static bool is_directory(const char *path)
+{
+    struct stat st;
+    return strcmp(path, "-") != 0 && stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
 static int run_action(const char *action, char *path, bool json)
 {
     for (size_t len = strlen(path); len > 1 && path[len - 1] == '/'; len--)
         path[len - 1] = '\0';
-    if (strcmp(action, "check") == 0) return read_directory(path, false, json);
+    if (strcmp(action, "check") == 0)
+        return is_directory(path) ? read_directory(path, false, json)
+                                  : store_check_backup(path, json);
     if (strcmp(action, "salvage") == 0) return read_directory(path, true, json);
     if (strcmp(action, "accept") == 0) return store_accept(path);
     if (strcmp(action, "list") == 0) return list_sets(path, json);
@@ -194,6 +203,7 @@ int dunlin_store(int argc, char **argv)
             "accept DIR         lets the next start go on from files that are damaged, copied\n"
             "                   from an earlier time, or another peer's\n"
             "check DIR          verifies every checksum, and says what a stopped peer would do\n"
+            "check FILE         verifies a backup, and writes nothing\n"
             "list DIR           lists the sets of files that the peer has set aside\n"
             "salvage SET        prints each intact message of a set, or of the directory of a\n"
             "                   stopped peer, as a line of JSON\n"

@@ -2,8 +2,9 @@
 #include "cmd/dunlin/store_backup.h"
 
 #include "cmd/args.h"
-#include "store/backup.h"
+#include "transport/codec/json_obj.h"
 #include "transport/disk/backup_restore.h"
+#include "transport/disk/backup_scan.h"
 #include "transport/disk/backup_take.h"
 
 #include <errno.h>
@@ -97,6 +98,67 @@ int store_backup(const char *dir, const char *file)
     return status;
 }
 
+static int open_backup(const char *file)
+{
+    return strcmp(file, "-") == 0 ? dup(STDIN_FILENO) : open(file, O_RDONLY | O_CLOEXEC);
+}
+
+struct contents {
+    uint64_t files, bytes;
+    const char *refusal; /* NULL: the backup is intact */
+};
+
+static int count_item(void *arg, struct backup_item item)
+{
+    struct contents *c = arg;
+    if (item.type == BACKUP_FILE) c->files++;
+    if (item.type == BACKUP_BYTES) c->bytes += item.bytes.len;
+    return 0;
+}
+
+static void print_contents_text(const struct contents *c)
+{
+    if (c->refusal != NULL)
+        printf("state      unusable: %s\n", c->refusal);
+    else
+        printf("state      intact: a whole backup, which dunlin store restore accepts\n"
+               "holds      %" PRIu64 " files, %" PRIu64 " bytes\n",
+               c->files, c->bytes);
+}
+
+static void print_contents_json(const struct contents *c)
+{
+    struct dun_buf b = {0};
+    struct json_obj o = json_obj_begin(&b);
+    json_obj_str(&o, "state", c->refusal != NULL ? "unusable" : "intact");
+    if (c->refusal != NULL) {
+        json_obj_str(&o, "why", c->refusal);
+    } else {
+        json_obj_u64_always(&o, "files", c->files);
+        json_obj_u64_always(&o, "bytes", c->bytes);
+    }
+    json_obj_end(&o);
+    printf("%.*s\n", (int)b.len, (const char *)b.data);
+    dun_buf_deinit(&b);
+}
+
+int store_check_backup(const char *file, bool json)
+{
+    struct contents contents = {0};
+    if (strcmp(file, "-") == 0 && isatty(STDIN_FILENO))
+        return args_fail(EXIT_USAGE, "- reads a backup from standard input; redirect that");
+    int in = open_backup(file);
+    if (in < 0) return fail_on(file);
+    dun_err e = backup_scan(in, count_item, &contents, &contents.refusal);
+    int status = e == DUN_OK ? EXIT_FINE : EXIT_REFUSED;
+    if (e == DUN_E_IO)
+        status = fail_on(file);
+    else
+        (json ? print_contents_json : print_contents_text)(&contents);
+    close(in);
+    return status;
+}
+
 int store_restore(const char *dir, const char *file, bool replace)
 {
     char why[512], aside[ASIDE_NAME_SIZE];
@@ -106,7 +168,7 @@ int store_restore(const char *dir, const char *file, bool replace)
         return args_fail(EXIT_USAGE, "%s is no directory; use: store restore DIR FILE", dir);
     if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
         return args_fail(EXIT_SYSTEM, "%s", why);
-    int in = strcmp(file, "-") == 0 ? dup(STDIN_FILENO) : open(file, O_RDONLY | O_CLOEXEC);
+    int in = open_backup(file);
     int status = in < 0 ? fail_on(file) : EXIT_FINE;
     if (in >= 0) {
         dun_err e = backup_restore(d, dir, in, replace, aside, why, sizeof why);

@@ -1,7 +1,7 @@
 /* transport/disk/backup_restore.c: see the header. */
 #include "transport/disk/backup_restore.h"
 
-#include "store/backup.h"
+#include "transport/disk/backup_scan.h"
 #include "transport/disk/files.h"
 
 #include <errno.h>
@@ -12,7 +12,8 @@
 
 struct restore {
     int dir, staging;
-    int file; /* being written; -1: none */
+    int file;            /* being written; -1: none */
+    const char *refusal; /* why the backup is of no use; static */
 };
 
 /* Root restores for the user that owns the directory. */
@@ -31,8 +32,9 @@ static int end_file(struct restore *r)
     return fd < 0 ? 0 : files_close(fd, fsync(fd));
 }
 
-static int stage_item(struct restore *r, struct backup_item item)
+static int stage_item(void *arg, struct backup_item item)
 {
+    struct restore *r = arg;
     char name[JOURNAL_NAME_SIZE] = "";
     if (item.type == BACKUP_BYTES) return files_write(r->file, item.bytes);
     if (end_file(r) != 0) return -1;
@@ -40,33 +42,6 @@ static int stage_item(struct restore *r, struct backup_item item)
     memcpy(name, item.bytes.data, item.bytes.len);
     r->file = openat(r->staging, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     return r->file < 0 ? -1 : give_to_owner(r, r->staging, name);
-}
-
-/* Errors: DUN_E_IO, see errno; those of backup_read(), where DUN_E_MORE means that it is cut;
- * DUN_E_TOO_BIG more follows its end. */
-static dun_err stage_backup(struct restore *r, int in)
-{
-    struct backup_stream stream = {0};
-    struct backup_item item = {.type = BACKUP_START};
-    struct dun_buf bytes = {0};
-    dun_err e = DUN_OK;
-    while (e == DUN_OK && item.type != BACKUP_DONE) {
-        size_t used = 0;
-        e = backup_read(&stream, dun_buf_view(&bytes), &item, &used);
-        if (e == DUN_OK) {
-            if (stage_item(r, item) != 0) e = DUN_E_IO;
-            dun_buf_drop_front(&bytes, used);
-        } else if (e == DUN_E_MORE) {
-            dun_buf_reserve(&bytes, BACKUP_CHUNK_BYTES);
-            ssize_t n = read(in, bytes.data + bytes.len, BACKUP_CHUNK_BYTES);
-            if (n != 0) e = n < 0 ? DUN_E_IO : DUN_OK;
-            if (n > 0) bytes.len += (size_t)n;
-        }
-    }
-    /* Of several backups that were appended to one file, the first would be the oldest. */
-    if (e == DUN_OK && (bytes.len != 0 || read(in, bytes.data, 1) > 0)) e = DUN_E_TOO_BIG;
-    dun_buf_deinit(&bytes);
-    return e;
 }
 
 static int move_into_place(int staging, const char *name, void *arg)
@@ -119,7 +94,8 @@ static dun_err restore_files(struct restore *r, int in, bool replace, char aside
     if (was_interrupted && errno != EEXIST) return DUN_E_IO;
     r->staging = files_open_folder(r->dir, FILES_RESTORING);
     if (r->staging < 0 || files_remove_journal(r->staging) != 0) return DUN_E_IO;
-    dun_err e = stage_backup(r, in);
+    dun_err e = backup_scan(in, stage_item, r, &r->refusal);
+    if (e == DUN_E_CLOSED) e = DUN_E_IO;
     if (e == DUN_OK) return install(r, has_files, aside) == 0 ? DUN_OK : DUN_E_IO;
     int error = errno;
     (void)files_remove_journal(r->staging);
@@ -141,13 +117,7 @@ dun_err backup_restore(struct directory *d, const char *path, int in, bool repla
     else if (e == DUN_E_CONFLICT)
         (void)snprintf(why, why_size, "%s has the files of a peer; --replace sets them aside",
                        path);
-    if (e == DUN_OK || e == DUN_E_IO || e == DUN_E_CONFLICT) return e;
-    (void)snprintf(why, why_size, "%s; nothing was changed",
-                   e == DUN_E_UNKNOWN   ? "that is not from dunlin store backup, or is compressed"
-                   : e == DUN_E_VERSION ? "the backup is from a later release"
-                   : e == DUN_E_TOO_BIG
-                       ? "more follows the backup's end; keep each backup in its own file"
-                   : e == DUN_E_MORE ? "the backup is cut short"
-                                     : "the backup is damaged");
-    return DUN_E_MALFORMED;
+    else if (e == DUN_E_MALFORMED)
+        (void)snprintf(why, why_size, "%s; nothing was changed", r.refusal);
+    return e;
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import { diskCluster, filesOf, historyOf, powerCut, useDirectory } from '../lib/disk.mjs';
+import { checkStore, diskCluster, filesOf, historyOf, powerCut, useDirectory } from '../lib/disk.mjs';
 import { dunlin } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
 import { run, story } from '../lib/peers.mjs';
@@ -123,6 +123,9 @@ story('a backup goes through a pipe; a bad one, or a bad directory, changes noth
     const { status, stderr } = await store('restore', target.dir, file);
     assert.match(stderr, pattern);
     assert.deepEqual([status, fs.readdirSync(target.dir)], [1, []]);
+    const checked = await checkStore(file);
+    assert.deepEqual([checked.status, checked.state], [1, 'unusable']);
+    assert.match(checked.why, pattern);
   }
   assert.match((await store('backup', n1.dir, file)).stderr, /exists, and is no backup/);
   for (const name of ['head', 'log-0000000009'])
@@ -146,4 +149,21 @@ story('a backup goes through a pipe; a bad one, or a bad directory, changes noth
   fs.truncateSync(`${n1.dir}/${filesOf(n1, 'log-')[0]}`, 5000);
   assert.match((await store('backup', n1.dir, file)).stderr, /damaged at offset .*back up another voter/);
   assert.deepEqual(fs.readFileSync(file), bytes, 'the earlier backup stays');
+});
+
+story('check verifies a backup in a file or a pipe, and may write nothing', async () => {
+  const [n1] = (await (await diskCluster({ peers: 1 })).start()).peers;
+  const file = `${n1.dir}.backup`;
+  for (let i = 0; i < 10; i++) await publish(n1, 'x'.repeat(60_000));
+  await n1.terminate();
+  await succeeds('backup', n1.dir, file);
+  const sizes = filesOf(n1).map((name) => fs.statSync(`${n1.dir}/${name}`).size);
+  const bytes = sizes.reduce((sum, size) => sum + size);
+  assert.deepEqual(await checkStore(file), { status: 0, stderr: '', state: 'intact', files: sizes.length, bytes });
+  const check = (input) => run('prlimit', ['--fsize=0', dunlin, 'store', 'check', '-'], { input }).exited;
+  const whole = await check(fs.readFileSync(file));
+  assert.match(whole.stdout, /^state +intact/);
+  const cut = await check(fs.readFileSync(file).subarray(0, 300_000));
+  assert.match(cut.stdout, /^state +unusable: the backup is cut short/);
+  assert.deepEqual([whole.status, cut.status], [0, 1]);
 });
