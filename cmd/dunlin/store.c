@@ -8,6 +8,7 @@
 #include "cmd/dunlin/store_salvage.h"
 #include "transport/codec/json_obj.h"
 #include "transport/disk/directory.h"
+#include "transport/disk/remedy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -126,10 +127,9 @@ static void print_set(void *arg, const struct aside *set)
 {
     struct listing *l = arg;
     l->count++;
-    if (!set->readable)
-        l->status =
-            args_fail(EXIT_SYSTEM, "%s/%s cannot be read; run this as root or as the peer's user",
-                      l->path, set->name);
+    if (set->error != 0)
+        l->status = args_fail(EXIT_SYSTEM, "%s/%s: %s; %s", l->path, set->name,
+                              strerror(set->error), remedy_of(set->error));
     else if (l->json)
         printf("{\"name\":\"%s\",\"bytes\":%" PRIu64 "}\n", set->name, set->bytes);
     else
@@ -142,8 +142,7 @@ static int list_sets(const char *path, bool json)
     struct listing listing = {path, json, 0, EXIT_FINE};
     int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), status = EXIT_FINE;
     if (dir < 0 || aside_list(dir, print_set, &listing) != 0)
-        status = args_fail(EXIT_SYSTEM, "%s: %s; name store.dir, as root or as the peer's user",
-                           path, strerror(errno));
+        status = args_fail(EXIT_SYSTEM, "%s: %s; %s", path, strerror(errno), remedy_of(errno));
     else if (listing.count == 0 && faccessat(dir, "head", F_OK, 0) != 0)
         status = args_fail(EXIT_REFUSED, "%s has no files of a peer; name store.dir", path);
     else if (listing.count == 0 && !json)
@@ -163,7 +162,8 @@ static int remove_set(char *path)
     if (error == ENOENT)
         return args_fail(EXIT_REFUSED, "%s does not exist, or is no set; see dunlin store list DIR",
                          path);
-    if (error != 0) return args_fail(EXIT_SYSTEM, "%s: %s", path, strerror(error));
+    if (error != 0)
+        return args_fail(EXIT_SYSTEM, "%s: %s; %s", path, strerror(error), remedy_of(error));
     printf("removed %s\n", path);
     return EXIT_FINE;
 }

@@ -6,6 +6,7 @@
 #include "transport/disk/backup_restore.h"
 #include "transport/disk/backup_scan.h"
 #include "transport/disk/backup_take.h"
+#include "transport/disk/remedy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,19 +27,28 @@ static int take_backup(const char *dir, int out, struct journal_report *report)
 
 static int fail_on(const char *file)
 {
-    return args_fail(EXIT_SYSTEM, "%s: %s", file, strerror(errno));
+    return args_fail(EXIT_SYSTEM, "%s: %s; %s", file, strerror(errno), remedy_of(errno));
 }
 
-static bool is_backup(const char *file)
+/* Returns EXIT_FINE if @file is absent, or is an earlier backup. */
+static int check_replaceable(const char *file)
 {
     uint8_t start[64];
     struct backup_item item;
+    struct stat st;
     size_t used = 0;
-    int fd = open(file, O_RDONLY | O_CLOEXEC);
-    ssize_t len = fd < 0 ? -1 : read(fd, start, sizeof start);
-    if (fd >= 0) close(fd);
-    return len >= 0 && backup_read(&(struct backup_stream){0}, dun_slice(start, (size_t)len), &item,
-                                   &used) != DUN_E_UNKNOWN;
+    if (lstat(file, &st) != 0) return EXIT_FINE;
+    if (S_ISREG(st.st_mode)) {
+        int fd = open(file, O_RDONLY | O_CLOEXEC);
+        ssize_t len = fd < 0 ? -1 : read(fd, start, sizeof start);
+        int status = len < 0 ? fail_on(file) : EXIT_FINE;
+        if (fd >= 0) close(fd);
+        if (len < 0 || backup_read(&(struct backup_stream){0}, dun_slice(start, (size_t)len), &item,
+                                   &used) != DUN_E_UNKNOWN)
+            return status;
+    }
+    return args_fail(EXIT_USAGE,
+                     "%s exists, and is no backup to replace; use: store backup DIR FILE", file);
 }
 
 static bool lies_in(const char *dir, const char *file)
@@ -55,19 +65,17 @@ static bool lies_in(const char *dir, const char *file)
 /* An earlier backup of that name stays until the new one is complete and synced. */
 static int back_up_to_file(const char *dir, const char *file, struct journal_report *report)
 {
-    struct stat st;
     if (lies_in(dir, file))
         return args_fail(EXIT_USAGE, "%s lies in the data directory; name a place outside it",
                          file);
-    if (lstat(file, &st) == 0 && (!S_ISREG(st.st_mode) || !is_backup(file)))
-        return args_fail(
-            EXIT_USAGE, "%s exists, and is no backup to replace; use: store backup DIR FILE", file);
+    int status = check_replaceable(file);
+    if (status != EXIT_FINE) return status;
     struct dun_buf name = {0};
     dun_buf_printf(&name, "%s.XXXXXX", file);
     dun_buf_byte(&name, 0);
     char *temporary = (char *)name.data;
     int out = mkostemp(temporary, O_CLOEXEC); /* for its owner only */
-    int status = out < 0 ? fail_on(file) : take_backup(dir, out, report);
+    status = out < 0 ? fail_on(file) : take_backup(dir, out, report);
     if (status == EXIT_FINE && (fsync(out) != 0 || rename(temporary, file) != 0))
         status = fail_on(file);
     if (out >= 0 && status != EXIT_FINE) (void)unlink(temporary);
@@ -171,11 +179,8 @@ int store_restore(const char *dir, const char *file, bool replace)
     int in = open_backup(file);
     int status = in < 0 ? fail_on(file) : EXIT_FINE;
     if (in >= 0) {
-        dun_err e = backup_restore(d, dir, in, replace, aside, why, sizeof why);
-        if (e == DUN_E_MALFORMED)
-            status = args_fail(EXIT_REFUSED, "%s: %s", file, why);
-        else if (e != DUN_OK)
-            status = args_fail(e == DUN_E_IO ? EXIT_SYSTEM : EXIT_REFUSED, "%s", why);
+        dun_err e = backup_restore(d, dir, in, file, replace, aside, why, sizeof why);
+        if (e != DUN_OK) status = args_fail(e == DUN_E_IO ? EXIT_SYSTEM : EXIT_REFUSED, "%s", why);
         if (aside[0] != '\0') printf("the former files are in %s/%s\n", dir, aside);
         close(in);
     }

@@ -89,6 +89,7 @@ dun_e2e_test(data_dir 400 LOAD 2 GATE asan tsan)
 dun_e2e_test(set_aside 300 GATE asan FULL tsan)
 dun_e2e_test(disk_trouble 300 WITH ${CMAKE_CURRENT_SOURCE_DIR}/lib/own_mounts GATE tsan FULL asan)
 dun_e2e_test(backup 300 LOAD 2 GATE asan)
+dun_e2e_test(store_errors 120 FULL asan)
 # Many edges, and their operation. In the full run, a test with LOAD 4 has the machine to itself.
 dun_e2e_test(edge_ops 300 LOAD 2 FULL asan tsan)
 dun_e2e_test(edge_hundred 1800 LOAD 4)

@@ -99,11 +99,8 @@ static int describe_set(int dir, const char *name, void *arg)
     struct aside set = {0};
     int folder = files_open_folder(dir, name);
     if (folder < 0 && (errno == ENOTDIR || errno == ENOENT)) return 0;
-    set.readable = folder >= 0;
-    if (set.readable) {
-        (void)files_visit_journal(folder, add_size, &set.bytes);
-        close(folder);
-    }
+    if (folder < 0 || files_close(folder, files_visit_journal(folder, add_size, &set.bytes)) != 0)
+        set.error = errno;
     memcpy(set.name, name, strlen(name));
     listing->each(listing->arg, &set);
     return 0;

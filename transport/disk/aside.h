@@ -5,7 +5,6 @@
 #ifndef DUN_TRANSPORT_DISK_ASIDE_H
 #define DUN_TRANSPORT_DISK_ASIDE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { ASIDE_NAME_SIZE = 64 };
@@ -13,7 +12,7 @@ enum { ASIDE_NAME_SIZE = 64 };
 struct aside {
     char name[ASIDE_NAME_SIZE];
     uint64_t bytes;
-    bool readable; /* else its size is not known */
+    int error; /* errno if it cannot be read; then its size is not known */
 };
 
 /* Sets the journal's files aside, and syncs that. @reason: one short word. */

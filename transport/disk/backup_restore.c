@@ -3,6 +3,7 @@
 
 #include "transport/disk/backup_scan.h"
 #include "transport/disk/files.h"
+#include "transport/disk/remedy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,6 +15,7 @@ struct restore {
     int dir, staging;
     int file;            /* being written; -1: none */
     const char *refusal; /* why the backup is of no use; static */
+    bool unreadable;     /* an error concerns the backup, and not the directory */
 };
 
 /* Root restores for the user that owns the directory. */
@@ -95,6 +97,7 @@ static dun_err restore_files(struct restore *r, int in, bool replace, char aside
     r->staging = files_open_folder(r->dir, FILES_RESTORING);
     if (r->staging < 0 || files_remove_journal(r->staging) != 0) return DUN_E_IO;
     dun_err e = backup_scan(in, stage_item, r, &r->refusal);
+    r->unreadable = e == DUN_E_IO;
     if (e == DUN_E_CLOSED) e = DUN_E_IO;
     if (e == DUN_OK) return install(r, has_files, aside) == 0 ? DUN_OK : DUN_E_IO;
     int error = errno;
@@ -104,20 +107,20 @@ static dun_err restore_files(struct restore *r, int in, bool replace, char aside
     return e;
 }
 
-dun_err backup_restore(struct directory *d, const char *path, int in, bool replace,
-                       char aside[ASIDE_NAME_SIZE], char *why, size_t why_size)
+dun_err backup_restore(struct directory *d, const char *path, int in, const char *in_name,
+                       bool replace, char aside[ASIDE_NAME_SIZE], char *why, size_t why_size)
 {
     struct restore r = {.dir = directory_descriptor(d), .staging = -1, .file = -1};
     aside[0] = '\0';
     dun_err e = restore_files(&r, in, replace, aside);
     (void)files_close(r.staging, files_close(r.file, 0));
     if (e == DUN_E_IO)
-        (void)snprintf(why, why_size, "%s: %s; remove the cause, and restore again", path,
-                       strerror(errno));
+        (void)snprintf(why, why_size, "%s: %s; %s; then restore again",
+                       r.unreadable ? in_name : path, strerror(errno), remedy_of(errno));
     else if (e == DUN_E_CONFLICT)
         (void)snprintf(why, why_size, "%s has the files of a peer; --replace sets them aside",
                        path);
     else if (e == DUN_E_MALFORMED)
-        (void)snprintf(why, why_size, "%s; nothing was changed", r.refusal);
+        (void)snprintf(why, why_size, "%s: %s; nothing was changed", in_name, r.refusal);
     return e;
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "store/backup.h"
 #include "transport/disk/files.h"
+#include "transport/disk/remedy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,8 +32,17 @@ struct image {
     uint32_t count;
     uint8_t head[2 * JOURNAL_SLOT_SIZE];
     size_t head_len;
-    int error; /* errno of a read */
+    int error;                      /* errno of an open or a read */
+    char failed[JOURNAL_NAME_SIZE]; /* its file; "": the directory */
 };
+
+/* Records errno, and returns -1. */
+static int note_failure(struct image *m, const char *name)
+{
+    m->error = errno;
+    (void)snprintf(m->failed, sizeof m->failed, "%s", name);
+    return -1;
+}
 
 static struct held_file *find_file(const struct image *m, const char *name)
 {
@@ -46,7 +56,7 @@ static int hold_file(int dir, const char *name, void *arg)
     struct image *m = arg;
     if (strcmp(name, "head") == 0 || find_file(m, name) != NULL) return 0;
     int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return errno == ENOENT ? 0 : -1;
+    if (fd < 0) return errno == ENOENT ? 0 : note_failure(m, name);
     m->files = dun_realloc(m->files, (m->count + 1) * sizeof *m->files);
     m->files[m->count] = (struct held_file){.fd = fd, .end = UINT64_MAX};
     memcpy(m->files[m->count++].name, name, strlen(name));
@@ -84,7 +94,7 @@ static dun_err read_file(void *ctx, const char *name, uint64_t offset, void *to,
         ssize_t n = pread(f->fd, (char *)to + *got, size - *got, (off_t)(offset + *got));
         if (n == 0) break;
         if (n < 0) {
-            m->error = errno;
+            (void)note_failure(m, name);
             return DUN_E_DENIED;
         }
         *got += (size_t)n;
@@ -97,9 +107,9 @@ static int hold_files(struct image *m, int dir)
 {
     if (files_visit_journal(dir, hold_file, m) != 0) return -1;
     int head = openat(dir, "head", O_RDONLY | O_CLOEXEC);
-    if (head < 0) return errno == ENOENT ? 0 : -1;
+    if (head < 0) return errno == ENOENT ? 0 : note_failure(m, "head");
     ssize_t len = read(head, m->head, sizeof m->head);
-    if (files_close(head, len < 0 ? -1 : 0) != 0) return -1;
+    if (files_close(head, len < 0 ? -1 : 0) != 0) return note_failure(m, "head");
     m->head_len = (size_t)len;
     return files_visit_journal(dir, hold_file, m);
 }
@@ -195,27 +205,24 @@ static dun_err take_image(struct image *m, const char *path, struct journal_repo
     for (int i = 0; i < ATTEMPTS && e == DUN_E_MALFORMED; i++) {
         release_files(m);
         bool held = dir >= 0 && hold_files(m, dir) == 0;
-        if (!held) m->error = errno;
+        if (!held && m->error == 0) m->error = errno;
         e = held ? verify(m, report) : DUN_E_DENIED;
     }
     if (dir >= 0) close(dir);
     return e;
 }
 
-dun_err backup_take(const char *path, int out, struct journal_report *report, char *why,
-                    size_t why_size)
+/* @e: from take_image(). @error: from send_image(). */
+static void explain_failure(const struct image *m, const char *path, dun_err e, int error,
+                            const struct journal_report *report, char *why, size_t why_size)
 {
-    struct image m = {0};
-    *report = (struct journal_report){0};
-    dun_err e = take_image(&m, path, report);
-    int error = e == DUN_OK ? send_image(&m, out) : m.error;
-    release_files(&m);
-    if (e == DUN_OK && error == 0) return DUN_OK;
-    if (e == DUN_OK)
-        (void)snprintf(why, why_size, "the backup is not complete: %s", strerror(error));
-    else if (e == DUN_E_DENIED)
-        (void)snprintf(why, why_size, "%s: %s; name a voter's store.dir, as root or as its user",
-                       path, strerror(error));
+    if (m->error != 0)
+        (void)snprintf(why, why_size, "%s%s%s: %s; %s%s", path, m->failed[0] != '\0' ? "/" : "",
+                       m->failed, strerror(m->error), remedy_of(m->error),
+                       remedy_is_bad_medium(m->error) ? "; back up another voter" : "");
+    else if (e == DUN_OK)
+        (void)snprintf(why, why_size, "the backup is not complete: %s; %s", strerror(error),
+                       remedy_of(error));
     else if (e != DUN_E_MALFORMED)
         (void)snprintf(why, why_size, "%s was written by another release; use the tool of that one",
                        path);
@@ -226,5 +233,18 @@ dun_err backup_take(const char *path, int out, struct journal_report *report, ch
                        "%s/%s is damaged at offset %" PRIu64
                        " (%s); back up another voter, or see dunlin store accept",
                        path, report->file, report->offset, report->why);
+}
+
+dun_err backup_take(const char *path, int out, struct journal_report *report, char *why,
+                    size_t why_size)
+{
+    struct image m = {0};
+    *report = (struct journal_report){0};
+    dun_err e = take_image(&m, path, report);
+    int error = e == DUN_OK ? send_image(&m, out) : 0;
+    bool complete = e == DUN_OK && error == 0;
+    if (!complete) explain_failure(&m, path, e, error, report, why, why_size);
+    release_files(&m);
+    if (complete) return DUN_OK;
     return e == DUN_E_MALFORMED ? e : DUN_E_IO;
 }

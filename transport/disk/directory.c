@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "transport/disk/files.h"
+#include "transport/disk/remedy.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -43,11 +44,14 @@ struct directory {
     _Atomic uint64_t *progress_ms;
 };
 
-static const char *remedy_of_access(int error)
+static const char *remedy_of_access(int error, bool writable)
 {
-    if (error == ENOENT) return "mount its volume, or create the directory if it is new";
+    if (error == ENOENT && writable)
+        return "mount its volume, or create the directory if it is new";
     if (error == EROFS) return "mount it writable; under systemd, name it in ReadWritePaths=";
-    return "it must be a directory that this user owns";
+    if (remedy_is_denied(error))
+        return "the user that runs dunlind must own it; run dunlin store as that user or as root";
+    return remedy_of(error);
 }
 
 /* Without the lock. NULL: @why says why. */
@@ -55,7 +59,8 @@ static struct directory *open_unlocked(const char *path, bool writable, char *wh
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0 || (writable && faccessat(fd, ".", W_OK | X_OK, AT_EACCESS) != 0)) {
-        (void)snprintf(why, why_size, "%s: %s; %s", path, strerror(errno), remedy_of_access(errno));
+        (void)snprintf(why, why_size, "%s: %s; %s", path, strerror(errno),
+                       remedy_of_access(errno, writable));
         if (fd >= 0) close(fd);
         return NULL;
     }
@@ -159,8 +164,7 @@ static int descriptor(struct directory *d, const char *name, int flags)
 static dun_err read_failed(struct directory *d)
 {
     d->read_error = errno;
-    /* File systems report a wrong checksum of their own with the last two. */
-    return errno == EIO || errno == EBADMSG || errno == EUCLEAN ? DUN_E_IO : DUN_E_DENIED;
+    return remedy_is_bad_medium(errno) ? DUN_E_IO : DUN_E_DENIED;
 }
 
 static dun_err list_files(void *ctx, void (*each)(void *arg, const char *name), void *arg)
@@ -215,8 +219,11 @@ static dun_err explain(const struct directory *d, dun_err e, const struct journa
             "or take them over: dunlin store accept DIR, or one start with --restored",
             d->path, report->why, report->end.name, report->end.group_count);
     else if (e != DUN_OK)
-        (void)snprintf(why, why_size, "%s/%s: %s; the user that runs dunlind must own the files",
-                       d->path, report->file, strerror(d->read_error));
+        (void)snprintf(
+            why, why_size, "%s/%s: %s; %s", d->path, report->file, strerror(d->read_error),
+            remedy_is_denied(d->read_error) ? "the user that runs dunlind must own the files; run "
+                                              "dunlin store as that user or as root"
+                                            : remedy_of(d->read_error));
     return e;
 }
 
