@@ -78,6 +78,8 @@ def start_control_plane():
         service_account_signing_key_file=key,
         service_account_issuer=SERVER,
         service_cluster_ip_range="10.96.0.0/24",
+        # The WebSocket of `kubectl exec` then reaches the node as it is, and not as SPDY.
+        feature_gates="TranslateStreamCloseWebsocketRequests=false",
     )
     until("the API server is up", lambda: serves(server))
     authority = f"--certificate-authority={FOLDER / 'apiserver.crt'}"

@@ -4,7 +4,9 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import ssl
+import subprocess
 import threading
 import time
 import urllib.request
@@ -41,6 +43,8 @@ def check_values():
     for wrong in ("voters.count=2", "voters.cuont=3", "config.voters=3", "config.store.dir=/a", "ingress.enabled=true"):
         refused = attempt("helm", "template", CHART, *REQUIRED, f"--set={wrong}")
         assert "schema" in refused.stderr, f"{wrong} was accepted"
+    no_volumes = "--set=voters.stopped=true,voters.persistence.enabled=false"
+    assert "would lose their history" in attempt("helm", "template", CHART, *REQUIRED, no_volumes).stderr
     parts = yaml.safe_load_all(run("helm", "template", "r" * 53, CHART, *REQUIRED))
     assert max(len(part["metadata"]["name"]) for part in parts) <= 46, "an edge's name would be cut"
     print("the schema refuses wrong values")
@@ -219,8 +223,7 @@ def make_certificate():
 
 def check_volumes():
     """Default voters, without edges and with TLS. All of them are killed at once."""
-    helm("uninstall", "dunlin")
-    until("all pods are gone", lambda: not kubelet.running("voter") + kubelet.running("edge"))
+    uninstall("dunlin")
     through = {"service": "kept-dunlin", "trust": make_certificate()}
     helm("install", "kept", CHART, *REQUIRED, "--set=edges.enabled=false,tlsSecret=tls,service.type=LoadBalancer")
     settle(3, 0, "kept-dunlin")
@@ -231,6 +234,96 @@ def check_volumes():
     assert [p["data"] for p in history["publications"]] == ["before"]
     settle(3, 0, "kept-dunlin")
     print("with volumes and TLS: all voters were killed, and came back at new addresses with their history")
+
+
+def run_documented(phrase):
+    """Gives a shell the block of docs/data-directory.md that has this phrase."""
+    page = (REPOSITORY / "docs/data-directory.md").read_text()
+    (block,) = (block for block in re.findall(r"```sh\n(.*?)```", page, re.S) if phrase in block)
+    options = {"cwd": WORK, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 300}
+    return subprocess.run(["sh"], input=block, check=False, **options)
+
+
+def expect_history(data):
+    """Asks every peer, and returns the epoch."""
+    epochs, headers = set(), {"X-API-Key": SECRETS["DUNLIN_API_KEY"]}
+    for pod in kubelet.running("voter") + kubelet.running("edge"):
+        body = json.dumps({"channel": "news", "limit": -1}).encode()
+        request = urllib.request.Request(pod.url("client", "/api/history"), body, headers)
+        with urllib.request.urlopen(request, timeout=10) as response:
+            history = json.load(response)["result"]
+        assert [p["data"] for p in history["publications"]] == data, f"{pod.name} has another history"
+        epochs.add(history["epoch"])
+    (epoch,) = epochs
+    return epoch
+
+
+def install_with_volumes():
+    values = ["--values", WORK / "values.json", "--set=voters.persistence.enabled=true"]
+    helm("install", "dunlin", CHART, *REQUIRED, *values)
+    settle(3, 2)
+
+
+def uninstall(release):
+    helm("uninstall", release)
+    until("all pods are gone", lambda: not kubelet.running("voter") + kubelet.running("edge"))
+
+
+def restore(data):
+    """Returns the new epoch."""
+    restored = run_documented("voters.stopped=true")
+    assert restored.returncode == 0 and restored.stdout.count("restored /var/lib/dunlin") == 3, restored.stdout
+    settle(3, 2)
+    until("the idle pods are gone", lambda: not kubelet.running("volume"))
+    return expect_history(data)
+
+
+def check_refused_backup(data, epoch):
+    """With a backup that is cut, the voters stay stopped, and can then go on as they were."""
+    backup = WORK / "dunlin.backup"
+    whole = backup.read_bytes()
+    backup.write_bytes(whole[:-1])
+    refused = run_documented("voters.stopped=true")
+    assert refused.returncode == 1 and "cut short" in refused.stdout, refused.stdout
+    assert not kubelet.running("voter") and "ALL VOTERS ARE STOPPED" in refused.stdout
+    until("the edges are not ready", lambda: not any(pod.ready for pod in kubelet.running("edge")))
+    start = ["upgrade", "dunlin", CHART, "--reuse-values", "--set=voters.stopped=false"]
+    assert "can cost the majority" in attempt(*HELM, *start, "--set=voters.count=1").stderr
+    helm(*start)
+    settle(3, 2)
+    assert expect_history(data) == epoch
+    backup.write_bytes(whole)
+
+
+def check_backup_and_restore():
+    run("kubectl", "config", "set-context", "--current", f"--namespace={NAMESPACE}")
+    (WORK / "deploy").symlink_to(REPOSITORY / "deploy")
+    install_with_volumes()
+    saved = [f"{number} {'x' * 50_000}" for number in range(20)]
+    for data in saved:
+        epoch = call("publish", {"channel": "news", "data": data})["epoch"]
+    taken = run_documented("kubectl exec dunlin-voter-0")
+    assert taken.returncode == 0 and "intact" in taken.stdout, taken.stdout
+    assert (WORK / "dunlin.backup").stat().st_mode & 0o777 == 0o600
+    call("publish", {"channel": "news", "data": "later"})
+    (WORK / "dunlin.backup").rename(WORK / "elsewhere")
+    assert run_documented("voters.stopped=true").returncode != 0 and is_settled("dunlin", 3, 2), "no backup, no stop"
+    (WORK / "elsewhere").rename(WORK / "dunlin.backup")
+    check_refused_backup([*saved, "later"], epoch)
+
+    edges = kubelet.running("edge")
+    assert restore(saved) != epoch
+    assert kubelet.running("edge") == edges
+    assert call("publish", {"channel": "news", "data": "next"})["offset"] == len(saved) + 1
+    print("the manual's commands take a backup, refuse a cut one, and take voters and edges back to a whole one")
+
+    uninstall("dunlin")
+    run("kubectl", "delete", "persistentvolumeclaims", "--all")
+    shutil.rmtree(WORK / "claims")
+    install_with_volumes()
+    call("publish", {"channel": "news", "data": "in the new cluster"})
+    restore(saved)
+    print("the same commands restore a new installation on new volumes")
 
 
 os.umask(0o022)
@@ -249,6 +342,8 @@ try:
     with nothing_is_lost("resize"):
         check_resize()
     check_volumes()
+    uninstall("kept")
+    check_backup_and_restore()
 except BaseException:
     for failed in kubelet.all[-8:]:
         print(f"--- {failed.name} {failed.address}:", *failed.log().splitlines()[-20:], sep="\n")

@@ -2,7 +2,7 @@
 
 It runs each pod with runc, exactly as the API server describes it, under an address that no pod had before. It
 asks the pod's probes and reports the result, so the real controllers decide what happens next. It ignores
-resources and the seccomp profile.
+resources and the seccomp profile. A volume claim is a folder, which any number of pods can mount.
 """
 
 import base64
@@ -18,6 +18,7 @@ from pathlib import Path
 
 from containers import GATEWAY, NETWORK, ROOT, RUNC, WORK, attempt, run
 from control_plane import api, create, get
+from kubelet_exec import serve_exec
 
 NODE = "node"
 ZONE = "zone-a"
@@ -46,9 +47,9 @@ class Pod:
         fields = {f"metadata.labels['{key}']": value for key, value in metadata["labels"].items()}
         fields["metadata.name"] = self.name
         found = {}
-        for source in self.container["envFrom"]:
+        for source in self.container.get("envFrom", []):
             found |= self.read("secrets", source["secretRef"]["name"])
-        for variable in self.container["env"]:
+        for variable in self.container.get("env", []):
             source = variable.get("valueFrom", {})
             if "fieldRef" in source:
                 value = fields.get(source["fieldRef"]["fieldPath"], "")
@@ -87,12 +88,12 @@ class Pod:
         spec = json.loads((self.bundle / "config.json").read_text())
         variables, user = self.variables(), self.spec["securityContext"]
         limits = self.container["securityContext"]
-        arguments = [re.sub(r"\$\((\w+)\)", lambda m: variables[m[1]], a) for a in self.container["args"]]
+        arguments = [re.sub(r"\$\((\w+)\)", lambda m: variables[m[1]], a) for a in self.container.get("args", [])]
         assert limits["capabilities"] == {"drop": ["ALL"]}
         spec["process"].update(
             terminal=False,
             user={"uid": user["runAsUser"], "gid": user["runAsGroup"], "additionalGids": [user["fsGroup"]]},
-            args=[*self.image["Entrypoint"], *arguments],
+            args=[*self.container.get("command", self.image["Entrypoint"]), *arguments],
             env=[*self.image["Env"], *(f"{name}={value}" for name, value in variables.items())],
             noNewPrivileges=not limits["allowPrivilegeEscalation"],
             capabilities={},
@@ -126,11 +127,16 @@ class Pod:
             words = [*RUNC, "run", "--bundle", self.bundle, self.id]
             self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
+    def is_running(self):
+        return '"running"' in attempt(*RUNC, "state", self.id).stdout
+
     def url(self, port, path):
         (number,) = (p["containerPort"] for p in self.container["ports"] if p["name"] == port)
         return f"http://{self.address}:{number}{path}"
 
     def passes(self, probe):
+        if probe not in self.container:
+            return self.is_running()
         asks = self.container[probe]["httpGet"]
         try:
             with urllib.request.urlopen(self.url(asks["port"], asks["path"]), timeout=10):
@@ -146,6 +152,8 @@ class Pod:
         if not self.signalled and time.monotonic() >= self.stop_at:
             self.signalled = True
             run(*RUNC, "kill", self.id, "TERM")
+        if "command" in self.container:  # no peer, so it may need the SIGKILL with which its removal begins
+            return time.monotonic() >= self.stop_at + self.spec["terminationGracePeriodSeconds"]
         assert self.process.poll() in (None, 0), f"{self.name} ended with {self.process.returncode}"
         return self.process.poll() == 0
 
@@ -171,7 +179,9 @@ class Kubelet:
         self.before_stop = lambda _pod: None
         self.error = None
         self.lock = threading.Lock()
-        create("/api/v1/nodes", {"metadata": {"name": NODE}})
+        status = {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]}
+        status["daemonEndpoints"] = {"kubeletEndpoint": {"Port": serve_exec(self.exec)}}
+        create("/api/v1/nodes", {"metadata": {"name": NODE}, "status": status})
         threading.Thread(target=self.loop, daemon=True).start()
 
     def loop(self):
@@ -188,6 +198,10 @@ class Kubelet:
             raise self.error
         pods = [pod for pod in list(self.pods.values()) if f"-{role}-" in pod.name]
         return sorted(pods, key=lambda pod: pod.name)
+
+    def exec(self, name, words, stdin):
+        (pod,) = (pod for pod in list(self.pods.values()) if pod.name == name)
+        return subprocess.run([*RUNC, "exec", pod.id, *words], input=stdin, capture_output=True, check=False)
 
     def sync(self):
         described = {pod["metadata"]["uid"]: pod for pod in get(self.path)["items"]}

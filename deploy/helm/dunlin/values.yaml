@@ -30,6 +30,8 @@ voters:
   count: 3
   # To lower the count, repeat it here once `dunlin voters` has returned.
   shrunkTo: 0
+  # For a restore: stops ALL voters, and mounts the volume of each in an idle pod, NAME-volume-N.
+  stopped: false
   # A volume for each voter, so that history survives when all of them stop. Kubernetes cannot change this later.
   persistence:
     enabled: true

@@ -1,3 +1,35 @@
+{{/* What all pods have in common. These two take a list: all values, and those of the voters or the edges. */}}
+{{- define "dunlin.podBasics" -}}
+{{- $values := first . -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  {{- toYaml $values.podSecurityContext | nindent 2 }}
+{{- range $key, $value := pick (last .) "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+{{- if $value }}
+{{ dict $key $value | toYaml }}
+{{- end }}
+{{- end }}
+{{- with $values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "dunlin.containerBasics" -}}
+{{- $values := first . -}}
+image: {{ printf "%s:%s" $values.image.repository $values.image.tag | quote }}
+imagePullPolicy: {{ $values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+resources:
+  {{- toYaml (last .).resources | nindent 2 }}
+{{- end }}
+
 {{/* The pod of a peer. It takes a list: the root, and "voter" or "edge". */}}
 {{- define "dunlin.pod" -}}
 {{- $root := first . -}}
@@ -16,11 +48,8 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  automountServiceAccountToken: false
-  enableServiceLinks: false
+  {{- include "dunlin.podBasics" (list $values $own) | nindent 2 }}
   terminationGracePeriodSeconds: {{ add $values.drainSeconds 25 }}
-  securityContext:
-    {{- toYaml $values.podSecurityContext | nindent 4 }}
   topologySpreadConstraints:
     {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
     - topologyKey: {{ . }}
@@ -30,21 +59,9 @@ spec:
         matchLabels:
           {{- $selector | nindent 10 }}
     {{- end }}
-  {{- range $key, $value := pick $own "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
-  {{- if $value }}
-  {{- dict $key $value | toYaml | nindent 2 }}
-  {{- end }}
-  {{- end }}
-  {{- with $values.image.pullSecrets }}
-  imagePullSecrets:
-    {{- range . }}
-    - name: {{ quote . }}
-    {{- end }}
-  {{- end }}
   containers:
     - name: dunlin
-      image: {{ printf "%s:%s" $values.image.repository $values.image.tag | quote }}
-      imagePullPolicy: {{ $values.image.pullPolicy }}
+      {{- include "dunlin.containerBasics" (list $values $own) | nindent 6 }}
       args:
         - --config=/etc/dunlin/dunlin.yaml
         - --name=$(POD_NAME)
@@ -102,12 +119,6 @@ spec:
         preStop:
           sleep: {seconds: {{ . }}}
       {{- end }}
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      resources:
-        {{- toYaml $own.resources | nindent 8 }}
       terminationMessagePolicy: FallbackToLogsOnError
       volumeMounts:
         - {name: config, mountPath: /etc/dunlin, readOnly: true}

@@ -1,6 +1,7 @@
 {{- $role := list . "voter" -}}
 {{- $name := printf "%s-voter" (include "dunlin.name" .) -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int -}}
+{{- $found := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $running := max (dig "spec" "replicas" 0 $found) (dig "metadata" "annotations" "dunlin/stopped-voters" 0 $found) | int -}}
 {{- $count := int .Values.voters.count -}}
 {{- if and (lt $count $running) (ne $count (int .Values.voters.shrunkTo)) -}}
 {{- fail (printf "voters.count falls from %d to %d, which can cost the majority. First run: kubectl -n %s exec %s-0 -- dunlin voters set %s. Then repeat this with --set voters.shrunkTo=%d." $running $count .Release.Namespace $name (include "dunlin.voters" .) $count) -}}
@@ -9,8 +10,11 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "dunlin.roleMetadata" $role | nindent 2 }}
+  {{- if .Values.voters.stopped }}
+  annotations: {dunlin/stopped-voters: {{ quote $count }}}
+  {{- end }}
 spec:
-  replicas: {{ .Values.voters.count }}
+  replicas: {{ if .Values.voters.stopped }}0{{ else }}{{ $count }}{{ end }}
   serviceName: {{ $name }}
   # A lone voter is never ready, so the first pod must not hold back the others.
   podManagementPolicy: Parallel
