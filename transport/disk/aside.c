@@ -14,8 +14,8 @@
 enum { COPY_BYTES = 1 << 20 };
 
 static const char prefix[] = "aside-";
-static const char unfinished[] =
-    "aside.tmp"; /* holds only links to files that are still in place */
+/* This folder holds only links to files that are still in place, or copies of them. */
+static const char unfinished[] = "aside.tmp";
 
 /* Few bytes are allowed, so that a name can be printed as it is, and leads nowhere else. */
 static bool is_set_name(const char *name)
@@ -39,10 +39,21 @@ int aside_remove(int dir, const char *name)
 
 /* ---- creating ---- */
 
+/* Root restores for the peer's user, who must be able to read the copy. Some file systems without
+ * links have no owners either, so a refusal is no error. */
+static void copy_owner(int from, int to)
+{
+    struct stat st;
+    if (geteuid() != 0 || fstat(from, &st) != 0) return;
+    int refused = fchown(to, st.st_uid, st.st_gid);
+    (void)refused;
+}
+
 static int copy_file(int dir, const char *name, int folder)
 {
     int from = openat(dir, name, O_RDONLY | O_CLOEXEC);
     int to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (to >= 0) copy_owner(from, to);
     ssize_t sent = to < 0 ? -1 : 1;
     while (sent > 0)
         sent = sendfile(to, from, NULL, COPY_BYTES);
@@ -74,7 +85,12 @@ int aside_create(int dir, const char *reason, char name[ASIDE_NAME_SIZE])
     int folder = mkdirat(dir, unfinished, 0700) == 0 ? files_open_folder(dir, unfinished) : -1;
     if (folder < 0) return -1;
     int result = files_visit_journal(dir, keep_file, &folder);
-    if (files_close(folder, result == 0 ? fsync(folder) : -1) != 0) return -1;
+    if (files_close(folder, result == 0 ? fsync(folder) : -1) != 0) {
+        int error = errno;
+        (void)files_remove_folder(dir, unfinished); /* copies may be what has filled the disk */
+        errno = error;
+        return -1;
+    }
     choose_name(dir, reason, name);
     return renameat(dir, unfinished, dir, name) == 0 ? fsync(dir) : -1;
 }

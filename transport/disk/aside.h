@@ -1,7 +1,8 @@
 /* transport/disk/aside.h: the files that a peer has set aside (store/journal.h).
  * Each set is a folder "aside-TIME-REASON" in the data directory, and is a data directory itself.
  * Its files are second links, so setting aside takes no space, and a crash finds the peer's own files
- * still in place. Functions take the descriptor of the data directory, and fail with -1 and errno. */
+ * still in place. On a file system without hard links they are copies.
+ * Functions take the descriptor of the data directory, and fail with -1 and errno. */
 #ifndef DUN_TRANSPORT_DISK_ASIDE_H
 #define DUN_TRANSPORT_DISK_ASIDE_H
 
