@@ -52,6 +52,8 @@ story('a single voter with a bad bit waits, and then loses only the rest of one 
   const reports = (count) => until(`the gauge is ${count}`, 20_000, async () => (await gauge([n1], 'dunlin_disk_aside_sets'))[0] === count);
   await reports(1);
   assert.match((await run(dunlin, ['status', '--server', n1.admin]).exited).stdout, /set_aside: n1 has set files aside 1 time,/);
+  const verdict = async () => (await (await fetch(`${n1.admin}/dashboard/data`)).json()).health.reason;
+  await until('the dashboard names n1', 20_000, async () => /n1 has set files aside/.test(await verdict()));
   for (const wrong of [n1.dir, `${set}/..`, `${set}-x`]) assert.equal((await store('remove', wrong)).status, 1, wrong);
   assert.equal((await store('remove', `${set}/`)).status, 0);
   assert.deepEqual(await setsOf(n1), []);

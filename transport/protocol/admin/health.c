@@ -154,6 +154,23 @@ static void describe_outage(const struct hub_status *st, struct words *w)
         dun_buf_str(&w->remedy, "If this lasts, run dunlin doctor on this host.");
 }
 
+static void describe_files_aside(const struct overview *o, struct words *w)
+{
+    const char *first = NULL;
+    uint32_t count = 0;
+    for (const struct overview_peer *p = o->peers; p < o->peers + o->count; p++)
+        if (p->aside_sets > 0 && count++ == 0) first = p->name;
+    if (count == 0) return;
+    begin_sentence(&w->reason);
+    dun_buf_str(&w->reason, first);
+    if (count > 1) dun_buf_printf(&w->reason, " and %u more", count - 1);
+    dun_buf_printf(&w->reason,
+                   " %s set files aside, which may hold the only copy of some messages.",
+                   count == 1 ? "has" : "have");
+    begin_sentence(&w->remedy);
+    dun_buf_printf(&w->remedy, "See dunlin store list on %s.", first);
+}
+
 void health_write(const struct overview *o, const char *self, const struct hub_status *st,
                   struct json_obj *out)
 {
@@ -166,6 +183,7 @@ void health_write(const struct overview *o, const char *self, const struct hub_s
     else
         describe_outage(st, &w);
     describe_other_cluster(&st->node.change, &w);
+    describe_files_aside(o, &w);
     struct json_obj health = json_obj_object(out, "health");
     json_obj_str(&health, "level", spare < 0 ? "down" : w.remedy.len > 0 ? "warning" : "ok");
     if (spare >= 0) json_obj_i64_always(&health, "spare", spare);

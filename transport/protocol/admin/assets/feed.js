@@ -13,7 +13,7 @@
  * @property {Record<string, string>} [missing]
  * @property {{ resident?: number, store?: number, store_max?: number, groups?: number, leads?: string }} [figures]
  * @property {{ state: string, why?: string }} [kafka]
- * @property {{ unused?: string, bytes?: number, free_bytes?: number, sync_ms?: number }} [disk]
+ * @property {{ unused?: string, bytes?: number, free_bytes?: number, aside_bytes?: number, sync_ms?: number }} [disk]
  * @property {{ voter?: string, behind_ms?: number, cache_bytes?: number }} [edge]
  */
 /** @typedef {{ name: string, role: string, zone?: string, state: string, missing?: string, report?: Report }} Peer */

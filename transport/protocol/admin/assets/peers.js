@@ -60,9 +60,10 @@ function memoryCell(peer) {
 /** @param {Peer} peer */
 function diskCell({ report }) {
   if (report?.disk === undefined) return '–';
-  const { unused, bytes: used = 0, free_bytes: free = 0, sync_ms: sync = 0 } = report.disk;
+  const { unused, bytes: used = 0, free_bytes: free = 0, aside_bytes: aside = 0, sync_ms: sync = 0 } = report.disk;
   if (unused) return el('span.muted', { title: unused }, 'not in use');
-  return el('div.disk', {}, bytes(used), el('span.muted', {}, `, ${bytes(free)} free`), el('div.muted', {}, `sync ${duration(sync)}`));
+  return el('div.disk', {}, bytes(used), el('span.muted', {}, `, ${bytes(free)} free`), el('div.muted', {}, `sync ${duration(sync)}`),
+    aside > 0 && el('span.pill.warning', {}, `${bytes(aside)} set aside`));
 }
 
 /**

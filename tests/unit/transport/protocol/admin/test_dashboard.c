@@ -101,6 +101,19 @@ static void a_voter_that_lacks_a_group_is_not_spare(void **state)
     fx_has(tick(), "Can lose 0 more voters\",\"reason\":\"A voter does not hold all groups");
 }
 
+static void files_that_were_set_aside_are_a_warning(void **state)
+{
+    (void)state;
+    (void)snprintf(report, sizeof report, "{\"ready\":true,\"disk\":{\"aside\":2,\"sync_ms\":1}}");
+    const char *got = tick();
+    fx_has(got, "{\"level\":\"warning\",\"spare\":1,");
+    fx_has(got, "in contact. n2 and 1 more have set files aside, which may hold the only copy");
+    lose(1, "dead");
+    got = tick();
+    fx_has(got, "publishing. n3 has set files aside,");
+    fx_has(got, "ended. See dunlin store list on n3.");
+}
+
 static void a_peer_that_does_not_vote_goes_by_the_voters(void **state)
 {
     (void)state;
@@ -259,6 +272,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(health_says_how_many_can_be_lost_and_what_to_do),
         TEST(a_voter_that_lacks_a_group_is_not_spare),
+        TEST(files_that_were_set_aside_are_a_warning),
         TEST(a_peer_that_does_not_vote_goes_by_the_voters),
         TEST(rates_go_by_the_clock_of_each_report),
         TEST(kafka_lag_and_sync_time_are_those_of_the_worst_peer),
