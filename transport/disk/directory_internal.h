@@ -1,0 +1,44 @@
+/* transport/disk/directory_internal.h: the state of a data directory, shared by these files only.
+ *   directory.c        the lock, the open files and the names that should exist
+ *   directory_read.c   reading the files at a start, and checking them before one
+ *   directory_write.c  performing batches, the reserve, and noticing files that disappear */
+#ifndef DUN_TRANSPORT_DISK_DIRECTORY_INTERNAL_H
+#define DUN_TRANSPORT_DISK_DIRECTORY_INTERNAL_H
+
+#include "transport/disk/directory.h"
+
+struct open_file {
+    char name[JOURNAL_NAME_SIZE]; /* "": the slot is free */
+    int fd;
+    uint64_t used; /* directory.uses at the time */
+};
+
+struct directory {
+    const char *path;
+    int fd, mode;
+    struct open_file files[DIRECTORY_FILES_MAX];
+    uint64_t uses;
+    int read_error;                   /* errno */
+    char (*names)[JOURNAL_NAME_SIZE]; /* of the journal's files that should be there */
+    uint32_t name_count;
+    struct directory_news news;
+    _Atomic uint64_t *progress_ms;
+};
+
+/* Without the lock. NULL: @why says why. */
+struct directory *directory_open_unlocked(const char *path, bool writable, char *why,
+                                          size_t why_size);
+void directory_note_progress(const struct directory *d);
+uint64_t directory_free_bytes(const struct directory *d);
+
+/* Other files than the journal's, and temporary ones, are left out. */
+void directory_expect_name(struct directory *d, const char *name);
+void directory_forget_name(struct directory *d, const char *name);
+
+/* A descriptor of the file, or -1. A journal writes to four files at a time at most, so none is
+ * closed between a write and the sync that would report its failure. */
+int directory_open_file(struct directory *d, const char *name, int flags);
+void directory_close_file(struct directory *d, const char *name);
+void directory_close_slot(struct open_file *f);
+
+#endif

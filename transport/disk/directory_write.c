@@ -1,0 +1,205 @@
+/* transport/disk/directory_write.c: writes to a data directory, and copes with a full disk and with
+ * files that disappear. */
+#include "transport/disk/directory_internal.h"
+
+#include "base/assert.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+enum {
+    RESERVE_BYTES_MAX = 8 << 20, /* several batches of `background` */
+    RESERVE_PART = 8,            /* of a small file system */
+};
+
+static const char reserve_name[] = "reserve";
+
+/* ---- writing ---- */
+
+/* A write to a deleted file would succeed, and one beyond the end would leave a hole. */
+static bool is_intact(int fd, uint64_t offset)
+{
+    struct stat st;
+    if (fstat(fd, &st) != 0 || (st.st_nlink != 0 && (uint64_t)st.st_size >= offset)) return true;
+    errno = ENOENT;
+    return false;
+}
+
+static int write_all(int fd, struct dun_slice bytes, uint64_t offset)
+{
+    for (size_t done = 0; done < bytes.len;) {
+        ssize_t n = pwrite(fd, bytes.data + done, bytes.len - done, (off_t)(offset + done));
+        if (n < 0 && errno != EINTR) return -1;
+        if (n > 0) done += (size_t)n;
+    }
+    return 0;
+}
+
+static int rename_file(struct directory *d, struct journal_file file, const char *name)
+{
+    char final[JOURNAL_NAME_SIZE];
+    file.temporary = false;
+    journal_file_name(file, final);
+    directory_close_file(d, name);
+    directory_close_file(d, final);
+    if (renameat(d->fd, name, d->fd, final) != 0) return -1;
+    directory_forget_name(d, final);
+    directory_expect_name(d, final);
+    return 0;
+}
+
+static int remove_file(struct directory *d, const char *name)
+{
+    directory_close_file(d, name);
+    directory_forget_name(d, name);
+    return unlinkat(d->fd, name, 0) == 0 || errno == ENOENT ? 0 : -1;
+}
+
+/* Negative: it failed, see errno. */
+static int perform(struct directory *d, const struct journal_io *io,
+                   struct directory_outcome *outcome)
+{
+    const char *name = outcome->file;
+    int fd = -1;
+    switch (io->type) {
+    case JOURNAL_IO_CREATE:
+        fd = remove_file(d, name) != 0 ? -1 : directory_open_file(d, name, O_CREAT | O_EXCL);
+        if (fd >= 0) directory_expect_name(d, name);
+        return fd;
+    case JOURNAL_IO_WRITE:
+        fd = directory_open_file(d, name, 0);
+        return fd < 0 || !is_intact(fd, io->offset)
+                   ? -1
+                   : write_all(fd, dun_blob_slice(io->bytes), io->offset);
+    case JOURNAL_IO_TRUNCATE:
+        fd = directory_open_file(d, name, 0);
+        return fd < 0 ? -1 : ftruncate(fd, (off_t)io->offset);
+    case JOURNAL_IO_SYNC: fd = directory_open_file(d, name, 0); return fd < 0 ? -1 : fdatasync(fd);
+    case JOURNAL_IO_RENAME: return rename_file(d, io->file, name);
+    case JOURNAL_IO_REMOVE: return remove_file(d, name);
+    case JOURNAL_IO_SYNC_DIRECTORY: return fsync(d->fd);
+    case JOURNAL_IO_SET_ASIDE: return aside_create(d->fd, io->reason, outcome->aside);
+    }
+    DUN_UNREACHABLE();
+}
+
+/* Deals with the error in errno. true: the batch can go on. A sync that failed is never repeated. */
+static bool recover(struct directory *d, const struct journal_io *io,
+                    struct directory_outcome *outcome)
+{
+    int error = errno;
+    bool syncs = io->type == JOURNAL_IO_SYNC || io->type == JOURNAL_IO_SYNC_DIRECTORY;
+    if ((error == ENOSPC || error == EDQUOT) && !syncs && unlinkat(d->fd, reserve_name, 0) == 0) {
+        d->news.full = true;
+        /* Some file systems reuse the blocks only after a sync. */
+        if (fsync(d->fd) == 0 && perform(d, io, outcome) >= 0) return true;
+        error = errno;
+    }
+    d->news.lost |= error == ENOENT;
+    errno = error;
+    return error == ENOENT;
+}
+
+dun_err directory_perform(struct directory *d, const struct journal_batch *batch,
+                          struct directory_outcome *outcome)
+{
+    static const char *const calls[] = {
+        [JOURNAL_IO_CREATE] = "create",       [JOURNAL_IO_WRITE] = "write",
+        [JOURNAL_IO_TRUNCATE] = "truncate",   [JOURNAL_IO_SYNC] = "sync",
+        [JOURNAL_IO_RENAME] = "rename",       [JOURNAL_IO_REMOVE] = "remove",
+        [JOURNAL_IO_SYNC_DIRECTORY] = "sync", [JOURNAL_IO_SET_ASIDE] = "set aside"};
+    outcome->aside[0] = '\0';
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct journal_io *io = &batch->at[i];
+        journal_file_name(io->file, outcome->file);
+        directory_note_progress(d);
+        if (perform(d, io, outcome) >= 0 || recover(d, io, outcome)) continue;
+        outcome->error = errno;
+        outcome->call = calls[io->type];
+        outcome->offset = io->offset;
+        if (io->type == JOURNAL_IO_SYNC_DIRECTORY || io->type == JOURNAL_IO_SET_ASIDE)
+            outcome->file[0] = '\0';
+        return DUN_E_IO;
+    }
+    return DUN_OK;
+}
+
+bool directory_make_reserve(struct directory *d)
+{
+    struct statvfs s;
+    uint64_t bytes = RESERVE_BYTES_MAX;
+    if (fstatvfs(d->fd, &s) == 0 && s.f_blocks != 0 &&
+        s.f_blocks * s.f_frsize / RESERVE_PART < bytes)
+        bytes = s.f_blocks * s.f_frsize / RESERVE_PART;
+    int fd = openat(d->fd, reserve_name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int error = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)bytes);
+    if (fd >= 0) close(fd);
+    /* A reserve that leaves no room would be given up by the next write. */
+    if (error != ENOSPC && error != EDQUOT && directory_free_bytes(d) >= bytes / RESERVE_PART)
+        return true;
+    (void)unlinkat(d->fd, reserve_name, 0);
+    return false;
+}
+
+/* ---- watching ---- */
+
+/* Continues in a new directory in place of ours, which was deleted. false: another is in the way. */
+static bool make_again(struct directory *d)
+{
+    (void)mkdir(d->path, 0700); /* whoever deleted it may have made it again */
+    int fd = open(d->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return false;
+    int parent = openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool usable = flock(fd, LOCK_EX | LOCK_NB) == 0 && faccessat(fd, "head", F_OK, 0) != 0 &&
+                  parent >= 0 && fsync(parent) == 0;
+    if (parent >= 0) close(parent);
+    close(usable ? d->fd : fd);
+    if (usable) d->fd = fd;
+    return usable;
+}
+
+static void look_for_files(struct directory *d)
+{
+    struct stat ours, there;
+    if (fstat(d->fd, &ours) != 0) return;
+    if (ours.st_nlink == 0)
+        d->news.moved = !make_again(d);
+    else if (stat(d->path, &there) != 0)
+        d->news.moved = errno == ENOENT;
+    else
+        d->news.moved = there.st_dev != ours.st_dev || there.st_ino != ours.st_ino;
+    for (uint32_t i = d->name_count; i-- > 0;) {
+        if (faccessat(d->fd, d->names[i], F_OK, 0) == 0 || errno != ENOENT) continue;
+        d->news.lost = true;
+        memmove(d->names[i], d->names[--d->name_count], JOURNAL_NAME_SIZE);
+    }
+    if (d->news.lost && !d->news.full) (void)directory_make_reserve(d);
+}
+
+struct directory_news directory_news(struct directory *d, bool look)
+{
+    if (look || d->news.lost) look_for_files(d);
+    struct directory_news news = d->news;
+    news.free_bytes = directory_free_bytes(d);
+    d->news = (struct directory_news){0};
+    return news;
+}
+
+static void count_aside(void *arg, const struct aside *set)
+{
+    struct directory_aside *all = arg;
+    all->count++;
+    all->bytes += set->bytes;
+}
+
+struct directory_aside directory_aside(const struct directory *d)
+{
+    struct directory_aside all = {0};
+    (void)aside_list(d->fd, count_aside, &all); /* a disk that fails shows in the next write */
+    return all;
+}
