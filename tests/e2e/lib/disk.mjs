@@ -61,6 +61,15 @@ export function discardUnsynced(peer) {
   return lost;
 }
 
+/** The tool has replaced and synced @peer's files. It ran on the real disk, so the false one is told. */
+export function markSynced(peer) {
+  for (const name of filesOf(peer)) {
+    const bytes = fs.readFileSync(join(peer.dir, name));
+    const length = Buffer.from(String(bytes.length).padStart(LENGTH_DIGITS));
+    fs.writeFileSync(`${peer.dir}.disk/${name}`, Buffer.concat([length, name === 'head' ? bytes : Buffer.alloc(0)]));
+  }
+}
+
 export async function powerCut(cluster) {
   await cluster.killAll();
   return cluster.peers.reduce((lost, peer) => lost + discardUnsynced(peer), 0);

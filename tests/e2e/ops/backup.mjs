@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import { checkStore, diskCluster, filesOf, historyOf, powerCut, useDirectory } from '../lib/disk.mjs';
+import { checkStore, diskCluster, filesOf, historyOf, markSynced, powerCut, useDirectory } from '../lib/disk.mjs';
 import { dunlin } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
 import { run, story } from '../lib/peers.mjs';
@@ -88,6 +88,7 @@ story('a backup that is taken under load restores the cluster, and one under oth
   await cluster.killAll();
   assert.match((await store('restore', n1.dir, file)).stderr, /--replace sets them aside/);
   for (const peer of cluster.peers) await succeeds('restore', peer.dir, file, '--replace');
+  cluster.peers.forEach(markSynced);
   await cluster.start();
   for (const peer of cluster.peers) await holdsTheBackup(peer);
   const [set] = (await store('list', n1.dir)).stdout.split(' ');
