@@ -89,24 +89,37 @@ static bool well_connected(const struct vsr *v, uint32_t p)
 {
     const struct vsr_shared *shared = v->shared;
     for (uint32_t k = 0; k < shared->replicas.count; k++) {
-        if (k == p || !shared->fresh[k] || !replica_in(v->members, k)) continue;
+        if (k == p || !shared->fresh[k] || !replica_in(v->seats, k)) continue;
         if ((shared->hears[p] >> k & 1) == 0 || (shared->hears[k] >> p & 1) == 0) return false;
     }
     return true;
 }
 
-/* The peer that should lead instead of us: a more preferred one, or any other when we drain.
- * REPLICA_NONE: none. */
+/* A voter that has lost its memory calls no view change, and gets its seat only from a primary that it
+ * reaches. Does @p reach one that we do not? */
+static bool reaches_more_newcomers(const struct vsr *v, uint32_t p)
+{
+    const struct vsr_shared *shared = v->shared;
+    uint64_t newcomers = v->seats & ~v->members;
+    uint64_t ours = shared->reaches[shared->replicas.self] & newcomers;
+    uint64_t theirs = shared->reaches[p] & newcomers;
+    return (ours & ~theirs) == 0 && theirs != ours;
+}
+
+/* The peer that should lead instead of us: a more preferred one, one that can seat a voter, or any other
+ * when we drain. REPLICA_NONE: none. */
 static uint32_t better_primary(const struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
+    bool preferred = true;
     for (uint32_t k = 0; k < v->roster.count; k++) {
         uint32_t i = v->order[k];
         if (!replica_in(v->members, i)) continue;
         if (i == shared->replicas.self) {
-            if (!shared->draining) break; /* we are the best there is */
+            preferred = shared->draining;
             continue;
         }
+        if (!preferred && !reaches_more_newcomers(v, i)) continue;
         const struct vsr_peer *p = &v->peers[i];
         /* Publishes would wait behind the snapshots that it is receiving. */
         uint64_t recovering_ms = shared->recovering_ms[i];
