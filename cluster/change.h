@@ -17,7 +17,7 @@ struct voter_names {
 struct change {
     enum {
         CHANGE_VOTERS, /* to @names, which are valid and distinct, in any order */
-        CHANGE_UPGRADE /* turns on the newest formats; every cluster of this release has them */
+        CHANGE_UPGRADE /* gives the cluster an id, and turns on the newest formats */
     } type;
     struct voter_names names;
     /* Without a majority: give up the voters that nobody hears, and all that only they hold. */
@@ -28,7 +28,7 @@ struct change {
 struct change_verdict {
     /* A static string. "": accepted. Refusals: "not_upgraded", "no_majority" (now),
      * "would_lose_majority", "unknown_peer", "voter_absent" (one that stays), "busy" (another change
-     * is under way), "old_voter" and "voter_not_ready" (these two of an upgrade). */
+     * is under way), "voter_alive" (one that would be given up), "old_voter" and "voter_not_ready" (these two of an upgrade). */
     const char *code;
     char reason[256]; /* of a refusal, with its remedy */
     bool done;        /* all groups are as asked */

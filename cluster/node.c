@@ -21,7 +21,7 @@ void node_warn(struct node *n, struct dun_log_throttle *throttle, const char *fm
     dun_log(n->config.log, DUN_LOG_ERROR, "%s", line);
 }
 
-void node_drain(struct node *n)
+static void report_applied(struct node *n)
 {
     struct vsr_shared *shared = &n->shared;
     node_peer_flush_cuts(n);
@@ -34,6 +34,24 @@ void node_drain(struct node *n)
         node_submit_applied(n, a);
     }
     shared->applied_count = 0;
+}
+
+static void found_groups(struct node *n)
+{
+    struct vsr_founded founded = n->shared.founded;
+    n->shared.founded = (struct vsr_founded){0};
+    if (founded.by_us) node_founding_draw_id(n, founded.era);
+    node_touch_all(n);
+    for (uint32_t g = 0; g < n->config.group_count; g++) {
+        vsr_found(n->groups[g], &founded.members);
+        report_applied(n);
+    }
+}
+
+void node_drain(struct node *n)
+{
+    report_applied(n);
+    if (n->shared.founded.members.count != 0) found_groups(n);
 }
 
 /* ---- creation ---- */
@@ -51,6 +69,10 @@ static dun_err check_config(const struct node_config *c, char *why, size_t why_s
     }
     if (c->voters_wanted != 0 && c->voter_count != 0) {
         snprintf(why, why_size, "voters: must be names or a number, not both");
+        return DUN_E_CONFIG;
+    }
+    if (c->cluster_name != NULL && !dun_name_ok(dun_slice_str(c->cluster_name))) {
+        snprintf(why, why_size, "cluster.name: must have 1 to %d printable bytes", DUN_NAME_MAX);
         return DUN_E_CONFIG;
     }
     if (c->zone != NULL && strlen(c->zone) > DUN_ZONE_MAX) {
@@ -130,6 +152,8 @@ static dun_err init_swim(struct node *n)
                              .seed_count = c->seed_count,
                              .seeds_later = c->seeds_later,
                              .meta = dun_buf_view(&n->scratch),
+                             .admits = node_identity_admits_member,
+                             .admits_ctx = n,
                              .boot = c->boot,
                              .prng_seed = dun_prng_next(&n->shared.prng),
                              .log = c->log};
@@ -155,6 +179,7 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     if (n->config.bootstrap_expect < c->voters_wanted)
         n->config.bootstrap_expect = c->voters_wanted;
     n->state.namespaces = c->namespaces_hash;
+    n->identity.name_hash = label_name_hash(c->cluster_name);
     n->state.replicates = true;
     n->state.candidate = c->voters_wanted != 0;
     init_replicas(n);
@@ -217,6 +242,7 @@ void node_drop_groups(struct node *n)
     n->wish = (struct node_wish){0};
     n->candidates = (struct node_candidates){0};
     n->foreign = REPLICA_NONE;
+    shared->fenced_ms = shared->loss_ms = 0;
     n->survey_due = true;
 }
 
@@ -309,6 +335,7 @@ static void groups_tick(struct node *n)
     node_voters_update(n);
     node_peer_refresh(n);
     node_members_tick(n);
+    node_founding_tick(n);
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         struct node_peer *p = &n->peers[i];
         if (i == shared->replicas.self || shared->fresh[i] || p->addr[0] == '\0') continue;
@@ -402,6 +429,7 @@ static void note_recovery(struct node *n)
         if (vsr_status(n->groups[g]) != VSR_NORMAL || (voter && !vsr_is_member(n->groups[g])))
             return;
     if (n->shared.journal != NULL && !node_disk_settled(n)) return;
+    if (node_founding_listens(n)) return;
     n->recovered = true;
     dun_log(n->config.log, DUN_LOG_INFO, "recovered groups=%u", n->config.group_count);
 }
@@ -431,6 +459,7 @@ static void flush_replicas(struct node *n)
 {
     if (n->seals_seen != n->shared.seals) {
         node_voters_update(n);
+        node_peer_refresh(n);
         node_seal_tick(n);
     }
     flush_groups(n);
@@ -472,6 +501,8 @@ static void tick(struct node *n)
             node_members_tick(n);
         else
             groups_tick(n);
+        node_identity_tick(n);
+        node_members_follow_identity(n);
         node_edge_tick(n);
         node_submit_tick(n);
         node_service_tick(n);
@@ -493,18 +524,26 @@ uint64_t node_deadline_ms(const struct node *n)
 static dun_err recv_packet(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->packet.from_name != NULL);
+    struct dun_slice bytes = ev->packet.bytes;
+    dun_err e;
+    bool admitted = node_identity_admits(n, ev, &bytes, &e);
+    if (n->identity.orders.any) node_members_follow_identity(n);
+    /* A voter was put back on the last release, or a peer of another installation has its name. */
+    if (e == DUN_E_VERSION &&
+        !n->shared.fresh[replicas_find(&n->shared.replicas, ev->packet.from_name)])
+        node_peer_foreign(n, ev->packet.from_name);
+    if (!admitted) return e;
     if (ev->packet.plane == NODE_REPLICATION) {
         const char *from = ev->packet.from_name;
-        if (edge_is_packet(ev->packet.bytes))
+        if (edge_is_packet(bytes))
             return strcmp(from, n->name) == 0
                        ? DUN_E_DENIED
-                       : node_edge_packet(n, from, ev->packet.from_boot, ev->packet.bytes);
-        if (!node_role_hears(n, ev->packet.bytes)) return DUN_E_STALE;
-        return node_peer_packet(n, from, ev->packet.from_boot, ev->packet.bytes);
+                       : node_edge_packet(n, from, ev->packet.from_boot, bytes);
+        if (!node_role_hears(n, bytes)) return DUN_E_STALE;
+        return node_peer_packet(n, from, ev->packet.from_boot, bytes);
     }
     const struct swim_out *so;
-    dun_err e = swim_recv(n->swim, ev->now_ms, ev->packet.from_name, ev->packet.from_boot,
-                          ev->packet.bytes, &so);
+    e = swim_recv(n->swim, ev->now_ms, ev->packet.from_name, ev->packet.from_boot, bytes, &so);
     if (e == DUN_OK) node_members_swim(n, so);
     if (e == DUN_OK) node_role_gossip(n, ev->packet.from_name);
     uint32_t from = replicas_find(&n->shared.replicas, ev->packet.from_name);

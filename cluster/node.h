@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "cluster/change.h"
 #include "cluster/edge/edge.h"
+#include "cluster/identity.h"
 #include "cluster/swim/swim.h"
 #include "cluster/view.h"
 #include "store/store.h"
@@ -40,6 +41,8 @@ struct node_config {
     uint32_t voters_wanted;
     uint32_t bootstrap_expect; /* candidates that must agree to found one; 0 = voters_wanted */
     uint64_t replace_after_ms; /* a candidate replaces a voter that is dead for so long; 0: never */
+    const char *cluster_name;  /* a valid name; NULL: none */
+    bool existing;             /* it founds no cluster */
     const char *zone;          /* at most DUN_ZONE_MAX bytes; NULL: none */
     struct dun_id id;          /* random; none: drawn from prng_seed and boot */
     const char *gossip_addr;   /* advertised "host:port" */
@@ -220,11 +223,13 @@ void node_destroy(struct node *n);
 /* Errors, all without effect:
  * SUBMIT: DUN_E_UNREADY (no majority in contact, recovering, draining), DUN_E_OVERLOADED (too many
  * waiting), DUN_E_TOO_BIG / DUN_E_MALFORMED (operation does not encode within limits).
- * PACKET: DUN_E_MALFORMED, DUN_E_STALE, DUN_E_VERSION, DUN_E_CONFLICT (other voters list).
+ * PACKET: DUN_E_MALFORMED, DUN_E_STALE (also of another cluster), DUN_E_VERSION, DUN_E_CONFLICT
+ * (other voters list).
  * NAMESPACES: as store_set_namespaces().
  * SEEDS: DUN_E_CONFIG (an address does not parse).
  * CHANGE: DUN_E_MORE (an edge has asked its voter: flush, and ask again in a moment).
- * FORGET: DUN_E_DENIED (no such voter, or it is this peer), DUN_E_CONFLICT (the voter is heard). */
+ * FORGET: DUN_E_DENIED (no such voter, or it is this peer), DUN_E_CONFLICT (the voter is heard, on
+ * either plane). */
 dun_err node_step(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 /* What the steps since the last clear ask for; valid until the next step. */
 const struct node_out *node_out(struct node *n);
@@ -255,7 +260,7 @@ struct node_status {
     enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
      * "draining", "cluster_mismatch", "wire_version", "not_a_voter", "no_voters", "two_clusters",
-     * "files_at_non_voter"; "" when ready. A static string. */
+     * "files_at_non_voter", "other_cluster", "later_era", "loss_found"; "" when ready. A static string. */
     const char *code;
     char reason[160]; /* the same for people */
     struct node_missing missing[DUN_VOTERS_MAX];
@@ -265,6 +270,7 @@ struct node_status {
     char skew_peer[DUN_NAME_MAX + 1];
     bool voter; /* its name is among the voters */
     struct change_status change;
+    struct identity_status identity;
     bool contact; /* we hear a majority and it hears us */
     uint64_t boot;
     uint32_t voters, voters_heard;

@@ -99,7 +99,8 @@ static void found_tick(struct node *n)
     if (c->agreed && !over && all_alive(n, &c->choice)) return;
     if (c->agreed || over) c->choice = (struct roster){0};
     c->agreed = false;
-    if (c->history_ms == 0 && n->unupgraded[0] == '\0' && n->voters.count == 0) choose(n);
+    bool may_found = c->history_ms == 0 && n->unupgraded[0] == '\0' && !n->config.existing;
+    if (may_found && n->voters.count == 0) choose(n);
     bool settled = c->choice.count == n->config.voters_wanted &&
                    n->shared.now_ms - c->choice_ms >= CHOICE_SETTLE_MS;
     uint64_t choice = settled ? roster_hash(&c->choice, n->config.group_count) : 0;

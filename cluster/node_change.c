@@ -34,22 +34,6 @@ static bool in_contact(const struct node *n, uint32_t slot)
     return slot == n->shared.replicas.self || node_peer_in_contact(n, slot);
 }
 
-static bool refuse_unupgraded(const struct node *n, const char *code, struct change_verdict *out)
-{
-    node_unupgraded_reason(n, out->reason, sizeof out->reason);
-    out->code = code;
-    return false;
-}
-
-/* A cluster that this peer could join has all formats already, so there is nothing to turn on. */
-static bool is_upgraded(const struct node *n, struct change_verdict *out)
-{
-    if (n->unupgraded[0] != '\0') return refuse_unupgraded(n, "old_voter", out);
-    if (!n->shared.has_view)
-        return refuse(out, "voter_not_ready", "%s is not a ready voter; ask one that is", n->name);
-    return n->has_all_groups;
-}
-
 /* Peers may answer under all names, and yet have lost the members' state. */
 static bool has_majority(const struct node *n)
 {
@@ -93,14 +77,39 @@ static bool all_can_vote(const struct node *n, const struct roster *names, bool 
     return true;
 }
 
+/* Voters that only we cannot reach would go on as a second cluster. */
+static bool others_are_gone(const struct node *n, const struct roster *names,
+                            struct change_verdict *out)
+{
+    if (node_stray_by_name(n))
+        return refuse(out, "voter_alive", "%s still runs, under another cluster.name; correct that",
+                      n->identity.other.peer);
+    for (uint32_t k = 0; k < n->voters.count; k++) {
+        const char *name = n->voters.names[k];
+        uint32_t slot = replicas_find(&n->shared.replicas, name);
+        if (slot == n->shared.replicas.self || roster_has(names, name) ||
+            node_peer_heard(n, slot) || !node_members_holds_history(n, name))
+            continue;
+        return refuse(out, "voter_alive",
+                      "%s still runs, as the gossip shows; open the replication port both ways, or "
+                      "stop it first",
+                      name);
+    }
+    return true;
+}
+
 static bool may_change(const struct node *n, const struct roster *names, bool force,
                        struct change_verdict *out)
 {
     uint32_t groups = n->config.group_count, done = node_seal_groups_with(n, &n->voters);
-    if (n->unupgraded[0] != '\0') return refuse_unupgraded(n, "not_upgraded", out);
+    if (n->unupgraded[0] != '\0') {
+        node_unupgraded_reason(n, out->reason, sizeof out->reason);
+        out->code = "not_upgraded";
+        return false;
+    }
     if (!n->state.has_history)
         return refuse(out, "no_majority", "%s has no state yet; ask a peer that has", n->name);
-    if (force) return all_can_vote(n, names, true, out);
+    if (force) return others_are_gone(n, names, out) && all_can_vote(n, names, true, out);
     if (!has_majority(n))
         return refuse(out, "no_majority",
                       "no majority of the voters is left; start the missing ones, or give up what "
@@ -147,7 +156,7 @@ void node_change(struct node *n, const struct change *c, struct change_verdict *
 {
     *out = (struct change_verdict){.code = ""};
     if (c->type == CHANGE_UPGRADE) {
-        out->done = is_upgraded(n, out);
+        node_upgrade(n, c->dry_run, out);
         return;
     }
     DUN_ASSERT(c->names.count != 0);
@@ -183,7 +192,9 @@ dun_err node_change_forget(struct node *n, const char *name)
     uint32_t slot = replicas_find(&n->shared.replicas, name);
     if (slot == REPLICA_NONE || slot == n->shared.replicas.self || !replica_in(n->seats, slot))
         return DUN_E_DENIED;
-    if (node_peer_heard(n, slot) || node_unupgraded_keeps_us_out(n, name)) return DUN_E_CONFLICT;
+    if (node_peer_heard(n, slot) || node_members_holds_history(n, name) ||
+        node_unupgraded_keeps_us_out(n, name))
+        return DUN_E_CONFLICT;
     forget(n, slot);
     return DUN_OK;
 }

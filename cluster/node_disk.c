@@ -7,6 +7,7 @@
 dun_err node_disk_load(struct node *n, char *why, size_t why_size)
 {
     n->shared.journal = n->config.journal;
+    if (n->config.journal != NULL) n->shared.cluster = journal_cluster(n->config.journal);
     n->shared.founders = n->file; /* for restored files; node_voters_update() follows */
     for (uint32_t g = 0; n->config.journal != NULL && g < n->config.group_count; g++) {
         if (vsr_disk_load(n->groups[g]) == DUN_OK) continue;
@@ -16,6 +17,11 @@ dun_err node_disk_load(struct node *n, char *why, size_t why_size)
                        g);
         return DUN_E_CONFIG;
     }
+    /* Files without a group bind us to no cluster. */
+    uint32_t g = 0;
+    while (g < n->config.group_count && vsr_status(n->groups[g]) == VSR_RECOVERING)
+        g++;
+    if (g == n->config.group_count) n->shared.cluster = (struct dun_id){0, 0};
     return DUN_OK;
 }
 
@@ -27,6 +33,7 @@ void node_disk_begin(struct node *n)
 
 void node_journal_update(struct node *n)
 {
+    journal_set_cluster(n->shared.journal, n->shared.cluster);
     for (uint32_t g = 0; g < n->config.group_count; g++)
         vsr_disk_note(n->groups[g]);
 }
@@ -44,6 +51,7 @@ void node_disk_flush(struct node *n)
     /* The first client must not see what expired while the peer was down. */
     for (uint32_t g = 0; !n->was_ready && g < n->config.group_count; g++)
         store_trim(shared->store, g, vsr_clock(n->groups[g]));
+    journal_set_cluster(shared->journal, shared->cluster);
     if (!journal_due(shared->journal, shared->now_ms, shared->wall_ms)) return;
     node_journal_update(n);
     n->out.batch = journal_take(shared->journal, shared->now_ms, shared->wall_ms);

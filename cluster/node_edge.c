@@ -205,8 +205,8 @@ static void tell_server(struct node *n)
         if (vsr_clock(n->groups[g]) > state.clock_ms) state.clock_ms = vsr_clock(n->groups[g]);
     }
     bool edges = e->edges_ms != 0 && n->shared.now_ms - e->edges_ms < EDGES_MS;
-    edge_server_set(e->server, n->has_all_groups && n->recovered && !e->dormant,
-                    s.ready && e->turn == 0, edges, &state);
+    edge_server_set(e->server, node_may_be_read(n) && !e->dormant, s.ready && e->turn == 0, edges,
+                    &state);
 }
 
 void node_edge_tick(struct node *n)
@@ -224,9 +224,10 @@ void node_edge_tick(struct node *n)
 
 static const char *known_code(struct dun_slice code)
 {
-    static const char *const codes[] = {"",          "not_upgraded",    "no_majority",
-                                        "busy",      "unknown_peer",    "voter_absent",
-                                        "old_voter", "voter_not_ready", "would_lose_majority"};
+    static const char *const codes[] = {"",           "not_upgraded",    "no_majority",
+                                        "busy",       "unknown_peer",    "voter_absent",
+                                        "old_voter",  "voter_not_ready", "would_lose_majority",
+                                        "voter_alive"};
     for (size_t i = 0; i < DUN_COUNT(codes); i++)
         if (dun_slice_is(code, codes[i])) return codes[i];
     return "refused";

@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "cluster/node.h"
 #include "cluster/node_edge.h"
+#include "cluster/node_identity.h"
 #include "cluster/rules.h"
 #include "cluster/vsr/vsr.h"
 
@@ -116,6 +117,7 @@ struct node_state {
     bool replicates;     /* it holds the groups, or would if it could */
     bool has_history;    /* it has the state of some group */
     bool candidate;
+    bool upgraded;     /* it has a cluster id, also in its files */
     bool edge;         /* as edge_status.cached */
     bool serves_edges; /* it is a voter whose logs may be read */
     bool feeds_behind; /* it is such a voter, and edge_feeds.behind says so */
@@ -168,6 +170,7 @@ struct node {
     uint32_t foreign;    /* the slot of a peer of another cluster; REPLICA_NONE: none */
     uint64_t origin_id;  /* of our requests */
     uint64_t outlived;   /* a newer boot of our name, which the next flush goes above; 0: none */
+    struct node_identity identity;
     struct node_wish wish;
     struct node_candidates candidates;
     /* What the gossip shows; see node_members_tick(). */
@@ -230,6 +233,28 @@ static inline uint64_t node_stamp(const struct node *n)
     return n->shared.now_ms == 0 ? 1 : n->shared.now_ms;
 }
 
+/* node_voters_update() may not have seen the last packet yet. */
+static inline bool node_has_history(const struct node *n)
+{
+    return n->state.has_history || n->seals_seen != n->shared.seals;
+}
+
+/* Has a peer with our history sent a packet lately, whatever the gossip says? */
+static inline bool node_hears_history(const struct node *n)
+{
+    return n->identity.history_ms != 0 && n->shared.now_ms - n->identity.history_ms < NODE_FRESH_MS;
+}
+
+static inline struct label node_label(const struct node *n)
+{
+    struct label l = {LABEL_PACKET, LABEL_ADRIFT, n->shared.cluster, n->identity.name_hash};
+    /* Until it has joined it probes nobody, so the members that it knows may be long dead. */
+    if ((n->sees_history && swim_joined(n->swim)) || n->state.ready)
+        l.standing = LABEL_SEES_HISTORY;
+    if (node_has_history(n)) l.standing = LABEL_HAS_HISTORY;
+    return l;
+}
+
 /* Call it with each event for a group: a flush visits no others. */
 static inline void node_touch(struct node *n, uint32_t group)
 {
@@ -252,7 +277,9 @@ void node_warn(struct node *n, struct dun_log_throttle *throttle, const char *fm
 
 /* node_out.c */
 void node_out_packet(struct node *n, enum node_plane plane, const char *addr, const char *to_name,
-                     struct dun_slice head, struct dun_slice body);
+                     struct dun_slice head, struct dun_slice body); /* behind our label, if any */
+void node_out_bare(struct node *n, enum node_plane plane, const char *addr, const char *to_name,
+                   struct dun_slice bytes);
 /* Takes over the caller's reference to @msg. */
 void node_out_commit(struct node *n, uint32_t group, uint64_t op, struct store_msg *msg);
 void node_out_reply(struct node *n, const struct node_reply *reply);
@@ -270,6 +297,8 @@ void node_peer_clear(struct node *n, uint32_t slot); /* forgets its boot, its id
 void node_peer_outlived(struct node *n,
                         uint64_t boot);  /* others know this newer boot of our name */
 void node_peer_new_boot(struct node *n); /* goes above n->outlived */
+/* Under a boot above @known_boot, as a newcomer. Packets that wait are dropped. */
+void node_peer_start_gossip_again(struct node *n, uint64_t known_boot);
 void node_peer_set_unupgraded(struct node *n, uint32_t slot, bool unupgraded);
 void node_peer_redial(struct node *n);
 uint64_t node_peer_missing(const struct node *n);         /* the slots that some group waits for */
@@ -284,7 +313,7 @@ void node_peer_flush_all(struct node *n);
 /* node_meta.c */
 struct node_meta { /* borrowed */
     struct dun_slice replication, client, version, voters, zone;
-    uint64_t cluster_hash;
+    uint64_t cluster_hash, cluster_name_hash;
     struct node_state state;
 };
 void node_meta_write(const struct node *n, struct dun_buf *out);
@@ -296,6 +325,18 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m); /* false: anot
 /* node_features.c */
 /* The formats (enum wire_feature) that every peer of the cluster reads, and that may be written. */
 uint64_t node_features_agreed(const struct node *n);
+struct dun_id node_features_upgraded_id(const struct node *n); /* only with the state of group 0 */
+
+/* node_upgrade.c */
+void node_upgrade(struct node *n, bool dry_run, struct change_verdict *out);
+bool node_upgrade_is_stored(const struct node *n); /* as node_state.upgraded */
+
+/* node_founding.c */
+void node_founding_tick(struct node *n);
+void node_founding_draw_id(struct node *n, uint64_t era); /* we have founded a cluster in @era */
+/* Should a peer that has just started wait before it serves? Its files may be of a history that the
+ * others have left. */
+bool node_founding_listens(const struct node *n);
 
 /* node_unupgraded.c */
 bool node_unupgraded_meta(const struct node_meta *meta); /* does this gossip show such a peer? */
@@ -310,12 +351,17 @@ void node_unupgraded_reason(const struct node *n, char *why, size_t size);
 /* node_members.c */
 void node_members_swim(struct node *n, const struct swim_out *so); /* carries out a step of SWIM */
 
+void node_members_follow_identity(struct node *n); /* carries out n->identity.orders */
+
 /* Gives slots to the peers that replicate, and frees those that nothing needs. */
 void node_members_tick(struct node *n);
 /* The slot of a peer that has sent a packet, a new one if need be; REPLICA_NONE: it gets none. */
 uint32_t node_members_slot(struct node *n, const char *name);
 bool node_members_can_vote(const struct node *n,
                            const char *name); /* it lives, and reads our packets */
+
+/* Does the gossip say that @name runs and has a history? */
+bool node_members_holds_history(const struct node *n, const char *name);
 
 /* node_voters.c */
 void node_voters_update(
@@ -341,6 +387,9 @@ void node_candidates_tick(struct node *n);
 /* node_status.c */
 void node_status_of_groups(const struct node *n, struct node_status *s); /* as if it were no edge */
 bool node_ready(const struct node *n);                                   /* as node_status.ready */
+
+/* It has had all groups, and knows of no other history that may replace them. */
+bool node_may_be_read(const struct node *n);
 
 /* node_service.c */
 void node_service_tick(struct node *n);

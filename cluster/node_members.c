@@ -3,7 +3,6 @@
  */
 #include "cluster/node_internal.h"
 
-#include "base/addr.h"
 #include "base/assert.h"
 
 #include <stdio.h>
@@ -12,7 +11,6 @@ enum {
     /* No learner gets these slots: they are for the voters before and after a change. */
     SLOTS_RESERVED = 2 * DUN_VOTERS_MAX,
     SLOTS_TICK_MS = 1000,
-    ALONE_MS = 1500, /* a single voter listens for so long before it founds a cluster */
 };
 
 static bool is_up(const struct swim_member *m)
@@ -26,6 +24,14 @@ bool node_members_can_vote(const struct node *n, const char *name)
     struct node_meta meta;
     return swim_find(n->swim, name, &m) && is_up(&m) && node_meta_read(m.meta, &meta) &&
            (meta.state.features & WIRE_VERSION_6) != 0;
+}
+
+bool node_members_holds_history(const struct node *n, const char *name)
+{
+    struct swim_member m;
+    struct node_meta meta;
+    return swim_find(n->swim, name, &m) && m.state == SWIM_ALIVE && node_meta_read(m.meta, &meta) &&
+           meta.state.has_history;
 }
 
 /* The lists in the files matter only until there is a cluster. */
@@ -157,6 +163,7 @@ static void survey(struct node *n)
 {
     uint32_t same_list = 0, other_list = 0;
     n->survey_due = n->sees_history = n->history_unlinked = n->sees_edges = false;
+    n->shared.beside_old_release = false;
     for (uint32_t i = 0; i < n->shared.replicas.count; i++)
         n->peers[i].linked = false;
     for (uint32_t i = 0; i < swim_count(n->swim); i++) {
@@ -166,6 +173,7 @@ static void survey(struct node *n)
         same_list += meta.cluster_hash == n->cluster_hash;
         other_list += has_other_list(n, &meta);
         if (strcmp(m.name, n->name) == 0) continue;
+        n->shared.beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
         /* A learner may come as an edge at any moment, and miss what was on its way. */
         bool learner =
             meta.state.has_history && n->state.has_history && !roster_has(&n->voters, m.name);
@@ -200,20 +208,6 @@ static void free_slots(struct node *n)
     }
 }
 
-/* A single voter may have been joined by others since its file was written. If they are not among its
- * seeds, only their greetings tell it so. On loopback it starts at once, as a developer expects. */
-static bool has_listened(const struct node *n)
-{
-    struct dun_addr addr;
-    uint64_t waited_ms = vsr_waited_ms(&n->shared, n->started_ms);
-    if (n->claimed_ms != 0 && vsr_waited_ms(&n->shared, n->claimed_ms) < ALONE_MS) return false;
-    if (n->voters.count != 1) return swim_joined(n->swim);
-    return waited_ms >= ALONE_MS || n->state.has_history ||
-           (swim_joined(n->swim) &&
-            dun_addr_parse(n->config.gossip_addr, DUN_ADDR_CONNECT, &addr, NULL) == DUN_OK &&
-            dun_addr_is_loopback(&addr));
-}
-
 void node_members_tick(struct node *n)
 {
     struct vsr_shared *shared = &n->shared;
@@ -223,12 +217,6 @@ void node_members_tick(struct node *n)
     }
     if (n->survey_due) survey(n);
     look_up_new_slots(n);
-    if (n->started_ms == 0) n->started_ms = node_stamp(n);
-    shared->may_found = has_listened(n) && !n->history_unlinked && n->unupgraded[0] == '\0';
-    for (uint32_t i = 0; i < shared->replicas.count; i++)
-        if (n->peers[i].linked && n->peers[i].has_history && !shared->fresh[i] &&
-            !replica_in(shared->given_up, i))
-            shared->may_found = false;
 }
 
 void node_members_swim(struct node *n, const struct swim_out *so)
@@ -248,4 +236,30 @@ void node_meta_announce(struct node *n)
     node_meta_write(n, &n->scratch);
     swim_set_self(n->swim, n->shared.now_ms, n->config.gossip_addr, dun_buf_view(&n->scratch), &so);
     node_members_swim(n, so);
+}
+
+void node_members_follow_identity(struct node *n)
+{
+    struct identity_orders o = n->identity.orders;
+    const struct swim_out *so;
+    n->identity.orders = (struct identity_orders){0};
+    if (o.start_again) {
+        node_peer_start_gossip_again(n, n->config.boot);
+        /* In the other cluster, a peer of the same name may have a lower boot. */
+        for (uint32_t i = 0; i < n->shared.replicas.count; i++)
+            if (i != n->shared.replicas.self) node_peer_clear(n, i);
+        n->sees_history = false;
+        n->survey_due = true;
+    }
+    if (o.taken_boot != 0) {
+        swim_address_taken(n->swim, n->shared.now_ms, o.taken_addr, o.taken_boot, &so);
+        node_members_swim(n, so);
+    }
+    if (o.ask_seeds) {
+        swim_ask_seeds(n->swim, n->shared.now_ms, &so);
+        node_members_swim(n, so);
+    }
+    if (n->state.upgraded == node_upgrade_is_stored(n)) return;
+    n->state.upgraded = !n->state.upgraded;
+    node_meta_announce(n);
 }

@@ -10,7 +10,7 @@ enum {
     META_VERSION = 1,
     /* What is left of the metadata: version, two addresses, software version, hash, lengths,
      * and struct node_state. */
-    META_STATE_MAX = 4 * (1 + (int)sizeof(uint64_t)) + 2 + 2 + DUN_ZONE_MAX,
+    META_STATE_MAX = 5 * (1 + (int)sizeof(uint64_t)) + 2 + 2 + DUN_ZONE_MAX,
     META_VOTERS_MAX = DUN_META_MAX - (1 + 2 * (2 + DUN_ADDR_MAX) + 2 + DUN_NAME_MAX + 1 +
                                       (int)sizeof(uint64_t) + 2 + META_STATE_MAX)
 };
@@ -21,7 +21,8 @@ enum {
     META_CANDIDATE = 1 << 2,
     META_EDGE = 1 << 3,
     META_SERVES_EDGES = 1 << 4,
-    META_FEEDS_BEHIND = 1 << 5
+    META_FEEDS_BEHIND = 1 << 5,
+    META_UPGRADED = 1 << 6
 };
 
 void node_meta_write(const struct node *n, struct dun_buf *out)
@@ -54,9 +55,11 @@ void node_meta_write(const struct node *n, struct dun_buf *out)
                            (n->state.candidate ? META_CANDIDATE : 0u) |
                            (n->state.edge ? META_EDGE : 0u) |
                            (n->state.serves_edges ? META_SERVES_EDGES : 0u) |
-                           (n->state.feeds_behind ? META_FEEDS_BEHIND : 0u));
+                           (n->state.feeds_behind ? META_FEEDS_BEHIND : 0u) |
+                           (n->state.upgraded ? META_UPGRADED : 0u));
     mp_write_uint(out, n->state.choice);
     mp_write_bytes(out, dun_slice_str(n->config.zone != NULL ? n->config.zone : ""));
+    mp_write_uint(out, n->identity.name_hash);
 }
 
 bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
@@ -70,6 +73,7 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
     m->voters = mp_read_bytes(&r, DUN_META_MAX);
     m->state = (struct node_state){0};
     m->zone = dun_slice("", 0);
+    m->cluster_name_hash = 0;
     /* A peer without wire version 6 ends here. Its address and version still serve the operator. */
     if (mp_ok(&r) && !mp_at_end(&r)) {
         m->state.features = mp_read_uint(&r);
@@ -83,9 +87,11 @@ bool node_meta_read(struct dun_slice bytes, struct node_meta *m)
         m->state.edge = (flags & META_EDGE) != 0;
         m->state.serves_edges = (flags & META_SERVES_EDGES) != 0;
         m->state.feeds_behind = (flags & META_FEEDS_BEHIND) != 0;
+        m->state.upgraded = (flags & META_UPGRADED) != 0;
         m->state.choice = mp_read_uint(&r);
         m->zone = mp_read_bytes(&r, DUN_ZONE_MAX);
     }
+    if (mp_ok(&r) && !mp_at_end(&r)) m->cluster_name_hash = mp_read_uint(&r); /* from 0.3.0 on */
     return mp_ok(&r);
 }
 

@@ -25,11 +25,10 @@ static void copy_text(char *to, size_t size, const char *from)
     memcpy(to, from, len + 1);
 }
 
-void node_out_packet(struct node *n, enum node_plane plane, const char *addr, const char *to_name,
-                     struct dun_slice head, struct dun_slice body)
+static struct dun_buf *add_packet(struct node *n, enum node_plane plane, const char *addr,
+                                  const char *to_name)
 {
     DUN_ASSERT(addr[0] != '\0');
-    DUN_ASSERT(head.len + body.len <= DUN_PACKET_MAX);
     struct node_out *o = &n->out;
     n->packet_slots =
         grow(n->packet_slots, o->packet_count, &n->packet_cap, sizeof *n->packet_slots);
@@ -38,8 +37,24 @@ void node_out_packet(struct node *n, enum node_plane plane, const char *addr, co
     copy_text(s->addr, sizeof s->addr, addr);
     copy_text(s->to_name, sizeof s->to_name, to_name);
     s->bytes.len = 0;
-    dun_buf_slice(&s->bytes, head);
-    dun_buf_slice(&s->bytes, body);
+    return &s->bytes;
+}
+
+void node_out_bare(struct node *n, enum node_plane plane, const char *addr, const char *to_name,
+                   struct dun_slice bytes)
+{
+    dun_buf_slice(add_packet(n, plane, addr, to_name), bytes);
+}
+
+void node_out_packet(struct node *n, enum node_plane plane, const char *addr, const char *to_name,
+                     struct dun_slice head, struct dun_slice body)
+{
+    struct dun_buf *b = add_packet(n, plane, addr, to_name);
+    struct label l = node_label(n);
+    if ((node_features_agreed(n) & WIRE_CLUSTER_ID) != 0) label_write(b, &l);
+    dun_buf_slice(b, head);
+    dun_buf_slice(b, body);
+    DUN_ASSERT(b->len <= DUN_PACKET_MAX);
 }
 
 void node_out_commit(struct node *n, uint32_t group, uint64_t op, struct store_msg *msg)

@@ -90,18 +90,23 @@ void node_peer_outlived(struct node *n, uint64_t boot)
     if (boot > *known) *known = boot;
 }
 
-void node_peer_new_boot(struct node *n)
+void node_peer_start_gossip_again(struct node *n, uint64_t known_boot)
 {
     struct vsr_shared *shared = &n->shared;
-    uint64_t boot = node_boot_next(n->outlived, shared->wall_ms, dun_prng_next(&shared->prng));
-    dun_log(n->config.log, DUN_LOG_WARN, "boot_outlived name=%s known=%llu new=%llu", n->name,
-            (unsigned long long)n->outlived, (unsigned long long)boot);
-    n->outlived = 0;
+    uint64_t boot = node_boot_next(known_boot, shared->wall_ms, dun_prng_next(&shared->prng));
     n->out.packet_count = 0;
     n->out.new_boot = n->config.boot = shared->boots[shared->replicas.self] = boot;
     swim_start_again(&n->swim, boot); /* a newcomer first asks whether its namesake lives */
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (i != shared->replicas.self) reset_link(n, i);
+}
+
+void node_peer_new_boot(struct node *n)
+{
+    node_peer_start_gossip_again(n, n->outlived);
+    dun_log(n->config.log, DUN_LOG_WARN, "boot_outlived name=%s known=%llu new=%llu", n->name,
+            (unsigned long long)n->outlived, (unsigned long long)n->config.boot);
+    n->outlived = 0;
 }
 
 uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance)

@@ -218,8 +218,8 @@ void node_role_tick(struct node *n)
         learner_tick(n, &h);
     edge_client_use(e->client, source_of(n));
     if (e->turn != 0 && !e->dormant) n->active_ms = n->shared.now_ms;
-    bool serves = n->has_all_groups && n->recovered && !e->cached &&
-                  replica_in(n->voter_slots, n->shared.replicas.self);
+    bool serves =
+        node_may_be_read(n) && !e->cached && replica_in(n->voter_slots, n->shared.replicas.self);
     const struct edge_feeds *feeds = n->config.feeds;
     bool behind = serves && feeds != NULL && feeds->behind != NULL && feeds->behind(feeds->ctx);
     if (serves == n->state.serves_edges && behind == n->state.feeds_behind &&
@@ -268,7 +268,7 @@ static void describe_cluster(const struct node *n, const struct edge_state *stat
     s->voters_heard = s->contact ? state->heard : 0;
     s->missing_count = 0;
     s->change = (struct change_status){.names = state->names,
-                                       .upgraded = true,
+                                       .upgraded = !dun_id_is_none(n->shared.cluster),
                                        .changing = state->changing,
                                        .groups_done = state->groups_done,
                                        .file_differs = n->file.count != 0 &&

@@ -51,7 +51,7 @@ static void describe_voters(const struct node *n, struct change_status *s)
     const struct roster *names = n->voters.count != 0 ? &n->voters : &n->file;
     s->names.count = names->count;
     memcpy(s->names.at, names->names, sizeof s->names.at);
-    s->upgraded = n->has_all_groups;
+    s->upgraded = n->has_all_groups && n->state.upgraded;
     s->changing = n->wish.until_ms != 0;
     s->file_differs = n->file.count != 0 && !roster_same_names(&n->file, names);
     s->seals = n->shared.seals;
@@ -124,6 +124,50 @@ static bool has_stranded_seed(const struct node *n, char *why, size_t size)
     return false;
 }
 
+bool node_may_be_read(const struct node *n)
+{
+    return n->has_all_groups && n->recovered && !n->identity.stray && !vsr_is_fenced(&n->shared) &&
+           n->shared.loss_ms == 0;
+}
+
+/* NULL: nothing of the kind is in the way. */
+static const char *beside_other_history(const struct node *n, const struct node_status *s,
+                                        char *why, size_t size)
+{
+    bool finds_none = !n->state.has_history && !n->sees_history;
+    if (n->shared.loss_ms != 0) {
+        snprintf(why, size,
+                 "it has messages that the others lost, and waits for a majority of them to change "
+                 "the epoch; start the missing voters");
+        return "loss_found";
+    }
+    if (vsr_is_fenced(&n->shared)) {
+        snprintf(why, size,
+                 "%.32s has begun a later era of this cluster; if that is a copy or a mistake, "
+                 "stop it, and this peer serves again after 30 s",
+                 n->shared.fenced_by);
+        return "later_era";
+    }
+    if (node_stray_by_name(n)) {
+        snprintf(
+            why, size,
+            "%.32s is in the same cluster, but has another cluster.name; correct it here or there",
+            n->identity.other.peer);
+        return "other_cluster";
+    }
+    if (n->identity.stray || (finds_none && s->identity.other.peer[0] != '\0')) {
+        snprintf(why, size, "%s; dunlin status and the log describe it, and say what to do",
+                 n->identity.stray ? "the other peers have the history of another cluster"
+                                   : "a join address leads to another cluster");
+        return "other_cluster";
+    }
+    if (!finds_none || !n->config.existing) return NULL;
+    snprintf(why, size,
+             "this peer has no history, finds none, and has cluster.existing: check its volume and "
+             "join; unset that only to found a new cluster");
+    return "no_voters";
+}
+
 static const char *unready(const struct node *n, const struct node_status *s, uint64_t since_ms,
                            char *why, size_t size)
 {
@@ -133,6 +177,8 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
         node_unupgraded_reason(n, why, size);
         return "wire_version";
     }
+    const char *code = beside_other_history(n, s, why, size);
+    if (code != NULL) return code;
     if (n->voters.count == 0) return without_voters(n, why, size);
     if (n->foreign != REPLICA_NONE && !rules_may_serve(behind, s->groups)) {
         snprintf(
@@ -158,7 +204,7 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
                  "no majority: %u of %u voters are in contact; check the other peers and the "
                  "network. If they are lost: %s",
                  s->voters_heard, s->voters,
-                 n->state.has_history ? "dunlin voters set --force"
+                 n->state.has_history ? "dunlin voters set NAMES --force"
                                       : "start new ones under their names");
         return "no_majority";
     }
@@ -212,6 +258,7 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
     uint64_t since_ms = count_groups(n, s);
     list_missing(n, s);
     describe_voters(n, &s->change);
+    node_stray_status(n, s);
     s->drained = n->draining && s->groups_primary == 0;
     s->code = unready(n, s, since_ms, s->reason, sizeof s->reason);
     s->ready = s->code[0] == '\0';

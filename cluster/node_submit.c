@@ -202,7 +202,7 @@ static dun_err check(const struct node *n, const struct node_event *ev)
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
     const struct edge_client *edge = n->edge.cached ? n->edge.client : NULL;
-    bool ready = edge != NULL ? edge_client_is_ready(edge) : n->recovered && n->contact;
+    bool ready = edge != NULL ? edge_client_is_ready(edge) : node_may_be_read(n) && n->contact;
     if (!ready || n->draining) return DUN_E_UNREADY;
     if (n->pending_count >= DUN_PENDING_MAX || n->pending_bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;

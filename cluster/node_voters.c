@@ -61,9 +61,20 @@ void node_voters_update(struct node *n)
     n->wanted = n->seats | (n->wish.until_ms != 0 ? slots_of(n, &n->wish.names) : 0);
 }
 
+/* Other groups may differ too, and each needs its own EPOCH. */
+static void check_loss(struct node *n)
+{
+    enum { OTHER_GROUPS_MS = 1000 };
+    if (vsr_waited_ms(&n->shared, n->shared.loss_ms) < OTHER_GROUPS_MS) return;
+    for (uint32_t g = 0; g < n->config.group_count; g++)
+        if (vsr_holds_loss(n->groups[g])) return;
+    n->shared.diverged = true;
+}
+
 void node_voters_check_eras(struct node *n)
 {
     bool outcast = false, needed = false;
+    if (n->shared.loss_ms != 0) check_loss(n);
     n->foreign = REPLICA_NONE;
     for (uint32_t g = 0; g < n->config.group_count; g++) {
         const struct vsr *v = n->groups[g];

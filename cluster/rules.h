@@ -11,41 +11,50 @@
 #include "store/rules.h"
 
 /* X(constant, name, what it breaks) */
-#define CLUSTER_MUTATION_MAP(X)                                                                 \
-    X(QUORUM_F, quorum_f, "f copies commit, not f + 1")                                         \
-    X(VOTE_QUORUM_F, vote_quorum_f, "f votes start a view, not f + 1")                          \
-    X(CHOOSE_LOG_BY_HEAD, choose_log_by_head, "a new view takes the longest log, however old")  \
-    X(ACK_BEFORE_COMMIT, ack_before_commit, "a publish is answered when it is prepared")        \
-    X(DELIVER_UNCOMMITTED, deliver_uncommitted, "operations are delivered when prepared")       \
-    X(ACCEPT_OLD_VIEW, accept_old_view, "messages of an older view are taken as current")       \
-    X(REFORM_KEEPS_EPOCH, reform_keeps_epoch, "re-forming after a loss keeps the epoch")        \
-    X(SKIP_STAGING, skip_staging, "state is taken over before it has arrived whole")            \
-    X(HALF_CONTACT, half_contact, "a peer that we hear is taken to hear us")                    \
-    X(READY_BEHIND, ready_behind, "a peer says of a lagging log that it is current")            \
-    X(SHED_AT_ONCE, shed_at_once, "an unready peer closes its clients, though none is better")  \
-    X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")       \
-    X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")   \
-    X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower") \
-    X(REQUESTS_OVERTAKE, requests_overtake, "a primary takes requests in any order")            \
-    X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")             \
-    X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")        \
-    X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")     \
-    X(EDGE_RESUMES_AT_HEAD, edge_resumes_at_head, "an edge comes to a voter without positions") \
-    X(EDGE_RETRIES_AS_NEW, edge_retries_as_new, "an edge repeats a publish as a new one")       \
-    X(EDGE_SKIPS_BARRIER, edge_skips_barrier, "a voter answers edges from a log that may lag")  \
-    X(EDGE_ANSWER_FIRST, edge_answer_first, "an answer to an edge overtakes messages")          \
-    X(EDGE_ONE_CLOCK, edge_one_clock, "an edge takes the highest clock for that of each group") \
-    X(NO_FLOOR_RETENTION, no_floor_retention, "a voter keeps only the history for edges")       \
-    X(OP_AFTER_SEAL, op_after_seal, "a log that ends in a SEAL takes operations")               \
-    X(SEAL_COUNTS_NEW_MEMBERS, seal_counts_new_members, "the new members commit a SEAL")        \
-    X(COUNT_BY_NAME, count_by_name, "a peer with a member's name is that member")               \
-    X(LEARNER_ACKS, learner_acks, "a learner's acknowledgement counts in a quorum")             \
-    X(LEARNER_COMMITS, learner_commits, "a learner applies what it and the primary hold")       \
-    X(COPY_WITHOUT_VIEW, copy_without_view, "a copied log is taken for one of a later view")    \
-    X(ERA_WITHOUT_ALL, era_without_all, "an era starts without peers that it lists")            \
-    X(VOTE_IS_NO_PROMISE, vote_is_no_promise, "a voter for a new era returns to the old one")   \
-    X(EPOCH_AFTER_TAIL, epoch_after_tail, "the uncommitted tail keeps the old epoch")           \
-    X(LEAVER_STOPS_EARLY, leaver_stops_early, "a member falls silent with its SEAL")
+#define CLUSTER_MUTATION_MAP(X)                                                                    \
+    X(QUORUM_F, quorum_f, "f copies commit, not f + 1")                                            \
+    X(VOTE_QUORUM_F, vote_quorum_f, "f votes start a view, not f + 1")                             \
+    X(CHOOSE_LOG_BY_HEAD, choose_log_by_head, "a new view takes the longest log, however old")     \
+    X(ACK_BEFORE_COMMIT, ack_before_commit, "a publish is answered when it is prepared")           \
+    X(DELIVER_UNCOMMITTED, deliver_uncommitted, "operations are delivered when prepared")          \
+    X(ACCEPT_OLD_VIEW, accept_old_view, "messages of an older view are taken as current")          \
+    X(REFORM_KEEPS_EPOCH, reform_keeps_epoch, "re-forming after a loss keeps the epoch")           \
+    X(SKIP_STAGING, skip_staging, "state is taken over before it has arrived whole")               \
+    X(HALF_CONTACT, half_contact, "a peer that we hear is taken to hear us")                       \
+    X(READY_BEHIND, ready_behind, "a peer says of a lagging log that it is current")               \
+    X(SHED_AT_ONCE, shed_at_once, "an unready peer closes its clients, though none is better")     \
+    X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")          \
+    X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")      \
+    X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower")    \
+    X(REQUESTS_OVERTAKE, requests_overtake, "a primary takes requests in any order")               \
+    X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")                \
+    X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")           \
+    X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")        \
+    X(EDGE_RESUMES_AT_HEAD, edge_resumes_at_head, "an edge comes to a voter without positions")    \
+    X(EDGE_RETRIES_AS_NEW, edge_retries_as_new, "an edge repeats a publish as a new one")          \
+    X(EDGE_SKIPS_BARRIER, edge_skips_barrier, "a voter answers edges from a log that may lag")     \
+    X(EDGE_ANSWER_FIRST, edge_answer_first, "an answer to an edge overtakes messages")             \
+    X(EDGE_ONE_CLOCK, edge_one_clock, "an edge takes the highest clock for that of each group")    \
+    X(NO_FLOOR_RETENTION, no_floor_retention, "a voter keeps only the history for edges")          \
+    X(OP_AFTER_SEAL, op_after_seal, "a log that ends in a SEAL takes operations")                  \
+    X(SEAL_COUNTS_NEW_MEMBERS, seal_counts_new_members, "the new members commit a SEAL")           \
+    X(COUNT_BY_NAME, count_by_name, "a peer with a member's name is that member")                  \
+    X(LEARNER_ACKS, learner_acks, "a learner's acknowledgement counts in a quorum")                \
+    X(LEARNER_COMMITS, learner_commits, "a learner applies what it and the primary hold")          \
+    X(COPY_WITHOUT_VIEW, copy_without_view, "a copied log is taken for one of a later view")       \
+    X(ERA_WITHOUT_ALL, era_without_all, "an era starts without peers that it lists")               \
+    X(VOTE_IS_NO_PROMISE, vote_is_no_promise, "a voter for a new era returns to the old one")      \
+    X(EPOCH_AFTER_TAIL, epoch_after_tail, "the uncommitted tail keeps the old epoch")              \
+    X(LEAVER_STOPS_EARLY, leaver_stops_early, "a member falls silent with its SEAL")               \
+    X(JOINS_OTHER_CLUSTER, joins_other_cluster, "a packet of another cluster is taken")            \
+    X(EDGE_CHANGES_CLUSTER, edge_changes_cluster, "an edge follows any one join address")          \
+    X(STRAY_DROPS_FILES, stray_drops_files, "a peer with messages joins another cluster")          \
+    X(EXISTING_FOUNDS, existing_founds, "cluster.existing does not prevent a founding")            \
+    X(FOUNDING_VOTE_BINDS, founding_vote_binds, "a vote for a founding that has lost still binds") \
+    X(UNFENCED_OLD_ERA, unfenced_old_era, "an era goes on after a later one is heard")             \
+    X(LOGS_NOT_COMPARED, logs_not_compared, "a log is continued by one that contradicts it")       \
+    X(LOSS_KEEPS_EPOCH, loss_keeps_epoch, "a peer gives up its commits under the same epoch")      \
+    X(ONE_CLOCK_TRIMS, one_clock_trims, "one wall clock says how long the cluster was down")
 
 #define X(constant, name, text) MUTATION_##constant,
 enum cluster_mutation {
@@ -199,6 +208,65 @@ static inline bool rules_nothing_lost(uint32_t members, uint32_t seats, uint32_t
 static inline bool rules_loss_needs_epoch(uint64_t epoch)
 {
     return epoch == 0 || !DUN_MUTATE(MUTATION_REFORM_KEEPS_EPOCH);
+}
+
+/* ---- identity: node_identity.c, node_stray.c, node_founding.c ---- */
+
+/* C1. Peers with different ids share no members, groups or edge sessions. */
+static inline bool rules_is_own_cluster(bool same_id)
+{
+    return same_id || DUN_MUTATE(MUTATION_JOINS_OTHER_CLUSTER);
+}
+
+/* C3. A peer without a history leaves its cluster only when it reaches no peer that has one, and most
+ * of its join addresses report another, or a minute has passed. */
+static inline bool rules_edge_keeps_cluster(void)
+{
+    return !DUN_MUTATE(MUTATION_EDGE_CHANGES_CLUSTER);
+}
+
+/* K2. A peer with messages in its files waits for its operator beside another cluster. */
+static inline bool rules_stray_keeps_files(void)
+{
+    return !DUN_MUTATE(MUTATION_STRAY_DROPS_FILES);
+}
+
+/* Peers that remember nothing cannot know whether there is a cluster. Their operator can. */
+static inline bool rules_existing_founds_nothing(void)
+{
+    return !DUN_MUTATE(MUTATION_EXISTING_FOUNDS);
+}
+
+/* C5. Among the same ids only one founding can start, so a vote for another one promises nothing. */
+static inline bool rules_founding_vote_is_void(void)
+{
+    return !DUN_MUTATE(MUTATION_FOUNDING_VOTE_BINDS);
+}
+
+/* C6. A peer that hears a member of a later era of its cluster stops, even with a quorum. */
+static inline bool rules_later_era_fences(void)
+{
+    return !DUN_MUTATE(MUTATION_UNFENCED_OLD_ERA);
+}
+
+/* ---- files: vsr_loss.c, vsr_clock.c ---- */
+
+/* K3. Before a peer continues its committed log with another's, the two are compared. */
+static inline bool rules_logs_are_compared(void)
+{
+    return !DUN_MUTATE(MUTATION_LOGS_NOT_COMPARED);
+}
+
+/* K3. A peer gives up what only it has committed when the epoch has changed, and no earlier. */
+static inline bool rules_loss_changes_epoch(void)
+{
+    return !DUN_MUTATE(MUTATION_LOSS_KEEPS_EPOCH);
+}
+
+/* K5. So many wall clocks must show that a time has come, before messages and keys age by it. */
+static inline uint32_t rules_clocks_that_agree(uint32_t majority)
+{
+    return DUN_MUTATE(MUTATION_ONE_CLOCK_TRIMS) ? 1 : majority;
 }
 
 /* ---- what clients rely on ---- */

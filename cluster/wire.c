@@ -100,6 +100,17 @@ static void read_entries(struct mp_reader *r, struct wire_frame *f)
     }
 }
 
+enum {
+    BIT_WOULD_VOTE = 1 << 0,
+    BIT_SEED = 1 << 1,
+    BIT_CLOCK_UNSURE = 1 << 2,
+    BIT_DIFFERS = 1 << 3,
+    BIT_FOUND_LOSS = 1 << 4,
+    BIT_LOSS_TOLD = 1 << 5,
+    COMMIT_MARK_SHIFT = 8,
+    HEAD_MARK_SHIFT = 32
+};
+
 static void write_summary(struct dun_buf *b, const struct wire_frame *f)
 {
     mp_write_uint(b, f->group);
@@ -110,7 +121,11 @@ static void write_summary(struct dun_buf *b, const struct wire_frame *f)
     mp_write_uint(b, f->start_op);
     mp_write_uint(b, f->head);
     mp_write_uint(b, f->commit);
-    mp_write_uint(b, f->would_vote + 2u * f->seed);
+    mp_write_uint(b, (f->would_vote ? BIT_WOULD_VOTE : 0U) | (f->seed ? BIT_SEED : 0U) |
+                         (f->clock_unsure ? BIT_CLOCK_UNSURE : 0U) |
+                         (f->differs ? BIT_DIFFERS : 0U) | (f->found_loss ? BIT_FOUND_LOSS : 0U) |
+                         (f->loss_told ? BIT_LOSS_TOLD : 0U) | f->commit_mark << COMMIT_MARK_SHIFT |
+                         (uint64_t)f->head_mark << HEAD_MARK_SHIFT);
     mp_write_uint(b, f->works);
     mp_write_uint(b, f->clock_ms);
 }
@@ -126,8 +141,14 @@ static void read_summary(struct mp_reader *r, struct wire_frame *f)
     f->head = mp_read_uint(r);
     f->commit = mp_read_uint(r);
     uint64_t bits = mp_read_uint(r);
-    f->would_vote = (bits & 1) != 0;
-    f->seed = (bits & 2) != 0;
+    f->would_vote = (bits & BIT_WOULD_VOTE) != 0;
+    f->seed = (bits & BIT_SEED) != 0;
+    f->clock_unsure = (bits & BIT_CLOCK_UNSURE) != 0;
+    f->differs = (bits & BIT_DIFFERS) != 0;
+    f->found_loss = (bits & BIT_FOUND_LOSS) != 0;
+    f->loss_told = (bits & BIT_LOSS_TOLD) != 0;
+    f->commit_mark = (uint32_t)(bits >> COMMIT_MARK_SHIFT) & WIRE_MARK_MAX;
+    f->head_mark = (uint32_t)(bits >> HEAD_MARK_SHIFT) & WIRE_MARK_MAX;
     f->works = mp_read_uint(r) != 0;
     f->clock_ms = mp_read_uint(r);
 }

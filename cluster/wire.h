@@ -32,8 +32,9 @@ enum wire_feature {
     WIRE_PUBLISH_OPTIONS = 1 << 4, /* struct store_publish_options in an operation */
     WIRE_ORDERED_FORWARD = 1 << 6, /* a FORWARD names the request that must go before it */
     WIRE_VERSION_6 = 1 << 1,
-    WIRE_FEATURES =
-        WIRE_ORDERED_FORWARD | WIRE_LARGE_MESSAGES | WIRE_PUBLISH_OPTIONS | WIRE_VERSION_6
+    WIRE_CLUSTER_ID = 1 << 8, /* labels (label.h), and disk format 2 */
+    WIRE_FEATURES = WIRE_ORDERED_FORWARD | WIRE_LARGE_MESSAGES | WIRE_PUBLISH_OPTIONS |
+                    WIRE_VERSION_6 | WIRE_CLUSTER_ID
 };
 
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The
@@ -100,6 +101,8 @@ struct wire_lineage {
     uint64_t era, op;
 };
 
+enum { WIRE_MARK_MAX = (1 << 24) - 1 };
+
 #define WIRE_CHUNK_STOP UINT64_MAX
 
 struct wire_entry {
@@ -116,14 +119,20 @@ struct wire_frame {
     struct vsr_view view, log_view, start_view;
     uint64_t head, commit, start_op;
     /* The next three are false while the sender has no view. */
-    bool would_vote;        /* for a new era */
-    bool seed;              /* its log is one (vsr/vsr_seed.c); a bit beside the last */
-    bool works;             /* its log is current, so the group has a quorum */
-    uint64_t clock_ms;      /* the group's clock as the sender has it */
-    uint64_t first_op;      /* of entries; wanted, in GET_STATE */
-    uint64_t stream, chunk; /* their numbers */
-    uint64_t request;       /* refused; in a FORWARD the one before it that still waits, 0: none */
-    uint64_t origin;        /* the id of a refused request's origin */
+    bool would_vote;   /* for a new era */
+    bool seed;         /* its log is one (vsr/vsr_seed.c); a bit beside the last */
+    bool works;        /* its log is current, so the group has a quorum */
+    uint64_t clock_ms; /* the group's clock as the sender has it */
+    /* The next six are further bits beside would_vote. Release 0.2.0 ignores them, and sends 0. */
+    bool clock_unsure;               /* clock_ms is a guess (vsr/vsr_clock.c) */
+    uint32_t commit_mark, head_mark; /* up to WIRE_MARK_MAX (vsr/vsr_loss.c); 0: none */
+    bool differs;                    /* the recipient's committed log is no part of the sender's */
+    bool found_loss;                 /* the sender's is no part of its cluster's */
+    bool loss_told;                  /* the epoch has changed for the recipient's found_loss */
+    uint64_t first_op;               /* of entries; wanted, in GET_STATE */
+    uint64_t stream, chunk;          /* their numbers */
+    uint64_t request; /* refused; in a FORWARD the one before it that still waits, 0: none */
+    uint64_t origin;  /* the id of a refused request's origin */
     /* Of a REFUSE. DUN_E_OVERLOADED is for the client. After the others the origin sends again:
      * DUN_E_NOTPRIMARY; DUN_E_FULL not now; DUN_E_MORE an earlier request is missing. */
     int64_t err;
@@ -145,7 +154,7 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out) DUN_MUST_US
 /* Writers take the fields from the frame: */
 void wire_write_hello(struct dun_buf *b);
 /* its summary: group status view log_view start_view start_op head commit would_vote seed works
- * clock_ms */
+ * clock_ms, and the further bits */
 void wire_write_state(struct dun_buf *b, const struct wire_frame *f);
 /* group view commit first_op entries */
 void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f);

@@ -56,6 +56,22 @@ struct dun_id journal_id(const struct journal *j)
     return j->id;
 }
 
+struct dun_id journal_cluster(const struct journal *j)
+{
+    return j->cluster;
+}
+
+void journal_set_cluster(struct journal *j, struct dun_id cluster)
+{
+    j->log_due |= !dun_id_equal(cluster, j->cluster);
+    j->cluster = cluster;
+}
+
+bool journal_cluster_is_synced(const struct journal *j)
+{
+    return dun_id_equal(j->cluster, j->synced_cluster);
+}
+
 struct journal_found journal_found(const struct journal *j, uint32_t group)
 {
     const struct journal_group *g = &j->groups[group];
@@ -65,7 +81,9 @@ struct journal_found journal_found(const struct journal *j, uint32_t group)
                                   .first = g->tail.first,
                                   .commit = g->commit,
                                   .head = g->tail.head,
-                                  .clock_ms = g->clock_ms};
+                                  .before_ms = g->before_ms,
+                                  .clock_ms = g->clock_ms,
+                                  .down_ms = g->down_ms};
 }
 
 struct journal_entry journal_entry(const struct journal *j, uint32_t group, uint64_t op)
@@ -260,6 +278,11 @@ void journal_commit(struct journal *j, uint32_t group, uint64_t commit, uint64_t
         journal_set_stale(j, group, true);
     }
     journal_trim(j, group);
+}
+
+void journal_set_downtime(struct journal *j, uint32_t group, uint64_t down_ms)
+{
+    j->groups[group].down_ms = down_ms;
 }
 
 void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state)

@@ -51,8 +51,9 @@ struct journal_config {
     bool discard;        /* start empty; files with messages are set aside */
     uint64_t wall_ms;
     /* Not NULL: gets each intact operation of the files that is not applied to the store, because it
-     * lies behind damage or is not known to be committed. The operation is borrowed. */
-    void (*left_out)(void *ctx, uint64_t time_ms, const struct store_op *op);
+     * lies behind damage or is not known to be committed. The operation is borrowed. Only a message
+     * of a damaged snapshot has a @seq. */
+    void (*left_out)(void *ctx, uint64_t time_ms, uint64_t seq, const struct store_op *op);
     void *left_out_ctx;
     /* For tests; 0: as they ship. */
     uint64_t segment_bytes, step_bytes, backlog_bytes, keep_ms;
@@ -98,6 +99,12 @@ dun_err journal_peek(const struct journal_config *c, uint32_t group_count,
 void journal_destroy(struct journal *j); /* before the store; NULL is fine */
 struct dun_id journal_id(const struct journal *j);
 
+struct dun_id
+journal_cluster(const struct journal *j); /* its id; none: the files are of format 1 */
+/* It is written with the next batch, and so no later than any group's state of that cluster. */
+void journal_set_cluster(struct journal *j, struct dun_id cluster);
+bool journal_cluster_is_synced(const struct journal *j);
+
 struct journal_entry {
     uint64_t time_ms;
     struct dun_blob *op;
@@ -109,7 +116,9 @@ struct journal_found {
     bool seed;                    /* the id is new; then head == commit */
     bool restored;                /* the files may come from another cluster's peer */
     uint64_t first, commit, head; /* journal_entry() has first to head */
-    uint64_t clock_ms;            /* advanced by the time that the peer was down */
+    uint64_t before_ms;           /* the time of the operation before first; 0: there is none */
+    uint64_t clock_ms;            /* when it was last written; messages are trimmed by this */
+    uint64_t down_ms;             /* the time since then, by this peer's wall clock */
 };
 struct journal_found journal_found(const struct journal *j, uint32_t group);
 struct journal_entry journal_entry(const struct journal *j, uint32_t group, uint64_t op);
@@ -122,8 +131,12 @@ void journal_append(struct journal *j, uint32_t group, struct journal_entry e);
 void journal_truncate(struct journal *j, uint32_t group, uint64_t head);
 /* The store has applied up to @commit. */
 void journal_commit(struct journal *j, uint32_t group, uint64_t commit, uint64_t clock_ms);
+/* So much may have to be added to that clock, which the next start must know. */
+void journal_set_downtime(struct journal *j, uint32_t group, uint64_t down_ms);
 /* Views, votes and members, which only replication understands. */
 void journal_set_state(struct journal *j, uint32_t group, struct dun_slice state);
+/* Does the group hold a message of the application, committed or not? */
+bool journal_has_messages(const struct journal *j, uint32_t group);
 /* Call it before the group is reset for a history that may lack its messages. */
 void journal_discard(struct journal *j, uint32_t group);
 /* Call it before the group is replaced or reset in the store, and journal_replaced() after. */

@@ -50,10 +50,12 @@ static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, ui
         size_t start = journal_record_begin(b, JOURNAL_STATE);
         mp_write_uint(b, group);
         mp_write_bytes(b, dun_buf_view(&g->state));
+        journal_cluster_write(b, j->cluster);
         journal_record_end(b, start, &j->chain);
     }
+    uint64_t then_ms = wall_ms > g->down_ms ? wall_ms - g->down_ms : 0;
     if (g->base_due || g->logged_commit != g->commit)
-        write_numbers(j, b, JOURNAL_COMMIT, (uint64_t[]){group, g->commit, g->clock_ms, wall_ms});
+        write_numbers(j, b, JOURNAL_COMMIT, (uint64_t[]){group, g->commit, g->clock_ms, then_ms});
     g->logged_commit = g->commit;
     g->base_due = g->cut_due = g->state_due = false;
     g->changed_in_flight = g->changed;
@@ -68,7 +70,8 @@ static void begin_segment(struct journal *j, struct dun_buf *b, uint64_t wall_ms
 {
     journal_add_segment(j, (struct journal_segment){0, wall_ms});
     uint64_t number = journal_last_segment(j);
-    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_SEGMENT, j->id, number, wall_ms, j->chain};
+    struct journal_header h = {journal_format(j), JOURNAL_SEGMENT, j->id, number,
+                               wall_ms,           j->chain};
     j->chain = journal_header_write(b, &h);
     journal_add_io(j, JOURNAL_IO_CREATE, journal_segment_file(number), 0, NULL);
     j->roll = false;
@@ -108,7 +111,9 @@ static void write_log(struct journal *j, uint64_t wall_ms)
     j->complete_in_flight =
         journal_will_be_complete(j) || (j->complete && !rules_clean_mark_goes());
     struct journal_end end = {++j->last_batch,  j->id,          j->complete_in_flight,
-                              j->first_segment, j->group_count, ""};
+                              j->first_segment, j->group_count, "",
+                              j->cluster};
+    j->logged_cluster = j->cluster;
     memcpy(end.name, j->config.name, strlen(j->config.name));
     size_t start = journal_record_begin(&b, JOURNAL_END);
     journal_end_write(&b, &end);
@@ -126,7 +131,7 @@ static void write_log(struct journal *j, uint64_t wall_ms)
 
 static void write_slot(const struct journal *j, struct dun_buf *b, uint64_t wall_ms)
 {
-    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_HEAD, j->id, j->last_batch, wall_ms, 0};
+    struct journal_header h = {journal_format(j), JOURNAL_HEAD, j->id, j->last_batch, wall_ms, 0};
     uint64_t chain = journal_header_write(b, &h);
     size_t start = journal_record_begin(b, JOURNAL_PROMISE);
     mp_write_uint(b, j->first_segment);
@@ -271,6 +276,7 @@ static void note_logged(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_G
     j->batch_ms -= (j->batch_ms + 3) / 4;
     if (took_ms > j->batch_ms) j->batch_ms = took_ms;
     j->complete = j->complete_in_flight;
+    j->synced_cluster = j->logged_cluster;
     j->starting = false;
     j->batches++;
 }

@@ -180,6 +180,22 @@ bool journal_state_is_seed(struct dun_slice state)
     return mp_read_bool(&r);
 }
 
+void journal_cluster_write(struct dun_buf *b, struct dun_id cluster)
+{
+    if (dun_id_is_none(cluster)) return;
+    mp_write_uint(b, cluster.hi);
+    mp_write_uint(b, cluster.lo);
+}
+
+struct dun_id journal_cluster_read(struct mp_reader *r)
+{
+    struct dun_id cluster = {0, 0};
+    if (!mp_ok(r) || mp_at_end(r)) return cluster;
+    cluster.hi = mp_read_uint(r);
+    cluster.lo = mp_read_uint(r);
+    return cluster;
+}
+
 void journal_end_write(struct dun_buf *b, const struct journal_end *end)
 {
     mp_write_uint(b, end->batch);
@@ -189,6 +205,7 @@ void journal_end_write(struct dun_buf *b, const struct journal_end *end)
     mp_write_uint(b, end->first_segment);
     mp_write_uint(b, end->group_count);
     mp_write_bytes(b, dun_slice_str(end->name));
+    journal_cluster_write(b, end->cluster);
 }
 
 bool journal_end_read(struct mp_reader *r, struct journal_end *out)
@@ -200,6 +217,7 @@ bool journal_end_read(struct mp_reader *r, struct journal_end *out)
     end.first_segment = mp_read_uint(r);
     uint64_t groups = mp_read_uint(r);
     struct dun_slice name = mp_read_bytes(r, DUN_NAME_MAX);
+    end.cluster = journal_cluster_read(r);
     if (!mp_at_end(r) || end.batch == 0 || end.batch >> 56 != 0 || dun_id_is_none(end.id) ||
         end.first_segment == 0 || groups == 0 || groups > DUN_GROUPS_MAX || !dun_name_ok(name))
         return false;

@@ -10,7 +10,7 @@
 #include "base/mp.h"
 
 enum {
-    JOURNAL_FORMAT = 1,
+    JOURNAL_FORMAT = 2,
     JOURNAL_HEADER_SIZE = 64,
     JOURNAL_LENGTH_SIZE = 4,   /* before a record's body */
     JOURNAL_CHECKSUM_SIZE = 8, /* after it */
@@ -46,7 +46,7 @@ enum journal_record {
     JOURNAL_PROMISE = 1, /* first segment, last segment, its length, its last checksum */
     JOURNAL_BASE,        /* group, snapshot (0: none), its operation, its last checksum */
     JOURNAL_OPS,         /* group, first operation, then (time, operation) up to the end */
-    JOURNAL_STATE,       /* group, bytes */
+    JOURNAL_STATE,       /* group, bytes, the cluster id */
     JOURNAL_COMMIT,      /* group, operation, the group's clock, wall clock */
     JOURNAL_END,         /* struct journal_end */
     JOURNAL_CHUNK,       /* bytes: a chunk of a stream, or of a file in a backup */
@@ -62,6 +62,7 @@ struct journal_end {
     uint64_t first_segment;
     uint32_t group_count;
     char name[DUN_NAME_MAX + 1];
+    struct dun_id cluster; /* none: it has no id, and the record is of format 1 */
 };
 
 /* Both return the header's checksum, which begins the chain of the records after it. */
@@ -87,6 +88,10 @@ uint64_t journal_record_checksum(struct dun_slice bytes, uint64_t chain);
 
 /* Does the @state of a STATE record say that the group is a seed? */
 bool journal_state_is_seed(struct dun_slice state);
+
+/* Format 2 has the cluster id at the end of some records. None is not written. */
+void journal_cluster_write(struct dun_buf *b, struct dun_id cluster);
+struct dun_id journal_cluster_read(struct mp_reader *r);
 
 void journal_end_write(struct dun_buf *b, const struct journal_end *end);
 bool journal_end_read(struct mp_reader *r, struct journal_end *out);

@@ -23,7 +23,8 @@ struct journal_snapshot {
 
 struct journal_group {
     struct journal_tail tail; /* what is uncommitted, not in the log, or needed by a snapshot */
-    uint64_t commit, clock_ms;
+    uint64_t commit, clock_ms, down_ms;
+    uint64_t before_ms; /* as in struct journal_found */
     struct dun_buf state;
 
     /* What the log has, with the batch in flight. */
@@ -57,6 +58,7 @@ struct journal {
     struct journal_config config;
     uint32_t group_count;
     struct dun_id id;
+    struct dun_id cluster, logged_cluster, synced_cluster;
     bool seed;
     struct journal_group *groups;
     uint32_t stale_count;
@@ -116,7 +118,6 @@ void journal_add_segment(struct journal *j, struct journal_segment s);
 void journal_set_stale(struct journal *j, uint32_t group, bool stale);
 /* The next batch begins the group anew in the log, from @snapshot. */
 void journal_rebase(struct journal *j, uint32_t group, struct journal_snapshot snapshot);
-bool journal_has_messages(const struct journal *j, uint32_t group); /* of the application */
 void journal_set_aside(struct journal *j, const char *reason);
 void journal_trim(struct journal *j, uint32_t group);
 void journal_writer_abort(struct journal_writer *w);
@@ -132,6 +133,12 @@ static inline struct journal_file journal_snapshot_file(uint32_t group, uint64_t
 static inline struct journal_file journal_segment_file(uint64_t number)
 {
     return (struct journal_file){.kind = JOURNAL_SEGMENT, .number = number};
+}
+
+/* Without a cluster id, release 0.2.0 can still read the files. */
+static inline uint32_t journal_format(const struct journal *j)
+{
+    return dun_id_is_none(j->cluster) ? 1 : JOURNAL_FORMAT;
 }
 
 static inline uint64_t journal_last_segment(const struct journal *j)

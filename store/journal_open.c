@@ -61,7 +61,7 @@ static void discard_groups(struct journal *j, const struct journal_scan *s)
         journal_discard(j, i);
         store_reset(j->config.store, i);
         journal_tail_reset(&g->tail, 0);
-        g->commit = g->clock_ms = g->state.len = 0;
+        g->commit = g->clock_ms = g->down_ms = g->before_ms = g->state.len = 0;
     }
     j->chain = s->last.chain; /* so that an interrupted new log reads as a torn write */
 }
@@ -79,6 +79,7 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
 {
     report->verdict = verdict_of(&j->config, s);
     report->restored = j->config.restored;
+    if (!dun_id_is_none(s->last.end.cluster)) report->format = JOURNAL_FORMAT;
     report->segments = j->segment_count;
     report->log_bytes = j->log_bytes;
     j->repairing = s->damaged;
@@ -86,6 +87,8 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
     if (j->config.discard) discard_groups(j, s);
     j->seed = report->verdict != JOURNAL_COMPLETE;
     if (!j->seed) j->id = s->last.end.id;
+    if (!dun_id_is_none(s->last.end.cluster)) j->cluster = s->last.end.cluster;
+    if (j->config.discard) j->cluster = (struct dun_id){0, 0};
     j->last_batch = s->last.end.batch;
     for (uint32_t i = 0; i < s->file_count; i++) {
         struct journal_file f = s->files[i];

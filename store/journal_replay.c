@@ -3,26 +3,29 @@
 
 #include "base/assert.h"
 #include "store/journal_rules.h"
+#include "store/journal_salvage.h"
 
 /* Of committed operations, kept for peers that stopped a moment earlier. */
 enum { RECENT_BYTES = 1 << 20 };
 enum { DAY_MS = 24 * 3600 * 1000 };
 
-/* Advances the group's clock by the time since @wall_ms, or expired messages would return. */
+/* The group's clock showed @clock_ms when the wall clock showed @wall_ms. */
 static void set_clock(const struct journal *j, struct journal_group *g, uint64_t clock_ms,
                       uint64_t wall_ms)
 {
-    uint64_t down_ms = j->config.wall_ms > wall_ms ? j->config.wall_ms - wall_ms : 0;
-    g->clock_ms = clock_ms == 0 ? 0 : clock_ms + down_ms;
+    uint64_t now_ms = j->config.wall_ms;
     /* The wall clock was far behind then, as on a host that had not set it yet. */
-    if (clock_ms > wall_ms + DAY_MS && g->clock_ms > j->config.wall_ms)
-        g->clock_ms = clock_ms > j->config.wall_ms ? clock_ms : j->config.wall_ms;
+    if (clock_ms > wall_ms + DAY_MS) wall_ms = clock_ms;
+    g->clock_ms = clock_ms;
+    g->down_ms = clock_ms != 0 && now_ms > wall_ms ? now_ms - wall_ms : 0;
 }
 
-static bool read_state(struct journal_group *g, struct mp_reader *r)
+static bool read_state(struct journal *j, struct journal_group *g, struct mp_reader *r)
 {
     struct dun_slice state = mp_read_bytes(r, JOURNAL_STATE_MAX);
+    struct dun_id cluster = journal_cluster_read(r);
     if (!mp_at_end(r)) return false;
+    if (!dun_id_is_none(cluster)) j->cluster = cluster; /* damage may have taken every END */
     g->state.len = 0;
     dun_buf_slice(&g->state, state);
     return true;
@@ -60,7 +63,7 @@ static dun_err read_snapshot(struct journal *j, struct journal_cursor *c, uint32
     if (e == DUN_OK && want.op != 0 && (want.op != op || want.checksum != c->chain))
         e = journal_cursor_fail(c, "it is not the file that the log refers to");
     if (e == DUN_OK &&
-        (type != JOURNAL_STATE || op == 0 || mp_read_uint(&r) != group || !read_state(g, &r)))
+        (type != JOURNAL_STATE || op == 0 || mp_read_uint(&r) != group || !read_state(j, g, &r)))
         e = journal_cursor_fail(c, "malformed record");
     if (e != DUN_OK) {
         store_stream_in_destroy(in);
@@ -70,7 +73,8 @@ static dun_err read_snapshot(struct journal *j, struct journal_cursor *c, uint32
     g->snapshot = (struct journal_snapshot){want.number, op, c->chain, c->offset, UINT64_MAX};
     g->commit = op;
     journal_tail_reset(&g->tail, op);
-    set_clock(j, g, store_group_clock(j->config.store, group), c->header.wall_ms);
+    g->before_ms = store_group_clock(j->config.store, group);
+    set_clock(j, g, g->before_ms, c->header.wall_ms);
     store_trim(j->config.store, group, g->clock_ms);
     return DUN_OK;
 }
@@ -109,6 +113,7 @@ static dun_err load_group(struct journal *j, struct journal_scan *s, uint32_t gr
     dun_err e = read_snapshot(j, c, group, base->snapshot);
     if (e != DUN_E_MALFORMED) return e;
     journal_scan_damage(s, c->name, c->record_offset, c->why);
+    if (j->config.left_out != NULL) journal_salvage_snapshot(&j->config, c, file);
     base->segment = 0;
     return DUN_OK;
 }
@@ -141,8 +146,10 @@ static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r
         struct journal_entry e = journal_tail_at(&g->tail, ++g->commit);
         store_apply(j->config.store, group, e.time_ms, e.op, &result);
     }
-    while (g->tail.bytes > RECENT_BYTES && g->tail.first <= commit)
+    while (g->tail.bytes > RECENT_BYTES && g->tail.first <= commit) {
+        g->before_ms = journal_tail_at(&g->tail, g->tail.first).time_ms;
         journal_tail_drop_before(&g->tail, g->tail.first + 1);
+    }
     set_clock(j, g, clock_ms, wall_ms);
     store_trim(j->config.store, group,
                g->clock_ms); /* or expired messages would evict valid ones */
@@ -161,7 +168,7 @@ static void report_left_out(const struct journal *j, uint64_t time_ms, struct du
 {
     struct store_op op;
     if (j->config.left_out != NULL && store_op_decode(bytes, &op) == DUN_OK)
-        j->config.left_out(j->config.left_out_ctx, time_ms, &op);
+        j->config.left_out(j->config.left_out_ctx, time_ms, 0, &op);
 }
 
 static void leave_out_tail(struct journal *j, const struct journal_group *g)
@@ -242,7 +249,7 @@ static bool replay_record(struct replay *p, uint64_t segment, uint64_t type, str
     if (!follows_base(base, segment, p->scan->cursor.record_offset)) return true;
     if (type == JOURNAL_OPS) follows = replay_ops(g, r);
     if (type == JOURNAL_OPS && !follows) leave_out_ops(j, g, fields);
-    if (type == JOURNAL_STATE) follows = !p->suspect[group] && read_state(g, r);
+    if (type == JOURNAL_STATE) follows = !p->suspect[group] && read_state(j, g, r);
     if (type == JOURNAL_COMMIT) follows = replay_commit(j, (uint32_t)group, r);
     p->ended[group] = !follows;
     return follows;

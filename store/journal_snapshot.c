@@ -47,7 +47,8 @@ static void begin(struct journal_writer *w, uint32_t group, uint64_t wall_ms)
     w->stream = store_stream_out_create(j->config.store, group, commit);
     store_stream_out_for_disk(w->stream);
     journal_add_io(j, JOURNAL_IO_CREATE, temporary_file(w), 0, NULL);
-    struct journal_header h = {JOURNAL_FORMAT, JOURNAL_SNAPSHOT, j->id, w->made.number, wall_ms, 0};
+    struct journal_header h = {journal_format(j), JOURNAL_SNAPSHOT, j->id,
+                               w->made.number,    wall_ms,          0};
     struct dun_buf b = {0};
     dun_blob_begin(&b, JOURNAL_HEADER_SIZE);
     w->made.checksum = journal_header_write(&b, &h);
@@ -76,6 +77,7 @@ static void finish(struct journal_writer *w)
     size_t start = journal_record_begin(&b, JOURNAL_STATE);
     mp_write_uint(&b, w->group);
     mp_write_bytes(&b, dun_buf_view(&g->state));
+    journal_cluster_write(&b, j->cluster);
     journal_record_end(&b, start, &w->made.checksum);
     append(w, &b);
     if (rules_sync_before_rename()) journal_add_io(j, JOURNAL_IO_SYNC, temporary_file(w), 0, NULL);

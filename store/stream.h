@@ -74,6 +74,9 @@ void store_stream_in_destroy(struct store_stream_in *in); /* NULL is fine */
 dun_err store_stream_in_add(struct store_stream_in *in, struct dun_slice chunk) DUN_MUST_USE;
 bool store_stream_in_ended(const struct store_stream_in *in);
 uint64_t store_stream_in_op(const struct store_stream_in *in); /* the last one applied */
+/* Does what was read lack or contradict a message that @group has? The stream must have ended, and be
+ * of a later operation. Only the channels that were published to last are compared. */
+bool store_stream_in_contradicts(const struct store_stream_in *in, uint32_t group);
 /* Replaces @group by what was read, and destroys the reader. The stream must have ended. */
 void store_stream_in_install(struct store_stream_in *in, uint32_t group);
 

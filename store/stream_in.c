@@ -197,6 +197,34 @@ uint64_t store_stream_in_op(const struct store_stream_in *in)
     return in->op;
 }
 
+static bool contradicts(const struct store *s, const struct store_group *later,
+                        const struct store_group *g, const struct store_channel *c)
+{
+    struct dun_slice name = store_channel_name(c);
+    const struct store_channel *theirs = store_group_find(later, store_group_hash(s, name), name);
+    struct store_place place =
+        theirs != NULL
+            ? (struct store_place){.epoch = theirs->epoch, .seq = theirs->seq & STORE_SEQ_MAX}
+            : store_parked_place(&later->parked, name);
+    if (store_group_epoch_now(later, place.epoch) != store_group_channel_epoch(g, c)) return false;
+    if (place.seq < c->seq) return true;
+    if (theirs == NULL || c->count == 0) return false;
+    uint32_t at = store_channel_after(theirs, c->seq - 1);
+    const struct store_msg *m = at < theirs->count ? store_channel_at(theirs, at) : NULL;
+    return m != NULL && m->seq == c->seq &&
+           m->time_ms != store_channel_at(c, c->count - 1)->time_ms;
+}
+
+bool store_stream_in_contradicts(const struct store_stream_in *in, uint32_t group)
+{
+    enum { CHANNELS_MAX = 256 };
+    const struct store_group *g = &in->store->groups[group];
+    struct dun_list_node *at = dun_list_last(&g->order);
+    for (uint32_t n = 0; at != NULL && n < CHANNELS_MAX; n++, at = dun_list_prev(&g->order, at))
+        if (contradicts(in->store, &in->group, g, store_channel_of(at))) return true;
+    return false;
+}
+
 void store_stream_in_install(struct store_stream_in *in, uint32_t group)
 {
     DUN_ASSERT(group < in->store->replicated_count);

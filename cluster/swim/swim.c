@@ -252,6 +252,18 @@ void swim_link_lost(struct swim *s, uint64_t now_ms, const char *addr, const str
     step_end(s, out);
 }
 
+void swim_address_taken(struct swim *s, uint64_t now_ms, const char *addr, uint64_t boot,
+                        const struct swim_out **out)
+{
+    step_begin(s, now_ms);
+    struct swim_node *n = swim_member_by_addr(s, addr);
+    if (n != NULL && swim_up(n->claim.state) && n->claim.boot != boot) {
+        swim_member_suspect(s, n);
+        swim_member_dead(s, n);
+    }
+    step_end(s, out);
+}
+
 void swim_set_self(struct swim *s, uint64_t now_ms, const char *addr, struct dun_slice meta,
                    const struct swim_out **out)
 {
@@ -282,6 +294,13 @@ dun_err swim_set_seeds(struct swim *s, uint64_t now_ms, const struct swim_seed_a
     if (s->join == SWIM_JOIN_DONE && s->self->claim.state != SWIM_LEFT) swim_seed_ask_lost(s);
     step_end(s, out);
     return DUN_OK;
+}
+
+void swim_ask_seeds(struct swim *s, uint64_t now_ms, const struct swim_out **out)
+{
+    step_begin(s, now_ms);
+    if (s->self->claim.state != SWIM_LEFT) swim_seed_ask_unknown(s);
+    step_end(s, out);
 }
 
 void swim_leave(struct swim *s, uint64_t now_ms, const struct swim_out **out)

@@ -41,7 +41,10 @@ struct swim_config {
     const char *needed[DUN_VOTERS_MAX];
     uint32_t needed_count;
     struct dun_slice meta; /* opaque to SWIM, <= DUN_META_MAX; copied */
-    uint64_t boot;         /* this life's boot id */
+    /* NULL, or says whether a peer with this metadata may become a member. */
+    bool (*admits)(void *ctx, struct dun_slice meta);
+    void *admits_ctx;
+    uint64_t boot; /* this life's boot id */
     uint64_t prng_seed;
     uint32_t probe_interval_ms;    /* 0 = default 300 */
     uint32_t probe_timeout_ms;     /* 0 = default 100 */
@@ -118,9 +121,26 @@ uint64_t swim_deadline_ms(const struct swim *s);
 dun_err swim_recv(struct swim *s, uint64_t now_ms, const char *from_name, uint64_t from_boot,
                   struct dun_slice packet, const struct swim_out **out) DUN_MUST_USE;
 
+/* Release 0.2.0 counts the tokens of its seeds from 1, so a question shows which release asks. */
+enum { SWIM_TOKEN_FIRST = 1 << 30 };
+
+/* What a packet says of itself, for a caller that does not pass it on. */
+struct swim_peek {
+    char addr[DUN_ADDR_MAX + 1]; /* of its sender */
+    bool asks;                   /* it expects an answer */
+    uint32_t question, answer;   /* the token of the seed that it is for, or from; 0: none */
+    struct dun_slice meta;       /* of its sender; empty if it has no such entry. Borrowed */
+};
+dun_err swim_peek(struct dun_slice packet, const char *from_name,
+                  struct swim_peek *out) DUN_MUST_USE; /* Errors: DUN_E_MALFORMED. */
+
 /* The connection to @addr broke: probe that member at once, and with a short
  * timeout. Unknown addresses are ignored. */
 void swim_link_lost(struct swim *s, uint64_t now_ms, const char *addr, const struct swim_out **out);
+
+/* Another boot than the member's has answered at @addr, so the member there has ended. */
+void swim_address_taken(struct swim *s, uint64_t now_ms, const char *addr, uint64_t boot,
+                        const struct swim_out **out);
 
 /* Replaces our address and metadata and disseminates them (raises our incarnation). */
 void swim_set_self(struct swim *s, uint64_t now_ms, const char *addr, struct dun_slice meta,
@@ -131,6 +151,26 @@ void swim_set_self(struct swim *s, uint64_t now_ms, const char *addr, struct dun
  * Errors: DUN_E_CONFIG for what is no address; nothing changed. */
 dun_err swim_set_seeds(struct swim *s, uint64_t now_ms, const struct swim_seed_addr *seeds,
                        uint32_t count, const struct swim_out **out) DUN_MUST_USE;
+
+/* Asks the seeds at which no live member is known. */
+void swim_ask_seeds(struct swim *s, uint64_t now_ms, const struct swim_out **out);
+
+struct swim_seed_ref {
+    uint32_t token;   /* stands for this seed only, and is not 0 */
+    const char *addr; /* valid until the seeds are replaced */
+};
+/* The seed with @token, or else with @addr. false: there is none, or it is ourselves. */
+bool swim_seed_find(const struct swim *s, uint32_t token, const char *addr,
+                    struct swim_seed_ref *out);
+
+/* A peer of another cluster answers at the seed with @token, so the log does not call it silent. */
+void swim_seed_refuses(struct swim *s, uint32_t token);
+
+struct swim_seed_count {
+    uint32_t all; /* without ourselves; at least 1 while they are being looked up */
+    uint32_t answered;
+};
+struct swim_seed_count swim_seed_count(const struct swim *s);
 
 void swim_set_needed(struct swim *s, const char *const *names,
                      uint32_t count); /* as in the config */

@@ -147,6 +147,7 @@ struct swim_seed {
     char name[DUN_NAME_MAX + 1]; /* who answered there; "" not known */
     bool self;                   /* it is us, maybe under another address */
     bool answered;               /* in this life */
+    bool refuses;                /* likewise; see swim_seed_refuses() */
 };
 
 /*  SEEKING -> DONE, or SEEKING -> WHO -> DONE | CONFLICT
@@ -319,9 +320,9 @@ void swim_seed_answered(struct swim *s, const char *from, const struct swim_pack
 /* Our own question @p came back: that seed is ourselves under another address. */
 void swim_seed_reflected(struct swim *s, const struct swim_packet *p);
 void swim_seed_ask_all(struct swim *s);
-/* While seeds are wanted: */
-void swim_seed_ask_lost(struct swim *s); /* asks those where no live member is known */
-void swim_seed_tick(struct swim *s);     /* says which do not answer */
+void swim_seed_ask_unknown(struct swim *s); /* those where no live member is known */
+void swim_seed_ask_lost(struct swim *s);    /* the same, but rarely unless seeds are wanted */
+void swim_seed_tick(struct swim *s);        /* says which wanted ones do not answer */
 
 /* --- swim_pushpull.c --- */
 

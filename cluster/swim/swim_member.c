@@ -192,6 +192,8 @@ static void take(struct swim *s, struct swim_node *n, const struct swim_claim *c
 
 void swim_member_apply(struct swim *s, const struct swim_entry *e, bool exchange, const char *from)
 {
+    if (e->full && s->config.admits != NULL && !s->config.admits(s->config.admits_ctx, e->meta))
+        return;
     if (dun_slice_is(e->name, s->self->name)) {
         swim_join_about_self(s, e);
         return;

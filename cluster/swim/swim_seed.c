@@ -36,7 +36,7 @@ void swim_seed_replace(struct swim *s, const struct swim_seed_addr *seeds, uint3
         if (known != NULL)
             *seed = *known;
         else
-            *seed = (struct swim_seed){.token = ++s->seed_token};
+            *seed = (struct swim_seed){.token = SWIM_TOKEN_FIRST + s->seed_token++};
         swim_copy(seed->addr, sizeof seed->addr, dun_slice_str(seeds[i].addr));
         swim_copy(seed->join, sizeof seed->join, dun_slice_str(seeds[i].join));
         if (strcmp(seed->addr, s->self->addr) == 0) seed->self = true;
@@ -115,6 +115,14 @@ bool swim_seeds_wanted(const struct swim *s)
     return false;
 }
 
+void swim_seed_ask_unknown(struct swim *s)
+{
+    for (uint32_t i = 0; i < s->seed_count; i++) {
+        const struct swim_seed *seed = &s->seeds[i];
+        if (!seed->self && (!swim_joined(s) || !lives(s, seed))) ask(s, seed);
+    }
+}
+
 void swim_seed_ask_lost(struct swim *s)
 {
     bool wanted = swim_seeds_wanted(s);
@@ -124,6 +132,33 @@ void swim_seed_ask_lost(struct swim *s)
         const struct swim_seed *seed = &s->seeds[i];
         if (!seed->self && (wanted || seed->answered) && !lives(s, seed)) ask(s, seed);
     }
+}
+
+bool swim_seed_find(const struct swim *s, uint32_t token, const char *addr,
+                    struct swim_seed_ref *out)
+{
+    const struct swim_seed *found = NULL;
+    for (const struct swim_seed *seed = s->seeds; seed < s->seeds + s->seed_count; seed++)
+        if (seed->token == token || (found == NULL && strcmp(seed->addr, addr) == 0)) found = seed;
+    if (found == NULL || found->self) return false;
+    *out = (struct swim_seed_ref){found->token, found->addr};
+    return true;
+}
+
+void swim_seed_refuses(struct swim *s, uint32_t token)
+{
+    for (uint32_t i = 0; i < s->seed_count; i++)
+        s->seeds[i].refuses |= s->seeds[i].token == token;
+}
+
+struct swim_seed_count swim_seed_count(const struct swim *s)
+{
+    struct swim_seed_count count = {.all = !s->seeds_known};
+    for (uint32_t i = 0; i < s->seed_count; i++) {
+        count.all += !s->seeds[i].self;
+        count.answered += !s->seeds[i].self && s->seeds[i].answered;
+    }
+    return count;
 }
 
 /* ---- what the log says ---- */
@@ -136,7 +171,7 @@ static bool reached(const struct swim *s, uint32_t first, char *list, size_t siz
     for (uint32_t i = first; i < s->seed_count; i++) {
         const struct swim_seed *seed = &s->seeds[i];
         if (strcmp(seed->join, s->seeds[first].join) != 0) continue;
-        if (seed->self || seed->answered || lives(s, seed)) return true;
+        if (seed->self || seed->answered || seed->refuses || lives(s, seed)) return true;
         size_t part = strlen(seed->addr);
         if (len + part + 2 > size) continue; /* for people to read; may be cut */
         if (len != 0) list[len++] = ',';

@@ -166,3 +166,18 @@ struct swim_entry swim_wire_next_entry(struct dun_slice *rest)
     *rest = dun_slice(r.p, (size_t)(r.end - r.p));
     return e;
 }
+
+dun_err swim_peek(struct dun_slice packet, const char *from_name, struct swim_peek *out)
+{
+    struct swim_packet p;
+    dun_err e = swim_wire_read(packet, &p);
+    if (e != DUN_OK) return e;
+    *out = (struct swim_peek){.asks = p.type == SWIM_PUSH_PULL || p.type == SWIM_PING,
+                              .question = p.type == SWIM_PUSH_PULL ? p.seq : 0,
+                              .answer = p.type == SWIM_PUSH_PULL_REPLY ? p.seq : 0};
+    memcpy(out->addr, p.from_addr.data, p.from_addr.len);
+    if (p.entry_count == 0) return DUN_OK;
+    struct swim_entry first = swim_wire_next_entry(&p.entries); /* a table begins with its sender */
+    if (dun_slice_is(first.name, from_name)) out->meta = first.meta;
+    return DUN_OK;
+}

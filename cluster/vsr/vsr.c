@@ -174,7 +174,12 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->would_vote = v->view.era != 0 && vsr_era_would_vote(v);
     f->works = vsr_works(v);
     f->lineage = v->lineage;
-    f->clock_ms = vsr_clock(v);
+    f->clock_ms = vsr_clock_guess(v);
+    f->clock_unsure = v->clock_unsure || !vsr_has_memory(v);
+    f->commit_mark = vsr_loss_mark(v, f->commit);
+    f->head_mark = vsr_loss_mark(v, f->head);
+    f->found_loss = v->loss != VSR_LOSS_NONE;
+    f->differs = f->loss_told = false;
 }
 
 void vsr_commit_to(struct vsr *v, uint64_t op)
@@ -272,7 +277,9 @@ dun_err vsr_append(struct vsr *v, struct dun_blob *op)
     DUN_ASSERT(op->len > 0);
     struct vsr_shared *shared = v->shared;
     if (!vsr_is_primary(v) || vsr_handover_pending(v) || !shared->contact) return DUN_E_NOTPRIMARY;
-    if ((v->sealing && rules_seal_ends_log()) || vsr_copying(v)) return DUN_E_NOTPRIMARY;
+    if ((v->sealing && rules_seal_ends_log()) || vsr_copying(v) || vsr_fenced(v) ||
+        v->loss != VSR_LOSS_NONE)
+        return DUN_E_NOTPRIMARY;
     if (v->log.head - vsr_decided(v) >= shared->max_inflight ||
         vsr_log_bytes_after(&v->log, vsr_decided(v)) > 2 * shared->log_bytes_max)
         return DUN_E_OVERLOADED;
@@ -306,6 +313,7 @@ static void status_tick(struct vsr *v)
 void vsr_tick(struct vsr *v)
 {
     DUN_ASSERT(v->shared->applied_count == 0);
+    if (v->loss != VSR_LOSS_NONE) return;
     vsr_fetch_tick(v);
     vsr_stream_out_tick(v);
     vsr_seal_finish(v);
@@ -321,9 +329,10 @@ void vsr_tick(struct vsr *v)
 }
 
 /* A peer in another configuration also needs to know our members. */
-static void write_state(struct vsr *v, uint32_t to, const struct wire_frame *f)
+static void write_state(struct vsr *v, uint32_t to, struct wire_frame *f)
 {
     struct outbox *o = &v->shared->outbox;
+    vsr_loss_answer(v, to, f);
     bool other = vsr_has_memory(v) &&
                  (v->peers[to].seed || vsr_config_cmp(v->peers[to].log_view, v->log_view) != 0);
     if (vsr_era_ours(v)) wire_write_roster(outbox_frames(o, to), WIRE_PROPOSAL, f, &v->proposal);
@@ -348,7 +357,7 @@ void vsr_flush(struct vsr *v)
             if (i != shared->replicas.self && shared->boots[i] != 0) write_state(v, i, &f);
         v->state_due = false;
     }
-    if (v->status == VSR_NORMAL) vsr_normal_flush(v);
+    if (v->status == VSR_NORMAL && v->loss == VSR_LOSS_NONE) vsr_normal_flush(v);
 }
 
 static void state_same_view(struct vsr *v, uint32_t from)
@@ -390,6 +399,10 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
     p->would_vote = f->would_vote;
     p->works = f->works;
     p->seed = f->seed;
+    p->clock_ms = f->clock_ms;
+    p->clock_unsure = f->clock_unsure;
+    p->found_loss = f->found_loss;
+    p->head_mark = f->head_mark;
 }
 
 /* Do the sender and we both take part in one configuration? */
@@ -419,6 +432,12 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     take_summary(v, p, f);
     if (f->type == WIRE_ROSTER) p->named = roster_has(&f->roster, v->shared->replicas.names[from]);
     if (p->status == VSR_RECOVERING) v->shared->recovering_ms[from] = v->shared->now_ms;
+    if (vsr_is_primary(v)) vsr_clock_settle(v);
+    if (vsr_loss_heard(v, from, f)) {
+        vsr_era_answer_loss(v, p);
+        return DUN_OK;
+    }
+    if (p->early_op != 0 && !vsr_fenced(v)) vsr_answer_early_request(v, from);
     break_promise(v, p);
     if (f->type == WIRE_PROPOSAL) vsr_era_vote(v, f);
     if (!same_config(v, p)) {
@@ -429,7 +448,7 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     if (vsr_copying(v)) return DUN_OK;
     int order = vsr_view_cmp(p->view, v->view);
     bool leads = p->status == VSR_NORMAL && vsr_primary_of(v, p->view) == from;
-    if (leads && order >= 0) vsr_clock_follow(v, f->clock_ms);
+    if (leads && order >= 0) vsr_clock_heard(v, f);
     if (leads && order == 0 && v->status == VSR_NORMAL && v->shared->majority) {
         /* A primary that was cut off does not know that the others have gone on without it. */
         uint64_t led = led_ms(v);
@@ -458,6 +477,11 @@ static dun_err recv_frame(struct vsr *v, uint32_t from, const struct wire_frame 
 {
     bool current =
         v->status == VSR_NORMAL && rules_view_counts(f->view, v->view) && !vsr_copying(v);
+    bool is_state = f->type == WIRE_STATE || f->type == WIRE_ROSTER || f->type == WIRE_PROPOSAL;
+    if (!is_state && (v->loss != VSR_LOSS_NONE || v->peers[from].differs)) return DUN_OK;
+    if (vsr_fenced(v) &&
+        (f->type == WIRE_PREPARE || f->type == WIRE_NEW_STATE || f->type == WIRE_GET_STATE))
+        return DUN_OK;
     switch (f->type) {
     case WIRE_STATE:
     case WIRE_ROSTER:
@@ -489,6 +513,10 @@ dun_err vsr_recv(struct vsr *v, uint32_t from, const struct wire_frame *f)
     DUN_ASSERT(from != v->shared->replicas.self);
     if (!in_range(f)) return DUN_E_MALFORMED;
     dun_err e = recv_frame(v, from, f);
+    if (v->loss != VSR_LOSS_NONE) {
+        vsr_fetch_stop(v);
+        vsr_stream_in_drop(v);
+    }
     vsr_seal_finish(v);
     return e;
 }

@@ -47,14 +47,30 @@ struct vsr_applied {
     struct store_result result; /* with a reference to its msg */
 };
 
+/* What may be founded where nobody has a history. */
+enum vsr_founding {
+    VSR_FOUNDS_NOTHING, /* we may not have heard all that have one */
+    VSR_FOUNDS_CLUSTER, /* all groups, by the vote of group 0 */
+    VSR_FOUNDS_GROUPS   /* each by its own vote */
+};
+
+/* A cluster has been founded with this peer as a member. */
+struct vsr_founded {
+    struct roster members; /* empty: there is nothing to do */
+    uint64_t era;
+    bool by_us; /* then it has no id yet */
+};
+
 /* What the groups of one node share. The node owns it and keeps the first part up to date. */
 struct vsr_shared {
     struct replicas replicas;
     struct roster founders; /* the names that found a group of which nobody has a history */
     struct roster forced;   /* if not empty: the operator's names for a new era */
-    bool may_found;         /* we hear every peer that the gossip says has a history */
-    uint64_t given_up;      /* slots whose memory the operator has declared lost */
-    uint64_t answering;     /* slots whose present id has lately answered a packet of ours */
+    enum vsr_founding founding;
+    struct dun_id cluster;   /* see identity.h; none: eras of unrelated histories may meet */
+    bool beside_old_release; /* the gossip shows a peer of release 0.2.0 */
+    uint64_t given_up;       /* slots whose memory the operator has declared lost */
+    uint64_t answering;      /* slots whose present id has lately answered a packet of ours */
     uint64_t now_ms, wall_ms;
     struct pauses pauses;
     uint64_t boots[REPLICA_SLOTS]; /* newest known of each replica, and our own */
@@ -83,7 +99,11 @@ struct vsr_shared {
     /* The groups write the rest. */
     bool has_view;  /* some group has entered a view, or voted for one */
     uint64_t seals; /* configurations entered */
-    bool diverged;  /* a group's history contradicts the others': the peer must start again */
+    bool diverged;  /* the cluster has gone on with another history: the peer must start again */
+    struct vsr_founded founded; /* the node calls vsr_found() for each group, and empties it */
+    uint64_t fenced_ms;         /* when we last heard a member of a later era; 0: never */
+    char fenced_by[DUN_NAME_MAX + 1];
+    uint64_t loss_ms; /* when a group last found that it differs from its cluster; 0: none has */
     struct wire_frame scratch;              /* for writing frames with entries: 24 KiB */
     struct dun_list streams[REPLICA_SLOTS]; /* of all groups to each voter; see vsr_stream.h */
     uint64_t stream_id;                     /* the last one given */
@@ -107,7 +127,22 @@ static inline uint64_t vsr_waited_ms(const struct vsr_shared *shared, uint64_t s
     return pauses_ran_ms(&shared->pauses, since_ms, shared->now_ms);
 }
 
-enum { VSR_PATIENCE_MS_MAX = 5000 };
+enum {
+    VSR_PATIENCE_MS_MAX = 5000,
+    VSR_FENCE_MS = 30000, /* an earlier era serves again if the operator stops the later one */
+    VSR_ERA_LOW_BITS = 18 /* an era is a time in milliseconds, followed by so many random bits */
+};
+
+static inline uint64_t vsr_era_ms(uint64_t era)
+{
+    return era >> VSR_ERA_LOW_BITS;
+}
+
+/* Has this peer stopped, because its cluster has a later era? */
+static inline bool vsr_is_fenced(const struct vsr_shared *shared)
+{
+    return shared->fenced_ms != 0 && vsr_waited_ms(shared, shared->fenced_ms) < VSR_FENCE_MS;
+}
 
 /* How long to wait for a peer whose answers have taken up to @round_trip_ms. */
 static inline uint64_t vsr_patience_ms(uint64_t round_trip_ms, uint64_t least_ms)
@@ -138,6 +173,9 @@ dun_err vsr_submit(struct vsr *v, struct dun_blob *op) DUN_MUST_USE;
 /* Primary: proposes @to as the next members. Until that commits, the group takes no operation.
  * Errors, nothing done: as vsr_submit(); DUN_E_UNREADY: fewer than a quorum of @to keep up. */
 dun_err vsr_seal(struct vsr *v, const struct roster *to) DUN_MUST_USE;
+/* Enters the first view of the cluster, unless the group has state, or has voted for an era that
+ * continues one. */
+void vsr_found(struct vsr *v, const struct roster *members);
 void vsr_tick(struct vsr *v);
 void vsr_flush(struct vsr *v); /* writes PREPAREs, acknowledgements and STATE to the outbox */
 /* @slot has another boot or id, or is free. */
@@ -201,6 +239,8 @@ bool vsr_outdated(const struct vsr *v); /* we have heard of a newer configuratio
 bool vsr_works(const struct vsr *v);    /* it is current, and has not lost its quorum */
 /* Fewer than a quorum of its members are left, so only a new era can follow. */
 bool vsr_era_lost(const struct vsr *v);
+/* It has, or may have, committed what its cluster lacks, and the epoch has not changed for that yet. */
+bool vsr_holds_loss(const struct vsr *v);
 /* The group goes on without us, and only a new id can join it. */
 bool vsr_outcast(const struct vsr *v);
 /* The slot of a peer with an unrelated history that works; REPLICA_NONE: none. */

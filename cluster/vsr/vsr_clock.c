@@ -6,7 +6,10 @@
  * continue it by their monotonic clocks.
  * (1) It advances at the pace of a monotonic clock, give or take 1 part in CLOCK_SLEW. By that much
  *     it is turned towards the primary's wall clock, so that a message's time is a time of day.
- * (2) It is never before the time of an entry in the log. */
+ * (2) It is never before the time of an entry in the log.
+ * (3) After a start from files it goes on where it stopped, and the time between is only a guess of
+ *     this peer's wall clock. The primary adds what a majority's guesses agree on, unless some peer's
+ *     clock has run on (K5). Until then nothing ages by it. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -28,13 +31,84 @@ uint64_t vsr_clock(const struct vsr *v)
 void vsr_clock_entry(struct vsr *v, uint64_t time_ms)
 {
     if (time_ms > v->entry_ms) v->entry_ms = time_ms;
-    if (time_ms > vsr_clock(v)) set(v, time_ms);
+    if (time_ms <= vsr_clock(v)) return;
+    uint64_t step_ms = time_ms - vsr_clock(v); /* a part of the downtime that we had guessed */
+    v->down_ms -= step_ms < v->down_ms ? step_ms : v->down_ms;
+    set(v, time_ms);
 }
 
 void vsr_clock_follow(struct vsr *v, uint64_t time_ms)
 {
     if (time_ms != 0) set(v, time_ms > v->entry_ms ? time_ms : v->entry_ms);
 }
+
+/* ---- after a start from files ---- */
+
+uint64_t vsr_clock_guess(const struct vsr *v)
+{
+    return vsr_has_memory(v) ? vsr_clock(v) + v->down_ms : v->shared->wall_ms;
+}
+
+static void be_sure(struct vsr *v)
+{
+    v->clock_unsure = false;
+    v->down_ms = 0;
+}
+
+void vsr_clock_heard(struct vsr *v, const struct wire_frame *f)
+{
+    if (f->clock_unsure || f->clock_ms == 0) return;
+    vsr_clock_follow(v, f->clock_ms);
+    be_sure(v);
+}
+
+void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure)
+{
+    if (!unsure) {
+        if (source_ms > vsr_clock(v)) vsr_clock_follow(v, source_ms);
+        be_sure(v);
+    } else if (!vsr_has_memory(v)) {
+        /* The source's guess must not count twice. */
+        uint64_t guess_ms = source_ms < v->shared->wall_ms ? source_ms : v->shared->wall_ms;
+        v->clock_unsure = true;
+        v->down_ms = guess_ms > vsr_clock(v) ? guess_ms - vsr_clock(v) : 0;
+    }
+}
+
+/* The latest time that most of the peers, and a quorum, take to have come. 0: too few have said. A
+ * peer without state guesses its wall clock, which can confirm another guess but not exceed all. */
+static uint64_t agreed_ms(const struct vsr *v)
+{
+    const struct vsr_shared *shared = v->shared;
+    uint64_t guesses[REPLICA_SLOTS] = {vsr_clock_guess(v)}, informed_ms = guesses[0];
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        const struct vsr_peer *p = &v->peers[i];
+        if (!p->valid || p->clock_ms == 0) continue;
+        uint64_t ms = p->clock_ms + (shared->now_ms - p->state_ms);
+        if (!p->clock_unsure && p->log_view.era == v->log_view.era) return ms;
+        if (p->status != VSR_RECOVERING && ms > informed_ms) informed_ms = ms;
+        uint32_t at = count++;
+        for (; at > 0 && guesses[at - 1] < ms; at--)
+            guesses[at] = guesses[at - 1];
+        guesses[at] = ms;
+    }
+    if (count < v->roster.quorum) return 0;
+    uint32_t needed = count / 2 + 1 > v->roster.quorum ? count / 2 + 1 : v->roster.quorum;
+    uint64_t ms = guesses[rules_clocks_that_agree(needed) - 1];
+    return ms < informed_ms ? ms : informed_ms;
+}
+
+void vsr_clock_settle(struct vsr *v)
+{
+    uint64_t ms = v->clock_unsure ? agreed_ms(v) : 0;
+    if (ms == 0) return;
+    if (ms > vsr_clock(v)) set(v, ms);
+    be_sure(v);
+    v->state_due = true;
+}
+
+/* ---- at the primary ---- */
 
 uint64_t vsr_clock_stamp(struct vsr *v)
 {

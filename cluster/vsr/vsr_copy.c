@@ -3,11 +3,16 @@
  *     one peer. It needs no quorum for that, because it has promised nothing there. Afterwards it is
  *     like a backup that was slow.
  * (2) A peer with state enters another era only if it voted for it.
- * (3) If it may not enter, has no quorum, and was given up, it is an outcast: the node starts again
- *     with a new id. Any other meeting of two eras is reported, and nobody drops anything. */
+ * (3) If it hears a member of a later era that it may not enter, it is fenced: it takes and acknowledges
+ *     no operation, even with a quorum (C6). Without a cluster id that era may be a stranger's, so only
+ *     the lack of a quorum stops it.
+ * (4) If it has stopped and was given up, it is an outcast: the node starts again with a new id. Any
+ *     other meeting of two eras is reported, and nobody drops anything. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
+
+#include <stdio.h>
 
 enum {
     COPY_PRIMARY_MS = 100, /* a peer without state waits so long for the primary as its source */
@@ -24,8 +29,10 @@ static bool lists_us(const struct vsr *v, const struct roster *roster)
 
 static bool may_enter(const struct vsr *v, const struct wire_frame *f)
 {
-    if (f->log_view.era == 0 || vsr_view_cmp(f->log_view, v->view) < 0) return false;
-    if (f->seed) return false;
+    if (f->log_view.era == 0 || f->seed) return false;
+    if (!vsr_has_memory(v) && vsr_vote_is_void(v->view) && f->log_view.era == v->shared->cluster.hi)
+        return true;
+    if (vsr_view_cmp(f->log_view, v->view) < 0) return false;
     if (!vsr_has_memory(v)) return true;
     if (v->seed) return vsr_seed_may_enter(v, f);
     /* What we have committed must be a part of that era's history. */
@@ -41,7 +48,7 @@ static bool is_source(const struct vsr *v, uint32_t i)
 {
     const struct vsr_peer *p = &v->peers[i];
     bool short_of_seed = v->seed && p->log_view.era == v->log_view.era && p->commit < v->commit;
-    if (p->seed || short_of_seed) return false;
+    if (p->seed || p->differs || short_of_seed) return false;
     return vsr_peer_has_state(v, i) && vsr_hears_us(v->shared, i) && p->head >= v->commit &&
            vsr_config_cmp(p->log_view, v->offer.view) == 0;
 }
@@ -85,12 +92,13 @@ void vsr_copy_try(struct vsr *v)
     vsr_fetch_start(v, VSR_FETCH_COPY, source, v->commit, v->peers[source].head);
 }
 
-/* Of two eras, a peer without state prefers one that works. */
+/* Of two eras, a peer without state prefers one that works, and then the later, which fences the other. */
 static bool better_offer(const struct vsr *v, const struct wire_frame *f)
 {
     const struct vsr_offer *o = &v->offer;
     if (o->roster.count == 0) return true;
     if (f->log_view.era != o->view.era && f->works != o->works) return f->works;
+    if (f->log_view.era > o->view.era && !dun_id_is_none(v->shared->cluster)) return true;
     return vsr_config_cmp(f->log_view, o->view) > 0 && !vsr_copying(v);
 }
 
@@ -112,6 +120,7 @@ void vsr_copy_enter(struct vsr *v, struct vsr_view log_view, struct vsr_view sou
     DUN_ASSERT(vsr_config_cmp(log_view, v->offer.view) == 0);
     struct roster roster = v->offer.roster;
     v->lineage = v->offer.lineage;
+    if (!vsr_has_memory(v) && vsr_vote_is_void(v->view)) v->view = (struct vsr_view){0, 0};
     vsr_config_enter(v, &roster, rules_copy_view(log_view, source_view), (struct vsr_view){0, 0});
 }
 
@@ -134,13 +143,39 @@ bool vsr_outdated(const struct vsr *v)
 
 /* ---- other eras ---- */
 
+/* Has the sender's era begun with one of our members, who knew of us? */
+static bool shares_a_name(const struct vsr *v, const struct roster *theirs)
+{
+    for (uint32_t k = 0; k < theirs->count; k++)
+        if (roster_has(&v->roster, theirs->names[k])) return true;
+    return false;
+}
+
 static bool was_given_up(const struct vsr *v, const struct wire_frame *f)
 {
     const struct replicas *r = &v->shared->replicas;
-    if (!vsr_is_member(v) || f->type != WIRE_ROSTER || f->lineage.era == v->log_view.era)
-        return true;
+    if (!vsr_is_member(v) || f->type != WIRE_ROSTER) return true;
+    if (!dun_id_is_none(v->shared->cluster) && f->log_view.era != v->log_view.era)
+        return f->log_view.era > v->log_view.era &&
+               (!vsr_era_has_quorum(v) || shares_a_name(v, &f->roster));
+    if (f->lineage.era == v->log_view.era) return true;
     return roster_has(&f->roster, r->names[r->self]) &&
            (f->log_view.era > v->log_view.era || !lists_us(v, &f->roster));
+}
+
+/* true: the frame fences the group. */
+static bool fence(struct vsr *v, uint32_t from, const struct wire_frame *f)
+{
+    struct vsr_shared *shared = v->shared;
+    const struct replicas *r = &shared->replicas;
+    if (dun_id_is_none(shared->cluster) || !vsr_has_memory(v) || vsr_promised(v) || v->seed ||
+        f->seed || f->type != WIRE_ROSTER || f->log_view.era <= v->log_view.era ||
+        !roster_is_member(&f->roster, r->names[from], r->ids[from]) || !rules_later_era_fences())
+        return false;
+    v->fenced = true;
+    shared->fenced_ms = shared->now_ms;
+    (void)snprintf(shared->fenced_by, sizeof shared->fenced_by, "%s", r->names[from]);
+    return true;
 }
 
 static void meet(struct vsr *v, uint32_t from, const struct wire_frame *f)
@@ -151,13 +186,14 @@ static void meet(struct vsr *v, uint32_t from, const struct wire_frame *f)
     bool yields = other_era && f->type == WIRE_ROSTER && f->log_view.era > v->log_view.era &&
                   vsr_era_lost(v) && was_given_up(v, f);
     if (v->seed && !stuck) return; /* it gives way by itself */
-    if (!yields && !(f->works && (other_era || stuck))) return;
+    bool goes_on = yields || (f->works && (other_era || stuck));
+    if (!fence(v, from, f) && !goes_on) return;
     struct vsr_foreign *o = &v->foreign;
     uint64_t now_ms = v->shared->now_ms;
     if (o->heard_ms == 0 || now_ms - o->heard_ms > OUTCAST_MS) o->since_ms = now_ms;
     o->heard_ms = now_ms;
     o->peer = from;
-    o->given_up = was_given_up(v, f);
+    o->given_up = goes_on && was_given_up(v, f);
 }
 
 static bool foreign_for(const struct vsr *v, uint64_t ms)
@@ -169,7 +205,8 @@ static bool foreign_for(const struct vsr *v, uint64_t ms)
 
 bool vsr_outcast(const struct vsr *v)
 {
-    return foreign_for(v, OUTCAST_MS) && v->foreign.given_up && !vsr_works(v) && !vsr_copying(v);
+    return foreign_for(v, OUTCAST_MS) && v->foreign.given_up && (vsr_fenced(v) || !vsr_works(v)) &&
+           !vsr_copying(v);
 }
 
 uint32_t vsr_foreign(const struct vsr *v)
@@ -185,9 +222,22 @@ static bool has_its_seal(const struct vsr *v, const struct wire_frame *f)
            f->lineage.era == v->lineage.era && may_enter(v, f);
 }
 
+/* true: the ROSTER shows that we are a founder, so the node begins our groups (vsr_found.c). */
+static bool shows_founding(struct vsr *v, const struct wire_frame *f)
+{
+    struct vsr_shared *shared = v->shared;
+    const struct replicas *r = &shared->replicas;
+    if (!vsr_may_begin(v) || f->seed || !vsr_is_first_config(shared, f->log_view) ||
+        !roster_is_member(&f->roster, r->names[r->self], r->ids[r->self]))
+        return false;
+    shared->founded = (struct vsr_founded){.members = f->roster, .era = f->log_view.era};
+    return true;
+}
+
 void vsr_copy_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     if (f->status == VSR_RECOVERING || f->type == WIRE_PROPOSAL) return;
+    if (f->type == WIRE_ROSTER && shows_founding(v, f)) return;
     vsr_seed_heard(v, f);
     if (f->log_view.era == v->log_view.era && vsr_config_cmp(f->log_view, v->log_view) < 0)
         vsr_announce(v);

@@ -7,7 +7,7 @@
  *     and the group still applies what others report as committed.
  *
  * Its state, in msgpack: view, log_view, lineage (two numbers each), whether it is a seed, and
- * [name, id, id, ...] of its members. Empty: it has no state, and has promised nothing. */
+ * [name, id, id, ...] of its members; in format 2 then true, if it has found a loss. Empty: it has no state, and has promised nothing. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -19,9 +19,14 @@ enum { SEAT_FIELDS = 3 };
 struct kept_state {
     struct vsr_view view, log_view;
     struct wire_lineage lineage;
-    bool seed;
+    bool seed, loss;
     struct roster roster;
 };
+
+static bool keeps_loss(const struct vsr *v)
+{
+    return v->loss != VSR_LOSS_NONE && !dun_id_is_none(v->shared->cluster);
+}
 
 static void write_state(const struct vsr *v, struct dun_buf *b)
 {
@@ -38,6 +43,7 @@ static void write_state(const struct vsr *v, struct dun_buf *b)
         mp_write_uint(b, v->roster.ids[k].hi);
         mp_write_uint(b, v->roster.ids[k].lo);
     }
+    if (keeps_loss(v)) mp_write_bool(b, true);
 }
 
 static struct vsr_view read_view(struct mp_reader *r)
@@ -69,6 +75,7 @@ static bool read_state(struct dun_slice bytes, struct kept_state *out)
         if (roster_has(&out->roster, name)) return false;
         roster_add(&out->roster, name, id);
     }
+    out->loss = mp_ok(&r) && !mp_at_end(&r) && mp_read_bool(&r);
     return mp_at_end(&r) && (out->log_view.era == 0) == (fields == 0) &&
            vsr_view_cmp(out->log_view, out->view) <= 0;
 }
@@ -77,7 +84,8 @@ static bool read_state(struct dun_slice bytes, struct kept_state *out)
 static bool state_is_noted(const struct vsr *v)
 {
     return vsr_view_cmp(v->noted.view, v->view) == 0 &&
-           vsr_view_cmp(v->noted.log_view, v->log_view) == 0 && v->noted.seed == v->seed;
+           vsr_view_cmp(v->noted.log_view, v->log_view) == 0 && v->noted.seed == v->seed &&
+           v->noted.loss == keeps_loss(v);
 }
 
 static void note_state(struct vsr *v)
@@ -86,7 +94,7 @@ static void note_state(struct vsr *v)
     write_state(v, &b);
     journal_set_state(v->shared->journal, v->group, dun_buf_view(&b));
     dun_buf_deinit(&b);
-    v->noted = (struct vsr_noted){v->view, v->log_view, v->seed};
+    v->noted = (struct vsr_noted){v->view, v->log_view, v->seed, keeps_loss(v)};
 }
 
 void vsr_disk_note(struct vsr *v)
@@ -98,6 +106,7 @@ void vsr_disk_note(struct vsr *v)
         journal_append(j, v->group, (struct journal_entry){e->time_ms, e->op});
     }
     journal_commit(j, v->group, v->commit, vsr_clock(v));
+    journal_set_downtime(j, v->group, v->down_ms);
     v->log.cut_to = UINT64_MAX;
     if (!state_is_noted(v)) note_state(v);
 }
@@ -185,6 +194,7 @@ dun_err vsr_disk_load(struct vsr *v)
         if (found.restored && s.seed) rename_members(v, &s.roster);
     }
     vsr_log_reset(&v->log, found.first - 1);
+    v->log.before_ms = found.before_ms;
     v->clock_ms = found.clock_ms;
     vsr_clock_entry(v, store_group_clock(v->shared->store, v->group));
     for (uint64_t op = found.first; op <= found.head; op++) {
@@ -194,7 +204,11 @@ dun_err vsr_disk_load(struct vsr *v)
     }
     v->log.cut_to = UINT64_MAX;
     v->commit = found.commit;
+    v->clock_unsure = v->clock_ms != 0;
+    uint64_t guess_ms = found.clock_ms + found.down_ms;
+    v->down_ms = guess_ms > v->clock_ms ? guess_ms - v->clock_ms : 0;
     enter_kept(v, &s);
+    if (s.loss && !found.restored) v->loss = VSR_LOSS_FOUND;
     note_state(v);
     return DUN_OK;
 }
@@ -202,6 +216,7 @@ dun_err vsr_disk_load(struct vsr *v)
 void vsr_disk_begin(struct vsr *v)
 {
     v->clock_at_ms = v->entered_ms = v->era_ms = v->shared->now_ms;
+    if (v->loss != VSR_LOSS_NONE) v->shared->loss_ms = v->shared->now_ms;
 }
 
 void vsr_disk_check(const struct vsr *v)

@@ -36,7 +36,9 @@ static bool seat_empty(const struct vsr *v, uint32_t seat)
     /* Nobody copies a seed. So a member that is stuck in an earlier configuration never enters ours. */
     bool stuck = v->seed && p->would_vote && vsr_peer_has_state(v, slot) &&
                  p->log_view.era == v->log_view.era && vsr_config_cmp(p->log_view, v->log_view) < 0;
-    return p->valid && (p->view.era > v->log_view.era || stuck);
+    bool void_vote = p->status == VSR_RECOVERING && vsr_vote_is_void(p->view) &&
+                     v->log_view.era == shared->cluster.hi;
+    return p->valid && ((p->view.era > v->log_view.era && !void_vote) || stuck);
 }
 
 /* @proposal: if not NULL, the names to which it gives no member are given up. */
@@ -80,6 +82,13 @@ static bool history_in_sight(const struct vsr *v)
     return false;
 }
 
+static bool may_found(const struct vsr *v)
+{
+    enum vsr_founding what = v->shared->founding;
+    return (what == VSR_FOUNDS_GROUPS || (what == VSR_FOUNDS_CLUSTER && v->group == 0)) &&
+           !history_in_sight(v);
+}
+
 /* ---- voting ---- */
 
 static void promise(struct vsr *v, struct vsr_view view)
@@ -115,7 +124,7 @@ static bool may_vote(const struct vsr *v, const struct wire_frame *f)
     if (superseded(v, f->log_view)) return false;
     if (!vsr_has_memory(v) && f->status != VSR_RECOVERING) return listed;
     if (!vsr_has_memory(v))
-        return listed && shared->may_found && !history_in_sight(v) &&
+        return listed && may_found(v) &&
                (shared->founders.count == 0 || roster_same_names(&shared->founders, &f->roster));
     if (vsr_config_cmp(f->log_view, v->log_view) < 0) return false;
     if (!listed && f->log_view.era != v->log_view.era) return false;
@@ -136,7 +145,8 @@ bool vsr_era_ours(const struct vsr *v)
 
 static bool voted(const struct vsr *v, uint32_t slot)
 {
-    return v->peers[slot].valid && vsr_view_cmp(v->peers[slot].view, v->view) == 0;
+    const struct vsr_peer *p = &v->peers[slot];
+    return p->valid && !p->excluded && vsr_view_cmp(p->view, v->view) == 0;
 }
 
 static bool has_our_history(const struct vsr *v, uint32_t slot)
@@ -187,7 +197,8 @@ static bool nothing_lost(const struct vsr *v)
         members += replica_in(v->votes & v->members, i) &&
                    vsr_config_cmp(v->peers[i].log_view, v->log_view) == 0;
     return vsr_has_memory(v) && roster_same_names(&v->roster, &v->proposal) &&
-           rules_nothing_lost(members, v->roster.count, v->roster.quorum) && !vsr_sealing(v);
+           rules_nothing_lost(members, v->roster.count, v->roster.quorum) && !vsr_sealing(v) &&
+           !v->loss_heard;
 }
 
 void vsr_era_start(struct vsr *v)
@@ -195,6 +206,13 @@ void vsr_era_start(struct vsr *v)
     DUN_ASSERT(vsr_era_ours(v));
     bool first = !vsr_has_memory(v),
          loss = v->from_seed ? rules_seed_needs_epoch() : !nothing_lost(v);
+    if (first && v->log_view.era == 0) {
+        if (!may_found(v)) return; /* a history has come in sight since the proposal */
+        if (v->shared->founding == VSR_FOUNDS_CLUSTER) {
+            v->shared->founded = (struct vsr_founded){v->proposal, v->view.era, true};
+            return;
+        }
+    }
     uint64_t known = loss ? vsr_view_known_commit(v) : v->log.head;
     v->lineage = (struct wire_lineage){v->log_view.era, known};
     vsr_config_enter(v, &v->proposal, v->view, (struct vsr_view){0, 0});
@@ -224,7 +242,7 @@ static uint64_t new_era(const struct vsr *v)
 /* Not from the view: an era without a loss keeps its history. */
 uint64_t vsr_era_began_ms(const struct vsr *v)
 {
-    return store_group_first_epoch(v->shared->store, v->group) >> VSR_ERA_LOW_BITS;
+    return vsr_era_ms(store_group_first_epoch(v->shared->store, v->group));
 }
 
 /* Fills in a member for each of @names, and returns the slots of those that we wait for.
@@ -309,7 +327,7 @@ void vsr_era_tick(struct vsr *v)
     vsr_era_count(v);
     bool founding = !vsr_has_memory(v);
     v->missing = 0;
-    if (founding ? !shared->may_found || history_in_sight(v) : vsr_era_has_quorum(v)) {
+    if (founding ? !may_found(v) : vsr_era_has_quorum(v)) {
         v->form_since_ms = 0;
         return;
     }
@@ -327,4 +345,40 @@ void vsr_era_tick(struct vsr *v)
     if (shared->now_ms - v->form_since_ms < VSR_FORM_SETTLE_MS + turn) return;
     if (vsr_promised(v) && shared->now_ms - v->era_ms < VSR_FORM_AGAIN_MS + turn) return;
     propose(v, &members);
+}
+
+/* ---- an epoch without an era: vsr_loss.c ---- */
+
+void vsr_era_answer_loss(struct vsr *v, struct vsr_peer *p)
+{
+    if (!p->found_loss || p->log_view.era != v->log_view.era || !vsr_is_primary(v) ||
+        p->epoch_op != 0 || !rules_loss_changes_epoch())
+        return;
+    struct store_op op = {.type = STORE_OP_EPOCH, .epoch.epoch = new_era(v)};
+    struct dun_buf b = {0};
+    store_op_encode(&op, &b);
+    struct dun_blob *blob = dun_blob_copy(b.data, b.len);
+    dun_buf_deinit(&b);
+    if (vsr_append(v, blob) == DUN_OK) { /* else with its next STATE */
+        p->epoch_op = v->log.head;
+        v->shared->reforms++;
+    }
+    dun_blob_unref(blob);
+}
+
+bool vsr_holds_loss(const struct vsr *v)
+{
+    const struct vsr_shared *shared = v->shared;
+    /* Release 0.2.0 gives no answer. */
+    if (v->loss == VSR_LOSS_TOLD || shared->beside_old_release || !rules_loss_changes_epoch())
+        return false;
+    if (v->loss == VSR_LOSS_NONE) /* then it may not have been compared yet */
+        return vsr_has_memory(v) && !vsr_era_lost(v) && !vsr_fenced(v) &&
+               (!vsr_works(v) || vsr_fetching(v));
+    /* If no quorum is left without those that differ, a new era follows, and that has an EPOCH. */
+    uint32_t left = 0;
+    for (uint32_t k = 0; k < v->roster.count; k++)
+        left += v->slots[k] != shared->replicas.self && !v->peers[v->slots[k]].found_loss &&
+                !seat_empty(v, k);
+    return left >= v->roster.quorum;
 }

@@ -6,7 +6,8 @@
  * (3) RECOVERING: no log, nothing acknowledged. Its view is a promise to enter no lower one. It
  *     is also a vote without memory, which only the peer that proposed this view may count.
  * (4) Under one id the view never goes down, and memory is never given up: commit does not go down
- *     and RECOVERING is never entered again. A peer that has to forget takes a new id.
+ *     and RECOVERING is never entered again. A peer that has to forget takes a new id. Only a vote
+ *     for a founding is void when another founding has won.
  * (5) roster is that of log_view. view has another configuration only as a vote for a new era. */
 #ifndef DUN_CLUSTER_VSR_VSR_INTERNAL_H
 #define DUN_CLUSTER_VSR_VSR_INTERNAL_H
@@ -35,14 +36,18 @@ enum {
     VSR_STEP_OPS = 4096,            /* applied in one call; the rest follows in the next ones */
     VSR_UNCOMMITTED_MAX = 4 * DUN_INFLIGHT_MAX, /* a new view may refill the pipeline */
     VSR_RECOVERING_MS = 500, /* no group is handed to a voter that was recovering so lately */
-    VSR_ERA_LOW_BITS = 18,   /* an era is a time in milliseconds, followed by so many random bits */
+    VSR_FOUNDERS_MS = 1000,  /* the first primaries have so long to learn of the founding */
 };
 
 /* The last STATE of a replica under its newest boot, and what it acknowledged. */
 struct vsr_peer {
     bool valid;
-    bool would_vote, works, seed; /* as in wire_frame */
-    bool named;                   /* among the members of its log_view, by its last ROSTER */
+    bool would_vote, works, seed, clock_unsure, found_loss; /* as in wire_frame */
+    /* See vsr_loss.c. */
+    bool differs;  /* its log is no part of ours, so it gets none of ours */
+    bool excluded; /* and ours is the one that counts, so it has no vote */
+    uint32_t head_mark;
+    bool named; /* among the members of its log_view, by its last ROSTER */
     enum vsr_status status;
     uint64_t ack;   /* primary: it acknowledged everything up to here in this view; 0 = nothing */
     uint64_t floor; /* primary: commit when the view started; flow control before the first ack */
@@ -52,6 +57,10 @@ struct vsr_peer {
     uint64_t progress_ms;
     struct vsr_view view, log_view, start_view;
     uint64_t head, commit, start_op;
+    uint64_t clock_ms;
+    uint64_t early_op; /* of a GET_STATE that came before its first STATE; 0: none */
+    struct vsr_view early_view;
+    uint64_t epoch_op;           /* primary: the EPOCH that answers its found_loss; 0: none */
     uint64_t state_ms;           /* when that STATE arrived */
     uint64_t echo_ms;            /* it was sent after this time, by our clock */
     uint64_t order;              /* of its packet */
@@ -74,6 +83,7 @@ struct vsr_fetch {
     uint64_t target;                /* head to reach */
     struct vsr_log stage;           /* what was fetched so far; it follows the part we keep */
     uint64_t source_commit, source_clock_ms;
+    bool source_clock_unsure;
     bool snapshot;       /* the group's stream has ended; the stage goes on from snap_op */
     uint64_t asked_head; /* of our log, when we last asked */
     uint64_t snap_op;
@@ -97,10 +107,16 @@ struct vsr_foreign {
     bool given_up; /* it has gone on from ours, or without our id */
 };
 
+enum vsr_loss {
+    VSR_LOSS_NONE,
+    VSR_LOSS_FOUND, /* the group stands still; see vsr_loss.c */
+    VSR_LOSS_TOLD   /* and its epoch has changed since */
+};
+
 /* The state that the journal has. */
 struct vsr_noted {
     struct vsr_view view, log_view;
-    bool seed;
+    bool seed, loss;
 };
 
 /* Each flush visits every group, so the fields that it reads come first, here and in vsr_peer. */
@@ -113,8 +129,11 @@ struct vsr {
     bool sealing;                  /* primary: the log ends in a SEAL that is not committed */
     bool silent;                   /* only for the fault leaver_stops_early */
     struct dun_blob *seal;         /* applied in this call; see vsr_seal_finish() */
+    bool fenced;                   /* since it entered its configuration; see vsr_fenced() */
+    bool loss_heard;               /* of another peer, likewise; the next era then has an EPOCH */
     bool state_due, ack_due;
     enum vsr_status status;
+    enum vsr_loss loss;
     struct vsr_view view;
     struct vsr_log log;
     uint64_t commit;
@@ -125,6 +144,8 @@ struct vsr {
     uint64_t start_op;          /* and its head; 0,0 when not known */
     /* The group's clock (vsr_clock.c): clock_ms when ours showed clock_at_ms. */
     uint64_t clock_ms, clock_at_ms, clock_slew_ms;
+    bool clock_unsure; /* it may lack the time in which the cluster was down, */
+    uint64_t down_ms;  /* which is this long by our wall clock */
     uint64_t entry_ms; /* time of the newest entry */
     struct roster roster;
     struct wire_lineage lineage; /* of log_view.era */
@@ -175,6 +196,31 @@ static inline bool vsr_promised(const struct vsr *v)
     return vsr_config_cmp(v->view, v->log_view) != 0;
 }
 
+/* Is @view in the configuration that the cluster was founded with? */
+static inline bool vsr_is_first_config(const struct vsr_shared *shared, struct vsr_view view)
+{
+    return view.era == shared->cluster.hi && vsr_view_config(view) == 1;
+}
+
+/* Is @view, of a peer without state, a vote for a founding that has lost against our cluster's? That
+ * founding needs the vote of ours' founder, who has state and refuses. */
+static inline bool vsr_vote_is_void(struct vsr_view view)
+{
+    return vsr_view_config(view) == 1 && rules_founding_vote_is_void();
+}
+
+/* May the group still enter the first view of its cluster? */
+static inline bool vsr_may_begin(const struct vsr *v)
+{
+    return !vsr_has_memory(v) &&
+           (v->view.era <= v->shared->cluster.hi || vsr_vote_is_void(v->view));
+}
+
+static inline bool vsr_fenced(const struct vsr *v)
+{
+    return v->fenced && vsr_is_fenced(v->shared) && !vsr_promised(v);
+}
+
 /* Our own configuration is over, so meanwhile our log stands still. */
 static inline bool vsr_copying(const struct vsr *v)
 {
@@ -193,6 +239,9 @@ static inline uint32_t vsr_primary_of(const struct vsr *v, struct vsr_view view)
 static inline bool vsr_peer_is_out(const struct vsr *v, uint32_t slot)
 {
     const struct vsr_peer *p = &v->peers[slot];
+    if (p->status == VSR_RECOVERING && vsr_is_first_config(v->shared, v->view) &&
+        vsr_waited_ms(v->shared, v->entered_ms) < VSR_FOUNDERS_MS)
+        return false;
     return p->valid && (p->status == VSR_RECOVERING || p->view.era > v->view.era);
 }
 
@@ -273,7 +322,11 @@ dun_err vsr_entries_valid(const struct wire_frame *f) DUN_MUST_USE;
 /* vsr_clock.c */
 void vsr_clock_entry(struct vsr *v, uint64_t time_ms);  /* an entry of @time_ms is in our log */
 void vsr_clock_follow(struct vsr *v, uint64_t time_ms); /* the primary's clock shows @time_ms */
-uint64_t vsr_clock_stamp(struct vsr *v);                /* primary: time of a new entry */
+uint64_t vsr_clock_guess(const struct vsr *v);          /* with the downtime that we believe in */
+void vsr_clock_heard(struct vsr *v, const struct wire_frame *f);       /* a STATE of the primary */
+void vsr_clock_copied(struct vsr *v, uint64_t source_ms, bool unsure); /* a fetch has ended */
+void vsr_clock_settle(struct vsr *v); /* primary: adds the downtime, if enough peers have said it */
+uint64_t vsr_clock_stamp(struct vsr *v); /* primary: time of a new entry */
 
 /* vsr_view_change.c */
 void vsr_view_change(struct vsr *v, struct vsr_view to, const char *why);
@@ -311,6 +364,13 @@ void vsr_copy_try(struct vsr *v);
 /* We hold the log of a source with these views. */
 void vsr_copy_enter(struct vsr *v, struct vsr_view log_view, struct vsr_view source_view);
 
+/* vsr_loss.c */
+uint32_t vsr_loss_mark(const struct vsr *v, uint64_t op); /* 0: we no longer have that operation */
+void vsr_loss_found(struct vsr *v, uint32_t from);
+/* Any STATE. true: one of the two differs, so the rest of it does not count. */
+bool vsr_loss_heard(struct vsr *v, uint32_t from, const struct wire_frame *f);
+void vsr_loss_answer(const struct vsr *v, uint32_t to, struct wire_frame *f); /* into our STATE */
+
 /* vsr_era.c */
 bool vsr_era_has_quorum(const struct vsr *v); /* we hear a quorum of those that are left */
 bool vsr_era_would_vote(const struct vsr *v);
@@ -319,6 +379,7 @@ void vsr_era_vote(struct vsr *v, const struct wire_frame *proposal);
 void vsr_era_count(struct vsr *v);
 void vsr_era_start(struct vsr *v); /* we hold the best log */
 void vsr_era_tick(struct vsr *v);
+void vsr_era_answer_loss(struct vsr *v, struct vsr_peer *p); /* by an EPOCH, if it has found one */
 
 /* vsr_transfer.c */
 /* @kept  our log up to here is a part of the log to fetch */
@@ -327,6 +388,7 @@ void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uin
 void vsr_fetch_stop(struct vsr *v);
 void vsr_fetch_tick(struct vsr *v);
 void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f);
+void vsr_answer_early_request(struct vsr *v, uint32_t from); /* see vsr_peer.early_op */
 dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame *f) DUN_MUST_USE;
 void vsr_recv_chunk(struct vsr *v, uint32_t from, const struct wire_frame *f);
 void vsr_snapshots_drop(

@@ -21,6 +21,7 @@ void vsr_log_reset(struct vsr_log *l, uint64_t head)
     if (l->first != 0) vsr_log_truncate(l, l->first - 1);
     l->first = head + 1;
     l->head = head;
+    l->before_ms = 0;
     DUN_ASSERT(l->bytes == 0);
 }
 
@@ -101,6 +102,7 @@ void vsr_log_truncate(struct vsr_log *l, uint64_t head)
 void vsr_log_drop_front(struct vsr_log *l, uint64_t first)
 {
     DUN_ASSERT(first <= l->head + 1);
+    if (first > l->first) l->before_ms = vsr_log_at(l, first - 1)->time_ms;
     for (; l->first < first; l->first++)
         release(l, l->first);
     fit(l);

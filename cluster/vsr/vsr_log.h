@@ -20,9 +20,10 @@ struct vsr_log {
     struct vsr_entry *slots;
     uint32_t capacity; /* 0 or a power of two */
     uint64_t first, head;
-    uint64_t cut_to; /* the lowest head that a truncation has left since its user set this */
-    uint64_t bytes;  /* the cost of the operations held */
-    uint64_t *total; /* if not NULL, a sum over several logs that includes @bytes */
+    uint64_t before_ms; /* the time of the operation before @first; 0: not known */
+    uint64_t cut_to;    /* the lowest head that a truncation has left since its user set this */
+    uint64_t bytes;     /* the cost of the operations held */
+    uint64_t *total;    /* if not NULL, a sum over several logs that includes @bytes */
 };
 
 /* Makes it empty with @head as the last operation before the window. */

@@ -147,8 +147,7 @@ static void primary_flush(struct vsr *v)
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         struct vsr_peer *p = &v->peers[i];
         if (i == shared->replicas.self || !shared->fresh[i]) continue;
-        if (p->valid && p->status == VSR_RECOVERING) continue;
-        if (!p->valid && !replica_in(v->members, i)) continue;
+        if (!p->valid || p->status == VSR_RECOVERING || p->differs) continue; /* see vsr_loss.c */
         if (p->sent == acked(p)) p->progress_ms = shared->now_ms;
         while (prepare_some(v, i))
             continue;

@@ -75,7 +75,7 @@ bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot)
     DUN_ASSERT(vsr_is_primary(v));
     const struct vsr_peer *p = &v->peers[slot];
     if (slot == v->shared->replicas.self) return true;
-    return v->shared->usable[slot] && p->valid && p->status == VSR_NORMAL &&
+    return v->shared->usable[slot] && p->valid && !p->differs && p->status == VSR_NORMAL &&
            vsr_view_cmp(p->view, v->view) == 0 && v->log.head - p->ack < v->shared->max_inflight;
 }
 
@@ -189,6 +189,8 @@ void vsr_config_enter(struct vsr *v, const struct roster *roster, struct vsr_vie
     vsr_members_set(v, roster);
     v->offer = (struct vsr_offer){0};
     v->foreign = (struct vsr_foreign){0};
+    v->fenced = v->loss_heard = false;
+    v->stranded_ms = 0;
     v->shared->has_view = true;
     v->shared->seals++;
     dun_log(v->shared->log, DUN_LOG_DEBUG, "configuration group=%u era=%llu number=%llu voters=%s",

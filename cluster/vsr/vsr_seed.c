@@ -28,8 +28,8 @@ static void drop_seed(struct vsr *v)
     v->lineage = (struct wire_lineage){0, 0};
     v->offer = (struct vsr_offer){0};
     v->foreign = (struct vsr_foreign){0};
-    v->commit = v->decided = v->clock_ms = v->entry_ms = 0;
-    v->seed = false;
+    v->commit = v->decided = v->clock_ms = v->entry_ms = v->down_ms = 0;
+    v->seed = v->clock_unsure = false;
     vsr_log_reset(&v->log, 0);
     vsr_members_set(v, &(struct roster){0});
     vsr_enter(v, VSR_RECOVERING);
@@ -101,5 +101,5 @@ void vsr_seed_tick(struct vsr *v)
 uint32_t vsr_stranded_seed(const struct vsr *v)
 {
     bool lasts = v->stranded_ms != 0 && vsr_waited_ms(v->shared, v->stranded_ms) >= STRANDED_MS;
-    return lasts ? v->stranded : REPLICA_NONE;
+    return lasts && !vsr_promised(v) ? v->stranded : REPLICA_NONE;
 }

@@ -174,6 +174,11 @@ void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f
         return;
     }
     if (f->first_op == 0 || !vsr_settled(v)) return;
+    if (!v->peers[from].valid) { /* its log has to be compared first, and its STATE follows */
+        v->peers[from].early_op = f->first_op;
+        v->peers[from].early_view = f->view;
+        return;
+    }
     /* A peer without state would have to apply all of a long log, even what has been trimmed. */
     bool long_log = f->first_op == 1 && v->commit > VSR_STEP_OPS;
     if (f->first_op < v->log.first || long_log) {
@@ -186,6 +191,16 @@ void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f
         (void)give_log(v, from, f->first_op); /* our PREPAREs bring it the rest */
     else
         give_log_ahead(v, from, f->first_op);
+}
+
+void vsr_answer_early_request(struct vsr *v, uint32_t from)
+{
+    struct vsr_peer *p = &v->peers[from];
+    struct wire_frame f;
+    f.view = p->early_view;
+    f.first_op = p->early_op;
+    p->early_op = 0;
+    vsr_recv_get_state(v, from, &f);
 }
 
 /* ---- the taking side ---- */
@@ -208,6 +223,7 @@ static bool answers(struct vsr *v, uint32_t from, const struct wire_frame *f)
     }
     t->source_commit = f->commit;
     t->source_clock_ms = f->clock_ms;
+    t->source_clock_unsure = f->clock_unsure;
     return true;
 }
 
@@ -221,6 +237,7 @@ static void take_snapshot(struct vsr *v)
     v->commit = v->decided = t->snap_op;
     vsr_clock_entry(v, store_group_clock(v->shared->store, v->group));
     vsr_log_reset(&v->log, t->snap_op);
+    v->log.before_ms = store_group_clock(v->shared->store, v->group);
     v->shared->snapshots_in++;
     vsr_resync(v);
 }
@@ -242,11 +259,17 @@ static void finish(struct vsr *v)
     DUN_ASSERT(v->fetch.kind != VSR_FETCH_NONE);
     DUN_ASSERT(v->fetch.stage.head >= v->fetch.target);
     struct vsr_fetch *t = &v->fetch;
-    if (t->snapshot && !overtaken(v, t->snap_op)) take_snapshot(v);
+    bool installs = t->snapshot && !overtaken(v, t->snap_op);
+    if (installs && t->log_view.era == v->log_view.era && rules_logs_are_compared() &&
+        store_stream_in_contradicts(v->stream_in->reader, v->group)) {
+        vsr_loss_found(v, t->peer);
+        return;
+    }
+    if (installs) take_snapshot(v);
     take_entries(v);
     vsr_stream_in_drop(v);
     /* The last entry may be hours old, and no STATE of the primary may have reached us. */
-    if (t->source_clock_ms > vsr_clock(v)) vsr_clock_follow(v, t->source_clock_ms);
+    vsr_clock_copied(v, t->source_clock_ms, t->source_clock_unsure);
     enum vsr_fetch_kind kind = t->kind;
     struct vsr_view view = t->view, log_view = t->log_view;
     uint64_t source_commit = t->source_commit;

@@ -42,7 +42,7 @@ void vsr_view_next(struct vsr *v, const char *why)
 static bool is_vote(const struct vsr *v, uint32_t slot)
 {
     const struct vsr_peer *p = &v->peers[slot];
-    return replica_in(v->members, slot) && p->valid && p->status != VSR_NORMAL &&
+    return replica_in(v->members, slot) && p->valid && !p->excluded && p->status != VSR_NORMAL &&
            vsr_view_cmp(p->view, v->view) == 0;
 }
 
@@ -64,18 +64,11 @@ static uint32_t best_log(const struct vsr *v)
     return best;
 }
 
-/* Every later log contains what a live voter has committed. If a peer's log does not, that peer is
- * broken, or we are. The only safe way out is to start again without memory. */
+/* Every later log contains what a live voter has committed, unless some peer was rolled back. */
 static bool diverged(struct vsr *v, uint32_t from, uint64_t head)
 {
-    if (v->commit <= head) return false;
-    dun_log(v->shared->log, DUN_LOG_ERROR,
-            "history_differs group=%u peer=%s committed=%llu its_head=%llu remedy=\"this peer "
-            "starts again with the others' history, and sets its files aside\"",
-            v->group, v->shared->replicas.names[from], (unsigned long long)v->commit,
-            (unsigned long long)head);
-    v->shared->diverged = true;
-    return true;
+    if (v->commit > head) vsr_loss_found(v, from);
+    return v->commit > head;
 }
 
 /* Up to which operation does our log agree with one that reached @start_op in view @start_view? If
@@ -177,11 +170,12 @@ void vsr_view_lead(struct vsr *v)
 {
     for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         struct vsr_peer *p = &v->peers[i];
-        p->ack = 0;
+        p->ack = p->epoch_op = 0;
         p->sent = p->floor = v->commit;
         p->commit_sent = v->commit;
         p->progress_ms = v->shared->now_ms;
     }
+    vsr_clock_settle(v);
     v->sealing = vsr_sealing(v);
     vsr_view_led(v);
 }
@@ -231,7 +225,11 @@ void vsr_view_join(struct vsr *v, uint32_t from)
     DUN_ASSERT(p->valid && vsr_view_cmp(p->view, v->view) == 0);
     if (diverged(v, from, p->start_view.era != 0 ? p->start_op : p->head)) return;
     uint64_t ours = p->start_view.era != 0 ? own_part(v, p->start_view, p->start_op) : v->commit;
-    if (ours == p->start_op && p->start_view.era != 0) {
+    /* Nobody has compared our uncommitted operations, and their view may have started twice. */
+    if (p->head_mark != 0 && (p->head != ours || p->head_mark != vsr_loss_mark(v, ours)))
+        ours = v->commit;
+    /* A log that began in another view may differ from ours. @from compares them before it answers. */
+    if (ours == p->start_op && vsr_view_cmp(p->start_view, v->log_view) == 0) {
         vsr_log_truncate(&v->log, ours);
         vsr_view_enter(v, v->view, p->start_view, p->start_op);
         vsr_backup_commit(v, p->commit);

@@ -113,6 +113,13 @@ static void note_spare(const struct notes *n)
                  spare == 1 ? "" : "s");
 }
 
+/* Release 0.2.0 does not, and means by "upgraded" the upgrade from 0.1.0. */
+static bool reports_ids(struct dun_slice cluster)
+{
+    struct json_member m;
+    return json_find(cluster, "id", &m);
+}
+
 static void note_progress(const struct notes *n)
 {
     if (is_true(n->cluster, "changing"))
@@ -124,6 +131,31 @@ static void note_progress(const struct notes *n)
                  "run release 0.2.0 on all peers, then dunlin cluster upgrade; a later release "
                  "cannot join before that",
                  "the cluster is not upgraded, so its voters cannot change");
+    else if (reports_ids(n->cluster) && member(n->cluster, "id").len == 0 &&
+             number(n->cluster, "spare") >= 0)
+        add_note(n, DOCTOR_WARN, "upgrade",
+                 "run dunlin cluster upgrade, once all peers have this release and you will not go "
+                 "back",
+                 "the cluster has no id yet, so it cannot tell another one from its own");
+}
+
+static void note_other_history(const struct notes *n, struct dun_slice name,
+                               struct dun_slice report)
+{
+    struct dun_slice rival = member(report, "two_clusters"),
+                     other = member(report, "other_cluster");
+    struct dun_slice text = member(other, "description"), advice = member(other, "remedy");
+    char remedy[512] = "stop all peers of the side that is to go; if they are to join the other, "
+                       "run dunlin store reset on each data directory, and start them again";
+    if (advice.len > 0)
+        (void)snprintf(remedy, sizeof remedy, "%.*s", (int)advice.len, (const char *)advice.data);
+    if (other.len > 0)
+        add_note(n, rival.len > 0 || !is_true(report, "ready") ? DOCTOR_FAIL : DOCTOR_WARN,
+                 rival.len > 0 ? "two_clusters" : "other_cluster", remedy, "%.*s: %.*s",
+                 (int)name.len, (const char *)name.data, (int)text.len, (const char *)text.data);
+    else if (rival.len > 0)
+        add_note(n, DOCTOR_FAIL, "two_clusters", remedy, "%.*s and %.*s have different histories",
+                 (int)name.len, (const char *)name.data, (int)rival.len, (const char *)rival.data);
 }
 
 /* Appends the peers of the list @key whose file differs to @differ. */
@@ -134,13 +166,8 @@ static void note_peers(const struct notes *n, const char *key, struct dun_buf *d
     struct json_member peer;
     if (list.len == 0 || json_array(list, &it) != DUN_OK) return;
     while (json_next_item(&it, &peer)) {
-        struct dun_slice name = member(peer.value, "name"), report = member(peer.value, "report"),
-                         other = member(report, "two_clusters");
-        if (other.len > 0)
-            add_note(n, DOCTOR_FAIL, "two_clusters",
-                     "stop all peers of the cluster that is to go, then start them again",
-                     "%.*s and %.*s have unrelated histories", (int)name.len,
-                     (const char *)name.data, (int)other.len, (const char *)other.data);
+        struct dun_slice name = member(peer.value, "name"), report = member(peer.value, "report");
+        note_other_history(n, name, report);
         long long aside = number(member(report, "disk"), "aside");
         if (aside > 0)
             add_note(n, DOCTOR_WARN, "set_aside", "see dunlin store list, on that host",
@@ -208,7 +235,8 @@ static void note_edges(const struct notes *n)
 bool cluster_is_unupgraded(struct dun_slice status)
 {
     struct dun_slice cluster = member(status, "cluster");
-    return cluster.len > 0 && !is_true(cluster, "upgraded") && number(cluster, "spare") >= 0;
+    return cluster.len > 0 && !reports_ids(cluster) && !is_true(cluster, "upgraded") &&
+           number(cluster, "spare") >= 0;
 }
 
 void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)
@@ -225,8 +253,8 @@ void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)
     note_peers(&n, "others", &differ);
     if (differ.len > 0)
         add_note(&n, DOCTOR_WARN, "file_differs",
-                 "write that list into voters and reload, once it has an odd number; it counts if "
-                 "all peers stop",
+                 "if the file is right, run dunlin voters set with its names; else write the "
+                 "running ones into voters and reload, once they are an odd number",
                  "%.*s %s other voters configured than the running %s", (int)differ.len,
                  (const char *)differ.data, memchr(differ.data, ',', differ.len) ? "have" : "has",
                  n.names);

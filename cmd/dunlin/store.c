@@ -32,12 +32,15 @@ static const struct {
 
 static void print_text(const struct journal_report *r, const char *id, const struct store_stats *s)
 {
+    char cluster[DUN_ID_TEXT_SIZE];
     printf("state      %s: %s\n", verdicts[r->verdict].word, verdicts[r->verdict].meaning);
     if (r->verdict == JOURNAL_DAMAGED)
         printf("damage     %s at offset %" PRIu64 ": %s\n", r->file, r->offset, r->why);
     if (r->verdict == JOURNAL_EMPTY) return;
     if (r->end.batch != 0)
         printf("peer       %s, id %s\nformat     %u\n", r->end.name, id, r->format);
+    if (!dun_id_is_none(r->end.cluster))
+        printf("cluster    %s\n", dun_id_text(r->end.cluster, cluster));
     printf("log        %u files, %" PRIu64 " bytes%s\n", r->segments, r->log_bytes,
            r->torn ? ", and an unfinished write that was never acknowledged" : "");
     printf("snapshots  %u files, %" PRIu64 " bytes\n", r->snapshots, r->snapshot_bytes);
@@ -48,6 +51,7 @@ static void print_text(const struct journal_report *r, const char *id, const str
 
 static void print_json(const struct journal_report *r, const char *id, const struct store_stats *s)
 {
+    char cluster[DUN_ID_TEXT_SIZE];
     struct dun_buf b = {0};
     struct json_obj o = json_obj_begin(&b);
     json_obj_str(&o, "state", verdicts[r->verdict].word);
@@ -60,6 +64,7 @@ static void print_json(const struct journal_report *r, const char *id, const str
     }
     json_obj_str(&o, "name", r->end.batch != 0 ? r->end.name : NULL);
     json_obj_str(&o, "id", r->end.batch != 0 ? id : NULL);
+    json_obj_text(&o, "cluster", dun_slice_str(dun_id_text(r->end.cluster, cluster)));
     json_obj_u64_always(&o, "format", r->format);
     json_obj_bool_always(&o, "torn", r->torn);
     json_obj_u64_always(&o, "segments", r->segments);
@@ -76,7 +81,7 @@ static void print_json(const struct journal_report *r, const char *id, const str
 
 static int check(struct directory *d, struct store *store, bool json)
 {
-    char why[512], id[33];
+    char why[512], id[DUN_ID_TEXT_SIZE];
     struct journal *j = NULL;
     struct journal_report report;
     struct store_stats stats;
@@ -85,8 +90,7 @@ static int check(struct directory *d, struct store *store, bool json)
         return args_fail(EXIT_SYSTEM, "%s", why);
     journal_destroy(j);
     store_stats(store, &stats);
-    (void)snprintf(id, sizeof id, "%016" PRIx64 "%016" PRIx64, report.end.id.hi, report.end.id.lo);
-    (json ? print_json : print_text)(&report, id, &stats);
+    (json ? print_json : print_text)(&report, dun_id_text(report.end.id, id), &stats);
     return report.verdict == JOURNAL_DAMAGED || report.verdict == JOURNAL_EMPTY ? EXIT_REFUSED
                                                                                 : EXIT_FINE;
 }
@@ -183,6 +187,7 @@ static int run_action(const char *action, char *path, bool json)
                                   : store_check_backup(path, json);
     if (strcmp(action, "salvage") == 0) return read_directory(path, true, json);
     if (strcmp(action, "accept") == 0) return store_accept(path);
+    if (strcmp(action, "reset") == 0) return store_reset_directory(path);
     if (strcmp(action, "list") == 0) return list_sets(path, json);
     if (strcmp(action, "remove") == 0) return remove_set(path);
     return args_fail(EXIT_USAGE, "unknown action \"%s\"; see dunlin store --help", action);
@@ -202,6 +207,7 @@ int dunlin_store(int argc, char **argv)
             "restore DIR FILE   fills the directory of a stopped peer from a backup\n"
             "accept DIR         lets the next start go on from files that are damaged, copied\n"
             "                   from an earlier time, or another peer's\n"
+            "reset DIR          sets the files of a stopped peer aside, so that it starts empty\n"
             "check DIR          verifies every checksum, and says what a stopped peer would do\n"
             "check FILE         verifies a backup, and writes nothing\n"
             "list DIR           lists the sets of files that the peer has set aside\n"

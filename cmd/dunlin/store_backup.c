@@ -209,3 +209,20 @@ int store_accept(const char *dir)
     directory_close(d);
     return status;
 }
+
+int store_reset_directory(const char *dir)
+{
+    char why[512], aside[ASIDE_NAME_SIZE];
+    struct directory *d = NULL;
+    int status = EXIT_FINE;
+    if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
+        return args_fail(EXIT_SYSTEM, "%s", why);
+    if (backup_reset(d, aside) == 0)
+        printf("The files are now in %s/%s. The peer starts empty.\n", dir, aside);
+    else if (errno == ENOENT)
+        printf("%s has no files of a peer, so the peer starts empty.\n", dir);
+    else
+        status = fail_on(dir);
+    directory_close(d);
+    return status;
+}

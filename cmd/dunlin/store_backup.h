@@ -1,4 +1,4 @@
-/* cmd/dunlin/store_backup.h: `dunlin store backup`, `restore`, `accept`, and `check` of a backup.
+/* cmd/dunlin/store_backup.h: `dunlin store backup`, `restore`, `accept`, `reset`, and `check` of a backup.
  * @file is "-" for standard output or input. All return the exit status. */
 #ifndef DUN_CMD_DUNLIN_STORE_BACKUP_H
 #define DUN_CMD_DUNLIN_STORE_BACKUP_H
@@ -9,5 +9,6 @@ int store_backup(const char *dir, const char *file);
 int store_check_backup(const char *file, bool json);
 int store_restore(const char *dir, const char *file, bool replace);
 int store_accept(const char *dir);
+int store_reset_directory(const char *dir);
 
 #endif

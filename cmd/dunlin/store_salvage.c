@@ -12,7 +12,7 @@
 
 struct lines {
     struct dun_buf text;
-    uint64_t count;
+    uint64_t count, with_offset;
 };
 
 /* Of @m only the time, the offset (0: not known), the data and the tags are read. */
@@ -35,6 +35,7 @@ static void add_line(struct lines *to, struct dun_slice channel, const struct st
     json_obj_end(&o);
     dun_buf_byte(&to->text, '\n');
     to->count++;
+    to->with_offset += m->seq != 0;
 }
 
 static void print_lines(struct lines *lines)
@@ -43,10 +44,11 @@ static void print_lines(struct lines *lines)
     lines->text.len = 0; /* main() reports a failed write */
 }
 
-static void keep_left_out(void *lines, uint64_t time_ms, const struct store_op *op)
+static void keep_left_out(void *lines, uint64_t time_ms, uint64_t seq, const struct store_op *op)
 {
     if (op->type != STORE_OP_PUBLISH) return;
-    struct store_msg m = {.time_ms = time_ms, .data = op->publish.data, .tags = op->publish.tags};
+    struct store_msg m = {
+        .seq = seq, .time_ms = time_ms, .data = op->publish.data, .tags = op->publish.tags};
     add_line(lines, op->publish.channel, &m);
 }
 
@@ -74,11 +76,11 @@ int store_salvage(struct directory *d, const char *path, struct store *store)
             store_each_message(store, group, print_message, &placed);
         print_lines(&left_out);
         (void)fprintf(stderr, "%" PRIu64 " messages with their offsets, and %" PRIu64 " without\n",
-                      placed.count, left_out.count);
+                      placed.count + left_out.with_offset, left_out.count - left_out.with_offset);
         if (report.verdict == JOURNAL_DAMAGED)
             (void)fprintf(stderr,
                           "%s is damaged at offset %" PRIu64
-                          "; what was in the damaged part is missing, and of a snapshot all is\n",
+                          "; what was in the damaged part is missing\n",
                           report.file, report.offset);
     }
     journal_destroy(j);

@@ -62,7 +62,8 @@ static void on_name_taken(void *ctx, const char *addr)
     struct app *a = ctx;
     dun_log(&a->log, DUN_LOG_ERROR,
             "name_taken name=%s at=%s why=\"a live peer there has this name\" remedy=\"if it "
-            "replaced this one, leave this one off; else give each peer its own --name\"",
+            "replaced this one, leave this one off; else correct join, or give each peer its own "
+            "--name\"",
             a->config.name, addr);
     _exit(EXIT_CONFIG); /* nothing of ours may go on beside the other */
 }

@@ -172,6 +172,7 @@ dun_e2e_test(openapi 1800 LOAD 4)
 # User-mode Linux.
 dun_e2e_test(idle_memory 400 LOAD 4)
 dun_e2e_test(strangers 300 LOAD 4)
+dun_e2e_test(identity 300 GATE asan FULL tsan)
 dun_e2e_test(join 200)
 dun_e2e_test(names 200)
 dun_e2e_test(tickets 200)

@@ -79,7 +79,8 @@ static void build(struct builder *b, enum step step, struct fuzz_in in)
         size_t start = journal_record_begin(&b->bytes, type);
         if (step == STEP_END)
             journal_end_write(&b->bytes,
-                              &(struct journal_end){++b->batch, id, in.len == 0, 1, GROUPS, "n1"});
+                              &(struct journal_end){
+                                  ++b->batch, id, in.len == 0, 1, GROUPS, "n1", {b->batch % 2, 0}});
         else
             dun_buf_slice(&b->bytes, fuzz_rest(&in));
         journal_record_end(&b->bytes, start, &b->chain);
@@ -91,6 +92,12 @@ static void build(struct builder *b, enum step step, struct fuzz_in in)
         begin_file(b, (struct journal_file){JOURNAL_SNAPSHOT, fuzz_u8(&in) % 3, 1 + in.len, false});
     if (step == STEP_PROMISE) write_promise(b);
     if (step == STEP_DAMAGE) damage(b, in);
+}
+
+static void read_left_out(void *ctx, uint64_t time_ms, uint64_t seq, const struct store_op *op)
+{
+    (void)ctx, (void)time_ms, (void)seq;
+    if (op->type == STORE_OP_PUBLISH) fuzz_read(op->publish.data);
 }
 
 /* false: the files or the state of a group are refused. */
@@ -110,8 +117,12 @@ static bool start(struct memory_disk *disk, enum journal_verdict *verdict, uint6
                              .group_count = GROUPS};
     dun_err e = store_create(&nc.store, &sc);
     DUN_ASSERT(e == DUN_OK);
-    struct journal_config c = {
-        .store = nc.store, .name = "n1", .id = {3, 4}, .always = true, .wall_ms = 2000};
+    struct journal_config c = {.store = nc.store,
+                               .name = "n1",
+                               .id = {3, 4},
+                               .always = true,
+                               .wall_ms = 2000,
+                               .left_out = read_left_out};
     struct journal_reader reader = memory_disk_reader(disk);
     struct journal_report report;
     struct node *node = NULL;

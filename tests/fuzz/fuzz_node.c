@@ -36,7 +36,7 @@ static void note(struct node_event ev, uint64_t now_ms)
     e->ev = ev;
     e->bytes = NULL;
     if (ev.type == NODE_EV_PACKET) {
-        struct mp_reader r = mp_reader(ev.packet.bytes);
+        struct mp_reader r = mp_reader(net_body(ev.packet.bytes));
         struct wire_header h;
         e->bytes = dun_blob_copy(ev.packet.bytes.data, ev.packet.bytes.len);
         e->ev.packet.bytes = dun_blob_slice(e->bytes);
@@ -144,7 +144,11 @@ static void replay(struct peer *p)
 static void packet(struct peer *p, enum node_plane plane, uint32_t from, struct dun_slice bytes)
 {
     struct node_event ev = {.type = NODE_EV_PACKET};
-    struct dun_slice copy = fuzz_copy(bytes);
+    struct dun_buf labelled = {0};
+    if (!label_is_there(bytes)) net_write_label(p->t, 0, &labelled);
+    dun_buf_slice(&labelled, bytes);
+    struct dun_slice copy = fuzz_copy(dun_buf_view(&labelled));
+    dun_buf_deinit(&labelled);
     ev.packet.plane = plane;
     ev.packet.from_name = net_names[from];
     ev.packet.from_boot = p->boots[from];
@@ -271,6 +275,11 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
         f->entries[i] = (struct wire_entry){near(in, 1700000000000u), dun_buf_view(&op)};
     f->would_vote = (f->err & 1) != 0;
     f->works = (f->err & 2) != 0;
+    f->clock_unsure = (f->err & 8) != 0;
+    f->differs = f->err == -255;
+    f->found_loss = f->err == -254;
+    f->loss_told = f->err == -253;
+    f->commit_mark = f->head_mark = f->err == -252;
     f->lineage = (struct wire_lineage){(f->err & 4) != 0 ? g.log_era : 0, f->commit};
     for (uint32_t k = 0; f->type >= WIRE_ROSTER && k < 4; k++) {
         uint8_t d = fuzz_u8(in);

@@ -10,7 +10,8 @@
  * (6) Default profile: the epoch never moves, also when channels are dropped, and ops go on in one
  *     history.
  * (7) Equal commit numbers (after a loss: of one view) mean equal digests.
- * (8) Within a life a peer's view never goes down, and under one id it never gives up memory.
+ * (8) Within a life a peer's view never goes down, and under one id it never gives up memory. Only
+ *     its vote for a founding that has lost is void.
  * (9) A peer that reads its groups reports exactly what they apply. */
 #include "sim.h"
 
@@ -348,7 +349,9 @@ static void check_life(struct sim *s, struct sim_peer *p, uint32_t group,
     if (p->journal != NULL && !p->was_normal[group] && now->status == VSR_RECOVERING)
         p->had[group] = *now;
     const struct node_group *had = &p->had[group];
-    if (now->era < had->era || (now->era == had->era && now->view < had->view))
+    bool void_vote = had->status == VSR_RECOVERING && now->status != VSR_RECOVERING &&
+                     had->view >> VSR_VIEW_NUMBER_BITS == 1;
+    if (!void_vote && (now->era < had->era || (now->era == had->era && now->view < had->view)))
         sim_fail(s,
                  "%s: group %u goes back from view %" PRIu64 ".%" PRIu64 " to %" PRIu64 ".%" PRIu64,
                  p->name, group, had->era, had->view, now->era, now->view);

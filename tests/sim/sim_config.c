@@ -91,47 +91,43 @@ bool sim_config_outcast(const struct sim *s, const struct sim_peer *p)
     return s->forked;
 }
 
-bool sim_config_missed_eras(const struct sim *s, const struct sim_peer *p)
-{
-    for (uint32_t group = 0; group < s->o.groups; group++) {
-        const struct sim_group *g = &s->groups[group];
-        const struct node_group *had = &p->had[group];
-        const struct sim_config *c = find(g, had->log_era, vsr_view_config(log_view_of(had)));
-        uint32_t eras = 0;
-        for (; c != NULL && c + 1 < g->configs + g->config_count; c++)
-            eras += c[1].era != c->era;
-        if (eras >= 2 && !roster_has(&c->roster, p->name)) return true;
-    }
-    return false;
-}
-
 /* Might a voter have been given up, by the operator, by the timer, or for a namesake? */
 static bool gave_up(const struct sim *s)
 {
     return s->gave_up || s->o.loss_timeout_ms != 0;
 }
 
-static bool quorum_is_broken(const struct sim *s, const struct roster *r)
+/* Members that remember, and stay cut off or down. */
+static uint32_t members_away(const struct sim *s, const struct roster *r)
 {
     uint32_t n = 0;
     for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
         n += p->broken && sim_peer_remembers(p) && roster_is_member(r, p->name, p->id);
-    return n >= r->quorum;
+    return n;
+}
+
+/* Does a peer, or its directory, still have that era? A founding beside it is a second cluster. */
+static bool holds_era(const struct sim *s, uint32_t group, uint64_t era)
+{
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
+        if ((p->up || p->disk != NULL) && p->had[group].log_era == era) return true;
+    return false;
 }
 
 static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
-    if (sim_loss_barred(s) && !s->formed) {
-        sim_fail_named(s, "founding_race", "%s founds group %u a second time", p->name, group);
-        s->loss_excused = true;
-    }
+    if (sim_loss_barred(s) && !s->formed)
+        sim_fail(s, "%s founds group %u a second time", p->name, group);
     if (sim_loss_barred(s) && s->o.voters % 2 != 0)
         sim_fail(s, "%s: group %u has a new era, though no majority was lost", p->name, group);
     bool alive = seats_left(s, &old->roster, SIM_PEERS_MAX) != 0;
-    if (alive && (gave_up(s) || !roster_same_names(&old->roster, now->roster))) s->forked = true;
-    s->era_sleeps |= quorum_is_broken(s, &old->roster);
+    bool other_names = !roster_same_names(&old->roster, now->roster);
+    if (alive && (gave_up(s) || other_names)) s->forked = true;
+    s->forked |= other_names && members_away(s, &old->roster) != 0;
+    s->forked |= vsr_view_config(log_view_of(now)) == 1 && holds_era(s, group, old->era);
+    s->era_sleeps |= members_away(s, &old->roster) >= old->roster.quorum;
     for (uint32_t i = 0; i < s->o.voters && !s->forked && !gave_up(s); i++) {
         const struct sim_peer *q = &s->peers[i];
         if (q->up && roster_is_member(&old->roster, q->name, q->id) &&

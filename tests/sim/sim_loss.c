@@ -33,7 +33,7 @@ void sim_loss_check_seats(struct sim *s)
 bool sim_loss_hears(const struct sim *s, const struct sim_peer *p, const struct sim_packet *k)
 {
     struct wire_header h;
-    struct mp_reader r = mp_reader(dun_blob_slice(k->bytes));
+    struct mp_reader r = mp_reader(sim_packet_body(k));
     if (s->o.loss_timeout_ms == 0 || k->plane != NODE_REPLICATION) return true;
     return wire_read_header(&r, &h) != DUN_OK || h.to_boot == p->boot;
 }

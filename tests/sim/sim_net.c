@@ -204,3 +204,12 @@ void sim_net_link_lost(struct sim *s, uint32_t index)
         }
     }
 }
+
+struct dun_slice sim_packet_body(const struct sim_packet *p)
+{
+    struct dun_slice body = dun_blob_slice(p->bytes);
+    struct label label;
+    dun_err e = label_take(&body, &label);
+    DUN_ASSERT(e == DUN_OK);
+    return body;
+}

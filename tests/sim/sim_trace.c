@@ -148,7 +148,7 @@ void sim_trace_packet(struct sim *s, const struct sim_packet *p)
 {
     static struct wire_frame f; /* large */
     struct wire_header h;
-    struct mp_reader r = mp_reader(dun_blob_slice(p->bytes));
+    struct mp_reader r = mp_reader(sim_packet_body(p));
     const char *from = s->peers[p->from].name, *to = s->peers[p->to].name;
     if (!s->trace || p->plane != NODE_REPLICATION) return;
     if (wire_read_header(&r, &h) != DUN_OK) return;

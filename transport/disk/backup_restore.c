@@ -87,6 +87,18 @@ int backup_mark_restored(struct directory *d)
     return has_files ? mark_restored(&r) : -1;
 }
 
+int backup_reset(struct directory *d, char aside[ASIDE_NAME_SIZE])
+{
+    struct restore r = {.dir = directory_descriptor(d)};
+    bool has_files = false;
+    if (files_visit_journal(r.dir, note_file, &has_files) != 0) return -1;
+    errno = ENOENT;
+    if (!has_files || aside_create(r.dir, "reset", aside) != 0 ||
+        give_to_owner(&r, r.dir, aside) != 0)
+        return -1;
+    return files_remove_journal(r.dir) == 0 ? fsync(r.dir) : -1;
+}
+
 static dun_err restore_files(struct restore *r, int in, bool replace, char aside[ASIDE_NAME_SIZE])
 {
     bool has_files = false;

@@ -4,8 +4,15 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "cluster/label.h"
 
 #include <stdio.h>
+
+/* A peer of another cluster may have the same name, and any boot. */
+struct sender {
+    const char *name;
+    struct dun_id cluster;
+};
 
 /* What a plane has received from one sender. */
 struct link_peer {
@@ -15,11 +22,14 @@ struct link_peer {
      * gone back; both must be received until SWIM settles which of them keeps the name. */
     struct seal_window window, before;
     char name[DUN_NAME_MAX + 1];
+    struct dun_id cluster;
 };
 
 static bool peer_eq(const struct dun_map_node *node, const void *key)
 {
-    return strcmp(DUN_CONTAINER(node, struct link_peer, node)->name, key) == 0;
+    const struct link_peer *p = DUN_CONTAINER(node, struct link_peer, node);
+    const struct sender *s = key;
+    return strcmp(p->name, s->name) == 0 && dun_id_equal(p->cluster, s->cluster);
 }
 
 /* Evicting a sender forgets its replay window, so recorded packets of its last boot could be
@@ -37,17 +47,18 @@ static void peers_evict(struct link_receiver *r)
     dun_free(oldest);
 }
 
-static struct link_peer *peer_get(struct link_receiver *r, const char *name)
+static struct link_peer *peer_get(struct link_receiver *r, const struct sender *s)
 {
-    uint64_t hash = link_hash(r->link, name);
-    struct dun_map_node *n = dun_map_find(&r->senders, hash, peer_eq, name);
+    uint64_t hash = link_hash(r->link, s->name);
+    struct dun_map_node *n = dun_map_find(&r->senders, hash, peer_eq, s);
     struct link_peer *p;
     if (n != NULL) {
         p = DUN_CONTAINER(n, struct link_peer, node);
     } else {
         if (r->senders.count >= LINK_WINDOWS_MAX) peers_evict(r);
         p = dun_calloc(1, sizeof *p);
-        snprintf(p->name, sizeof p->name, "%s", name);
+        snprintf(p->name, sizeof p->name, "%s", s->name);
+        p->cluster = s->cluster;
         dun_map_insert(&r->senders, &p->node, hash);
     }
     p->used = ++r->tick;
@@ -145,7 +156,7 @@ enum link_verdict link_receive(struct link_receiver *r, uint8_t *packet, size_t 
     if (e == DUN_OK && (h->plane != r->plane || payload->len > link_packet_max(r->plane)))
         e = DUN_E_MALFORMED;
     if (e != DUN_OK) return refuse(r, e, dun_slice(packet, len), from);
-    struct link_peer *p = peer_get(r, h->from);
+    struct link_peer *p = peer_get(r, &(struct sender){h->from, label_cluster_of(*payload)});
     if (seal_window_take(window_of(r, p, h->boot), h->boot, h->counter) != DUN_OK) {
         link_count(&l->stats.refused_replay, 1);
         link_receive_note(r, LINK_NOTE_REPLAY, from, h->from);

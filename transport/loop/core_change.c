@@ -2,6 +2,7 @@
 #include "transport/loop/core_change.h"
 
 #include "base/clock.h"
+#include "transport/hub/identity_text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -96,9 +97,28 @@ dun_err core_change_step(struct node *node, const struct dun_log *log, struct hu
     return DUN_OK;
 }
 
-void core_change_log(struct core_change_log *last, const struct node_config *nc,
-                     const struct change_status *now)
+static void log_other_cluster(struct core_change_log *last, const struct node_config *nc,
+                              const struct node_status *n)
 {
+    char text[IDENTITY_TEXT_MAX];
+    uint64_t now_ms = dun_clock_mono_ms();
+    if (n->identity.other.peer[0] != '\0' && n->identity.other.notice.addr[0] != '\0' &&
+        dun_log_due(&last->other_cluster, now_ms, TWO_CLUSTERS_AGAIN_MS))
+        dun_log(nc->log, n->identity.stray ? DUN_LOG_ERROR : DUN_LOG_WARN,
+                "other_cluster name=%s peer=%s why=\"%s\" remedy=\"%s\"", nc->name,
+                n->identity.other.peer, identity_describe(n, text), identity_remedy(n));
+    if (n->change.other_cluster[0] != '\0' && !n->identity.stray &&
+        dun_log_due(&last->two_clusters, now_ms, TWO_CLUSTERS_AGAIN_MS))
+        dun_log(nc->log, DUN_LOG_WARN,
+                "two_clusters name=%s peer=%s why=\"that peer has another history than this one\" "
+                "remedy=\"%s\"",
+                nc->name, n->change.other_cluster, identity_remedy(n));
+}
+
+void core_change_log(struct core_change_log *last, const struct node_config *nc,
+                     const struct node_status *status)
+{
+    const struct change_status *now = &status->change;
     char names[NAMES_TEXT_MAX], was[NAMES_TEXT_MAX];
     if (now->names.count != 0 && !voter_names_equal(&now->names, &last->names)) {
         if (last->names.count != 0 || nc->voter_count == 0)
@@ -114,12 +134,7 @@ void core_change_log(struct core_change_log *last, const struct node_config *nc,
                 nc->name, names_text(&now->names, names),
                 now->names.count % 2 == 0
                     ? "add or remove a voter: a file takes only an odd number"
-                    : "write the running list into voters, name the others in join, and reload");
-    if (now->other_cluster[0] != '\0' &&
-        dun_log_due(&last->two_clusters, dun_clock_mono_ms(), TWO_CLUSTERS_AGAIN_MS))
-        dun_log(nc->log, DUN_LOG_WARN,
-                "two_clusters name=%s peer=%s why=\"that peer has a history that is unrelated to "
-                "this one's\" remedy=\"stop all peers of the cluster that is to go, then start "
-                "them again\"",
-                nc->name, now->other_cluster);
+                    : "if the file is right, run dunlin voters set with its names; else write the "
+                      "running list into voters, name the others in join, and reload");
+    log_other_cluster(last, nc, status);
 }

@@ -12,11 +12,11 @@ dun_err core_change_step(struct node *node, const struct dun_log *log, struct hu
 
 struct core_change_log {
     struct voter_names names; /* in the last line */
-    struct dun_log_throttle file, two_clusters;
+    struct dun_log_throttle file, two_clusters, other_cluster;
 };
 
 /* Logs a new list of voters, and now and then what an operator has to correct. */
 void core_change_log(struct core_change_log *last, const struct node_config *nc,
-                     const struct change_status *now);
+                     const struct node_status *status);
 
 #endif

@@ -291,7 +291,7 @@ void core_report_log(struct core_report *r, struct node_status *n, bool was_read
     find_other_keys(r, n);
     tell_skew(r, n);
     compare_file(r->l, &n->change);
-    core_change_log(&r->voters_log, r->nc, &n->change);
+    core_change_log(&r->voters_log, r->nc, n);
     tell_secrets(r);
     if (!n->ready) {
         tell_unready(r, n);

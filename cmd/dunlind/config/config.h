@@ -103,8 +103,10 @@ struct config {
     struct config_list voters, join, origins, trusted;
     uint32_t voters_wanted; /* set by config_finish() if `voters` holds a number and no name */
     uint64_t bootstrap_expect, replace_after_ms;
-    char *zone;                             /* NULL = none */
-    struct addr_net nets[CONFIG_LIST_MAX];  /* parsed from trusted by config_finish() */
+    char *zone;                            /* NULL = none */
+    struct addr_net nets[CONFIG_LIST_MAX]; /* parsed from trusted by config_finish() */
+    char *cluster_name;                    /* NULL or "" = none */
+    bool cluster_existing;
     char *cluster_key, *key_file;           /* NULL = none */
     struct config_list client_listen;       /* one or more */
     struct config_list tls_certs, tls_keys; /* files, in pairs; none: no TLS */

@@ -13,6 +13,8 @@ static const struct key keys[] = {
     {"replace_after", DURATION, AT(replace_after_ms), 0, UINT32_MAX, NULL, 0, "60s"},
     {"zone", TEXT, AT(zone), 0, DUN_ZONE_MAX, NULL, 0, NULL},
     {"join", LIST, AT(join), 0, DUN_JOIN_MAX, NULL, 0, NULL},
+    {"cluster.name", TEXT, AT(cluster_name), 0, DUN_NAME_MAX, NULL, 0, NULL},
+    {"cluster.existing", BOOL, AT(cluster_existing), 0, 0, NULL, 0, NULL},
     {"cluster.key", TEXT, AT(cluster_key), 0, CONFIG_SECRET_MAX, NULL,
      KEY_SECRET | KEY_LINES | KEY_LIVE | KEY_CLUSTER, NULL},
     {"cluster.key_file", TEXT, AT(key_file), 1, 4095, NULL, KEY_FILE | KEY_LIVE | KEY_CLUSTER,

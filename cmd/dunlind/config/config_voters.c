@@ -99,6 +99,19 @@ static void refuse_candidate_key(struct config *c, const char *key)
                  key);
 }
 
+static bool has_cluster_name(const struct config *c)
+{
+    return c->cluster_name != NULL && c->cluster_name[0] != '\0';
+}
+
+static void check_cluster(struct config *c)
+{
+    if (has_cluster_name(c) && !dun_name_ok(dun_slice_str(c->cluster_name)))
+        config_fault(c, config_source_of(c, "cluster.name"),
+                     "cluster.name: write printable ASCII without blanks, commas and quotes, for "
+                     "instance shop-production");
+}
+
 void config_voters_finish(struct config *c)
 {
     const struct config_source *at = config_source_of(c, "voters");
@@ -107,6 +120,7 @@ void config_voters_finish(struct config *c)
         config_fault(c, config_source_of(c, "zone"),
                      "zone: write printable ASCII without blanks, commas and quotes, for instance "
                      "eu-west-1a");
+    check_cluster(c);
     if (at->refused) return;
     if (is_count(c, at)) {
         check_candidate(c, at);
@@ -124,6 +138,8 @@ void config_voters_finish(struct config *c)
 void config_voters_apply(const struct config *c, struct node_config *out)
 {
     out->zone = c->zone != NULL && c->zone[0] != '\0' ? c->zone : NULL;
+    out->cluster_name = has_cluster_name(c) ? c->cluster_name : NULL;
+    out->existing = c->cluster_existing;
     if (c->voters_wanted != 0) {
         out->voters_wanted = c->voters_wanted;
         out->bootstrap_expect = (uint32_t)c->bootstrap_expect;

@@ -8,7 +8,7 @@ import { Cluster, run, story } from '../lib/peers.mjs';
 import { release } from '../lib/previous.mjs';
 import { connected, jwt } from '../lib/raw.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
-import { CONFIG, followManual, planCluster, settled, startAll, startLoad, succeeds } from '../lib/voters.mjs';
+import { CONFIG, followManual, planCluster, settled, startAll, startLoad, succeeds, tool } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
 
 const previous = release();
@@ -18,9 +18,9 @@ const [OLD, NEW] = await Promise.all([previous.dunlind, dunlind].map(versionOf))
 /** Waits until `status` of both releases' tools shows each peer with the version of its program. */
 async function expectVersions(peers) {
   const wanted = Object.fromEntries(peers.map((peer) => [peer.name, peer.program === dunlind ? NEW : OLD]));
-  for (const tool of [previous.dunlin, dunlin])
+  for (const program of [previous.dunlin, dunlin])
     await until('dunlin status shows the releases', 20_000, async () => {
-      const { status, stdout } = await run(tool, ['status', '--server', peers[0].url]).exited;
+      const { status, stdout } = await run(program, ['status', '--server', peers[0].url]).exited;
       const rows = [...stdout.matchAll(/^(\w+) +ready +(?:voter|edge) +(\S+)/gm)];
       assert.deepEqual(Object.fromEntries(rows.map(([, name, version]) => [name, version])), wanted);
       return status === 0;
@@ -68,6 +68,50 @@ story('an upgrade under load, with edges and directories, and the way back, lose
     for (const channel of load.publisher.channels) await load.publisher.send(channel, `${program}-${channel}`, 0);
     await expectAll(load.publisher, voters);
   }
+});
+
+story('cluster upgrade gives an id under load once no old peer is left, and ends the way back', async () => {
+  const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
+  const { all, peers: voters, edges: [e1] } = cluster;
+  for (const peer of all) peer.program = previous.dunlind;
+  for (const peer of voters) useDirectory(peer, 'always');
+  await cluster.start(60_000);
+  const load = await startLoad(all);
+  for (const peer of voters) {
+    peer.extra.push('--set', 'cluster.name=shop');
+    await step(all, load, peer, dunlind);
+  }
+  const ids = () => Promise.all(all.map(async (peer) => (await peer.status()).cluster.id));
+  const refused = await tool(voters, 'cluster', 'upgrade');
+  assert.match(`${refused.status} ${refused.stderr}`, /^1 .*e1 runs an older release/);
+  await step(all, load, e1, dunlind);
+  assert.deepEqual(await ids(), ['', '', '', '']);
+  assert.match((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
+
+  await succeeds([e1], 'cluster', 'upgrade');
+  const id = await until('all show one id', 5000, async () => {
+    const [first, ...others] = await ids();
+    return others.every((other) => other === first) && first;
+  });
+  await load.goesOn();
+  await load.finish();
+  await cluster.killAll();
+  for (const { dir } of voters) {
+    assert.match((await run(dunlin, ['store', 'check', dir]).exited).stdout, new RegExp(`format +2\ncluster +${id}`));
+    assert.match((await run(previous.dunlin, ['store', 'check', dir]).exited).stderr, /format 2/);
+  }
+  await cluster.start(60_000);
+  await expectAll(load.publisher, all);
+  assert.deepEqual(await ids(), [id, id, id, id]);
+
+  // Even without its files, a voter that is put back stays out, and is named.
+  const [n1, n2] = voters;
+  n1.extra = [];
+  await replace(n1, previous.dunlind);
+  await until('n2 serves, and says what is wrong with n1', 20_000, async () => {
+    const { ready, causes } = (await n2.readyz()).json();
+    return ready && causes.n1 === 'other_version';
+  });
 });
 
 for (const olds of [1, 2])

@@ -60,25 +60,40 @@ story('a single voter with a bad bit waits, and then loses only the rest of one 
   await reports(0);
 });
 
-for (const sync of ['always', 'background'])
-  story(`${sync}: a voter that meets a cluster which began without its volume keeps its files`, async () => {
-    const cluster = await (await diskCluster({ sync })).start();
-    const [n1] = cluster.peers;
-    for (const data of ['precious', 'next']) await call(n1, 'publish', { channel: 'a', data });
-    const isWritten = () => fs.readFileSync(join(n1.dir, filesOf(n1, 'log-')[0])).includes('next');
-    await until('n1 has written both, and that the first is committed', 20_000, isWritten);
-    await cluster.killAll();
-    fs.renameSync(n1.dir, `${n1.dir}.volume`);
-    for (const { dir } of cluster.peers) {
-      fs.rmSync(dir, { recursive: true, force: true });
-      fs.mkdirSync(dir);
-    }
-    await cluster.start();
-    await n1.terminate();
-    fs.rmSync(n1.dir, { recursive: true });
-    fs.renameSync(`${n1.dir}.volume`, n1.dir);
-    await n1.start().ready(60_000);
-    await n1.logged(/files_set_aside dir=\S+-replaced /);
-    const [set, ...more] = await setsOf(n1);
-    assert.deepEqual([jsonLines(await store('salvage', set)).map(({ data }) => data), more], [['precious', 'next'], []]);
-  });
+story('a voter that has what the others lost in a rollback changes the epoch, and keeps its files', async () => {
+  const cluster = await (await diskCluster()).start();
+  const [n1, n2, n3] = cluster.peers;
+  await call(n1, 'publish', { channel: 'a', data: 'first' });
+  await Promise.all([n2.terminate(), n3.terminate()]);
+  fs.cpSync(n3.dir, `${n3.dir}.snapshot`, { recursive: true });
+  await Promise.all([n3.start().ready(), n1.ready()]);
+  const { epoch } = await until('n1 and n3 acknowledge', 20_000, () => call(n1, 'publish', { channel: 'a', data: 'precious', idempotency_key: 'k' }));
+  await Promise.all([n1.terminate(), n3.terminate()]);
+  fs.rmSync(n3.dir, { recursive: true });
+  fs.renameSync(`${n3.dir}.snapshot`, n3.dir);
+  await Promise.all([n2.start().ready(), n3.start().ready()]);
+  for (const data of ['other', 'more']) await call(n2, 'publish', { channel: 'a', data });
+  await n1.start().logged(/files_set_aside dir=\S+-replaced /, 60_000);
+  await n1.ready(60_000);
+  assert.notEqual((await historyOf(n1, 'a')).epoch, epoch);
+  const [set, ...more] = await setsOf(n1);
+  assert.deepEqual([jsonLines(await store('salvage', set)).map(({ data }) => data), more], [['first', 'precious'], []]);
+});
+
+story('salvage reads a damaged snapshot before and behind the bad bit', async () => {
+  const [n1] = (await (await diskCluster({ peers: 1 })).start()).peers;
+  const count = 40;
+  for (let i = 1; i <= count; i++) await call(n1, 'publish', { channel: 'a', data: `#${i}#`.padEnd(50_000, '.') });
+  // A peer whose files are deleted writes all its groups as snapshots.
+  for (const name of filesOf(n1, 'log-')) fs.rmSync(join(n1.dir, name));
+  await n1.logged(/disk_files_lost/, 20_000);
+  await n1.terminate();
+  const path = filesOf(n1, 'group-').map((name) => join(n1.dir, name)).find((file) => fs.statSync(file).size > 1e6);
+  const bytes = fs.readFileSync(path);
+  bytes[bytes.indexOf('#20#') + 10] ^= 4;
+  fs.writeFileSync(path, bytes);
+  const messages = jsonLines(await store('salvage', n1.dir));
+  for (const { offset, data } of messages) assert.equal(data, `#${offset}#`.padEnd(50_000, '.'));
+  const offsets = messages.map(({ offset }) => offset);
+  assert.ok(offsets.includes(1) && offsets.includes(count) && !offsets.includes(20) && offsets.length >= count - 6, `${offsets}`);
+});

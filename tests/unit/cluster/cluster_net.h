@@ -115,6 +115,23 @@ static inline void net_destroy(struct net *t)
     dun_free(t);
 }
 
+/* @packet without its label. */
+static inline struct dun_slice net_body(struct dun_slice packet)
+{
+    struct label label;
+    dun_err e = label_take(&packet, &label);
+    DUN_ASSERT(e == DUN_OK);
+    return packet;
+}
+
+/* Begins a packet that peer @i takes for one of its cluster. */
+static inline void net_write_label(const struct net *t, uint32_t i, struct dun_buf *b)
+{
+    struct node_status s;
+    node_status(t->node[i], &s);
+    if (!dun_id_is_none(s.identity.id)) label_write(b, &(struct label){.cluster = s.identity.id});
+}
+
 static inline void net_perform(struct net *t, uint32_t i)
 {
     const struct node_out *o = node_out(t->node[i]);

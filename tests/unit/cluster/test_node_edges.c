@@ -119,7 +119,7 @@ static void the_longest_names_of_all_voters_fit_the_metadata(void **state)
     assert_true(swim_find(node_swim(n), c.name, &m));
     assert_true(m.meta.len <= DUN_META_MAX);
     assert_true(dun_slice_is(node_meta_client_addr(m.meta), addr));
-    assert_int_equal(node_meta_client_addr(dun_slice(m.meta.data, m.meta.len - 1)).len, 0);
+    assert_int_equal(node_meta_client_addr(dun_slice(m.meta.data, m.meta.len - 2)).len, 0);
     assert_int_equal(node_meta_client_addr(dun_slice("\x02", 1)).len, 0); /* another version */
     t->node[0] = n;
     net_destroy(t);
@@ -183,8 +183,13 @@ static dun_err packet(struct net *t, uint32_t to, const char *from, uint64_t fro
     ev.packet.plane = NODE_REPLICATION;
     ev.packet.from_name = from;
     ev.packet.from_boot = from_boot;
-    ev.packet.bytes = dun_buf_view(b);
-    return net_event(t, to, ev);
+    struct dun_buf labelled = {0};
+    net_write_label(t, to, &labelled);
+    dun_buf_slice(&labelled, dun_buf_view(b));
+    ev.packet.bytes = dun_buf_view(&labelled);
+    dun_err e = net_event(t, to, ev);
+    dun_buf_deinit(&labelled);
+    return e;
 }
 
 /* A header as voter @from writes it to voter @to. */
@@ -445,7 +450,7 @@ static bool sends_a_refusal(struct net *t, uint32_t i, struct wire_frame *f)
     assert_int_equal(net_event(t, i, (struct node_event){.type = NODE_EV_FLUSH}), DUN_OK);
     const struct node_out *out = node_out(t->node[i]);
     for (uint32_t k = 0; k < out->packet_count; k++) {
-        struct mp_reader r = mp_reader(out->packets[k].bytes);
+        struct mp_reader r = mp_reader(net_body(out->packets[k].bytes));
         struct wire_header h;
         if (out->packets[k].plane != NODE_REPLICATION) continue;
         assert_int_equal(wire_read_header(&r, &h), DUN_OK);

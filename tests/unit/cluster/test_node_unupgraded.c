@@ -50,8 +50,8 @@ static void write_meta(struct dun_buf *b, enum old_state state)
     mp_write_uint(b, roster_hash(&voters, 1));
     mp_write_bytes(b, dun_slice_str("n1,n2"));
     if (state == OLD_FIRST_RELEASE) return;
-    mp_write_uint(b, WIRE_FEATURES);
-    mp_write_uint(b, WIRE_FEATURES);
+    mp_write_uint(b, WIRE_FEATURES & ~WIRE_CLUSTER_ID);
+    mp_write_uint(b, WIRE_FEATURES & ~WIRE_CLUSTER_ID);
     mp_write_bool(b, state == OLD_READY);
     mp_write_uint(b, 0);
     mp_write_uint(b, META_REPLICATES | (state == OLD_UPGRADING ? META_HISTORY : 0));

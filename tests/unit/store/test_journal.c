@@ -138,7 +138,8 @@ static void complete_files_bring_back_everything_and_the_id(void **state)
     assert_true(p.report.segments > 1 && p.report.snapshots > 0 && !p.report.torn);
     assert_true(dun_id_equal(journal_id(p.j), id) && !found.seed);
     assert_true(found.commit == 30 && found.head == 31 && dun_slice_is(found.state, "view 1"));
-    assert_true(found.clock_ms + 2 * (uint64_t)JOURNAL_COMMIT_MS >= p.now_ms);
+    assert_true(found.clock_ms <= p.now_ms - 5000); /* one wall clock expires nothing */
+    assert_true(found.clock_ms + found.down_ms + 2 * (uint64_t)JOURNAL_COMMIT_MS >= p.now_ms);
     assert_int_equal(store_digest(p.config.store, 1), digest);
     finish(&p);
 }
@@ -181,7 +182,8 @@ static void a_wall_clock_that_was_not_set_ages_nothing(void **state)
     crash(&p);
     p.now_ms = true_ms + MINUTE_MS;
     assert_int_equal(try_open(&p), DUN_OK);
-    assert_int_equal(journal_found(p.j, 0).clock_ms, p.now_ms);
+    assert_int_equal(journal_found(p.j, 0).clock_ms, true_ms);
+    assert_int_equal(journal_found(p.j, 0).down_ms, p.now_ms - true_ms);
     finish(&p);
 }
 

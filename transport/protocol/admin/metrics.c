@@ -137,12 +137,15 @@ static void write_skew(struct prom *p, const struct node_status *n)
     prom_value(p, (uint64_t)llabs(n->skew_ms), PROM_MS);
 }
 
-static void write_voters(struct prom *p, const struct change_status *c)
+static void write_voters(struct prom *p, const struct node_status *n)
 {
+    const struct change_status *c = &n->change;
     prom_family(p, "voters_spare", "Further voters that can fail without an outage.");
     prom_value(p, c->spare > 0 ? (uint64_t)c->spare : 0, PROM_ONE);
     prom_family(p, "two_clusters", "1 while this peer hears one with an unrelated history.");
     prom_value(p, c->other_cluster[0] != '\0', PROM_ONE);
+    prom_family(p, "other_cluster", "1 while this peer refuses the packets of another cluster.");
+    prom_value(p, n->identity.other.peer[0] != '\0', PROM_ONE);
 }
 
 static void write_edge_voter(struct prom *p, const struct edge_status *e)
@@ -310,7 +313,7 @@ void proto_metrics_write(const struct hub_status *st, const char *commit, struct
     write_build(&p, commit);
     prom_rows(&p, metrics, DUN_COUNT(metrics), st);
     write_skew(&p, &st->node);
-    write_voters(&p, &st->node.change);
+    write_voters(&p, &st->node);
     write_edge_voter(&p, &st->node.edge);
     write_contact(&p, st);
     write_traffic(&p, st, SILENT);

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "transport/codec/json.h"
 #include "transport/codec/json_obj.h"
+#include "transport/hub/identity_text.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/figures.h"
 #include "transport/protocol/api/api.h"
@@ -65,6 +66,20 @@ static void write_disk(struct json_obj *report, const struct hub_disk *d)
     json_obj_end(&o);
 }
 
+static void write_other_cluster(struct json_obj *report, const struct node_status *n)
+{
+    const struct other_cluster *other = &n->identity.other;
+    char id[DUN_ID_TEXT_SIZE], text[IDENTITY_TEXT_MAX];
+    struct json_obj o = json_obj_object(report, "other_cluster");
+    json_obj_str(&o, "peer", other->peer);
+    json_obj_text(&o, "id", dun_slice_str(dun_id_text(other->label.cluster, id)));
+    json_obj_text(&o, "name", dun_slice_str(other->notice.name));
+    json_obj_text(&o, "gossip", dun_slice_str(other->notice.addr));
+    json_obj_str(&o, "description", identity_describe(n, text));
+    json_obj_str(&o, "remedy", identity_remedy(n));
+    json_obj_end(&o);
+}
+
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     const struct node_status *n = &st->node;
@@ -91,6 +106,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     if (self != NULL) json_obj_text(&o, "zone", dun_slice_str(self->zone));
     json_obj_bool(&o, "file_differs", n->change.file_differs);
     json_obj_text(&o, "two_clusters", dun_slice_str(n->change.other_cluster));
+    if (n->identity.other.peer[0] != '\0') write_other_cluster(&o, n);
     figures_write(&o, st, h->now_ms);
     if (st->disk.sync != NULL) write_disk(&o, &st->disk);
     if (h->ops.feeds != NULL) {
@@ -230,7 +246,10 @@ static void write_others(const struct hub *h, const struct hub_status *st, struc
 static void write_cluster(const struct node_status *n, struct json_obj *status)
 {
     const struct change_status *c = &n->change;
+    char id[DUN_ID_TEXT_SIZE];
     struct json_obj o = json_obj_object(status, "cluster");
+    json_obj_text_always(&o, "id", dun_slice_str(dun_id_text(n->identity.id, id)));
+    json_obj_text(&o, "name", dun_slice_str(n->identity.name));
     struct json_arr names = json_obj_array(&o, "names");
     for (uint32_t i = 0; i < c->names.count; i++)
         json_arr_text(&names, dun_slice_str(c->names.at[i]));

@@ -126,11 +126,12 @@ static void only_our_own_question_to_a_seed_shows_it_to_be_ourselves(void **stat
         struct said p;
         bool self;
     } cases[] = {
-        {{100, "me:1", SWIM_GOSSIP, 1, false}, false},
-        {{100, "me:1", SWIM_PUSH_PULL, 0, false}, false}, /* asked of no seed */
-        {{100, "me:1", SWIM_PUSH_PULL, 2, false}, false}, /* there is one seed */
-        {{100, "it:1", SWIM_PUSH_PULL, 1, false}, true},  /* whatever address it came by */
-        {{100, "me:1", SWIM_PUSH_PULL, 1, false}, true},
+        {{100, "me:1", SWIM_GOSSIP, SWIM_TOKEN_FIRST, false}, false},
+        {{100, "me:1", SWIM_PUSH_PULL, 0, false}, false},                    /* asked of no seed */
+        {{100, "me:1", SWIM_PUSH_PULL, SWIM_TOKEN_FIRST + 1, false}, false}, /* there is one seed */
+        {{100, "it:1", SWIM_PUSH_PULL, SWIM_TOKEN_FIRST, false},
+         true}, /* whatever address it came by */
+        {{100, "me:1", SWIM_PUSH_PULL, SWIM_TOKEN_FIRST, false}, true},
     };
     for (size_t i = 0; i < DUN_COUNT(cases); i++) {
         struct swim *s = newcomer();

@@ -63,11 +63,11 @@ static void a_newer_view_is_followed_with_all_we_know(void **state)
     assert_int_equal(vsr_view_cmp(o->v.view, to), 0);
     assert_int_equal(o->v.commit, 2);
     assert_int_equal(o->v.log.head, 2);
-    /* A view without what we committed is no later one of ours: the peer has to start again. */
+    /* A view without what we committed is no later one of ours: the peer has found a loss. */
     one_frame(o, WIRE_STATE, VSR_NORMAL, to)->head = 1;
     assert_int_equal(one_recv(o, 2), DUN_OK);
     assert_int_equal(o->v.status, VSR_VIEW_CHANGE);
-    assert_true(o->shared.diverged);
+    assert_true(vsr_holds_loss(&o->v));
     assert_int_equal(o->errors, 1);
     one_destroy(o);
 }

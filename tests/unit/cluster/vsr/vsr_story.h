@@ -517,7 +517,7 @@ static inline void allow_founding(const char *names, const char *founders)
 {
     EACH_NAME (p, names) {
         peer(*p)->shared.founders = seats(founders);
-        peer(*p)->shared.may_found = true;
+        peer(*p)->shared.founding = VSR_FOUNDS_GROUPS;
     }
 }
 

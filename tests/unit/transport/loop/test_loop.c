@@ -219,6 +219,10 @@ static void gossip(struct peer *p, enum swim_packet_type type, const char *from_
     struct dun_buf b = {0};
     struct swim_packet packet = {
         .type = type, .from_addr = dun_slice_str(from_addr), .seq = 1, .joined = true};
+    struct hub_status st;
+    loop_status(p->loop, &st);
+    struct label label = {.cluster = st.node.identity.id};
+    if (!dun_id_is_none(label.cluster)) label_write(&b, &label);
     swim_wire_write(&b, &packet);
     struct link_events events = loop_link_events(p->loop);
     events.packet(events.ctx, NODE_GOSSIP, "n1", from_boot, dun_buf_view(&b));

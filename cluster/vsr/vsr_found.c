@@ -1,0 +1,31 @@
+/* cluster/vsr/vsr_found.c: a group's first view, when its cluster has been founded.
+ * Why: the first state of a group follows from the cluster's id and its founders. So each founder
+ * enters it by itself, as the members of plain VR do, and no group needs a vote of its own.
+ * (1) Only a founder's id enters it. That id has had no state in this group, so it has promised nothing.
+ * (2) The log is one EPOCH, the same at all of them, and so it is committed. */
+#include "cluster/vsr/vsr_internal.h"
+
+#include "base/assert.h"
+
+void vsr_found(struct vsr *v, const struct roster *members)
+{
+    struct vsr_shared *shared = v->shared;
+    struct vsr_view first = {shared->cluster.hi, (uint64_t)1 << VSR_VIEW_NUMBER_BITS};
+    struct store_op op = {.type = STORE_OP_EPOCH, .epoch.epoch = first.era};
+    struct dun_buf b = {0};
+    if (!vsr_may_begin(v)) return;
+    vsr_fetch_stop(v);
+    vsr_stream_in_drop(v);
+    store_op_encode(&op, &b);
+    vsr_log_append(&v->log, vsr_era_ms(first.era), dun_blob_copy(b.data, b.len));
+    dun_buf_deinit(&b);
+    vsr_clock_entry(v, vsr_era_ms(first.era));
+    v->view = first;
+    v->lineage = (struct wire_lineage){0, 0};
+    vsr_config_enter(v, members, first, (struct vsr_view){0, 0});
+    vsr_commit_to(v, v->log.head);
+    if (!vsr_is_primary(v)) return;
+    vsr_view_lead(v);
+    /* The founder's wall clock may not have been set. */
+    if (shared->wall_ms > vsr_clock(v)) vsr_clock_follow(v, shared->wall_ms);
+}

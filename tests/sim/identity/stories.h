@@ -1,0 +1,29 @@
+/* tests/sim/identity/stories.h: the schedules of dunlin-sim that have more than one history. */
+#ifndef DUN_TESTS_SIM_IDENTITY_STORIES_H
+#define DUN_TESTS_SIM_IDENTITY_STORIES_H
+
+#include <stdbool.h>
+
+/* strangers.c */
+bool sim_reused_address(bool trace);
+bool sim_edge_keeps_cluster(bool trace);
+bool sim_edge_follows_restart(bool trace);
+bool sim_names_differ(bool trace);
+
+/* foundings.c */
+bool sim_founder_dies(bool trace);
+bool sim_foundings_race(bool trace);
+bool sim_existing(bool trace);
+bool sim_single_founder_returns(bool trace);
+bool sim_given_up_returns(bool trace);
+bool sim_force_beside_living(bool trace);
+
+/* directories.c */
+bool sim_unmounted_volumes(bool trace);
+bool sim_wrong_directory(bool trace);
+bool sim_started_alone(bool trace);
+bool sim_rolled_back(bool trace);
+bool sim_view_starts_twice(bool trace);
+bool sim_wrong_clock(bool trace);
+
+#endif
