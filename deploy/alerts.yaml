@@ -48,8 +48,8 @@ groups:
         annotations:
           summary: The peers form two clusters with unrelated histories.
           description: >-
-            Clients of one do not get the messages of the other. `dunlin status` names a peer of each. Stop all
-            peers of the cluster that is to go, then start them again.
+            Clients of one do not get the messages of the other. `dunlin status` describes both, and
+            says how to keep either.
           runbook: docs/troubleshooting.md#there-are-two-clusters
 
       - alert: DunlinChangeStuck

@@ -13,6 +13,10 @@
 
 # (1) Seals what the peers send to each other: dunlin keygen --out /etc/dunlin/cluster.key
 cluster:
+  # Keeps this installation apart from others with the same key.
+  # name: production
+  # Set this after the first start: peers that have lost their files then found no second cluster.
+  # existing: true
   key_file: /etc/dunlin/cluster.key
 
 # (2) Your backend publishes with this key: dunlin keygen --secret

@@ -46,3 +46,9 @@ labels:
 {{- end -}}
 {{- join "," $names -}}
 {{- end }}
+
+{{/* Keeps two releases with one key apart. A name has at most 63 bytes, so a longer one ends in a hash. */}}
+{{- define "dunlin.clusterName" -}}
+{{- $name := dig "cluster" "name" (printf "%s.%s" .Release.Namespace .Release.Name) .Values.config | toString -}}
+{{- gt (len $name) 63 | ternary (printf "%s-%s" (trunc 54 $name) (sha256sum $name | trunc 8)) $name -}}
+{{- end }}

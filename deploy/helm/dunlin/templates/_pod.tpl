@@ -65,6 +65,7 @@ spec:
       args:
         - --config=/etc/dunlin/dunlin.yaml
         - --name=$(POD_NAME)
+        - --set=cluster.name={{ include "dunlin.clusterName" $root }}
         - --join={{ $name }}-voter.{{ $root.Release.Namespace }}.svc.{{ $values.clusterDomain }}:7946
         {{- if $votes }}
         - --voters={{ include "dunlin.voters" $root }}
