@@ -135,6 +135,10 @@ static void replace_tick(struct node *n)
     uint64_t after_ms = n->config.replace_after_ms;
     struct roster names = {0};
     struct swim_member m;
+    /* The new primary asks for it itself: it would take our wish for an operator's, and wait for all. */
+    if (n->wish.automatic && vsr_status(n->groups[0]) == VSR_NORMAL &&
+        !vsr_is_primary(n->groups[0]))
+        n->wish = (struct node_wish){0};
     for (uint32_t k = 0; k < n->voters.count; k++)
         if (strcmp(n->voters.names[k], n->shared.replicas.names[dead]) != 0)
             roster_add(&names, n->voters.names[k], (struct dun_id){0, 0});
