@@ -69,11 +69,33 @@ bool sim_clock_may_have_passed(const struct sim *s, uint64_t since_us, uint64_t 
     return (s->now_us - since_us) * RATES >= ms * 1000;
 }
 
+/* The longest false downtime that @count peers have all had. */
+static uint64_t false_downtime_ms(const struct sim *s, uint32_t count)
+{
+    uint64_t longest = 0;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++) {
+        uint32_t agree = 0;
+        for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
+            agree += q->clock.false_downtime_ms >= p->clock.false_downtime_ms;
+        if (agree >= count && p->clock.false_downtime_ms > longest)
+            longest = p->clock.false_downtime_ms;
+    }
+    return longest;
+}
+
+static uint64_t less(uint64_t ms, uint64_t by_ms)
+{
+    return ms > by_ms ? ms - by_ms : 0;
+}
+
 bool sim_clock_may_have_aged(struct sim *s, uint64_t since_us, uint64_t ms, const char *what)
 {
     if (sim_clock_may_have_passed(s, since_us, ms)) return true;
-    uint64_t rest_ms = ms > s->false_downtime_ms ? ms - s->false_downtime_ms : 0;
-    if (!sim_clock_may_have_passed(s, since_us, rest_ms)) return false;
+    /* The downtime is what a majority's clocks agree on, even if they are all wrong (K5). */
+    const struct sim_config *config = sim_config_newest(s, 0);
+    uint64_t agreed_ms = config == NULL ? 0 : false_downtime_ms(s, config->roster.quorum);
+    if (sim_clock_may_have_passed(s, since_us, less(ms, agreed_ms))) return true;
+    if (!sim_clock_may_have_passed(s, since_us, less(ms, false_downtime_ms(s, 1)))) return false;
     sim_fail_named(s, "clock_at_start", "%s has expired by the wall clock of a starting peer",
                    what);
     return true;

@@ -114,10 +114,29 @@ static bool holds_era(const struct sim *s, uint32_t group, uint64_t era)
     return false;
 }
 
+static void check_stale_vote(struct sim *s, const struct sim_peer *p, uint32_t group)
+{
+    if (!s->stale_vote || !sim_loss_barred(s)) return;
+    sim_fail_named(s, "missed_change",
+                   "%s: group %u has a new era, because a peer had missed a change of voters",
+                   p->name, group);
+    s->loss_excused = true;
+}
+
+/* Has @p voted for a new era, while its own has gone on with other voters? */
+static void note_vote(struct sim *s, uint32_t group, const struct node_group *now)
+{
+    const struct sim_config *newest = sim_config_newest(s, group);
+    s->stale_vote |= newest != NULL && now->log_era == newest->era && now->era != now->log_era &&
+                     vsr_view_config(log_view_of(now)) < newest->number &&
+                     !roster_same_names(now->roster, &newest->roster);
+}
+
 static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
+    check_stale_vote(s, p, group);
     if (sim_loss_barred(s) && !s->formed)
         sim_fail(s, "%s founds group %u a second time", p->name, group);
     if (sim_loss_barred(s) && s->o.voters % 2 != 0)
@@ -194,6 +213,7 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     struct sim_group *g = &s->groups[group];
     uint64_t number = vsr_view_config(log_view_of(now));
     const struct sim_config *next = find(g, now->log_era, number + 1);
+    note_vote(s, group, now);
     if (next != NULL && number != 0 && now->commit >= next->commit_min)
         sim_fail(s, "%s commits op %" PRIu64 " of group %u in a configuration that was sealed",
                  p->name, now->commit, group);

@@ -172,7 +172,7 @@ bool sim_rolled_back(bool trace)
 static void view_starts_twice(struct world *w)
 {
     static const char *const all = "01234";
-    char text[16];
+    char text[32];
     world_start_voters(w, all,
                        (struct host_file){.voters = "12345", .join = all, .directory = true});
     EXPECT(w, world_until_ready(w, all, 10000) && world_publish_all(w, 0, "first"));
