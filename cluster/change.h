@@ -28,7 +28,8 @@ struct change {
 struct change_verdict {
     /* A static string. "": accepted. Refusals: "not_upgraded", "no_majority" (now),
      * "would_lose_majority", "unknown_peer", "voter_absent" (one that stays), "busy" (another change
-     * is under way), "voter_alive" (one that would be given up), "old_voter" and "voter_not_ready" (these two of an upgrade). */
+     * is under way), "voter_alive" (one that would be given up), "old_voter" and
+     * "voter_not_ready" (these two of an upgrade). */
     const char *code;
     char reason[256]; /* of a refusal, with its remedy */
     bool done;        /* all groups are as asked */

@@ -192,7 +192,7 @@ dun_err node_change_forget(struct node *n, const char *name)
     uint32_t slot = replicas_find(&n->shared.replicas, name);
     if (slot == REPLICA_NONE || slot == n->shared.replicas.self || !replica_in(n->seats, slot))
         return DUN_E_DENIED;
-    if (node_peer_heard(n, slot) || node_members_holds_history(n, name) ||
+    if (node_peer_heard(n, slot) || node_members_holds_history(n, name) || node_stray_by_name(n) ||
         node_unupgraded_keeps_us_out(n, name))
         return DUN_E_CONFLICT;
     forget(n, slot);

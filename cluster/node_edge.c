@@ -253,6 +253,10 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
         return DUN_OK;
     }
     if (waits) return DUN_E_MORE;
+    /* A voter of release 0.2.0 would answer for the upgrade before this one, and call it done. */
+    if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->shared.cluster) &&
+        edge_client_is_ready(e->client) && !node_upgrade_all_are_new(n, out))
+        return DUN_OK;
     if (!edge_client_change(e->client, ++e->asked_number, c)) {
         if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* it is between two voters */
         node_change(n, c, out); /* without groups it refuses, and says why */

@@ -329,6 +329,8 @@ struct dun_id node_features_upgraded_id(const struct node *n); /* only with the 
 
 /* node_upgrade.c */
 void node_upgrade(struct node *n, bool dry_run, struct change_verdict *out);
+/* false: the gossip shows a peer of an older release, and @out refuses. */
+bool node_upgrade_all_are_new(const struct node *n, struct change_verdict *out);
 bool node_upgrade_is_stored(const struct node *n); /* as node_state.upgraded */
 
 /* node_founding.c */

@@ -99,8 +99,9 @@ struct dun_slice node_meta_version_of(const struct node *n, const char *name)
 {
     struct swim_member m;
     struct node_meta meta;
-    bool known =
-        swim_find(n->swim, name, &m) && node_meta_read(m.meta, &meta) && dun_name_ok(meta.version);
+    /* Of a peer that is not alive, the gossip has an earlier run. */
+    bool known = swim_find(n->swim, name, &m) && m.state == SWIM_ALIVE &&
+                 node_meta_read(m.meta, &meta) && dun_name_ok(meta.version);
     return known ? meta.version : dun_slice_str("unknown");
 }
 

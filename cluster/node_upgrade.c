@@ -27,7 +27,7 @@ static bool state_of(const struct node *n, const char *name, struct node_state *
     return true;
 }
 
-static bool may_upgrade(const struct node *n, struct change_verdict *out)
+bool node_upgrade_all_are_new(const struct node *n, struct change_verdict *out)
 {
     struct node_state s;
     for (uint32_t i = 0; i < swim_count(n->swim); i++) {
@@ -35,6 +35,13 @@ static bool may_upgrade(const struct node *n, struct change_verdict *out)
         if (state_of(n, name, &s) && (s.features & WIRE_CLUSTER_ID) == 0)
             return refuse(out, "old_voter", name, "runs an older release; upgrade all peers first");
     }
+    return true;
+}
+
+static bool may_upgrade(const struct node *n, struct change_verdict *out)
+{
+    struct node_state s;
+    if (!node_upgrade_all_are_new(n, out)) return false;
     for (uint32_t k = 0; k < n->voters.count; k++)
         if (!state_of(n, n->voters.names[k], &s) || !s.ready)
             return refuse(out, "voter_not_ready", n->voters.names[k],

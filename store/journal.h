@@ -99,8 +99,8 @@ dun_err journal_peek(const struct journal_config *c, uint32_t group_count,
 void journal_destroy(struct journal *j); /* before the store; NULL is fine */
 struct dun_id journal_id(const struct journal *j);
 
-struct dun_id
-journal_cluster(const struct journal *j); /* its id; none: the files are of format 1 */
+/* The cluster's id; none: the files are of format 1. */
+struct dun_id journal_cluster(const struct journal *j);
 /* It is written with the next batch, and so no later than any group's state of that cluster. */
 void journal_set_cluster(struct journal *j, struct dun_id cluster);
 bool journal_cluster_is_synced(const struct journal *j);

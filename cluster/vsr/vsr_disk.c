@@ -7,7 +7,8 @@
  *     and the group still applies what others report as committed.
  *
  * Its state, in msgpack: view, log_view, lineage (two numbers each), whether it is a seed, and
- * [name, id, id, ...] of its members; in format 2 then true, if it has found a loss. Empty: it has no state, and has promised nothing. */
+ * [name, id, id, ...] of its members; in format 2 then true, if it has found a loss. Empty: it has
+ * no state, and has promised nothing. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"

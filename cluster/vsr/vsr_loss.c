@@ -2,7 +2,8 @@
  * Why: VR rules that out only while no member forgets under its id. One that was rolled back to a
  * copy of its files has, and a quorum with it can go on without acknowledged operations.
  * (1) Every STATE has marks of its last operation and its last commit. A peer whose log must contain
- *     them compares, before it gives any of its log. If a snapshot takes the place of the log, its receiver compares.
+ *     them compares, before it gives any of its log. If a snapshot takes the place of the log, its
+ *     receiver compares.
  * (2) The peer that differs has the only copy. It leaves the group as it is, syncs that, and says so.
  * (3) The primary answers with an EPOCH, which tells the clients.
  * (4) Only then the peer starts again, and sets its files aside. Before, a crash would hide the loss. */

@@ -97,7 +97,7 @@ static int explain(struct run *r, struct dun_slice error)
     return EXIT_REFUSED;
 }
 
-static int send_request(struct run *r)
+static int send_request(struct run *r, uint32_t max_ms)
 {
     const struct client_http_options o = {.servers = &r->servers,
                                           .method = "POST",
@@ -105,7 +105,7 @@ static int send_request(struct run *r)
                                                                       : "/api/voters_change",
                                           .body = dun_buf_view(&r->body),
                                           .api_key = r->s->api_key,
-                                          .max_ms = ANSWER_MS};
+                                          .max_ms = max_ms};
     r->answer.len = 0;
     client_http_run(&o, &r->http, &r->answer, &r->text);
     bool object = r->http.e == DUN_OK && json_check_type(r->http.body, JSON_OBJECT) == DUN_OK;
@@ -130,7 +130,8 @@ static int follow(struct run *r)
                              "see dunlin status, and repeat this command",
                              r->command, r->request->timeout_s, r->why);
         (void)usleep((r->result.len > 0 ? POLL_MS : RETRY_MS) * 1000);
-        if (send_request(r) == EXIT_FINE)
+        uint64_t left_ms = end - now > RETRY_MS ? end - now : RETRY_MS;
+        if (send_request(r, left_ms < ANSWER_MS ? (uint32_t)left_ms : ANSWER_MS) == EXIT_FINE)
             (void)snprintf(r->why, sizeof r->why, "%" PRIu64 " of %" PRIu64 " groups done",
                            number(r, "groups_done"), number(r, "groups"));
         now = dun_clock_mono_ms();
@@ -165,7 +166,7 @@ static void print_plan(const struct run *r)
 static int carry_out(struct run *r)
 {
     write_request(&r->body, r->request);
-    int status = send_request(r);
+    int status = send_request(r, ANSWER_MS);
     if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->command, r->why);
     cluster_names_text(member(r->result, "voters"), &r->to);
     cluster_names_text(member(r->result, "present"), &r->from);

@@ -61,8 +61,7 @@ __attribute__((format(printf, 5, 6))) static void add_note(const struct notes *n
     n->cb(n->ctx, &(struct cluster_note){level, check, text, remedy});
 }
 
-/* Is the peer that answered kept out by the release that the others run? */
-static bool has_other_version(const struct notes *n, const char *key)
+static bool has_code(const struct notes *n, const char *key, const char *code)
 {
     struct dun_slice list = member(n->status, key);
     struct json_iter it;
@@ -70,8 +69,14 @@ static bool has_other_version(const struct notes *n, const char *key)
     if (list.len == 0 || json_array(list, &it) != DUN_OK) return false;
     while (json_next_item(&it, &peer))
         if (dun_slice_eq(member(peer.value, "name"), member(n->status, "name")))
-            return dun_slice_is(member(member(peer.value, "report"), "code"), "wire_version");
+            return dun_slice_is(member(member(peer.value, "report"), "code"), code);
     return false;
+}
+
+/* Is the peer that answered unready with @code? */
+static bool is_kept_out_by(const struct notes *n, const char *code)
+{
+    return has_code(n, "voters", code) || has_code(n, "others", code);
 }
 
 struct tally {
@@ -96,7 +101,8 @@ static struct tally count_voters(const struct notes *n)
 static void note_spare(const struct notes *n)
 {
     long long spare = number(n->cluster, "spare");
-    if (has_other_version(n, "voters") || has_other_version(n, "others"))
+    if (is_kept_out_by(n, "other_cluster")) return; /* its voters may all run; a note says why */
+    if (is_kept_out_by(n, "wire_version"))
         add_note(n, DOCTOR_FAIL, "voters", CLUSTER_VERSION_REMEDY,
                  "this peer cannot join the others with the release that it runs");
     else if (n->names[0] == '\0')

@@ -70,6 +70,14 @@ story('an upgrade under load, with edges and directories, and the way back, lose
   }
 });
 
+story('cluster upgrade at a new edge does not take an old voter\'s word that it is done', async () => {
+  const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
+  for (const peer of cluster.peers) peer.program = previous.dunlind;
+  await cluster.start(60_000);
+  const refused = await tool(cluster.edges, 'cluster', 'upgrade');
+  assert.match(`${refused.status} ${refused.stderr}`, /^1 .*n\d runs an older release/);
+});
+
 story('cluster upgrade gives an id under load once no old peer is left, and ends the way back', async () => {
   const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
   const { all, peers: voters, edges: [e1] } = cluster;

@@ -325,6 +325,12 @@ struct change_verdict world_force(struct world *w, uint32_t host, const char *vo
     return verdict;
 }
 
+dun_err world_forget(struct world *w, uint32_t host, const char *name)
+{
+    struct node_event ev = {.type = NODE_EV_FORGET, .forget.name = name};
+    return step(&w->hosts[host], &ev);
+}
+
 static struct dun_slice channel_name(uint32_t channel)
 {
     return dun_slice(&"abcdefgh"[channel], 1);

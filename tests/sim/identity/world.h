@@ -77,6 +77,7 @@ bool world_same_cluster(const struct world *w, const char *hosts);
 uint32_t world_restarts(const struct world *w);
 /* @voters as in struct host_file. The verdict of the last try. */
 struct change_verdict world_force(struct world *w, uint32_t host, const char *voters);
+dun_err world_forget(struct world *w, uint32_t host, const char *name);
 
 /* With @text as data and key. true: it was acknowledged, with w->reply. */
 bool world_publish(struct world *w, uint32_t host, uint32_t channel, const char *text);
