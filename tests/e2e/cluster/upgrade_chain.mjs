@@ -93,6 +93,7 @@ story('the chain of releases keeps epochs and history, and a skipped step harms 
   await startAll(cluster.edges);
   await whole(all);
   await settled(peers, cluster.names);
+  assert.match((await succeeds(peers, 'cluster', 'upgrade')).stdout, /The cluster is upgraded\./);
   assert.match((await succeeds(peers, 'cluster', 'upgrade')).stdout, /upgraded already/);
   await load.finish();
   await expectAll(load.publisher, all);
