@@ -26,6 +26,7 @@ async function onSmallDisk(sync, body) {
   try {
     await cluster.start();
     await body(n1);
+    await cluster.stop(); // a peer whose volume goes away exits with an error
   } finally {
     execFileSync('umount', ['--lazy', n1.dir]);
   }
