@@ -135,7 +135,7 @@ static void replace_tick(struct node *n)
     uint64_t after_ms = n->config.replace_after_ms;
     struct roster names = {0};
     struct swim_member m;
-    /* The new primary asks for it itself: it would take our wish for an operator's, and wait for all. */
+    /* Leave it to the new primary, which takes our wish for an operator's and so waits for all voters. */
     if (n->wish.automatic && vsr_status(n->groups[0]) == VSR_NORMAL &&
         !vsr_is_primary(n->groups[0]))
         n->wish = (struct node_wish){0};

@@ -99,7 +99,7 @@ struct dun_slice node_meta_version_of(const struct node *n, const char *name)
 {
     struct swim_member m;
     struct node_meta meta;
-    /* Of a peer that is not alive, the gossip has an earlier run. */
+    /* Only for a live peer does the gossip show the version that runs now. */
     bool known = swim_find(n->swim, name, &m) && m.state == SWIM_ALIVE &&
                  node_meta_read(m.meta, &meta) && dun_name_ok(meta.version);
     return known ? meta.version : dun_slice_str("unknown");
