@@ -7,11 +7,20 @@
 
 #include "base/assert.h"
 
+/* The groups begin with different epochs, so a client that resumes with the position of another
+ * channel is nearly always told of a gap. Only the random bits of the era change, and its time stays. */
+static uint64_t first_epoch(uint64_t era, uint32_t group)
+{
+    enum { GROUP_SHIFT = 10 };
+    _Static_assert(DUN_GROUPS_MAX << GROUP_SHIFT <= 1 << VSR_ERA_LOW_BITS, "the time stays");
+    return era ^ (uint64_t)group << GROUP_SHIFT;
+}
+
 void vsr_found(struct vsr *v, const struct roster *members)
 {
     struct vsr_shared *shared = v->shared;
     struct vsr_view first = {shared->cluster.hi, (uint64_t)1 << VSR_VIEW_NUMBER_BITS};
-    struct store_op op = {.type = STORE_OP_EPOCH, .epoch.epoch = first.era};
+    struct store_op op = {.type = STORE_OP_EPOCH, .epoch.epoch = first_epoch(first.era, v->group)};
     struct dun_buf b = {0};
     if (!vsr_may_begin(v)) return;
     vsr_fetch_stop(v);

@@ -45,6 +45,20 @@ static void one_three_and_five_voters_form(void **state)
     }
 }
 
+static void the_groups_of_a_new_cluster_have_different_epochs(void **state)
+{
+    (void)state;
+    struct net *t = formed(3, 8);
+    for (uint32_t g = 0; g < 8; g++) {
+        uint64_t epoch = store_group_epoch(t->store[0], g);
+        assert_int_equal(epoch, store_group_epoch(t->store[2], g));
+        assert_int_equal(vsr_era_ms(epoch), vsr_era_ms(store_group_epoch(t->store[0], 0)));
+        for (uint32_t other = 0; other < g; other++)
+            assert_int_not_equal(epoch, store_group_epoch(t->store[0], other));
+    }
+    net_destroy(t);
+}
+
 static void a_publish_through_any_peer_is_applied_on_all(void **state)
 {
     (void)state;
@@ -336,6 +350,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_three_and_five_voters_form),
+        cmocka_unit_test(the_groups_of_a_new_cluster_have_different_epochs),
         cmocka_unit_test(a_publish_through_any_peer_is_applied_on_all),
         cmocka_unit_test(a_key_publishes_once_through_any_peer),
         cmocka_unit_test(killing_any_primary_loses_nothing_and_is_short),
