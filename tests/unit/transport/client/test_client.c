@@ -1,5 +1,6 @@
 /* tests/unit/transport/client/test_client.c: the client on real sockets, with
  * fake servers that die on command. */
+#include "tests/unit/transport/client/lookup_threads.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
 
@@ -483,5 +484,5 @@ int main(void)
         T(a_server_that_names_a_time_is_not_asked_before),
         T(no_server_at_all_is_said_within_the_time),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, await_lookup_threads);
 }

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "tests/unit/transport/client/lookup_threads.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -258,5 +259,5 @@ int main(void)
         T(old_addresses_stay_while_the_name_has_none),
         T(a_race_can_be_left_at_any_time),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, await_lookup_threads);
 }
