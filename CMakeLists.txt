@@ -90,7 +90,8 @@ endfunction()
 
 dun_library(dun_base DIRS base LINK Msgpack::C)
 dun_library(dun_store DIRS store LINK dun_base PkgConfig::SODIUM)
-dun_library(dun_cluster DIRS cluster cluster/edge cluster/swim cluster/vsr LINK dun_store)
+dun_library(dun_cluster DIRS cluster cluster/edge cluster/identity cluster/peers cluster/publish cluster/swim
+            cluster/voters cluster/vsr LINK dun_store)
 dun_library(dun_codec DIRS transport/codec LINK dun_base PkgConfig::SODIUM PkgConfig::OPENSSL
             PkgConfig::ZLIB ${HTTP_PARSER})
 dun_library(dun_centrifuge DIRS transport/centrifuge LINK dun_codec)

@@ -21,7 +21,7 @@
 #include "base/log.h"
 #include "cluster/change.h"
 #include "cluster/edge/edge.h"
-#include "cluster/identity.h"
+#include "cluster/identity/status.h"
 #include "cluster/swim/swim.h"
 #include "cluster/view.h"
 #include "store/store.h"

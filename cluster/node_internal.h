@@ -3,9 +3,9 @@
 #define DUN_CLUSTER_NODE_INTERNAL_H
 
 #include "base/map.h"
+#include "cluster/identity/identity.h"
 #include "cluster/node.h"
 #include "cluster/node_edge.h"
-#include "cluster/node_identity.h"
 #include "cluster/rules.h"
 #include "cluster/vsr/vsr.h"
 

@@ -1,8 +1,6 @@
 # The simulator compiles the shipping cluster/ and store/ a second time, with the seeded faults
 # of cluster/rules.h and store/rules.h in them (all off unless --mutate names one).
-file(GLOB sim_node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cluster/*.c
-     ${CMAKE_SOURCE_DIR}/cluster/edge/*.c ${CMAKE_SOURCE_DIR}/cluster/swim/*.c ${CMAKE_SOURCE_DIR}/cluster/vsr/*.c
-     ${CMAKE_SOURCE_DIR}/store/*.c)
+file(GLOB_RECURSE sim_node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cluster/*.c ${CMAKE_SOURCE_DIR}/store/*.c)
 add_library(dun_sim_node STATIC ${sim_node_sources})
 target_compile_definitions(dun_sim_node PUBLIC DUN_SIM_MUTATIONS)
 target_link_libraries(dun_sim_node PUBLIC dun_base PkgConfig::SODIUM)

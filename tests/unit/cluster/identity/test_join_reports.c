@@ -1,5 +1,5 @@
-/* tests/unit/cluster/test_join_reports.c: which cluster the join addresses speak for. */
-#include "cluster/join_reports.h"
+/* tests/unit/cluster/identity/test_join_reports.c: which cluster the join addresses speak for. */
+#include "cluster/identity/join_reports.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,8 @@
-/* cluster/identity.h: what a peer reports of its cluster's identity, and of other clusters.
+/* cluster/identity/status.h: what a peer reports of its cluster's identity, and of other clusters.
  * A cluster id is the era of its founding, which holds the time, and 64 random bits. Later eras,
  * changes of voters and restores keep it. A cluster of release 0.2.0 has none until its upgrade. */
-#ifndef DUN_CLUSTER_IDENTITY_H
-#define DUN_CLUSTER_IDENTITY_H
+#ifndef DUN_CLUSTER_IDENTITY_STATUS_H
+#define DUN_CLUSTER_IDENTITY_STATUS_H
 
 #include "cluster/label.h"
 

@@ -1,8 +1,8 @@
-/* cluster/join_reports.h: the other clusters that answer at this peer's join addresses.
+/* cluster/identity/join_reports.h: the other clusters that answer at this peer's join addresses.
  * Why: an address may have gone to a peer of another installation, so no single answer is believed.
  * An address that answers with our own cluster, or not at all, has no report. */
-#ifndef DUN_CLUSTER_JOIN_REPORTS_H
-#define DUN_CLUSTER_JOIN_REPORTS_H
+#ifndef DUN_CLUSTER_IDENTITY_JOIN_REPORTS_H
+#define DUN_CLUSTER_IDENTITY_JOIN_REPORTS_H
 
 #include "cluster/label.h"
 

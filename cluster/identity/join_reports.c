@@ -1,5 +1,5 @@
-/* cluster/join_reports.c: see the header. */
-#include "cluster/join_reports.h"
+/* cluster/identity/join_reports.c: see the header. */
+#include "cluster/identity/join_reports.h"
 
 void join_reports_remove(struct join_reports *r, uint32_t token)
 {

@@ -1,4 +1,4 @@
-/* cluster/node_upgrade.c: `dunlin cluster upgrade`, which gives a cluster of release 0.2.0 its id.
+/* cluster/identity/upgrade.c: `dunlin cluster upgrade`, which gives a cluster of release 0.2.0 its id.
  * The peer that is asked takes the id, and the others take it from its packets (node_identity.c). */
 #include "cluster/node_internal.h"
 

@@ -1,4 +1,4 @@
-/* cluster/node_members.c: what changes in the membership mean for the node.
+/* cluster/peers/members.c: what changes in the membership mean for the node.
  * Why apart from node_peer.c: SWIM knows of all peers and their addresses; only replicas have a slot.
  */
 #include "cluster/node_internal.h"

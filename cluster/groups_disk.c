@@ -1,4 +1,4 @@
-/* cluster/node_disk.c: the node's side of the data directory. It hands out the journal's batches as
+/* cluster/groups_disk.c: the node's side of the data directory. It hands out the journal's batches as
  * an effect, and lets the groups go on when one is synced. See vsr/vsr_disk.c. */
 #include "cluster/node_internal.h"
 

@@ -1,4 +1,4 @@
-/* cluster/node_take.c: which publishes a primary takes into its log.
+/* cluster/publish/admit.c: which publishes a primary takes into its log.
  * Why: origins send a request again after a loss, a refusal or a view change. The store applies it
  * once, but in the order of the log. So the order of publishes is decided here.
  * (1) A request is appended only if the log has no later one of its origin. Every primary looks at

@@ -1,4 +1,4 @@
-/* cluster/node_stray.c: a node beside another cluster: what it reports, and what it does with a
+/* cluster/identity/stray.c: a node beside another cluster: what it reports, and what it does with a
  * history that no peer at its join addresses shares.
  * Why: that happens after a start with the wrong directory, on either side. Only the operator knows
  * which history is the right one, so a stray keeps its messages and serves nobody (K2). */

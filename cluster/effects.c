@@ -1,4 +1,4 @@
-/* cluster/node_out.c: the effects a step leaves behind. Slots keep their memory
+/* cluster/effects.c: the effects a step leaves behind. Slots keep their memory
  * from one clear to the next, so a busy node does not allocate for them; what a burst took beyond
  * OUT_KEEP_BYTES is given back. */
 #include "cluster/node_internal.h"

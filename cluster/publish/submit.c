@@ -1,4 +1,4 @@
-/* cluster/node_submit.c: publishes of local clients, until they are applied here.
+/* cluster/publish/submit.c: publishes of local clients, until they are applied here.
  * Why: the primary may be another peer, and may change before the operation commits. So a submit
  * waits at the peer of its client. That peer sends it to the group's primary, if need be again, and
  * answers it when it applies the operation itself. Copies do no harm: the store applies a request

@@ -1,4 +1,4 @@
-/* cluster/node_features.c: which formats may be written.
+/* cluster/peers/features.c: which formats may be written.
  * Why: during a rolling upgrade, a packet, an operation or a file in a new format would stop the
  * peers of the release before, or prevent a rollback.
  * There is one gate: the cluster id. A cluster that has none writes only what release 0.2.0 reads. */

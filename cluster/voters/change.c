@@ -1,4 +1,4 @@
-/* cluster/node_change.c: what the operator asks of the voters: other names, or giving one up.
+/* cluster/voters/change.c: what the operator asks of the voters: other names, or giving one up.
  * The peer that was asked checks it, and repeats it to all others with each heartbeat until it is
  * done. They hold it for a moment only, so nothing outlasts that peer. The primaries carry it out
  * (node_seal.c), or a new era does. */

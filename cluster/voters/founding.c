@@ -1,4 +1,4 @@
-/* cluster/node_founding.c: when this peer may found a cluster, and how all its groups then begin.
+/* cluster/voters/founding.c: when this peer may found a cluster, and how all its groups then begin.
  * (1) A cluster is founded by one vote, in group 0 (vsr_era.c). Each founder that learns of it begins
  *     all groups by itself, so a quorum of them is enough from then on (C5).
  * (2) Groups are founded one by one only beside release 0.2.0, or if some others have survived. That

@@ -1,4 +1,4 @@
-/* cluster/node_identity.h: which cluster a node belongs to, for cluster/node*.c only.
+/* cluster/identity/identity.h: which cluster a node belongs to, for cluster/node*.c only.
  * The id itself is vsr_shared.cluster. docs/identity.md has the rules as an operator sees them.
  * (1) A packet of another cluster reaches neither the gossip, the groups nor an edge's session.
  * (2) A node with a history never changes its id. It can only start again, or get a first id.
@@ -6,7 +6,7 @@
 #ifndef DUN_CLUSTER_NODE_IDENTITY_H
 #define DUN_CLUSTER_NODE_IDENTITY_H
 
-#include "cluster/join_reports.h"
+#include "cluster/identity/join_reports.h"
 #include "cluster/node.h"
 
 /* What the gossip has to do after a call. */

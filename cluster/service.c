@@ -1,4 +1,4 @@
-/* cluster/node_service.c: what a peer that is not ready does with its clients.
+/* cluster/service.c: what a peer that is not ready does with its clients.
  * Why: clients that are sent away come back as load. If the other peers are late too, that makes
  * all of them later. So a peer refuses new work early, and disconnects only for a better place.
  * (1) It sheds once it has known of a ready voter for NODE_BETTER_MS.

@@ -1,4 +1,4 @@
-/* cluster/node_unupgraded.c: recognises a cluster that still runs on wire version 5, and stays out.
+/* cluster/peers/unupgraded.c: recognises a cluster that still runs on wire version 5, and stays out.
  * Why: this release cannot read that cluster's history, and must not replace it with an empty one.
  * (1) While such a cluster is the only one in sight, we found none, and report what to do.
  * (2) We exchange no replication packets with its peers of release 0.2.0. They would count us as a

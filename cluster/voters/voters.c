@@ -1,4 +1,4 @@
-/* cluster/node_voters.c: what the node concludes from all its groups: who the voters are, and
+/* cluster/voters/voters.c: what the node concludes from all its groups: who the voters are, and
  * whether this peer must take a new id. */
 #include "cluster/node_internal.h"
 

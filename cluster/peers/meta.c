@@ -1,4 +1,4 @@
-/* cluster/node_meta.c: what a peer says of itself in its SWIM metadata.
+/* cluster/peers/meta.c: what a peer says of itself in its SWIM metadata.
  * Why: peers learn each other's addresses from the gossip, and notice there if their voters or
  * their versions differ, before any of them replicates. */
 #include "cluster/node_internal.h"

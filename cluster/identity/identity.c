@@ -1,4 +1,4 @@
-/* cluster/node_identity.c: admits the packets of our cluster, and decides which one that is for a
+/* cluster/identity/identity.c: admits the packets of our cluster, and decides which one that is for a
  * node without a history. See node_identity.h. */
 #include "cluster/node_internal.h"
 

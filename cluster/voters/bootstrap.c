@@ -1,4 +1,4 @@
-/* cluster/node_candidates.c: voters chosen without a list: founding a cluster, and replacing a voter
+/* cluster/voters/bootstrap.c: voters chosen without a list: founding a cluster, and replacing a voter
  * that stays dead.
  * Why: machines of an autoscaling group all have the same file, and nobody knows their names.
  * (1) Each candidate gossips whom it would choose. A choice counts once bootstrap_expect candidates

@@ -1,4 +1,4 @@
-/* cluster/node_peer.c: the other replicas: their addresses, boots, ids and packets.
+/* cluster/peers/contact.c: the other replicas: their addresses, boots, ids and packets.
  * Why apart from vsr: whether a packet counts, and under which id, is decided here, once, before any
  * group sees a frame.
  * (1) A frame reaches a group only if it comes from the newest boot known of its

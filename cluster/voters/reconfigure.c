@@ -1,4 +1,4 @@
-/* cluster/node_seal.c: which members each group should have, and the SEALs that lead there.
+/* cluster/voters/reconfigure.c: which members each group should have, and the SEALs that lead there.
  * The names in group 0 are the voters. Each primary seals its group towards these names, and towards
  * the ids that now answer to them.
  * (1) A peer gets a seat only when it lags by less than one pipeline.
