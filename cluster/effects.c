@@ -1,12 +1,23 @@
-/* cluster/effects.c: the effects a step leaves behind. Slots keep their memory
- * from one clear to the next, so a busy node does not allocate for them; what a burst took beyond
- * OUT_KEEP_BYTES is given back. */
-#include "cluster/node_internal.h"
+/* cluster/effects.c: see the header. The slots keep their memory when they are cleared, so a busy node
+ * does not allocate. Memory beyond OUT_KEEP_BYTES is freed. */
+#include "cluster/effects.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
 
-enum { OUT_KEEP_BYTES = 1 << 20 /* of all slots of a kind together */ };
+enum { OUT_KEEP_BYTES = 1 << 20 /* for all slots of one kind together */ };
+
+struct packet_slot {
+    enum node_plane plane;
+    char addr[DUN_ADDR_MAX + 1], to_name[DUN_NAME_MAX + 1];
+    struct dun_buf bytes;
+};
+
+struct cast_slot {
+    char from_name[DUN_NAME_MAX + 1];
+    struct dun_buf bytes;
+    enum edge_hop hop;
+};
 
 static void *grow(void *array, uint32_t count, uint32_t *cap, size_t item)
 {
@@ -25,14 +36,14 @@ static void copy_text(char *to, size_t size, const char *from)
     memcpy(to, from, len + 1);
 }
 
-static struct dun_buf *add_packet(struct node *n, enum node_plane plane, const char *addr,
-                                  const char *to_name)
+struct dun_buf *effects_packet(struct effects *effects, enum node_plane plane, const char *addr,
+                               const char *to_name)
 {
     DUN_ASSERT(addr[0] != '\0');
-    struct node_out *o = &n->out;
-    n->packet_slots =
-        grow(n->packet_slots, o->packet_count, &n->packet_cap, sizeof *n->packet_slots);
-    struct node_packet_slot *s = &n->packet_slots[o->packet_count++];
+    struct node_out *o = &effects->out;
+    effects->packet_slots = grow(effects->packet_slots, o->packet_count, &effects->packet_cap,
+                                 sizeof *effects->packet_slots);
+    struct packet_slot *s = &effects->packet_slots[o->packet_count++];
     s->plane = plane;
     copy_text(s->addr, sizeof s->addr, addr);
     copy_text(s->to_name, sizeof s->to_name, to_name);
@@ -40,58 +51,51 @@ static struct dun_buf *add_packet(struct node *n, enum node_plane plane, const c
     return &s->bytes;
 }
 
-void node_out_bare(struct node *n, enum node_plane plane, const char *addr, const char *to_name,
-                   struct dun_slice bytes)
-{
-    dun_buf_slice(add_packet(n, plane, addr, to_name), bytes);
-}
-
-void node_out_packet(struct node *n, enum node_plane plane, const char *addr, const char *to_name,
-                     struct dun_slice head, struct dun_slice body)
-{
-    struct dun_buf *b = add_packet(n, plane, addr, to_name);
-    struct label l = node_label(n);
-    if ((node_features_agreed(n) & WIRE_CLUSTER_ID) != 0) label_write(b, &l);
-    dun_buf_slice(b, head);
-    dun_buf_slice(b, body);
-    DUN_ASSERT(b->len <= DUN_PACKET_MAX);
-}
-
-void node_out_commit(struct node *n, uint32_t group, uint64_t op, struct store_msg *msg)
+void effects_commit(struct effects *effects, uint32_t group, uint64_t op, struct store_msg *msg)
 {
     DUN_ASSERT(msg != NULL);
-    DUN_ASSERT(group < n->config.group_count);
-    struct node_out *o = &n->out;
-    o->commits = grow(o->commits, o->commit_count, &n->commit_cap, sizeof *o->commits);
+    DUN_ASSERT(group < DUN_GROUPS_MAX);
+    struct node_out *o = &effects->out;
+    o->commits = grow(o->commits, o->commit_count, &effects->commit_cap, sizeof *o->commits);
     o->commits[o->commit_count++] = (struct node_commit){group, op, msg};
 }
 
-void node_out_reply(struct node *n, const struct node_reply *reply)
+void effects_resync(struct effects *effects, uint32_t group)
 {
-    struct node_out *o = &n->out;
-    o->replies = grow(o->replies, o->reply_count, &n->reply_cap, sizeof *o->replies);
+    DUN_ASSERT(group < DUN_GROUPS_MAX);
+    effects->out.resync[group] = effects->out.resync_any = true;
+}
+
+void effects_reply(struct effects *effects, const struct node_reply *reply)
+{
+    DUN_ASSERT(reply->cookie != NODE_COOKIE_NONE);
+    struct node_out *o = &effects->out;
+    o->replies = grow(o->replies, o->reply_count, &effects->reply_cap, sizeof *o->replies);
     o->replies[o->reply_count++] = *reply;
 }
 
-void node_out_cast(struct node *n, const char *from_name, struct dun_slice bytes, enum edge_hop hop)
+void effects_cast(struct effects *effects, const char *from_name, struct dun_slice bytes,
+                  enum edge_hop hop)
 {
     DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
-    struct node_out *o = &n->out;
-    n->cast_slots = grow(n->cast_slots, o->cast_count, &n->cast_cap, sizeof *n->cast_slots);
-    struct node_cast_slot *s = &n->cast_slots[o->cast_count++];
+    struct node_out *o = &effects->out;
+    effects->cast_slots =
+        grow(effects->cast_slots, o->cast_count, &effects->cast_cap, sizeof *effects->cast_slots);
+    struct cast_slot *s = &effects->cast_slots[o->cast_count++];
     copy_text(s->from_name, sizeof s->from_name, from_name);
     s->bytes.len = 0;
     dun_buf_slice(&s->bytes, bytes);
     s->hop = hop;
 }
 
-void node_out_page(struct node *n, const struct edge_page *page)
+void effects_page(struct effects *effects, const struct edge_page *page)
 {
-    struct node_out *o = &n->out;
-    o->pages = grow(o->pages, o->page_count, &n->page_cap, sizeof *o->pages);
+    DUN_ASSERT(page->err == DUN_OK || page->count == 0);
+    struct node_out *o = &effects->out;
+    o->pages = grow(o->pages, o->page_count, &effects->page_cap, sizeof *o->pages);
     struct edge_page *p = &o->pages[o->page_count++];
     *p = *page;
-    /* Thousands of clients may wait for one answer, so its pages share their messages. */
+    /* Thousands of clients may wait for one response, so their pages share its messages. */
     const struct edge_page *last = o->page_count > 1 ? p - 1 : NULL;
     if (last != NULL && last->count == page->count && page->count != 0 &&
         last->msgs[0] == page->msgs[0] &&
@@ -104,56 +108,56 @@ void node_out_page(struct node *n, const struct edge_page *page)
         p->msgs[i] = store_msg_ref(page->msgs[i]);
 }
 
-void node_out_forget(struct node *n, const char *addr)
+void effects_hang_up(struct effects *effects, const char *addr)
 {
-    n->forgotten =
-        grow(n->forgotten, n->out.forgotten_count, &n->forgotten_cap, sizeof *n->forgotten);
-    copy_text(n->forgotten[n->out.forgotten_count++], sizeof *n->forgotten, addr);
+    effects->forgotten = grow(effects->forgotten, effects->out.forgotten_count,
+                              &effects->forgotten_cap, sizeof *effects->forgotten);
+    copy_text(effects->forgotten[effects->out.forgotten_count++], sizeof *effects->forgotten, addr);
 }
 
-const struct node_out *node_out(struct node *n)
+const struct node_out *effects_view(struct effects *effects)
 {
-    /* The slots may have moved while they filled: point at them now. */
-    struct node_out *o = &n->out;
+    /* The slots may have moved while they were filled, so the pointers are set only now. */
+    struct node_out *o = &effects->out;
     if (o->packet_count != 0) {
-        o->packets = dun_realloc(o->packets, n->packet_cap * sizeof *o->packets);
+        o->packets = dun_realloc(o->packets, effects->packet_cap * sizeof *o->packets);
         for (uint32_t i = 0; i < o->packet_count; i++) {
-            const struct node_packet_slot *s = &n->packet_slots[i];
+            const struct packet_slot *s = &effects->packet_slots[i];
             o->packets[i] =
                 (struct node_packet){s->plane, s->addr, s->to_name, dun_buf_view(&s->bytes)};
         }
     }
     if (o->cast_count != 0) {
-        o->casts = dun_realloc(o->casts, n->cast_cap * sizeof *o->casts);
+        o->casts = dun_realloc(o->casts, effects->cast_cap * sizeof *o->casts);
         for (uint32_t i = 0; i < o->cast_count; i++)
-            o->casts[i] =
-                (struct node_cast){n->cast_slots[i].from_name,
-                                   dun_buf_view(&n->cast_slots[i].bytes), n->cast_slots[i].hop};
+            o->casts[i] = (struct node_cast){effects->cast_slots[i].from_name,
+                                             dun_buf_view(&effects->cast_slots[i].bytes),
+                                             effects->cast_slots[i].hop};
     }
     if (o->forgotten_count != 0) {
-        o->forgotten = dun_realloc(o->forgotten, n->forgotten_cap * sizeof *o->forgotten);
+        o->forgotten = dun_realloc(o->forgotten, effects->forgotten_cap * sizeof *o->forgotten);
         for (uint32_t i = 0; i < o->forgotten_count; i++)
-            o->forgotten[i] = n->forgotten[i];
+            o->forgotten[i] = effects->forgotten[i];
     }
     return o;
 }
 
-static void keep(struct dun_buf *b, size_t *kept)
+static void keep_or_free(struct dun_buf *b, size_t *kept)
 {
     if (*kept + b->cap > OUT_KEEP_BYTES) dun_buf_deinit(b);
     *kept += b->cap;
 }
 
-void node_out_clear(struct node *n)
+void effects_clear(struct effects *effects)
 {
-    struct node_out *o = &n->out;
+    struct node_out *o = &effects->out;
     size_t packets = 0, casts = 0;
     for (uint32_t i = 0; i < o->commit_count; i++)
         store_msg_unref(o->commits[i].msg);
     for (uint32_t i = 0; i < o->packet_count; i++)
-        keep(&n->packet_slots[i].bytes, &packets);
+        keep_or_free(&effects->packet_slots[i].bytes, &packets);
     for (uint32_t i = 0; i < o->cast_count; i++)
-        keep(&n->cast_slots[i].bytes, &casts);
+        keep_or_free(&effects->cast_slots[i].bytes, &casts);
     for (uint32_t i = 0; i < o->page_count; i++) {
         if (i + 1 < o->page_count && o->pages[i + 1].msgs == o->pages[i].msgs) continue;
         for (uint32_t k = 0; k < o->pages[i].count; k++)
@@ -169,20 +173,30 @@ void node_out_clear(struct node *n)
     o->batch = NULL;
 }
 
-void node_out_deinit(struct node *n)
+void effects_deinit(struct effects *effects)
 {
-    node_out_clear(n);
-    for (uint32_t i = 0; i < n->packet_cap; i++)
-        dun_buf_deinit(&n->packet_slots[i].bytes);
-    for (uint32_t i = 0; i < n->cast_cap; i++)
-        dun_buf_deinit(&n->cast_slots[i].bytes);
-    dun_free(n->packet_slots);
-    dun_free(n->cast_slots);
-    dun_free(n->forgotten);
-    dun_free(n->out.forgotten);
-    dun_free(n->out.packets);
-    dun_free(n->out.commits);
-    dun_free(n->out.replies);
-    dun_free(n->out.casts);
-    dun_free(n->out.pages);
+    effects_clear(effects);
+    for (uint32_t i = 0; i < effects->packet_cap; i++)
+        dun_buf_deinit(&effects->packet_slots[i].bytes);
+    for (uint32_t i = 0; i < effects->cast_cap; i++)
+        dun_buf_deinit(&effects->cast_slots[i].bytes);
+    dun_free(effects->packet_slots);
+    dun_free(effects->cast_slots);
+    dun_free(effects->forgotten);
+    dun_free(effects->out.forgotten);
+    dun_free(effects->out.packets);
+    dun_free(effects->out.commits);
+    dun_free(effects->out.replies);
+    dun_free(effects->out.casts);
+    dun_free(effects->out.pages);
+}
+
+void effects_check(const struct effects *effects)
+{
+    const struct node_out *o = &effects->out;
+    DUN_ASSERT(o->packet_count <= effects->packet_cap);
+    for (uint32_t i = 0; i < o->packet_count; i++)
+        DUN_ASSERT(effects->packet_slots[i].bytes.len != 0);
+    for (uint32_t g = 0; g < DUN_GROUPS_MAX; g++)
+        DUN_ASSERT(o->resync_any || !o->resync[g]);
 }

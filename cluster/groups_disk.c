@@ -1,16 +1,19 @@
-/* cluster/groups_disk.c: the node's side of the data directory. It hands out the journal's batches as
- * an effect, and lets the groups go on when one is synced. See vsr/vsr_disk.c. */
-#include "cluster/node_internal.h"
+/* cluster/groups_disk.c: connects the groups to the journal of the data directory; see vsr/vsr_disk.c. */
+#include "cluster/groups.h"
+
+#include "base/assert.h"
 
 #include <stdio.h>
 
-dun_err node_disk_load(struct node *n, char *why, size_t why_size)
+dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
 {
-    n->shared.journal = n->config.journal;
-    if (n->config.journal != NULL) n->shared.cluster = journal_cluster(n->config.journal);
-    n->shared.founders = n->file; /* for restored files; node_voters_update() follows */
-    for (uint32_t g = 0; n->config.journal != NULL && g < n->config.group_count; g++) {
-        if (vsr_disk_load(n->groups[g]) == DUN_OK) continue;
+    groups->shared.journal = groups->local->config.journal;
+    if (groups->local->config.journal != NULL)
+        groups->shared.cluster = journal_cluster(groups->local->config.journal);
+    groups->shared.founders =
+        groups->local->file_voters; /* for restored files; voters_update() follows */
+    for (uint32_t g = 0; groups->local->config.journal != NULL && g < groups->count; g++) {
+        if (vsr_disk_load(groups->at[g]) == DUN_OK) continue;
         (void)snprintf(why, why_size,
                        "store.dir: the state of group %u cannot be read; move the files out of the "
                        "directory and keep them, and this peer copies from the others",
@@ -18,54 +21,48 @@ dun_err node_disk_load(struct node *n, char *why, size_t why_size)
         return DUN_E_CONFIG;
     }
     /* Files without a group bind us to no cluster. */
-    uint32_t g = 0;
-    while (g < n->config.group_count && vsr_status(n->groups[g]) == VSR_RECOVERING)
-        g++;
-    if (g == n->config.group_count) n->shared.cluster = (struct dun_id){0, 0};
+    if (groups_with_state(groups) == 0) groups->shared.cluster = (struct dun_id){0, 0};
     return DUN_OK;
 }
 
-void node_disk_begin(struct node *n)
+bool groups_cluster_id_is_stored(const struct groups *groups)
 {
-    for (uint32_t g = 0; g < n->config.group_count; g++)
-        vsr_disk_begin(n->groups[g]);
+    return !dun_id_is_none(groups->shared.cluster) &&
+           (groups->local->config.journal == NULL ||
+            journal_cluster_is_synced(groups->local->config.journal));
 }
 
-void node_journal_update(struct node *n)
+void groups_disk_begin(struct groups *groups)
 {
-    journal_set_cluster(n->shared.journal, n->shared.cluster);
-    for (uint32_t g = 0; g < n->config.group_count; g++)
-        vsr_disk_note(n->groups[g]);
+    DUN_ASSERT(groups->shared.journal != NULL);
+    for (uint32_t g = 0; g < groups->count; g++)
+        vsr_disk_begin(groups->at[g]);
 }
 
-bool node_disk_settled(const struct node *n)
+void groups_disk_update(struct groups *groups)
 {
-    for (uint32_t g = 0; g < n->config.group_count; g++)
-        if (!journal_settled(n->shared.journal, g)) return false;
+    DUN_ASSERT(groups->shared.journal != NULL);
+    journal_set_cluster(groups->shared.journal, groups->shared.cluster);
+    for (uint32_t g = 0; g < groups->count; g++)
+        vsr_disk_note(groups->at[g]);
+}
+
+bool groups_disk_settled(const struct groups *groups)
+{
+    for (uint32_t g = 0; g < groups->count; g++)
+        if (!journal_settled(groups->shared.journal, g)) return false;
     return true;
 }
 
-void node_disk_flush(struct node *n)
+void groups_disk_flush(struct groups *groups, const struct journal_batch **batch)
 {
-    struct vsr_shared *shared = &n->shared;
+    DUN_ASSERT(groups->shared.journal != NULL);
+    struct vsr_shared *shared = &groups->shared;
     /* The first client must not see what expired while the peer was down. */
-    for (uint32_t g = 0; !n->was_ready && g < n->config.group_count; g++)
-        store_trim(shared->store, g, vsr_clock(n->groups[g]));
+    for (uint32_t g = 0; !groups->local->was_ready && g < groups->count; g++)
+        store_trim(shared->store, g, vsr_clock(groups->at[g]));
     journal_set_cluster(shared->journal, shared->cluster);
     if (!journal_due(shared->journal, shared->now_ms, shared->wall_ms)) return;
-    node_journal_update(n);
-    n->out.batch = journal_take(shared->journal, shared->now_ms, shared->wall_ms);
-}
-
-void node_disk_synced(struct node *n)
-{
-    uint64_t woken[DUN_GROUPS_MAX / 64];
-    journal_done(n->shared.journal, n->shared.now_ms, woken);
-    n->shared.sync_ms = journal_batch_ms(n->shared.journal);
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        if ((woken[g / 64] >> g % 64 & 1) == 0) continue;
-        node_touch(n, g);
-        vsr_disk_synced(n->groups[g]);
-        node_drain(n);
-    }
+    groups_disk_update(groups);
+    *batch = journal_take(shared->journal, shared->now_ms, shared->wall_ms);
 }

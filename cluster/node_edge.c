@@ -1,4 +1,4 @@
-/* cluster/node_edge.c: connects both ends of an edge's session (edge/) to the node. */
+/* cluster/node_edge.c: connects both ends of an edge's session (edge/) to the other parts of the node. */
 #include "cluster/node_internal.h"
 
 #include "base/alloc.h"
@@ -8,10 +8,10 @@
 #include <stdio.h>
 
 enum {
-    EDGES_MS = 60000, /* an edge that the gossip calls dead may only be cut off from it */
-    PAUSE_MS = 2 * EDGE_BEAT_MS,
-    CHANGE_AGAIN_MS = 500,
-    SELF_ROUNDS = 4 /* in one flush; each moves a flow window */
+    EDGES_MS = 60000, /* we expect an edge for so long after the gossip has last shown one */
+    PAUSE_MS = 2 * EDGE_BEAT_MS, /* a longer time between two steps is a pause of this process */
+    CHANGE_AGAIN_MS = 500,       /* a change without a verdict is then sent to the voter again */
+    SELF_ROUNDS = 4 /* exchanges with ourselves in one flush; each moves a flow window */
 };
 
 _Static_assert(EDGE_COOKIE_NONE == NODE_COOKIE_NONE, "one number");
@@ -21,24 +21,228 @@ struct own_packet {
     struct dun_buf bytes;
 };
 
+static struct node *node_of(const struct edge_host *h)
+{
+    return DUN_CONTAINER(h, struct node, edge.host);
+}
+
+static void update_server(struct node *n)
+{
+    struct node_edge *e = &n->edge;
+    struct node_status s;
+    node_status_of_groups(n, &s);
+    struct edge_state state = {.era_ms = s.era_ms,
+                               .keys_full = store_keys_full(n->local.config.store),
+                               .changing = s.change.changing,
+                               .groups_done = s.change.groups_done,
+                               .heard = s.voters_heard,
+                               .spare = s.change.spare,
+                               .names = s.change.names};
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        if (s.lagging[g]) state.lagging[g / 8] |= (uint8_t)(1U << g % 8);
+        if (vsr_clock(n->groups.at[g]) > state.clock_ms)
+            state.clock_ms = vsr_clock(n->groups.at[g]);
+    }
+    bool edges = e->edges_ms != 0 && node_now_ms(n) - e->edges_ms < EDGES_MS;
+    edge_server_set(e->server, identity_allows_reads(&n->identity) && role_replicates(&n->role),
+                    s.ready && e->turn == 0, edges, &state);
+}
+
+static const char *known_code(struct dun_slice code)
+{
+    static const char *const codes[] = {"",           "not_upgraded",    "no_majority",
+                                        "busy",       "unknown_peer",    "voter_absent",
+                                        "old_voter",  "voter_not_ready", "would_lose_majority",
+                                        "voter_alive"};
+    for (size_t i = 0; i < DUN_COUNT(codes); i++)
+        if (dun_slice_is(code, codes[i])) return codes[i];
+    return "refused";
+}
+
+/* ---- struct edge_host_ops ---- */
+
+static void host_send(struct edge_host *h, const struct edge_peer *to,
+                      const struct edge_header *head, struct dun_slice frames)
+{
+    struct node *n = node_of(h);
+    if (edge_host_is_self(h, to)) {
+        struct own_packet *p = dun_calloc(1, sizeof *p);
+        edge_write_header(&p->bytes, head);
+        dun_buf_slice(&p->bytes, frames);
+        dun_slist_append(&n->edge.to_self, &p->link);
+        return;
+    }
+    if (!swim_joined(n->peers.swim)) return;
+    n->local.scratch.len = 0;
+    edge_write_header(&n->local.scratch, head);
+    packets_send(&n->peers, NODE_REPLICATION, to->addr, to->name, dun_buf_view(&n->local.scratch),
+                 frames);
+}
+
+/* The connection stays if the other peer is a replica, because the groups use it. */
+static void host_hang_up(struct edge_host *h, const struct edge_peer *p)
+{
+    if (replicas_find(&node_of(h)->groups.shared.replicas, p->name) == REPLICA_NONE)
+        effects_hang_up(&node_of(h)->effects, p->addr);
+}
+
+static void host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
+                      struct dun_slice bytes)
+{
+    effects_cast(&node_of(h)->effects, from, bytes, hop);
+}
+
+static uint32_t host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max)
+{
+    const struct swim *swim = node_of(h)->peers.swim;
+    bool needs_feeds = h->feeds != NULL && h->feeds->from_voter;
+    uint32_t count = 0;
+    for (uint32_t i = 0; swim_joined(swim) && i < swim_count(swim) && count < max; i++) {
+        struct swim_member m = swim_member_at(swim, i);
+        struct meta meta;
+        if (!gossip_read_live(&m, &meta) || !meta.state.serves_edges || meta.replication.len == 0 ||
+            meta.replication.data[0] == 0 || strcmp(m.name, h->name) == 0)
+            continue;
+        struct edge_candidate *c = &out[count++];
+        *c = (struct edge_candidate){.suspect = m.state == SWIM_SUSPECT || !meta.state.ready,
+                                     .feeds_behind = needs_feeds && meta.state.feeds_behind};
+        (void)snprintf(c->peer.name, sizeof c->peer.name, "%s", m.name);
+        memcpy(c->peer.addr, meta.replication.data, meta.replication.len);
+    }
+    return count;
+}
+
+static void host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m)
+{
+    if (role_reads_cache(&node_of(h)->role))
+        effects_commit(&node_of(h)->effects, group, op, m);
+    else
+        store_msg_unref(m);
+}
+
+static void host_resync(struct edge_host *h, uint32_t group)
+{
+    if (role_reads_cache(&node_of(h)->role)) effects_resync(&node_of(h)->effects, group);
+}
+
+static void host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq)
+{
+    struct node_reply placed = {.cookie = cookie, .epoch = epoch, .seq = seq};
+    effects_reply(&node_of(h)->effects, role_reads_cache(&node_of(h)->role)
+                                            ? &placed
+                                            : &(struct node_reply){.cookie = cookie});
+}
+
+static void host_page(struct edge_host *h, const struct edge_page *page)
+{
+    effects_page(&node_of(h)->effects, page);
+}
+
+static void host_outcome(struct edge_host *h, const struct edge_frame *f)
+{
+    struct node *n = node_of(h);
+    uint32_t group = (uint32_t)f->group;
+    struct submit_outcome o = {(dun_err) - (int)f->err, (f->flags & EDGE_FLAG_DUPLICATE) != 0,
+                               f->seq, f->epoch};
+    DUN_ASSERT(group < n->groups.count);
+    if (!role_reads_cache(&n->role)) return;
+    if (f->type == EDGE_F_VIEW) submit_resend(&n->submits, group);
+    if (f->type == EDGE_F_REFUSE) submit_refused(&n->submits, group, f->request, o.err);
+    if (f->type == EDGE_F_RESULT) submit_result(&n->submits, group, f->request, &o);
+}
+
+static void host_verdict(struct edge_host *h, const struct edge_frame *f)
+{
+    struct node_edge *e = &node_of(h)->edge;
+    if (f->request != e->asked_number) return;
+    e->answered = true;
+    e->verdict = (struct change_verdict){.code = known_code(f->data),
+                                         .done = (f->flags & EDGE_FLAG_DONE) != 0};
+    (void)snprintf(e->verdict.reason, sizeof e->verdict.reason, "%.*s", (int)f->tags.len,
+                   (const char *)f->tags.data);
+}
+
+static dun_err host_forward(struct edge_host *h, const struct store_op *op,
+                            const struct edge_frame *f)
+{
+    struct node *n = node_of(h);
+    struct request_id r = {.origin_id = op->origin_boot,
+                           .number = op->request,
+                           .unanswered = op->unanswered,
+                           .born_ms = op->born_ms,
+                           .after = f->after};
+    groups_touch(&n->groups, (uint32_t)f->group);
+    schedule_busy(&n->schedule, node_now_ms(n));
+    dun_err e = admit_for_edge(&n->admit, (uint32_t)f->group, &r, f->data);
+    node_drain(n);
+    return e;
+}
+
+static uint64_t host_next_request(const struct edge_host *h, uint32_t group)
+{
+    return node_of(h)->submits.queues[group].next;
+}
+
+static bool host_barrier(struct edge_host *h, uint32_t group)
+{
+    char name[STORE_INTERNAL_NAME_MAX];
+    struct node_event ev = {.type = NODE_EV_SUBMIT, .now_ms = h->now_ms};
+    ev.submit.cookie = NODE_COOKIE_NONE;
+    ev.submit.channel = store_internal_name(STORE_BARRIER_PREFIX, group, h->group_count, name);
+    ev.submit.data = dun_slice_str("0");
+    return node_groups_submit(node_of(h), &ev) == DUN_OK;
+}
+
+static void host_change(struct edge_host *h, const struct change *c, struct change_verdict *out)
+{
+    change_ask(&node_of(h)->voters, c, out);
+    update_server(node_of(h));
+}
+
+static uint64_t host_applied(const struct edge_host *h, uint32_t group)
+{
+    return vsr_commit(node_of(h)->groups.at[group]);
+}
+
+static uint64_t host_clock(const struct edge_host *h, uint32_t group)
+{
+    return vsr_clock(node_of(h)->groups.at[group]);
+}
+
+static const struct edge_host_ops host_ops = {.send = host_send,
+                                              .hang_up = host_hang_up,
+                                              .cast = host_cast,
+                                              .voters = host_voters,
+                                              .commit = host_commit,
+                                              .resync = host_resync,
+                                              .reply = host_reply,
+                                              .page = host_page,
+                                              .outcome = host_outcome,
+                                              .verdict = host_verdict,
+                                              .forward = host_forward,
+                                              .next_request = host_next_request,
+                                              .barrier = host_barrier,
+                                              .change = host_change,
+                                              .applied = host_applied,
+                                              .clock = host_clock};
+
 void node_edge_init(struct node *n)
 {
     struct node_edge *e = &n->edge;
-    const struct node_config *c = &n->config;
-    dun_prng_seed(&e->prng, n->origin_id);
-    e->host = (struct edge_host){.node = n,
-                                 .name = n->name,
+    const struct node_config *c = &n->local.config;
+    dun_prng_seed(&e->prng, n->local.origin_id);
+    e->host = (struct edge_host){.ops = &host_ops,
+                                 .name = n->local.name,
                                  .addr = c->replication_addr,
                                  .store = c->store,
                                  .group_count = c->group_count,
                                  .cache_bytes = c->cache_bytes,
                                  .feeds = c->feeds,
                                  .log = c->log,
-                                 .origin = n->origin_id,
+                                 .origin = n->local.origin_id,
                                  .prng = &e->prng};
-    e->client = edge_client_create(&e->host);
+    n->service.client = e->client = edge_client_create(&e->host);
     e->server = edge_server_create(&e->host);
-    node_role_start(n);
 }
 
 static struct own_packet *next_to_self(struct node *n)
@@ -64,173 +268,22 @@ void node_edge_deinit(struct node *n)
 void node_edge_step(struct node *n)
 {
     struct edge_host *h = &n->edge.host;
-    if (n->shared.now_ms - h->now_ms > PAUSE_MS) h->paused_ms = n->shared.now_ms;
-    h->now_ms = n->shared.now_ms;
-    h->addr = n->config.replication_addr;
+    if (node_now_ms(n) - h->now_ms > PAUSE_MS) h->paused_ms = node_now_ms(n);
+    h->now_ms = node_now_ms(n);
+    h->addr = n->local.config.replication_addr;
 }
 
-/* ---- edge/host.h ---- */
-
-void edge_host_send(struct edge_host *h, const struct edge_peer *to, const struct edge_header *head,
-                    struct dun_slice frames)
-{
-    struct node *n = h->node;
-    if (edge_host_is_self(h, to)) {
-        struct own_packet *p = dun_calloc(1, sizeof *p);
-        edge_write_header(&p->bytes, head);
-        dun_buf_slice(&p->bytes, frames);
-        dun_slist_append(&n->edge.to_self, &p->link);
-        return;
-    }
-    if (!swim_joined(n->swim)) return;
-    n->scratch.len = 0;
-    edge_write_header(&n->scratch, head);
-    node_out_packet(n, NODE_REPLICATION, to->addr, to->name, dun_buf_view(&n->scratch), frames);
-}
-
-/* Two replicas need their connection anyway. */
-void edge_host_hang_up(struct edge_host *h, const struct edge_peer *p)
-{
-    if (replicas_find(&h->node->shared.replicas, p->name) == REPLICA_NONE)
-        node_out_forget(h->node, p->addr);
-}
-
-void edge_host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
-                    struct dun_slice bytes)
-{
-    node_out_cast(h->node, from, bytes, hop);
-}
-
-uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max)
-{
-    const struct swim *swim = h->node->swim;
-    bool needs_feeds = h->feeds != NULL && h->feeds->from_voter;
-    uint32_t count = 0;
-    for (uint32_t i = 0; swim_joined(swim) && i < swim_count(swim) && count < max; i++) {
-        struct swim_member m = swim_member_at(swim, i);
-        struct node_meta meta;
-        if (m.state > SWIM_SUSPECT || !node_meta_read(m.meta, &meta) || !meta.state.serves_edges ||
-            meta.replication.len == 0 || meta.replication.data[0] == 0 ||
-            strcmp(m.name, h->name) == 0)
-            continue;
-        struct edge_candidate *c = &out[count++];
-        *c = (struct edge_candidate){.suspect = m.state == SWIM_SUSPECT || !meta.state.ready,
-                                     .feeds_behind = needs_feeds && meta.state.feeds_behind};
-        (void)snprintf(c->peer.name, sizeof c->peer.name, "%s", m.name);
-        memcpy(c->peer.addr, meta.replication.data, meta.replication.len);
-    }
-    return count;
-}
-
-void edge_host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m)
-{
-    if (h->node->edge.cached)
-        node_out_commit(h->node, group, op, m);
-    else
-        store_msg_unref(m);
-}
-
-void edge_host_resync(struct edge_host *h, uint32_t group)
-{
-    if (h->node->edge.cached) h->node->out.resync[group] = h->node->out.resync_any = true;
-}
-
-void edge_host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq)
-{
-    struct node_reply placed = {.cookie = cookie, .epoch = epoch, .seq = seq};
-    node_out_reply(h->node,
-                   h->node->edge.cached ? &placed : &(struct node_reply){.cookie = cookie});
-}
-
-void edge_host_page(struct edge_host *h, const struct edge_page *page)
-{
-    node_out_page(h->node, page);
-}
-
-void edge_host_outcome(struct edge_host *h, const struct edge_frame *f)
-{
-    if (h->node->edge.cached) node_submit_outcome(h->node, f);
-}
-
-dun_err edge_host_forward(struct edge_host *h, const struct store_op *op,
-                          const struct edge_frame *f)
-{
-    struct node *n = h->node;
-    struct node_request r = {.origin_id = op->origin_boot,
-                             .number = op->request,
-                             .unanswered = op->unanswered,
-                             .born_ms = op->born_ms,
-                             .after = f->after};
-    node_touch(n, (uint32_t)f->group);
-    n->active_ms = n->shared.now_ms;
-    return node_take_for_edge(n, (uint32_t)f->group, &r, f->data);
-}
-
-uint64_t edge_host_next_request(const struct edge_host *h, uint32_t group)
-{
-    return h->node->queues[group].next;
-}
-
-bool edge_host_barrier(struct edge_host *h, uint32_t group)
-{
-    return node_submit_own(h->node, STORE_BARRIER_PREFIX, group) == DUN_OK;
-}
-
-uint64_t edge_host_applied(const struct edge_host *h, uint32_t group)
-{
-    return vsr_commit(h->node->groups[group]);
-}
-
-uint64_t edge_host_clock(const struct edge_host *h, uint32_t group)
-{
-    return vsr_clock(h->node->groups[group]);
-}
-
-/* ---- a voter's state ---- */
-
-static void tell_server(struct node *n)
-{
-    struct node_edge *e = &n->edge;
-    struct node_status s;
-    node_status_of_groups(n, &s);
-    struct edge_state state = {.era_ms = s.era_ms,
-                               .keys_full = store_keys_full(n->config.store),
-                               .changing = s.change.changing,
-                               .groups_done = s.change.groups_done,
-                               .heard = s.voters_heard,
-                               .spare = s.change.spare,
-                               .names = s.change.names};
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        if (s.lagging[g]) state.lagging[g / 8] |= (uint8_t)(1U << g % 8);
-        if (vsr_clock(n->groups[g]) > state.clock_ms) state.clock_ms = vsr_clock(n->groups[g]);
-    }
-    bool edges = e->edges_ms != 0 && n->shared.now_ms - e->edges_ms < EDGES_MS;
-    edge_server_set(e->server, node_may_be_read(n) && !e->dormant, s.ready && e->turn == 0, edges,
-                    &state);
-}
+/* ---- events ---- */
 
 void node_edge_tick(struct node *n)
 {
     struct node_edge *e = &n->edge;
-    if ((n->sees_edges || e->turn != 0) && !e->dormant) e->edges_ms = node_stamp(n);
-    if (e->edges_ms != 0 || edge_server_in_use(e->server)) tell_server(n);
-    if (n->shared.now_ms - e->edges_ms >= EDGES_MS || e->dormant) e->edges_ms = 0;
+    if ((n->peers.sees_edges || e->turn != 0) && role_replicates(&n->role))
+        e->edges_ms = groups_stamp(&n->groups);
+    if (e->edges_ms != 0 || edge_server_in_use(e->server)) update_server(n);
+    if (node_now_ms(n) - e->edges_ms >= EDGES_MS || !role_replicates(&n->role)) e->edges_ms = 0;
     edge_server_tick(e->server);
     edge_client_tick(e->client);
-    node_role_tick(n);
-}
-
-/* ---- the operator's changes, asked at an edge ---- */
-
-static const char *known_code(struct dun_slice code)
-{
-    static const char *const codes[] = {"",           "not_upgraded",    "no_majority",
-                                        "busy",       "unknown_peer",    "voter_absent",
-                                        "old_voter",  "voter_not_ready", "would_lose_majority",
-                                        "voter_alive"};
-    for (size_t i = 0; i < DUN_COUNT(codes); i++)
-        if (dun_slice_is(code, codes[i])) return codes[i];
-    return "refused";
 }
 
 static bool is_same_change(const struct change *a, const struct change *b)
@@ -244,8 +297,9 @@ static bool is_same_change(const struct change *a, const struct change *b)
 
 dun_err node_edge_change(struct node *n, const struct change *c, struct change_verdict *out)
 {
+    DUN_ASSERT(role_reads_cache(&n->role));
     struct node_edge *e = &n->edge;
-    bool waits = e->asked_ms != 0 && n->shared.now_ms - e->asked_ms < CHANGE_AGAIN_MS &&
+    bool waits = e->asked_ms != 0 && node_now_ms(n) - e->asked_ms < CHANGE_AGAIN_MS &&
                  is_same_change(c, &e->asked);
     if (waits && e->answered) {
         *out = e->verdict;
@@ -253,39 +307,21 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
         return DUN_OK;
     }
     if (waits) return DUN_E_MORE;
-    /* A voter of release 0.2.0 would answer for the upgrade before this one, and call it done. */
-    if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->shared.cluster) &&
-        edge_client_is_ready(e->client) && !node_upgrade_all_are_new(n, out))
+    /* A voter of release 0.2.0 would take this for its own upgrade, and report that as done. */
+    if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->groups.shared.cluster) &&
+        edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;
     if (!edge_client_change(e->client, ++e->asked_number, c)) {
-        if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* it is between two voters */
-        node_change(n, c, out); /* without groups it refuses, and says why */
+        if (edge_client_is_ready(e->client))
+            return DUN_E_MORE;          /* this edge is between two voters */
+        change_ask(&n->voters, c, out); /* a peer without groups refuses, and says why */
         return DUN_OK;
     }
     e->asked = *c;
-    e->asked_ms = node_stamp(n);
+    e->asked_ms = groups_stamp(&n->groups);
     e->answered = false;
     return DUN_E_MORE;
 }
-
-void edge_host_change(struct edge_host *h, const struct change *c, struct change_verdict *out)
-{
-    node_change(h->node, c, out);
-    tell_server(h->node);
-}
-
-void edge_host_verdict(struct edge_host *h, const struct edge_frame *f)
-{
-    struct node_edge *e = &h->node->edge;
-    if (f->request != e->asked_number) return;
-    e->answered = true;
-    e->verdict = (struct change_verdict){.code = known_code(f->data),
-                                         .done = (f->flags & EDGE_FLAG_DONE) != 0};
-    (void)snprintf(e->verdict.reason, sizeof e->verdict.reason, "%.*s", (int)f->tags.len,
-                   (const char *)f->tags.data);
-}
-
-/* ---- events ---- */
 
 dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_boot,
                          struct dun_slice bytes)
@@ -296,18 +332,19 @@ dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_bo
     dun_err err = edge_read_header(&r, &h);
     if (err != DUN_OK) return err;
     if (h.kind < EDGE_DOWN) {
-        if (h.offset == 0) tell_server(n);
+        if (h.offset == 0) update_server(n);
         return edge_server_packet(e->server, from_name, from_boot, &h, &r);
     }
-    if (!n->state.ready && h.kind == EDGE_DOWN && !n->draining) n->tick_ms = n->shared.now_ms;
+    if (!n->local.state.ready && h.kind == EDGE_DOWN && !n->groups.shared.draining)
+        n->schedule.tick_ms = node_now_ms(n);
     return edge_client_packet(e->client, from_name, &h, &r);
 }
 
-static void take_fed(struct node *n, const struct edge_request *r)
+static void report_feed(struct node *n, const struct edge_request *r)
 {
     for (uint32_t i = 0; i < r->count; i++)
         edge_server_fed(n->edge.server, r->msgs[i]);
-    for (uint32_t g = 0; r->count == 0 && g < n->config.group_count; g++)
+    for (uint32_t g = 0; r->count == 0 && g < n->groups.count; g++)
         edge_server_resync(n->edge.server, g);
 }
 
@@ -320,7 +357,7 @@ dun_err node_edge_request(struct node *n, const struct edge_request *r)
     case EDGE_OPEN:
         if (!named) return DUN_E_MALFORMED;
         if (counts) return edge_client_open(e->client, r->channel, r->cookie);
-        if (r->cookie != NODE_COOKIE_NONE) edge_host_reply(&e->host, r->cookie, 0, 0);
+        if (r->cookie != NODE_COOKIE_NONE) host_reply(&e->host, r->cookie, 0, 0);
         return DUN_OK;
     case EDGE_CLOSE:
         if (counts && named) edge_client_close(e->client, r->channel, r->cookie);
@@ -330,7 +367,7 @@ dun_err node_edge_request(struct node *n, const struct edge_request *r)
         if (!named) return DUN_E_MALFORMED;
         return edge_client_read(e->client, r->channel, &r->range, r->cookie);
     case EDGE_REFILLED: edge_server_refilled(e->server, r); return DUN_OK;
-    case EDGE_FED: take_fed(n, r); return DUN_OK;
+    case EDGE_FED: report_feed(n, r); return DUN_OK;
     }
     DUN_UNREACHABLE();
 }
@@ -342,52 +379,20 @@ dun_err node_edge_cast(struct node *n, const struct node_event *ev)
     return edge_server_cast(n->edge.server, ev->cast.to_name, ev->cast.bytes);
 }
 
-void node_edge_link_lost(struct node *n, const char *addr)
-{
-    edge_client_link_lost(n->edge.client, addr);
-    edge_server_link_lost(n->edge.server, addr);
-}
-
-bool node_edge_applied(struct node *n, const struct vsr_applied *a)
-{
-    struct node_edge *e = &n->edge;
-    if (edge_server_in_use(e->server)) {
-        edge_server_applied(e->server, a->group, a->op, &a->result);
-        if (a->result.resync) edge_server_resync(e->server, a->group);
-    }
-    if (e->cached) store_msg_unref(a->result.msg);
-    return e->cached;
-}
-
-void node_edge_refused(struct node *n, const struct wire_frame *f)
-{
-    if (f->origin == n->origin_id && !n->edge.cached)
-        node_submit_refused(n, f->group, f->request, (dun_err)f->err);
-    else
-        edge_server_refused(n->edge.server, f->origin, f->group, f->request, (dun_err)f->err);
-}
-
-void node_edge_group(struct node *n, uint32_t group)
-{
-    struct node_edge *e = &n->edge;
-    const struct vsr *v = n->groups[group];
-    if (vsr_status(v) != VSR_NORMAL || vsr_view_cmp(vsr_view(v), e->views[group]) == 0) return;
-    e->views[group] = vsr_view(v);
-    edge_server_view(e->server, group);
-}
-
 static void deliver_to_self(struct node *n)
 {
     for (struct own_packet *p; (p = next_to_self(n)) != NULL; free_packet(p)) {
-        dun_err e = node_edge_packet(n, n->name, n->config.boot, dun_buf_view(&p->bytes));
+        dun_err e =
+            node_edge_packet(n, n->local.name, n->local.config.boot, dun_buf_view(&p->bytes));
         DUN_ASSERT(e == DUN_OK || e == DUN_E_STALE);
     }
 }
 
 static void flush_client(struct node *n)
 {
-    for (uint32_t g = 0; n->edge.cached && n->pending_count != 0 && g < n->config.group_count; g++)
-        node_submit_flush(n, g);
+    for (uint32_t g = 0; role_reads_cache(&n->role) && n->submits.count != 0 && g < n->groups.count;
+         g++)
+        submit_flush(&n->submits, g);
     edge_client_flush(n->edge.client);
     deliver_to_self(n);
 }
@@ -395,7 +400,7 @@ static void flush_client(struct node *n)
 void node_edge_flush_first(struct node *n)
 {
     flush_client(n);
-    if (edge_server_send_barriers(n->edge.server) && n->edge.cached) flush_client(n);
+    if (edge_server_send_barriers(n->edge.server) && role_reads_cache(&n->role)) flush_client(n);
 }
 
 void node_edge_flush_last(struct node *n)
@@ -408,21 +413,6 @@ void node_edge_flush_last(struct node *n)
         deliver_to_self(n);
         edge_server_flush(e->server);
     }
-    if (dun_slist_empty(&e->to_self)) node_role_switch(n);
-}
-
-/* ---- looking in ---- */
-
-bool node_meta_is_edge(struct dun_slice meta)
-{
-    struct node_meta m;
-    return node_meta_read(meta, &m) && m.state.edge;
-}
-
-bool node_meta_is_ready(struct dun_slice meta)
-{
-    struct node_meta m;
-    return node_meta_read(meta, &m) && m.state.ready;
 }
 
 uint32_t node_edges(const struct node *n, struct dun_slice channel, struct edge_attached *out,

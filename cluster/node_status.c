@@ -1,23 +1,23 @@
-/* cluster/node_status.c: may this peer serve clients, and if not, why?
- * Why: a balancer and the operator need one answer with its reason, out of the state of all parts.
- */
+/* cluster/node_status.c: whether this peer may serve clients, and if not, why.
+ * Why: a balancer and the operator need one verdict with its reason, from the state of all parts. */
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
+#include "cluster/rules.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Returns when the worst of the lagging groups last was current. */
+/* Counts the groups into @s. Returns the time at which the one that lags most was last current. */
 static uint64_t count_groups(const struct node *n, struct node_status *s)
 {
-    uint64_t since_ms = n->shared.now_ms;
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        const struct vsr *v = n->groups[g];
+    uint64_t since_ms = node_now_ms(n);
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        const struct vsr *v = n->groups.at[g];
         uint64_t since;
         if (vsr_status(v) == VSR_NORMAL) s->groups_normal++;
         if (vsr_is_primary(v)) s->groups_primary++;
-        if (n->was_ready && vsr_era_began_ms(v) > s->era_ms) s->era_ms = vsr_era_began_ms(v);
+        if (n->local.was_ready && vsr_era_began_ms(v) > s->era_ms) s->era_ms = vsr_era_began_ms(v);
         if (!rules_group_lags(vsr_current(v, &since))) continue;
         s->lagging[g] = true;
         s->groups_behind++;
@@ -28,44 +28,47 @@ static uint64_t count_groups(const struct node *n, struct node_status *s)
 
 static void list_missing(const struct node *n, struct node_status *s)
 {
-    uint64_t waits = node_peer_missing(n);
-    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
-        const struct node_peer *p = &n->peers[i];
-        bool in_contact = i == n->shared.replicas.self || node_peer_in_contact(n, i);
-        bool voter = replica_in(n->voter_slots, i);
+    uint64_t waits = groups_missing(&n->groups);
+    for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {
+        const struct contact *p = &n->peers.contacts[i];
+        bool in_contact = contact_is_mutual(&n->peers, i);
+        bool voter = replica_in(n->groups.voter_slots, i);
         s->voters_heard += voter && in_contact;
         if ((in_contact || !voter) && !replica_in(waits, i)) continue;
         if (s->missing_count == DUN_VOTERS_MAX) continue;
         struct node_missing *m = &s->missing[s->missing_count++];
-        memcpy(m->name, n->shared.replicas.names[i], sizeof m->name);
+        memcpy(m->name, n->groups.shared.replicas.names[i], sizeof m->name);
         m->cause = in_contact ? "starting" : p->absence != NULL ? p->absence : "not_found";
     }
-    if (s->missing_count == 0 && n->unupgraded[0] != '\0') {
+    if (s->missing_count == 0 && n->peers.unupgraded[0] != '\0') {
         s->missing[s->missing_count++].cause = "other_version";
-        memcpy(s->missing[0].name, n->unupgraded, sizeof n->unupgraded);
+        memcpy(s->missing[0].name, n->peers.unupgraded, sizeof n->peers.unupgraded);
     }
 }
 
 static void describe_voters(const struct node *n, struct change_status *s)
 {
-    const struct roster *names = n->voters.count != 0 ? &n->voters : &n->file;
+    const struct roster *names =
+        n->groups.voters.count != 0 ? &n->groups.voters : &n->local.file_voters;
     s->names.count = names->count;
     memcpy(s->names.at, names->names, sizeof s->names.at);
-    s->upgraded = n->has_all_groups && n->state.upgraded;
-    s->changing = n->wish.until_ms != 0;
-    s->file_differs = n->file.count != 0 && !roster_same_names(&n->file, names);
-    s->seals = n->shared.seals;
+    s->upgraded = n->groups.has_all && n->local.state.upgraded;
+    s->changing = n->voters.change.until_ms != 0;
+    s->file_differs =
+        n->local.file_voters.count != 0 && !roster_same_names(&n->local.file_voters, names);
+    s->seals = n->groups.shared.seals;
     s->spare = DUN_VOTERS_MAX;
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        const struct vsr *v = n->groups[g];
-        bool done = vsr_status(v) != VSR_RECOVERING && vsr_seats(v) == n->voter_slots;
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        const struct vsr *v = n->groups.at[g];
+        bool done = vsr_status(v) != VSR_RECOVERING && vsr_seats(v) == n->groups.voter_slots;
         int32_t spare = (int32_t)vsr_members_usable(v) - (int32_t)(vsr_roster(v)->count / 2 + 1);
         s->groups_done += done;
-        s->changing |= !done && n->state.has_history && vsr_status(v) != VSR_RECOVERING;
+        s->changing |= !done && n->local.state.has_history && vsr_status(v) != VSR_RECOVERING;
         if (spare < s->spare) s->spare = spare;
     }
-    if (n->foreign != REPLICA_NONE)
-        memcpy(s->other_cluster, n->shared.replicas.names[n->foreign], sizeof s->other_cluster);
+    if (n->groups.foreign != REPLICA_NONE)
+        memcpy(s->other_cluster, n->groups.shared.replicas.names[n->groups.foreign],
+               sizeof s->other_cluster);
 }
 
 static bool misses(const struct node_status *s, const char *cause)
@@ -77,78 +80,72 @@ static bool misses(const struct node_status *s, const char *cause)
 
 static void largest_skew(const struct node *n, struct node_status *s)
 {
-    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
-        const struct node_peer *p = &n->peers[i];
-        if (i == n->shared.replicas.self || p->skew_since_ms == 0) continue;
+    for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {
+        const struct contact *p = &n->peers.contacts[i];
+        if (i == n->groups.shared.replicas.self || p->skew_since_ms == 0) continue;
         int64_t skew = p->skew_ms > p->skew_past_ms ? p->skew_ms : p->skew_past_ms;
         if (llabs(skew) <= llabs(s->skew_ms)) continue;
         s->skew_ms = skew;
-        snprintf(s->skew_peer, sizeof s->skew_peer, "%s", n->shared.replicas.names[i]);
+        snprintf(s->skew_peer, sizeof s->skew_peer, "%s", n->groups.shared.replicas.names[i]);
     }
 }
 
 static const char *without_voters(const struct node *n, char *why, size_t size)
 {
-    if (n->file.count != 0 && !n->sees_history) {
+    if (n->local.file_voters.count != 0 && !n->peers.sees_history) {
         snprintf(why, size,
                  "%.32s is not in voters, and sees no cluster: start the voters, or check join",
-                 n->name);
+                 n->local.name);
         return "not_a_voter";
     }
-    if (n->sees_history)
+    if (n->peers.sees_history)
         snprintf(why, size, "no voter answers on the replication port; check the network");
-    else if (n->candidates.history_ms != 0)
+    else if (n->voters.bootstrap.history_ms != 0)
         snprintf(why, size,
                  "the voters are out of sight; if all are lost, restart the candidates to found a "
                  "new cluster");
-    else if (n->config.voters_wanted != 0)
+    else if (n->local.config.voters_wanted != 0)
         snprintf(why, size, "no cluster yet: %u of the %u candidates that found one are in sight",
-                 n->candidates.seen, n->config.bootstrap_expect);
+                 n->voters.bootstrap.seen, n->local.config.bootstrap_expect);
     else
         snprintf(why, size,
                  "no voters found, and this peer founds no cluster: start them, or check join");
     return "no_voters";
 }
 
-static bool has_stranded_seed(const struct node *n, char *why, size_t size)
+static bool has_stranded_files(const struct node *n, char *why, size_t size)
 {
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        uint32_t slot = vsr_stranded_seed(n->groups[g]);
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        uint32_t slot = vsr_stranded_seed(n->groups.at[g]);
         if (slot == REPLICA_NONE) continue;
         snprintf(why, size,
                  "%.40s has the newest history, but is no voter: start any missing voter, or else "
                  "send it dunlin voters set --force, to add it",
-                 n->shared.replicas.names[slot]);
+                 n->groups.shared.replicas.names[slot]);
         return true;
     }
     return false;
 }
 
-bool node_may_be_read(const struct node *n)
-{
-    return n->has_all_groups && n->recovered && !n->identity.stray && !vsr_is_fenced(&n->shared) &&
-           n->shared.loss_ms == 0;
-}
-
-/* NULL: nothing of the kind is in the way. */
+/* Returns the code if another history keeps this peer from serving, and otherwise NULL. */
 static const char *beside_other_history(const struct node *n, const struct node_status *s,
                                         char *why, size_t size)
 {
-    bool finds_none = !n->state.has_history && !n->sees_history;
-    if (n->shared.loss_ms != 0) {
+    bool finds_none = !n->local.state.has_history && !n->peers.sees_history;
+    if (n->groups.shared.loss_ms != 0) {
         snprintf(why, size,
                  "it has messages that the others lost, and waits for a majority of them to change "
                  "the epoch; start the missing voters");
         return "loss_found";
     }
-    if (vsr_is_fenced(&n->shared)) {
+    if (vsr_is_fenced(&n->groups.shared)) {
         snprintf(why, size,
                  "%.32s has begun a later era of this cluster; if that is a copy or a mistake, "
                  "stop it, and this peer serves again after 30 s",
-                 n->shared.fenced_by);
+                 n->groups.shared.fenced_by);
         return "later_era";
     }
-    if (node_stray_by_name(n)) {
+    if (stray_by_name(&n->identity)) {
         snprintf(
             why, size,
             "%.32s is in the same cluster, but has another cluster.name; correct it here or there",
@@ -161,33 +158,33 @@ static const char *beside_other_history(const struct node *n, const struct node_
                                    : "a join address leads to another cluster");
         return "other_cluster";
     }
-    if (!finds_none || !n->config.existing) return NULL;
+    if (!finds_none || !n->local.config.existing) return NULL;
     snprintf(why, size,
              "this peer has no history, finds none, and has cluster.existing: check its volume and "
              "join; unset that only to found a new cluster");
     return "no_voters";
 }
 
-static const char *unready(const struct node *n, const struct node_status *s, uint64_t since_ms,
-                           char *why, size_t size)
+static const char *why_unready(const struct node *n, const struct node_status *s, uint64_t since_ms,
+                               char *why, size_t size)
 {
-    uint64_t waits = node_peer_missing(n);
+    uint64_t waits = groups_missing(&n->groups);
     uint32_t behind = s->groups_behind;
-    if (n->unupgraded[0] != '\0') {
-        node_unupgraded_reason(n, why, size);
+    if (n->peers.unupgraded[0] != '\0') {
+        unupgraded_reason(&n->peers, why, size);
         return "wire_version";
     }
     const char *code = beside_other_history(n, s, why, size);
     if (code != NULL) return code;
-    if (n->voters.count == 0) return without_voters(n, why, size);
-    if (n->foreign != REPLICA_NONE && !rules_may_serve(behind, s->groups)) {
+    if (n->groups.voters.count == 0) return without_voters(n, why, size);
+    if (n->groups.foreign != REPLICA_NONE && !rules_may_serve(behind, s->groups)) {
         snprintf(
             why, size,
             "%s belongs to a cluster with another history; stop all peers of the one that is to go",
             s->change.other_cluster);
         return "two_clusters";
     }
-    if (!s->contact && n->outnumbered) {
+    if (!s->contact && n->peers.outnumbered) {
         snprintf(why, size,
                  "as many live peers have other voters as have the same; make voters the same on "
                  "all peers; the log names them");
@@ -204,8 +201,8 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
                  "no majority: %u of %u voters are in contact; check the other peers and the "
                  "network. If they are lost: %s",
                  s->voters_heard, s->voters,
-                 n->state.has_history ? "dunlin voters set NAMES --force"
-                                      : "start new ones under their names");
+                 n->local.state.has_history ? "dunlin voters set NAMES --force"
+                                            : "start new ones under their names");
         return "no_majority";
     }
     if (waits != 0) {
@@ -215,9 +212,10 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
         return "waiting_for_voters";
     }
     /* A peer that starts has no clients to keep, so it may as well wait for all groups. */
-    bool lags = n->was_ready ? !rules_may_serve(behind, s->groups) : behind != 0;
-    if ((lags || !n->recovered) && has_stranded_seed(n, why, size)) return "files_at_non_voter";
-    if (!n->recovered) {
+    bool lags = n->local.was_ready ? !rules_may_serve(behind, s->groups) : behind != 0;
+    if ((lags || !n->groups.recovered) && has_stranded_files(n, why, size))
+        return "files_at_non_voter";
+    if (!n->groups.recovered) {
         snprintf(why, size, "recovering: %u of %u groups are up to date%s", s->groups_normal,
                  s->groups, s->groups_normal == s->groups ? "; it does not vote in all yet" : "");
         return "recovering";
@@ -228,10 +226,10 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
                      behind, s->groups);
         else
             snprintf(why, size, "behind: the logs of %u of %u groups were last current %llu ms ago",
-                     behind, s->groups, (unsigned long long)(n->shared.now_ms - since_ms));
+                     behind, s->groups, (unsigned long long)(node_now_ms(n) - since_ms));
         return "behind";
     }
-    if (n->draining) {
+    if (n->groups.shared.draining) {
         snprintf(why, size, "draining: this peer is stopping");
         return "draining";
     }
@@ -240,14 +238,15 @@ static const char *unready(const struct node *n, const struct node_status *s, ui
 
 void node_status_of_groups(const struct node *n, struct node_status *s)
 {
-    DUN_ASSERT(n->pending_count <= DUN_PENDING_MAX);
-    const struct vsr_shared *shared = &n->shared;
-    *s = (struct node_status){.voter = replica_in(n->voter_slots, shared->replicas.self),
-                              .contact = n->contact,
-                              .boot = n->config.boot,
-                              .voters = n->voters.count != 0 ? n->voters.count : n->file.count,
-                              .groups = n->config.group_count,
-                              .pending = n->pending_count,
+    DUN_ASSERT(n->submits.count <= DUN_PENDING_MAX);
+    const struct vsr_shared *shared = &n->groups.shared;
+    *s = (struct node_status){.voter = replica_in(n->groups.voter_slots, shared->replicas.self),
+                              .contact = n->peers.hears_majority,
+                              .boot = n->local.config.boot,
+                              .voters = n->groups.voters.count != 0 ? n->groups.voters.count
+                                                                    : n->local.file_voters.count,
+                              .groups = n->groups.count,
+                              .pending = n->submits.count,
                               .view_changes = shared->view_changes,
                               .transfers = shared->transfers,
                               .snapshots_in = shared->snapshots_in,
@@ -258,23 +257,77 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
     uint64_t since_ms = count_groups(n, s);
     list_missing(n, s);
     describe_voters(n, &s->change);
-    node_stray_status(n, s);
-    s->drained = n->draining && s->groups_primary == 0;
-    s->code = unready(n, s, since_ms, s->reason, sizeof s->reason);
+    stray_status(&n->identity, s);
+    s->drained = n->groups.shared.draining && s->groups_primary == 0;
+    s->code = why_unready(n, s, since_ms, s->reason, sizeof s->reason);
     s->ready = s->code[0] == '\0';
-    s->service = s->ready ? NODE_SERVES : n->unready_service;
+    s->service = s->ready ? NODE_SERVES : n->service.when_unready;
     largest_skew(n, s);
+}
+
+/* ---- at an edge ---- */
+
+/* An edge without groups knows the voters only from its own voter's reports. */
+static void describe_cluster(const struct node *n, const struct edge_state *state,
+                             struct node_status *s)
+{
+    struct roster names = {0};
+    for (uint32_t k = 0; k < state->names.count; k++)
+        roster_add(&names, state->names.at[k], (struct dun_id){0, 0});
+    s->voters = names.count;
+    s->voters_heard = s->contact ? state->heard : 0;
+    s->missing_count = 0;
+    s->change =
+        (struct change_status){.names = state->names,
+                               .upgraded = !dun_id_is_none(n->groups.shared.cluster),
+                               .changing = state->changing,
+                               .groups_done = state->groups_done,
+                               .file_differs = n->local.file_voters.count != 0 &&
+                                               !roster_same_names(&n->local.file_voters, &names),
+                               .spare = s->contact ? state->spare : -1};
+}
+
+static const char *why_edge_unready(const struct node *n, const struct edge_health *h,
+                                    struct node_status *s)
+{
+    if (h->ready) {
+        (void)snprintf(s->reason, sizeof s->reason, "%s",
+                       n->groups.shared.draining ? "draining: this peer is stopping" : "");
+        return n->groups.shared.draining ? "draining" : "";
+    }
+    if (h->voter_unready) {
+        (void)snprintf(s->reason, sizeof s->reason,
+                       "no voter is ready for this edge; ask %.63s why", s->edge.voter);
+        return "no_majority";
+    }
+    if (!n->local.was_ready && !role_replicates(&n->role)) return s->code;
+    (void)snprintf(s->reason, sizeof s->reason,
+                   "no voter serves this edge: they are down, out of reach, or have no state yet");
+    return "no_voters";
 }
 
 void node_status(const struct node *n, struct node_status *s)
 {
+    const struct node_edge *e = &n->edge;
+    struct edge_health h;
     node_status_of_groups(n, s);
-    node_role_status(n, s);
-}
-
-bool node_ready(const struct node *n)
-{
-    struct node_status s;
-    node_status(n, &s);
-    return s.ready;
+    s->edge.turn = e->turn;
+    s->edge.cached = role_reads_cache(&n->role);
+    edge_server_status(e->server, &s->edge);
+    if (!role_reads_cache(&n->role)) return;
+    edge_client_health(e->client, &h);
+    edge_client_status(e->client, &s->edge);
+    s->contact = h.ready || h.contact;
+    s->era_ms = h.state.era_ms;
+    s->groups_behind = 0;
+    for (uint32_t g = 0; g < s->groups; g++) {
+        s->lagging[g] = !h.ready || (h.state.lagging[g / 8] >> g % 8 & 1) != 0;
+        s->groups_behind += s->lagging[g];
+    }
+    if (!role_replicates(&n->role)) s->groups_normal = h.ready ? s->groups : 0;
+    if ((!role_replicates(&n->role) || n->groups.voters.count == 0) && h.state.names.count != 0)
+        describe_cluster(n, &h.state, s);
+    s->code = why_edge_unready(n, &h, s);
+    s->ready = s->code[0] == '\0';
+    s->service = s->ready ? NODE_SERVES : n->service.when_unready;
 }

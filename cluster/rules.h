@@ -210,7 +210,7 @@ static inline bool rules_loss_needs_epoch(uint64_t epoch)
     return epoch == 0 || !DUN_MUTATE(MUTATION_REFORM_KEEPS_EPOCH);
 }
 
-/* ---- identity: node_identity.c, node_stray.c, node_founding.c ---- */
+/* ---- identity/, and voters/founding.c ---- */
 
 /* C1. Peers with different ids share no members, groups or edge sessions. */
 static inline bool rules_is_own_cluster(bool same_id)
@@ -309,7 +309,7 @@ static inline bool rules_own_pause_excuses(void)
     return !DUN_MUTATE(MUTATION_OWN_PAUSE_BLAMES_OTHERS);
 }
 
-/* The requests of one origin enter a log in the order of their numbers: node_take.c. */
+/* The requests of one origin enter a log in the order of their numbers: publish/admit.c. */
 static inline bool rules_requests_keep_order(void)
 {
     return !DUN_MUTATE(MUTATION_REQUESTS_OVERTAKE);

@@ -25,6 +25,12 @@
 /* The namespace of the keys for TLS session tickets; see transport/loop/tickets.c. */
 #define STORE_TLS_NAMESPACE "~tls"
 
+enum { STORE_INTERNAL_NAME_MAX = 32 };
+
+/* A channel of @group: @prefix, followed by the first number with which it hashes into that group. */
+struct dun_slice store_internal_name(const char *prefix, uint32_t group, uint32_t group_count,
+                                     char out[STORE_INTERNAL_NAME_MAX]);
+
 struct store_internal_channel {
     const char *prefix;
     bool may_persist; /* its messages may be written to a disk */

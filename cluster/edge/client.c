@@ -50,7 +50,7 @@ static void send_packet(struct edge_client *c, enum edge_kind kind)
                             .groups = c->host->group_count,
                             .addr = dun_slice_str(c->host->addr)};
     edge_stream_stamp(&c->stream, &h);
-    edge_host_send(c->host, &c->voter, &h, dun_buf_view(&c->stream.frames));
+    c->host->ops->send(c->host, &c->voter, &h, dun_buf_view(&c->stream.frames));
     edge_stream_sent(&c->stream);
 }
 
@@ -96,7 +96,7 @@ static void leave(struct edge_client *c, const char *why)
     if (!c->connected) return;
     c->stream.frames.len = 0;
     send_packet(c, EDGE_UP_BYE);
-    edge_host_hang_up(c->host, &c->voter);
+    c->host->ops->hang_up(c->host, &c->voter);
     end(c);
     if (why == NULL) return;
     edge_choice_failed(&c->choice, c->voter.name, c->host->now_ms);
@@ -108,7 +108,7 @@ static void leave(struct edge_client *c, const char *why)
 static bool best_voter(struct edge_client *c, struct edge_peer *out)
 {
     struct edge_candidate voters[DUN_REPLICAS_MAX];
-    uint32_t count = edge_host_voters(c->host, voters, DUN_REPLICAS_MAX);
+    uint32_t count = c->host->ops->voters(c->host, voters, DUN_REPLICAS_MAX);
     const struct edge_candidate *best =
         edge_choice_best(&c->choice, c->host->name, voters, count, c->host->now_ms);
     if (best != NULL) *out = best->peer;
@@ -152,7 +152,7 @@ void edge_client_link_lost(struct edge_client *c, const char *addr)
 static void leave_unready(struct edge_client *c)
 {
     struct edge_candidate voters[DUN_REPLICAS_MAX];
-    uint32_t count = edge_host_voters(c->host, voters, DUN_REPLICAS_MAX);
+    uint32_t count = c->host->ops->voters(c->host, voters, DUN_REPLICAS_MAX);
     for (uint32_t i = 0; i < count; i++) {
         const char *name = voters[i].peer.name;
         if (voters[i].suspect || strcmp(name, c->voter.name) == 0 ||
@@ -286,13 +286,13 @@ static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
     case EDGE_F_REFUSE:
     case EDGE_F_VIEW:
         if (f->group >= c->host->group_count) break;
-        edge_host_outcome(c->host, f);
+        c->host->ops->outcome(c->host, f);
         return DUN_OK;
     case EDGE_F_STATE: return take_state(c, f);
     case EDGE_F_CLOCKS: return take_clocks(c, f);
-    case EDGE_F_VERDICT: edge_host_verdict(c->host, f); return DUN_OK;
+    case EDGE_F_VERDICT: c->host->ops->verdict(c->host, f); return DUN_OK;
     case EDGE_F_CAST:
-        edge_host_cast(c->host, c->voter.name, EDGE_HOP_FROM_VOTER, f->data);
+        c->host->ops->cast(c->host, c->voter.name, EDGE_HOP_FROM_VOTER, f->data);
         return DUN_OK;
     case EDGE_F_OPEN:
     case EDGE_F_CLOSE:

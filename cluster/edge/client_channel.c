@@ -42,7 +42,7 @@ static bool is_loaded(const struct edge_channel *ch)
 
 static void reply(struct edge_client *c, const struct edge_channel *ch, uint64_t cookie)
 {
-    edge_host_reply(c->host, cookie, ch->cached->log->epoch, ch->cached->log->seq);
+    c->host->ops->reply(c->host, cookie, ch->cached->log->epoch, ch->cached->log->seq);
 }
 
 static void answer_waiters(struct edge_client *c, struct edge_channel *ch)
@@ -206,7 +206,7 @@ static void take_position(struct edge_client *c, struct edge_channel *ch,
     store_cache_gone(c->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     ch->op = unread ? 0 : f->op;
     c->unloaded -= !jumps;
-    if (jumps) edge_host_resync(c->host, ch->cached->group);
+    if (jumps) c->host->ops->resync(c->host, ch->cached->group);
     answer_waiters(c, ch);
 }
 
@@ -219,7 +219,7 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
     struct store_msg *m = edge_frame_message(name_of(ch), f);
     if (f->op > ch->op) ch->op = f->op;
     if (m->seq != 0) store_cache_append(c->store, ch->cached, m);
-    edge_host_commit(c->host, ch->cached->group, f->op, m);
+    c->host->ops->commit(c->host, ch->cached->group, f->op, m);
     return DUN_OK;
 }
 

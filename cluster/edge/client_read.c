@@ -80,7 +80,7 @@ static void answer(struct edge_client *c, struct edge_question *q, struct edge_p
     DUN_ASSERT(c->waiter_count >= q->waiters.count);
     for (uint32_t i = 0; i < q->waiters.count; i++) {
         page.cookie = q->waiters.at[i];
-        edge_host_page(c->host, &page);
+        c->host->ops->page(c->host, &page);
     }
     c->waiter_count -= q->waiters.count;
     q->waiters.count = 0;

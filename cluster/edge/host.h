@@ -9,9 +9,11 @@
 
 #define EDGE_COOKIE_NONE UINT64_MAX
 
+struct edge_host_ops;
+
 /* The same for all parts, and owned by the node. */
 struct edge_host {
-    struct node *node;
+    const struct edge_host_ops *ops;
     /* As in its node_config. */
     const char *name, *addr;
     struct store *store;
@@ -55,39 +57,41 @@ static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms
     return h->now_ms - since_ms >= ms && h->now_ms - h->paused_ms >= 2 * (uint64_t)EDGE_BEAT_MS;
 }
 
-void edge_host_send(struct edge_host *h, const struct edge_peer *to, const struct edge_header *head,
-                    struct dun_slice frames);
-void edge_host_hang_up(struct edge_host *h, const struct edge_peer *p);
-void edge_host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
-                    struct dun_slice bytes);
-
-/* ---- for an edge ---- */
-
 struct edge_candidate {
     struct edge_peer peer;
-    bool suspect;      /* or not ready */
+    bool suspect;      /* SWIM suspects this voter, or it is not ready */
     bool feeds_behind; /* it could not serve the feeds that this edge needs from it */
 };
-/* The peers that say that they serve edges; at most @max. */
-uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max);
-void edge_host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m);
-void edge_host_resync(struct edge_host *h, uint32_t group);
-/* To an OPEN; the channel is at this position. */
-void edge_host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq);
-void edge_host_page(struct edge_host *h, const struct edge_page *page); /* borrowed */
-/* A RESULT, REFUSE or VIEW for our publishes. */
-void edge_host_outcome(struct edge_host *h, const struct edge_frame *f);
-void edge_host_verdict(struct edge_host *h, const struct edge_frame *f);
 
-/* ---- for a voter ---- */
+struct edge_host_ops {
+    void (*send)(struct edge_host *h, const struct edge_peer *to, const struct edge_header *head,
+                 struct dun_slice frames);
+    void (*hang_up)(struct edge_host *h, const struct edge_peer *p);
+    /* A bus message has arrived. */
+    void (*cast)(struct edge_host *h, const char *from, enum edge_hop hop, struct dun_slice bytes);
 
-/* Passes an edge's publish on to the primary. Errors: as those of a REFUSE. */
-dun_err edge_host_forward(struct edge_host *h, const struct store_op *op,
-                          const struct edge_frame *f) DUN_MUST_USE;
-uint64_t edge_host_next_request(const struct edge_host *h, uint32_t group); /* of our own */
-bool edge_host_barrier(struct edge_host *h, uint32_t group); /* submits one; false: not now */
-void edge_host_change(struct edge_host *h, const struct change *c, struct change_verdict *out);
-uint64_t edge_host_applied(const struct edge_host *h, uint32_t group); /* its last op */
-uint64_t edge_host_clock(const struct edge_host *h, uint32_t group);   /* 0: it has none yet */
+    /* ---- for an edge ---- */
+    /* Lists at most @max peers that serve edges, and returns their number. */
+    uint32_t (*voters)(struct edge_host *h, struct edge_candidate *out, uint32_t max);
+    /* The cache has a new message. The host takes over the reference. */
+    void (*commit)(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m);
+    void (*resync)(struct edge_host *h, uint32_t group); /* a channel's position has jumped */
+    /* Replies to an OPEN with the channel's position. */
+    void (*reply)(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq);
+    void (*page)(struct edge_host *h, const struct edge_page *page); /* @page is borrowed */
+    /* A RESULT, REFUSE or VIEW has arrived for our publishes. */
+    void (*outcome)(struct edge_host *h, const struct edge_frame *f);
+    void (*verdict)(struct edge_host *h, const struct edge_frame *f); /* on an operator's change */
+
+    /* ---- for a voter ---- */
+    /* Passes an edge's publish on to the primary. Errors: those of a REFUSE. */
+    dun_err (*forward)(struct edge_host *h, const struct store_op *op, const struct edge_frame *f);
+    /* The number that this peer's next publish to @group will have. */
+    uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
+    bool (*barrier)(struct edge_host *h, uint32_t group); /* submits one; false if it cannot now */
+    void (*change)(struct edge_host *h, const struct change *c, struct change_verdict *out);
+    uint64_t (*applied)(const struct edge_host *h, uint32_t group); /* the last operation applied */
+    uint64_t (*clock)(const struct edge_host *h, uint32_t group);   /* 0 if it has none yet */
+};
 
 #endif

@@ -66,7 +66,7 @@ static void send_packet(struct edge_server *s, struct edge_session *e)
                             .lag_ms =
                                 dun_list_empty(&e->round) ? 0 : s->host->now_ms - e->round_ms};
     edge_stream_stamp(&e->stream, &h);
-    edge_host_send(s->host, &e->peer, &h, dun_buf_view(&e->stream.frames));
+    s->host->ops->send(s->host, &e->peer, &h, dun_buf_view(&e->stream.frames));
     edge_stream_sent(&e->stream);
 }
 
@@ -155,7 +155,7 @@ static void tell_ended(struct edge_server *s, const struct edge_peer *peer, uint
                        uint64_t session)
 {
     struct edge_header h = {.kind = EDGE_DOWN_ENDED, .origin = origin, .session = session};
-    edge_host_send(s->host, peer, &h, dun_slice("", 0));
+    s->host->ops->send(s->host, peer, &h, dun_slice("", 0));
 }
 
 void edge_server_destroy(struct edge_server *s)
@@ -179,7 +179,7 @@ static void encode_clocks(struct edge_server *s)
     bool apart = false;
     s->clocks.len = 0;
     for (uint32_t g = 0; g < s->host->group_count; g++) {
-        uint64_t clock_ms = edge_host_clock(s->host, g);
+        uint64_t clock_ms = s->host->ops->clock(s->host, g);
         DUN_ASSERT(clock_ms <= s->state.clock_ms);
         uint64_t behind_ms = clock_ms == 0 ? 0 : s->state.clock_ms - clock_ms;
         apart |= behind_ms >= CLOCKS_APART_MS;
@@ -258,10 +258,10 @@ bool edge_server_send_barriers(struct edge_server *s)
             break;
         }
         if (b->request == 0) {
-            b->request = edge_host_next_request(s->host, g);
+            b->request = s->host->ops->next_request(s->host, g);
             dun_list_splice(&b->covered, &b->later);
         }
-        b->again_ms = now_ms + (edge_host_barrier(s->host, g) ? BARRIER_AGAIN_MS : 1);
+        b->again_ms = now_ms + (s->host->ops->barrier(s->host, g) ? BARRIER_AGAIN_MS : 1);
     }
     return wanted;
 }
@@ -356,7 +356,7 @@ void edge_server_tick(struct edge_server *s)
         edge_cursor_place(s, DUN_ITEM(dun_list_pop(&s->unplaced), struct edge_cursor, job.link));
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
         if (e->self || !edge_host_waited(s->host, e->heard_ms, SILENT_MS)) continue;
-        edge_host_hang_up(s->host, &e->peer);
+        s->host->ops->hang_up(s->host, &e->peer);
         end(s, e);
     }
 }
@@ -444,7 +444,7 @@ static dun_err take_publish(struct edge_server *s, struct edge_session *e,
         store_group_of(op.publish.channel, s->host->group_count) != f->group)
         return DUN_E_MALFORMED;
     e->publishes[f->group] = true;
-    dun_err refusal = edge_host_forward(s->host, &op, f);
+    dun_err refusal = s->host->ops->forward(s->host, &op, f);
     if (refusal != DUN_OK)
         edge_server_refused(s, e->origin, (uint32_t)f->group, op.request, refusal);
     return DUN_OK;
@@ -460,7 +460,7 @@ static dun_err take_change(struct edge_server *s, struct edge_session *e,
     struct change_verdict verdict;
     if (!edge_read_names(f->info, &c.names) || (!upgrade && c.names.count == 0))
         return DUN_E_MALFORMED;
-    edge_host_change(s->host, &c, &verdict);
+    s->host->ops->change(s->host, &c, &verdict);
     write_state(s, e);
     struct edge_frame answer = {.type = EDGE_F_VERDICT,
                                 .request = f->request,
@@ -484,7 +484,7 @@ static dun_err take_frame(struct edge_server *s, struct edge_session *e, const s
     } else if (f->type == EDGE_F_RESUMED) {
         e->resumed = true;
     } else if (f->type == EDGE_F_CAST) {
-        edge_host_cast(s->host, e->peer.name, EDGE_HOP_FROM_EDGE, f->data);
+        s->host->ops->cast(s->host, e->peer.name, EDGE_HOP_FROM_EDGE, f->data);
     } else {
         return DUN_E_MALFORMED;
     }
@@ -529,7 +529,7 @@ dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_
     }
     if (h->kind == EDGE_UP_BYE) {
         if (e != NULL) end(s, e);
-        edge_host_hang_up(s->host, &peer);
+        s->host->ops->hang_up(s->host, &peer);
         return DUN_OK;
     }
     if (e == NULL && may_begin(s, h)) e = begin(s, &peer, from_boot, h);

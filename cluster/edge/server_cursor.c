@@ -128,7 +128,7 @@ dun_err edge_cursor_open(struct edge_server *s, struct edge_session *e, const st
     struct log l = log_at(s, c);
     e->fed |= l.fed;
     bool known = c->epoch == l.pos.epoch && c->seq <= l.pos.seq &&
-                 c->op <= edge_host_applied(s->host, t->group);
+                 c->op <= s->host->ops->applied(s->host, t->group);
     if (!rules_edge_needs_barrier(c->epoch == 0 || known)) {
         edge_cursor_place(s, c);
     } else {
@@ -189,7 +189,7 @@ static void jump(struct edge_server *s, struct edge_cursor *c, const struct log 
                            .id = c->node.hash,
                            .epoch = epoch,
                            .seq = seq,
-                           .op = waits ? c->next->op - 1 : edge_host_applied(s->host, l->group),
+                           .op = waits ? c->next->op - 1 : s->host->ops->applied(s->host, l->group),
                            .floor = epoch == l->pos.epoch ? floor_of(l) : seq,
                            .flags = flags_of(l)};
     if (epoch == l->pos.epoch && l->pos.guess_epoch != 0) {

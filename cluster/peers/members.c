@@ -1,7 +1,6 @@
-/* cluster/peers/members.c: what changes in the membership mean for the node.
- * Why apart from node_peer.c: SWIM knows of all peers and their addresses; only replicas have a slot.
- */
-#include "cluster/node_internal.h"
+/* cluster/peers/members.c: drives SWIM, and carries out its events.
+ * SWIM knows all peers and their addresses. Only the replicas among them get a slot. */
+#include "cluster/peers/peers.h"
 
 #include "base/assert.h"
 
@@ -18,248 +17,273 @@ static bool is_up(const struct swim_member *m)
     return m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT;
 }
 
-bool node_members_can_vote(const struct node *n, const char *name)
-{
-    struct swim_member m;
-    struct node_meta meta;
-    return swim_find(n->swim, name, &m) && is_up(&m) && node_meta_read(m.meta, &meta) &&
-           (meta.state.features & WIRE_VERSION_6) != 0;
-}
-
-bool node_members_holds_history(const struct node *n, const char *name)
-{
-    struct swim_member m;
-    struct node_meta meta;
-    return swim_find(n->swim, name, &m) && m.state == SWIM_ALIVE && node_meta_read(m.meta, &meta) &&
-           meta.state.has_history;
-}
-
 /* The lists in the files matter only until there is a cluster. */
-static bool has_other_list(const struct node *n, const struct node_meta *meta)
+static bool has_other_list(const struct peers *peers, const struct meta *meta)
 {
-    return meta->cluster_hash != n->cluster_hash && meta->cluster_hash != 0 &&
-           n->cluster_hash != 0 && !meta->state.has_history && !n->shared.has_view &&
-           !meta->state.edge && !(n->edge.cached && n->was_ready);
+    return meta->cluster_hash != peers->local->file_hash && meta->cluster_hash != 0 &&
+           peers->local->file_hash != 0 && !meta->state.has_history && !peers->shared->has_view &&
+           !meta->state.edge && !(role_reads_cache(peers->role) && peers->local->was_ready);
 }
 
-static void learn_peer(struct node *n, uint32_t i, const struct swim_member *m,
-                       const struct node_meta *meta)
+static void learn_peer(struct peers *peers, uint32_t i, const struct swim_member *m,
+                       const struct meta *meta)
 {
-    struct node_peer *p = &n->peers[i];
+    DUN_ASSERT(i != peers->shared->replicas.self);
+    DUN_ASSERT(meta->replication.len <= DUN_ADDR_MAX);
+    struct contact *p = &peers->contacts[i];
     bool moved = p->addr[0] != '\0' && !dun_slice_is(meta->replication, p->addr);
     bool v6 = (meta->state.features & WIRE_VERSION_6) != 0;
-    if (moved) node_out_forget(n, p->addr);
+    if (moved) effects_hang_up(peers->effects, p->addr);
     memcpy(p->addr, meta->replication.data, meta->replication.len);
     p->addr[meta->replication.len] = '\0';
-    p->ready = meta->state.ready && !has_other_list(n, meta);
+    p->ready = meta->state.ready && !has_other_list(peers, meta);
     p->has_history = meta->state.has_history;
     p->cluster_hash = meta->cluster_hash;
     p->hello_due = true;
-    node_peer_boot(n, i, m->boot);
-    if (v6 && m->boot == n->shared.boots[i] && node_unupgraded_meta(meta))
-        node_peer_set_unupgraded(n, i, true);
-    p->absence = has_other_list(n, meta) ? "other_voters" : "no_replication";
+    contact_set_boot(peers, i, m->boot);
+    if (v6 && m->boot == peers->shared->boots[i] && unupgraded_by_meta(meta))
+        contact_set_unupgraded(peers, i, true);
+    p->absence = has_other_list(peers, meta) ? "other_voters" : "no_replication";
     if (!v6 || p->unupgraded) p->absence = "other_version";
-    if (!v6 && n->shared.has_view) node_peer_foreign(n, m->name);
+    if (!v6 && peers->shared->has_view) contact_note_other_version(peers, m->name);
 }
 
-static bool read_meta(const struct swim_member *m, struct node_meta *meta)
+static bool read_meta(const struct swim_member *m, struct meta *meta)
 {
-    return node_meta_read(m->meta, meta) &&
+    return meta_read(m->meta, meta) &&
            memchr(meta->replication.data, 0, meta->replication.len) == NULL;
 }
 
-static void learn_member(struct node *n, const struct swim_member *m)
+static void learn_member(struct peers *peers, const struct swim_member *m)
 {
-    uint32_t i = replicas_find(&n->shared.replicas, m->name);
-    struct node_meta meta;
+    uint32_t i = replicas_find(&peers->shared->replicas, m->name);
+    struct meta meta;
     if (!read_meta(m, &meta)) {
-        node_peer_foreign(n, m->name);
+        contact_note_other_version(peers, m->name);
         return;
     }
-    static const char mine[] = "give all peers the same voters list and number of groups";
-    if (has_other_list(n, &meta))
-        dun_log(n->config.log, DUN_LOG_ERROR,
+    static const char remedy[] = "give all peers the same voters list and number of groups";
+    if (has_other_list(peers, &meta))
+        dun_log(peers->shared->log, DUN_LOG_ERROR,
                 "cluster_mismatch peer=%s why=\"it has the voters %.*s\" remedy=\"%s\"", m->name,
-                (int)meta.voters.len, (const char *)meta.voters.data, mine);
-    if (i != REPLICA_NONE && i != n->shared.replicas.self) learn_peer(n, i, m, &meta);
+                (int)meta.voters.len, (const char *)meta.voters.data, remedy);
+    if (i != REPLICA_NONE && i != peers->shared->replicas.self) learn_peer(peers, i, m, &meta);
 }
 
-/* A group, a wish or a packet has brought these names. */
-static void look_up_new_slots(struct node *n)
+/* Groups, pending changes and packets add slots by name alone. This fills them in from the gossip. */
+static void look_up_new_slots(struct peers *peers)
 {
-    struct replicas *r = &n->shared.replicas;
+    struct replicas *r = &peers->shared->replicas;
     for (uint32_t i = 0; r->added != 0; i++) {
         struct swim_member m;
-        struct node_meta meta;
+        struct meta meta;
         if (!replica_in(r->added, i)) continue;
         r->added &= ~replica_bit(i);
-        if (n->peers[i].absence == NULL) n->peers[i].absence = "not_found";
-        if (i == r->self || !swim_find(n->swim, r->names[i], &m) || !read_meta(&m, &meta)) continue;
+        if (peers->contacts[i].absence == NULL) peers->contacts[i].absence = "not_found";
+        if (i == r->self || !swim_find(peers->swim, r->names[i], &m) || !read_meta(&m, &meta))
+            continue;
         if (is_up(&m))
-            learn_peer(n, i, &m, &meta);
+            learn_peer(peers, i, &m, &meta);
         else
-            n->peers[i].absence = m.state == SWIM_DEAD ? "dead" : "left";
-        n->survey_due = true;
+            peers->contacts[i].absence = m.state == SWIM_DEAD ? "dead" : "left";
+        peers->survey_due = true;
     }
 }
 
-static uint32_t add_learner(struct node *n, const char *name)
+static uint32_t add_learner(struct peers *peers, const char *name)
 {
-    struct replicas *r = &n->shared.replicas;
+    struct replicas *r = &peers->shared->replicas;
     uint32_t slot = replicas_find(r, name);
     if (slot != REPLICA_NONE ||
-        replica_count(r->used & ~n->wanted) >= DUN_REPLICAS_MAX - SLOTS_RESERVED)
+        replica_count(r->used & ~peers->groups->wanted_slots) >= DUN_REPLICAS_MAX - SLOTS_RESERVED)
         return slot;
     return replicas_add(r, name);
 }
 
-uint32_t node_members_slot(struct node *n, const char *name)
+uint32_t members_slot(struct peers *peers, const char *name)
 {
-    uint32_t slot = replicas_find(&n->shared.replicas, name);
-    if (slot == REPLICA_NONE && node_members_can_vote(n, name)) slot = add_learner(n, name);
-    if (n->shared.replicas.added != 0) look_up_new_slots(n);
-    n->peers[slot].greeted_ms = n->shared.now_ms;
+    uint32_t slot = replicas_find(&peers->shared->replicas, name);
+    if (slot == REPLICA_NONE && gossip_can_vote(peers, name)) slot = add_learner(peers, name);
+    if (peers->shared->replicas.added != 0) look_up_new_slots(peers);
+    peers->contacts[slot].greeted_ms = peers->shared->now_ms;
     return slot;
 }
 
-static void swim_event(struct node *n, enum swim_event_type type, const struct swim_member *m)
+static void swim_event(struct peers *peers, enum swim_event_type type, const struct swim_member *m)
 {
-    uint32_t i = replicas_find(&n->shared.replicas, m->name);
+    uint32_t i = replicas_find(&peers->shared->replicas, m->name);
     bool known = i != REPLICA_NONE;
     switch (type) {
     case SWIM_EV_JOINED:
     case SWIM_EV_UPDATED:
-        if (known) n->peers[i].suspect = false;
-        learn_member(n, m);
+        if (known) peers->contacts[i].suspect = false;
+        learn_member(peers, m);
         return;
     case SWIM_EV_ALIVE:
-        if (known) n->peers[i].suspect = false;
+        if (known) peers->contacts[i].suspect = false;
         return;
     case SWIM_EV_SUSPECT:
-        if (known) n->peers[i].suspect = true;
+        if (known) peers->contacts[i].suspect = true;
         return;
     case SWIM_EV_DEAD:
     case SWIM_EV_LEFT:
-        node_out_forget(n, m->addr);
+        effects_hang_up(peers->effects, m->addr);
         if (!known) return;
-        n->peers[i].suspect = true;
-        n->peers[i].absence = type == SWIM_EV_DEAD ? "dead" : "left";
+        peers->contacts[i].suspect = true;
+        peers->contacts[i].absence = type == SWIM_EV_DEAD ? "dead" : "left";
         /* If we still hear its replication packets, only gossip is cut off: keep that link. */
-        if (n->peers[i].addr[0] != '\0' && !n->shared.fresh[i])
-            node_out_forget(n, n->peers[i].addr);
-        if (type == SWIM_EV_LEFT) n->peers[i].link_lost = true;
+        if (peers->contacts[i].addr[0] != '\0' && !peers->shared->fresh[i])
+            effects_hang_up(peers->effects, peers->contacts[i].addr);
+        if (type == SWIM_EV_LEFT) peers->contacts[i].link_lost = true;
         return;
-    case SWIM_EV_CONFLICT: snprintf(n->out.conflict, sizeof n->out.conflict, "%s", m->addr); return;
+    case SWIM_EV_CONFLICT:
+        (void)snprintf(peers->effects->out.conflict, sizeof peers->effects->out.conflict, "%s",
+                       m->addr);
+        return;
     case SWIM_EV_OUTLIVED:
-        if (m->boot < WIRE_BOOT_MAX) node_peer_outlived(n, m->boot);
+        if (m->boot < WIRE_BOOT_MAX) contact_note_superseded(peers, m->boot);
         return;
     }
     DUN_UNREACHABLE();
 }
 
-/* One pass over the gossip's members, for all that the node wants to know of them. */
-static void survey(struct node *n)
+/* One pass over the gossip's members computes all fields of the survey. */
+static void survey_members(struct peers *peers)
 {
     uint32_t same_list = 0, other_list = 0;
-    n->survey_due = n->sees_history = n->history_unlinked = n->sees_edges = false;
-    n->shared.beside_old_release = false;
-    for (uint32_t i = 0; i < n->shared.replicas.count; i++)
-        n->peers[i].linked = false;
-    for (uint32_t i = 0; i < swim_count(n->swim); i++) {
-        struct swim_member m = swim_member_at(n->swim, i);
-        struct node_meta meta;
+    peers->survey_due = peers->sees_history = peers->history_unlinked = peers->sees_edges = false;
+    peers->shared->beside_old_release = false;
+    for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
+        peers->contacts[i].linked = false;
+    for (uint32_t i = 0; i < swim_count(peers->swim); i++) {
+        struct swim_member m = swim_member_at(peers->swim, i);
+        struct meta meta;
         if (!is_up(&m) || !read_meta(&m, &meta)) continue;
-        same_list += meta.cluster_hash == n->cluster_hash;
-        other_list += has_other_list(n, &meta);
-        if (strcmp(m.name, n->name) == 0) continue;
-        n->shared.beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
-        /* A learner may come as an edge at any moment, and miss what was on its way. */
-        bool learner =
-            meta.state.has_history && n->state.has_history && !roster_has(&n->voters, m.name);
-        n->sees_edges |= meta.state.edge || learner;
-        n->sees_history |= n->edge.dormant && meta.state.replicates && meta.state.has_history;
-        if (n->edge.dormant) continue;
-        if (!meta.state.replicates || !(meta.state.has_history || n->state.has_history)) continue;
-        uint32_t slot = add_learner(n, m.name);
-        n->peers[slot].linked = true;
-        n->sees_history |= meta.state.has_history;
-        n->history_unlinked |= meta.state.has_history && slot == REPLICA_NONE;
-    }
-    /* If we have no majority, is our list the likely cause? With a majority we serve whatever others
-     * say, or any newcomer could stop a cluster. */
-    n->outnumbered = other_list != 0 && other_list >= same_list;
-    node_unupgraded_survey(n);
-}
-
-static void free_slots(struct node *n)
-{
-    struct replicas *r = &n->shared.replicas;
-    for (uint32_t i = 0; i < r->count; i++) {
-        struct node_peer *p = &n->peers[i];
-        if (!replica_in(r->used & ~n->wanted, i) || i == r->self || p->linked ||
-            n->shared.fresh[i] || n->shared.now_ms - p->greeted_ms < SLOTS_TICK_MS)
+        same_list += meta.cluster_hash == peers->local->file_hash;
+        other_list += has_other_list(peers, &meta);
+        if (strcmp(m.name, peers->local->name) == 0) continue;
+        peers->shared->beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
+        /* A learner may become an edge at any moment, and then needs the recent messages. */
+        bool learner = meta.state.has_history && peers->local->state.has_history &&
+                       !roster_has(&peers->groups->voters, m.name);
+        peers->sees_edges |= meta.state.edge || learner;
+        peers->sees_history |=
+            !role_replicates(peers->role) && meta.state.replicates && meta.state.has_history;
+        if (!role_replicates(peers->role)) continue;
+        if (!meta.state.replicates || !(meta.state.has_history || peers->local->state.has_history))
             continue;
-        if (p->addr[0] != '\0') node_out_forget(n, p->addr);
-        node_peer_clear(n, i);
-        *p = (struct node_peer){0};
+        uint32_t slot = add_learner(peers, m.name);
+        peers->contacts[slot].linked = true;
+        peers->sees_history |= meta.state.has_history;
+        peers->history_unlinked |= meta.state.has_history && slot == REPLICA_NONE;
+    }
+    /* This only explains why a majority is missing. A peer that has one serves whatever others
+     * list, or any newcomer could stop a cluster. */
+    peers->outnumbered = other_list != 0 && other_list >= same_list;
+    unupgraded_survey(peers);
+}
+
+static void free_slots(struct peers *peers)
+{
+    struct replicas *r = &peers->shared->replicas;
+    for (uint32_t i = 0; i < r->count; i++) {
+        struct contact *p = &peers->contacts[i];
+        if (!replica_in(r->used & ~peers->groups->wanted_slots, i) || i == r->self || p->linked ||
+            peers->shared->fresh[i] || peers->shared->now_ms - p->greeted_ms < SLOTS_TICK_MS)
+            continue;
+        if (p->addr[0] != '\0') effects_hang_up(peers->effects, p->addr);
+        contact_clear(peers, i);
+        *p = (struct contact){0};
         replicas_remove(r, i);
-        n->survey_due = true; /* another learner may be waiting for it */
+        peers->survey_due = true; /* another learner may be waiting for it */
     }
 }
 
-void node_members_tick(struct node *n)
+void members_tick(struct peers *peers)
 {
-    struct vsr_shared *shared = &n->shared;
-    if (shared->now_ms >= n->slots_ms) {
-        n->slots_ms = shared->now_ms + SLOTS_TICK_MS;
-        free_slots(n);
+    struct vsr_shared *shared = peers->shared;
+    if (shared->now_ms >= peers->slots_ms) {
+        peers->slots_ms = shared->now_ms + SLOTS_TICK_MS;
+        free_slots(peers);
     }
-    if (n->survey_due) survey(n);
-    look_up_new_slots(n);
+    if (peers->survey_due) survey_members(peers);
+    look_up_new_slots(peers);
 }
 
-void node_members_swim(struct node *n, const struct swim_out *so)
+void members_apply(struct peers *peers, const struct swim_out *so)
 {
+    DUN_ASSERT(so->packet_count <= SWIM_OUT_PACKETS_MAX);
     for (uint32_t i = 0; i < so->packet_count; i++)
-        node_out_packet(n, NODE_GOSSIP, so->packets[i].addr, so->packets[i].to_name,
-                        so->packets[i].bytes, dun_slice("", 0));
+        packets_send(peers, NODE_GOSSIP, so->packets[i].addr, so->packets[i].to_name,
+                     so->packets[i].bytes, dun_slice("", 0));
     for (uint32_t i = 0; i < so->event_count; i++)
-        swim_event(n, so->events[i].type, &so->events[i].member);
-    n->survey_due |= so->event_count != 0;
+        swim_event(peers, so->events[i].type, &so->events[i].member);
+    peers->survey_due |= so->event_count != 0;
 }
 
-void node_meta_announce(struct node *n)
+void members_announce(struct peers *peers)
 {
     const struct swim_out *so;
-    n->scratch.len = 0;
-    node_meta_write(n, &n->scratch);
-    swim_set_self(n->swim, n->shared.now_ms, n->config.gossip_addr, dun_buf_view(&n->scratch), &so);
-    node_members_swim(n, so);
+    peers->local->scratch.len = 0;
+    meta_write(peers->groups, &peers->local->scratch);
+    swim_set_self(peers->swim, peers->shared->now_ms, peers->local->config.gossip_addr,
+                  dun_buf_view(&peers->local->scratch), &so);
+    members_apply(peers, so);
 }
 
-void node_members_follow_identity(struct node *n)
+void members_rejoin(struct peers *peers)
 {
-    struct identity_orders o = n->identity.orders;
-    const struct swim_out *so;
-    n->identity.orders = (struct identity_orders){0};
-    if (o.start_again) {
-        node_peer_start_gossip_again(n, n->config.boot);
-        /* In the other cluster, a peer of the same name may have a lower boot. */
-        for (uint32_t i = 0; i < n->shared.replicas.count; i++)
-            if (i != n->shared.replicas.self) node_peer_clear(n, i);
-        n->sees_history = false;
-        n->survey_due = true;
+    contact_restart_gossip(peers, peers->local->config.boot);
+    /* In the new cluster, a peer with a known name may have a lower boot. */
+    for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
+        if (i != peers->shared->replicas.self) contact_clear(peers, i);
+    peers->sees_history = false;
+    peers->survey_due = true;
+}
+
+void members_drop_slots(struct peers *peers)
+{
+    struct replicas *r = &peers->shared->replicas;
+    DUN_ASSERT(!role_replicates(peers->role));
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (!replica_in(r->used, i) || i == r->self) continue;
+        contact_clear(peers, i);
+        peers->contacts[i] = (struct contact){.absence = "not_found"};
+        replicas_remove(r, i);
     }
-    if (o.taken_boot != 0) {
-        swim_address_taken(n->swim, n->shared.now_ms, o.taken_addr, o.taken_boot, &so);
-        node_members_swim(n, so);
-    }
-    if (o.ask_seeds) {
-        swim_ask_seeds(n->swim, n->shared.now_ms, &so);
-        node_members_swim(n, so);
-    }
-    if (n->state.upgraded == node_upgrade_is_stored(n)) return;
-    n->state.upgraded = !n->state.upgraded;
-    node_meta_announce(n);
+    peers->hears_majority = false;
+    peers->survey_due = true;
+}
+
+static bool has_our_cluster_name(void *ctx, struct dun_slice meta)
+{
+    const struct local *local = ctx;
+    struct meta m;
+    return local->cluster_name_hash == 0 || !meta_read(meta, &m) ||
+           !label_names_differ(m.cluster_name_hash, local->cluster_name_hash);
+}
+
+dun_err members_start(struct peers *peers)
+{
+    DUN_ASSERT(peers->swim == NULL);
+    const struct node_config *c = &peers->local->config;
+    for (uint32_t i = 0; i < REPLICA_SLOTS; i++)
+        peers->contacts[i].absence = "not_found";
+    peers->local->scratch.len = 0;
+    meta_write(peers->groups, &peers->local->scratch);
+    struct swim_config sc = {.name = peers->local->name,
+                             .addr = c->gossip_addr,
+                             .seed_count = c->seed_count,
+                             .seeds_later = c->seeds_later,
+                             .meta = dun_buf_view(&peers->local->scratch),
+                             .admits = has_our_cluster_name,
+                             .admits_ctx = peers->local,
+                             .boot = c->boot,
+                             .prng_seed = dun_prng_next(&peers->shared->prng),
+                             .log = c->log};
+    memcpy(sc.seeds, c->seeds, sizeof sc.seeds);
+    sc.needed_count = c->voter_count;
+    for (uint32_t i = 0; i < c->voter_count; i++)
+        sc.needed[i] = peers->local->file_voters.names[i];
+    return swim_create(&peers->swim, &sc);
 }

@@ -1,8 +1,8 @@
-/* cluster/voters/change.c: what the operator asks of the voters: other names, or giving one up.
- * The peer that was asked checks it, and repeats it to all others with each heartbeat until it is
- * done. They hold it for a moment only, so nothing outlasts that peer. The primaries carry it out
- * (node_seal.c), or a new era does. */
-#include "cluster/node_internal.h"
+/* cluster/voters/change.c: the operator's commands: other voters, or giving one up.
+ * The peer that is asked checks the change, and repeats it to all others with each heartbeat until it
+ * is done. They keep it for a short lease, so it ends with that peer. The primaries carry it out
+ * (reconfigure.c), or a new era does. */
+#include "cluster/voters/voters.h"
 
 #include "base/assert.h"
 
@@ -10,8 +10,8 @@
 #include <stdio.h>
 
 enum {
-    WISH_LEASE_MS = 1000,
-    WISH_MS_MAX = 600000, /* long enough for a newcomer to copy a large store */
+    LEASE_MS = 1000,        /* other peers keep a change for so long after its last repeat */
+    CHANGE_MS_MAX = 600000, /* long enough for a newcomer to copy a large store */
     FORCE_MS_MAX = 60000,
 };
 
@@ -29,37 +29,35 @@ static bool refuse(struct change_verdict *out, const char *code, const char *fmt
     return false;
 }
 
-static bool in_contact(const struct node *n, uint32_t slot)
+/* Peers of all the voters' names may be in contact, and yet have lost the state that made them
+ * members. */
+static bool has_majority(const struct voters *voters)
 {
-    return slot == n->shared.replicas.self || node_peer_in_contact(n, slot);
+    for (uint32_t g = 0; g < voters->groups->count; g++)
+        if (vsr_era_lost(voters->groups->at[g])) return false;
+    return voters->peers->hears_majority && groups_missing(voters->groups) == 0;
 }
 
-/* Peers may answer under all names, and yet have lost the members' state. */
-static bool has_majority(const struct node *n)
-{
-    for (uint32_t g = 0; g < n->config.group_count; g++)
-        if (vsr_era_lost(n->groups[g])) return false;
-    return n->contact && node_peer_missing(n) == 0;
-}
-
-static bool all_can_vote(const struct node *n, const struct roster *names, bool force,
+static bool all_can_vote(const struct voters *voters, const struct roster *names, bool force,
                          struct change_verdict *out)
 {
-    const struct roster *now = vsr_roster(n->groups[0]);
+    DUN_ASSERT(names->count != 0);
+    const struct roster *now = vsr_roster(voters->groups->at[0]);
     const char *absent = NULL;
     uint32_t present = 0;
     for (uint32_t k = 0; k < names->count; k++) {
         const char *name = names->names[k];
         uint32_t seat = roster_find(now, name);
         if (seat == now->count || force) {
-            if (!node_members_can_vote(n, name))
+            if (!gossip_can_vote(voters->peers, name))
                 return refuse(
                     out, "unknown_peer",
                     "no running peer of this release is named %s; start it with `join` and "
                     "the cluster key",
                     name);
             present++;
-        } else if (in_contact(n, replicas_find(&n->shared.replicas, name))) {
+        } else if (contact_is_mutual(voters->peers,
+                                     replicas_find(&voters->shared->replicas, name))) {
             present++;
         } else if (!dun_id_is_none(now->ids[seat])) {
             absent = name;
@@ -77,18 +75,18 @@ static bool all_can_vote(const struct node *n, const struct roster *names, bool 
     return true;
 }
 
-/* Voters that only we cannot reach would go on as a second cluster. */
-static bool others_are_gone(const struct node *n, const struct roster *names,
+/* A voter that only we cannot reach must not be given up: it would go on as a second cluster. */
+static bool others_are_gone(const struct voters *voters, const struct roster *names,
                             struct change_verdict *out)
 {
-    if (node_stray_by_name(n))
+    if (stray_by_name(voters->identity))
         return refuse(out, "voter_alive", "%s still runs, under another cluster.name; correct that",
-                      n->identity.other.peer);
-    for (uint32_t k = 0; k < n->voters.count; k++) {
-        const char *name = n->voters.names[k];
-        uint32_t slot = replicas_find(&n->shared.replicas, name);
-        if (slot == n->shared.replicas.self || roster_has(names, name) ||
-            node_peer_heard(n, slot) || !node_members_holds_history(n, name))
+                      voters->identity->other.peer);
+    for (uint32_t k = 0; k < voters->groups->voters.count; k++) {
+        const char *name = voters->groups->voters.names[k];
+        uint32_t slot = replicas_find(&voters->shared->replicas, name);
+        if (slot == voters->shared->replicas.self || roster_has(names, name) ||
+            contact_is_heard(voters->peers, slot) || !gossip_holds_history(voters->peers, name))
             continue;
         return refuse(out, "voter_alive",
                       "%s still runs, as the gossip shows; open the replication port both ways, or "
@@ -98,212 +96,228 @@ static bool others_are_gone(const struct node *n, const struct roster *names,
     return true;
 }
 
-static bool may_change(const struct node *n, const struct roster *names, bool force,
+static bool may_change(const struct voters *voters, const struct roster *names, bool force,
                        struct change_verdict *out)
 {
-    uint32_t groups = n->config.group_count, done = node_seal_groups_with(n, &n->voters);
-    if (n->unupgraded[0] != '\0') {
-        node_unupgraded_reason(n, out->reason, sizeof out->reason);
+    uint32_t groups = voters->groups->count,
+             done = groups_with_names(voters->groups, &voters->groups->voters);
+    if (voters->peers->unupgraded[0] != '\0') {
+        unupgraded_reason(voters->peers, out->reason, sizeof out->reason);
         out->code = "not_upgraded";
         return false;
     }
-    if (!n->state.has_history)
-        return refuse(out, "no_majority", "%s has no state yet; ask a peer that has", n->name);
-    if (force) return others_are_gone(n, names, out) && all_can_vote(n, names, true, out);
-    if (!has_majority(n))
+    if (!voters->local->state.has_history)
+        return refuse(out, "no_majority", "%s has no state yet; ask a peer that has",
+                      voters->local->name);
+    if (force) return others_are_gone(voters, names, out) && all_can_vote(voters, names, true, out);
+    if (!has_majority(voters))
         return refuse(out, "no_majority",
                       "no majority of the voters is left; start the missing ones, or give up what "
                       "only they hold with --force");
-    bool same = roster_same_names(names, &n->voters);
-    if (same && n->wish.until_ms != 0 && !n->wish.ours && !roster_same_names(names, &n->wish.names))
+    bool same = roster_same_names(names, &voters->groups->voters);
+    if (same && voters->change.until_ms != 0 && !voters->change.ours &&
+        !roster_same_names(names, &voters->change.names))
         return refuse(out, "busy",
                       "%s is pursuing another change; take it back there, or wait for it",
-                      n->shared.replicas.names[n->wish.peer]);
+                      voters->shared->replicas.names[voters->change.peer]);
     if (same) return true;
     if (done != groups)
         return refuse(out, "busy", "another change has reached %u of %u groups; try again after it",
                       done, groups);
-    return all_can_vote(n, names, false, out);
+    return all_can_vote(voters, names, false, out);
 }
 
-void node_change_wish(struct node *n, enum wire_wish type, const struct roster *names,
-                      bool automatic)
+void change_begin(struct voters *voters, enum wire_wish type, const struct roster *names,
+                  bool automatic)
 {
+    DUN_ASSERT(type != WIRE_WISH_FORGET);
+    DUN_ASSERT(names->count != 0);
     char text[ROSTER_TEXT_MAX];
-    struct node_wish *w = &n->wish;
+    struct pending_change *w = &voters->change;
     if (!w->ours || w->type != type || !roster_same_names(&w->names, names))
-        dun_log(n->config.log, DUN_LOG_INFO, "voters_asked voters=%s", roster_text(names, text));
-    *w = (struct node_wish){.type = type,
-                            .names = *names,
-                            .from = roster_hash(&n->voters, n->config.group_count),
-                            .until_ms = n->shared.now_ms +
-                                        (type == WIRE_WISH_FORCE ? FORCE_MS_MAX : WISH_MS_MAX),
-                            .ours = true,
-                            .automatic = automatic};
+        dun_log(voters->shared->log, DUN_LOG_INFO, "voters_asked voters=%s",
+                roster_text(names, text));
+    *w = (struct pending_change){
+        .type = type,
+        .names = *names,
+        .from = roster_hash(&voters->groups->voters, voters->groups->count),
+        .until_ms =
+            voters->shared->now_ms + (type == WIRE_WISH_FORCE ? FORCE_MS_MAX : CHANGE_MS_MAX),
+        .ours = true,
+        .automatic = automatic};
     memset(w->names.ids, 0, sizeof w->names.ids);
-    n->active_ms = n->tick_ms = n->state_ms = n->shared.now_ms;
+    schedule_heartbeat_now(voters->schedule, voters->shared->now_ms);
 }
 
 /* An old voter that has missed the change could later begin an era without the new ones. */
-static bool known_to_all(const struct node *n)
+static bool known_to_all(const struct voters *voters)
 {
-    for (uint32_t g = 0; g < n->config.group_count; g++)
-        if (!vsr_known_to_all(n->groups[g])) return false;
+    for (uint32_t g = 0; g < voters->groups->count; g++)
+        if (!vsr_known_to_all(voters->groups->at[g])) return false;
     return true;
 }
 
-void node_change(struct node *n, const struct change *c, struct change_verdict *out)
+void change_ask(struct voters *voters, const struct change *c, struct change_verdict *out)
 {
     *out = (struct change_verdict){.code = ""};
     if (c->type == CHANGE_UPGRADE) {
-        node_upgrade(n, c->dry_run, out);
+        upgrade_cluster(voters->identity, c->dry_run, out);
         return;
     }
     DUN_ASSERT(c->names.count != 0);
     struct roster names = {0};
     for (uint32_t k = 0; k < c->names.count; k++)
         roster_add(&names, c->names.at[k], (struct dun_id){0, 0});
-    bool same = node_seal_groups_with(n, &names) == n->config.group_count;
-    bool force = c->force && !has_majority(n);
-    if (!may_change(n, &names, force, out)) return;
-    out->done = same && !force && known_to_all(n);
+    bool same = groups_with_names(voters->groups, &names) == voters->groups->count;
+    bool force = c->force && !has_majority(voters);
+    if (!may_change(voters, &names, force, out)) return;
+    out->done = same && !force && known_to_all(voters);
     if (c->dry_run) return;
-    if (force || !roster_same_names(&names, &n->voters))
-        node_change_wish(n, force ? WIRE_WISH_FORCE : WIRE_WISH_VOTERS, &names, false);
-    else if (n->wish.ours && n->wish.type == WIRE_WISH_VOTERS)
-        n->wish = (struct node_wish){0}; /* the operator has taken it back */
+    if (force || !roster_same_names(&names, &voters->groups->voters))
+        change_begin(voters, force ? WIRE_WISH_FORCE : WIRE_WISH_VOTERS, &names, false);
+    else if (voters->change.ours && voters->change.type == WIRE_WISH_VOTERS)
+        voters->change = (struct pending_change){0}; /* the operator has taken it back */
 }
 
 /* ---- voters that are gone for good ---- */
 
-static void forget(struct node *n, uint32_t slot)
+static void mark_forgotten(struct voters *voters, uint32_t slot)
 {
-    struct node_peer *p = &n->peers[slot];
+    DUN_ASSERT(slot != voters->shared->replicas.self);
+    struct contact *p = &voters->peers->contacts[slot];
     if (!p->forgotten)
-        dun_log(n->config.log, DUN_LOG_WARN,
+        dun_log(voters->shared->log, DUN_LOG_WARN,
                 "forgotten peer=%s why=\"it was declared lost: its memory no longer counts\" "
                 "remedy=\"none needed: if it comes back, it gets all state from the others\"",
-                n->shared.replicas.names[slot]);
+                voters->shared->replicas.names[slot]);
     p->forgotten = true;
 }
 
-dun_err node_change_forget(struct node *n, const char *name)
+dun_err change_forget(struct voters *voters, const char *name)
 {
-    uint32_t slot = replicas_find(&n->shared.replicas, name);
-    if (slot == REPLICA_NONE || slot == n->shared.replicas.self || !replica_in(n->seats, slot))
+    uint32_t slot = replicas_find(&voters->shared->replicas, name);
+    if (slot == REPLICA_NONE || slot == voters->shared->replicas.self ||
+        !replica_in(voters->groups->member_slots, slot))
         return DUN_E_DENIED;
-    if (node_peer_heard(n, slot) || node_members_holds_history(n, name) || node_stray_by_name(n) ||
-        node_unupgraded_keeps_us_out(n, name))
+    if (contact_is_heard(voters->peers, slot) || gossip_holds_history(voters->peers, name) ||
+        stray_by_name(voters->identity) || unupgraded_keeps_us_out(voters->peers, name))
         return DUN_E_CONFLICT;
-    forget(n, slot);
+    mark_forgotten(voters, slot);
     return DUN_OK;
 }
 
-/* loss_timeout is a timer that gives the operator's command. */
-static void forget_missing(struct node *n)
+/* After loss_timeout, a missing voter is forgotten as if the operator had said so. */
+static void forget_missing(struct voters *voters)
 {
-    const struct vsr_shared *shared = &n->shared;
-    uint64_t missing = node_peer_missing(n);
+    const struct vsr_shared *shared = voters->shared;
+    uint64_t missing = groups_missing(voters->groups);
     uint32_t heard = 0;
     /* After a pause of this process, silence says nothing about the others. */
-    bool paused = shared->now_ms - n->ticked_ms > NODE_FRESH_MS;
+    bool paused = shared->now_ms - voters->schedule->ticked_ms > CONTACT_FRESH_MS;
     for (uint32_t i = 0; i < shared->replicas.count; i++)
-        heard += replica_in(n->voter_slots, i) && (shared->fresh[i] || i == shared->replicas.self);
+        heard += replica_in(voters->groups->voter_slots, i) &&
+                 (shared->fresh[i] || i == shared->replicas.self);
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
-        struct node_peer *p = &n->peers[i];
-        bool missed = replica_in(missing, i) && heard >= n->voters.quorum && !node_peer_heard(n, i);
+        struct contact *p = &voters->peers->contacts[i];
+        bool missed = replica_in(missing, i) && heard >= voters->groups->voters.quorum &&
+                      !contact_is_heard(voters->peers, i);
         if (!missed || paused || p->missed_ms == 0) p->missed_ms = missed ? shared->now_ms : 0;
-        if (p->missed_ms != 0 && shared->now_ms - p->missed_ms >= n->config.loss_timeout_ms)
-            forget(n, i);
+        if (p->missed_ms != 0 &&
+            shared->now_ms - p->missed_ms >= voters->local->config.loss_timeout_ms)
+            mark_forgotten(voters, i);
     }
 }
 
-/* May some group still count on the memory of @slot? */
-static bool has_seat(const struct node *n, uint32_t slot)
+/* Returns true if some group may still count on the state of the peer in @slot. */
+static bool is_still_member(const struct voters *voters, uint32_t slot)
 {
-    for (uint32_t g = 0; g < n->config.group_count; g++) {
-        const struct roster *r = vsr_roster(n->groups[g]);
-        uint32_t seat = roster_find(r, n->shared.replicas.names[slot]);
-        if (vsr_status(n->groups[g]) == VSR_RECOVERING ||
+    for (uint32_t g = 0; g < voters->groups->count; g++) {
+        const struct roster *r = vsr_roster(voters->groups->at[g]);
+        uint32_t seat = roster_find(r, voters->shared->replicas.names[slot]);
+        if (vsr_status(voters->groups->at[g]) == VSR_RECOVERING ||
             (seat < r->count && !dun_id_is_none(r->ids[seat])))
             return true;
     }
     return false;
 }
 
-static void give_up(struct node *n)
+static void update_given_up(struct voters *voters)
 {
-    struct vsr_shared *shared = &n->shared;
-    bool force = n->wish.until_ms != 0 && n->wish.type == WIRE_WISH_FORCE;
+    struct vsr_shared *shared = voters->shared;
+    bool force = voters->change.until_ms != 0 && voters->change.type == WIRE_WISH_FORCE;
     shared->forced.count = 0;
-    if (force) shared->forced = n->wish.names;
+    if (force) shared->forced = voters->change.names;
     shared->given_up = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
-        struct node_peer *p = &n->peers[i];
+        struct contact *p = &voters->peers->contacts[i];
         bool asked = p->forgotten || shared->now_ms < p->forgotten_until_ms ||
                      (force && !roster_has(&shared->forced, shared->replicas.names[i]));
         if (i == shared->replicas.self) continue;
-        if (asked && !node_peer_heard(n, i)) shared->given_up |= replica_bit(i);
-        if (p->forgotten && (!replica_in(shared->given_up, i) || !has_seat(n, i)))
+        if (asked && !contact_is_heard(voters->peers, i)) shared->given_up |= replica_bit(i);
+        if (p->forgotten && (!replica_in(shared->given_up, i) || !is_still_member(voters, i)))
             p->forgotten = false;
     }
 }
 
-/* ---- telling the others ---- */
+/* ---- repeating a change to the other replicas ---- */
 
-void node_change_heard(struct node *n, uint32_t from, const struct wire_frame *f)
+void change_receive(struct voters *voters, uint32_t from, const struct wire_frame *f)
 {
-    uint64_t until_ms = n->shared.now_ms + WISH_LEASE_MS;
-    struct node_wish *w = &n->wish;
+    DUN_ASSERT(from != voters->shared->replicas.self);
+    DUN_ASSERT(f->type == WIRE_WISH);
+    uint64_t until_ms = voters->shared->now_ms + LEASE_MS;
+    struct pending_change *w = &voters->change;
     if (f->wish == WIRE_WISH_FORGET) {
-        uint32_t slot = replicas_find(&n->shared.replicas, f->roster.names[0]);
-        n->peers[slot].forgotten_until_ms = until_ms;
+        uint32_t slot = replicas_find(&voters->shared->replicas, f->roster.names[0]);
+        voters->peers->contacts[slot].forgotten_until_ms = until_ms;
         return;
     }
     if (w->ours && f->wish != WIRE_WISH_FORCE) return;
     if (w->ours && w->type == WIRE_WISH_FORCE) return;
-    if (w->until_ms == 0) n->active_ms = n->tick_ms = n->shared.now_ms;
-    *w = (struct node_wish){
+    if (w->until_ms == 0) schedule_tick_now(voters->schedule, voters->shared->now_ms);
+    *w = (struct pending_change){
         (enum wire_wish)f->wish, f->roster, f->from, until_ms, false, false, from};
     memset(w->names.ids, 0, sizeof w->names.ids);
 }
 
-static void tell_others(struct node *n, enum wire_wish type, uint64_t from,
-                        const struct roster *names)
+static void send_to_replicas(struct voters *voters, enum wire_wish type, uint64_t from,
+                             const struct roster *names)
 {
-    struct outbox *o = &n->shared.outbox;
-    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
-        if (!n->shared.fresh[i]) continue;
+    struct outbox *o = &voters->shared->outbox;
+    for (uint32_t i = 0; i < voters->shared->replicas.count; i++) {
+        if (!voters->shared->fresh[i]) continue;
         wire_write_wish(outbox_frames(o, i), type, from, names);
         outbox_wrote(o, i);
     }
-    node_drain(n);
 }
 
-static bool is_over(const struct node *n)
+static bool change_is_over(const struct voters *voters)
 {
-    const struct node_wish *w = &n->wish;
-    if (n->shared.now_ms >= w->until_ms) return true;
+    const struct pending_change *w = &voters->change;
+    if (voters->shared->now_ms >= w->until_ms) return true;
     if (w->type == WIRE_WISH_FORCE)
-        return node_seal_groups_with(n, &w->names) == n->config.group_count && has_majority(n);
+        return groups_with_names(voters->groups, &w->names) == voters->groups->count &&
+               has_majority(voters);
     for (uint32_t k = 0; w->ours && k < w->names.count; k++)
-        if (!roster_has(&n->voters, w->names.names[k]) &&
-            !node_members_can_vote(n, w->names.names[k]))
+        if (!roster_has(&voters->groups->voters, w->names.names[k]) &&
+            !gossip_can_vote(voters->peers, w->names.names[k]))
             return true;
-    return w->from != roster_hash(&n->voters, n->config.group_count);
+    return w->from != roster_hash(&voters->groups->voters, voters->groups->count);
 }
 
-void node_change_tick(struct node *n, bool heartbeat)
+void change_tick(struct voters *voters, bool heartbeat)
 {
-    if (n->wish.until_ms != 0 && is_over(n)) n->wish = (struct node_wish){0};
-    if (n->config.loss_timeout_ms != 0) forget_missing(n);
-    give_up(n);
+    if (voters->change.until_ms != 0 && change_is_over(voters))
+        voters->change = (struct pending_change){0};
+    if (voters->local->config.loss_timeout_ms != 0) forget_missing(voters);
+    update_given_up(voters);
     if (!heartbeat) return;
-    if (n->wish.ours) tell_others(n, n->wish.type, n->wish.from, &n->wish.names);
-    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
-        if (!n->peers[i].forgotten) continue;
+    if (voters->change.ours)
+        send_to_replicas(voters, voters->change.type, voters->change.from, &voters->change.names);
+    for (uint32_t i = 0; i < voters->shared->replicas.count; i++) {
+        if (!voters->peers->contacts[i].forgotten) continue;
         struct roster name = {0};
-        roster_add(&name, n->shared.replicas.names[i], (struct dun_id){0, 0});
-        tell_others(n, WIRE_WISH_FORGET, 0, &name);
+        roster_add(&name, voters->shared->replicas.names[i], (struct dun_id){0, 0});
+        send_to_replicas(voters, WIRE_WISH_FORGET, 0, &name);
     }
 }

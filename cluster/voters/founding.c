@@ -1,83 +1,98 @@
-/* cluster/voters/founding.c: when this peer may found a cluster, and how all its groups then begin.
+/* cluster/voters/founding.c: decides when this peer may found a cluster.
  * (1) A cluster is founded by one vote, in group 0 (vsr_era.c). Each founder that learns of it begins
- *     all groups by itself, so a quorum of them is enough from then on (C5).
+ *     all groups by itself, so a quorum of them is enough from then on.
  * (2) Groups are founded one by one only beside release 0.2.0, or if some others have survived. That
  *     gives no cluster id. */
-#include "cluster/node_internal.h"
+#include "cluster/voters/voters.h"
 
 #include "base/addr.h"
+#include "base/assert.h"
+#include "cluster/rules.h"
 
 enum { ALONE_MS = 1500 }; /* a peer listens so long for a cluster that it does not know of */
 
-/* A single voter may have been joined by others since its file was written. If they are not among its
- * seeds, only their greetings tell it so. On loopback it starts at once, as a developer expects. */
-static bool has_listened(const struct node *n)
+/* Returns true once we would have heard an existing cluster. Others may have joined a single voter
+ * since its file was written, and only their greetings tell it so. On loopback it starts at once,
+ * as a developer expects. */
+static bool has_listened(const struct voters *voters)
 {
     struct dun_addr addr;
-    uint64_t waited_ms = vsr_waited_ms(&n->shared, n->started_ms);
-    if (n->claimed_ms != 0 && vsr_waited_ms(&n->shared, n->claimed_ms) < ALONE_MS) return false;
-    if (n->voters.count != 1) return swim_joined(n->swim);
-    return waited_ms >= ALONE_MS || n->state.has_history ||
-           (swim_joined(n->swim) &&
-            dun_addr_parse(n->config.gossip_addr, DUN_ADDR_CONNECT, &addr, NULL) == DUN_OK &&
+    uint64_t waited_ms = vsr_waited_ms(voters->shared, voters->started_ms);
+    if (voters->peers->claimed_ms != 0 &&
+        vsr_waited_ms(voters->shared, voters->peers->claimed_ms) < ALONE_MS)
+        return false;
+    if (voters->groups->voters.count != 1) return swim_joined(voters->peers->swim);
+    return waited_ms >= ALONE_MS || voters->local->state.has_history ||
+           (swim_joined(voters->peers->swim) &&
+            dun_addr_parse(voters->local->config.gossip_addr, DUN_ADDR_CONNECT, &addr, NULL) ==
+                DUN_OK &&
             dun_addr_is_loopback(&addr));
 }
 
-/* Does the gossip show a peer with a history that we do not hear? */
-static bool misses_history(const struct node *n, bool only_ready)
+/* Returns true if the gossip shows a peer with a history that we do not hear. */
+static bool misses_history(const struct voters *voters, bool only_ready)
 {
-    for (uint32_t i = 0; i < n->shared.replicas.count; i++) {
-        const struct node_peer *p = &n->peers[i];
-        if (p->linked && p->has_history && !n->shared.fresh[i] &&
-            !replica_in(n->shared.given_up, i) && (!only_ready || (p->ready && !p->suspect)))
+    for (uint32_t i = 0; i < voters->shared->replicas.count; i++) {
+        const struct contact *p = &voters->peers->contacts[i];
+        if (p->linked && p->has_history && !voters->shared->fresh[i] &&
+            !replica_in(voters->shared->given_up, i) && (!only_ready || (p->ready && !p->suspect)))
             return true;
     }
     return false;
 }
 
-static enum vsr_founding founding_now(const struct node *n)
+static enum vsr_founding founding_now(const struct voters *voters)
 {
-    bool survivors = n->state.has_history || n->sees_history || node_hears_history(n);
-    if (!has_listened(n) || n->history_unlinked || n->unupgraded[0] != '\0' ||
-        misses_history(n, false) || node_identity_expects_history(n))
+    bool survivors = voters->local->state.has_history || voters->peers->sees_history ||
+                     identity_hears_history(voters->identity);
+    if (!has_listened(voters) || voters->peers->history_unlinked ||
+        voters->peers->unupgraded[0] != '\0' || misses_history(voters, false) ||
+        identity_expects_history(voters->identity))
         return VSR_FOUNDS_NOTHING;
     if (survivors) return VSR_FOUNDS_GROUPS;
-    if (n->config.existing && rules_existing_founds_nothing()) return VSR_FOUNDS_NOTHING;
-    return n->shared.beside_old_release ? VSR_FOUNDS_GROUPS : VSR_FOUNDS_CLUSTER;
+    if (voters->local->config.existing && rules_existing_founds_nothing())
+        return VSR_FOUNDS_NOTHING;
+    return voters->shared->beside_old_release ? VSR_FOUNDS_GROUPS : VSR_FOUNDS_CLUSTER;
 }
 
 /* The package's file names no voters, so a peer that starts with it founds a cluster of its own. */
-static bool was_started_alone(const struct node *n)
+static bool was_started_alone(const struct voters *voters)
 {
-    return n->config.journal != NULL && !n->config.existing && n->voters.count == 1 &&
-           vsr_view_config(vsr_log_view(n->groups[0])) == 1 && node_stray_expects_others(n) &&
-           replica_in(n->voter_slots, n->shared.replicas.self) && node_stray_messages(n) == 0;
+    return voters->local->config.journal != NULL && !voters->local->config.existing &&
+           voters->groups->voters.count == 1 &&
+           vsr_view_config(vsr_log_view(voters->groups->at[0])) == 1 &&
+           local_expects_others(voters->local) && groups_self_votes(voters->groups) &&
+           groups_user_messages(voters->groups) == 0;
 }
 
-void node_founding_tick(struct node *n)
+void founding_tick(struct voters *voters)
 {
-    if (n->started_ms == 0) {
-        n->started_ms = node_stamp(n);
-        n->shared.diverged |= was_started_alone(n);
-        if (n->shared.diverged)
+    if (voters->started_ms == 0) {
+        voters->started_ms = groups_stamp(voters->groups);
+        voters->shared->diverged |= was_started_alone(voters);
+        if (voters->shared->diverged)
             dun_log(
-                n->config.log, DUN_LOG_WARN,
+                voters->shared->log, DUN_LOG_WARN,
                 "cluster_left name=%s why=\"it has only run alone, holds no message, and now has "
                 "other voters\" remedy=\"it starts again, and joins them\"",
-                n->name);
+                voters->local->name);
     }
-    n->shared.founding = founding_now(n);
+    voters->shared->founding = founding_now(voters);
 }
 
-bool node_founding_listens(const struct node *n)
+bool founding_must_listen(const struct voters *voters)
 {
-    if (n->started_ms != 0 && vsr_waited_ms(&n->shared, n->started_ms) >= ALONE_MS) return false;
-    return (n->voters.count == 1 && node_stray_expects_others(n) && !n->sees_history) ||
-           misses_history(n, true);
+    if (voters->started_ms != 0 && vsr_waited_ms(voters->shared, voters->started_ms) >= ALONE_MS)
+        return false;
+    return (voters->groups->voters.count == 1 && local_expects_others(voters->local) &&
+            !voters->peers->sees_history) ||
+           misses_history(voters, true);
 }
 
-void node_founding_draw_id(struct node *n, uint64_t era)
+void founding_draw_id(struct voters *voters, uint64_t era)
 {
-    n->shared.forms += n->config.group_count;
-    node_identity_set(n, (struct dun_id){era, dun_prng_next(&n->shared.prng) | 1});
+    DUN_ASSERT(era != 0);
+    voters->shared->forms += voters->groups->count;
+    identity_take_id(voters->identity,
+                     (struct dun_id){era, dun_prng_next(&voters->shared->prng) | 1});
 }

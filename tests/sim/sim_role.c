@@ -1,4 +1,4 @@
-/* tests/sim/sim_role.c: peers that change between edge and voter (cluster/node_edge.h).
+/* tests/sim/sim_role.c: peers that change between edge and voter (cluster/role.h).
  * (1) At a change of sides, each open channel has the same position on both.
  * (2) A peer that drops its groups takes a new id.
  * (3) When all peers are healed, each voter reads its groups. Any other peer is an edge, unless it has

@@ -20,8 +20,6 @@
 #include "transport/hub/options.h"
 #include "transport/hub/quota.h"
 
-#include <stdio.h>
-
 enum kind { PUBLISH, BARRIER, REMOVE, FORGET };
 
 struct pending {
@@ -154,35 +152,23 @@ dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
     return DUN_OK;
 }
 
-enum { OWN_CHANNEL_MAX = 32 };
-
-/* @prefix and the first number with which it hashes into @group. The configuration refuses
- * namespaces that begin with '~', so no client can use the channel. */
-static struct dun_slice own_channel(const struct hub *h, const char *prefix, uint32_t group,
-                                    char out[OWN_CHANNEL_MAX])
-{
-    for (uint32_t i = 0;; i++) {
-        snprintf(out, OWN_CHANNEL_MAX, "%s%u", prefix, i);
-        if (store_group_of(dun_slice_str(out), h->options->group_count) == group)
-            return dun_slice_str(out);
-    }
-}
-
 dun_err pending_barrier(struct hub *h, uint32_t group)
 {
-    char name[OWN_CHANNEL_MAX];
+    char name[STORE_INTERNAL_NAME_MAX];
     struct pending *p;
-    struct hub_publish pub = {.channel = own_channel(h, STORE_BARRIER_PREFIX, group, name),
-                              .data = dun_slice_str("0")};
+    struct hub_publish pub = {
+        .channel = store_internal_name(STORE_BARRIER_PREFIX, group, h->options->group_count, name),
+        .data = dun_slice_str("0")};
     return submit(h, BARRIER, NULL, 0, &pub, &p);
 }
 
 dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel)
 {
-    char name[OWN_CHANNEL_MAX];
+    char name[STORE_INTERNAL_NAME_MAX];
     struct pending *p;
     uint32_t group = store_group_of(channel, s->hub->options->group_count);
-    struct hub_publish pub = {.channel = own_channel(s->hub, STORE_REMOVE_PREFIX, group, name),
+    struct hub_publish pub = {.channel = store_internal_name(STORE_REMOVE_PREFIX, group,
+                                                             s->hub->options->group_count, name),
                               .data = channel};
     return submit(s->hub, REMOVE, s, tag, &pub, &p);
 }

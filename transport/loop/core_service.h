@@ -1,6 +1,6 @@
 /* transport/loop/core_service.h: how the core tells the workers what to do for clients.
  * Why: "not ready" is not one state. The node decides between those of enum node_service
- * (cluster/node_service.c), and each thread learns its part:
+ * (cluster/service.h), and each thread learns its part:
  *
  *                        new clients,   its clients     logs may be read   answers that need
  *                        publishes                      (loop.readable)    a current log

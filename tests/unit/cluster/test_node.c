@@ -133,13 +133,13 @@ static void a_voter_that_is_heard_and_does_not_answer_is_dialled_anew(void **sta
     t->cut[0][1] = true; /* n2 does not hear n1 */
     net_run(t, 2000);
     uint32_t closed = t->closed[0];
-    net_run(t, 2 * NODE_REDIAL_MS);
+    net_run(t, 2 * CONTACT_REDIAL_MS);
     assert_in_range(t->closed[0] - closed, 1, 2);
     assert_int_equal(t->closed[1], 0); /* it cannot tell a dead peer from a deaf line */
     t->cut[0][1] = false;
     net_run(t, 1000);
     closed = t->closed[0];
-    net_run(t, 2 * NODE_REDIAL_MS);
+    net_run(t, 2 * CONTACT_REDIAL_MS);
     assert_int_equal(t->closed[0], closed);
     net_destroy(t);
 }

@@ -24,9 +24,9 @@ static uint32_t ticks_within(struct net *t, uint64_t ms)
 {
     uint32_t ticks = 0;
     for (uint64_t i = 0; i < ms; i++) {
-        uint64_t before = t->node[0]->ticked_ms;
+        uint64_t before = t->node[0]->schedule.ticked_ms;
         net_run(t, 1);
-        ticks += t->node[0]->ticked_ms != before;
+        ticks += t->node[0]->schedule.ticked_ms != before;
     }
     return ticks;
 }
@@ -35,7 +35,7 @@ static void run_without_ticks(struct net *t, uint32_t ms)
 {
     while (ms-- > 0) {
         for (uint32_t i = 0; i < t->count; i++)
-            if (t->node[i] != NULL) t->node[i]->tick_ms = t->now_ms + NODE_TICK_MS;
+            if (t->node[i] != NULL) t->node[i]->schedule.tick_ms = t->now_ms + NODE_TICK_MS;
         net_run(t, 1);
     }
 }
@@ -44,27 +44,28 @@ static void a_peer_at_rest_ticks_only_to_send_its_state(void **state)
 {
     (void)state;
     struct net *t = at_rest(3);
-    assert_int_equal(ticks_within(t, 2000), 2000 / NODE_STATE_MS);
+    assert_int_equal(ticks_within(t, 2000), 2000 / NODE_HEARTBEAT_MS);
     for (uint32_t i = 1; i < 3; i++) /* they are in step, but for a packet's 1 ms */
-        assert_in_range(t->node[i]->state_ms, t->node[0]->state_ms - 1, t->node[0]->state_ms + 1);
+        assert_in_range(t->node[i]->schedule.heartbeat_ms, t->node[0]->schedule.heartbeat_ms - 1,
+                        t->node[0]->schedule.heartbeat_ms + 1);
     assert_int_equal(net_publish(t, 1, 0, "a", "", "x"), DUN_OK);
     assert_true(ticks_within(t, 500) >= 500 / NODE_TICK_IDLE_MS - 1);
     net_run(t, NODE_REST_MS);
-    assert_int_equal(ticks_within(t, 2000), 2000 / NODE_STATE_MS);
+    assert_int_equal(ticks_within(t, 2000), 2000 / NODE_HEARTBEAT_MS);
     net_destroy(t);
 }
 
-/* The first timeout that can end is NODE_SUSPECT_MS. */
+/* The first timeout that can end is CONTACT_SUSPECT_MS. */
 static void silence_ends_the_rest_before_any_timeout(void **state)
 {
     (void)state;
-    for (uint64_t phase = 0; phase < NODE_STATE_MS; phase += 45) {
+    for (uint64_t phase = 0; phase < NODE_HEARTBEAT_MS; phase += 45) {
         struct net *t = at_rest(3);
         net_run(t, phase);
         net_down(t, 2);
         net_run(t, 1);
-        net_run(t, t->node[0]->peers[2].heard_ms + NODE_SUSPECT_MS - t->now_ms);
-        assert_true(t->node[0]->tick_ms <= t->now_ms + NODE_TICK_IDLE_MS);
+        net_run(t, t->node[0]->peers.contacts[2].heard_ms + CONTACT_SUSPECT_MS - t->now_ms);
+        assert_true(t->node[0]->schedule.tick_ms <= t->now_ms + NODE_TICK_IDLE_MS);
         net_destroy(t);
     }
 }

@@ -15,17 +15,6 @@ static struct edge_peer peer_named(const char *name)
     return p;
 }
 
-void fake_host_init(struct fake_host *f, const struct edge_host *config)
-{
-    *f = (struct fake_host){.host = *config, .self = peer_named(config->name), .boot = 1};
-    dun_prng_seed(&f->prng, config->origin);
-    f->host.name = f->self.name;
-    f->host.addr = f->self.addr;
-    f->host.prng = &f->prng;
-    f->client = edge_client_create(&f->host);
-    f->server = edge_server_create(&f->host);
-}
-
 void fake_host_deinit(struct fake_host *f)
 {
     fake_host_check(f);
@@ -113,8 +102,8 @@ static struct fake_effect *add_effect(struct edge_host *h)
 #define DESCRIBE(e, ...) (void)snprintf((e)->text, sizeof(e)->text, __VA_ARGS__)
 #define SHORT(slice) (int)((slice).len < 16 ? (slice).len : 16), (const char *)(slice).data
 
-void edge_host_send(struct edge_host *h, const struct edge_peer *to, const struct edge_header *head,
-                    struct dun_slice frames)
+static void host_send(struct edge_host *h, const struct edge_peer *to,
+                      const struct edge_header *head, struct dun_slice frames)
 {
     struct fake_packet *p = dun_calloc(1, sizeof *p);
     p->to = *to;
@@ -123,19 +112,19 @@ void edge_host_send(struct edge_host *h, const struct edge_peer *to, const struc
     dun_slist_append(&fake_of(h)->packets, &p->link);
 }
 
-void edge_host_hang_up(struct edge_host *h, const struct edge_peer *p)
+static void host_hang_up(struct edge_host *h, const struct edge_peer *p)
 {
     DESCRIBE(add_effect(h), "hang up %s", p->name);
 }
 
-void edge_host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
-                    struct dun_slice bytes)
+static void host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
+                      struct dun_slice bytes)
 {
     DESCRIBE(add_effect(h), "cast %.*s from %s %s", SHORT(bytes),
              hop == EDGE_HOP_FROM_EDGE ? "edge" : "voter", from);
 }
 
-uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max)
+static uint32_t host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max)
 {
     const struct fake_host *f = fake_of(h);
     DUN_ASSERT(f->voter_count <= max);
@@ -143,7 +132,7 @@ uint32_t edge_host_voters(struct edge_host *h, struct edge_candidate *out, uint3
     return f->voter_count;
 }
 
-void edge_host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m)
+static void host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m)
 {
     struct fake_effect *e = add_effect(h);
     (void)op;
@@ -153,7 +142,7 @@ void edge_host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct s
     DESCRIBE(e, "commit %.16s %" PRIu64 " %.*s", m->channel, m->seq, SHORT(m->data));
 }
 
-void edge_host_resync(struct edge_host *h, uint32_t group)
+static void host_resync(struct edge_host *h, uint32_t group)
 {
     struct fake_effect *e = add_effect(h);
     DUN_ASSERT(group < h->group_count);
@@ -161,7 +150,7 @@ void edge_host_resync(struct edge_host *h, uint32_t group)
     DESCRIBE(e, "resync");
 }
 
-void edge_host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq)
+static void host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq)
 {
     struct fake_effect *e = add_effect(h);
     e->type = FAKE_REPLY;
@@ -171,7 +160,7 @@ void edge_host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint6
     DESCRIBE(e, "reply %" PRIu64 " at %" PRIu64 ":%" PRIu64, cookie, epoch, seq);
 }
 
-void edge_host_page(struct edge_host *h, const struct edge_page *page)
+static void host_page(struct edge_host *h, const struct edge_page *page)
 {
     struct fake_effect *e = add_effect(h);
     e->type = FAKE_PAGE;
@@ -186,7 +175,7 @@ void edge_host_page(struct edge_host *h, const struct edge_page *page)
         DESCRIBE(e, "page %" PRIu64 " of %u", page->cookie, page->count);
 }
 
-void edge_host_outcome(struct edge_host *h, const struct edge_frame *f)
+static void host_outcome(struct edge_host *h, const struct edge_frame *f)
 {
     struct fake_effect *e = add_effect(h);
     e->type = FAKE_OUTCOME;
@@ -195,13 +184,13 @@ void edge_host_outcome(struct edge_host *h, const struct edge_frame *f)
     DESCRIBE(e, "outcome %" PRIu64, f->request);
 }
 
-void edge_host_verdict(struct edge_host *h, const struct edge_frame *f)
+static void host_verdict(struct edge_host *h, const struct edge_frame *f)
 {
     DESCRIBE(add_effect(h), "verdict %" PRIu64 " %.*s", f->request, SHORT(f->data));
 }
 
-dun_err edge_host_forward(struct edge_host *h, const struct store_op *op,
-                          const struct edge_frame *f)
+static dun_err host_forward(struct edge_host *h, const struct store_op *op,
+                            const struct edge_frame *f)
 {
     struct fake_effect *e = add_effect(h);
     e->type = FAKE_FORWARD;
@@ -211,12 +200,12 @@ dun_err edge_host_forward(struct edge_host *h, const struct store_op *op,
     return fake_of(h)->forward_error;
 }
 
-uint64_t edge_host_next_request(const struct edge_host *h, uint32_t group)
+static uint64_t host_next_request(const struct edge_host *h, uint32_t group)
 {
     return fake_of(h)->requests[group] + 1;
 }
 
-bool edge_host_barrier(struct edge_host *h, uint32_t group)
+static bool host_barrier(struct edge_host *h, uint32_t group)
 {
     struct fake_host *f = fake_of(h);
     if (f->refuses_barriers) return false;
@@ -225,19 +214,48 @@ bool edge_host_barrier(struct edge_host *h, uint32_t group)
     return true;
 }
 
-void edge_host_change(struct edge_host *h, const struct change *c, struct change_verdict *out)
+static void host_change(struct edge_host *h, const struct change *c, struct change_verdict *out)
 {
     DESCRIBE(add_effect(h), "change to %u%s%s", c->names.count, c->force ? " force" : "",
              c->dry_run ? " dry_run" : "");
     *out = (struct change_verdict){.code = "busy"};
 }
 
-uint64_t edge_host_clock(const struct edge_host *h, uint32_t group)
+static uint64_t host_clock(const struct edge_host *h, uint32_t group)
 {
     return fake_of(h)->clocks_ms[group];
 }
 
-uint64_t edge_host_applied(const struct edge_host *h, uint32_t group)
+static uint64_t host_applied(const struct edge_host *h, uint32_t group)
 {
     return fake_of(h)->applied[group];
+}
+
+static const struct edge_host_ops host_ops = {.send = host_send,
+                                              .hang_up = host_hang_up,
+                                              .cast = host_cast,
+                                              .voters = host_voters,
+                                              .commit = host_commit,
+                                              .resync = host_resync,
+                                              .reply = host_reply,
+                                              .page = host_page,
+                                              .outcome = host_outcome,
+                                              .verdict = host_verdict,
+                                              .forward = host_forward,
+                                              .next_request = host_next_request,
+                                              .barrier = host_barrier,
+                                              .change = host_change,
+                                              .applied = host_applied,
+                                              .clock = host_clock};
+
+void fake_host_init(struct fake_host *f, const struct edge_host *config)
+{
+    *f = (struct fake_host){.host = *config, .self = peer_named(config->name), .boot = 1};
+    dun_prng_seed(&f->prng, config->origin);
+    f->host.ops = &host_ops;
+    f->host.name = f->self.name;
+    f->host.addr = f->self.addr;
+    f->host.prng = &f->prng;
+    f->client = edge_client_create(&f->host);
+    f->server = edge_server_create(&f->host);
 }

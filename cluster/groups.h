@@ -1,0 +1,94 @@
+/* cluster/groups.h: the replication groups of one peer (vsr/), and what is true of all of them together.
+ * (1) Every voter is among the members, and every member among the wanted peers.
+ * (2) A flush visits only the groups that have been touched since the last one. */
+#ifndef DUN_CLUSTER_GROUPS_H
+#define DUN_CLUSTER_GROUPS_H
+
+#include "cluster/local.h"
+#include "cluster/vsr/vsr.h"
+
+enum { GROUPS_MOVES_MAX = 4 /* groups that this peer hands over or reconfigures at a time */ };
+
+struct groups {
+    const struct local *local;
+    struct vsr_shared shared; /* also has the time of the present step, the log and the store */
+    struct vsr **at;
+    uint32_t count;
+
+    /* voters_update() derives these from the groups' configurations. A set of slots has a bit for
+     * each; see replicas.h. */
+    struct roster voters;      /* the names of the voters; empty if they are not known */
+    uint64_t voter_slots;      /* their slots */
+    uint64_t member_slots;     /* the voters, and the members of any group */
+    uint64_t wanted_slots;     /* the members, and the peers that a pending change would add */
+    uint64_t reconfigurations; /* shared.seals at the time of that update */
+    bool has_all;              /* this peer has had the state of every group */
+
+    bool recovered;   /* all groups have been normal once, and a voter a member of each */
+    uint32_t foreign; /* the slot of a peer with an unrelated history, or REPLICA_NONE */
+
+    uint64_t touched[DUN_GROUPS_MAX / 64]; /* a bit for each group; see (2) */
+    uint32_t first;                        /* where the next flush begins, so groups take turns */
+    bool flushed_fresh[REPLICA_SLOTS];     /* shared.fresh at the last flush */
+    uint64_t forms_logged, reforms_logged; /* the counters of `shared` when they were last logged */
+};
+
+void groups_init(struct groups *groups, const struct local *local);
+void groups_deinit(struct groups *groups);
+void groups_drop(struct groups *groups); /* replaces them by empty ones, under a new id */
+void groups_check(const struct groups *groups);
+
+/* The present time, for a field in which 0 means "never". */
+static inline uint64_t groups_stamp(const struct groups *groups)
+{
+    return groups->shared.now_ms == 0 ? 1 : groups->shared.now_ms;
+}
+
+/* Unlike peer_state.has_history, this is true as soon as a packet has brought a group's state. */
+static inline bool groups_have_history(const struct groups *groups)
+{
+    return groups->local->state.has_history || groups->reconfigurations != groups->shared.seals;
+}
+
+static inline bool groups_self_votes(const struct groups *groups)
+{
+    return replica_in(groups->voter_slots, groups->shared.replicas.self);
+}
+
+static inline bool groups_is_busy(const struct vsr *v)
+{
+    return vsr_moving(v) || vsr_head(v) != vsr_commit(v) || vsr_fetching(v);
+}
+
+static inline void groups_touch(struct groups *groups, uint32_t group)
+{
+    groups->touched[group / 64] |= (uint64_t)1 << group % 64;
+}
+
+void groups_touch_all(struct groups *groups);
+/* Moves the touched groups to @out, beginning at `first` and wrapping around. Returns their number. */
+uint32_t groups_take_touched(struct groups *groups, uint32_t out[DUN_GROUPS_MAX]);
+
+uint32_t groups_with_state(const struct groups *groups); /* counts those that are not recovering */
+/* Counts the groups whose members have exactly these names. */
+uint32_t groups_with_names(const struct groups *groups, const struct roster *names);
+uint64_t groups_missing(const struct groups *groups); /* the slots that some group waits for */
+/* The number of retained messages, or 0 if all of them are in the peers' own channels. */
+uint64_t groups_user_messages(const struct groups *groups);
+/* Sets `foreign`, and sets shared.diverged if the cluster has gone on without this peer's history. */
+void groups_check_eras(struct groups *groups);
+void groups_log_forming(
+    struct groups *groups); /* one line for all that formed since the last call */
+
+/* ---- groups_disk.c; the first two also work without a data directory ---- */
+
+/* Errors: DUN_E_CONFIG; @why names the group that cannot be read. */
+dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size) DUN_MUST_USE;
+bool groups_cluster_id_is_stored(const struct groups *groups);
+void groups_disk_begin(struct groups *groups);         /* call it at the first step */
+void groups_disk_update(struct groups *groups);        /* reports all changes to the journal */
+bool groups_disk_settled(const struct groups *groups); /* no group's view waits for a sync */
+/* Sets *batch if one is due. */
+void groups_disk_flush(struct groups *groups, const struct journal_batch **batch);
+
+#endif

@@ -1,0 +1,48 @@
+/* cluster/local.h: what this peer is: its configuration, and the state that it gossips. */
+#ifndef DUN_CLUSTER_LOCAL_H
+#define DUN_CLUSTER_LOCAL_H
+
+#include "cluster/node.h"
+#include "cluster/roster.h"
+
+/* What a peer gossips about itself. Whoever changes a field calls members_announce(). */
+struct peer_state {
+    uint64_t features;   /* the formats that the peer reads: bits of enum wire_feature */
+    uint64_t namespaces; /* a hash of its namespaces; 0 if not known */
+    uint64_t choice;     /* a hash of the names that it would found a cluster with; 0 if none */
+    bool ready;          /* the peer takes clients and publishes */
+    bool replicates;     /* the peer holds the groups, or is trying to get them */
+    bool has_history;    /* the peer has the state of at least one group */
+    bool candidate;      /* the peer may be chosen as a voter */
+    bool upgraded;       /* the peer has a cluster id, and so do its files */
+    bool edge;           /* the peer's clients read its cache */
+    bool serves_edges;   /* the peer is a voter whose logs may be read */
+    bool feeds_behind;   /* the peer serves edges, but lags in reading its feeds */
+};
+
+struct local {
+    struct node_config config; /* with defaults filled in; the boot and the addresses may change */
+    char name[DUN_NAME_MAX + 1];
+    uint64_t origin_id;         /* random and never 0; it marks the publishes of this peer */
+    struct dun_id first_id;     /* the id under which this peer starts */
+    struct roster file_voters;  /* the voters that the configuration file lists */
+    uint64_t file_hash;         /* a hash of that list; 0 if it is empty */
+    uint64_t cluster_name_hash; /* a hash of cluster.name; 0 if that is not set */
+    bool listed;    /* the file lists this peer; the node clears it when it drops the groups */
+    bool was_ready; /* this peer has been ready at some time; service.c sets it */
+    struct peer_state state;
+    struct dun_buf scratch; /* any part may encode into it, and must not keep the bytes */
+};
+
+/* Errors: DUN_E_CONFIG; @why names the setting. */
+dun_err local_init(struct local *local, const struct node_config *c, char *why,
+                   size_t why_size) DUN_MUST_USE;
+void local_check(const struct local *local);
+
+/* Returns false if the configuration makes this peer the only voter. */
+static inline bool local_expects_others(const struct local *local)
+{
+    return local->config.voters_wanted != 1 && !(local->file_voters.count == 1 && local->listed);
+}
+
+#endif

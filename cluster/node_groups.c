@@ -1,0 +1,394 @@
+/* cluster/node_groups.c: passes events to the groups and the parts around them, in a fixed order, and carries
+ * out what the groups ask for. */
+#include "cluster/node_internal.h"
+
+#include "base/assert.h"
+
+enum {
+    MOVE_TICK_MS = 100, /* between two looks for groups to hand over */
+    IDLE_PARTS = 20,    /* the cleanup of all groups is spread over so many ticks of one second */
+    IDLE_PART_MS = 1000 / IDLE_PARTS,
+    DROPS_MAX = 4, /* DROP operations that one cleanup proposes for a group */
+};
+
+/* ---- what the groups ask for ---- */
+
+static void report_operation(struct node *n, const struct vsr_applied *a)
+{
+    const struct store_result *r = &a->result;
+    DUN_ASSERT(a->group < n->groups.count);
+    if (n->local.config.observe != NULL) n->local.config.observe(n->local.config.observe_ctx, a);
+    if (edge_server_in_use(n->edge.server)) {
+        edge_server_applied(n->edge.server, a->group, a->op, r);
+        if (r->resync) edge_server_resync(n->edge.server, a->group);
+    }
+    if (role_reads_cache(&n->role)) { /* our clients get it through the cache */
+        store_msg_unref(r->msg);
+        return;
+    }
+    if (r->msg != NULL) effects_commit(&n->effects, a->group, a->op, r->msg);
+    if (r->resync) effects_resync(&n->effects, a->group);
+    if (r->origin == STORE_ORIGIN_BY_ID && r->origin_boot == n->local.origin_id)
+        submit_result(&n->submits, a->group, r->request,
+                      &(struct submit_outcome){r->err, r->duplicate, r->seq, r->epoch});
+}
+
+static void report_applied(struct node *n)
+{
+    struct vsr_shared *shared = &n->groups.shared;
+    packets_flush_full(&n->peers);
+    for (uint32_t i = 0; i < shared->applied_count; i++)
+        report_operation(n, &shared->applied[i]);
+    shared->applied_count = 0;
+}
+
+static void found_groups(struct node *n)
+{
+    DUN_ASSERT(n->groups.shared.applied_count == 0);
+    struct vsr_founded founded = n->groups.shared.founded;
+    n->groups.shared.founded = (struct vsr_founded){0};
+    if (founded.by_us) founding_draw_id(&n->voters, founded.era);
+    groups_touch_all(&n->groups);
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        vsr_found(n->groups.at[g], &founded.members);
+        report_applied(n);
+    }
+}
+
+void node_drain(struct node *n)
+{
+    report_applied(n);
+    if (n->groups.shared.founded.members.count != 0) found_groups(n);
+}
+
+/* ---- events ---- */
+
+dun_err node_groups_submit(struct node *n, const struct node_event *ev)
+{
+    dun_err e = submit_add(&n->submits, ev);
+    if (e != DUN_OK) return e;
+    schedule_busy(&n->schedule, node_now_ms(n));
+    node_drain(n);
+    return DUN_OK;
+}
+
+/* Idle peers send their heartbeats together: a peer that is woken by one sends its own early. */
+static void join_heartbeat(struct node *n)
+{
+    uint64_t now_ms = node_now_ms(n);
+    if (now_ms - n->schedule.active_ms >= NODE_REST_MS &&
+        n->schedule.heartbeat_ms < now_ms + NODE_HEARTBEAT_MS / 2)
+        n->schedule.tick_ms = n->schedule.heartbeat_ms = now_ms;
+}
+
+static void receive_refusal(struct node *n, const struct wire_frame *f)
+{
+    if (f->origin == n->local.origin_id && !role_reads_cache(&n->role))
+        submit_refused(&n->submits, f->group, f->request, (dun_err)f->err);
+    else
+        edge_server_refused(n->edge.server, f->origin, f->group, f->request, (dun_err)f->err);
+}
+
+static dun_err frame_for_group(struct node *n, uint32_t from, const struct wire_frame *f)
+{
+    if (f->group >= n->groups.count) return DUN_E_MALFORMED;
+    groups_touch(&n->groups, f->group);
+    if (f->type != WIRE_STATE) schedule_busy(&n->schedule, node_now_ms(n));
+    join_heartbeat(n);
+    if (f->type == WIRE_FORWARD)
+        admit_forwarded(&n->admit, from, f);
+    else if (f->type == WIRE_REFUSE)
+        receive_refusal(n, f);
+    else
+        return vsr_recv(n->groups.at[f->group], from, f);
+    return DUN_OK;
+}
+
+static dun_err dispatch_frames(struct node *n, uint32_t from, uint64_t order, struct mp_reader *r)
+{
+    DUN_ASSERT(from != n->groups.shared.replicas.self);
+    for (;;) {
+        struct wire_frame *f = &n->frame;
+        dun_err e = wire_read_frame(r, f);
+        if (e == DUN_E_MORE) return DUN_OK;
+        if (e != DUN_OK) return e;
+        f->order = order;
+        if (unupgraded_by_frame(f)) {
+            contact_set_unupgraded(&n->peers, from, true);
+            if (contact_is_shunned(&n->peers, from)) return DUN_E_STALE;
+        } else if (f->type == WIRE_HELLO) {
+            groups_touch_all(&n->groups);
+            for (uint32_t g = 0; g < n->groups.count; g++)
+                vsr_announce(n->groups.at[g]);
+        } else if (f->type == WIRE_CAST) {
+            effects_cast(&n->effects, n->groups.shared.replicas.names[from], f->bytes,
+                         EDGE_HOP_NONE);
+        } else if (f->type == WIRE_WISH) {
+            change_receive(&n->voters, from, f);
+        } else {
+            e = frame_for_group(n, from, f);
+            node_drain(n);
+        }
+        if (e != DUN_OK) return e;
+    }
+}
+
+dun_err node_groups_packet(struct node *n, const char *from_name, uint64_t from_boot,
+                           struct dun_slice bytes)
+{
+    DUN_ASSERT(role_replicates(&n->role));
+    uint32_t from = members_slot(&n->peers, from_name);
+    /* A voter without join addresses hears its old cluster here before the gossip finds it. */
+    if (from == REPLICA_NONE && packets_want_us(bytes))
+        n->peers.claimed_ms = groups_stamp(&n->groups);
+    if (from == REPLICA_NONE || from == n->groups.shared.replicas.self) return DUN_E_DENIED;
+    struct mp_reader r = mp_reader(bytes);
+    struct wire_header h;
+    dun_err e = packets_read_header(&n->peers, from, from_boot, &r, &h);
+    if (e != DUN_OK || h.to_boot != n->local.config.boot) return e;
+    return dispatch_frames(n, from, h.order, &r);
+}
+
+void node_groups_link_lost(struct node *n, const char *addr)
+{
+    contact_link_lost(&n->peers, addr);
+    groups_touch_all(&n->groups);
+    contact_refresh(&n->peers);
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        vsr_tick(n->groups.at[g]);
+        node_drain(n);
+    }
+}
+
+void node_groups_synced(struct node *n)
+{
+    DUN_ASSERT(n->groups.shared.journal != NULL);
+    uint64_t woken[DUN_GROUPS_MAX / 64];
+    journal_done(n->groups.shared.journal, node_now_ms(n), woken);
+    n->groups.shared.sync_ms = journal_batch_ms(n->groups.shared.journal);
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        if ((woken[g / 64] >> g % 64 & 1) == 0) continue;
+        groups_touch(&n->groups, g);
+        vsr_disk_synced(n->groups.at[g]);
+        node_drain(n);
+    }
+}
+
+/* ---- ticks ---- */
+
+static void reconfigure_tick(struct node *n)
+{
+    uint32_t moving = 0;
+    for (uint32_t g = 0; g < n->groups.count; g++)
+        moving += vsr_is_primary(n->groups.at[g]) && vsr_moving(n->groups.at[g]);
+    for (uint32_t g = 0; g < n->groups.count && moving < GROUPS_MOVES_MAX; g++) {
+        if (!reconfigure_group(&n->voters, g)) continue;
+        moving++;
+        groups_touch(&n->groups, g);
+        node_drain(n);
+        schedule_busy(&n->schedule, node_now_ms(n));
+    }
+}
+
+static void move_tick(struct node *n)
+{
+    uint32_t moving = 0;
+    for (uint32_t g = 0; g < n->groups.count; g++)
+        moving += vsr_moving(n->groups.at[g]);
+    for (uint32_t g = 0; g < n->groups.count && moving < GROUPS_MOVES_MAX; g++) {
+        moving += vsr_handover(n->groups.at[g]);
+        node_drain(n);
+    }
+}
+
+/* One operation drops a limited number of channels. If clients create many, we propose several. */
+static void drop_idle(struct node *n, uint32_t group)
+{
+    DUN_ASSERT(group < n->groups.count);
+    struct vsr *v = n->groups.at[group];
+    struct store_op op;
+    int proposed = 0;
+    if (!vsr_is_primary(v)) return;
+    do {
+        if (!store_idle(n->local.config.store, group, vsr_clock(v), &op)) return;
+        n->local.scratch.len = 0;
+        store_op_encode(&op, &n->local.scratch);
+        struct dun_blob *b = dun_blob_copy(n->local.scratch.data, n->local.scratch.len);
+        dun_err e = vsr_submit(v, b);
+        dun_blob_unref(b);
+        node_drain(n);
+        if (e != DUN_OK) {
+            dun_log(n->local.config.log, DUN_LOG_DEBUG, "idle_drop_delayed group=%u why=\"%s\"",
+                    group, dun_err_text(e));
+            return;
+        }
+    } while (++proposed < DROPS_MAX && op.drop.count == STORE_DROP_MAX);
+}
+
+/* Cleans up only a part of the groups in each call, so that heartbeats do not wait for it. */
+static void idle_tick(struct node *n)
+{
+    DUN_ASSERT(n->schedule.idle_part < IDLE_PARTS);
+    for (uint32_t g = n->schedule.idle_part; g < n->groups.count; g += IDLE_PARTS) {
+        store_trim(n->local.config.store, g, vsr_clock(n->groups.at[g]));
+        drop_idle(n, g);
+        admit_forget(&n->admit, g, false);
+    }
+    n->schedule.idle_part = (n->schedule.idle_part + 1) % IDLE_PARTS;
+    if (n->schedule.idle_part == 0) store_fit_keys(n->local.config.store);
+}
+
+/* An idle peer ticks rarely, so each tick does the cleanup of several. */
+static void idle_parts(struct node *n, uint64_t since_ms)
+{
+    uint64_t parts = since_ms / IDLE_PART_MS;
+    if (parts == 0 || node_now_ms(n) - n->schedule.active_ms < NODE_REST_MS) parts = 1;
+    for (uint64_t i = 0; i < parts && i < NODE_HEARTBEAT_MS / IDLE_PART_MS; i++)
+        idle_tick(n);
+}
+
+static bool is_due(struct node *n, uint64_t *at_ms, uint64_t every_ms)
+{
+    if (node_now_ms(n) < *at_ms) return false;
+    *at_ms = node_now_ms(n) + every_ms;
+    return true;
+}
+
+void node_groups_tick(struct node *n)
+{
+    DUN_ASSERT(role_replicates(&n->role));
+    DUN_ASSERT(n->groups.shared.replicas.self < n->groups.shared.replicas.count);
+    struct vsr_shared *shared = &n->groups.shared;
+    voters_update(&n->voters);
+    contact_refresh(&n->peers);
+    members_tick(&n->peers);
+    founding_tick(&n->voters);
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        struct contact *p = &n->peers.contacts[i];
+        if (i == shared->replicas.self || shared->fresh[i] || p->addr[0] == '\0') continue;
+        if (shared->now_ms - p->hello_ms >= CONTACT_HELLO_MS) p->hello_due = true;
+    }
+    groups_touch_all(&n->groups);
+    bool announce = is_due(n, &n->schedule.heartbeat_ms, NODE_HEARTBEAT_MS);
+    for (uint32_t g = 0; g < n->groups.count; g++) {
+        if (announce) vsr_announce(n->groups.at[g]);
+        vsr_tick(n->groups.at[g]);
+        node_drain(n);
+    }
+    groups_log_forming(&n->groups);
+    change_tick(&n->voters, announce);
+    node_drain(n);
+    if (announce) bootstrap_tick(&n->voters);
+    if (announce) groups_check_eras(&n->groups);
+    reconfigure_tick(n);
+    contact_redial(&n->peers);
+    uint64_t since_ms = shared->now_ms - n->schedule.ticked_ms;
+    n->schedule.ticked_ms = shared->now_ms;
+    if (is_due(n, &n->schedule.move_ms, MOVE_TICK_MS)) move_tick(n);
+    if (is_due(n, &n->schedule.idle_ms, IDLE_PART_MS)) idle_parts(n, since_ms);
+}
+
+/* ---- flushes ---- */
+
+static bool lacks_room(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++)
+        if (n->groups.shared.fresh[i] && !outbox_room(&n->groups.shared.outbox, i)) return true;
+    return false;
+}
+
+static void report_view_to_edges(struct node *n, uint32_t group)
+{
+    struct node_edge *e = &n->edge;
+    const struct vsr *v = n->groups.at[group];
+    if (vsr_status(v) != VSR_NORMAL || vsr_view_cmp(vsr_view(v), e->views[group]) == 0) return;
+    e->views[group] = vsr_view(v);
+    edge_server_view(e->server, group);
+}
+
+static void flush_groups(struct node *n)
+{
+    uint32_t touched[DUN_GROUPS_MAX];
+    if (memcmp(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh) !=
+        0) {
+        memcpy(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh);
+        groups_touch_all(&n->groups); /* a primary sends only to voters that it hears */
+    }
+    uint32_t count = groups_take_touched(&n->groups, touched);
+    /* PREPAREs and forwarded publishes take turns to be first, or one kind would take all room. */
+    bool prepares_first = n->groups.first % 2 != 0;
+    for (uint32_t i = 0; i < count && !prepares_first; i++) {
+        submit_flush(&n->submits, touched[i]);
+        node_drain(n);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        vsr_flush(n->groups.at[touched[i]]);
+        node_drain(n);
+        report_view_to_edges(n, touched[i]);
+        if (groups_is_busy(n->groups.at[touched[i]])) schedule_busy(&n->schedule, node_now_ms(n));
+    }
+    for (uint32_t i = 0; i < count && prepares_first; i++) {
+        struct vsr *v = n->groups.at[touched[i]];
+        uint64_t head = vsr_head(v);
+        submit_flush(&n->submits, touched[i]);
+        node_drain(n);
+        if (vsr_head(v) != head) vsr_flush(v);
+        node_drain(n);
+    }
+    /* If flow control has held one back, any of these groups may have more to send later. */
+    for (uint32_t i = lacks_room(n) ? 0 : count; i < count; i++)
+        groups_touch(&n->groups, touched[i]);
+    if (++n->groups.first == n->groups.count) n->groups.first = 0;
+}
+
+static void note_recovery(struct node *n)
+{
+    /* A rolling restart may stop the next voter as soon as this one is ready. */
+    bool voter = groups_self_votes(&n->groups);
+    for (uint32_t g = 0; g < n->groups.count; g++)
+        if (vsr_status(n->groups.at[g]) != VSR_NORMAL || (voter && !vsr_is_member(n->groups.at[g])))
+            return;
+    if (n->groups.shared.journal != NULL && !groups_disk_settled(&n->groups)) return;
+    if (founding_must_listen(&n->voters)) return;
+    n->groups.recovered = true;
+    dun_log(n->local.config.log, DUN_LOG_INFO, "recovered groups=%u", n->groups.count);
+}
+
+/* If this returns true, no timeout can end before the next heartbeat is due. */
+static bool all_is_well(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {
+        const struct contact *p = &n->peers.contacts[i];
+        bool late = node_now_ms(n) - p->heard_ms >= NODE_HEARTBEAT_MS + NODE_TICK_IDLE_MS;
+        if (i != n->groups.shared.replicas.self && replica_in(n->groups.wanted_slots, i) &&
+            (!n->groups.shared.usable[i] || p->suspect || late))
+            return false;
+    }
+    return n->local.state.ready && !n->groups.shared.draining && n->submits.count == 0;
+}
+
+static void end_rest_if_needed(struct node *n)
+{
+    uint64_t now_ms = node_now_ms(n);
+    if (!all_is_well(n)) n->schedule.active_ms = now_ms;
+    if (now_ms - n->schedule.active_ms < NODE_REST_MS &&
+        n->schedule.tick_ms > now_ms + NODE_TICK_IDLE_MS)
+        n->schedule.tick_ms = now_ms + NODE_TICK_MS;
+}
+
+void node_groups_flush(struct node *n)
+{
+    DUN_ASSERT(role_replicates(&n->role));
+    if (n->groups.reconfigurations != n->groups.shared.seals) {
+        voters_update(&n->voters);
+        contact_refresh(&n->peers);
+        reconfigure_tick(n);
+    }
+    flush_groups(n);
+    if (!n->groups.recovered) note_recovery(n);
+    end_rest_if_needed(n);
+    vsr_streams_flush(&n->groups.shared);
+    if (n->groups.shared.journal != NULL) groups_disk_flush(&n->groups, &n->effects.out.batch);
+    node_drain(n);
+    packets_flush_all(&n->peers);
+}

@@ -1,0 +1,39 @@
+/* cluster/peers/gossip.c: what the gossip shows of one member. */
+#include "cluster/peers/peers.h"
+
+#include "base/name.h"
+
+bool gossip_read_live(const struct swim_member *m, struct meta *meta)
+{
+    return m->state <= SWIM_SUSPECT && meta_read(m->meta, meta);
+}
+
+bool gossip_find_live(const struct peers *peers, const char *name, struct meta *meta)
+{
+    struct swim_member m;
+    return swim_find(peers->swim, name, &m) && gossip_read_live(&m, meta);
+}
+
+bool gossip_can_vote(const struct peers *peers, const char *name)
+{
+    struct meta meta;
+    return gossip_find_live(peers, name, &meta) && (meta.state.features & WIRE_VERSION_6) != 0;
+}
+
+bool gossip_holds_history(const struct peers *peers, const char *name)
+{
+    struct swim_member m;
+    struct meta meta;
+    return swim_find(peers->swim, name, &m) && m.state == SWIM_ALIVE && meta_read(m.meta, &meta) &&
+           meta.state.has_history;
+}
+
+struct dun_slice gossip_version_of(const struct peers *peers, const char *name)
+{
+    struct swim_member m;
+    struct meta meta;
+    /* Only for a live peer does the gossip show the version that runs now. */
+    bool known = swim_find(peers->swim, name, &m) && m.state == SWIM_ALIVE &&
+                 meta_read(m.meta, &meta) && dun_name_ok(meta.version);
+    return known ? meta.version : dun_slice_str("unknown");
+}

@@ -1,0 +1,78 @@
+/* cluster/publish/route.c: the two ways of a submit: a replica sends it to the group's primary, and an
+ * edge to its voter. */
+#include "base/assert.h"
+#include "cluster/edge/client.h"
+#include "cluster/publish/submit.h"
+#include "cluster/rules.h"
+
+static void primary_state(void *ctx, uint32_t group, struct route_state *out)
+{
+    const struct admit *admit = ctx;
+    const struct vsr *v = admit->groups->at[group];
+    bool normal = vsr_status(v) == VSR_NORMAL, majority = admit->peers->hears_majority;
+    *out = (struct route_state){.view = vsr_view(v),
+                                .clock_ms = vsr_clock(v),
+                                .accepts = majority && identity_allows_reads(admit->identity),
+                                .keys_full = store_keys_full(admit->shared->store),
+                                .open = normal,
+                                .in_contact = admit->shared->contact,
+                                .healthy = majority && !vsr_moving(v),
+                                .local = vsr_is_primary(v)};
+    /* While we fetch the log, the result may be in the part that we lack. */
+    out->may_lose = normal && !out->local && !vsr_fetching(v);
+}
+
+static bool primary_send(void *ctx, uint32_t group, const struct submit *s, uint64_t *written)
+{
+    struct admit *admit = ctx;
+    DUN_ASSERT(s->id.after < s->id.number);
+    if (vsr_is_primary(admit->groups->at[group]))
+        return admit_request(admit, group, &s->id, s->op) == DUN_OK;
+    return admit_forward(admit, group, s->id.after, dun_blob_slice(s->op), written) == DUN_OK;
+}
+
+static bool primary_arrived(void *ctx, uint32_t group, uint64_t written)
+{
+    const struct admit *admit = ctx;
+    return outbox_arrived(&admit->shared->outbox, vsr_primary(admit->groups->at[group]), written);
+}
+
+const struct submit_route route_to_primary = {primary_state, primary_send, primary_arrived};
+
+static void voter_state(void *client, uint32_t group, struct route_state *out)
+{
+    bool ready = edge_client_is_ready(client);
+    *out = (struct route_state){.view.num = edge_client_session(client),
+                                .clock_ms = edge_client_clock(client, group),
+                                .accepts = ready,
+                                .keys_full = edge_client_state(client)->keys_full,
+                                .open = edge_client_session(client) != 0,
+                                .in_contact = ready,
+                                .healthy = ready,
+                                .may_lose = true};
+}
+
+static bool voter_send(void *client, uint32_t group, const struct submit *s, uint64_t *written)
+{
+    struct dun_slice bytes = dun_blob_slice(s->op);
+    struct dun_buf mutated = {0};
+    struct store_op op;
+    DUN_ASSERT(s->id.after < s->id.number);
+    if (rules_edge_repeats_as_new(s->sends) && store_op_decode(bytes, &op) == DUN_OK) {
+        op.request += DUN_INFLIGHT_MAX;
+        store_op_encode(&op, &mutated);
+        bytes = dun_buf_view(&mutated);
+    }
+    bool sent = edge_client_publish(client, group, s->id.after, bytes);
+    if (sent) *written = edge_client_written(client);
+    dun_buf_deinit(&mutated);
+    return sent;
+}
+
+static bool voter_arrived(void *client, uint32_t group, uint64_t written)
+{
+    (void)group;
+    return edge_client_arrived(client, written);
+}
+
+const struct submit_route route_to_voter = {voter_state, voter_send, voter_arrived};

@@ -1,0 +1,97 @@
+/* cluster/publish/submit.h: the publishes of this peer's clients, until their results are known here.
+ * Why: the primary may be another peer, and may change before the operation commits. So a submit waits
+ * at the peer of its client, which sends it along a route, if need be again. Copies do no harm,
+ * because the store applies each request of an origin once.
+ * (1) The waiting submits are bounded in number and in bytes, for each group and in total.
+ * (2) Every accepted submit gets one reply: applied, refused or timed out.
+ * (3) The reply is a refusal only if no copy of the submit can be in any log.
+ * (4) A submit waits here while flow control has no room, or its group has a backlog.
+ * (5) Submits are sent in order. If one has to be sent again, so are all after it. */
+#ifndef DUN_CLUSTER_PUBLISH_SUBMIT_H
+#define DUN_CLUSTER_PUBLISH_SUBMIT_H
+
+#include "cluster/publish/admit.h"
+
+struct submit {
+    struct request_id id;
+    uint64_t cookie; /* goes into the reply */
+    uint64_t deadline_ms, sent_ms;
+    uint32_t sends;      /* the number of copies that were sent and not refused */
+    struct dun_blob *op; /* NULL after the reply; the slot is freed after those before it */
+};
+
+/* What a route can do for one group at present. */
+struct route_state {
+    struct vsr_view view; /* when it changes, all waiting submits are sent again */
+    uint64_t clock_ms;    /* the group's clock */
+    bool accepts;         /* new submits may be accepted */
+    bool keys_full;       /* but not those with an idempotency key */
+    bool open;            /* submits can be sent now */
+    bool in_contact;      /* it is worth waiting for results */
+    bool healthy;         /* a submit that could not be sent has met overload, and no fault */
+    bool local;           /* this peer is the primary */
+    bool may_lose;        /* a missing result may mean that the submit was lost */
+};
+
+/* The way to a group's log. */
+struct submit_route {
+    void (*state)(void *ctx, uint32_t group, struct route_state *out);
+    /* Returns false if @s has to wait. Otherwise it may set *@written, for arrived(). */
+    bool (*send)(void *ctx, uint32_t group, const struct submit *s, uint64_t *written);
+    /* Returns true if the first @written bytes have arrived, or are known to be lost. */
+    bool (*arrived)(void *ctx, uint32_t group, uint64_t written);
+};
+
+extern const struct submit_route route_to_primary; /* its context is a struct admit */
+extern const struct submit_route route_to_voter;   /* its context is a struct edge_client */
+
+/* The submits of one group. A request is in the slot of its number modulo the capacity. */
+struct submit_queue {
+    struct submit *slots;
+    uint32_t capacity;    /* 0 or a power of two, at most DUN_INFLIGHT_MAX */
+    uint64_t first, next; /* the queue holds the requests from first to next - 1 */
+    uint64_t unsent;      /* the requests from here on wait to be sent, or to be sent again */
+    uint64_t bytes;       /* the size of all waiting operations */
+    uint64_t written;     /* what the route's send() reported last */
+    uint64_t refused_ms;  /* when the primary refused a request; 0 once we have sent again */
+    uint64_t applied_ms;  /* when the last result arrived */
+    uint32_t retries;     /* how often all were sent again since then */
+    struct vsr_view view; /* the route's view when they were last sent */
+};
+
+struct submits {
+    struct local *local;
+    struct effects *effects;
+    struct groups *groups;
+    struct vsr_shared *shared;
+    const struct submit_route *route; /* the node changes it and its context with its role */
+    void *route_ctx;
+
+    struct submit_queue *queues; /* one for each group */
+    uint32_t count;              /* the waiting submits of all queues */
+    uint64_t bytes;              /* their size */
+};
+
+/* What a group has made of one request. */
+struct submit_outcome {
+    dun_err err; /* those of struct store_result */
+    bool duplicate;
+    uint64_t seq, epoch;
+};
+
+void submit_init(struct submits *submits); /* its pointers must be set */
+void submit_deinit(struct submits *submits);
+void submit_check(const struct submits *submits);
+
+/* The next two may call into a group, so the caller drains it afterwards. */
+/* Errors: those of NODE_EV_SUBMIT. */
+dun_err submit_add(struct submits *submits, const struct node_event *ev) DUN_MUST_USE;
+void submit_flush(struct submits *submits, uint32_t group); /* sends what the route takes */
+
+void submit_tick(struct submits *submits);
+void submit_result(struct submits *submits, uint32_t group, uint64_t request,
+                   const struct submit_outcome *o);
+void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err);
+void submit_resend(struct submits *submits, uint32_t group); /* the group has a new primary */
+
+#endif

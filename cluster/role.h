@@ -1,0 +1,72 @@
+/* cluster/role.h: whether a peer replicates the groups, and whether its clients read them or a cache.
+ *
+ *     EDGE --> CATCHING_UP <--> PROMOTING --> REPLICA
+ *      ^         |    ^                        ^   |
+ *      |         v    |                        |   v
+ *      +---- RETIRING +----------------------- DEMOTING
+ *
+ * A peer that has never been ready has no clients to move, and skips the steps in between.
+ * This file only decides. node_role.c gathers the input and carries out the action.
+ * (1) Clients switch between cache and groups only when both are at the same positions. So no commit
+ *     is reported twice, and none is left out.
+ * (2) A peer that drops its groups takes a new id. */
+#ifndef DUN_CLUSTER_ROLE_H
+#define DUN_CLUSTER_ROLE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum role {
+    ROLE_EDGE,        /* has no groups; another voter fills its cache */
+    ROLE_CATCHING_UP, /* replicates the groups, while another voter fills its cache */
+    ROLE_PROMOTING,   /* votes, and fills its cache from its own groups until both are level */
+    ROLE_REPLICA,     /* a voter or learner whose clients read the groups */
+    ROLE_DEMOTING,    /* a replica that is no longer needed, and fills a cache from its groups */
+    ROLE_RETIRING,    /* an edge that keeps its groups and its id until no primary counts on them */
+    ROLE_COUNT
+};
+
+struct role_state {
+    enum role role;    /* after the start, only role_step() changes it */
+    uint64_t since_ms; /* when role_step() last did */
+};
+
+struct role_input {
+    enum {
+        ROLE_EV_TICK,
+        ROLE_EV_WANTED, /* the cluster wants this peer as a voter */
+        ROLE_EV_LEVEL   /* the cache has all that this peer's own groups have */
+    } event;
+    uint64_t now_ms;
+    bool was_ready; /* this peer may have clients */
+    /* Only a tick needs the rest. */
+    bool spare;     /* nobody has needed this peer's groups for a while */
+    bool can_vote;  /* this peer is a ready voter, and a member of every group */
+    bool replaced;  /* another voter fills the cache, or the groups have nothing to offer */
+    bool forgotten; /* this peer has been retiring for longer than any primary waits for it */
+};
+
+enum role_action {
+    ROLE_ILLEGAL, /* marks the moves that do not exist; it is never returned */
+    ROLE_NO_ACTION,
+    ROLE_JOIN_GROUPS,    /* begin to replicate */
+    ROLE_OPEN_CACHE,     /* have the channels in use opened in the cache */
+    ROLE_CLOSE_CACHE,    /* close them again */
+    ROLE_SWITCH_READERS, /* from the cache to the groups, or back */
+    ROLE_LEAVE_GROUPS,   /* stop replicating */
+    ROLE_DROP_GROUPS
+};
+
+enum role_action role_step(struct role_state *r, const struct role_input *in);
+
+static inline bool role_replicates(const struct role_state *r)
+{
+    return r->role != ROLE_EDGE && r->role != ROLE_RETIRING;
+}
+
+static inline bool role_reads_cache(const struct role_state *r)
+{
+    return r->role != ROLE_REPLICA && r->role != ROLE_DEMOTING;
+}
+
+#endif

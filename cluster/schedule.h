@@ -1,0 +1,39 @@
+/* cluster/schedule.h: when the node ticks next.
+ * Why: an idle peer ticks only to send its heartbeats. So a part that starts work must report it, with
+ * the functions below. Only these and the node write the fields. */
+#ifndef DUN_CLUSTER_SCHEDULE_H
+#define DUN_CLUSTER_SCHEDULE_H
+
+#include <stdint.h>
+
+enum {
+    NODE_TICK_MS = 20,      /* while submits wait or a group is busy */
+    NODE_TICK_IDLE_MS = 50, /* at other times */
+    NODE_REST_MS = 1000,    /* after so long without work, the node ticks only for heartbeats */
+    NODE_HEARTBEAT_MS = 200 /* each group sends its STATE to every replica this often */
+};
+
+struct schedule {
+    uint64_t tick_ms, heartbeat_ms; /* when the next tick and the next heartbeat are due */
+    uint64_t move_ms, idle_ms;      /* when the next handover and the next cleanup are due */
+    uint32_t idle_part;             /* selects the groups that the next cleanup visits */
+    uint64_t ticked_ms;             /* when the groups last had a tick */
+    uint64_t active_ms;             /* when this peer last had work */
+};
+
+static inline void schedule_busy(struct schedule *s, uint64_t now_ms)
+{
+    s->active_ms = now_ms;
+}
+
+static inline void schedule_tick_now(struct schedule *s, uint64_t now_ms)
+{
+    s->active_ms = s->tick_ms = now_ms;
+}
+
+static inline void schedule_heartbeat_now(struct schedule *s, uint64_t now_ms)
+{
+    s->active_ms = s->tick_ms = s->heartbeat_ms = now_ms;
+}
+
+#endif

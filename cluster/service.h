@@ -1,0 +1,35 @@
+/* cluster/service.h: what a peer that is not ready does with its clients.
+ * Why: clients that are sent away come back as load. If the other peers are slow too, that makes all
+ * of them slower. So a peer refuses new work early, but disconnects clients only for a better peer.
+ * (1) A peer sends its clients away once it has known of a ready voter for a second.
+ * (2) A peer keeps its clients while it knows that no voter is ready.
+ * (3) If it cannot know, as when a cut looks like a pause of all others, it sends them away after
+ *     unready_grace_ms.
+ * Only the time in which this peer ran counts. */
+#ifndef DUN_CLUSTER_SERVICE_H
+#define DUN_CLUSTER_SERVICE_H
+
+#include "cluster/edge/client.h"
+#include "cluster/peers/peers.h"
+
+struct service {
+    struct local *local;
+    const struct groups *groups;
+    const struct vsr_shared *shared;
+    struct peers *peers;
+    const struct role_state *role;
+    const struct edge_client *client;
+
+    enum node_service when_unready; /* what this peer does while it is not ready */
+    uint64_t ready_ms;              /* when it last was ready */
+    uint64_t news_from_ms;          /* only later packets can show that another peer is ready */
+    uint64_t spoke_ms;              /* when an unready edge last had gossip from a ready voter */
+    uint64_t better_ms;             /* since when another voter is ready; 0 if none is */
+    uint64_t doubt_ms;              /* since when another voter may be ready; 0 if none can be */
+};
+
+void service_tick(struct service *service, bool ready); /* @ready is node_status.ready */
+void service_note_gossip(struct service *service, const char *from_name);
+void service_check(const struct service *service);
+
+#endif
