@@ -88,15 +88,15 @@ void effects_cast(struct effects *effects, const char *from_name, struct dun_sli
     s->hop = hop;
 }
 
-void effects_page(struct effects *effects, const struct edge_page *page)
+void effects_page(struct effects *effects, const struct log_page *page)
 {
     DUN_ASSERT(page->err == DUN_OK || page->count == 0);
     struct node_out *o = &effects->out;
     o->pages = grow(o->pages, o->page_count, &effects->page_cap, sizeof *o->pages);
-    struct edge_page *p = &o->pages[o->page_count++];
+    struct log_page *p = &o->pages[o->page_count++];
     *p = *page;
     /* Thousands of clients may wait for one response, so their pages share its messages. */
-    const struct edge_page *last = o->page_count > 1 ? p - 1 : NULL;
+    const struct log_page *last = o->page_count > 1 ? p - 1 : NULL;
     if (last != NULL && last->count == page->count && page->count != 0 &&
         last->msgs[0] == page->msgs[0] &&
         last->msgs[page->count - 1] == page->msgs[page->count - 1]) {

@@ -23,7 +23,7 @@ void effects_resync(struct effects *effects, uint32_t group);
 void effects_reply(struct effects *effects, const struct node_reply *reply);
 void effects_cast(struct effects *effects, const char *from_name, struct dun_slice bytes,
                   enum edge_hop hop);
-void effects_page(struct effects *effects, const struct edge_page *page); /* copies @page */
+void effects_page(struct effects *effects, const struct log_page *page); /* copies @page */
 void effects_hang_up(struct effects *effects, const char *addr); /* closes our connection to it */
 
 const struct node_out *effects_view(struct effects *effects);

@@ -186,7 +186,7 @@ struct node_out {
     uint32_t reply_count;
     struct node_cast *casts;
     uint32_t cast_count;
-    struct edge_page *pages;
+    struct log_page *pages;
     uint32_t page_count;
     const char *
         *forgotten; /* addresses whose connections are to be closed; the next packet dials */

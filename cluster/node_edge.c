@@ -133,7 +133,7 @@ static void host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uin
                                             : &(struct node_reply){.cookie = cookie});
 }
 
-static void host_page(struct edge_host *h, const struct edge_page *page)
+static void host_page(struct edge_host *h, const struct log_page *page)
 {
     effects_page(&node_of(h)->effects, page);
 }

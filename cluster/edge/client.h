@@ -52,7 +52,7 @@ dun_err edge_client_open(struct edge_client *c, struct dun_slice channel,
                          uint64_t cookie) DUN_MUST_USE;
 void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t cookie);
 dun_err edge_client_read(struct edge_client *c, struct dun_slice channel,
-                         const struct edge_range *range, uint64_t cookie) DUN_MUST_USE;
+                         const struct log_range *range, uint64_t cookie) DUN_MUST_USE;
 /* Answers the OPENs that wait, and closes every channel. */
 void edge_client_close_all(struct edge_client *c);
 

@@ -100,7 +100,7 @@ static void check_reads(const struct edge_client *c)
 /* (8) */
 static void check_page(const struct edge_client *c)
 {
-    const struct edge_page *p = &c->page;
+    const struct log_page *p = &c->page;
     bool has_read = false;
     uint64_t bytes = 0;
     DUN_LIST_EACH (q, &c->asked, const struct edge_question, link)

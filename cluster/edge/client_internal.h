@@ -29,7 +29,7 @@ struct edge_question {
     struct dun_list_node link; /* in `asked` or `unasked`, the oldest first */
     bool joinable;
     uint64_t request, deadline_ms;
-    struct edge_range range;
+    struct log_range range;
     struct edge_cookies waiters;
     uint8_t name_len;
     char name[];
@@ -67,7 +67,7 @@ struct edge_client {
     struct dun_map questions;
     struct dun_list asked, unasked;
     uint32_t asked_count, waiter_count;
-    struct edge_page page; /* being received, */
+    struct log_page page; /* being received, */
     uint64_t page_bytes;
 };
 

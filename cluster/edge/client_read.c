@@ -10,14 +10,14 @@ enum { PAGE_SLACK = 2 * DUN_OP_MAX };
 
 struct key {
     struct dun_slice name;
-    const struct edge_range *range;
+    const struct log_range *range;
 };
 
 static bool is_same(const struct dun_map_node *node, const void *key)
 {
     const struct edge_question *q = DUN_CONTAINER(node, struct edge_question, node);
     const struct key *k = key;
-    const struct edge_range *a = &q->range, *b = k->range;
+    const struct log_range *a = &q->range, *b = k->range;
     return dun_slice_eq(edge_question_name(q), k->name) && a->epoch == b->epoch &&
            a->after == b->after && a->last == b->last && a->count_max == b->count_max &&
            a->bytes_max == b->bytes_max && a->newest == b->newest && a->current == b->current &&
@@ -32,10 +32,10 @@ static uint64_t hash_of(const struct edge_client *c, const struct key *k)
 }
 
 dun_err edge_client_read(struct edge_client *c, struct dun_slice channel,
-                         const struct edge_range *range, uint64_t cookie)
+                         const struct log_range *range, uint64_t cookie)
 {
     DUN_ASSERT(channel.len != 0 && channel.len <= DUN_CHANNEL_MAX);
-    struct edge_range bounded = *range;
+    struct log_range bounded = *range;
     struct key key = {channel, &bounded};
     if (c->waiter_count >= DUN_PENDING_MAX) return DUN_E_OVERLOADED;
     if (bounded.count_max > EDGE_PAGE_COUNT_MAX) bounded.count_max = EDGE_PAGE_COUNT_MAX;
@@ -75,7 +75,7 @@ static void destroy(struct edge_client *c, struct edge_question *q)
     dun_free(q);
 }
 
-static void answer(struct edge_client *c, struct edge_question *q, struct edge_page page)
+static void answer(struct edge_client *c, struct edge_question *q, struct log_page page)
 {
     DUN_ASSERT(c->waiter_count >= q->waiters.count);
     for (uint32_t i = 0; i < q->waiters.count; i++) {
@@ -120,7 +120,7 @@ static void clear_page(struct edge_client *c)
     for (uint32_t i = 0; i < c->page.count; i++)
         store_msg_unref(c->page.msgs[i]);
     dun_free(c->page.msgs);
-    c->page = (struct edge_page){0};
+    c->page = (struct log_page){0};
     c->page_bytes = 0;
 }
 
@@ -135,7 +135,7 @@ void edge_reads_rewind(struct edge_client *c)
 /* One that was asked keeps its place until the voter has answered, which counts it too. */
 void edge_reads_tick(struct edge_client *c)
 {
-    const struct edge_page late = {.err = DUN_E_TIMEOUT};
+    const struct log_page late = {.err = DUN_E_TIMEOUT};
     DUN_LIST_EACH (q, &c->asked, struct edge_question, link)
         if (q->deadline_ms <= c->host->now_ms) answer(c, q, late);
     DUN_LIST_EACH_SAFE (q, &c->unasked, struct edge_question, link) {
@@ -158,7 +158,7 @@ static dun_err take_item(struct edge_client *c, const struct edge_question *q,
                          const struct edge_frame *f)
 {
     DUN_ASSERT(c->page.count <= q->range.count_max);
-    struct edge_page *p = &c->page;
+    struct log_page *p = &c->page;
     c->page_bytes += f->data.len + f->tags.len + f->info.len;
     if (p->count == q->range.count_max || c->page_bytes > q->range.bytes_max + PAGE_SLACK ||
         f->after >= f->seq || (p->count != 0 && f->after != p->msgs[p->count - 1]->seq))

@@ -8,26 +8,13 @@
 #ifndef DUN_CLUSTER_EDGE_EDGE_H
 #define DUN_CLUSTER_EDGE_EDGE_H
 
-#include "store/store.h"
+#include "store/source.h"
 
 enum {
     EDGE_PAGE_BYTES_MAX = 2 << 20,
     EDGE_PAGE_COUNT_MAX = 16384,
     EDGE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512,
     EDGE_READ_MS = 4000, /* a read outlasts the move from a silent voter */
-};
-
-/* Messages of a channel from the voter's log: those with after < seq <= last. */
-struct edge_range {
-    uint64_t epoch;       /* 0: any. If the log has another, the page has no messages. */
-    uint64_t after, last; /* last: UINT64_MAX for the end of the log */
-    uint32_t count_max;   /* may be 0, for the position alone */
-    uint32_t bytes_max;   /* the message that exceeds it is the last one taken */
-    bool newest;          /* if not all fit, the newest; else the oldest */
-    bool current;         /* the log must hold all that was committed before the question */
-    /* In a feed, and not with `newest`: what the log has dropped is read from the source. The page
-     * then has all up to its position, which may be short of `last`; epoch 0: ask again. */
-    bool from_source;
 };
 
 enum edge_request_type {
@@ -51,19 +38,11 @@ struct edge_request {
     uint64_t turn;
     uint64_t cookie; /* NODE_COOKIE_NONE: an OPEN that wants no reply */
     struct dun_slice channel;
-    struct edge_range range;
+    struct log_range range;
     struct store_msg *const *msgs; /* of FED and REFILLED; borrowed */
     uint32_t count;
     dun_err err; /* of REFILLED; DUN_E_GONE: the source has deleted the messages up to `reached` */
     uint64_t reached;
-};
-
-struct edge_page {
-    uint64_t cookie;
-    dun_err err;                    /* DUN_E_TIMEOUT: no voter has answered */
-    struct store_position position; /* of the voter's log; what is below first_seq is gone */
-    struct store_msg **msgs;        /* ascending, unbroken; node_out_clear() drops them */
-    uint32_t count;
 };
 
 /* The channels of feeds, for edges that do not read the sources themselves. */
@@ -80,7 +59,7 @@ struct edge_feeds {
     /* Reads @range from the source; EDGE_REFILLED follows, with @id, which is below 2^56, as its
      * cookie. Errors: DUN_E_GONE the source cannot have it; any other: not now. May be NULL. */
     dun_err (*refill)(void *ctx, uint64_t id, struct dun_slice channel,
-                      const struct edge_range *range);
+                      const struct log_range *range);
     /* Do other peers read what this one cannot? Then edges that use its feeds go elsewhere. May be
      * NULL. */
     bool (*starved)(void *ctx);

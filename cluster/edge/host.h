@@ -78,7 +78,7 @@ struct edge_host_ops {
     void (*resync)(struct edge_host *h, uint32_t group); /* a channel's position has jumped */
     /* Replies to an OPEN with the channel's position. */
     void (*reply)(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq);
-    void (*page)(struct edge_host *h, const struct edge_page *page); /* @page is borrowed */
+    void (*page)(struct edge_host *h, const struct log_page *page); /* @page is borrowed */
     /* A RESULT, REFUSE or VIEW has arrived for our publishes. */
     void (*outcome)(struct edge_host *h, const struct edge_frame *f);
     void (*verdict)(struct edge_host *h, const struct edge_frame *f); /* on an operator's change */

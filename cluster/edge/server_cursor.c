@@ -320,13 +320,13 @@ dun_err edge_read_begin(struct edge_server *s, struct edge_session *e, const str
                                .type = EDGE_JOB_READ};
     r->request = f->request;
     r->cursor = f->id;
-    r->range = (struct edge_range){.epoch = f->epoch,
-                                   .after = f->after,
-                                   .last = f->last,
-                                   .count_max = (uint32_t)f->count,
-                                   .bytes_max = (uint32_t)f->bytes,
-                                   .newest = (f->flags & EDGE_FLAG_NEWEST) != 0,
-                                   .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0};
+    r->range = (struct log_range){.epoch = f->epoch,
+                                  .after = f->after,
+                                  .last = f->last,
+                                  .count_max = (uint32_t)f->count,
+                                  .bytes_max = (uint32_t)f->bytes,
+                                  .newest = (f->flags & EDGE_FLAG_NEWEST) != 0,
+                                  .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0};
     r->name_len = (uint8_t)f->channel.len;
     memcpy(r->name, f->channel.data, f->channel.len);
     dun_list_append(&e->reads, &r->in_session);
@@ -361,7 +361,7 @@ static size_t bytes_of(const struct store_msg *m)
 }
 
 /* Where the newest messages up to @last begin that fit into @range. */
-static uint64_t newest_begin(const struct log *l, const struct edge_range *range, uint64_t last)
+static uint64_t newest_begin(const struct log *l, const struct log_range *range, uint64_t last)
 {
     struct store_msg *msgs[READ_BATCH];
     uint32_t taken = 0, count = READ_BATCH;
@@ -418,7 +418,7 @@ static uint64_t send_items(struct edge_server *s, const struct edge_read *r, con
 static bool ask_source(struct edge_server *s, struct edge_read *r, const struct log *l)
 {
     const struct edge_feeds *feeds = s->host->feeds;
-    struct edge_range range = r->range;
+    struct log_range range = r->range;
     /* Before a move, the channel had messages in another log. */
     if (!l->fed || !range.from_source || feeds->refill == NULL || range.epoch != l->pos.epoch ||
         range.after >= floor_of(l) || range.after >= range.last || range.after < l->pos.moved_seq)
@@ -441,7 +441,7 @@ void edge_server_refilled(struct edge_server *s, const struct edge_request *repl
     if (node == NULL) return; /* its session has ended */
     struct edge_read *r = DUN_CONTAINER(node, struct edge_read, in_refills);
     DUN_ASSERT(r->refilling && r->refilled == NULL);
-    struct edge_page *page = r->refilled = dun_calloc(1, sizeof *page);
+    struct log_page *page = r->refilled = dun_calloc(1, sizeof *page);
     dun_map_remove(&s->refills, node);
     r->refilling = false;
     edge_session_queue(s, &r->job);
@@ -457,7 +457,7 @@ void edge_server_refilled(struct edge_server *s, const struct edge_request *repl
 
 static void send_refilled(struct edge_server *s, const struct edge_read *r)
 {
-    const struct edge_page *page = r->refilled;
+    const struct log_page *page = r->refilled;
     for (uint32_t i = 0; i < page->count; i++) {
         struct edge_frame f = frame_of(EDGE_F_ITEM, page->msgs[i]);
         f.request = r->request;

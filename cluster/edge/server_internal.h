@@ -58,9 +58,9 @@ struct edge_read {
     struct edge_job job;
     struct dun_list_node in_session;
     uint64_t request, cursor;
-    struct edge_range range;
+    struct log_range range;
     struct dun_map_node in_refills; /* while `refilling` */
-    struct edge_page *refilled;     /* what the source has replied; it owns the messages */
+    struct log_page *refilled;      /* what the source has replied; it owns the messages */
     bool refilling;
     uint8_t name_len;
     char name[];

@@ -72,18 +72,18 @@ static uint64_t wall_ms(void *ctx)
 
 /* ---- what the workers ask of Kafka ---- */
 
-static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
+static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
-    struct kafka_place at;
+    struct feed_state at;
     if (!kafka_find(((struct feed *)ctx)->kafka, channel, epoch, &at)) return false;
-    *out = (struct hub_feed){.epoch = at.epoch,
-                             .past_epoch = at.past_epoch,
-                             .from = at.from,
-                             .position = at.position,
-                             .end = at.end,
-                             .unsure = at.unsure,
-                             .confirmed = at.confirmed,
-                             .positions = at.positions};
+    *out = (struct feed_state){.epoch = at.epoch,
+                               .past_epoch = at.past_epoch,
+                               .from = at.from,
+                               .position = at.position,
+                               .end = at.end,
+                               .unsure = at.unsure,
+                               .confirmed = at.confirmed,
+                               .positions = at.positions};
     return true;
 }
 

@@ -2,7 +2,7 @@
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 foreach(file cluster/edge/server_cursor.c store/ingest.c transport/hub/backfill.c transport/hub/log.c
-             transport/hub/place.c transport/hub/sub.c transport/kafka/consume/scan.c)
+             transport/hub/resume.c transport/hub/sub.c transport/kafka/consume/scan.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()
 # Of the relay, the model uses only the table of feeds. The linker drops the rest, which needs threads.

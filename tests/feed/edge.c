@@ -290,10 +290,10 @@ void edge_step(struct model *m)
 /* ---- life ---- */
 
 /* An edge that does not read the topics knows only that they exist. */
-static bool find_topic(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
+static bool find_topic(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
     (void)ctx, (void)channel, (void)epoch;
-    *out = (struct hub_feed){.positions = true};
+    *out = (struct feed_state){.positions = true};
     return true;
 }
 

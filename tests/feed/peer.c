@@ -137,19 +137,19 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
 
 /* ---- struct hub_feeds ---- */
 
-static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
+static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
     const struct peer *p = ctx;
     if (!has_epoch(NULL, epoch))
         epoch = FIRST_EPOCH + (uint64_t)(channel.data[2] - '0') % PARTITIONS;
     const struct reading *at = &p->partitions[epoch - FIRST_EPOCH];
-    *out = (struct hub_feed){.epoch = epoch,
-                             .from = at->from,
-                             .position = at->position,
-                             .end = at->end,
-                             .confirmed = p->questions,
-                             .unsure = p->unsure,
-                             .positions = true};
+    *out = (struct feed_state){.epoch = epoch,
+                               .from = at->from,
+                               .position = at->position,
+                               .end = at->end,
+                               .confirmed = p->questions,
+                               .unsure = p->unsure,
+                               .positions = true};
     return true;
 }
 

@@ -259,9 +259,9 @@ static inline struct store_position peer_position(struct peer *p, const char *ch
     return pos;
 }
 
-static inline struct kafka_place peer_place(struct peer *p, const char *channel)
+static inline struct feed_state peer_place(struct peer *p, const char *channel)
 {
-    struct kafka_place place;
+    struct feed_state place;
     assert_true(kafka_find(p->kafka, dun_slice_str(channel), 0, &place));
     return place;
 }

@@ -305,7 +305,7 @@ static void replace_topic(int before, int after, int partitions, bool gone)
     begin = p->count - (uint32_t)after;
     pthread_mutex_unlock(&p->lock);
     expect_range(p, begin, 1000000, 1000000 + after, 10);
-    struct kafka_place place = peer_place(p, channel);
+    struct feed_state place = peer_place(p, channel);
     for (uint32_t i = 0; i < p->count; i++)
         if (p->got[i].key == 0) assert_int_equal(p->got[i].epoch == place.epoch, i >= begin);
     peer_end(p);
@@ -412,7 +412,7 @@ static void more_partitions_are_a_new_epoch(void **state)
     expect_range(p, 200, 100, 200, KEYS);
     for (int key = 0; key < KEYS; key++) { /* the peer looks where the producer has written */
         snprintf(channel, sizeof channel, "/%s/k%d", topic, key);
-        struct kafka_place place = peer_place(p, channel);
+        struct feed_state place = peer_place(p, channel);
         for (uint32_t i = 200; i < 300; i++)
             if (p->got[i].key == key) assert_int_equal(p->got[i].epoch, place.epoch);
         bool moved = place.epoch != p->got[100].epoch; /* all old records are in partition 0 */
@@ -450,7 +450,7 @@ static void another_partitioner_is_noticed(void **state)
     rd_kafka_destroy(other.rk);
     /* A channel is where its last message was, whatever the partitioner says. */
     for (uint32_t i = 0; i < KEYS; i++) {
-        struct kafka_place place;
+        struct feed_state place;
         snprintf(channel, sizeof channel, "/%s/k%d", topic, p->got[i].key);
         assert_true(kafka_find(p->kafka, dun_slice_str(channel), p->got[i].epoch, &place));
         assert_int_equal(place.epoch, p->got[i].epoch);

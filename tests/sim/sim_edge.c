@@ -138,7 +138,7 @@ static void leave(struct sim *s, struct reader *r)
     (void)request(s, r, (struct edge_request){.type = EDGE_CLOSE, .cookie = r->opened});
 }
 
-static void ask(struct sim *s, struct reader *r, struct edge_range range)
+static void ask(struct sim *s, struct reader *r, struct log_range range)
 {
     r->asked = ++s->edges->cookie;
     r->state = range.current ? READER_ASKS : READER_FILLS;
@@ -184,12 +184,11 @@ static bool catch_up(struct sim *s, struct reader *r)
 static void read_on(struct sim *s, struct reader *r)
 {
     if (catch_up(s, r) || s->failed) return;
-    struct edge_range range = {.epoch = r->u.at.epoch,
-                               .after = r->u.at.seq,
-                               .last =
-                                   position(s, &s->peers[r->u.peer], r->u.channel).first_seq - 1,
-                               .count_max = chance(s, 500000) ? READ_MAX : EDGE_PAGE_COUNT_MAX,
-                               .bytes_max = chance(s, 500000) ? 20000 : EDGE_PAGE_BYTES_MAX};
+    struct log_range range = {.epoch = r->u.at.epoch,
+                              .after = r->u.at.seq,
+                              .last = position(s, &s->peers[r->u.peer], r->u.channel).first_seq - 1,
+                              .count_max = chance(s, 500000) ? READ_MAX : EDGE_PAGE_COUNT_MAX,
+                              .bytes_max = chance(s, 500000) ? 20000 : EDGE_PAGE_BYTES_MAX};
     ask(s, r, range);
 }
 
@@ -205,7 +204,7 @@ static void place(struct sim *s, struct reader *r)
         if (pos.epoch == u->at.epoch || !(newer || s->forked)) return;
     }
     if (pos.cached && (!placed || chance(s, 200000))) {
-        ask(s, r, (struct edge_range){.last = UINT64_MAX, .current = true});
+        ask(s, r, (struct log_range){.last = UINT64_MAX, .current = true});
         return;
     }
     r->state = READER_LIVE;
@@ -221,7 +220,7 @@ static void check_floor(struct sim *s, const struct sim_peer *p, uint32_t channe
 }
 
 /* It takes no step: the node's output is being read. The next look goes on. */
-static void take_page(struct sim *s, struct reader *r, const struct edge_page *page)
+static void take_page(struct sim *s, struct reader *r, const struct log_page *page)
 {
     struct sim_subscriber *u = &r->u;
     const struct sim_peer *p = &s->peers[u->peer];
@@ -269,7 +268,7 @@ static void look(struct sim *s, struct reader *r)
     } else if (status_of(p).service < NODE_KEEPS || (s->faults_on && chance(s, MOVE_PPM))) {
         leave(s, r);
     } else if (r->state == READER_LIVE && p->cached && s->load_on && chance(s, ASK_PPM)) {
-        ask(s, r, (struct edge_range){.last = UINT64_MAX, .current = true});
+        ask(s, r, (struct log_range){.last = UINT64_MAX, .current = true});
     } else if (r->state == READER_LIVE) {
         read_on(s, r);
     } else if (r->asked == 0) {

@@ -151,12 +151,12 @@ static dun_err send_request(struct hub *h, struct backfill *b, const struct hub_
     uint32_t bytes = BACKFILL_STEP_MIN;
     while (2 * (size_t)bytes <= step_bytes(h) && 2 * bytes <= PAGE_BYTES_MAX)
         bytes *= 2;
-    struct edge_range range = {.epoch = b->epoch,
-                               .after = b->after,
-                               .last = b->last,
-                               .count_max = EDGE_PAGE_COUNT_MAX,
-                               .bytes_max = bytes,
-                               .from_source = c->log.relayed};
+    struct log_range range = {.epoch = b->epoch,
+                              .after = b->after,
+                              .last = b->last,
+                              .count_max = EDGE_PAGE_COUNT_MAX,
+                              .bytes_max = bytes,
+                              .from_source = c->log.relayed};
     dun_err e = edge_send_read(h, id, name, &range);
     if (e != DUN_OK) return e;
     b->until_ms = h->now_ms + EDGE_WAIT_MS;
@@ -219,7 +219,7 @@ struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t 
 }
 
 /* Sets *reached by @page. Errors: as for hub_refilled(). */
-static dun_err read_page(const struct backfill *b, const struct edge_page *page, uint64_t *reached)
+static dun_err read_page(const struct backfill *b, const struct log_page *page, uint64_t *reached)
 {
     const struct store_position *pos = &page->position;
     /* The cursor finds another epoch, or a move, in the cache when it tries again. */
@@ -230,12 +230,12 @@ static dun_err read_page(const struct backfill *b, const struct edge_page *page,
         return DUN_E_GONE;
     }
     uint64_t newest = page->count > 0 ? page->msgs[page->count - 1]->seq : 0;
-    *reached = b->sub->channel->log.relayed ? pos->seq : newest; /* see edge_range.from_source */
+    *reached = b->sub->channel->log.relayed ? pos->seq : newest; /* see log_range.from_source */
     bool within = page->count == 0 || (page->msgs[0]->seq > b->after && newest <= *reached);
     return within && b->after < *reached && *reached <= b->last ? DUN_OK : DUN_E_UNREADY;
 }
 
-struct backfill *backfill_page(struct hub *h, const struct edge_page *page)
+struct backfill *backfill_page(struct hub *h, const struct log_page *page)
 {
     struct backfill *b =
         DUN_ITEM(dun_map_find(&h->backfills.asked, page->cookie, has_id, &page->cookie),

@@ -45,7 +45,7 @@ dun_err backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel
 struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
                                 struct store_msg *const *msgs, uint32_t count);
 /* The same for the page that an edge's voter has sent. */
-struct backfill *backfill_page(struct hub *h, const struct edge_page *page);
+struct backfill *backfill_page(struct hub *h, const struct log_page *page);
 /* Fails a request whose page is overdue, as the node may have started anew. NULL: there is none. */
 struct backfill *backfill_next_overdue(struct hub *h);
 /* A cookie for a request of this worker that no other read has. */

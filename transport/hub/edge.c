@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "transport/hub/backfill.h"
 #include "transport/hub/log.h"
-#include "transport/hub/place.h"
+#include "transport/hub/resume.h"
 
 enum { OPEN_SHIFT = 17 /* of the id in a cookie */ };
 _Static_assert((int)DUN_PENDING_MAX <= (int)EDGE_OPEN_MARK, "a reply names one request");
@@ -186,7 +186,7 @@ void hub_read_feeds(struct hub *h)
 /* ---- pages ---- */
 
 dun_err edge_send_read(struct hub *h, uint64_t id, struct dun_slice channel,
-                       const struct edge_range *range)
+                       const struct log_range *range)
 {
     struct edge_request r = {.type = EDGE_READ, .cookie = id, .channel = channel, .range = *range};
     if (h->ops.edge(h->ops.ctx, &r) != DUN_OK) return DUN_E_OVERLOADED;
@@ -195,7 +195,7 @@ dun_err edge_send_read(struct hub *h, uint64_t id, struct dun_slice channel,
 }
 
 static dun_err begin_read(struct session *s, struct dun_slice channel,
-                          const struct edge_range *range, struct barrier_waiter *w,
+                          const struct log_range *range, struct barrier_waiter *w,
                           struct request **out)
 {
     struct hub *h = s->hub;
@@ -213,7 +213,7 @@ static dun_err begin_read(struct session *s, struct dun_slice channel,
     return e;
 }
 
-dun_err edge_read(struct session *s, struct dun_slice channel, const struct edge_range *range,
+dun_err edge_read(struct session *s, struct dun_slice channel, const struct log_range *range,
                   struct barrier_waiter *w)
 {
     struct request *r;
@@ -238,7 +238,7 @@ dun_err edge_look_up(struct session *s, struct dun_slice channel, struct barrier
     struct hub *h = s->hub;
     struct request *r = find_lookup(h, channel);
     if (r != NULL) return barrier_wait_in(s, &r->waiters, EDGE_WAIT_MS, w);
-    dun_err e = begin_read(s, channel, &(struct edge_range){.last = UINT64_MAX}, w, &r);
+    dun_err e = begin_read(s, channel, &(struct log_range){.last = UINT64_MAX}, w, &r);
     if (e != DUN_OK) return e;
     r->lookup = true;
     dun_map_insert(&h->edge.lookups, &r->by_channel, hub_hash(h, channel));
@@ -246,7 +246,7 @@ dun_err edge_look_up(struct session *s, struct dun_slice channel, struct barrier
 }
 
 /* @page NULL: none has come. */
-static void answer_read(struct hub *h, struct request *r, const struct edge_page *page)
+static void answer_read(struct hub *h, struct request *r, const struct log_page *page)
 {
     struct dun_list waiters = {0};
     end_request(h, r, &waiters);
@@ -255,7 +255,7 @@ static void answer_read(struct hub *h, struct request *r, const struct edge_page
     h->edge.page = NULL;
 }
 
-void hub_paged(struct hub *h, const struct edge_page *page)
+void hub_paged(struct hub *h, const struct log_page *page)
 {
     struct request *r = find_request(&h->edge.reads, page->cookie);
     if (r != NULL) {

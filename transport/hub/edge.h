@@ -39,10 +39,10 @@ bool edge_replied(struct hub *h, const struct node_reply *r);
 /* Asks the voter for a page, which hub_paged() gets with the cookie @id.
  * Errors: DUN_E_OVERLOADED. */
 dun_err edge_send_read(struct hub *h, uint64_t id, struct dun_slice channel,
-                       const struct edge_range *range) DUN_MUST_USE;
+                       const struct log_range *range) DUN_MUST_USE;
 /* The same for a client's command. w->answer() gets true if the page came, and edge_page() has it
  * during that call. Errors: as barrier_wait(). */
-dun_err edge_read(struct session *s, struct dun_slice channel, const struct edge_range *range,
+dun_err edge_read(struct session *s, struct dun_slice channel, const struct log_range *range,
                   struct barrier_waiter *w) DUN_MUST_USE;
 /* As edge_read(), for the position alone. All who ask about a channel before the page comes share
  * it, and are answered in their order. */
@@ -50,7 +50,7 @@ dun_err edge_look_up(struct session *s, struct dun_slice channel,
                      struct barrier_waiter *w) DUN_MUST_USE;
 bool edge_looks_up(const struct hub *h, struct dun_slice channel);
 
-static inline const struct edge_page *edge_page(const struct hub *h)
+static inline const struct log_page *edge_page(const struct hub *h)
 {
     return h->edge.page;
 }

@@ -271,7 +271,7 @@ static dun_err ask_page(struct session *s, struct parked *p)
     const struct history_query *q = &p->q;
     size_t room = bytes_max_of(q) - r->bytes;
     uint64_t count = q->limit < 0 || (uint32_t)q->limit > p->max ? p->max : (uint32_t)q->limit;
-    struct edge_range range = {.last = UINT64_MAX, .newest = q->reverse};
+    struct log_range range = {.last = UINT64_MAX, .newest = q->reverse};
     if (r->started) {
         range.epoch = p->got.epoch;
         range.after = q->reverse ? 0 : r->at;
@@ -288,7 +288,7 @@ static dun_err ask_page(struct session *s, struct parked *p)
 }
 
 /* Adds the messages of @page. true: the answer needs another one. */
-static bool take_page(struct reading *r, const struct edge_page *page)
+static bool take_page(struct reading *r, const struct log_page *page)
 {
     const struct store_position *pos = &page->position;
     bool reverse = r->q->reverse;
@@ -313,7 +313,7 @@ static void on_page(struct barrier_waiter *w, bool came)
     struct parked *p = DUN_CONTAINER(w, struct parked, waiter);
     struct reading *r = &p->reading;
     struct session *s = w->s;
-    const struct edge_page *page = edge_page(s->hub);
+    const struct log_page *page = edge_page(s->hub);
     dun_err e = came && s->phase == SESSION_OPEN ? DUN_OK : DUN_E_STALE;
     if (e == DUN_OK && !r->started) {
         e = check(r, &page->position, true);

@@ -246,7 +246,7 @@ void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX])
 
 static void compare_with_source(struct hub *h, struct hub_channel *c)
 {
-    struct hub_feed at;
+    struct feed_state at;
     h->ops.log_lock(h->ops.ctx, c->log.group);
     struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &at);
     h->ops.log_unlock(h->ops.ctx, c->log.group);

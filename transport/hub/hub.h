@@ -119,7 +119,7 @@ struct hub_edge {
     struct dun_list requests;             /* without a reply yet, */
     struct dun_map opens, reads, lookups; /* and the indexes of these */
     uint64_t last_open_id;
-    const struct edge_page *page;    /* while its readers are answered */
+    const struct log_page *page;     /* while its readers are answered */
     const struct node_reply *opened; /* likewise; see edge_await_open() */
     size_t held_bytes;               /* of publishes that wait in quota.c */
 };
@@ -236,7 +236,7 @@ void hub_replied(struct hub *h, const struct node_reply *r);
 void hub_refilled(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
                   struct store_msg *const *msgs, uint32_t count);
 /* The answer to an EDGE_READ. Borrowed. */
-void hub_paged(struct hub *h, const struct edge_page *page);
+void hub_paged(struct hub *h, const struct log_page *page);
 /* edge_status.turn has changed. Unless it is 0, opens all channels; their clients go on. */
 void hub_set_turn(struct hub *h, uint64_t turn);
 /* The peer has begun to read the sources itself; see hub_feeds.begin_reading. */

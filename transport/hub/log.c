@@ -31,31 +31,31 @@ bool hub_log_may_lag(const struct hub *h, const struct hub_log *log)
 }
 
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
-                                       struct dun_slice channel, struct hub_feed *source)
+                                       struct dun_slice channel, struct feed_state *source)
 {
     return hub_log_position_in(h, log, channel, 0, source);
 }
 
 struct store_position hub_log_position_in(const struct hub *h, const struct hub_log *log,
                                           struct dun_slice channel, uint64_t epoch,
-                                          struct hub_feed *source)
+                                          struct feed_state *source)
 {
     if (log->fed) return hub_log_feed_position(h->ops.feeds, log, channel, epoch, source);
     struct store_position pos =
         store_cache_position_in(log->store, log->group, channel, log->relayed ? epoch : 0);
-    if (source != NULL) *source = (struct hub_feed){.end = pos.end_seq};
+    if (source != NULL) *source = (struct feed_state){.end = pos.end_seq};
     /* The peer has just been promoted, and the groups know nothing of a feed's channel. */
     return log->relayed && !pos.cached ? (struct store_position){.cached = true} : pos;
 }
 
 struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
                                             const struct hub_log *log, struct dun_slice channel,
-                                            uint64_t epoch, struct hub_feed *source)
+                                            uint64_t epoch, struct feed_state *source)
 {
     struct store_position pos = store_position(log->store, log->group, channel);
     const struct hub_feeds *f = feeds;
-    struct hub_feed at;
-    if (source != NULL) *source = (struct hub_feed){0};
+    struct feed_state at;
+    if (source != NULL) *source = (struct feed_state){0};
     bool known = pos.seq != 0 || pos.moved_seq != 0 || pos.stray_seq != 0;
     if (DUN_MUTATE(MUTATION_IGNORE_EPOCH)) epoch = 0;
     if (!f->find(f->ctx, channel, known ? pos.epoch : epoch, &at))
@@ -64,7 +64,7 @@ struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
     if (outdated && !f->find(f->ctx, channel, epoch, &at)) return (struct store_position){0};
     if (at.unsure && !DUN_MUTATE(MUTATION_PLACE_EARLY)) return (struct store_position){0};
     if (source != NULL) *source = at;
-    struct hub_feed guess = {0};
+    struct feed_state guess = {0};
     if (pos.epoch == at.epoch && pos.stray_seq != 0 && f->find(f->ctx, channel, 0, &guess)) {
         pos.guess_epoch = guess.epoch;
         pos.guess_from = guess.from;
@@ -88,7 +88,7 @@ struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
                                    .guess_from = pos.guess_from};
 }
 
-uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *source)
+uint64_t hub_log_end(const struct store_position *pos, const struct feed_state *source)
 {
     return source->end > pos->seq && !DUN_MUTATE(MUTATION_HISTORY_IS_LIVE) ? source->end : pos->seq;
 }
@@ -101,7 +101,7 @@ bool hub_log_guessed_wrong(uint64_t epoch, uint64_t seq, const struct store_posi
 }
 
 bool hub_log_can_backfill(const struct hub *h, const struct hub_log *log,
-                          const struct hub_feed *source)
+                          const struct feed_state *source)
 {
     return log->relayed || (source->positions && h->ops.feeds->refill != NULL);
 }
@@ -140,7 +140,7 @@ uint64_t hub_log_doubt(const struct hub *h, const struct hub_log *log, struct du
                        struct dun_slice epoch)
 {
     const struct hub_feeds *f = h->ops.feeds;
-    struct hub_feed at;
+    struct feed_state at;
     uint64_t theirs;
     if (!log->fed || !sub_epoch_parse(epoch, &theirs) || !f->find(f->ctx, channel, theirs, &at))
         return 0;
@@ -150,7 +150,7 @@ uint64_t hub_log_doubt(const struct hub *h, const struct hub_log *log, struct du
 bool hub_log_confirmed(const struct hub *h, struct dun_slice channel, uint64_t question)
 {
     const struct hub_feeds *f = h->ops.feeds;
-    struct hub_feed at;
+    struct feed_state at;
     /* Without a majority, this peer does not learn of a new epoch that the others agree on. */
     return question == 0 ||
            (!h->stale && f->find(f->ctx, channel, 0, &at) && at.confirmed >= question);
@@ -160,7 +160,7 @@ bool hub_log_exists(const struct hub *h, const struct hub_log *log, struct dun_s
                     bool *positions)
 {
     const struct hub_feeds *f = h->ops.feeds;
-    struct hub_feed at;
+    struct feed_state at;
     *positions = true;
     if (!hub_log_is_sparse(log)) return true;
     if (!f->find(f->ctx, channel, 0, &at)) return false;

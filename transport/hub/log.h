@@ -16,16 +16,16 @@ bool hub_log_may_lag(const struct hub *h, const struct hub_log *log);
  * channel's log in it, is not known yet. *source, unless NULL: where the source is; zeroed if there
  * is none. */
 struct store_position hub_log_position(const struct hub *h, const struct hub_log *log,
-                                       struct dun_slice channel, struct hub_feed *source);
+                                       struct dun_slice channel, struct feed_state *source);
 /* The same for a reader in @epoch. While this peer knows no message of a feed's channel, the reader
  * knows better in which of the source's logs the channel is. */
 struct store_position hub_log_position_in(const struct hub *h, const struct hub_log *log,
                                           struct dun_slice channel, uint64_t epoch,
-                                          struct hub_feed *source);
+                                          struct feed_state *source);
 /* The same for a @log of @feeds, without a hub. */
 struct store_position hub_log_feed_position(const struct hub_feeds *feeds,
                                             const struct hub_log *log, struct dun_slice channel,
-                                            uint64_t epoch, struct hub_feed *source);
+                                            uint64_t epoch, struct feed_state *source);
 /* The log of @channel if it is one of @feeds. */
 struct hub_log hub_log_in_feeds(const struct hub_feeds *feeds, struct dun_slice channel);
 /* Does a source number its messages? Then seq may skip, and a message may be a hole. */
@@ -34,7 +34,7 @@ static inline bool hub_log_is_sparse(const struct hub_log *log)
     return log->fed || log->relayed;
 }
 /* Where a cursor without a position begins. Both arguments are from hub_log_position(). */
-uint64_t hub_log_end(const struct store_position *pos, const struct hub_feed *source);
+uint64_t hub_log_end(const struct store_position *pos, const struct feed_state *source);
 /* Was the position @epoch, @seq only a guess at the log of a channel that had no message yet, and
  * has the first one come in another log? Then all from pos->stray_seq on is new to the reader. */
 bool hub_log_guessed_wrong(uint64_t epoch, uint64_t seq, const struct store_position *pos);
@@ -43,7 +43,7 @@ bool hub_log_is_idle(const struct hub_log *log, struct dun_slice channel, uint64
                      const struct store_position *pos);
 /* Can the messages that @log has dropped be read from @source, or through an edge's voter? */
 bool hub_log_can_backfill(const struct hub *h, const struct hub_log *log,
-                          const struct hub_feed *source);
+                          const struct feed_state *source);
 /* As store_read() and store_read_until(), for the log of @epoch, which hub_log_position() gave. */
 dun_err hub_log_read(const struct hub_log *log, struct dun_slice channel, uint64_t epoch,
                      uint64_t after_seq, struct store_msg **out, uint32_t max,

@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_HUB_NAMESPACE_H
 
 #include "store/namespace.h"
-#include "transport/hub/feed.h"
+#include "transport/source/feeds.h"
 
 struct hub_namespace {
     struct store_namespace store;     /* its name, and what the store keeps */

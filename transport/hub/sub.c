@@ -2,7 +2,7 @@
  * Why: the log of the channel is the send queue of every subscriber. A slow one costs no memory,
  * and a resume after a reconnect is the same read as catching up.
  * (1) seq is the last message that was added to the client's output, in epoch.
- * (2) The cursor is placed (place.c) after the subscription is registered, by this peer's own
+ * (2) The cursor is placed (resume.c) after the subscription is registered, by this peer's own
  *     log, so a message that is committed meanwhile is either before the cursor or offered. A
  *     position that the log cannot place waits for a read barrier (barrier.c).
  * (3) A channel without history has no log. Its messages wait in the output, up to
@@ -17,7 +17,7 @@
 #include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
-#include "transport/hub/place.h"
+#include "transport/hub/resume.h"
 
 enum {
     FILTER_UNIT = 128,        /* bytes of filter and tags that cost as much as encoding a message */
@@ -579,7 +579,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     struct hub_channel *c = sub->channel;
     struct dun_slice name = hub_channel_name(c);
     struct store_msg *msgs[HUB_PUMP_MAX];
-    struct hub_feed source;
+    struct feed_state source;
     uint32_t count = 0;
     if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
     h->ops.log_lock(h->ops.ctx, c->log.group);

@@ -16,8 +16,8 @@ struct sub_resume {
     struct dun_slice epoch; /* as sub_epoch_text() gave it out; empty: any */
     uint64_t seq;
     bool wants_messages; /* with the answer, as far as they fit; else the cursor sends them all */
-    /* For place.c only: what an edge's voter has sent for it, or NULL. */
-    const struct edge_page *page;
+    /* For resume.c only: what an edge's voter has sent for it, or NULL. */
+    const struct log_page *page;
     const struct node_reply *opened;
 };
 

@@ -215,7 +215,7 @@ const struct store *kafka_store(const struct kafka *k)
     return k->store;
 }
 
-bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct kafka_place *out)
+bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
     return topics_find(&k->topics, channel, epoch, out);
 }

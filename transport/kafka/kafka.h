@@ -15,7 +15,7 @@
 #define DUN_TRANSPORT_KAFKA_KAFKA_H
 
 #include "base/log.h"
-#include "store/store.h"
+#include "store/source.h"
 
 enum {
     KAFKA_RULES_MAX = 64,
@@ -140,21 +140,11 @@ void kafka_destroy(struct kafka *k); /* not started, or stopped */
 /* The log of the feeds. Its reader functions need the caller's read lock of the group. */
 const struct store *kafka_store(const struct kafka *k);
 
-/* Where a channel is in its source. */
-struct kafka_place {
-    uint64_t epoch;          /* 0: not known yet */
-    uint64_t past_epoch;     /* the one before, if this peer knew it; else 0 */
-    uint64_t from, position; /* every record with from < offset + 1 <= position has been read */
-    uint64_t end;            /* the partition is known to have records up to this seq */
-    uint64_t confirmed;      /* see kafka_confirm() */
-    bool unsure;             /* old records that are yet to be read may name another partition */
-    bool positions;          /* false: several partitions mix in this channel */
-};
 /* false: no rule of this configuration makes such a channel. @epoch: of the channel's last message
  * in the store, or 0. If it is the present one of a partition of the topic, the answer is about
  * this partition, else about the one that the partitioner gives. Call it under the lock of the
  * channel's group: then no message of the channel is between the store and the position. */
-bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct kafka_place *out);
+bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct feed_state *out);
 /* A client has subscribed to @channel; see advice.h. @force_recovery: of its namespace. */
 void kafka_subscribed(struct kafka *k, struct dun_slice channel, bool force_recovery);
 /* Has the partitions of all topics looked up soon; twice a second at most. Returns a rising number.

@@ -230,29 +230,28 @@ static bool is_open(const struct topics *t, const struct topic *topic, const str
     return !p->waits && (!t->rules[topic->rule].options->latest || cover_filled(&p->cover));
 }
 
-bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
-                 struct kafka_place *out)
+bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
     uint8_t room[DUN_CHANNEL_MAX];
     struct names_source source;
     if (!find_source(t, channel, room, &source)) return false;
-    *out = (struct kafka_place){.positions = true};
+    *out = (struct feed_state){.positions = true};
     pthread_rwlock_rdlock(&t->lock);
     const struct topic *topic = get(t, source.topic);
     if (topic != NULL && topic->partition_count != 0) {
         uint32_t p = partition_of(t, topic, &source), real = partition_with(topic, epoch);
         if (p != TOPICS_NONE && real != TOPICS_NONE) p = real;
         if (p == TOPICS_NONE) {
-            *out = (struct kafka_place){.epoch = topic->mixed_epoch, .position = topic->mixed_seq};
+            *out = (struct feed_state){.epoch = topic->mixed_epoch, .position = topic->mixed_seq};
         } else if (is_open(t, topic, &topic->partitions[p])) {
             const struct partition *at = &topic->partitions[p];
-            *out = (struct kafka_place){.epoch = at->epoch,
-                                        .past_epoch = at->past_epoch,
-                                        .from = at->cover.from,
-                                        .position = at->cover.position,
-                                        .end = cover_end(&at->cover),
-                                        .unsure = topic->unsure,
-                                        .positions = true};
+            *out = (struct feed_state){.epoch = at->epoch,
+                                       .past_epoch = at->past_epoch,
+                                       .from = at->cover.from,
+                                       .position = at->cover.position,
+                                       .end = cover_end(&at->cover),
+                                       .unsure = topic->unsure,
+                                       .positions = true};
         }
         out->confirmed = topic->confirmed;
     }

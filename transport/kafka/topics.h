@@ -139,7 +139,7 @@ bool topics_end_filling(struct topics *t, uint64_t now_ms);
 
 /* See kafka_find(). */
 bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch,
-                 struct kafka_place *out);
+                 struct feed_state *out);
 
 /* See kafka_subscribed(). */
 void topics_subscribed(struct topics *t, struct dun_slice channel, bool force_recovery);

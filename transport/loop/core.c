@@ -16,11 +16,11 @@
 #include "base/clock.h"
 #include "transport/hub/edge.h"
 #include "transport/loop/admin_loop.h"
-#include "transport/loop/batch.h"
 #include "transport/loop/core_bus.h"
 #include "transport/loop/core_service.h"
 #include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
+#include "transport/loop/mail.h"
 #include "transport/loop/worker.h"
 
 #include <sodium.h>

@@ -141,7 +141,7 @@ struct loop_page_msgs {
     struct store_msg *at[];
 };
 
-static struct loop_page_msgs *hold_messages(const struct edge_page *page)
+static struct loop_page_msgs *hold_messages(const struct log_page *page)
 {
     struct loop_page_msgs *m = dun_malloc(sizeof *m + page->count * sizeof(struct store_msg *));
     atomic_init(&m->refs, 1);
@@ -160,7 +160,7 @@ static void release_messages(struct loop_page_msgs *m)
 }
 
 /* @msgs: those of @page; NULL if it has none. */
-static void send_page(struct loop *l, const struct edge_page *page, struct loop_page_msgs *msgs)
+static void send_page(struct loop *l, const struct log_page *page, struct loop_page_msgs *msgs)
 {
     uint32_t w = (uint32_t)(page->cookie >> 56);
     DUN_ASSERT(w < l->config.workers);
@@ -194,7 +194,7 @@ void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *i
     dun_err err = core_edge_step(node, r);
     if (err == DUN_OK) return;
     if (r->type == EDGE_READ)
-        send_page(l, &(struct edge_page){.cookie = r->cookie, .err = err}, NULL);
+        send_page(l, &(struct log_page){.cookie = r->cookie, .err = err}, NULL);
     if (r->type != EDGE_OPEN) return;
     dun_map_insert(&e->refused, dun_calloc(1, sizeof(struct dun_map_node)), key_of(r->cookie));
     loop_replied(l, &(struct node_reply){.cookie = r->cookie, .err = err});

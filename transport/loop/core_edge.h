@@ -33,7 +33,7 @@ struct loop_edge {
 
 /* The item of WORKER_PAGE. */
 struct loop_page {
-    struct edge_page page;
+    struct log_page page;
     struct loop_page_msgs *shared; /* holds its messages, for all pages of one answer */
 };
 void loop_page_free(struct loop_page *p);

@@ -18,7 +18,7 @@ static bool feed_position(void *ctx, struct dun_slice channel, uint64_t epoch,
 {
     struct loop *l = ctx;
     const struct hub_feeds *f = l->config.feeds;
-    struct hub_feed source;
+    struct feed_state source;
     struct hub_log log = lock_log(l, channel);
     bool found = f->find(f->ctx, channel, epoch, &source);
     if (found) {
@@ -54,11 +54,11 @@ static uint32_t feed_read_until(void *ctx, struct dun_slice channel, uint64_t ep
 }
 
 static dun_err feed_refill(void *ctx, uint64_t id, struct dun_slice channel,
-                           const struct edge_range *range)
+                           const struct log_range *range)
 {
     struct loop *l = ctx;
     const struct hub_feeds *f = l->config.feeds;
-    struct hub_feed source;
+    struct feed_state source;
     struct hub_log log = lock_log(l, channel);
     bool found = f->find(f->ctx, channel, range->epoch, &source);
     pthread_rwlock_unlock(&l->locks[log.group]);

@@ -1,4 +1,4 @@
-/* transport/loop/feeds.c: what the threads of feeds (hub/feed.h) need of the peer.
+/* transport/loop/feeds.c: what the threads of feeds (transport/source/feeds.h) need of the peer.
  * Why: a feed brings its messages itself, past the core. Only its generation is replicated: the
  * position of a channel that no client can name, see STORE_GENERATION_PREFIX.
  * (1) A generation is 0 or a hash of that channel's epoch and seq. So it changes when the channel
@@ -6,9 +6,9 @@
  *     often the source changed, and the feed begins a new epoch. */
 #include "store/internal_channels.h"
 #include "transport/hub/edge.h"
-#include "transport/loop/batch.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
+#include "transport/loop/mail.h"
 
 #include <sodium.h>
 #include <stdio.h>

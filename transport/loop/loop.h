@@ -66,7 +66,7 @@ struct loop_seeds {
 
 struct loop;
 
-/* What the threads of feeds (hub/feed.h) need of the peer. Any thread, between loop_create() and
+/* What the threads of feeds (transport/source/feeds.h) need of the peer. Any thread, between loop_create() and
  * loop_destroy(). */
 struct store_guard loop_guard(struct loop *l); /* for the store of the feeds */
 /* Hands messages to all workers, in order for each channel. Takes over a reference to each,

@@ -22,7 +22,7 @@ static struct {
     uint64_t turn, got[CHANNELS], got_ms, pause_ms;
 } clients[NET_PEERS];
 static uint64_t published[CHANNELS], cookies;
-static struct edge_page last_page;
+static struct log_page last_page;
 static uint64_t page_first, page_last, pages;
 
 static struct node_status status(const struct net *t, uint32_t i)

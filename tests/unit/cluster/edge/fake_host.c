@@ -160,7 +160,7 @@ static void host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uin
     DESCRIBE(e, "reply %" PRIu64 " at %" PRIu64 ":%" PRIu64, cookie, epoch, seq);
 }
 
-static void host_page(struct edge_host *h, const struct edge_page *page)
+static void host_page(struct edge_host *h, const struct log_page *page)
 {
     struct fake_effect *e = add_effect(h);
     e->type = FAKE_PAGE;

@@ -28,7 +28,7 @@ struct fake_effect {
     struct store_msg *msg;       /* of a commit; the effect has a reference */
     uint64_t cookie, epoch, seq; /* of a reply */
     uint64_t group, request;     /* of a publish that is forwarded, or has its outcome */
-    struct edge_page page;       /* the effect has a reference to each message */
+    struct log_page page;        /* the effect has a reference to each message */
     char text[96];               /* the call in words, for a test to compare */
 };
 

@@ -279,13 +279,13 @@ static inline void load_channel(const char *channel)
     assert_int_equal(occurrences(round_trip(), "POSITION"), 1);
 }
 
-static inline struct edge_range range_after(uint64_t seq)
+static inline struct log_range range_after(uint64_t seq)
 {
-    return (struct edge_range){
+    return (struct log_range){
         .epoch = EPOCH, .after = seq, .last = UINT64_MAX, .count_max = 100, .bytes_max = 1000};
 }
 
-static inline void read_range(const char *channel, struct edge_range range, uint64_t cookie)
+static inline void read_range(const char *channel, struct log_range range, uint64_t cookie)
 {
     assert_int_equal(edge_client_read(edge.client, S(channel), &range, cookie), DUN_OK);
 }

@@ -121,7 +121,7 @@ static void a_channel_without_a_message_may_be_in_the_logs_that_the_voter_accept
     (void)state;
     load_channel("a");
     for (uint64_t i = 0; i <= STORE_OTHER_LOGS_MAX; i++) {
-        read_range("a", (struct edge_range){.epoch = 20 + i}, i);
+        read_range("a", (struct log_range){.epoch = 20 + i}, i);
         (void)up();
         assert_int_equal(epoch_for_reader_in(20 + i), EPOCH);
         assert_int_equal(forge_down(FRAME(PAGE, .request = 2 + i, .id = 1, .epoch = 20 + i)),

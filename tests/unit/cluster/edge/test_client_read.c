@@ -19,7 +19,7 @@ static void equal_reads_share_one_request(void **state)
 static void reads_that_differ_in_anything_are_not_shared(void **state)
 {
     (void)state;
-    struct edge_range t[9];
+    struct log_range t[9];
     for (size_t i = 0; i < DUN_COUNT(t); i++)
         t[i] = range_after(0);
     t[1].epoch++;
@@ -38,7 +38,7 @@ static void reads_that_differ_in_anything_are_not_shared(void **state)
 static void a_read_of_a_current_log_is_shared_only_until_it_is_sent(void **state)
 {
     (void)state;
-    struct edge_range range = range_after(0);
+    struct log_range range = range_after(0);
     range.current = true;
     read_range("a", range, 1);
     read_range("a", range, 2);
@@ -52,7 +52,7 @@ static void a_page_that_reaches_the_cache_extends_it(void **state)
     (void)state;
     commit("a", 5);
     load_channel("a");
-    struct edge_range apart = range_after(0);
+    struct log_range apart = range_after(0);
     apart.last = 2;
     read_range("a", apart, 1);
     EXPECT(round_trip(), "ITEM 1, ITEM 2, PAGE 7:5");
@@ -80,7 +80,7 @@ static void a_read_starts_again_with_the_next_voter(void **state)
 static void a_late_read_is_answered_once_by_its_deadline(void **state)
 {
     (void)state;
-    struct edge_range range = range_after(0);
+    struct log_range range = range_after(0);
     range.current = true;
     read_range("a", range, 1);
     (void)up();
@@ -111,7 +111,7 @@ static void a_read_times_out_without_a_voter_too(void **state)
 static void reads_stay_within_what_the_voter_accepts(void **state)
 {
     (void)state;
-    struct edge_range range = {.count_max = UINT32_MAX, .bytes_max = UINT32_MAX};
+    struct log_range range = {.count_max = UINT32_MAX, .bytes_max = UINT32_MAX};
     for (range.after = 0; range.after < EDGE_READS_MAX + 3; range.after++)
         read_range("a", range, range.after);
     assert_int_equal(occurrences(up(), "READ"), EDGE_READS_MAX);
@@ -122,7 +122,7 @@ static void reads_stay_within_what_the_voter_accepts(void **state)
 static void waiting_callers_are_bounded(void **state)
 {
     (void)state;
-    struct edge_range range = range_after(0);
+    struct log_range range = range_after(0);
     for (uint32_t i = 0; i < DUN_PENDING_MAX; i++)
         read_range("a", range, i);
     assert_int_equal(edge_client_read(edge.client, S("a"), &range, 0), DUN_E_OVERLOADED);
@@ -140,7 +140,7 @@ static void a_page_that_is_broken_or_unasked_is_malformed(void **state)
              {9, {.type = EDGE_F_ITEM, .request = 2, .after = 1, .seq = 2}},
              {9, {.type = EDGE_F_PAGE, .request = 2}}};
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
-        read_range("a", (struct edge_range){.count_max = t[i].count_max}, 1);
+        read_range("a", (struct log_range){.count_max = t[i].count_max}, 1);
         read_range("b", range_after(0), 2);
         (void)up();
         assert_int_equal(forge_down(FRAME(ITEM, .request = 1, .seq = 1)), DUN_OK);

@@ -11,7 +11,7 @@ static const char *in_other_group_than(const char *channel)
 
 static void read_current(uint64_t cookie)
 {
-    struct edge_range range = range_after(0);
+    struct log_range range = range_after(0);
     range.current = true;
     read_range("a", range, cookie);
     EXPECT(round_trip(), "");

@@ -103,7 +103,7 @@ static void a_page_has_what_its_range_allows(void **state)
 {
     (void)state;
     static const struct {
-        struct edge_range range;
+        struct log_range range;
         const char *want;
     } t[] = {
         {{.after = 9, .last = 11, .count_max = 9, .bytes_max = 9}, "ITEM 10, ITEM 11, "},
@@ -126,7 +126,7 @@ static void a_page_has_what_its_range_allows(void **state)
 static void a_read_that_the_log_cannot_place_waits_for_a_barrier(void **state)
 {
     (void)state;
-    struct edge_range other_epoch = range_after(0);
+    struct log_range other_epoch = range_after(0);
     other_epoch.epoch++;
     commit("a", 1);
     read_range("a", range_after(2), 1);

@@ -63,7 +63,7 @@ static void send_page(struct fx *f, const char *channel, uint64_t first_seq, uin
     struct store_msg *msgs[5];
     struct dun_slice name = dun_slice_str(channel);
     uint64_t after = last[EDGE_READ].range.after;
-    struct edge_page page = {
+    struct log_page page = {
         .cookie = last[EDGE_READ].cookie,
         .position = {.epoch = FX_EPOCH, .seq = 5, .first_seq = first_seq, .evicted = true},
         .msgs = msgs};
@@ -194,7 +194,7 @@ static void a_cursor_asks_again_until_the_voter_names_the_gap(void **state)
     send_page(f, "a", 1, 1);
     fx_has(fx_text(c), "\"data\":3,\"offset\":3");
     assert_int_equal(last[EDGE_READ].range.after, 3);
-    hub_paged(&f->hub, &(struct edge_page){.cookie = last[EDGE_READ].cookie, .err = DUN_E_TIMEOUT});
+    hub_paged(&f->hub, &(struct log_page){.cookie = last[EDGE_READ].cookie, .err = DUN_E_TIMEOUT});
     fx_time(f, 1000);
     assert_string_equal(fx_text(c), "");
     fx_time(f, EDGE_WAIT_MS); /* this one is lost with its node */

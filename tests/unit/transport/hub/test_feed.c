@@ -8,14 +8,14 @@ enum {
 };
 
 static struct {
-    struct hub_feed at;
+    struct feed_state at;
     struct hub_feeds feeds;
     struct hub_namespace namespaces[2];
     bool exists;
     uint64_t questions;
 } source;
 
-static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out)
+static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
     (void)ctx, (void)channel;
     *out = source.at;
@@ -60,7 +60,7 @@ static struct fx *create(void)
     source.feeds = (struct hub_feeds){
         .store = feeds, .first_group = FED, .group_count = 1, .find = find, .confirm = confirm};
     source.at =
-        (struct hub_feed){.epoch = FX_EPOCH, .from = 100, .position = 200, .positions = true};
+        (struct feed_state){.epoch = FX_EPOCH, .from = 100, .position = 200, .positions = true};
     source.exists = true;
     source.questions = 0;
     f->hub.ops.feeds = &source.feeds;
@@ -622,7 +622,7 @@ static void subscribers_are_told_when_the_source_is_another_one(void **state)
     (void)state;
     struct fx *f = create();
     struct fx_client *c = subscribed(f);
-    source.at = (struct hub_feed){.epoch = 0xdef, .past_epoch = FX_EPOCH, .positions = true};
+    source.at = (struct feed_state){.epoch = 0xdef, .past_epoch = FX_EPOCH, .positions = true};
     hub_feeds_changed(&f->hub);
     fx_has(fx_text(c), "\"unsubscribe\":{\"code\":2500");
     fx_client_destroy(c);
@@ -637,7 +637,7 @@ static void nothing_of_an_earlier_epoch_is_read(void **state)
         struct fx *f = create();
         for (uint64_t seq = 210; seq <= top; seq += 10)
             arrive(f, seq, "\"old\"");
-        source.at = (struct hub_feed){.epoch = 0xdef, .position = 300, .positions = true};
+        source.at = (struct feed_state){.epoch = 0xdef, .position = 300, .positions = true};
         struct fx_client *c = fx_ws(f, true);
         const char *got = resume(c, "def", 150);
         fx_has(got, "\"recovered\":true");
@@ -774,7 +774,7 @@ static void a_channel_whose_source_is_not_known_yet_is_refused_for_now(void **st
     (void)state;
     struct fx *f = create();
     struct fx_client *c = fx_ws(f, true);
-    source.at = (struct hub_feed){.positions = true};
+    source.at = (struct feed_state){.positions = true};
     fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"/t/k\"}}");
     fx_has(fx_text(c), "\"temporary\":true");
     fx_say(c, "{\"id\":5,\"history\":{\"channel\":\"/t/k\",\"limit\":1}}");

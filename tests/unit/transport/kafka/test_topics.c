@@ -64,7 +64,7 @@ static void the_first_rule_that_matches_reads_a_topic(void **state)
     assert_int_equal(topics_match(t, "prices"), TOPICS_NONE);
     assert_int_equal(topics_match(t, "__consumer_offsets"), TOPICS_NONE);
     /* So the other rule makes no channels of it. */
-    struct kafka_place place;
+    struct feed_state place;
     assert_true(topics_find(t, dun_slice_str("orders:a"), 0, &place));
     assert_false(topics_find(t, dun_slice_str("/orders/a"), 0, &place));
     assert_true(topics_find(t, dun_slice_str("/ordinary/a"), 0, &place));
@@ -90,7 +90,7 @@ static void a_channel_is_where_its_key_is(void **state)
     add_rule("prices", NAMES_DEFAULT, STORE_NAMESPACE_SLASH, true, false);
     struct topics *t = create();
     read_topic(t, "prices", 3);
-    struct kafka_place place;
+    struct feed_state place;
     uint32_t p = partitioner_pick(KAFKA_MURMUR2, dun_slice_str("EUR"), 3);
     assert_true(topics_find(t, dun_slice_str("/prices/EUR"), 0, &place));
     assert_true(place.positions);
@@ -115,7 +115,7 @@ static void partitions_mix_where_no_key_tells_them_apart(void **state)
     struct topics *t = create();
     read_topic(t, "prices", 3);
     read_topic(t, "news", 1);
-    struct kafka_place place;
+    struct feed_state place;
     assert_true(topics_find(t, dun_slice_str("/prices"), 0, &place));
     assert_false(place.positions);
     assert_int_equal(place.epoch, 7);
@@ -186,7 +186,7 @@ static void the_status_sums_the_partitions(void **state)
 
 static bool is_unsure(struct topics *t, const char *channel)
 {
-    struct kafka_place place;
+    struct feed_state place;
     assert_true(topics_find(t, dun_slice_str(channel), 0, &place));
     return place.unsure;
 }

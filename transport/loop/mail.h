@@ -1,8 +1,8 @@
-/* transport/loop/batch.h: hands messages to the workers that have subscribers for them.
+/* transport/loop/mail.h: hands messages to the workers that have subscribers for them.
  * Why: they share one list, so that each further worker costs an inbox item, not a copy.
  * Threads: any, but the batches of a channel have to come from one. */
-#ifndef DUN_TRANSPORT_LOOP_BATCH_H
-#define DUN_TRANSPORT_LOOP_BATCH_H
+#ifndef DUN_TRANSPORT_LOOP_MAIL_H
+#define DUN_TRANSPORT_LOOP_MAIL_H
 
 #include "transport/loop/worker.h"
 

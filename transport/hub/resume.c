@@ -1,4 +1,4 @@
-/* transport/hub/place.c: where the cursor of a new subscription begins.
+/* transport/hub/resume.c: where the cursor of a new subscription begins.
  * Why: a client comes with the position that it had, here or at another peer. The answer says
  * whether nothing after it is lost, and may hold the first messages.
  * (1) A position that the log cannot place waits for a read barrier (barrier.c), and so does every
@@ -9,7 +9,7 @@
  *     read it.
  * (4) At an edge (edge.h), a subscribe waits until its channel is open, then for a barrier as in
  *     (1), and then for one page if the cache lacks what the answer depends on. */
-#include "transport/hub/place.h"
+#include "transport/hub/resume.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -109,7 +109,7 @@ static uint32_t skip_first(const struct sub *sub, struct store_msg *const *msgs,
 }
 
 /* As hub_log_read(), from @page. */
-static uint32_t read_page(const struct edge_page *page, uint64_t after, struct store_msg **out,
+static uint32_t read_page(const struct log_page *page, uint64_t after, struct store_msg **out,
                           uint32_t max)
 {
     uint32_t i = 0, count = 0;
@@ -151,7 +151,7 @@ static bool doubts_cache(const struct sub *sub, uint64_t epoch, const struct sto
 /* Errors: DUN_E_STALE the log cannot place the position, and is not known to be current; or
  * the position is ahead of a feed. DUN_E_MORE only an edge's voter can place it. */
 static dun_err recover(const struct sub *sub, const struct sub_resume *r,
-                       const struct store_position *pos, const struct hub_feed *source,
+                       const struct store_position *pos, const struct feed_state *source,
                        bool current, struct sub_start *out)
 {
     const struct hub_channel *c = sub->channel;
@@ -217,7 +217,7 @@ static struct store_msg *newest_of(const struct sub *sub, const struct store_pos
 /* The newest message that is no hole and passes the filter, with a reference; NULL: none among the
  * last ones. @page may be NULL. */
 static struct store_msg *newest_state(const struct sub *sub, const struct store_position *pos,
-                                      const struct edge_page *page)
+                                      const struct log_page *page)
 {
     const struct hub_channel *c = sub->channel;
     struct store_msg *msgs[DUN_CLIENT_HISTORY_MAX];
@@ -243,7 +243,7 @@ static dun_err recover_newest(const struct sub *sub, const struct sub_resume *r,
         *out = (struct sub_start){0};
         struct sub_resume last = {
             .seq = newest->seq - 1, .wants_messages = r->wants_messages, .page = r->page};
-        dun_err e = recover(sub, &last, pos, &(struct hub_feed){0}, true, out);
+        dun_err e = recover(sub, &last, pos, &(struct feed_state){0}, true, out);
         DUN_ASSERT(e == DUN_OK);
     }
     store_msg_unref(newest);
@@ -288,7 +288,7 @@ static uint64_t epoch_of(const struct sub_resume *r)
 /* Fills in the answer to a client that has come with a position. Under the lock. Errors: as
  * recover(). */
 static dun_err resume(const struct sub *sub, struct sub_resume r, const struct store_position *pos,
-                      const struct hub_feed *source, bool current, struct sub_start *out)
+                      const struct feed_state *source, bool current, struct sub_start *out)
 {
     if (hub_log_guessed_wrong(epoch_of(&r), r.seq, pos)) {
         r.epoch.len = 0;
@@ -321,14 +321,14 @@ static dun_err before_latest(const struct sub *sub, const struct sub_resume *r,
 }
 
 /* The page that an edge needs to answer @r, when its cache is at @pos. */
-static struct edge_range page_for(const struct sub *sub, const struct sub_resume *r,
-                                  const struct store_position *pos)
+static struct log_range page_for(const struct sub *sub, const struct sub_resume *r,
+                                 const struct store_position *pos)
 {
     const struct hub_channel *c = sub->channel;
-    struct edge_range range = {
+    struct log_range range = {
         .epoch = pos->epoch, .last = pos->first_seq - 1, .bytes_max = INLINE_BYTES_MAX};
     if (doubts_cache(sub, epoch_of(r), pos) && !hub_log_guessed_wrong(epoch_of(r), r->seq, pos))
-        return (struct edge_range){.epoch = epoch_of(r)};
+        return (struct log_range){.epoch = epoch_of(r)};
     if (!r->recover || c->ns->force_recovery_mode != 0) {
         range.newest = true;
         range.count_max = states_max(sub);
@@ -341,7 +341,7 @@ static struct edge_range page_for(const struct sub *sub, const struct sub_resume
 
 /* Makes the position of a cache begin where the voter's log does.
  * Errors: DUN_E_IO the epoch has changed since the page was asked for. */
-static dun_err extend_by_page(struct store_position *pos, const struct edge_page *page)
+static dun_err extend_by_page(struct store_position *pos, const struct log_page *page)
 {
     if (page->position.epoch != pos->epoch) return DUN_E_IO;
     if (!pos->partial) return DUN_OK;
@@ -354,7 +354,7 @@ static dun_err extend_by_page(struct store_position *pos, const struct edge_page
 /* Is the gap in @st one that the source may fill? In cache mode, not for a client without a
  * position: it would read a whole partition for one message. */
 static bool needs_backfill(const struct sub *sub, const struct sub_resume *r,
-                           const struct hub_feed *source, const struct sub_start *st)
+                           const struct feed_state *source, const struct sub_start *st)
 {
     return (st->gap.reason == HUB_GAP_EXPIRED || st->gap.reason == HUB_GAP_EVICTED) &&
            sub->recoverable && hub_log_can_backfill(sub->owner->hub, &sub->channel->log, source) &&
@@ -386,12 +386,12 @@ static dun_err resume_in_backfill(const struct sub *sub, struct sub_start *st)
 /* Errors: DUN_E_GONE the source has to be asked for the gap in @out; DUN_E_MORE an edge's voter has
  * to be asked for *missing; as in struct sub_start. */
 static dun_err place(struct sub *sub, const struct sub_resume *r, bool current,
-                     struct sub_start *out, struct edge_range *missing)
+                     struct sub_start *out, struct log_range *missing)
 {
     struct hub *h = sub->owner->hub;
     const struct hub_channel *c = sub->channel;
     h->ops.log_lock(h->ops.ctx, c->log.group);
-    struct hub_feed source;
+    struct feed_state source;
     struct store_position pos =
         hub_log_position_in(h, &c->log, hub_channel_name(c), epoch_of(r), &source);
     dun_err e = h->ops.readable(h->ops.ctx) && !(c->log.fed && h->starved) ? DUN_OK : DUN_E_UNREADY;
@@ -465,7 +465,7 @@ static bool feed_reached(const struct barrier_waiter *w)
     const struct hub *h = w->s->hub;
     const struct hub_channel *c = p->sub->channel;
     struct sub_resume r = position_of(p);
-    struct hub_feed source;
+    struct feed_state source;
     uint64_t epoch = epoch_of(&r);
     h->ops.log_lock(h->ops.ctx, c->log.group);
     struct store_position pos =
@@ -512,7 +512,7 @@ static void on_voter(struct barrier_waiter *w, bool replied);
 /* Waits until an edge has opened the channel, or for the page of @missing unless that is NULL.
  * Errors: DUN_E_IO not now. */
 static dun_err await_voter(struct sub *sub, const struct sub_resume *r, bool current,
-                           const struct edge_range *missing)
+                           const struct log_range *missing)
 {
     const struct hub_channel *c = sub->channel;
     struct sub_parked *p = parked_create(sub, r);
@@ -554,7 +554,7 @@ static void start(struct sub *sub, const struct sub_resume *r, bool current)
 {
     struct session *s = sub->owner;
     struct sub_start st = {0};
-    struct edge_range missing;
+    struct log_range missing;
     bool opening = sub->channel->opening;
     st.err = opening ? DUN_E_MORE : place(sub, r, current, &st, &missing);
     if (st.err == DUN_E_MORE) {

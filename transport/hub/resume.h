@@ -1,7 +1,7 @@
-/* transport/hub/place.h: where the cursor of a new subscription begins; see place.c. sub_start() is
+/* transport/hub/resume.h: where the cursor of a new subscription begins; see resume.c. sub_start() is
  * in sub.h. */
-#ifndef DUN_TRANSPORT_HUB_PLACE_H
-#define DUN_TRANSPORT_HUB_PLACE_H
+#ifndef DUN_TRANSPORT_HUB_RESUME_H
+#define DUN_TRANSPORT_HUB_RESUME_H
 
 #include "transport/hub/sub.h"
 

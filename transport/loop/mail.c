@@ -1,5 +1,5 @@
-/* transport/loop/batch.c: see the header. */
-#include "transport/loop/batch.h"
+/* transport/loop/mail.c: see the header. */
+#include "transport/loop/mail.h"
 
 #include "transport/loop/loop_impl.h"
 

@@ -1,4 +1,4 @@
-/* transport/hub/feed.h: channels whose messages come from outside the cluster, as from a Kafka
+/* transport/source/feeds.h: channels whose messages come from outside the cluster, as from a Kafka
  * topic.
  * Why: every peer reads such a source by itself and nothing of it is replicated. So the log is in a
  * store of its own, and the source gives seq and epoch.
@@ -7,27 +7,17 @@
  *     channel is quiet.
  * (2) A cursor may be ahead of `position`: another peer has read further. This one will get there.
  * (3) What the history has let go, the source may still have; see backfill.h. */
-#ifndef DUN_TRANSPORT_HUB_FEED_H
-#define DUN_TRANSPORT_HUB_FEED_H
+#ifndef DUN_TRANSPORT_SOURCE_FEEDS_H
+#define DUN_TRANSPORT_SOURCE_FEEDS_H
 
 #include "base/buf.h"
-#include "base/err.h"
+#include "store/source.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 struct store;
 struct hub_publish;
-
-struct hub_feed {
-    uint64_t epoch;          /* of the source; 0: not known yet, so nobody can subscribe */
-    uint64_t past_epoch;     /* the one before, if this peer knew it; else 0 */
-    uint64_t from, position; /* see (1) */
-    uint64_t end;            /* messages up to this seq are not new, though they may be unread */
-    uint64_t confirmed;      /* the last confirm() after which the source still had this epoch */
-    bool unsure;    /* unread history may put the channel in another log; a resync ends this */
-    bool positions; /* clients may resume. false: sources mix in it, each with its own seq */
-};
 
 /* How well a peer reads its sources. */
 struct hub_reading {
@@ -43,9 +33,9 @@ struct hub_feeds {
     void *ctx;
     /* Where the source of @channel is. @epoch: of the channel's last message, 0 if there was none.
      * Call it under the lock of the channel's log. false: no source has this channel. */
-    bool (*find)(void *ctx, struct dun_slice channel, uint64_t epoch, struct hub_feed *out);
+    bool (*find)(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out);
     /* Has the sources asked whether their epochs are still the present ones. Returns a number that
-     * rises with each call; see hub_feed.confirmed. */
+     * rises with each call; see feed_state.confirmed. */
     uint64_t (*confirm)(void *ctx);
     /* Reads messages of @channel from the source once more: the oldest with after < seq <= last,
      * until they exceed @bytes_max. hub_refilled() gives the answer for @id. NULL: it cannot.
