@@ -95,7 +95,7 @@ dun_library(dun_cluster DIRS cluster cluster/edge cluster/identity cluster/peers
 dun_library(dun_codec DIRS transport/codec LINK dun_base PkgConfig::SODIUM PkgConfig::OPENSSL
             PkgConfig::ZLIB ${HTTP_PARSER})
 dun_library(dun_centrifuge DIRS transport/centrifuge LINK dun_codec)
-dun_library(dun_hub DIRS transport/hub LINK dun_codec dun_cluster)
+dun_library(dun_hub DIRS transport/hub transport/source LINK dun_codec dun_cluster)
 dun_library(dun_presence DIRS transport/presence LINK dun_hub)
 dun_library(dun_protocol DIRS transport/protocol transport/protocol/admin transport/protocol/api
             transport/protocol/centrifuge transport/protocol/events LINK dun_presence dun_centrifuge)

@@ -69,8 +69,11 @@ struct node_config {
     uint64_t log_bytes_max;     /* each group's share; 0 = DUN_LOG_BYTES_MAX */
     uint64_t submit_timeout_ms; /* 0 = 5000 */
     const struct dun_log *log;
-    uint64_t cache_bytes;           /* of messages at an edge; 0 = the store's max_memory */
-    const struct edge_feeds *feeds; /* borrowed; NULL: edges get no feeds from this peer */
+    uint64_t cache_bytes; /* of messages at an edge; 0 = the store's max_memory */
+    /* Borrowed; the source from which this peer serves the feeds' channels to edges, or NULL. Its host
+     * reports as `lags` that edges should prefer another voter. */
+    struct log_source *feeds;
+    bool feeds_from_voter; /* as an edge, this peer gets the feeds' channels from its voter */
     /* For the simulator, or NULL: sees each operation that a group applies. node_out() lacks those
      * while the readers see the cache. */
     void (*observe)(void *ctx, const struct vsr_applied *a);

@@ -95,7 +95,7 @@ static void host_cast(struct edge_host *h, const char *from, enum edge_hop hop,
 static uint32_t host_voters(struct edge_host *h, struct edge_candidate *out, uint32_t max)
 {
     const struct swim *swim = node_of(h)->peers.swim;
-    bool needs_feeds = h->feeds != NULL && h->feeds->from_voter;
+    bool needs_feeds = node_of(h)->local.config.feeds_from_voter;
     uint32_t count = 0;
     for (uint32_t i = 0; swim_joined(swim) && i < swim_count(swim) && count < max; i++) {
         struct swim_member m = swim_member_at(swim, i);
@@ -366,7 +366,7 @@ dun_err node_edge_request(struct node *n, const struct edge_request *r)
     case EDGE_READ:
         if (!named) return DUN_E_MALFORMED;
         return edge_client_read(e->client, r->channel, &r->range, r->cookie);
-    case EDGE_REFILLED: edge_server_refilled(e->server, r); return DUN_OK;
+    case EDGE_REFILLED: edge_server_refilled(e->server, r->page); return DUN_OK;
     case EDGE_FED: report_feed(n, r); return DUN_OK;
     }
     DUN_UNREACHABLE();

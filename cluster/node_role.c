@@ -244,8 +244,8 @@ void node_role_tick(struct node *n)
     if (e->turn != 0 && role_replicates(&n->role)) schedule_busy(&n->schedule, node_now_ms(n));
     bool serves = identity_allows_reads(&n->identity) && !role_reads_cache(&n->role) &&
                   groups_self_votes(&n->groups);
-    const struct edge_feeds *feeds = n->local.config.feeds;
-    bool behind = serves && feeds != NULL && feeds->behind != NULL && feeds->behind(feeds->ctx);
+    const struct log_source *feeds = n->local.config.feeds;
+    bool behind = serves && feeds != NULL && feeds->host->health(feeds->host->ctx, 0).lags;
     if (serves == n->local.state.serves_edges && behind == n->local.state.feeds_behind &&
         role_reads_cache(&n->role) == n->local.state.edge)
         return;

@@ -17,6 +17,9 @@ enum {
     EDGE_READ_MS = 4000, /* a read outlasts the move from a silent voter */
 };
 
+/* The upper byte of the cookie with which a voter fetches from a feed for an edge. */
+enum { EDGE_FETCH_OWNER = 0xff };
+
 enum edge_request_type {
     /* One more user of the channel. A node_reply with the cookie follows when the cache has the
      * channel's position, which it has too if the cache is shown; from then on its messages are commits. Error: DUN_E_FULL. */
@@ -28,7 +31,7 @@ enum edge_request_type {
      * Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
     EDGE_READ,
     EDGE_FED,     /* at a voter: a feed has new messages, or with none, its logs have changed */
-    EDGE_REFILLED /* at a voter: the answer to edge_feeds.refill */
+    EDGE_REFILLED /* at a voter: the response to a fetch from node_config.feeds */
 };
 
 struct edge_request {
@@ -39,34 +42,9 @@ struct edge_request {
     uint64_t cookie; /* NODE_COOKIE_NONE: an OPEN that wants no reply */
     struct dun_slice channel;
     struct log_range range;
-    struct store_msg *const *msgs; /* of FED and REFILLED; borrowed */
+    struct store_msg *const *msgs; /* the messages of EDGE_FED; borrowed */
     uint32_t count;
-    dun_err err; /* of REFILLED; DUN_E_GONE: the source has deleted the messages up to `reached` */
-    uint64_t reached;
-};
-
-/* The channels of feeds, for edges that do not read the sources themselves. */
-struct edge_feeds {
-    void *ctx;
-    /* For a reader in @epoch, which may be 0. false: no feed has the channel. */
-    bool (*position)(void *ctx, struct dun_slice channel, uint64_t epoch,
-                     struct store_position *out);
-    /* As store_read() and store_read_until(). */
-    dun_err (*read)(void *ctx, struct dun_slice channel, uint64_t epoch, uint64_t after_seq,
-                    struct store_msg **out, uint32_t max, uint32_t *count);
-    uint32_t (*read_until)(void *ctx, struct dun_slice channel, uint64_t epoch, uint64_t last_seq,
-                           struct store_msg **out, uint32_t max);
-    /* Reads @range from the source; EDGE_REFILLED follows, with @id, which is below 2^56, as its
-     * cookie. Errors: DUN_E_GONE the source cannot have it; any other: not now. May be NULL. */
-    dun_err (*refill)(void *ctx, uint64_t id, struct dun_slice channel,
-                      const struct log_range *range);
-    /* Do other peers read what this one cannot? Then edges that use its feeds go elsewhere. May be
-     * NULL. */
-    bool (*starved)(void *ctx);
-    /* Is it still reading their history, or does it read less than other peers? The gossip tells
-     * edges so. May be NULL. */
-    bool (*behind)(void *ctx);
-    bool from_voter; /* as an edge, this peer takes the feeds from its voter */
+    const struct log_page *page; /* the response in EDGE_REFILLED; borrowed */
 };
 
 /* How a cast has come. */

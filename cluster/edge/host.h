@@ -19,7 +19,7 @@ struct edge_host {
     struct store *store;
     uint32_t group_count;
     uint64_t cache_bytes;
-    const struct edge_feeds *feeds;
+    struct log_source *feeds;
     const struct dun_log *log;
 
     uint64_t origin; /* of this node's publishes */

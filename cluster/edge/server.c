@@ -56,8 +56,8 @@ static void activate(struct edge_server *s, struct edge_session *e)
 
 static void send_packet(struct edge_server *s, struct edge_session *e)
 {
-    const struct edge_feeds *feeds = s->host->feeds;
-    bool starved = e->fed && feeds->starved != NULL && feeds->starved(feeds->ctx);
+    const struct log_source *feeds = s->host->feeds;
+    bool starved = e->fed && feeds->host->health(feeds->host->ctx, 0).unreachable;
     struct edge_header h = {.kind = s->ready && !starved ? EDGE_DOWN : EDGE_DOWN_UNREADY,
                             .origin = e->origin,
                             .session = e->number,

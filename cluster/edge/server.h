@@ -35,7 +35,7 @@ dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_
 void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
                          const struct store_result *r);
 void edge_server_fed(struct edge_server *s, struct store_msg *m);
-void edge_server_refilled(struct edge_server *s, const struct edge_request *reply);
+void edge_server_refilled(struct edge_server *s, const struct log_page *reply);
 void edge_server_resync(struct edge_server *s, uint32_t group);
 void edge_server_view(struct edge_server *s, uint32_t group); /* a new primary */
 void edge_server_refused(struct edge_server *s, uint64_t origin, uint32_t group, uint64_t request,

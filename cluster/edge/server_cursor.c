@@ -20,14 +20,74 @@ struct log {
     struct store_position pos;
 };
 
+static struct log_query feed_query(const struct log *l, uint64_t epoch)
+{
+    const struct log_source *feeds = l->host->feeds;
+    return (struct log_query){.channel = l->name,
+                              .group = feeds->ops->group_of(feeds, l->name),
+                              .epoch = epoch,
+                              .trust = LOG_PLACED};
+}
+
+static enum log_verdict locate_in_feed(const struct log *l, const struct log_query *q,
+                                       struct log_span *span)
+{
+    const struct log_source *feeds = l->host->feeds;
+    feeds->host->lock(feeds->host->ctx, q->group);
+    enum log_verdict verdict = feeds->ops->locate(feeds, q, span);
+    feeds->host->unlock(feeds->host->ctx, q->group);
+    return verdict;
+}
+
 static struct log log_of(const struct edge_server *s, uint32_t group, struct dun_slice name,
                          uint64_t epoch)
 {
-    struct log l = {.host = s->host, .name = name, .group = group};
-    const struct edge_feeds *feeds = l.host->feeds;
-    l.fed = feeds != NULL && feeds->position(feeds->ctx, name, epoch, &l.pos);
-    if (!l.fed) l.pos = store_log_position(l.host->store, group, name);
+    const struct log_source *feeds = s->host->feeds;
+    bool positions;
+    struct log l = {
+        s->host, name, group, feeds != NULL && feeds->ops->exists(feeds, name, &positions), {0}};
+    if (l.fed) {
+        struct log_query q = feed_query(&l, epoch);
+        struct log_span span;
+        (void)locate_in_feed(&l, &q, &span);
+        l.pos = span.pos;
+    } else {
+        l.pos = store_log_position(l.host->store, group, name);
+    }
     return l;
+}
+
+/* Another thread writes the feed's log, so its epoch and its beginning are checked again. */
+static uint32_t read_feed(const struct log *l, struct log_range range, struct store_msg **out)
+{
+    const struct log_source *feeds = l->host->feeds;
+    struct log_query q = feed_query(l, range.epoch = l->pos.epoch);
+    struct log_span span;
+    feeds->host->lock(feeds->host->ctx, q.group);
+    (void)feeds->ops->locate(feeds, &q, &span);
+    bool held =
+        range.newest || (span.pos.epoch == range.epoch && range.after + 1 >= span.pos.first_seq);
+    uint32_t count = held ? feeds->ops->read(feeds, &q, &range, out) : 0;
+    feeds->host->unlock(feeds->host->ctx, q.group);
+    return count;
+}
+
+static uint32_t read_after(const struct log *l, uint64_t seq, struct store_msg **out, uint32_t max)
+{
+    uint32_t count = 0;
+    if (l->fed)
+        return read_feed(l, (struct log_range){.after = seq, .last = UINT64_MAX, .count_max = max},
+                         out);
+    return store_log_read(l->host->store, l->group, l->name, seq, out, max, &count) == DUN_OK
+               ? count
+               : 0;
+}
+
+static uint32_t read_until(const struct log *l, uint64_t seq, struct store_msg **out, uint32_t max)
+{
+    if (l->fed)
+        return read_feed(l, (struct log_range){.last = seq, .count_max = max, .newest = true}, out);
+    return store_log_read_until(l->host->store, l->group, l->name, seq, out, max);
 }
 
 static uint64_t floor_of(const struct log *l)
@@ -38,22 +98,6 @@ static uint64_t floor_of(const struct log *l)
 static uint64_t flags_of(const struct log *l)
 {
     return l->pos.evicted ? EDGE_FLAG_EVICTED : 0;
-}
-
-static uint32_t read_after(const struct log *l, uint64_t seq, struct store_msg **out, uint32_t max)
-{
-    const struct edge_feeds *feeds = l->host->feeds;
-    uint32_t count = 0;
-    dun_err e = l->fed ? feeds->read(feeds->ctx, l->name, l->pos.epoch, seq, out, max, &count)
-                       : store_log_read(l->host->store, l->group, l->name, seq, out, max, &count);
-    return e == DUN_OK ? count : 0;
-}
-
-static uint32_t read_until(const struct log *l, uint64_t seq, struct store_msg **out, uint32_t max)
-{
-    const struct edge_feeds *feeds = l->host->feeds;
-    return l->fed ? feeds->read_until(feeds->ctx, l->name, l->pos.epoch, seq, out, max)
-                  : store_log_read_until(l->host->store, l->group, l->name, seq, out, max);
 }
 
 static struct edge_frame frame_of(enum edge_frame_type type, const struct store_msg *m)
@@ -417,24 +461,27 @@ static uint64_t send_items(struct edge_server *s, const struct edge_read *r, con
 /* false: the log has all that there is. */
 static bool ask_source(struct edge_server *s, struct edge_read *r, const struct log *l)
 {
-    const struct edge_feeds *feeds = s->host->feeds;
+    struct log_source *feeds = s->host->feeds;
     struct log_range range = r->range;
-    /* Before a move, the channel had messages in another log. */
-    if (!l->fed || !range.from_source || feeds->refill == NULL || range.epoch != l->pos.epoch ||
-        range.after >= floor_of(l) || range.after >= range.last || range.after < l->pos.moved_seq)
+    if (!l->fed || !range.from_source || range.epoch != l->pos.epoch ||
+        range.after >= floor_of(l) || range.after >= range.last)
         return false;
+    struct log_query q = feed_query(l, range.epoch);
+    struct log_span span;
+    q.has_position = true;
+    q.seq = range.after;
+    if (locate_in_feed(l, &q, &span) != LOG_FETCH_FIRST) return false;
     if (range.last > floor_of(l)) range.last = floor_of(l);
-    uint64_t id = dun_prng_next(s->host->prng) >> 8;
-    dun_err e = feeds->refill(feeds->ctx, id, l->name, &range);
-    if (e == DUN_E_GONE) return false;
+    uint64_t id = (uint64_t)EDGE_FETCH_OWNER << 56 | dun_prng_next(s->host->prng) >> 8;
+    dun_err e = feeds->ops->fetch(feeds, l->name, &range, id);
     dun_list_remove(&r->job.link);
     dun_map_insert(&s->refills, &r->in_refills, id);
     r->refilling = true;
-    if (e != DUN_OK) edge_server_refilled(s, &(struct edge_request){.cookie = id, .err = e});
+    if (e != DUN_OK) edge_server_refilled(s, &(struct log_page){.cookie = id, .err = e});
     return true;
 }
 
-void edge_server_refilled(struct edge_server *s, const struct edge_request *reply)
+void edge_server_refilled(struct edge_server *s, const struct log_page *reply)
 {
     struct dun_map_node *node =
         dun_map_find(&s->refills, reply->cookie, edge_same_hash, &reply->cookie);
@@ -445,10 +492,9 @@ void edge_server_refilled(struct edge_server *s, const struct edge_request *repl
     dun_map_remove(&s->refills, node);
     r->refilling = false;
     edge_session_queue(s, &r->job);
-    if (reply->err != DUN_OK && reply->err != DUN_E_GONE) return;
-    uint64_t floor = reply->err == DUN_E_GONE ? reply->reached : r->range.after;
-    page->position = (struct store_position){
-        .epoch = r->range.epoch, .seq = reply->reached, .first_seq = floor + 1};
+    if (reply->err != DUN_OK) return;
+    page->position = reply->position;
+    if (page->position.first_seq <= r->range.after) page->position.first_seq = r->range.after + 1;
     page->msgs = dun_calloc((size_t)reply->count + 1, sizeof(struct store_msg *));
     for (; page->count < reply->count && page->count < r->range.count_max; page->count++)
         page->msgs[page->count] = store_msg_ref(reply->msgs[page->count]);

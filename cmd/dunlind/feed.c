@@ -42,10 +42,9 @@ static void replied(void *ctx, const struct kafka_reply *r)
     loop_replied(f->loop, &reply);
 }
 
-static void refilled(void *ctx, uint64_t cookie, dun_err e, uint64_t reached,
-                     struct store_msg *const *msgs, uint32_t count)
+static void completed(void *ctx, const struct log_page *page)
 {
-    loop_refilled(((struct feed *)ctx)->loop, cookie, e, reached, msgs, count);
+    loop_completed(((struct feed *)ctx)->loop, page);
 }
 
 static dun_err generation(void *ctx, struct dun_slice topic, uint64_t *out)
@@ -74,17 +73,7 @@ static uint64_t wall_ms(void *ctx)
 
 static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
-    struct feed_state at;
-    if (!kafka_find(((struct feed *)ctx)->kafka, channel, epoch, &at)) return false;
-    *out = (struct feed_state){.epoch = at.epoch,
-                               .past_epoch = at.past_epoch,
-                               .from = at.from,
-                               .position = at.position,
-                               .end = at.end,
-                               .unsure = at.unsure,
-                               .confirmed = at.confirmed,
-                               .positions = at.positions};
-    return true;
+    return kafka_find(((struct feed *)ctx)->kafka, channel, epoch, out);
 }
 
 static void subscribed(void *ctx, struct dun_slice channel, bool force_recovery)
@@ -179,7 +168,7 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                             .resync = resync,
                             .filled = resync,
                             .replied = replied,
-                            .refilled = refilled,
+                            .completed = completed,
                             .generation = generation,
                             .raise = raise_generation,
                             .mono_ms = mono_ms,

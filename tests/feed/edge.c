@@ -68,17 +68,13 @@ void edge_voter_stop(struct model *m, uint32_t i)
     if (one_in(m, 2)) edge_client_link_lost(m->edge->core.client, voter_names[i]);
 }
 
-/* As feed_relay_take() and feed_relay_refilled(). @full: the inbox had no room for the batches. */
+/* As feed_relay_take() and feed_relay_completed(). @full: the inbox had no room for the batches. */
 static void take_core_inbox(struct voter *v, struct dun_list *inbox, bool full)
 {
     struct edge_server *s = v->core.server;
     DUN_LIST_EACH_SAFE (it, inbox, struct item, node) {
         if (it->type == REFILLED) {
-            edge_server_refilled(s, &(struct edge_request){.cookie = it->id << 8 >> 8,
-                                                           .msgs = it->msgs,
-                                                           .count = it->count,
-                                                           .err = it->err,
-                                                           .reached = it->reached});
+            edge_server_refilled(s, &it->page);
         } else if (it->type == CHANGED || full) {
             for (uint32_t g = 0; g < FX_GROUPS; g++)
                 edge_server_resync(s, g);
@@ -239,7 +235,7 @@ static void take_effect(struct edge *e, struct fake_effect *x, bool full)
     if (x->type == FAKE_RESYNC || (x->type == FAKE_COMMIT && full)) hub_resync(h, all);
     if (x->type == FAKE_REPLY)
         hub_replied(h, &(struct node_reply){.cookie = x->cookie, .epoch = x->epoch, .seq = x->seq});
-    if (x->type == FAKE_PAGE) hub_paged(h, &x->page);
+    if (x->type == FAKE_PAGE) hub_completed(h, &x->page);
     tally.edge_pages += x->type == FAKE_PAGE && x->page.count != 0;
     tally.edge_jumps += x->type == FAKE_RESYNC;
     DUN_LIST_EACH (s, &e->submits, struct submit, node) {
@@ -257,7 +253,7 @@ static void worker_step(struct model *m)
     for (struct fake_effect *x; takes && (x = fake_host_next_effect(&e->core)) != NULL;
          fake_effect_free(x))
         take_effect(e, x, full);
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
     if (f->now_ms % 1000 == 0) {
         store_cache_check(f->store);
         fake_host_check(&e->core);
@@ -312,10 +308,10 @@ static void start_edge(struct model *m)
     f->options.namespace_count = DUN_COUNT(e->namespaces);
     f->options.ping_s = 10;
     e->feeds = (struct hub_feeds){.find = find_topic};
-    f->hub.ops.feeds = &e->feeds;
+    hub_log_init(&f->hub, &e->feeds);
     f->hub.ops.edge = take_request;
     f->hub.ops.submit = take_submit;
-    f->hub.edge.relays_feeds = true;
+    f->hub.sources.relays_feeds = true;
     fake_host_init(&e->core, &(struct edge_host){.name = "e",
                                                  .store = f->store,
                                                  .group_count = FX_GROUPS,

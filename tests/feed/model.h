@@ -138,8 +138,7 @@ static inline bool one_in(struct model *m, uint32_t count)
 struct item {
     struct dun_list_node node;
     enum { MESSAGES, REFILLED, CHANGED } type;
-    uint64_t id, reached;
-    dun_err err;
+    struct log_page page; /* of REFILLED; it points to `msgs` */
     uint32_t count;
     struct store_msg *msgs[];
 };

@@ -4,7 +4,7 @@
 #include "tests/feed/model.h"
 #include "tests/unit/transport/hub_fake.h"
 #include "transport/kafka/consume/scan.h"
-#include "transport/loop/core.h"
+#include "transport/loop/mail.h"
 
 enum { FED = FX_GROUPS - 1, TTL_MS = 10000, REFILL_MS = 3500 };
 
@@ -168,6 +168,7 @@ static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t
     }
     struct scan_job *j = scan_job_create(channel);
     j->cookie = id;
+    j->epoch = epoch;
     j->after = after;
     j->last = last;
     j->bytes_max = !p->m->calm && one_in(p->m, 2) ? 1 + below(p->m, 8000) : bytes_max;
@@ -192,9 +193,7 @@ static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
     bool for_edge = j->cookie >> 56 == CORE_NOBODY;
     struct item *it = post(for_edge ? &p->core_inbox : &p->inbox, j->count);
     it->type = REFILLED;
-    it->id = j->cookie;
-    it->err = e;
-    it->reached = reached;
+    it->page = log_page_of_feed(j->cookie, j->epoch, e, reached, it->msgs, j->count);
     for (; e == DUN_OK && it->count < j->count; it->count++)
         it->msgs[it->count] = store_msg_ref(j->msgs[it->count]);
     tally.backfills += e == DUN_OK;
@@ -236,8 +235,7 @@ static void take_inbox(struct peer *p)
     struct hub *h = &p->fx.hub;
     DUN_LIST_EACH_SAFE (it, &p->inbox, struct item, node) {
         if (it->type == MESSAGES) hub_deliver(h, it->msgs, it->count);
-        if (it->type == REFILLED)
-            hub_refilled(h, it->id, it->err, it->reached, it->msgs, it->count);
+        if (it->type == REFILLED) hub_completed(h, &it->page);
         if (it->type == CHANGED) hub_feeds_changed(h);
         item_free(it);
     }
@@ -267,7 +265,7 @@ void peer_step(struct peer *p)
     if (!one_in(m, 3)) take_inbox(p);
     f->now_ms += STEP_MS;
     f->wall_ms += STEP_MS;
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
     if (f->now_ms % 1000 == 0) {
         store_trim(p->store, FED, f->wall_ms);
         store_check(p->store, FED);
@@ -317,7 +315,7 @@ struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window
                                   .confirm = confirm,
                                   .refill = refill,
                                   .cancel_refill = cancel_refill};
-    p->fx.hub.ops.feeds = &p->feeds;
+    hub_log_init(&p->fx.hub, &p->feeds);
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         const struct partition *log = &m->partitions[i];
         uint64_t from = log->end;

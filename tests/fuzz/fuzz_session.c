@@ -86,7 +86,7 @@ static void step(struct fw *f, struct fuzz_in *in)
     case STEP_RESYNC: resync(f); return;
     case STEP_SERVING:
         f->fx.unreadable = (fuzz_u8(in) & 1) == 0;
-        hub_serving(&f->fx.hub, !f->fx.unreadable);
+        fx_hub_serving(&f->fx.hub, !f->fx.unreadable);
         return;
     case STEP_HEARD_CAST: {
         struct dun_slice copy = fuzz_copy(dun_buf_view(&f->fx.cast));

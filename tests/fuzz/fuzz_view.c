@@ -45,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     receive(&f->hub, BUS_VIEW_ASK, id, dun_slice(data, size));
     receive(&f->hub, BUS_VIEW_PART, id, dun_slice(data, size));
     receive(&f->hub, BUS_VIEW_PART, id, dun_slice(data, size));
-    hub_time(&f->hub, f->hub.now_ms + 1000, f->hub.wall_ms);
+    fx_hub_time(&f->hub, f->hub.now_ms + 1000, f->hub.wall_ms);
     view_tick(&f->hub);
     DUN_ASSERT(!session_busy(&s) && s.out_count == 1);
     session_deinit(&s);

@@ -128,17 +128,15 @@ static inline void peer_replied(void *ctx, const struct kafka_reply *r)
     pthread_mutex_unlock(&p->lock);
 }
 
-static inline void peer_refilled(void *ctx, uint64_t cookie, dun_err e, uint64_t reached,
-                                 struct store_msg *const *msgs, uint32_t count)
+static inline void peer_completed(void *ctx, const struct log_page *page)
 {
     struct peer *p = ctx;
-    (void)cookie;
     pthread_mutex_lock(&p->lock);
-    p->refilled = e;
-    p->reached = reached;
-    p->refill_count = count;
-    for (uint32_t i = 0; i < count; i++)
-        p->refill[i] = got_of(msgs[i]);
+    p->refilled = page->position.first_seq != 0 ? DUN_E_GONE : page->err;
+    p->reached = page->position.seq;
+    p->refill_count = page->count;
+    for (uint32_t i = 0; i < page->count; i++)
+        p->refill[i] = got_of(page->msgs[i]);
     p->refills++;
     pthread_mutex_unlock(&p->lock);
 }
@@ -214,7 +212,7 @@ static inline void peer_start(struct peer *p)
                                   .resync = peer_resync,
                                   .filled = peer_filled,
                                   .replied = peer_replied,
-                                  .refilled = peer_refilled,
+                                  .completed = peer_completed,
                                   .generation = peer_generation,
                                   .raise = peer_raise,
                                   .mono_ms = peer_mono_ms,

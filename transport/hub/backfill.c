@@ -4,14 +4,10 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/feed_rules.h"
-#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/sub.h"
 
-enum {
-    TAIL_MAX = 1024,           /* messages taken from the log with a request */
-    PAGE_BYTES_MAX = 512 << 10 /* live messages wait behind a page on an edge's link */
-};
+enum { TAIL_MAX = 1024 /* messages taken from the log with a request */ };
 
 /* A step and the messages held behind it each get this much, so all backfills fit. */
 static size_t step_bytes(const struct hub *h)
@@ -95,12 +91,8 @@ struct backfill *backfill_create(struct hub *h, struct sub *sub)
 
 void backfill_destroy(struct hub *h, struct backfill *b)
 {
-    const struct hub_feeds *f = h->ops.feeds;
     clear(h, b);
-    if (b->asked && !dun_list_linked(&b->in_paging) && f->cancel_refill != NULL)
-        f->cancel_refill(f->ctx, b->node.hash);
-    if (b->asked) dun_map_remove(&h->backfills.asked, &b->node);
-    dun_list_remove(&b->in_paging);
+    wait_leave(&b->waiter);
     dun_list_remove(&b->in_retries);
     h->backfills.count--;
     dun_free(b);
@@ -108,25 +100,29 @@ void backfill_destroy(struct hub *h, struct backfill *b)
 
 /* Sets b->last to where the log begins, and holds its messages. A live channel drops its oldest
  * ones while the source replies, and the reply would no longer adjoin the log.
- * Errors: DUN_E_STALE the log has changed since the caller looked. */
-static dun_err hold_log(struct hub *h, struct backfill *b, const struct hub_channel *c)
+ * Returns false if the log has changed since the caller looked. */
+static bool hold_log(struct hub *h, struct backfill *b, const struct hub_channel *c)
 {
     struct store_msg *msgs[TAIL_MAX];
-    struct dun_slice name = hub_channel_name(c);
-    uint32_t count = 0;
-    h->ops.log_lock(h->ops.ctx, c->log.group);
-    struct store_position pos = hub_log_position_in(h, &c->log, name, b->epoch, NULL);
-    b->last = pos.first_seq - 1;
-    dun_err e = pos.epoch == b->epoch && b->last > b->after ? DUN_OK : DUN_E_STALE;
-    if (e == DUN_OK) e = hub_log_read(&c->log, name, b->epoch, b->last, msgs, TAIL_MAX, &count);
-    h->ops.log_unlock(h->ops.ctx, c->log.group);
-    if (e != DUN_OK) return DUN_E_STALE;
+    const struct log_source *source = c->log.source;
+    struct log_query q = hub_log_query(&c->log, hub_channel_name(c));
+    struct log_span span;
+    q.epoch = b->epoch;
+    h->ops.log_lock(h->ops.ctx, q.group);
+    (void)source->ops->locate(source, &q, &span);
+    b->last = span.pos.first_seq - 1;
+    struct log_range tail = {
+        .epoch = b->epoch, .after = b->last, .last = UINT64_MAX, .count_max = TAIL_MAX};
+    bool unchanged = span.pos.epoch == b->epoch && b->last > b->after;
+    uint32_t count = unchanged ? source->ops->read(source, &q, &tail, msgs) : 0;
+    h->ops.log_unlock(h->ops.ctx, q.group);
+    if (!unchanged) return false;
     b->from = b->to = b->last;
     for (uint32_t i = 0; i < count && b->bytes + store_msg_cost(msgs[i]) <= step_bytes(h); i++)
         append(h, b, msgs[i]);
     for (uint32_t i = 0; i < count; i++)
         store_msg_unref(msgs[i]);
-    return DUN_OK;
+    return true;
 }
 
 static void fail(struct hub *h, struct backfill *b)
@@ -136,123 +132,64 @@ static void fail(struct hub *h, struct backfill *b)
     dun_list_append(&h->backfills.retries, &b->in_retries);
 }
 
-uint64_t backfill_next_id(struct hub *h)
+/* Returns false if @page is of no use. After another epoch or a move, the cursor then finds that in
+ * the log when it tries again. */
+static bool take_page(struct hub *h, struct backfill *b, const struct log_page *page)
 {
-    return (uint64_t)h->worker << 56 | ++h->backfills.last_id;
-}
-
-static dun_err send_request(struct hub *h, struct backfill *b, const struct hub_channel *c,
-                            uint64_t id)
-{
-    const struct hub_feeds *f = h->ops.feeds;
-    struct dun_slice name = hub_channel_name(c);
-    if (c->log.fed) return f->refill(f->ctx, id, name, b->epoch, b->after, b->last, step_bytes(h));
-    /* A power of two, so that cursors at one position ask for the same page. */
-    uint32_t bytes = BACKFILL_STEP_MIN;
-    while (2 * (size_t)bytes <= step_bytes(h) && 2 * bytes <= PAGE_BYTES_MAX)
-        bytes *= 2;
-    struct log_range range = {.epoch = b->epoch,
-                              .after = b->after,
-                              .last = b->last,
-                              .count_max = EDGE_PAGE_COUNT_MAX,
-                              .bytes_max = bytes,
-                              .from_source = c->log.relayed};
-    dun_err e = edge_send_read(h, id, name, &range);
-    if (e != DUN_OK) return e;
-    b->until_ms = h->now_ms + EDGE_WAIT_MS;
-    dun_list_append(&h->backfills.paging, &b->in_paging);
-    return DUN_OK;
-}
-
-dun_err backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c, uint64_t epoch,
-                     uint64_t after)
-{
-    uint64_t id = backfill_next_id(h);
-    DUN_ASSERT(!backfill_waits(b));
-    clear(h, b);
-    make_room(h);
-    b->epoch = epoch;
-    b->after = after;
-    dun_err e = hold_log(h, b, c);
-    if (e == DUN_OK) e = send_request(h, b, c, id);
-    if (e != DUN_OK) {
-        fail(h, b);
-        return e;
+    const struct store_position *pos = &page->position;
+    if (pos->epoch != b->epoch || (b->after < pos->moved_seq && !sub_needs_only_newest(b->sub)))
+        return false;
+    if (pos->first_seq > b->after + 1) {
+        b->gone = pos->first_seq - 1 < b->last ? pos->first_seq - 1 : b->last;
+        b->evicted = pos->evicted;
+        return true;
     }
-    b->asked = true;
-    dun_map_insert(&h->backfills.asked, &b->node, id);
-    return DUN_OK;
-}
-
-static bool has_id(const struct dun_map_node *node, const void *id)
-{
-    return node->hash == *(const uint64_t *)id;
-}
-
-struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
-                                struct store_msg *const *msgs, uint32_t count)
-{
-    struct dun_map_node *node = dun_map_find(&h->backfills.asked, id, has_id, &id);
-    if (node == NULL) return NULL;
-    struct backfill *b = DUN_CONTAINER(node, struct backfill, node);
-    dun_map_remove(&h->backfills.asked, node);
-    dun_list_remove(&b->in_paging);
-    b->asked = false;
-    if (e != DUN_OK && e != DUN_E_GONE) {
-        fail(h, b);
-        return b;
-    }
-    DUN_ASSERT(b->after < reached && reached <= b->last);
-    if (e == DUN_E_GONE) {
-        b->gone = reached;
-        return b;
-    }
+    uint64_t newest = page->count > 0 ? page->msgs[page->count - 1]->seq : 0;
+    uint64_t reached = b->sub->channel->log.source->sparse ? pos->seq : newest;
+    bool within = page->count == 0 || (page->msgs[0]->seq > b->after && newest <= reached);
+    if (!within || reached <= b->after || reached > b->last) return false;
     if (DUN_MUTATE(MUTATION_STEP_IS_ALL)) reached = b->last;
     make_room(h);
-    if (reached != b->from) { /* the reply does not adjoin what is held */
+    if (reached != b->from) { /* the page does not adjoin what is held */
         clear(h, b);
         b->to = reached;
     }
     b->from = b->after;
-    prepend(h, b, msgs, count);
-    return b;
+    prepend(h, b, page->msgs, page->count);
+    return true;
 }
 
-/* Sets *reached by @page. Errors: as for hub_refilled(). */
-static dun_err read_page(const struct backfill *b, const struct log_page *page, uint64_t *reached)
+static void on_page(struct waiter *w, bool ok, const struct log_page *page)
 {
-    const struct store_position *pos = &page->position;
-    /* The cursor finds another epoch, or a move, in the cache when it tries again. */
-    if (page->err != DUN_OK || pos->epoch != b->epoch || sub_missed_move(b->sub, b->after, pos))
-        return DUN_E_UNREADY;
-    if (pos->first_seq > b->after + 1) {
-        *reached = pos->first_seq - 1 < b->last ? pos->first_seq - 1 : b->last;
-        return DUN_E_GONE;
-    }
-    uint64_t newest = page->count > 0 ? page->msgs[page->count - 1]->seq : 0;
-    *reached = b->sub->channel->log.relayed ? pos->seq : newest; /* see log_range.from_source */
-    bool within = page->count == 0 || (page->msgs[0]->seq > b->after && newest <= *reached);
-    return within && b->after < *reached && *reached <= b->last ? DUN_OK : DUN_E_UNREADY;
+    struct backfill *b = DUN_CONTAINER(w, struct backfill, waiter);
+    struct waiter *subscribe = b->sub->extra->parked;
+    if (!ok || !take_page(w->hub, b, page)) fail(w->hub, b);
+    if (subscribe != NULL)
+        subscribe->done(subscribe, true, NULL);
+    else
+        hub_lag(b->sub->owner);
 }
 
-struct backfill *backfill_page(struct hub *h, const struct log_page *page)
+bool backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c, uint64_t epoch,
+                  uint64_t after)
 {
-    struct backfill *b =
-        DUN_ITEM(dun_map_find(&h->backfills.asked, page->cookie, has_id, &page->cookie),
-                 struct backfill, node);
-    uint64_t reached = 0;
-    if (b == NULL) return NULL;
-    dun_err e = read_page(b, page, &reached);
-    if (e == DUN_E_GONE) b->evicted = page->position.evicted;
-    return backfill_reply(h, page->cookie, e, reached, page->msgs, page->count);
-}
-
-struct backfill *backfill_next_overdue(struct hub *h)
-{
-    const struct backfill *b =
-        DUN_ITEM(dun_list_first(&h->backfills.paging), struct backfill, in_paging);
-    if (b == NULL || b->until_ms > h->now_ms) return NULL;
-    return backfill_reply(h, b->node.hash, DUN_E_TIMEOUT, 0, NULL, 0);
+    DUN_ASSERT(!backfill_waits(b));
+    clear(h, b);
+    make_room(h);
+    b->waiter.done = on_page;
+    b->epoch = epoch;
+    b->after = after;
+    bool held = hold_log(h, b, c);
+    struct log_range step = {.epoch = epoch,
+                             .after = after,
+                             .last = b->last,
+                             .count_max = EDGE_PAGE_COUNT_MAX,
+                             .bytes_max = (uint32_t)step_bytes(h),
+                             .from_source = true};
+    if (held && hub_log_fetch(h, NULL, &b->waiter, &c->log, hub_channel_name(c), &step) == DUN_OK)
+        return true;
+    fail(h, b);
+    return false;
 }
 
 void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m)

@@ -10,7 +10,7 @@
 #ifndef DUN_TRANSPORT_HUB_BACKFILL_H
 #define DUN_TRANSPORT_HUB_BACKFILL_H
 
-#include "transport/hub/hub.h"
+#include "transport/hub/wait.h"
 
 enum {
     BACKFILL_BYTES_MAX = 64 << 20,
@@ -19,14 +19,11 @@ enum {
 };
 
 struct backfill {
+    struct waiter waiter; /* pending while a request is in flight */
     struct sub *sub;
-    struct dun_map_node node;        /* in hub.backfills.asked; its hash is the request's id */
     struct dun_list_node in_holders; /* while it holds messages */
     struct dun_list_node in_retries; /* after a failure */
-    struct dun_list_node in_paging;  /* while it waits for an edge's voter */
-    uint64_t until_ms;               /* of that wait */
-    bool asked;
-    bool evicted; /* that voter has dropped the messages up to `gone` for want of memory */
+    bool evicted; /* the upstream has dropped the messages up to `gone` for want of memory */
     uint64_t epoch, after, last; /* the last request */
     uint64_t gone;               /* the source has deleted the messages up to this seq */
     uint64_t from, to;
@@ -38,18 +35,10 @@ struct backfill {
 struct backfill *backfill_create(struct hub *h, struct sub *sub);
 void backfill_destroy(struct hub *h, struct backfill *b);
 
-/* Asks the source for the next step after @after. Errors: the source cannot be asked now. */
-dun_err backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c, uint64_t epoch,
-                     uint64_t after) DUN_MUST_USE;
-/* Takes a reply; the arguments are those of hub_refilled(). NULL: its backfill has ended. */
-struct backfill *backfill_reply(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
-                                struct store_msg *const *msgs, uint32_t count);
-/* The same for the page that an edge's voter has sent. */
-struct backfill *backfill_page(struct hub *h, const struct log_page *page);
-/* Fails a request whose page is overdue, as the node may have started anew. NULL: there is none. */
-struct backfill *backfill_next_overdue(struct hub *h);
-/* A cookie for a request of this worker that no other read has. */
-uint64_t backfill_next_id(struct hub *h);
+/* Fetches the next step after @after. When it has come or failed, the subscribe that waits for it is
+ * completed, or else the cursor goes on. Returns false if it cannot be asked for now. */
+bool backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c, uint64_t epoch,
+                  uint64_t after);
 /* Holds a live message too, if it is the next one and fits. Otherwise a cursor would never catch up
  * with a channel that overwrites its log during each step. */
 void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m);
@@ -67,7 +56,7 @@ static inline bool backfill_covers(const struct backfill *b, uint64_t seq)
 /* Does its cursor have to wait for the source? @b may be NULL. */
 static inline bool backfill_waits(const struct backfill *b)
 {
-    return b != NULL && (b->asked || dun_list_linked(&b->in_retries));
+    return b != NULL && (wait_is_pending(&b->waiter) || dun_list_linked(&b->in_retries));
 }
 
 #endif

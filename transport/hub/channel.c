@@ -2,7 +2,6 @@
  * The declarations are in hub.h. */
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/sub.h"
@@ -23,9 +22,10 @@ const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel
 {
     const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));
     const struct hub_namespace *ns = ns_of(h, store_namespace_of(channel, slash != NULL));
-    struct hub_log log = hub_log_of(h, ns, channel);
+    if (ns == NULL || ns->source == HUB_SOURCE_CLUSTER) return ns;
+    const struct log_source *source = hub_log_of(h, ns, channel).source;
     bool positions;
-    return hub_log_exists(h, &log, channel, &positions) ? ns : NULL;
+    return source->ops->exists(source, channel, &positions) ? ns : NULL;
 }
 
 uint64_t hub_hash(const struct hub *h, struct dun_slice bytes)
@@ -55,6 +55,127 @@ struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel)
     return find(h, channel, hub_hash(h, channel));
 }
 
+/* ---- opening a channel in its source ---- */
+
+struct opening {
+    struct waiter waiter;
+    struct hub_channel *channel;
+    struct dun_list subscribes; /* the waiters of hub_channel_await() */
+};
+
+static uint64_t open_id_of(const struct hub *h, const struct hub_channel *c)
+{
+    return (uint64_t)h->worker << 56 | c->open_id;
+}
+
+static struct opening *opening_of(const struct hub *h, const struct hub_channel *c)
+{
+    struct waiter *w = wait_find(h, open_id_of(h, c));
+    DUN_ASSERT(w != NULL);
+    return DUN_CONTAINER(w, struct opening, waiter);
+}
+
+dun_err hub_channel_await(struct session *s, const struct hub_channel *c, struct waiter *w)
+{
+    return wait_in_queue(s, w, &opening_of(s->hub, c)->subscribes, c->log.source->sync_ms);
+}
+
+static void end_opening(struct hub *h, struct opening *o)
+{
+    o->channel->opening = false;
+    wait_leave(&o->waiter);
+    wait_complete_later(h, &o->subscribes);
+    dun_free(o);
+}
+
+static void wake_cursors(const struct hub_channel *c)
+{
+    for (const struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
+        if (sub->behind) hub_lag(sub->owner);
+}
+
+/* The node has no room for @c, so its clients have to go to another peer. */
+static void send_away(struct hub *h, const struct hub_channel *c)
+{
+    char text[DUN_CHANNEL_MAX];
+    memcpy(text, c->name, c->name_len);
+    struct dun_slice name = dun_slice(text, c->name_len);
+    while ((c = hub_find(h, name)) != NULL) { /* it ends with its last subscription */
+        struct session *s = sub_first_in(c)->owner;
+        if (s->phase == SESSION_OPEN) session_close(s, HUB_CLOSE_UNREADY);
+        struct sub *left = sub_find(s, name);
+        if (left != NULL) sub_destroy(left);
+    }
+}
+
+static void on_opened(struct waiter *w, bool ok, const struct log_page *page)
+{
+    struct opening *o = DUN_CONTAINER(w, struct opening, waiter);
+    struct hub_channel *c = o->channel;
+    struct hub *h = w->hub;
+    struct dun_list subscribes = {0};
+    if (ok) dun_list_splice(&subscribes, &o->subscribes);
+    end_opening(h, o);
+    if (ok)
+        wake_cursors(c);
+    else
+        send_away(h, c);
+    wait_complete_all(&subscribes, true, page);
+}
+
+static void open_log(struct hub *h, struct hub_channel *c)
+{
+    struct log_source *source = c->log.source;
+    if (source->ops->open == NULL) return;
+    uint64_t id = wait_next_id(h);
+    if (!source->ops->open(source, hub_channel_name(c), id)) return;
+    struct opening *o = dun_malloc(sizeof *o);
+    *o = (struct opening){.waiter.done = on_opened, .channel = c};
+    wait_for_id(h, &o->waiter, source, id);
+    c->open_id = id & (((uint64_t)1 << CACHE_ID_BITS) - 1);
+    c->opening = true;
+}
+
+static void close_log(struct hub *h, struct hub_channel *c)
+{
+    if (c->opening) end_opening(h, opening_of(h, c));
+    if (c->open_id != 0)
+        c->log.source->ops->close(c->log.source, hub_channel_name(c), open_id_of(h, c));
+}
+
+/* The peer's role has changed, and with it the node has closed all channels. */
+static void bind_channels_again(struct hub *h)
+{
+    for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
+         n = dun_map_next(&h->channels, n)) {
+        struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
+        struct hub_log log = hub_log_of(h, c->ns, hub_channel_name(c));
+        if (c->opening) end_opening(h, opening_of(h, c));
+        if (log.group != c->log.group && h->ops.listen != NULL) {
+            h->ops.listen(h->ops.ctx, log.group, true);
+            h->ops.listen(h->ops.ctx, c->log.group, false);
+        }
+        c->log = log;
+        c->open_id = 0;
+        open_log(h, c);
+        wake_cursors(c);
+    }
+}
+
+void hub_set_turn(struct hub *h, uint64_t turn)
+{
+    h->sources.cache.turn = h->sources.feed_cache.turn = turn;
+    bind_channels_again(h);
+}
+
+void hub_read_feeds(struct hub *h)
+{
+    h->sources.relays_feeds = false;
+    bind_channels_again(h);
+}
+
+/* ---- life ---- */
+
 struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
                                 const struct hub_namespace *ns)
 {
@@ -69,7 +190,7 @@ struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
     memcpy(c->name, channel.data, channel.len);
     dun_map_insert(&h->channels, &c->node, hash);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
-    edge_open(h, c);
+    open_log(h, c);
     if (h->hooks.channel_opened != NULL) h->hooks.channel_opened(h, c);
     return c;
 }
@@ -93,7 +214,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     DUN_ASSERT(c->sub_count == 0);
     dun_map_remove(&h->channels, &c->node);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, false);
-    edge_close(h, c);
+    close_log(h, c);
     if (h->hooks.channel_closed != NULL) h->hooks.channel_closed(h, c);
     coalesce_forget(&h->coalesce, c);
     drop_last(h, c);

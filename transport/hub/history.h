@@ -12,7 +12,7 @@ struct history_query {
     uint64_t since_seq;           /* forward: after this message; reverse: before it */
     struct dun_slice since_epoch; /* empty = not checked */
     uint32_t bytes_max;           /* of the reply; 0: DUN_CLIENT_REPLY_MAX */
-    uint64_t barrier_min;         /* barrier_next() when the request came; 0: it comes now */
+    uint64_t barrier_min;         /* hub_log_next_sync() when the request came; 0: it comes now */
 };
 
 struct history {

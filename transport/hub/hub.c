@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "transport/hub/backfill.h"
 #include "transport/hub/broadcast.h"
-#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
@@ -37,7 +36,7 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .worker = worker,
                       .client_max = UINT32_MAX};
     h->inline_left = PUMP_BUDGET;
-    h->edge.relays_feeds = ops->feeds != NULL && ops->feeds->begin_reading != NULL;
+    hub_log_init(h, ops->feeds);
     bus_listen(h, BUS_RELAY, relay_heard);
     dun_prng_seed(&h->prng, prng_seed);
     for (size_t i = 0; i < sizeof h->hash_key; i += sizeof(uint64_t)) {
@@ -53,8 +52,9 @@ void hub_deinit(struct hub *h)
     broadcast_stop(h, DUN_E_UNREADY);
     dun_map_deinit(&h->channels);
     dun_map_deinit(&h->relays);
-    dun_map_deinit(&h->backfills.asked);
-    edge_deinit(h);
+    wait_forget(h, NULL);
+    dun_map_deinit(&h->requests);
+    dun_map_deinit(&h->lookups);
     large_trim(&h->large);
     dun_free(h->pending);
     dun_buf_deinit(&h->replies);
@@ -72,14 +72,9 @@ void hub_set_options(struct hub *h, const struct hub_options *options)
          n = dun_map_next(&h->channels, n)) {
         struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
         c->ns = options->namespaces + (c->ns - old);
-        if (!c->log.fed) c->history = hub_namespace_has_history(c->ns);
+        if (!c->log.source->standalone) c->history = hub_namespace_has_history(c->ns);
     }
     h->options = options;
-}
-
-void hub_time(struct hub *h, uint64_t now_ms, uint64_t wall_ms)
-{
-    hub_time_us(h, now_ms * 1000, wall_ms);
 }
 
 void hub_time_us(struct hub *h, uint64_t now_us, uint64_t wall_ms)
@@ -93,18 +88,41 @@ void hub_time_us(struct hub *h, uint64_t now_us, uint64_t wall_ms)
 void hub_tick(struct hub *h)
 {
     if (h->hooks.tick != NULL) h->hooks.tick(h);
-    barrier_tick(h);
-    edge_tick(h);
+    feed_source_tick(&h->sources.feed, h->now_ms);
+    (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
+    wait_tick(h);
     for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
         hub_lag(b->sub->owner);
     session_tick(h);
     large_trim(&h->large);
 }
 
+/* Returns true if some barrier has to wait for its delay. */
+static bool send_barriers(struct hub *h)
+{
+    struct replicated_source *r = &h->sources.replicated;
+    bool delayed = false;
+    /* Without a majority, barriers wait until the peer is ready again. But a peer that serves only its
+     * feeds refuses them at once if it sheds, so that the clients can go elsewhere. */
+    if (h->waiting == 0 || (h->stale && !(h->feeds_only && h->sheds))) return false;
+    for (uint32_t g = 0; g < r->group_count; g++) {
+        if (replicated_begin(r, g, h->now_ms)) {
+            dun_err e = h->serving ? pending_barrier(h, g) : DUN_E_UNREADY;
+            if (e != DUN_OK) replicated_done(r, g, e);
+        }
+        delayed |= replicated_is_delayed(r, g);
+    }
+    return delayed;
+}
+
 bool hub_barriers(struct hub *h)
 {
     bool feature_waits = h->hooks.flush != NULL && h->hooks.flush(h);
-    return barrier_begin(h) || feature_waits;
+    bool polls = feed_source_poll(&h->sources.feed, h->now_ms);
+    bool more = wait_complete_synced(h);
+    bool delayed = send_barriers(h);
+    wait_complete_all(&h->sources.host.unsynced, false, NULL);
+    return feature_waits || polls || more || delayed;
 }
 
 void hub_pace(struct hub *h)
@@ -122,7 +140,13 @@ void hub_pace(struct hub *h)
 
 void hub_replied(struct hub *h, const struct node_reply *r)
 {
-    if (!edge_replied(h, r)) pending_replied(h, r);
+    struct log_page opened = {.cookie = cache_open_id(r->cookie),
+                              .err = r->err,
+                              .position = {.epoch = r->epoch, .seq = r->seq}};
+    if (cache_is_open_reply(r->cookie))
+        hub_completed(h, &opened);
+    else
+        pending_replied(h, r);
 }
 
 void hub_fail_pending(struct hub *h, dun_err e)
@@ -175,7 +199,7 @@ static size_t bytes_of(const struct store_msg *m)
 /* Not a hole, nor a message that is in no log. */
 static bool moves_cursor(const struct store_msg *m)
 {
-    return m->seq != 0 && !hub_log_is_hole(m);
+    return m->seq != 0 && !log_is_hole(m);
 }
 
 /* How many of @msgs form a run, see sub_offer_run(); 1: the first stands alone. */
@@ -222,14 +246,16 @@ void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
         i += deliver(h, msgs + i, count - i);
 }
 
-static void compare_all(struct hub *h, struct hub_channel *c)
+/* Lets the cursors of @c catch up unless they are at the end of the log. With @offered_all, they have
+ * been offered every message that this peer has read, so only those before that part have to. */
+static void compare_cursors(struct hub *h, struct hub_channel *c, bool offered_all)
 {
-    h->ops.log_lock(h->ops.ctx, c->log.group);
-    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), NULL);
-    h->ops.log_unlock(h->ops.ctx, c->log.group);
+    struct log_query q = hub_log_query(&c->log, hub_channel_name(c));
+    struct log_span span;
+    (void)hub_log_locate(h, &c->log, &q, &span);
     DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
-        if (sub->extra->parked != NULL || (sub->epoch == pos.epoch && sub->seq == pos.seq))
-            continue;
+        bool level = offered_all ? sub->seq >= span.read_from : sub->seq == span.pos.seq;
+        if (sub->extra->parked != NULL || (sub->epoch == span.pos.epoch && level)) continue;
         sub->behind = true;
         hub_lag(sub->owner);
     }
@@ -240,21 +266,7 @@ void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX])
     for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
          n = dun_map_next(&h->channels, n)) {
         struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
-        if (groups[c->log.group]) compare_all(h, c);
-    }
-}
-
-static void compare_with_source(struct hub *h, struct hub_channel *c)
-{
-    struct feed_state at;
-    h->ops.log_lock(h->ops.ctx, c->log.group);
-    struct store_position pos = hub_log_position(h, &c->log, hub_channel_name(c), &at);
-    h->ops.log_unlock(h->ops.ctx, c->log.group);
-    DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
-        if (sub->extra->parked != NULL || (sub->epoch == pos.epoch && sub->seq >= at.from))
-            continue;
-        sub->behind = true;
-        hub_lag(sub->owner);
+        if (groups[c->log.group]) compare_cursors(h, c, false);
     }
 }
 
@@ -263,7 +275,7 @@ void hub_feeds_changed(struct hub *h)
     for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
          n = dun_map_next(&h->channels, n)) {
         struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
-        if (c->log.fed) compare_with_source(h, c);
+        if (c->log.source->standalone) compare_cursors(h, c, true);
     }
 }
 
@@ -331,12 +343,6 @@ bool hub_dismiss(struct hub *h, uint32_t max)
     return false;
 }
 
-void hub_serving(struct hub *h, bool serving)
-{
-    h->serving = serving;
-    if (!serving) hub_dismiss(h, UINT32_MAX);
-}
-
 bool hub_drain(struct hub *h, uint32_t max)
 {
     bool left = false;
@@ -359,6 +365,6 @@ void hub_check(const struct hub *h)
     hub_channel_check(h);
     session_check(h);
     pending_check(h);
-    barrier_check(h);
+    wait_check(h);
     if (h->hooks.check != NULL) h->hooks.check(h);
 }

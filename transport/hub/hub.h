@@ -8,10 +8,10 @@
  * (3) A message is encoded once per worker and encoding, when first needed.
  * (4) A channel is in the table while it has a subscriber.
  * (5) Nothing in the hub points to a session after its session_deinit().
- * hub_check() asserts (4), and the invariants of session.c, pending.c and barrier.c.
+ * hub_check() asserts (4), and the invariants of session.c, pending.c and wait.c.
  *
  * Threads: a hub and its sessions belong to one thread. It reads the store under ops.log_lock.
- * Time: the caller sets it with hub_time() before it hands in an event. */
+ * Time: the caller sets it with hub_time_us() before it hands in an event. */
 #ifndef DUN_TRANSPORT_HUB_HUB_H
 #define DUN_TRANSPORT_HUB_HUB_H
 
@@ -24,7 +24,6 @@
 #include "base/rate.h"
 #include "transport/codec/filter.h"
 #include "transport/hub/backend.h"
-#include "transport/hub/barrier.h"
 #include "transport/hub/bus.h"
 #include "transport/hub/coalesce.h"
 #include "transport/hub/counters.h"
@@ -34,6 +33,8 @@
 #include "transport/hub/pace.h"
 #include "transport/hub/protocol.h"
 #include "transport/hub/status.h"
+#include "transport/source/cache.h"
+#include "transport/source/feed.h"
 
 enum {
     HUB_WHEEL_SLOTS = 64,        /* seconds; longer than any usual deadline */
@@ -83,7 +84,7 @@ struct hub_ops {
      * Errors: DUN_E_FULL too many connections; DUN_E_OVERLOADED too many new ones a second. */
     dun_err (*user_take)(void *ctx, struct dun_slice user, void **share);
     void (*user_give)(void *ctx, void *share);
-    /* For an edge's node; see edge.h. hub_replied() and hub_paged() give the answers. Only a READ
+    /* For an edge's node; see source/cache.h. hub_replied() and hub_completed() give the answers. Only a READ
      * may be refused. */
     dun_err (*edge)(void *ctx, const struct edge_request *r);
     const struct hub_feeds *feeds; /* NULL: there are none */
@@ -96,38 +97,31 @@ struct hub_ops {
 
 /* Where the log of a channel is; see log.h. */
 struct hub_log {
-    const struct store *store;
-    uint32_t group; /* no other store has a group with this number */
-    bool fed;       /* its messages come from a source; see feed.h */
-    bool relayed;   /* likewise, but this edge takes them from its voter, as it does all others */
+    struct log_source *source;
+    uint32_t group; /* whose lock guards the log */
+};
+
+struct hub_sources {
+    struct log_host host;
+    struct replicated_source replicated;
+    struct feed_source feed;
+    struct cache_source cache;      /* takes the place of `replicated` while the peer is an edge */
+    struct cache_source feed_cache; /* takes the place of `feed` while relays_feeds is set */
+    bool relays_feeds;              /* this edge gets the feeds' channels from its voter */
 };
 
 /* See backfill.h. */
 struct hub_backfills {
-    struct dun_map asked;    /* those that wait for hub_refilled(), by the id of their request */
     struct dun_list holders; /* those that hold messages, the one filled longest ago first */
-    struct dun_list paging;  /* those that wait for hub_paged(), the oldest first */
     struct dun_list retries; /* those that ask again at the next tick */
     size_t bytes, count;
-    uint64_t last_id;
-};
-
-/* See edge.h. */
-struct hub_edge {
-    uint64_t turn;                        /* as edge_status.turn */
-    bool relays_feeds;                    /* this peer does not read the sources itself */
-    struct dun_list requests;             /* without a reply yet, */
-    struct dun_map opens, reads, lookups; /* and the indexes of these */
-    uint64_t last_open_id;
-    const struct log_page *page;     /* while its readers are answered */
-    const struct node_reply *opened; /* likewise; see edge_await_open() */
-    size_t held_bytes;               /* of publishes that wait in quota.c */
 };
 
 struct hub_options;
 struct session;
 struct sub;
 struct pending;
+struct waiter;
 
 struct hub {
     const struct hub_options *options;
@@ -178,14 +172,15 @@ struct hub {
     struct dun_map relays;          /* see relay.h */
     struct dun_rate_window relayed; /* bytes of long commands handed on, each second */
 
-    struct barrier barriers[DUN_GROUPS_MAX];
-    uint64_t barrier_last;       /* the number of the last one that was sent */
-    struct dun_rate prompt_rate; /* see barrier_wait_to_read() */
-    struct dun_list proven;      /* questions whose barrier was applied, yet to be answered */
-    uint32_t waiting;            /* these, and those that wait for a read barrier */
+    struct hub_sources sources;
+    struct dun_list waiters; /* see wait.h */
+    struct dun_map requests; /* the waiters for a page, by its cookie */
+    uint64_t last_request;   /* the number in the last such cookie */
+    uint32_t waiting;        /* the number of waiters that have a session */
+    struct dun_map lookups;  /* channels for which publishes wait in quota.c */
+    size_t lookup_bytes;     /* the size of those publishes */
 
     struct hub_backfills backfills;
-    struct hub_edge edge;
     struct large large;
 
     size_t held_bytes;      /* room that half-read input takes */
@@ -214,9 +209,7 @@ void hub_deinit(struct hub *h);
 void hub_set_options(struct hub *h, const struct hub_options *options);
 /* Asserts the invariants of this folder. Call it between two events only. */
 void hub_check(const struct hub *h);
-/* @now_ms monotonic, @wall_ms since 1970. */
-void hub_time(struct hub *h, uint64_t now_ms, uint64_t wall_ms);
-/* The same, finely enough to measure latencies. */
+/* @now_us is monotonic, and @wall_ms counts from 1970. */
 void hub_time_us(struct hub *h, uint64_t now_us, uint64_t wall_ms);
 
 /* ---- events of the peer ---- */
@@ -231,12 +224,8 @@ void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX]);
 void hub_feeds_changed(struct hub *h);
 /* The answer to a request that ops.submit or ops.forget_voter took. */
 void hub_replied(struct hub *h, const struct node_reply *r);
-/* The answer to hub_feeds.refill: all messages up to @reached, borrowed and in order. Errors:
- * DUN_E_GONE the source has deleted those up to @reached; any other: it cannot be read now. */
-void hub_refilled(struct hub *h, uint64_t id, dun_err e, uint64_t reached,
-                  struct store_msg *const *msgs, uint32_t count);
-/* The answer to an EDGE_READ. Borrowed. */
-void hub_paged(struct hub *h, const struct log_page *page);
+/* A source's upstream has responded to a fetch. @page is borrowed. */
+void hub_completed(struct hub *h, const struct log_page *page);
 /* edge_status.turn has changed. Unless it is 0, opens all channels; their clients go on. */
 void hub_set_turn(struct hub *h, uint64_t turn);
 /* The peer has begun to read the sources itself; see hub_feeds.begin_reading. */
@@ -245,8 +234,6 @@ void hub_read_feeds(struct hub *h);
 void hub_fail_pending(struct hub *h, dun_err e);
 /* From another peer's cast. */
 void hub_heard(struct hub *h, const char *from_name, struct dun_slice bytes);
-/* Is this peer ready? If not, every client is sent to another one. */
-void hub_serving(struct hub *h, bool serving);
 /* Sends up to @max clients to other peers, because this one is not ready, or starved. Those that it
  * can still serve in full stay. false: none is left to send. */
 bool hub_dismiss(struct hub *h, uint32_t max);
@@ -279,8 +266,6 @@ uint64_t hub_hash(const struct hub *h, struct dun_slice bytes);
 /* The configured namespace of @channel; NULL: there is none, or its source has no such channel. */
 const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel);
 
-enum { HUB_OPEN_ID_BITS = 39 };
-
 struct hub_channel {
     struct dun_map_node node;
     struct dun_list subs;
@@ -288,10 +273,11 @@ struct hub_channel {
     struct hub_log log;
     uint32_t sub_count;
     uint32_t name_len;
-    bool history;                        /* it keeps one; a reload may change that */
-    bool opening;                        /* an edge's OPEN has no reply yet; see edge.h */
-    uint64_t open_id : HUB_OPEN_ID_BITS; /* of that OPEN; 0: there was none */
-    struct store_msg *last;              /* delivered last, where messages may be told as changes */
+    bool history; /* it keeps one; a reload may change that */
+    bool opening; /* its source has not finished opening it */
+    uint64_t open_id
+        : CACHE_ID_BITS;    /* the id of that open, without the worker; 0 if there was none */
+    struct store_msg *last; /* delivered last, where messages may be told as changes */
     char name[];
 };
 
@@ -306,6 +292,10 @@ struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel);
 struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
                                 const struct hub_namespace *ns);
 void hub_release(struct hub *h, struct hub_channel *c); /* if unused */
+/* Waits until @c, which is opening, is open. If w->done() gets a page, all messages after its position
+ * are yet to be delivered. Errors: as wait_in_queue(). */
+dun_err hub_channel_await(struct session *s, const struct hub_channel *c,
+                          struct waiter *w) DUN_MUST_USE;
 /* Keeps @m as the base for the next delta. If there is no room, the next message is sent whole. */
 void hub_channel_keep_last(struct hub *h, struct hub_channel *c, const struct store_msg *m);
 void hub_channel_check(const struct hub *h);

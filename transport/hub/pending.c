@@ -19,6 +19,7 @@
 #include "store/internal_channels.h"
 #include "transport/hub/options.h"
 #include "transport/hub/quota.h"
+#include "transport/hub/wait.h"
 
 enum kind { PUBLISH, BARRIER, REMOVE, FORGET };
 
@@ -215,7 +216,10 @@ static void answer(struct hub *h, uint32_t index, const struct node_reply *reply
     if (p.s != NULL) unlink_slot(h, &h->pending[index]);
     free_slot(h, index);
     if (p.s != NULL) pace_answered(p.s);
-    if (p.kind == BARRIER) barrier_replied(h, p.group, r.err);
+    if (p.kind == BARRIER) {
+        replicated_done(&h->sources.replicated, p.group, r.err);
+        (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
+    }
     if (p.kind == PUBLISH) count_publish(h, &p, &r);
     if (!has_history(h, &p)) r.seq = 0;
     if (p.s != NULL && p.s->phase == SESSION_OPEN) p.s->proto->replied(p.s, p.tag, &r);

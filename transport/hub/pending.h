@@ -11,7 +11,7 @@ dun_err pending_publish(struct session *s, uint32_t tag, const struct hub_publis
  * waits for the answer. */
 dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
                              const struct hub_publish *p, uint32_t bytes) DUN_MUST_USE;
-/* The answer goes to barrier_replied(). */
+/* The answer goes to replicated_done(). */
 dun_err pending_barrier(struct hub *h, uint32_t group) DUN_MUST_USE;
 /* Removes the history of a replicated channel at all peers. Its position stays. */
 dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel) DUN_MUST_USE;

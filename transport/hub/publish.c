@@ -18,9 +18,9 @@ static dun_err check_client_limits(struct session *s, const struct hub_publish *
 {
     if (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX) return DUN_E_OVERLOADED;
     if (!s->hub->serving && !s->hub->feeds_only) return DUN_E_UNREADY;
-    dun_err e = quota_check(s, p->ns, p->channel);
-    *unsure = e == DUN_E_STALE;
-    if (e == DUN_E_FULL) return e;
+    enum quota_verdict quota = quota_check(s, p->ns, p->channel);
+    *unsure = quota == QUOTA_HOLD;
+    if (quota == QUOTA_REFUSE) return DUN_E_FULL;
     return p->info.len > DUN_INFO_MAX ? DUN_E_TOO_BIG : DUN_OK;
 }
 

@@ -8,7 +8,7 @@
  * An edge may not know whether the channel exists. Then the publish waits for its voter's word. */
 #include "transport/hub/quota.h"
 
-#include "transport/hub/edge.h"
+#include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
 
@@ -34,17 +34,6 @@ static uint32_t begun_in(const struct hub *h, const struct hub_namespace *ns)
     return begun(h, (uint32_t)(v >> 32), (uint32_t)v);
 }
 
-/* Errors: as quota_check(). */
-static dun_err must_exist(const struct hub *h, struct dun_slice channel)
-{
-    uint32_t group = store_group_of(channel, h->options->group_count);
-    h->ops.log_lock(h->ops.ctx, group);
-    struct store_position pos = store_position(h->store, group, channel);
-    h->ops.log_unlock(h->ops.ctx, group);
-    if (edge_lacks(&pos)) return DUN_E_STALE;
-    return pos.seq != 0 ? DUN_OK : DUN_E_FULL;
-}
-
 static bool has_room(const struct session *s, const struct hub_namespace *ns)
 {
     const struct hub *h = s->hub;
@@ -56,30 +45,90 @@ static bool has_room(const struct session *s, const struct hub_namespace *ns)
     return mine < max && begun_in(h, ns) < ns_max;
 }
 
-dun_err quota_check(struct session *s, const struct hub_namespace *ns, struct dun_slice channel)
+/* A fetch of a channel's position, which all publishes to that channel share. */
+struct lookup {
+    struct waiter waiter;
+    struct dun_map_node node;  /* in hub.lookups, by the hash of the channel */
+    struct dun_list publishes; /* each is a struct held */
+};
+
+static bool has_hash(const struct dun_map_node *node, const void *hash)
+{
+    return node->hash == *(const uint64_t *)hash;
+}
+
+static struct lookup *find_lookup(const struct hub *h, struct dun_slice channel)
+{
+    if (h->lookups.count == 0) return NULL;
+    uint64_t hash = hub_hash(h, channel);
+    return DUN_ITEM(dun_map_find(&h->lookups, hash, has_hash, &hash), struct lookup, node);
+}
+
+enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns,
+                               struct dun_slice channel)
 {
     struct hub *h = s->hub;
-    if (edge_looks_up(h, channel)) return DUN_E_STALE; /* it must not pass an earlier publish */
-    dun_err e = has_room(s, ns) ? DUN_OK : must_exist(h, channel);
-    if (e == DUN_E_FULL) counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
+    if (find_lookup(h, channel) != NULL)
+        return QUOTA_HOLD; /* it must not pass an earlier publish */
+    if (has_room(s, ns)) return QUOTA_ALLOW;
+    struct hub_log log = hub_log_of(h, NULL, channel);
+    struct log_query q = hub_log_query(&log, channel);
+    struct log_span span;
+    if (hub_log_locate(h, &log, &q, &span) == LOG_RETRY) return QUOTA_HOLD;
+    if (span.pos.seq != 0) return QUOTA_ALLOW;
+    counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
+    return QUOTA_REFUSE;
+}
+
+static void end_lookup(struct waiter *w)
+{
+    dun_map_remove(&w->hub->lookups, &DUN_CONTAINER(w, struct lookup, waiter)->node);
+}
+
+static void on_lookup(struct waiter *w, bool ok, const struct log_page *page)
+{
+    end_lookup(w);
+    wait_complete_all(&DUN_CONTAINER(w, struct lookup, waiter)->publishes, ok, page);
+    dun_free(w);
+}
+
+/* Errors: as wait_for_page(). */
+static dun_err await_position(struct session *s, struct dun_slice channel, struct waiter *w)
+{
+    struct hub *h = s->hub;
+    struct lookup *l = find_lookup(h, channel);
+    if (l != NULL) return wait_in_queue(s, w, &l->publishes, 0);
+    struct hub_log log = hub_log_of(h, NULL, channel);
+    l = dun_malloc(sizeof *l);
+    *l = (struct lookup){.waiter = {.done = on_lookup, .forgotten = end_lookup}};
+    dun_err e = wait_in_queue(s, w, &l->publishes, 0);
+    if (e == DUN_OK)
+        e = hub_log_fetch(h, NULL, &l->waiter, &log, channel,
+                          &(struct log_range){.last = UINT64_MAX});
+    if (e == DUN_OK) {
+        dun_map_insert(&h->lookups, &l->node, hub_hash(h, channel));
+        return DUN_OK;
+    }
+    wait_leave(w);
+    dun_free(l);
     return e;
 }
 
 /* A publish that waits for the position of its channel. */
 struct held {
-    struct barrier_waiter waiter;
+    struct waiter waiter;
     struct hub_publish publish; /* its texts are in `bytes` */
     uint32_t tag;
     size_t size;
     uint8_t bytes[];
 };
 
-static void release_bytes(struct barrier_waiter *w)
+static void release_bytes(struct waiter *w)
 {
-    w->s->hub->edge.held_bytes -= DUN_CONTAINER(w, struct held, waiter)->size;
+    w->s->hub->lookup_bytes -= DUN_CONTAINER(w, struct held, waiter)->size;
 }
 
-static void on_position(struct barrier_waiter *w, bool came)
+static void on_position(struct waiter *w, bool came, const struct log_page *page)
 {
     struct held *held = DUN_CONTAINER(w, struct held, waiter);
     struct hub_publish *p = &held->publish;
@@ -89,7 +138,7 @@ static void on_position(struct barrier_waiter *w, bool came)
     if (s->phase == SESSION_OPEN) {
         struct node_reply r = {.err = came ? DUN_OK : DUN_E_OVERLOADED};
         p->ns = hub_ns(h, p->channel); /* a reload may have moved it */
-        if (came && edge_page(h)->position.seq == 0 && !has_room(s, p->ns)) {
+        if (came && page->position.seq == 0 && !has_room(s, p->ns)) {
             counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
             r.err = DUN_E_FULL;
         }
@@ -104,10 +153,10 @@ dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p)
     struct hub *h = s->hub;
     size_t size = sizeof(struct held) + p->channel.len + p->key.len + p->data.len + p->tags.len +
                   p->info.len + p->user.len;
-    if (h->edge.held_bytes + size > HELD_BYTES_MAX) return DUN_E_OVERLOADED;
+    if (h->lookup_bytes + size > HELD_BYTES_MAX) return DUN_E_OVERLOADED;
     struct held *held = dun_malloc(size);
     struct hub_publish *copy = &held->publish;
-    *held = (struct held){.waiter = {.answer = on_position, .forgotten = release_bytes},
+    *held = (struct held){.waiter = {.done = on_position, .forgotten = release_bytes},
                           .publish = *p,
                           .tag = tag,
                           .size = size};
@@ -119,9 +168,9 @@ dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p)
         texts[i]->data = at;
         at += texts[i]->len;
     }
-    dun_err e = edge_look_up(s, p->channel, &held->waiter);
+    dun_err e = await_position(s, p->channel, &held->waiter);
     if (e == DUN_OK)
-        h->edge.held_bytes += size;
+        h->lookup_bytes += size;
     else
         dun_free(held);
     return e;

@@ -4,10 +4,14 @@
 
 #include "transport/hub/session.h"
 
-/* May a client publish to @channel? Yes, if the channel exists or its quota allows a new one.
- * Errors: DUN_E_FULL no; DUN_E_STALE this edge cannot tell, so use quota_hold(). */
-dun_err quota_check(struct session *s, const struct hub_namespace *ns,
-                    struct dun_slice channel) DUN_MUST_USE;
+enum quota_verdict {
+    QUOTA_ALLOW, /* the channel exists, or the quota allows a new one */
+    QUOTA_REFUSE,
+    QUOTA_HOLD /* only an edge's voter knows whether the channel exists; use quota_hold() */
+};
+
+enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns,
+                               struct dun_slice channel);
 /* As pending_publish(), once an edge's voter has said that the channel exists. Else the protocol
  * gets the refusal as its answer. */
 dun_err quota_hold(struct session *s, uint32_t tag, const struct hub_publish *p) DUN_MUST_USE;

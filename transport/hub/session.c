@@ -1,4 +1,4 @@
-/* transport/hub/session.c: input, output and deadlines of one connection.
+/* transport/hub/session.c: input, deadlines and the end of one connection; session_out.c has its output.
  * (1) The chunks of `out` hold out_count blobs with out_bytes unsent bytes.
  * (2) A session is in exactly one slot of the wheel, the one of due_s.
  * (3) hub->held_bytes is the sum of in.cap, fragments.cap and backlog.cap.
@@ -12,64 +12,18 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/hub/broadcast.h"
-#include "transport/hub/edge.h"
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
 #include "transport/hub/quota.h"
 #include "transport/hub/sub.h"
+#include "transport/hub/wait.h"
 
 enum {
-    CHUNK_BLOBS = 14,
-    CHUNKS_FREE_MAX = 4096,
-    SHARED_MIN = 2 * DUN_PAYLOAD_DEFAULT,      /* bytes of a piece; see own_bytes() */
     HALF_PATIENCE_S = 2,                       /* see bound_half_read */
     HELD_LOW = HUB_HELD_MAX - HUB_HELD_MAX / 8 /* so that it is not done often */
 };
 
 const struct session_extra session_no_extra;
-
-struct session_chunk { /* a piece of the output queue */
-    struct dun_slist_node node;
-    uint16_t first, end;
-    uint32_t skip; /* bytes of at[first] that are written */
-    struct dun_blob *at[CHUNK_BLOBS];
-};
-
-static struct session_chunk *chunk_of(struct dun_slist_node *n)
-{
-    return DUN_ITEM(n, struct session_chunk, node);
-}
-
-static struct session_chunk *chunk_take(struct hub *h)
-{
-    struct session_chunk *c = chunk_of(dun_slist_pop(&h->chunks));
-    if (c != NULL) {
-        h->chunk_count--;
-    } else {
-        c = dun_malloc(sizeof *c);
-        c->node = (struct dun_slist_node){0};
-    }
-    c->first = c->end = 0;
-    c->skip = 0;
-    return c;
-}
-
-static void chunk_give(struct hub *h, struct session_chunk *c)
-{
-    if (h->chunk_count >= CHUNKS_FREE_MAX) {
-        dun_free(c);
-        return;
-    }
-    dun_slist_prepend(&h->chunks, &c->node);
-    h->chunk_count++;
-}
-
-void session_free_chunks(struct hub *h)
-{
-    while (!dun_slist_empty(&h->chunks))
-        dun_free(chunk_of(dun_slist_pop(&h->chunks)));
-    h->chunk_count = 0;
-}
 
 struct dun_buf *session_buffer_empty(struct dun_buf *b)
 {
@@ -106,19 +60,6 @@ static void cancel_backend(struct session *s)
     if (s->extra->asking != NULL) backend_cancel(&session_extra(s)->asking);
 }
 
-static void check_out(const struct session *s)
-{
-    uint32_t bytes = 0, count = 0;
-    DUN_SLIST_EACH (c, &s->out, const struct session_chunk, node) {
-        DUN_ASSERT(c->first < c->end && c->end <= CHUNK_BLOBS);
-        count += (uint32_t)(c->end - c->first);
-        for (uint16_t i = c->first; i < c->end; i++)
-            bytes += c->at[i]->len;
-        bytes -= c->skip;
-    }
-    DUN_ASSERT(s->out_count == count && s->out_bytes == bytes);
-}
-
 void session_check(const struct hub *h)
 {
     const struct dun_buf *const buffers[] = {&h->replies, &h->scratch, &h->body};
@@ -130,7 +71,7 @@ void session_check(const struct hub *h)
         DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel) {
             DUN_ASSERT(s->due_s % HUB_WHEEL_SLOTS == i);
             DUN_ASSERT(!s->held || s->phase != SESSION_FINISHING);
-            check_out(s);
+            session_out_check(s);
             sessions++;
             held += half_read(s);
             blocked += s->blocked;
@@ -139,108 +80,6 @@ void session_check(const struct hub *h)
     }
     DUN_ASSERT(sessions == h->session_count && blocked == h->blocked_count);
     DUN_ASSERT(held == h->held_bytes && unread == h->unread_bytes);
-    DUN_ASSERT(h->chunk_count <= CHUNKS_FREE_MAX);
-}
-
-void session_mark_dirty(struct session *s)
-{
-    if (!dun_slist_linked(&s->in_dirty)) dun_slist_prepend(&s->hub->dirty, &s->in_dirty);
-}
-
-void hub_lag(struct session *s)
-{
-    if (dun_slist_linked(&s->in_lagging) || s->blocked || s->quiet || s->phase != SESSION_OPEN)
-        return;
-    dun_slist_append(&s->hub->lagging, &s->in_lagging);
-}
-
-void hub_unlag(struct session *s)
-{
-    if (dun_slist_linked(&s->in_lagging)) dun_slist_remove(&s->hub->lagging, &s->in_lagging);
-}
-
-void session_out_add(struct session *s, struct dun_blob *blob)
-{
-    if (s->phase != SESSION_OPEN || blob->len == 0) {
-        dun_blob_unref(blob);
-        return;
-    }
-    struct session_chunk *c = chunk_of(dun_slist_last(&s->out));
-    if (c == NULL || c->end == CHUNK_BLOBS) {
-        c = chunk_take(s->hub);
-        dun_slist_append(&s->out, &c->node);
-    }
-    c->at[c->end++] = blob;
-    s->out_bytes += blob->len;
-    s->out_count++;
-    if (s->blocked) s->hub->unread_bytes += blob->len;
-    if (!s->hub->coalesce.holding) session_mark_dirty(s);
-}
-
-/* A fan-out counts each blob up and down once for every subscriber. No other thread has an output
- * blob, so that needs no atomic instruction, which would wait for all earlier stores. */
-void session_out_share(struct session *s, struct dun_blob *blob)
-{
-    unsigned refs = atomic_load_explicit(&blob->refs, memory_order_relaxed);
-    atomic_store_explicit(&blob->refs, refs + 1, memory_order_relaxed);
-    session_out_add(s, blob);
-}
-
-static void unref_output(struct dun_blob *blob)
-{
-    unsigned refs = atomic_load_explicit(&blob->refs, memory_order_relaxed);
-    if (refs > 1) {
-        atomic_store_explicit(&blob->refs, refs - 1, memory_order_relaxed);
-    } else {
-        dun_blob_unref(blob);
-    }
-}
-
-void session_out_copy(struct session *s, struct dun_slice bytes)
-{
-    if (bytes.len > 0) session_out_add(s, dun_blob_copy(bytes.data, bytes.len));
-}
-
-void session_out_move(struct session *s, struct dun_buf *b)
-{
-    session_out_copy(s, dun_buf_view(b));
-    dun_buf_deinit(b);
-}
-
-uint32_t session_out_peek(const struct session *s, struct dun_slice *iov, uint32_t max)
-{
-    uint32_t n = 0;
-    DUN_SLIST_EACH (c, &s->out, const struct session_chunk, node) {
-        size_t skip = c->skip;
-        for (uint16_t i = c->first; i < c->end; i++) {
-            if (n == max) return n;
-            iov[n++] = dun_slice(c->at[i]->data + skip, c->at[i]->len - skip);
-            skip = 0;
-        }
-    }
-    return n;
-}
-
-void session_out_consume(struct session *s, size_t bytes)
-{
-    DUN_ASSERT(bytes <= s->out_bytes);
-    s->out_bytes -= (uint32_t)bytes;
-    if (s->blocked) s->hub->unread_bytes -= bytes;
-    while (bytes > 0) {
-        struct session_chunk *c = chunk_of(dun_slist_first(&s->out));
-        struct dun_blob *b = c->at[c->first];
-        size_t left = b->len - c->skip;
-        if (bytes < left) {
-            c->skip += (uint32_t)bytes;
-            return;
-        }
-        bytes -= left;
-        c->skip = 0;
-        s->out_count--;
-        unref_output(b);
-        if (++c->first < c->end) continue;
-        chunk_give(s->hub, chunk_of(dun_slist_pop(&s->out)));
-    }
 }
 
 /* ---- what clients leave unread ---- */
@@ -260,26 +99,13 @@ static void block(struct session *s, bool blocked)
     }
 }
 
-/* The unsent bytes of @s, with only its share of each large message. */
-static uint64_t own_bytes(const struct session *s)
-{
-    uint64_t bytes = s->out_bytes;
-    DUN_SLIST_EACH (c, &s->out, const struct session_chunk, node) {
-        for (uint16_t i = c->first; i < c->end; i++) {
-            uint32_t len = c->at[i]->len - (i == c->first ? c->skip : 0);
-            if (c->at[i]->len > SHARED_MIN) bytes -= len - len / atomic_load(&c->at[i]->refs);
-        }
-    }
-    return bytes;
-}
-
 static uint64_t shed_above(struct hub *h, uint64_t bytes, uint64_t excess)
 {
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS; i++) {
         DUN_LIST_EACH (s, &h->wheel[i], struct session, in_wheel) {
             if (excess == 0) return 0;
             if (!s->blocked || s->phase != SESSION_OPEN) continue;
-            uint64_t own = own_bytes(s);
+            uint64_t own = session_own_bytes(s);
             if (own < bytes) continue;
             session_abort(s); /* a close frame would wait behind what it does not read */
             counter_add(&h->counters, COUNTER_SHED, 1);
@@ -296,7 +122,7 @@ static void shed(struct hub *h)
     uint64_t unread = h->unread_bytes;
     for (uint32_t i = 0; i < HUB_WHEEL_SLOTS && unread > HUB_UNREAD_MAX; i++)
         DUN_LIST_EACH (s, &h->wheel[i], const struct session, in_wheel)
-            if (s->blocked) unread -= s->out_bytes - own_bytes(s);
+            if (s->blocked) unread -= s->out_bytes - session_own_bytes(s);
     if (unread <= HUB_UNREAD_MAX) return;
     uint64_t excess = unread - HUB_UNREAD_MAX;
     uint64_t average = unread / h->blocked_count;
@@ -473,8 +299,7 @@ void session_deinit(struct session *s)
            NULL) /* before the protocol's state: it identifies the client that leaves */
         sub_destroy(sub_first(s));
     leave_protocol(s);
-    barrier_forget(s);
-    edge_forget(s);
+    wait_forget(h, s);
     hub_unlag(s);
     pace_release(s);
     dun_list_remove(&s->in_wheel);
@@ -507,11 +332,6 @@ void session_abort(struct session *s)
     if (s->phase == SESSION_ABORTED) return;
     s->phase = SESSION_ABORTED;
     session_mark_dirty(s);
-}
-
-void session_close(struct session *s, enum hub_close why)
-{
-    if (s->phase == SESSION_OPEN) s->proto->close(s, why);
 }
 
 bool session_busy(const struct session *s)

@@ -155,7 +155,10 @@ bool session_owes(const struct session *s);
 /* Is it waiting for an answer from the cluster? */
 bool session_busy(const struct session *s);
 /* Ends it as its protocol does: with a close frame, a last event, ... */
-void session_close(struct session *s, enum hub_close why);
+static inline void session_close(struct session *s, enum hub_close why)
+{
+    if (s->phase == SESSION_OPEN) s->proto->close(s, why);
+}
 
 /* Unsent output: up to @max pieces, valid until the next call on @s. */
 uint32_t session_out_peek(const struct session *s, struct dun_slice *iov, uint32_t max);
@@ -232,5 +235,11 @@ void session_mark_dirty(struct session *s);
 void session_tick(struct hub *h); /* deadlines of all sessions */
 void session_check(const struct hub *h);
 void session_free_chunks(struct hub *h);
+
+/* ---- for session.c ---- */
+
+/* The unsent bytes of @s, with only its share of each large message. */
+uint64_t session_own_bytes(const struct session *s);
+void session_out_check(const struct session *s);
 
 #endif

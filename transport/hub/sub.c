@@ -4,7 +4,7 @@
  * (1) seq is the last message that was added to the client's output, in epoch.
  * (2) The cursor is placed (resume.c) after the subscription is registered, by this peer's own
  *     log, so a message that is committed meanwhile is either before the cursor or offered. A
- *     position that the log cannot place waits for a read barrier (barrier.c).
+ *     position that the log cannot place waits for a read barrier (wait.h).
  * (3) A channel without history has no log. Its messages wait in the output, up to
  *     session_out_room(); then the client is too slow (HUB_CLOSE_SLOW). */
 #include "transport/hub/sub.h"
@@ -14,10 +14,8 @@
 #include "store/feed_rules.h"
 #include "transport/codec/filter.h"
 #include "transport/hub/backfill.h"
-#include "transport/hub/edge.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
-#include "transport/hub/resume.h"
 
 enum {
     FILTER_UNIT = 128,        /* bytes of filter and tags that cost as much as encoding a message */
@@ -33,11 +31,28 @@ struct sub_extra *sub_extra(struct sub *sub)
     return sub->own_extra;
 }
 
-void sub_trim(struct sub *sub)
+static void sub_trim(struct sub *sub)
 {
     if (sub->extra == &no_extra || memcmp(sub->extra, &no_extra, sizeof no_extra) != 0) return;
     dun_free(sub->own_extra);
     sub->extra = &no_extra;
+}
+
+void sub_unpark(struct sub *sub)
+{
+    if (sub->extra->parked == NULL) return;
+    wait_leave(sub->extra->parked);
+    dun_free(sub->extra->parked);
+    sub_extra(sub)->parked = NULL;
+    sub_trim(sub);
+}
+
+void sub_end_backfill(struct sub *sub)
+{
+    if (sub->extra->backfill == NULL) return;
+    backfill_destroy(sub->owner->hub, sub->extra->backfill);
+    sub_extra(sub)->backfill = NULL;
+    sub_trim(sub);
 }
 
 void sub_set_delivery(struct sub *sub, struct dun_slice filter, const struct hub_encoding *encoding)
@@ -68,11 +83,17 @@ struct sub *sub_find(const struct session *s, struct dun_slice channel)
     return NULL;
 }
 
-bool sub_any_in(const struct session *s, bool fed)
+bool sub_any_in(const struct session *s, bool standalone)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->channel->log.fed == fed) return true;
+        if (sub->channel->log.source->standalone == standalone) return true;
     return false;
+}
+
+bool sub_is_beside_feeds(const struct sub *sub)
+{
+    const struct session *s = sub->owner;
+    return s->hub->feeds_only && !sub->channel->log.source->standalone && sub_any_in(s, true);
 }
 
 bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed)
@@ -238,16 +259,6 @@ static void send_live(struct sub *sub, const struct store_msg *m, struct hub_enc
     if (!send(sub, m, m->epoch, by, hub_encoded(encoded, by, sub->numbered))) unsuited(sub->owner);
 }
 
-bool sub_needs_only_newest(const struct sub *sub)
-{
-    return sub->channel->ns->force_recovery_mode != 0 && sub->extra->filter == NULL;
-}
-
-bool sub_missed_move(const struct sub *sub, uint64_t seq, const struct store_position *pos)
-{
-    return seq < pos->moved_seq && !sub_needs_only_newest(sub);
-}
-
 static bool tracked(const struct sub *sub)
 {
     return sub_gets_gaps(sub) || sub->numbered;
@@ -354,7 +365,7 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
     if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
     if (sub->behind || (m->epoch == sub->epoch && m->seq <= sub->seq)) return;
     if (!tracked(sub)) {
-        if (hub_log_is_hole(m) || s->quiet) return;
+        if (log_is_hole(m) || s->quiet) return;
         if (s->blocked && s->out_bytes > room_without_history(s)) {
             too_slow(s);
         } else {
@@ -364,7 +375,7 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
     }
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
     bool adjoins = m->prev_seq <= sub->seq || m->prev_guessed;
-    bool next = m->epoch == sub->epoch && adjoins && !hub_log_is_hole(m);
+    bool next = m->epoch == sub->epoch && adjoins && !log_is_hole(m);
     uint32_t max =
         sub->channel->history ? session_out_room(s, OUT_SOFT_MAX) : room_without_history(s);
     bool room = !s->quiet && s->out_bytes < max && (!s->blocked || !sub->channel->history);
@@ -373,10 +384,19 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
         return;
     }
     /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
-    if (hub_log_is_sparse(&sub->channel->log) && m->epoch == sub->epoch && adjoins)
+    if (sub->channel->log.source->sparse && m->epoch == sub->epoch && adjoins)
         skip_to(sub, m->seq - 1);
     sub->behind = true;
     hub_lag(s);
+}
+
+static struct log_query query_of(const struct sub *sub)
+{
+    struct log_query q = hub_log_query(&sub->channel->log, hub_channel_name(sub->channel));
+    q.has_position = true;
+    q.epoch = sub->epoch;
+    q.seq = sub->seq;
+    return q;
 }
 
 bool sub_advance_idle(struct session *s)
@@ -385,16 +405,14 @@ bool sub_advance_idle(struct session *s)
     bool any = false;
     for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
         const struct hub_channel *c = sub->channel;
-        struct dun_slice name = hub_channel_name(c);
-        if (!c->log.fed || !sub->numbered || !sub->started) continue;
+        if (!c->log.source->standalone || !sub->numbered || !sub->started) continue;
         any = true;
         if (sub->behind) continue;
-        h->ops.log_lock(h->ops.ctx, c->log.group);
-        struct store_position pos = hub_log_position_in(h, &c->log, name, sub->epoch, NULL);
-        bool idle =
-            hub_log_is_idle(&c->log, name, sub->seq, &pos) || DUN_MUTATE(MUTATION_IDLE_SKIPS);
-        h->ops.log_unlock(h->ops.ctx, c->log.group);
-        if (idle && pos.epoch == sub->epoch && pos.seq > sub->seq) skip_to(sub, pos.seq);
+        struct log_query q = query_of(sub);
+        struct log_span span;
+        if (hub_log_locate(h, &c->log, &q, &span) != LOG_HELD) continue;
+        uint64_t next = DUN_MUTATE(MUTATION_IDLE_SKIPS) ? span.pos.seq : span.next;
+        if (next > sub->seq) skip_to(sub, next);
     }
     return any;
 }
@@ -406,26 +424,18 @@ static void tell_lost(struct sub *sub, const struct sub_gap *gap)
     s->proto->lost(s, sub, gap);
 }
 
-/* The message after the cursor cannot be had. In another epoch, the cursor goes on at @end. */
-static void lose(struct sub *sub, const struct store_position *pos, uint64_t end)
+/* The message after the cursor cannot be had. */
+static void lose(struct sub *sub, struct sub_gap gap)
 {
-    struct session *s = sub->owner;
     sub_end_backfill(sub);
-    bool moved = pos->epoch != sub->epoch || sub_missed_move(sub, sub->seq, pos);
-    if (!sub_gets_gaps(sub)) {
-        if (!moved) {
-            too_slow(s);
-            return;
-        }
-        sub->epoch = pos->epoch; /* nothing was promised across epochs */
-        skip_to(sub, end);
+    if (sub_gets_gaps(sub)) {
+        tell_lost(sub, &gap);
+    } else if (gap.reason == HUB_GAP_EPOCH_CHANGED) { /* nothing was promised across epochs */
+        sub_skip_gap(sub, &gap);
         sub->behind = false;
-        return;
+    } else {
+        too_slow(sub->owner);
     }
-    struct sub_gap gap = {pos->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, sub->seq + 1,
-                          pos->first_seq - 1, pos->epoch};
-    if (moved) gap = (struct sub_gap){HUB_GAP_EPOCH_CHANGED, 1, end, pos->epoch};
-    tell_lost(sub, &gap);
 }
 
 /* The cursor is before a message without data. */
@@ -466,8 +476,8 @@ static uint32_t catch_up_by(struct sub *sub, const struct store_msg *m, uint64_t
 /* In cache mode, a later message makes up for this one. */
 static bool is_superseded(const struct sub *sub, const struct backfill *b)
 {
-    return hub_log_is_sparse(&sub->channel->log) && sub_needs_only_newest(sub) &&
-           b->at + 1 < b->count && !hub_log_is_hole(b->msgs[b->at + 1]);
+    return sub->channel->log.source->sparse && sub_needs_only_newest(sub) && b->at + 1 < b->count &&
+           !log_is_hole(b->msgs[b->at + 1]);
 }
 
 /* Sends what the backfill holds. Returns the work done. This may end the subscription. */
@@ -478,7 +488,7 @@ static uint32_t send_backfill(struct sub *sub, uint32_t max)
     uint32_t spent = 1;
     while (b->at < b->count && spent <= max && s->out_bytes < session_out_room(s, OUT_SOFT_MAX)) {
         struct store_msg *m = b->msgs[b->at];
-        if (hub_log_is_hole(m)) {
+        if (log_is_hole(m)) {
             store_msg_ref(m);
             backfill_pop(s->hub, b);
             step_over(sub, m);
@@ -510,20 +520,17 @@ static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
     if (sub->extra->backfill == NULL) sub_extra(sub)->backfill = backfill_create(h, sub);
     struct backfill *b = sub->extra->backfill;
     if (backfill_covers(b, sub->seq)) return send_backfill(sub, max);
-    if (b->gone > sub->seq) {
-        struct store_position pos = {
-            .epoch = sub->epoch, .first_seq = b->gone + 1, .evicted = b->evicted};
-        lose(sub, &pos, 0);
-        return 1;
-    }
-    dun_err e = backfill_ask(h, b, sub->channel, sub->epoch, sub->seq);
-    (void)e; /* the next tick tries again */
+    if (b->gone > sub->seq)
+        lose(sub, (struct sub_gap){b->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, sub->seq + 1,
+                                   b->gone, sub->epoch});
+    else
+        (void)backfill_ask(h, b, sub->channel, sub->epoch, sub->seq); /* or at the next tick */
     return 1;
 }
 
 /* The channel's first message has come in another log than was guessed; nothing is lost. This may
  * end the subscription. */
-static void follow_stray(struct sub *sub, const struct store_position *pos)
+static void follow_move(struct sub *sub, const struct log_span *span)
 {
     struct session *s = sub->owner;
     sub_end_backfill(sub);
@@ -531,21 +538,8 @@ static void follow_stray(struct sub *sub, const struct store_position *pos)
         s->proto->restart(s, sub);
         return;
     }
-    sub->epoch = pos->epoch;
-    skip_to(sub, pos->stray_seq - 1);
-}
-
-/* In cache mode, a feed's cursor needs nothing from before a move, or before a message that the log
- * has. Under the lock. */
-static void skip_superseded(struct sub *sub, const struct store_position *pos)
-{
-    const struct hub_channel *c = sub->channel;
-    uint64_t seq = pos->moved_seq > 0 ? pos->moved_seq - 1 : 0, floor = pos->first_seq - 1;
-    if (!c->log.fed || pos->epoch != sub->epoch || !sub_needs_only_newest(sub)) return;
-    if (floor > seq && !hub_log_is_idle(&c->log, hub_channel_name(c), floor, pos)) seq = floor;
-    if (seq <= sub->seq) return;
-    sub_end_backfill(sub);
-    skip_to(sub, seq);
+    sub->epoch = span->pos.epoch;
+    skip_to(sub, span->next);
 }
 
 /* ---- catching up ---- */
@@ -556,7 +550,7 @@ static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
                             struct store_msg *const *msgs, uint32_t count)
 {
     struct session *s = sub->owner;
-    uint32_t hole = hub_log_first_hole(msgs, count), i = 0, more = 1, spent = 1;
+    uint32_t hole = log_count_while(msgs, count, false), i = 0, more = 1, spent = 1;
     if (count == 0 && sub->seq < pos->seq) skip_to(sub, pos->seq); /* a feed was read further */
     for (; i < hole && more > 0 && s->out_bytes < session_out_room(s, OUT_SOFT_MAX); i++) {
         more = catch_up_by(sub, msgs[i], pos->epoch);
@@ -576,35 +570,33 @@ static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
 uint32_t sub_catch_up(struct sub *sub, uint32_t max)
 {
     struct hub *h = sub->owner->hub;
-    struct hub_channel *c = sub->channel;
-    struct dun_slice name = hub_channel_name(c);
+    const struct log_source *source = sub->channel->log.source;
     struct store_msg *msgs[HUB_PUMP_MAX];
-    struct feed_state source;
-    uint32_t count = 0;
+    struct log_query q = query_of(sub);
+    struct log_span span = {0};
+    q.newest_only = sub_needs_only_newest(sub);
     if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
-    h->ops.log_lock(h->ops.ctx, c->log.group);
-    struct store_position pos = hub_log_position_in(h, &c->log, name, sub->epoch, &source);
-    bool readable = h->ops.readable(h->ops.ctx);
-    skip_superseded(sub, &pos);
-    bool moved = pos.epoch != sub->epoch || sub_missed_move(sub, sub->seq, &pos);
-    dun_err e = sub->seq + 1 < pos.first_seq ? DUN_E_GONE : DUN_OK;
-    if (readable && e == DUN_OK && !moved && pos.seq > sub->seq)
-        e = hub_log_read(&c->log, name, pos.epoch, sub->seq, msgs, max, &count);
-    h->ops.log_unlock(h->ops.ctx, c->log.group);
-    if (!readable || edge_lacks(&pos)) {
-        sub->behind = false; /* the peer starts again, or changes its role; a resync follows */
-    } else if (c->log.fed && pos.epoch == 0) {
-        sub->behind = false; /* hub_feeds_changed() comes once the source's next log is known */
-    } else if (!moved && e == DUN_OK) {
+    h->ops.log_lock(h->ops.ctx, q.group);
+    enum log_verdict verdict =
+        h->ops.readable(h->ops.ctx) ? source->ops->locate(source, &q, &span) : LOG_RETRY;
+    struct log_range next = {
+        .epoch = span.pos.epoch, .after = span.next, .last = UINT64_MAX, .count_max = max};
+    uint32_t count = verdict == LOG_HELD && span.pos.seq > span.next
+                         ? source->ops->read(source, &q, &next, msgs)
+                         : 0;
+    h->ops.log_unlock(h->ops.ctx, q.group);
+    if (verdict != LOG_MOVED && span.next > sub->seq) {
         sub_end_backfill(sub);
-        return send_logged(sub, &pos, msgs, count);
-    } else if (!moved && (pos.partial || hub_log_can_backfill(h, &c->log, &source)) &&
-               !DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) {
-        return catch_up_from_source(sub, max);
-    } else if (hub_log_guessed_wrong(sub->epoch, sub->seq, &pos)) {
-        follow_stray(sub, &pos);
-    } else {
-        lose(sub, &pos, hub_log_end(&pos, &source));
+        skip_to(sub, span.next);
     }
-    return 1;
+    if (verdict == LOG_FETCH_FIRST && DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) verdict = LOG_GAP;
+    switch (verdict) {
+    case LOG_HELD: sub_end_backfill(sub); return send_logged(sub, &span.pos, msgs, count);
+    case LOG_FETCH_FIRST: return catch_up_from_source(sub, max);
+    case LOG_MOVED: follow_move(sub, &span); return 1;
+    case LOG_GAP: lose(sub, sub_gap_of(&span)); return 1;
+    case LOG_RETRY: sub->behind = false; return 1; /* a resync follows when the log is known */
+    case LOG_SYNC_FIRST: break;                    /* a cursor that has been placed needs none */
+    }
+    DUN_UNREACHABLE();
 }

@@ -16,9 +16,6 @@ struct sub_resume {
     struct dun_slice epoch; /* as sub_epoch_text() gave it out; empty: any */
     uint64_t seq;
     bool wants_messages; /* with the answer, as far as they fit; else the cursor sends them all */
-    /* For resume.c only: what an edge's voter has sent for it, or NULL. */
-    const struct log_page *page;
-    const struct node_reply *opened;
 };
 
 /* The answer to sub_start(). */
@@ -41,14 +38,13 @@ struct sub_options {
     struct dun_slice chan_info, data;
 };
 
-struct sub_parked;
 struct backfill;
 
 /* The state that a plain subscription does not need. It is allocated while any of it is set. */
 struct sub_extra {
     uint64_t expires_s;                  /* wall clock; 0 = never */
     const struct hub_encoding *encoding; /* of its messages; NULL: that of the session */
-    struct sub_parked *parked;           /* sub_start() has not answered yet */
+    struct waiter *parked;               /* sub_start() has not answered yet */
     struct backfill *backfill;           /* what the cursor gets before it goes on in the log */
     struct dun_blob *filter;             /* of messages, see filter.h; NULL: it gets all */
     struct dun_blob *chan_info;          /* JSON of its token; NULL = none */
@@ -123,8 +119,10 @@ static inline struct sub *sub_next_with_joins(const struct sub *sub)
 
 /* NULL: @s is not subscribed to it. */
 struct sub *sub_find(const struct session *s, struct dun_slice channel);
-/* Is @s subscribed to a feed's channel (@fed), or to a replicated one? */
-bool sub_any_in(const struct session *s, bool fed);
+/* Returns true if @s has a subscription whose log_source.standalone equals @standalone. */
+bool sub_any_in(const struct session *s, bool standalone);
+/* Returns true if this peer serves only feeds, and the client of @sub has subscriptions to them. */
+bool sub_is_beside_feeds(const struct sub *sub);
 /* Whether @s stays within SUB_FILTERS_MAX and SUB_INFOS_MAX with so many more bytes.
  * @renewed: the subscription whose chan_info is replaced, or NULL. */
 bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed);
@@ -141,7 +139,7 @@ void sub_drop_data(struct sub *sub); /* the client has got it */
 /* Who the subscriber is in its channel. Its protocol has identify(). @out may borrow from @id. */
 void sub_identify(const struct sub *sub, char id[HUB_CLIENT_ID_MAX], struct hub_client *out);
 /* Places the cursor by this peer's own log. The answer goes to the protocol's started(): before
- * this returns, or later if the position has to wait for a read barrier (barrier.c).
+ * this returns, or later if the position has to wait for a read barrier (wait.h).
  * A subscription that is not recoverable gets a gap in place of the messages that it missed. That
  * holds without a history too: the position may be from a peer that keeps one. */
 void sub_start(struct sub *sub, const struct sub_resume *r);
@@ -154,9 +152,10 @@ void sub_skip_gap(struct sub *sub, const struct sub_gap *gap);
 bool sub_wants(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about);
 /* Where each message is the whole state, the newest one makes up for all that a client has missed.
  * Not with a filter, which the newest may not pass. */
-bool sub_needs_only_newest(const struct sub *sub);
-/* Did the channel have messages in another partition after @seq, which the subscriber needs? */
-bool sub_missed_move(const struct sub *sub, uint64_t seq, const struct store_position *pos);
+static inline bool sub_needs_only_newest(const struct sub *sub)
+{
+    return sub->channel->ns->force_recovery_mode != 0 && sub->extra->filter == NULL;
+}
 /* Moves the cursors of @s that have all messages of a feed's channel to where the feed was read.
  * false: it has no cursor in a feed whose position a client could be told. */
 bool sub_advance_idle(struct session *s);
@@ -170,5 +169,11 @@ bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t
  * read; returns the work done: messages and HUB_PUMP_UNITs of bytes, at least 1. The
  * subscription may be gone afterwards. */
 uint32_t sub_catch_up(struct sub *sub, uint32_t max);
+
+/* ---- for resume.c ---- */
+
+struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
+void sub_unpark(struct sub *sub);             /* frees sub->extra->parked, if it is set */
+void sub_end_backfill(struct sub *sub);
 
 #endif

@@ -104,11 +104,9 @@ struct kafka_ops {
     /* History has been read, so channels have a place that had none, or an unsure one. */
     void (*filled)(void *ctx);
     void (*replied)(void *ctx, const struct kafka_reply *r);
-    /* The answer to kafka_refill(): all messages with after < seq <= @reached, borrowed and in
-     * order. Errors: DUN_E_GONE Kafka has deleted the records up to @reached; DUN_E_UNREADY it
+    /* The response to kafka_refill(), as log_page_of_feed() makes it. DUN_E_UNREADY means that Kafka
      * could not be read in time, so ask again. */
-    void (*refilled)(void *ctx, uint64_t cookie, dun_err e, uint64_t reached,
-                     struct store_msg *const *msgs, uint32_t count);
+    void (*completed)(void *ctx, const struct log_page *page);
     /* The stream generation of a topic, which all peers agree on; 0 before the first raise. Errors:
      * DUN_E_UNREADY this peer's log is not current. */
     dun_err (*generation)(void *ctx, struct dun_slice topic, uint64_t *out);

@@ -3,13 +3,11 @@
 
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/settings.h"
-#include "transport/loop/worker.h"
 #include "transport/loop/worker_ops.h"
 #include "transport/net/accept.h"
 #include "transport/protocol/admin/dashboard.h"
 
 #include <fcntl.h>
-#include <unistd.h>
 
 enum {
     TICK_MS = 1000,
@@ -89,11 +87,7 @@ static dun_err hand_over(void *ctx, struct session *s, struct dun_slice request)
     *m = (struct loop_handover){.fd = fd, .ip = s->ip, .len = request.len};
     memcpy(m->request, request.data, request.len);
     struct inbox_item item = {.type = WORKER_HANDOVER, .ptr = m, .bytes = request.len};
-    if (inbox_push(worker_inbox(a->ops.l->workers[0]), item) != DUN_OK) {
-        close(fd);
-        dun_free(m);
-        return DUN_E_OVERLOADED;
-    }
+    if (!mail_push_worker(&a->ops.l->mail, 0, item)) return DUN_E_OVERLOADED;
     conns_release(s);
     return DUN_OK;
 }
@@ -147,11 +141,6 @@ static void on_inbox(void *ctx)
     if (stop) end(a);
 }
 
-struct inbox *admin_loop_inbox(struct admin_loop *a)
-{
-    return &a->inbox;
-}
-
 static void run(void *arg)
 {
     struct admin_loop *a = arg;
@@ -173,6 +162,7 @@ struct admin_loop *admin_loop_create(struct loop *l, int fd)
 {
     struct admin_loop *a = dun_calloc(1, sizeof *a);
     init_handles(a);
+    l->mail.threads[l->config.workers] = &a->inbox;
     a->ops = (struct worker_ops){.l = l, .index = l->config.workers};
     struct hub_ops ops = worker_ops(&a->ops);
     a->dashboard.ctx = a;
@@ -220,12 +210,8 @@ void admin_loop_destroy(struct admin_loop *a)
     }
     struct inbox_item *items;
     uint32_t n = inbox_take(&a->inbox, &items);
-    for (uint32_t i = 0; i < n; i++) {
-        if (items[i].type == WORKER_SETTINGS)
-            settings_unref(items[i].ptr);
-        else
-            dun_free(items[i].ptr);
-    }
+    for (uint32_t i = 0; i < n; i++)
+        mail_drop_for_worker(&items[i]);
     inbox_deinit(&a->inbox);
     worker_ops_deinit(&a->ops);
     hub_deinit(&a->hub);

@@ -6,11 +6,10 @@
  *     silent for longest makes room.
  * (3) Its hub has no clients: it never reads a log, and publishes nothing. To the core it is one
  *     more worker, whose number is that of the workers.
- * Threads: the one that runs struct loop; admin_loop_inbox() is for any. */
+ * Threads: the one that runs struct loop. */
 #ifndef DUN_TRANSPORT_LOOP_ADMIN_LOOP_H
 #define DUN_TRANSPORT_LOOP_ADMIN_LOOP_H
 
-#include "transport/loop/inbox.h"
 #include "transport/loop/loop.h"
 
 enum { ADMIN_CONNS_MAX = 64 };
@@ -19,8 +18,6 @@ struct admin_loop;
 
 /* Takes @fd, a socket that is bound to loop_config.admin. */
 struct admin_loop *admin_loop_create(struct loop *l, int fd);
-/* For WORKER_REPLIES, WORKER_HEARD, WORKER_SETTINGS and WORKER_STOP only. */
-struct inbox *admin_loop_inbox(struct admin_loop *a);
 void admin_loop_start(struct admin_loop *a);
 void admin_loop_stop(struct admin_loop *a);
 void admin_loop_destroy(struct admin_loop *a); /* not started, or stopped */

@@ -14,14 +14,10 @@
 #include "transport/loop/core.h"
 
 #include "base/clock.h"
-#include "transport/hub/edge.h"
-#include "transport/loop/admin_loop.h"
 #include "transport/loop/core_bus.h"
 #include "transport/loop/core_service.h"
 #include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
-#include "transport/loop/mail.h"
-#include "transport/loop/worker.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -58,7 +54,8 @@ struct core {
     struct node *node;
     struct node_config nc;
     struct loop_seeds *seeds; /* the last; the node reads its addresses. NULL: none came */
-    struct loop_replies *replies[LOOP_WORKERS_MAX + 1]; /* being gathered; the last: see asker() */
+    struct loop_replies
+        *replies[LOOP_WORKERS_MAX + 1]; /* being gathered; indexed like mail.threads */
     uint32_t replies_cap[LOOP_WORKERS_MAX + 1];
     struct core_report report;
     struct core_bus bus;
@@ -68,50 +65,12 @@ struct core {
     bool ended;
 };
 
-struct inbox *core_inbox(struct core *c)
-{
-    return &c->inbox;
-}
-
-void core_publish(struct core *c, struct dun_slice channel, struct dun_slice key,
-                  struct dun_slice data)
-{
-    struct loop_submit *s = dun_malloc(sizeof *s + channel.len + key.len + data.len);
-    *s = (struct loop_submit){.cookie = (uint64_t)CORE_NOBODY << 56,
-                              .channel = (uint32_t)channel.len,
-                              .key = (uint32_t)key.len,
-                              .data = (uint32_t)data.len};
-    memcpy(s->bytes, channel.data, channel.len);
-    memcpy(s->bytes + channel.len, key.data, key.len);
-    memcpy(s->bytes + channel.len + key.len, data.data, data.len);
-    struct inbox_item item = {.type = CORE_SUBMIT, .ptr = s, .bytes = sizeof *s};
-    if (inbox_push(core_inbox(c), item) != DUN_OK) dun_free(s);
-}
-
-struct inbox *core_gossip(struct core *c)
-{
-    return &c->gossip;
-}
-
 /* Makes the core's own thread the core. @wanted keeps the other threads from always being first. */
 static void own(struct core *c)
 {
     atomic_store(&c->wanted, true);
     pthread_mutex_lock(&c->own);
     atomic_store(&c->wanted, false);
-}
-
-static void to_worker(struct core *c, uint32_t i, struct inbox_item item)
-{
-    /* Forced: what is sent this way is bounded by what was asked for. It fails only at the end. */
-    dun_err e = inbox_force(worker_inbox(c->l->workers[i]), item);
-    (void)e;
-}
-
-static void to_workers(struct core *c, uint32_t type, uint32_t arg)
-{
-    for (uint32_t i = 0; i < c->l->config.workers; i++)
-        to_worker(c, i, (struct inbox_item){.type = type, .arg = arg});
 }
 
 /* ---- effects ---- */
@@ -127,14 +86,7 @@ static void send_commits(struct core *c, const struct node_out *o)
         loop_batch_add(b, o->commits[i].msg);
         workers |= listeners;
     }
-    if (b != NULL) loop_batch_send(c->l, b, workers);
-}
-
-/* The thread with this number in its cookies: a worker, or after them the admin listener. */
-static struct inbox *asker(const struct core *c, uint32_t w)
-{
-    return w < c->l->config.workers ? worker_inbox(c->l->workers[w])
-                                    : admin_loop_inbox(c->l->admin);
+    if (b != NULL) mail_batch(&c->l->mail, b, workers);
 }
 
 static void add_reply(struct core *c, const struct node_reply *r)
@@ -159,15 +111,16 @@ static void send_replies(struct core *c)
     for (uint32_t i = 0; i <= c->l->config.workers; i++) {
         if (c->replies[i] == NULL) continue;
         struct inbox_item item = {.type = WORKER_REPLIES, .ptr = c->replies[i]};
-        if (inbox_force(asker(c, i), item) != DUN_OK) dun_free(c->replies[i]);
+        mail_force_worker(&c->l->mail, i, item);
         c->replies[i] = NULL;
     }
 }
 
+/* A worker must learn where a channel was opened before it gets the messages that follow. */
 static void send_opened(struct core *c, const struct node_out *o)
 {
     for (uint32_t i = 0; i < o->reply_count; i++)
-        if (edge_is_open_reply(&o->replies[i])) add_reply(c, &o->replies[i]);
+        if (cache_is_open_reply(o->replies[i].cookie)) add_reply(c, &o->replies[i]);
     send_replies(c);
 }
 
@@ -177,7 +130,7 @@ static void send_resync(struct core *c, const struct node_out *o)
         struct loop_groups *g = dun_malloc(sizeof *g);
         memcpy(g->at, o->resync, sizeof g->at);
         struct inbox_item item = {.type = WORKER_RESYNC, .ptr = g};
-        if (inbox_force(worker_inbox(c->l->workers[i]), item) != DUN_OK) dun_free(g);
+        mail_force_worker(&c->l->mail, i, item);
     }
 }
 
@@ -199,10 +152,10 @@ static void perform(struct core *c)
     send_commits(c, o);
     sampler_add_commits(&c->l->sampler, o->commits, o->commit_count);
     for (uint32_t i = 0; i < o->reply_count; i++)
-        if (c->l->edge.turn == 0 || !edge_is_open_reply(&o->replies[i]))
+        if (c->l->edge.turn == 0 || !cache_is_open_reply(o->replies[i].cookie))
             add_reply(c, &o->replies[i]);
     send_replies(c);
-    core_edge_send_pages(c->l, o);
+    mail_pages(&c->l->mail, o->pages, o->page_count);
     core_bus_take(&c->bus, o);
     for (uint32_t i = 0; i < o->forgotten_count; i++)
         link->forget(link->ctx, o->forgotten[i]);
@@ -288,7 +241,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
     core_report_status(&c->report, c->node, &n, c->phase != CORE_RUNNING);
     core_report_add_past(&c->report, &n);
     core_service_set(c->l, NODE_STARTS, c->phase != CORE_RUNNING);
-    to_workers(c, WORKER_FAIL_PENDING, (uint32_t)-DUN_E_TIMEOUT);
+    mail_force_workers(&c->l->mail, WORKER_FAIL_PENDING, (uint32_t)-DUN_E_TIMEOUT);
     if (c->l->disk != NULL) disk_stop(c->l->disk, c->node); /* the files must have all of it */
     node_destroy(c->node);
     if (c->l->disk != NULL) disk_unload(c->l->disk);
@@ -370,7 +323,7 @@ static void begin_drain(struct core *c)
     dun_log(c->l->config.log, DUN_LOG_INFO, "stopping name=%s", c->nc.name);
     c->phase = CORE_DRAINING;
     c->phase_ms = dun_clock_mono_ms();
-    to_workers(c, WORKER_DRAIN, 0);
+    mail_force_workers(&c->l->mail, WORKER_DRAIN, 0);
     dun_err e = step(c, &ev);
     (void)e; /* it is bounded by time */
     node_status(c->node, &n);
@@ -414,7 +367,10 @@ static void handle(struct core *c, struct inbox_item *item)
         core_edge_take(c->l, c->node, item->ptr);
         dun_free(item->ptr);
         return;
-    case CORE_REFILLED: feed_relay_refilled(c->node, item->ptr); return;
+    case CORE_COMPLETED:
+        feed_relay_completed(c->node, &((struct loop_page *)item->ptr)->page);
+        mail_drop_for_core(item);
+        return;
     case CORE_FED: feed_relay_take(c->l, c->node, item->ptr); return;
     case CORE_SYNCED:
         if (disk_attend(c->l->disk, c->node)) step_and_perform(c, NODE_EV_SYNCED);
@@ -540,7 +496,7 @@ static void close_handles(struct core *c)
 
 static void end(struct core *c)
 {
-    to_workers(c, WORKER_STOP, 0);
+    mail_force_workers(&c->l->mail, WORKER_STOP, 0);
     c->l->link.detach(c->l->link.ctx);
     close_handles(c);
     c->ended = true;
@@ -625,6 +581,8 @@ struct core *core_create(struct loop *l)
     DUN_ASSERT(e == 0);
     inbox_init(&c->inbox, &c->uv, on_inbox, c, CORE_ITEMS_MAX, CORE_BYTES_MAX);
     inbox_init(&c->gossip, &c->uv, on_gossip, c, CORE_ITEMS_MAX, CORE_GOSSIP_BYTES_MAX);
+    l->mail.core = &c->inbox;
+    l->mail.urgent = &c->gossip;
     uv_timer_init(&c->uv, &c->deadline);
     uv_idle_init(&c->uv, &c->hurry);
     uv_check_init(&c->uv, &c->turn);
@@ -643,6 +601,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.namespaces_hash = c->l->config.namespaces_hash;
     c->nc.boot = boot;
     c->nc.feeds = feed_relay_init(c->l);
+    c->nc.feeds_from_voter = c->nc.feeds != NULL && c->l->config.feeds->begin_reading != NULL;
     core_bus_init(&c->bus, c->l, c->nc.name);
     pthread_mutex_lock(&c->own);
     dun_err e = DUN_OK;
@@ -665,25 +624,12 @@ void core_join(struct core *c)
     uv_thread_join(&c->thread);
 }
 
-static void drop(struct inbox_item *item)
-{
-    if (item->type == CORE_CAST) {
-        loop_heard_unref(item->ptr);
-    } else if (item->type == CORE_REFILLED) {
-        loop_refilled_free(item->ptr);
-    } else if (item->type == CORE_FED) {
-        if (item->ptr != NULL) loop_batch_unref(item->ptr);
-    } else {
-        dun_free(item->ptr);
-    }
-}
-
 static void drop_all(struct inbox *b)
 {
     struct inbox_item *items;
     uint32_t n = inbox_take(b, &items);
     for (uint32_t i = 0; i < n; i++)
-        drop(&items[i]);
+        mail_drop_for_core(&items[i]);
     inbox_deinit(b);
 }
 
@@ -697,7 +643,7 @@ void core_destroy(struct core *c)
     }
     disk_destroy(c->l->disk);
     while (c->item_at < c->item_count)
-        drop(&c->items[c->item_at++]);
+        mail_drop_for_core(&c->items[c->item_at++]);
     drop_all(&c->inbox);
     drop_all(&c->gossip);
     dun_free(c->seeds);

@@ -2,7 +2,6 @@
 #include "transport/loop/core_bus.h"
 
 #include "base/clock.h"
-#include "transport/loop/admin_loop.h"
 #include "transport/loop/loop_impl.h"
 
 #include <stdio.h>
@@ -53,14 +52,15 @@ static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint
     uint32_t workers = for_admin ? 1 : l->config.workers;
     if (reports_take(&l->reports, from, bytes, dun_clock_mono_ms())) return;
     struct loop_heard *m = dun_malloc(sizeof *m + bytes.len);
-    atomic_init(&m->refs, workers + 1);
+    atomic_init(&m->refs, 1);
     (void)snprintf(m->name, sizeof m->name, "%s", from);
     m->len = bytes.len;
     memcpy(m->bytes, bytes.data, bytes.len);
     for (uint32_t i = 0; i < workers; i++) {
         struct inbox_item item = {.type = WORKER_HEARD, .ptr = m, .bytes = bytes.len};
-        struct inbox *to = for_admin ? admin_loop_inbox(l->admin) : worker_inbox(l->workers[i]);
-        if (i == except_worker || inbox_push(to, item) != DUN_OK) loop_heard_unref(m);
+        if (i == except_worker) continue;
+        atomic_fetch_add(&m->refs, 1);
+        (void)mail_push_worker(&l->mail, for_admin ? l->config.workers : i, item);
     }
     loop_heard_unref(m);
 }

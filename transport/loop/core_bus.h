@@ -5,7 +5,7 @@
 #define DUN_TRANSPORT_LOOP_CORE_BUS_H
 
 #include "transport/hub/tree.h"
-#include "transport/loop/worker.h"
+#include "transport/loop/mail.h"
 
 struct core_bus {
     struct loop *l;

@@ -2,9 +2,7 @@
 #include "transport/loop/core_edge.h"
 
 #include "base/clock.h"
-#include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
-#include "transport/loop/worker.h"
 
 enum { OWN_MAX = 1024 /* one for each Kafka topic, and topics come and go */ };
 
@@ -21,10 +19,9 @@ static dun_err push_request(struct loop *l, const struct edge_request *r, bool o
     if (r->channel.len > 0) memcpy(e->channel, r->channel.data, r->channel.len);
     e->request.channel = dun_slice(e->channel, r->channel.len);
     struct inbox_item item = {.type = CORE_EDGE, .ptr = e, .bytes = sizeof *e + r->channel.len};
-    struct inbox *to = core_inbox(l->core);
-    dun_err err = r->type == EDGE_READ ? inbox_push(to, item) : inbox_force(to, item);
-    if (err != DUN_OK) dun_free(e);
-    return err;
+    if (r->type == EDGE_READ) return mail_push_core(&l->mail, item) ? DUN_OK : DUN_E_OVERLOADED;
+    mail_force_core(&l->mail, item);
+    return DUN_OK;
 }
 
 dun_err loop_edge_request(struct loop *l, const struct edge_request *r)
@@ -32,15 +29,9 @@ dun_err loop_edge_request(struct loop *l, const struct edge_request *r)
     return push_request(l, r, false);
 }
 
-static void push_own(struct loop *l, const struct edge_request *r, bool own)
-{
-    dun_err e = push_request(l, r, own);
-    (void)e; /* the peer is ending */
-}
-
 void loop_keep_open(struct loop *l, struct dun_slice channel)
 {
-    push_own(l, &(struct edge_request){.type = EDGE_OPEN, .channel = channel}, true);
+    (void)push_request(l, &(struct edge_request){.type = EDGE_OPEN, .channel = channel}, true);
 }
 
 dun_err core_edge_step(struct node *node, const struct edge_request *r)
@@ -135,51 +126,6 @@ static void forget_refusals(struct core_edge *e)
     }
 }
 
-struct loop_page_msgs {
-    atomic_uint refs;
-    uint32_t count;
-    struct store_msg *at[];
-};
-
-static struct loop_page_msgs *hold_messages(const struct log_page *page)
-{
-    struct loop_page_msgs *m = dun_malloc(sizeof *m + page->count * sizeof(struct store_msg *));
-    atomic_init(&m->refs, 1);
-    m->count = page->count;
-    for (uint32_t i = 0; i < page->count; i++)
-        m->at[i] = store_msg_ref(page->msgs[i]);
-    return m;
-}
-
-static void release_messages(struct loop_page_msgs *m)
-{
-    if (m == NULL || atomic_fetch_sub(&m->refs, 1) != 1) return;
-    for (uint32_t i = 0; i < m->count; i++)
-        store_msg_unref(m->at[i]);
-    dun_free(m);
-}
-
-/* @msgs: those of @page; NULL if it has none. */
-static void send_page(struct loop *l, const struct log_page *page, struct loop_page_msgs *msgs)
-{
-    uint32_t w = (uint32_t)(page->cookie >> 56);
-    DUN_ASSERT(w < l->config.workers);
-    struct loop_page *p = dun_malloc(sizeof *p);
-    *p = (struct loop_page){*page, msgs};
-    if (msgs != NULL) {
-        atomic_fetch_add(&msgs->refs, 1);
-        p->page.msgs = msgs->at;
-    }
-    struct inbox_item item = {.type = WORKER_PAGE, .ptr = p};
-    if (inbox_force(worker_inbox(l->workers[w]), item) != DUN_OK) loop_page_free(p);
-}
-
-void loop_page_free(struct loop_page *p)
-{
-    release_messages(p->shared);
-    dun_free(p);
-}
-
 void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *item)
 {
     struct core_edge *e = &l->edge;
@@ -194,34 +140,13 @@ void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *i
     dun_err err = core_edge_step(node, r);
     if (err == DUN_OK) return;
     if (r->type == EDGE_READ)
-        send_page(l, &(struct log_page){.cookie = r->cookie, .err = err}, NULL);
+        mail_pages(&l->mail, &(struct log_page){.cookie = r->cookie, .err = err}, 1);
     if (r->type != EDGE_OPEN) return;
     dun_map_insert(&e->refused, dun_calloc(1, sizeof(struct dun_map_node)), key_of(r->cookie));
-    loop_replied(l, &(struct node_reply){.cookie = r->cookie, .err = err});
-}
-
-void core_edge_send_pages(struct loop *l, const struct node_out *o)
-{
-    struct loop_page_msgs *msgs = NULL;
-    for (uint32_t i = 0; i < o->page_count; i++) {
-        if (i == 0 || o->pages[i].msgs != o->pages[i - 1].msgs) {
-            release_messages(msgs);
-            msgs = hold_messages(&o->pages[i]);
-        }
-        send_page(l, &o->pages[i], msgs);
-    }
-    release_messages(msgs);
+    mail_reply(&l->mail, &(struct node_reply){.cookie = r->cookie, .err = err});
 }
 
 /* ---- changes of role ---- */
-
-static void tell_workers(struct loop *l, enum worker_item type)
-{
-    for (uint32_t i = 0; i < l->config.workers; i++) {
-        dun_err e = inbox_force(worker_inbox(l->workers[i]), (struct inbox_item){.type = type});
-        (void)e; /* it is ending */
-    }
-}
 
 void core_edge_look(struct loop *l, const struct node_status *n)
 {
@@ -233,13 +158,13 @@ void core_edge_look(struct loop *l, const struct node_status *n)
         forget_refusals(e);
         drop_all_own(e);
         atomic_store(&l->edge_turn, e->turn);
-        tell_workers(l, WORKER_TURN);
+        mail_force_workers(&l->mail, WORKER_TURN, 0);
     }
     if (n->edge.edges == 0) atomic_store(&l->relay.wanted, false);
     bool holds_groups = e->turn == 0 && n->service != NODE_STARTS;
     if (!holds_groups || e->reads_feeds || f == NULL || f->begin_reading == NULL) return;
     e->reads_feeds = true;
-    tell_workers(l, WORKER_READS_FEEDS);
+    mail_force_workers(&l->mail, WORKER_READS_FEEDS, 0);
     f->begin_reading(f->ctx);
 }
 

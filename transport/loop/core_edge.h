@@ -14,6 +14,7 @@
 #include "cluster/node.h"
 
 struct loop;
+struct loop_edge;
 
 struct core_edge {
     uint64_t turn;
@@ -24,20 +25,6 @@ struct core_edge {
     bool reads_feeds; /* hub_feeds.begin_reading was called */
 };
 
-/* The item of CORE_EDGE. */
-struct loop_edge {
-    struct edge_request request; /* its channel is below */
-    bool own;                    /* see loop_keep_open() */
-    char channel[];
-};
-
-/* The item of WORKER_PAGE. */
-struct loop_page {
-    struct log_page page;
-    struct loop_page_msgs *shared; /* holds its messages, for all pages of one answer */
-};
-void loop_page_free(struct loop_page *p);
-
 /* Any thread. Errors: as hub_ops.edge. */
 dun_err loop_edge_request(struct loop *l, const struct edge_request *r) DUN_MUST_USE;
 /* Any thread. Keeps an internal channel open whenever this peer is an edge. Call it again each time
@@ -47,7 +34,6 @@ void loop_keep_open(struct loop *l, struct dun_slice channel);
 dun_err core_edge_step(struct node *node,
                        const struct edge_request *r) DUN_MUST_USE; /* at this time */
 void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *item);
-void core_edge_send_pages(struct loop *l, const struct node_out *o);
 /* Tells the workers what has changed in @n. */
 void core_edge_look(struct loop *l, const struct node_status *n);
 void core_edge_deinit(struct core_edge *e);

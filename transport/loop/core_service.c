@@ -2,17 +2,12 @@
 #include "transport/loop/core_service.h"
 
 #include "transport/loop/loop_impl.h"
-#include "transport/loop/worker.h"
 
 void core_service_set(struct loop *l, enum node_service service, bool stopping)
 {
     atomic_store(&l->readable, service != NODE_STARTS);
     if (stopping || atomic_exchange(&l->service, service) == service) return;
-    for (uint32_t i = 0; i < l->config.workers; i++) {
-        struct inbox_item item = {.type = WORKER_SERVICE, .arg = service};
-        dun_err e = inbox_force(worker_inbox(l->workers[i]), item);
-        (void)e; /* it is ending */
-    }
+    mail_force_workers(&l->mail, WORKER_SERVICE, service);
 }
 
 static void tell_lagging(struct loop *l, const struct node_status *n)

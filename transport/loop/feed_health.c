@@ -54,7 +54,7 @@ void feed_health_look(struct feed_health *f, const struct hub *h, const struct h
     else if (f->worse_looks < FEED_STARVED_LOOKS)
         f->worse_looks++;
     if (h->serving || mine.failing < f->failing) f->failing = mine.failing;
-    atomic_store(&f->caught_up, !h->edge.relays_feeds && !mine.filling && better == NULL);
+    atomic_store(&f->caught_up, !h->sources.relays_feeds && !mine.filling && better == NULL);
     bool starved = f->worse_looks == FEED_STARVED_LOOKS;
     atomic_store(&f->works, !starved && mine.logs > 0 && mine.failing <= f->failing);
     if (atomic_exchange(&f->starved, starved) || !starved) return;

@@ -7,6 +7,7 @@
 #define DUN_TRANSPORT_LOOP_FEED_RELAY_H
 
 #include "cluster/node.h"
+#include "transport/source/feed.h"
 
 #include <stdatomic.h>
 
@@ -14,22 +15,22 @@ enum { FEED_RELAY_BYTES_MAX = 16 << 20 };
 
 struct loop;
 struct loop_batch;
-struct loop_refilled;
 
 struct feed_relay {
-    struct edge_feeds feeds; /* for node_config */
+    struct log_host host;
+    struct feed_source source; /* for node_config.feeds */
     atomic_bool wanted;
     atomic_bool changed; /* an item that says so waits for the core */
     atomic_size_t bytes;
 };
 
 /* NULL: the peer has no feeds. */
-const struct edge_feeds *feed_relay_init(struct loop *l);
+struct log_source *feed_relay_init(struct loop *l);
 /* A feed's thread. Takes a reference of its own. @b NULL: the logs have changed. */
 void feed_relay_send(struct loop *l, struct loop_batch *b);
 /* The core: an item of CORE_FED, whose reference it drops. */
 void feed_relay_take(struct loop *l, struct node *node, struct loop_batch *b);
-/* The core: an item of CORE_REFILLED, which it frees. */
-void feed_relay_refilled(struct node *node, struct loop_refilled *r);
+/* The core: an item of CORE_COMPLETED. */
+void feed_relay_completed(struct node *node, const struct log_page *page);
 
 #endif

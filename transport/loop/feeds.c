@@ -5,8 +5,6 @@
  * is published to, and also when the cluster has lost its memory of it: then nobody can tell how
  *     often the source changed, and the feed begins a new epoch. */
 #include "store/internal_channels.h"
-#include "transport/hub/edge.h"
-#include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/mail.h"
 
@@ -29,43 +27,23 @@ void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, si
     b->bytes = bytes;
     feed_relay_send(l, b);
     sampler_add_messages(&l->sampler, msgs, count);
-    loop_batch_send(l, b, atomic_load(&l->any_listeners));
+    mail_batch(&l->mail, b, atomic_load(&l->any_listeners));
 }
 
 void loop_feed_changed(struct loop *l)
 {
-    struct inbox_item item = {.type = WORKER_FEEDS_CHANGED};
     feed_relay_send(l, NULL);
-    for (uint32_t i = 0; i < l->config.workers; i++) {
-        dun_err e = inbox_force(worker_inbox(l->workers[i]), item);
-        (void)e; /* it is ending */
-    }
+    mail_force_workers(&l->mail, WORKER_FEEDS_CHANGED, 0);
 }
 
 void loop_replied(struct loop *l, const struct node_reply *r)
 {
-    uint32_t w = (uint32_t)(r->cookie >> 56);
-    DUN_ASSERT(w < l->config.workers);
-    struct loop_replies *list = dun_malloc(sizeof *list + sizeof list->at[0]);
-    list->count = 1;
-    list->at[0] = *r;
-    struct inbox_item item = {.type = WORKER_REPLIES, .ptr = list};
-    if (inbox_force(worker_inbox(l->workers[w]), item) != DUN_OK) dun_free(list);
+    mail_reply(&l->mail, r);
 }
 
-void loop_refilled(struct loop *l, uint64_t id, dun_err e, uint64_t reached,
-                   struct store_msg *const *msgs, uint32_t count)
+void loop_completed(struct loop *l, const struct log_page *page)
 {
-    uint32_t w = (uint32_t)(id >> 56);
-    DUN_ASSERT(w < l->config.workers || w == CORE_NOBODY);
-    struct loop_refilled *r = dun_malloc(sizeof *r + count * sizeof(struct store_msg *));
-    *r = (struct loop_refilled){.id = id, .err = e, .reached = reached, .count = count};
-    for (uint32_t i = 0; i < count; i++)
-        r->msgs[i] = store_msg_ref(msgs[i]);
-    bool for_edge = w == CORE_NOBODY;
-    struct inbox_item item = {.type = for_edge ? CORE_REFILLED : WORKER_REFILLED, .ptr = r};
-    if (inbox_force(for_edge ? core_inbox(l->core) : worker_inbox(l->workers[w]), item) != DUN_OK)
-        loop_refilled_free(r);
+    mail_pages(&l->mail, page, 1);
 }
 
 /* ---- generation ---- */
@@ -100,8 +78,8 @@ dun_err loop_generation(struct loop *l, struct dun_slice feed, uint64_t *out)
                     !atomic_load(&l->lagging[group]);
     struct store_position pos = store_position(l->store, group, channel);
     pthread_rwlock_unlock(&l->locks[group]);
-    if (edge_lacks(&pos)) loop_keep_open(l, channel);
-    if (!readable || edge_lacks(&pos)) return DUN_E_UNREADY;
+    if (log_is_unloaded(&pos)) loop_keep_open(l, channel);
+    if (!readable || log_is_unloaded(&pos)) return DUN_E_UNREADY;
     *out = hash_of(&pos);
     return DUN_OK;
 }
@@ -112,5 +90,5 @@ void loop_generation_raise(struct loop *l, struct dun_slice feed, uint64_t known
     struct dun_slice channel = channel_of(feed, name);
     /* Peers that raise the same generation publish once, as their key is the same. */
     snprintf(key, sizeof key, "%llx", (unsigned long long)known);
-    core_publish(l->core, channel, dun_slice_str(key), dun_slice_str("0"));
+    mail_publish(&l->mail, channel, dun_slice_str(key), dun_slice_str("0"));
 }

@@ -22,18 +22,6 @@ enum {
 
 /* ---- locks: one per group; the core writes, workers read ---- */
 
-void loop_guard_begin(void *ctx, uint32_t group)
-{
-    struct loop *l = ctx;
-    pthread_rwlock_wrlock(&l->locks[group]);
-}
-
-void loop_guard_end(void *ctx, uint32_t group)
-{
-    struct loop *l = ctx;
-    pthread_rwlock_unlock(&l->locks[group]);
-}
-
 static void locks_init(struct loop *l)
 {
     pthread_rwlockattr_t attr;
@@ -208,6 +196,8 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     if (e != DUN_OK) goto fail_fds;
     locks_init(l);
     pthread_mutex_init(&l->status_lock, NULL);
+    pthread_mutex_init(&l->mail.overflow_lock, NULL);
+    l->mail.workers = c->workers;
     reports_init(&l->reports);
     sampler_init(&l->sampler);
     snprintf(l->status.reason, sizeof l->status.reason, "starting");
@@ -225,7 +215,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     for (uint32_t i = 0; i < c->workers; i++)
         l->workers[i] = worker_create(l, i, fds[i], conn_max);
     for (uint32_t i = 0; i < c->workers; i++)
-        l->clients_max += worker_hub(l->workers[i])->client_max;
+        l->clients_max += l->hubs[i]->client_max;
     if (c->connection_limit != 0 && c->connection_limit < l->clients_max)
         l->clients_max = c->connection_limit;
     process_init(&l->process);
@@ -289,12 +279,6 @@ dun_err loop_start(struct loop *l, const struct node_config *node, const struct 
     return DUN_OK;
 }
 
-static void send_settings(struct inbox *to, struct loop_settings *s)
-{
-    struct inbox_item item = {.type = WORKER_SETTINGS, .ptr = settings_ref(s)};
-    if (inbox_force(to, item) != DUN_OK) settings_unref(s);
-}
-
 void loop_reload(struct loop *l, const struct loop_config *c)
 {
     struct loop_settings *s = settings_create(&l->config.session, &c->session);
@@ -302,10 +286,10 @@ void loop_reload(struct loop *l, const struct loop_config *c)
     struct loop_namespaces *kept = dun_malloc(sizeof *kept);
     list_namespaces(c, kept);
     struct inbox_item item = {.type = CORE_NAMESPACES, .ptr = kept, .bytes = sizeof *kept};
-    if (inbox_force(core_inbox(l->core), item) != DUN_OK) dun_free(kept);
-    for (uint32_t i = 0; i < l->config.workers; i++)
-        send_settings(worker_inbox(l->workers[i]), s);
-    if (l->admin != NULL) send_settings(admin_loop_inbox(l->admin), s);
+    mail_force_core(&l->mail, item);
+    for (uint32_t i = 0; i < l->config.workers + (l->admin != NULL); i++)
+        mail_force_worker(&l->mail, i,
+                          (struct inbox_item){.type = WORKER_SETTINGS, .ptr = settings_ref(s)});
     settings_unref(s);
     addr_quota_set(&l->addrs, addr_conns(l, c), addr_rate(c));
 }
@@ -314,7 +298,7 @@ void loop_stop(struct loop *l)
 {
     if (!l->started) return;
     struct inbox_item drain = {.type = CORE_DRAIN};
-    if (inbox_force(core_inbox(l->core), drain) != DUN_OK) DUN_UNREACHABLE();
+    if (inbox_force(l->mail.core, drain) != DUN_OK) DUN_UNREACHABLE();
     core_join(l->core); /* it stops the workers before it ends */
     for (uint32_t i = 0; i < l->config.workers; i++)
         worker_join(l->workers[i]);
@@ -335,6 +319,7 @@ void loop_destroy(struct loop *l)
     for (uint32_t i = 0; i < DUN_GROUPS_MAX; i++)
         pthread_rwlock_destroy(&l->locks[i]);
     pthread_mutex_destroy(&l->status_lock);
+    pthread_mutex_destroy(&l->mail.overflow_lock);
     loop_members_unref(l->members);
     reports_deinit(&l->reports);
     sampler_deinit(&l->sampler);
@@ -357,7 +342,7 @@ static void push_urgent(struct loop *l, enum core_item type, enum node_plane pla
     snprintf(p->from_name, sizeof p->from_name, "%s", name);
     if (bytes.len > 0) memcpy(p->bytes, bytes.data, bytes.len);
     struct inbox_item item = {.type = type, .ptr = p, .bytes = sizeof *p + bytes.len};
-    if (inbox_push(core_gossip(l->core), item) != DUN_OK) dun_free(p);
+    (void)mail_push_core(&l->mail, item);
 }
 
 static void on_packet(void *ctx, enum node_plane plane, const char *from_name, uint64_t from_boot,
@@ -387,7 +372,7 @@ void loop_seeds(struct loop *l, const struct loop_seeds *seeds)
     struct loop_seeds *copy = dun_malloc(sizeof *copy);
     *copy = *seeds;
     struct inbox_item item = {.type = CORE_SEEDS, .ptr = copy, .bytes = sizeof *copy};
-    if (inbox_force(core_inbox(l->core), item) != DUN_OK) dun_free(copy);
+    mail_force_core(&l->mail, item);
 }
 
 bool loop_seeds_wanted(const struct loop *l)

@@ -76,9 +76,8 @@ void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, si
 void loop_feed_changed(struct loop *l);
 /* The answer to hub_feeds.publish. */
 void loop_replied(struct loop *l, const struct node_reply *r);
-/* The answer to hub_feeds.refill, as for hub_refilled(). */
-void loop_refilled(struct loop *l, uint64_t id, dun_err e, uint64_t reached,
-                   struct store_msg *const *msgs, uint32_t count);
+/* The response to hub_feeds.refill. @page is copied. */
+void loop_completed(struct loop *l, const struct log_page *page);
 /* The generation of a feed, which all peers agree on, so that each can tell the others that its
  * source is not the one they knew. It never returns to an earlier value; 0 until it is raised.
  * Errors: DUN_E_UNREADY. */

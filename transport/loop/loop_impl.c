@@ -1,9 +1,8 @@
-/* transport/loop/loop_impl.c: chance, and what threads share: references, and the status.
+/* transport/loop/loop_impl.c: random numbers, and what threads share: the locks and the status.
  * Why apart from loop.c: that calls the core and the workers, and these call the functions here. */
 #include "transport/loop/loop_impl.h"
 
 #include "base/clock.h"
-#include "transport/loop/worker.h"
 
 #include <stdio.h>
 
@@ -17,24 +16,16 @@ uint64_t loop_random(void)
     return v;
 }
 
-void loop_batch_unref(struct loop_batch *b)
+void loop_guard_begin(void *ctx, uint32_t group)
 {
-    if (atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel) != 1) return;
-    for (uint32_t i = 0; i < b->count; i++)
-        store_msg_unref(b->msgs[i]);
-    dun_free(b);
+    struct loop *l = ctx;
+    pthread_rwlock_wrlock(&l->locks[group]);
 }
 
-void loop_refilled_free(struct loop_refilled *r)
+void loop_guard_end(void *ctx, uint32_t group)
 {
-    for (uint32_t i = 0; i < r->count; i++)
-        store_msg_unref(r->msgs[i]);
-    dun_free(r);
-}
-
-void loop_heard_unref(struct loop_heard *m)
-{
-    if (atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) == 1) dun_free(m);
+    struct loop *l = ctx;
+    pthread_rwlock_unlock(&l->locks[group]);
 }
 
 /* Whoever reads that the peer is ready must be able to connect. */

@@ -8,6 +8,7 @@
 #include "transport/loop/feed_health.h"
 #include "transport/loop/feed_relay.h"
 #include "transport/loop/loop.h"
+#include "transport/loop/mail.h"
 #include "transport/loop/members.h"
 #include "transport/loop/process.h"
 #include "transport/loop/reports.h"
@@ -25,9 +26,12 @@ struct loop {
     struct link_ops link; /* from loop_start() on */
     struct store *store;
     pthread_rwlock_t locks[DUN_GROUPS_MAX];
+    struct mail mail;
     struct core *core;
     struct disk *disk; /* the core's; NULL: there is no data directory */
     struct worker *workers[LOOP_WORKERS_MAX];
+    /* The hub of each worker. Other threads may read its client_max and its counters, and nothing else. */
+    const struct hub *hubs[LOOP_WORKERS_MAX];
     struct admin_loop *admin; /* NULL: no such listener */
     /* Of all threads, the admin listener included; see worker_ops_count_bad(). */
     atomic_ullong bad_keys, bad_tokens;

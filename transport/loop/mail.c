@@ -1,7 +1,11 @@
 /* transport/loop/mail.c: see the header. */
 #include "transport/loop/mail.h"
 
-#include "transport/loop/loop_impl.h"
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "transport/loop/settings.h"
+
+#include <unistd.h>
 
 struct loop_batch *loop_batch_create(uint32_t max)
 {
@@ -18,15 +22,162 @@ void loop_batch_add(struct loop_batch *b, struct store_msg *m)
     b->bytes += store_msg_cost(m);
 }
 
-void loop_batch_send(struct loop *l, struct loop_batch *b, uint64_t workers)
+void loop_batch_unref(struct loop_batch *b)
+{
+    if (b == NULL || atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel) != 1) return;
+    for (uint32_t i = 0; i < b->count; i++)
+        store_msg_unref(b->msgs[i]);
+    dun_free(b);
+}
+
+void loop_heard_unref(struct loop_heard *m)
+{
+    if (atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) == 1) dun_free(m);
+}
+
+static void free_page(struct loop_page *p)
+{
+    loop_batch_unref(p->msgs);
+    dun_free(p);
+}
+
+static void free_handover(struct loop_handover *m)
+{
+    if (m->fd >= 0) close(m->fd);
+    dun_free(m);
+}
+
+void mail_drop_for_core(struct inbox_item *item)
+{
+    if (item->type == CORE_CAST)
+        loop_heard_unref(item->ptr);
+    else if (item->type == CORE_COMPLETED)
+        free_page(item->ptr);
+    else if (item->type == CORE_FED)
+        loop_batch_unref(item->ptr);
+    else
+        dun_free(item->ptr);
+}
+
+void mail_drop_for_worker(struct inbox_item *item)
+{
+    switch ((enum worker_item)item->type) {
+    case WORKER_COMMITS: loop_batch_unref(item->ptr); return;
+    case WORKER_HEARD: loop_heard_unref(item->ptr); return;
+    case WORKER_SETTINGS: settings_unref(item->ptr); return;
+    case WORKER_COMPLETED: free_page(item->ptr); return;
+    case WORKER_HANDOVER: free_handover(item->ptr); return;
+    case WORKER_REPLIES:
+    case WORKER_RESYNC: dun_free(item->ptr); return;
+    case WORKER_TURN:
+    case WORKER_READS_FEEDS:
+    case WORKER_FEEDS_CHANGED:
+    case WORKER_SERVICE:
+    case WORKER_FAIL_PENDING:
+    case WORKER_DRAIN:
+    case WORKER_STOP: return;
+    }
+    DUN_UNREACHABLE();
+}
+
+bool mail_push_core(struct mail *m, struct inbox_item item)
+{
+    bool urgent = item.type == CORE_PACKET || item.type == CORE_LOST;
+    if (inbox_push(urgent ? m->urgent : m->core, item) == DUN_OK) return true;
+    mail_drop_for_core(&item);
+    return false;
+}
+
+bool mail_push_worker(struct mail *m, uint32_t worker, struct inbox_item item)
+{
+    if (inbox_push(m->threads[worker], item) == DUN_OK) return true;
+    mail_drop_for_worker(&item);
+    return false;
+}
+
+void mail_force_core(struct mail *m, struct inbox_item item)
+{
+    if (inbox_force(m->core, item) != DUN_OK) mail_drop_for_core(&item);
+}
+
+void mail_force_worker(struct mail *m, uint32_t worker, struct inbox_item item)
+{
+    DUN_ASSERT(worker <= m->workers && m->threads[worker] != NULL);
+    if (inbox_force(m->threads[worker], item) != DUN_OK) mail_drop_for_worker(&item);
+}
+
+void mail_force_workers(struct mail *m, enum worker_item type, uint32_t arg)
+{
+    for (uint32_t i = 0; i < m->workers; i++)
+        mail_force_worker(m, i, (struct inbox_item){.type = type, .arg = arg});
+}
+
+void mail_publish(struct mail *m, struct dun_slice channel, struct dun_slice key,
+                  struct dun_slice data)
+{
+    struct loop_submit *s = dun_malloc(sizeof *s + channel.len + key.len + data.len);
+    *s = (struct loop_submit){.cookie = (uint64_t)CORE_NOBODY << 56,
+                              .channel = (uint32_t)channel.len,
+                              .key = (uint32_t)key.len,
+                              .data = (uint32_t)data.len};
+    memcpy(s->bytes, channel.data, channel.len);
+    memcpy(s->bytes + channel.len, key.data, key.len);
+    memcpy(s->bytes + channel.len + key.len, data.data, data.len);
+    struct inbox_item item = {.type = CORE_SUBMIT, .ptr = s, .bytes = sizeof *s};
+    (void)mail_push_core(m, item);
+}
+
+void mail_reply(struct mail *m, const struct node_reply *r)
+{
+    struct loop_replies *list = dun_malloc(sizeof *list + sizeof list->at[0]);
+    list->count = 1;
+    list->at[0] = *r;
+    mail_force_worker(m, (uint32_t)(r->cookie >> 56),
+                      (struct inbox_item){.type = WORKER_REPLIES, .ptr = list});
+}
+
+void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count)
+{
+    struct loop_batch *msgs = NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        if (i == 0 || pages[i].msgs != pages[i - 1].msgs) {
+            loop_batch_unref(msgs);
+            msgs = loop_batch_create(pages[i].count);
+            for (uint32_t k = 0; k < pages[i].count; k++)
+                loop_batch_add(msgs, pages[i].msgs[k]);
+        }
+        struct loop_page *p = dun_malloc(sizeof *p);
+        *p = (struct loop_page){pages[i], msgs};
+        p->page.msgs = msgs->msgs;
+        atomic_fetch_add(&msgs->refs, 1);
+        uint32_t to = (uint32_t)(pages[i].cookie >> 56);
+        if (to == CORE_NOBODY)
+            mail_force_core(m, (struct inbox_item){.type = CORE_COMPLETED, .ptr = p});
+        else
+            mail_force_worker(m, to, (struct inbox_item){.type = WORKER_COMPLETED, .ptr = p});
+    }
+    loop_batch_unref(msgs);
+}
+
+/* The resync must be queued before any sender's next batch, so senders take turns. A resync that is
+ * still queued covers this loss too. */
+static void ask_for_resync(struct mail *m, uint32_t worker)
+{
+    pthread_mutex_lock(&m->overflow_lock);
+    if (!atomic_exchange(&m->overflow[worker], true))
+        mail_force_worker(m, worker, (struct inbox_item){.type = WORKER_RESYNC});
+    pthread_mutex_unlock(&m->overflow_lock);
+}
+
+void mail_batch(struct mail *m, struct loop_batch *b, uint64_t workers)
 {
     struct inbox_item item = {.type = WORKER_COMMITS, .ptr = b, .bytes = b->bytes};
-    for (uint32_t i = 0; i < l->config.workers && b->count > 0; i++) {
+    for (uint32_t i = 0; i < m->workers && b->count > 0; i++) {
         if ((workers >> i & 1) == 0) continue;
         atomic_fetch_add(&b->refs, 1);
-        if (inbox_push(worker_inbox(l->workers[i]), item) == DUN_OK) continue;
-        worker_overflow(l->workers[i]);
-        loop_batch_unref(b);
+        if (inbox_push(m->threads[i], item) == DUN_OK) continue;
+        ask_for_resync(m, i);
+        atomic_fetch_sub(&b->refs, 1); /* ours remains */
     }
     loop_batch_unref(b);
 }

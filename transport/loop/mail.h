@@ -1,14 +1,165 @@
-/* transport/loop/mail.h: hands messages to the workers that have subscribers for them.
- * Why: they share one list, so that each further worker costs an inbox item, not a copy.
- * Threads: any, but the batches of a channel have to come from one. */
+/* transport/loop/mail.h: the inboxes of all threads of a peer, and the items that go into them.
+ * Why: threads send to each other only through these functions, so none has to know another.
+ * A function that takes an item always consumes it, also if it cannot be delivered. Any thread may
+ * call them. */
 #ifndef DUN_TRANSPORT_LOOP_MAIL_H
 #define DUN_TRANSPORT_LOOP_MAIL_H
 
-#include "transport/loop/worker.h"
+#include "transport/loop/inbox.h"
+#include "transport/loop/loop.h"
 
-struct loop_batch *loop_batch_create(uint32_t max);             /* room for so many messages */
+#include <stdatomic.h>
+
+/* The upper byte of a cookie names the thread that waits for the response. This one names none. */
+enum { CORE_NOBODY = EDGE_FETCH_OWNER };
+_Static_assert((int)LOOP_WORKERS_MAX < (int)CORE_NOBODY, "no worker has this number");
+
+/* ---- to the core ---- */
+
+enum core_item {
+    CORE_SUBMIT,     /* ptr: struct loop_submit */
+    CORE_CAST,       /* ptr: struct loop_heard, one reference; arg: the worker that sent it */
+    CORE_PACKET,     /* ptr: struct loop_packet */
+    CORE_LOST,       /* ptr: struct loop_packet, from_name holds the address */
+    CORE_FORGET,     /* ptr: struct loop_forget */
+    CORE_SEEDS,      /* ptr: struct loop_seeds */
+    CORE_NAMESPACES, /* ptr: struct loop_namespaces */
+    CORE_EDGE,       /* ptr: struct loop_edge */
+    CORE_COMPLETED,  /* ptr: struct loop_page, for an edge; see feed_relay.h */
+    CORE_FED,        /* ptr: struct loop_batch, one reference; or NULL. See feed_relay.h */
+    CORE_SYNCED,     /* the disk's thread has performed a batch */
+    CORE_DRAIN,
+    CORE_DRAINED /* a worker has no clients any more */
+};
+
+struct loop_submit {
+    uint64_t cookie;
+    uint32_t channel, key, data, tags, info; /* lengths, in this order in bytes */
+    struct store_publish_options options;
+    uint8_t bytes[];
+};
+
+struct loop_forget {
+    uint64_t cookie;
+    char name[DUN_NAME_MAX + 1]; /* a voter's */
+};
+
+/* What the store keeps. */
+struct loop_namespaces {
+    uint64_t hash; /* loop_config.namespaces_hash */
+    uint32_t count;
+    struct store_namespace at[DUN_NAMESPACES_MAX + 1];
+};
+
+struct loop_packet {
+    enum node_plane plane;
+    char from_name[DUN_ADDR_MAX + 1]; /* a name, or the address of a lost link */
+    uint64_t from_boot;
+    size_t len;
+    uint8_t bytes[];
+};
+
+/* The item of CORE_EDGE. */
+struct loop_edge {
+    struct edge_request request; /* its channel is below */
+    bool own;                    /* see loop_keep_open() */
+    char channel[];
+};
+
+/* ---- to a worker, or the admin listener ---- */
+
+enum worker_item {
+    WORKER_COMMITS, /* ptr: struct loop_batch, one reference */
+    WORKER_REPLIES, /* ptr: struct loop_replies */
+    WORKER_RESYNC,  /* ptr: struct loop_groups; NULL: all */
+    WORKER_FEEDS_CHANGED,
+    WORKER_SERVICE,      /* arg: enum node_service */
+    WORKER_FAIL_PENDING, /* arg: -dun_err */
+    WORKER_HEARD,        /* ptr: struct loop_heard, one reference */
+    WORKER_SETTINGS,     /* ptr: struct loop_settings, one reference */
+    WORKER_COMPLETED,    /* ptr: struct loop_page */
+    WORKER_TURN,         /* loop.edge_turn has changed */
+    WORKER_READS_FEEDS,  /* see hub_read_feeds() */
+    WORKER_HANDOVER,     /* ptr: struct loop_handover */
+    WORKER_DRAIN,
+    WORKER_STOP
+};
+
+/* Messages that several threads share, so that each further one costs an item, and no copy. */
+struct loop_batch {
+    atomic_uint refs;
+    uint32_t count;
+    size_t bytes; /* that its messages take */
+    struct store_msg *msgs[];
+};
+
+struct loop_groups {
+    bool at[DUN_GROUPS_MAX];
+};
+
+struct loop_replies {
+    uint32_t count;
+    struct node_reply at[];
+};
+
+/* The response to a fetch. */
+struct loop_page {
+    struct log_page page;
+    struct loop_batch *msgs; /* one reference; the pages of one response share it */
+};
+
+struct loop_heard {
+    atomic_uint refs;
+    char name[DUN_NAME_MAX + 1]; /* who sent it; in CORE_CAST whom it is for, "" = all */
+    size_t len;
+    uint8_t bytes[];
+};
+void loop_heard_unref(struct loop_heard *m);
+
+/* A connection of the admin listener, with the request that it has read. */
+struct loop_handover {
+    int fd; /* -1: the worker has taken it */
+    struct dun_ip ip;
+    size_t len;
+    uint8_t request[];
+};
+
+/* Each thread enters its inbox here when it is created. */
+struct mail {
+    struct inbox *core;
+    struct inbox *urgent; /* the core's second inbox, in which no publish delays the gossip */
+    struct inbox
+        *threads[LOOP_WORKERS_MAX + 1]; /* the workers, and then the admin listener if any */
+    uint32_t workers;
+    atomic_bool overflow[LOOP_WORKERS_MAX]; /* a worker has lost a batch; its resync is queued */
+    pthread_mutex_t overflow_lock;
+};
+
+void mail_drop_for_core(struct inbox_item *item); /* frees what the item owns */
+void mail_drop_for_worker(struct inbox_item *item);
+
+/* These return false if the inbox is full or closed. */
+bool mail_push_core(struct mail *m, struct inbox_item item);
+bool mail_push_worker(struct mail *m, uint32_t worker, struct inbox_item item);
+/* These ignore the inbox's bounds, so the sender must have one of its own. They fail only when the
+ * receiver is ending. */
+void mail_force_core(struct mail *m, struct inbox_item item);
+void mail_force_worker(struct mail *m, uint32_t worker, struct inbox_item item);
+void mail_force_workers(struct mail *m, enum worker_item type, uint32_t arg);
+
+/* Publishes for the peer itself, without a reply. Peers that use the same @key publish once. */
+void mail_publish(struct mail *m, struct dun_slice channel, struct dun_slice key,
+                  struct dun_slice data);
+void mail_reply(struct mail *m,
+                const struct node_reply *r); /* to the thread that its cookie names */
+void mail_pages(struct mail *m, const struct log_page *pages,
+                uint32_t count); /* likewise; copied */
+
+struct loop_batch *loop_batch_create(uint32_t max);             /* with room for so many messages */
 void loop_batch_add(struct loop_batch *b, struct store_msg *m); /* takes a reference of its own */
-/* Consumes @b. @workers: a bit for each. A worker without room for it compares all its cursors with the logs instead. */
-void loop_batch_send(struct loop *l, struct loop_batch *b, uint64_t workers);
+void loop_batch_unref(struct loop_batch *b);                    /* NULL is fine */
+/* Consumes @b. @workers has a bit for each receiver. A worker without room for the batch compares all
+ * its cursors with the logs instead. The batches of one channel must come from one thread. */
+void mail_batch(struct mail *m, struct loop_batch *b, uint64_t workers);
 
 #endif

@@ -10,8 +10,6 @@
 
 #include "base/clock.h"
 #include "store/internal_channels.h"
-#include "transport/hub/edge.h"
-#include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
 
 #include <sodium.h>
@@ -70,7 +68,8 @@ static void publish(struct tickets *t)
     strcat(data, "\"");
     snprintf(once, sizeof once, "%llx:%llu", (unsigned long long)t->epoch,
              (unsigned long long)t->seq);
-    core_publish(t->l->core, dun_slice_str(channel_name), dun_slice_str(once), dun_slice_str(data));
+    mail_publish(&t->l->mail, dun_slice_str(channel_name), dun_slice_str(once),
+                 dun_slice_str(data));
     sodium_memzero(key, sizeof key);
     sodium_memzero(data, sizeof data);
 }
@@ -89,12 +88,12 @@ void tickets_tick(struct tickets *t)
     uint64_t now_ms = dun_clock_mono_ms();
     pthread_rwlock_rdlock(&l->locks[group]);
     struct store_position pos = store_position(l->store, group, channel);
-    bool readable = atomic_load(&l->readable) && !edge_lacks(&pos);
+    bool readable = atomic_load(&l->readable) && !log_is_unloaded(&pos);
     bool news = readable && (pos.seq != t->seq || pos.epoch != t->epoch);
     if (news)
         count = store_read_until(l->store, group, channel, pos.seq, msgs, TLS_TICKET_KEYS_MAX);
     pthread_rwlock_unlock(&l->locks[group]);
-    if (edge_lacks(&pos)) tickets_open(t);
+    if (log_is_unloaded(&pos)) tickets_open(t);
     if (!readable) return;
     if (news) {
         take(t, msgs, count);

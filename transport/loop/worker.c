@@ -12,7 +12,6 @@
 
 #include "base/clock.h"
 #include "transport/loop/backends.h"
-#include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/settings.h"
 #include "transport/loop/tickets.h"
@@ -23,7 +22,6 @@
 #include "transport/protocol/admin/status.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 enum {
     WORKER_ITEMS_MAX = 1 << 16,
@@ -46,8 +44,6 @@ struct worker {
     uv_loop_t uv;
     uv_thread_t thread;
     struct inbox inbox;
-    atomic_bool overflow; /* batches were lost; a comparison of all cursors is queued */
-    uv_mutex_t overflow_lock;
     uv_prepare_t prepare;
     uv_idle_t spin; /* active while there is more to do at once */
     uv_timer_t tick, drain, nap;
@@ -299,9 +295,7 @@ static void on_drain(uv_timer_t *t)
     conns_time(&w->conns);
     if (hub_drain(&w->hub, w->drain_each) || w->hub.pending_count > 0 || w->drained) return;
     w->drained = true;
-    struct inbox_item item = {.type = CORE_DRAINED};
-    dun_err e = inbox_force(core_inbox(w->l->core), item);
-    (void)e; /* the core has a deadline */
+    mail_force_core(&w->l->mail, (struct inbox_item){.type = CORE_DRAINED});
 }
 
 static void begin_drain(struct worker *w)
@@ -347,38 +341,10 @@ static void end(struct worker *w)
 
 /* ---- inbox ---- */
 
-static void free_handover(struct loop_handover *m)
-{
-    if (m->fd >= 0) close(m->fd);
-    dun_free(m);
-}
-
 static void on_handover(struct worker *w, struct loop_handover *m)
 {
     if (conns_adopt(&w->conns, m->fd, &protocol_console, m->ip, m->request, m->len) == DUN_OK)
         m->fd = -1;
-}
-
-static void drop(struct inbox_item *item)
-{
-    switch ((enum worker_item)item->type) {
-    case WORKER_COMMITS: loop_batch_unref(item->ptr); return;
-    case WORKER_HEARD: loop_heard_unref(item->ptr); return;
-    case WORKER_SETTINGS: settings_unref(item->ptr); return;
-    case WORKER_REFILLED: loop_refilled_free(item->ptr); return;
-    case WORKER_PAGE: loop_page_free(item->ptr); return;
-    case WORKER_HANDOVER: free_handover(item->ptr); return;
-    case WORKER_REPLIES:
-    case WORKER_RESYNC: dun_free(item->ptr); return;
-    case WORKER_TURN:
-    case WORKER_READS_FEEDS:
-    case WORKER_FEEDS_CHANGED:
-    case WORKER_SERVICE:
-    case WORKER_FAIL_PENDING:
-    case WORKER_DRAIN:
-    case WORKER_STOP: return;
-    }
-    DUN_UNREACHABLE();
 }
 
 static void on_replies(struct worker *w, const struct loop_replies *r)
@@ -397,7 +363,7 @@ static void on_resync(struct worker *w, const struct loop_groups *groups)
     dun_log(w->l->config.log, DUN_LOG_WARN, "worker_overflow worker=%u resync=all", w->index);
     /* Cleared before the logs are read: a batch lost from here on asks for another comparison, and
      * one lost before is in the logs. */
-    atomic_store(&w->overflow, false);
+    atomic_store(&w->l->mail.overflow[w->index], false);
     memset(all.at, true, sizeof all.at);
     hub_resync(&w->hub, all.at);
 }
@@ -412,7 +378,7 @@ static void on_settings(struct worker *w, struct loop_settings *s)
 static void on_edge_turn(struct worker *w)
 {
     struct edge_request opened = {.type = EDGE_OPENED, .turn = atomic_load(&w->l->edge_turn)};
-    if (opened.turn == w->hub.edge.turn) return;
+    if (opened.turn == w->hub.sources.cache.turn) return;
     hub_set_turn(&w->hub, opened.turn);
     if (opened.turn == 0) return;
     if (w->tickets.tls != NULL) tickets_open(&w->tickets);
@@ -424,7 +390,7 @@ static void handle(struct worker *w, struct inbox_item *item)
 {
     const struct loop_batch *b = item->ptr;
     const struct loop_heard *m = item->ptr;
-    const struct loop_refilled *r = item->ptr;
+    const struct loop_page *p = item->ptr;
     switch ((enum worker_item)item->type) {
     case WORKER_COMMITS: hub_deliver(&w->hub, b->msgs, b->count); return;
     case WORKER_REPLIES: on_replies(w, item->ptr); return;
@@ -434,10 +400,7 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_FAIL_PENDING: hub_fail_pending(&w->hub, (dun_err)(-(int)item->arg)); return;
     case WORKER_HEARD: hub_heard(&w->hub, m->name, dun_slice(m->bytes, m->len)); return;
     case WORKER_SETTINGS: on_settings(w, item->ptr); return;
-    case WORKER_REFILLED:
-        hub_refilled(&w->hub, r->id, r->err, r->reached, r->msgs, r->count);
-        return;
-    case WORKER_PAGE: hub_paged(&w->hub, &((const struct loop_page *)item->ptr)->page); return;
+    case WORKER_COMPLETED: hub_completed(&w->hub, &p->page); return;
     case WORKER_TURN: on_edge_turn(w); return;
     case WORKER_READS_FEEDS: hub_read_feeds(&w->hub); return;
     case WORKER_HANDOVER: on_handover(w, item->ptr); return;
@@ -454,35 +417,13 @@ static void take_inbox(struct worker *w)
     uint32_t n = inbox_take(&w->inbox, &items);
     for (uint32_t i = 0; i < n; i++) {
         if (!w->stopping) handle(w, &items[i]);
-        drop(&items[i]);
+        mail_drop_for_worker(&items[i]);
     }
 }
 
 static void on_inbox(void *ctx)
 {
     take_inbox(ctx);
-}
-
-void worker_overflow(struct worker *w)
-{
-    /* The comparison must be queued before any sender's next batch, so senders take turns. One that
-     * is still queued covers this loss too. */
-    uv_mutex_lock(&w->overflow_lock);
-    if (!atomic_exchange(&w->overflow, true)) {
-        dun_err e = inbox_force(&w->inbox, (struct inbox_item){.type = WORKER_RESYNC});
-        (void)e; /* it is ending */
-    }
-    uv_mutex_unlock(&w->overflow_lock);
-}
-
-struct inbox *worker_inbox(struct worker *w)
-{
-    return &w->inbox;
-}
-
-const struct hub *worker_hub(const struct worker *w)
-{
-    return &w->hub;
 }
 
 /* ---- life ---- */
@@ -512,10 +453,11 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     w->l = l;
     w->index = index;
     int e = uv_loop_init(&w->uv);
-    if (e == 0) e = uv_mutex_init(&w->overflow_lock);
     DUN_ASSERT(e == 0);
     inbox_init(&w->inbox, &w->uv, on_inbox, w, WORKER_ITEMS_MAX,
                lc->worker_inbox_bytes == 0 ? WORKER_BYTES_MAX : (size_t)lc->worker_inbox_bytes);
+    l->mail.threads[index] = &w->inbox;
+    l->hubs[index] = &w->hub;
     init_handles(w);
     w->ops = (struct worker_ops){.l = l, .index = index};
     struct hub_ops ops = worker_ops(&w->ops);
@@ -565,9 +507,8 @@ void worker_destroy(struct worker *w)
     }
     uint32_t n = inbox_take(&w->inbox, &items);
     for (uint32_t i = 0; i < n; i++)
-        drop(&items[i]);
+        mail_drop_for_worker(&items[i]);
     inbox_deinit(&w->inbox);
-    uv_mutex_destroy(&w->overflow_lock);
     worker_ops_deinit(&w->ops);
     hub_deinit(&w->hub);
     backends_deinit(&w->backends);

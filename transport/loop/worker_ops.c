@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
-#include "transport/loop/worker.h"
 
 #include <stdio.h>
 
@@ -93,9 +92,7 @@ static dun_err ops_forget_voter(void *ctx, uint64_t cookie, struct dun_slice nam
     m->cookie = cookie;
     memcpy(m->name, name.data, name.len);
     struct inbox_item item = {.type = CORE_FORGET, .ptr = m, .bytes = sizeof *m};
-    if (inbox_push(core_inbox(o->l->core), item) == DUN_OK) return DUN_OK;
-    dun_free(m);
-    return DUN_E_OVERLOADED;
+    return mail_push_core(&o->l->mail, item) ? DUN_OK : DUN_E_OVERLOADED;
 }
 
 static dun_err ops_change_voters(void *ctx, struct hub_change *c)
@@ -146,7 +143,7 @@ static void ops_status(void *ctx, struct hub_status *out)
     distrust_old(out, loop_status(l, out));
     lend_members(ctx, out);
     for (uint32_t i = 0; i < l->config.workers; i++) {
-        const struct counters *c = &worker_hub(l->workers[i])->counters;
+        const struct counters *c = &l->hubs[i]->counters;
         counter_sum(c, out->counters);
         out->workers[i].clients = counter_get(c, COUNTER_CLIENTS);
         out->workers[i].subscriptions = counter_get(c, COUNTER_SUBSCRIPTIONS);
@@ -171,9 +168,7 @@ static dun_err ops_cast(void *ctx, const char *to_name, struct dun_slice bytes)
     memcpy(m->bytes, bytes.data, bytes.len);
     struct inbox_item item = {
         .type = CORE_CAST, .arg = o->index, .ptr = m, .bytes = sizeof *m + bytes.len};
-    if (inbox_push(core_inbox(o->l->core), item) == DUN_OK) return DUN_OK;
-    loop_heard_unref(m);
-    return DUN_E_OVERLOADED;
+    return mail_push_core(&o->l->mail, item) ? DUN_OK : DUN_E_OVERLOADED;
 }
 
 static dun_err ops_user_take(void *ctx, struct dun_slice user, void **share)
@@ -221,10 +216,8 @@ void worker_ops_submit(struct worker_ops *o, struct hub *h)
     o->submit_cap = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct loop_submit *s = items[i].ptr;
-        if (inbox_push(core_inbox(o->l->core), items[i]) == DUN_OK) continue;
         struct node_reply r = {.cookie = s->cookie, .err = DUN_E_OVERLOADED};
-        dun_free(s);
-        hub_replied(h, &r);
+        if (!mail_push_core(&o->l->mail, items[i])) hub_replied(h, &r);
     }
     dun_free(items);
 }

@@ -29,7 +29,7 @@ struct hub_reading {
 /* All sources of a peer. */
 struct hub_feeds {
     const struct store *store;         /* the logs of their channels; NULL: there are no sources */
-    uint32_t first_group, group_count; /* of this store; see hub_log_of() */
+    uint32_t first_group, group_count; /* of this store */
     void *ctx;
     /* Where the source of @channel is. @epoch: of the channel's last message, 0 if there was none.
      * Call it under the lock of the channel's log. false: no source has this channel. */
@@ -38,7 +38,7 @@ struct hub_feeds {
      * rises with each call; see feed_state.confirmed. */
     uint64_t (*confirm)(void *ctx);
     /* Reads messages of @channel from the source once more: the oldest with after < seq <= last,
-     * until they exceed @bytes_max. hub_refilled() gives the answer for @id. NULL: it cannot.
+     * until they exceed @bytes_max. hub_completed() gives the answer for @id. NULL: it cannot.
      * Errors: it cannot now. */
     dun_err (*refill)(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
                       uint64_t after, uint64_t last, size_t bytes_max);

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/session.h"
 #include "transport/hub/voters.h"
@@ -233,6 +234,18 @@ static inline void fx_drop_requests(struct fx *f)
 
 /* ---- life ---- */
 
+static inline void fx_hub_time(struct hub *h, uint64_t now_ms, uint64_t wall_ms)
+{
+    hub_time_us(h, now_ms * 1000, wall_ms);
+}
+
+/* A peer that is not ready sends all its clients away. */
+static inline void fx_hub_serving(struct hub *h, bool serving)
+{
+    h->serving = serving;
+    if (!serving) hub_dismiss(h, UINT32_MAX);
+}
+
 static inline void fx_init(struct fx *f, bool insecure, size_t memory_max)
 {
     *f = (struct fx){.now_ms = 5000000, .wall_ms = 1700000000000};
@@ -268,9 +281,9 @@ static inline void fx_init(struct fx *f, bool insecure, size_t memory_max)
                           .cast = fx_cast};
     hub_init(&f->hub, &f->options, f->store, &ops, 3, 7);
     presence_attach(&f->hub);
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
     fx_set_epoch(f, FX_EPOCH);
-    hub_serving(&f->hub, true);
+    fx_hub_serving(&f->hub, true);
 }
 
 static inline void fx_deinit(struct fx *f)
@@ -286,7 +299,7 @@ static inline void fx_time(struct fx *f, uint64_t forward_ms)
 {
     f->now_ms += forward_ms;
     f->wall_ms += forward_ms;
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
     hub_tick(&f->hub);
     hub_check(&f->hub);
 }

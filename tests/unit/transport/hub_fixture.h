@@ -52,7 +52,7 @@ static inline void fx_barrier(struct fx *f, dun_err e)
     hub_replied(&f->hub, &r);
     f->now_ms += 20;
     f->wall_ms += 20;
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
 }
 
 static inline struct fx *fx_create(void)

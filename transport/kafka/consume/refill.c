@@ -143,7 +143,8 @@ static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
     }
     pthread_mutex_unlock(&f->lock);
     if (cancelled) return;
-    f->ops->refilled(f->ops->ctx, j->cookie, e, reached, j->msgs, e == DUN_OK ? j->count : 0);
+    struct log_page page = log_page_of_feed(j->cookie, j->epoch, e, reached, j->msgs, j->count);
+    f->ops->completed(f->ops->ctx, &page);
 }
 
 /* ---- a pass ---- */

@@ -45,7 +45,7 @@ struct scan_job {
 
 /* Zero-initialise, and set the first three members. */
 struct scan {
-    /* As kafka_ops.refilled. The job is freed afterwards. */
+    /* The arguments are those of log_page_of_feed(). The job is freed afterwards. */
     void (*reply)(void *ctx, struct scan_job *j, dun_err e, uint64_t reached);
     void *ctx;
     uint8_t hash_key[SCAN_HASH_KEY_SIZE];

@@ -26,7 +26,7 @@ static const char *feeds_state(const struct hub *h, const struct hub_status *st)
 {
     const struct hub_feeds *feeds = h->ops.feeds;
     const char *word = feeds->state(feeds->ctx);
-    if (!h->edge.relays_feeds || !st->node.edge.cached || strcmp(word, "ok") != 0) return word;
+    if (!h->sources.relays_feeds || !st->node.edge.cached || strcmp(word, "ok") != 0) return word;
     if (!st->node.contact) return "failing";
     struct dun_buf report = {0};
     struct json_member theirs, state;

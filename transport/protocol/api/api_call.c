@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/centrifuge/api_lines.h"
+#include "transport/hub/log.h"
 
 static void destroy(struct proto_http_call *http)
 {
@@ -17,7 +18,7 @@ struct api_call *api_call_begin(struct session *s)
 {
     struct api_call *call = dun_calloc(1, sizeof *call);
     call->http.destroy = destroy;
-    call->barrier_min = barrier_next(s->hub);
+    call->barrier_min = hub_log_next_sync(s->hub);
     proto_http_wait(s, &call->http);
     return call;
 }

@@ -17,7 +17,7 @@ struct api_call {
     uint32_t scopes;      /* of its key; see api_method_scope() */
     bool transport;       /* an error is also told by the HTTP status */
     const char *running;  /* the method that has not answered yet; NULL: none */
-    uint64_t barrier_min; /* barrier_next() when it came: a batch needs one barrier a group */
+    uint64_t barrier_min; /* hub_log_next_sync() when it came: a batch needs one barrier a group */
     /* Of a broadcast: */
     struct api_outcome *outcomes;
     uint32_t count, outstanding;

@@ -92,7 +92,7 @@ static struct dun_slice channel_of(const struct cmd *c)
 /* At an edge, a subscribe often waits for the voter. No command for its channel passes it. */
 static bool follows_subscribe(const struct session *s, const struct cmd *c)
 {
-    if (s->waiting == 0 || s->hub->edge.turn == 0 || c->bad_value) return false;
+    if (s->waiting == 0 || s->hub->sources.cache.turn == 0 || c->bad_value) return false;
     const struct sub *sub = sub_find(s, channel_of(c));
     return sub != NULL && sub->extra->parked != NULL;
 }

@@ -123,7 +123,7 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     if (sub->positioned) {
         r.epoch = dun_slice_str(epoch);
         r.offset = st->from;
-        r.sparse = hub_log_is_sparse(&sub->channel->log);
+        r.sparse = sub->channel->log.source->sparse;
     }
     uint32_t count = fits(s, st) ? st->count : 0;
     sub_reply_holds(sub, st, count == st->count);

@@ -1,4 +1,4 @@
-/* Claims of transport/hub/barrier.c: what a client is told when it knows more than this
+/* Claims of transport/source/replicated.c: what a client is told when it knows more than this
  * peer's log. */
 #include "tests/unit/transport/hub_fixture.h"
 
@@ -193,7 +193,7 @@ static void made_up_positions_cause_few_barriers(void **state)
             hub_replied(&f->hub, &r);
         }
         fx_say(c, "{\"id\":4,\"unsubscribe\":{\"channel\":\"a\"}}");
-        hub_time(&f->hub, ++f->now_ms, ++f->wall_ms);
+        fx_hub_time(&f->hub, ++f->now_ms, ++f->wall_ms);
     }
     assert_true(rested);
     assert_int_equal(f->submit_count, PER_SECOND_MAX);
@@ -335,7 +335,7 @@ static void an_unready_peer_delivers_and_keeps_a_client_whose_subscribe_fails(vo
     fx_say(c, "{\"id\":3,\"subscribe\":{\"channel\":\"b\"}}");
     hub_barriers(&f->hub);
     assert_string_equal(fx_text(c), "");
-    hub_time(&f->hub, f->now_ms += BARRIER_MS, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms += BARRIER_MS, f->wall_ms);
     hub_tick(&f->hub);
     fx_publish(f, "a", "\"committed\"");
     const char *t = fx_text(c);

@@ -62,6 +62,7 @@ static void a_group_keeps_room_for_others(void **state)
     (void)state;
     struct fx *f = fx_create();
     f->options.group_count = 1;
+    hub_log_init(&f->hub, NULL);
     f->hub.bulk_count[0] = DUN_INFLIGHT_MAX / 2 - 1; /* as if of an earlier broadcast */
     struct fx_client *c = broadcast(f, "c", 3, 1);
     assert_int_equal(f->submit_count, 1);
@@ -159,6 +160,7 @@ static void a_client_goes_on_while_broadcasts_never_end(void **state)
     enum { PUBLISHES = 20 };
     struct fx *f = fx_create();
     f->options.group_count = 1;
+    hub_log_init(&f->hub, NULL);
     struct fx_client *ws = fx_ws(f, true);
     struct fx_client *all[2] = {broadcast(f, "a", 4096, 1), broadcast(f, "b", 4096, 1)};
     for (int i = 0; i < PUBLISHES; i++) {
@@ -169,7 +171,7 @@ static void a_client_goes_on_while_broadcasts_never_end(void **state)
     }
     int answered = 0;
     for (uint32_t ms = 0; ms < 1000 && answered < PUBLISHES; ms++) {
-        hub_time(&f->hub, ++f->now_ms, ++f->wall_ms);
+        fx_hub_time(&f->hub, ++f->now_ms, ++f->wall_ms);
         for (uint32_t i = 0; i < f->submit_count; i++) {
             struct node_reply r = {.cookie = f->cookies[i], .seq = 5, .epoch = FX_EPOCH};
             hub_replied(&f->hub, &r);

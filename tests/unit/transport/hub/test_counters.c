@@ -42,7 +42,7 @@ static void publish(struct fx_client *c, const char *channel)
     hub_time_us(&f->hub, f->now_ms * 1000 + 3000, f->wall_ms);
     fx_commit(f);
     hub_written(&f->hub, f->now_ms * 1000 + 7000);
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
 }
 
 static void a_publish_is_timed_to_its_commit_and_its_delivery_here(void **state)

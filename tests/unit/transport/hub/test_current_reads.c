@@ -1,4 +1,4 @@
-/* Claims of transport/hub/barrier.c: history and cache recovery see every acknowledged publish. */
+/* Claims of transport/source/replicated.c: history and cache recovery see every acknowledged publish. */
 #include "tests/unit/transport/hub_fixture.h"
 
 static const char history_of_a[] = "{\"id\":2,\"history\":{\"channel\":\"a\",\"limit\":-1}}";

@@ -1,8 +1,7 @@
-/* Claims of transport/hub/edge.c: what clients of an edge are told when its node is slow, refuses,
+/* Claims of transport/source/cache.c: what clients of an edge are told when its node is slow, refuses,
  * or changes its role. tests/e2e/cluster/edge_cache.mjs has the cases in which all goes well. */
 #include "store/cache.h"
 #include "tests/unit/transport/hub_fixture.h"
-#include "transport/hub/edge.h"
 
 static const char subscribe[] = "{\"id\":2,\"subscribe\":{\"channel\":\"a\"}}";
 static const char resume_2[] = "{\"id\":2,\"subscribe\":{\"channel\":\"a\",\"recover\":true,"
@@ -71,7 +70,7 @@ static void send_page(struct fx *f, const char *channel, uint64_t first_seq, uin
                                     after < first_seq ? first_seq - 1 : after, msgs, max,
                                     &page.count),
                      DUN_OK);
-    hub_paged(&f->hub, &page);
+    hub_completed(&f->hub, &page);
     for (uint32_t i = 0; i < page.count; i++)
         store_msg_unref(msgs[i]);
     hub_check(&f->hub);
@@ -194,7 +193,8 @@ static void a_cursor_asks_again_until_the_voter_names_the_gap(void **state)
     send_page(f, "a", 1, 1);
     fx_has(fx_text(c), "\"data\":3,\"offset\":3");
     assert_int_equal(last[EDGE_READ].range.after, 3);
-    hub_paged(&f->hub, &(struct log_page){.cookie = last[EDGE_READ].cookie, .err = DUN_E_TIMEOUT});
+    hub_completed(&f->hub,
+                  &(struct log_page){.cookie = last[EDGE_READ].cookie, .err = DUN_E_TIMEOUT});
     fx_time(f, 1000);
     assert_string_equal(fx_text(c), "");
     fx_time(f, EDGE_WAIT_MS); /* this one is lost with its node */

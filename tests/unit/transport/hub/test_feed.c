@@ -63,7 +63,7 @@ static struct fx *create(void)
         (struct feed_state){.epoch = FX_EPOCH, .from = 100, .position = 200, .positions = true};
     source.exists = true;
     source.questions = 0;
-    f->hub.ops.feeds = &source.feeds;
+    hub_log_init(&f->hub, &source.feeds);
     return f;
 }
 
@@ -301,7 +301,7 @@ static void another_epoch_is_told_once_it_is_certain(void **state)
     assert_string_equal(resume(c, "def", 100), "");
     source.at.epoch = 0xdef;
     f->now_ms += 2000;
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
     hub_tick(&f->hub);
     fx_has(fx_text(c), "\"recovered\":true");
     fx_client_destroy(c);
@@ -338,6 +338,13 @@ static struct {
     uint32_t count;
     bool full;
 } asked;
+
+static void respond(struct fx *f, dun_err e, uint64_t reached, struct store_msg **msgs,
+                    uint32_t count)
+{
+    struct log_page page = log_page_of_feed(asked.id, FX_EPOCH, e, reached, msgs, count);
+    hub_completed(&f->hub, &page);
+}
 
 static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
                       uint64_t after, uint64_t last, size_t bytes_max)
@@ -377,7 +384,7 @@ static void messages_that_the_log_let_go_come_from_the_source(void **state)
     assert_true(asked.after == 150 && asked.last == 220);
     arrive(f, 260, "0"); /* meanwhile */
     struct store_msg *old[] = {old_message(210, "1"), old_message(220, "2")};
-    hub_refilled(&f->hub, asked.id, DUN_OK, 220, old, 2);
+    respond(f, DUN_OK, 220, old, 2);
     hub_check(&f->hub);
     const char *got = fx_text(c);
     fx_has(got, "\"recovered\":true");
@@ -397,7 +404,7 @@ static void messages_that_the_log_let_go_come_from_the_source(void **state)
     assert_string_equal(resume(c, "abc", 150), "");
     for (uint64_t seq = 280; seq <= 310; seq += 10) /* more than the log keeps */
         arrive(f, seq, "0");
-    hub_refilled(&f->hub, asked.id, DUN_OK, asked.last, old, 2);
+    respond(f, DUN_OK, asked.last, old, 2);
     got = fx_text(c);
     fx_has(got, "\"offset\":270");
     fx_lacks(got, "gap");
@@ -415,12 +422,12 @@ static void messages_that_the_log_let_go_come_from_the_source(void **state)
 
 /* A client resumes at @offset, and the source answers with @msgs. Returns what the client gets. */
 static const char *refilled(struct fx *f, struct fx_client *c, int offset, dun_err e,
-                            struct store_msg *const *msgs, uint32_t count)
+                            struct store_msg **msgs, uint32_t count)
 {
     memset(&asked, 0, sizeof asked);
     source.feeds.refill = refill;
     assert_string_equal(resume(c, "abc", offset), "");
-    hub_refilled(&f->hub, asked.id, e, asked.last, msgs, count);
+    respond(f, e, asked.last, msgs, count);
     hub_check(&f->hub);
     return fx_text(c);
 }
@@ -467,7 +474,7 @@ static void a_client_with_a_filter_gets_past_a_record_that_is_no_message(void **
                  "\"offset\":%d,\"tf\":{\"key\":\"x\",\"cmp\":\"ex\"}}}",
                  offset);
         fx_say(c, say);
-        if (offset < 100) hub_refilled(&f->hub, asked.id, DUN_OK, asked.last, NULL, 0);
+        if (offset < 100) respond(f, DUN_OK, asked.last, NULL, 0);
         fx_has(fx_text(c), "\"offset\":220");
         fx_client_destroy(c);
         destroy(f);
@@ -537,11 +544,11 @@ static void a_client_may_go_while_old_messages_are_read(void **state)
     struct fx_client *c = fx_ws(f, true);
     assert_string_equal(resume(c, "abc", 50), "");
     fx_client_destroy(c);
-    hub_refilled(&f->hub, asked.id, DUN_E_GONE, 70, NULL, 0);
+    respond(f, DUN_E_GONE, 70, NULL, 0);
     hub_check(&f->hub);
     c = fx_ws(f, true);
     assert_string_equal(resume(c, "abc", 50), "");
-    hub_refilled(&f->hub, asked.id, DUN_E_GONE, 70, NULL, 0);
+    respond(f, DUN_E_GONE, 70, NULL, 0);
     fx_has(fx_text(c), "\"gap\":{\"from\":51,\"to\":70,\"reason\":\"expired\"");
     assert_int_equal(asked.after, 70); /* it gets what the source still has */
     fx_client_destroy(c);
@@ -564,7 +571,7 @@ static void clients_that_do_not_read_hold_a_bounded_amount_of_old_messages(void 
         clients[i] = fx_ws(f, true);
         assert_string_equal(resume(clients[i], "abc", 50), "");
         session_set_blocked(&clients[i]->s, true);
-        hub_refilled(&f->hub, asked.id, DUN_OK, asked.last, old, EACH);
+        respond(f, DUN_OK, asked.last, old, EACH);
         assert_true(f->hub.backfills.bytes <= BACKFILL_BYTES_MAX + BACKFILL_STEP_MAX);
     }
     session_set_blocked(&clients[0]->s, false); /* its messages were let go, so it asks again */

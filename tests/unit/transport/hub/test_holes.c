@@ -33,6 +33,7 @@ static struct fx *create(void)
     store_destroy(f->store);
     assert_int_equal(store_create(&f->store, &sc), DUN_OK);
     f->hub.store = f->store;
+    hub_log_init(&f->hub, NULL);
     return f;
 }
 

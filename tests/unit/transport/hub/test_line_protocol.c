@@ -187,7 +187,7 @@ static void a_refused_publish_is_reported(void **state)
     fx_feed(c, "PUB x 1\n", 8);
     hub_fail_pending(&f->hub, DUN_E_UNREADY);
     assert_string_equal(fx_http(c), "ERR this peer is not in contact with a majority\n");
-    hub_serving(&f->hub, false);
+    fx_hub_serving(&f->hub, false);
     assert_string_equal(fx_http(c), "BYE 0\n");
     fx_client_destroy(c);
     fx_destroy(f);

@@ -40,7 +40,7 @@ static void unready_peers_send_their_clients_away(void **state)
     (void)state;
     struct fx *f = fx_create();
     struct fx_client *c = fx_ws(f, true), *d = fx_client(f);
-    hub_serving(&f->hub, false);
+    fx_hub_serving(&f->hub, false);
     fx_has(fx_text(c), "close 3011 force reconnect");
     fx_feed(d, fx_upgrade, sizeof fx_upgrade - 1);
     fx_has(fx_http(d), "HTTP/1.1 503 ");
@@ -129,7 +129,7 @@ static void a_closed_client_holds_no_input(void **state)
     session_receive(&c->s, pings.data, pings.len);
     f->hub.unread_bytes -= HUB_UNREAD_MAX;
     assert_true(c->s.held);
-    hub_serving(&f->hub, false);
+    fx_hub_serving(&f->hub, false);
     fx_has(fx_text(c), "close 3011 force reconnect");
     assert_false(c->s.held);
     dun_buf_deinit(&pings);

@@ -15,7 +15,7 @@ static const struct hub_feeds feeds = {.name = "kafka", .reading = reading};
 static struct fx *create(const char *report)
 {
     struct fx *f = fx_create();
-    f->hub.ops.feeds = &feeds;
+    hub_log_init(&f->hub, &feeds);
     f->members[0] = (struct hub_member){.name = "n1", .state = SWIM_ALIVE, .voter = true};
     f->members[1] = (struct hub_member){.name = "n2", .state = SWIM_ALIVE, .voter = true};
     f->member_count = 2;
@@ -99,7 +99,7 @@ static void a_peer_has_caught_up_once_it_has_the_history_and_nobody_reads_more(v
     assert_false(health.caught_up);
     look(&health, f, 8, 0);
     assert_true(health.caught_up);
-    f->hub.edge.relays_feeds = true; /* it has not begun to read */
+    f->hub.sources.relays_feeds = true; /* it has not begun to read */
     look(&health, f, 0, 0);
     assert_false(health.caught_up);
     fx_destroy(f);

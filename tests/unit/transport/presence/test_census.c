@@ -98,7 +98,7 @@ static void run(int seconds, int toggles_a_step)
             toggle(dun_prng_range(&w.prng, 0, CHANNELS - 1));
         for (int i = 0; i < 2; i++) {
             struct fx *f = w.peers[i];
-            hub_time(&f->hub, f->now_ms += 100, f->wall_ms += 100);
+            fx_hub_time(&f->hub, f->now_ms += 100, f->wall_ms += 100);
             if (step % 10 == 0) hub_tick(&f->hub);
             hub_barriers(&f->hub);
             struct backend_request *r = w.asked[i];
@@ -153,10 +153,10 @@ static void only_a_ready_peer_takes_another_for_gone(void **state)
     run(10, 0);
     w.peers[1]->on_cast = NULL;
     w.peers[0]->members[1].state = SWIM_DEAD;
-    hub_serving(&w.peers[0]->hub, false);
+    fx_hub_serving(&w.peers[0]->hub, false);
     run(60, 0);
     assert_true(w.occupied[7]);
-    hub_serving(&w.peers[0]->hub, true);
+    fx_hub_serving(&w.peers[0]->hub, true);
     run(10, 0);
     assert_false(w.occupied[7]);
     w.peers[1]->on_cast = carry; /* it was alive after all */

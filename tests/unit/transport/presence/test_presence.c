@@ -387,7 +387,7 @@ static void an_answer_that_had_to_rest_reaches_nobody_else(void **state)
     fx_has(fx_text(a), "{\"id\":2,\"presence\"");
     assert_string_equal(fx_text(b), "");
     f->now_ms += 100;
-    hub_time(&f->hub, f->now_ms, f->wall_ms);
+    fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
     fx_say(c, "{\"id\":2,\"rpc\":{}}\n{\"id\":3,\"presence\":{\"channel\":\"seen:z\"}}");
     assert_string_equal(fx_text(b), "{\"id\":2,\"presence\":{\"presence\":{}}}");
     const char *got = fx_text(c);
@@ -570,7 +570,7 @@ static void api_send(struct fx_client *c, const char *method, const char *body)
 static const char *api_reply(struct fx_client *c, const char *method, const char *body)
 {
     c->f->now_ms++; /* only eight queries start in a millisecond */
-    hub_time(&c->f->hub, c->f->now_ms, c->f->wall_ms);
+    fx_hub_time(&c->f->hub, c->f->now_ms, c->f->wall_ms);
     api_send(c, method, body);
     return fx_http(c);
 }
@@ -765,7 +765,7 @@ static void clients_cannot_take_the_memory_of_the_api(void **state)
         c[i] = fx_ws(p.a, true);
     flood(c, CONNECTIONS);
     for (int ms = 0; ms < 1500; ms++) {
-        hub_time(&p.a->hub, ++p.a->now_ms, p.a->wall_ms);
+        fx_hub_time(&p.a->hub, ++p.a->now_ms, p.a->wall_ms);
         assert_true(query_begin(&p.a->hub));
     }
     api_send(api, "disconnect", "{\"user\":\"a\"}");
@@ -931,7 +931,7 @@ static void old_answers_that_fill_a_room_do_not_block_it_forever(void **state)
         assert_int_equal(longest_answers, round * DUN_COUNT(channels));
         /* The answers expire, and are asked for again before the next tick. */
         f->now_ms += 1000;
-        hub_time(&f->hub, f->now_ms, f->wall_ms);
+        fx_hub_time(&f->hub, f->now_ms, f->wall_ms);
     }
     fx_client_destroy(c);
     fx_destroy(f);

@@ -116,7 +116,7 @@ static void run(uint32_t ms)
 {
     for (uint32_t step = ms > 100 ? 100 : 1; ms >= step; ms -= step) {
         for (struct peer *p = w.peers; p < w.peers + PEERS; p++) {
-            hub_time(&p->f->hub, p->f->now_ms += step, p->f->wall_ms += step);
+            fx_hub_time(&p->f->hub, p->f->now_ms += step, p->f->wall_ms += step);
             if (p->dead) continue;
             if (p->f->now_ms % 1000 < step) hub_tick(&p->f->hub);
             hub_barriers(&p->f->hub);

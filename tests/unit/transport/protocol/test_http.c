@@ -224,7 +224,7 @@ static void an_unready_peer_says_so(void **state)
                                    .missing_count = 2,
                                    .skew_peer = "n2",
                                    .skew_ms = -3000};
-    hub_serving(&f->hub, false);
+    fx_hub_serving(&f->hub, false);
     request(c, "GET /readyz HTTP/1.1\r\n", NULL, false);
     const char *t = fx_http(c);
     fx_has(t, "HTTP/1.1 503 ");
@@ -263,7 +263,7 @@ static void an_unready_peer_answers_no_api_request(void **state)
     };
     struct fx *f = fx_create();
     f->unreadable = true;
-    hub_serving(&f->hub, false);
+    fx_hub_serving(&f->hub, false);
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         char head[64];
         struct fx_client *c = fx_client(f);

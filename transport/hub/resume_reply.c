@@ -1,0 +1,107 @@
+/* transport/hub/resume_reply.c: see the header. */
+#include "transport/hub/resume_reply.h"
+
+#include "base/alloc.h"
+
+void reply_keep_first(struct sub_start *st, uint32_t keep)
+{
+    for (uint32_t i = keep; i < st->count; i++)
+        store_msg_unref(st->msgs[i]);
+    st->count = keep;
+}
+
+/* The cursor sends what does not fit. It also sends a large message, which it shares with other
+ * clients. */
+void reply_limit_bytes(struct sub_start *st)
+{
+    size_t bytes = 0;
+    uint32_t keep = 0;
+    while (keep < st->count && bytes <= REPLY_BYTES_MAX && !large_is(st->msgs[keep]))
+        bytes += store_msg_cost(st->msgs[keep++]);
+    reply_keep_first(st, keep);
+}
+
+/* How many messages the reply may hold. All replies of a turn share a budget, so a reconnect storm
+ * does not delay other clients. */
+static uint32_t inline_max(const struct session *s)
+{
+    uint32_t left = s->hub->inline_left;
+    if (session_unread(s)) return 0;
+    return left < DUN_CLIENT_HISTORY_MAX ? left : DUN_CLIENT_HISTORY_MAX;
+}
+
+static bool is_filtered_out(const struct sub *sub, const struct store_msg *m)
+{
+    struct hub_encoded about = {0};
+    bool wants = log_is_hole(m) || sub_wants(sub, m, &about);
+    hub_encoded_deinit(&about);
+    return !wants;
+}
+
+/* Without this, the client would come back with the same position each time that its cursor meets
+ * the hole. */
+uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
+                          struct sub_start *st)
+{
+    uint32_t first = 0;
+    while (first < count && is_filtered_out(sub, msgs[first]))
+        first++;
+    uint32_t end = first + log_count_while(msgs + first, count - first, true);
+    if (end > 0) st->from = msgs[end - 1]->seq;
+    if (end == first) return end;
+    st->gap = sub_gap_at(msgs[first], msgs[end - 1]);
+    st->recovered = false;
+    return end;
+}
+
+/* The reply ends before the first hole. The cursor ends the subscription there, and the client comes
+ * back. Only a reply can report that gap, so a log that may have holes is read even without a budget. */
+void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t epoch,
+                      struct sub_start *st)
+{
+    const struct log_source *source = sub->channel->log.source;
+    uint32_t max = inline_max(sub->owner);
+    struct log_range range = {.epoch = epoch,
+                              .after = st->from,
+                              .last = UINT64_MAX,
+                              .count_max = max == 0 && source->sparse ? 1 : max};
+    if (range.count_max == 0) return;
+    st->msgs = dun_malloc(range.count_max * sizeof(struct store_msg *));
+    st->count = source->ops->read(source, q, &range, st->msgs);
+    bool skipped = source->sparse && reply_skip_first(sub, st->msgs, st->count, st) > 0;
+    reply_keep_first(st, max == 0 || skipped ? 0 : log_count_while(st->msgs, st->count, false));
+}
+
+uint32_t reply_newest_depth(const struct sub *sub)
+{
+    if (sub->extra->filter != NULL) return DUN_CLIENT_HISTORY_MAX;
+    return sub->channel->log.source->sparse ? HUB_PUMP_MAX : 1;
+}
+
+static uint64_t newest_of(const struct sub *sub, const struct store_position *pos,
+                          struct store_msg *const *msgs, uint32_t count)
+{
+    while (count > 0) {
+        struct store_msg *m = msgs[--count];
+        if (sub->extra->filter != NULL)
+            session_charge(sub->owner, sub->extra->filter->len + m->tags.len);
+        if (m->seq >= pos->first_seq && !log_is_hole(m) && !is_filtered_out(sub, m)) return m->seq;
+    }
+    return 0;
+}
+
+uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
+                      const struct store_position *pos)
+{
+    const struct log_source *source = sub->channel->log.source;
+    struct store_msg *msgs[DUN_CLIENT_HISTORY_MAX];
+    struct log_range range = {.epoch = pos->epoch,
+                              .last = pos->seq,
+                              .count_max = reply_newest_depth(sub),
+                              .newest = true};
+    uint32_t count = source->ops->read(source, q, &range, msgs);
+    uint64_t seq = newest_of(sub, pos, msgs, count);
+    while (count > 0)
+        store_msg_unref(msgs[--count]);
+    return seq == 0 && q->page != NULL ? newest_of(sub, pos, q->page->msgs, q->page->count) : seq;
+}

@@ -1,0 +1,162 @@
+/* transport/source/cache.c: see the header. */
+#include "transport/source/cache.h"
+
+#include "store/cache.h"
+
+_Static_assert((int)DUN_PENDING_MAX <= (int)CACHE_OPEN_MARK, "no publish has that bit");
+
+enum {
+    PAGE_BYTES_MAX = 512 << 10 /* of a backfill; live messages wait behind a page on the link */
+};
+
+static const struct cache_source *cache_of(const struct log_source *s)
+{
+    return DUN_CONTAINER(s, struct cache_source, log);
+}
+
+static uint32_t cache_group(const struct log_source *s, struct dun_slice channel)
+{
+    return store_group_of(channel, cache_of(s)->replicated->group_count);
+}
+
+static bool cache_exists(const struct log_source *s, struct dun_slice channel, bool *positions)
+{
+    const struct log_source *feed = cache_of(s)->feed;
+    *positions = true;
+    return feed == NULL || feed->ops->exists(feed, channel, positions);
+}
+
+/* Returns true if the cache at @pos has all of q->range. A feed's history is always the voter's. */
+static bool holds_range(const struct log_source *s, const struct log_query *q,
+                        const struct store_position *pos)
+{
+    const struct log_range *r = q->range;
+    if (q->unopened || pos->epoch == 0 || s->sparse) return false;
+    if (!pos->partial || r->count_max == 0) return true;
+    if (!r->newest) return r->after + 1 >= pos->first_seq;
+    return (r->last < pos->seq ? r->last : pos->seq) + 1 >= pos->first_seq + r->count_max;
+}
+
+/* The cache may have only guessed the log of a feed's channel, so the voter judges another epoch. */
+static bool doubts_epoch(const struct log_source *s, const struct log_query *q,
+                         const struct store_position *pos)
+{
+    return s->sparse && !q->newest_only && q->epoch != 0 && q->epoch != pos->epoch;
+}
+
+/* Makes @pos begin where the voter's log does. Returns false if the epoch has changed meanwhile. */
+static bool extend_by_page(const struct log_source *s, const struct log_query *q,
+                           struct store_position *pos)
+{
+    const struct store_position *voter = &q->page->position;
+    /* The voter accepts the reader's epoch, but the cache has had messages in another. */
+    if (voter->epoch == q->epoch && doubts_epoch(s, q, pos)) return true;
+    if (voter->epoch != pos->epoch) return false;
+    if (!pos->partial) return true;
+    if (voter->first_seq < pos->first_seq) pos->first_seq = voter->first_seq;
+    pos->evicted = voter->evicted;
+    pos->partial = false;
+    return true;
+}
+
+static enum log_verdict cache_locate(const struct log_source *s, const struct log_query *q,
+                                     struct log_span *out)
+{
+    const struct store *store = cache_of(s)->replicated->store;
+    struct store_position *pos = &out->pos;
+    *out = (struct log_span){
+        .pos = store_cache_position_in(store, q->group, q->channel, s->sparse ? q->epoch : 0)};
+    /* The peer has just been promoted, and its groups know nothing of a feed's channel. */
+    if (s->sparse && !pos->cached) *pos = (struct store_position){.cached = true};
+    if (q->range != NULL && pos->cached && !holds_range(s, q, pos)) return LOG_FETCH_FIRST;
+    if (log_is_unloaded(pos) || (q->page != NULL && !extend_by_page(s, q, pos))) return LOG_RETRY;
+    if (replicated_must_sync(s, q, !s->sparse)) return LOG_SYNC_FIRST;
+    struct log_query from = *q;
+    bool judged = q->has_position && q->trust != LOG_PLACED;
+    /* The cache of a feed ends at its last message, but the reader may have been told a later position. */
+    if (judged && s->sparse && (q->epoch == 0 || q->epoch == pos->epoch) && q->seq > log_end(pos)) {
+        if (q->page == NULL || q->seq > q->page->position.seq) return LOG_FETCH_FIRST;
+        from.trust = LOG_PLACED;
+    }
+    enum log_verdict verdict = log_compare(&from, out);
+    if (verdict != LOG_GAP) return verdict;
+    if (judged && q->page == NULL && doubts_epoch(s, q, pos)) return LOG_FETCH_FIRST;
+    return out->loss == LOG_TRIMMED && (pos->partial || s->sparse) ? LOG_FETCH_FIRST : LOG_GAP;
+}
+
+static uint32_t cache_read(const struct log_source *s, const struct log_query *q,
+                           const struct log_range *range, struct store_msg **out)
+{
+    const struct log_page *page = q->page;
+    uint32_t i = 0, count = log_read(s, cache_of(s)->replicated->store, q, range, out);
+    if (count != 0 || page == NULL || range->newest) return count;
+    /* The page may have been too old to join the cache. */
+    while (i < page->count && page->msgs[i]->seq <= range->after)
+        i++;
+    if (i < page->count && page->msgs[i]->prev_seq > range->after) return 0;
+    while (i < page->count && count < range->count_max)
+        out[count++] = store_msg_ref(page->msgs[i++]);
+    return count;
+}
+
+static void cache_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
+{
+    replicated_wait(cache_of(s)->replicated, w, !s->sparse, now_us);
+}
+
+static dun_err cache_fetch(struct log_source *s, struct dun_slice channel,
+                           const struct log_range *range, uint64_t id)
+{
+    struct edge_request r = {.type = EDGE_READ, .cookie = id, .channel = channel, .range = *range};
+    if (range->from_source) {
+        /* The size is a power of two, so that cursors at one position ask for the same page. */
+        r.range.bytes_max = PAGE_BYTES_MAX;
+        while (r.range.bytes_max > range->bytes_max)
+            r.range.bytes_max /= 2;
+        r.range.from_source = s->sparse;
+    }
+    return cache_of(s)->request(s->host->ctx, &r) == DUN_OK ? DUN_OK : DUN_E_OVERLOADED;
+}
+
+static void send_for_channel(const struct log_source *s, enum edge_request_type type,
+                             struct dun_slice channel, uint64_t id)
+{
+    uint64_t cookie = id >> 56 << 56 | id << (8 + CACHE_ID_SHIFT) >> 8 | CACHE_OPEN_MARK;
+    struct edge_request r = {
+        .type = type, .turn = cache_of(s)->turn, .cookie = cookie, .channel = channel};
+    dun_err e = cache_of(s)->request(s->host->ctx, &r);
+    (void)e; /* it fails only when the peer is ending */
+}
+
+static bool cache_open(struct log_source *s, struct dun_slice channel, uint64_t id)
+{
+    if (cache_of(s)->turn != 0) send_for_channel(s, EDGE_OPEN, channel, id);
+    return cache_of(s)->turn != 0;
+}
+
+static void cache_close(struct log_source *s, struct dun_slice channel, uint64_t id)
+{
+    send_for_channel(s, EDGE_CLOSE, channel, id);
+}
+
+void cache_source_init(struct cache_source *c, struct replicated_source *replicated,
+                       const struct log_source *feed,
+                       dun_err (*request)(void *ctx, const struct edge_request *r))
+{
+    static const struct log_source_ops ops = {.group_of = cache_group,
+                                              .exists = cache_exists,
+                                              .locate = cache_locate,
+                                              .read = cache_read,
+                                              .sync = cache_sync,
+                                              .fetch = cache_fetch,
+                                              .open = cache_open,
+                                              .close = cache_close};
+    c->log = (struct log_source){.ops = &ops,
+                                 .host = replicated->log.host,
+                                 .sparse = feed != NULL,
+                                 .sync_ms = EDGE_READ_MS,
+                                 .fetch_ms = EDGE_WAIT_MS};
+    c->replicated = replicated;
+    c->feed = feed;
+    c->request = request;
+}

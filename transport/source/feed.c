@@ -1,0 +1,195 @@
+/* transport/source/feed.c: see the header. */
+#include "transport/source/feed.h"
+
+#include "transport/source/replicated.h"
+
+enum { POLL_MS = 20 };
+
+static const struct hub_feeds *feeds_of(const struct log_source *s)
+{
+    return DUN_CONTAINER(s, struct feed_source, log)->feeds;
+}
+
+static uint32_t feed_group(const struct log_source *s, struct dun_slice channel)
+{
+    return feeds_of(s)->first_group + store_group_of(channel, feeds_of(s)->group_count);
+}
+
+static bool feed_exists(const struct log_source *s, struct dun_slice channel, bool *positions)
+{
+    struct feed_state at = {0};
+    bool found = feeds_of(s)->find(feeds_of(s)->ctx, channel, 0, &at);
+    *positions = at.positions;
+    return found;
+}
+
+/* Finds the log that has the channel, whose entry in the store is @pos. While this peer knows no message
+ * of the channel, the reader's epoch overrides the partitioner. Returns false if it is not known yet. */
+static bool find_log(const struct hub_feeds *f, const struct log_query *q,
+                     const struct store_position *pos, struct feed_state *at)
+{
+    bool known = pos->seq != 0 || pos->moved_seq != 0 || pos->stray_seq != 0;
+    uint64_t epoch = DUN_MUTATE(MUTATION_IGNORE_EPOCH) ? 0 : q->epoch;
+    if (!f->find(f->ctx, q->channel, known ? pos->epoch : epoch, at)) return false;
+    if (known && at->epoch != pos->epoch && !f->find(f->ctx, q->channel, epoch, at)) return false;
+    return !at->unsure || DUN_MUTATE(MUTATION_PLACE_EARLY);
+}
+
+/* Combines the store's entry @pos with the feed's state. The resulting seq is how far the feed has been
+ * read, which may be beyond the channel's newest message. */
+static struct store_position position_in_log(const struct hub_feeds *f, const struct log_query *q,
+                                             struct store_position pos, const struct feed_state *at)
+{
+    struct feed_state guess = {0};
+    if (pos.epoch == at->epoch && pos.stray_seq != 0 && f->find(f->ctx, q->channel, 0, &guess)) {
+        pos.guess_epoch = guess.epoch;
+        pos.guess_from = guess.from;
+    }
+    if (pos.epoch == at->epoch && pos.seq > at->from) {
+        if (pos.seq < at->position) pos.seq = at->position;
+        return pos;
+    }
+    /* The store has nothing of the part that was read, unless it has forgotten the channel. */
+    uint64_t forgotten = pos.seq == 0 ? store_forgotten(f->store, q->group, at->epoch) : 0;
+    if (forgotten > at->position) forgotten = at->position;
+    bool evicted = forgotten > at->from;
+    uint64_t moved_seq = pos.epoch == at->epoch ? pos.moved_seq : 0;
+    return (struct store_position){.epoch = at->epoch,
+                                   .seq = at->position,
+                                   .first_seq = (evicted ? forgotten : at->from) + 1,
+                                   .evicted = evicted,
+                                   .moved_seq = moved_seq < at->position ? moved_seq : at->position,
+                                   .stray_seq = pos.epoch == at->epoch ? pos.stray_seq : 0,
+                                   .guess_epoch = pos.guess_epoch,
+                                   .guess_from = pos.guess_from};
+}
+
+/* Returns true if the channel certainly has no message after @seq, up to @pos. */
+static bool is_idle(const struct hub_feeds *f, const struct log_query *q, uint64_t seq,
+                    const struct store_position *pos)
+{
+    if (seq + 1 < pos->first_seq || seq < pos->moved_seq) return false;
+    struct store_position stored = store_position(f->store, q->group, q->channel);
+    return stored.epoch != pos->epoch || stored.seq <= seq;
+}
+
+/* A cursor that needs only the newest message skips all before a move, and all before a message that
+ * the log has. Returns its new seq. */
+static uint64_t skip_superseded(const struct hub_feeds *f, const struct log_query *q,
+                                const struct store_position *pos)
+{
+    uint64_t seq = pos->moved_seq > 0 ? pos->moved_seq - 1 : 0, floor = pos->first_seq - 1;
+    if (floor > seq && !is_idle(f, q, floor, pos)) seq = floor;
+    return seq > q->seq ? seq : q->seq;
+}
+
+static enum log_verdict feed_locate(const struct log_source *s, const struct log_query *q,
+                                    struct log_span *out)
+{
+    const struct hub_feeds *f = feeds_of(s);
+    struct store_position stored = store_position(f->store, q->group, q->channel);
+    struct feed_state at;
+    *out = (struct log_span){0};
+    if (!find_log(f, q, &stored, &at)) return LOG_RETRY;
+    out->pos = position_in_log(f, q, stored, &at);
+    out->pos.end_seq = at.end;
+    out->read_from = at.from;
+    if (at.epoch == 0) return LOG_RETRY;
+    if (!q->has_position) return LOG_HELD;
+    struct log_query from = *q;
+    bool same_epoch = q->epoch == 0 || q->epoch == at.epoch, placed = q->trust == LOG_PLACED;
+    /* Another peer may have read further, however long this one has waited. */
+    if (same_epoch && !placed && q->seq > log_end(&out->pos)) return LOG_SYNC_FIRST;
+    if (same_epoch && placed && q->newest_only) from.seq = skip_superseded(f, q, &out->pos);
+    if (!same_epoch && !placed && q->epoch == at.past_epoch) from.trust = LOG_SYNCED;
+    enum log_verdict verdict = log_compare(&from, out);
+    if (out->loss == LOG_TRIMMED && at.positions && f->refill != NULL) return LOG_FETCH_FIRST;
+    if (verdict == LOG_HELD && from.seq < out->pos.seq && is_idle(f, q, from.seq, &out->pos))
+        out->next = out->pos.seq;
+    return verdict;
+}
+
+static uint32_t feed_read(const struct log_source *s, const struct log_query *q,
+                          const struct log_range *range, struct store_msg **out)
+{
+    return log_read(s, feeds_of(s)->store, q, range, out);
+}
+
+/* If the reader's epoch is unknown here, another peer may know a newer one. So the feed is asked. */
+static void feed_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
+{
+    struct feed_source *f = DUN_CONTAINER(s, struct feed_source, log);
+    const struct log_query *q = w->query;
+    struct feed_state at;
+    bool unknown = q->epoch != 0 && f->feeds->find(f->feeds->ctx, q->channel, q->epoch, &at) &&
+                   at.epoch != q->epoch;
+    w->ticket = unknown ? f->feeds->confirm(f->feeds->ctx) : 0;
+    w->since_ms = now_us / 1000;
+    dun_list_append(&f->waiters, &w->node);
+}
+
+static void end_sync(struct feed_source *f, struct log_waiter *w)
+{
+    struct log_host *host = f->log.host;
+    struct feed_state at;
+    /* Without a majority, this peer does not learn of a new epoch that the others agree on. */
+    w->synced = w->ticket == 0 || (!host->health(host->ctx, w->query->group).no_majority &&
+                                   f->feeds->find(f->feeds->ctx, w->query->channel, 0, &at) &&
+                                   at.confirmed >= w->ticket);
+    dun_list_remove(&w->node);
+    dun_list_append(w->synced ? &host->synced : &host->unsynced, &w->node);
+}
+
+static bool has_reached(const struct log_source *s, const struct log_query *q)
+{
+    struct log_span span;
+    s->host->lock(s->host->ctx, q->group);
+    (void)feed_locate(s, q, &span);
+    s->host->unlock(s->host->ctx, q->group);
+    return log_guessed_wrong(q, &span.pos) ||
+           ((q->epoch == 0 || q->epoch == span.pos.epoch) && q->seq <= log_end(&span.pos));
+}
+
+/* No event tells a worker that the feed has moved past the records of other channels, so it polls. */
+bool feed_source_poll(struct feed_source *f, uint64_t now_ms)
+{
+    if (dun_list_empty(&f->waiters)) return false;
+    if (now_ms - f->polled_ms < POLL_MS) return true;
+    f->polled_ms = now_ms;
+    DUN_LIST_EACH_SAFE (w, &f->waiters, struct log_waiter, node)
+        if (w->query->has_position && has_reached(&f->log, w->query)) end_sync(f, w);
+    return !dun_list_empty(&f->waiters);
+}
+
+void feed_source_tick(struct feed_source *f, uint64_t now_ms)
+{
+    DUN_LIST_EACH_SAFE (w, &f->waiters, struct log_waiter, node)
+        if (now_ms - w->since_ms >= BARRIER_MS) end_sync(f, w);
+}
+
+static dun_err feed_fetch(struct log_source *s, struct dun_slice channel,
+                          const struct log_range *range, uint64_t id)
+{
+    const struct hub_feeds *f = feeds_of(s);
+    return f->refill(f->ctx, id, channel, range->epoch, range->after, range->last,
+                     range->bytes_max);
+}
+
+static void feed_cancel(struct log_source *s, uint64_t id)
+{
+    if (feeds_of(s)->cancel_refill != NULL) feeds_of(s)->cancel_refill(feeds_of(s)->ctx, id);
+}
+
+void feed_source_init(struct feed_source *f, struct log_host *host, const struct hub_feeds *feeds)
+{
+    static const struct log_source_ops ops = {.group_of = feed_group,
+                                              .exists = feed_exists,
+                                              .locate = feed_locate,
+                                              .read = feed_read,
+                                              .sync = feed_sync,
+                                              .fetch = feed_fetch,
+                                              .cancel = feed_cancel};
+    f->log = (struct log_source){
+        .ops = &ops, .host = host, .sparse = true, .standalone = true, .sync_ms = BARRIER_MS};
+    f->feeds = feeds;
+}

@@ -1,0 +1,122 @@
+/* transport/source/replicated.c: see the header. */
+#include "transport/source/replicated.h"
+
+#include "base/assert.h"
+
+enum { BARRIER_DELAY_MS = 20 };
+
+/* 2,000 reads a second, for all clients of a worker together. */
+static const struct dun_rate_limit prompt_limit = {.interval_us = 500, .burst_us = 100000};
+
+static struct replicated_source *replicated_of(const struct log_source *s)
+{
+    return DUN_CONTAINER(s, struct replicated_source, log);
+}
+
+static uint32_t replicated_group(const struct log_source *s, struct dun_slice channel)
+{
+    return store_group_of(channel, replicated_of(s)->group_count);
+}
+
+static bool replicated_exists(const struct log_source *s, struct dun_slice channel, bool *positions)
+{
+    (void)s, (void)channel;
+    return *positions = true;
+}
+
+bool replicated_must_sync(const struct log_source *s, const struct log_query *q, bool shared)
+{
+    if (q->trust != LOG_UNSYNCED) return false;
+    if (q->needs_current && shared) return true;
+    return q->range == NULL && s->host->health(s->host->ctx, q->group).lags;
+}
+
+static bool is_shared(const struct log_source *s, const struct log_query *q)
+{
+    return q->needs_current && s->host->health(s->host->ctx, q->group).shared;
+}
+
+static enum log_verdict replicated_locate(const struct log_source *s, const struct log_query *q,
+                                          struct log_span *out)
+{
+    *out = (struct log_span){.pos = store_position(replicated_of(s)->store, q->group, q->channel)};
+    if (log_is_unloaded(&out->pos)) return LOG_RETRY; /* the peer has started again, as an edge */
+    return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : log_compare(q, out);
+}
+
+static uint32_t replicated_read(const struct log_source *s, const struct log_query *q,
+                                const struct log_range *range, struct store_msg **out)
+{
+    return log_read(s, replicated_of(s)->store, q, range, out);
+}
+
+void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool shared,
+                     uint64_t now_us)
+{
+    DUN_ASSERT(w->query->group < r->group_count);
+    struct barrier *b = &r->barriers[w->query->group];
+    dun_list_append(&b->later, &w->node);
+    if (shared && w->query->needs_current &&
+        (w->unlimited || dun_rate_take(&r->prompt_rate, prompt_limit, now_us)))
+        b->prompt = true;
+}
+
+static void replicated_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
+{
+    replicated_wait(replicated_of(s), w, is_shared(s, w->query), now_us);
+}
+
+/* A replica has no upstream. */
+static dun_err replicated_fetch(struct log_source *s, struct dun_slice channel,
+                                const struct log_range *range, uint64_t id)
+{
+    (void)s, (void)channel, (void)range, (void)id;
+    return DUN_E_UNREADY;
+}
+
+void replicated_init(struct replicated_source *r, struct log_host *host, const struct store *store,
+                     uint32_t group_count)
+{
+    static const struct log_source_ops ops = {.group_of = replicated_group,
+                                              .exists = replicated_exists,
+                                              .locate = replicated_locate,
+                                              .read = replicated_read,
+                                              .sync = replicated_sync,
+                                              .fetch = replicated_fetch};
+    r->log = (struct log_source){.ops = &ops, .host = host, .sync_ms = BARRIER_MS};
+    r->store = store;
+    r->group_count = group_count;
+}
+
+bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms)
+{
+    struct barrier *b = &r->barriers[group];
+    if (!replicated_is_delayed(r, group)) return false;
+    if (!b->prompt && now_ms - b->sent_ms < BARRIER_DELAY_MS) return false;
+    b->sent_ms = now_ms;
+    b->number = ++r->last_number;
+    b->in_flight = true;
+    b->prompt = false;
+    dun_list_splice(&b->covered, &b->later);
+    return true;
+}
+
+void replicated_done(struct replicated_source *r, uint32_t group, dun_err result)
+{
+    struct barrier *b = &r->barriers[group];
+    DUN_ASSERT(b->in_flight);
+    b->in_flight = false;
+    /* FULL means that the store had no room for the channel. The barrier was applied all the same. */
+    if (result == DUN_OK || result == DUN_E_FULL) {
+        b->applied = b->number;
+        DUN_LIST_EACH (w, &b->covered, struct log_waiter, node)
+            w->synced = true;
+        dun_list_splice(&r->log.host->synced, &b->covered);
+    } else if (result == DUN_E_OVERLOADED) { /* publishers fill the group; retry after the delay */
+        dun_list_splice(&b->covered, &b->later);
+        dun_list_splice(&b->later, &b->covered);
+        b->prompt = false;
+    } else {
+        dun_list_splice(&r->log.host->unsynced, &b->covered);
+    }
+}

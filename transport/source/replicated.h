@@ -1,0 +1,56 @@
+/* transport/source/replicated.h: the source for logs that this peer replicates.
+ * Its sync is a read barrier: a publish into the same group, to a channel that nobody can subscribe
+ * to. A group's operations have one order. So once this peer has applied the barrier, it has applied
+ * all that was committed before the barrier was sent. No clock is part of that proof.
+ * (1) A group has at most one barrier in flight, however many readers wait. A reader that comes after
+ *     it was sent waits for the next one.
+ * (2) There is a delay between two barriers. Otherwise clients without the right to publish could keep
+ *     the cluster writing, with positions that they made up. Reads of the current state skip the
+ *     delay, within a rate limit. */
+#ifndef DUN_TRANSPORT_SOURCE_REPLICATED_H
+#define DUN_TRANSPORT_SOURCE_REPLICATED_H
+
+#include "base/rate.h"
+#include "store/source.h"
+
+enum { BARRIER_MS = 2000 /* a view change takes less; after that the client goes elsewhere */ };
+
+/* The barriers of one group. */
+struct barrier {
+    struct dun_list covered;  /* the waiters that came before the barrier in flight was sent */
+    struct dun_list later;    /* the waiters for the next one */
+    uint64_t sent_ms;         /* when the last barrier was sent */
+    uint64_t number, applied; /* the numbers of the last one that was sent, and that was applied */
+    bool in_flight;
+    bool prompt; /* the next barrier skips the delay */
+};
+
+struct replicated_source {
+    struct log_source log;
+    const struct store *store;
+    uint32_t group_count;
+    struct barrier barriers[DUN_GROUPS_MAX];
+    uint64_t last_number;        /* barriers are numbered across all groups, from 1 */
+    struct dun_rate prompt_rate; /* counts the clients' reads that skip the delay */
+};
+
+void replicated_init(struct replicated_source *r, struct log_host *host, const struct store *store,
+                     uint32_t group_count);
+/* Returns true if the caller has to submit a barrier to @group now, and then call replicated_done(). */
+bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms);
+void replicated_done(struct replicated_source *r, uint32_t group, dun_err result);
+
+/* Returns true if readers wait for a barrier of @group that is not yet sent. */
+static inline bool replicated_is_delayed(const struct replicated_source *r, uint32_t group)
+{
+    return !r->barriers[group].in_flight && !dun_list_empty(&r->barriers[group].later);
+}
+
+/* ---- shared with cache.c ---- */
+
+/* Returns true if the reader of @q must sync before any other verdict. */
+bool replicated_must_sync(const struct log_source *s, const struct log_query *q, bool shared);
+void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool shared,
+                     uint64_t now_us);
+
+#endif
