@@ -6,7 +6,7 @@
 
 #include "base/slice.h"
 
-/* A publish that only proves a log to be current; see transport/hub/barrier.c. */
+/* A publish that only proves a log to be current; see transport/source/replicated.h. */
 #define STORE_BARRIER_PREFIX "~barrier:"
 
 /* A publish to a channel that begins with this removes the history of the channel that its data

@@ -10,6 +10,7 @@
 
 /* ---- what Kafka asks of the peer ---- */
 
+/* Kafka's store gets its guard before the loop exists, so these two look the loop up. */
 static void lock(void *ctx, uint32_t group)
 {
     struct store_guard g = loop_guard(((struct feed *)ctx)->loop);
@@ -22,39 +23,10 @@ static void unlock(void *ctx, uint32_t group)
     g.end(g.ctx, group);
 }
 
-static void deliver(void *ctx, struct store_msg *const *msgs, uint32_t count, size_t bytes)
+static void replied(void *loop, const struct kafka_reply *r)
 {
-    loop_feed(((struct feed *)ctx)->loop, msgs, count, bytes);
-}
-
-static void resync(void *ctx)
-{
-    loop_feed_changed(((struct feed *)ctx)->loop);
-}
-
-static void replied(void *ctx, const struct kafka_reply *r)
-{
-    struct feed *f = ctx;
-    struct node_reply reply = {
-        .cookie = r->cookie, .err = r->err, .seq = r->seq, .epoch = r->epoch};
-    /* Only a peer that reads knows the epoch, and whether the record is a repeat. */
-    if (r->epoch == 0 && f->feeds.begin_reading != NULL) reply.seq = 0;
-    loop_replied(f->loop, &reply);
-}
-
-static void completed(void *ctx, const struct log_page *page)
-{
-    loop_completed(((struct feed *)ctx)->loop, page);
-}
-
-static dun_err generation(void *ctx, struct dun_slice topic, uint64_t *out)
-{
-    return loop_generation(((struct feed *)ctx)->loop, topic, out);
-}
-
-static void raise_generation(void *ctx, struct dun_slice topic, uint64_t known)
-{
-    loop_generation_raise(((struct feed *)ctx)->loop, topic, known);
+    loop_replied(loop, (struct node_reply){
+                           .cookie = r->cookie, .err = r->err, .seq = r->seq, .epoch = r->epoch});
 }
 
 static uint64_t mono_ms(void *ctx)
@@ -71,44 +43,17 @@ static uint64_t wall_ms(void *ctx)
 
 /* ---- what the workers ask of Kafka ---- */
 
-static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
-{
-    return kafka_find(((struct feed *)ctx)->kafka, channel, epoch, out);
-}
-
-static void subscribed(void *ctx, struct dun_slice channel, bool force_recovery)
-{
-    kafka_subscribed(((struct feed *)ctx)->kafka, channel, force_recovery);
-}
-
-static uint64_t confirm(void *ctx)
-{
-    return kafka_confirm(((struct feed *)ctx)->kafka);
-}
-
 static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t epoch,
                       uint64_t after, uint64_t last, size_t bytes_max)
 {
     const struct kafka_refill q = {id, channel, epoch, after, last, bytes_max};
-    return kafka_refill(((struct feed *)ctx)->kafka, &q);
-}
-
-static void cancel_refill(void *ctx, uint64_t id)
-{
-    kafka_cancel_refill(((struct feed *)ctx)->kafka, id);
+    return kafka_refill(ctx, &q);
 }
 
 static dun_err publish(void *ctx, uint64_t cookie, const struct hub_publish *p)
 {
-    return kafka_publish(((struct feed *)ctx)->kafka, cookie, p->channel, p->key, p->data, p->tags,
+    return kafka_publish(ctx, cookie, p->channel, p->key, p->data, p->tags,
                          p->from_client ? &p->user : NULL);
-}
-
-/* The core may call this before feed_start() does. The second call begins. */
-static void begin_reading(void *ctx)
-{
-    struct feed *f = ctx;
-    if (atomic_fetch_sub(&f->awaited, 1) == 1) kafka_begin_reading(f->kafka);
 }
 
 /* ---- what operators ask ---- */
@@ -116,7 +61,7 @@ static void begin_reading(void *ctx)
 static struct kafka_status *status(void *ctx)
 {
     struct kafka_status *s = dun_malloc(sizeof *s); /* too large for the stack */
-    kafka_status(((struct feed *)ctx)->kafka, s);
+    kafka_status(ctx, s);
     return s;
 }
 
@@ -162,15 +107,14 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
 {
     *f = (struct feed){0};
     struct kafka_options *o = dun_calloc(1, sizeof *o); /* too large for the stack */
-    struct kafka_ops ops = {.ctx = f,
-                            .guard = {lock, unlock, f},
-                            .deliver = deliver,
-                            .resync = resync,
-                            .filled = resync,
+    struct kafka_ops ops = {.guard = {lock, unlock, f},
+                            .deliver = loop_feed,
+                            .resync = loop_feed_changed,
+                            .filled = loop_feed_changed,
                             .replied = replied,
-                            .completed = completed,
-                            .generation = generation,
-                            .raise = raise_generation,
+                            .completed = loop_completed,
+                            .generation = loop_generation,
+                            .raise = loop_generation_raise,
                             .mono_ms = mono_ms,
                             .wall_ms = wall_ms};
     dun_err e = DUN_OK;
@@ -180,18 +124,17 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
     }
     dun_free(o);
     if (e != DUN_OK || f->kafka == NULL) return e;
-    atomic_init(&f->awaited, 2);
     f->feeds = (struct hub_feeds){.store = kafka_store(f->kafka),
                                   .first_group = DUN_GROUPS_DEFAULT,
                                   .group_count = KAFKA_FEED_GROUPS,
-                                  .ctx = f,
-                                  .find = find,
-                                  .confirm = confirm,
-                                  .subscribed = subscribed,
+                                  .ctx = f->kafka,
+                                  .find = kafka_find,
+                                  .confirm = kafka_confirm,
+                                  .subscribed = kafka_subscribed,
                                   .refill = refill,
-                                  .cancel_refill = cancel_refill,
+                                  .cancel_refill = kafka_cancel_refill,
                                   .publish = publish,
-                                  .begin_reading = c->kafka.read ? NULL : begin_reading,
+                                  .begin_reading = c->kafka.read ? NULL : kafka_begin_reading,
                                   .reading = reading,
                                   .name = "kafka",
                                   .state = state,
@@ -218,11 +161,15 @@ const struct hub_feeds *feed_hub(const struct feed *f)
     return f->kafka == NULL ? NULL : &f->feeds;
 }
 
-void feed_start(struct feed *f, struct loop *loop)
+void feed_attach(struct feed *f, struct loop *loop)
 {
     f->loop = loop;
+    if (f->kafka != NULL) kafka_attach(f->kafka, loop);
+}
+
+void feed_start(struct feed *f)
+{
     if (f->kafka != NULL) kafka_start(f->kafka);
-    if (f->feeds.begin_reading != NULL) begin_reading(f);
 }
 
 void feed_stop(struct feed *f)
@@ -257,9 +204,14 @@ const struct hub_feeds *feed_hub(const struct feed *f)
     return NULL;
 }
 
-void feed_start(struct feed *f, struct loop *loop)
+void feed_attach(struct feed *f, struct loop *loop)
 {
     (void)f, (void)loop;
+}
+
+void feed_start(struct feed *f)
+{
+    (void)f;
 }
 
 void feed_stop(struct feed *f)

@@ -7,16 +7,12 @@
 #include "cmd/dunlind/config/config.h"
 #include "transport/loop/loop.h"
 
-#include <stdatomic.h>
-
 struct kafka;
 
 struct feed {
     struct kafka *kafka; /* NULL: none is configured */
     struct loop *loop;
     struct hub_feeds feeds;
-    atomic_uint
-        awaited; /* with kafka.read false: calls of feed_start() and begin_reading() to come */
 };
 
 /* Before loop_create(), which gets feed_hub(). Errors: DUN_E_CONFIG. */
@@ -25,7 +21,8 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
 /* For --check: would it start, and could it log in? Errors: DUN_E_CONFIG. */
 dun_err feed_check(const struct config *c, char *why, size_t why_size) DUN_MUST_USE;
 const struct hub_feeds *feed_hub(const struct feed *f); /* NULL: there are none */
-void feed_start(struct feed *f, struct loop *loop);     /* after loop_start() */
+void feed_attach(struct feed *f, struct loop *loop);    /* after loop_create() */
+void feed_start(struct feed *f);                        /* after loop_start() */
 /* After loop_stop(), as the last clients wait for Kafka's answers. */
 void feed_stop(struct feed *f);
 void feed_destroy(struct feed *f); /* after loop_destroy(); also if it was not started */

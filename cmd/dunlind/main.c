@@ -356,12 +356,13 @@ static int run(struct app *a)
     loop_config_of(a, &a->config, &lc);
     e = loop_create(&a->loop, &lc, why, sizeof why);
     if (e != DUN_OK) goto fail_feed;
+    feed_attach(&a->feed, a->loop);
     e = open_link(a, boot, why, sizeof why);
     if (e != DUN_OK) goto fail_loop;
     notify_start(&a->notify, a->loop, &a->log); /* reading the data directory may take long */
     e = start(a, boot, why, sizeof why);
     if (e != DUN_OK) goto fail_link;
-    feed_start(&a->feed, a->loop);
+    feed_start(&a->feed);
     keys_start(&a->keys, a->loop, a->link, a->tls);
     wait_for_signal(a);
     keys_stop(&a->keys);

@@ -18,8 +18,9 @@ struct kafka {
     struct store *store;
     struct topics topics;
     const struct dun_log *log;
-    atomic_bool reads;  /* the next members exist */
-    atomic_bool broken; /* kafka_begin_reading() has failed, for this reason: */
+    atomic_uint begin_calls; /* reading begins at the second; kafka_start() makes one of them */
+    atomic_bool reads;       /* the next members exist */
+    atomic_bool broken;      /* kafka_begin_reading() has failed, for this reason: */
     char why[KAFKA_WHY_MAX];
     struct reader *reader;
     struct watch *watch;
@@ -171,15 +172,22 @@ static void start_reader(struct kafka *k)
     watch_start(k->watch);
 }
 
+void kafka_attach(struct kafka *k, void *ctx)
+{
+    k->ops.ctx = ctx;
+}
+
 void kafka_start(struct kafka *k)
 {
     if (k->producer != NULL) producer_start(k->producer);
     if (k->reader != NULL) start_reader(k);
+    if (k->options.reads_later) kafka_begin_reading(k);
 }
 
-void kafka_begin_reading(struct kafka *k)
+void kafka_begin_reading(void *kafka)
 {
-    if (!has_rule_that_reads(&k->options)) return;
+    struct kafka *k = kafka;
+    if (atomic_fetch_add(&k->begin_calls, 1) != 1 || !has_rule_that_reads(&k->options)) return;
     if (create_reader(k, k->log, k->why, sizeof k->why) != DUN_OK) {
         dun_log(k->log, DUN_LOG_ERROR, "kafka_not_started why=\"%s\"", k->why);
         atomic_store(&k->broken, true);
@@ -215,18 +223,21 @@ const struct store *kafka_store(const struct kafka *k)
     return k->store;
 }
 
-bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
+bool kafka_find(void *kafka, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
+    struct kafka *k = kafka;
     return topics_find(&k->topics, channel, epoch, out);
 }
 
-void kafka_subscribed(struct kafka *k, struct dun_slice channel, bool force_recovery)
+void kafka_subscribed(void *kafka, struct dun_slice channel, bool force_recovery)
 {
+    struct kafka *k = kafka;
     topics_subscribed(&k->topics, channel, force_recovery);
 }
 
-uint64_t kafka_confirm(struct kafka *k)
+uint64_t kafka_confirm(void *kafka)
 {
+    struct kafka *k = kafka;
     return atomic_fetch_add(&k->topics.questions, 1) + 1;
 }
 
@@ -235,8 +246,9 @@ dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q)
     return atomic_load(&k->reads) ? refill_ask(k->refill, q) : DUN_E_UNKNOWN;
 }
 
-void kafka_cancel_refill(struct kafka *k, uint64_t cookie)
+void kafka_cancel_refill(void *kafka, uint64_t cookie)
 {
+    struct kafka *k = kafka;
     if (atomic_load(&k->reads)) refill_cancel(k->refill, cookie);
 }
 

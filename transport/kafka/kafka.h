@@ -126,10 +126,12 @@ dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const st
  * Errors: as kafka_create(). */
 dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, char *why,
                     size_t why_size) DUN_MUST_USE;
+/* Replaces kafka_ops.ctx. Call it before any other thread uses @k. */
+void kafka_attach(struct kafka *k, void *ctx);
 void kafka_start(struct kafka *k);
-/* With reads_later: once, after kafka_start() and before kafka_stop(). If it fails, the log and the
- * status say why. */
-void kafka_begin_reading(struct kafka *k);
+/* With reads_later: call it once, before kafka_stop(). Reading begins when kafka_start() has been called
+ * too. If it fails, the log and the status say why. */
+void kafka_begin_reading(void *kafka);
 /* Ends the threads. Publishes in flight are answered: their outcome is unknown. Blocks for at most
  * 1.5 s, or for one response of a broker that is slow. */
 void kafka_stop(struct kafka *k);
@@ -138,16 +140,18 @@ void kafka_destroy(struct kafka *k); /* not started, or stopped */
 /* The log of the feeds. Its reader functions need the caller's read lock of the group. */
 const struct store *kafka_store(const struct kafka *k);
 
+/* The functions with a void *kafka take a struct kafka, and fit into struct hub_feeds. */
+
 /* false: no rule of this configuration makes such a channel. @epoch: of the channel's last message
  * in the store, or 0. If it is the present one of a partition of the topic, the answer is about
  * this partition, else about the one that the partitioner gives. Call it under the lock of the
  * channel's group: then no message of the channel is between the store and the position. */
-bool kafka_find(struct kafka *k, struct dun_slice channel, uint64_t epoch, struct feed_state *out);
+bool kafka_find(void *kafka, struct dun_slice channel, uint64_t epoch, struct feed_state *out);
 /* A client has subscribed to @channel; see advice.h. @force_recovery: of its namespace. */
-void kafka_subscribed(struct kafka *k, struct dun_slice channel, bool force_recovery);
+void kafka_subscribed(void *kafka, struct dun_slice channel, bool force_recovery);
 /* Has the partitions of all topics looked up soon; twice a second at most. Returns a rising number.
  * A place's `confirmed` reaches it once Kafka has answered, and the epoch is up to date. */
-uint64_t kafka_confirm(struct kafka *k);
+uint64_t kafka_confirm(void *kafka);
 
 enum {
     KAFKA_REFILLS_MAX = 1 << 16, /* that wait */
@@ -165,7 +169,7 @@ struct kafka_refill {
  * DUN_E_UNKNOWN no such channel. */
 dun_err kafka_refill(struct kafka *k, const struct kafka_refill *q) DUN_MUST_USE;
 /* Frees the place of the step with @cookie. It gets no answer, unless that is under way. */
-void kafka_cancel_refill(struct kafka *k, uint64_t cookie);
+void kafka_cancel_refill(void *kafka, uint64_t cookie);
 
 /* Sends a record to the topic of @channel's namespace. All is copied.
  * @key   idempotency key of the publish; empty: none

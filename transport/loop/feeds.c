@@ -19,8 +19,9 @@ struct store_guard loop_guard(struct loop *l)
     return (struct store_guard){loop_guard_begin, loop_guard_end, l};
 }
 
-void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, size_t bytes)
+void loop_feed(void *loop, struct store_msg *const *msgs, uint32_t count, size_t bytes)
 {
+    struct loop *l = loop;
     struct loop_batch *b = loop_batch_create(count);
     memcpy(b->msgs, msgs, count * sizeof(struct store_msg *));
     b->count = count;
@@ -30,19 +31,23 @@ void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, si
     mail_batch(&l->mail, b, atomic_load(&l->any_listeners));
 }
 
-void loop_feed_changed(struct loop *l)
+void loop_feed_changed(void *loop)
 {
+    struct loop *l = loop;
     feed_relay_send(l, NULL);
     mail_force_workers(&l->mail, WORKER_FEEDS_CHANGED, 0);
 }
 
-void loop_replied(struct loop *l, const struct node_reply *r)
+void loop_replied(struct loop *l, struct node_reply r)
 {
-    mail_reply(&l->mail, r);
+    /* Only a peer that reads the feed knows the epoch, and whether the record is a repeat. */
+    if (r.epoch == 0 && l->config.feeds->begin_reading != NULL) r.seq = 0;
+    mail_reply(&l->mail, &r);
 }
 
-void loop_completed(struct loop *l, const struct log_page *page)
+void loop_completed(void *loop, const struct log_page *page)
 {
+    struct loop *l = loop;
     mail_pages(&l->mail, page, 1);
 }
 
@@ -67,8 +72,9 @@ static uint64_t hash_of(const struct store_position *pos)
     return out == 0 ? 1 : out;
 }
 
-dun_err loop_generation(struct loop *l, struct dun_slice feed, uint64_t *out)
+dun_err loop_generation(void *loop, struct dun_slice feed, uint64_t *out)
 {
+    struct loop *l = loop;
     char name[DUN_CHANNEL_MAX];
     struct dun_slice channel = channel_of(feed, name);
     uint32_t group = store_group_of(channel, l->config.group_count);
@@ -84,8 +90,9 @@ dun_err loop_generation(struct loop *l, struct dun_slice feed, uint64_t *out)
     return DUN_OK;
 }
 
-void loop_generation_raise(struct loop *l, struct dun_slice feed, uint64_t known)
+void loop_generation_raise(void *loop, struct dun_slice feed, uint64_t known)
 {
+    struct loop *l = loop;
     char name[DUN_CHANNEL_MAX], key[32];
     struct dun_slice channel = channel_of(feed, name);
     /* Peers that raise the same generation publish once, as their key is the same. */

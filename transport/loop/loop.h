@@ -67,24 +67,24 @@ struct loop_seeds {
 struct loop;
 
 /* What the threads of feeds (transport/source/feeds.h) need of the peer. Any thread, between loop_create() and
- * loop_destroy(). */
+ * loop_destroy(). A void *loop is a struct loop, so that the function fits into a table. */
 struct store_guard loop_guard(struct loop *l); /* for the store of the feeds */
 /* Hands messages to all workers, in order for each channel. Takes over a reference to each,
  * but not the array. @bytes: the sum of their store_msg_cost(). */
-void loop_feed(struct loop *l, struct store_msg *const *msgs, uint32_t count, size_t bytes);
+void loop_feed(void *loop, struct store_msg *const *msgs, uint32_t count, size_t bytes);
 /* Epochs have changed: compares the cursors of all feeds with their logs. */
-void loop_feed_changed(struct loop *l);
+void loop_feed_changed(void *loop);
 /* The answer to hub_feeds.publish. */
-void loop_replied(struct loop *l, const struct node_reply *r);
+void loop_replied(struct loop *l, struct node_reply r);
 /* The response to hub_feeds.refill. @page is copied. */
-void loop_completed(struct loop *l, const struct log_page *page);
+void loop_completed(void *loop, const struct log_page *page);
 /* The generation of a feed, which all peers agree on, so that each can tell the others that its
  * source is not the one they knew. It never returns to an earlier value; 0 until it is raised.
  * Errors: DUN_E_UNREADY. */
-dun_err loop_generation(struct loop *l, struct dun_slice feed, uint64_t *out) DUN_MUST_USE;
+dun_err loop_generation(void *loop, struct dun_slice feed, uint64_t *out) DUN_MUST_USE;
 /* Raises it if it is still @known. It may fail without a word, so look and ask again. @feed: at
  * most LOOP_FEED_MAX bytes. */
-void loop_generation_raise(struct loop *l, struct dun_slice feed, uint64_t known);
+void loop_generation_raise(void *loop, struct dun_slice feed, uint64_t known);
 
 /* How many connections each of @workers may have under the limit on open files.
  * Errors: DUN_E_CONFIG too few. */

@@ -1,4 +1,4 @@
-/* Claims of transport/hub about channels that are fed by a source (feed.h). */
+/* Claims of transport/hub about channels that are fed by a source (transport/source/feed.h). */
 #include "../hub_fixture.h"
 #include "transport/hub/backfill.h"
 
