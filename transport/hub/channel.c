@@ -143,13 +143,16 @@ static void close_log(struct hub *h, struct hub_channel *c)
         c->log.source->ops->close(c->log.source, hub_channel_name(c), open_id_of(h, c));
 }
 
-/* The peer's role has changed, and with it the node has closed all channels. */
-static void bind_channels_again(struct hub *h)
+/* Binds the channels of @old to their present source. If @old is NULL, binds all, which the node has
+ * closed because the turn has changed. */
+static void bind_channels_again(struct hub *h, const struct log_source *old)
 {
     for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
          n = dun_map_next(&h->channels, n)) {
         struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
+        if (old != NULL && c->log.source != old) continue;
         struct hub_log log = hub_log_of(h, c->ns, hub_channel_name(c));
+        if (old != NULL) close_log(h, c);
         if (c->opening) end_opening(h, opening_of(h, c));
         if (log.group != c->log.group && h->ops.listen != NULL) {
             h->ops.listen(h->ops.ctx, log.group, true);
@@ -165,13 +168,13 @@ static void bind_channels_again(struct hub *h)
 void hub_set_turn(struct hub *h, uint64_t turn)
 {
     h->sources.cache.turn = h->sources.feed_cache.turn = turn;
-    bind_channels_again(h);
+    bind_channels_again(h, NULL);
 }
 
 void hub_read_feeds(struct hub *h)
 {
     h->sources.relays_feeds = false;
-    bind_channels_again(h);
+    bind_channels_again(h, &h->sources.feed_cache.log);
 }
 
 /* ---- life ---- */

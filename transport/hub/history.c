@@ -129,9 +129,8 @@ static bool take_page(struct reading *r, const struct log_page *page)
             return false;
     if (r->left == 0 || (reverse ? r->at < pos->first_seq : r->at >= r->got.top)) return false;
     /* Only a sparse log may have nothing between two positions. */
-    bool full = r->bytes >= bytes_max_of(&r->q);
-    r->got.more = full || (page->count == 0 && !r->log.source->sparse);
-    return !full && page->count > 0;
+    r->got.more = page->count == 0 && !r->log.source->sparse;
+    return page->count > 0;
 }
 
 /* The next page, of at most @count_max messages. */
@@ -198,8 +197,9 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
         begin_reading(r, LOG_HELD, &page->position, true, &e) == LOG_SYNC_FIRST)
         e = DUN_E_STALE;
     if (e == DUN_OK && take_page(r, page)) {
-        e = fetch_page(r);
-        if (e == DUN_OK) return;
+        r->got.more = r->bytes >= bytes_max_of(&r->q); /* a full reply is not worth a round trip */
+        if (!r->got.more) e = fetch_page(r);
+        if (!r->got.more && e == DUN_OK) return;
     }
     finish(r, e);
 }

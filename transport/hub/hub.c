@@ -121,6 +121,7 @@ bool hub_barriers(struct hub *h)
     bool polls = feed_source_poll(&h->sources.feed, h->now_ms);
     bool more = wait_complete_synced(h);
     bool delayed = send_barriers(h);
+    more |= !dun_list_empty(&h->sources.host.unsynced); /* their clients may ask again at once */
     wait_complete_all(&h->sources.host.unsynced, false, NULL);
     return feature_waits || polls || more || delayed;
 }

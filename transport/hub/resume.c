@@ -100,6 +100,7 @@ static enum step reply_newest_only(struct attempt *a)
     a->query.seq = newest - 1;
     a->query.trust = LOG_PLACED;
     locate(a);
+    if (a->verdict == LOG_RETRY) return STEP_RETRY; /* a feed may change its log at any time */
     a->span.pos.end_seq = 0; /* a gap ends where this peer has read to, as the reply does */
     reply_by_verdict(a);
     return STEP_REPLY;
@@ -125,8 +126,8 @@ static enum step recover(struct attempt *a)
     const struct sub *sub = a->sb->sub;
     if (a->verdict == LOG_FETCH_FIRST && needs_page(a)) return STEP_PAGE;
     reply_by_verdict(a);
-    if (sub->recoverable && in_cache_mode(sub) && reply_newest_only(a) == STEP_PAGE)
-        return STEP_PAGE;
+    enum step step = sub->recoverable && in_cache_mode(sub) ? reply_newest_only(a) : STEP_REPLY;
+    if (step != STEP_REPLY) return step;
     if (!sub->recoverable) withhold(a);
     /* The newest state may be among the old messages of a feed that are yet to be read. */
     a->st.top = in_cache_mode(sub) ? a->span.pos.seq : log_end(&a->span.pos);
@@ -312,6 +313,8 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
     } else if (step != STEP_REPLY) {
         a.st.err = wait_for_step(&a, step);
         if (a.st.err == DUN_OK) return;
+        /* A protocol takes `parked` as the sign that the reply is a late one. */
+        if (sb->waited_for == STEP_REPLY) sub_unpark(sub);
     }
     if (a.st.err != DUN_OK) sub_end_backfill(sub);
     /* Any other error would end the connection, and with it the subscriptions that work. */

@@ -410,9 +410,11 @@ bool sub_advance_idle(struct session *s)
         if (sub->behind) continue;
         struct log_query q = query_of(sub);
         struct log_span span;
-        if (hub_log_locate(h, &c->log, &q, &span) != LOG_HELD) continue;
-        uint64_t next = DUN_MUTATE(MUTATION_IDLE_SKIPS) ? span.pos.seq : span.next;
-        if (next > sub->seq) skip_to(sub, next);
+        bool held = hub_log_locate(h, &c->log, &q, &span) == LOG_HELD;
+        if (held && span.next > sub->seq) skip_to(sub, span.next);
+        if (DUN_MUTATE(MUTATION_IDLE_SKIPS) && span.pos.epoch == sub->epoch &&
+            span.pos.seq > sub->seq)
+            skip_to(sub, span.pos.seq);
     }
     return any;
 }

@@ -40,7 +40,7 @@ static enum log_verdict replicated_locate(const struct log_source *s, const stru
                                           struct log_span *out)
 {
     *out = (struct log_span){.pos = store_position(replicated_of(s)->store, q->group, q->channel)};
-    if (log_is_unloaded(&out->pos)) return LOG_RETRY; /* the peer has started again, as an edge */
+    if (out->pos.cached) return LOG_RETRY; /* the peer has started again, as an edge */
     return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : log_compare(q, out);
 }
 

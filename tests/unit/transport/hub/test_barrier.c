@@ -256,6 +256,22 @@ static void waiting_questions_are_bounded_for_a_client_and_in_all(void **state)
     fx_destroy(f);
 }
 
+static void a_subscribe_by_the_api_that_cannot_wait_leaves_the_client_connected(void **state)
+{
+    (void)state;
+    struct fx *f = fx_create();
+    struct fx_client *c = fx_ws(f, true);
+    f->hub.waiting = DUN_PENDING_MAX;
+    assert_false(c->s.proto->subscribe(
+        &c->s, dun_slice_str("a"),
+        dun_slice_str("{\"recover_since\":{\"epoch\":\"abc\",\"offset\":2}}")));
+    f->hub.waiting = 0;
+    assert_int_equal(c->s.phase, SESSION_OPEN);
+    assert_int_equal(c->s.sub_count, 0);
+    fx_client_destroy(c);
+    fx_destroy(f);
+}
+
 static void unsubscribing_a_waiting_subscribe_answers_both(void **state)
 {
     (void)state;
@@ -358,6 +374,7 @@ int main(void)
         cmocka_unit_test(made_up_positions_cause_few_barriers),
         cmocka_unit_test(answers_that_waited_together_are_bounded_together),
         cmocka_unit_test(waiting_questions_are_bounded_for_a_client_and_in_all),
+        cmocka_unit_test(a_subscribe_by_the_api_that_cannot_wait_leaves_the_client_connected),
         cmocka_unit_test(unsubscribing_a_waiting_subscribe_answers_both),
         cmocka_unit_test(a_subscription_to_a_lagging_log_begins_after_a_barrier),
         cmocka_unit_test(an_unready_peer_delivers_and_keeps_a_client_whose_subscribe_fails),
