@@ -5,7 +5,10 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
-enum { OUT_KEEP_BYTES = 1 << 20 /* for all slots of one kind together */ };
+enum {
+    OUT_KEEP_BYTES =
+        1 << 20 /* the buffers of all packets keep so much, and so do those of all casts */
+};
 
 struct packet_slot {
     enum node_plane plane;

@@ -4,8 +4,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
-/* A voter counts as missing when a group has waited so long for it. By then a lost majority has been
- * noticed (CONTACT_LOST_MS less CONTACT_FRESH_MS, and one tick), which is the better reason to report. */
+/* A voter counts as missing when a group has waited so long for it. The delay lets us notice a lost
+ * majority first, which is the better reason to report. */
 enum { MISSING_MS = 250 };
 
 void groups_init(struct groups *groups, const struct local *local)
@@ -128,7 +128,8 @@ uint64_t groups_user_messages(const struct groups *groups)
     const struct journal *j = groups->local->config.journal;
     for (uint32_t g = 0; g < groups->count; g++)
         if (j != NULL ? journal_has_messages(j, g) : store_has_messages(groups->shared.store, g))
-            return stats.messages != 0 ? stats.messages : 1; /* the files may be ahead */
+            return stats.messages != 0 ? stats.messages
+                                       : 1; /* 1: a message is in the files, but not applied yet */
     return 0;
 }
 
@@ -154,7 +155,7 @@ void groups_check_eras(struct groups *groups)
         fenced |= vsr_outcast(v);
         if (vsr_foreign(v) != REPLICA_NONE) groups->foreign = vsr_foreign(v);
     }
-    /* A group that waits for a new era may have no other copy than ours. */
+    /* We keep our state if some group waits for a new era, because ours may be its only copy. */
     for (uint32_t g = 0; fenced && g < groups->count; g++) {
         const struct vsr *v = groups->at[g];
         needed |= vsr_status(v) != VSR_RECOVERING && !vsr_outcast(v) && !vsr_works(v);

@@ -15,16 +15,17 @@ struct groups {
     struct vsr **at;
     uint32_t count;
 
-    /* voters_update() derives these from the groups' configurations. A set of slots has a bit for
-     * each; see replicas.h. */
+    /* voters_update() derives these from the groups' configurations. A slot is this peer's index
+     * for a replica (replicas.h), and the *_slots fields have one bit for each slot. */
     struct roster voters;      /* the names of the voters; empty if they are not known */
-    uint64_t voter_slots;      /* their slots */
+    uint64_t voter_slots;      /* the slots of the voters */
     uint64_t member_slots;     /* the voters, and the members of any group */
     uint64_t wanted_slots;     /* the members, and the peers that a pending change would add */
-    uint64_t reconfigurations; /* shared.seals at the time of that update */
+    uint64_t reconfigurations; /* the value of shared.seals at the last voters_update() */
     bool has_all;              /* this peer has had the state of every group */
 
-    bool recovered;   /* all groups have been normal once, and a voter a member of each */
+    /* Every group has been normal once, and at a voter with this peer as a member. */
+    bool recovered;
     uint32_t foreign; /* the slot of a peer with an unrelated history, or REPLICA_NONE */
 
     uint64_t touched[DUN_GROUPS_MAX / 64]; /* a bit for each group; see (2) */
@@ -35,7 +36,7 @@ struct groups {
 
 void groups_init(struct groups *groups, const struct local *local);
 void groups_deinit(struct groups *groups);
-void groups_drop(struct groups *groups); /* replaces them by empty ones, under a new id */
+void groups_drop(struct groups *groups); /* replaces all groups by empty ones, and takes a new id */
 void groups_check(const struct groups *groups);
 
 /* The present time, for a field in which 0 means "never". */
@@ -73,12 +74,13 @@ uint32_t groups_with_state(const struct groups *groups); /* counts those that ar
 /* Counts the groups whose members have exactly these names. */
 uint32_t groups_with_names(const struct groups *groups, const struct roster *names);
 uint64_t groups_missing(const struct groups *groups); /* the slots that some group waits for */
-/* The number of retained messages, or 0 if all of them are in the peers' own channels. */
+/* Returns 0 if no channel of a user holds a message. Otherwise returns the number of all retained
+ * messages, including those that peers publish for each other. */
 uint64_t groups_user_messages(const struct groups *groups);
 /* Sets `foreign`, and sets shared.diverged if the cluster has gone on without this peer's history. */
 void groups_check_eras(struct groups *groups);
 void groups_log_forming(
-    struct groups *groups); /* one line for all that formed since the last call */
+    struct groups *groups); /* logs one line for all groups that have formed since the last call */
 
 /* ---- groups_disk.c; the first two also work without a data directory ---- */
 

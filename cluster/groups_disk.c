@@ -11,7 +11,7 @@ dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
     if (groups->local->config.journal != NULL)
         groups->shared.cluster = journal_cluster(groups->local->config.journal);
     groups->shared.founders =
-        groups->local->file_voters; /* for restored files; voters_update() follows */
+        groups->local->file_voters; /* restored files need it before voters_update() runs */
     for (uint32_t g = 0; groups->local->config.journal != NULL && g < groups->count; g++) {
         if (vsr_disk_load(groups->at[g]) == DUN_OK) continue;
         (void)snprintf(why, why_size,
@@ -20,7 +20,7 @@ dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
                        g);
         return DUN_E_CONFIG;
     }
-    /* Files without a group bind us to no cluster. */
+    /* If the files hold no group, ignore their cluster id. This peer may then join any cluster. */
     if (groups_with_state(groups) == 0) groups->shared.cluster = (struct dun_id){0, 0};
     return DUN_OK;
 }

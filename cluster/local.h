@@ -21,7 +21,7 @@ struct peer_state {
 };
 
 struct local {
-    struct node_config config; /* with defaults filled in; the boot and the addresses may change */
+    struct node_config config; /* with defaults filled in; its boot id and addresses may change */
     char name[DUN_NAME_MAX + 1];
     uint64_t origin_id;         /* random and never 0; it marks the publishes of this peer */
     struct dun_id first_id;     /* the id under which this peer starts */

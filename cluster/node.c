@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-enum { LATE_MS = 30 /* a step that comes later than this after its time ends a pause */ };
+enum { LATE_MS = 30 /* a tick that is overdue by more than this counts as a pause */ };
 
 /* ---- creation ---- */
 
@@ -157,7 +157,8 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     dun_err e;
     bool admitted = identity_admits(&n->identity, ev, &bytes, &e);
     if (n->identity.updates.any) identity_update_gossip(&n->identity);
-    /* Either a voter has been downgraded, or a peer of another installation has its name. */
+    /* The packet has an unsupported version. Either that voter was downgraded, or a peer of another
+     * installation uses the voter's name. */
     if (e == DUN_E_VERSION &&
         !n->groups.shared.fresh[replicas_find(&n->groups.shared.replicas, ev->packet.from_name)])
         contact_note_other_version(&n->peers, ev->packet.from_name);
@@ -229,7 +230,8 @@ static dun_err set_namespaces(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* Our own addresses come with the join addresses, because they depend on where the others are. */
+/* The event also has the addresses that we advertise, because those depend on where the other peers
+ * are. */
 static dun_err set_join_addresses(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->seeds.count <= DUN_SEEDS_MAX);

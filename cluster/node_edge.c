@@ -10,8 +10,8 @@
 enum {
     EDGES_MS = 60000, /* we expect an edge for so long after the gossip has last shown one */
     PAUSE_MS = 2 * EDGE_BEAT_MS, /* a longer time between two steps is a pause of this process */
-    CHANGE_AGAIN_MS = 500,       /* a change without a verdict is then sent to the voter again */
-    SELF_ROUNDS = 4 /* exchanges with ourselves in one flush; each moves a flow window */
+    CHANGE_AGAIN_MS = 500,       /* after this time, a change without a verdict is sent again */
+    SELF_ROUNDS = 4              /* how often one flush passes packets between our own two ends */
 };
 
 _Static_assert(EDGE_COOKIE_NONE == NODE_COOKIE_NONE, "one number");
@@ -307,7 +307,8 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
         return DUN_OK;
     }
     if (waits) return DUN_E_MORE;
-    /* A voter of release 0.2.0 would take this for its own upgrade, and report that as done. */
+    /* Do not forward an upgrade while a peer runs release 0.2.0. Such a voter would mistake the
+     * request for that release's own upgrade command, and report success. */
     if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->groups.shared.cluster) &&
         edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;

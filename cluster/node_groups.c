@@ -5,7 +5,7 @@
 #include "base/assert.h"
 
 enum {
-    MOVE_TICK_MS = 100, /* between two looks for groups to hand over */
+    MOVE_TICK_MS = 100, /* how often we look for groups to hand over */
     IDLE_PARTS = 20,    /* the cleanup of all groups is spread over so many ticks of one second */
     IDLE_PART_MS = 1000 / IDLE_PARTS,
     DROPS_MAX = 4, /* DROP operations that one cleanup proposes for a group */
@@ -138,7 +138,8 @@ dun_err node_groups_packet(struct node *n, const char *from_name, uint64_t from_
 {
     DUN_ASSERT(role_replicates(&n->role));
     uint32_t from = members_slot(&n->peers, from_name);
-    /* A voter without join addresses hears its old cluster here before the gossip finds it. */
+    /* Our old cluster may send to us before the gossip knows the sender. Note the time, so that
+     * founding.c does not found a second cluster meanwhile. */
     if (from == REPLICA_NONE && packets_want_us(bytes))
         n->peers.claimed_ms = groups_stamp(&n->groups);
     if (from == REPLICA_NONE || from == n->groups.shared.replicas.self) return DUN_E_DENIED;
@@ -312,10 +313,12 @@ static void flush_groups(struct node *n)
     if (memcmp(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh) !=
         0) {
         memcpy(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh);
-        groups_touch_all(&n->groups); /* a primary sends only to voters that it hears */
+        groups_touch_all(
+            &n->groups); /* a primary may now send to a replica that it did not hear before */
     }
     uint32_t count = groups_take_touched(&n->groups, touched);
-    /* PREPAREs and forwarded publishes take turns to be first, or one kind would take all room. */
+    /* PREPAREs and forwarded publishes take turns to go first, or one kind would use up the flow
+     * window. */
     bool prepares_first = n->groups.first % 2 != 0;
     for (uint32_t i = 0; i < count && !prepares_first; i++) {
         submit_flush(&n->submits, touched[i]);
@@ -335,7 +338,7 @@ static void flush_groups(struct node *n)
         if (vsr_head(v) != head) vsr_flush(v);
         node_drain(n);
     }
-    /* If flow control has held one back, any of these groups may have more to send later. */
+    /* If flow control has run out of room, all these groups are visited again at the next flush. */
     for (uint32_t i = lacks_room(n) ? 0 : count; i < count; i++)
         groups_touch(&n->groups, touched[i]);
     if (++n->groups.first == n->groups.count) n->groups.first = 0;
@@ -343,7 +346,8 @@ static void flush_groups(struct node *n)
 
 static void note_recovery(struct node *n)
 {
-    /* A rolling restart may stop the next voter as soon as this one is ready. */
+    /* A voter must be a member of every group first: a rolling restart may stop the next voter as
+     * soon as this one is ready. */
     bool voter = groups_self_votes(&n->groups);
     for (uint32_t g = 0; g < n->groups.count; g++)
         if (vsr_status(n->groups.at[g]) != VSR_NORMAL || (voter && !vsr_is_member(n->groups.at[g])))
@@ -354,7 +358,7 @@ static void note_recovery(struct node *n)
     dun_log(n->local.config.log, DUN_LOG_INFO, "recovered groups=%u", n->groups.count);
 }
 
-/* If this returns true, no timeout can end before the next heartbeat is due. */
+/* Returns true if this peer may rest: no timeout can end before the next heartbeat is due. */
 static bool all_is_well(const struct node *n)
 {
     for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {

@@ -1,5 +1,5 @@
 /* cluster/node_internal.h: the parts of a node, for cluster/node*.c only.
- * Each part points only to parts that stand before it in struct node, and never calls the node.
+ * No part calls the node, and no two parts call each other; ARCHITECTURE.md shows their order.
  * After each call that may reach a group, the node calls node_drain(). */
 #ifndef DUN_CLUSTER_NODE_INTERNAL_H
 #define DUN_CLUSTER_NODE_INTERNAL_H
@@ -15,20 +15,22 @@ struct node_edge {
     struct dun_prng prng;
     struct edge_client *client;
     struct edge_server *server;
-    struct dun_slist to_self;              /* packets from one of the two to the other */
-    uint64_t edges_ms;                     /* when the gossip last showed an edge; 0 if long ago */
-    struct vsr_view views[DUN_GROUPS_MAX]; /* the view of each group that our edges know of */
+    struct dun_slist to_self; /* packets between our own client and server */
+    uint64_t edges_ms;        /* when the gossip last showed an edge; 0 if long ago */
+    /* The last view of each group that we reported to our edges. */
+    struct vsr_view views[DUN_GROUPS_MAX];
 
     /* node_role.c sets these. */
-    uint64_t turn;        /* edge_status.turn; it is 0 exactly in ROLE_REPLICA */
+    uint64_t turn;        /* a number for each period of using the cache; 0 in ROLE_REPLICA */
     bool opened;          /* EDGE_OPENED has come in this turn */
     uint64_t needed_ms;   /* when this peer's groups were last needed */
     uint64_t promoted_ms; /* when its clients last switched to the groups; 0 if never */
 
     /* An operator's change that this edge has passed on to its voter. */
     struct change asked;
-    uint64_t asked_number, asked_ms; /* asked_ms is 0 once the verdict has been returned */
-    bool answered;                   /* the verdict has arrived */
+    /* Its request number, and when it was sent; asked_ms is 0 once the caller has the verdict. */
+    uint64_t asked_number, asked_ms;
+    bool answered; /* the verdict has arrived */
     struct change_verdict verdict;
 };
 
@@ -55,9 +57,10 @@ static inline uint64_t node_now_ms(const struct node *n)
 
 /* ---- node_groups.c: events for the groups ---- */
 
-/* Sends the full packets that a group has written, and reports the operations that it has applied. */
+/* Carries out what the last call into a group has left: sends the packets that are full, reports
+ * the applied operations, and begins all groups if a cluster has been founded. */
 void node_drain(struct node *n);
-/* Errors: those of NODE_EV_SUBMIT. */
+/* Handles NODE_EV_SUBMIT; node_step() lists the errors. */
 dun_err node_groups_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 dun_err node_groups_packet(struct node *n, const char *from_name, uint64_t from_boot,
                            struct dun_slice bytes) DUN_MUST_USE;
@@ -84,7 +87,8 @@ dun_err node_edge_cast(struct node *n, const struct node_event *ev) DUN_MUST_USE
 dun_err node_edge_change(struct node *n, const struct change *c,
                          struct change_verdict *out) DUN_MUST_USE;
 void node_edge_tick(struct node *n);
-void node_edge_flush_first(struct node *n); /* before the groups, because it may add operations */
+/* Call it before the groups are flushed, because it may add operations. */
+void node_edge_flush_first(struct node *n);
 void node_edge_flush_last(struct node *n);
 
 /* ---- node_role.c: carries out changes of role ---- */

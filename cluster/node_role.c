@@ -5,9 +5,10 @@
 #include "store/cache.h"
 
 enum {
-    NEEDED_MS = 2000, /* longer than the lease of a pending change */
+    NEEDED_MS = 2000, /* groups are spare after so long without need; more than LEASE_MS */
     RETIRE_MS = VSR_PATIENCE_MS_MAX + 1000,
-    READS_ON_MS = 5000 /* after a promotion, read requests that were under way are served so long */
+    READS_ON_MS =
+        5000 /* for so long after a promotion, we still serve the reads that were under way */
 };
 
 static bool has_name(const struct voter_names *names, const char *name)
@@ -33,7 +34,7 @@ static void close_cache(struct node *n)
     edge_client_close_all(n->edge.client);
 }
 
-/* Makes the clients read, and publish through, the side that the present role names. */
+/* Points the clients' reads and publishes at the cache or at the groups, as the role says. */
 static void direct_clients(struct node *n)
 {
     bool cached = role_reads_cache(&n->role);
@@ -116,7 +117,7 @@ static void step_role(struct node *n, struct role_input in)
 
 /* ---- input ---- */
 
-/* A data directory names one id for good, so a peer that has one never drops its groups. */
+/* A data directory belongs to one id for ever, so a peer that has one never drops its groups. */
 static bool may_be_edge(const struct node *n)
 {
     return n->local.config.journal == NULL;
@@ -200,8 +201,8 @@ static bool groups_are_needed(const struct node *n)
     return !handed_over && groups_with_state(&n->groups) != 0;
 }
 
-/* A primary may still believe that we keep up, and make our id a member. So we keep that id, as a
- * paused peer would, until no primary does. */
+/* A retiring peer keeps its id for RETIRE_MS. Until then, a primary may still think that this peer
+ * is up to date, and make it a member. To that primary, it only looks paused. */
 static void retiring_tick(struct node *n, const struct edge_health *h)
 {
     if (h->contact && has_name(&h->state.names, n->local.name)) node_role_wanted(n);

@@ -211,7 +211,8 @@ static const char *why_unready(const struct node *n, const struct node_status *s
                  "missing ones. If one is lost for good: dunlin voters forget NAME");
         return "waiting_for_voters";
     }
-    /* A peer that starts has no clients to keep, so it may as well wait for all groups. */
+    /* A running peer tolerates some lagging groups. One that is starting has no clients to keep, so
+     * it waits for all. */
     bool lags = n->local.was_ready ? !rules_may_serve(behind, s->groups) : behind != 0;
     if ((lags || !n->groups.recovered) && has_stranded_files(n, why, size))
         return "files_at_non_voter";

@@ -28,7 +28,7 @@ enum role {
 
 struct role_state {
     enum role role;    /* after the start, only role_step() changes it */
-    uint64_t since_ms; /* when role_step() last did */
+    uint64_t since_ms; /* when the role last changed */
 };
 
 struct role_input {
@@ -50,9 +50,9 @@ enum role_action {
     ROLE_ILLEGAL, /* marks the moves that do not exist; it is never returned */
     ROLE_NO_ACTION,
     ROLE_JOIN_GROUPS,    /* begin to replicate */
-    ROLE_OPEN_CACHE,     /* have the channels in use opened in the cache */
-    ROLE_CLOSE_CACHE,    /* close them again */
-    ROLE_SWITCH_READERS, /* from the cache to the groups, or back */
+    ROLE_OPEN_CACHE,     /* ask the workers to open their channels in the cache */
+    ROLE_CLOSE_CACHE,    /* close the cache's channels again */
+    ROLE_SWITCH_READERS, /* switch the clients from the cache to the groups, or back */
     ROLE_LEAVE_GROUPS,   /* stop replicating */
     ROLE_DROP_GROUPS
 };

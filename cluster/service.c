@@ -23,7 +23,7 @@ static bool speaks(const struct service *service, const struct contact *p)
     return at_ms > service->news_from_ms && vsr_waited_ms(service->shared, at_ms) < SPEAKS_MS;
 }
 
-/* An edge stays with a voter that is not ready only if it knows of no better one. */
+/* If an edge's voter is not ready, no other is: the edge would have moved to it. */
 static enum elsewhere look_from_edge(const struct service *service)
 {
     struct edge_health h;
@@ -43,7 +43,8 @@ static enum elsewhere look_elsewhere(const struct service *service)
     for (uint32_t i = 0; i < shared->replicas.count && i < REPLICA_NONE; i++) {
         const struct contact *p = &service->peers->contacts[i];
         if (i == shared->replicas.self) continue;
-        /* A replica's packets may be newer than the gossip about it. */
+        /* The gossip lags, so it may show a replica as ready after that has lost its majority. We
+         * trust the replica's packets, which then lack its own bit in `reaches`. */
         bool cut_off = shared->fresh[i] && (p->reaches >> i & 1) == 0;
         bool ready = p->ready && !cut_off;
         if (ready && speaks(service, p)) return ELSEWHERE_READY;
@@ -53,7 +54,7 @@ static enum elsewhere look_elsewhere(const struct service *service)
         else if (ready)
             unknown = true;
     }
-    /* The silent ones may be a majority of their own. */
+    /* The silent voters may form a majority without us, and be ready. */
     return unknown || silent >= service->groups->voters.quorum ? ELSEWHERE_UNKNOWN
                                                                : ELSEWHERE_UNREADY;
 }

@@ -21,11 +21,12 @@ struct service {
     const struct edge_client *client;
 
     enum node_service when_unready; /* what this peer does while it is not ready */
-    uint64_t ready_ms;              /* when it last was ready */
-    uint64_t news_from_ms;          /* only later packets can show that another peer is ready */
-    uint64_t spoke_ms;              /* when an unready edge last had gossip from a ready voter */
-    uint64_t better_ms;             /* since when another voter is ready; 0 if none is */
-    uint64_t doubt_ms;              /* since when another voter may be ready; 0 if none can be */
+    uint64_t ready_ms;              /* when this peer last was ready */
+    /* Packets from before this time do not count as a sign that another peer is ready. */
+    uint64_t news_from_ms;
+    uint64_t spoke_ms;  /* when an unready edge last had gossip from a ready voter */
+    uint64_t better_ms; /* since when another voter is ready; 0 if none is */
+    uint64_t doubt_ms;  /* since when another voter may be ready; 0 if none can be */
 };
 
 void service_tick(struct service *service, bool ready); /* @ready is node_status.ready */

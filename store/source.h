@@ -31,7 +31,7 @@ struct log_range {
 struct log_page {
     uint64_t cookie;                /* the id of the request */
     dun_err err;                    /* any error means that the upstream has not responded */
-    struct store_position position; /* of the upstream's log; what is below first_seq is gone */
+    struct store_position position; /* where the upstream's log is; all below first_seq is gone */
     struct store_msg **msgs;        /* ascending, without a gap; borrowed */
     uint32_t count;
 };
@@ -60,21 +60,22 @@ struct feed_state {
 
 enum log_trust {
     LOG_UNSYNCED, /* the position may come from a peer that is ahead of this one */
-    LOG_SYNCED,   /* the same, but a sync() has succeeded since the reader came */
+    LOG_SYNCED,   /* a sync() has succeeded since the reader came with its position */
     LOG_PLACED    /* the position is that of a cursor in this log */
 };
 
 struct log_query {
     struct dun_slice channel;
     uint32_t group;      /* what group_of() returns for the channel */
-    bool has_position;   /* otherwise the reader only asks where the log is */
+    bool has_position;   /* if false, the reader only asks where the log is */
     uint64_t epoch, seq; /* the last message that the reader has; epoch 0 matches any */
     enum log_trust trust;
     bool needs_current; /* the reader must see every publish that any peer has acknowledged */
     bool newest_only;   /* the newest message makes up for all that the reader has missed */
     bool unopened;      /* the reader has not opened the channel, or the open is under way */
-    const struct log_range *range; /* all that a reader of the history wants; otherwise NULL */
-    const struct log_page *page;   /* what a fetch for this query has brought, or NULL */
+    /* For a read of the history, the whole range that it wants; otherwise NULL. */
+    const struct log_range *range;
+    const struct log_page *page; /* the page that was fetched for this query, or NULL */
 };
 
 enum log_verdict {
@@ -88,8 +89,9 @@ enum log_verdict {
 
 struct log_span {
     struct store_position pos;
-    uint64_t next;      /* the reader's seq, or a later one if it needs nothing in between */
-    uint64_t read_from; /* in a feed, this peer has read no message up to this seq; otherwise 0 */
+    uint64_t next; /* the reader's seq, or a later one if it needs nothing in between */
+    /* In a feed, the seq after which this peer has begun to read; otherwise 0. */
+    uint64_t read_from;
     enum log_loss { LOG_NO_LOSS, LOG_TRIMMED, LOG_OTHER_EPOCH, LOG_UNKNOWN_POSITION } loss;
 };
 
@@ -144,7 +146,8 @@ struct log_source_ops {
     dun_err (*fetch)(struct log_source *s, struct dun_slice channel, const struct log_range *range,
                      uint64_t id);
     /* The rest may be NULL. */
-    void (*cancel)(struct log_source *s, uint64_t id); /* the page may still come */
+    /* Nobody waits for the page any more, though it may still come. */
+    void (*cancel)(struct log_source *s, uint64_t id);
     /* Makes the channel's messages come to this peer. Returns true if the reader must first wait for a
      * page with the cookie @id, whose position is where they begin. */
     bool (*open)(struct log_source *s, struct dun_slice channel, uint64_t id);

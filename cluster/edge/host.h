@@ -11,10 +11,10 @@
 
 struct edge_host_ops;
 
-/* The same for all parts, and owned by the node. */
+/* The node owns this, and both ends share it. */
 struct edge_host {
     const struct edge_host_ops *ops;
-    /* As in its node_config. */
+    /* The next six are copied from the node_config. */
     const char *name, *addr;
     struct store *store;
     uint32_t group_count;
@@ -22,9 +22,9 @@ struct edge_host {
     struct log_source *feeds;
     const struct dun_log *log;
 
-    uint64_t origin; /* of this node's publishes */
+    uint64_t origin; /* the origin id of this node's publishes */
     uint64_t now_ms;
-    uint64_t paused_ms; /* the end of the last time in which the node did not run */
+    uint64_t paused_ms; /* when the node's last pause ended */
     struct dun_prng *prng;
 };
 
@@ -35,10 +35,10 @@ struct edge_peer {
 
 /* What a voter tells its edges with each heartbeat. */
 struct edge_state {
-    uint64_t clock_ms; /* the highest of the groups' */
-    uint64_t era_ms;   /* as in node_status */
+    uint64_t clock_ms; /* the latest clock of any group */
+    uint64_t era_ms;   /* when the present history began, since 1970 */
     bool keys_full;
-    /* As in struct change_status. */
+    /* These five describe the voters and any change of them, as struct change_status does. */
     bool changing;
     uint32_t groups_done, heard;
     int32_t spare;
@@ -51,7 +51,7 @@ static inline bool edge_host_is_self(const struct edge_host *h, const struct edg
     return strcmp(p->name, h->name) == 0;
 }
 
-/* Has @ms passed since @since_ms, without a pause of ours that would explain it? */
+/* Returns true if @ms have passed since @since_ms, and no recent pause of ours explains that. */
 static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms, uint64_t ms)
 {
     return h->now_ms - since_ms >= ms && h->now_ms - h->paused_ms >= 2 * (uint64_t)EDGE_BEAT_MS;
@@ -60,7 +60,7 @@ static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms
 struct edge_candidate {
     struct edge_peer peer;
     bool suspect;      /* SWIM suspects this voter, or it is not ready */
-    bool feeds_behind; /* it could not serve the feeds that this edge needs from it */
+    bool feeds_behind; /* the voter lags in the feeds that this edge needs from it */
 };
 
 struct edge_host_ops {
@@ -76,19 +76,21 @@ struct edge_host_ops {
     /* The cache has a new message. The host takes over the reference. */
     void (*commit)(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m);
     void (*resync)(struct edge_host *h, uint32_t group); /* a channel's position has jumped */
-    /* Replies to an OPEN with the channel's position. */
+    /* Completes a worker's EDGE_OPEN request with the channel's position. */
     void (*reply)(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq);
     void (*page)(struct edge_host *h, const struct log_page *page); /* @page is borrowed */
-    /* A RESULT, REFUSE or VIEW has arrived for our publishes. */
+    /* The voter has sent a RESULT, REFUSE or VIEW frame about this edge's publishes. */
     void (*outcome)(struct edge_host *h, const struct edge_frame *f);
-    void (*verdict)(struct edge_host *h, const struct edge_frame *f); /* on an operator's change */
+    void (*verdict)(struct edge_host *h,
+                    const struct edge_frame *f); /* the voter's response to a change */
 
     /* ---- for a voter ---- */
-    /* Passes an edge's publish on to the primary. Errors: those of a REFUSE. */
+    /* Passes an edge's publish on to the primary. An error goes back to the edge in a REFUSE frame. */
     dun_err (*forward)(struct edge_host *h, const struct store_op *op, const struct edge_frame *f);
     /* The number that this peer's next publish to @group will have. */
     uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
-    bool (*barrier)(struct edge_host *h, uint32_t group); /* submits one; false if it cannot now */
+    bool (*barrier)(struct edge_host *h,
+                    uint32_t group); /* submits a read barrier; false if it cannot now */
     void (*change)(struct edge_host *h, const struct change *c, struct change_verdict *out);
     uint64_t (*applied)(const struct edge_host *h, uint32_t group); /* the last operation applied */
     uint64_t (*clock)(const struct edge_host *h, uint32_t group);   /* 0 if it has none yet */

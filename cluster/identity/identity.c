@@ -11,7 +11,7 @@ enum {
     FORMER_MS = 10000, /* members may use our former id for so long */
     ANSWERS_MS = 400,  /* a node without an id waits so long for the other join addresses */
     TOLD_MS = 1500,    /* we wait so long for the gossip to show a reported history */
-    ADRIFT_MS = 60000, /* without our cluster for so long, any join address is believed */
+    ADRIFT_MS = 60000, /* after so long without our cluster, we believe any join address */
     PROBE_MS = 1000,
     LOOK_MS = 20000,
     WAITING_LOOK_MS = 5000,
@@ -34,8 +34,8 @@ void identity_take_id(struct cluster_identity *id, struct dun_id cluster)
     struct dun_id former = id->shared->cluster;
     id->shared->cluster = cluster;
     char text[DUN_ID_TEXT_SIZE], before[DUN_ID_TEXT_SIZE];
-    bool moves =
-        id->local->was_ready && !dun_id_is_none(former); /* an edge, whose clients get a gap */
+    bool moves = id->local->was_ready &&
+                 !dun_id_is_none(former); /* only an edge does this; its clients get a gap */
     dun_log(id->shared->log, moves ? DUN_LOG_WARN : DUN_LOG_INFO, "cluster_id id=%s before=%s",
             dun_id_is_none(id->shared->cluster) ? "-" : dun_id_text(id->shared->cluster, text),
             dun_id_is_none(former) ? "-" : dun_id_text(former, before));
@@ -69,7 +69,7 @@ static void move_to(struct cluster_identity *id, struct dun_id cluster, bool exi
     ask_seeds(id);
 }
 
-/* A member that has founded a cluster, or upgraded ours, brings the others along. */
+/* Returns true if we take the id in @l, because its sender has founded or upgraded our cluster. */
 static bool follows_member(const struct cluster_identity *id, const struct label *l, bool member)
 {
     bool has_id = !dun_id_is_none(id->shared->cluster), exists = l->standing != LABEL_ADRIFT;
@@ -98,7 +98,8 @@ static bool is_convincing(const struct cluster_identity *id, const struct join_w
 
 static void choose_cluster(struct cluster_identity *id)
 {
-    /* Peers without an id make no report. They count once the survey has seen their history. */
+    /* Wait for a pending survey: it may show the history of peers without an id, which make no
+     * report. */
     if (groups_have_history(id->groups) || id->peers->survey_due) return;
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool waited =
@@ -146,7 +147,8 @@ static bool is_ours(const struct cluster_identity *id, const struct label *l)
            rules_is_own_cluster(dun_id_equal(l->cluster, id->shared->cluster));
 }
 
-/* A peer without id and history is about to join some cluster. */
+/* Returns false if the sender has no cluster id and knows of no history, and so belongs to no
+ * cluster yet. */
 static bool is_a_cluster(const struct label *l)
 {
     return !dun_id_is_none(l->cluster) || l->standing != LABEL_ADRIFT;
@@ -166,11 +168,13 @@ static void note_report(struct cluster_identity *id, const struct label *l, uint
     (void)snprintf(report.addr, sizeof report.addr, "%s", seed.addr);
     if (id->reports_since_ms == 0) id->reports_since_ms = groups_stamp(id->groups);
     bool is_new = join_reports_put(&id->reports, &report);
-    /* The other addresses may have changed their cluster too. Only a newcomer has just asked them. */
+    /* At the first report, ask the other addresses too, because their cluster may have changed as
+     * well. A peer that is still joining has just asked them. */
     if (is_new && id->reports.count == 1 && swim_joined(id->peers->swim)) ask_seeds(id);
 }
 
-/* A single voter may have no join address, or none but its own. */
+/* Notes a cluster that treats us as its voter. A single voter may have no other way to find it,
+ * because it has no join address but its own. */
 static void note_claim(struct cluster_identity *id, const struct label *l, enum node_plane plane,
                        struct dun_slice bytes)
 {
@@ -199,8 +203,8 @@ static dun_err read_notice(struct cluster_identity *id, const struct node_event 
     if (asks) send_notice(id, LABEL_ANSWER, notice.addr, from_name, notice.token);
     note_report(id, l, asks ? 0 : notice.token, notice.addr, notice.lists_recipient);
     if (is_ours(id, l) || !is_a_cluster(l)) return DUN_OK;
-    /* An edge whose voters are all gone would take long to declare them dead, because no peer
-     * confirms its suspicion. */
+    /* Tell SWIM that the member at this address has ended. An edge whose voters are all gone would
+     * otherwise take long to declare them dead, because no peer confirms its suspicion. */
     if (!asks && !groups_have_history(id->groups)) {
         updates->any = true;
         updates->taken_boot = ev->packet.from_boot;
@@ -237,9 +241,8 @@ static bool is_member(const struct cluster_identity *id, const struct node_event
     return swim_find(id->peers->swim, ev->packet.from_name, &m) && m.boot == ev->packet.from_boot;
 }
 
-/* A packet without a label has the cluster name only in its sender's entry of the member table, and
- * a newcomer's table lacks that entry. Returns false if the packet may be of another installation,
- * and would do harm. */
+/* Reads the cluster name of a packet without a label from its sender's SWIM metadata. Returns false
+ * if the name is missing and the packet could do harm, as it may come from another installation. */
 static bool read_bare_name(const struct cluster_identity *id, const struct node_event *ev,
                            struct label *l)
 {

@@ -13,9 +13,10 @@
 /* Calls into SWIM that wait for identity_update_gossip(). */
 struct gossip_updates {
     bool any;
-    bool rejoin;         /* forget all members, and join as a newcomer */
-    bool ask_seeds;      /* ask the join addresses again */
-    uint64_t taken_boot; /* unless 0, a peer of another cluster has this boot at taken_addr */
+    bool rejoin;    /* forget all members, and join as a newcomer */
+    bool ask_seeds; /* ask the join addresses again */
+    /* If not 0, a peer of another cluster now has taken_addr, with this boot id. */
+    uint64_t taken_boot;
     char taken_addr[DUN_ADDR_MAX + 1];
 };
 
@@ -36,16 +37,15 @@ struct cluster_identity {
     uint64_t history_ms;  /* when a peer with our cluster's history last sent us a packet */
 
     struct join_reports reports;
-    uint64_t
-        reports_since_ms; /* since when there has been a report or a claim; 0 if there is none */
-    uint64_t probed_ms;   /* when we last asked the addresses that have a report */
-    uint64_t asked_ms;    /* when we last asked all join addresses */
+    uint64_t reports_since_ms; /* when `reports` or `claim` stopped being empty; 0 if both are */
+    uint64_t probed_ms;        /* when we last asked the addresses in `reports` again */
+    uint64_t asked_ms;         /* when we last asked all join addresses */
     struct label claim; /* a cluster that greets us as its voter, though not from a join address */
-    uint64_t claim_ms;  /* when it last did */
+    uint64_t claim_ms;  /* when that cluster last greeted us */
 
     /* stray.c sets the rest. */
     struct other_cluster other;
-    uint64_t other_since_ms, other_ms; /* when we first and last heard that cluster */
+    uint64_t other_since_ms, other_ms; /* when we first and last heard the cluster in `other` */
     bool stray; /* this peer has a history, and finds only another one at its join addresses */
 };
 

@@ -10,7 +10,8 @@
 #include <stdio.h>
 
 enum {
-    /* A peer without a history may be about to notice that its cluster is gone. */
+    /* Another cluster is reported after so long. The first delay applies if its peer has no
+     * history, because that peer may soon notice that its cluster is gone. */
     REPORT_AFTER_MS = 5000,
     REPORT_HISTORY_AFTER_MS = 1000,
 };
@@ -67,8 +68,8 @@ static bool is_alone(const struct cluster_identity *id)
     return !identity_hears_history(id);
 }
 
-/* A peer joins at once if it has no messages. So does one without a directory that is no voter
- * here, or is a voter there: its operator could do nothing but restart it. */
+/* Returns true if we may give up our history without asking the operator: it has no messages, or it
+ * is only in memory and we are no voter here, or are a voter there. */
 static bool may_join_at_once(const struct cluster_identity *id, bool listed_there)
 {
     bool voter = groups_self_votes(id->groups);
@@ -84,7 +85,8 @@ void stray_tick(struct cluster_identity *id)
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool single = id->groups->voters.count == 1 && roster_has(&id->groups->voters, id->local->name),
          alone = is_alone(id);
-    /* A single voter is meant to be alone, and its join address may be out of date. */
+    /* A peer that is configured to be alone ignores the reports, because its join address may be
+     * out of date. */
     if (single && !local_expects_others(id->local)) w.exists = false;
     claimed &= single && id->claim.standing == LABEL_HAS_HISTORY;
     bool most = w.exists && w.votes > swim_seed_count(id->peers->swim).all / 2;

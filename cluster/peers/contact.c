@@ -8,7 +8,7 @@
 enum {
     CONTACT_SKEW_MS = 10000,   /* the length of a period in which clocks are compared */
     CONTACT_TRIPS_MS = 30000,  /* the length of a period in which round trips are measured */
-    CONTACT_LINK_ECHO_MS = 50, /* a packet this soon after a lost link may have been sent before */
+    CONTACT_LINK_ECHO_MS = 50, /* a packet this soon after a lost link proves nothing */
 };
 
 static void reset_groups(struct peers *peers, uint32_t slot)
@@ -18,7 +18,7 @@ static void reset_groups(struct peers *peers, uint32_t slot)
         vsr_peer_reset(peers->groups->at[g], slot);
 }
 
-/* Times and byte counts are valid only for one pair of boots, so they begin anew. */
+/* Forgets the times and byte counts of a link. They are valid only for one pair of boots. */
 static void reset_link(struct peers *peers, uint32_t slot)
 {
     DUN_ASSERT(slot != peers->shared->replicas.self);
@@ -104,7 +104,9 @@ bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64
     return true;
 }
 
-/* A peer without groups has no promises to keep, and simply starts again. */
+/* The cluster knows this peer by @boot, a newer boot id than ours. If we have a history, we keep
+ * our state and take a higher boot id at the next flush. If we have none, we ask the caller to
+ * create the node again. */
 void contact_note_superseded(struct peers *peers, uint64_t boot)
 {
     DUN_ASSERT(boot < WIRE_BOOT_MAX);
@@ -120,7 +122,8 @@ void contact_restart_gossip(struct peers *peers, uint64_t known_boot)
     peers->effects->out.packet_count = 0;
     peers->effects->out.new_boot = peers->local->config.boot =
         shared->boots[shared->replicas.self] = boot;
-    swim_start_again(&peers->swim, boot); /* a newcomer first asks whether its namesake lives */
+    swim_start_again(&peers->swim,
+                     boot); /* this checks first whether another peer with our name lives */
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (i != shared->replicas.self) reset_link(peers, i);
 }
@@ -177,9 +180,9 @@ static uint64_t beyond(uint64_t ms, uint64_t usual_ms)
     return ms > usual_ms ? ms - usual_ms : 0;
 }
 
-/* Call this before @p is updated from the header. The peer may have held our timestamp until its
- * next heartbeat, which does not count as delay. An outage does not count either: it would slow
- * down the next failover. */
+/* Measures the round trip; call it before @p is updated from the header. The peer may have held our
+ * timestamp until its next heartbeat, which does not count as delay. An outage does not count
+ * either: it would slow down the next failover. */
 static void time_round_trip(const struct peers *peers, struct contact *p,
                             const struct wire_header *h)
 {
@@ -354,7 +357,8 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     }
     struct flow *flow = &shared->outbox.flows[from];
     if (h->sent_bytes > flow->received) flow->received = h->sent_bytes;
-    /* The peer has kept counting since an earlier slot that we had for it. */
+    /* The peer has received more than we count as sent, because we once freed its slot. Continue
+     * from its count. */
     if (h->taken_bytes > flow->sent) {
         flow->sent = h->taken_bytes;
         flow_lost(flow);

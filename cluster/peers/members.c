@@ -17,7 +17,8 @@ static bool is_up(const struct swim_member *m)
     return m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT;
 }
 
-/* The lists in the files matter only until there is a cluster. */
+/* Returns true if the peer's file lists other voters than ours. That matters only until a cluster
+ * has been founded. */
 static bool has_other_list(const struct peers *peers, const struct meta *meta)
 {
     return meta->cluster_hash != peers->local->file_hash && meta->cluster_hash != 0 &&
@@ -163,7 +164,8 @@ static void survey_members(struct peers *peers)
         other_list += has_other_list(peers, &meta);
         if (strcmp(m.name, peers->local->name) == 0) continue;
         peers->shared->beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
-        /* A learner may become an edge at any moment, and then needs the recent messages. */
+        /* A learner counts as an edge: it may become one at any moment, and then needs our recent
+         * messages. */
         bool learner = meta.state.has_history && peers->local->state.has_history &&
                        !roster_has(&peers->groups->voters, m.name);
         peers->sees_edges |= meta.state.edge || learner;
@@ -177,8 +179,8 @@ static void survey_members(struct peers *peers)
         peers->sees_history |= meta.state.has_history;
         peers->history_unlinked |= meta.state.has_history && slot == REPLICA_NONE;
     }
-    /* This only explains why a majority is missing. A peer that has one serves whatever others
-     * list, or any newcomer could stop a cluster. */
+    /* `outnumbered` only explains why a majority is missing. It must not stop a peer that has a
+     * majority: any newcomer with another voter list could then stop the cluster. */
     peers->outnumbered = other_list != 0 && other_list >= same_list;
     unupgraded_survey(peers);
 }
@@ -195,7 +197,7 @@ static void free_slots(struct peers *peers)
         contact_clear(peers, i);
         *p = (struct contact){0};
         replicas_remove(r, i);
-        peers->survey_due = true; /* another learner may be waiting for it */
+        peers->survey_due = true; /* another learner may be waiting for the slot */
     }
 }
 

@@ -32,7 +32,7 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
     for (uint32_t i = 0; i < groups->local->file_voters.count; i++) {
         const char *name = groups->local->file_voters.names[i];
         size_t part = strlen(name);
-        if (len + part + 1 > sizeof voters) break; /* for people to read; may be cut */
+        if (len + part + 1 > sizeof voters) break; /* only people read the list, so it may be cut */
         if (len != 0) voters[len++] = ',';
         memcpy(voters + len, name, part);
         len += part;
@@ -73,10 +73,11 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
     m->state = (struct peer_state){0};
     m->zone = dun_slice("", 0);
     m->cluster_name_hash = 0;
-    /* A peer without wire version 6 ends here. Its address and version still serve the operator. */
+    /* The metadata of a peer without wire version 6 ends here. We still report its address and
+     * version. */
     if (mp_ok(&r) && !mp_at_end(&r)) {
         m->state.features = mp_read_uint(&r);
-        (void)mp_read_uint(&r); /* the features that it takes as agreed */
+        (void)mp_read_uint(&r); /* the features that the peer considers agreed; unused */
         m->state.ready = mp_read_bool(&r);
         m->state.namespaces = mp_read_uint(&r);
         uint64_t flags = mp_read_uint(&r);
@@ -90,7 +91,8 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
         m->state.choice = mp_read_uint(&r);
         m->zone = mp_read_bytes(&r, DUN_ZONE_MAX);
     }
-    if (mp_ok(&r) && !mp_at_end(&r)) m->cluster_name_hash = mp_read_uint(&r); /* from 0.3.0 on */
+    if (mp_ok(&r) && !mp_at_end(&r))
+        m->cluster_name_hash = mp_read_uint(&r); /* added in release 0.3.0 */
     return mp_ok(&r);
 }
 

@@ -8,7 +8,8 @@ struct label packets_label(const struct peers *peers)
 {
     struct label l = {LABEL_PACKET, LABEL_ADRIFT, peers->shared->cluster,
                       peers->local->cluster_name_hash};
-    /* A peer probes nobody until it has joined, so the members that it knows may be long dead. */
+    /* Before we have joined the gossip we probe nobody, so the members that we know may be long
+     * dead. */
     if ((peers->sees_history && swim_joined(peers->swim)) || peers->local->state.ready)
         l.standing = LABEL_SEES_HISTORY;
     if (groups_have_history(peers->groups)) l.standing = LABEL_HAS_HISTORY;
@@ -145,7 +146,8 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
     if (e == DUN_E_VERSION) contact_note_other_version(peers, replicas->names[from]);
     if (e == DUN_E_STALE) {
         contact_set_boot(peers, from, from_boot);
-        peers->contacts[from].hello_due = true; /* our header ends its use of the retired version */
+        peers->contacts[from].hello_due =
+            true; /* our header makes the peer give up wire version 5 */
     }
     if (e == DUN_OK) e = check_sender(peers, from, from_boot, h);
     if (e != DUN_OK) return e;

@@ -18,7 +18,7 @@
 /* These timeouts grow with the measured round trips; see vsr_patience_ms(). */
 enum {
     CONTACT_FRESH_MS = 1000,  /* a replica that has been silent for so long is not counted on */
-    CONTACT_SUSPECT_MS = 400, /* the same while SWIM suspects it */
+    CONTACT_SUSPECT_MS = 400, /* the shorter limit for a replica that SWIM suspects */
     CONTACT_LOST_MS = 1200,   /* without an echo from a majority for so long, we are cut off */
 };
 
@@ -36,16 +36,17 @@ struct contact {
     bool ready, has_history, suspect;
     bool linked;         /* the replica is alive and replicates */
     bool unupgraded;     /* the replica is in a cluster that runs on wire version 5 */
-    const char *absence; /* the node_missing.cause to report if the replica is missing */
+    const char *absence; /* why the replica is missing, if it is; see node_missing.cause */
 
     /* These come from the replica's packets. */
-    uint64_t heard_ms;       /* when its last packet for our present boot arrived */
-    uint64_t greeted_ms;     /* when its last packet arrived, even one that did not count */
-    uint64_t gossip_ms;      /* when its last gossip packet arrived */
-    uint64_t sent_ms;        /* when it sent its newest packet, by its own clock */
-    uint64_t echo_ms;        /* when we sent the newest packet that it has echoed */
-    uint64_t order;          /* the number of its newest packet */
-    uint64_t hears, reaches; /* the slots that it hears, and those that it finds usable */
+    uint64_t heard_ms;   /* when its last packet for our present boot arrived */
+    uint64_t greeted_ms; /* when its last packet arrived, even one that did not count */
+    uint64_t gossip_ms;  /* when its last gossip packet arrived */
+    uint64_t sent_ms;    /* when it sent its newest packet, by its own clock */
+    uint64_t echo_ms;    /* when we sent the newest packet that it has echoed */
+    uint64_t order;      /* the number of its newest packet */
+    /* Sets of slots: the peers that the replica hears, and those that it finds usable. */
+    uint64_t hears, reaches;
     /* The worst round trip since trips_since_ms, and the worst in the period before. */
     uint64_t trip_ms, trip_past_ms, trips_since_ms;
     /* The replica's wall clock less ours. Delays make the difference smaller, so we keep the largest
@@ -53,19 +54,22 @@ struct contact {
     int64_t skew_ms, skew_past_ms;
     uint64_t skew_since_ms;
 
-    uint64_t back_ms;       /* when we heard the replica again after we had given it up */
-    uint64_t unanswered_ms; /* since when it sends, but echoes nothing */
-    uint64_t hello_ms;      /* when we last greeted it */
-    uint64_t lost_ms;       /* when our connection to it last broke */
-    bool link_lost;         /* no packet has shown since then that it lives */
+    uint64_t back_ms; /* when we heard the replica again after we had given it up */
+    /* Since when the replica's packets have echoed no recent packet of ours. */
+    uint64_t unanswered_ms;
+    uint64_t hello_ms; /* when we last greeted it */
+    uint64_t lost_ms;  /* when our connection to it last broke */
+    bool link_lost;    /* no packet since lost_ms has shown that the replica lives */
     bool hello_due;
     struct dun_log_throttle warned;
 
-    /* voters/ keeps these here, so that they end with the slot. */
-    uint64_t missed_ms;          /* since when a majority has been waiting for the replica */
-    uint64_t unheard_ms;         /* since when no peer has heard it */
-    bool forgotten;              /* the operator has told us to give it up */
-    uint64_t forgotten_until_ms; /* another peer has been told so; this is the end of the lease */
+    /* The code in voters/ owns the rest. The fields are here so that they are cleared with the
+     * slot. */
+    uint64_t missed_ms;  /* since when a majority has been waiting for the replica */
+    uint64_t unheard_ms; /* since when no peer has heard it */
+    bool forgotten;      /* the operator has told us to give it up */
+    /* Until when another peer's order to give the replica up counts here. */
+    uint64_t forgotten_until_ms;
 };
 
 struct peers {
@@ -81,7 +85,7 @@ struct peers {
      * The groups use shared->contact, which allows for slow links. */
     bool hears_majority;
     uint64_t wanted_ms;        /* when a replica last said that we are, or are to be, a voter */
-    uint64_t claimed_ms;       /* when a peer that the gossip does not show last said so */
+    uint64_t claimed_ms;       /* when a peer unknown to the gossip last said that we are a voter */
     uint64_t superseding_boot; /* others know this newer boot of our name; 0 if they know none */
     uint64_t sent_max;         /* the most bytes sent over any link that has since been reset */
     uint64_t packet_order;     /* the number of our last replication packet */
@@ -89,18 +93,20 @@ struct peers {
 
     /* The survey summarises the gossip. members_tick() repeats it when anyone has set survey_due. */
     bool survey_due;
-    bool sees_history;                 /* a live peer has the state of some group */
-    bool history_unlinked;             /* there was no free slot for such a peer */
-    bool sees_edges;                   /* a live peer is an edge, or may soon become one */
-    bool outnumbered;                  /* at least half of the live peers list other voters */
-    char unupgraded[DUN_NAME_MAX + 1]; /* a peer of the old cluster that keeps us out, or empty */
+    bool sees_history;     /* a live peer has the state of some group */
+    bool history_unlinked; /* a peer with a history has found no free slot */
+    bool sees_edges;       /* a live peer is an edge, or may soon become one */
+    bool outnumbered;      /* at least half of the live peers list other voters */
+    /* The name of a peer whose cluster is not upgraded and keeps us out; or empty. */
+    char unupgraded[DUN_NAME_MAX + 1];
 };
 
 /* ---- gossip.c: questions about one member ---- */
 
 /* Reads the metadata of @m. Returns false unless @m is alive or suspect, and in a known format. */
 bool gossip_read_live(const struct swim_member *m, struct meta *meta);
-bool gossip_find_live(const struct peers *peers, const char *name, struct meta *meta); /* by name */
+/* As gossip_read_live(), for the member called @name. */
+bool gossip_find_live(const struct peers *peers, const char *name, struct meta *meta);
 /* Returns true if @name is live, and reads our packets. */
 bool gossip_can_vote(const struct peers *peers, const char *name);
 bool gossip_holds_history(const struct peers *peers, const char *name);
@@ -111,23 +117,26 @@ struct dun_slice gossip_version_of(const struct peers *peers, const char *name);
 
 /* Notes that the peer in @slot, which may be ours, has had @boot. An older boot is ignored. */
 void contact_set_boot(struct peers *peers, uint32_t slot, uint64_t boot);
-void contact_clear(struct peers *peers, uint32_t slot); /* forgets its boot, id and packets */
+/* Forgets the boot, the id and the link of the peer in @slot. */
+void contact_clear(struct peers *peers, uint32_t slot);
 /* Returns false for a packet from the peer's previous id. @order is the packet's number. */
 bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64_t order);
 void contact_set_unupgraded(struct peers *peers, uint32_t slot, bool unupgraded);
 void contact_note_header(struct peers *peers, uint32_t from, const struct wire_header *h);
-void contact_note_other_version(struct peers *peers, const char *name); /* and logs it */
+/* Logs that the peer's packets have another format. */
+void contact_note_other_version(struct peers *peers, const char *name);
 void contact_link_lost(struct peers *peers, const char *addr);
 /* Other peers know @boot of our name, which is newer than ours. */
 void contact_note_superseded(struct peers *peers, uint64_t boot);
-void contact_take_new_boot(struct peers *peers); /* one above superseding_boot */
+void contact_take_new_boot(struct peers *peers); /* takes a boot id above superseding_boot */
 /* Rejoins the gossip under a boot above @known_boot. Packets that have not left yet are dropped. */
 void contact_restart_gossip(struct peers *peers, uint64_t known_boot);
 void contact_redial(struct peers *peers);
 void contact_refresh(struct peers *peers); /* recomputes who is fresh, usable and in contact */
-bool contact_is_mutual(const struct peers *peers, uint32_t slot); /* as in (3); true for our own */
+/* True if each side hears the other, as in (3), and for our own slot. */
+bool contact_is_mutual(const struct peers *peers, uint32_t slot);
 bool contact_is_heard(const struct peers *peers,
-                      uint32_t slot); /* by us, or by a peer that we hear */
+                      uint32_t slot); /* true if we hear the peer, or hear a peer that does */
 /* Returns true if we exchange no replication packets with @slot; see unupgraded.c. */
 bool contact_is_shunned(const struct peers *peers, uint32_t slot);
 void contact_check(const struct peers *peers);
@@ -151,7 +160,8 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
 
 bool unupgraded_by_meta(const struct meta *meta);
 bool unupgraded_by_frame(const struct wire_frame *f);
-void unupgraded_survey(struct peers *peers); /* sets peers->unupgraded; needs sees_history */
+/* Sets peers->unupgraded; call it after sees_history is set. */
+void unupgraded_survey(struct peers *peers);
 /* Returns true if @name is a live peer of the cluster that we may not join. */
 bool unupgraded_keeps_us_out(const struct peers *peers, const char *name);
 void unupgraded_reason(const struct peers *peers, char *why, size_t size);
@@ -160,12 +170,14 @@ void unupgraded_reason(const struct peers *peers, char *why, size_t size);
 
 /* The pointers of @peers must be set. Errors: those of swim_create(). */
 dun_err members_start(struct peers *peers) DUN_MUST_USE;
-void members_apply(struct peers *peers, const struct swim_out *so); /* the result of a SWIM call */
+/* Sends the packets and handles the events that a call into SWIM has returned. */
+void members_apply(struct peers *peers, const struct swim_out *so);
 void members_announce(struct peers *peers); /* gossips our addresses and local->state */
 void members_tick(struct peers *peers);
 /* The slot of a peer that has sent a packet; a new one if need be. REPLICA_NONE if it gets none. */
 uint32_t members_slot(struct peers *peers, const char *name);
-void members_rejoin(struct peers *peers); /* as a newcomer, because our cluster id has changed */
-void members_drop_slots(struct peers *peers); /* frees all but our own */
+/* Joins the gossip as a newcomer, after our cluster id has changed. */
+void members_rejoin(struct peers *peers);
+void members_drop_slots(struct peers *peers); /* frees all slots but our own */
 
 #endif

@@ -15,7 +15,7 @@
 bool unupgraded_by_meta(const struct meta *meta)
 {
     const struct peer_state *s = &meta->state;
-    /* Release 0.2.0 counts only upgraded groups as a history. */
+    /* A peer of release 0.2.0 that is not upgraded reports no history, even while it is ready. */
     bool serves_without_history = s->ready && !s->has_history && !s->edge;
     return meta->cluster_hash != 0 &&
            ((s->features & WIRE_VERSION_6) == 0 || serves_without_history);

@@ -6,8 +6,8 @@
 #include "cluster/rules.h"
 
 enum {
-    ORIGIN_KEEP_MS = 60000, /* far longer than an origin waits */
-    BACKLOG_MS = 200,       /* see admit_backlog_ms(); on slow links it grows up to the next */
+    ORIGIN_KEEP_MS = 60000, /* an idle origin is remembered far longer than it waits for a result */
+    BACKLOG_MS = 200, /* admit_backlog_ms() on a fast link; slow links get up to the maximum */
     BACKLOG_MS_MAX = 1000
 };
 
@@ -26,7 +26,7 @@ static bool is_origin(const struct dun_map_node *node, const void *key)
     return t->origin_id == r->origin_id;
 }
 
-/* An id is random, so it is its own hash. */
+/* An origin's id is random, so it serves as its own hash. */
 static struct origin *find_origin(const struct admit *admit, uint32_t group,
                                   const struct request_id *r)
 {
@@ -108,7 +108,7 @@ dun_err admit_request(struct admit *admit, uint32_t group, const struct request_
         if (store_has_request(admit->shared->store, group, STORE_ORIGIN_BY_ID, r->origin_id,
                               r->number))
             return repeat_result(admit, group, r);
-        /* Either it is in the log, or its origin has given it up. */
+        /* The request is in the log already, or its origin has given it up. */
         if (in_order || vsr_last_request(v, r->origin_id, r->number) == r->number) return DUN_OK;
     }
     if (vsr_backlog_ms(v) > admit_backlog_ms(admit->groups)) return DUN_E_OVERLOADED;

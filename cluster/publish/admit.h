@@ -41,10 +41,12 @@ dun_err admit_forward(struct admit *admit, uint32_t group, uint64_t after, struc
                       uint64_t *written) DUN_MUST_USE;
 /* Admits the publish in a FORWARD frame, or replies with a REFUSE. */
 void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame *f);
-/* Admits an edge's publish, or forwards it. Errors: those of a REFUSE. */
+/* Admits an edge's publish, or forwards it to the primary. The caller sends an error back in a
+ * REFUSE frame. */
 dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct request_id *r,
                        struct dun_slice op) DUN_MUST_USE;
-void admit_forget(struct admit *admit, uint32_t group, bool all); /* idle origins, or @all */
+/* Forgets the idle origins, or all if @all is set. */
+void admit_forget(struct admit *admit, uint32_t group, bool all);
 /* The age at which an uncommitted operation holds up new requests; see (4). */
 uint64_t admit_backlog_ms(const struct groups *groups);
 void admit_check(const struct admit *admit);

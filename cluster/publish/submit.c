@@ -96,8 +96,8 @@ static bool arrived(const struct submits *submits, uint32_t group)
     return submits->route->arrived(submits->route_ctx, group, submits->queues[group].written);
 }
 
-/* Returns true if the primary would refuse more. After one refusal, we wait for the refusals of the
- * copies that were sent behind it. */
+/* Returns true if sending should pause: the primary has just refused a request, or the oldest one
+ * has waited for so long that the group has a backlog. */
 static bool pushed_back(const struct submits *submits, uint32_t group)
 {
     const struct submit_queue *q = &submits->queues[group];
@@ -152,10 +152,11 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;
 }
 
-/* The store keeps this blob. If the estimate of its size would waste much, it is copied to fit. */
+/* The store retains the returned blob, so spare capacity would waste memory. A large, plain publish
+ * is encoded in place. Any other is encoded in the scratch buffer, and copied at its exact size. */
 static struct dun_blob *encode_op(struct submits *submits, const struct store_op *op)
 {
-    enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* numbers and lengths, at most */ };
+    enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* an upper bound for all numbers and lengths */ };
     size_t len = op->publish.channel.len + op->publish.key.len + op->publish.data.len +
                  op->publish.tags.len + op->publish.info.len;
     if (len < SMALL_BYTES || !store_publish_is_plain(&op->publish.options)) {
@@ -216,9 +217,8 @@ void submit_result(struct submits *submits, uint32_t group, uint64_t request,
     submits->queues[group].retries = 0;
     /* STALE means that an earlier copy was applied. */
     dun_err err = o->err == DUN_E_STALE ? DUN_OK : o->err;
-    /* The group has refused this copy. Another one may be in the log of an earlier view, and commit if
-     * the majority is lost. A single copy follows the same operations in every log that has it, so
-     * it is refused in all. */
+    /* A refusal is final only if we sent a single copy. With several, another may be in the log of
+     * an earlier view, and commit if the majority is lost. So the outcome is unknown. */
     if (err != DUN_OK && p->sends != 1) err = DUN_E_TIMEOUT;
     uint64_t seq = o->seq == STORE_SEQ_SKIPPED ? 0 : o->seq;
     reply_to(

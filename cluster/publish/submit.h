@@ -25,10 +25,10 @@ struct route_state {
     struct vsr_view view; /* when it changes, all waiting submits are sent again */
     uint64_t clock_ms;    /* the group's clock */
     bool accepts;         /* new submits may be accepted */
-    bool keys_full;       /* but not those with an idempotency key */
+    bool keys_full;       /* submits with an idempotency key must be refused */
     bool open;            /* submits can be sent now */
-    bool in_contact;      /* it is worth waiting for results */
-    bool healthy;         /* a submit that could not be sent has met overload, and no fault */
+    bool in_contact;      /* results may still arrive, so submits go on waiting */
+    bool healthy;         /* if a submit cannot be sent, the cause is overload and no fault */
     bool local;           /* this peer is the primary */
     bool may_lose;        /* a missing result may mean that the submit was lost */
 };
@@ -52,11 +52,11 @@ struct submit_queue {
     uint64_t first, next; /* the queue holds the requests from first to next - 1 */
     uint64_t unsent;      /* the requests from here on wait to be sent, or to be sent again */
     uint64_t bytes;       /* the size of all waiting operations */
-    uint64_t written;     /* what the route's send() reported last */
+    uint64_t written;     /* the link's byte count after our last send, for arrived() */
     uint64_t refused_ms;  /* when the primary refused a request; 0 once we have sent again */
     uint64_t applied_ms;  /* when the last result arrived */
-    uint32_t retries;     /* how often all were sent again since then */
-    struct vsr_view view; /* the route's view when they were last sent */
+    uint32_t retries;     /* how often the queue has been sent again since applied_ms */
+    struct vsr_view view; /* the route's view when the queue was last sent */
 };
 
 struct submits {
@@ -64,27 +64,28 @@ struct submits {
     struct effects *effects;
     struct groups *groups;
     struct vsr_shared *shared;
-    const struct submit_route *route; /* the node changes it and its context with its role */
+    /* The node changes the route and route_ctx when its role changes. */
+    const struct submit_route *route;
     void *route_ctx;
 
     struct submit_queue *queues; /* one for each group */
     uint32_t count;              /* the waiting submits of all queues */
-    uint64_t bytes;              /* their size */
+    uint64_t bytes;              /* the size of those submits */
 };
 
 /* What a group has made of one request. */
 struct submit_outcome {
-    dun_err err; /* those of struct store_result */
+    dun_err err; /* the error, with the meaning that it has in struct store_result */
     bool duplicate;
     uint64_t seq, epoch;
 };
 
-void submit_init(struct submits *submits); /* its pointers must be set */
+void submit_init(struct submits *submits); /* the caller has set all fields up to route_ctx */
 void submit_deinit(struct submits *submits);
 void submit_check(const struct submits *submits);
 
-/* The next two may call into a group, so the caller drains it afterwards. */
-/* Errors: those of NODE_EV_SUBMIT. */
+/* submit_add() and submit_flush() may call into a group, so call node_drain() after each. */
+/* node_step() lists the errors of submit_add(), under SUBMIT. */
 dun_err submit_add(struct submits *submits, const struct node_event *ev) DUN_MUST_USE;
 void submit_flush(struct submits *submits, uint32_t group); /* sends what the route takes */
 
@@ -92,6 +93,7 @@ void submit_tick(struct submits *submits);
 void submit_result(struct submits *submits, uint32_t group, uint64_t request,
                    const struct submit_outcome *o);
 void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err);
-void submit_resend(struct submits *submits, uint32_t group); /* the group has a new primary */
+/* Sends all again, because the group has a new primary. */
+void submit_resend(struct submits *submits, uint32_t group);
 
 #endif

@@ -96,7 +96,7 @@ static void found_tick(struct voters *voters)
     DUN_ASSERT(voters->local->config.voters_wanted != 0);
     struct bootstrap *c = &voters->bootstrap;
     bool over = c->history_ms != 0 && voters->shared->now_ms - c->history_ms >= FOUNDING_MS;
-    /* Those that agreed may have restarted, and chosen others. */
+    /* Count the agreement again: the candidates may have restarted, and chosen other founders. */
     if (!c->agreed || count_candidates(voters, voters->local->state.choice) >=
                           voters->local->config.bootstrap_expect)
         c->agreed_ms = voters->shared->now_ms;
@@ -145,8 +145,8 @@ static void replace_tick(struct voters *voters)
     uint64_t after_ms = voters->local->config.replace_after_ms;
     struct roster names = {0};
     struct swim_member m;
-    /* A former primary ends its replacement. The new one would take it for an operator's change,
-     * and wait for all voters. */
+    /* Only the primary of group 0 pursues an automatic replacement. If we kept ours, the new
+     * primary would take it for an operator's change, and wait for all voters. */
     if (voters->change.automatic && vsr_status(voters->groups->at[0]) == VSR_NORMAL &&
         !vsr_is_primary(voters->groups->at[0]))
         voters->change = (struct pending_change){0};
@@ -174,9 +174,10 @@ static void replace_tick(struct voters *voters)
     change_begin(voters, WIRE_WISH_VOTERS, &names, true);
 }
 
-/* A peer that has served a cluster waits for it for ever; for an edge, see node_role.c. A peer that
- * has only heard of a cluster forgets it, because when all machines restart, the first ones still
- * hear of the last. */
+/* Notes whether a cluster exists, in which case we found none. A peer that has served it never
+ * forgets that; for an edge, see node_role.c. A peer that has only seen it forgets after
+ * FOUNDING_MS. Otherwise a restart of all machines would never end, because the first ones still
+ * see the last. */
 static void note_history(struct voters *voters)
 {
     struct bootstrap *c = &voters->bootstrap;

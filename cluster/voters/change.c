@@ -29,8 +29,7 @@ static bool refuse(struct change_verdict *out, const char *code, const char *fmt
     return false;
 }
 
-/* Peers of all the voters' names may be in contact, and yet have lost the state that made them
- * members. */
+/* Contact alone is no majority: a voter may have restarted without the state that made it a member. */
 static bool has_majority(const struct voters *voters)
 {
     for (uint32_t g = 0; g < voters->groups->count; g++)
@@ -149,7 +148,8 @@ void change_begin(struct voters *voters, enum wire_wish type, const struct roste
     schedule_heartbeat_now(voters->schedule, voters->shared->now_ms);
 }
 
-/* An old voter that has missed the change could later begin an era without the new ones. */
+/* A change is done only when all reachable peers know it. An old voter that had missed it could
+ * later begin an era without the new ones. */
 static bool known_to_all(const struct voters *voters)
 {
     for (uint32_t g = 0; g < voters->groups->count; g++)
@@ -176,7 +176,8 @@ void change_ask(struct voters *voters, const struct change *c, struct change_ver
     if (force || !roster_same_names(&names, &voters->groups->voters))
         change_begin(voters, force ? WIRE_WISH_FORCE : WIRE_WISH_VOTERS, &names, false);
     else if (voters->change.ours && voters->change.type == WIRE_WISH_VOTERS)
-        voters->change = (struct pending_change){0}; /* the operator has taken it back */
+        voters->change =
+            (struct pending_change){0}; /* asking for the present voters cancels the change */
 }
 
 /* ---- voters that are gone for good ---- */

@@ -11,9 +11,9 @@
 
 enum { ALONE_MS = 1500 }; /* a peer listens so long for a cluster that it does not know of */
 
-/* Returns true once we would have heard an existing cluster. Others may have joined a single voter
- * since its file was written, and only their greetings tell it so. On loopback it starts at once,
- * as a developer expects. */
+/* Returns true once an existing cluster would have reached us. A single voter waits ALONE_MS for
+ * the greetings of peers that may have joined it since its file was written. On loopback it starts
+ * at once, as a developer expects. */
 static bool has_listened(const struct voters *voters)
 {
     struct dun_addr addr;
@@ -29,7 +29,8 @@ static bool has_listened(const struct voters *voters)
             dun_addr_is_loopback(&addr));
 }
 
-/* Returns true if the gossip shows a peer with a history that we do not hear. */
+/* Returns true if the gossip shows a peer that has a history, but no recent replication packet has
+ * come from that peer. With @only_ready, only peers that are ready and not suspect count. */
 static bool misses_history(const struct voters *voters, bool only_ready)
 {
     for (uint32_t i = 0; i < voters->shared->replicas.count; i++) {
@@ -55,7 +56,8 @@ static enum vsr_founding founding_now(const struct voters *voters)
     return voters->shared->beside_old_release ? VSR_FOUNDS_GROUPS : VSR_FOUNDS_CLUSTER;
 }
 
-/* The package's file names no voters, so a peer that starts with it founds a cluster of its own. */
+/* Returns true if this peer has only founded an empty cluster of its own, and is now configured to
+ * have other voters. That happens after a first start with the package's default file. */
 static bool was_started_alone(const struct voters *voters)
 {
     return voters->local->config.journal != NULL && !voters->local->config.existing &&

@@ -4,9 +4,8 @@
 #include "base/assert.h"
 
 /* Sets @to to @names, each with the id that is to vote under it. Returns false if we must wait for
- * a peer. A newcomer that is no longer heard gets the id that @names has for it. If there is none,
- * a pending change waits for that peer; but a place that is vacant in group 0 becomes vacant here
- * too. */
+ * a newcomer: one that we hear but that lags, or one that a pending change names and that has no id
+ * yet. */
 static bool choose_ids(const struct voters *voters, const struct vsr *v, const struct roster *names,
                        struct roster *to)
 {
@@ -49,7 +48,8 @@ static bool may_change_names(const struct voters *voters)
         uint32_t slot = replicas_find(&voters->shared->replicas, w->names.names[k]);
         uint32_t seat = roster_find(now, w->names.names[k]);
         if (seat == now->count && !holds_all_groups(voters, slot)) return false;
-        /* An automatic change swaps one name, so no quorum can form without a voter that stays. */
+        /* Every voter that stays must keep up, except in an automatic change. That swaps only one
+         * name, so the old and the new quorums overlap. */
         bool excused = seat == now->count || dun_id_is_none(now->ids[seat]) || w->automatic;
         if (!excused && !vsr_peer_keeps_up(voters->groups->at[0], slot)) return false;
     }

@@ -15,20 +15,20 @@ struct pending_change {
     struct roster names; /* the new voters, without ids */
     uint64_t from;       /* a hash of the names that they replace */
     uint64_t until_ms;   /* when the change is given up */
-    bool ours;           /* it was started at this peer */
-    bool automatic;      /* bootstrap.c started it, and no operator */
-    uint32_t peer;       /* the slot where it was started, unless it is ours */
+    bool ours;           /* the change was started at this peer */
+    bool automatic;      /* the change replaces a dead voter, without an operator */
+    uint32_t peer;       /* the slot of the peer that started the change, unless it is ours */
 };
 
 /* The choice of voters among candidates; see bootstrap.c. */
 struct bootstrap {
     uint32_t seen;        /* the number of candidates in sight */
     struct roster choice; /* the founders that this peer would choose */
-    uint64_t choice_ms;   /* when that last changed */
+    uint64_t choice_ms;   /* when `choice` last changed */
     bool agreed;          /* bootstrap_expect candidates have made the same choice */
-    uint64_t agreed_ms;   /* when they last did */
+    uint64_t agreed_ms;   /* when enough candidates last shared our choice */
     uint64_t history_ms;  /* when we first saw a cluster; 0 if we know of none */
-    uint64_t sighted_ms;  /* when we last saw it */
+    uint64_t sighted_ms;  /* when we last saw that cluster */
     uint64_t spare_boot;  /* the boot of the candidate that would replace a dead voter */
     uint64_t spare_ms;    /* since when that candidate has been the best */
 };
@@ -55,11 +55,13 @@ void voters_check(const struct voters *voters);
 /* ---- change.c: the operator's commands ---- */
 
 void change_ask(struct voters *voters, const struct change *c, struct change_verdict *out);
-/* Errors: those of NODE_EV_FORGET. */
+/* Declares the state of the member @name lost for good. Errors: DUN_E_DENIED it is this peer, or no
+ * member; DUN_E_CONFLICT it may still be running. */
 dun_err change_forget(struct voters *voters, const char *name) DUN_MUST_USE;
 void change_begin(struct voters *voters, enum wire_wish type, const struct roster *names,
                   bool automatic);
-void change_receive(struct voters *voters, uint32_t from, const struct wire_frame *f); /* a WISH */
+void change_receive(struct voters *voters, uint32_t from,
+                    const struct wire_frame *f); /* @f is a WISH frame */
 void change_tick(struct voters *voters, bool heartbeat);
 
 /* ---- reconfigure.c ---- */

@@ -15,18 +15,18 @@
 #include "transport/hub/log.h"
 
 enum {
-    PUBLICATION_BYTES = 96, /* names, offset and time around a publication's own bytes */
-    REPLY_BYTES = 128       /* and what is around all of them */
+    PUBLICATION_BYTES = 96, /* estimated overhead of encoding one publication */
+    REPLY_BYTES = 128       /* the size of a reply without publications */
 };
 
 struct reading {
     struct waiter waiter;
     struct session *s;
-    uint32_t id, max; /* the arguments of history_ask(), like the next two */
+    uint32_t id, max; /* the id for done(), and the most messages that the reply may hold */
     struct history_query q;
     history_answer_fn done;
     struct hub_log log;
-    struct log_query sync; /* what a sync is about */
+    struct log_query sync; /* the query for wait_for_sync() */
     bool waited;           /* a sync has been tried */
 
     bool started; /* the first page has set the fields below */
@@ -34,8 +34,8 @@ struct reading {
     uint64_t at;   /* the next page begins after this seq, or in reverse ends with it */
     uint64_t left; /* the reply takes at most so many more messages */
     bool capped;   /* `left` came from `max`, and the client has asked for more */
-    size_t bytes;  /* of the reply so far */
-    uint32_t cap;  /* of got.msgs */
+    size_t bytes;  /* the size of the reply so far */
+    uint32_t cap;  /* the capacity of got.msgs */
     char text[];   /* the channel and the epoch that `q` points to */
 };
 
@@ -55,7 +55,8 @@ static void finish(struct reading *r, dun_err e)
     dun_free(r);
 }
 
-/* No client can have this position, unless this log lags. */
+/* Returns true if the request's position is beyond the log, which can be right only if the log
+ * lags. */
 static bool ahead(const struct history_query *q, const struct store_position *pos)
 {
     return q->has_since && q->since_seq > pos->seq + (q->reverse ? 1 : 0);
@@ -66,17 +67,17 @@ static uint32_t limit_of(const struct reading *r)
     return r->q.limit < 0 || (uint32_t)r->q.limit > r->max ? r->max : (uint32_t)r->q.limit;
 }
 
-/* Where to begin, and how many at most. */
+/* Sets where reading begins, and how many messages it may take. */
 static void begin(struct reading *r, const struct store_position *pos)
 {
     const struct history_query *q = &r->q;
-    uint64_t oldest = pos->first_seq - 1; /* reading after it gives everything */
+    uint64_t oldest = pos->first_seq - 1; /* the seq before the oldest message */
     uint64_t from = oldest, to = pos->seq;
     if (q->has_since && !q->reverse && q->since_seq > from) from = q->since_seq;
     if (q->has_since && q->reverse && q->since_seq - 1 < to) to = q->since_seq - 1;
     if (ahead(q, pos)) to = from;
     r->at = q->reverse ? to : from;
-    r->left = from < to ? to - from : 0; /* at most so many: there may be holes */
+    r->left = from < to ? to - from : 0; /* an upper bound, because seqs may skip */
     uint32_t limit = limit_of(r);
     r->capped = r->left > limit && limit != (uint32_t)q->limit;
     if (r->left > limit) r->left = limit;
@@ -94,7 +95,7 @@ static size_t bytes_max_of(const struct history_query *q)
 static bool take_message(struct reading *r, struct store_msg *m)
 {
     struct history *o = &r->got;
-    if (log_is_hole(m)) { /* history says what there is; only cursors are told of gaps */
+    if (log_is_hole(m)) { /* history leaves holes out; only cursors get a gap */
         r->at = r->q.reverse ? m->seq - 1 : m->seq;
         store_msg_unref(m);
         return true;
@@ -128,7 +129,7 @@ static bool take_page(struct reading *r, const struct log_page *page)
         if (!take_message(r, store_msg_ref(page->msgs[reverse ? page->count - 1 - i : i])))
             return false;
     if (r->left == 0 || (reverse ? r->at < pos->first_seq : r->at >= r->got.top)) return false;
-    /* Only a sparse log may have nothing between two positions. */
+    /* An empty page means that the rest was trimmed, except in a sparse log, where seqs may skip. */
     r->got.more = page->count == 0 && !r->log.source->sparse;
     return page->count > 0;
 }
@@ -197,7 +198,7 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
         begin_reading(r, LOG_HELD, &page->position, true, &e) == LOG_SYNC_FIRST)
         e = DUN_E_STALE;
     if (e == DUN_OK && take_page(r, page)) {
-        r->got.more = r->bytes >= bytes_max_of(&r->q); /* a full reply is not worth a round trip */
+        r->got.more = r->bytes >= bytes_max_of(&r->q); /* a full reply needs no further fetch */
         if (!r->got.more) e = fetch_page(r);
         if (!r->got.more && e == DUN_OK) return;
     }

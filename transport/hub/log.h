@@ -26,11 +26,13 @@ enum log_verdict hub_log_locate(const struct hub *h, const struct hub_log *log,
 /* As wait_for_page(), and counts the miss of a cache. */
 dun_err hub_log_fetch(struct hub *h, struct session *s, struct waiter *w, const struct hub_log *log,
                       struct dun_slice channel, const struct log_range *range) DUN_MUST_USE;
-void hub_log_count_hit(struct hub *h, const struct store_position *pos); /* if @pos is a cache's */
+/* Counts a cache hit, if @pos is the position of a cache. */
+void hub_log_count_hit(struct hub *h, const struct store_position *pos);
 
 /* Returns true if a new subscription may read @log now. Call it under the lock. */
 bool hub_log_takes_subscribers(const struct hub *h, const struct hub_log *log);
-bool hub_log_shows_history(const struct hub *h, const struct hub_log *log); /* likewise */
+/* The same for a read of the history. */
+bool hub_log_shows_history(const struct hub *h, const struct hub_log *log);
 /* Returns true if a failed sync is the fault of @log alone, so that its client should stay. */
 bool hub_log_is_late(const struct hub *h, const struct hub_log *log);
 /* Returns true if @log has been synced since hub_log_next_sync() returned @number. */

@@ -23,7 +23,7 @@ enum {
 
 enum step {
     STEP_REPLY,
-    STEP_OPEN, /* this and the next three wait as in (1) to (4) */
+    STEP_OPEN, /* this step and the next three are (1) to (4) above */
     STEP_SYNC,
     STEP_PAGE,
     STEP_BACKFILL,
@@ -35,8 +35,8 @@ enum step {
 struct subscribe {
     struct waiter waiter;
     struct sub *sub;
-    struct log_query query;       /* has the client's position, unless that is void */
-    bool recover, wants_messages; /* as the client has asked in struct sub_resume */
+    struct log_query query;       /* has the client's position, if that is a valid one */
+    bool recover, wants_messages; /* copied from struct sub_resume */
     bool names_epoch;             /* the client has sent an epoch, valid or not */
     enum step waited_for;         /* STEP_REPLY if it has not waited yet */
 };
@@ -44,7 +44,7 @@ struct subscribe {
 /* One look at the log. */
 struct attempt {
     const struct subscribe *sb;
-    struct log_query query; /* that of the subscribe, with its page, and after any move */
+    struct log_query query; /* a copy of the subscribe's query, with the page and any move */
     struct log_span span;
     enum log_verdict verdict;
     struct sub_start st; /* the reply so far */
@@ -75,7 +75,8 @@ static void reply_by_verdict(struct attempt *a)
         reply_read_first(a->sb->sub, &a->query, a->span.pos.epoch, &a->st);
 }
 
-/* After LOG_FETCH_FIRST: returns false if the client gets a gap or a backfill in any case. */
+/* Call it after LOG_FETCH_FIRST. Returns true if the reply depends on a page, and false if the
+ * client gets a gap, a backfill or the newest message without one. */
 static bool needs_page(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -101,7 +102,7 @@ static enum step reply_newest_only(struct attempt *a)
     a->query.trust = LOG_PLACED;
     locate(a);
     if (a->verdict == LOG_RETRY) return STEP_RETRY; /* a feed may change its log at any time */
-    a->span.pos.end_seq = 0; /* a gap ends where this peer has read to, as the reply does */
+    a->span.pos.end_seq = 0; /* as in recover(), the unread rest of a feed does not count */
     reply_by_verdict(a);
     return STEP_REPLY;
 }
@@ -115,7 +116,9 @@ static void withhold(struct attempt *a)
     if (st->recovered && st->from >= end) return;
     uint64_t from = st->recovered ? a->query.seq + 1 : st->gap.from;
     enum hub_gap why = st->recovered ? HUB_GAP_EXPIRED : st->gap.reason;
-    if (!sub->numbered) why = HUB_GAP_EPOCH_CHANGED; /* the channel has no positions any more */
+    if (!sub->numbered)
+        why =
+            HUB_GAP_EPOCH_CHANGED; /* the client has a position, but messages no longer carry one */
     if (sub->channel->history) why = HUB_GAP_NOT_ALLOWED;
     st->gap = (struct sub_gap){why, from, end, a->span.pos.epoch};
     st->recovered = false;
@@ -240,7 +243,8 @@ static struct log_range page_for(const struct attempt *a)
         range.newest = true;
         range.count_max = reply_newest_depth(sub);
     } else if (a->span.loss == LOG_OTHER_EPOCH) {
-        range = (struct log_range){.epoch = q->epoch}; /* does the upstream know that epoch? */
+        range = (struct log_range){
+            .epoch = q->epoch}; /* asks only whether the upstream knows that epoch */
     } else if (q->seq < range.last) {
         range.after =
             sub->channel->sub_count < PAGE_SHARERS_MIN ? q->seq : q->seq - q->seq % PAGE_ALIGN;

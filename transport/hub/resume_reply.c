@@ -10,8 +10,8 @@ void reply_keep_first(struct sub_start *st, uint32_t keep)
     st->count = keep;
 }
 
-/* The cursor sends what does not fit. It also sends a large message, which it shares with other
- * clients. */
+/* Drops the messages that do not fit into the reply; the cursor sends them later. That includes a
+ * large message, whose encoding the cursor shares with other clients. */
 void reply_limit_bytes(struct sub_start *st)
 {
     size_t bytes = 0;
@@ -38,8 +38,9 @@ static bool is_filtered_out(const struct sub *sub, const struct store_msg *m)
     return !wants;
 }
 
-/* Without this, the client would come back with the same position each time that its cursor meets
- * the hole. */
+/* Returns how many of the first @msgs the reply skips: those that are filtered out, and then any
+ * holes, which stand for lost messages. A cursor that meets a hole makes the client subscribe
+ * again. Without this skip, the client would retry from the same position for ever. */
 uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
                           struct sub_start *st)
 {

@@ -7,15 +7,15 @@
 
 #include "transport/hub/session.h"
 
-/* Zero-initialise to start, then set `done`. It is the first member of an allocated struct, which
- * wait_forget() frees. */
+/* A waiter must be the first member of an allocated struct, because wait_forget() frees it. Zero
+ * the waiter, and then set `done`. */
 struct waiter {
-    struct log_waiter log;       /* its node is in a source's queue, or behind another waiter */
-    struct dun_list_node in_hub; /* linked exactly while it waits */
+    struct log_waiter log; /* log.node links it into a source's queue, or that of wait_in_queue() */
+    struct dun_list_node in_hub; /* in hub.waiters for as long as the waiter waits */
     struct dun_map_node by_id;   /* in hub.requests while `source` is set */
     struct log_source *source;   /* the source that has our request for a page; otherwise NULL */
     struct hub *hub;
-    struct session *s; /* NULL if the hub waits for itself */
+    struct session *s; /* NULL for a request that no client is charged for */
     uint64_t until_ms;
     /* @ok is false after an error or at the deadline. @page is borrowed, and may be NULL. */
     void (*done)(struct waiter *w, bool ok, const struct log_page *page);

@@ -177,7 +177,7 @@ void mail_batch(struct mail *m, struct loop_batch *b, uint64_t workers)
         atomic_fetch_add(&b->refs, 1);
         if (inbox_push(m->threads[i], item) == DUN_OK) continue;
         ask_for_resync(m, i);
-        atomic_fetch_sub(&b->refs, 1); /* ours remains */
+        atomic_fetch_sub(&b->refs, 1); /* the caller's reference remains */
     }
     loop_batch_unref(b);
 }

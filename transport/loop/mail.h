@@ -10,7 +10,8 @@
 
 #include <stdatomic.h>
 
-/* The upper byte of a cookie names the thread that waits for the response. This one names none. */
+/* The upper byte of a cookie names the thread that waits for the response. With this value, no
+ * worker waits. */
 enum { CORE_NOBODY = EDGE_FETCH_OWNER };
 _Static_assert((int)LOOP_WORKERS_MAX < (int)CORE_NOBODY, "no worker has this number");
 
@@ -34,17 +35,18 @@ enum core_item {
 
 struct loop_submit {
     uint64_t cookie;
-    uint32_t channel, key, data, tags, info; /* lengths, in this order in bytes */
+    uint32_t channel, key, data, tags,
+        info; /* the lengths of these fields, which follow in `bytes` */
     struct store_publish_options options;
     uint8_t bytes[];
 };
 
 struct loop_forget {
     uint64_t cookie;
-    char name[DUN_NAME_MAX + 1]; /* a voter's */
+    char name[DUN_NAME_MAX + 1]; /* the voter to forget */
 };
 
-/* What the store keeps. */
+/* The namespaces for the store, after a reload. */
 struct loop_namespaces {
     uint64_t hash; /* loop_config.namespaces_hash */
     uint32_t count;
@@ -53,7 +55,7 @@ struct loop_namespaces {
 
 struct loop_packet {
     enum node_plane plane;
-    char from_name[DUN_ADDR_MAX + 1]; /* a name, or the address of a lost link */
+    char from_name[DUN_ADDR_MAX + 1]; /* the sender's name; for a lost link, its address */
     uint64_t from_boot;
     size_t len;
     uint8_t bytes[];
@@ -61,8 +63,8 @@ struct loop_packet {
 
 /* The item of CORE_EDGE. */
 struct loop_edge {
-    struct edge_request request; /* its channel is below */
-    bool own;                    /* see loop_keep_open() */
+    struct edge_request request; /* its channel points to `channel` */
+    bool own;                    /* the peer reads the channel itself; see loop_keep_open() */
     char channel[];
 };
 
@@ -85,11 +87,11 @@ enum worker_item {
     WORKER_STOP
 };
 
-/* Messages that several threads share, so that each further one costs an item, and no copy. */
+/* A list of messages that several threads share by reference. */
 struct loop_batch {
     atomic_uint refs;
     uint32_t count;
-    size_t bytes; /* that its messages take */
+    size_t bytes; /* the memory that its messages take */
     struct store_msg *msgs[];
 };
 
@@ -110,7 +112,7 @@ struct loop_page {
 
 struct loop_heard {
     atomic_uint refs;
-    char name[DUN_NAME_MAX + 1]; /* who sent it; in CORE_CAST whom it is for, "" = all */
+    char name[DUN_NAME_MAX + 1]; /* the sender; in CORE_CAST the recipient, or "" for all */
     size_t len;
     uint8_t bytes[];
 };
@@ -153,7 +155,7 @@ void mail_publish(struct mail *m, struct dun_slice channel, struct dun_slice key
 void mail_reply(struct mail *m,
                 const struct node_reply *r); /* to the thread that its cookie names */
 void mail_pages(struct mail *m, const struct log_page *pages,
-                uint32_t count); /* likewise; copied */
+                uint32_t count); /* copies each to its cookie's thread */
 
 struct loop_batch *loop_batch_create(uint32_t max);             /* with room for so many messages */
 void loop_batch_add(struct loop_batch *b, struct store_msg *m); /* takes a reference of its own */

@@ -6,7 +6,8 @@
 _Static_assert((int)DUN_PENDING_MAX <= (int)CACHE_OPEN_MARK, "no publish has that bit");
 
 enum {
-    PAGE_BYTES_MAX = 512 << 10 /* of a backfill; live messages wait behind a page on the link */
+    PAGE_BYTES_MAX =
+        512 << 10 /* the limit for a backfill's page, because live messages wait behind it */
 };
 
 static const struct cache_source *cache_of(const struct log_source *s)
@@ -49,7 +50,8 @@ static bool extend_by_page(const struct log_source *s, const struct log_query *q
                            struct store_position *pos)
 {
     const struct store_position *voter = &q->page->position;
-    /* The voter accepts the reader's epoch, but the cache has had messages in another. */
+    /* The voter confirms the reader's epoch, while the cache holds another. The epoch has not
+     * changed during the fetch, so there is no need to retry. */
     if (voter->epoch == q->epoch && doubts_epoch(s, q, pos)) return true;
     if (voter->epoch != pos->epoch) return false;
     if (!pos->partial) return true;
@@ -66,14 +68,16 @@ static enum log_verdict cache_locate(const struct log_source *s, const struct lo
     struct store_position *pos = &out->pos;
     *out = (struct log_span){
         .pos = store_cache_position_in(store, q->group, q->channel, s->sparse ? q->epoch : 0)};
-    /* The peer has just been promoted, and its groups know nothing of a feed's channel. */
+    /* After a promotion the store shows the groups, which do not have the channels of feeds. Treat
+     * the channel as not loaded. */
     if (s->sparse && !pos->cached) *pos = (struct store_position){.cached = true};
     if (q->range != NULL && pos->cached && !holds_range(s, q, pos)) return LOG_FETCH_FIRST;
     if (log_is_unloaded(pos) || (q->page != NULL && !extend_by_page(s, q, pos))) return LOG_RETRY;
     if (replicated_must_sync(s, q, !s->sparse)) return LOG_SYNC_FIRST;
     struct log_query from = *q;
     bool judged = q->has_position && q->trust != LOG_PLACED;
-    /* The cache of a feed ends at its last message, but the reader may have been told a later position. */
+    /* The cache of a feed ends at its last message, but an idle reader may have been given a later
+     * position. Only the voter can confirm that. */
     if (judged && s->sparse && (q->epoch == 0 || q->epoch == pos->epoch) && q->seq > log_end(pos)) {
         if (q->page == NULL || q->seq > q->page->position.seq) return LOG_FETCH_FIRST;
         from.trust = LOG_PLACED;

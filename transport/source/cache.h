@@ -14,7 +14,8 @@ enum { EDGE_WAIT_MS = EDGE_READ_MS + 1000 };
 struct cache_source {
     struct log_source log;
     struct replicated_source *replicated; /* has the store, and sends the barriers */
-    const struct log_source *feed; /* if the channels are a feed's, knows which exist; or NULL */
+    /* The source that knows which channels a feed has; NULL in the cache of replicated channels. */
+    const struct log_source *feed;
     /* Hands a request to the node. It may refuse only an EDGE_READ. Its context is the host's. */
     dun_err (*request)(void *ctx, const struct edge_request *r);
     uint64_t turn; /* edge_status.turn, which the owner keeps up to date */
@@ -24,8 +25,9 @@ void cache_source_init(struct cache_source *c, struct replicated_source *replica
                        const struct log_source *feed,
                        dun_err (*request)(void *ctx, const struct edge_request *r));
 
-/* The node replies to an open as it does to a publish. The cookie has this bit, which that of no publish
- * has. The id of the open has a worker in its upper byte, and CACHE_ID_BITS more. */
+/* The node replies to an open in the same way as to a publish, so its cookie has CACHE_OPEN_MARK
+ * set. The id of an open has the worker in its upper byte, and a number of CACHE_ID_BITS, which the
+ * cookie holds shifted by CACHE_ID_SHIFT. */
 enum { CACHE_OPEN_MARK = 1 << 16, CACHE_ID_SHIFT = 17, CACHE_ID_BITS = 56 - CACHE_ID_SHIFT };
 
 static inline bool cache_is_open_reply(uint64_t cookie)

@@ -49,7 +49,8 @@ static struct store_position position_in_log(const struct hub_feeds *f, const st
         if (pos.seq < at->position) pos.seq = at->position;
         return pos;
     }
-    /* The store has nothing of the part that was read, unless it has forgotten the channel. */
+    /* The store has no message from the part that was read. There was none, unless the store has
+     * forgotten the channel. */
     uint64_t forgotten = pos.seq == 0 ? store_forgotten(f->store, q->group, at->epoch) : 0;
     if (forgotten > at->position) forgotten = at->position;
     bool evicted = forgotten > at->from;

@@ -40,7 +40,8 @@ static enum log_verdict replicated_locate(const struct log_source *s, const stru
                                           struct log_span *out)
 {
     *out = (struct log_span){.pos = store_position(replicated_of(s)->store, q->group, q->channel)};
-    if (out->pos.cached) return LOG_RETRY; /* the peer has started again, as an edge */
+    if (out->pos.cached)
+        return LOG_RETRY; /* the peer has restarted as an edge, and this worker does not know yet */
     return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : log_compare(q, out);
 }
 
