@@ -7,7 +7,7 @@ set(one_thread "^(store|cluster|transport/(codec|centrifuge|hub|presence|protoco
 if(DUN_SANITIZE MATCHES "thread")
   set(long_units "^test_(link|link_gate|client_dial|dunlind)$")
 elseif(DUN_SANITIZE)
-  set(long_units "^test_(node|node_replaced|node_rest|swim|store|snapshot|idempotency|presence|link_gate|client_dial)$")
+  set(long_units "^test_(node|replaced|node_rest|swim|store|snapshot|idempotency|presence|link_gate|client_dial)$")
 endif()
 
 # C code that several tests share, and that no program needs.
@@ -45,6 +45,9 @@ add_library(dun_test_edge_host STATIC unit/cluster/edge/fake_host.c)
 target_link_libraries(dun_test_edge_host PUBLIC dun_cluster)
 dun_unit_tests(cluster/edge dun_test_edge_host)
 dun_unit_tests(cluster/identity dun_cluster)
+dun_unit_tests(cluster/peers dun_cluster)
+dun_unit_tests(cluster/publish dun_cluster)
+dun_unit_tests(cluster/voters dun_cluster)
 dun_unit_tests(cluster/swim dun_cluster)
 dun_unit_tests(cluster/vsr dun_cluster)
 dun_unit_tests(transport/codec dun_codec dun_test_lib)

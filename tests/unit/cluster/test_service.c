@@ -1,5 +1,5 @@
-/* tests/unit/cluster/test_node_service.c: when a peer that is not ready sends its clients away. */
-#include "cluster_net.h"
+/* tests/unit/cluster/test_service.c: when a peer that is not ready sends its clients away. */
+#include "tests/unit/cluster/cluster_net.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

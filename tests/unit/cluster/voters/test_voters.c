@@ -1,4 +1,4 @@
-/* tests/unit/cluster/test_node_voters.c: the voters change while the history stays. */
+/* tests/unit/cluster/voters/test_voters.c: the voters change while the history stays. */
 #include "tests/unit/cluster/cluster_net.h"
 
 #include <setjmp.h>

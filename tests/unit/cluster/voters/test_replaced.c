@@ -1,7 +1,7 @@
-/* tests/unit/cluster/test_node_replaced.c: a host is replaced by another with the same name. Its
+/* tests/unit/cluster/voters/test_replaced.c: a host is replaced by another with the same name. Its
  * clock may be behind, so that its boot id is lower than the one that the others know. Or the old
  * host comes back after all. */
-#include "cluster_net.h"
+#include "tests/unit/cluster/cluster_net.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* tests/unit/cluster/test_node_unupgraded.c: a node beside peers of the releases before.
+/* tests/unit/cluster/peers/test_unupgraded.c: a node beside peers of the releases before.
  * The old peer, n2, is real in the gossip. Its metadata and its replication packets are written by
  * hand, as those releases write them. */
 #include "cluster/wire.h"

@@ -1,5 +1,5 @@
-/* tests/unit/cluster/test_node_take.c: which publishes a primary takes, and in which order. */
-#include "cluster_net.h"
+/* tests/unit/cluster/publish/test_admit.c: which publishes a primary takes, and in which order. */
+#include "tests/unit/cluster/cluster_net.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
