@@ -79,8 +79,8 @@ uint64_t groups_missing(const struct groups *groups); /* the slots that some gro
 uint64_t groups_user_messages(const struct groups *groups);
 /* Sets `foreign`, and sets shared.diverged if the cluster has gone on without this peer's history. */
 void groups_check_eras(struct groups *groups);
-void groups_log_forming(
-    struct groups *groups); /* logs one line for all groups that have formed since the last call */
+/* Logs one line for all groups that have formed since the last call. */
+void groups_log_forming(struct groups *groups);
 
 /* ---- groups_disk.c; the first two also work without a data directory ---- */
 

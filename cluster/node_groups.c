@@ -313,8 +313,8 @@ static void flush_groups(struct node *n)
     if (memcmp(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh) !=
         0) {
         memcpy(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh);
-        groups_touch_all(
-            &n->groups); /* a primary may now send to a replica that it did not hear before */
+        /* A primary may now send to a replica that it did not hear before. */
+        groups_touch_all(&n->groups);
     }
     uint32_t count = groups_take_touched(&n->groups, touched);
     /* PREPAREs and forwarded publishes take turns to go first, or one kind would use up the flow

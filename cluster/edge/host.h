@@ -81,16 +81,16 @@ struct edge_host_ops {
     void (*page)(struct edge_host *h, const struct log_page *page); /* @page is borrowed */
     /* The voter has sent a RESULT, REFUSE or VIEW frame about this edge's publishes. */
     void (*outcome)(struct edge_host *h, const struct edge_frame *f);
-    void (*verdict)(struct edge_host *h,
-                    const struct edge_frame *f); /* the voter's response to a change */
+    /* The voter's response to a change. */
+    void (*verdict)(struct edge_host *h, const struct edge_frame *f);
 
     /* ---- for a voter ---- */
     /* Passes an edge's publish on to the primary. An error goes back to the edge in a REFUSE frame. */
     dun_err (*forward)(struct edge_host *h, const struct store_op *op, const struct edge_frame *f);
     /* The number that this peer's next publish to @group will have. */
     uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
-    bool (*barrier)(struct edge_host *h,
-                    uint32_t group); /* submits a read barrier; false if it cannot now */
+    /* Submits a read barrier; false if it cannot now. */
+    bool (*barrier)(struct edge_host *h, uint32_t group);
     void (*change)(struct edge_host *h, const struct change *c, struct change_verdict *out);
     uint64_t (*applied)(const struct edge_host *h, uint32_t group); /* the last operation applied */
     uint64_t (*clock)(const struct edge_host *h, uint32_t group);   /* 0 if it has none yet */

@@ -34,8 +34,8 @@ void identity_take_id(struct cluster_identity *id, struct dun_id cluster)
     struct dun_id former = id->shared->cluster;
     id->shared->cluster = cluster;
     char text[DUN_ID_TEXT_SIZE], before[DUN_ID_TEXT_SIZE];
-    bool moves = id->local->was_ready &&
-                 !dun_id_is_none(former); /* only an edge does this; its clients get a gap */
+    /* Only an edge does this; its clients get a gap. */
+    bool moves = id->local->was_ready && !dun_id_is_none(former);
     dun_log(id->shared->log, moves ? DUN_LOG_WARN : DUN_LOG_INFO, "cluster_id id=%s before=%s",
             dun_id_is_none(id->shared->cluster) ? "-" : dun_id_text(id->shared->cluster, text),
             dun_id_is_none(former) ? "-" : dun_id_text(former, before));

@@ -122,8 +122,8 @@ void contact_restart_gossip(struct peers *peers, uint64_t known_boot)
     peers->effects->out.packet_count = 0;
     peers->effects->out.new_boot = peers->local->config.boot =
         shared->boots[shared->replicas.self] = boot;
-    swim_start_again(&peers->swim,
-                     boot); /* this checks first whether another peer with our name lives */
+    /* This checks first whether another peer with our name lives. */
+    swim_start_again(&peers->swim, boot);
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (i != shared->replicas.self) reset_link(peers, i);
 }

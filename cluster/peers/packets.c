@@ -146,8 +146,8 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
     if (e == DUN_E_VERSION) contact_note_other_version(peers, replicas->names[from]);
     if (e == DUN_E_STALE) {
         contact_set_boot(peers, from, from_boot);
-        peers->contacts[from].hello_due =
-            true; /* our header makes the peer give up wire version 5 */
+        /* Our header makes the peer give up wire version 5. */
+        peers->contacts[from].hello_due = true;
     }
     if (e == DUN_OK) e = check_sender(peers, from, from_boot, h);
     if (e != DUN_OK) return e;

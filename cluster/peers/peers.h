@@ -135,8 +135,8 @@ void contact_redial(struct peers *peers);
 void contact_refresh(struct peers *peers); /* recomputes who is fresh, usable and in contact */
 /* True if each side hears the other, as in (3), and for our own slot. */
 bool contact_is_mutual(const struct peers *peers, uint32_t slot);
-bool contact_is_heard(const struct peers *peers,
-                      uint32_t slot); /* true if we hear the peer, or hear a peer that does */
+/* True if we hear the peer, or hear a peer that does. */
+bool contact_is_heard(const struct peers *peers, uint32_t slot);
 /* Returns true if we exchange no replication packets with @slot; see unupgraded.c. */
 bool contact_is_shunned(const struct peers *peers, uint32_t slot);
 void contact_check(const struct peers *peers);

@@ -60,8 +60,8 @@ void change_ask(struct voters *voters, const struct change *c, struct change_ver
 dun_err change_forget(struct voters *voters, const char *name) DUN_MUST_USE;
 void change_begin(struct voters *voters, enum wire_wish type, const struct roster *names,
                   bool automatic);
-void change_receive(struct voters *voters, uint32_t from,
-                    const struct wire_frame *f); /* @f is a WISH frame */
+/* @f is a WISH frame. */
+void change_receive(struct voters *voters, uint32_t from, const struct wire_frame *f);
 void change_tick(struct voters *voters, bool heartbeat);
 
 /* ---- reconfigure.c ---- */

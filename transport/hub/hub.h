@@ -275,8 +275,8 @@ struct hub_channel {
     uint32_t name_len;
     bool history; /* it keeps one; a reload may change that */
     bool opening; /* its source has not finished opening it */
-    uint64_t open_id
-        : CACHE_ID_BITS;    /* the id of that open, without the worker; 0 if there was none */
+    /* The id of that open, without the worker; 0 if there was none. */
+    uint64_t open_id : CACHE_ID_BITS;
     struct store_msg *last; /* delivered last, where messages may be told as changes */
     char name[];
 };

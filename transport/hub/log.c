@@ -53,8 +53,8 @@ void hub_log_init(struct hub *h, const struct hub_feeds *feeds)
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel)
 {
-    struct hub_sources *s =
-        (struct hub_sources *)(uintptr_t)&h->sources; /* nothing is written here */
+    /* Nothing is written here. */
+    struct hub_sources *s = (struct hub_sources *)(uintptr_t)&h->sources;
     struct log_source *source = s->cache.turn != 0 ? &s->cache.log : &s->replicated.log;
     if (ns != NULL && hub_source_feeds(ns->source) && h->ops.feeds != NULL)
         source = s->relays_feeds ? &s->feed_cache.log : &s->feed.log;

@@ -50,8 +50,8 @@ void wait_complete_later(struct hub *h, struct dun_list *queue);
 /* Completes waiters whose sync has ended. Returns true if some are left for the next turn. */
 bool wait_complete_synced(struct hub *h);
 void wait_tick(struct hub *h);
-void wait_forget(struct hub *h,
-                 const struct session *s); /* frees the waiters of @s, which may be NULL */
+/* Frees the waiters of @s, which may be NULL. */
+void wait_forget(struct hub *h, const struct session *s);
 void wait_check(const struct hub *h);
 
 #endif

@@ -54,8 +54,8 @@ struct core {
     struct node *node;
     struct node_config nc;
     struct loop_seeds *seeds; /* the last; the node reads its addresses. NULL: none came */
-    struct loop_replies
-        *replies[LOOP_WORKERS_MAX + 1]; /* being gathered; indexed like mail.threads */
+    /* Being gathered; indexed like mail.threads. */
+    struct loop_replies *replies[LOOP_WORKERS_MAX + 1];
     uint32_t replies_cap[LOOP_WORKERS_MAX + 1];
     struct core_report report;
     struct core_bus bus;

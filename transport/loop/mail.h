@@ -35,8 +35,8 @@ enum core_item {
 
 struct loop_submit {
     uint64_t cookie;
-    uint32_t channel, key, data, tags,
-        info; /* the lengths of these fields, which follow in `bytes` */
+    /* The lengths of these fields, which follow in `bytes`. */
+    uint32_t channel, key, data, tags, info;
     struct store_publish_options options;
     uint8_t bytes[];
 };
@@ -130,8 +130,8 @@ struct loop_handover {
 struct mail {
     struct inbox *core;
     struct inbox *urgent; /* the core's second inbox, in which no publish delays the gossip */
-    struct inbox
-        *threads[LOOP_WORKERS_MAX + 1]; /* the workers, and then the admin listener if any */
+    /* The workers, and then the admin listener if any. */
+    struct inbox *threads[LOOP_WORKERS_MAX + 1];
     uint32_t workers;
     atomic_bool overflow[LOOP_WORKERS_MAX]; /* a worker has lost a batch; its resync is queued */
     pthread_mutex_t overflow_lock;
@@ -152,10 +152,10 @@ void mail_force_workers(struct mail *m, enum worker_item type, uint32_t arg);
 /* Publishes for the peer itself, without a reply. Peers that use the same @key publish once. */
 void mail_publish(struct mail *m, struct dun_slice channel, struct dun_slice key,
                   struct dun_slice data);
-void mail_reply(struct mail *m,
-                const struct node_reply *r); /* to the thread that its cookie names */
-void mail_pages(struct mail *m, const struct log_page *pages,
-                uint32_t count); /* copies each to its cookie's thread */
+/* Sends @r to the thread that its cookie names. */
+void mail_reply(struct mail *m, const struct node_reply *r);
+/* Sends a copy of each page to the thread that its cookie names. */
+void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count);
 
 struct loop_batch *loop_batch_create(uint32_t max);             /* with room for so many messages */
 void loop_batch_add(struct loop_batch *b, struct store_msg *m); /* takes a reference of its own */

@@ -205,8 +205,8 @@ static void what_is_held_is_read_in_order_and_within_the_range(void **state)
     expect_read((struct log_range){.after = 7, .last = 9, .count_max = LAST}, 8, 2);
     expect_read((struct log_range){.after = 7, .last = LAST, .count_max = 1}, 8, 1);
     expect_read((struct log_range){.last = LAST, .count_max = 2, .newest = true}, 9, 2);
-    expect_read((struct log_range){.after = 2, .last = LAST, .count_max = LAST}, 0,
-                0); /* no skipping */
+    /* No skipping. */
+    expect_read((struct log_range){.after = 2, .last = LAST, .count_max = LAST}, 0, 0);
 }
 
 static void only_a_synced_log_calls_an_epoch_another(void **state)
