@@ -1,13 +1,13 @@
-/* cluster/effects.c: see the header. The slots keep their memory when they are cleared, so a busy node
- * does not allocate. Memory beyond OUT_KEEP_BYTES is freed. */
+/* cluster/effects.c: see the header. effects_clear() keeps the buffers of packets and casts (bus
+ * messages) for reuse, up to OUT_KEEP_BYTES, so a busy node does not allocate. */
 #include "cluster/effects.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
 
 enum {
-    OUT_KEEP_BYTES =
-        1 << 20 /* the buffers of all packets keep so much, and so do those of all casts */
+    /* The most buffer memory that is kept for packets. The same amount is kept for casts. */
+    OUT_KEEP_BYTES = 1 << 20
 };
 
 struct packet_slot {
@@ -98,7 +98,8 @@ void effects_page(struct effects *effects, const struct log_page *page)
     o->pages = grow(o->pages, o->page_count, &effects->page_cap, sizeof *o->pages);
     struct log_page *p = &o->pages[o->page_count++];
     *p = *page;
-    /* Thousands of clients may wait for one response, so their pages share its messages. */
+    /* Thousands of clients may wait for the same read, and each gets a page. So a page shares the
+     * message array of the previous page if both have the same messages. */
     const struct log_page *last = o->page_count > 1 ? p - 1 : NULL;
     if (last != NULL && last->count == page->count && page->count != 0 &&
         last->msgs[0] == page->msgs[0] &&

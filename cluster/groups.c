@@ -5,7 +5,7 @@
 #include "base/assert.h"
 
 /* A voter counts as missing when a group has waited so long for it. The delay lets us notice a lost
- * majority first, which is the better reason to report. */
+ * majority first, which is the more useful reason to show in the status. */
 enum { MISSING_MS = 250 };
 
 void groups_init(struct groups *groups, const struct local *local)
@@ -133,8 +133,9 @@ uint64_t groups_user_messages(const struct groups *groups)
     return 0;
 }
 
-/* After a loss was found, other groups may differ too. Each needs its new epoch before this peer
- * starts again. */
+/* Sets shared.diverged once this peer may give up its state. A group has found that its log differs
+ * from the cluster's, and other groups may differ too. Each such group must get a new epoch
+ * first. */
 static void check_loss(struct groups *groups)
 {
     DUN_ASSERT(groups->shared.loss_ms != 0);
@@ -155,7 +156,8 @@ void groups_check_eras(struct groups *groups)
         fenced |= vsr_outcast(v);
         if (vsr_foreign(v) != REPLICA_NONE) groups->foreign = vsr_foreign(v);
     }
-    /* We keep our state if some group waits for a new era, because ours may be its only copy. */
+    /* Even if the cluster has gone on without us in one group, we keep our state while another
+     * group waits for a new era. We may have the only copy of that group. */
     for (uint32_t g = 0; fenced && g < groups->count; g++) {
         const struct vsr *v = groups->at[g];
         needed |= vsr_status(v) != VSR_RECOVERING && !vsr_outcast(v) && !vsr_works(v);

@@ -1,17 +1,17 @@
-/* cluster/groups.h: the replication groups of one peer (vsr/), and what is true of all of them together.
- * (1) Every voter is among the members, and every member among the wanted peers.
- * (2) A flush visits only the groups that have been touched since the last one. */
+/* cluster/groups.h: the replication groups of one peer (vsr/), and the state that they share.
+ * (1) voter_slots is a subset of member_slots, and member_slots is a subset of wanted_slots.
+ * (2) A flush visits only the groups that groups_touch() has marked since the last flush. */
 #ifndef DUN_CLUSTER_GROUPS_H
 #define DUN_CLUSTER_GROUPS_H
 
 #include "cluster/local.h"
 #include "cluster/vsr/vsr.h"
 
-enum { GROUPS_MOVES_MAX = 4 /* groups that this peer hands over or reconfigures at a time */ };
+enum { GROUPS_MOVES_MAX = 4 /* the most groups that we hand over or reconfigure at once */ };
 
 struct groups {
     const struct local *local;
-    struct vsr_shared shared; /* also has the time of the present step, the log and the store */
+    struct vsr_shared shared; /* what all groups use, such as the time, logger and store */
     struct vsr **at;
     uint32_t count;
 
@@ -21,17 +21,18 @@ struct groups {
     uint64_t voter_slots;      /* the slots of the voters */
     uint64_t member_slots;     /* the voters, and the members of any group */
     uint64_t wanted_slots;     /* the members, and the peers that a pending change would add */
-    uint64_t reconfigurations; /* the value of shared.seals at the last voters_update() */
+    uint64_t reconfigurations; /* shared.seals (configurations entered) at the last update */
     bool has_all;              /* this peer has had the state of every group */
 
-    /* Every group has been normal once, and at a voter with this peer as a member. */
+    /* The start is complete: all groups have been in VSR_NORMAL at once. If this peer is a voter,
+     * it was also a member of every group then. */
     bool recovered;
     uint32_t foreign; /* the slot of a peer with an unrelated history, or REPLICA_NONE */
 
     uint64_t touched[DUN_GROUPS_MAX / 64]; /* a bit for each group; see (2) */
-    uint32_t first;                        /* where the next flush begins, so groups take turns */
+    uint32_t first;                        /* the group where the next flush begins; it rotates */
     bool flushed_fresh[REPLICA_SLOTS];     /* shared.fresh at the last flush */
-    uint64_t forms_logged, reforms_logged; /* the counters of `shared` when they were last logged */
+    uint64_t forms_logged, reforms_logged; /* shared.forms and shared.reforms when last logged */
 };
 
 void groups_init(struct groups *groups, const struct local *local);
@@ -39,13 +40,14 @@ void groups_deinit(struct groups *groups);
 void groups_drop(struct groups *groups); /* replaces all groups by empty ones, and takes a new id */
 void groups_check(const struct groups *groups);
 
-/* The present time, for a field in which 0 means "never". */
+/* Returns the present time, but never 0, for a field in which 0 means "never". */
 static inline uint64_t groups_stamp(const struct groups *groups)
 {
     return groups->shared.now_ms == 0 ? 1 : groups->shared.now_ms;
 }
 
-/* Unlike peer_state.has_history, this is true as soon as a packet has brought a group's state. */
+/* Returns true if this peer has the state of some group. This is true as soon as a packet has
+ * brought the state, whereas peer_state.has_history waits for voters_update(). */
 static inline bool groups_have_history(const struct groups *groups)
 {
     return groups->local->state.has_history || groups->reconfigurations != groups->shared.seals;
@@ -70,27 +72,31 @@ void groups_touch_all(struct groups *groups);
 /* Moves the touched groups to @out, beginning at `first` and wrapping around. Returns their number. */
 uint32_t groups_take_touched(struct groups *groups, uint32_t out[DUN_GROUPS_MAX]);
 
-uint32_t groups_with_state(const struct groups *groups); /* counts those that are not recovering */
+/* Counts the groups that are not in VSR_RECOVERING. */
+uint32_t groups_with_state(const struct groups *groups);
 /* Counts the groups whose members have exactly these names. */
 uint32_t groups_with_names(const struct groups *groups, const struct roster *names);
-uint64_t groups_missing(const struct groups *groups); /* the slots that some group waits for */
+/* Returns the slots, a bit each, of the peers that some group waits for to begin a new era. */
+uint64_t groups_missing(const struct groups *groups);
 /* Returns 0 if no channel of a user holds a message. Otherwise returns the number of all retained
  * messages, including those that peers publish for each other. */
 uint64_t groups_user_messages(const struct groups *groups);
-/* Sets `foreign`, and sets shared.diverged if the cluster has gone on without this peer's history. */
+/* Updates `foreign`. Sets shared.diverged, which makes this peer start again without its state, if
+ * the cluster has gone on with another history. */
 void groups_check_eras(struct groups *groups);
 /* Logs one line for all groups that have formed since the last call. */
 void groups_log_forming(struct groups *groups);
 
-/* ---- groups_disk.c; the first two also work without a data directory ---- */
+/* ---- groups_disk.c; only the first two functions may be called without a data directory ---- */
 
-/* Errors: DUN_E_CONFIG; @why names the group that cannot be read. */
+/* Loads the groups from the data directory, if there is one.
+ * Errors: DUN_E_CONFIG; @why names the group that cannot be read. */
 dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size) DUN_MUST_USE;
 bool groups_cluster_id_is_stored(const struct groups *groups);
 void groups_disk_begin(struct groups *groups);         /* call it at the first step */
 void groups_disk_update(struct groups *groups);        /* reports all changes to the journal */
 bool groups_disk_settled(const struct groups *groups); /* no group's view waits for a sync */
-/* Sets *batch if one is due. */
+/* If the journal is due to write, sets *@batch to the file operations that it needs. */
 void groups_disk_flush(struct groups *groups, const struct journal_batch **batch);
 
 #endif

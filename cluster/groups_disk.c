@@ -10,7 +10,8 @@ dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
     groups->shared.journal = groups->local->config.journal;
     if (groups->local->config.journal != NULL)
         groups->shared.cluster = journal_cluster(groups->local->config.journal);
-    /* Restored files need it before voters_update() runs. */
+    /* vsr_disk_load() needs the founders for files that were restored under a new name, and
+     * voters_update() has not set them yet. */
     groups->shared.founders = groups->local->file_voters;
     for (uint32_t g = 0; groups->local->config.journal != NULL && g < groups->count; g++) {
         if (vsr_disk_load(groups->at[g]) == DUN_OK) continue;

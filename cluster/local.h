@@ -5,7 +5,8 @@
 #include "cluster/node.h"
 #include "cluster/roster.h"
 
-/* What a peer gossips about itself. Whoever changes a field calls members_announce(). */
+/* What a peer gossips about itself. After changing a field of our own state, call
+ * members_announce(). */
 struct peer_state {
     uint64_t features;   /* the formats that the peer reads: bits of enum wire_feature */
     uint64_t namespaces; /* a hash of its namespaces; 0 if not known */
@@ -14,10 +15,10 @@ struct peer_state {
     bool replicates;     /* the peer holds the groups, or is trying to get them */
     bool has_history;    /* the peer has the state of at least one group */
     bool candidate;      /* the peer may be chosen as a voter */
-    bool upgraded;       /* the peer has a cluster id, and so do its files */
+    bool upgraded;       /* the peer has a cluster id, which its files (if any) also hold */
     bool edge;           /* the peer's clients read its cache */
     bool serves_edges;   /* the peer is a voter whose logs may be read */
-    bool feeds_behind;   /* the peer serves edges, but lags in reading its feeds */
+    bool feeds_behind;   /* the peer serves edges, but lags in reading its Kafka feeds */
 };
 
 struct local {
@@ -28,13 +29,14 @@ struct local {
     struct roster file_voters;  /* the voters that the configuration file lists */
     uint64_t file_hash;         /* a hash of that list; 0 if it is empty */
     uint64_t cluster_name_hash; /* a hash of cluster.name; 0 if that is not set */
-    bool listed;    /* the file lists this peer; the node clears it when it drops the groups */
-    bool was_ready; /* this peer has been ready at some time; service.c sets it */
+    bool listed;                /* file_voters has our name; cleared when we drop the groups */
+    bool was_ready;             /* this peer has been ready at some time; service.c sets it */
     struct peer_state state;
-    struct dun_buf scratch; /* any part may encode into it, and must not keep the bytes */
+    struct dun_buf scratch; /* a temporary buffer that any part of the node may overwrite */
 };
 
-/* Errors: DUN_E_CONFIG; @why names the setting. */
+/* Validates @c, and fills in @local from it.
+ * Errors: DUN_E_CONFIG; @why names the invalid setting. */
 dun_err local_init(struct local *local, const struct node_config *c, char *why,
                    size_t why_size) DUN_MUST_USE;
 void local_check(const struct local *local);

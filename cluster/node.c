@@ -8,7 +8,8 @@
 
 #include <stdio.h>
 
-enum { LATE_MS = 30 /* a tick that is overdue by more than this counts as a pause */ };
+/* A step that comes so long after a tick was due shows that this process was paused. */
+enum { LATE_MS = 30 };
 
 /* ---- creation ---- */
 
@@ -157,8 +158,8 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     dun_err e;
     bool admitted = identity_admits(&n->identity, ev, &bytes, &e);
     if (n->identity.updates.any) identity_update_gossip(&n->identity);
-    /* The packet has an unsupported version. Either that voter was downgraded, or a peer of another
-     * installation uses the voter's name. */
+    /* The packet has an unsupported version. If we have had no recent packet from that name, either
+     * the voter was downgraded, or a peer of another installation uses the voter's name. */
     if (e == DUN_E_VERSION &&
         !n->groups.shared.fresh[replicas_find(&n->groups.shared.replicas, ev->packet.from_name)])
         contact_note_other_version(&n->peers, ev->packet.from_name);
@@ -212,7 +213,8 @@ static void cast(struct node *n, const struct node_event *ev)
     node_drain(n);
 }
 
-/* If no step came when the tick was due, this process did not run in between. */
+/* Records a pause of this process if this step comes well after the tick was due. Timeouts that
+ * blame another peer leave the pauses out. */
 static void note_pause(struct node *n, uint64_t now_ms)
 {
     uint64_t due_ms = n->schedule.tick_ms > node_now_ms(n) ? n->schedule.tick_ms : node_now_ms(n);
@@ -230,8 +232,8 @@ static dun_err set_namespaces(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* The event also has the addresses that we advertise, because those depend on where the other peers
- * are. */
+/* Sets the join addresses, and the addresses that this peer advertises. They come in one event,
+ * because the advertised addresses depend on where the other peers are. */
 static dun_err set_join_addresses(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->seeds.count <= DUN_SEEDS_MAX);
@@ -304,7 +306,7 @@ void node_journal_update(struct node *n)
     groups_disk_update(&n->groups);
 }
 
-/* ---- looking in ---- */
+/* ---- inspection ---- */
 
 const struct swim *node_swim(const struct node *n)
 {

@@ -8,10 +8,10 @@
 #include <stdio.h>
 
 enum {
-    EDGES_MS = 60000, /* we expect an edge for so long after the gossip has last shown one */
+    EDGES_MS = 60000,            /* we assume that edges exist for so long after we last saw one */
     PAUSE_MS = 2 * EDGE_BEAT_MS, /* a longer time between two steps is a pause of this process */
     CHANGE_AGAIN_MS = 500,       /* after this time, a change without a verdict is sent again */
-    SELF_ROUNDS = 4              /* how often one flush passes packets between our own two ends */
+    SELF_ROUNDS = 4              /* most exchanges between our own client and server in one flush */
 };
 
 _Static_assert(EDGE_COOKIE_NONE == NODE_COOKIE_NONE, "one number");
@@ -79,7 +79,7 @@ static void host_send(struct edge_host *h, const struct edge_peer *to,
                  frames);
 }
 
-/* The connection stays if the other peer is a replica, because the groups use it. */
+/* Closes the connection to @p, unless @p is a replica: the groups use that connection too. */
 static void host_hang_up(struct edge_host *h, const struct edge_peer *p)
 {
     if (replicas_find(&node_of(h)->groups.shared.replicas, p->name) == REPLICA_NONE)
@@ -307,8 +307,8 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
         return DUN_OK;
     }
     if (waits) return DUN_E_MORE;
-    /* Do not forward an upgrade while a peer runs release 0.2.0. Such a voter would mistake the
-     * request for that release's own upgrade command, and report success. */
+    /* Do not forward an upgrade while any peer runs release 0.2.0. A voter of that release would
+     * mistake the request for its own upgrade command, and report success. */
     if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->groups.shared.cluster) &&
         edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;

@@ -6,9 +6,9 @@
 
 enum {
     MOVE_TICK_MS = 100, /* how often we look for groups to hand over */
-    IDLE_PARTS = 20,    /* the cleanup of all groups is spread over so many ticks of one second */
+    IDLE_PARTS = 20,    /* each second, the cleanup of all groups is done in so many parts */
     IDLE_PART_MS = 1000 / IDLE_PARTS,
-    DROPS_MAX = 4, /* DROP operations that one cleanup proposes for a group */
+    DROPS_MAX = 4, /* the most DROP operations that one cleanup proposes for a group */
 };
 
 /* ---- what the groups ask for ---- */
@@ -22,7 +22,7 @@ static void report_operation(struct node *n, const struct vsr_applied *a)
         edge_server_applied(n->edge.server, a->group, a->op, r);
         if (r->resync) edge_server_resync(n->edge.server, a->group);
     }
-    if (role_reads_cache(&n->role)) { /* our clients get it through the cache */
+    if (role_reads_cache(&n->role)) { /* our clients get the message through the cache */
         store_msg_unref(r->msg);
         return;
     }
@@ -72,7 +72,8 @@ dun_err node_groups_submit(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* Idle peers send their heartbeats together: a peer that is woken by one sends its own early. */
+/* Makes our heartbeat due now, if this peer is idle and the heartbeat is due soon anyway. It
+ * is called when a frame arrives, so idle peers end up sending their heartbeats together. */
 static void join_heartbeat(struct node *n)
 {
     uint64_t now_ms = node_now_ms(n);
@@ -202,7 +203,8 @@ static void move_tick(struct node *n)
     }
 }
 
-/* One operation drops a limited number of channels. If clients create many, we propose several. */
+/* If we are the primary of @group, proposes to drop its idle channels. One operation drops at most
+ * STORE_DROP_MAX channels, so we may propose several. */
 static void drop_idle(struct node *n, uint32_t group)
 {
     DUN_ASSERT(group < n->groups.count);
@@ -239,7 +241,8 @@ static void idle_tick(struct node *n)
     if (n->schedule.idle_part == 0) store_fit_keys(n->local.config.store);
 }
 
-/* An idle peer ticks rarely, so each tick does the cleanup of several. */
+/* Runs the cleanups that are due, @since_ms after the last tick. An idle peer ticks rarely, so it
+ * runs several at once. */
 static void idle_parts(struct node *n, uint64_t since_ms)
 {
     uint64_t parts = since_ms / IDLE_PART_MS;
@@ -313,12 +316,13 @@ static void flush_groups(struct node *n)
     if (memcmp(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh) !=
         0) {
         memcpy(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh);
-        /* A primary may now send to a replica that it did not hear before. */
+        /* The set of replicas that we hear has changed. A group that we lead may now have output
+         * for one that was silent. */
         groups_touch_all(&n->groups);
     }
     uint32_t count = groups_take_touched(&n->groups, touched);
-    /* PREPAREs and forwarded publishes take turns to go first, or one kind would use up the flow
-     * window. */
+    /* PREPAREs and forwarded publishes take turns to go first. Otherwise one kind could use up the
+     * whole window of flow control. */
     bool prepares_first = n->groups.first % 2 != 0;
     for (uint32_t i = 0; i < count && !prepares_first; i++) {
         submit_flush(&n->submits, touched[i]);
@@ -346,8 +350,8 @@ static void flush_groups(struct node *n)
 
 static void note_recovery(struct node *n)
 {
-    /* A voter must be a member of every group first: a rolling restart may stop the next voter as
-     * soon as this one is ready. */
+    /* A voter counts as recovered only when it is a member of every group, because a rolling
+     * restart may stop the next voter as soon as this peer is ready. */
     bool voter = groups_self_votes(&n->groups);
     for (uint32_t g = 0; g < n->groups.count; g++)
         if (vsr_status(n->groups.at[g]) != VSR_NORMAL || (voter && !vsr_is_member(n->groups.at[g])))
@@ -358,7 +362,8 @@ static void note_recovery(struct node *n)
     dun_log(n->local.config.log, DUN_LOG_INFO, "recovered groups=%u", n->groups.count);
 }
 
-/* Returns true if this peer may rest: no timeout can end before the next heartbeat is due. */
+/* Returns true if this peer may tick only for its heartbeats, because no timeout can expire before
+ * the next heartbeat is due. */
 static bool all_is_well(const struct node *n)
 {
     for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {

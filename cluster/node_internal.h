@@ -9,28 +9,31 @@
 #include "cluster/service.h"
 #include "cluster/voters/voters.h"
 
-/* Both ends of an edge's session. A peer is the client of one voter, which may be itself. */
+/* Both ends of an edge's session. The client fills this peer's cache from one voter, which is this
+ * peer itself while its role changes. The server serves the edges of this peer. */
 struct node_edge {
     struct edge_host host;
     struct dun_prng prng;
     struct edge_client *client;
     struct edge_server *server;
     struct dun_slist to_self; /* packets between our own client and server */
-    uint64_t edges_ms;        /* when the gossip last showed an edge; 0 if long ago */
+    /* When we last saw an edge in the gossip, or used a cache beside our groups; 0 if long ago. */
+    uint64_t edges_ms;
     /* The last view of each group that we reported to our edges. */
     struct vsr_view views[DUN_GROUPS_MAX];
 
-    /* node_role.c sets these. */
-    uint64_t turn;        /* a number for each period of using the cache; 0 in ROLE_REPLICA */
-    bool opened;          /* EDGE_OPENED has come in this turn */
+    /* State for changes of role (node_role.c). A turn is one period in which the cache is used. */
+    uint64_t turn;        /* the random id of the present turn; 0 in ROLE_REPLICA */
+    bool opened;          /* in this turn, the workers have opened all their channels */
     uint64_t needed_ms;   /* when this peer's groups were last needed */
-    uint64_t promoted_ms; /* when its clients last switched to the groups; 0 if never */
+    uint64_t promoted_ms; /* when our clients last switched to the groups; 0 if never */
 
     /* An operator's change that this edge has passed on to its voter. */
     struct change asked;
-    /* Its request number, and when it was sent; asked_ms is 0 once the caller has the verdict. */
+    /* The request number of `asked`, and when it was sent. asked_ms returns to 0 when
+     * node_edge_change() has returned the verdict. */
     uint64_t asked_number, asked_ms;
-    bool answered; /* the verdict has arrived */
+    bool answered; /* `verdict` holds the voter's response to `asked` */
     struct change_verdict verdict;
 };
 
@@ -57,8 +60,8 @@ static inline uint64_t node_now_ms(const struct node *n)
 
 /* ---- node_groups.c: events for the groups ---- */
 
-/* Carries out what the last call into a group has left: sends the packets that are full, reports
- * the applied operations, and begins all groups if a cluster has been founded. */
+/* Carries out what the last call into a group has asked for. Sends the packets that are full, and
+ * reports the applied operations. If a cluster has just been founded, starts all groups. */
 void node_drain(struct node *n);
 /* Handles NODE_EV_SUBMIT; node_step() lists the errors. */
 dun_err node_groups_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
@@ -71,7 +74,7 @@ void node_groups_flush(struct node *n);
 
 /* ---- node_status.c ---- */
 
-/* The status as it would be if the clients read the groups, and no cache. */
+/* Fills @s from this peer's own groups, even if its clients read the cache. */
 void node_status_of_groups(const struct node *n, struct node_status *s);
 
 /* ---- node_edge.c: events for both ends of a session ---- */
@@ -83,12 +86,15 @@ dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_bo
                          struct dun_slice bytes) DUN_MUST_USE;
 dun_err node_edge_request(struct node *n, const struct edge_request *r) DUN_MUST_USE;
 dun_err node_edge_cast(struct node *n, const struct node_event *ev) DUN_MUST_USE;
-/* Errors: DUN_E_MORE our voter has been asked; repeat the call in a moment. */
+/* Passes an operator's change on to this edge's voter. DUN_OK: @out has the verdict.
+ * Errors: DUN_E_MORE there is no verdict yet; repeat the call in a moment. */
 dun_err node_edge_change(struct node *n, const struct change *c,
                          struct change_verdict *out) DUN_MUST_USE;
 void node_edge_tick(struct node *n);
-/* Call it before the groups are flushed, because it may add operations. */
+/* Sends the edge client's output, and submits the read barriers that our edges wait for. Call it
+ * before the groups are flushed, because it may add operations to them. */
 void node_edge_flush_first(struct node *n);
+/* Sends the edge server's output. Call it after the groups are flushed. */
 void node_edge_flush_last(struct node *n);
 
 /* ---- node_role.c: carries out changes of role ---- */

@@ -5,7 +5,9 @@
 #include "store/cache.h"
 
 enum {
-    NEEDED_MS = 2000, /* groups are spare after so long without need; more than LEASE_MS */
+    /* Our groups count as spare when nobody has needed them for so long. It must exceed LEASE_MS in
+     * voters/change.c. */
+    NEEDED_MS = 2000,
     RETIRE_MS = VSR_PATIENCE_MS_MAX + 1000,
     READS_ON_MS =
         5000 /* for so long after a promotion, we still serve the reads that were under way */
@@ -50,7 +52,7 @@ static void join_groups(struct node *n)
     schedule_tick_now(&n->schedule, node_now_ms(n));
     n->edge.needed_ms = node_now_ms(n);
     n->local.state.replicates = n->peers.survey_due = true;
-    if (n->role.role == ROLE_REPLICA) { /* the peer has no clients, and is ready when it votes */
+    if (n->role.role == ROLE_REPLICA) { /* this peer has no clients to move */
         direct_clients(n);
         close_cache(n);
         edge_client_use(n->edge.client, EDGE_SOURCE_NONE);
@@ -117,7 +119,8 @@ static void step_role(struct node *n, struct role_input in)
 
 /* ---- input ---- */
 
-/* A data directory belongs to one id for ever, so a peer that has one never drops its groups. */
+/* Returns false if this peer has a data directory. The directory belongs to one id for ever, and a
+ * peer that drops its groups must take a new id. */
 static bool may_be_edge(const struct node *n)
 {
     return n->local.config.journal == NULL;
@@ -143,9 +146,9 @@ void node_role_wanted(struct node *n)
     if (!n->groups.shared.draining) step_role(n, (struct role_input){.event = ROLE_EV_WANTED});
 }
 
-/* Edges that are cut off from their voters must not found a second cluster. So an edge that has
- * known voters is no candidate while it sees none, unless most of them are back without their
- * state. */
+/* Returns true if this edge may offer itself as a voter. Edges that are cut off from their voters
+ * must not found a second cluster. So an edge that has @known voters, but sees no peer with a
+ * history, is no candidate, unless most of those voters are back without their state. */
 static bool may_be_candidate(const struct node *n, const struct voter_names *known)
 {
     uint32_t back = 0;
@@ -183,9 +186,9 @@ static bool may_promote(const struct node *n, const struct edge_health *h)
            (s.groups_behind == 0 || !h->ready || n->role.role == ROLE_PROMOTING);
 }
 
-/* The groups are needed until we know otherwise. A member that leaves may have the only copy until
- * a quorum of the new members has taken over. And a learner that is cut off may have been made a
- * member meanwhile. */
+/* Returns true unless this peer knows that it can safely drop its groups. A member that leaves may
+ * have the only copy until a quorum of the new members has taken over. A learner that is cut off
+ * may have been made a member meanwhile. */
 static bool groups_are_needed(const struct node *n)
 {
     const struct node_edge *e = &n->edge;
@@ -201,8 +204,9 @@ static bool groups_are_needed(const struct node *n)
     return !handed_over && groups_with_state(&n->groups) != 0;
 }
 
-/* A retiring peer keeps its id for RETIRE_MS. Until then, a primary may still think that this peer
- * is up to date, and make it a member. To that primary, it only looks paused. */
+/* Ends the retirement after RETIRE_MS, or earlier if this peer is a voter again. A retiring peer
+ * keeps its id, because a primary may still think that it is up to date, and make it a member. To
+ * that primary, the retiring peer only looks paused. */
 static void retiring_tick(struct node *n, const struct edge_health *h)
 {
     if (h->contact && has_name(&h->state.names, n->local.name)) node_role_wanted(n);

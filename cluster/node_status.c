@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Counts the groups into @s. Returns the time at which the one that lags most was last current. */
+/* Fills in the group counts, `lagging` and `era_ms` of @s. Returns the time at which the group that
+ * lags most was last up to date, or the present time if no group lags. */
 static uint64_t count_groups(const struct node *n, struct node_status *s)
 {
     uint64_t since_ms = node_now_ms(n);
@@ -127,7 +128,9 @@ static bool has_stranded_files(const struct node *n, char *why, size_t size)
     return false;
 }
 
-/* Returns the code if another history keeps this peer from serving, and otherwise NULL. */
+/* Returns a node_status.code, and writes @why, if this peer cannot serve because its history
+ * conflicts with another, or because it requires an existing cluster and finds none. Otherwise
+ * returns NULL. */
 static const char *beside_other_history(const struct node *n, const struct node_status *s,
                                         char *why, size_t size)
 {
@@ -211,8 +214,8 @@ static const char *why_unready(const struct node *n, const struct node_status *s
                  "missing ones. If one is lost for good: dunlin voters forget NAME");
         return "waiting_for_voters";
     }
-    /* A running peer tolerates some lagging groups. One that is starting has no clients to keep, so
-     * it waits for all. */
+    /* A peer that has been ready tolerates some lagging groups. A peer that is still starting has
+     * no clients to keep, so it waits for all groups. */
     bool lags = n->local.was_ready ? !rules_may_serve(behind, s->groups) : behind != 0;
     if ((lags || !n->groups.recovered) && has_stranded_files(n, why, size))
         return "files_at_non_voter";
@@ -268,7 +271,8 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
 
 /* ---- at an edge ---- */
 
-/* An edge without groups knows the voters only from its own voter's reports. */
+/* Describes the voters in @s from @state, the last report of this edge's voter. An edge without
+ * groups has no other source. */
 static void describe_cluster(const struct node *n, const struct edge_state *state,
                              struct node_status *s)
 {

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 
-/* What the node has to do for a move, by the old role and then the new one. */
+/* The action for each change of role, as moves[old role][new role]. */
 static const enum role_action moves[ROLE_COUNT][ROLE_COUNT] = {
     [ROLE_EDGE] = {[ROLE_CATCHING_UP] = ROLE_JOIN_GROUPS, [ROLE_REPLICA] = ROLE_JOIN_GROUPS},
     [ROLE_CATCHING_UP] = {[ROLE_PROMOTING] = ROLE_NO_ACTION, [ROLE_RETIRING] = ROLE_LEAVE_GROUPS},

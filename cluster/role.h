@@ -19,10 +19,10 @@
 enum role {
     ROLE_EDGE,        /* has no groups; another voter fills its cache */
     ROLE_CATCHING_UP, /* replicates the groups, while another voter fills its cache */
-    ROLE_PROMOTING,   /* votes, and fills its cache from its own groups until both are level */
+    ROLE_PROMOTING,   /* votes; fills its cache from its own groups until it has caught up */
     ROLE_REPLICA,     /* a voter or learner whose clients read the groups */
     ROLE_DEMOTING,    /* a replica that is no longer needed, and fills a cache from its groups */
-    ROLE_RETIRING,    /* an edge that keeps its groups and its id until no primary counts on them */
+    ROLE_RETIRING,    /* an edge that keeps its groups and id while a primary may need them */
     ROLE_COUNT
 };
 
@@ -38,11 +38,11 @@ struct role_input {
         ROLE_EV_LEVEL   /* the cache has all that this peer's own groups have */
     } event;
     uint64_t now_ms;
-    bool was_ready; /* this peer may have clients */
-    /* Only a tick needs the rest. */
+    bool was_ready; /* this peer has been ready, so it may have clients */
+    /* Only ROLE_EV_TICK uses the remaining fields. */
     bool spare;     /* nobody has needed this peer's groups for a while */
     bool can_vote;  /* this peer is a ready voter, and a member of every group */
-    bool replaced;  /* another voter fills the cache, or the groups have nothing to offer */
+    bool replaced;  /* another voter now fills the cache, or no group has any state */
     bool forgotten; /* this peer has been retiring for longer than any primary waits for it */
 };
 

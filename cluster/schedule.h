@@ -1,6 +1,6 @@
 /* cluster/schedule.h: when the node ticks next.
- * Why: an idle peer ticks only to send its heartbeats. So a part that starts work must report it, with
- * the functions below. Only these and the node write the fields. */
+ * Why: an idle peer ticks only to send its heartbeats. So a part of the node that starts work must
+ * report the work with a function below. Only these functions and node*.c write the fields. */
 #ifndef DUN_CLUSTER_SCHEDULE_H
 #define DUN_CLUSTER_SCHEDULE_H
 

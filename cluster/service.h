@@ -1,11 +1,12 @@
 /* cluster/service.h: what a peer that is not ready does with its clients.
- * Why: clients that are sent away come back as load. If the other peers are slow too, that makes all
- * of them slower. So a peer refuses new work early, but disconnects clients only for a better peer.
- * (1) A peer sends its clients away once it has known of a ready voter for a second.
- * (2) A peer keeps its clients while it knows that no voter is ready.
- * (3) If it cannot know, as when a cut looks like a pause of all others, it sends them away after
- *     unready_grace_ms.
- * Only the time in which this peer ran counts. */
+ * Why: clients that are sent away reconnect, which is load. If the other peers are slow too, that
+ * load makes all of them slower. So this peer refuses new work early, but disconnects its clients
+ * only if a better peer may exist.
+ * (1) This peer sends its clients away once it has known of a ready voter for a second.
+ * (2) This peer keeps its clients while it knows that no voter is ready.
+ * (3) If this peer cannot know, it sends its clients away after unready_grace_ms. For example, a
+ *     network partition looks the same as a pause of all other peers.
+ * These waits count only the time in which this peer's process ran. */
 #ifndef DUN_CLUSTER_SERVICE_H
 #define DUN_CLUSTER_SERVICE_H
 
@@ -24,9 +25,9 @@ struct service {
     uint64_t ready_ms;              /* when this peer last was ready */
     /* Packets from before this time do not count as a sign that another peer is ready. */
     uint64_t news_from_ms;
-    uint64_t spoke_ms;  /* when an unready edge last had gossip from a ready voter */
-    uint64_t better_ms; /* since when another voter is ready; 0 if none is */
-    uint64_t doubt_ms;  /* since when another voter may be ready; 0 if none can be */
+    uint64_t spoke_ms;  /* when we, as an unready edge, last had gossip from a ready voter */
+    uint64_t better_ms; /* since when we have known another peer to be ready; else 0 */
+    uint64_t doubt_ms;  /* since when another peer is or may be ready; else 0 */
 };
 
 void service_tick(struct service *service, bool ready); /* @ready is node_status.ready */

@@ -1,4 +1,5 @@
-/* cluster/edge/host.h: what both ends of a session need of their node; see cluster/node_edge.c. */
+/* cluster/edge/host.h: what both ends of an edge's session need from the node that they run in,
+ * their host. cluster/node_edge.c implements it. */
 #ifndef DUN_CLUSTER_EDGE_HOST_H
 #define DUN_CLUSTER_EDGE_HOST_H
 
@@ -11,10 +12,10 @@
 
 struct edge_host_ops;
 
-/* The node owns this, and both ends share it. */
+/* The node owns this struct. Its edge client and its edge server share it. */
 struct edge_host {
     const struct edge_host_ops *ops;
-    /* The next six are copied from the node_config. */
+    /* The fields from `name` to `log` come from the node_config; `addr` is its replication_addr. */
     const char *name, *addr;
     struct store *store;
     uint32_t group_count;
@@ -24,7 +25,7 @@ struct edge_host {
 
     uint64_t origin; /* the origin id of this node's publishes */
     uint64_t now_ms;
-    uint64_t paused_ms; /* when the node's last pause ended */
+    uint64_t paused_ms; /* when this process last resumed after a pause */
     struct dun_prng *prng;
 };
 
@@ -33,12 +34,13 @@ struct edge_peer {
     char addr[DUN_ADDR_MAX + 1];
 };
 
-/* What a voter tells its edges with each heartbeat. */
+/* What a voter reports to its edges with each heartbeat. */
 struct edge_state {
-    uint64_t clock_ms; /* the latest clock of any group */
+    uint64_t clock_ms; /* the highest clock among the voter's groups */
     uint64_t era_ms;   /* when the present history began, since 1970 */
     bool keys_full;
-    /* These five describe the voters and any change of them, as struct change_status does. */
+    /* The next five fields describe the voters. `heard` counts those that the sender is in contact
+     * with. struct change_status explains the other four. */
     bool changing;
     uint32_t groups_done, heard;
     int32_t spare;
@@ -51,7 +53,8 @@ static inline bool edge_host_is_self(const struct edge_host *h, const struct edg
     return strcmp(p->name, h->name) == 0;
 }
 
-/* Returns true if @ms have passed since @since_ms, and no recent pause of ours explains that. */
+/* Returns true if @ms have passed since @since_ms. Returns false for two heartbeats after a pause
+ * of this process, because the pause may have caused the wait. */
 static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms, uint64_t ms)
 {
     return h->now_ms - since_ms >= ms && h->now_ms - h->paused_ms >= 2 * (uint64_t)EDGE_BEAT_MS;
@@ -60,7 +63,7 @@ static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms
 struct edge_candidate {
     struct edge_peer peer;
     bool suspect;      /* SWIM suspects this voter, or it is not ready */
-    bool feeds_behind; /* the voter lags in the feeds that this edge needs from it */
+    bool feeds_behind; /* the voter lags in the Kafka feeds that this edge reads from it */
 };
 
 struct edge_host_ops {
@@ -73,27 +76,32 @@ struct edge_host_ops {
     /* ---- for an edge ---- */
     /* Lists at most @max peers that serve edges, and returns their number. */
     uint32_t (*voters)(struct edge_host *h, struct edge_candidate *out, uint32_t max);
-    /* The cache has a new message. The host takes over the reference. */
+    /* The cache has a new message, @m. The host takes over the caller's reference to it. */
     void (*commit)(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m);
-    void (*resync)(struct edge_host *h, uint32_t group); /* a channel's position has jumped */
+    /* A channel of @group has jumped to a new position, so subscribers must check their cursors. */
+    void (*resync)(struct edge_host *h, uint32_t group);
     /* Completes a worker's EDGE_OPEN request with the channel's position. */
     void (*reply)(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq);
-    void (*page)(struct edge_host *h, const struct log_page *page); /* @page is borrowed */
+    /* Completes a worker's EDGE_READ request. @page is borrowed. */
+    void (*page)(struct edge_host *h, const struct log_page *page);
     /* The voter has sent a RESULT, REFUSE or VIEW frame about this edge's publishes. */
     void (*outcome)(struct edge_host *h, const struct edge_frame *f);
-    /* The voter's response to a change. */
+    /* The voter has responded to an operator's change that this edge passed on. */
     void (*verdict)(struct edge_host *h, const struct edge_frame *f);
 
     /* ---- for a voter ---- */
     /* Passes an edge's publish on to the primary. An error goes back to the edge in a REFUSE frame. */
     dun_err (*forward)(struct edge_host *h, const struct store_op *op, const struct edge_frame *f);
-    /* The number that this peer's next publish to @group will have. */
+    /* Returns the request number that this peer's next publish to @group will have. */
     uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
-    /* Submits a read barrier; false if it cannot now. */
+    /* Submits a read barrier to @group. Returns false if the node refuses it now. */
     bool (*barrier)(struct edge_host *h, uint32_t group);
+    /* Handles an operator's change that an edge has passed on. Writes the verdict to @out. */
     void (*change)(struct edge_host *h, const struct change *c, struct change_verdict *out);
-    uint64_t (*applied)(const struct edge_host *h, uint32_t group); /* the last operation applied */
-    uint64_t (*clock)(const struct edge_host *h, uint32_t group);   /* 0 if it has none yet */
+    /* Returns the number of the last operation that @group has applied. */
+    uint64_t (*applied)(const struct edge_host *h, uint32_t group);
+    /* Returns the clock of @group, or 0 if the group has no clock yet. */
+    uint64_t (*clock)(const struct edge_host *h, uint32_t group);
 };
 
 #endif
