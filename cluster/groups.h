@@ -69,7 +69,7 @@ static inline void groups_touch(struct groups *groups, uint32_t group)
 }
 
 void groups_touch_all(struct groups *groups);
-/* Moves the touched groups to @out, beginning at `first` and wrapping around. Returns their number. */
+/* Moves the touched groups to @out, from `first` on and wrapping around. Returns their number. */
 uint32_t groups_take_touched(struct groups *groups, uint32_t out[DUN_GROUPS_MAX]);
 
 /* Counts the groups that are not in VSR_RECOVERING. */

@@ -1,4 +1,4 @@
-/* cluster/groups_disk.c: connects the groups to the journal of the data directory; see vsr/vsr_disk.c. */
+/* cluster/groups_disk.c: connects the groups to the data directory; see vsr/vsr_disk.c. */
 #include "cluster/groups.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* cluster/node_edge.c: connects both ends of an edge's session (edge/) to the other parts of the node. */
+/* cluster/node_edge.c: connects both ends of an edge's session (edge/) to the rest of the node. */
 #include "cluster/node_internal.h"
 
 #include "base/alloc.h"

@@ -1,5 +1,5 @@
-/* cluster/node_groups.c: passes events to the groups and the parts around them, in a fixed order, and carries
- * out what the groups ask for. */
+/* cluster/node_groups.c: passes events to the groups and the parts around them, in a fixed order,
+ * and carries out what the groups ask for. */
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* cluster/node_role.c: gathers the input of role_step(), and carries out its actions; see role.h. */
+/* cluster/node_role.c: gathers the input of role_step(), and performs its actions; see role.h. */
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"

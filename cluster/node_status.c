@@ -1,5 +1,5 @@
 /* cluster/node_status.c: whether this peer may serve clients, and if not, why.
- * Why: a balancer and the operator need one verdict with its reason, from the state of all parts. */
+ * Why: a balancer and the operator need one verdict and its reason, covering all parts. */
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* cluster/role.h: whether a peer replicates the groups, and whether its clients read them or a cache.
+/* cluster/role.h: whether a peer replicates the groups, and if its clients read them or a cache.
  *
  *     EDGE --> CATCHING_UP <--> PROMOTING --> REPLICA
  *      ^         |    ^                        ^   |
@@ -7,8 +7,8 @@
  *
  * A peer that has never been ready has no clients to move, and skips the steps in between.
  * This file only decides. node_role.c gathers the input and carries out the action.
- * (1) Clients switch between cache and groups only when both are at the same positions. So no commit
- *     is reported twice, and none is left out.
+ * (1) Clients switch between cache and groups only when both are at the same positions. So no
+ *     commit is reported twice, and none is left out.
  * (2) A peer that drops its groups takes a new id. */
 #ifndef DUN_CLUSTER_ROLE_H
 #define DUN_CLUSTER_ROLE_H

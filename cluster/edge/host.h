@@ -90,7 +90,7 @@ struct edge_host_ops {
     void (*verdict)(struct edge_host *h, const struct edge_frame *f);
 
     /* ---- for a voter ---- */
-    /* Passes an edge's publish on to the primary. An error goes back to the edge in a REFUSE frame. */
+    /* Forwards an edge's publish to the primary. The edge gets any error in a REFUSE frame. */
     dun_err (*forward)(struct edge_host *h, const struct store_op *op, const struct edge_frame *f);
     /* Returns the request number that this peer's next publish to @group will have. */
     uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
