@@ -8,10 +8,13 @@
 #include <stdio.h>
 
 enum {
-    FORMER_MS = 10000, /* members may use our former id for so long */
-    ANSWERS_MS = 400,  /* a node without an id waits so long for the other join addresses */
-    TOLD_MS = 1500,    /* we wait so long for the gossip to show a reported history */
-    ADRIFT_MS = 60000, /* after so long without our cluster, we believe any join address */
+    /* After our id changes, we accept members' packets with the former id for so long. */
+    FORMER_MS = 10000,
+    /* After the first join report, we wait so long for the other addresses if we have no id. */
+    ANSWERS_MS = 400,
+    TOLD_MS = 1500, /* we wait so long for the gossip to show a reported history */
+    /* After so long without a sign of our cluster, one join address can move us to another. */
+    ADRIFT_MS = 60000,
     PROBE_MS = 1000,
     LOOK_MS = 20000,
     WAITING_LOOK_MS = 5000,
@@ -34,7 +37,7 @@ void identity_take_id(struct cluster_identity *id, struct dun_id cluster)
     struct dun_id former = id->shared->cluster;
     id->shared->cluster = cluster;
     char text[DUN_ID_TEXT_SIZE], before[DUN_ID_TEXT_SIZE];
-    /* Only an edge does this; its clients get a gap. */
+    /* Only an edge changes clusters after it has been ready. Its clients are told of a gap. */
     bool moves = id->local->was_ready && !dun_id_is_none(former);
     dun_log(id->shared->log, moves ? DUN_LOG_WARN : DUN_LOG_INFO, "cluster_id id=%s before=%s",
             dun_id_is_none(id->shared->cluster) ? "-" : dun_id_text(id->shared->cluster, text),
@@ -58,8 +61,9 @@ static void ask_seeds(struct cluster_identity *id)
     id->updates.ask_seeds = id->updates.any = true;
 }
 
-/* We rejoin the gossip, because the members that we know may not follow, and our name may be in use
- * in the other cluster. */
+/* Moves this peer, which has no history, to @cluster. @exists says that some peer has or sees that
+ * cluster's history. If we were in a cluster, we rejoin the gossip: the members that we know may
+ * not follow us, and our name may be in use in the new cluster. */
 static void move_to(struct cluster_identity *id, struct dun_id cluster, bool exists)
 {
     DUN_ASSERT(!groups_have_history(id->groups));
@@ -69,7 +73,8 @@ static void move_to(struct cluster_identity *id, struct dun_id cluster, bool exi
     ask_seeds(id);
 }
 
-/* Returns true if we take the id in @l, because its sender has founded or upgraded our cluster. */
+/* Returns true if we should take the cluster id in @l, because the sender has founded or upgraded
+ * our cluster. @member says that our gossip knows the sender. */
 static bool follows_member(const struct cluster_identity *id, const struct label *l, bool member)
 {
     bool has_id = !dun_id_is_none(id->shared->cluster), exists = l->standing != LABEL_ADRIFT;
@@ -81,8 +86,8 @@ static bool follows_member(const struct cluster_identity *id, const struct label
     return !is_backed(id) && (exists || dun_id_less(id->shared->cluster, l->cluster));
 }
 
-/* Returns true if the reports of the join addresses move a peer without a history to the cluster
- * @w. */
+/* Returns true if the reports from our join addresses justify a move to the cluster @w. This peer
+ * has no history. */
 static bool is_convincing(const struct cluster_identity *id, const struct join_winner *w)
 {
     struct swim_seed_count seeds = swim_seed_count(id->peers->swim);
@@ -98,8 +103,8 @@ static bool is_convincing(const struct cluster_identity *id, const struct join_w
 
 static void choose_cluster(struct cluster_identity *id)
 {
-    /* Wait for a pending survey: it may show the history of peers without an id, which make no
-     * report. */
+    /* Wait while the summary of the gossip is out of date (survey_due). It may show a history at
+     * peers that have no cluster id, and such peers make no join report. */
     if (groups_have_history(id->groups) || id->peers->survey_due) return;
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool waited =
@@ -168,13 +173,14 @@ static void note_report(struct cluster_identity *id, const struct label *l, uint
     (void)snprintf(report.addr, sizeof report.addr, "%s", seed.addr);
     if (id->reports_since_ms == 0) id->reports_since_ms = groups_stamp(id->groups);
     bool is_new = join_reports_put(&id->reports, &report);
-    /* At the first report, ask the other addresses too, because their cluster may have changed as
-     * well. A peer that is still joining has just asked them. */
+    /* At the first report, ask the other join addresses too, because their cluster may have changed
+     * as well. If we are still joining the gossip, we have just asked them. */
     if (is_new && id->reports.count == 1 && swim_joined(id->peers->swim)) ask_seeds(id);
 }
 
-/* Notes a cluster that treats us as its voter. A single voter may have no other way to find it,
- * because it has no join address but its own. */
+/* Records a claim: a packet of another cluster that treats us as its voter. A sole voter may have
+ * no other way to find that cluster, because its only join address is its own. If we have neither
+ * join addresses nor a history, the packet need not treat us as a voter. */
 static void note_claim(struct cluster_identity *id, const struct label *l, enum node_plane plane,
                        struct dun_slice bytes)
 {
@@ -203,8 +209,9 @@ static dun_err read_notice(struct cluster_identity *id, const struct node_event 
     if (asks) send_notice(id, LABEL_ANSWER, notice.addr, from_name, notice.token);
     note_report(id, l, asks ? 0 : notice.token, notice.addr, notice.lists_recipient);
     if (is_ours(id, l) || !is_a_cluster(l)) return DUN_OK;
-    /* Tell SWIM that the member at this address has ended. An edge whose voters are all gone would
-     * otherwise take long to declare them dead, because no peer confirms its suspicion. */
+    /* Tell SWIM that the member that used to have this address is dead. An edge whose voters are
+     * all gone would otherwise take long to declare them dead, because no peer confirms its
+     * suspicion. */
     if (!asks && !groups_have_history(id->groups)) {
         updates->any = true;
         updates->taken_boot = ev->packet.from_boot;
@@ -234,15 +241,17 @@ static dun_err refuse_packet(struct cluster_identity *id, const struct node_even
 
 /* ---- admitting ---- */
 
-/* A boot id is unique, so no peer of another cluster passes for a member. */
+/* Returns true if our gossip knows the sender of @ev by name and boot id. Boot ids are unique, so a
+ * peer of another cluster cannot match. */
 static bool is_member(const struct cluster_identity *id, const struct node_event *ev)
 {
     struct swim_member m;
     return swim_find(id->peers->swim, ev->packet.from_name, &m) && m.boot == ev->packet.from_boot;
 }
 
-/* Reads the cluster name of a packet without a label from its sender's SWIM metadata. Returns false
- * if the name is missing and the packet could do harm, as it may come from another installation. */
+/* For a packet without a label, sets l->name_hash from the SWIM metadata in the packet, if there is
+ * any. Returns false if the packet must be dropped: it shows no cluster name, and could do harm if
+ * it came from another installation. */
 static bool read_bare_name(const struct cluster_identity *id, const struct node_event *ev,
                            struct label *l)
 {
@@ -256,8 +265,9 @@ static bool read_bare_name(const struct cluster_identity *id, const struct node_
     return true;
 }
 
-/* A member with our former id learns the new one from our next packet, unless it has a history
- * under the former. */
+/* Returns true if @l has our former cluster id, and we still accept that id. The sender will learn
+ * the new id from our next packet. A sender with a history cannot change its id, so we refuse
+ * it. */
 static bool uses_former_id(const struct cluster_identity *id, const struct label *l)
 {
     return l->kind == LABEL_PACKET && within(id, id->changed_ms, FORMER_MS) &&
@@ -288,8 +298,9 @@ bool identity_admits(struct cluster_identity *id, const struct node_event *ev,
     return admitted && l.kind == LABEL_PACKET;
 }
 
-/* Once SWIM has found all voters, it no longer asks silent join addresses. But those may lead to a
- * cluster that was founded apart from ours, or to the one that cluster.existing promises. */
+/* Asks the join addresses again from time to time. SWIM stops asking silent addresses once it has
+ * found all voters. But such an address may lead to a cluster that was founded apart from ours, or
+ * to the cluster that we wait for because of cluster.existing. */
 static void look_around(struct cluster_identity *id)
 {
     bool waits = id->local->config.existing && !is_backed(id);

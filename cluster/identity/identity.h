@@ -1,8 +1,10 @@
-/* cluster/identity/identity.h: which cluster this peer belongs to.
- * The id itself is vsr_shared.cluster. docs/identity.md has the rules as an operator sees them.
+/* cluster/identity/identity.h: decides which cluster this peer belongs to.
+ * "The id" here is the cluster id, vsr_shared.cluster. A peer has a history if it holds the state
+ * of at least one group. docs/identity.md has the rules as an operator sees them.
  * (1) A packet of another cluster reaches neither the gossip, the groups nor an edge's session.
- * (2) A peer with a history never changes its id. It can only start again, or get a first id.
- * (3) A peer without a history keeps its id while it sees a peer that has one. */
+ * (2) A peer with a history may get a first id, but never changes its id. To join another cluster,
+ *     it must start again without that history.
+ * (3) A peer without a history keeps its id while it sees a peer that has a history. */
 #ifndef DUN_CLUSTER_IDENTITY_IDENTITY_H
 #define DUN_CLUSTER_IDENTITY_IDENTITY_H
 
@@ -15,7 +17,8 @@ struct gossip_updates {
     bool any;
     bool rejoin;    /* forget all members, and join as a newcomer */
     bool ask_seeds; /* ask the join addresses again */
-    /* If not 0, a peer of another cluster now has taken_addr, with this boot id. */
+    /* If taken_boot is not 0, a peer of another cluster with that boot id now responds at
+     * taken_addr. */
     uint64_t taken_boot;
     char taken_addr[DUN_ADDR_MAX + 1];
 };
@@ -33,31 +36,38 @@ struct cluster_identity {
     struct dun_id former; /* the id before the present one; it may be none */
     uint64_t changed_ms;  /* when the id last changed */
     uint64_t backed_ms;   /* when we last knew that our cluster exists */
-    uint64_t told_ms;     /* when we took an id because its cluster was said to exist */
+    uint64_t told_ms;     /* when we took the id, if a peer had reported that its cluster exists */
     uint64_t history_ms;  /* when a peer with our cluster's history last sent us a packet */
 
     struct join_reports reports;
-    uint64_t reports_since_ms; /* when `reports` or `claim` stopped being empty; 0 if both are */
-    uint64_t probed_ms;        /* when we last asked the addresses in `reports` again */
-    uint64_t asked_ms;         /* when we last asked all join addresses */
-    struct label claim; /* a cluster that greets us as its voter, though not from a join address */
-    uint64_t claim_ms;  /* when that cluster last greeted us */
+    /* Since when we have had a join report or a claim; 0 if we have neither. */
+    uint64_t reports_since_ms;
+    uint64_t probed_ms; /* when we last asked the addresses in `reports` again */
+    uint64_t asked_ms;  /* when we last asked all join addresses */
+    /* The label of another cluster that has contacted us and that we might join; see
+     * note_claim(). */
+    struct label claim;
+    uint64_t claim_ms; /* when that cluster last contacted us */
 
-    /* stray.c sets the rest. */
+    /* stray.c sets the remaining fields. */
     struct other_cluster other;
-    uint64_t other_since_ms, other_ms; /* when we first and last heard the cluster in `other` */
-    bool stray; /* this peer has a history, and finds only another one at its join addresses */
+    /* When the first and the last packet of the cluster in `other` arrived. */
+    uint64_t other_since_ms, other_ms;
+    /* This peer has a history, but its join addresses or a claim lead to another cluster. */
+    bool stray;
 };
 
 /* ---- identity.c ---- */
 
 void identity_take_id(struct cluster_identity *id, struct dun_id cluster);
-/* Takes the label off *@bytes, which are those of @ev. Returns true if the rest is a packet of our
- * cluster. Otherwise *@e is the result of the step. */
+/* Removes the cluster label (label.h) from *@bytes, the packet of @ev. Returns true if the rest is
+ * a packet of our cluster, which the caller must process. Otherwise sets *@e to the result that
+ * node_step() should return. */
 bool identity_admits(struct cluster_identity *id, const struct node_event *ev,
                      struct dun_slice *bytes, dun_err *e);
 void identity_tick(struct cluster_identity *id);
-/* Carries out `updates`. Call it after identity_tick(), and after a packet that has left some. */
+/* Carries out `updates`. Call it after identity_tick(), and after a packet that has set
+ * updates.any. */
 void identity_update_gossip(struct cluster_identity *id);
 /* Returns true if a cluster is known or said to exist, but we do not see its history yet. */
 bool identity_expects_history(const struct cluster_identity *id);
@@ -69,7 +79,8 @@ static inline bool identity_hears_history(const struct cluster_identity *id)
     return id->history_ms != 0 && id->shared->now_ms - id->history_ms < CONTACT_FRESH_MS;
 }
 
-/* Clients may read the logs once this peer has had all groups, unless another history may replace them. */
+/* Returns true if clients may read the logs: this peer has had all groups, and nothing suggests
+ * that another history will replace them. */
 static inline bool identity_allows_reads(const struct cluster_identity *id)
 {
     return id->groups->has_all && id->groups->recovered && !id->stray &&
@@ -78,10 +89,11 @@ static inline bool identity_allows_reads(const struct cluster_identity *id)
 
 /* ---- stray.c ---- */
 
-/* Notes a packet of another cluster. @notice may be NULL. */
+/* Records a packet of another cluster, for the status. @notice may be NULL. */
 void stray_note(struct cluster_identity *id, const char *from_name, const struct label *l,
                 const struct label_notice *notice);
-/* Returns true if only cluster.name keeps this peer from its cluster. */
+/* Returns true if we lack a majority, and receive packets that have our cluster id but a different
+ * cluster.name. */
 bool stray_by_name(const struct cluster_identity *id);
 void stray_tick(struct cluster_identity *id);
 void stray_status(const struct cluster_identity *id, struct node_status *s);
@@ -89,7 +101,7 @@ void stray_status(const struct cluster_identity *id, struct node_status *s);
 /* ---- upgrade.c ---- */
 
 void upgrade_cluster(struct cluster_identity *id, bool dry_run, struct change_verdict *out);
-/* Returns false, with the refusal in @out, if the gossip shows a peer of an older release. */
+/* Returns true if all live peers support cluster ids. Otherwise writes the refusal to @out. */
 bool upgrade_all_are_new(const struct peers *peers, struct change_verdict *out);
 
 #endif

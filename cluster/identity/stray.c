@@ -1,7 +1,8 @@
-/* cluster/identity/stray.c: a peer beside another cluster: what it reports, and what it does with a
- * history that no peer at its join addresses shares.
- * Why: that happens after a start with the wrong directory, on either side. Only the operator knows
- * which history is the right one, so such a peer keeps its messages and serves nobody. */
+/* cluster/identity/stray.c: reports packets of another cluster, and handles the case that this peer
+ * is a stray: it has a history that the peers at its join addresses do not share.
+ * Why: that happens when this peer or the others were started with the wrong data directory. Only
+ * the operator knows which history is the right one, so a stray keeps its messages and serves no
+ * clients. */
 #include "cluster/identity/identity.h"
 
 #include "base/assert.h"
@@ -10,8 +11,9 @@
 #include <stdio.h>
 
 enum {
-    /* Another cluster is reported after so long. The first delay applies if its peer has no
-     * history, because that peer may soon notice that its cluster is gone. */
+    /* The status shows another cluster once its packets have arrived for so long. The longer delay
+     * applies if their sender has no history, because it may soon notice that its cluster is
+     * gone. */
     REPORT_AFTER_MS = 5000,
     REPORT_HISTORY_AFTER_MS = 1000,
 };
@@ -21,8 +23,8 @@ static bool is_heard(const struct cluster_identity *id)
     return id->other_ms != 0 && id->shared->now_ms - id->other_ms <= JOIN_REPORT_MS;
 }
 
-/* Of several peers, we prefer to describe one with our id, and then one that holds its cluster's
- * history. */
+/* Ranks the sender of @l; the status describes the sender with the highest rank. We prefer a sender
+ * with our cluster id, and then a sender that holds its cluster's history. */
 static uint32_t rank(const struct cluster_identity *id, const struct label *l)
 {
     return l->standing +
@@ -68,8 +70,9 @@ static bool is_alone(const struct cluster_identity *id)
     return !identity_hears_history(id);
 }
 
-/* Returns true if we may give up our history without asking the operator: it has no messages, or it
- * is only in memory and we are no voter here, or are a voter there. */
+/* Returns true if we may discard our history and join the other cluster without asking the
+ * operator. We may if the history has no messages. Without a data directory, we also may if we are
+ * not a voter of our cluster, or if the other cluster lists us as a voter (@listed_there). */
 static bool may_join_at_once(const struct cluster_identity *id, bool listed_there)
 {
     bool voter = groups_self_votes(id->groups);
@@ -85,8 +88,8 @@ void stray_tick(struct cluster_identity *id)
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool single = id->groups->voters.count == 1 && roster_has(&id->groups->voters, id->local->name),
          alone = is_alone(id);
-    /* A peer that is configured to be alone ignores the reports, because its join address may be
-     * out of date. */
+    /* If we are configured as the only voter, ignore the join reports, because our join address may
+     * be out of date. */
     if (single && !local_expects_others(id->local)) w.exists = false;
     claimed &= single && id->claim.standing == LABEL_HAS_HISTORY;
     bool most = w.exists && w.votes > swim_seed_count(id->peers->swim).all / 2;
@@ -122,7 +125,8 @@ void stray_status(const struct cluster_identity *id, struct node_status *s)
     out->messages = groups_user_messages(id->groups);
     out->age_ms = age_ms(id, out->id);
     out->other_age_ms = age_ms(id, id->other.label.cluster);
-    /* The other cluster may be of the same installation, so clients may be spread over both. */
+    /* The names do not differ, so both clusters may belong to one installation, and clients may be
+     * spread over both. */
     if (holds && id->local->state.has_history &&
         !label_names_differ(id->other.label.name_hash, id->local->cluster_name_hash))
         memcpy(s->change.other_cluster, id->other.peer, sizeof id->other.peer);

@@ -1,5 +1,7 @@
-/* cluster/identity/upgrade.c: `dunlin cluster upgrade`, which gives a cluster of release 0.2.0 its id.
- * The peer that is asked takes the id, and the others take it from its packets. */
+/* cluster/identity/upgrade.c: `dunlin cluster upgrade`, which gives a cluster of release 0.2.0 its
+ * id.
+ * The peer that gets the command takes the id first. The other peers learn the id from that peer's
+ * packets. */
 #include "cluster/identity/identity.h"
 
 #include <stdio.h>
@@ -37,7 +39,8 @@ static bool may_upgrade(const struct cluster_identity *id, struct change_verdict
                   "has another history; see two_clusters in the troubleshooting guide");
 }
 
-/* A voter that is away gets the id when it returns. */
+/* Returns true if the live voters are a quorum, and all of them have stored the cluster id. A voter
+ * that is down gets the id when it returns. */
 static bool all_have_id(const struct cluster_identity *id)
 {
     struct meta m;

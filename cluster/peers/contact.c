@@ -1,4 +1,5 @@
-/* cluster/peers/contact.c: the boots and ids of the other replicas, and which of them can be counted on. */
+/* cluster/peers/contact.c: tracks the boot ids and ids of the other replicas, and decides which
+ * replicas we can rely on. */
 #include "cluster/peers/peers.h"
 
 #include "base/assert.h"
@@ -6,9 +7,10 @@
 #include "cluster/schedule.h"
 
 enum {
-    CONTACT_SKEW_MS = 10000,   /* the length of a period in which clocks are compared */
-    CONTACT_TRIPS_MS = 30000,  /* the length of a period in which round trips are measured */
-    CONTACT_LINK_ECHO_MS = 50, /* a packet this soon after a lost link proves nothing */
+    CONTACT_SKEW_MS = 10000,  /* the length of a period in which clocks are compared */
+    CONTACT_TRIPS_MS = 30000, /* the length of a period in which round trips are measured */
+    /* A packet that arrives this soon after a link broke does not show that its sender lives. */
+    CONTACT_LINK_ECHO_MS = 50,
 };
 
 static void reset_groups(struct peers *peers, uint32_t slot)
@@ -18,7 +20,8 @@ static void reset_groups(struct peers *peers, uint32_t slot)
         vsr_peer_reset(peers->groups->at[g], slot);
 }
 
-/* Forgets the times and byte counts of a link. They are valid only for one pair of boots. */
+/* Resets the timestamps and byte counts of our link to @slot. They are valid only until either side
+ * has a new boot. */
 static void reset_link(struct peers *peers, uint32_t slot)
 {
     DUN_ASSERT(slot != peers->shared->replicas.self);
@@ -31,8 +34,8 @@ static void reset_link(struct peers *peers, uint32_t slot)
     shared->answering &= ~replica_bit(slot);
     shared->reaches[slot] = 0;
     outbox_clear(&shared->outbox, slot);
-    /* The peer may still know how much we sent before its slot was freed. It would never
-     * acknowledge a lower count. */
+    /* Continue from the highest count that any link has reached. The other peer may remember our
+     * count from before we freed its slot, and would never acknowledge a lower count. */
     struct flow *flow = &shared->outbox.flows[slot];
     if (flow->sent > peers->sent_max) peers->sent_max = flow->sent;
     *flow = (struct flow){.sent = peers->sent_max};
@@ -87,7 +90,7 @@ void contact_set_boot(struct peers *peers, uint32_t slot, uint64_t boot)
     set_boot(peers, slot, boot);
 }
 
-/* A peer that drops its groups keeps its boot, and takes a new id. */
+/* The id can change within one boot: a peer that drops its groups takes a new id. */
 bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64_t order)
 {
     DUN_ASSERT(slot != peers->shared->replicas.self);
@@ -104,9 +107,8 @@ bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64
     return true;
 }
 
-/* The cluster knows this peer by @boot, a newer boot id than ours. If we have a history, we keep
- * our state and take a higher boot id at the next flush. If we have none, we ask the caller to
- * create the node again. */
+/* If we have a history, we keep our state and take a higher boot id at the next flush. Otherwise we
+ * ask the node's owner to create the node again. */
 void contact_note_superseded(struct peers *peers, uint64_t boot)
 {
     DUN_ASSERT(boot < WIRE_BOOT_MAX);
@@ -122,7 +124,7 @@ void contact_restart_gossip(struct peers *peers, uint64_t known_boot)
     peers->effects->out.packet_count = 0;
     peers->effects->out.new_boot = peers->local->config.boot =
         shared->boots[shared->replicas.self] = boot;
-    /* This checks first whether another peer with our name lives. */
+    /* Before it joins, the new SWIM instance checks whether another live peer has our name. */
     swim_start_again(&peers->swim, boot);
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (i != shared->replicas.self) reset_link(peers, i);
@@ -163,7 +165,8 @@ static uint64_t round_trip_ms(const struct contact *p)
     return p->trip_ms > p->trip_past_ms ? p->trip_ms : p->trip_past_ms;
 }
 
-/* Returns true if @at_ms is recent enough to count on a peer whose round trip takes @trip_ms. */
+/* Returns true if @at_ms lies within the timeout for a peer whose round trip takes @trip_ms. The
+ * timeout is at least @least_ms. */
 static bool is_recent(const struct peers *peers, uint64_t trip_ms, uint64_t at_ms,
                       uint64_t least_ms)
 {
@@ -180,9 +183,9 @@ static uint64_t beyond(uint64_t ms, uint64_t usual_ms)
     return ms > usual_ms ? ms - usual_ms : 0;
 }
 
-/* Measures the round trip; call it before @p is updated from the header. The peer may have held our
- * timestamp until its next heartbeat, which does not count as delay. An outage does not count
- * either: it would slow down the next failover. */
+/* Measures the round trip to the sender of @h. Call it before @p is updated from @h. The sender may
+ * have held our timestamp until its next heartbeat, so we subtract that wait. We ignore a round
+ * trip that spans an outage, because it would slow down the next failover. */
 static void time_round_trip(const struct peers *peers, struct contact *p,
                             const struct wire_header *h)
 {
@@ -203,8 +206,9 @@ static void time_round_trip(const struct peers *peers, struct contact *p,
     if (trip_ms > p->trip_ms && trip_ms < VSR_PATIENCE_MS_MAX) p->trip_ms = trip_ms;
 }
 
-/* After packet loss, TCP retransmits at ever longer intervals, even when the network has long
- * recovered. So a replica that sends to us, but echoes nothing, gets a new connection. */
+/* Closes our connection to each replica that sends us packets but echoes none of ours, so that the
+ * next packet reconnects. After packet loss, TCP retransmits at ever longer intervals, even when
+ * the network has long recovered. */
 void contact_redial(struct peers *peers)
 {
     uint64_t now_ms = peers->shared->now_ms;
@@ -222,7 +226,8 @@ void contact_redial(struct peers *peers)
     }
 }
 
-/* The round trip within which the quickest majority responds; UINT64_MAX if none is in contact. */
+/* Returns the round trip within which the quickest majority of the voters responds. Returns
+ * UINT64_MAX if no majority is in contact. */
 static uint64_t majority_trip_ms(const struct peers *peers)
 {
     uint64_t trips_ms[DUN_VOTERS_MAX];
@@ -357,8 +362,8 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     }
     struct flow *flow = &shared->outbox.flows[from];
     if (h->sent_bytes > flow->received) flow->received = h->sent_bytes;
-    /* The peer has received more than we count as sent, because we once freed its slot. Continue
-     * from its count. */
+    /* The sender has received more bytes than we count as sent, because we once freed its slot.
+     * Continue from the sender's count. */
     if (h->taken_bytes > flow->sent) {
         flow->sent = h->taken_bytes;
         flow_lost(flow);

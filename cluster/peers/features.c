@@ -1,18 +1,19 @@
 /* cluster/peers/features.c: decides which formats may be written.
  * Why: during a rolling upgrade, a packet, an operation or a file in a new format would stop the
- * peers of the release before, or prevent a rollback.
- * There is one gate: the cluster id. A cluster that has none writes only what release 0.2.0 reads. */
+ * peers of the previous release, or prevent a rollback.
+ * The cluster id alone enables the new formats. A cluster without an id writes only what release
+ * 0.2.0 reads. */
 #include "cluster/peers/meta.h"
 
-/* A peer without a history claims no format. The peers around it may read less than wire version 6,
- * and release 0.2.0 would believe its claim. */
+/* Returns 0 while we have neither a cluster id nor a history, because the other peers may not even
+ * read wire version 6. We gossip the result, and a peer of release 0.2.0 would trust it. */
 uint64_t features_agreed(const struct groups *groups)
 {
     if (!dun_id_is_none(groups->shared.cluster)) return WIRE_FEATURES;
     return groups->local->state.has_history ? WIRE_FEATURES & ~(uint64_t)WIRE_CLUSTER_ID : 0;
 }
 
-/* Every peer computes the same id, so two upgrades at once need no agreement. */
+/* Every peer computes the same id, so two concurrent upgrade commands cannot conflict. */
 struct dun_id features_upgraded_id(const struct groups *groups)
 {
     uint64_t era = vsr_log_view(groups->at[0]).era;

@@ -32,7 +32,7 @@ struct dun_slice gossip_version_of(const struct peers *peers, const char *name)
 {
     struct swim_member m;
     struct meta meta;
-    /* Only for a live peer does the gossip show the version that runs now. */
+    /* The gossiped version may be out of date unless the peer is alive. */
     bool known = swim_find(peers->swim, name, &m) && m.state == SWIM_ALIVE &&
                  meta_read(m.meta, &meta) && dun_name_ok(meta.version);
     return known ? meta.version : dun_slice_str("unknown");

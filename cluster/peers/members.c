@@ -1,5 +1,6 @@
-/* cluster/peers/members.c: drives SWIM, and carries out its events.
- * SWIM knows all peers and their addresses. Only the replicas among them get a slot. */
+/* cluster/peers/members.c: drives SWIM, and handles its events.
+ * SWIM knows all peers and their addresses. Only the replicas among them get a slot in our
+ * tables. */
 #include "cluster/peers/peers.h"
 
 #include "base/assert.h"
@@ -17,8 +18,8 @@ static bool is_up(const struct swim_member *m)
     return m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT;
 }
 
-/* Returns true if the peer's file lists other voters than ours. That matters only until a cluster
- * has been founded. */
+/* Returns true if the configuration file of the peer with @meta lists other voters than our file.
+ * Returns false once a cluster has been founded, because the lists then no longer matter. */
 static bool has_other_list(const struct peers *peers, const struct meta *meta)
 {
     return meta->cluster_hash != peers->local->file_hash && meta->cluster_hash != 0 &&
@@ -71,7 +72,8 @@ static void learn_member(struct peers *peers, const struct swim_member *m)
     if (i != REPLICA_NONE && i != peers->shared->replicas.self) learn_peer(peers, i, m, &meta);
 }
 
-/* Groups, pending changes and packets add slots by name alone. This fills them in from the gossip. */
+/* Fills in the contact of each new slot from the gossip. Groups, pending changes and packets add
+ * slots with only a name. */
 static void look_up_new_slots(struct peers *peers)
 {
     struct replicas *r = &peers->shared->replicas;
@@ -132,7 +134,8 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
         if (!known) return;
         peers->contacts[i].suspect = true;
         peers->contacts[i].absence = type == SWIM_EV_DEAD ? "dead" : "left";
-        /* If we still hear its replication packets, only gossip is cut off: keep that link. */
+        /* If the member's replication packets still arrive, only its gossip is cut off. Keep the
+         * replication link in that case. */
         if (peers->contacts[i].addr[0] != '\0' && !peers->shared->fresh[i])
             effects_hang_up(peers->effects, peers->contacts[i].addr);
         if (type == SWIM_EV_LEFT) peers->contacts[i].link_lost = true;
@@ -148,7 +151,7 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
     DUN_UNREACHABLE();
 }
 
-/* One pass over the gossip's members computes all fields of the survey. */
+/* Recomputes the survey fields of struct peers from the gossip, and gives slots to new learners. */
 static void survey_members(struct peers *peers)
 {
     uint32_t same_list = 0, other_list = 0;
@@ -164,8 +167,8 @@ static void survey_members(struct peers *peers)
         other_list += has_other_list(peers, &meta);
         if (strcmp(m.name, peers->local->name) == 0) continue;
         peers->shared->beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
-        /* A learner counts as an edge: it may become one at any moment, and then needs our recent
-         * messages. */
+        /* A learner counts as an edge, because it may become an edge at any moment. It would then
+         * need our recent messages. */
         bool learner = meta.state.has_history && peers->local->state.has_history &&
                        !roster_has(&peers->groups->voters, m.name);
         peers->sees_edges |= meta.state.edge || learner;
@@ -236,7 +239,8 @@ void members_announce(struct peers *peers)
 void members_rejoin(struct peers *peers)
 {
     contact_restart_gossip(peers, peers->local->config.boot);
-    /* In the new cluster, a peer with a known name may have a lower boot. */
+    /* Forget the other peers' boot ids. In the new cluster, a peer of the same name may have a
+     * lower boot id. */
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
         if (i != peers->shared->replicas.self) contact_clear(peers, i);
     peers->sees_history = false;

@@ -1,6 +1,6 @@
 /* cluster/peers/meta.c: encodes and decodes a peer's SWIM metadata.
- * Why: peers learn each other's addresses from the gossip. They also notice there if their voters or
- * their versions differ, before any of them replicates. */
+ * Why: peers learn each other's addresses from the gossip. The metadata also shows whether their
+ * voter lists or versions differ, before they start to replicate. */
 #include "cluster/peers/meta.h"
 
 #include "base/assert.h"

@@ -8,19 +8,22 @@
 struct meta {
     struct dun_slice replication, client; /* the peer's addresses */
     struct dun_slice version, zone;
-    struct dun_slice voters; /* the list in the peer's file, for people to read; it may be cut */
-    uint64_t cluster_hash;   /* a hash of that list; 0 if it is empty */
+    /* The voters in the peer's configuration file, as text for people; may be truncated. */
+    struct dun_slice voters;
+    /* A hash of the full list and the number of groups; 0 if the list is empty. */
+    uint64_t cluster_hash;
     uint64_t cluster_name_hash;
     struct peer_state state;
 };
 
-void meta_write(const struct groups *groups, struct dun_buf *out); /* that of this peer */
-/* Returns false if @bytes have another format. */
+void meta_write(const struct groups *groups, struct dun_buf *out); /* encodes our own metadata */
+/* Decodes @bytes into @m. Returns false if they are malformed or have an unknown format. */
 bool meta_read(struct dun_slice bytes, struct meta *m);
 
-/* The formats (enum wire_feature) that every peer of the cluster reads, and that may be written. */
+/* Returns the formats (enum wire_feature) that we may write, because every peer reads them. */
 uint64_t features_agreed(const struct groups *groups);
-/* The id that a cluster of release 0.2.0 gets at its upgrade. It needs the state of group 0. */
+/* Returns the id that a cluster of release 0.2.0 gets at its upgrade. Call it only when this peer
+ * has the state of group 0. */
 struct dun_id features_upgraded_id(const struct groups *groups);
 
 #endif

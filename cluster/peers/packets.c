@@ -1,4 +1,5 @@
-/* cluster/peers/packets.c: turns the groups' frames into packets, and checks the headers of those that arrive. */
+/* cluster/peers/packets.c: turns the groups' frames into packets, and checks the headers of
+ * incoming packets. */
 #include "cluster/peers/peers.h"
 
 #include "base/assert.h"
@@ -53,8 +54,8 @@ static void write_header(struct peers *peers, struct dun_buf *b, uint32_t to)
     wire_write_header(b, &h);
 }
 
-/* Peers whose files list different voters must not found a cluster together. Once there is one, no
- * list counts. */
+/* Returns true if the configuration file of @p lists other voters than ours, so that we must not
+ * found a cluster together. Returns false once a cluster exists. */
 static bool lists_differ(const struct peers *peers, const struct contact *p)
 {
     return p->cluster_hash != peers->local->file_hash && p->cluster_hash != 0 &&
@@ -108,7 +109,7 @@ bool packets_want_us(struct dun_slice packet)
     return wire_read_header(&r, &h) == DUN_OK && (h.flags & WIRE_WANTED) != 0;
 }
 
-/* Notes the sender's boot and id. An error means that the packet does not count. */
+/* Records the sender's boot and id. On an error, the caller must drop the packet. */
 static dun_err check_sender(struct peers *peers, uint32_t from, uint64_t from_boot,
                             const struct wire_header *h)
 {
@@ -130,7 +131,8 @@ static dun_err check_sender(struct peers *peers, uint32_t from, uint64_t from_bo
         return DUN_E_STALE;
     if ((h->flags & WIRE_UPGRADED) != 0) contact_set_unupgraded(peers, from, false);
     if (contact_is_shunned(peers, from)) return DUN_E_STALE;
-    /* Release 0.2.0 may send an odd number to a voter that it was told to forget. */
+    /* Valid boot ids are even. A peer of release 0.2.0 may send an odd to_boot to a voter that the
+     * operator has declared lost. */
     if (h->to_boot % 2 == 0) contact_set_boot(peers, shared->replicas.self, h->to_boot);
     if ((h->flags & WIRE_WANTED) != 0) peers->wanted_ms = groups_stamp(peers->groups);
     return DUN_OK;
@@ -146,7 +148,8 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
     if (e == DUN_E_VERSION) contact_note_other_version(peers, replicas->names[from]);
     if (e == DUN_E_STALE) {
         contact_set_boot(peers, from, from_boot);
-        /* Our header makes the peer give up wire version 5. */
+        /* The sender uses wire version 5. The WIRE_UPGRADED flag in our HELLO packet makes it
+         * switch to version 6. */
         peers->contacts[from].hello_due = true;
     }
     if (e == DUN_OK) e = check_sender(peers, from, from_boot, h);
@@ -154,6 +157,6 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
     if (h->to_boot == peers->shared->boots[replicas->self])
         contact_note_header(peers, from, h);
     else
-        peers->contacts[from].hello_due = true; /* so that it learns our boot */
+        peers->contacts[from].hello_due = true; /* so that the sender learns our boot id */
     return DUN_OK;
 }

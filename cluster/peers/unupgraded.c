@@ -1,9 +1,12 @@
-/* cluster/peers/unupgraded.c: recognises a cluster that still runs on wire version 5, and stays out.
+/* cluster/peers/unupgraded.c: recognises a cluster that still runs on wire version 5, and keeps
+ * this peer out of it.
  * Why: this release cannot read that cluster's history, and must not replace it with an empty one.
- * (1) While such a cluster is the only one in sight, we found none, and report what to do.
- * (2) We exchange no replication packets with its peers of release 0.2.0. They would count us as a
- *     voter that is about to recover, and an upgrade that has begun would wait for us.
- * (3) Once we have all groups, such a peer has only missed the upgrade, and may copy them from us. */
+ * (1) While the gossip shows only such a cluster, we do not found a new cluster. We tell the
+ *     operator how to upgrade.
+ * (2) We exchange no replication packets with that cluster's peers of release 0.2.0. They would
+ *     count us as a voter that is about to recover, and an upgrade in progress would wait for us.
+ * (3) Rule (2) ends once we hold all groups. A peer on version 5 has then only missed the upgrade,
+ *     and may copy the groups from us. */
 #include "cluster/peers/peers.h"
 
 #include <stdio.h>
@@ -21,8 +24,9 @@ bool unupgraded_by_meta(const struct meta *meta)
            ((s->features & WIRE_VERSION_6) == 0 || serves_without_history);
 }
 
-/* While such a peer is not ready, its gossip looks like that of a new peer. Its views show the
- * difference. */
+/* Returns true if the sender of @f is in a cluster that is not upgraded: its view has an era but no
+ * configuration. The gossip is not enough, because such a peer looks like a new peer while it is
+ * not ready. */
 bool unupgraded_by_frame(const struct wire_frame *f)
 {
     return f->view.era != 0 && vsr_view_config(f->view) == 0;

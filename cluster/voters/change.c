@@ -1,7 +1,9 @@
-/* cluster/voters/change.c: the operator's commands: other voters, or giving one up.
- * The peer that is asked checks the change, and repeats it to all others with each heartbeat until it
- * is done. They keep it for a short lease, so it ends with that peer. The primaries carry it out
- * (reconfigure.c), or a new era does. */
+/* cluster/voters/change.c: the operator's commands that change the voters, or declare a voter's
+ * state lost ("give it up", or "forget" it).
+ * The peer that gets the command checks the change. It then repeats the change to the other
+ * replicas with each heartbeat, until the change is done. They keep the change only for LEASE_MS,
+ * so it expires if that peer stops. The primaries carry the change out (reconfigure.c). Without a
+ * majority, it takes effect through a new era. */
 #include "cluster/voters/voters.h"
 
 #include "base/assert.h"
@@ -29,7 +31,9 @@ static bool refuse(struct change_verdict *out, const char *code, const char *fmt
     return false;
 }
 
-/* Contact alone is no majority: a voter may have restarted without the state that made it a member. */
+/* Returns true if a majority of the voters is in contact, and no group has lost its quorum or waits
+ * for a missing peer. Contact alone is not enough: a voter may have restarted without the state
+ * that made it a member. */
 static bool has_majority(const struct voters *voters)
 {
     for (uint32_t g = 0; g < voters->groups->count; g++)
@@ -74,7 +78,8 @@ static bool all_can_vote(const struct voters *voters, const struct roster *names
     return true;
 }
 
-/* A voter that only we cannot reach must not be given up: it would go on as a second cluster. */
+/* Returns false, with the refusal in @out, if a voter that is not in @names still runs but does not
+ * replicate with us. If we gave that voter up, it would go on as a second cluster. */
 static bool others_are_gone(const struct voters *voters, const struct roster *names,
                             struct change_verdict *out)
 {
@@ -148,8 +153,9 @@ void change_begin(struct voters *voters, enum wire_wish type, const struct roste
     schedule_heartbeat_now(voters->schedule, voters->shared->now_ms);
 }
 
-/* A change is done only when all reachable peers know it. An old voter that had missed it could
- * later begin an era without the new ones. */
+/* Returns true if all reachable peers know the present configuration of every group. Only then is a
+ * change done: an old voter that had missed the change could later begin an era without the new
+ * voters. */
 static bool known_to_all(const struct voters *voters)
 {
     for (uint32_t g = 0; g < voters->groups->count; g++)
@@ -207,7 +213,8 @@ dun_err change_forget(struct voters *voters, const char *name)
     return DUN_OK;
 }
 
-/* After loss_timeout, a missing voter is forgotten as if the operator had said so. */
+/* Declares a voter's state lost, as the operator could, once a group has waited for that voter for
+ * loss_timeout. */
 static void forget_missing(struct voters *voters)
 {
     const struct vsr_shared *shared = voters->shared;

@@ -1,19 +1,20 @@
 /* cluster/voters/founding.c: decides when this peer may found a cluster.
- * (1) A cluster is founded by one vote, in group 0 (vsr_era.c). Each founder that learns of it begins
- *     all groups by itself, so a quorum of them is enough from then on.
- * (2) Groups are founded one by one only beside release 0.2.0, or if some others have survived. That
- *     gives no cluster id. */
+ * (1) A cluster is founded by one vote, in group 0 (vsr_era.c). Each founder that learns the result
+ *     starts all groups by itself, so a quorum of the founders is enough from then on.
+ * (2) Each group holds its own vote instead if a peer of release 0.2.0 is present, or if the state
+ *     of some other groups has survived. Such votes create no cluster id. */
 #include "cluster/voters/voters.h"
 
 #include "base/addr.h"
 #include "base/assert.h"
 #include "cluster/rules.h"
 
-enum { ALONE_MS = 1500 }; /* a peer listens so long for a cluster that it does not know of */
+/* How long a starting peer waits for packets from a cluster that it does not know of. */
+enum { ALONE_MS = 1500 };
 
-/* Returns true once an existing cluster would have reached us. A single voter waits ALONE_MS for
- * the greetings of peers that may have joined it since its file was written. On loopback it starts
- * at once, as a developer expects. */
+/* Returns true once we have waited long enough for an existing cluster to reach us. A sole voter
+ * waits ALONE_MS, because other peers may have joined its cluster since its configuration file was
+ * written. On a loopback address it starts at once, as a developer expects. */
 static bool has_listened(const struct voters *voters)
 {
     struct dun_addr addr;

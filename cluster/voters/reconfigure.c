@@ -3,9 +3,9 @@
 
 #include "base/assert.h"
 
-/* Sets @to to @names, each with the id that is to vote under it. Returns false if we must wait for
- * a newcomer: one that we hear but that lags, or one that a pending change names and that has no id
- * yet. */
+/* Copies @names to @to, and gives each name the id that is to vote under it. Returns false if we
+ * must wait for a new member to catch up. We wait for a new member whose packets arrive, and for
+ * any new member that a pending change names. */
 static bool choose_ids(const struct voters *voters, const struct vsr *v, const struct roster *names,
                        struct roster *to)
 {
@@ -48,15 +48,15 @@ static bool may_change_names(const struct voters *voters)
         uint32_t slot = replicas_find(&voters->shared->replicas, w->names.names[k]);
         uint32_t seat = roster_find(now, w->names.names[k]);
         if (seat == now->count && !holds_all_groups(voters, slot)) return false;
-        /* Every voter that stays must keep up, except in an automatic change. That swaps only one
-         * name, so the old and the new quorums overlap. */
+        /* Every voter that stays must keep up with the log, except in an automatic change. An
+         * automatic change swaps only one name, so the old and the new quorums overlap. */
         bool excused = seat == now->count || dun_id_is_none(now->ids[seat]) || w->automatic;
         if (!excused && !vsr_peer_keeps_up(voters->groups->at[0], slot)) return false;
     }
     return true;
 }
 
-/* The names that @group should have, or NULL if it is to keep its own. */
+/* Returns the names that the members of @group should have, or NULL if they are not to change. */
 static const struct roster *next_names(const struct voters *voters, uint32_t group)
 {
     const struct vsr *first = voters->groups->at[0];

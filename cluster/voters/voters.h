@@ -1,9 +1,11 @@
-/* cluster/voters/voters.h: who votes: founding a cluster, and changing its voters.
- * The names in group 0 are the voters. Each primary reconfigures its group towards these names, and
- * towards the ids that the peers of these names have now.
- * (1) A peer becomes a member only when it lags by less than one pipeline.
- * (2) Group 0 takes other names only when all groups have the present ones, every newcomer holds all
- *     groups, and every voter that stays is in contact. */
+/* cluster/voters/voters.h: decides who votes: founds a cluster, and changes its voters.
+ * The voters are the names of the members of group 0. A member is a name and an id, and a peer that
+ * has lost its state has a new id. Each primary reconfigures its group until the members have the
+ * voters' names and present ids.
+ * (1) A peer becomes a member only when it lags by fewer than max_inflight operations.
+ * (2) Group 0 changes its names only when all groups have the present names, every new voter holds
+ *     all groups, and every voter that stays is in contact. An automatic replacement skips the last
+ *     condition. */
 #ifndef DUN_CLUSTER_VOTERS_VOTERS_H
 #define DUN_CLUSTER_VOTERS_VOTERS_H
 
@@ -13,23 +15,23 @@
 struct pending_change {
     enum wire_wish type;
     struct roster names; /* the new voters, without ids */
-    uint64_t from;       /* a hash of the names that they replace */
-    uint64_t until_ms;   /* when the change is given up */
+    uint64_t from;       /* a hash of the voters' names before the change */
+    uint64_t until_ms;   /* when the change expires */
     bool ours;           /* the change was started at this peer */
     bool automatic;      /* the change replaces a dead voter, without an operator */
     uint32_t peer;       /* the slot of the peer that started the change, unless it is ours */
 };
 
-/* The choice of voters among candidates; see bootstrap.c. */
+/* The choice of voters among candidates, the peers that offer to vote; see bootstrap.c. */
 struct bootstrap {
-    uint32_t seen;        /* the number of candidates in sight */
+    uint32_t seen;        /* the number of live candidates in the gossip */
     struct roster choice; /* the founders that this peer would choose */
     uint64_t choice_ms;   /* when `choice` last changed */
     bool agreed;          /* bootstrap_expect candidates have made the same choice */
     uint64_t agreed_ms;   /* when enough candidates last shared our choice */
     uint64_t history_ms;  /* when we first saw a cluster; 0 if we know of none */
     uint64_t sighted_ms;  /* when we last saw that cluster */
-    uint64_t spare_boot;  /* the boot of the candidate that would replace a dead voter */
+    uint64_t spare_boot;  /* the boot id of the candidate that would replace a dead voter */
     uint64_t spare_ms;    /* since when that candidate has been the best */
 };
 
@@ -55,19 +57,20 @@ void voters_check(const struct voters *voters);
 /* ---- change.c: the operator's commands ---- */
 
 void change_ask(struct voters *voters, const struct change *c, struct change_verdict *out);
-/* Declares the state of the member @name lost for good. Errors: DUN_E_DENIED it is this peer, or no
- * member; DUN_E_CONFLICT it may still be running. */
+/* Declares the state of the member @name lost for good.
+ * Errors: DUN_E_DENIED if @name is this peer or is not a member; DUN_E_CONFLICT if the member may
+ * still be running. */
 dun_err change_forget(struct voters *voters, const char *name) DUN_MUST_USE;
 void change_begin(struct voters *voters, enum wire_wish type, const struct roster *names,
                   bool automatic);
-/* @f is a WISH frame. */
+/* Handles the WISH frame @f, in which the peer in slot @from repeats a pending change. */
 void change_receive(struct voters *voters, uint32_t from, const struct wire_frame *f);
 void change_tick(struct voters *voters, bool heartbeat);
 
 /* ---- reconfigure.c ---- */
 
-/* Proposes the next members of @group, if this peer leads it and they should differ. Returns true if
- * it has; the caller then drains the group. */
+/* Proposes new members for @group, if this peer is its primary and the members should change.
+ * Returns true if it made a proposal; the caller must then call node_drain(). */
 bool reconfigure_group(struct voters *voters, uint32_t group);
 
 /* ---- bootstrap.c ---- */
@@ -77,9 +80,10 @@ void bootstrap_tick(struct voters *voters);
 /* ---- founding.c ---- */
 
 void founding_tick(struct voters *voters);
-void founding_draw_id(struct voters *voters, uint64_t era); /* we have founded a cluster in @era */
-/* Returns true while a peer that has just started should wait before it serves. Its files may be of
- * a history that the others have left. */
+/* Draws a random id for the cluster that we have just founded in @era. */
+void founding_draw_id(struct voters *voters, uint64_t era);
+/* Returns true while this peer, which has just started, should wait for packets from the others
+ * before it serves clients. Our files may hold a history that the other peers have abandoned. */
 bool founding_must_listen(const struct voters *voters);
 
 #endif
