@@ -1,11 +1,13 @@
 /* store/source.h: the one interface through which a channel is read.
  * Why: a channel's log may be replicated, read from a feed such as Kafka, or cached at an edge
- * (transport/source/). A reader does not ask which. It calls locate(), and acts on the verdict.
- * The upstream of a source is where it gets messages that are not in memory: Kafka, or an edge's voter.
+ * (transport/source/). A reader need not know which. It calls locate(), and acts on the verdict.
+ * The upstream of a source is where it gets messages that are not in memory: Kafka, or an edge's
+ * voter. A fetch asks the upstream for a page of messages. A sync waits until the local log is
+ * current.
  * (1) After LOG_HELD, read() returns the messages that follow span.next, without a gap.
- * (2) A source reports a gap only when its upstream cannot have the messages either, and another
- *     epoch only when its log is known to be current.
- * (3) Every sync() and fetch() that returns DUN_OK is completed at most once. */
+ * (2) A source reports a gap only when its upstream cannot have the messages either. It reports a
+ *     change of epoch only when its log is known to be current.
+ * (3) Every sync(), and every fetch() that returns DUN_OK, is completed at most once. */
 #ifndef DUN_STORE_SOURCE_H
 #define DUN_STORE_SOURCE_H
 
@@ -19,24 +21,29 @@ struct log_range {
     uint64_t epoch;       /* 0 for any; if the log has another epoch, no message is returned */
     uint64_t after, last; /* last is UINT64_MAX for the end of the log */
     uint32_t count_max;   /* 0 asks only for the position */
-    uint32_t bytes_max;   /* the message that exceeds this is the last one; read() ignores it */
-    bool newest;          /* if not all fit, return the newest instead of the oldest */
-    bool current;         /* the log must hold all that was committed before this request */
-    /* Ask the feed itself for what the log has dropped. The page is then complete up to its position,
-     * which may be short of `last`; epoch 0 means "ask again". It excludes `newest`. */
+    /* A page ends with the message that takes it over this size. read() ignores the limit. */
+    uint32_t bytes_max;
+    bool newest;  /* if not all fit, return the newest instead of the oldest */
+    bool current; /* the log must hold all that was committed before this request */
+    /* Read from the feed itself the messages that the log in memory has dropped. The page then has
+     * all messages up to its position.seq, which may be below `last`. A page with epoch 0 means
+     * "ask again". Do not combine this with `newest`. */
     bool from_source;
 };
 
 /* The response to a fetch, or to an open. */
 struct log_page {
-    uint64_t cookie;                /* the id of the request */
-    dun_err err;                    /* any error means that the upstream has not responded */
-    struct store_position position; /* where the upstream's log is; all below first_seq is gone */
-    struct store_msg **msgs;        /* ascending, without a gap; borrowed */
+    uint64_t cookie; /* the id of the request */
+    dun_err err;     /* any error means that the upstream has not responded */
+    /* The state of the upstream's log; messages below its first_seq are gone. */
+    struct store_position position;
+    struct store_msg **msgs; /* ascending, without a gap; borrowed */
     uint32_t count;
 };
 
-/* A feed's response: all messages up to @reached, or with DUN_E_GONE that it has deleted them. */
+/* Builds the page for a feed's response. With @e DUN_OK, @msgs are all messages up to @reached.
+ * With DUN_E_GONE, the feed has deleted the messages up to @reached. Any other @e fails the
+ * page. */
 static inline struct log_page log_page_of_feed(uint64_t cookie, uint64_t epoch, dun_err e,
                                                uint64_t reached, struct store_msg **msgs,
                                                uint32_t count)
@@ -47,49 +54,60 @@ static inline struct log_page log_page_of_feed(uint64_t cookie, uint64_t epoch, 
     return (struct log_page){cookie, DUN_OK, pos, msgs, e == DUN_OK ? count : 0};
 }
 
-/* How far this peer has read the part of a feed that has one channel. */
+/* How far this peer has read the log of a feed (a Kafka partition) that holds a given channel. */
 struct feed_state {
     uint64_t epoch;          /* 0 if it is not known yet; then nobody can subscribe */
     uint64_t past_epoch;     /* the epoch before, if this peer knew it; otherwise 0 */
     uint64_t from, position; /* this peer has read every message with from < seq <= position */
-    uint64_t end;            /* messages up to this seq are not new, though they may be unread */
-    uint64_t confirmed;      /* the last hub_feeds.confirm() after which the feed had this epoch */
-    bool unsure;    /* unread history may put the channel into another log; a resync ends this */
-    bool positions; /* clients may resume; false if several logs mix in the channel */
+    uint64_t end;            /* messages up to this seq count as history, even if not yet read */
+    /* The number of the last hub_feeds.confirm() call that verified `epoch`. */
+    uint64_t confirmed;
+    /* History that is not yet read may show that the channel is in another log. Readers retry while
+     * this is set. */
+    bool unsure;
+    bool positions; /* clients can resume; false if the channel mixes several of the feed's logs */
 };
 
+/* What is known about a reader's position. It decides whether an unknown position needs a sync. */
 enum log_trust {
     LOG_UNSYNCED, /* the position may come from a peer that is ahead of this one */
     LOG_SYNCED,   /* a sync() has succeeded since the reader came with its position */
     LOG_PLACED    /* the position is that of a cursor in this log */
 };
 
+/* What a reader asks of locate(). */
 struct log_query {
     struct dun_slice channel;
-    uint32_t group;      /* what group_of() returns for the channel */
-    bool has_position;   /* if false, the reader only asks where the log is */
+    uint32_t group; /* what group_of() returns for the channel */
+    /* `epoch` and `seq` are set. If false, the reader only wants the log's position. */
+    bool has_position;
     uint64_t epoch, seq; /* the last message that the reader has; epoch 0 matches any */
     enum log_trust trust;
     bool needs_current; /* the reader must see every publish that any peer has acknowledged */
-    bool newest_only;   /* the newest message makes up for all that the reader has missed */
+    bool newest_only;   /* the reader needs only the newest message, whatever it has missed */
     bool unopened;      /* the reader has not opened the channel, or the open is under way */
-    /* For a read of the history, the whole range that it wants; otherwise NULL. */
+    /* The whole range that a history request wants; NULL for other readers. */
     const struct log_range *range;
     const struct log_page *page; /* the page that was fetched for this query, or NULL */
 };
 
 enum log_verdict {
-    LOG_HELD,       /* read from memory, after span.next */
+    LOG_HELD,       /* the messages after span.next are in memory; call read() */
     LOG_GAP,        /* span.loss says why the messages after span.next are lost */
     LOG_MOVED,      /* nothing is lost; continue after span.next in the span's epoch */
-    LOG_SYNC_FIRST, /* this copy may lag */
-    LOG_FETCH_FIRST, /* only the upstream knows; span.loss says what is lost without it, if anything */
-    LOG_RETRY        /* the source does not know the channel's log yet */
+    LOG_SYNC_FIRST, /* the local log may lag; call sync(), then locate() again */
+    /* Only the upstream knows; call fetch(). span.loss says what is lost, if anything, should the
+     * reader do without the fetch. */
+    LOG_FETCH_FIRST,
+    LOG_RETRY /* the source does not know the channel's log yet */
 };
 
+/* What locate() reports beside its verdict. */
 struct log_span {
     struct store_position pos;
-    uint64_t next; /* the reader's seq, or a later one if it needs nothing in between */
+    /* The reader continues after this seq. It is the query's seq, unless the reader can skip ahead
+     * or its channel has moved. */
+    uint64_t next;
     /* In a feed, the seq after which this peer has begun to read; otherwise 0. */
     uint64_t read_from;
     enum log_loss { LOG_NO_LOSS, LOG_TRIMMED, LOG_OTHER_EPOCH, LOG_UNKNOWN_POSITION } loss;
@@ -100,8 +118,11 @@ struct log_waiter {
     struct dun_list_node node;
     const struct log_query *query; /* the reader sets it, and keeps it valid while it waits */
     bool unlimited;                /* the reader is the server API, so no rate limit applies */
-    /* The source sets the rest, and finally moves the waiter to a list of its host. */
+    /* The source sets the fields below. When the sync ends, it moves the waiter to log_host.synced
+     * or log_host.unsynced. */
     bool synced;
+    /* For feeds only: when the wait began, and the result of hub_feeds.confirm() (0 if not
+     * called). */
     uint64_t since_ms, ticket;
 };
 
@@ -124,39 +145,41 @@ struct log_host {
 struct log_source {
     const struct log_source_ops *ops;
     struct log_host *host;
-    bool sparse;       /* a feed numbers the messages, so seqs may skip, and some have no data */
-    bool standalone;   /* this peer reads the feed itself, and needs no majority for it */
+    bool sparse;       /* the seqs come from a feed: they may skip, and messages may be holes */
+    bool standalone;   /* this peer reads the feed itself, so reading needs no majority */
     uint32_t sync_ms;  /* how long a sync() may take */
     uint32_t fetch_ms; /* how long a fetch() may take; 0 if a response is certain */
 };
 
-/* The caller holds the group's lock for locate() and read(), and for no other function. */
+/* The caller must hold the group's lock for locate() and read(), and must not for the others. */
 struct log_source_ops {
     uint32_t (*group_of)(const struct log_source *s, struct dun_slice channel);
-    /* Returns false if there is no such channel. *@positions: clients can resume in it. */
+    /* Returns false if there is no such channel. Sets *@positions to whether clients can resume in
+     * it. */
     bool (*exists)(const struct log_source *s, struct dun_slice channel, bool *positions);
     enum log_verdict (*locate)(const struct log_source *s, const struct log_query *q,
                                struct log_span *out);
-    /* Fills @out with messages in ascending order, each with a reference, and returns their number. */
+    /* Fills @out with messages in ascending order, each with a reference. Returns the count. */
     uint32_t (*read)(const struct log_source *s, const struct log_query *q,
                      const struct log_range *range, struct store_msg **out);
-    /* Makes sure that the log holds all that was committed before this call. */
+    /* Makes @w wait until the log holds all that was committed before this call. */
     void (*sync)(struct log_source *s, struct log_waiter *w, uint64_t now_us);
     /* Asks the upstream for a page with the cookie @id. Any error means "not now". */
     dun_err (*fetch)(struct log_source *s, struct dun_slice channel, const struct log_range *range,
                      uint64_t id);
-    /* The rest may be NULL. */
-    /* Nobody waits for the page any more, though it may still come. */
+    /* The functions below may be NULL. */
+    /* Reports that nobody waits for the page with the cookie @id any more. It may still come. */
     void (*cancel)(struct log_source *s, uint64_t id);
-    /* Makes the channel's messages come to this peer. Returns true if the reader must first wait for a
-     * page with the cookie @id, whose position is where they begin. */
+    /* Makes the upstream send the channel's new messages to this peer. Returns true if the reader
+     * must first wait for a page with the cookie @id. The new messages follow that page's
+     * position. */
     bool (*open)(struct log_source *s, struct dun_slice channel, uint64_t id);
     void (*close)(struct log_source *s, struct dun_slice channel, uint64_t id);
 };
 
 /* ---- for readers ---- */
 
-/* Where a reader without a position begins. */
+/* Returns the seq after which a reader without a position begins. */
 static inline uint64_t log_end(const struct store_position *pos)
 {
     return pos->end_seq > pos->seq && !DUN_MUTATE(MUTATION_HISTORY_IS_LIVE) ? pos->end_seq
@@ -169,13 +192,13 @@ static inline bool log_is_unloaded(const struct store_position *pos)
     return pos->cached && pos->epoch == 0;
 }
 
-/* A hole is a message that a feed has, but that cannot be delivered. */
+/* Returns true if @m is a hole: a placeholder for a feed's message that cannot be delivered. */
 static inline bool log_is_hole(const struct store_msg *m)
 {
     return m->data.len == 0;
 }
 
-/* The number of @msgs, from the first on, for which log_is_hole() equals @holes. */
+/* Returns the length of the initial run of @msgs for which log_is_hole() equals @holes. */
 static inline uint32_t log_count_while(struct store_msg *const *msgs, uint32_t count, bool holes)
 {
     uint32_t i = 0;
@@ -186,10 +209,12 @@ static inline uint32_t log_count_while(struct store_msg *const *msgs, uint32_t c
 
 /* ---- for sources ---- */
 
-/* Returns true if @q is in the log where a feed's channel was expected before its first message, and
- * that message has come in another log. */
+/* Until a feed's channel has a message, a peer can only guess which log (Kafka partition) will hold
+ * it. Returns true if @q's position is in the guessed log, but the first message came in another
+ * log. */
 bool log_guessed_wrong(const struct log_query *q, const struct store_position *pos);
-/* The verdict that follows from out->pos alone. Sets the other fields of @out, except read_from. */
+/* Compares @q with out->pos, which the caller has set, and returns the verdict. Sets out->next and
+ * out->loss. */
 enum log_verdict log_compare(const struct log_query *q, struct log_span *out);
 /* Implements read() for a log in @store. */
 uint32_t log_read(const struct log_source *s, const struct store *store, const struct log_query *q,

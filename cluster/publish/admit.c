@@ -6,8 +6,10 @@
 #include "cluster/rules.h"
 
 enum {
-    ORIGIN_KEEP_MS = 60000, /* an idle origin is remembered far longer than it waits for a result */
-    BACKLOG_MS = 200, /* admit_backlog_ms() on a fast link; slow links get up to the maximum */
+    /* How long an idle origin is remembered; far longer than any origin waits for a result. */
+    ORIGIN_KEEP_MS = 60000,
+    /* The bounds of admit_backlog_ms(), which grows with the round-trip time. */
+    BACKLOG_MS = 200,
     BACKLOG_MS_MAX = 1000
 };
 
@@ -48,7 +50,8 @@ void admit_forget(struct admit *admit, uint32_t group, bool all)
     if (map->count == 0) dun_map_deinit(map);
 }
 
-/* The highest request of that origin in our log, applied or not. */
+/* Returns a pointer to the highest request number of @r's origin in our log, applied or not.
+ * Creates the origin's record if there is none. */
 static uint64_t *highest_request(struct admit *admit, uint32_t group, const struct request_id *r)
 {
     DUN_ASSERT(vsr_is_primary(admit->groups->at[group]));
@@ -70,8 +73,9 @@ static uint64_t *highest_request(struct admit *admit, uint32_t group, const stru
     return &t->request;
 }
 
-/* The origin may have received that part of the log as a snapshot, which has no results. So we
- * append the request again, without its payload. The store reports the first result for it. */
+/* Makes the group report again the result of @r, which has already been applied. The origin may
+ * have received that part of the log as a snapshot, which has no results. So we append the request
+ * again with a dummy payload, and the store reports the original result. */
 static dun_err repeat_result(struct admit *admit, uint32_t group, const struct request_id *r)
 {
     struct store_op op = {.type = STORE_OP_PUBLISH,
@@ -108,7 +112,7 @@ dun_err admit_request(struct admit *admit, uint32_t group, const struct request_
         if (store_has_request(admit->shared->store, group, STORE_ORIGIN_BY_ID, r->origin_id,
                               r->number))
             return repeat_result(admit, group, r);
-        /* The request is in the log already, or its origin has given it up. */
+        /* Either the request is in the log already, or its origin no longer waits for it. */
         if (in_order || vsr_last_request(v, r->origin_id, r->number) == r->number) return DUN_OK;
     }
     if (vsr_backlog_ms(v) > admit_backlog_ms(admit->groups)) return DUN_E_OVERLOADED;
@@ -118,7 +122,7 @@ dun_err admit_request(struct admit *admit, uint32_t group, const struct request_
     return e;
 }
 
-/* Admits a request of another origin. Errors: those of a REFUSE. */
+/* Admits a request that another peer has sent us. An error is the one to send in a REFUSE frame. */
 static dun_err admit_copy(struct admit *admit, uint32_t group, const struct request_id *r,
                           struct dun_slice op)
 {
@@ -126,7 +130,7 @@ static dun_err admit_copy(struct admit *admit, uint32_t group, const struct requ
     dun_err e = admit_request(admit, group, r, blob);
     dun_blob_unref(blob);
     if (e == DUN_OK) return e;
-    /* If we have admitted an earlier copy, it may yet commit. Then this one must not be refused. */
+    /* An earlier copy that we have admitted may still commit, so we must not refuse the request. */
     const struct origin *t = find_origin(admit, group, r);
     if (t != NULL && r->number <= t->request) return DUN_OK;
     return e == DUN_E_OVERLOADED ? DUN_E_FULL : e;
@@ -168,7 +172,7 @@ void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame
     if (store_op_decode(f->bytes, &op) != DUN_OK || op.type != STORE_OP_PUBLISH ||
         op.origin != STORE_ORIGIN_BY_ID ||
         store_group_of(op.publish.channel, admit->groups->count) != f->group)
-        return; /* only a broken peer sends this; its client gets a timeout */
+        return; /* only a broken peer sends such a frame; its client gets a timeout */
     struct request_id r = {op.origin_boot, op.request, op.unanswered, op.born_ms, f->request};
     dun_err e = admit_copy(admit, f->group, &r, f->bytes);
     if (e == DUN_OK) return;

@@ -1,19 +1,22 @@
-/* cluster/publish/admit.h: which publishes a primary admits to its log, and how they get to it.
- * Why: an origin sends a request again after a loss, a refusal or a view change. The store applies it
- * once, but in the order of the log. So the order of publishes is decided here.
- * (1) A request is appended only if the log has no later one of its origin. Every primary looks at
- *     the log that it leads, so this holds across view changes.
- * (2) A request is not appended before one that its origin still waits for. By (1), that one could
- *     never follow.
+/* cluster/publish/admit.h: which publishes a primary appends to its log, and how other peers
+ * forward publishes to the primary.
+ * A request is one publish. Its origin is the peer that accepted it from a client.
+ * Why: an origin sends a request again after a loss, a refusal or a view change. The store applies
+ * a request only once, but in the order of the log. So the order of publishes is decided here.
+ * (1) A request is appended only if the log has no later request of the same origin. Every primary
+ *     checks the log that it leads, so this holds across view changes.
+ * (2) A request is not appended before an earlier request that its origin still waits for. By (1),
+ *     the earlier request could never follow.
  * (3) The payload of a request that has been applied is not replicated again.
- * (4) While the group's oldest uncommitted operation is old, new requests wait at their origins. */
+ * (4) While the group has a backlog, new requests wait at their origins. A backlog means that the
+ *     oldest uncommitted operation is older than admit_backlog_ms(). */
 #ifndef DUN_CLUSTER_PUBLISH_ADMIT_H
 #define DUN_CLUSTER_PUBLISH_ADMIT_H
 
 #include "base/map.h"
 #include "cluster/identity/identity.h"
 
-/* Names one publish, and its place among those of its origin. */
+/* Identifies one publish, and its order among the publishes of the same origin. */
 struct request_id {
     uint64_t origin_id;
     uint64_t number;     /* counts from 1, for each origin and group */
@@ -31,23 +34,25 @@ struct admit {
     struct dun_map origins[DUN_GROUPS_MAX]; /* the highest admitted request of each origin */
 };
 
-/* DUN_OK: the request is in the log now, or needs no further copy there.
- * Errors, without effect: DUN_E_NOTPRIMARY; DUN_E_OVERLOADED; DUN_E_MORE an earlier one is missing. */
+/* Appends the request @r, encoded in @op, to the log of @group. Returns DUN_OK if the request is in
+ * the log now, or needs no further copy there. After an error the log is unchanged.
+ * Errors: DUN_E_NOTPRIMARY; DUN_E_OVERLOADED; DUN_E_MORE an earlier request is missing. */
 dun_err admit_request(struct admit *admit, uint32_t group, const struct request_id *r,
                       struct dun_blob *op) DUN_MUST_USE;
-/* Sends @op to the primary of @group. *@written is the link's byte count after it.
- * Errors: DUN_E_NOTPRIMARY none is known; DUN_E_FULL flow control has no room. */
+/* Sends @op to the primary of @group. @after is request_id.after. Sets *@written to the total
+ * number of bytes written to the primary, including @op.
+ * Errors: DUN_E_NOTPRIMARY no primary is known; DUN_E_FULL flow control has no room. */
 dun_err admit_forward(struct admit *admit, uint32_t group, uint64_t after, struct dun_slice op,
                       uint64_t *written) DUN_MUST_USE;
-/* Admits the publish in a FORWARD frame, or replies with a REFUSE. */
+/* Admits the publish in the FORWARD frame @f. If that fails, sends a REFUSE frame to @from. */
 void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame *f);
-/* Admits an edge's publish, or forwards it to the primary. The caller sends an error back in a
- * REFUSE frame. */
+/* Admits an edge's publish if this peer is the primary, and otherwise forwards it to the primary.
+ * After an error, the caller must send the edge a REFUSE frame. */
 dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct request_id *r,
                        struct dun_slice op) DUN_MUST_USE;
-/* Forgets the idle origins, or all if @all is set. */
+/* Frees the records of the idle origins of @group. With @all, frees those of all its origins. */
 void admit_forget(struct admit *admit, uint32_t group, bool all);
-/* The age at which an uncommitted operation holds up new requests; see (4). */
+/* Returns the age above which an uncommitted operation holds up new requests; see (4). */
 uint64_t admit_backlog_ms(const struct groups *groups);
 void admit_check(const struct admit *admit);
 

@@ -1,5 +1,5 @@
-/* cluster/publish/route.c: the two ways of a submit: a replica sends it to the group's primary, and an
- * edge to its voter. */
+/* cluster/publish/route.c: the two routes of a submit. A replica sends it to the group's primary.
+ * An edge sends it to the edge's voter. */
 #include "base/assert.h"
 #include "cluster/edge/client.h"
 #include "cluster/publish/submit.h"

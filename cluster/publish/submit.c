@@ -62,7 +62,8 @@ static void reply_to(struct submits *submits, uint32_t group, struct submit *p,
     if (q->unsent < q->first) q->unsent = q->first;
 }
 
-/* Ends the wait for @p. If no primary has a copy, it is refused. Otherwise its outcome is unknown. */
+/* Fails @p. If no primary can have a copy, the reply is a refusal. Otherwise it is DUN_E_TIMEOUT,
+ * which means that the outcome is unknown. */
 static void give_up(struct submits *submits, uint32_t group, struct submit *p)
 {
     DUN_ASSERT(p->op != NULL);
@@ -71,7 +72,7 @@ static void give_up(struct submits *submits, uint32_t group, struct submit *p)
     reply_to(submits, group, p, (struct node_reply){.err = err});
 }
 
-/* The last request before @request that still waits, or 0. */
+/* Returns the last request before @request that still waits, or 0 if there is none. */
 static uint64_t waiting_before(const struct submit_queue *q, uint64_t request)
 {
     while (request > q->first)
@@ -79,7 +80,7 @@ static uint64_t waiting_before(const struct submit_queue *q, uint64_t request)
     return 0;
 }
 
-/* Returns false if @p has to wait. */
+/* Sends @p along the route. Returns false if @p has to wait. */
 static bool send_submit(struct submits *submits, uint32_t group, struct submit *p)
 {
     struct submit_queue *q = &submits->queues[group];
@@ -96,8 +97,8 @@ static bool arrived(const struct submits *submits, uint32_t group)
     return submits->route->arrived(submits->route_ctx, group, submits->queues[group].written);
 }
 
-/* Returns true if sending should pause: the primary has just refused a request, or the oldest one
- * has waited for so long that the group has a backlog. */
+/* Returns true if sending should pause, for one of two reasons. The primary has just refused a
+ * request, or the oldest request has waited for so long that the group has a backlog. */
 static bool pushed_back(const struct submits *submits, uint32_t group)
 {
     const struct submit_queue *q = &submits->queues[group];
@@ -152,8 +153,9 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;
 }
 
-/* The store retains the returned blob, so spare capacity would waste memory. A large, plain publish
- * is encoded in place. Any other is encoded in the scratch buffer, and copied at its exact size. */
+/* Encodes @op into a new blob. The store retains that blob, so spare capacity would waste memory. A
+ * large publish without options is encoded directly into the blob. Any other is encoded in the
+ * scratch buffer, and copied at its exact size. */
 static struct dun_blob *encode_op(struct submits *submits, const struct store_op *op)
 {
     enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* an upper bound for all numbers and lengths */ };
@@ -247,8 +249,8 @@ void submit_resend(struct submits *submits, uint32_t group)
     submits->queues[group].view = (struct vsr_view){0};
 }
 
-/* Returns true if the oldest submit seems lost: its bytes have left, and no result has come for a
- * while. */
+/* Returns true if the oldest submit seems lost: nothing that we sent is still in transit, and no
+ * result has come for a while. */
 static bool retry_due(const struct submits *submits, uint32_t group)
 {
     const struct submit_queue *q = &submits->queues[group];

@@ -1,12 +1,13 @@
-/* cluster/publish/submit.h: the publishes of this peer's clients, until their results are known here.
- * Why: the primary may be another peer, and may change before the operation commits. So a submit waits
- * at the peer of its client, which sends it along a route, if need be again. Copies do no harm,
- * because the store applies each request of an origin once.
+/* cluster/publish/submit.h: keeps the publishes of this peer's clients until their results arrive.
+ * A submit is one such publish. Its route leads to the group's primary or, at an edge, to a voter.
+ * Why: the primary may be another peer, and may change before the operation commits. So the
+ * client's peer keeps the submit, and sends it again if needed. Copies do no harm, because the
+ * store applies each request of an origin once (see admit.h).
  * (1) The waiting submits are bounded in number and in bytes, for each group and in total.
  * (2) Every accepted submit gets one reply: applied, refused or timed out.
  * (3) The reply is a refusal only if no copy of the submit can be in any log.
- * (4) A submit waits here while flow control has no room, or its group has a backlog.
- * (5) Submits are sent in order. If one has to be sent again, so are all after it. */
+ * (4) A submit waits here while flow control has no room, or while its group has a backlog.
+ * (5) Submits are sent in order. If a submit has to be sent again, so are all later ones. */
 #ifndef DUN_CLUSTER_PUBLISH_SUBMIT_H
 #define DUN_CLUSTER_PUBLISH_SUBMIT_H
 
@@ -14,10 +15,12 @@
 
 struct submit {
     struct request_id id;
-    uint64_t cookie; /* goes into the reply */
+    uint64_t cookie; /* the caller's id for the submit; returned in the reply */
     uint64_t deadline_ms, sent_ms;
-    uint32_t sends;      /* the number of copies that were sent and not refused */
-    struct dun_blob *op; /* NULL after the reply; the slot is freed after those before it */
+    uint32_t sends; /* the number of copies that were sent and not refused */
+    /* The encoded operation; NULL after the reply. The slot is freed only when all earlier submits
+     * have had their replies too. */
+    struct dun_blob *op;
 };
 
 /* What a route can do for one group at present. */
@@ -28,15 +31,16 @@ struct route_state {
     bool keys_full;       /* submits with an idempotency key must be refused */
     bool open;            /* submits can be sent now */
     bool in_contact;      /* results may still arrive, so submits go on waiting */
-    bool healthy;         /* if a submit cannot be sent, the cause is overload and no fault */
+    bool healthy;         /* a submit that cannot be sent fails as overloaded, not as unready */
     bool local;           /* this peer is the primary */
     bool may_lose;        /* a missing result may mean that the submit was lost */
 };
 
-/* The way to a group's log. */
+/* How submits are sent towards a group's log. */
 struct submit_route {
     void (*state)(void *ctx, uint32_t group, struct route_state *out);
-    /* Returns false if @s has to wait. Otherwise it may set *@written, for arrived(). */
+    /* Sends @s, or returns false if @s has to wait. If @s goes to another peer, sets *@written to
+     * the number of bytes written to that peer so far, for arrived(). */
     bool (*send)(void *ctx, uint32_t group, const struct submit *s, uint64_t *written);
     /* Returns true if the first @written bytes have arrived, or are known to be lost. */
     bool (*arrived)(void *ctx, uint32_t group, uint64_t written);
@@ -50,7 +54,7 @@ struct submit_queue {
     struct submit *slots;
     uint32_t capacity;    /* 0 or a power of two, at most DUN_INFLIGHT_MAX */
     uint64_t first, next; /* the queue holds the requests from first to next - 1 */
-    uint64_t unsent;      /* the requests from here on wait to be sent, or to be sent again */
+    uint64_t unsent;      /* the first request that waits to be sent, or to be sent again */
     uint64_t bytes;       /* the size of all waiting operations */
     uint64_t written;     /* the link's byte count after our last send, for arrived() */
     uint64_t refused_ms;  /* when the primary refused a request; 0 once we have sent again */
@@ -73,27 +77,34 @@ struct submits {
     uint64_t bytes;              /* the size of those submits */
 };
 
-/* What a group has made of one request. */
+/* The result of applying one request. */
 struct submit_outcome {
-    dun_err err; /* the error, with the meaning that it has in struct store_result */
+    dun_err err; /* see store_result.err */
     bool duplicate;
     uint64_t seq, epoch;
 };
 
-void submit_init(struct submits *submits); /* the caller has set all fields up to route_ctx */
+/* The caller must have set all fields up to route_ctx. */
+void submit_init(struct submits *submits);
 void submit_deinit(struct submits *submits);
 void submit_check(const struct submits *submits);
 
 /* submit_add() and submit_flush() may call into a group, so call node_drain() after each. */
-/* node_step() lists the errors of submit_add(), under SUBMIT. */
+/* Queues the publish in @ev, and sends it if possible. node_step() lists the errors, under
+ * SUBMIT. */
 dun_err submit_add(struct submits *submits, const struct node_event *ev) DUN_MUST_USE;
-void submit_flush(struct submits *submits, uint32_t group); /* sends what the route takes */
+/* Sends the unsent submits of @group, as far as the route accepts them. */
+void submit_flush(struct submits *submits, uint32_t group);
 
+/* Fails the submits that are past their deadline or have lost contact, and schedules retries. */
 void submit_tick(struct submits *submits);
+/* Replies to the submit with the number @request, if it still waits. */
 void submit_result(struct submits *submits, uint32_t group, uint64_t request,
                    const struct submit_outcome *o);
+/* Handles a REFUSE frame for @request: either fails the submit, or schedules it to be sent
+ * again. */
 void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err);
-/* Sends all again, because the group has a new primary. */
+/* Makes the next flush send all waiting submits of @group again. Call it for a new primary. */
 void submit_resend(struct submits *submits, uint32_t group);
 
 #endif

@@ -1,12 +1,12 @@
 /* transport/hub/history.c: reads the log of a channel for a client.
- * Why in pages: a reply may be far larger than its request, so its bytes are bounded, and the writer
- * must not wait while all of it is read. Each page from memory has at most HUB_PUMP_MAX messages, and
- * a lock of its own.
- * (1) The messages of a reply are contiguous and of one epoch. Reading ends at a page that has another
- *     epoch, or whose beginning has been trimmed.
- * (2) The epoch and the top of the reply are those of the first page.
- * (3) A request waits for a sync if other peers acknowledge publishes to the channel, or if the log
- *     does not know its position: a log that lags would miss messages.
+ * Why in pages: a reply may be far larger than its request, so its size is bounded. And the store's
+ * writer must not wait while the whole reply is read. So the lock is released after each page from
+ * memory, which has at most HUB_PUMP_MAX messages.
+ * (1) The messages of a reply are contiguous and of one epoch. Reading ends at a page that has
+ *     another epoch, or whose beginning has been trimmed.
+ * (2) The reply's epoch and top (the log's newest seq) come from the first page.
+ * (3) A log that lags would miss messages. So a request waits for a sync if other peers acknowledge
+ *     publishes to the channel, or if the log does not know the requested position.
  * (4) If the source lacks some of the reply in memory, all pages are fetched from its upstream. */
 #include "transport/hub/history.h"
 
@@ -19,6 +19,7 @@ enum {
     REPLY_BYTES = 128       /* the size of a reply without publications */
 };
 
+/* One history request in progress. */
 struct reading {
     struct waiter waiter;
     struct session *s;
@@ -27,13 +28,13 @@ struct reading {
     history_answer_fn done;
     struct hub_log log;
     struct log_query sync; /* the query for wait_for_sync() */
-    bool waited;           /* a sync has been tried */
+    bool waited;           /* the request has already waited, for a sync or a page */
 
     bool started; /* the first page has set the fields below */
     struct history got;
-    uint64_t at;   /* the next page begins after this seq, or in reverse ends with it */
+    uint64_t at;   /* the next page begins after this seq; in reverse, it ends with this seq */
     uint64_t left; /* the reply takes at most so many more messages */
-    bool capped;   /* `left` came from `max`, and the client has asked for more */
+    bool capped;   /* `max` has reduced `left`; the client asked for more messages */
     size_t bytes;  /* the size of the reply so far */
     uint32_t cap;  /* the capacity of got.msgs */
     char text[];   /* the channel and the epoch that `q` points to */
@@ -55,8 +56,8 @@ static void finish(struct reading *r, dun_err e)
     dun_free(r);
 }
 
-/* Returns true if the request's position is beyond the log, which can be right only if the log
- * lags. */
+/* Returns true if the requested position is beyond the end of the log. Such a position is valid
+ * only if the log lags. */
 static bool ahead(const struct history_query *q, const struct store_position *pos)
 {
     return q->has_since && q->since_seq > pos->seq + (q->reverse ? 1 : 0);
@@ -91,7 +92,7 @@ static size_t bytes_max_of(const struct history_query *q)
     return q->bytes_max != 0 ? q->bytes_max : DUN_CLIENT_REPLY_MAX;
 }
 
-/* Takes over the reference. Returns false if the reply is full. */
+/* Adds @m to the reply, and consumes the caller's reference. Returns false if @m does not fit. */
 static bool take_message(struct reading *r, struct store_msg *m)
 {
     struct history *o = &r->got;
@@ -117,8 +118,7 @@ static bool take_message(struct reading *r, struct store_msg *m)
     return true;
 }
 
-/* Adds the messages of @page. Returns true if the reply
- * needs another page. */
+/* Adds the messages of @page to the reply. Returns true if the reply needs another page. */
 static bool take_page(struct reading *r, const struct log_page *page)
 {
     const struct store_position *pos = &page->position;
@@ -129,12 +129,12 @@ static bool take_page(struct reading *r, const struct log_page *page)
         if (!take_message(r, store_msg_ref(page->msgs[reverse ? page->count - 1 - i : i])))
             return false;
     if (r->left == 0 || (reverse ? r->at < pos->first_seq : r->at >= r->got.top)) return false;
-    /* An empty page means that the rest was trimmed, except in a sparse log, where seqs may skip. */
+    /* An empty page means that the rest was trimmed, except in a feed, where seqs may skip. */
     r->got.more = page->count == 0 && !r->log.source->sparse;
     return page->count > 0;
 }
 
-/* The next page, of at most @count_max messages. */
+/* Returns the range of the next page, with at most @count_max messages. */
 static struct log_range next_range(const struct reading *r, uint32_t count_max)
 {
     const struct history_query *q = &r->q;
@@ -157,8 +157,9 @@ static struct log_range next_range(const struct reading *r, uint32_t count_max)
     return range;
 }
 
-/* Judges the request by the first position of the log, and the source's @verdict on it. Returns
- * LOG_HELD if reading has begun, LOG_SYNC_FIRST, or LOG_RETRY with the error of the reply in *@e. */
+/* Decides whether reading can begin, from the log's position @pos and the source's @verdict.
+ * Returns LOG_HELD if reading has begun, and LOG_SYNC_FIRST if a sync is needed. Returns LOG_RETRY
+ * if the request has failed, with the error for the reply in *@e. */
 static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdict,
                                       const struct store_position *pos, bool synced, dun_err *e)
 {
@@ -173,7 +174,7 @@ static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdic
     else if (!q->has_since || q->since_epoch.len == 0 || sub_epoch_parse(q->since_epoch, &epoch))
         *e = DUN_OK;
     if (*e != DUN_OK) return LOG_RETRY;
-    /* Another peer may have read further in a feed, however long this one has waited. */
+    /* Even after a sync, a position in a feed may come from a peer that has read further. */
     bool unknown = epoch != pos->epoch ? !synced : ahead(q, pos) && (sparse || !synced);
     if (verdict == LOG_SYNC_FIRST || unknown) return LOG_SYNC_FIRST;
     *e = epoch != pos->epoch ? DUN_E_GONE : DUN_OK;
@@ -205,7 +206,8 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
     finish(r, e);
 }
 
-/* Reads all pages from memory. Returns as begin_reading(), or LOG_FETCH_FIRST. */
+/* Reads all pages from memory. Returns LOG_FETCH_FIRST if they must be fetched instead, and
+ * otherwise the result of begin_reading(). */
 static enum log_verdict read_memory(struct reading *r, bool synced, dun_err *e)
 {
     struct hub *h = r->s->hub;

@@ -1,44 +1,47 @@
-/* transport/hub/log.h: binds a channel to the source of its log (store/source.h), and says what depends on
- * the kind of source, so that no reader has to ask. */
+/* transport/hub/log.h: binds a channel to the source of its log (store/source.h). The decisions
+ * that depend on the kind of source are made here, so readers need not know the kind. */
 #ifndef DUN_TRANSPORT_HUB_LOG_H
 #define DUN_TRANSPORT_HUB_LOG_H
 
 #include "transport/hub/wait.h"
 
-/* Uses @feeds, which may be NULL. Call it before the first channel is opened. */
+/* Initialises the hub's sources. @feeds may be NULL. Call it before the first channel is opened. */
 void hub_log_init(struct hub *h, const struct hub_feeds *feeds);
-/* @ns is the channel's namespace, or NULL for a channel that no feed can have. */
+/* Returns the source and the group of @channel. @ns is the channel's namespace; it may be NULL for
+ * a channel that cannot come from a feed. */
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel);
 /* Returns true if @channel keeps a history in which clients can resume. */
 bool hub_log_has_history(const struct hub *h, const struct hub_namespace *ns,
                          struct dun_slice channel);
 
-/* A query that asks only where the log is. */
+/* Returns a query that asks only for the log's current position. */
 static inline struct log_query hub_log_query(const struct hub_log *log, struct dun_slice channel)
 {
     return (struct log_query){.channel = channel, .group = log->group, .trust = LOG_PLACED};
 }
 
-/* Calls locate() under the lock. */
+/* Takes the group's lock, and returns the verdict of the source's locate(). */
 enum log_verdict hub_log_locate(const struct hub *h, const struct hub_log *log,
                                 const struct log_query *q, struct log_span *out);
-/* As wait_for_page(), and counts the miss of a cache. */
+/* Calls wait_for_page(). If @log is an edge's cache, also counts a cache miss. */
 dun_err hub_log_fetch(struct hub *h, struct session *s, struct waiter *w, const struct hub_log *log,
                       struct dun_slice channel, const struct log_range *range) DUN_MUST_USE;
 /* Counts a cache hit, if @pos is the position of a cache. */
 void hub_log_count_hit(struct hub *h, const struct store_position *pos);
 
-/* Returns true if a new subscription may read @log now. Call it under the lock. */
+/* Returns true if a new subscription may read @log now. The caller holds the group's lock. */
 bool hub_log_takes_subscribers(const struct hub *h, const struct hub_log *log);
-/* The same for a read of the history. */
+/* Returns true if a history request may read @log now. The caller holds the group's lock. */
 bool hub_log_shows_history(const struct hub *h, const struct hub_log *log);
-/* Returns true if a failed sync is the fault of @log alone, so that its client should stay. */
+/* Returns true if @log lags or is an edge's cache. A failed sync then concerns only this log, so
+ * the client should stay connected. Always false for a feed that this peer reads itself. */
 bool hub_log_is_late(const struct hub *h, const struct hub_log *log);
 /* Returns true if @log has been synced since hub_log_next_sync() returned @number. */
 bool hub_log_synced_since(const struct hub *h, const struct hub_log *log, uint64_t number);
-uint64_t hub_log_next_sync(const struct hub *h); /* never 0 */
-/* A client has subscribed to @c. A feed may warn the operator about that. */
+uint64_t hub_log_next_sync(const struct hub *h); /* the number of the next read barrier; never 0 */
+/* If this peer reads @c from a feed, reports a new subscriber to that feed. The feed may warn the
+ * operator of a subscription that will not work as expected. */
 void hub_log_subscribed(const struct hub *h, const struct hub_channel *c);
 
 #endif

@@ -1,13 +1,15 @@
 /* transport/hub/resume.c: where the cursor of a new subscription begins.
- * Why: a client comes with the position that it had, here or at another peer. The reply says whether
- * anything after it is lost, and may hold the first messages.
- * Before it replies, a subscribe may wait for each of these in turn, and then tries again:
- * (1) the open of its channel. A subscription without a position begins where that took effect, so
- *     it gets a publish that was sent right after the subscribe;
- * (2) a sync, if the log may lag;
- * (3) one page from the upstream, if the reply depends on what only that has;
- * (4) the first step of a backfill, which shows whether the upstream still has what follows the
- *     position. The cursor asks for the other steps. */
+ * Why: a client comes with its last position, from this peer or another. The reply says whether
+ * anything after that position is lost, and may hold the first messages.
+ * Before the reply, a subscribe may wait for each of these in turn. After each wait it tries again.
+ * (1) The open of its channel. A subscription without a position begins where the open took effect,
+ *     so it gets a publish that was sent right after the subscribe.
+ * (2) A sync, if the log may lag.
+ * (3) One page from the upstream, if the reply depends on something that only the upstream has.
+ * (4) The first step of a backfill (backfill.h). It shows whether the upstream still has the
+ *     messages after the position. The cursor requests the later steps.
+ * In cache mode (force_recovery_mode), a client recovers only the newest message. That mode is
+ * unrelated to an edge's cache. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/hub/backfill.h"
@@ -15,8 +17,8 @@
 #include "transport/hub/resume_reply.h"
 
 enum {
-    /* In a channel with so many subscribers, pages begin at a multiple of PAGE_ALIGN. Then clients
-     * that come back together ask for the same one. */
+    /* In a channel with at least this many subscribers, pages begin at a multiple of PAGE_ALIGN.
+     * Then clients that reconnect together ask for the same page. */
     PAGE_SHARERS_MIN = 8,
     PAGE_ALIGN = 256
 };
@@ -36,15 +38,17 @@ struct subscribe {
     struct waiter waiter;
     struct sub *sub;
     struct log_query query;       /* has the client's position, if that is a valid one */
-    bool recover, wants_messages; /* copied from struct sub_resume */
+    bool recover, wants_messages; /* as in struct sub_resume, where the subscription allows them */
     bool names_epoch;             /* the client has sent an epoch, valid or not */
     enum step waited_for;         /* STEP_REPLY if it has not waited yet */
 };
 
-/* One look at the log. */
+/* One attempt to place the cursor. A subscribe makes a new attempt after each wait. */
 struct attempt {
     const struct subscribe *sb;
-    struct log_query query; /* a copy of the subscribe's query, with the page and any move */
+    /* A copy of sb->query, plus the fetched page. Its position is updated if the channel has
+     * moved. */
+    struct log_query query;
     struct log_span span;
     enum log_verdict verdict;
     struct sub_start st; /* the reply so far */
@@ -75,8 +79,8 @@ static void reply_by_verdict(struct attempt *a)
         reply_read_first(a->sb->sub, &a->query, a->span.pos.epoch, &a->st);
 }
 
-/* Call it after LOG_FETCH_FIRST. Returns true if the reply depends on a page, and false if the
- * client gets a gap, a backfill or the newest message without one. */
+/* After LOG_FETCH_FIRST, returns true if the reply needs a page from the upstream. Returns false if
+ * no page is needed because the client gets a gap, a backfill or the newest message. */
 static bool needs_page(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -107,7 +111,8 @@ static enum step reply_newest_only(struct attempt *a)
     return STEP_REPLY;
 }
 
-/* Changes the reply for a subscription that is not recoverable: all that it has missed is a gap. */
+/* Changes the reply for a subscription that is not recoverable: any messages that the client has
+ * missed are reported as a gap. */
 static void withhold(struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -117,8 +122,8 @@ static void withhold(struct attempt *a)
     uint64_t from = st->recovered ? a->query.seq + 1 : st->gap.from;
     enum hub_gap why = st->recovered ? HUB_GAP_EXPIRED : st->gap.reason;
     if (!sub->numbered)
-        why =
-            HUB_GAP_EPOCH_CHANGED; /* the client has a position, but messages no longer carry one */
+        /* The client has a position, but the channel's messages no longer carry positions. */
+        why = HUB_GAP_EPOCH_CHANGED;
     if (sub->channel->history) why = HUB_GAP_NOT_ALLOWED;
     st->gap = (struct sub_gap){why, from, end, a->span.pos.epoch};
     st->recovered = false;
@@ -132,14 +137,15 @@ static enum step recover(struct attempt *a)
     enum step step = sub->recoverable && in_cache_mode(sub) ? reply_newest_only(a) : STEP_REPLY;
     if (step != STEP_REPLY) return step;
     if (!sub->recoverable) withhold(a);
-    /* The newest state may be among the old messages of a feed that are yet to be read. */
+    /* In cache mode, do not skip the unread history of a feed: the newest message may be in it. */
     a->st.top = in_cache_mode(sub) ? a->span.pos.seq : log_end(&a->span.pos);
     if (!a->st.recovered && a->st.gap.reason != HUB_GAP_UNREADABLE) a->st.from = a->st.top;
     return STEP_REPLY;
 }
 
-/* Places a client without a position: at the end, or before the newest message if its namespace keeps
- * the latest values. @opened is the response to the channel's open, or NULL. */
+/* Places a client that has no position at the end of the log. With the namespace option `latest`,
+ * places it just before the newest message. @opened is the response to the channel's open, or
+ * NULL. */
 static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
 {
     const struct hub_channel *c = a->sb->sub->channel;
@@ -153,7 +159,8 @@ static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
     return newest == 0 && pos->partial ? STEP_PAGE : STEP_REPLY;
 }
 
-/* Call it under the lock. */
+/* Locates the client's position, and fills in the reply if it can. Returns the next step. The
+ * caller holds the group's lock. */
 static enum step read_log(struct attempt *a, const struct log_page *opened)
 {
     const struct sub *sub = a->sb->sub;
@@ -169,8 +176,8 @@ static enum step read_log(struct attempt *a, const struct log_page *opened)
     return a->sb->recover ? recover(a) : begin_at_end(a, opened);
 }
 
-/* Returns true if the upstream may fill the reply's gap. In cache mode, a client without an epoch gets
- * no backfill: it would read a whole partition for one message. */
+/* Returns true if the upstream may fill the reply's gap. In cache mode, a client without an epoch
+ * gets no backfill, because the backfill would read a whole partition for one message. */
 static bool needs_backfill(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -178,7 +185,8 @@ static bool needs_backfill(const struct attempt *a)
            (!in_cache_mode(sub) || a->sb->names_epoch);
 }
 
-/* Changes the gap in @st by the first step of the backfill. Returns false if that step has failed. */
+/* Updates @st with the result of the backfill's first step, which confirms, narrows or removes the
+ * gap. Returns false if that step has failed, or was for another position. */
 static bool resume_in_backfill(const struct sub *sub, struct sub_start *st)
 {
     struct backfill *b = sub->extra->backfill;
@@ -201,7 +209,8 @@ static bool resume_in_backfill(const struct sub *sub, struct sub_start *st)
     return true;
 }
 
-/* Places the cursor and completes the reply, or returns what has to happen first. */
+/* Places the cursor, fills in the reply and returns STEP_REPLY. If that is not possible now,
+ * returns the step to take instead. */
 static enum step place_cursor(struct attempt *a, const struct log_page *opened)
 {
     struct sub *sub = a->sb->sub;
@@ -231,7 +240,7 @@ static enum step place_cursor(struct attempt *a, const struct log_page *opened)
 
 /* ---- waiting ---- */
 
-/* What to fetch for STEP_PAGE. */
+/* Returns the range to fetch for STEP_PAGE. */
 static struct log_range page_for(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -243,8 +252,8 @@ static struct log_range page_for(const struct attempt *a)
         range.newest = true;
         range.count_max = reply_newest_depth(sub);
     } else if (a->span.loss == LOG_OTHER_EPOCH) {
-        range = (struct log_range){
-            .epoch = q->epoch}; /* asks only whether the upstream knows that epoch */
+        /* Ask only whether the upstream knows the client's epoch. */
+        range = (struct log_range){.epoch = q->epoch};
     } else if (q->seq < range.last) {
         range.after =
             sub->channel->sub_count < PAGE_SHARERS_MIN ? q->seq : q->seq - q->seq % PAGE_ALIGN;
@@ -253,7 +262,7 @@ static struct log_range page_for(const struct attempt *a)
     return range;
 }
 
-/* Begins to wait for @step. An error is that of the reply; see struct sub_start. */
+/* Begins to wait for @step. On failure, returns the error for the reply (sub_start.err). */
 static dun_err wait_for_step(const struct attempt *a, enum step step)
 {
     struct sub *sub = a->sb->sub;
@@ -267,7 +276,8 @@ static dun_err wait_for_step(const struct attempt *a, enum step step)
     sb->waited_for = step;
     if (step == STEP_SYNC) {
         e = has_synced ? DUN_E_STALE : wait_for_sync(s, &sb->waiter, c->log.source, &sb->query);
-        /* One late log is no reason to close the connection: the node knows if others are better. */
+        /* DUN_E_IO makes the client retry only this channel. One lagging log is no reason to close
+         * the connection: the node decides whether other peers would serve the client better. */
         return e != DUN_OK && e != DUN_E_UNREADY && hub_log_is_late(s->hub, &c->log) ? DUN_E_IO : e;
     }
     if (step == STEP_BACKFILL) {
@@ -276,7 +286,7 @@ static dun_err wait_for_step(const struct attempt *a, enum step step)
     }
     if (a->query.page != NULL) return DUN_E_IO;
     if (step == STEP_OPEN) {
-        sb->query.trust = LOG_UNSYNCED; /* a sync vouches only for a channel that was open */
+        sb->query.trust = LOG_UNSYNCED; /* a sync from before the open does not cover the channel */
         e = hub_channel_await(s, c, &sb->waiter);
     } else {
         struct log_range range = page_for(a);
@@ -302,7 +312,8 @@ static void send_reply(const struct subscribe *sb, struct sub_start *st)
     dun_free(st->msgs);
 }
 
-/* @page is the response to what @sb has waited for, or NULL. */
+/* Makes one attempt to place the cursor, and then either replies or begins to wait. @page is the
+ * response that @sb has waited for, or NULL. */
 static void try_subscribe(struct subscribe *sb, const struct log_page *page)
 {
     struct sub *sub = sb->sub;
@@ -317,11 +328,12 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
     } else if (step != STEP_REPLY) {
         a.st.err = wait_for_step(&a, step);
         if (a.st.err == DUN_OK) return;
-        /* A protocol takes `parked` as the sign that the reply is a late one. */
+        /* Protocols take `parked` to mean that the reply comes after a wait. This one does not. */
         if (sb->waited_for == STEP_REPLY) sub_unpark(sub);
     }
     if (a.st.err != DUN_OK) sub_end_backfill(sub);
-    /* Any other error would end the connection, and with it the subscriptions that work. */
+    /* This peer now serves only feeds, and the client is subscribed to some. Any error but DUN_E_IO
+     * would close the connection, and end those working subscriptions. */
     if (a.st.err != DUN_OK && sub_is_beside_feeds(sub)) {
         a.st.err = DUN_E_IO;
         sub->owner->unserved = true;
@@ -332,7 +344,7 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
 static void on_waited(struct waiter *w, bool ok, const struct log_page *page)
 {
     struct subscribe *sb = DUN_CONTAINER(w, struct subscribe, waiter);
-    if (sb->sub->owner->phase != SESSION_OPEN) return; /* its subscriptions end with it */
+    if (sb->sub->owner->phase != SESSION_OPEN) return; /* closing the session frees @sb */
     bool syncs = sb->waited_for == STEP_SYNC || sb->waited_for == STEP_BACKFILL;
     if (syncs) sb->query.trust = ok ? LOG_SYNCED : LOG_UNSYNCED;
     if (ok || syncs)
@@ -352,8 +364,9 @@ void sub_start(struct sub *sub, const struct sub_resume *r)
                            .names_epoch = r->epoch.len > 0};
     uint64_t epoch;
     bool positions;
-    /* Only a peer can have given out an epoch. The store counts the messages of every channel, so
-     * the client's position is judged, and kept up to date, even where none are retained. */
+    /* A well-formed epoch means that the client got its position from the cluster. The store
+     * numbers the messages of every channel. So we check that position, and keep it up to date,
+     * even in a channel that retains no messages. */
     bool has_epoch = r->recover && sub_epoch_parse(r->epoch, &epoch);
     sub->resumed =
         has_epoch && source->ops->exists(source, sb.query.channel, &positions) && positions;

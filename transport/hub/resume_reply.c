@@ -10,8 +10,8 @@ void reply_keep_first(struct sub_start *st, uint32_t keep)
     st->count = keep;
 }
 
-/* Drops the messages that do not fit into the reply; the cursor sends them later. That includes a
- * large message, whose encoding the cursor shares with other clients. */
+/* A large message (large.h) also ends the reply. The cursor sends it instead, and shares its
+ * encoding with other clients. */
 void reply_limit_bytes(struct sub_start *st)
 {
     size_t bytes = 0;
@@ -21,8 +21,8 @@ void reply_limit_bytes(struct sub_start *st)
     reply_keep_first(st, keep);
 }
 
-/* How many messages the reply may hold. All replies of a turn share a budget, so a reconnect storm
- * does not delay other clients. */
+/* Returns how many messages the reply may hold. All replies in one turn of the worker's loop share
+ * a budget, so a reconnect storm does not delay other clients. */
 static uint32_t inline_max(const struct session *s)
 {
     uint32_t left = s->hub->inline_left;
@@ -38,9 +38,8 @@ static bool is_filtered_out(const struct sub *sub, const struct store_msg *m)
     return !wants;
 }
 
-/* Returns how many of the first @msgs the reply skips: those that are filtered out, and then any
- * holes, which stand for lost messages. A cursor that meets a hole makes the client subscribe
- * again. Without this skip, the client would retry from the same position for ever. */
+/* A cursor that meets a hole makes the client subscribe again. If the reply did not skip the hole,
+ * the client would retry from the same position for ever. */
 uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
                           struct sub_start *st)
 {
@@ -55,8 +54,9 @@ uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, 
     return end;
 }
 
-/* The reply ends before the first hole. The cursor ends the subscription there, and the client comes
- * back. Only a reply can report that gap, so a log that may have holes is read even without a budget. */
+/* The reply's messages end before the first hole. At the hole the cursor ends the subscription, and
+ * the client subscribes again. Only a subscribe reply can report the hole as a gap. So if the log
+ * may have holes, one message is read even when the budget is used up. */
 void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t epoch,
                       struct sub_start *st)
 {

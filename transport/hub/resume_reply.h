@@ -5,21 +5,26 @@
 
 #include "transport/hub/sub.h"
 
-enum { REPLY_BYTES_MAX = 512 * 1024 /* of recovered messages in one reply */ };
+/* The size limit for the recovered messages in one reply. */
+enum { REPLY_BYTES_MAX = 512 * 1024 };
 
 /* Reads the first messages after st->from into @st, as far as the worker's budget allows. */
 void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t epoch,
                       struct sub_start *st);
-/* Moves st->from past the first of @msgs that the client does not get: those that its filter rejects,
- * and then holes, which become a gap. Returns their number. */
+/* Moves st->from past the leading @msgs that the client will not get: first those that its filter
+ * rejects, then any holes (log_is_hole()). The holes become the gap in @st. Returns the number of
+ * messages skipped. */
 uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
                           struct sub_start *st);
-void reply_keep_first(struct sub_start *st, uint32_t keep); /* drops the other messages */
+/* Drops all messages of @st except the first @keep. */
+void reply_keep_first(struct sub_start *st, uint32_t keep);
+/* Drops the messages of @st that do not fit into the reply. The cursor sends them later. */
 void reply_limit_bytes(struct sub_start *st);
 
-/* How many of the last messages reply_newest() looks at. */
+/* Returns how many of the log's last messages reply_newest() examines. */
 uint32_t reply_newest_depth(const struct sub *sub);
-/* The seq of the newest message that the client would get, or 0 if there is none among the last. */
+/* Returns the seq of the newest message that the client would get, or 0 if there is none among the
+ * last reply_newest_depth() messages. */
 uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
                       const struct store_position *pos);
 

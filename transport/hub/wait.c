@@ -3,7 +3,9 @@
 
 #include "base/assert.h"
 
-enum { SYNCED_MAX = 128 /* in one turn; each reads a log, and thousands may share a barrier */ };
+/* The most synced waiters that one turn completes. Each of them reads a log, and thousands may
+ * share a barrier. */
+enum { SYNCED_MAX = 128 };
 
 static dun_err begin_wait(struct hub *h, struct session *s, struct waiter *w, uint32_t wait_ms)
 {
@@ -142,8 +144,8 @@ bool wait_complete_synced(struct hub *h)
 
 void wait_tick(struct hub *h)
 {
-    struct dun_list late = {
-        0}; /* a completion may end any other wait, so all are collected first */
+    /* Collect the expired waiters first, because completing one may end any other wait. */
+    struct dun_list late = {0};
     DUN_LIST_EACH_SAFE (w, &h->waiters, struct waiter, in_hub) {
         if (w->until_ms > h->now_ms || w->log.synced) continue;
         dun_list_remove(&w->in_hub);

@@ -1,7 +1,9 @@
-/* transport/hub/wait.h: all requests of a worker that wait for a log's source: for a sync, a page, or an open.
- * (1) A waiter is completed once, unless it leaves or is forgotten with its session before.
+/* transport/hub/wait.h: the requests of a worker that wait for the source of a log
+ * (store/source.h). A request waits for a sync, for a page of messages, or for a channel to open.
+ * (1) A waiter's done() is called once, unless wait_leave() or wait_forget() ends the wait first.
  * (2) session.waiting and hub.waiting count the waiters that have a session.
- * (3) One turn completes a bounded number of the waiters whose sync has succeeded. */
+ * (3) One turn of the worker's loop completes a bounded number of the waiters whose sync has
+ *     succeeded. */
 #ifndef DUN_TRANSPORT_HUB_WAIT_H
 #define DUN_TRANSPORT_HUB_WAIT_H
 
@@ -10,27 +12,32 @@
 /* A waiter must be the first member of an allocated struct, because wait_forget() frees it. Zero
  * the waiter, and then set `done`. */
 struct waiter {
-    struct log_waiter log; /* log.node links it into a source's queue, or that of wait_in_queue() */
+    /* log.node is in a source's queue, or in the queue given to wait_in_queue(). */
+    struct log_waiter log;
     struct dun_list_node in_hub; /* in hub.waiters for as long as the waiter waits */
     struct dun_map_node by_id;   /* in hub.requests while `source` is set */
     struct log_source *source;   /* the source that has our request for a page; otherwise NULL */
     struct hub *hub;
-    struct session *s; /* NULL for a request that no client is charged for */
+    struct session *s; /* the session whose limits the wait counts against; may be NULL */
     uint64_t until_ms;
-    /* @ok is false after an error or at the deadline. @page is borrowed, and may be NULL. */
+    /* Called when the wait ends. @ok is false after an error or at the deadline. @page is borrowed,
+     * and may be NULL. */
     void (*done)(struct waiter *w, bool ok, const struct log_page *page);
-    void (*forgotten)(struct waiter *w); /* called before wait_forget() frees it; may be NULL */
+    /* Called just before wait_forget() frees the waiter; may be NULL. */
+    void (*forgotten)(struct waiter *w);
 };
 
-/* None of the next three calls w->done() before it returns. Errors, after which @w does not wait:
- * DUN_E_UNREADY; DUN_E_OVERLOADED; those of the source's fetch(). */
-/* @q must stay valid while @w waits. */
+/* The next three functions begin a wait, and never call w->done() before they return. After an
+ * error, @w does not wait. Errors: DUN_E_UNREADY; DUN_E_OVERLOADED; those of the source's
+ * fetch(). */
+/* Waits until @source has synced the log for @q. @q must stay valid while @w waits. */
 dun_err wait_for_sync(struct session *s, struct waiter *w, struct log_source *source,
                       const struct log_query *q) DUN_MUST_USE;
-/* @s may be NULL. */
+/* Fetches @range from the upstream of @source, and waits for the page. @s may be NULL. */
 dun_err wait_for_page(struct hub *h, struct session *s, struct waiter *w, struct log_source *source,
                       struct dun_slice channel, const struct log_range *range) DUN_MUST_USE;
-/* Waits in a queue of the caller's, who completes it with wait_complete_all(). @wait_ms 0 sets no deadline. */
+/* Waits in the caller's @queue, until wait_complete_all() or wait_complete_later() is called for
+ * that queue. A @wait_ms of 0 means no deadline. */
 dun_err wait_in_queue(struct session *s, struct waiter *w, struct dun_list *queue,
                       uint32_t wait_ms) DUN_MUST_USE;
 /* Waits without a deadline for the page with the cookie @id. */
@@ -43,14 +50,15 @@ static inline bool wait_is_pending(const struct waiter *w)
     return dun_list_linked(&w->in_hub);
 }
 
-void wait_leave(struct waiter *w); /* does nothing if @w does not wait */
+/* Cancels the wait of @w, if any, without calling w->done(). */
+void wait_leave(struct waiter *w);
 void wait_complete_all(struct dun_list *queue, bool ok, const struct log_page *page);
 /* Completes the waiters of @queue in the next turns, as if their sync had succeeded. */
 void wait_complete_later(struct hub *h, struct dun_list *queue);
 /* Completes waiters whose sync has ended. Returns true if some are left for the next turn. */
 bool wait_complete_synced(struct hub *h);
 void wait_tick(struct hub *h);
-/* Frees the waiters of @s, which may be NULL. */
+/* Cancels and frees the waiters of @s. If @s is NULL, does so for the waiters without a session. */
 void wait_forget(struct hub *h, const struct session *s);
 void wait_check(const struct hub *h);
 

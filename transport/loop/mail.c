@@ -159,8 +159,9 @@ void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count)
     loop_batch_unref(msgs);
 }
 
-/* The resync must be queued before any sender's next batch, so senders take turns. A resync that is
- * still queued covers this loss too. */
+/* Tells @worker, which has missed a batch, to compare all its cursors with the logs. The lock
+ * ensures that this request is queued before any sender's next batch. If a request is still queued,
+ * it covers this loss too. */
 static void ask_for_resync(struct mail *m, uint32_t worker)
 {
     pthread_mutex_lock(&m->overflow_lock);

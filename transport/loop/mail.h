@@ -1,7 +1,7 @@
 /* transport/loop/mail.h: the inboxes of all threads of a peer, and the items that go into them.
- * Why: threads send to each other only through these functions, so none has to know another.
- * A function that takes an item always consumes it, also if it cannot be delivered. Any thread may
- * call them. */
+ * Why: threads send to each other only through these functions, so no thread has to know another.
+ * Any thread may call these functions. A function that takes an item always consumes it, even if
+ * the item cannot be delivered. */
 #ifndef DUN_TRANSPORT_LOOP_MAIL_H
 #define DUN_TRANSPORT_LOOP_MAIL_H
 
@@ -10,32 +10,35 @@
 
 #include <stdatomic.h>
 
-/* The upper byte of a cookie names the thread that waits for the response. With this value, no
- * worker waits. */
+/* The upper byte of a cookie is the index of the thread that waits for the response. CORE_NOBODY
+ * there means that no worker waits: a reply is dropped, and a page goes to the core. */
 enum { CORE_NOBODY = EDGE_FETCH_OWNER };
 _Static_assert((int)LOOP_WORKERS_MAX < (int)CORE_NOBODY, "no worker has this number");
 
 /* ---- to the core ---- */
 
 enum core_item {
-    CORE_SUBMIT,     /* ptr: struct loop_submit */
-    CORE_CAST,       /* ptr: struct loop_heard, one reference; arg: the worker that sent it */
+    CORE_SUBMIT, /* ptr: struct loop_submit */
+    /* A bus message to send. ptr: struct loop_heard, one reference; arg: the sending worker. */
+    CORE_CAST,
     CORE_PACKET,     /* ptr: struct loop_packet */
-    CORE_LOST,       /* ptr: struct loop_packet, from_name holds the address */
+    CORE_LOST,       /* a link has broken; ptr: struct loop_packet, with the address in from_name */
     CORE_FORGET,     /* ptr: struct loop_forget */
     CORE_SEEDS,      /* ptr: struct loop_seeds */
     CORE_NAMESPACES, /* ptr: struct loop_namespaces */
     CORE_EDGE,       /* ptr: struct loop_edge */
-    CORE_COMPLETED,  /* ptr: struct loop_page, for an edge; see feed_relay.h */
-    CORE_FED,        /* ptr: struct loop_batch, one reference; or NULL. See feed_relay.h */
-    CORE_SYNCED,     /* the disk's thread has performed a batch */
+    CORE_COMPLETED,  /* a page fetched from a feed for an edge; ptr: struct loop_page */
+    /* New messages of a feed, for edges (feed_relay.h). ptr: struct loop_batch, one reference; NULL
+     * means that the feeds' logs have changed. */
+    CORE_FED,
+    CORE_SYNCED, /* the disk's thread has performed a batch of file operations */
     CORE_DRAIN,
-    CORE_DRAINED /* a worker has no clients any more */
+    CORE_DRAINED /* after WORKER_DRAIN, a worker has no clients left */
 };
 
 struct loop_submit {
     uint64_t cookie;
-    /* The lengths of these fields, which follow in `bytes`. */
+    /* The lengths of the publish's five parts, which follow in this order in `bytes`. */
     uint32_t channel, key, data, tags, info;
     struct store_publish_options options;
     uint8_t bytes[];
@@ -64,7 +67,7 @@ struct loop_packet {
 /* The item of CORE_EDGE. */
 struct loop_edge {
     struct edge_request request; /* its channel points to `channel` */
-    bool own;                    /* the peer reads the channel itself; see loop_keep_open() */
+    bool own;                    /* opened for this peer, not a client; see loop_keep_open() */
     char channel[];
 };
 
@@ -73,10 +76,11 @@ struct loop_edge {
 enum worker_item {
     WORKER_COMMITS, /* ptr: struct loop_batch, one reference */
     WORKER_REPLIES, /* ptr: struct loop_replies */
-    WORKER_RESYNC,  /* ptr: struct loop_groups; NULL: all */
+    /* Compare the cursors with the logs. ptr: struct loop_groups, or NULL for all groups. */
+    WORKER_RESYNC,
     WORKER_FEEDS_CHANGED,
     WORKER_SERVICE,      /* arg: enum node_service */
-    WORKER_FAIL_PENDING, /* arg: -dun_err */
+    WORKER_FAIL_PENDING, /* fail all publishes in flight; arg: the negated dun_err */
     WORKER_HEARD,        /* ptr: struct loop_heard, one reference */
     WORKER_SETTINGS,     /* ptr: struct loop_settings, one reference */
     WORKER_COMPLETED,    /* ptr: struct loop_page */
@@ -110,27 +114,32 @@ struct loop_page {
     struct loop_batch *msgs; /* one reference; the pages of one response share it */
 };
 
+/* A bus message (transport/hub/bus.h), shared by reference. */
 struct loop_heard {
     atomic_uint refs;
-    char name[DUN_NAME_MAX + 1]; /* the sender; in CORE_CAST the recipient, or "" for all */
+    /* The name of the sending peer. In CORE_CAST it names the receiving peer instead; "" means
+     * all. */
+    char name[DUN_NAME_MAX + 1];
     size_t len;
     uint8_t bytes[];
 };
 void loop_heard_unref(struct loop_heard *m);
 
-/* A connection of the admin listener, with the request that it has read. */
+/* A connection that the admin listener hands to a worker, with the request already read from it. */
 struct loop_handover {
-    int fd; /* -1: the worker has taken it */
+    int fd; /* the socket; -1 once the worker has taken it */
     struct dun_ip ip;
     size_t len;
     uint8_t request[];
 };
 
-/* Each thread enters its inbox here when it is created. */
+/* The inboxes of all threads. Each is registered here when its thread is set up. */
 struct mail {
     struct inbox *core;
-    struct inbox *urgent; /* the core's second inbox, in which no publish delays the gossip */
-    /* The workers, and then the admin listener if any. */
+    /* The core's second inbox, for CORE_PACKET and CORE_LOST, so that publishes cannot delay
+     * gossip. */
+    struct inbox *urgent;
+    /* The inboxes of the workers, followed by that of the admin listener, if there is one. */
     struct inbox *threads[LOOP_WORKERS_MAX + 1];
     uint32_t workers;
     atomic_bool overflow[LOOP_WORKERS_MAX]; /* a worker has lost a batch; its resync is queued */
@@ -140,16 +149,17 @@ struct mail {
 void mail_drop_for_core(struct inbox_item *item); /* frees what the item owns */
 void mail_drop_for_worker(struct inbox_item *item);
 
-/* These return false if the inbox is full or closed. */
+/* These two queue @item. They return false if the inbox is full or closed. */
 bool mail_push_core(struct mail *m, struct inbox_item item);
 bool mail_push_worker(struct mail *m, uint32_t worker, struct inbox_item item);
-/* These ignore the inbox's bounds, so the sender must have one of its own. They fail only when the
- * receiver is ending. */
+/* These three queue an item even if the inbox is full, so the sender must limit how much it sends.
+ * The item is dropped only if the receiving thread is stopping. */
 void mail_force_core(struct mail *m, struct inbox_item item);
 void mail_force_worker(struct mail *m, uint32_t worker, struct inbox_item item);
 void mail_force_workers(struct mail *m, enum worker_item type, uint32_t arg);
 
-/* Publishes for the peer itself, without a reply. Peers that use the same @key publish once. */
+/* Publishes a message on behalf of this peer; there is no reply. @key is an idempotency key: if
+ * several peers use the same key, only one message is published. */
 void mail_publish(struct mail *m, struct dun_slice channel, struct dun_slice key,
                   struct dun_slice data);
 /* Sends @r to the thread that its cookie names. */
@@ -160,8 +170,9 @@ void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count);
 struct loop_batch *loop_batch_create(uint32_t max);             /* with room for so many messages */
 void loop_batch_add(struct loop_batch *b, struct store_msg *m); /* takes a reference of its own */
 void loop_batch_unref(struct loop_batch *b);                    /* NULL is fine */
-/* Consumes @b. @workers has a bit for each receiver. A worker without room for the batch compares all
- * its cursors with the logs instead. The batches of one channel must come from one thread. */
+/* Sends @b to each worker whose bit is set in @workers, and consumes the caller's reference. A
+ * worker whose inbox is full compares all its cursors with the logs instead. All batches with
+ * messages of the same channel must come from one thread. */
 void mail_batch(struct mail *m, struct loop_batch *b, uint64_t workers);
 
 #endif

@@ -6,8 +6,8 @@
 _Static_assert((int)DUN_PENDING_MAX <= (int)CACHE_OPEN_MARK, "no publish has that bit");
 
 enum {
-    PAGE_BYTES_MAX =
-        512 << 10 /* the limit for a backfill's page, because live messages wait behind it */
+    /* The size limit of a backfill's page. Live messages wait behind the page on the link. */
+    PAGE_BYTES_MAX = 512 << 10
 };
 
 static const struct cache_source *cache_of(const struct log_source *s)
@@ -27,7 +27,8 @@ static bool cache_exists(const struct log_source *s, struct dun_slice channel, b
     return feed == NULL || feed->ops->exists(feed, channel, positions);
 }
 
-/* Returns true if the cache at @pos has all of q->range. A feed's history is always the voter's. */
+/* Returns true if the cache at @pos has all of q->range. Always false for a feed, whose history is
+ * read from the voter. */
 static bool holds_range(const struct log_source *s, const struct log_query *q,
                         const struct store_position *pos)
 {
@@ -38,14 +39,16 @@ static bool holds_range(const struct log_source *s, const struct log_query *q,
     return (r->last < pos->seq ? r->last : pos->seq) + 1 >= pos->first_seq + r->count_max;
 }
 
-/* The cache may have only guessed the log of a feed's channel, so the voter judges another epoch. */
+/* Returns true if the reader of a feed's channel has another epoch than the cache. The cache's
+ * epoch may be only a guess (see log_guessed_wrong()), so the voter must decide. */
 static bool doubts_epoch(const struct log_source *s, const struct log_query *q,
                          const struct store_position *pos)
 {
     return s->sparse && !q->newest_only && q->epoch != 0 && q->epoch != pos->epoch;
 }
 
-/* Makes @pos begin where the voter's log does. Returns false if the epoch has changed meanwhile. */
+/* Extends @pos back to where the voter's log begins, according to q->page. Returns false if the
+ * epoch has changed during the fetch. */
 static bool extend_by_page(const struct log_source *s, const struct log_query *q,
                            struct store_position *pos)
 {
@@ -68,16 +71,16 @@ static enum log_verdict cache_locate(const struct log_source *s, const struct lo
     struct store_position *pos = &out->pos;
     *out = (struct log_span){
         .pos = store_cache_position_in(store, q->group, q->channel, s->sparse ? q->epoch : 0)};
-    /* After a promotion the store shows the groups, which do not have the channels of feeds. Treat
-     * the channel as not loaded. */
+    /* Once this edge has become a voter, the store shows the replicated groups instead of the
+     * cache. They do not have the channels of feeds, so treat the channel as not loaded. */
     if (s->sparse && !pos->cached) *pos = (struct store_position){.cached = true};
     if (q->range != NULL && pos->cached && !holds_range(s, q, pos)) return LOG_FETCH_FIRST;
     if (log_is_unloaded(pos) || (q->page != NULL && !extend_by_page(s, q, pos))) return LOG_RETRY;
     if (replicated_must_sync(s, q, !s->sparse)) return LOG_SYNC_FIRST;
     struct log_query from = *q;
     bool judged = q->has_position && q->trust != LOG_PLACED;
-    /* The cache of a feed ends at its last message, but an idle reader may have been given a later
-     * position. Only the voter can confirm that. */
+    /* The cache of a feed's channel ends at the channel's last message. But the reader of an idle
+     * channel may have been given a later position, which only the voter can confirm. */
     if (judged && s->sparse && (q->epoch == 0 || q->epoch == pos->epoch) && q->seq > log_end(pos)) {
         if (q->page == NULL || q->seq > q->page->position.seq) return LOG_FETCH_FIRST;
         from.trust = LOG_PLACED;
@@ -94,7 +97,7 @@ static uint32_t cache_read(const struct log_source *s, const struct log_query *q
     const struct log_page *page = q->page;
     uint32_t i = 0, count = log_read(s, cache_of(s)->replicated->store, q, range, out);
     if (count != 0 || page == NULL || range->newest) return count;
-    /* The page may have been too old to join the cache. */
+    /* Read from the page itself: its messages may have been too old to be added to the cache. */
     while (i < page->count && page->msgs[i]->seq <= range->after)
         i++;
     if (i < page->count && page->msgs[i]->prev_seq > range->after) return 0;
@@ -129,7 +132,7 @@ static void send_for_channel(const struct log_source *s, enum edge_request_type 
     struct edge_request r = {
         .type = type, .turn = cache_of(s)->turn, .cookie = cookie, .channel = channel};
     dun_err e = cache_of(s)->request(s->host->ctx, &r);
-    (void)e; /* it fails only when the peer is ending */
+    (void)e; /* the request fails only when this peer is stopping */
 }
 
 static bool cache_open(struct log_source *s, struct dun_slice channel, uint64_t id)

@@ -1,33 +1,41 @@
-/* transport/source/cache.h: the source for logs that an edge has from its voter (cluster/edge/edge.h).
+/* transport/source/cache.h: the source for logs that an edge gets from its voter
+ * (cluster/edge/edge.h).
  * The cache holds only the channels that are open, and may lack their older messages.
- * (1) A message that the cache lacks is fetched from the voter. Only the voter's page makes it a gap.
- * (2) A sync is a read barrier, as at a voter. It vouches only for channels that were open before. */
+ * (1) A message that the cache lacks is fetched from the voter. It counts as lost only if the
+ *     voter's response says so.
+ * (2) A sync is a read barrier, as at a voter. It covers only the channels that were open before
+ *     the barrier was sent. */
 #ifndef DUN_TRANSPORT_SOURCE_CACHE_H
 #define DUN_TRANSPORT_SOURCE_CACHE_H
 
 #include "cluster/edge/edge.h"
 #include "transport/source/replicated.h"
 
-/* How long a reader waits for a page. The node gives up sooner, unless it has started again. */
+/* How long a reader waits for a page. Normally the node fails the read sooner, after EDGE_READ_MS.
+ * This limit matters if the node has restarted meanwhile. */
 enum { EDGE_WAIT_MS = EDGE_READ_MS + 1000 };
 
 struct cache_source {
     struct log_source log;
     struct replicated_source *replicated; /* has the store, and sends the barriers */
-    /* The source that knows which channels a feed has; NULL in the cache of replicated channels. */
+    /* For a cache of feeds: the feed source, which knows which channels exist. NULL for the cache
+     * of replicated channels. */
     const struct log_source *feed;
-    /* Hands a request to the node. It may refuse only an EDGE_READ. Its context is the host's. */
+    /* Hands a request to the node. Only an EDGE_READ may be refused. @ctx is log_host.ctx. */
     dun_err (*request)(void *ctx, const struct edge_request *r);
-    uint64_t turn; /* edge_status.turn, which the owner keeps up to date */
+    /* A copy of edge_status.turn, which the hub keeps up to date. It numbers the periods in which
+     * the cache is in use, and is 0 outside them. */
+    uint64_t turn;
 };
 
 void cache_source_init(struct cache_source *c, struct replicated_source *replicated,
                        const struct log_source *feed,
                        dun_err (*request)(void *ctx, const struct edge_request *r));
 
-/* The node replies to an open in the same way as to a publish, so its cookie has CACHE_OPEN_MARK
- * set. The id of an open has the worker in its upper byte, and a number of CACHE_ID_BITS, which the
- * cookie holds shifted by CACHE_ID_SHIFT. */
+/* The node replies to an open in the same way as to a publish. To distinguish the two, an open's
+ * cookie has CACHE_OPEN_MARK set. The id of an open has the worker's index in its upper byte, and a
+ * counter in its lowest CACHE_ID_BITS. In the cookie, the counter is shifted left by
+ * CACHE_ID_SHIFT. */
 enum { CACHE_OPEN_MARK = 1 << 16, CACHE_ID_SHIFT = 17, CACHE_ID_BITS = 56 - CACHE_ID_SHIFT };
 
 static inline bool cache_is_open_reply(uint64_t cookie)

@@ -23,8 +23,9 @@ static bool feed_exists(const struct log_source *s, struct dun_slice channel, bo
     return found;
 }
 
-/* Finds the log that has the channel, whose entry in the store is @pos. While this peer knows no message
- * of the channel, the reader's epoch overrides the partitioner. Returns false if it is not known yet. */
+/* Sets *@at to the state of the feed's log that holds the channel. @pos is the channel's entry in
+ * the store. While this peer knows no message of the channel, the reader's epoch selects the log,
+ * in preference to Kafka's partitioner. Returns false if the log is not known yet. */
 static bool find_log(const struct hub_feeds *f, const struct log_query *q,
                      const struct store_position *pos, struct feed_state *at)
 {
@@ -35,8 +36,9 @@ static bool find_log(const struct hub_feeds *f, const struct log_query *q,
     return !at->unsure || DUN_MUTATE(MUTATION_PLACE_EARLY);
 }
 
-/* Combines the store's entry @pos with the feed's state. The resulting seq is how far the feed has been
- * read, which may be beyond the channel's newest message. */
+/* Returns the channel's position, from its entry @pos in the store and the feed's state @at. The
+ * result's seq is how far the feed has been read, which may be beyond the channel's newest
+ * message. */
 static struct store_position position_in_log(const struct hub_feeds *f, const struct log_query *q,
                                              struct store_position pos, const struct feed_state *at)
 {
@@ -49,8 +51,8 @@ static struct store_position position_in_log(const struct hub_feeds *f, const st
         if (pos.seq < at->position) pos.seq = at->position;
         return pos;
     }
-    /* The store has no message from the part that was read. There was none, unless the store has
-     * forgotten the channel. */
+    /* The store has no message of the channel from the part of the feed that was read. Either there
+     * was none, or the store has evicted the channel. */
     uint64_t forgotten = pos.seq == 0 ? store_forgotten(f->store, q->group, at->epoch) : 0;
     if (forgotten > at->position) forgotten = at->position;
     bool evicted = forgotten > at->from;
@@ -74,8 +76,9 @@ static bool is_idle(const struct hub_feeds *f, const struct log_query *q, uint64
     return stored.epoch != pos->epoch || stored.seq <= seq;
 }
 
-/* A cursor that needs only the newest message skips all before a move, and all before a message that
- * the log has. Returns its new seq. */
+/* Returns the seq to which a cursor that needs only the newest message may skip. It may skip all
+ * messages from before the channel moved to this log. It may also skip trimmed messages, if a newer
+ * message is in memory. */
 static uint64_t skip_superseded(const struct hub_feeds *f, const struct log_query *q,
                                 const struct store_position *pos)
 {
@@ -99,7 +102,7 @@ static enum log_verdict feed_locate(const struct log_source *s, const struct log
     if (!q->has_position) return LOG_HELD;
     struct log_query from = *q;
     bool same_epoch = q->epoch == 0 || q->epoch == at.epoch, placed = q->trust == LOG_PLACED;
-    /* Another peer may have read further, however long this one has waited. */
+    /* Even after a sync, the position may come from a peer that has read further in the feed. */
     if (same_epoch && !placed && q->seq > log_end(&out->pos)) return LOG_SYNC_FIRST;
     if (same_epoch && placed && q->newest_only) from.seq = skip_superseded(f, q, &out->pos);
     if (!same_epoch && !placed && q->epoch == at.past_epoch) from.trust = LOG_SYNCED;
@@ -116,7 +119,8 @@ static uint32_t feed_read(const struct log_source *s, const struct log_query *q,
     return log_read(s, feeds_of(s)->store, q, range, out);
 }
 
-/* If the reader's epoch is unknown here, another peer may know a newer one. So the feed is asked. */
+/* Queues @w. If this peer does not know the reader's epoch, that epoch may be newer than ours, so
+ * we also ask the feed to confirm our epochs. */
 static void feed_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
 {
     struct feed_source *f = DUN_CONTAINER(s, struct feed_source, log);
@@ -151,7 +155,8 @@ static bool has_reached(const struct log_source *s, const struct log_query *q)
            ((q->epoch == 0 || q->epoch == span.pos.epoch) && q->seq <= log_end(&span.pos));
 }
 
-/* No event tells a worker that the feed has moved past the records of other channels, so it polls. */
+/* Polling is needed because no event tells a worker that the feed has advanced over the records of
+ * other channels. */
 bool feed_source_poll(struct feed_source *f, uint64_t now_ms)
 {
     if (dun_list_empty(&f->waiters)) return false;

@@ -1,7 +1,8 @@
 /* transport/source/feed.h: the source for logs that this peer reads from a feed, such as Kafka.
- * A feed has no read barrier. But its peers agree on an epoch within BARRIER_MS. So a sync succeeds
- * after that time, if the feed has confirmed this peer's epoch. It succeeds sooner if this peer reaches
- * the reader's position. */
+ * A feed has no read barrier, but the peers that read it agree on its epoch within BARRIER_MS. So a
+ * sync ends after that time. If this peer did not know the reader's epoch, the sync succeeds only
+ * if the feed has confirmed this peer's epoch. A sync ends sooner if this peer reads up to the
+ * reader's position. */
 #ifndef DUN_TRANSPORT_SOURCE_FEED_H
 #define DUN_TRANSPORT_SOURCE_FEED_H
 
@@ -11,12 +12,14 @@ struct feed_source {
     struct log_source log;
     const struct hub_feeds *feeds;
     struct dun_list waiters; /* the readers that wait for a sync, the oldest first */
-    uint64_t polled_ms;      /* when their positions were last compared with the feed */
+    uint64_t polled_ms;      /* when feed_source_poll() last checked the waiters */
 };
 
 void feed_source_init(struct feed_source *f, struct log_host *host, const struct hub_feeds *feeds);
-/* Ends the syncs whose position has been reached. Returns true while readers wait. */
+/* Ends the sync of each reader whose position this peer has reached. Returns true while readers
+ * wait. */
 bool feed_source_poll(struct feed_source *f, uint64_t now_ms);
-void feed_source_tick(struct feed_source *f, uint64_t now_ms); /* ends those whose time is over */
+/* Ends the syncs that have waited for BARRIER_MS. */
+void feed_source_tick(struct feed_source *f, uint64_t now_ms);
 
 #endif

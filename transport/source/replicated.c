@@ -5,7 +5,7 @@
 
 enum { BARRIER_DELAY_MS = 20 };
 
-/* 2,000 reads a second, for all clients of a worker together. */
+/* Limits the reads that skip BARRIER_DELAY_MS to 2,000 a second, for all clients of a worker. */
 static const struct dun_rate_limit prompt_limit = {.interval_us = 500, .burst_us = 100000};
 
 static struct replicated_source *replicated_of(const struct log_source *s)
@@ -41,7 +41,7 @@ static enum log_verdict replicated_locate(const struct log_source *s, const stru
 {
     *out = (struct log_span){.pos = store_position(replicated_of(s)->store, q->group, q->channel)};
     if (out->pos.cached)
-        return LOG_RETRY; /* the peer has restarted as an edge, and this worker does not know yet */
+        return LOG_RETRY; /* this peer is now an edge, and this worker does not know yet */
     return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : log_compare(q, out);
 }
 
@@ -107,13 +107,13 @@ void replicated_done(struct replicated_source *r, uint32_t group, dun_err result
     struct barrier *b = &r->barriers[group];
     DUN_ASSERT(b->in_flight);
     b->in_flight = false;
-    /* FULL means that the store had no room for the channel. The barrier was applied all the same. */
+    /* With FULL the barrier was applied too; the store only had no room for its channel. */
     if (result == DUN_OK || result == DUN_E_FULL) {
         b->applied = b->number;
         DUN_LIST_EACH (w, &b->covered, struct log_waiter, node)
             w->synced = true;
         dun_list_splice(&r->log.host->synced, &b->covered);
-    } else if (result == DUN_E_OVERLOADED) { /* publishers fill the group; retry after the delay */
+    } else if (result == DUN_E_OVERLOADED) { /* the group is busy; retry after the delay */
         dun_list_splice(&b->covered, &b->later);
         dun_list_splice(&b->later, &b->covered);
         b->prompt = false;

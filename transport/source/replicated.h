@@ -1,11 +1,11 @@
 /* transport/source/replicated.h: the source for logs that this peer replicates.
- * Its sync is a read barrier: a publish into the same group, to a channel that nobody can subscribe
- * to. A group's operations have one order. So once this peer has applied the barrier, it has applied
- * all that was committed before the barrier was sent. No clock is part of that proof.
- * (1) A group has at most one barrier in flight, however many readers wait. A reader that comes after
- *     it was sent waits for the next one.
- * (2) There is a delay between two barriers. Otherwise clients without the right to publish could keep
- *     the cluster writing, with positions that they made up. Reads of the current state skip the
+ * Its sync is a read barrier: a publish into the reader's group, to a channel that nobody can
+ * subscribe to. A group's operations have one order. So once this peer has applied the barrier, it
+ * has applied all that was committed before the barrier was sent. This does not depend on clocks.
+ * (1) A worker has at most one barrier in flight for each group, however many readers wait. A
+ *     reader that arrives after the barrier was sent waits for the next barrier.
+ * (2) There is a delay between two barriers. Otherwise clients without the right to publish could
+ *     keep the cluster writing, by sending made-up positions. Queries with `needs_current` skip the
  *     delay, within a rate limit. */
 #ifndef DUN_TRANSPORT_SOURCE_REPLICATED_H
 #define DUN_TRANSPORT_SOURCE_REPLICATED_H
@@ -13,14 +13,16 @@
 #include "base/rate.h"
 #include "store/source.h"
 
-enum { BARRIER_MS = 2000 /* a view change takes less; after that the client goes elsewhere */ };
+/* How long a reader waits for a sync. It is longer than a view change takes. */
+enum { BARRIER_MS = 2000 };
 
 /* The barriers of one group. */
 struct barrier {
-    struct dun_list covered;  /* the waiters that came before the barrier in flight was sent */
-    struct dun_list later;    /* the waiters for the next one */
-    uint64_t sent_ms;         /* when the last barrier was sent */
-    uint64_t number, applied; /* the numbers of the last one that was sent, and that was applied */
+    struct dun_list covered; /* the waiters that came before the barrier in flight was sent */
+    struct dun_list later;   /* the waiters for the next barrier */
+    uint64_t sent_ms;        /* when the last barrier was sent */
+    /* The numbers of the last barrier sent, and of the last one applied. */
+    uint64_t number, applied;
     bool in_flight;
     bool prompt; /* the next barrier skips the delay */
 };
@@ -36,7 +38,8 @@ struct replicated_source {
 
 void replicated_init(struct replicated_source *r, struct log_host *host, const struct store *store,
                      uint32_t group_count);
-/* Returns true if the caller has to submit a barrier to @group now, and then call replicated_done(). */
+/* Returns true if a barrier for @group is due. The caller must then submit it, and pass its result
+ * to replicated_done(). */
 bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms);
 void replicated_done(struct replicated_source *r, uint32_t group, dun_err result);
 
@@ -48,8 +51,10 @@ static inline bool replicated_is_delayed(const struct replicated_source *r, uint
 
 /* ---- shared with cache.c ---- */
 
-/* Returns true if the reader of @q must sync before any other verdict. */
+/* Returns true if the verdict on @q must be LOG_SYNC_FIRST, whatever its position. @shared says
+ * that other peers acknowledge publishes too. */
 bool replicated_must_sync(const struct log_source *s, const struct log_query *q, bool shared);
+/* Queues @w for the next barrier of its group. @shared is as above. */
 void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool shared,
                      uint64_t now_us);
 
