@@ -21,7 +21,7 @@ struct groups {
     uint64_t voter_slots;      /* the slots of the voters */
     uint64_t member_slots;     /* the voters, and the members of any group */
     uint64_t wanted_slots;     /* the members, and the peers that a pending change would add */
-    uint64_t reconfigurations; /* shared.seals (configurations entered) at the last update */
+    uint64_t reconfigurations; /* the counter shared.seals when voters_update() last ran */
     bool has_all;              /* this peer has had the state of every group */
 
     /* The start is complete: all groups have been in VSR_NORMAL at once. If this peer is a voter,

@@ -33,7 +33,8 @@ enum {
     CONTACT_WARN_MS = 5000, /* the least time between two logged errors about one replica */
 };
 
-/* Our contact with the replica in one slot. In the times, 0 means "never" or "not now". */
+/* Our contact with the replica in one slot. A timestamp is 0 if its event has never happened. A
+ * "since when" timestamp is 0 while its condition does not hold. */
 struct contact {
     /* members.c copies these from the gossip. */
     char addr[DUN_ADDR_MAX + 1]; /* the replication address; empty if not known */

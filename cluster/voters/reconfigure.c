@@ -3,9 +3,9 @@
 
 #include "base/assert.h"
 
-/* Copies @names to @to, and gives each name the id that is to vote under it. Returns false if we
- * must wait for a new member to catch up. We wait for a new member whose packets arrive, and for
- * any new member that a pending change names. */
+/* Copies @names to @to, and fills in the id of each peer. Returns false if a new member has not
+ * caught up yet, and either sends us packets or is named in a pending change. Other new members do
+ * not delay the reconfiguration. */
 static bool choose_ids(const struct voters *voters, const struct vsr *v, const struct roster *names,
                        struct roster *to)
 {

@@ -34,7 +34,7 @@ struct reading {
     struct history got;
     uint64_t at;   /* the next page begins after this seq; in reverse, it ends with this seq */
     uint64_t left; /* the reply takes at most so many more messages */
-    bool capped;   /* `max` has reduced `left`; the client asked for more messages */
+    bool capped;   /* the client asked for more than `max` messages, and more exist */
     size_t bytes;  /* the size of the reply so far */
     uint32_t cap;  /* the capacity of got.msgs */
     char text[];   /* the channel and the epoch that `q` points to */

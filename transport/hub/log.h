@@ -24,7 +24,8 @@ static inline struct log_query hub_log_query(const struct hub_log *log, struct d
 /* Takes the group's lock, and returns the verdict of the source's locate(). */
 enum log_verdict hub_log_locate(const struct hub *h, const struct hub_log *log,
                                 const struct log_query *q, struct log_span *out);
-/* Calls wait_for_page(). If @log is an edge's cache, also counts a cache miss. */
+/* Fetches @range from the upstream of @log, and makes @w wait for the page; see wait_for_page(). If
+ * @log is an edge's cache, also counts a cache miss. */
 dun_err hub_log_fetch(struct hub *h, struct session *s, struct waiter *w, const struct hub_log *log,
                       struct dun_slice channel, const struct log_range *range) DUN_MUST_USE;
 /* Counts a cache hit, if @pos is the position of a cache. */

@@ -58,7 +58,8 @@ struct loop_namespaces {
 
 struct loop_packet {
     enum node_plane plane;
-    char from_name[DUN_ADDR_MAX + 1]; /* the sender's name; for a lost link, its address */
+    char
+        from_name[DUN_ADDR_MAX + 1]; /* the sender's name; in CORE_LOST, the other peer's address */
     uint64_t from_boot;
     size_t len;
     uint8_t bytes[];
