@@ -7,11 +7,19 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 struct voter_names {
     uint32_t count;
     char at[DUN_VOTERS_MAX][DUN_NAME_MAX + 1];
 };
+
+static inline bool voter_names_has(const struct voter_names *names, const char *name)
+{
+    for (uint32_t i = 0; i < names->count; i++)
+        if (strcmp(names->at[i], name) == 0) return true;
+    return false;
+}
 
 /* Repeating a change is harmless. */
 struct change {

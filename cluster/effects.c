@@ -1,25 +1,16 @@
-/* cluster/effects.c: see the header. effects_clear() keeps the buffers of packets and casts (bus
- * messages) for reuse, up to OUT_KEEP_BYTES, so a busy node does not allocate. */
+/* cluster/effects.c: see the header. effects_clear() keeps up to KEEP_BYTES of buffers for reuse,
+ * so a busy node does not allocate. */
 #include "cluster/effects.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
 
-enum {
-    /* The most buffer memory that is kept for packets. The same amount is kept for casts. */
-    OUT_KEEP_BYTES = 1 << 20
-};
+enum { KEEP_BYTES = 2 << 20 };
 
-struct packet_slot {
-    enum node_plane plane;
-    char addr[DUN_ADDR_MAX + 1], to_name[DUN_NAME_MAX + 1];
+/* The data of one packet, bus message or hang-up. Each is allocated alone, so it never moves. */
+struct effect_copy {
+    char addr[DUN_ADDR_MAX + 1], name[DUN_NAME_MAX + 1];
     struct dun_buf bytes;
-};
-
-struct cast_slot {
-    char from_name[DUN_NAME_MAX + 1];
-    struct dun_buf bytes;
-    enum edge_hop hop;
 };
 
 static void *grow(void *array, uint32_t count, uint32_t *cap, size_t item)
@@ -32,26 +23,35 @@ static void *grow(void *array, uint32_t count, uint32_t *cap, size_t item)
     return array;
 }
 
-static void copy_text(char *to, size_t size, const char *from)
+static struct effect_copy *new_copy(struct effects *effects, const char *addr, const char *name)
 {
-    size_t len = strlen(from);
-    DUN_ASSERT(len < size);
-    memcpy(to, from, len + 1);
+    effects->copies = grow(effects->copies, effects->copy_count, &effects->copy_cap,
+                           sizeof(struct effect_copy *));
+    struct effect_copy **at = &effects->copies[effects->copy_count++];
+    if (*at == NULL) *at = dun_calloc(1, sizeof **at);
+    struct effect_copy *c = *at;
+    size_t addr_len = strlen(addr), name_len = strlen(name);
+    DUN_ASSERT(addr_len < sizeof c->addr && name_len < sizeof c->name);
+    memcpy(c->addr, addr, addr_len + 1);
+    memcpy(c->name, name, name_len + 1);
+    c->bytes.len = 0;
+    return c;
 }
 
-struct dun_buf *effects_packet(struct effects *effects, enum node_plane plane, const char *addr,
-                               const char *to_name)
+void effects_packet(struct effects *effects, enum node_plane plane, const char *addr,
+                    const char *to_name, const struct label *label, struct dun_slice head,
+                    struct dun_slice body)
 {
     DUN_ASSERT(addr[0] != '\0');
     struct node_out *o = &effects->out;
-    effects->packet_slots = grow(effects->packet_slots, o->packet_count, &effects->packet_cap,
-                                 sizeof *effects->packet_slots);
-    struct packet_slot *s = &effects->packet_slots[o->packet_count++];
-    s->plane = plane;
-    copy_text(s->addr, sizeof s->addr, addr);
-    copy_text(s->to_name, sizeof s->to_name, to_name);
-    s->bytes.len = 0;
-    return &s->bytes;
+    struct effect_copy *c = new_copy(effects, addr, to_name);
+    if (label != NULL) label_write(&c->bytes, label);
+    dun_buf_slice(&c->bytes, head);
+    dun_buf_slice(&c->bytes, body);
+    DUN_ASSERT(c->bytes.len <= DUN_PACKET_MAX);
+    o->packets = grow(o->packets, o->packet_count, &effects->packet_cap, sizeof *o->packets);
+    o->packets[o->packet_count++] =
+        (struct node_packet){plane, c->addr, c->name, dun_buf_view(&c->bytes)};
 }
 
 void effects_commit(struct effects *effects, uint32_t group, uint64_t op, struct store_msg *msg)
@@ -82,13 +82,10 @@ void effects_cast(struct effects *effects, const char *from_name, struct dun_sli
 {
     DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
     struct node_out *o = &effects->out;
-    effects->cast_slots =
-        grow(effects->cast_slots, o->cast_count, &effects->cast_cap, sizeof *effects->cast_slots);
-    struct cast_slot *s = &effects->cast_slots[o->cast_count++];
-    copy_text(s->from_name, sizeof s->from_name, from_name);
-    s->bytes.len = 0;
-    dun_buf_slice(&s->bytes, bytes);
-    s->hop = hop;
+    struct effect_copy *c = new_copy(effects, "", from_name);
+    dun_buf_slice(&c->bytes, bytes);
+    o->casts = grow(o->casts, o->cast_count, &effects->cast_cap, sizeof *o->casts);
+    o->casts[o->cast_count++] = (struct node_cast){c->name, dun_buf_view(&c->bytes), hop};
 }
 
 void effects_page(struct effects *effects, const struct log_page *page)
@@ -114,61 +111,30 @@ void effects_page(struct effects *effects, const struct log_page *page)
 
 void effects_hang_up(struct effects *effects, const char *addr)
 {
-    effects->forgotten = grow(effects->forgotten, effects->out.forgotten_count,
-                              &effects->forgotten_cap, sizeof *effects->forgotten);
-    copy_text(effects->forgotten[effects->out.forgotten_count++], sizeof *effects->forgotten, addr);
-}
-
-const struct node_out *effects_view(struct effects *effects)
-{
-    /* The slots may have moved while they were filled, so the pointers are set only now. */
     struct node_out *o = &effects->out;
-    if (o->packet_count != 0) {
-        o->packets = dun_realloc(o->packets, effects->packet_cap * sizeof *o->packets);
-        for (uint32_t i = 0; i < o->packet_count; i++) {
-            const struct packet_slot *s = &effects->packet_slots[i];
-            o->packets[i] =
-                (struct node_packet){s->plane, s->addr, s->to_name, dun_buf_view(&s->bytes)};
-        }
-    }
-    if (o->cast_count != 0) {
-        o->casts = dun_realloc(o->casts, effects->cast_cap * sizeof *o->casts);
-        for (uint32_t i = 0; i < o->cast_count; i++)
-            o->casts[i] = (struct node_cast){effects->cast_slots[i].from_name,
-                                             dun_buf_view(&effects->cast_slots[i].bytes),
-                                             effects->cast_slots[i].hop};
-    }
-    if (o->forgotten_count != 0) {
-        o->forgotten = dun_realloc(o->forgotten, effects->forgotten_cap * sizeof *o->forgotten);
-        for (uint32_t i = 0; i < o->forgotten_count; i++)
-            o->forgotten[i] = effects->forgotten[i];
-    }
-    return o;
-}
-
-static void keep_or_free(struct dun_buf *b, size_t *kept)
-{
-    if (*kept + b->cap > OUT_KEEP_BYTES) dun_buf_deinit(b);
-    *kept += b->cap;
+    o->forgotten =
+        grow(o->forgotten, o->forgotten_count, &effects->forgotten_cap, sizeof *o->forgotten);
+    o->forgotten[o->forgotten_count++] = new_copy(effects, addr, "")->addr;
 }
 
 void effects_clear(struct effects *effects)
 {
     struct node_out *o = &effects->out;
-    size_t packets = 0, casts = 0;
+    size_t kept = 0;
     for (uint32_t i = 0; i < o->commit_count; i++)
         store_msg_unref(o->commits[i].msg);
-    for (uint32_t i = 0; i < o->packet_count; i++)
-        keep_or_free(&effects->packet_slots[i].bytes, &packets);
-    for (uint32_t i = 0; i < o->cast_count; i++)
-        keep_or_free(&effects->cast_slots[i].bytes, &casts);
+    for (uint32_t i = 0; i < effects->copy_count; i++) {
+        struct dun_buf *b = &effects->copies[i]->bytes;
+        if (kept + b->cap > KEEP_BYTES) dun_buf_deinit(b);
+        kept += b->cap;
+    }
     for (uint32_t i = 0; i < o->page_count; i++) {
         if (i + 1 < o->page_count && o->pages[i + 1].msgs == o->pages[i].msgs) continue;
         for (uint32_t k = 0; k < o->pages[i].count; k++)
             store_msg_unref(o->pages[i].msgs[k]);
         dun_free(o->pages[i].msgs);
     }
-    o->page_count = 0;
+    effects->copy_count = o->page_count = 0;
     o->packet_count = o->commit_count = o->reply_count = o->cast_count = 0;
     o->forgotten_count = 0;
     o->new_boot = 0;
@@ -180,13 +146,11 @@ void effects_clear(struct effects *effects)
 void effects_deinit(struct effects *effects)
 {
     effects_clear(effects);
-    for (uint32_t i = 0; i < effects->packet_cap; i++)
-        dun_buf_deinit(&effects->packet_slots[i].bytes);
-    for (uint32_t i = 0; i < effects->cast_cap; i++)
-        dun_buf_deinit(&effects->cast_slots[i].bytes);
-    dun_free(effects->packet_slots);
-    dun_free(effects->cast_slots);
-    dun_free(effects->forgotten);
+    for (uint32_t i = 0; i < effects->copy_cap && effects->copies[i] != NULL; i++) {
+        dun_buf_deinit(&effects->copies[i]->bytes);
+        dun_free(effects->copies[i]);
+    }
+    dun_free(effects->copies);
     dun_free(effects->out.forgotten);
     dun_free(effects->out.packets);
     dun_free(effects->out.commits);
@@ -200,7 +164,7 @@ void effects_check(const struct effects *effects)
     const struct node_out *o = &effects->out;
     DUN_ASSERT(o->packet_count <= effects->packet_cap);
     for (uint32_t i = 0; i < o->packet_count; i++)
-        DUN_ASSERT(effects->packet_slots[i].bytes.len != 0);
+        DUN_ASSERT(o->packets[i].bytes.len != 0);
     for (uint32_t g = 0; g < DUN_GROUPS_MAX; g++)
         DUN_ASSERT(o->resync_any || !o->resync[g]);
 }

@@ -17,7 +17,7 @@ void groups_init(struct groups *groups, const struct local *local)
     groups->count = c->group_count;
     groups->foreign = REPLICA_NONE;
     uint32_t self = shared->replicas.self = replicas_add(&shared->replicas, local->name);
-    shared->replicas.ids[self] = local->first_id;
+    shared->replicas.ids[self] = c->id;
     shared->boots[self] = c->boot;
     shared->max_inflight = c->max_inflight;
     shared->log_bytes_max = c->log_bytes_max;
@@ -128,8 +128,7 @@ uint64_t groups_user_messages(const struct groups *groups)
     const struct journal *j = groups->local->config.journal;
     for (uint32_t g = 0; g < groups->count; g++)
         if (j != NULL ? journal_has_messages(j, g) : store_has_messages(groups->shared.store, g))
-            return stats.messages != 0 ? stats.messages
-                                       : 1; /* 1: a message is in the files, but not applied yet */
+            return stats.messages != 0 ? stats.messages : 1; /* it may be only in the files */
     return 0;
 }
 

@@ -7,13 +7,12 @@
 
 dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
 {
-    groups->shared.journal = groups->local->config.journal;
-    if (groups->local->config.journal != NULL)
-        groups->shared.cluster = journal_cluster(groups->local->config.journal);
+    struct journal *journal = groups->shared.journal = groups->local->config.journal;
+    if (journal != NULL) groups->shared.cluster = journal_cluster(journal);
     /* vsr_disk_load() needs the founders for files that were restored under a new name, and
      * voters_update() has not set them yet. */
     groups->shared.founders = groups->local->file_voters;
-    for (uint32_t g = 0; groups->local->config.journal != NULL && g < groups->count; g++) {
+    for (uint32_t g = 0; journal != NULL && g < groups->count; g++) {
         if (vsr_disk_load(groups->at[g]) == DUN_OK) continue;
         (void)snprintf(why, why_size,
                        "store.dir: the state of group %u cannot be read; move the files out of the "
@@ -29,8 +28,7 @@ dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
 bool groups_cluster_id_is_stored(const struct groups *groups)
 {
     return !dun_id_is_none(groups->shared.cluster) &&
-           (groups->local->config.journal == NULL ||
-            journal_cluster_is_synced(groups->local->config.journal));
+           (groups->shared.journal == NULL || journal_cluster_is_synced(groups->shared.journal));
 }
 
 void groups_disk_begin(struct groups *groups)

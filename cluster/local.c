@@ -61,7 +61,6 @@ dun_err local_init(struct local *local, const struct node_config *c, char *why, 
     dun_err e = check_config(c, why, why_size);
     if (e != DUN_OK) return e;
     *local = (struct local){.config = *c,
-                            .first_id = c->id,
                             .cluster_name_hash = label_name_hash(c->cluster_name),
                             .state = {.features = WIRE_FEATURES,
                                       .namespaces = c->namespaces_hash,
@@ -79,9 +78,14 @@ dun_err local_init(struct local *local, const struct node_config *c, char *why, 
     struct dun_prng prng;
     dun_prng_seed(&prng, c->prng_seed ^ roster_name_hash(local->name, c->boot));
     local->origin_id = dun_prng_range(&prng, 1, UINT64_MAX);
-    if (dun_id_is_none(c->id))
-        local->first_id = (struct dun_id){dun_prng_next(&prng), local->origin_id};
+    if (dun_id_is_none(c->id)) own->id = (struct dun_id){dun_prng_next(&prng), local->origin_id};
     return DUN_OK;
+}
+
+struct dun_blob *local_encode(struct local *local, const struct store_op *op)
+{
+    store_op_encode(op, local_scratch(local));
+    return dun_blob_copy(local->scratch.data, local->scratch.len);
 }
 
 void local_check(const struct local *local)

@@ -25,7 +25,6 @@ struct local {
     struct node_config config; /* with defaults filled in; its boot id and addresses may change */
     char name[DUN_NAME_MAX + 1];
     uint64_t origin_id;         /* random and never 0; it marks the publishes of this peer */
-    struct dun_id first_id;     /* the id under which this peer starts */
     struct roster file_voters;  /* the voters that the configuration file lists */
     uint64_t file_hash;         /* a hash of that list; 0 if it is empty */
     uint64_t cluster_name_hash; /* a hash of cluster.name; 0 if that is not set */
@@ -40,6 +39,14 @@ struct local {
 dun_err local_init(struct local *local, const struct node_config *c, char *why,
                    size_t why_size) DUN_MUST_USE;
 void local_check(const struct local *local);
+/* Returns a new blob of exactly the size of the encoded @op. */
+struct dun_blob *local_encode(struct local *local, const struct store_op *op);
+
+static inline struct dun_buf *local_scratch(struct local *local) /* returns the buffer empty */
+{
+    local->scratch.len = 0;
+    return &local->scratch;
+}
 
 /* Returns false if the configuration makes this peer the only voter. */
 static inline bool local_expects_others(const struct local *local)

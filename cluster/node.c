@@ -62,14 +62,11 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     groups_init(&n->groups, &n->local);
     connect_parts(n);
     submit_init(&n->submits);
+    node_edge_init(n);
     node_role_init(n);
     e = members_start(&n->peers);
     if (e != DUN_OK) (void)snprintf(why, why_size, "gossip: %s", dun_err_text(e));
-    if (e == DUN_OK) {
-        node_edge_init(n);
-        node_role_start(n);
-        e = groups_disk_load(&n->groups, why, why_size);
-    }
+    if (e == DUN_OK) e = groups_disk_load(&n->groups, why, why_size);
     if (e != DUN_OK) {
         node_destroy(n);
         return e;
@@ -114,18 +111,26 @@ static bool is_busy(const struct node *n)
     return false;
 }
 
+static uint64_t next_tick_ms(const struct node *n)
+{
+    bool idle = schedule_is_idle(&n->schedule, node_now_ms(n));
+    if (idle && role_replicates(&n->role)) return n->schedule.heartbeat_ms;
+    if (is_busy(n)) return node_now_ms(n) + NODE_TICK_MS;
+    return node_now_ms(n) + (idle ? EDGE_BEAT_MS / 2 : NODE_TICK_IDLE_MS);
+}
+
 static void tick(struct node *n)
 {
-    const struct swim_out *so;
     if (node_now_ms(n) >= swim_deadline_ms(n->peers.swim)) {
+        const struct swim_out *so;
         swim_tick(n->peers.swim, node_now_ms(n), &so);
         members_apply(&n->peers, so);
     }
     if (node_now_ms(n) >= n->schedule.tick_ms) {
-        if (!role_replicates(&n->role))
-            members_tick(&n->peers);
-        else
+        if (role_replicates(&n->role))
             node_groups_tick(n);
+        else
+            members_tick(&n->peers);
         identity_tick(&n->identity);
         identity_update_gossip(&n->identity);
         node_edge_tick(n);
@@ -134,11 +139,7 @@ static void tick(struct node *n)
         struct node_status status;
         node_status(n, &status);
         service_tick(&n->service, status.ready);
-        n->schedule.tick_ms = node_now_ms(n) + (is_busy(n) ? NODE_TICK_MS : NODE_TICK_IDLE_MS);
-        if (node_now_ms(n) - n->schedule.active_ms >= NODE_REST_MS &&
-            (role_replicates(&n->role) || !is_busy(n)))
-            n->schedule.tick_ms = !role_replicates(&n->role) ? node_now_ms(n) + EDGE_BEAT_MS / 2
-                                                             : n->schedule.heartbeat_ms;
+        n->schedule.tick_ms = next_tick_ms(n);
     }
     flush(n);
 }
@@ -153,36 +154,34 @@ uint64_t node_deadline_ms(const struct node *n)
 
 static dun_err recv_packet(struct node *n, const struct node_event *ev)
 {
-    DUN_ASSERT(ev->packet.from_name != NULL);
+    const char *from = ev->packet.from_name;
+    DUN_ASSERT(from != NULL);
+    const struct vsr_shared *shared = &n->groups.shared;
     struct dun_slice bytes = ev->packet.bytes;
     dun_err e;
     bool admitted = identity_admits(&n->identity, ev, &bytes, &e);
     if (n->identity.updates.any) identity_update_gossip(&n->identity);
     /* The packet has an unsupported version. If we have had no recent packet from that name, either
      * the voter was downgraded, or a peer of another installation uses the voter's name. */
-    if (e == DUN_E_VERSION &&
-        !n->groups.shared.fresh[replicas_find(&n->groups.shared.replicas, ev->packet.from_name)])
-        contact_note_other_version(&n->peers, ev->packet.from_name);
+    if (e == DUN_E_VERSION && !shared->fresh[replicas_find(&shared->replicas, from)])
+        contact_note_other_version(&n->peers, from);
     if (!admitted) return e;
     if (ev->packet.plane == NODE_REPLICATION) {
-        const char *from = ev->packet.from_name;
-        if (edge_is_packet(bytes))
-            return strcmp(from, n->local.name) == 0
-                       ? DUN_E_DENIED
-                       : node_edge_packet(n, from, ev->packet.from_boot, bytes);
+        if (edge_is_packet(bytes) && strcmp(from, n->local.name) == 0) return DUN_E_DENIED;
+        if (edge_is_packet(bytes)) return node_edge_packet(n, from, ev->packet.from_boot, bytes);
         if (!role_replicates(&n->role) && packets_want_us(bytes)) node_role_wanted(n);
         if (!role_replicates(&n->role)) return DUN_E_STALE;
         return node_groups_packet(n, from, ev->packet.from_boot, bytes);
     }
     const struct swim_out *so;
-    e = swim_recv(n->peers.swim, ev->now_ms, ev->packet.from_name, ev->packet.from_boot, bytes,
-                  &so);
-    if (e == DUN_OK) members_apply(&n->peers, so);
-    if (e == DUN_OK) service_note_gossip(&n->service, ev->packet.from_name);
-    uint32_t from = replicas_find(&n->groups.shared.replicas, ev->packet.from_name);
-    if (e == DUN_OK && from != REPLICA_NONE) n->peers.contacts[from].gossip_ms = ev->now_ms;
-    if (e == DUN_E_MALFORMED) contact_note_other_version(&n->peers, ev->packet.from_name);
-    return e;
+    e = swim_recv(n->peers.swim, ev->now_ms, from, ev->packet.from_boot, bytes, &so);
+    if (e == DUN_E_MALFORMED) contact_note_other_version(&n->peers, from);
+    if (e != DUN_OK) return e;
+    members_apply(&n->peers, so);
+    service_note_gossip(&n->service, from);
+    uint32_t slot = replicas_find(&shared->replicas, from);
+    if (slot != REPLICA_NONE) n->peers.contacts[slot].gossip_ms = ev->now_ms;
+    return DUN_OK;
 }
 
 static void link_lost(struct node *n, const struct node_event *ev)
@@ -199,18 +198,20 @@ static void link_lost(struct node *n, const struct node_event *ev)
     if (role_replicates(&n->role)) node_groups_link_lost(n, ev->link.addr);
 }
 
-static void cast(struct node *n, const struct node_event *ev)
+static dun_err cast(struct node *n, const struct node_event *ev)
 {
-    DUN_ASSERT(ev->cast.bytes.len <= WIRE_CAST_MAX);
-    if (!role_replicates(&n->role)) return;
-    for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {
-        bool wanted = ev->cast.to_name == NULL ||
-                      strcmp(ev->cast.to_name, n->groups.shared.replicas.names[i]) == 0;
-        if (i == n->groups.shared.replicas.self || !wanted || !n->groups.shared.fresh[i]) continue;
-        wire_write_cast(outbox_frames(&n->groups.shared.outbox, i), ev->cast.bytes);
-        outbox_wrote(&n->groups.shared.outbox, i);
+    struct vsr_shared *shared = &n->groups.shared;
+    if (ev->cast.bytes.len > WIRE_CAST_MAX) return DUN_E_TOO_BIG;
+    if (!role_replicates(&n->role)) return DUN_OK;
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        const char *to = ev->cast.to_name;
+        if (!shared->fresh[i] || (to != NULL && strcmp(to, shared->replicas.names[i]) != 0))
+            continue;
+        wire_write_cast(outbox_frames(&shared->outbox, i), ev->cast.bytes);
+        outbox_wrote(&shared->outbox, i);
     }
     node_drain(n);
+    return DUN_OK;
 }
 
 /* Records a pause of this process if this step comes well after the tick was due. Timeouts that
@@ -265,11 +266,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_PACKET: return recv_packet(n, ev);
     case NODE_EV_SUBMIT: return node_groups_submit(n, ev);
     case NODE_EV_LINK_LOST: link_lost(n, ev); return DUN_OK;
-    case NODE_EV_CAST:
-        if (ev->cast.by_session) return node_edge_cast(n, ev);
-        if (ev->cast.bytes.len > WIRE_CAST_MAX) return DUN_E_TOO_BIG;
-        cast(n, ev);
-        return DUN_OK;
+    case NODE_EV_CAST: return ev->cast.by_session ? node_edge_cast(n, ev) : cast(n, ev);
     case NODE_EV_FORGET: return change_forget(&n->voters, ev->forget.name);
     case NODE_EV_CHANGE:
         if (role_reads_cache(&n->role))
@@ -293,7 +290,7 @@ dun_err node_step(struct node *n, const struct node_event *ev)
 
 const struct node_out *node_out(struct node *n)
 {
-    return effects_view(&n->effects);
+    return &n->effects.out;
 }
 
 void node_out_clear(struct node *n)

@@ -73,8 +73,7 @@ static void host_send(struct edge_host *h, const struct edge_peer *to,
         return;
     }
     if (!swim_joined(n->peers.swim)) return;
-    n->local.scratch.len = 0;
-    edge_write_header(&n->local.scratch, head);
+    edge_write_header(local_scratch(&n->local), head);
     packets_send(&n->peers, NODE_REPLICATION, to->addr, to->name, dun_buf_view(&n->local.scratch),
                  frames);
 }
@@ -127,10 +126,9 @@ static void host_resync(struct edge_host *h, uint32_t group)
 
 static void host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq)
 {
-    struct node_reply placed = {.cookie = cookie, .epoch = epoch, .seq = seq};
-    effects_reply(&node_of(h)->effects, role_reads_cache(&node_of(h)->role)
-                                            ? &placed
-                                            : &(struct node_reply){.cookie = cookie});
+    if (!role_reads_cache(&node_of(h)->role)) epoch = seq = 0;
+    effects_reply(&node_of(h)->effects,
+                  &(struct node_reply){.cookie = cookie, .epoch = epoch, .seq = seq});
 }
 
 static void host_page(struct edge_host *h, const struct log_page *page)
@@ -166,14 +164,9 @@ static dun_err host_forward(struct edge_host *h, const struct store_op *op,
                             const struct edge_frame *f)
 {
     struct node *n = node_of(h);
-    struct request_id r = {.origin_id = op->origin_boot,
-                           .number = op->request,
-                           .unanswered = op->unanswered,
-                           .born_ms = op->born_ms,
-                           .after = f->after};
     groups_touch(&n->groups, (uint32_t)f->group);
     schedule_busy(&n->schedule, node_now_ms(n));
-    dun_err e = admit_for_edge(&n->admit, (uint32_t)f->group, &r, f->data);
+    dun_err e = admit_for_edge(&n->admit, (uint32_t)f->group, op, f->after, f->data);
     node_drain(n);
     return e;
 }
@@ -258,7 +251,6 @@ static void free_packet(struct own_packet *p)
 
 void node_edge_deinit(struct node *n)
 {
-    if (n->edge.client == NULL) return;
     edge_client_destroy(n->edge.client);
     edge_server_destroy(n->edge.server);
     for (struct own_packet *p; (p = next_to_self(n)) != NULL;)
@@ -313,8 +305,7 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
         edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;
     if (!edge_client_change(e->client, ++e->asked_number, c)) {
-        if (edge_client_is_ready(e->client))
-            return DUN_E_MORE;          /* this edge is between two voters */
+        if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* it is between two voters */
         change_ask(&n->voters, c, out); /* a peer without groups refuses, and says why */
         return DUN_OK;
     }

@@ -77,7 +77,7 @@ dun_err node_groups_submit(struct node *n, const struct node_event *ev)
 static void join_heartbeat(struct node *n)
 {
     uint64_t now_ms = node_now_ms(n);
-    if (now_ms - n->schedule.active_ms >= NODE_REST_MS &&
+    if (schedule_is_idle(&n->schedule, now_ms) &&
         n->schedule.heartbeat_ms < now_ms + NODE_HEARTBEAT_MS / 2)
         n->schedule.tick_ms = n->schedule.heartbeat_ms = now_ms;
 }
@@ -214,9 +214,7 @@ static void drop_idle(struct node *n, uint32_t group)
     if (!vsr_is_primary(v)) return;
     do {
         if (!store_idle(n->local.config.store, group, vsr_clock(v), &op)) return;
-        n->local.scratch.len = 0;
-        store_op_encode(&op, &n->local.scratch);
-        struct dun_blob *b = dun_blob_copy(n->local.scratch.data, n->local.scratch.len);
+        struct dun_blob *b = local_encode(&n->local, &op);
         dun_err e = vsr_submit(v, b);
         dun_blob_unref(b);
         node_drain(n);
@@ -246,7 +244,7 @@ static void idle_tick(struct node *n)
 static void idle_parts(struct node *n, uint64_t since_ms)
 {
     uint64_t parts = since_ms / IDLE_PART_MS;
-    if (parts == 0 || node_now_ms(n) - n->schedule.active_ms < NODE_REST_MS) parts = 1;
+    if (parts == 0 || !schedule_is_idle(&n->schedule, node_now_ms(n))) parts = 1;
     for (uint64_t i = 0; i < parts && i < NODE_HEARTBEAT_MS / IDLE_PART_MS; i++)
         idle_tick(n);
 }
@@ -313,9 +311,9 @@ static void report_view_to_edges(struct node *n, uint32_t group)
 static void flush_groups(struct node *n)
 {
     uint32_t touched[DUN_GROUPS_MAX];
-    if (memcmp(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh) !=
-        0) {
-        memcpy(n->groups.flushed_fresh, n->groups.shared.fresh, sizeof n->groups.flushed_fresh);
+    const bool *fresh = n->groups.shared.fresh;
+    if (memcmp(n->groups.flushed_fresh, fresh, sizeof n->groups.flushed_fresh) != 0) {
+        memcpy(n->groups.flushed_fresh, fresh, sizeof n->groups.flushed_fresh);
         /* The set of replicas that we hear has changed. A group that we lead may now have output
          * for one that was silent. */
         groups_touch_all(&n->groups);
@@ -380,8 +378,7 @@ static void end_rest_if_needed(struct node *n)
 {
     uint64_t now_ms = node_now_ms(n);
     if (!all_is_well(n)) n->schedule.active_ms = now_ms;
-    if (now_ms - n->schedule.active_ms < NODE_REST_MS &&
-        n->schedule.tick_ms > now_ms + NODE_TICK_IDLE_MS)
+    if (!schedule_is_idle(&n->schedule, now_ms) && n->schedule.tick_ms > now_ms + NODE_TICK_IDLE_MS)
         n->schedule.tick_ms = now_ms + NODE_TICK_MS;
 }
 

@@ -9,16 +9,8 @@ enum {
      * voters/change.c. */
     NEEDED_MS = 2000,
     RETIRE_MS = VSR_PATIENCE_MS_MAX + 1000,
-    READS_ON_MS =
-        5000 /* for so long after a promotion, we still serve the reads that were under way */
+    READS_ON_MS = 5000 /* after a promotion, reads that were under way may take this long */
 };
-
-static bool has_name(const struct voter_names *names, const char *name)
-{
-    for (uint32_t k = 0; k < names->count; k++)
-        if (strcmp(names->at[k], name) == 0) return true;
-    return false;
-}
 
 /* ---- actions ---- */
 
@@ -132,11 +124,7 @@ void node_role_init(struct node *n)
     n->role.role = edge ? ROLE_EDGE : ROLE_REPLICA;
     n->local.state.edge = edge;
     n->local.state.replicates = !edge;
-}
-
-void node_role_start(struct node *n)
-{
-    if (n->role.role != ROLE_EDGE) return;
+    if (!edge) return;
     open_cache(n);
     direct_clients(n);
 }
@@ -144,6 +132,11 @@ void node_role_start(struct node *n)
 void node_role_wanted(struct node *n)
 {
     if (!n->groups.shared.draining) step_role(n, (struct role_input){.event = ROLE_EV_WANTED});
+}
+
+static bool is_listed_by_voter(const struct node *n, const struct edge_health *h)
+{
+    return h->contact && voter_names_has(&h->state.names, n->local.name);
 }
 
 /* Returns true if this edge may offer itself as a voter. Edges that are cut off from their voters
@@ -173,7 +166,7 @@ static void edge_tick(struct node *n, const struct edge_health *h)
     store_trim(n->local.config.store, 0, 0); /* frees what is left of dropped groups */
     bool chosen = n->voters.bootstrap.agreed && !n->peers.sees_history &&
                   roster_has(&n->voters.bootstrap.choice, n->local.name);
-    if (chosen || (h->contact && has_name(&h->state.names, n->local.name))) node_role_wanted(n);
+    if (chosen || is_listed_by_voter(n, h)) node_role_wanted(n);
 }
 
 static bool may_promote(const struct node *n, const struct edge_health *h)
@@ -209,7 +202,7 @@ static bool groups_are_needed(const struct node *n)
  * that primary, the retiring peer only looks paused. */
 static void retiring_tick(struct node *n, const struct edge_health *h)
 {
-    if (h->contact && has_name(&h->state.names, n->local.name)) node_role_wanted(n);
+    if (is_listed_by_voter(n, h)) node_role_wanted(n);
     if (n->role.role != ROLE_RETIRING) return;
     step_role(n, (struct role_input){
                      .forgotten = vsr_waited_ms(&n->groups.shared, n->role.since_ms) >= RETIRE_MS});

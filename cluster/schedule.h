@@ -4,6 +4,7 @@
 #ifndef DUN_CLUSTER_SCHEDULE_H
 #define DUN_CLUSTER_SCHEDULE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum {
@@ -20,6 +21,11 @@ struct schedule {
     uint64_t ticked_ms;             /* when the groups last had a tick */
     uint64_t active_ms;             /* when this peer last had work */
 };
+
+static inline bool schedule_is_idle(const struct schedule *s, uint64_t now_ms)
+{
+    return now_ms - s->active_ms >= NODE_REST_MS;
+}
 
 static inline void schedule_busy(struct schedule *s, uint64_t now_ms)
 {

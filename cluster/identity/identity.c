@@ -119,11 +119,10 @@ static void choose_cluster(struct cluster_identity *id)
 
 bool identity_expects_history(const struct cluster_identity *id)
 {
-    return (within(id, id->told_ms, TOLD_MS) && !id->peers->sees_history &&
-            !groups_have_history(id->groups)) ||
-           (!groups_have_history(id->groups) &&
-            (within(id, id->claim_ms, TOLD_MS) ||
-             join_reports_count(&id->reports, id->local->cluster_name_hash).exists));
+    if (groups_have_history(id->groups)) return false;
+    return (within(id, id->told_ms, TOLD_MS) && !id->peers->sees_history) ||
+           within(id, id->claim_ms, TOLD_MS) ||
+           join_reports_count(&id->reports, id->local->cluster_name_hash).exists;
 }
 
 /* ---- packets of other clusters ---- */
@@ -141,9 +140,10 @@ static void send_notice(struct cluster_identity *id, enum label_kind kind, const
     (void)snprintf(notice.name, sizeof notice.name, "%s",
                    id->local->config.cluster_name != NULL ? id->local->config.cluster_name : "");
     (void)roster_text(&id->groups->voters, notice.voters);
-    struct dun_buf *packet = effects_packet(id->effects, NODE_GOSSIP, addr, to_name);
-    label_write(packet, &l);
-    label_write_notice(packet, &notice);
+    struct dun_buf *body = local_scratch(id->local);
+    label_write_notice(body, &notice);
+    effects_packet(id->effects, NODE_GOSSIP, addr, to_name, &l, dun_buf_view(body),
+                   dun_slice("", 0));
 }
 
 static bool is_ours(const struct cluster_identity *id, const struct label *l)
@@ -184,7 +184,6 @@ static void note_report(struct cluster_identity *id, const struct label *l, uint
 static void note_claim(struct cluster_identity *id, const struct label *l, enum node_plane plane,
                        struct dun_slice bytes)
 {
-
     if (l->standing == LABEL_ADRIFT || dun_id_is_none(l->cluster) ||
         label_names_differ(l->name_hash, id->local->cluster_name_hash))
         return;
@@ -201,7 +200,6 @@ static dun_err read_notice(struct cluster_identity *id, const struct node_event 
 {
     DUN_ASSERT(l->kind != LABEL_PACKET);
     const char *from_name = ev->packet.from_name;
-    struct gossip_updates *updates = &id->updates;
     struct label_notice notice;
     dun_err e = label_read_notice(bytes, &notice);
     if (e != DUN_OK) return e;
@@ -213,9 +211,9 @@ static dun_err read_notice(struct cluster_identity *id, const struct node_event 
      * all gone would otherwise take long to declare them dead, because no peer confirms its
      * suspicion. */
     if (!asks && !groups_have_history(id->groups)) {
-        updates->any = true;
-        updates->taken_boot = ev->packet.from_boot;
-        memcpy(updates->taken_addr, notice.addr, sizeof notice.addr);
+        id->updates.any = true;
+        id->updates.taken_boot = ev->packet.from_boot;
+        memcpy(id->updates.taken_addr, notice.addr, sizeof notice.addr);
     }
     note_claim(id, l, NODE_GOSSIP, bytes);
     stray_note(id, from_name, l, &notice);

@@ -64,7 +64,7 @@ void contact_set_unupgraded(struct peers *peers, uint32_t slot, bool unupgraded)
     if (contact_is_shunned(peers, slot)) reset_peer(peers, slot);
 }
 
-static void set_boot(struct peers *peers, uint32_t slot, uint64_t boot)
+void contact_reset(struct peers *peers, uint32_t slot, uint64_t boot)
 {
     peers->shared->boots[slot] = boot;
     peers->contacts[slot].order = 0;
@@ -73,21 +73,15 @@ static void set_boot(struct peers *peers, uint32_t slot, uint64_t boot)
     reset_peer(peers, slot);
 }
 
-void contact_clear(struct peers *peers, uint32_t slot)
-{
-    set_boot(peers, slot, 0);
-}
-
 void contact_set_boot(struct peers *peers, uint32_t slot, uint64_t boot)
 {
     DUN_ASSERT(slot < peers->shared->replicas.count);
     struct vsr_shared *shared = peers->shared;
     if (boot <= shared->boots[slot] || boot >= WIRE_BOOT_MAX) return;
-    if (slot == shared->replicas.self) {
+    if (slot == shared->replicas.self)
         contact_note_superseded(peers, boot);
-        return;
-    }
-    set_boot(peers, slot, boot);
+    else
+        contact_reset(peers, slot, boot);
 }
 
 /* The id can change within one boot: a peer that drops its groups takes a new id. */

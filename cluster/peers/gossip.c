@@ -5,7 +5,7 @@
 
 bool gossip_read_live(const struct swim_member *m, struct meta *meta)
 {
-    return m->state <= SWIM_SUSPECT && meta_read(m->meta, meta);
+    return gossip_is_live(m) && meta_read(m->meta, meta);
 }
 
 bool gossip_find_live(const struct peers *peers, const char *name, struct meta *meta)
@@ -20,20 +20,22 @@ bool gossip_can_vote(const struct peers *peers, const char *name)
     return gossip_find_live(peers, name, &meta) && (meta.state.features & WIRE_VERSION_6) != 0;
 }
 
-bool gossip_holds_history(const struct peers *peers, const char *name)
+/* The metadata of a suspect member may be out of date, so this function does not read it. */
+static bool find_alive(const struct peers *peers, const char *name, struct meta *meta)
 {
     struct swim_member m;
+    return swim_find(peers->swim, name, &m) && m.state == SWIM_ALIVE && meta_read(m.meta, meta);
+}
+
+bool gossip_holds_history(const struct peers *peers, const char *name)
+{
     struct meta meta;
-    return swim_find(peers->swim, name, &m) && m.state == SWIM_ALIVE && meta_read(m.meta, &meta) &&
-           meta.state.has_history;
+    return find_alive(peers, name, &meta) && meta.state.has_history;
 }
 
 struct dun_slice gossip_version_of(const struct peers *peers, const char *name)
 {
-    struct swim_member m;
     struct meta meta;
-    /* The gossiped version may be out of date unless the peer is alive. */
-    bool known = swim_find(peers->swim, name, &m) && m.state == SWIM_ALIVE &&
-                 meta_read(m.meta, &meta) && dun_name_ok(meta.version);
+    bool known = find_alive(peers, name, &meta) && dun_name_ok(meta.version);
     return known ? meta.version : dun_slice_str("unknown");
 }

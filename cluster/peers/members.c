@@ -13,11 +13,6 @@ enum {
     SLOTS_TICK_MS = 1000,
 };
 
-static bool is_up(const struct swim_member *m)
-{
-    return m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT;
-}
-
 /* Returns true if the configuration file of the peer with @meta lists other voters than our file.
  * Returns false once a cluster has been founded, because the lists then no longer matter. */
 static bool has_other_list(const struct peers *peers, const struct meta *meta)
@@ -85,7 +80,7 @@ static void look_up_new_slots(struct peers *peers)
         if (peers->contacts[i].absence == NULL) peers->contacts[i].absence = "not_found";
         if (i == r->self || !swim_find(peers->swim, r->names[i], &m) || !read_meta(&m, &meta))
             continue;
-        if (is_up(&m))
+        if (gossip_is_live(&m))
             learn_peer(peers, i, &m, &meta);
         else
             peers->contacts[i].absence = m.state == SWIM_DEAD ? "dead" : "left";
@@ -123,10 +118,8 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
         learn_member(peers, m);
         return;
     case SWIM_EV_ALIVE:
-        if (known) peers->contacts[i].suspect = false;
-        return;
     case SWIM_EV_SUSPECT:
-        if (known) peers->contacts[i].suspect = true;
+        if (known) peers->contacts[i].suspect = type == SWIM_EV_SUSPECT;
         return;
     case SWIM_EV_DEAD:
     case SWIM_EV_LEFT:
@@ -162,7 +155,7 @@ static void survey_members(struct peers *peers)
     for (uint32_t i = 0; i < swim_count(peers->swim); i++) {
         struct swim_member m = swim_member_at(peers->swim, i);
         struct meta meta;
-        if (!is_up(&m) || !read_meta(&m, &meta)) continue;
+        if (!gossip_is_live(&m) || !read_meta(&m, &meta)) continue;
         same_list += meta.cluster_hash == peers->local->file_hash;
         other_list += has_other_list(peers, &meta);
         if (strcmp(m.name, peers->local->name) == 0) continue;
@@ -197,7 +190,7 @@ static void free_slots(struct peers *peers)
             peers->shared->fresh[i] || peers->shared->now_ms - p->greeted_ms < SLOTS_TICK_MS)
             continue;
         if (p->addr[0] != '\0') effects_hang_up(peers->effects, p->addr);
-        contact_clear(peers, i);
+        contact_reset(peers, i, 0);
         *p = (struct contact){0};
         replicas_remove(r, i);
         peers->survey_due = true; /* another learner may be waiting for the slot */
@@ -229,8 +222,7 @@ void members_apply(struct peers *peers, const struct swim_out *so)
 void members_announce(struct peers *peers)
 {
     const struct swim_out *so;
-    peers->local->scratch.len = 0;
-    meta_write(peers->groups, &peers->local->scratch);
+    meta_write(peers->groups, local_scratch(peers->local));
     swim_set_self(peers->swim, peers->shared->now_ms, peers->local->config.gossip_addr,
                   dun_buf_view(&peers->local->scratch), &so);
     members_apply(peers, so);
@@ -242,7 +234,7 @@ void members_rejoin(struct peers *peers)
     /* Forget the other peers' boot ids. In the new cluster, a peer of the same name may have a
      * lower boot id. */
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
-        if (i != peers->shared->replicas.self) contact_clear(peers, i);
+        if (i != peers->shared->replicas.self) contact_reset(peers, i, 0);
     peers->sees_history = false;
     peers->survey_due = true;
 }
@@ -253,7 +245,7 @@ void members_drop_slots(struct peers *peers)
     DUN_ASSERT(!role_replicates(peers->role));
     for (uint32_t i = 0; i < r->count; i++) {
         if (!replica_in(r->used, i) || i == r->self) continue;
-        contact_clear(peers, i);
+        contact_reset(peers, i, 0);
         peers->contacts[i] = (struct contact){.absence = "not_found"};
         replicas_remove(r, i);
     }
@@ -275,8 +267,7 @@ dun_err members_start(struct peers *peers)
     const struct node_config *c = &peers->local->config;
     for (uint32_t i = 0; i < REPLICA_SLOTS; i++)
         peers->contacts[i].absence = "not_found";
-    peers->local->scratch.len = 0;
-    meta_write(peers->groups, &peers->local->scratch);
+    meta_write(peers->groups, local_scratch(peers->local));
     struct swim_config sc = {.name = peers->local->name,
                              .addr = c->gossip_addr,
                              .seed_count = c->seed_count,

@@ -25,12 +25,15 @@ enum {
 
 void meta_write(const struct groups *groups, struct dun_buf *out)
 {
-    DUN_ASSERT(groups->local->config.replication_addr != NULL);
-    DUN_ASSERT(groups->local->config.client_addr != NULL);
+    const struct local *local = groups->local;
+    const struct node_config *c = &local->config;
+    const struct peer_state *state = &local->state;
+    DUN_ASSERT(c->replication_addr != NULL);
+    DUN_ASSERT(c->client_addr != NULL);
     char voters[META_VOTERS_MAX];
     size_t len = 0;
-    for (uint32_t i = 0; i < groups->local->file_voters.count; i++) {
-        const char *name = groups->local->file_voters.names[i];
+    for (uint32_t i = 0; i < local->file_voters.count; i++) {
+        const char *name = local->file_voters.names[i];
         size_t part = strlen(name);
         if (len + part + 1 > sizeof voters) break; /* only people read the list, so it may be cut */
         if (len != 0) voters[len++] = ',';
@@ -38,41 +41,37 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
         len += part;
     }
     mp_write_uint(out, META_VERSION);
-    mp_write_bytes(out, dun_slice_str(groups->local->config.replication_addr));
-    mp_write_bytes(out, dun_slice_str(groups->local->config.client_addr));
-    mp_write_bytes(out, dun_slice_str(groups->local->config.version));
-    mp_write_uint(out, groups->local->file_hash);
+    mp_write_bytes(out, dun_slice_str(c->replication_addr));
+    mp_write_bytes(out, dun_slice_str(c->client_addr));
+    mp_write_bytes(out, dun_slice_str(c->version));
+    mp_write_uint(out, local->file_hash);
     mp_write_bytes(out, dun_slice(voters, len));
     /* A reader ignores what follows the fields that it knows, so new ones go last. */
-    mp_write_uint(out, groups->local->state.features);
+    mp_write_uint(out, state->features);
     mp_write_uint(out, features_agreed(groups));
-    mp_write_bool(out, groups->local->state.ready);
-    mp_write_uint(out, groups->local->state.namespaces);
-    mp_write_uint(out, (groups->local->state.replicates ? META_REPLICATES : 0u) |
-                           (groups->local->state.has_history ? META_HISTORY : 0u) |
-                           (groups->local->state.candidate ? META_CANDIDATE : 0u) |
-                           (groups->local->state.edge ? META_EDGE : 0u) |
-                           (groups->local->state.serves_edges ? META_SERVES_EDGES : 0u) |
-                           (groups->local->state.feeds_behind ? META_FEEDS_BEHIND : 0u) |
-                           (groups->local->state.upgraded ? META_UPGRADED : 0u));
-    mp_write_uint(out, groups->local->state.choice);
-    mp_write_bytes(
-        out, dun_slice_str(groups->local->config.zone != NULL ? groups->local->config.zone : ""));
-    mp_write_uint(out, groups->local->cluster_name_hash);
+    mp_write_bool(out, state->ready);
+    mp_write_uint(out, state->namespaces);
+    mp_write_uint(
+        out, (state->replicates ? META_REPLICATES : 0u) | (state->has_history ? META_HISTORY : 0u) |
+                 (state->candidate ? META_CANDIDATE : 0u) | (state->edge ? META_EDGE : 0u) |
+                 (state->serves_edges ? META_SERVES_EDGES : 0u) |
+                 (state->feeds_behind ? META_FEEDS_BEHIND : 0u) |
+                 (state->upgraded ? META_UPGRADED : 0u));
+    mp_write_uint(out, state->choice);
+    mp_write_bytes(out, dun_slice_str(c->zone != NULL ? c->zone : ""));
+    mp_write_uint(out, local->cluster_name_hash);
 }
 
 bool meta_read(struct dun_slice bytes, struct meta *m)
 {
     struct mp_reader r = mp_reader(bytes);
     if (mp_read_uint(&r) != META_VERSION) return false;
+    *m = (struct meta){.zone = dun_slice("", 0)};
     m->replication = mp_read_bytes(&r, DUN_ADDR_MAX);
     m->client = mp_read_bytes(&r, DUN_ADDR_MAX);
     m->version = mp_read_bytes(&r, DUN_NAME_MAX);
     m->cluster_hash = mp_read_uint(&r);
     m->voters = mp_read_bytes(&r, DUN_META_MAX);
-    m->state = (struct peer_state){0};
-    m->zone = dun_slice("", 0);
-    m->cluster_name_hash = 0;
     /* The metadata of a peer without wire version 6 ends here. We still report its address and
      * version. */
     if (mp_ok(&r) && !mp_at_end(&r)) {

@@ -20,15 +20,12 @@ struct label packets_label(const struct peers *peers)
 void packets_send(struct peers *peers, enum node_plane plane, const char *addr, const char *to_name,
                   struct dun_slice head, struct dun_slice body)
 {
-    struct dun_buf *b = effects_packet(peers->effects, plane, addr, to_name);
     struct label l = packets_label(peers);
-    if ((features_agreed(peers->groups) & WIRE_CLUSTER_ID) != 0) label_write(b, &l);
-    dun_buf_slice(b, head);
-    dun_buf_slice(b, body);
-    DUN_ASSERT(b->len <= DUN_PACKET_MAX);
+    bool labelled = (features_agreed(peers->groups) & WIRE_CLUSTER_ID) != 0;
+    effects_packet(peers->effects, plane, addr, to_name, labelled ? &l : NULL, head, body);
 }
 
-static void write_header(struct peers *peers, struct dun_buf *b, uint32_t to)
+static void write_header(struct peers *peers, uint32_t to)
 {
     DUN_ASSERT(to < peers->shared->replicas.count);
     DUN_ASSERT(to != peers->shared->replicas.self);
@@ -50,8 +47,7 @@ static void write_header(struct peers *peers, struct dun_buf *b, uint32_t to)
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         if (shared->fresh[i] || shared->usable[i])
             h.heard[h.heard_count++] = shared->replicas.tags[i] << 1 | shared->usable[i];
-    b->len = 0;
-    wire_write_header(b, &h);
+    wire_write_header(local_scratch(peers->local), &h);
 }
 
 /* Returns true if the configuration file of @p lists other voters than ours, so that we must not
@@ -69,7 +65,7 @@ static void send_frames(struct peers *peers, uint32_t to, struct dun_slice frame
     peers->shared->outbox.flows[to].sent += frames.len;
     if (p->addr[0] == '\0' || !swim_joined(peers->swim)) return;
     if (lists_differ(peers, p) || contact_is_shunned(peers, to)) return;
-    write_header(peers, &peers->local->scratch, to);
+    write_header(peers, to);
     packets_send(peers, NODE_REPLICATION, p->addr, peers->shared->replicas.names[to],
                  dun_buf_view(&peers->local->scratch), frames);
 }
@@ -118,11 +114,10 @@ static dun_err check_sender(struct peers *peers, uint32_t from, uint64_t from_bo
     if (h->group_count != peers->groups->count) {
         p->absence = "other_voters";
         if (dun_log_due(&p->warned, shared->now_ms, CONTACT_WARN_MS))
-            dun_log(
-                shared->log, DUN_LOG_ERROR,
-                "cluster_mismatch peer=%s why=\"it has another number of groups\" remedy=\"give "
-                "all peers the same\"",
-                shared->replicas.names[from]);
+            dun_log(shared->log, DUN_LOG_ERROR,
+                    "cluster_mismatch peer=%s why=\"it has another number of groups\" "
+                    "remedy=\"give all peers the same\"",
+                    shared->replicas.names[from]);
         return DUN_E_CONFLICT;
     }
     if (lists_differ(peers, p)) return DUN_E_CONFLICT;

@@ -116,8 +116,12 @@ struct peers {
 
 /* ---- gossip.c: questions about one member ---- */
 
-/* Reads the metadata of @m. Returns false if @m is neither alive nor suspect, or if its metadata
- * has an unknown format. */
+static inline bool gossip_is_live(const struct swim_member *m)
+{
+    return m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT;
+}
+
+/* Reads the metadata of @m. Returns false if @m is not live, or if the format is unknown. */
 bool gossip_read_live(const struct swim_member *m, struct meta *meta);
 /* As gossip_read_live(), for the member called @name. */
 bool gossip_find_live(const struct peers *peers, const char *name, struct meta *meta);
@@ -132,8 +136,8 @@ struct dun_slice gossip_version_of(const struct peers *peers, const char *name);
 /* Records that the peer in @slot has the boot id @boot, unless we know a higher one. For our own
  * slot, a higher @boot goes to contact_note_superseded(). */
 void contact_set_boot(struct peers *peers, uint32_t slot, uint64_t boot);
-/* Forgets the boot, the id and the link of the peer in @slot. */
-void contact_clear(struct peers *peers, uint32_t slot);
+/* Forgets the id and the link of the peer in @slot, and sets its boot id. 0 means not known. */
+void contact_reset(struct peers *peers, uint32_t slot, uint64_t boot);
 /* Records the @id that the peer in @slot has sent in its packet number @order. Returns false for a
  * late packet from the peer's previous id. */
 bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64_t order);

@@ -10,7 +10,6 @@
 #include "cluster/peers/peers.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define UPGRADE_STEPS \
     "run release 0.2.0 on all peers, then dunlin cluster upgrade, then this release"
@@ -35,18 +34,16 @@ bool unupgraded_by_frame(const struct wire_frame *f)
 static bool is_unupgraded(const struct peers *peers, const struct swim_member *m)
 {
     struct meta meta;
-    if (m->state != SWIM_ALIVE && m->state != SWIM_SUSPECT) return false;
+    if (!gossip_is_live(m)) return false;
     return peers->contacts[replicas_find(&peers->shared->replicas, m->name)].unupgraded ||
            (meta_read(m->meta, &meta) && unupgraded_by_meta(&meta));
 }
 
 bool unupgraded_keeps_us_out(const struct peers *peers, const char *name)
 {
-    for (uint32_t i = 0; i < swim_count(peers->swim) && peers->unupgraded[0] != '\0'; i++) {
-        struct swim_member m = swim_member_at(peers->swim, i);
-        if (strcmp(m.name, name) == 0) return is_unupgraded(peers, &m);
-    }
-    return false;
+    struct swim_member m;
+    return peers->unupgraded[0] != '\0' && swim_find(peers->swim, name, &m) &&
+           is_unupgraded(peers, &m);
 }
 
 void unupgraded_survey(struct peers *peers)

@@ -21,19 +21,15 @@ struct origin {
     uint64_t request, used_ms;
 };
 
-static bool is_origin(const struct dun_map_node *node, const void *key)
+static bool is_origin(const struct dun_map_node *node, const void *origin_id)
 {
-    const struct origin *t = DUN_CONTAINER(node, struct origin, node);
-    const struct request_id *r = key;
-    return t->origin_id == r->origin_id;
+    return DUN_CONTAINER(node, struct origin, node)->origin_id == *(const uint64_t *)origin_id;
 }
 
 /* An origin's id is random, so it serves as its own hash. */
-static struct origin *find_origin(const struct admit *admit, uint32_t group,
-                                  const struct request_id *r)
+static struct origin *find_origin(const struct admit *admit, uint32_t group, uint64_t id)
 {
-    struct dun_map_node *node = dun_map_find(&admit->origins[group], r->origin_id, is_origin, r);
-    return node != NULL ? DUN_CONTAINER(node, struct origin, node) : NULL;
+    return DUN_ITEM(dun_map_find(&admit->origins[group], id, is_origin, &id), struct origin, node);
 }
 
 void admit_forget(struct admit *admit, uint32_t group, bool all)
@@ -56,7 +52,7 @@ static uint64_t *highest_request(struct admit *admit, uint32_t group, const stru
 {
     DUN_ASSERT(vsr_is_primary(admit->groups->at[group]));
     const struct vsr *v = admit->groups->at[group];
-    struct origin *t = find_origin(admit, group, r);
+    struct origin *t = find_origin(admit, group, r->origin_id);
     if (t == NULL) {
         t = dun_calloc(1, sizeof *t);
         *t = (struct origin){.origin_id = r->origin_id};
@@ -86,9 +82,7 @@ static dun_err repeat_result(struct admit *admit, uint32_t group, const struct r
                           .born_ms = r->born_ms};
     op.publish.channel = dun_slice_str("~");
     op.publish.data = dun_slice_str("0");
-    admit->local->scratch.len = 0;
-    store_op_encode(&op, &admit->local->scratch);
-    struct dun_blob *b = dun_blob_copy(admit->local->scratch.data, admit->local->scratch.len);
+    struct dun_blob *b = local_encode(admit->local, &op);
     dun_err e = vsr_submit(admit->groups->at[group], b);
     dun_blob_unref(b);
     return e;
@@ -123,16 +117,17 @@ dun_err admit_request(struct admit *admit, uint32_t group, const struct request_
 }
 
 /* Admits a request that another peer has sent us. An error is the one to send in a REFUSE frame. */
-static dun_err admit_copy(struct admit *admit, uint32_t group, const struct request_id *r,
-                          struct dun_slice op)
+static dun_err admit_copy(struct admit *admit, uint32_t group, const struct store_op *op,
+                          uint64_t after, struct dun_slice bytes)
 {
-    struct dun_blob *blob = dun_blob_copy(op.data, op.len);
-    dun_err e = admit_request(admit, group, r, blob);
+    struct request_id r = {op->origin_boot, op->request, op->unanswered, op->born_ms, after};
+    struct dun_blob *blob = dun_blob_copy(bytes.data, bytes.len);
+    dun_err e = admit_request(admit, group, &r, blob);
     dun_blob_unref(blob);
     if (e == DUN_OK) return e;
     /* An earlier copy that we have admitted may still commit, so we must not refuse the request. */
-    const struct origin *t = find_origin(admit, group, r);
-    if (t != NULL && r->number <= t->request) return DUN_OK;
+    const struct origin *t = find_origin(admit, group, r.origin_id);
+    if (t != NULL && r.number <= t->request) return DUN_OK;
     return e == DUN_E_OVERLOADED ? DUN_E_FULL : e;
 }
 
@@ -155,13 +150,13 @@ dun_err admit_forward(struct admit *admit, uint32_t group, uint64_t after, struc
     return DUN_OK;
 }
 
-dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct request_id *r,
-                       struct dun_slice op)
+dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct store_op *op,
+                       uint64_t after, struct dun_slice bytes)
 {
-    DUN_ASSERT(r->number != 0);
+    DUN_ASSERT(op->request != 0);
     uint64_t written;
-    if (vsr_is_primary(admit->groups->at[group])) return admit_copy(admit, group, r, op);
-    return admit_forward(admit, group, r->after, op, &written);
+    if (vsr_is_primary(admit->groups->at[group])) return admit_copy(admit, group, op, after, bytes);
+    return admit_forward(admit, group, after, bytes, &written);
 }
 
 void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame *f)
@@ -173,13 +168,12 @@ void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame
         op.origin != STORE_ORIGIN_BY_ID ||
         store_group_of(op.publish.channel, admit->groups->count) != f->group)
         return; /* only a broken peer sends such a frame; its client gets a timeout */
-    struct request_id r = {op.origin_boot, op.request, op.unanswered, op.born_ms, f->request};
-    dun_err e = admit_copy(admit, f->group, &r, f->bytes);
+    dun_err e = admit_copy(admit, f->group, &op, f->request, f->bytes);
     if (e == DUN_OK) return;
     struct wire_frame refusal;
     refusal.group = f->group;
-    refusal.request = r.number;
-    refusal.origin = r.origin_id;
+    refusal.request = op.request;
+    refusal.origin = op.origin_boot;
     refusal.err = e;
     wire_write_refuse(outbox_frames(&admit->shared->outbox, from), &refusal);
     outbox_wrote(&admit->shared->outbox, from);

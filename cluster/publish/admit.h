@@ -47,9 +47,9 @@ dun_err admit_forward(struct admit *admit, uint32_t group, uint64_t after, struc
 /* Admits the publish in the FORWARD frame @f. If that fails, sends a REFUSE frame to @from. */
 void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame *f);
 /* Admits an edge's publish if this peer is the primary, and otherwise forwards it to the primary.
- * After an error, the caller must send the edge a REFUSE frame. */
-dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct request_id *r,
-                       struct dun_slice op) DUN_MUST_USE;
+ * @op is the decoded @bytes. After an error, the caller must send the edge a REFUSE frame. */
+dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct store_op *op,
+                       uint64_t after, struct dun_slice bytes) DUN_MUST_USE;
 /* Frees the records of the idle origins of @group. With @all, frees those of all its origins. */
 void admit_forget(struct admit *admit, uint32_t group, bool all);
 /* Returns the age above which an uncommitted operation holds up new requests; see (4). */

@@ -5,21 +5,21 @@
 #include "cluster/publish/submit.h"
 #include "cluster/rules.h"
 
-static void primary_state(void *ctx, uint32_t group, struct route_state *out)
+static struct route_state primary_state(void *ctx, uint32_t group)
 {
     const struct admit *admit = ctx;
     const struct vsr *v = admit->groups->at[group];
     bool normal = vsr_status(v) == VSR_NORMAL, majority = admit->peers->hears_majority;
-    *out = (struct route_state){.view = vsr_view(v),
+    return (struct route_state){.view = vsr_view(v),
                                 .clock_ms = vsr_clock(v),
                                 .accepts = majority && identity_allows_reads(admit->identity),
                                 .keys_full = store_keys_full(admit->shared->store),
                                 .open = normal,
                                 .in_contact = admit->shared->contact,
                                 .healthy = majority && !vsr_moving(v),
-                                .local = vsr_is_primary(v)};
-    /* While we fetch the log, the result may be in the part that we lack. */
-    out->may_lose = normal && !out->local && !vsr_fetching(v);
+                                .local = vsr_is_primary(v),
+                                /* During a fetch, the result may be in the part that we lack. */
+                                .may_lose = normal && !vsr_is_primary(v) && !vsr_fetching(v)};
 }
 
 static bool primary_send(void *ctx, uint32_t group, const struct submit *s, uint64_t *written)
@@ -39,10 +39,10 @@ static bool primary_arrived(void *ctx, uint32_t group, uint64_t written)
 
 const struct submit_route route_to_primary = {primary_state, primary_send, primary_arrived};
 
-static void voter_state(void *client, uint32_t group, struct route_state *out)
+static struct route_state voter_state(void *client, uint32_t group)
 {
     bool ready = edge_client_is_ready(client);
-    *out = (struct route_state){.view.num = edge_client_session(client),
+    return (struct route_state){.view.num = edge_client_session(client),
                                 .clock_ms = edge_client_clock(client, group),
                                 .accepts = ready,
                                 .keys_full = edge_client_state(client)->keys_full,

@@ -11,9 +11,7 @@ enum {
 
 static struct route_state route_of(const struct submits *submits, uint32_t group)
 {
-    struct route_state state;
-    submits->route->state(submits->route_ctx, group, &state);
-    return state;
+    return submits->route->state(submits->route_ctx, group);
 }
 
 static struct submit *slot(const struct submit_queue *q, uint64_t request)
@@ -112,9 +110,9 @@ static bool pushed_back(const struct submits *submits, uint32_t group)
 /* Sends waiting submits in order, as long as the primary takes them. */
 static void send_waiting(struct submits *submits, uint32_t group, const struct route_state *route)
 {
-    DUN_ASSERT(submits->queues[group].unsent >= submits->queues[group].first);
-    DUN_ASSERT(submits->queues[group].unsent <= submits->queues[group].next);
     struct submit_queue *q = &submits->queues[group];
+    DUN_ASSERT(q->unsent >= q->first);
+    DUN_ASSERT(q->unsent <= q->next);
     if (!route->open) return;
     if (vsr_view_cmp(route->view, q->view) != 0) {
         q->view = route->view;
@@ -161,11 +159,8 @@ static struct dun_blob *encode_op(struct submits *submits, const struct store_op
     enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* an upper bound for all numbers and lengths */ };
     size_t len = op->publish.channel.len + op->publish.key.len + op->publish.data.len +
                  op->publish.tags.len + op->publish.info.len;
-    if (len < SMALL_BYTES || !store_publish_is_plain(&op->publish.options)) {
-        submits->local->scratch.len = 0;
-        store_op_encode(op, &submits->local->scratch);
-        return dun_blob_copy(submits->local->scratch.data, submits->local->scratch.len);
-    }
+    if (len < SMALL_BYTES || !store_publish_is_plain(&op->publish.options))
+        return local_encode(submits->local, op);
     struct dun_buf b = {0};
     dun_blob_begin(&b, len + FIELDS_BYTES);
     store_op_encode(op, &b);
@@ -222,10 +217,9 @@ void submit_result(struct submits *submits, uint32_t group, uint64_t request,
     /* A refusal is final only if we sent a single copy. With several, another may be in the log of
      * an earlier view, and commit if the majority is lost. So the outcome is unknown. */
     if (err != DUN_OK && p->sends != 1) err = DUN_E_TIMEOUT;
-    uint64_t seq = o->seq == STORE_SEQ_SKIPPED ? 0 : o->seq;
-    reply_to(
-        submits, group, p,
-        (struct node_reply){.err = err, .duplicate = o->duplicate, .seq = seq, .epoch = o->epoch});
+    struct node_reply reply = {.err = err, .duplicate = o->duplicate, .epoch = o->epoch};
+    reply.seq = o->seq == STORE_SEQ_SKIPPED ? 0 : o->seq;
+    reply_to(submits, group, p, reply);
 }
 
 void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err)

@@ -38,7 +38,7 @@ struct route_state {
 
 /* How submits are sent towards a group's log. */
 struct submit_route {
-    void (*state)(void *ctx, uint32_t group, struct route_state *out);
+    struct route_state (*state)(void *ctx, uint32_t group);
     /* Sends @s, or returns false if @s has to wait. If @s goes to another peer, sets *@written to
      * the number of bytes written to that peer so far, for arrived(). */
     bool (*send)(void *ctx, uint32_t group, const struct submit *s, uint64_t *written);

@@ -182,8 +182,7 @@ void change_ask(struct voters *voters, const struct change *c, struct change_ver
     if (force || !roster_same_names(&names, &voters->groups->voters))
         change_begin(voters, force ? WIRE_WISH_FORCE : WIRE_WISH_VOTERS, &names, false);
     else if (voters->change.ours && voters->change.type == WIRE_WISH_VOTERS)
-        voters->change =
-            (struct pending_change){0}; /* asking for the present voters cancels the change */
+        voters->change = (struct pending_change){0}; /* the operator takes the change back */
 }
 
 /* ---- voters that are gone for good ---- */
@@ -280,8 +279,7 @@ void change_receive(struct voters *voters, uint32_t from, const struct wire_fram
         voters->peers->contacts[slot].forgotten_until_ms = until_ms;
         return;
     }
-    if (w->ours && f->wish != WIRE_WISH_FORCE) return;
-    if (w->ours && w->type == WIRE_WISH_FORCE) return;
+    if (w->ours && (f->wish != WIRE_WISH_FORCE || w->type == WIRE_WISH_FORCE)) return;
     if (w->until_ms == 0) schedule_tick_now(voters->schedule, voters->shared->now_ms);
     *w = (struct pending_change){
         (enum wire_wish)f->wish, f->roster, f->from, until_ms, false, false, from};

@@ -22,8 +22,7 @@ static bool choose_ids(const struct voters *voters, const struct vsr *v, const s
             to->ids[k] = (struct dun_id){0, 0};
         else if (seat < now->count)
             to->ids[k] = now->ids[seat];
-        else if (shared->fresh[slot] ||
-                 (names == &voters->change.names && dun_id_is_none(names->ids[k])))
+        else if (shared->fresh[slot] || names == &voters->change.names)
             return false;
     }
     return true;

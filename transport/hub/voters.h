@@ -4,8 +4,6 @@
 
 #include "cluster/change.h"
 
-#include <string.h>
-
 struct hub_change {
     /* CHANGE_VOTERS without names: the present voters, without @remove and with @add. */
     struct change asked;
@@ -16,13 +14,6 @@ struct hub_change {
     struct voter_names before;
     uint32_t groups, groups_done; /* as asked */
 };
-
-static inline bool voter_names_has(const struct voter_names *names, const char *name)
-{
-    for (uint32_t i = 0; i < names->count; i++)
-        if (strcmp(names->at[i], name) == 0) return true;
-    return false;
-}
 
 /* In any order. */
 static inline bool voter_names_equal(const struct voter_names *a, const struct voter_names *b)
