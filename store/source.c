@@ -32,15 +32,15 @@ enum log_verdict log_compare(const struct log_query *q, struct log_span *out)
     return out->loss == LOG_NO_LOSS ? LOG_HELD : LOG_GAP;
 }
 
-uint32_t log_read(const struct log_source *s, const struct store *store, const struct log_query *q,
+uint32_t log_read(const struct log_source *s, const struct log_query *q,
                   const struct log_range *range, struct store_msg **out)
 {
     uint32_t count = 0;
     /* A feed's channel keeps its old log until it has a message in the new epoch. */
-    if (s->sparse && store_position(store, q->group, q->channel).epoch != range->epoch) return 0;
+    if (s->sparse && store_position(s->store, q->group, q->channel).epoch != range->epoch) return 0;
     if (range->newest)
-        return store_read_until(store, q->group, q->channel, range->last, out, range->count_max);
-    if (store_read(store, q->group, q->channel, range->after, out, range->count_max, &count) !=
+        return store_read_until(s->store, q->group, q->channel, range->last, out, range->count_max);
+    if (store_read(s->store, q->group, q->channel, range->after, out, range->count_max, &count) !=
         DUN_OK)
         return 0;
     while (count > 0 && out[count - 1]->seq > range->last)

@@ -78,7 +78,7 @@ enum log_trust {
 /* What a reader asks of locate(). */
 struct log_query {
     struct dun_slice channel;
-    uint32_t group; /* what group_of() returns for the channel */
+    uint32_t group; /* what log_group_of() returns for the channel */
     /* `epoch` and `seq` are set. If false, the reader only wants the log's position. */
     bool has_position;
     uint64_t epoch, seq; /* the last message that the reader has; epoch 0 matches any */
@@ -145,6 +145,8 @@ struct log_host {
 struct log_source {
     const struct log_source_ops *ops;
     struct log_host *host;
+    const struct store *store;         /* holds the messages that are in memory */
+    uint32_t first_group, group_count; /* the groups of that store over which channels are spread */
     bool sparse;       /* the seqs come from a feed: they may skip, and messages may be holes */
     bool standalone;   /* this peer reads the feed itself, so reading needs no majority */
     uint32_t sync_ms;  /* how long a sync() may take */
@@ -153,7 +155,6 @@ struct log_source {
 
 /* The caller must hold the group's lock for locate() and read(), and must not for the others. */
 struct log_source_ops {
-    uint32_t (*group_of)(const struct log_source *s, struct dun_slice channel);
     /* Returns false if there is no such channel. Sets *@positions to whether clients can resume in
      * it. */
     bool (*exists)(const struct log_source *s, struct dun_slice channel, bool *positions);
@@ -178,6 +179,11 @@ struct log_source_ops {
 };
 
 /* ---- for readers ---- */
+
+static inline uint32_t log_group_of(const struct log_source *s, struct dun_slice channel)
+{
+    return s->first_group + store_group_of(channel, s->group_count);
+}
 
 /* Returns the seq after which a reader without a position begins. */
 static inline uint64_t log_end(const struct store_position *pos)
@@ -216,8 +222,8 @@ bool log_guessed_wrong(const struct log_query *q, const struct store_position *p
 /* Compares @q with out->pos, which the caller has set, and returns the verdict. Sets out->next and
  * out->loss. */
 enum log_verdict log_compare(const struct log_query *q, struct log_span *out);
-/* Implements read() for a log in @store. */
-uint32_t log_read(const struct log_source *s, const struct store *store, const struct log_query *q,
+/* Implements read() for a log in s->store. */
+uint32_t log_read(const struct log_source *s, const struct log_query *q,
                   const struct log_range *range, struct store_msg **out);
 
 #endif

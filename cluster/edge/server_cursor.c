@@ -24,7 +24,7 @@ static struct log_query feed_query(const struct log *l, uint64_t epoch)
 {
     const struct log_source *feeds = l->host->feeds;
     return (struct log_query){.channel = l->name,
-                              .group = feeds->ops->group_of(feeds, l->name),
+                              .group = log_group_of(feeds, l->name),
                               .epoch = epoch,
                               .trust = LOG_PLACED};
 }

@@ -105,7 +105,7 @@ static bool send_barriers(struct hub *h)
     /* Without a majority, barriers wait until the peer is ready again. But a peer that serves only its
      * feeds refuses them at once if it sheds, so that the clients can go elsewhere. */
     if (h->waiting == 0 || (h->stale && !(h->feeds_only && h->sheds))) return false;
-    for (uint32_t g = 0; g < r->group_count; g++) {
+    for (uint32_t g = 0; g < r->log.group_count; g++) {
         if (replicated_begin(r, g, h->now_ms)) {
             dun_err e = h->serving ? pending_barrier(h, g) : DUN_E_UNREADY;
             if (e != DUN_OK) replicated_done(r, g, e);

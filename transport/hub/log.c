@@ -45,7 +45,7 @@ void hub_log_init(struct hub *h, const struct hub_feeds *feeds)
         .ctx = h, .lock = host_lock, .unlock = host_unlock, .health = host_health};
     s->relays_feeds = feeds != NULL && feeds->begin_reading != NULL;
     replicated_init(&s->replicated, &s->host, h->store, h->options->group_count);
-    feed_source_init(&s->feed, &s->host, feeds);
+    if (feeds != NULL) feed_source_init(&s->feed, &s->host, feeds);
     cache_source_init(&s->cache, &s->replicated, NULL, request_of_node);
     cache_source_init(&s->feed_cache, &s->replicated, &s->feed.log, request_of_node);
 }
@@ -58,7 +58,7 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
     struct log_source *source = s->cache.turn != 0 ? &s->cache.log : &s->replicated.log;
     if (ns != NULL && hub_source_feeds(ns->source) && h->ops.feeds != NULL)
         source = s->relays_feeds ? &s->feed_cache.log : &s->feed.log;
-    return (struct hub_log){source, source->ops->group_of(source, channel)};
+    return (struct hub_log){source, log_group_of(source, channel)};
 }
 
 bool hub_log_has_history(const struct hub *h, const struct hub_namespace *ns,

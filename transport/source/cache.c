@@ -15,11 +15,6 @@ static const struct cache_source *cache_of(const struct log_source *s)
     return DUN_CONTAINER(s, struct cache_source, log);
 }
 
-static uint32_t cache_group(const struct log_source *s, struct dun_slice channel)
-{
-    return store_group_of(channel, cache_of(s)->replicated->group_count);
-}
-
 static bool cache_exists(const struct log_source *s, struct dun_slice channel, bool *positions)
 {
     const struct log_source *feed = cache_of(s)->feed;
@@ -67,10 +62,9 @@ static bool extend_by_page(const struct log_source *s, const struct log_query *q
 static enum log_verdict cache_locate(const struct log_source *s, const struct log_query *q,
                                      struct log_span *out)
 {
-    const struct store *store = cache_of(s)->replicated->store;
     struct store_position *pos = &out->pos;
     *out = (struct log_span){
-        .pos = store_cache_position_in(store, q->group, q->channel, s->sparse ? q->epoch : 0)};
+        .pos = store_cache_position_in(s->store, q->group, q->channel, s->sparse ? q->epoch : 0)};
     /* Once this edge has become a voter, the store shows the replicated groups instead of the
      * cache. They do not have the channels of feeds, so treat the channel as not loaded. */
     if (s->sparse && !pos->cached) *pos = (struct store_position){.cached = true};
@@ -95,7 +89,7 @@ static uint32_t cache_read(const struct log_source *s, const struct log_query *q
                            const struct log_range *range, struct store_msg **out)
 {
     const struct log_page *page = q->page;
-    uint32_t i = 0, count = log_read(s, cache_of(s)->replicated->store, q, range, out);
+    uint32_t i = 0, count = log_read(s, q, range, out);
     if (count != 0 || page == NULL || range->newest) return count;
     /* Read from the page itself: its messages may have been too old to be added to the cache. */
     while (i < page->count && page->msgs[i]->seq <= range->after)
@@ -150,8 +144,7 @@ void cache_source_init(struct cache_source *c, struct replicated_source *replica
                        const struct log_source *feed,
                        dun_err (*request)(void *ctx, const struct edge_request *r))
 {
-    static const struct log_source_ops ops = {.group_of = cache_group,
-                                              .exists = cache_exists,
+    static const struct log_source_ops ops = {.exists = cache_exists,
                                               .locate = cache_locate,
                                               .read = cache_read,
                                               .sync = cache_sync,
@@ -160,6 +153,8 @@ void cache_source_init(struct cache_source *c, struct replicated_source *replica
                                               .close = cache_close};
     c->log = (struct log_source){.ops = &ops,
                                  .host = replicated->log.host,
+                                 .store = replicated->log.store,
+                                 .group_count = replicated->log.group_count,
                                  .sparse = feed != NULL,
                                  .sync_ms = EDGE_READ_MS,
                                  .fetch_ms = EDGE_WAIT_MS};

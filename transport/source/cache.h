@@ -17,7 +17,7 @@ enum { EDGE_WAIT_MS = EDGE_READ_MS + 1000 };
 
 struct cache_source {
     struct log_source log;
-    struct replicated_source *replicated; /* has the store, and sends the barriers */
+    struct replicated_source *replicated; /* sends the barriers */
     /* For a cache of feeds: the feed source, which knows which channels exist. NULL for the cache
      * of replicated channels. */
     const struct log_source *feed;

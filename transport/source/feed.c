@@ -10,11 +10,6 @@ static const struct hub_feeds *feeds_of(const struct log_source *s)
     return DUN_CONTAINER(s, struct feed_source, log)->feeds;
 }
 
-static uint32_t feed_group(const struct log_source *s, struct dun_slice channel)
-{
-    return feeds_of(s)->first_group + store_group_of(channel, feeds_of(s)->group_count);
-}
-
 static bool feed_exists(const struct log_source *s, struct dun_slice channel, bool *positions)
 {
     struct feed_state at = {0};
@@ -113,12 +108,6 @@ static enum log_verdict feed_locate(const struct log_source *s, const struct log
     return verdict;
 }
 
-static uint32_t feed_read(const struct log_source *s, const struct log_query *q,
-                          const struct log_range *range, struct store_msg **out)
-{
-    return log_read(s, feeds_of(s)->store, q, range, out);
-}
-
 /* Queues @w. If this peer does not know the reader's epoch, that epoch may be newer than ours, so
  * we also ask the feed to confirm our epochs. */
 static void feed_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
@@ -188,14 +177,19 @@ static void feed_cancel(struct log_source *s, uint64_t id)
 
 void feed_source_init(struct feed_source *f, struct log_host *host, const struct hub_feeds *feeds)
 {
-    static const struct log_source_ops ops = {.group_of = feed_group,
-                                              .exists = feed_exists,
+    static const struct log_source_ops ops = {.exists = feed_exists,
                                               .locate = feed_locate,
-                                              .read = feed_read,
+                                              .read = log_read,
                                               .sync = feed_sync,
                                               .fetch = feed_fetch,
                                               .cancel = feed_cancel};
-    f->log = (struct log_source){
-        .ops = &ops, .host = host, .sparse = true, .standalone = true, .sync_ms = BARRIER_MS};
+    f->log = (struct log_source){.ops = &ops,
+                                 .host = host,
+                                 .store = feeds->store,
+                                 .first_group = feeds->first_group,
+                                 .group_count = feeds->group_count,
+                                 .sparse = true,
+                                 .standalone = true,
+                                 .sync_ms = BARRIER_MS};
     f->feeds = feeds;
 }

@@ -8,16 +8,6 @@ enum { BARRIER_DELAY_MS = 20 };
 /* Limits the reads that skip BARRIER_DELAY_MS to 2,000 a second, for all clients of a worker. */
 static const struct dun_rate_limit prompt_limit = {.interval_us = 500, .burst_us = 100000};
 
-static struct replicated_source *replicated_of(const struct log_source *s)
-{
-    return DUN_CONTAINER(s, struct replicated_source, log);
-}
-
-static uint32_t replicated_group(const struct log_source *s, struct dun_slice channel)
-{
-    return store_group_of(channel, replicated_of(s)->group_count);
-}
-
 static bool replicated_exists(const struct log_source *s, struct dun_slice channel, bool *positions)
 {
     (void)s, (void)channel;
@@ -39,22 +29,16 @@ static bool is_shared(const struct log_source *s, const struct log_query *q)
 static enum log_verdict replicated_locate(const struct log_source *s, const struct log_query *q,
                                           struct log_span *out)
 {
-    *out = (struct log_span){.pos = store_position(replicated_of(s)->store, q->group, q->channel)};
+    *out = (struct log_span){.pos = store_position(s->store, q->group, q->channel)};
     if (out->pos.cached)
         return LOG_RETRY; /* this peer is now an edge, and this worker does not know yet */
     return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : log_compare(q, out);
 }
 
-static uint32_t replicated_read(const struct log_source *s, const struct log_query *q,
-                                const struct log_range *range, struct store_msg **out)
-{
-    return log_read(s, replicated_of(s)->store, q, range, out);
-}
-
 void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool shared,
                      uint64_t now_us)
 {
-    DUN_ASSERT(w->query->group < r->group_count);
+    DUN_ASSERT(w->query->group < r->log.group_count);
     struct barrier *b = &r->barriers[w->query->group];
     dun_list_append(&b->later, &w->node);
     if (shared && w->query->needs_current &&
@@ -64,7 +48,8 @@ void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool sha
 
 static void replicated_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
 {
-    replicated_wait(replicated_of(s), w, is_shared(s, w->query), now_us);
+    replicated_wait(DUN_CONTAINER(s, struct replicated_source, log), w, is_shared(s, w->query),
+                    now_us);
 }
 
 /* A replica has no upstream. */
@@ -78,15 +63,16 @@ static dun_err replicated_fetch(struct log_source *s, struct dun_slice channel,
 void replicated_init(struct replicated_source *r, struct log_host *host, const struct store *store,
                      uint32_t group_count)
 {
-    static const struct log_source_ops ops = {.group_of = replicated_group,
-                                              .exists = replicated_exists,
+    static const struct log_source_ops ops = {.exists = replicated_exists,
                                               .locate = replicated_locate,
-                                              .read = replicated_read,
+                                              .read = log_read,
                                               .sync = replicated_sync,
                                               .fetch = replicated_fetch};
-    r->log = (struct log_source){.ops = &ops, .host = host, .sync_ms = BARRIER_MS};
-    r->store = store;
-    r->group_count = group_count;
+    r->log = (struct log_source){.ops = &ops,
+                                 .host = host,
+                                 .store = store,
+                                 .group_count = group_count,
+                                 .sync_ms = BARRIER_MS};
 }
 
 bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms)

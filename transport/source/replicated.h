@@ -29,8 +29,6 @@ struct barrier {
 
 struct replicated_source {
     struct log_source log;
-    const struct store *store;
-    uint32_t group_count;
     struct barrier barriers[DUN_GROUPS_MAX];
     uint64_t last_number;        /* barriers are numbered across all groups, from 1 */
     struct dun_rate prompt_rate; /* counts the clients' reads that skip the delay */

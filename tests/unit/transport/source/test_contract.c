@@ -154,7 +154,7 @@ static int teardown(void **state)
 static struct log_query query(uint64_t epoch, uint64_t seq, enum log_trust trust)
 {
     return (struct log_query){.channel = channel(),
-                              .group = t.source->ops->group_of(t.source, channel()),
+                              .group = log_group_of(t.source, channel()),
                               .has_position = true,
                               .epoch = epoch,
                               .seq = seq,
