@@ -17,7 +17,6 @@ void sub_epoch_text(uint64_t epoch, char out[SUB_EPOCH_MAX])
 
 bool sub_epoch_parse(struct dun_slice text, uint64_t *epoch)
 {
-    char again[SUB_EPOCH_MAX];
     uint64_t v = 0;
     if (text.len == 0 || text.len >= SUB_EPOCH_MAX) return false;
     for (size_t i = 0; i < text.len; i++) {
@@ -26,8 +25,7 @@ bool sub_epoch_parse(struct dun_slice text, uint64_t *epoch)
         if (!digit && (c < 'a' || c > 'f')) return false;
         v = v << 4 | (uint64_t)(digit ? c - '0' : c - 'a' + 10);
     }
-    sub_epoch_text(v, again);
-    if (!dun_slice_is(text, again)) return false; /* leading zeros */
+    if (text.len > 1 && text.data[0] == '0') return false; /* no peer writes leading zeros */
     *epoch = v;
     return true;
 }

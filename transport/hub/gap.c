@@ -3,6 +3,8 @@
 
 #include "base/assert.h"
 
+_Static_assert(HUB_GAP_NOT_ALLOWED + 1 == (int)COUNTER_SLOTS_BY_GAP, "one number for each");
+
 const char *hub_gap_text(enum hub_gap gap)
 {
     switch (gap) {
@@ -30,10 +32,4 @@ struct sub_gap sub_gap_of(const struct log_span *span)
     return (struct sub_gap){span->loss == LOG_OTHER_EPOCH ? HUB_GAP_EPOCH_CHANGED
                                                           : HUB_GAP_UNKNOWN_POSITION,
                             1, log_end(pos), pos->epoch};
-}
-
-void sub_count_gap(struct hub *h, enum counter which, enum hub_gap gap)
-{
-    _Static_assert(HUB_GAP_NOT_ALLOWED + 1 == (int)COUNTER_SLOTS_BY_GAP, "one number for each");
-    counter_add(&h->counters, (uint32_t)which + (uint32_t)gap, 1);
 }

@@ -45,7 +45,5 @@ struct sub_gap {
 struct sub_gap sub_gap_at(const struct store_msg *first, const struct store_msg *last);
 /* The gap for span->loss, which is not LOG_NO_LOSS. */
 struct sub_gap sub_gap_of(const struct log_span *span);
-/* Counts a gap, or that there was none, in the counters from @which on. */
-void sub_count_gap(struct hub *h, enum counter which, enum hub_gap gap);
 
 #endif

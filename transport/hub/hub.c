@@ -298,8 +298,7 @@ static uint32_t serve(struct session *s, uint32_t budget)
             behind = true;
             break;
         }
-        uint32_t share = budget < HUB_PUMP_MAX ? budget : HUB_PUMP_MAX;
-        uint32_t spent = sub_catch_up(sub, share);
+        uint32_t spent = sub_catch_up(sub, budget);
         budget -= spent < budget ? spent : budget;
         if (s->phase != SESSION_OPEN) return budget; /* its end has freed @next too */
     }

@@ -300,7 +300,7 @@ static void send_reply(const struct subscribe *sb, struct sub_start *st)
     struct sub *sub = sb->sub;
     struct session *s = sub->owner;
     if (st->err == DUN_OK) {
-        if (sb->recover) sub_count_gap(s->hub, COUNTER_RESUMED, st->gap.reason);
+        if (sb->recover) counter_add(&s->hub->counters, COUNTER_RESUMED + st->gap.reason, 1);
         sub_unpark(sub); /* may free @sb */
         DUN_ASSERT(!sub->started);
         sub->started = true;

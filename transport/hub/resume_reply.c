@@ -30,21 +30,13 @@ static uint32_t inline_max(const struct session *s)
     return left < DUN_CLIENT_HISTORY_MAX ? left : DUN_CLIENT_HISTORY_MAX;
 }
 
-static bool is_filtered_out(const struct sub *sub, const struct store_msg *m)
-{
-    struct hub_encoded about = {0};
-    bool wants = log_is_hole(m) || sub_wants(sub, m, &about);
-    hub_encoded_deinit(&about);
-    return !wants;
-}
-
 /* A cursor that meets a hole makes the client subscribe again. If the reply did not skip the hole,
  * the client would retry from the same position for ever. */
 uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
                           struct sub_start *st)
 {
     uint32_t first = 0;
-    while (first < count && is_filtered_out(sub, msgs[first]))
+    while (first < count && !log_is_hole(msgs[first]) && !sub_wants(sub, msgs[first]))
         first++;
     uint32_t end = first + log_count_while(msgs + first, count - first, true);
     if (end > 0) st->from = msgs[end - 1]->seq;
@@ -86,7 +78,7 @@ static uint64_t newest_of(const struct sub *sub, const struct store_position *po
         struct store_msg *m = msgs[--count];
         if (sub->extra->filter != NULL)
             session_charge(sub->owner, sub->extra->filter->len + m->tags.len);
-        if (m->seq >= pos->first_seq && !log_is_hole(m) && !is_filtered_out(sub, m)) return m->seq;
+        if (m->seq >= pos->first_seq && !log_is_hole(m) && sub_wants(sub, m)) return m->seq;
     }
     return 0;
 }

@@ -173,11 +173,17 @@ void sub_reply_holds(struct sub *sub, const struct sub_start *st, bool holds)
     hub_lag(sub->owner);
 }
 
+/* Moves the cursor to @seq in @epoch, past messages that the client does not get. */
+static void skip_to(struct sub *sub, uint64_t epoch, uint64_t seq)
+{
+    sub->epoch = epoch;
+    sub->seq = seq;
+    sub->based = false;
+}
+
 void sub_skip_gap(struct sub *sub, const struct sub_gap *gap)
 {
-    sub->epoch = gap->epoch;
-    sub->seq = gap->to;
-    sub->based = false;
+    skip_to(sub, gap->epoch, gap->to);
 }
 
 /* ---- live ---- */
@@ -201,13 +207,12 @@ static struct dun_blob *encode(const struct sub *sub, const struct store_msg *m,
 /* @epoch: of the log where it holds @m. After a loss the log continues in a new epoch, and the
  * remaining messages of the old one belong to both: a client that reads them now resumes with the
  * new epoch.
- * false: the encoding cannot carry @m, so the caller must call unsuited() when it no longer needs
- * @sub, which that frees. */
+ * false: the encoding cannot carry @m, so the caller must close the session (HUB_CLOSE_UNSUITED)
+ * when it no longer needs @sub, which that frees. */
 static bool send(struct sub *sub, const struct store_msg *m, uint64_t epoch,
                  const struct hub_encoding *by, struct dun_blob **blob)
 {
     struct session *s = sub->owner;
-    struct hub *h = s->hub;
     if (*blob == NULL) *blob = encode(sub, m, epoch, by);
     if ((*blob)->len == 0) return false;
     if (m->seq != 0) sub->seq = m->seq;
@@ -215,20 +220,8 @@ static bool send(struct sub *sub, const struct store_msg *m, uint64_t epoch,
     sub->based = m->seq != 0;
     if (by->precede != NULL) by->precede(s);
     session_out_share(s, *blob);
-    counter_add(&h->counters, COUNTER_DELIVERED, 1);
+    counter_add(&s->hub->counters, COUNTER_DELIVERED, 1);
     return true;
-}
-
-static void pass_over(struct sub *sub, const struct store_msg *m, uint64_t epoch)
-{
-    sub->seq = m->seq;
-    sub->epoch = epoch;
-    sub->based = false;
-}
-
-static void unsuited(struct session *s)
-{
-    session_close(s, HUB_CLOSE_UNSUITED);
 }
 
 static const struct hub_encoding *encoding_of(const struct sub *sub)
@@ -236,7 +229,9 @@ static const struct hub_encoding *encoding_of(const struct sub *sub)
     return sub->extra->encoding != NULL ? sub->extra->encoding : sub->owner->encoding;
 }
 
-bool sub_wants(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about)
+/* Returns true if @m passes the filter of @sub. @about keeps the parsed tags for other subscribers. */
+static bool passes_filter(const struct sub *sub, const struct store_msg *m,
+                          struct hub_encoded *about)
 {
     if (sub->extra->filter == NULL) return true;
     if (!about->has_tags) filter_tags_init(&about->tags, m->tags);
@@ -244,31 +239,28 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m, struct hub_enco
     return filter_passes(dun_blob_slice(sub->extra->filter), &about->tags);
 }
 
+bool sub_wants(const struct sub *sub, const struct store_msg *m)
+{
+    struct hub_encoded about = {0};
+    bool wants = passes_filter(sub, m, &about);
+    hub_encoded_deinit(&about);
+    return wants;
+}
+
 /* Sends a message as it is committed, to many at once. This may end the subscription. */
 static void send_live(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
 {
     const struct hub_encoding *by = encoding_of(sub);
     const struct store_msg *last = sub->channel->last;
-    if (!sub_wants(sub, m, encoded)) {
-        pass_over(sub, m, m->epoch);
+    if (!passes_filter(sub, m, encoded)) {
+        skip_to(sub, m->epoch, m->seq);
         return;
     }
     if (by->changes != NULL && sub->based && last != NULL && last->seq == m->prev_seq &&
         last->epoch == m->epoch && sub->seq == last->seq)
         by = by->changes;
-    if (!send(sub, m, m->epoch, by, hub_encoded(encoded, by, sub->numbered))) unsuited(sub->owner);
-}
-
-static bool tracked(const struct sub *sub)
-{
-    return sub_gets_gaps(sub) || sub->numbered;
-}
-
-/* The client does not get the message at @seq. */
-static void skip_to(struct sub *sub, uint64_t seq)
-{
-    sub->seq = seq;
-    sub->based = false;
+    if (!send(sub, m, m->epoch, by, hub_encoded(encoded, by, sub->numbered)))
+        session_close(sub->owner, HUB_CLOSE_UNSUITED);
 }
 
 static void too_slow(struct session *s)
@@ -291,11 +283,11 @@ static void offer_unlogged(struct sub *sub, const struct store_msg *m, struct hu
 {
     struct session *s = sub->owner;
     const struct hub_encoding *by = encoding_of(sub);
-    if (s->quiet || !sub_wants(sub, m, encoded)) return;
+    if (s->quiet || !passes_filter(sub, m, encoded)) return;
     if (s->blocked && s->out_bytes > room_without_history(s)) {
         too_slow(s);
     } else if (!send(sub, m, sub->epoch, by, hub_encoded(encoded, by, false))) {
-        unsuited(s);
+        session_close(s, HUB_CLOSE_UNSUITED);
     }
 }
 
@@ -364,7 +356,7 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
     }
     if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
     if (sub->behind || (m->epoch == sub->epoch && m->seq <= sub->seq)) return;
-    if (!tracked(sub)) {
+    if (!sub_gets_gaps(sub) && !sub->numbered) {
         if (log_is_hole(m) || s->quiet) return;
         if (s->blocked && s->out_bytes > room_without_history(s)) {
             too_slow(s);
@@ -385,7 +377,7 @@ void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *e
     }
     /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
     if (sub->channel->log.source->sparse && m->epoch == sub->epoch && adjoins)
-        skip_to(sub, m->seq - 1);
+        skip_to(sub, sub->epoch, m->seq - 1);
     sub->behind = true;
     hub_lag(s);
 }
@@ -411,10 +403,10 @@ bool sub_advance_idle(struct session *s)
         struct log_query q = query_of(sub);
         struct log_span span;
         bool held = hub_log_locate(h, &c->log, &q, &span) == LOG_HELD;
-        if (held && span.next > sub->seq) skip_to(sub, span.next);
+        if (held && span.next > sub->seq) skip_to(sub, sub->epoch, span.next);
         if (DUN_MUTATE(MUTATION_IDLE_SKIPS) && span.pos.epoch == sub->epoch &&
             span.pos.seq > sub->seq)
-            skip_to(sub, span.pos.seq);
+            skip_to(sub, sub->epoch, span.pos.seq);
     }
     return any;
 }
@@ -422,7 +414,7 @@ bool sub_advance_idle(struct session *s)
 static void tell_lost(struct sub *sub, const struct sub_gap *gap)
 {
     struct session *s = sub->owner;
-    sub_count_gap(s->hub, COUNTER_LOST, gap->reason);
+    counter_add(&s->hub->counters, COUNTER_LOST + gap->reason, 1);
     s->proto->lost(s, sub, gap);
 }
 
@@ -444,27 +436,19 @@ static void lose(struct sub *sub, struct sub_gap gap)
 static void step_over(struct sub *sub, const struct store_msg *hole)
 {
     struct sub_gap gap = sub_gap_at(hole, hole);
-    skip_to(sub, hole->seq);
+    skip_to(sub, sub->epoch, hole->seq);
     if (sub_gets_gaps(sub)) tell_lost(sub, &gap);
-}
-
-/* A cursor that catches up indexes the tags of each message for itself. */
-static uint32_t filter_work(const struct sub *sub, const struct store_msg *m)
-{
-    const struct dun_blob *filter = sub->extra->filter;
-    return filter == NULL ? 0 : (uint32_t)((filter->len + m->tags.len) / FILTER_UNIT);
 }
 
 /* Sends a message that others have had. Returns the work done; 0: see send(). */
 static uint32_t catch_up_by(struct sub *sub, const struct store_msg *m, uint64_t epoch)
 {
+    const struct dun_blob *filter = sub->extra->filter;
+    /* A cursor that catches up indexes the tags of each message for itself. */
+    uint32_t filtering = filter == NULL ? 0 : (uint32_t)((filter->len + m->tags.len) / FILTER_UNIT);
     struct dun_blob *blob = NULL;
-    struct hub_encoded about = {0};
-    bool wants = sub_wants(sub, m, &about);
-    uint32_t filtering = filter_work(sub, m);
-    hub_encoded_deinit(&about);
-    if (!wants) {
-        pass_over(sub, m, epoch);
+    if (!sub_wants(sub, m)) {
+        skip_to(sub, epoch, m->seq);
         return 1 + filtering;
     }
     bool sent = send(sub, m, epoch, encoding_of(sub), &blob);
@@ -499,18 +483,18 @@ static uint32_t send_backfill(struct sub *sub, uint32_t max)
         }
         uint32_t more = 1;
         if (is_superseded(sub, b))
-            skip_to(sub, m->seq);
+            skip_to(sub, sub->epoch, m->seq);
         else
             more = catch_up_by(sub, m, sub->epoch);
         if (more == 0) {
-            unsuited(s);
+            session_close(s, HUB_CLOSE_UNSUITED);
             return spent;
         }
         spent += more;
         backfill_pop(s->hub, b);
     }
     if (b->at < b->count) return spent;
-    if (sub->seq < b->to) skip_to(sub, b->to);
+    if (sub->seq < b->to) skip_to(sub, sub->epoch, b->to);
     sub_end_backfill(sub);
     return spent;
 }
@@ -540,8 +524,7 @@ static void follow_move(struct sub *sub, const struct log_span *span)
         s->proto->restart(s, sub);
         return;
     }
-    sub->epoch = span->pos.epoch;
-    skip_to(sub, span->next);
+    skip_to(sub, span->pos.epoch, span->next);
 }
 
 /* ---- catching up ---- */
@@ -553,14 +536,15 @@ static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
 {
     struct session *s = sub->owner;
     uint32_t hole = log_count_while(msgs, count, false), i = 0, more = 1, spent = 1;
-    if (count == 0 && sub->seq < pos->seq) skip_to(sub, pos->seq); /* a feed was read further */
+    if (count == 0 && sub->seq < pos->seq)
+        skip_to(sub, sub->epoch, pos->seq); /* a feed was read further */
     for (; i < hole && more > 0 && s->out_bytes < session_out_room(s, OUT_SOFT_MAX); i++) {
         more = catch_up_by(sub, msgs[i], pos->epoch);
         spent += more;
     }
     sub->behind = sub->seq < pos->seq;
     if (more == 0) {
-        unsuited(s);
+        session_close(s, HUB_CLOSE_UNSUITED);
     } else if (i == hole && hole < count) {
         step_over(sub, msgs[hole]);
     }
@@ -589,7 +573,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     h->ops.log_unlock(h->ops.ctx, q.group);
     if (verdict != LOG_MOVED && span.next > sub->seq) {
         sub_end_backfill(sub);
-        skip_to(sub, span.next);
+        skip_to(sub, sub->epoch, span.next);
     }
     if (verdict == LOG_FETCH_FIRST && DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) verdict = LOG_GAP;
     switch (verdict) {

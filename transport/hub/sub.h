@@ -147,9 +147,8 @@ void sub_start(struct sub *sub, const struct sub_resume *r);
 void sub_reply_holds(struct sub *sub, const struct sub_start *st, bool holds);
 /* For lost(): moves the cursor to the end of @gap. */
 void sub_skip_gap(struct sub *sub, const struct sub_gap *gap);
-/* Does the subscriber want @m? @about: what is known of @m, or a zeroed one for
- * hub_encoded_deinit() */
-bool sub_wants(const struct sub *sub, const struct store_msg *m, struct hub_encoded *about);
+/* Returns true if @m passes the subscriber's filter. */
+bool sub_wants(const struct sub *sub, const struct store_msg *m);
 /* Where each message is the whole state, the newest one makes up for all that a client has missed.
  * Not with a filter, which the newest may not pass. */
 static inline bool sub_needs_only_newest(const struct sub *sub)

@@ -129,10 +129,8 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     sub_reply_holds(sub, st, count == st->count);
     struct cmd_publication *pubs = convert_publications(st->msgs, count);
     for (uint32_t i = 0; i < count; i++) {
-        struct hub_encoded about = {0};
         pubs[i].as_text = r.delta;
-        if (sub_wants(sub, st->msgs[i], &about)) pubs[r.publication_count++] = pubs[i];
-        hub_encoded_deinit(&about);
+        if (sub_wants(sub, st->msgs[i])) pubs[r.publication_count++] = pubs[i];
     }
     r.publications = pubs;
     if ((sub->tag & CENTRIFUGE_BY_API) != 0) {
