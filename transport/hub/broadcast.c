@@ -105,11 +105,10 @@ void broadcast_feed(struct hub *h)
     while (room && !dun_slist_empty(&h->broadcasts) && h->bulk_bytes < BULK_BYTES_MAX) {
         struct broadcast *b = take(h);
         room = send_next(h, b);
-        if (b->tag == b->count) {
+        if (b->tag == b->count)
             destroy(h, b);
-            continue;
-        }
-        dun_slist_append(&h->broadcasts, &b->node);
+        else
+            dun_slist_append(&h->broadcasts, &b->node);
     }
 }
 

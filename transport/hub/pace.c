@@ -15,7 +15,7 @@ struct session *pace_first(const struct pace *p)
     return x == NULL ? NULL : x->owner;
 }
 
-static bool is_paused(const struct session *s)
+bool pace_is_paused(const struct session *s)
 {
     return dun_list_linked(&s->extra->in_paused);
 }
@@ -31,7 +31,7 @@ bool pace_holds(struct session *s)
 {
     struct hub *h = s->hub;
     const struct pace *p = &h->pace;
-    if (is_paused(s)) return true;
+    if (pace_is_paused(s)) return true;
     if (s->pending_count == 0) return false;
     bool turn = s == p->turn ? p->turn_left > 0 : dun_list_empty(&p->paused);
     if (turn && has_room(h)) return false;
@@ -49,26 +49,21 @@ void pace_published(struct session *s, uint32_t bytes)
 
 void pace_answered(struct session *s)
 {
-    if (s->pending_count > 0 || !is_paused(s)) return;
+    if (s->pending_count > 0 || !pace_is_paused(s)) return;
     dun_list_remove(&session_extra(s)->in_paused);
     dun_list_prepend(&s->hub->pace.paused, &session_extra(s)->in_paused);
 }
 
-bool pace_reads(const struct session *s)
-{
-    return !is_paused(s);
-}
-
 void pace_release(struct session *s)
 {
-    if (!is_paused(s)) return;
+    if (!pace_is_paused(s)) return;
     dun_list_remove(&session_extra(s)->in_paused);
     session_extra(s)->paused_s = (uint32_t)session_now_s(s->hub);
 }
 
 bool pace_held(const struct session *s)
 {
-    return is_paused(s) || (uint32_t)session_now_s(s->hub) - s->extra->paused_s <= 1;
+    return pace_is_paused(s) || (uint32_t)session_now_s(s->hub) - s->extra->paused_s <= 1;
 }
 
 bool hub_pace_due(const struct hub *h)

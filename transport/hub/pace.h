@@ -35,8 +35,8 @@ struct session *pace_first(const struct pace *p); /* NULL: nobody is paused */
 bool pace_holds(struct session *s);
 void pace_published(struct session *s, uint32_t bytes); /* a publish is in flight */
 void pace_answered(struct session *s);                  /* one is no more */
-bool pace_reads(const struct session *s);               /* false: it is paused */
-void pace_release(struct session *s);                   /* ends its pause, if there is one */
+bool pace_is_paused(const struct session *s);
+void pace_release(struct session *s); /* ends its pause, if there is one */
 /* Is it paused, or was it within the last second? Then some of what it sent may be unread yet. */
 bool pace_held(const struct session *s);
 

@@ -94,84 +94,76 @@ static dun_err next_cookie(struct hub *h, uint64_t *cookie)
     return DUN_OK;
 }
 
-/* The request with next_cookie() is on its way. @s NULL: nobody waits for the answer. */
-static struct pending *take_slot(struct hub *h, enum kind kind, struct session *s, uint32_t tag)
+/* Records @request, which is on its way with next_cookie(). If request.s is NULL, nobody waits for
+ * the answer. */
+static void take_slot(struct hub *h, struct pending request)
 {
     uint32_t index = h->pending_free - 1;
     struct pending *p = &h->pending[index];
+    struct session *s = request.s;
     h->pending_free = p->next;
     h->pending_count++;
-    *p = (struct pending){
-        .s = s, .gen = p->gen, .tag = tag, .kind = (uint8_t)kind, .ns = NO_NS, .used = true};
-    if (s == NULL) return p;
+    h->bulk_bytes += request.bulk;
+    h->bulk_count[request.group] += request.bulk != 0;
+    h->bulk_pending += request.bulk != 0;
+    request.gen = p->gen;
+    request.used = true;
+    *p = request;
+    if (s == NULL) return;
     p->next = s->extra->pending;
     if (s->extra->pending != 0) h->pending[s->extra->pending - 1].prev = index + 1;
     session_extra(s)->pending = index + 1;
     s->pending_count++;
-    return p;
 }
 
-/* Errors: DUN_E_OVERLOADED. */
-static dun_err submit(struct hub *h, enum kind kind, struct session *s, uint32_t tag,
-                      const struct hub_publish *pub, struct pending **out)
+/* Submits @pub, and records it as the request @p. Errors: DUN_E_OVERLOADED. */
+static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pending p)
 {
     uint64_t cookie;
     dun_err e = next_cookie(h, &cookie);
     if (e == DUN_OK) e = h->ops.submit(h->ops.ctx, cookie, pub);
     if (e != DUN_OK) return e;
-    struct pending *p = take_slot(h, kind, s, tag);
-    p->group = store_group_of(pub->channel, h->options->group_count);
-    if (pub->ns != NULL) p->ns = (uint8_t)(pub->ns - h->options->namespaces);
-    p->from_client = pub->from_client;
-    p->begun_us = h->now_us;
-    p->heard = kind == PUBLISH && hub_find(h, pub->channel) != NULL;
-    *out = p;
+    p.group = store_group_of(pub->channel, h->options->group_count);
+    p.ns = pub->ns == NULL ? NO_NS : (uint8_t)(pub->ns - h->options->namespaces);
+    p.from_client = pub->from_client;
+    p.begun_us = h->now_us;
+    p.heard = p.kind == PUBLISH && hub_find(h, pub->channel) != NULL;
+    take_slot(h, p);
     return DUN_OK;
 }
 
 dun_err pending_publish(struct session *s, uint32_t tag, const struct hub_publish *pub)
 {
-    struct pending *p;
-    dun_err e = submit(s->hub, PUBLISH, s, tag, pub, &p);
-    if (e != DUN_OK) return e;
-    p->bytes = (uint32_t)(pub->data.len + pub->tags.len + pub->info.len);
-    pace_published(s, p->bytes);
-    return DUN_OK;
+    uint32_t bytes = (uint32_t)(pub->data.len + pub->tags.len + pub->info.len);
+    dun_err e =
+        submit(s->hub, pub, (struct pending){.kind = PUBLISH, .s = s, .tag = tag, .bytes = bytes});
+    if (e == DUN_OK) pace_published(s, bytes);
+    return e;
 }
 
 dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
                              const struct hub_publish *pub, uint32_t bytes)
 {
-    struct pending *p;
     DUN_ASSERT(bytes > 0);
-    dun_err e = submit(h, PUBLISH, s, tag, pub, &p);
-    if (e != DUN_OK) return e;
-    p->bulk = bytes;
-    h->bulk_bytes += bytes;
-    h->bulk_count[p->group]++;
-    h->bulk_pending++;
-    return DUN_OK;
+    return submit(h, pub, (struct pending){.kind = PUBLISH, .s = s, .tag = tag, .bulk = bytes});
 }
 
 dun_err pending_barrier(struct hub *h, uint32_t group)
 {
     char name[STORE_INTERNAL_NAME_MAX];
-    struct pending *p;
     struct hub_publish pub = {
         .channel = store_internal_name(STORE_BARRIER_PREFIX, group, h->options->group_count, name),
         .data = dun_slice_str("0")};
-    return submit(h, BARRIER, NULL, 0, &pub, &p);
+    return submit(h, &pub, (struct pending){.kind = BARRIER});
 }
 
 dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel)
 {
     char name[STORE_INTERNAL_NAME_MAX];
-    struct pending *p;
-    uint32_t group = store_group_of(channel, s->hub->options->group_count);
-    struct hub_publish pub = {.channel = store_internal_name(STORE_REMOVE_PREFIX, group,
-                                                             s->hub->options->group_count, name),
-                              .data = channel};
-    return submit(s->hub, REMOVE, s, tag, &pub, &p);
+    uint32_t groups = s->hub->options->group_count, group = store_group_of(channel, groups);
+    struct hub_publish pub = {
+        .channel = store_internal_name(STORE_REMOVE_PREFIX, group, groups, name), .data = channel};
+    return submit(s->hub, &pub, (struct pending){.kind = REMOVE, .s = s, .tag = tag});
 }
 
 dun_err pending_forget_voter(struct session *s, uint32_t tag, struct dun_slice name)
@@ -180,7 +172,8 @@ dun_err pending_forget_voter(struct session *s, uint32_t tag, struct dun_slice n
     uint64_t cookie;
     dun_err e = next_cookie(h, &cookie);
     if (e == DUN_OK) e = h->ops.forget_voter(h->ops.ctx, cookie, name);
-    if (e == DUN_OK) take_slot(h, FORGET, s, tag);
+    if (e == DUN_OK)
+        take_slot(h, (struct pending){.kind = FORGET, .s = s, .tag = tag, .ns = NO_NS});
     return e;
 }
 
@@ -204,11 +197,6 @@ static void count_publish(struct hub *h, const struct pending *p, const struct n
     if (p->from_client && r->seq == 1 && !r->duplicate) quota_begun(h, p->s, p->ns);
 }
 
-static bool has_history(const struct hub *h, const struct pending *p)
-{
-    return p->ns != NO_NS && hub_namespace_has_history(&h->options->namespaces[p->ns]);
-}
-
 static void answer(struct hub *h, uint32_t index, const struct node_reply *reply)
 {
     const struct pending p = h->pending[index]; /* an answer may lead to new requests */
@@ -221,7 +209,7 @@ static void answer(struct hub *h, uint32_t index, const struct node_reply *reply
         (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
     }
     if (p.kind == PUBLISH) count_publish(h, &p, &r);
-    if (!has_history(h, &p)) r.seq = 0;
+    if (p.ns == NO_NS || !hub_namespace_has_history(&h->options->namespaces[p.ns])) r.seq = 0;
     if (p.s != NULL && p.s->phase == SESSION_OPEN) p.s->proto->replied(p.s, p.tag, &r);
 }
 

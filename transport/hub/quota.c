@@ -68,8 +68,7 @@ enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns
                                struct dun_slice channel)
 {
     struct hub *h = s->hub;
-    if (find_lookup(h, channel) != NULL)
-        return QUOTA_HOLD; /* it must not pass an earlier publish */
+    if (find_lookup(h, channel) != NULL) return QUOTA_HOLD; /* no publish may overtake a held one */
     if (has_room(s, ns)) return QUOTA_ALLOW;
     struct hub_log log = hub_log_of(h, NULL, channel);
     struct log_query q = hub_log_query(&log, channel);

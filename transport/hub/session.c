@@ -344,13 +344,13 @@ bool session_owes(const struct session *s)
     if (s->phase == SESSION_ABORTED) return false;
     if (s->phase == SESSION_FINISHING) return s->out_bytes > 0;
     return s->proto->half_open &&
-           (s->out_bytes > 0 || s->held || !pace_reads(s) || session_busy(s));
+           (s->out_bytes > 0 || s->held || pace_is_paused(s) || session_busy(s));
 }
 
 bool session_wants_read(struct session *s)
 {
     if (s->phase != SESSION_OPEN) return s->phase == SESSION_FINISHING;
-    if (s->held || session_out_full(s) || !pace_reads(s)) return false;
+    if (s->held || session_out_full(s) || pace_is_paused(s)) return false;
     return s->proto->wants_read == NULL || s->proto->wants_read(s);
 }
 
