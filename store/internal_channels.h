@@ -48,6 +48,7 @@ static inline const struct store_internal_channel *store_internal_channel(struct
         /* Ticket keys on a disk would let its reader decrypt recorded sessions. */
         {STORE_TLS_NAMESPACE ":", .may_persist = false, .may_forward = true},
     };
+    if (channel.len == 0 || channel.data[0] != '~') return NULL;
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
         size_t n = strlen(table[i].prefix);
         if (channel.len >= n && memcmp(channel.data, table[i].prefix, n) == 0) return &table[i];
@@ -60,7 +61,6 @@ static inline const struct store_internal_channel *store_internal_channel(struct
 
 static inline bool store_may_persist(struct dun_slice channel)
 {
-    if (channel.len == 0 || channel.data[0] != '~') return true;
     const struct store_internal_channel *row = store_internal_channel(channel);
     return row == NULL || row->may_persist;
 }

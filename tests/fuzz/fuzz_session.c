@@ -53,7 +53,7 @@ static void feed(struct fw *f, uint32_t i, enum step what, struct fuzz_in *in)
     struct dun_slice bytes = fuzz_take(in, fuzz_u16(in) % 2048);
     if (what == STEP_RAW) fw_feed(f, i, bytes);
     if (what == STEP_TEXT) fw_feed_frame(f, i, WS_TEXT, bytes);
-    if (what == STEP_HEARD) hub_heard(&f->fx.hub, "n2", bytes);
+    if (what == STEP_HEARD) bus_receive(&f->fx.hub, "n2", bytes);
     for (size_t k = 0; what == STEP_RAW_BYTEWISE && k < bytes.len; k++)
         fw_feed(f, i, dun_slice(bytes.data + k, 1));
 }
@@ -90,7 +90,7 @@ static void step(struct fw *f, struct fuzz_in *in)
         return;
     case STEP_HEARD_CAST: {
         struct dun_slice copy = fuzz_copy(dun_buf_view(&f->fx.cast));
-        hub_heard(&f->fx.hub, "n2", copy);
+        bus_receive(&f->fx.hub, "n2", copy);
         fuzz_copy_free(copy);
         return;
     }

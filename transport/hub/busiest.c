@@ -51,7 +51,7 @@ static uint32_t find_or_take_slot(struct busiest *b, struct dun_slice channel)
 void busiest_add(struct busiest *b, struct dun_slice channel)
 {
     DUN_ASSERT(channel.len > 0 && channel.len <= DUN_CHANNEL_MAX);
-    if (channel.data[0] == '~' && store_internal_channel(channel) != NULL) return;
+    if (store_internal_channel(channel) != NULL) return;
     b->seen++;
     if (b->to_skip > 0) {
         b->to_skip--;

@@ -45,14 +45,20 @@ static bool channel_eq(const struct dun_map_node *node, const void *key)
 
 static struct hub_channel *find(const struct hub *h, struct dun_slice channel, uint64_t hash)
 {
-    struct dun_map_node *n = dun_map_find(&h->channels, hash, channel_eq, &channel);
-    return n == NULL ? NULL : DUN_CONTAINER(n, struct hub_channel, node);
+    return DUN_ITEM(dun_map_find(&h->channels, hash, channel_eq, &channel), struct hub_channel,
+                    node);
 }
 
 struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel)
 {
     if (h->channels.count == 0) return NULL;
     return find(h, channel, hub_hash(h, channel));
+}
+
+struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *after)
+{
+    struct dun_map_node *n = dun_map_next(&h->channels, after == NULL ? NULL : &after->node);
+    return DUN_ITEM(n, struct hub_channel, node);
 }
 
 /* ---- opening a channel in its source ---- */
@@ -102,7 +108,7 @@ static void send_away(struct hub *h, const struct hub_channel *c)
     struct dun_slice name = dun_slice(text, c->name_len);
     while ((c = hub_find(h, name)) != NULL) { /* it ends with its last subscription */
         struct session *s = sub_first_in(c)->owner;
-        if (s->phase == SESSION_OPEN) session_close(s, HUB_CLOSE_UNREADY);
+        session_close(s, HUB_CLOSE_UNREADY);
         struct sub *left = sub_find(s, name);
         if (left != NULL) sub_destroy(left);
     }
@@ -147,9 +153,7 @@ static void close_log(struct hub *h, struct hub_channel *c)
  * closed because the turn has changed. */
 static void bind_channels_again(struct hub *h, const struct log_source *old)
 {
-    for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
-         n = dun_map_next(&h->channels, n)) {
-        struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
+    for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c)) {
         if (old != NULL && c->log.source != old) continue;
         struct hub_log log = hub_log_of(h, c->ns, hub_channel_name(c));
         if (old != NULL) close_log(h, c);
@@ -258,9 +262,7 @@ void hub_channel_keep_last(struct hub *h, struct hub_channel *c, const struct st
 void hub_channel_check(const struct hub *h)
 {
     uint64_t subs = 0, last = 0;
-    for (const struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
-         n = dun_map_next(&h->channels, n)) {
-        const struct hub_channel *c = DUN_CONTAINER(n, const struct hub_channel, node);
+    for (const struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c)) {
         uint32_t count = 0;
         bool joins = false;
         DUN_LIST_EACH (sub, &c->subs, const struct sub, in_channel) {

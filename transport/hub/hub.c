@@ -34,8 +34,8 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .store = store,
                       .ops = *ops,
                       .worker = worker,
-                      .client_max = UINT32_MAX};
-    h->inline_left = PUMP_BUDGET;
+                      .client_max = UINT32_MAX,
+                      .inline_left = PUMP_BUDGET};
     hub_log_init(h, ops->feeds);
     bus_listen(h, BUS_RELAY, relay_heard);
     dun_prng_seed(&h->prng, prng_seed);
@@ -68,9 +68,7 @@ void hub_set_options(struct hub *h, const struct hub_options *options)
 {
     const struct hub_namespace *old = h->options->namespaces;
     DUN_ASSERT(options->namespace_count >= h->options->namespace_count);
-    for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
-         n = dun_map_next(&h->channels, n)) {
-        struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
+    for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c)) {
         c->ns = options->namespaces + (c->ns - old);
         if (!c->log.source->standalone) c->history = hub_namespace_has_history(c->ns);
     }
@@ -156,11 +154,6 @@ void hub_fail_pending(struct hub *h, dun_err e)
     pending_fail(h, e);
 }
 
-void hub_heard(struct hub *h, const char *from_name, struct dun_slice bytes)
-{
-    bus_receive(h, from_name, bytes);
-}
-
 struct session *hub_dirty(struct hub *h)
 {
     h->coalesce.written += !dun_slist_empty(&h->dirty);
@@ -181,9 +174,8 @@ static void offer_to_each(struct hub_channel *c, const struct store_msg *m)
 {
     struct hub_encoded encoded = {0};
     /* An offer may end this subscription, never another. */
-    DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel) {
+    DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
         if (sub->extra->parked == NULL) sub_offer(sub, m, &encoded);
-    }
     hub_encoded_deinit(&encoded);
 }
 
@@ -264,20 +256,14 @@ static void compare_cursors(struct hub *h, struct hub_channel *c, bool offered_a
 
 void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX])
 {
-    for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
-         n = dun_map_next(&h->channels, n)) {
-        struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
+    for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c))
         if (groups[c->log.group]) compare_cursors(h, c, false);
-    }
 }
 
 void hub_feeds_changed(struct hub *h)
 {
-    for (struct dun_map_node *n = dun_map_next(&h->channels, NULL); n != NULL;
-         n = dun_map_next(&h->channels, n)) {
-        struct hub_channel *c = DUN_CONTAINER(n, struct hub_channel, node);
+    for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c))
         if (c->log.source->standalone) compare_cursors(h, c, true);
-    }
 }
 
 /* ---- catching up ---- */

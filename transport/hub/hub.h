@@ -118,8 +118,6 @@ struct hub_backfills {
 };
 
 struct hub_options;
-struct session;
-struct sub;
 struct pending;
 struct waiter;
 
@@ -232,8 +230,6 @@ void hub_set_turn(struct hub *h, uint64_t turn);
 void hub_read_feeds(struct hub *h);
 /* Answers all publishes in flight; their outcome is unknown. */
 void hub_fail_pending(struct hub *h, dun_err e);
-/* From another peer's cast. */
-void hub_heard(struct hub *h, const char *from_name, struct dun_slice bytes);
 /* Sends up to @max clients to other peers, because this one is not ready, or starved. Those that it
  * can still serve in full stay. false: none is left to send. */
 bool hub_dismiss(struct hub *h, uint32_t max);
@@ -288,6 +284,8 @@ static inline struct dun_slice hub_channel_name(const struct hub_channel *c)
 
 /* NULL: it has no subscriber here. */
 struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel);
+/* Returns the next channel of the table, or the first if @after is NULL; see dun_map_next(). */
+struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *after);
 /* Finds the channel, or adds it. */
 struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
                                 const struct hub_namespace *ns);

@@ -57,12 +57,10 @@ const char *identity_remedy(const struct node_status *n)
                "dunlin store reset on its directory, and start them; to take theirs, do that here";
     if (n->change.other_cluster[0] != '\0' && n->identity.other.peer[0] == '\0')
         return "stop all peers of the side that is to go; if they are to join the other, run "
-               "dunlin "
-               "store reset on each data directory, and start them again";
+               "dunlin store reset on each data directory, and start them again";
     if (n->change.other_cluster[0] != '\0')
         return "if that is another installation, correct join, and give each its cluster.name; "
-               "else "
-               "stop all peers of the cluster that is to go, run dunlin store reset on each data "
-               "directory, and start them again";
+               "else stop all peers of the cluster that is to go, run dunlin store reset on each "
+               "data directory, and start them again";
     return "no data is shared; if it lasts, correct join or cluster.name, here or there";
 }

@@ -3,6 +3,7 @@
 
 #include "base/name.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 const char *hub_member_role(const struct hub_member *m)
@@ -10,6 +11,11 @@ const char *hub_member_role(const struct hub_member *m)
     if (m->voter) return "voter";
     if (m->learner) return "learner";
     return m->edge ? "edge" : "none";
+}
+
+static int compare_name(const void *name, const void *member)
+{
+    return strcmp(name, ((const struct hub_member *)member)->name);
 }
 
 const struct hub_member *hub_member_find(const struct hub_member *sorted, uint32_t count,
@@ -20,16 +26,7 @@ const struct hub_member *hub_member_find(const struct hub_member *sorted, uint32
         return NULL;
     memcpy(text, name.data, name.len);
     text[name.len] = '\0';
-    for (uint32_t low = 0, high = count; low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        int order = strcmp(text, sorted[middle].name);
-        if (order == 0) return &sorted[middle];
-        if (order < 0)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return NULL;
+    return count == 0 ? NULL : bsearch(text, sorted, count, sizeof *sorted, compare_name);
 }
 
 struct hub_tree hub_member_tree(const struct hub_member *members, uint32_t count)

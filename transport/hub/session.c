@@ -189,15 +189,6 @@ void session_arm(struct session *s, uint64_t at_s)
     wheel_insert(s);
 }
 
-static void timer(struct session *s)
-{
-    if (s->phase == SESSION_OPEN) {
-        s->proto->timer(s);
-    } else {
-        session_abort(s); /* the other side did not end its half in time */
-    }
-}
-
 void session_tick(struct hub *h)
 {
     uint64_t now_s = session_now_s(h);
@@ -210,12 +201,14 @@ void session_tick(struct hub *h)
         while (!dun_list_empty(&slot)) {
             struct session *s = DUN_CONTAINER(dun_list_pop(&slot), struct session, in_wheel);
             bool due = s->due_s <= h->wheel_s;
-            if (due)
-                s->due_s =
-                    (uint32_t)h->wheel_s + HUB_WHEEL_SLOTS; /* unless the protocol sets another */
+            /* This deadline holds unless the protocol sets another. */
+            if (due) s->due_s = (uint32_t)h->wheel_s + HUB_WHEEL_SLOTS;
             wheel_insert(s);
             if (!due) continue;
-            timer(s);
+            if (s->phase == SESSION_OPEN)
+                s->proto->timer(s);
+            else
+                session_abort(s); /* the other side did not end its half in time */
             trim_extra(s);
         }
     }
@@ -363,23 +356,17 @@ void session_set_blocked(struct session *s, bool blocked)
     if (has_input(s)) session_resume(s);
 }
 
-static size_t input_steps(struct session *s, uint8_t *data, size_t len)
-{
-    size_t used = 0;
-    for (;;) {
-        const struct protocol *proto = s->proto;
-        used += proto->input(s, data + used, len - used);
-        DUN_ASSERT(used <= len);
-        if (s->proto == proto) return used;
-        if (s->phase != SESSION_OPEN) return used;
-    }
-}
-
 static size_t input_all(struct session *s, uint8_t *data, size_t len)
 {
     DUN_ASSERT(!s->in_input);
     s->in_input = true;
-    size_t used = input_steps(s, data, len);
+    size_t used = 0;
+    const struct protocol *proto;
+    do { /* after a change of protocol, the new one gets the rest */
+        proto = s->proto;
+        used += proto->input(s, data + used, len - used);
+        DUN_ASSERT(used <= len);
+    } while (s->proto != proto && s->phase == SESSION_OPEN);
     s->in_input = false;
     session_buffer_empty(&s->hub->scratch);
     session_buffer_empty(&s->hub->body);

@@ -34,18 +34,6 @@ struct audience {
     struct dun_slice subject;
 };
 
-static bool is_edge(const struct tree *t, const char *name)
-{
-    const struct hub_member *m = hub_member_find(t->members, t->member_count, dun_slice_str(name));
-    return m != NULL && m->edge;
-}
-
-static bool is_replica(const struct tree *t, const char *name)
-{
-    const struct hub_member *m = hub_member_find(t->members, t->member_count, dun_slice_str(name));
-    return m != NULL && (m->voter || m->learner);
-}
-
 static struct audience audience_of(const struct message *m)
 {
     struct audience a = {0};
@@ -172,10 +160,12 @@ static void route(struct tree *t, const struct message *m)
         deliver(t, m);
         return;
     }
-    bool direct = m->to == NULL || is_replica(t, m->to);
+    const struct hub_member *to =
+        m->to == NULL ? NULL : hub_member_find(t->members, t->member_count, dun_slice_str(m->to));
+    bool direct = m->to == NULL || (to != NULL && (to->voter || to->learner));
     if (!direct && is_attached(t, m->to)) {
         wrap_and_send(t, m, t->ops.to_session, m->to);
-    } else if (!direct && is_edge(t, m->to)) {
+    } else if (!direct && to != NULL && to->edge) {
         wrap_and_send(t, m, t->ops.to_replicas, NULL); /* its voter passes it on */
     } else if (m->from_edge) {
         wrap_and_send(t, m, t->ops.to_replicas, m->to);

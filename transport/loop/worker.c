@@ -398,7 +398,7 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_FEEDS_CHANGED: hub_feeds_changed(&w->hub); return;
     case WORKER_SERVICE: set_service(w, (enum node_service)item->arg); return;
     case WORKER_FAIL_PENDING: hub_fail_pending(&w->hub, (dun_err)(-(int)item->arg)); return;
-    case WORKER_HEARD: hub_heard(&w->hub, m->name, dun_slice(m->bytes, m->len)); return;
+    case WORKER_HEARD: bus_receive(&w->hub, m->name, dun_slice(m->bytes, m->len)); return;
     case WORKER_SETTINGS: on_settings(w, item->ptr); return;
     case WORKER_COMPLETED: hub_completed(&w->hub, &p->page); return;
     case WORKER_TURN: on_edge_turn(w); return;

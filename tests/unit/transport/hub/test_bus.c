@@ -37,7 +37,7 @@ static void a_handler_gets_its_own_type_only(void **state)
     bus_listen(&f->hub, BUS_REPORT, add_field);
     for (size_t i = 0; i < DUN_COUNT(types); i++) {
         const uint8_t message[] = {0x92, types[i], 7};
-        hub_heard(&f->hub, "n2", dun_slice(message, sizeof message));
+        bus_receive(&f->hub, "n2", dun_slice(message, sizeof message));
     }
     assert_int_equal(received, 7);
     fx_destroy(f);

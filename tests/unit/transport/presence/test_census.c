@@ -20,7 +20,7 @@ static struct world {
 static void carry(struct fx *from, struct dun_slice bytes)
 {
     struct fx *to = w.peers[from == w.peers[0]];
-    if (!dun_prng_chance(&w.prng, w.loss_ppm)) hub_heard(&to->hub, from->options.name, bytes);
+    if (!dun_prng_chance(&w.prng, w.loss_ppm)) bus_receive(&to->hub, from->options.name, bytes);
 }
 
 static void *post(void *ctx, enum backend_kind kind, struct dun_slice headers,

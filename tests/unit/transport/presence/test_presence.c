@@ -32,7 +32,7 @@ static void carry(struct fx *from, struct fx *to)
     assert_true(from->cast.len > 0);
     struct dun_buf b = from->cast;
     from->cast = (struct dun_buf){0};
-    hub_heard(&to->hub, from->options.name, dun_buf_view(&b));
+    bus_receive(&to->hub, from->options.name, dun_buf_view(&b));
     dun_buf_deinit(&b);
 }
 
@@ -283,7 +283,7 @@ static void carry_all(struct fx *from, struct fx *to, size_t lost)
     for (size_t at = 0, i = 0, len; at < all.len; at += len, i++) {
         memcpy(&len, all.data + at, sizeof len);
         at += sizeof len;
-        if (i != lost) hub_heard(&to->hub, from->options.name, dun_slice(all.data + at, len));
+        if (i != lost) bus_receive(&to->hub, from->options.name, dun_slice(all.data + at, len));
     }
     dun_buf_deinit(&all);
 }
@@ -503,10 +503,10 @@ static void garbage_from_peers_changes_nothing(void **state)
     dun_buf_slice(&told, dun_buf_view(&p.b->cast));
     fx_text(a);
     for (size_t cut = 0; cut < told.len; cut++)
-        hub_heard(&p.a->hub, "n9", dun_slice(told.data, cut));
+        bus_receive(&p.a->hub, "n9", dun_slice(told.data, cut));
     for (size_t i = 0; i < told.len; i++) {
         told.data[i] ^= 0xff;
-        hub_heard(&p.a->hub, "n9", dun_buf_view(&told));
+        bus_receive(&p.a->hub, "n9", dun_buf_view(&told));
         told.data[i] ^= 0xff;
     }
     fx_text(a);

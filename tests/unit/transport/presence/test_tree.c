@@ -126,7 +126,7 @@ static void run(uint32_t ms)
             struct peer *p = &w.peers[m->to];
             struct dun_slice bytes = dun_slice(m->bytes, m->len);
             p->received += !m->for_worker;
-            if (!p->dead && m->for_worker) hub_heard(&p->f->hub, m->from, bytes);
+            if (!p->dead && m->for_worker) bus_receive(&p->f->hub, m->from, bytes);
             if (!p->dead && !m->for_worker) tree_receive(&p->tree, m->from, m->hop, bytes);
             dun_free(m);
         }
