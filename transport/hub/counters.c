@@ -5,8 +5,7 @@ static const uint32_t bounds_us[] = COUNTER_BOUNDS_US;
 _Static_assert(sizeof bounds_us / sizeof bounds_us[0] == COUNTER_BOUNDS, "one bucket for each");
 
 const struct counter_row counter_rows[] = {
-#define X(id, name, help, unit, shape) \
-    {name, help, COUNTER_##id, COUNTER_UNIT_##unit, COUNTER_SHAPE_##shape},
+#define X(id, name, help, shape) {name, help, COUNTER_##id, COUNTER_SHAPE_##shape},
     COUNTER_MAP(X)
 #undef X
 };

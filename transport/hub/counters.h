@@ -8,71 +8,63 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-/* id, metric name without "dunlin_", help, unit, shape. A single number whose name does not end in
+/* id, metric name without "dunlin_", help, shape. A single number whose name does not end in
  * "_total" is a gauge, which the worker sets once a turn. */
 #define COUNTER_MAP(X)                                                                             \
-    X(CLIENTS, "clients", "Connected clients.", ONE, SINGLE)                                       \
-    X(SUBSCRIPTIONS, "subscriptions", "Subscriptions of local clients.", ONE, SINGLE)              \
-    X(CHANNELS, "channels_subscribed", "Channels with a local subscriber, by worker.", ONE,        \
-      SINGLE)                                                                                      \
-    X(ACCEPTED, "connections_accepted_total", "Connections accepted.", ONE, SINGLE)                \
-    X(ARRIVING, "connections_arriving", "New connections waiting for their next read.", ONE,       \
-      SINGLE)                                                                                      \
+    X(CLIENTS, "clients", "Connected clients.", SINGLE)                                            \
+    X(SUBSCRIPTIONS, "subscriptions", "Subscriptions of local clients.", SINGLE)                   \
+    X(CHANNELS, "channels_subscribed", "Channels with a local subscriber, by worker.", SINGLE)     \
+    X(ACCEPTED, "connections_accepted_total", "Connections accepted.", SINGLE)                     \
+    X(ARRIVING, "connections_arriving", "New connections waiting for their next read.", SINGLE)    \
     X(REFUSED, "connections_refused_total",                                                        \
       "Connections refused: too many, too many from one address or a second, or no PROXY header.", \
-      ONE, SINGLE)                                                                                 \
-    X(PUBLISHED, "published_total", "Publishes of local clients committed.", ONE, SINGLE)          \
-    X(PUBLISH_ERRORS, "publish_errors_total", "Publishes of local clients that failed.", ONE,      \
       SINGLE)                                                                                      \
+    X(PUBLISHED, "published_total", "Publishes of local clients committed.", SINGLE)               \
+    X(PUBLISH_ERRORS, "publish_errors_total", "Publishes of local clients that failed.", SINGLE)   \
     X(OPTIONS_IGNORED, "publish_options_ignored_total",                                            \
-      "Publishes with an option that is invalid, or does not apply to the channel.", ONE, SINGLE)  \
-    X(DELIVERED, "delivered_total", "Messages handed to subscribers.", ONE, SINGLE)                \
+      "Publishes with an option that is invalid, or does not apply to the channel.", SINGLE)       \
+    X(DELIVERED, "delivered_total", "Messages handed to subscribers.", SINGLE)                     \
     X(CHANNELS_REFUSED, "channels_refused_total",                                                  \
-      "Publishes refused because a client or namespace created too many channels.", ONE, SINGLE)   \
-    X(QUERIES, "presence_gathers_total", "Presence queries sent to all peers.", ONE, SINGLE)       \
+      "Publishes refused because a client or namespace created too many channels.", SINGLE)        \
+    X(QUERIES, "presence_gathers_total", "Presence queries sent to all peers.", SINGLE)            \
     X(PACED, "publishers_held_total",                                                              \
-      "Times reading from a client was paused by publish flow control.", ONE, SINGLE)              \
-    X(UNREAD_BYTES, "unread_bytes", "Output that clients with full sockets have not read.", BYTES, \
+      "Times reading from a client was paused by publish flow control.", SINGLE)                   \
+    X(UNREAD_BYTES, "unread_bytes", "Output that clients with full sockets have not read.",        \
       SINGLE)                                                                                      \
-    X(SHED, "clients_shed_total", "Clients disconnected for leaving too much output unread.", ONE, \
+    X(SHED, "clients_shed_total", "Clients disconnected for leaving too much output unread.",      \
       SINGLE)                                                                                      \
-    X(BAD_KEYS, "api_keys_refused_total", "API requests with a wrong key or none.", ONE, SINGLE)   \
+    X(BAD_KEYS, "api_keys_refused_total", "API requests with a wrong key or none.", SINGLE)        \
     X(BAD_TOKENS, "tokens_refused_total", "Invalid client tokens, not counting expired ones.",     \
-      ONE, SINGLE)                                                                                 \
+      SINGLE)                                                                                      \
     X(EVENTS_DROPPED, "backend_events_dropped_total",                                              \
-      "Events for the backend dropped because too many were waiting.", ONE, SINGLE)                \
+      "Events for the backend dropped because too many were waiting.", SINGLE)                     \
     X(UNTRACKED, "presence_untracked_total",                                                       \
-      "Clients and channels left without leaves or events, for want of memory.", ONE, SINGLE)      \
-    X(USER_FULL, "user_connections_refused_total", "Clients refused by client.max_per_user.", ONE, \
+      "Clients and channels left without leaves or events, for want of memory.", SINGLE)           \
+    X(USER_FULL, "user_connections_refused_total", "Clients refused by client.max_per_user.",      \
       SINGLE)                                                                                      \
     X(USER_HASTY, "user_connects_refused_total", "Clients refused by client.connects_per_user.",   \
-      ONE, SINGLE)                                                                                 \
+      SINGLE)                                                                                      \
     X(TOO_SLOW, "requests_timed_out_total",                                                        \
-      "HTTP requests that did not arrive completely in time.", ONE, SINGLE)                        \
+      "HTTP requests that did not arrive completely in time.", SINGLE)                             \
     X(FOREIGN, "origins_refused_total", "Requests of web pages outside client.allowed_origins.",   \
-      ONE, SINGLE)                                                                                 \
+      SINGLE)                                                                                      \
     X(CACHE_HITS, "edge_cache_hits_total",                                                         \
-      "Reads of old messages that an edge answered from its cache.", ONE, SINGLE)                  \
-    X(CACHE_MISSES, "edge_cache_misses_total", "Those for which it asked its voter.", ONE, SINGLE) \
+      "Reads of old messages that an edge answered from its cache.", SINGLE)                       \
+    X(CACHE_MISSES, "edge_cache_misses_total", "Those for which it asked its voter.", SINGLE)      \
     X(RESUMED, "recoveries_total",                                                                 \
-      "Subscribes with a position, by result: recovered, or the reason of the gap.", ONE,          \
-      BY_RESULT)                                                                                   \
+      "Subscribes with a position, by result: recovered, or the reason of the gap.", BY_RESULT)    \
     X(LOST, "subscriptions_cut_total",                                                             \
-      "Subscriptions of connected clients ended by a gap, by its reason.", ONE, BY_GAP)            \
+      "Subscriptions of connected clients ended by a gap, by its reason.", BY_GAP)                 \
     X(CLOSED, "disconnects_total",                                                                 \
-      "Connections that this peer ended, by close code; event streams have the same.", ONE,        \
-      BY_CLOSE)                                                                                    \
+      "Connections that this peer ended, by close code; event streams have the same.", BY_CLOSE)   \
     X(ERROR, "command_errors_total",                                                               \
-      "Commands of clients that were answered with an error, by its code.", ONE, BY_ERROR)         \
-    X(ASKED, "backend_requests_total", "Requests for the backend.", ONE, BY_BACKEND)               \
-    X(UNANSWERED, "backend_failures_total", "Those without a usable answer in time.", ONE,         \
-      BY_BACKEND)                                                                                  \
+      "Commands of clients that were answered with an error, by its code.", BY_ERROR)              \
+    X(ASKED, "backend_requests_total", "Requests for the backend.", BY_BACKEND)                    \
+    X(UNANSWERED, "backend_failures_total", "Those without a usable answer in time.", BY_BACKEND)  \
     X(COMMIT, "publish_commit_seconds",                                                            \
-      "From taking a publish from its client until it is committed.", US, HISTOGRAM)               \
+      "From taking a publish from its client until it is committed.", HISTOGRAM)                   \
     X(DELIVER, "publish_deliver_seconds",                                                          \
-      "The same until it is written to subscribers at the same worker.", US, HISTOGRAM)
-
-enum counter_unit { COUNTER_UNIT_ONE, COUNTER_UNIT_BYTES, COUNTER_UNIT_US };
+      "The same until it is written to subscribers at the same worker.", HISTOGRAM)
 
 /* A row with labels has several slots. Add the label's index to the counter's id. */
 enum counter_shape {
@@ -106,7 +98,7 @@ enum {
 
 /* The first slot of each row. */
 enum counter {
-#define X(id, name, help, unit, shape) \
+#define X(id, name, help, shape) \
     COUNTER_##id, COUNTER_##id##_LAST = COUNTER_##id + COUNTER_SLOTS_##shape - 1,
     COUNTER_MAP(X)
 #undef X
@@ -116,7 +108,6 @@ enum counter {
 struct counter_row {
     const char *name, *help;
     enum counter first;
-    enum counter_unit unit;
     enum counter_shape shape;
 };
 

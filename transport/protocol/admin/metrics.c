@@ -292,9 +292,7 @@ static void write_counter(struct prom *p, const struct counter_row *row, const u
     static const uint32_t bounds_us[] = COUNTER_BOUNDS_US;
     if (row->shape != COUNTER_SHAPE_HISTOGRAM) prom_family(p, row->name, row->help);
     switch (row->shape) {
-    case COUNTER_SHAPE_SINGLE:
-        prom_value(p, *at, row->unit == COUNTER_UNIT_US ? PROM_US : PROM_ONE);
-        return;
+    case COUNTER_SHAPE_SINGLE: prom_value(p, *at, PROM_ONE); return;
     case COUNTER_SHAPE_BY_RESULT: write_gaps(p, "result", HUB_GAP_NONE, at); return;
     case COUNTER_SHAPE_BY_GAP: write_gaps(p, "reason", HUB_GAP_NONE + 1, at); return;
     case COUNTER_SHAPE_BY_CLOSE: write_codes(p, closes, DUN_COUNT(closes), at); return;
