@@ -28,15 +28,15 @@ static void reserve(struct backfill *b, uint32_t more)
     b->msgs = dun_realloc(b->msgs, b->cap * each);
 }
 
-static struct store_msg *hold(struct hub *h, struct backfill *b, const struct store_msg *m)
+static struct store_msg *hold(struct hub *h, struct backfill *b, struct store_msg *m)
 {
     b->bytes += store_msg_cost(m);
     h->backfills.bytes += store_msg_cost(m);
     if (!dun_list_linked(&b->in_holders)) dun_list_append(&h->backfills.holders, &b->in_holders);
-    return store_msg_ref((struct store_msg *)(uintptr_t)m); /* writes to its count only */
+    return store_msg_ref(m);
 }
 
-static void append(struct hub *h, struct backfill *b, const struct store_msg *m)
+static void append(struct hub *h, struct backfill *b, struct store_msg *m)
 {
     reserve(b, 1);
     b->msgs[b->count++] = hold(h, b, m);
@@ -192,7 +192,7 @@ bool backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c
     return false;
 }
 
-void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m)
+void backfill_offer(struct hub *h, struct backfill *b, struct store_msg *m)
 {
     bool follows = m->prev_seq <= b->to || DUN_MUTATE(MUTATION_TAIL_SKIPS);
     if (b->to == 0 || m->epoch != b->epoch || !follows || m->seq <= b->to) return;

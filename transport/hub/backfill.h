@@ -41,7 +41,7 @@ bool backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c
                   uint64_t after);
 /* Holds a live message too, if it is the next one and fits. Otherwise a cursor would never catch up
  * with a channel that overwrites its log during each step. */
-void backfill_offer(struct hub *h, struct backfill *b, const struct store_msg *m);
+void backfill_offer(struct hub *h, struct backfill *b, struct store_msg *m);
 /* Lets go of the message at b->at. */
 void backfill_pop(struct hub *h, struct backfill *b);
 /* A backfill whose request has failed, and that may ask again now. NULL: there is none left. */

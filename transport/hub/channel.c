@@ -45,8 +45,8 @@ static bool channel_eq(const struct dun_map_node *node, const void *key)
 
 static struct hub_channel *find(const struct hub *h, struct dun_slice channel, uint64_t hash)
 {
-    return DUN_ITEM(dun_map_find(&h->channels, hash, channel_eq, &channel), struct hub_channel,
-                    node);
+    struct dun_map_node *n = dun_map_find(&h->channels, hash, channel_eq, &channel);
+    return DUN_ITEM(n, struct hub_channel, node);
 }
 
 struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel)
@@ -251,12 +251,12 @@ void hub_encoded_deinit(struct hub_encoded *e)
     if (e->has_tags) filter_tags_deinit(&e->tags);
 }
 
-void hub_channel_keep_last(struct hub *h, struct hub_channel *c, const struct store_msg *m)
+void hub_channel_keep_last(struct hub *h, struct hub_channel *c, struct store_msg *m)
 {
     drop_last(h, c);
     if (h->last_bytes + bytes_of(m) > LAST_BYTES_MAX) return;
     h->last_bytes += bytes_of(m);
-    c->last = store_msg_ref((struct store_msg *)(uintptr_t)m); /* writes to its count only */
+    c->last = store_msg_ref(m);
 }
 
 void hub_channel_check(const struct hub *h)

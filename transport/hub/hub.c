@@ -170,7 +170,7 @@ void hub_written(struct hub *h, uint64_t now_us)
 
 /* ---- delivery ---- */
 
-static void offer_to_each(struct hub_channel *c, const struct store_msg *m)
+static void offer_to_each(struct hub_channel *c, struct store_msg *m)
 {
     struct hub_encoded encoded = {0};
     /* An offer may end this subscription, never another. */

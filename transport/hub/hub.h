@@ -295,7 +295,7 @@ void hub_release(struct hub *h, struct hub_channel *c); /* if unused */
 dun_err hub_channel_await(struct session *s, const struct hub_channel *c,
                           struct waiter *w) DUN_MUST_USE;
 /* Keeps @m as the base for the next delta. If there is no room, the next message is sent whole. */
-void hub_channel_keep_last(struct hub *h, struct hub_channel *c, const struct store_msg *m);
+void hub_channel_keep_last(struct hub *h, struct hub_channel *c, struct store_msg *m);
 void hub_channel_check(const struct hub *h);
 
 /* Puts @s in the queue of sessions with a cursor that is behind its log, or takes it out. */

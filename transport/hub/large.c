@@ -6,15 +6,10 @@ static bool is_held(const struct large_entry *e)
     return e->blob != NULL && atomic_load(&e->blob->refs) > 1;
 }
 
-static struct store_msg *counted(const struct store_msg *m)
-{
-    return (struct store_msg *)(uintptr_t)m; /* only its count is written to */
-}
-
 static void drop(struct large_entry *e)
 {
     if (e->blob == NULL) return;
-    store_msg_unref(counted(e->key.m));
+    store_msg_unref(e->key.m);
     dun_blob_unref(e->blob);
     *e = (struct large_entry){0};
 }
@@ -35,7 +30,7 @@ void large_keep(struct large *l, const struct large_key *key, struct dun_blob *b
     struct large_entry *e = &l->entries[l->next];
     l->next = (l->next + 1) % LARGE_KEPT_MAX;
     drop(e);
-    store_msg_ref(counted(key->m));
+    store_msg_ref(key->m);
     *e = (struct large_entry){*key, dun_blob_ref(blob)};
 }
 

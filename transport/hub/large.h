@@ -15,7 +15,7 @@ struct hub_encoding;
 
 /* All that decides the bytes of an encoded message. */
 struct large_key {
-    const struct store_msg *m;
+    struct store_msg *m;
     const struct hub_encoding *by;
     uint64_t epoch;
     bool numbered;

@@ -188,7 +188,7 @@ void sub_skip_gap(struct sub *sub, const struct sub_gap *gap)
 
 /* ---- live ---- */
 
-static struct dun_blob *encode(const struct sub *sub, const struct store_msg *m, uint64_t epoch,
+static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint64_t epoch,
                                const struct hub_encoding *by)
 {
     struct hub *h = sub->owner->hub;
@@ -209,7 +209,7 @@ static struct dun_blob *encode(const struct sub *sub, const struct store_msg *m,
  * new epoch.
  * false: the encoding cannot carry @m, so the caller must close the session (HUB_CLOSE_UNSUITED)
  * when it no longer needs @sub, which that frees. */
-static bool send(struct sub *sub, const struct store_msg *m, uint64_t epoch,
+static bool send(struct sub *sub, struct store_msg *m, uint64_t epoch,
                  const struct hub_encoding *by, struct dun_blob **blob)
 {
     struct session *s = sub->owner;
@@ -248,7 +248,7 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m)
 }
 
 /* Sends a message as it is committed, to many at once. This may end the subscription. */
-static void send_live(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
+static void send_live(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded)
 {
     const struct hub_encoding *by = encoding_of(sub);
     const struct store_msg *last = sub->channel->last;
@@ -279,7 +279,7 @@ static uint32_t room_without_history(const struct session *s)
 
 /* A message with skip_history is in no log, so it cannot wait there; see (3). It leaves the cursor
  * where it is, and overtakes the messages that a slow client has yet to read from the log. */
-static void offer_unlogged(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
+static void offer_unlogged(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
     const struct hub_encoding *by = encoding_of(sub);
@@ -347,7 +347,7 @@ bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t
     return all;
 }
 
-void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded)
+void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
     if (m->seq == 0) {
@@ -441,7 +441,7 @@ static void step_over(struct sub *sub, const struct store_msg *hole)
 }
 
 /* Sends a message that others have had. Returns the work done; 0: see send(). */
-static uint32_t catch_up_by(struct sub *sub, const struct store_msg *m, uint64_t epoch)
+static uint32_t catch_up_by(struct sub *sub, struct store_msg *m, uint64_t epoch)
 {
     const struct dun_blob *filter = sub->extra->filter;
     /* A cursor that catches up indexes the tags of each message for itself. */
@@ -536,8 +536,8 @@ static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
 {
     struct session *s = sub->owner;
     uint32_t hole = log_count_while(msgs, count, false), i = 0, more = 1, spent = 1;
-    if (count == 0 && sub->seq < pos->seq)
-        skip_to(sub, sub->epoch, pos->seq); /* a feed was read further */
+    /* A feed may have been read further without a message for this channel. */
+    if (count == 0 && sub->seq < pos->seq) skip_to(sub, sub->epoch, pos->seq);
     for (; i < hole && more > 0 && s->out_bytes < session_out_room(s, OUT_SOFT_MAX); i++) {
         more = catch_up_by(sub, msgs[i], pos->epoch);
         spent += more;

@@ -159,7 +159,7 @@ static inline bool sub_needs_only_newest(const struct sub *sub)
  * false: it has no cursor in a feed whose position a client could be told. */
 bool sub_advance_idle(struct session *s);
 /* A message that may be the cursor's next. */
-void sub_offer(struct sub *sub, const struct store_msg *m, struct hub_encoded *encoded);
+void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded);
 /* A run: messages of one channel and epoch, each the next after the one before, and no holes. Gives
  * it as one piece to the subscribers of @c that take all of it as it is. false: there are others,
  * so offer each message too; those that have the run ignore it. */

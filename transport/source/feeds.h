@@ -13,10 +13,6 @@
 #include "base/buf.h"
 #include "store/source.h"
 
-#include <stdbool.h>
-#include <stdint.h>
-
-struct store;
 struct hub_publish;
 
 /* How well a peer reads its sources. */
