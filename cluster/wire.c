@@ -4,6 +4,32 @@
 #include "base/assert.h"
 #include "base/name.h"
 
+enum {
+    SUMMARY_FIELDS = 13,
+    SEAT_FIELDS = 3,
+    CHUNK_MAX = DUN_SNAPSHOT_CHUNK + DUN_OP_MAX + 64, /* one record more, and the checksum */
+};
+_Static_assert(DUN_PACKET_SOFT_MAX + CHUNK_MAX + 1024 <= DUN_PACKET_MAX, "a chunk fits a packet");
+
+/* A frame is an array of this many elements, counting its type and group. Unused types have 0. */
+static const uint8_t field_counts[] = {
+    [WIRE_HELLO] = 1,
+    [WIRE_STATE] = 2 + SUMMARY_FIELDS,
+    [WIRE_PREPARE] = 7,
+    [WIRE_PREPARE_OK] = 5,
+    [WIRE_COMMIT] = 5,
+    [WIRE_FORWARD] = 4,
+    [WIRE_REFUSE] = 5,
+    [WIRE_GET_STATE] = 7,
+    [WIRE_NEW_STATE] = 2 + SUMMARY_FIELDS + 2,
+    [WIRE_CAST] = 2,
+    [WIRE_CHUNK] = 8,
+    [WIRE_CHUNK_OK] = 4,
+    [WIRE_ROSTER] = 2 + SUMMARY_FIELDS + 3,
+    [WIRE_PROPOSAL] = 2 + SUMMARY_FIELDS + 3,
+    [WIRE_WISH] = 4,
+};
+
 static void write_id(struct dun_buf *b, struct dun_id id)
 {
     mp_write_uint(b, id.hi);
@@ -59,10 +85,16 @@ dun_err wire_read_header(struct mp_reader *r, struct wire_header *out)
     return valid ? DUN_OK : DUN_E_MALFORMED;
 }
 
-static void begin(struct dun_buf *b, uint32_t fields, enum wire_type type)
+static void begin(struct dun_buf *b, enum wire_type type)
 {
-    mp_write_array(b, fields);
+    mp_write_array(b, field_counts[type]);
     mp_write_uint(b, type);
+}
+
+static void begin_in_group(struct dun_buf *b, enum wire_type type, uint32_t group)
+{
+    begin(b, type);
+    mp_write_uint(b, group);
 }
 
 static void write_view(struct dun_buf *b, struct vsr_view v)
@@ -113,7 +145,6 @@ enum {
 
 static void write_summary(struct dun_buf *b, const struct wire_frame *f)
 {
-    mp_write_uint(b, f->group);
     mp_write_uint(b, f->status);
     write_view(b, f->view);
     write_view(b, f->log_view);
@@ -132,7 +163,6 @@ static void write_summary(struct dun_buf *b, const struct wire_frame *f)
 
 static void read_summary(struct mp_reader *r, struct wire_frame *f)
 {
-    f->group = (uint32_t)mp_read_uint(r);
     f->status = (uint32_t)mp_read_uint(r);
     f->view = read_view(r);
     f->log_view = read_view(r);
@@ -152,8 +182,6 @@ static void read_summary(struct mp_reader *r, struct wire_frame *f)
     f->works = mp_read_uint(r) != 0;
     f->clock_ms = mp_read_uint(r);
 }
-
-enum { SEAT_FIELDS = 3 };
 
 static void write_seats(struct dun_buf *b, const struct roster *roster)
 {
@@ -179,27 +207,20 @@ static void read_seats(struct mp_reader *r, struct roster *roster)
     }
 }
 
-enum {
-    SUMMARY_FIELDS = 14,
-    CHUNK_MAX = DUN_SNAPSHOT_CHUNK + DUN_OP_MAX + 64, /* one record more, and the checksum */
-};
-_Static_assert(DUN_PACKET_SOFT_MAX + CHUNK_MAX + 1024 <= DUN_PACKET_MAX, "a chunk fits a packet");
-
 void wire_write_hello(struct dun_buf *b)
 {
-    begin(b, 1, WIRE_HELLO);
+    begin(b, WIRE_HELLO);
 }
 
 void wire_write_state(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 1 + SUMMARY_FIELDS, WIRE_STATE);
+    begin_in_group(b, WIRE_STATE, f->group);
     write_summary(b, f);
 }
 
 void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 7, WIRE_PREPARE);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_PREPARE, f->group);
     write_view(b, f->view);
     mp_write_uint(b, f->commit);
     write_entries(b, f);
@@ -207,16 +228,14 @@ void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f)
 
 void wire_write_prepare_ok(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 5, WIRE_PREPARE_OK);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_PREPARE_OK, f->group);
     write_view(b, f->view);
     mp_write_uint(b, f->head);
 }
 
 void wire_write_commit(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 5, WIRE_COMMIT);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_COMMIT, f->group);
     write_view(b, f->view);
     mp_write_uint(b, f->commit);
 }
@@ -224,16 +243,14 @@ void wire_write_commit(struct dun_buf *b, const struct wire_frame *f)
 void wire_write_forward(struct dun_buf *b, const struct wire_frame *f)
 {
     DUN_ASSERT(f->bytes.len <= DUN_OP_MAX);
-    begin(b, 4, WIRE_FORWARD);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_FORWARD, f->group);
     mp_write_bytes(b, f->bytes);
     mp_write_uint(b, f->request);
 }
 
 void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 5, WIRE_REFUSE);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_REFUSE, f->group);
     mp_write_uint(b, f->request);
     mp_write_uint(b, (uint64_t)-f->err);
     mp_write_uint(b, f->origin);
@@ -241,8 +258,7 @@ void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f)
 
 void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 7, WIRE_GET_STATE);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_GET_STATE, f->group);
     write_view(b, f->view);
     mp_write_uint(b, f->first_op);
     mp_write_uint(b, 0); /* two retired fields */
@@ -251,7 +267,7 @@ void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f)
 
 void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 1 + SUMMARY_FIELDS + 2, WIRE_NEW_STATE);
+    begin_in_group(b, WIRE_NEW_STATE, f->group);
     write_summary(b, f);
     write_entries(b, f);
 }
@@ -259,8 +275,7 @@ void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f)
 void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f)
 {
     DUN_ASSERT(f->bytes.len <= CHUNK_MAX);
-    begin(b, 8, WIRE_CHUNK);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_CHUNK, f->group);
     write_view(b, f->view);
     mp_write_uint(b, f->first_op);
     mp_write_uint(b, f->stream);
@@ -270,8 +285,7 @@ void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f)
 
 void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f)
 {
-    begin(b, 4, WIRE_CHUNK_OK);
-    mp_write_uint(b, f->group);
+    begin_in_group(b, WIRE_CHUNK_OK, f->group);
     mp_write_uint(b, f->stream);
     mp_write_uint(b, f->chunk);
 }
@@ -279,7 +293,7 @@ void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f)
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes)
 {
     DUN_ASSERT(bytes.len <= WIRE_CAST_MAX);
-    begin(b, 2, WIRE_CAST);
+    begin(b, WIRE_CAST);
     mp_write_bytes(b, bytes);
 }
 
@@ -287,7 +301,7 @@ void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire
                        const struct roster *roster)
 {
     DUN_ASSERT(type == WIRE_ROSTER || type == WIRE_PROPOSAL);
-    begin(b, 1 + SUMMARY_FIELDS + 3, type);
+    begin_in_group(b, type, f->group);
     write_summary(b, f);
     mp_write_uint(b, f->lineage.era);
     mp_write_uint(b, f->lineage.op);
@@ -297,59 +311,42 @@ void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire
 void wire_write_wish(struct dun_buf *b, enum wire_wish wish, uint64_t from,
                      const struct roster *names)
 {
-    begin(b, 4, WIRE_WISH);
+    begin(b, WIRE_WISH);
     mp_write_uint(b, wish);
     mp_write_uint(b, from);
     write_seats(b, names);
 }
 
-static void read_chunk(struct mp_reader *r, struct wire_frame *f)
-{
-    bool ack = f->type == WIRE_CHUNK_OK;
-    f->group = (uint32_t)mp_read_uint(r);
-    if (!ack) {
-        f->view = read_view(r);
-        f->first_op = mp_read_uint(r);
-    }
-    f->stream = mp_read_uint(r);
-    f->chunk = mp_read_uint(r);
-    if (!ack) f->bytes = mp_read_bytes(r, CHUNK_MAX);
-}
-
 static void read_body(struct mp_reader *r, struct wire_frame *f)
 {
+    bool in_group = f->type != WIRE_HELLO && f->type != WIRE_CAST && f->type != WIRE_WISH;
+    if (in_group) f->group = (uint32_t)mp_read_uint(r);
     switch (f->type) {
     case WIRE_HELLO: break;
     case WIRE_STATE: read_summary(r, f); break;
     case WIRE_PREPARE:
-        f->group = (uint32_t)mp_read_uint(r);
         f->view = read_view(r);
         f->commit = mp_read_uint(r);
         read_entries(r, f);
         break;
     case WIRE_PREPARE_OK:
-        f->group = (uint32_t)mp_read_uint(r);
         f->view = read_view(r);
         f->head = mp_read_uint(r);
         break;
     case WIRE_COMMIT:
-        f->group = (uint32_t)mp_read_uint(r);
         f->view = read_view(r);
         f->commit = mp_read_uint(r);
         break;
     case WIRE_FORWARD:
-        f->group = (uint32_t)mp_read_uint(r);
         f->bytes = mp_read_bytes(r, DUN_OP_MAX);
         f->request = mp_read_uint(r);
         break;
     case WIRE_REFUSE:
-        f->group = (uint32_t)mp_read_uint(r);
         f->request = mp_read_uint(r);
         f->err = -(int64_t)(mp_read_uint(r) & 0xffff);
         f->origin = mp_read_uint(r);
         break;
     case WIRE_GET_STATE:
-        f->group = (uint32_t)mp_read_uint(r);
         f->view = read_view(r);
         f->first_op = mp_read_uint(r);
         (void)mp_read_uint(r); /* two retired fields */
@@ -360,7 +357,16 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
         read_entries(r, f);
         break;
     case WIRE_CHUNK:
-    case WIRE_CHUNK_OK: read_chunk(r, f); break;
+        f->view = read_view(r);
+        f->first_op = mp_read_uint(r);
+        f->stream = mp_read_uint(r);
+        f->chunk = mp_read_uint(r);
+        f->bytes = mp_read_bytes(r, CHUNK_MAX);
+        break;
+    case WIRE_CHUNK_OK:
+        f->stream = mp_read_uint(r);
+        f->chunk = mp_read_uint(r);
+        break;
     case WIRE_CAST: f->bytes = mp_read_bytes(r, WIRE_CAST_MAX); break;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL:
@@ -378,34 +384,12 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
     }
 }
 
-static uint32_t field_count(uint64_t type)
-{
-    switch ((enum wire_type)type) {
-    case WIRE_HELLO: return 1;
-    case WIRE_STATE: return 1 + SUMMARY_FIELDS;
-    case WIRE_PREPARE: return 7;
-    case WIRE_PREPARE_OK: return 5;
-    case WIRE_COMMIT: return 5;
-    case WIRE_FORWARD: return 4;
-    case WIRE_REFUSE: return 5;
-    case WIRE_GET_STATE: return 7;
-    case WIRE_NEW_STATE: return 1 + SUMMARY_FIELDS + 2;
-    case WIRE_CAST: return 2;
-    case WIRE_CHUNK: return 8;
-    case WIRE_CHUNK_OK: return 4;
-    case WIRE_ROSTER:
-    case WIRE_PROPOSAL: return 1 + SUMMARY_FIELDS + 3;
-    case WIRE_WISH: return 4;
-    }
-    return 0;
-}
-
 dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
 {
     if (mp_at_end(r)) return DUN_E_MORE;
     uint32_t fields = mp_read_array(r, 32);
     uint64_t type = mp_read_uint(r);
-    if (!mp_ok(r) || type > WIRE_WISH || field_count(type) != fields || fields == 0)
+    if (!mp_ok(r) || type >= DUN_COUNT(field_counts) || field_counts[type] != fields || fields == 0)
         return DUN_E_MALFORMED;
     memset(out, 0, offsetof(struct wire_frame, entries));
     out->type = (enum wire_type)type;
