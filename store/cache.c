@@ -31,15 +31,6 @@ static void leave(const struct store *s, uint32_t group)
     if (s->guard.end != NULL) s->guard.end(s->guard.ctx, group);
 }
 
-static void set_cache(struct store *s, struct store_cache *cache)
-{
-    for (uint32_t g = 0; g < s->replicated_count; g++) {
-        enter(s, g);
-        s->shown[g] = cache;
-        leave(s, g);
-    }
-}
-
 void store_cache_create(struct store *s, uint64_t bytes_max)
 {
     DUN_ASSERT(s->cache == NULL);
@@ -49,12 +40,16 @@ void store_cache_create(struct store *s, uint64_t bytes_max)
 
 void store_cache_show(struct store *s, bool shown)
 {
-    set_cache(s, shown ? s->cache : NULL);
+    for (uint32_t g = 0; g < s->replicated_count; g++) {
+        enter(s, g);
+        s->shown[g] = shown ? s->cache : NULL;
+        leave(s, g);
+    }
 }
 
 void store_cache_destroy(struct store *s)
 {
-    set_cache(s, NULL);
+    store_cache_show(s, false);
     for (uint32_t g = 0; g < s->replicated_count; g++) {
         DUN_ASSERT(s->cache->channels[g].count == 0);
         dun_map_deinit(&s->cache->channels[g]);
@@ -73,7 +68,7 @@ static struct store_cached *find(const struct store *s, const struct store_cache
                                  uint32_t group, struct dun_slice channel)
 {
     struct dun_map_node *node =
-        dun_map_find(&cache->channels[group], store_group_hash(s, channel), has_name, &channel);
+        dun_map_find(&cache->channels[group], store_name_hash(s, channel), has_name, &channel);
     return DUN_ITEM(node, struct store_cached, node);
 }
 
@@ -100,7 +95,7 @@ struct store_cached *store_cache_open(struct store *s, struct dun_slice channel)
     c->log = store_channel_create(channel, STORE_NS_NONE);
     c->group = store_group_of(channel, s->replicated_count);
     enter(s, c->group);
-    dun_map_insert(&s->cache->channels[c->group], &c->node, store_group_hash(s, channel));
+    dun_map_insert(&s->cache->channels[c->group], &c->node, store_name_hash(s, channel));
     leave(s, c->group);
     return c;
 }
@@ -382,11 +377,6 @@ uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slic
 }
 
 /* ---- for a voter of edges ---- */
-
-uint64_t store_name_hash(const struct store *s, struct dun_slice name)
-{
-    return store_group_hash(s, name);
-}
 
 uint64_t store_max_memory(const struct store *s)
 {

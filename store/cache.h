@@ -76,7 +76,6 @@ dun_err store_log_read(const struct store *s, uint32_t group, struct dun_slice c
                        uint32_t *count) DUN_MUST_USE;
 uint32_t store_log_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
                               uint64_t last_seq, struct store_msg **out, uint32_t max);
-uint64_t store_name_hash(const struct store *s, struct dun_slice name); /* keyed */
 uint64_t store_max_memory(const struct store *s);
 /* From now on the caller holds @bytes of max_memory; history makes room for them. */
 void store_lend(struct store *s, uint64_t bytes);

@@ -44,8 +44,8 @@ static uint64_t check_channel(const struct store *s, const struct store_group *g
     DUN_ASSERT(c->count <= store_history_size(s, c) || store_group_shrinks(s, g));
     DUN_ASSERT((c->count == 0) == (c->ring == NULL));
     DUN_ASSERT(store_group_channel_epoch(g, c) <= g->epoch);
-    DUN_ASSERT(store_group_find(g, store_group_hash(s, store_channel_name(c)),
-                                store_channel_name(c)) == c);
+    DUN_ASSERT(
+        store_group_find(g, store_name_hash(s, store_channel_name(c)), store_channel_name(c)) == c);
     if (c->count != 0) DUN_ASSERT(store_channel_at(c, c->count - 1)->seq == c->seq);
     bool replicated = g - s->groups < s->replicated_count;
     for (uint32_t i = 0; i < c->count; i++) {

@@ -84,7 +84,7 @@ void store_group_leave(struct store *s, uint32_t group, struct store_use before)
     if (s->guard.end != NULL) s->guard.end(s->guard.ctx, group);
 }
 
-uint64_t store_group_hash(const struct store *s, struct dun_slice name)
+uint64_t store_name_hash(const struct store *s, struct dun_slice name)
 {
     uint64_t out;
     _Static_assert(sizeof out == crypto_shorthash_BYTES, "one word");

@@ -130,8 +130,6 @@ struct store_use store_group_use(const struct store_group *g);
 struct store_use store_group_enter(struct store *s, uint32_t group);
 void store_group_leave(struct store *s, uint32_t group, struct store_use before);
 
-uint64_t store_group_hash(const struct store *s,
-                          struct dun_slice name); /* keyed; this peer's own */
 struct store_channel *store_group_find(const struct store_group *g, uint64_t hash,
                                        struct dun_slice name);
 /* Adds a channel, the last one in the order of publish. It must not exist. */

@@ -113,7 +113,7 @@ void store_idle_drop(struct store *s, uint32_t group, uint64_t now_ms)
         struct store_use before = store_group_enter(s, group);
         for (uint32_t i = 0; i < idle.drop.count; i++) {
             struct dun_slice name = idle.drop.channels[i];
-            store_group_park(s, g, store_group_find(g, store_group_hash(s, name), name), 0);
+            store_group_park(s, g, store_group_find(g, store_name_hash(s, name), name), 0);
         }
         store_group_leave(s, group, before);
     }

@@ -93,7 +93,7 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
 
     struct store_group *g = &s->groups[group];
     struct dun_slice name = dun_slice(m->channel, m->channel_len);
-    uint64_t hash = store_group_hash(s, name);
+    uint64_t hash = store_name_hash(s, name);
     struct store_channel *c = store_group_find(g, hash, name);
     struct store_place place = place_of(g, c, name);
     bool same_epoch = place.seq != 0 && place.epoch == m->epoch;

@@ -210,7 +210,7 @@ struct store_channel *store_read_channel(struct mp_reader *r, const struct store
     if (!mp_ok(r) || name.len == 0 || seq == 0 || seq > STORE_SEQ_MAX || epoch > g->epoch ||
         active_ms > g->clock_ms || active_ms < after_ms)
         return NULL;
-    uint64_t hash = store_group_hash(s, name);
+    uint64_t hash = store_name_hash(s, name);
     if (store_group_find(g, hash, name) != NULL) return NULL;
     struct store_channel *c = store_group_add(s, g, hash, name);
     c->epoch = epoch;

@@ -168,7 +168,7 @@ static void remove_history(const struct store *s, struct store_group *g, const s
 {
     struct dun_slice name = op->publish.data;
     if (!has_prefix(op->publish.channel, STORE_REMOVE_PREFIX)) return;
-    struct store_channel *c = store_group_find(g, store_group_hash(s, name), name);
+    struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
     if (c != NULL) store_retention_clear(g, c);
 }
 
@@ -176,7 +176,7 @@ static void publish_to_log(struct store *s, struct store_group *g, const struct 
                            struct dun_blob *body, struct store_result *out)
 {
     struct dun_slice name = op->publish.channel;
-    uint64_t hash = store_group_hash(s, name);
+    uint64_t hash = store_name_hash(s, name);
     struct store_channel *c = store_group_find(g, hash, name);
     if (c == NULL) {
         if (g->channels.count >= s->channels_max) {
@@ -236,7 +236,7 @@ static void apply_drop(const struct store *s, struct store_group *g, const struc
 {
     for (uint32_t i = 0; i < op->drop.count; i++) {
         struct dun_slice name = op->drop.channels[i];
-        struct store_channel *c = store_group_find(g, store_group_hash(s, name), name);
+        struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
         if (c == NULL || c->active_ms > op->drop.until_ms) continue;
         out->resync |= store_group_park(s, g, c, g->epoch + 1);
     }
@@ -347,7 +347,7 @@ struct store_position store_log_position(const struct store *s, uint32_t group,
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
-    const struct store_channel *c = store_group_find(g, store_group_hash(s, channel), channel);
+    const struct store_channel *c = store_group_find(g, store_name_hash(s, channel), channel);
     struct store_place move = store_group_last_move(g, channel);
     uint64_t moved_seq = move.evicted ? 0 : move.seq, stray_seq = move.evicted ? move.seq : 0;
     if (c == NULL) {
@@ -373,7 +373,7 @@ dun_err store_log_read(const struct store *s, uint32_t group, struct dun_slice c
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
-    const struct store_channel *c = store_group_find(g, store_group_hash(s, channel), channel);
+    const struct store_channel *c = store_group_find(g, store_name_hash(s, channel), channel);
     *count = 0;
     if (c == NULL)
         return after_seq < store_parked_place(&g->parked, channel).seq ? DUN_E_GONE : DUN_OK;
@@ -385,7 +385,7 @@ uint32_t store_log_read_until(const struct store *s, uint32_t group, struct dun_
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
-    const struct store_channel *c = store_group_find(g, store_group_hash(s, channel), channel);
+    const struct store_channel *c = store_group_find(g, store_name_hash(s, channel), channel);
     return c == NULL ? 0 : store_channel_read_until(c, last_seq, out, max);
 }
 

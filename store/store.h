@@ -57,6 +57,7 @@ void store_destroy(struct store *s);
 /* Replicated group of a channel: the same on every peer (fixed hash). The group of a feed's
  * channel: group_count + store_group_of(channel, feed_count). */
 uint32_t store_group_of(struct dun_slice channel, uint32_t group_count);
+uint64_t store_name_hash(const struct store *s, struct dun_slice name); /* keyed; differs by peer */
 const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel);
 /* Adds the namespaces of @list that are new, and gives the others their values; none is removed.
  * Touches no group: store_trim() and later publishes drop what is too much now, a part at a time.

@@ -104,7 +104,7 @@ static dun_err read_message(struct store_stream_in *in, struct mp_reader *r)
     struct dun_slice tags = mp_read_bytes(r, DUN_TAGS_MAX);
     struct dun_slice info = mp_read_bytes(r, DUN_INFO_MAX);
     if (!mp_ok(r) || name.len == 0 || seq == 0 || data.len == 0) return DUN_E_MALFORMED;
-    struct store_channel *c = store_group_find(g, store_group_hash(in->store, name), name);
+    struct store_channel *c = store_group_find(g, store_name_hash(in->store, name), name);
     if (c == NULL || seq > c->seq) return DUN_E_MALFORMED;
     /* Once a message was left out, no older one of its channel can follow. */
     if (seq != store_channel_floor(c)) return DUN_OK;
@@ -201,7 +201,7 @@ static bool contradicts(const struct store *s, const struct store_group *later,
                         const struct store_group *g, const struct store_channel *c)
 {
     struct dun_slice name = store_channel_name(c);
-    const struct store_channel *theirs = store_group_find(later, store_group_hash(s, name), name);
+    const struct store_channel *theirs = store_group_find(later, store_name_hash(s, name), name);
     struct store_place place =
         theirs != NULL
             ? (struct store_place){.epoch = theirs->epoch, .seq = theirs->seq & STORE_SEQ_MAX}
