@@ -23,8 +23,7 @@ struct edge_client *edge_client_create(struct edge_host *host)
 {
     struct edge_client *c = dun_calloc(1, sizeof *c);
     c->host = host;
-    c->store = host->store;
-    store_cache_create(c->store, host->cache_bytes);
+    store_cache_create(host->store, host->cache_bytes);
     return c;
 }
 
@@ -33,7 +32,7 @@ void edge_client_destroy(struct edge_client *c)
     c->connected = false;
     edge_channels_destroy(c);
     edge_reads_destroy(c);
-    store_cache_destroy(c->store);
+    store_cache_destroy(c->host->store);
     dun_buf_deinit(&c->stream.frames);
     dun_free(c);
 }
@@ -204,7 +203,7 @@ static void trim_cache(struct edge_client *c)
     uint64_t clocks_ms[DUN_GROUPS_MAX];
     for (uint32_t g = 0; g < c->host->group_count; g++)
         clocks_ms[g] = edge_client_clock(c, g);
-    store_cache_trim(c->store, clocks_ms);
+    store_cache_trim(c->host->store, clocks_ms);
 }
 
 /* Publishes should wait while we go from a silent voter to the next, on a slow link too. */
@@ -326,14 +325,6 @@ static void take_header(struct edge_client *c, const struct edge_header *h)
     c->ready_ms = c->echo_ms;
 }
 
-/* The voter lives, but a packet was lost. */
-static void begin_again(struct edge_client *c)
-{
-    struct edge_peer voter = c->voter;
-    end(c);
-    begin(c, &voter);
-}
-
 dun_err edge_client_packet(struct edge_client *c, const char *from_name,
                            const struct edge_header *h, struct mp_reader *frames)
 {
@@ -343,15 +334,16 @@ dun_err edge_client_packet(struct edge_client *c, const char *from_name,
         h->session != c->session)
         return DUN_E_STALE;
     bool ended = h->kind == EDGE_DOWN_ENDED || (c->serial != 0 && h->serial != c->serial);
-    dun_err e =
-        ended ? DUN_E_GONE
-              : edge_stream_take(&c->stream, h, (size_t)(frames->end - frames->p), c->host->now_ms);
+    size_t len = (size_t)(frames->end - frames->p);
+    dun_err e = ended ? DUN_E_GONE : edge_stream_take(&c->stream, h, len, c->host->now_ms);
     if (e == DUN_E_STALE) return e;
     if (e != DUN_OK) {
-        if (c->serial != 0)
-            begin_again(c);
-        else
+        if (c->serial != 0) { /* the voter is alive, but a packet was lost */
+            end(c);
+            begin(c, &c->voter);
+        } else {
             give_up(c, "it did not take the session");
+        }
         return DUN_OK;
     }
     take_header(c, h);
@@ -452,7 +444,7 @@ void edge_client_status(const struct edge_client *c, struct edge_status *out)
             c->lag_ms + (silent_ms > 2 * (uint64_t)EDGE_BEAT_MS ? silent_ms : c->trip_ms);
     out->trip_ms = c->trip_ms;
     out->channels = c->channels.count;
-    out->cache_bytes = store_cache_bytes(c->store);
+    out->cache_bytes = store_cache_bytes(c->host->store);
     out->moves = c->moves;
     out->reads = c->reads;
 }

@@ -20,14 +20,9 @@ void edge_cookies_add(struct edge_cookies *list, uint64_t cookie)
     list->at[list->count++] = cookie;
 }
 
-static bool has_id(const struct dun_map_node *node, const void *key)
-{
-    return node->hash == *(const uint64_t *)key;
-}
-
 struct edge_channel *edge_channel_find(const struct edge_client *c, uint64_t id)
 {
-    return DUN_ITEM(dun_map_find(&c->channels, id, has_id, &id), struct edge_channel, node);
+    return DUN_ITEM(dun_map_find(&c->channels, id, edge_same_hash, &id), struct edge_channel, node);
 }
 
 static struct dun_slice name_of(const struct edge_channel *ch)
@@ -65,7 +60,7 @@ static void destroy(struct edge_client *c, struct edge_channel *ch)
     dun_map_remove(&c->channels, &ch->node);
     dun_list_remove(&ch->link);
     dun_list_remove(&ch->idle);
-    store_cache_close(c->store, ch->cached);
+    store_cache_close(c->host->store, ch->cached);
     dun_free(ch->waiters.at);
     dun_free(ch);
 }
@@ -84,7 +79,7 @@ static struct edge_channel *create(struct edge_client *c, struct dun_slice name)
         destroy(c, longest_idle(c));
     }
     struct edge_channel *ch = dun_calloc(1, sizeof *ch);
-    ch->cached = store_cache_open(c->store, name);
+    ch->cached = store_cache_open(c->host->store, name);
     ch->cached->user = ch;
     dun_map_insert(&c->channels, &ch->node, ++c->last_id);
     dun_list_append(&c->unopened, &ch->link);
@@ -96,7 +91,7 @@ static struct edge_channel *create(struct edge_client *c, struct dun_slice name)
 dun_err edge_client_open(struct edge_client *c, struct dun_slice channel, uint64_t cookie)
 {
     DUN_ASSERT(channel.len != 0 && channel.len <= DUN_CHANNEL_MAX);
-    const struct store_cached *cached = store_cache_find(c->store, channel);
+    const struct store_cached *cached = store_cache_find(c->host->store, channel);
     struct edge_channel *ch = cached != NULL ? cached->user : create(c, channel);
     if (ch == NULL) return DUN_E_FULL;
     ch->users++;
@@ -108,7 +103,7 @@ dun_err edge_client_open(struct edge_client *c, struct dun_slice channel, uint64
 
 void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t cookie)
 {
-    const struct store_cached *cached = store_cache_find(c->store, channel);
+    const struct store_cached *cached = store_cache_find(c->host->store, channel);
     struct edge_channel *ch = cached != NULL ? cached->user : NULL;
     if (ch == NULL || ch->users == 0) return;
     for (uint32_t i = 0; i < ch->waiters.count; i++) {
@@ -188,10 +183,10 @@ struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge
     return m;
 }
 
-static void take_position(struct edge_client *c, struct edge_channel *ch,
-                          const struct edge_frame *f)
+static dun_err take_position(struct edge_client *c, struct edge_channel *ch,
+                             const struct edge_frame *f)
 {
-    DUN_ASSERT(f->epoch != 0);
+    if (f->epoch == 0) return DUN_E_MALFORMED;
     DUN_ASSERT(is_loaded(ch) || c->unloaded != 0);
     bool jumps = is_loaded(ch);
     bool unread = (f->flags & EDGE_FLAG_UNREAD) != 0;
@@ -202,12 +197,13 @@ static void take_position(struct edge_client *c, struct edge_channel *ch,
                                 .guess_epoch = f->era,
                                 .guess_from = f->after,
                                 .end_seq = unread ? f->op : 0};
-    store_cache_begin(c->store, ch->cached, &at);
-    store_cache_gone(c->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
+    store_cache_begin(c->host->store, ch->cached, &at);
+    store_cache_gone(c->host->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     ch->op = unread ? 0 : f->op;
     c->unloaded -= !jumps;
     if (jumps) c->host->ops->resync(c->host, ch->cached->group);
     answer_waiters(c, ch);
+    return DUN_OK;
 }
 
 static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
@@ -218,7 +214,7 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
     if (!is_loaded(ch) || (f->seq != 0 && !follows)) return DUN_E_MALFORMED;
     struct store_msg *m = edge_frame_message(name_of(ch), f);
     if (f->op > ch->op) ch->op = f->op;
-    if (m->seq != 0) store_cache_append(c->store, ch->cached, m);
+    if (m->seq != 0) store_cache_append(c->host->store, ch->cached, m);
     c->host->ops->commit(c->host, ch->cached->group, f->op, m);
     return DUN_OK;
 }
@@ -229,11 +225,7 @@ dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f)
     struct edge_channel *ch = edge_channel_find(c, f->id);
     if (ch == NULL) return DUN_OK; /* we have closed it since */
     if (f->type == EDGE_F_MESSAGE) return take_message(c, ch, f);
-    if (f->type == EDGE_F_GONE) {
-        store_cache_gone(c->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
-        return DUN_OK;
-    }
-    if (f->epoch == 0) return DUN_E_MALFORMED;
-    take_position(c, ch, f);
+    if (f->type == EDGE_F_POSITION) return take_position(c, ch, f);
+    store_cache_gone(c->host->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     return DUN_OK;
 }

@@ -34,7 +34,7 @@ static void check_channel(const struct edge_client *c, const struct edge_channel
 {
     struct dun_slice name = store_channel_name(ch->cached->log);
     bool loaded = ch->cached->log->epoch != 0;
-    DUN_ASSERT(ch->cached->user == ch && store_cache_find(c->store, name) == ch->cached);
+    DUN_ASSERT(ch->cached->user == ch && store_cache_find(c->host->store, name) == ch->cached);
     DUN_ASSERT(ch->node.hash != 0 && ch->node.hash <= c->last_id);
     DUN_ASSERT(named == (c->connected && ch->session == c->session));
     DUN_ASSERT(!loaded || ch->waiters.count == 0);

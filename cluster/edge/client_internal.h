@@ -37,7 +37,6 @@ struct edge_question {
 
 struct edge_client {
     struct edge_host *host;
-    struct store *store;
     enum edge_source source;
     struct edge_choice choice;
 

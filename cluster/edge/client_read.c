@@ -26,9 +26,9 @@ static bool is_same(const struct dun_map_node *node, const void *key)
 
 static uint64_t hash_of(const struct edge_client *c, const struct key *k)
 {
-    const uint64_t parts[] = {store_name_hash(c->store, k->name), k->range->epoch, k->range->after,
-                              k->range->last, k->range->count_max};
-    return store_name_hash(c->store, dun_slice(parts, sizeof parts));
+    const uint64_t parts[] = {store_name_hash(c->host->store, k->name), k->range->epoch,
+                              k->range->after, k->range->last, k->range->count_max};
+    return store_name_hash(c->host->store, dun_slice(parts, sizeof parts));
 }
 
 dun_err edge_client_read(struct edge_client *c, struct dun_slice channel,
@@ -93,7 +93,7 @@ void edge_reads_send(struct edge_client *c)
     while (!dun_list_empty(&c->unasked) && c->asked_count < EDGE_READS_MAX &&
            edge_stream_room(&c->stream)) {
         struct edge_question *q = DUN_ITEM(dun_list_pop(&c->unasked), struct edge_question, link);
-        const struct store_cached *open = store_cache_find(c->store, edge_question_name(q));
+        const struct store_cached *open = store_cache_find(c->host->store, edge_question_name(q));
         const struct edge_channel *ch = open != NULL ? open->user : NULL;
         struct edge_frame f = {.type = EDGE_F_READ,
                                .request = q->request,
@@ -178,11 +178,11 @@ static void take_page(struct edge_client *c, struct edge_question *q, const stru
         .epoch = f->epoch, .seq = f->seq, .first_seq = f->floor + 1, .evicted = evicted};
     if ((f->flags & EDGE_FLAG_MOVED) != 0) c->page.position.moved_seq = q->range.after + 1;
     if (ch != NULL && ch->cached->log->epoch == f->epoch) {
-        store_cache_moved(c->store, ch->cached, c->page.position.moved_seq);
-        store_cache_gone(c->store, ch->cached, f->floor, evicted);
-        store_cache_extend(c->store, ch->cached, c->page.msgs, c->page.count);
+        store_cache_moved(c->host->store, ch->cached, c->page.position.moved_seq);
+        store_cache_gone(c->host->store, ch->cached, f->floor, evicted);
+        store_cache_extend(c->host->store, ch->cached, c->page.msgs, c->page.count);
     } else if (ch != NULL && f->epoch != 0 && f->epoch == q->range.epoch) {
-        store_cache_other_log(c->store, ch->cached, f->epoch, f->seq);
+        store_cache_other_log(c->host->store, ch->cached, f->epoch, f->seq);
     }
     answer(c, q, c->page);
     clear_page(c);

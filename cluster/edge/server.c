@@ -4,7 +4,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cluster/rules.h"
-#include "store/cache.h"
 
 #include <stdio.h>
 
@@ -37,7 +36,7 @@ static uint64_t hash_of(const struct edge_server *s, const char *name)
     return store_name_hash(s->host->store, dun_slice_str(name));
 }
 
-static struct edge_session *named(const struct edge_server *s, const char *name)
+struct edge_session *edge_session_find(const struct edge_server *s, const char *name)
 {
     return DUN_ITEM(dun_map_find(&s->by_name, hash_of(s, name), has_name, name),
                     struct edge_session, by_name);
@@ -423,7 +422,7 @@ void edge_server_refused(struct edge_server *s, uint64_t origin, uint32_t group,
 dun_err edge_server_cast(struct edge_server *s, const char *to_name, struct dun_slice bytes)
 {
     DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
-    struct edge_session *e = named(s, to_name);
+    struct edge_session *e = edge_session_find(s, to_name);
     if (e == NULL || e->self) return DUN_E_UNREADY;
     if (!edge_stream_cast_room(&e->stream)) {
         s->casts_dropped++;
@@ -520,7 +519,7 @@ dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_
     struct edge_peer peer = {0};
     (void)snprintf(peer.name, sizeof peer.name, "%s", from_name);
     memcpy(peer.addr, h->addr.data, h->addr.len);
-    struct edge_session *e = named(s, peer.name);
+    struct edge_session *e = edge_session_find(s, peer.name);
     if (e != NULL && (from_boot != e->boot || h->origin != e->origin || h->session != e->number)) {
         bool same_run = from_boot == e->boot && h->origin == e->origin;
         if (from_boot < e->boot || (same_run && h->session < e->number)) return DUN_E_STALE;
@@ -549,7 +548,7 @@ bool edge_server_in_use(const struct edge_server *s)
 
 bool edge_server_self_is_current(const struct edge_server *s)
 {
-    const struct edge_session *e = named(s, s->host->name);
+    const struct edge_session *e = edge_session_find(s, s->host->name);
     return e != NULL && e->resumed && e->parked_count == 0 && e->stream.frames.len == 0 &&
            dun_list_empty(&e->round) && dun_list_empty(&e->news) && dun_list_empty(&e->answers);
 }
@@ -574,7 +573,7 @@ uint32_t edge_server_edges(const struct edge_server *s, struct dun_slice channel
 void edge_server_status(const struct edge_server *s, struct edge_status *out)
 {
     out->edges = (uint32_t)s->by_name.count;
-    if (out->edges != 0 && named(s, s->host->name) != NULL) out->edges--;
+    if (out->edges != 0 && edge_session_find(s, s->host->name) != NULL) out->edges--;
     out->cursors = s->cursor_count;
     out->cursor_bytes = s->cursor_bytes;
     out->recent_bytes = s->recent_bytes;

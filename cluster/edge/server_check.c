@@ -2,7 +2,6 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/assert.h"
-#include "store/cache.h"
 
 /* What the sessions own. The server's own lists and counters must add up to the same. */
 struct sums {
@@ -88,25 +87,13 @@ static void check_inactive(const struct edge_session *e)
         DUN_ASSERT(!e->resumed || e->parked[job->group] != 0);
 }
 
-static bool is_node(const struct dun_map_node *node, const void *key)
-{
-    return node == key;
-}
-
-/* Is @node what a search of @map for @hash finds? */
-static bool is_found_by(const struct dun_map *map, uint64_t hash, const struct dun_map_node *node)
-{
-    return node->hash == hash && dun_map_find(map, hash, is_node, node) != NULL;
-}
-
 /* (3), (4), (8) */
 static void check_session(const struct edge_server *s, const struct edge_session *e,
                           struct sums *sums)
 {
     uint64_t queued[EDGE_JOB_RESULT + 1] = {0};
-    uint64_t name_hash = store_name_hash(s->host->store, dun_slice_str(e->peer.name));
     DUN_ASSERT(s->open);
-    DUN_ASSERT(is_found_by(&s->by_name, name_hash, &e->by_name));
+    DUN_ASSERT(edge_session_find(s, e->peer.name) == e);
     DUN_ASSERT(dun_map_find(&s->by_origin, e->origin, edge_same_hash, &e->origin) == &e->by_origin);
     DUN_ASSERT(e->serial != 0 && e->goal <= s->recent_number);
     edge_stream_check(&e->stream);

@@ -2,7 +2,6 @@
 #ifndef DUN_CLUSTER_EDGE_SERVER_INTERNAL_H
 #define DUN_CLUSTER_EDGE_SERVER_INTERNAL_H
 
-#include "base/map.h"
 #include "base/rate.h"
 #include "cluster/edge/server.h"
 
@@ -133,12 +132,8 @@ static inline size_t edge_recent_cost(const struct edge_recent *r)
     return store_msg_cost(r->msg) + EDGE_RECENT_OVERHEAD;
 }
 
-static inline bool edge_same_hash(const struct dun_map_node *node, const void *key)
-{
-    return node->hash == *(const uint64_t *)key;
-}
-
 /* server.c */
+struct edge_session *edge_session_find(const struct edge_server *s, const char *name);
 void edge_session_write(struct edge_server *s, struct edge_session *e, const struct edge_frame *f);
 void edge_session_queue(struct edge_server *s, struct edge_job *job); /* for the next round */
 void edge_barrier_wait(struct edge_server *s, struct edge_job *job);

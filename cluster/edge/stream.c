@@ -22,46 +22,38 @@ struct layout {
 };
 
 #define F(field) offsetof(struct edge_frame, field)
-#define CHANNEL                     \
-    {                               \
-        F(channel), DUN_CHANNEL_MAX \
-    }
-#define NAMES                 \
-    {                         \
-        F(info), DUN_INFO_MAX \
-    }
-#define PAYLOAD                                   \
-    {F(data), DUN_OP_MAX}, {F(tags), DUN_OP_MAX}, \
-    {                                             \
-        F(info), DUN_INFO_MAX                     \
-    }
 
 static const struct layout layouts[EDGE_F_TYPES] = {
-    [EDGE_F_OPEN] = {.numbers = {F(id), F(epoch), F(seq), F(op)}, .texts = {CHANNEL}},
+    [EDGE_F_OPEN] = {.numbers = {F(id), F(epoch), F(seq), F(op)},
+                     .texts = {{F(channel), DUN_CHANNEL_MAX}}},
     [EDGE_F_CLOSE] = {.numbers = {F(id)}},
     [EDGE_F_READ] = {.numbers = {F(request), F(id), F(epoch), F(after), F(last), F(count), F(bytes),
                                  F(flags)},
-                     .texts = {CHANNEL}},
+                     .texts = {{F(channel), DUN_CHANNEL_MAX}}},
     [EDGE_F_PUBLISH] = {.numbers = {F(group), F(after)}, .texts = {{F(data), DUN_OP_MAX}}},
     [EDGE_F_CAST] = {.texts = {{F(data), EDGE_CAST_MAX}}},
     [EDGE_F_POSITION] = {.numbers = {F(id), F(epoch), F(seq), F(op), F(floor), F(flags), F(last),
                                      F(era), F(after)}},
     [EDGE_F_GONE] = {.numbers = {F(id), F(floor), F(flags)}},
     [EDGE_F_MESSAGE] = {.numbers = {F(id), F(epoch), F(seq), F(after), F(op), F(time_ms)},
-                        .texts = {PAYLOAD}},
+                        .texts = {{F(data), DUN_OP_MAX},
+                                  {F(tags), DUN_OP_MAX},
+                                  {F(info), DUN_INFO_MAX}}},
     [EDGE_F_ITEM] = {.numbers = {F(request), F(epoch), F(seq), F(after), F(time_ms)},
-                     .texts = {PAYLOAD}},
+                     .texts = {{F(data), DUN_OP_MAX},
+                               {F(tags), DUN_OP_MAX},
+                               {F(info), DUN_INFO_MAX}}},
     [EDGE_F_PAGE] = {.numbers = {F(request), F(id), F(epoch), F(seq), F(floor), F(flags)}},
     [EDGE_F_RESULT] = {.numbers = {F(group), F(request), F(err), F(epoch), F(seq), F(flags)}},
     [EDGE_F_REFUSE] = {.numbers = {F(group), F(request), F(err)}},
     [EDGE_F_VIEW] = {.numbers = {F(group)}},
-    [EDGE_F_CHANGE] = {.numbers = {F(request), F(flags)}, .texts = {NAMES}},
+    [EDGE_F_CHANGE] = {.numbers = {F(request), F(flags)}, .texts = {{F(info), DUN_INFO_MAX}}},
     /* data: the code; tags: the reason */
     [EDGE_F_VERDICT] = {.numbers = {F(request), F(flags)},
                         .texts = {{F(data), DUN_NAME_MAX}, {F(tags), DUN_TAGS_MAX}}},
     /* count: groups that have these names; data: a bit for each group that lags */
     [EDGE_F_STATE] = {.numbers = {F(time_ms), F(era), F(flags), F(count), F(heard), F(spare)},
-                      .texts = {{F(data), DUN_GROUPS_MAX / 8}, NAMES}},
+                      .texts = {{F(data), DUN_GROUPS_MAX / 8}, {F(info), DUN_INFO_MAX}}},
     /* data: a number for each group, the milliseconds by which its clock is behind the STATE's */
     [EDGE_F_CLOCKS] = {.texts = {{F(data), DUN_GROUPS_MAX *NUMBER_BYTES_MAX}}},
 };
