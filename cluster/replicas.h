@@ -35,10 +35,7 @@ static inline bool replica_in(uint64_t set, uint32_t slot)
 
 static inline uint32_t replica_count(uint64_t set)
 {
-    uint32_t count = 0;
-    for (; set != 0; set &= set - 1)
-        count++;
-    return count;
+    return (uint32_t)__builtin_popcountll(set);
 }
 
 uint32_t replicas_find(const struct replicas *r, const char *name); /* or REPLICA_NONE */
