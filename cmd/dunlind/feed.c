@@ -1,10 +1,14 @@
 /* cmd/dunlind/feed.c: see the header. */
 #include "cmd/dunlind/feed.h"
 
+const struct hub_feeds *feed_hub(const struct feed *f)
+{
+    return f->kafka == NULL ? NULL : &f->feeds;
+}
+
 #ifdef DUN_KAFKA
 
 #include "base/alloc.h"
-#include "base/clock.h"
 #include "cmd/dunlind/config/config_kafka.h"
 #include "transport/kafka/report.h"
 
@@ -13,32 +17,18 @@
 /* Kafka's store gets its guard before the loop exists, so these two look the loop up. */
 static void lock(void *ctx, uint32_t group)
 {
-    struct store_guard g = loop_guard(((struct feed *)ctx)->loop);
-    g.begin(g.ctx, group);
+    loop_guard_begin(((struct feed *)ctx)->loop, group);
 }
 
 static void unlock(void *ctx, uint32_t group)
 {
-    struct store_guard g = loop_guard(((struct feed *)ctx)->loop);
-    g.end(g.ctx, group);
+    loop_guard_end(((struct feed *)ctx)->loop, group);
 }
 
 static void replied(void *loop, const struct kafka_reply *r)
 {
     loop_replied(loop, (struct node_reply){
                            .cookie = r->cookie, .err = r->err, .seq = r->seq, .epoch = r->epoch});
-}
-
-static uint64_t mono_ms(void *ctx)
-{
-    (void)ctx;
-    return dun_clock_mono_ms();
-}
-
-static uint64_t wall_ms(void *ctx)
-{
-    (void)ctx;
-    return dun_clock_wall_ms();
 }
 
 /* ---- what the workers ask of Kafka ---- */
@@ -114,14 +104,8 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                             .replied = replied,
                             .completed = loop_completed,
                             .generation = loop_generation,
-                            .raise = loop_generation_raise,
-                            .mono_ms = mono_ms,
-                            .wall_ms = wall_ms};
-    dun_err e = DUN_OK;
-    if (config_kafka(c, o)) {
-        o->first_group = DUN_GROUPS_DEFAULT;
-        e = kafka_create(&f->kafka, o, &ops, log, why, why_size);
-    }
+                            .raise = loop_generation_raise};
+    dun_err e = config_kafka(c, o) ? kafka_create(&f->kafka, o, &ops, log, why, why_size) : DUN_OK;
     dun_free(o);
     if (e != DUN_OK || f->kafka == NULL) return e;
     f->feeds = (struct hub_feeds){.store = kafka_store(f->kafka),
@@ -146,19 +130,9 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
 dun_err feed_check(const struct config *c, char *why, size_t why_size)
 {
     struct kafka_options *o = dun_calloc(1, sizeof *o);
-    const struct kafka_ops ops = {.mono_ms = mono_ms, .wall_ms = wall_ms};
-    dun_err e = DUN_OK;
-    if (config_kafka(c, o)) {
-        o->first_group = DUN_GROUPS_DEFAULT;
-        e = kafka_check(o, &ops, why, why_size);
-    }
+    dun_err e = config_kafka(c, o) ? kafka_check(o, why, why_size) : DUN_OK;
     dun_free(o);
     return e;
-}
-
-const struct hub_feeds *feed_hub(const struct feed *f)
-{
-    return f->kafka == NULL ? NULL : &f->feeds;
 }
 
 void feed_attach(struct feed *f, struct loop *loop)
@@ -196,12 +170,6 @@ dun_err feed_check(const struct config *c, char *why, size_t why_size)
 {
     (void)c, (void)why, (void)why_size;
     return DUN_OK;
-}
-
-const struct hub_feeds *feed_hub(const struct feed *f)
-{
-    (void)f;
-    return NULL;
 }
 
 void feed_attach(struct feed *f, struct loop *loop)

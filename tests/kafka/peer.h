@@ -2,6 +2,7 @@
 #ifndef DUN_TESTS_KAFKA_PEER_H
 #define DUN_TESTS_KAFKA_PEER_H
 
+#include "base/clock.h"
 #include "broker.h"
 #include "transport/kafka/kafka.h"
 
@@ -40,25 +41,6 @@ struct peer {
     char events[4096]; /* names of what was logged */
     struct got refill[10000];
 };
-
-static inline uint64_t peer_clock_ms(clockid_t clock)
-{
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-static inline uint64_t peer_mono_ms(void *ctx)
-{
-    (void)ctx;
-    return peer_clock_ms(CLOCK_MONOTONIC);
-}
-
-static inline uint64_t peer_wall_ms(void *ctx)
-{
-    (void)ctx;
-    return peer_clock_ms(CLOCK_REALTIME);
-}
 
 static inline void peer_guard_begin(void *ctx, uint32_t group)
 {
@@ -214,9 +196,7 @@ static inline void peer_start(struct peer *p)
                                   .replied = peer_replied,
                                   .completed = peer_completed,
                                   .generation = peer_generation,
-                                  .raise = peer_raise,
-                                  .mono_ms = peer_mono_ms,
-                                  .wall_ms = peer_wall_ms};
+                                  .raise = peer_raise};
     p->options.namespaces = p->namespaces;
     p->log = (struct dun_log){.write = peer_log, .ctx = p, .level_min = DUN_LOG_INFO};
     if (kafka_create(&p->kafka, &p->options, &ops, &p->log, why, sizeof why) != DUN_OK)
@@ -235,13 +215,13 @@ static inline void peer_end(struct peer *p)
 /* Evaluates @condition under the lock until it holds. */
 #define PEER_WAIT(p, condition)                                               \
     do {                                                                      \
-        uint64_t until_ms = peer_clock_ms(CLOCK_MONOTONIC) + PEER_WAIT_MS;    \
+        uint64_t until_ms = dun_clock_mono_ms() + PEER_WAIT_MS;               \
         bool holds = false;                                                   \
         while (!holds) {                                                      \
             pthread_mutex_lock(&(p)->lock);                                   \
             holds = (condition);                                              \
             pthread_mutex_unlock(&(p)->lock);                                 \
-            if (!holds && peer_clock_ms(CLOCK_MONOTONIC) > until_ms)          \
+            if (!holds && dun_clock_mono_ms() > until_ms)                     \
                 fail_msg("not in %d s: %s", PEER_WAIT_MS / 1000, #condition); \
             if (!holds) usleep(10000);                                        \
         }                                                                     \

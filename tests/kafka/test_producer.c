@@ -67,11 +67,11 @@ static int leader_of(int partition)
 {
     rd_kafka_t *rk = connect_as(RD_KAFKA_PRODUCER);
     rd_kafka_topic_t *t = rd_kafka_topic_new(rk, topic, NULL);
-    uint64_t until = fixture_mono_ms(NULL) + CALL_MS;
+    uint64_t until = dun_clock_mono_ms() + CALL_MS;
     int leader = -1;
     while (leader < 0) {
         const struct rd_kafka_metadata *m;
-        DUN_ASSERT(fixture_mono_ms(NULL) < until);
+        DUN_ASSERT(dun_clock_mono_ms() < until);
         if (rd_kafka_metadata(rk, 0, t, &m, 1000) == 0) {
             if (m->topic_cnt == 1 && m->topics[0].partition_cnt == PARTITIONS)
                 leader = m->topics[0].partitions[partition].leader;
@@ -238,9 +238,9 @@ static void a_topic_that_is_missing_can_be_created(void **state)
     assert_int_equal(fixture_ask(f, "k", "1").err, DUN_E_UNKNOWN);
     assert_int_equal(fixture_ask(f, "k", "1").err, DUN_E_UNKNOWN);
     create_topic(name, "min.insync.replicas", "2");
-    uint64_t until = fixture_mono_ms(NULL) + CALL_MS;
+    uint64_t until = dun_clock_mono_ms() + CALL_MS;
     while (fixture_ask(f, "k", "1").err != DUN_OK) {
-        assert_true(fixture_mono_ms(NULL) < until);
+        assert_true(dun_clock_mono_ms() < until);
         usleep(100000);
     }
     fixture_end(f);

@@ -333,7 +333,7 @@ static void a_quiet_topic_that_is_replaced_is_noticed(void **state)
     snprintf(channel, sizeof channel, "/%s/k0", topic);
     broker_create_topic(&broker, topic, 1, NULL);
     for (int i = 0; i < 10; i++)
-        broker_send_at(broker.rk, topic, "k0", "1", NULL, peer_wall_ms(NULL) - 2 * 3600 * 1000);
+        broker_send_at(broker.rk, topic, "k0", "1", NULL, dun_clock_wall_ms() - 2 * 3600 * 1000);
     broker_flush(&broker);
     struct peer *p = peer_create(&broker, topic);
     peer_start(p);
@@ -552,7 +552,7 @@ static void a_repeat_is_dropped_though_its_first_copy_is_older_than_the_history(
     name_topic(topic);
     broker_create_topic(&broker, topic, 1, NULL);
     struct peer *p = peer_create(&broker, topic);
-    uint64_t edge_ms = peer_wall_ms(NULL) - p->options.rules[0].history_ttl_ms;
+    uint64_t edge_ms = dun_clock_wall_ms() - p->options.rules[0].history_ttl_ms;
     broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms - 60000);
     broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms + 60000);
     broker_flush(&broker);
@@ -571,7 +571,7 @@ static void keys_are_read_though_the_oldest_records_have_just_expired(void **sta
     name_topic(topic);
     broker_create_topic(&broker, topic, 1, NULL);
     struct peer *p = peer_create(&broker, topic);
-    uint64_t edge_ms = peer_wall_ms(NULL) - p->options.rules[0].history_ttl_ms;
+    uint64_t edge_ms = dun_clock_wall_ms() - p->options.rules[0].history_ttl_ms;
     broker_send_at(broker.rk, topic, "k0", "4", "dunlin-key=older", edge_ms - 120000);
     broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms - 60000);
     broker_send_at(broker.rk, topic, "k0", "5", "dunlin-key=once", edge_ms + 120000);
@@ -687,14 +687,14 @@ static double bare_rate(const char *topic, int partitions, uint64_t count)
     uint64_t seen = 0, begin_ms = 0;
     while (seen < count) {
         ssize_t n = rd_kafka_consume_batch_queue(q, 100, records, 1024);
-        if (begin_ms == 0 && n > 0) begin_ms = peer_mono_ms(NULL);
+        if (begin_ms == 0 && n > 0) begin_ms = dun_clock_mono_ms();
         for (ssize_t i = 0; i < n; i++) {
             assert_int_equal(records[i]->err, 0);
             rd_kafka_message_destroy(records[i]);
         }
         seen += n > 0 ? (uint64_t)n : 0;
     }
-    double rate = (double)count * 1000 / (double)(peer_mono_ms(NULL) - begin_ms);
+    double rate = (double)count * 1000 / (double)(dun_clock_mono_ms() - begin_ms);
     for (int i = 0; i < partitions; i++)
         rd_kafka_consume_stop(t, i);
     rd_kafka_queue_destroy(q);
@@ -730,10 +730,10 @@ static void the_rate_is_near_that_of_a_bare_consumer(void **state)
         peer_start(p);
         while (peer_topic(p).records == 0)
             usleep(1000);
-        uint64_t begin_ms = peer_mono_ms(NULL), begin = peer_topic(p).records;
+        uint64_t begin_ms = dun_clock_mono_ms(), begin = peer_topic(p).records;
         while (peer_topic(p).records < N)
             usleep(10000);
-        ours += (double)(N - begin) * 1000 / (double)(peer_mono_ms(NULL) - begin_ms) / ROUNDS;
+        ours += (double)(N - begin) * 1000 / (double)(dun_clock_mono_ms() - begin_ms) / ROUNDS;
         peer_end(p);
     }
     printf("bare=%.0f/s ours=%.0f/s share=%.2f\n", bare, ours, ours / bare);

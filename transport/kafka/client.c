@@ -2,6 +2,7 @@
 #include "transport/kafka/client.h"
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "transport/codec/json.h"
 #include "transport/kafka/login.h"
 
@@ -14,11 +15,6 @@ enum {
     API_KEY_OFFSETS = 2, /* in Kafka's protocol */
     API_KEY_METADATA = 3
 };
-
-static uint64_t now_ms(const struct kafka_client *c)
-{
-    return c->ops->mono_ms(c->ops->ctx);
-}
 
 /* For developers only: librdkafka repeats itself, and does not say what to do. */
 static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *text)
@@ -46,7 +42,7 @@ static const char *remedy_of_login(const struct kafka_client *c)
 static void on_refusal(struct kafka_client *c, const char *event, const char *why,
                        const char *remedy)
 {
-    c->refused_ms = now_ms(c);
+    c->refused_ms = dun_clock_mono_ms();
     trouble_set(&c->trouble, c->refused_ms, event, why, remedy);
 }
 
@@ -63,8 +59,9 @@ static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
                    "certificates, and use the names that these are for");
     } else if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
         /* It also says so when all refuse us, and then that is the news. */
-        if (c->refused_ms != 0 && now_ms(c) - c->refused_ms < REFUSAL_MS) return;
-        trouble_set(&c->trouble, now_ms(c), "kafka_down", c->lost[0] != '\0' ? c->lost : reason,
+        if (c->refused_ms != 0 && dun_clock_mono_ms() - c->refused_ms < REFUSAL_MS) return;
+        trouble_set(&c->trouble, dun_clock_mono_ms(), "kafka_down",
+                    c->lost[0] != '\0' ? c->lost : reason,
                     "start the brokers, or correct kafka.brokers; it is tried again all the time");
     } else {
         snprintf(c->lost, sizeof c->lost, "%s", reason); /* one of several, perhaps */
@@ -164,7 +161,7 @@ static rd_kafka_resp_err_t on_response(rd_kafka_t *rk, int fd, const char *broke
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR || rtt_us < 0 ||
         (api_key != API_KEY_OFFSETS && api_key != API_KEY_METADATA))
         return RD_KAFKA_RESP_ERR_NO_ERROR;
-    uint64_t now = now_ms(c), took_ms = (uint64_t)rtt_us / 1000;
+    uint64_t now = dun_clock_mono_ms(), took_ms = (uint64_t)rtt_us / 1000;
     pthread_mutex_lock(&c->lock);
     if (took_ms >= c->slowest_ms || now > c->slowest_at_ms + SLOW_MS) {
         c->slowest_ms = took_ms;
@@ -240,12 +237,11 @@ static void set_callbacks(struct kafka_client *c, rd_kafka_conf_t *conf)
         rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_due);
 }
 
-static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t *conf,
-                   const struct kafka_options *o, const struct kafka_ops *ops,
-                   const struct dun_log *log, char *why, size_t why_size)
+bool kafka_client_create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t *conf,
+                         const struct kafka_options *o, const struct dun_log *log, char *why,
+                         size_t why_size)
 {
     memset(c, 0, sizeof *c);
-    c->ops = ops;
     c->log = log;
     c->options = o;
     set_callbacks(c, conf);
@@ -259,20 +255,6 @@ static bool create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t
     snprintf(why, why_size, "kafka.librdkafka: %s", text);
     kafka_client_destroy(c);
     return false;
-}
-
-bool kafka_client_create(struct kafka_client *c, rd_kafka_conf_t *conf,
-                         const struct kafka_options *o, const struct kafka_ops *ops,
-                         const struct dun_log *log, char *why, size_t why_size)
-{
-    return create(c, RD_KAFKA_CONSUMER, conf, o, ops, log, why, why_size);
-}
-
-bool kafka_client_create_producer(struct kafka_client *c, rd_kafka_conf_t *conf,
-                                  const struct kafka_options *o, const struct kafka_ops *ops,
-                                  const struct dun_log *log, char *why, size_t why_size)
-{
-    return create(c, RD_KAFKA_PRODUCER, conf, o, ops, log, why, why_size);
 }
 
 rd_kafka_t *kafka_client_successor(struct kafka_client *c, rd_kafka_conf_t *conf, char *why,
@@ -304,7 +286,7 @@ void kafka_client_poll(struct kafka_client *c, int wait_ms)
 void kafka_client_heard(struct kafka_client *c, bool answered)
 {
     char why[TROUBLE_TEXT_MAX];
-    uint64_t now = now_ms(c);
+    uint64_t now = dun_clock_mono_ms();
     if (answered || c->silent_ms == 0) c->silent_ms = answered ? 0 : now;
     if (answered || now - c->silent_ms < CLIENT_SILENT_MS) return;
     trouble_text(&c->trouble, why);

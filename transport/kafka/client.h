@@ -26,7 +26,6 @@ struct kafka_client {
     rd_kafka_t *rk;
     const struct dun_log *log;
     const struct kafka_options *options;
-    const struct kafka_ops *ops;
     struct trouble trouble;
     uint64_t refused_ms;   /* when a broker last refused us; only for the thread that polls */
     char lost[128];        /* why a broker was last lost; likewise */
@@ -44,16 +43,10 @@ struct kafka_client {
     struct kafka_client_stats stats;
 };
 
-/* A consumer. Takes @conf. @o, @ops and @log are borrowed until kafka_client_destroy(). false: @why
- * says why.
- */
-bool kafka_client_create(struct kafka_client *c, rd_kafka_conf_t *conf,
-                         const struct kafka_options *o, const struct kafka_ops *ops,
-                         const struct dun_log *log, char *why, size_t why_size);
-/* The same for a producer. */
-bool kafka_client_create_producer(struct kafka_client *c, rd_kafka_conf_t *conf,
-                                  const struct kafka_options *o, const struct kafka_ops *ops,
-                                  const struct dun_log *log, char *why, size_t why_size);
+/* Takes @conf. @o and @log are borrowed until kafka_client_destroy(). false: @why says why. */
+bool kafka_client_create(struct kafka_client *c, rd_kafka_type_t type, rd_kafka_conf_t *conf,
+                         const struct kafka_options *o, const struct dun_log *log, char *why,
+                         size_t why_size);
 void kafka_client_destroy(struct kafka_client *c);
 
 /* Makes a consumer that can take the place of the one of @c. Takes @conf. NULL: @why says why. */

@@ -42,24 +42,25 @@ static dun_err create_store(struct kafka *k)
     return store_create(&k->store, &c);
 }
 
-static dun_err create_reader(struct kafka *k, const struct dun_log *log, char *why, size_t size)
+static dun_err create_reader(struct kafka *k, char *why, size_t size)
 {
     rd_kafka_conf_t *conf = conf_create(&k->options, why, size);
     if (conf == NULL) return DUN_E_CONFIG;
     watch_conf(conf);
-    if (!kafka_client_create(&k->asking, conf, &k->options, &k->ops, log, why, size))
+    if (!kafka_client_create(&k->asking, RD_KAFKA_CONSUMER, conf, &k->options, k->log, why, size))
         return DUN_E_CONFIG;
     conf = conf_create(&k->options, why, size);
     if (conf == NULL) goto fail;
     fetch_init(&k->fetch);
     reader_conf(conf, &k->fetch, &k->options);
     /* It would only repeat the other one's log. */
-    if (!kafka_client_create(&k->reading, conf, &k->options, &k->ops, NULL, why, size)) goto fail;
+    if (!kafka_client_create(&k->reading, RD_KAFKA_CONSUMER, conf, &k->options, NULL, why, size))
+        goto fail;
     fetch_attach(&k->fetch, k->reading.rk, &k->options);
     k->reader =
-        reader_create(&k->reading, &k->fetch, &k->topics, k->store, &k->options, &k->ops, log);
-    k->watch = watch_create(&k->asking, &k->reading, &k->topics, k->reader, &k->ops, log);
-    k->refill = refill_create(&k->topics, &k->options, &k->ops, log);
+        reader_create(&k->reading, &k->fetch, &k->topics, k->store, &k->options, &k->ops, k->log);
+    k->watch = watch_create(&k->asking, &k->reading, &k->topics, k->reader, &k->ops, k->log);
+    k->refill = refill_create(&k->topics, &k->options, &k->ops, k->log);
     atomic_store(&k->reads, true);
     return DUN_OK;
 fail:
@@ -77,24 +78,12 @@ static void destroy_reader(struct kafka *k)
     kafka_client_destroy(&k->asking);
 }
 
-static uint64_t epoch_of_record(void *ctx, const char *topic, int32_t partition)
-{
-    struct kafka *k = ctx;
-    return topics_epoch(&k->topics, topic, partition);
-}
-
-static uint64_t position_of_reader(void *ctx, const char *topic, int32_t partition)
-{
-    struct kafka *k = ctx;
-    return topics_position(&k->topics, topic, partition);
-}
-
 /* A publish with a key learns from the reader whether it was a repeat. */
 static void join_producer_and_reader(struct kafka *k)
 {
     if (k->producer == NULL || k->reader == NULL) return;
     reader_set_producer(k->reader, k->producer);
-    producer_set_positions(k->producer, position_of_reader);
+    producer_set_positions(k->producer, topics_position);
 }
 
 static bool has_rule_that_reads(const struct kafka_options *o)
@@ -104,11 +93,11 @@ static bool has_rule_that_reads(const struct kafka_options *o)
     return false;
 }
 
-static dun_err create_producer(struct kafka *k, const struct dun_log *log, char *why, size_t size)
+static dun_err create_producer(struct kafka *k, char *why, size_t size)
 {
-    k->producer = producer_create(&k->options, &k->ops, log, why, size);
+    k->producer = producer_create(&k->options, &k->ops, k->log, why, size);
     if (k->producer == NULL) return DUN_E_CONFIG;
-    producer_set_epochs(k->producer, epoch_of_record, k);
+    producer_set_epochs(k->producer, topics_epoch, &k->topics);
     join_producer_and_reader(k);
     return DUN_OK;
 }
@@ -127,31 +116,24 @@ dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const st
     k->ops = *ops;
     k->log = log;
     dun_err e = topics_init(&k->topics, &k->options, why, why_size);
-    if (e != DUN_OK) goto fail;
-    e = create_store(k);
     if (e != DUN_OK) {
-        snprintf(why, why_size, "the store of the topics cannot be made: %s", dun_err_text(e));
-        goto fail_topics;
+        dun_free(k);
+        return e;
     }
-    if (reads) e = create_reader(k, log, why, why_size);
-    if (e != DUN_OK) goto fail_store;
-    if (sends) e = create_producer(k, log, why, why_size);
-    if (e != DUN_OK) goto fail_reader;
+    e = create_store(k);
+    if (e != DUN_OK)
+        snprintf(why, why_size, "the store of the topics cannot be made: %s", dun_err_text(e));
+    if (e == DUN_OK && reads) e = create_reader(k, why, why_size);
+    if (e == DUN_OK && sends) e = create_producer(k, why, why_size);
+    if (e != DUN_OK) {
+        kafka_destroy(k);
+        return e;
+    }
     *out = k;
     return DUN_OK;
-fail_reader:
-    destroy_reader(k);
-fail_store:
-    store_destroy(k->store);
-fail_topics:
-    topics_deinit(&k->topics);
-fail:
-    dun_free(k);
-    return e;
 }
 
-dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, char *why,
-                    size_t why_size)
+dun_err kafka_check(const struct kafka_options *o, char *why, size_t why_size)
 {
     if (!login_check(o, why, why_size)) return DUN_E_CONFIG;
     struct kafka *k;
@@ -159,7 +141,7 @@ dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, 
     *offline = *o;
     offline->offline = true;
     offline->reads_later = false;
-    dun_err e = kafka_create(&k, offline, ops, NULL, why, why_size);
+    dun_err e = kafka_create(&k, offline, &(struct kafka_ops){0}, NULL, why, why_size);
     if (e == DUN_OK) kafka_destroy(k);
     dun_free(offline);
     return e;
@@ -188,7 +170,7 @@ void kafka_begin_reading(void *kafka)
 {
     struct kafka *k = kafka;
     if (atomic_fetch_add(&k->begin_calls, 1) != 1 || !has_rule_that_reads(&k->options)) return;
-    if (create_reader(k, k->log, k->why, sizeof k->why) != DUN_OK) {
+    if (create_reader(k, k->why, sizeof k->why) != DUN_OK) {
         dun_log(k->log, DUN_LOG_ERROR, "kafka_not_started why=\"%s\"", k->why);
         atomic_store(&k->broken, true);
         return;

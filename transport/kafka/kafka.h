@@ -113,8 +113,6 @@ struct kafka_ops {
     /* Asks the cluster to raise it, if it is still @known. Returns at once; poll generation(), and
      * ask again if it does not change within a second. */
     void (*raise)(void *ctx, struct dun_slice topic, uint64_t known);
-    uint64_t (*mono_ms)(void *ctx);
-    uint64_t (*wall_ms)(void *ctx);
 };
 
 struct kafka;
@@ -124,8 +122,7 @@ dun_err kafka_create(struct kafka **out, const struct kafka_options *o, const st
                      const struct dun_log *log, char *why, size_t why_size) DUN_MUST_USE;
 /* Finds what kafka_create() would refuse, and logins that cannot work, without a connection.
  * Errors: as kafka_create(). */
-dun_err kafka_check(const struct kafka_options *o, const struct kafka_ops *ops, char *why,
-                    size_t why_size) DUN_MUST_USE;
+dun_err kafka_check(const struct kafka_options *o, char *why, size_t why_size) DUN_MUST_USE;
 /* Replaces kafka_ops.ctx. Call it before any other thread uses @k. */
 void kafka_attach(struct kafka *k, void *ctx);
 void kafka_start(struct kafka *k);

@@ -100,8 +100,7 @@ static bool same_name(const struct dun_map_node *node, const void *key)
 
 static struct topic *get(const struct topics *t, struct dun_slice name)
 {
-    struct dun_map_node *node = dun_map_find(&t->names, hash(name), same_name, &name);
-    return node == NULL ? NULL : DUN_CONTAINER(node, struct topic, node);
+    return DUN_ITEM(dun_map_find(&t->names, hash(name), same_name, &name), struct topic, node);
 }
 
 struct topic *topics_add(struct topics *t, const char *name, uint32_t rule)
@@ -327,8 +326,9 @@ uint32_t topics_target(struct topics *t, struct dun_slice channel, uint8_t room[
     return TOPICS_NONE;
 }
 
-uint64_t topics_epoch(struct topics *t, const char *topic, int32_t partition)
+uint64_t topics_epoch(void *topics, const char *topic, int32_t partition)
 {
+    struct topics *t = topics;
     uint64_t epoch = 0;
     pthread_rwlock_rdlock(&t->lock);
     const struct topic *found = get(t, dun_slice_str(topic));
@@ -338,8 +338,9 @@ uint64_t topics_epoch(struct topics *t, const char *topic, int32_t partition)
     return epoch;
 }
 
-uint64_t topics_position(struct topics *t, const char *topic, int32_t partition)
+uint64_t topics_position(void *topics, const char *topic, int32_t partition)
 {
+    struct topics *t = topics;
     uint64_t position = 0;
     pthread_rwlock_rdlock(&t->lock);
     const struct topic *found = get(t, dun_slice_str(topic));

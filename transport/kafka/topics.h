@@ -162,11 +162,11 @@ dun_err topics_source(struct topics *t, struct dun_slice channel, uint64_t epoch
 uint32_t topics_target(struct topics *t, struct dun_slice channel, uint8_t room[DUN_CHANNEL_MAX],
                        struct names_source *out);
 
-/* Of a partition that is being read; else 0. */
-uint64_t topics_epoch(struct topics *t, const char *topic, int32_t partition);
+/* Returns the epoch of a partition that is being read, or else 0. @topics is a struct topics. */
+uint64_t topics_epoch(void *topics, const char *topic, int32_t partition);
 
 /* The seq up to which such a partition has been read; else 0. */
-uint64_t topics_position(struct topics *t, const char *topic, int32_t partition);
+uint64_t topics_position(void *topics, const char *topic, int32_t partition);
 
 void topics_status(struct topics *t, struct kafka_status *out);
 

@@ -6,18 +6,12 @@
  *     often the source changed, and the feed begins a new epoch. */
 #include "store/internal_channels.h"
 #include "transport/loop/loop_impl.h"
-#include "transport/loop/mail.h"
 
 #include <sodium.h>
 #include <stdio.h>
 
 _Static_assert(sizeof STORE_GENERATION_PREFIX - 1 + LOOP_FEED_MAX <= DUN_CHANNEL_MAX,
                "it is a channel's name");
-
-struct store_guard loop_guard(struct loop *l)
-{
-    return (struct store_guard){loop_guard_begin, loop_guard_end, l};
-}
 
 void loop_feed(void *loop, struct store_msg *const *msgs, uint32_t count, size_t bytes)
 {

@@ -68,7 +68,10 @@ struct loop;
 
 /* What the threads of feeds (transport/source/feeds.h) need of the peer. Any thread, between loop_create() and
  * loop_destroy(). A void *loop is a struct loop, so that the function fits into a table. */
-struct store_guard loop_guard(struct loop *l); /* for the store of the feeds */
+
+/* These two take and release the write lock of @group, as a struct store_guard needs. */
+void loop_guard_begin(void *loop, uint32_t group);
+void loop_guard_end(void *loop, uint32_t group);
 /* Hands messages to all workers, in order for each channel. Takes over a reference to each,
  * but not the array. @bytes: the sum of their store_msg_cost(). */
 void loop_feed(void *loop, struct store_msg *const *msgs, uint32_t count, size_t bytes);

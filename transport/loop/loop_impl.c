@@ -16,15 +16,15 @@ uint64_t loop_random(void)
     return v;
 }
 
-void loop_guard_begin(void *ctx, uint32_t group)
+void loop_guard_begin(void *loop, uint32_t group)
 {
-    struct loop *l = ctx;
+    struct loop *l = loop;
     pthread_rwlock_wrlock(&l->locks[group]);
 }
 
-void loop_guard_end(void *ctx, uint32_t group)
+void loop_guard_end(void *loop, uint32_t group)
 {
-    struct loop *l = ctx;
+    struct loop *l = loop;
     pthread_rwlock_unlock(&l->locks[group]);
 }
 

@@ -69,9 +69,6 @@ struct loop {
     struct dun_ip bad_from; /* who sent the last wrong key or token */
 };
 
-/* Around each change of a group: the writer's lock. */
-void loop_guard_begin(void *ctx, uint32_t group);
-void loop_guard_end(void *ctx, uint32_t group);
 uint64_t loop_random(void);
 
 #endif

@@ -421,7 +421,8 @@ bool config_kafka(const struct config *c, struct kafka_options *out)
                                   .max_memory = k->max_memory,
                                   .namespaces = k->kept,
                                   .namespace_count = k->kept_count,
-                                  .store_memory = k->history_memory};
+                                  .store_memory = k->history_memory,
+                                  .first_group = DUN_GROUPS_DEFAULT};
     for (uint32_t i = 0; i < k->librdkafka.count; i++)
         out->settings[i] =
             (struct kafka_setting){k->librdkafka.at[i].name, k->librdkafka.at[i].value};

@@ -9,7 +9,7 @@
 #include "transport/kafka/names.h"
 
 /* What the module is told; false: nothing leads to a topic, so there is no need for it. Borrows
- * from @c, which has been finished without a fault. The caller sets first_group. */
+ * from @c, which has been finished without a fault. */
 bool config_kafka(const struct config *c, struct kafka_options *out);
 
 /* Part of config_finish(): missing values, and checks of values against each other. */

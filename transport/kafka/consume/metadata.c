@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 
 enum {
     LEADERS_MAX = 64,
@@ -253,7 +254,7 @@ void metadata_refresh(struct watch *w)
     const struct rd_kafka_metadata *m;
     bool answered = request(w, w->asking, has_patterns(w->topics), &m);
     /* Counted from the response, or a slow broker would leave no time for anything else. */
-    w->metadata_ms = w->now_ms = w->ops->mono_ms(w->ops->ctx);
+    w->metadata_ms = w->now_ms = dun_clock_mono_ms();
     kafka_client_heard(w->asking, answered);
     if (!answered) return; /* the client says why */
     w->answered = questions;

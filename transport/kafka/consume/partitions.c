@@ -1,6 +1,7 @@
 /* transport/kafka/consume/partitions.c: see the header. */
 #include "transport/kafka/consume/partitions.h"
 
+#include "base/clock.h"
 #include "transport/kafka/consume/metadata.h"
 #include "transport/kafka/epoch.h"
 
@@ -21,9 +22,9 @@ enum question {
     ASK_KEYS     /* the first record that one of the history may repeat */
 };
 
-static int64_t time_ago(const struct watch *w, uint64_t age_ms)
+static int64_t time_ago(uint64_t age_ms)
 {
-    uint64_t wall_ms = w->ops->wall_ms(w->ops->ctx);
+    uint64_t wall_ms = dun_clock_wall_ms();
     return age_ms < wall_ms ? (int64_t)(wall_ms - age_ms) : 0;
 }
 
@@ -31,16 +32,15 @@ static void ask_offsets(struct watch *w, struct watched *d, uint32_t partition)
 {
     const struct kafka_rule *r = w->topics->rules[d->topic->rule].options;
     struct watched_partition *p = &d->partitions[partition];
-    struct offsets_query q = {
-        .topic = d->topic,
-        .partition = (int32_t)partition,
-        .leader = watched_leader(d, partition),
-        .count = ASK_LOW + 1,
-        .questions = {RD_KAFKA_OFFSET_END, RD_KAFKA_OFFSET_BEGINNING,
-                      time_ago(w, r->history_ttl_ms),
-                      time_ago(w, r->history_ttl_ms + DUN_IDEMPOTENCY_TTL_MS)},
-        .purpose = p->started ? OFFSETS_FOR_RANGE : OFFSETS_FOR_START,
-        .life = d->life};
+    struct offsets_query q = {.topic = d->topic,
+                              .partition = (int32_t)partition,
+                              .leader = watched_leader(d, partition),
+                              .count = ASK_LOW + 1,
+                              .questions = {RD_KAFKA_OFFSET_END, RD_KAFKA_OFFSET_BEGINNING,
+                                            time_ago(r->history_ttl_ms),
+                                            time_ago(r->history_ttl_ms + DUN_IDEMPOTENCY_TTL_MS)},
+                              .purpose = p->started ? OFFSETS_FOR_RANGE : OFFSETS_FOR_START,
+                              .life = d->life};
     if (q.leader < 0) return;
     if (!p->started && !r->latest) q.count = (r->out ? ASK_KEYS : ASK_HISTORY) + 1;
     p->asked = true;

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 #include "transport/kafka/trouble.h"
 
 #include <sodium.h>
@@ -78,7 +79,7 @@ static void begin(const struct plan_context *c, const struct reader_plan *plan)
     t->mixed_seq = t->mixed_next = 0;
     t->epoch_changes += t->was_read;
     t->read = t->was_read = true;
-    topics_begin_filling(c->topics, t, c->ops->mono_ms(c->ops->ctx));
+    topics_begin_filling(c->topics, t, dun_clock_mono_ms());
     pthread_rwlock_unlock(&c->topics->lock);
     dun_free(old);
     start_all(c, plan);

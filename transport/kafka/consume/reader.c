@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 #include "store/runs.h"
 #include "transport/kafka/consume/nudge.h"
 #include "transport/kafka/consume/record.h"
@@ -341,7 +342,7 @@ static void commit(struct reader *r, bool full)
 static void end_filling(struct reader *r)
 {
     if (dun_list_empty(&r->topics->filling)) return;
-    r->filled_due |= topics_end_filling(r->topics, r->ops->mono_ms(r->ops->ctx));
+    r->filled_due |= topics_end_filling(r->topics, dun_clock_mono_ms());
     if (dun_list_empty(&r->topics->filling)) store_runs_clear(&r->runs);
 }
 
@@ -351,8 +352,8 @@ static size_t read_part(struct reader *r, size_t max, int wait_ms)
     rd_kafka_message_t *records[READER_PART];
     ssize_t count = rd_kafka_consume_batch_queue(r->queue, wait_ms, records, max);
     if (count <= 0) return 0;
-    r->wall_ms = r->ops->wall_ms(r->ops->ctx);
-    r->now_ms = r->clock_base_ms + r->ops->mono_ms(r->ops->ctx);
+    r->wall_ms = dun_clock_wall_ms();
+    r->now_ms = r->clock_base_ms + dun_clock_mono_ms();
     for (ssize_t i = 0; i < count; i++) {
         take(r, records[i]);
         r->read_bytes += spent_add(&r->spent, records[i]);
@@ -381,7 +382,7 @@ static void read_batch(struct reader *r)
 
 static void trim(struct reader *r)
 {
-    uint64_t now_ms = r->clock_base_ms + r->ops->mono_ms(r->ops->ctx);
+    uint64_t now_ms = r->clock_base_ms + dun_clock_mono_ms();
     if (now_ms - r->trimmed_ms < READER_TRIM_MS) return;
     r->trimmed_ms = now_ms;
     for (uint32_t i = 0; i < KAFKA_FEED_GROUPS; i++)
@@ -517,7 +518,7 @@ struct reader *reader_create(struct kafka_client *client, struct fetch *fetch,
     r->options = o;
     r->ops = ops;
     r->log = log;
-    r->clock_base_ms = ops->wall_ms(ops->ctx) - ops->mono_ms(ops->ctx);
+    r->clock_base_ms = dun_clock_wall_ms() - dun_clock_mono_ms();
     spent_init(&r->spent, queue_bytes(o) / READER_SPENT_SHARE, READER_BATCH);
     reader_attach(r);
     int no = pthread_mutex_init(&r->lock, NULL);

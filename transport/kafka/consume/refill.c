@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 #include "transport/kafka/consume/fetch.h"
 #include "transport/kafka/consume/record.h"
 #include "transport/kafka/consume/scan.h"
@@ -64,11 +65,6 @@ struct refill {
     struct trouble trouble; /* with making the client */
 };
 
-static uint64_t now_ms(const struct refill *f)
-{
-    return f->ops->mono_ms(f->ops->ctx);
-}
-
 dun_err refill_ask(struct refill *f, const struct kafka_refill *q)
 {
     struct topics_source source;
@@ -80,7 +76,7 @@ dun_err refill_ask(struct refill *f, const struct kafka_refill *q)
     j->after = q->after;
     j->last = q->last;
     j->bytes_max = q->bytes_max;
-    j->deadline_ms = now_ms(f) + KAFKA_REFILL_MS;
+    j->deadline_ms = dun_clock_mono_ms() + KAFKA_REFILL_MS;
     pthread_mutex_lock(&f->lock);
     f->total++;
     bool room = f->jobs.count < KAFKA_REFILLS_MAX && !f->ends;
@@ -172,7 +168,7 @@ static void end_pass(struct refill *f, struct lane *l)
 static void fail_pass(struct refill *f, struct lane *l)
 {
     end_pass(f, l);
-    l->retry_ms = now_ms(f) + REFILL_RETRY_MS;
+    l->retry_ms = dun_clock_mono_ms() + REFILL_RETRY_MS;
 }
 
 static void begin_pass(struct refill *f, struct lane *l)
@@ -181,7 +177,7 @@ static void begin_pass(struct refill *f, struct lane *l)
     uint64_t first = scan_begin(&l->scan);
     dun_list_remove(&l->in_turn);
     dun_list_append(&f->reading, &l->in_turn);
-    l->begun_ms = now_ms(f);
+    l->begun_ms = dun_clock_mono_ms();
     l->until_ms = 0;
     if (rule->out) { /* a record may repeat one that the client already has */
         uint64_t kept = first > l->low ? first - l->low : 0;
@@ -266,7 +262,7 @@ static void take_event(struct refill *f, struct lane *l, const rd_kafka_message_
         end_pass(f, l);
     } else if (record->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         if (l->until_ms == 0 && offset >= l->scan.position)
-            l->until_ms = scan_until_ms(&l->scan, now_ms(f));
+            l->until_ms = scan_until_ms(&l->scan, dun_clock_mono_ms());
         take_record(f, l, record);
         if (shorten_keys(l, record) || !scan_advance(&l->scan, offset + 1)) end_pass(f, l);
     } else if (record->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
@@ -350,7 +346,7 @@ static void destroy_lane(struct refill *f, struct lane *l)
 /* Ends the passes whose time is up, and begins others. */
 static void schedule(struct refill *f)
 {
-    uint64_t now = now_ms(f);
+    uint64_t now = dun_clock_mono_ms();
     uint32_t places = 0; /* that passes take */
     DUN_LIST_EACH_SAFE (l, &f->reading, struct lane, in_turn) {
         scan_expire(&l->scan, now);
@@ -385,7 +381,8 @@ static bool make_client(struct refill *f, char *why, size_t size)
     conf_set(conf, "enable.partition.eof", "true");
     conf_set(conf, "auto.offset.reset", "error");
     /* Its log would only repeat the one of watch.c. */
-    if (!kafka_client_create(&f->client, conf, f->options, f->ops, NULL, why, size)) return false;
+    if (!kafka_client_create(&f->client, RD_KAFKA_CONSUMER, conf, f->options, NULL, why, size))
+        return false;
     fetch_attach(&f->fetch, f->client.rk, f->options);
     f->queue = rd_kafka_queue_new(f->client.rk);
     pthread_mutex_lock(&f->lock);
@@ -398,7 +395,7 @@ static bool ensure_client(struct refill *f)
 {
     char why[256];
     if (f->connected || make_client(f, why, sizeof why)) return true;
-    trouble_set(&f->trouble, now_ms(f), "kafka_backfill_failed", why,
+    trouble_set(&f->trouble, dun_clock_mono_ms(), "kafka_backfill_failed", why,
                 "check the files named under kafka.librdkafka, and the limits on threads and open "
                 "files; clients that are behind the history wait meanwhile");
     return false;

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 #include "transport/kafka/advice.h"
 #include "transport/kafka/consume/follower.h"
 #include "transport/kafka/consume/health.h"
@@ -186,7 +187,7 @@ static void *run(void *arg)
     struct watch *w = arg;
     metadata_add_named(w);
     while (!atomic_load(&w->ends)) {
-        w->now_ms = w->ops->mono_ms(w->ops->ctx);
+        w->now_ms = dun_clock_mono_ms();
         take_offsets(w);
         if (w->now_ms - w->turn_ms >= WATCH_TURN_MS) turn(w);
         bool probing = probe_turn(w);

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/clock.h"
 #include "store/idempotency.h"
 #include "transport/codec/json.h"
 #include "transport/kafka/client.h"
@@ -99,11 +100,6 @@ struct producer {
     uint64_t why_ms;
 };
 
-static uint64_t now_ms(const struct producer *p)
-{
-    return p->ops->mono_ms(p->ops->ctx);
-}
-
 /* ---- connection ---- */
 
 static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque);
@@ -166,8 +162,8 @@ static bool open_life(struct producer *p, uint8_t i, char *why, size_t size)
     struct life *l = &p->lives[i];
     rd_kafka_conf_t *conf = configure(p, why, size);
     if (conf == NULL) return false;
-    if (!kafka_client_create_producer(&l->client, conf, p->o, p->ops, p->reads ? NULL : p->log, why,
-                                      size))
+    const struct dun_log *log = p->reads ? NULL : p->log;
+    if (!kafka_client_create(&l->client, RD_KAFKA_PRODUCER, conf, p->o, log, why, size))
         return false;
     l->p = p;
     /* librdkafka looks for a topic's brokers now, not at the first record, which would wait for it
@@ -195,7 +191,7 @@ static void report(struct producer *p, int code, const char *topic)
 {
     enum fault f = fault_of(code);
     const char *why = rd_kafka_err2str((rd_kafka_resp_err_t)code);
-    uint64_t count = 0, now = now_ms(p);
+    uint64_t count = 0, now = dun_clock_mono_ms();
     if (f == FAULT_NONE) return;
     pthread_mutex_lock(&p->lock);
     bool due = fault_log_due(&p->faults, f, now, &count);
@@ -268,7 +264,7 @@ static void note_flight(struct producer *p, uint32_t i, const struct store_key_i
 /* The record of @f has its answer. */
 static void note_outcome(struct producer *p, struct flight *f, const struct kafka_reply *reply)
 {
-    uint64_t now = now_ms(p);
+    uint64_t now = dun_clock_mono_ms();
     dun_map_remove(&p->flying, &f->node);
     if (reply->err != DUN_OK) return;
     store_idempotency_expire(&p->done, now, 2);
@@ -281,7 +277,8 @@ enum repeat { NO_REPEAT, WAITS, ANSWERED };
 static enum repeat find_repeat(struct producer *p, const struct store_key_id *id,
                                struct kafka_reply *reply)
 {
-    const struct store_key *done = store_idempotency_find(&p->done, p->hash_key, id, now_ms(p));
+    const struct store_key *done =
+        store_idempotency_find(&p->done, p->hash_key, id, dun_clock_mono_ms());
     if (done != NULL) {
         reply->seq = done->seq;
         reply->epoch = done->epoch;
@@ -341,7 +338,7 @@ static bool await_reader(struct producer *p, uint32_t i, const rd_kafka_message_
     u->flight = i;
     u->partition = m->partition;
     u->seq = (uint64_t)m->offset + 1;
-    u->until_ms = now_ms(p) + PRODUCER_READ_MS;
+    u->until_ms = dun_clock_mono_ms() + PRODUCER_READ_MS;
     memcpy(u->topic, topic, size);
     dun_list_append(&p->unread, &u->node);
     return true;
@@ -513,14 +510,14 @@ static void close_life(struct producer *p, uint8_t life)
 static void retire(struct producer *p)
 {
     uint8_t old = 1 - p->now;
-    if (in_flight(p, old) == 0 || now_ms(p) >= p->lives[old].until_ms) close_life(p, old);
+    if (in_flight(p, old) == 0 || dun_clock_mono_ms() >= p->lives[old].until_ms) close_life(p, old);
 }
 
 /* Begins another life if the present one has failed for good. */
 static void renew(struct producer *p)
 {
     char why[TROUBLE_TEXT_MAX];
-    uint64_t now = now_ms(p);
+    uint64_t now = dun_clock_mono_ms();
     uint8_t old = p->now, new = 1 - p->now;
     if (now < p->renew_ms) return;
     int code = rd_kafka_fatal_error(p->lives[old].client.rk, why, sizeof why);
@@ -550,13 +547,13 @@ static void read_reports(struct producer *p)
     if (!dun_list_empty(&p->unread)) wait_ms = POLL_UNREAD_MS;
     kafka_client_poll(&p->lives[p->now].client, wait_ms);
     if (old->rk != NULL) kafka_client_poll(old, 0);
-    answer_read(p, now_ms(p));
+    answer_read(p, dun_clock_mono_ms());
 }
 
 static void settle(struct producer *p, uint64_t ms)
 {
-    uint64_t until = now_ms(p) + ms;
-    while (in_flight(p, 0) + in_flight(p, 1) > 0 && now_ms(p) < until)
+    uint64_t until = dun_clock_mono_ms() + ms;
+    while (in_flight(p, 0) + in_flight(p, 1) > 0 && dun_clock_mono_ms() < until)
         read_reports(p);
 }
 
@@ -667,7 +664,7 @@ static void status_of_client(struct kafka_client *c, struct kafka_status *out)
 
 void producer_status(struct producer *p, struct kafka_status *out)
 {
-    uint64_t now = now_ms(p);
+    uint64_t now = dun_clock_mono_ms();
     pthread_mutex_lock(&p->lock);
     if (!p->reads) status_of_client(&p->lives[p->now].client, out);
     out->out_queue = p->lives[0].in_flight + p->lives[1].in_flight;

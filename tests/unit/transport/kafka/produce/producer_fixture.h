@@ -14,6 +14,7 @@
 #include <cmocka.h>
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "transport/kafka/produce/producer.h"
 
 #include <librdkafka/rdkafka.h>
@@ -41,14 +42,6 @@ struct fixture {
     char brokers[256];
 };
 
-static inline uint64_t fixture_mono_ms(void *ctx)
-{
-    (void)ctx;
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 static inline void fixture_replied(void *ctx, const struct kafka_reply *reply)
 {
     struct replies *r = ctx;
@@ -68,8 +61,7 @@ static inline struct fixture *fixture_create(const char *brokers, const char *to
     assert_non_null(f);
     pthread_mutex_init(&f->r.lock, NULL);
     pthread_cond_init(&f->r.changed, NULL);
-    f->ops =
-        (struct kafka_ops){.ctx = &f->r, .replied = fixture_replied, .mono_ms = fixture_mono_ms};
+    f->ops = (struct kafka_ops){.ctx = &f->r, .replied = fixture_replied};
     snprintf(f->brokers, sizeof f->brokers, "%s", brokers);
     f->o.brokers = f->brokers;
     f->o.max_memory = 256 << 20;

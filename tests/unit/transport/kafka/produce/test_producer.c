@@ -173,9 +173,9 @@ static void after_a_fatal_error_another_client_goes_on(void **state)
             unknown += f->r.of[i].err == DUN_E_TIMEOUT;
         assert_int_not_equal(unknown, 0);
         /* Until the thread has opened the next client, there is none. */
-        uint64_t until = fixture_mono_ms(NULL) + WAIT_S * 1000;
+        uint64_t until = dun_clock_mono_ms() + WAIT_S * 1000;
         while (fixture_ask(f, "k", "1").err != DUN_OK) {
-            assert_true(fixture_mono_ms(NULL) < until);
+            assert_true(dun_clock_mono_ms() < until);
             usleep(1000);
         }
     }
