@@ -8,14 +8,14 @@
  * leaves them in the inbox. Packets, timers and all that closes links stay with the core's thread.
  * (1) Every submit taken from the inbox is answered: by the node, at once when
  *     the node refuses it, or by WORKER_FAIL_PENDING when the node starts anew.
- * (2) The workers are told what to do for clients as the node decides it (core_service.h).
+ * (2) The workers are told what to do for clients as the node decides it (core_report.h).
  * (3) However full the inbox is, the core's thread works on it for CORE_SLICE_MS at a time. In
  *     between it handles timers and gossip, which has an inbox of its own. */
 #include "transport/loop/core.h"
 
 #include "base/clock.h"
 #include "transport/loop/core_bus.h"
-#include "transport/loop/core_service.h"
+#include "transport/loop/core_report.h"
 #include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
 

@@ -1,6 +1,22 @@
-/* transport/loop/core_report.h: what the core tells of itself.
+/* transport/loop/core_report.h: what the core reports to the workers and the log.
  * Why: workers answer /readyz, /metrics and info from a copy of the core's status, and the operator
  * finds in the log why a peer is not ready or what it lacks.
+ *
+ * "Not ready" is not one state. The node decides between those of enum node_service
+ * (cluster/service.h), and each thread learns its part:
+ *
+ *                        new clients,   its clients     logs may be read   answers that need
+ *                        publishes                      (loop.readable)    a current log
+ *   NODE_SERVES          taken          kept            yes                given
+ *   NODE_KEEPS           refused        kept            yes                wait for a barrier
+ *   NODE_SHEDS(_SLOWLY)  refused        sent away       yes                wait for a barrier
+ *   NODE_STARTS          refused        sent away       no                 refused
+ *
+ * In a hub the first row is `serving`, and the next two are `stale`. The worker sends clients away
+ * and closes the listeners (set_service() in worker.c). While a peer serves, single groups may
+ * still lag (loop.lagging); only their new subscriptions wait.
+ * (1) loop.readable changes before WORKER_SERVICE is sent, and is false before anything makes the
+ *     store unfit for reading.
  * Threads: that of the core at the time. The copy is under loop.status_lock. */
 #ifndef DUN_TRANSPORT_LOOP_CORE_REPORT_H
 #define DUN_TRANSPORT_LOOP_CORE_REPORT_H
@@ -39,5 +55,10 @@ void core_report_refresh(struct core_report *r, const struct node *node,
 void core_report_log(struct core_report *r, struct node_status *n, bool was_ready);
 /* Adds the counters in @n to the totals, because its node ends. */
 void core_report_add_past(struct core_report *r, const struct node_status *n);
+
+/* Tells the workers of a change. @stopping: they are draining, and are told nothing more. */
+void core_service_set(struct loop *l, enum node_service service, bool stopping);
+/* Passes on what @node says now: to the workers, the status and the log. */
+void core_service_look(struct core_report *r, const struct node *node, bool stopping);
 
 #endif

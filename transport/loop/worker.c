@@ -264,7 +264,7 @@ static void follow_feeds(struct worker *w)
 }
 
 /* Clients are sent away one after the other, so that the other peers do not get all at once. Those
- * that are still here when the peer is ready again stay. See core_service.h. */
+ * that are still here when the peer is ready again stay. See core_report.h. */
 static void set_service(struct worker *w, enum node_service service)
 {
     if (w->draining) return;
