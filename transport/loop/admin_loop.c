@@ -2,7 +2,6 @@
 #include "transport/loop/admin_loop.h"
 
 #include "transport/loop/loop_impl.h"
-#include "transport/loop/settings.h"
 #include "transport/loop/worker_ops.h"
 #include "transport/net/accept.h"
 #include "transport/protocol/admin/dashboard.h"
@@ -31,14 +30,8 @@ struct admin_loop {
     struct conns conns;
     struct accept accept;
     struct addr_quota quota;
-    struct loop_settings *settings; /* that the hub uses; NULL: those of the start */
     bool ended;
 };
-
-static void on_spin(uv_idle_t *spin)
-{
-    (void)spin; /* the turn that follows does the work */
-}
 
 static void on_event(void *ctx)
 {
@@ -56,7 +49,7 @@ static void on_prepare(uv_prepare_t *p)
     conns_write(&a->conns);
     worker_ops_end_turn(&a->ops);
     if (more || !dun_list_empty(&a->conns.waiting))
-        uv_idle_start(&a->spin, on_spin);
+        uv_idle_start(&a->spin, loop_spin);
     else
         uv_idle_stop(&a->spin);
 }
@@ -105,26 +98,6 @@ static void end(struct admin_loop *a)
     conns_close(&a->conns);
 }
 
-static void on_replies(struct admin_loop *a, struct loop_replies *r)
-{
-    for (uint32_t k = 0; k < r->count; k++)
-        hub_replied(&a->hub, &r->at[k]);
-    dun_free(r);
-}
-
-static void on_settings(struct admin_loop *a, struct loop_settings *s)
-{
-    hub_set_options(&a->hub, &s->options);
-    settings_unref(a->settings);
-    a->settings = s;
-}
-
-static void on_heard(struct admin_loop *a, struct loop_heard *m)
-{
-    bus_receive(&a->hub, m->name, dun_slice(m->bytes, m->len));
-    loop_heard_unref(m);
-}
-
 static void on_inbox(void *ctx)
 {
     struct admin_loop *a = ctx;
@@ -133,22 +106,16 @@ static void on_inbox(void *ctx)
     conns_time(&a->conns);
     uint32_t n = inbox_take(&a->inbox, &items);
     for (uint32_t i = 0; i < n; i++) {
-        if (items[i].type == WORKER_REPLIES) on_replies(a, items[i].ptr);
-        if (items[i].type == WORKER_SETTINGS) on_settings(a, items[i].ptr);
-        if (items[i].type == WORKER_HEARD) on_heard(a, items[i].ptr);
+        worker_ops_receive(&a->ops, &a->hub, &items[i]);
         stop |= items[i].type == WORKER_STOP;
+        mail_drop_for_worker(&items[i]);
     }
     if (stop) end(a);
 }
 
-static void run(void *arg)
+struct admin_loop *admin_loop_create(struct loop *l, int fd)
 {
-    struct admin_loop *a = arg;
-    uv_run(&a->uv, UV_RUN_DEFAULT);
-}
-
-static void init_handles(struct admin_loop *a)
-{
+    struct admin_loop *a = dun_calloc(1, sizeof *a);
     int e = uv_loop_init(&a->uv);
     DUN_ASSERT(e == 0);
     inbox_init(&a->inbox, &a->uv, on_inbox, a, INBOX_ITEMS_MAX, INBOX_BYTES_MAX);
@@ -156,12 +123,6 @@ static void init_handles(struct admin_loop *a)
     uv_idle_init(&a->uv, &a->spin);
     uv_timer_init(&a->uv, &a->tick);
     a->prepare.data = a->tick.data = a;
-}
-
-struct admin_loop *admin_loop_create(struct loop *l, int fd)
-{
-    struct admin_loop *a = dun_calloc(1, sizeof *a);
-    init_handles(a);
     l->mail.threads[l->config.workers] = &a->inbox;
     a->ops = (struct worker_ops){.l = l, .index = l->config.workers};
     struct hub_ops ops = worker_ops(&a->ops);
@@ -191,7 +152,7 @@ void admin_loop_start(struct admin_loop *a)
     accept_open(&a->accept);
     uv_prepare_start(&a->prepare, on_prepare);
     uv_timer_start(&a->tick, on_tick, TICK_MS, TICK_MS);
-    int e = uv_thread_create(&a->thread, run, a);
+    int e = uv_thread_create(&a->thread, loop_run, &a->uv);
     DUN_ASSERT(e == 0);
 }
 
@@ -208,15 +169,10 @@ void admin_loop_destroy(struct admin_loop *a)
         end(a);
         uv_run(&a->uv, UV_RUN_DEFAULT);
     }
-    struct inbox_item *items;
-    uint32_t n = inbox_take(&a->inbox, &items);
-    for (uint32_t i = 0; i < n; i++)
-        mail_drop_for_worker(&items[i]);
-    inbox_deinit(&a->inbox);
-    worker_ops_deinit(&a->ops);
+    mail_deinit_inbox(&a->inbox, mail_drop_for_worker);
     hub_deinit(&a->hub);
     view_deinit(&a->dashboard.view);
-    settings_unref(a->settings);
+    worker_ops_deinit(&a->ops);
     addr_quota_deinit(&a->quota);
     int e = uv_loop_close(&a->uv);
     DUN_ASSERT(e == 0);

@@ -20,7 +20,6 @@
 #include "transport/loop/loop_impl.h"
 
 #include <sodium.h>
-#include <stdio.h>
 
 enum {
     CORE_ITEMS_MAX = DUN_PENDING_MAX,
@@ -56,7 +55,6 @@ struct core {
     struct loop_seeds *seeds; /* the last; the node reads its addresses. NULL: none came */
     /* Being gathered; indexed like mail.threads. */
     struct loop_replies *replies[LOOP_WORKERS_MAX + 1];
-    uint32_t replies_cap[LOOP_WORKERS_MAX + 1];
     struct core_report report;
     struct core_bus bus;
     uint64_t phase_ms;
@@ -96,12 +94,12 @@ static void add_reply(struct core *c, const struct node_reply *r)
     DUN_ASSERT(w < c->l->config.workers + (c->l->admin != NULL));
     struct loop_replies *list = c->replies[w];
     uint32_t count = list == NULL ? 0 : list->count;
-    if (list == NULL || count == c->replies_cap[w]) {
-        uint32_t cap = list == NULL ? 16 : c->replies_cap[w] * 2;
+    if (list == NULL || count == list->cap) {
+        uint32_t cap = list == NULL ? 16 : list->cap * 2;
         list = dun_realloc(list, sizeof *list + cap * sizeof list->at[0]);
         list->count = count;
+        list->cap = cap;
         c->replies[w] = list;
-        c->replies_cap[w] = cap;
     }
     list->at[list->count++] = *r;
 }
@@ -166,23 +164,16 @@ static void perform(struct core *c)
     if (outlived != 0) begin_again(c, outlived);
 }
 
-static dun_err step(struct core *c, struct node_event *ev)
-{
-    ev->now_ms = dun_clock_mono_ms();
-    ev->wall_ms = dun_clock_wall_ms();
-    return node_step(c->node, ev);
-}
-
 static void step_and_perform(struct core *c, enum node_event_type type)
 {
     struct node_event ev = {.type = type};
-    dun_err e = step(c, &ev);
+    dun_err e = loop_step(c->node, &ev);
     if (e != DUN_OK)
         dun_log(c->l->config.log, DUN_LOG_WARN, "step_failed type=%d why=\"%s\"", (int)type,
                 dun_err_text(e));
     perform(c);
     while (core_bus_route(&c->bus, c->node)) {
-        e = step(c, &(struct node_event){.type = NODE_EV_FLUSH});
+        e = loop_step(c->node, &(struct node_event){.type = NODE_EV_FLUSH});
         (void)e; /* a flush cannot fail */
         perform(c);
     }
@@ -201,16 +192,16 @@ static void apply_seeds(struct core *c)
     ev.seeds.gossip_addr = c->nc.gossip_addr = s->gossip;
     ev.seeds.replication_addr = c->nc.replication_addr = s->replication;
     ev.seeds.client_addr = c->nc.client_addr = s->client;
-    dun_err e = step(c, &ev);
+    dun_err e = loop_step(c->node, &ev);
     DUN_ASSERT(e == DUN_OK); /* numeric addresses */
 }
 
-static void on_seeds(struct core *c, struct loop_seeds *s)
+static void on_seeds(struct core *c, struct inbox_item *item)
 {
     struct loop_seeds *old = c->seeds;
-    c->seeds = s;
+    c->seeds = item->ptr;
     apply_seeds(c);
-    dun_free(old);
+    item->ptr = old; /* The caller frees the old seeds with the item. */
 }
 
 /* Under a new id, unless the data directory has one. @discard: what that holds is set aside. */
@@ -233,14 +224,7 @@ static void begin_again(struct core *c, uint64_t outlived_boot)
 {
     const struct loop_config *lc = &c->l->config;
     char why[256];
-    struct node_status n;
-    node_status(c->node, &n);
-    n.ready = false;
-    n.code = "recovering";
-    snprintf(n.reason, sizeof n.reason, "starting again under a new boot id");
-    core_report_status(&c->report, c->node, &n, c->phase != CORE_RUNNING);
-    core_report_add_past(&c->report, &n);
-    core_service_set(c->l, NODE_STARTS, c->phase != CORE_RUNNING);
+    core_report_restart(&c->report, c->node, c->phase != CORE_RUNNING);
     mail_force_workers(&c->l->mail, WORKER_FAIL_PENDING, (uint32_t)-DUN_E_TIMEOUT);
     if (c->l->disk != NULL) disk_stop(c->l->disk, c->node); /* the files must have all of it */
     node_destroy(c->node);
@@ -272,22 +256,17 @@ static void on_submit(struct core *c, struct loop_submit *s)
     ev.submit.tags = dun_slice(p += s->data, s->tags);
     ev.submit.info = dun_slice(p + s->tags, s->info);
     ev.submit.options = s->options;
-    dun_err e = step(c, &ev);
-    if (e != DUN_OK) {
-        struct node_reply r = {.cookie = s->cookie, .err = e};
-        add_reply(c, &r);
-    }
+    dun_err e = loop_step(c->node, &ev);
+    if (e != DUN_OK) add_reply(c, &(struct node_reply){.cookie = s->cookie, .err = e});
 }
 
 static void on_packet(struct core *c, enum node_plane plane, const char *from_name,
                       uint64_t from_boot, struct dun_slice bytes)
 {
-    struct node_event ev = {.type = NODE_EV_PACKET};
-    ev.packet.plane = plane;
-    ev.packet.from_name = from_name;
-    ev.packet.from_boot = from_boot;
-    ev.packet.bytes = bytes;
-    dun_err e = step(c, &ev);
+    struct node_event ev = {
+        .type = NODE_EV_PACKET,
+        .packet = {.plane = plane, .from_name = from_name, .from_boot = from_boot, .bytes = bytes}};
+    dun_err e = loop_step(c->node, &ev);
     core_traffic_heard(&c->report.traffic, plane, from_name, bytes.len, ev.now_ms);
     if (e != DUN_OK && e != DUN_E_STALE)
         dun_log(c->l->config.log, DUN_LOG_DEBUG, "packet_refused from=%s why=\"%s\"", from_name,
@@ -298,7 +277,7 @@ static void on_forget(struct core *c, const struct loop_forget *m)
 {
     struct node_event ev = {.type = NODE_EV_FORGET};
     ev.forget.name = m->name;
-    struct node_reply r = {.cookie = m->cookie, .err = step(c, &ev)};
+    struct node_reply r = {.cookie = m->cookie, .err = loop_step(c->node, &ev)};
     dun_log(c->l->config.log, DUN_LOG_WARN, "voter_forget voter=%s result=\"%s\"", m->name,
             dun_err_text(r.err));
     add_reply(c, &r);
@@ -310,67 +289,47 @@ static void on_namespaces(struct core *c, struct loop_namespaces *list)
     ev.namespaces.at = list->at;
     ev.namespaces.count = list->count;
     ev.namespaces.hash = c->nc.namespaces_hash = list->hash;
-    dun_err e = step(c, &ev);
+    dun_err e = loop_step(c->node, &ev);
     DUN_ASSERT(e == DUN_OK); /* they were checked, and include those in use */
-    dun_free(list);
 }
 
 static void begin_drain(struct core *c)
 {
     struct node_event ev = {.type = NODE_EV_DRAIN};
-    struct node_status n;
     if (c->phase != CORE_RUNNING) return;
     dun_log(c->l->config.log, DUN_LOG_INFO, "stopping name=%s", c->nc.name);
     c->phase = CORE_DRAINING;
     c->phase_ms = dun_clock_mono_ms();
     mail_force_workers(&c->l->mail, WORKER_DRAIN, 0);
-    dun_err e = step(c, &ev);
+    dun_err e = loop_step(c->node, &ev);
     (void)e; /* it is bounded by time */
-    node_status(c->node, &n);
-    core_report_status(&c->report, c->node, &n, true);
+    core_report_stopping(&c->report, c->node);
 }
 
-static void handle(struct core *c, struct inbox_item *item)
+static void on_lost(struct core *c, const struct loop_packet *p)
 {
-    struct node_event ev = {.type = NODE_EV_LINK_LOST};
+    struct node_event ev = {.type = NODE_EV_LINK_LOST,
+                            .link = {.plane = p->plane, .addr = p->from_name}};
+    dun_err e = loop_step(c->node, &ev);
+    (void)e; /* a hint */
+}
+
+static void dispatch(struct core *c, struct inbox_item *item)
+{
+    const struct loop_packet *p = item->ptr;
+    const struct loop_page *page = item->ptr;
     switch ((enum core_item)item->type) {
-    case CORE_SUBMIT:
-        on_submit(c, item->ptr);
-        dun_free(item->ptr);
-        return;
-    case CORE_CAST:
-        core_bus_send(&c->bus, c->node, item->ptr, item->arg);
-        loop_heard_unref(item->ptr);
-        return;
-    case CORE_PACKET: {
-        struct loop_packet *p = item->ptr;
+    case CORE_SUBMIT: on_submit(c, item->ptr); return;
+    case CORE_CAST: core_bus_send(&c->bus, c->node, item->ptr, item->arg); return;
+    case CORE_PACKET:
         on_packet(c, p->plane, p->from_name, p->from_boot, dun_slice(p->bytes, p->len));
-        dun_free(p);
         return;
-    }
-    case CORE_LOST: {
-        struct loop_packet *p = item->ptr;
-        ev.link.plane = p->plane;
-        ev.link.addr = p->from_name;
-        dun_err e = step(c, &ev);
-        (void)e; /* a hint */
-        dun_free(p);
-        return;
-    }
-    case CORE_FORGET:
-        on_forget(c, item->ptr);
-        dun_free(item->ptr);
-        return;
-    case CORE_SEEDS: on_seeds(c, item->ptr); return;
+    case CORE_LOST: on_lost(c, p); return;
+    case CORE_FORGET: on_forget(c, item->ptr); return;
+    case CORE_SEEDS: on_seeds(c, item); return;
     case CORE_NAMESPACES: on_namespaces(c, item->ptr); return;
-    case CORE_EDGE:
-        core_edge_take(c->l, c->node, item->ptr);
-        dun_free(item->ptr);
-        return;
-    case CORE_COMPLETED:
-        feed_relay_completed(c->node, &((struct loop_page *)item->ptr)->page);
-        mail_drop_for_core(item);
-        return;
+    case CORE_EDGE: core_edge_take(c->l, c->node, item->ptr); return;
+    case CORE_COMPLETED: feed_relay_completed(c->node, &page->page); return;
     case CORE_FED: feed_relay_take(c->l, c->node, item->ptr); return;
     case CORE_SYNCED:
         if (disk_attend(c->l->disk, c->node)) step_and_perform(c, NODE_EV_SYNCED);
@@ -379,6 +338,12 @@ static void handle(struct core *c, struct inbox_item *item)
     case CORE_DRAINED: c->drained++; return;
     }
     DUN_UNREACHABLE();
+}
+
+static void handle(struct core *c, struct inbox_item *item)
+{
+    dispatch(c, item);
+    mail_drop_for_core(item);
 }
 
 static bool idle(struct core *c)
@@ -505,7 +470,7 @@ static void end(struct core *c)
 static void look(struct core *c, uint64_t now)
 {
     c->look_ms = now + CORE_LOOK_MS;
-    core_service_look(&c->report, c->node, c->phase != CORE_RUNNING);
+    core_report_look(&c->report, c->node, c->phase != CORE_RUNNING);
     if (c->phase == CORE_DRAINING) {
         struct node_status n;
         uint64_t spent = now - c->phase_ms;
@@ -522,16 +487,11 @@ static void look(struct core *c, uint64_t now)
     }
 }
 
-static void on_hurry(uv_idle_t *hurry)
-{
-    (void)hurry; /* the turn that follows does the work */
-}
-
 static void on_deadline(uv_timer_t *t)
 {
     struct core *c = t->data;
     c->unflushed = true;
-    uv_idle_start(&c->hurry, on_hurry);
+    uv_idle_start(&c->hurry, loop_spin);
 }
 
 static bool serves(const struct core *c)
@@ -604,10 +564,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.feeds_from_voter = c->nc.feeds != NULL && c->l->config.feeds->begin_reading != NULL;
     core_bus_init(&c->bus, c->l, c->nc.name);
     pthread_mutex_lock(&c->own);
-    dun_err e = DUN_OK;
-    if (c->l->config.store_dir != NULL)
-        e = disk_create(&c->l->disk, &c->l->config, &c->gossip,
-                        (struct inbox_item){.type = CORE_SYNCED}, &c->l->loading_ms, why, why_size);
+    dun_err e = c->l->config.store_dir == NULL ? DUN_OK : disk_create(c->l, why, why_size);
     if (e == DUN_OK) e = create_node(c, false, why, why_size);
     pthread_mutex_unlock(&c->own);
     if (e != DUN_OK) return e;
@@ -624,15 +581,6 @@ void core_join(struct core *c)
     uv_thread_join(&c->thread);
 }
 
-static void drop_all(struct inbox *b)
-{
-    struct inbox_item *items;
-    uint32_t n = inbox_take(b, &items);
-    for (uint32_t i = 0; i < n; i++)
-        mail_drop_for_core(&items[i]);
-    inbox_deinit(b);
-}
-
 void core_destroy(struct core *c)
 {
     if (c->node == NULL) { /* never started */
@@ -644,8 +592,8 @@ void core_destroy(struct core *c)
     disk_destroy(c->l->disk);
     while (c->item_at < c->item_count)
         mail_drop_for_core(&c->items[c->item_at++]);
-    drop_all(&c->inbox);
-    drop_all(&c->gossip);
+    mail_deinit_inbox(&c->inbox, mail_drop_for_core);
+    mail_deinit_inbox(&c->gossip, mail_drop_for_core);
     dun_free(c->seeds);
     core_bus_deinit(&c->bus);
     for (uint32_t i = 0; i <= LOOP_WORKERS_MAX; i++)

@@ -17,12 +17,9 @@ struct received {
 
 static void step_cast(struct core_bus *b, const char *to, struct dun_slice bytes, bool by_session)
 {
-    struct node_event ev = {
-        .type = NODE_EV_CAST, .now_ms = dun_clock_mono_ms(), .wall_ms = dun_clock_wall_ms()};
-    ev.cast.to_name = to;
-    ev.cast.bytes = bytes;
-    ev.cast.by_session = by_session;
-    dun_err e = node_step(b->node, &ev);
+    struct node_event ev = {.type = NODE_EV_CAST,
+                            .cast = {.to_name = to, .bytes = bytes, .by_session = by_session}};
+    dun_err e = loop_step(b->node, &ev);
     (void)e; /* the bus may lose messages; its users have deadlines or repair the loss */
     b->stepped = true;
 }
@@ -51,11 +48,7 @@ static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint
     bool for_admin = l->admin != NULL && is_for_admin(bytes);
     uint32_t workers = for_admin ? 1 : l->config.workers;
     if (reports_take(&l->reports, from, bytes, dun_clock_mono_ms())) return;
-    struct loop_heard *m = dun_malloc(sizeof *m + bytes.len);
-    atomic_init(&m->refs, 1);
-    (void)snprintf(m->name, sizeof m->name, "%s", from);
-    m->len = bytes.len;
-    memcpy(m->bytes, bytes.data, bytes.len);
+    struct loop_heard *m = loop_heard_create(from, bytes);
     for (uint32_t i = 0; i < workers; i++) {
         struct inbox_item item = {.type = WORKER_HEARD, .ptr = m, .bytes = bytes.len};
         if (i == except_worker) continue;

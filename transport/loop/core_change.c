@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "transport/hub/identity_text.h"
+#include "transport/loop/loop_impl.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,10 +86,9 @@ dun_err core_change_step(struct node *node, const struct dun_log *log, struct hu
     if (c->asked.type == CHANGE_VOTERS && to->count == 0 && !resolve(c)) return DUN_OK;
     qsort(to->at, to->count, sizeof to->at[0], by_name);
     struct node_event ev = {.type = NODE_EV_CHANGE,
-                            .now_ms = dun_clock_mono_ms(),
-                            .wall_ms = dun_clock_wall_ms(),
+
                             .change = {.asked = &c->asked, .verdict = &c->verdict}};
-    dun_err e = node_step(node, &ev);
+    dun_err e = loop_step(node, &ev);
     if (e == DUN_E_MORE) return e;
     if (e != DUN_OK) (void)refuse(c, "failed", "", dun_err_text(e));
     if (voter_names_equal(to, &c->before)) c->groups_done = n.change.groups_done;

@@ -1,7 +1,6 @@
 /* transport/loop/core_edge.c: see the header. */
 #include "transport/loop/core_edge.h"
 
-#include "base/clock.h"
 #include "transport/loop/loop_impl.h"
 
 enum { OWN_MAX = 1024 /* one for each Kafka topic, and topics come and go */ };
@@ -36,11 +35,7 @@ void loop_keep_open(struct loop *l, struct dun_slice channel)
 
 dun_err core_edge_step(struct node *node, const struct edge_request *r)
 {
-    struct node_event ev = {.now_ms = dun_clock_mono_ms(),
-                            .wall_ms = dun_clock_wall_ms(),
-                            .type = NODE_EV_EDGE,
-                            .edge = r};
-    return node_step(node, &ev);
+    return loop_step(node, &(struct node_event){.type = NODE_EV_EDGE, .edge = r});
 }
 
 /* ---- the peer's own channels ---- */

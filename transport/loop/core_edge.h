@@ -31,8 +31,7 @@ dun_err loop_edge_request(struct loop *l, const struct edge_request *r) DUN_MUST
  * that the cache lacks the channel. */
 void loop_keep_open(struct loop *l, struct dun_slice channel);
 
-dun_err core_edge_step(struct node *node,
-                       const struct edge_request *r) DUN_MUST_USE; /* at this time */
+dun_err core_edge_step(struct node *node, const struct edge_request *r) DUN_MUST_USE;
 void core_edge_take(struct loop *l, struct node *node, const struct loop_edge *item);
 /* Tells the workers what has changed in @n. */
 void core_edge_look(struct loop *l, const struct node_status *n);

@@ -146,13 +146,9 @@ static void fill_tls(struct core_report *r, struct hub_tls *out)
     r->tls_failed = t.failed;
 }
 
-void core_report_add_past(struct core_report *r, const struct node_status *n)
-{
-    add_totals(&r->past, n);
-}
-
-void core_report_status(struct core_report *r, const struct node *node, const struct node_status *n,
-                        bool stopping)
+/* Copies the status for the workers. */
+static void publish_status(struct core_report *r, const struct node *node,
+                           const struct node_status *n, bool stopping)
 {
     struct loop *l = r->l;
     struct hub_status st = {.node = *n};
@@ -185,12 +181,6 @@ void core_report_status(struct core_report *r, const struct node *node, const st
         l->members = members;
     }
     pthread_mutex_unlock(&l->status_lock);
-}
-
-void core_report_refresh(struct core_report *r, const struct node *node,
-                         const struct node_status *n, bool stopping)
-{
-    if (dun_clock_mono_ms() - r->status_ms >= STATUS_MS) core_report_status(r, node, n, stopping);
 }
 
 /* Only the links know of a peer with another cluster key: its packets get no further. */
@@ -286,7 +276,9 @@ static void tell_skew(struct core_report *r, const struct node_status *n)
         r->nc->name, n->skew_peer, (long long)n->skew_ms);
 }
 
-void core_report_log(struct core_report *r, struct node_status *n, bool was_ready)
+/* Logs what has changed, and repeats now and then what lasts. Fills in the causes that only the
+ * links know. */
+static void log_status(struct core_report *r, struct node_status *n, bool was_ready)
 {
     find_other_keys(r, n);
     tell_skew(r, n);
@@ -302,15 +294,9 @@ void core_report_log(struct core_report *r, struct node_status *n, bool was_read
     tell_missing(r, n);
 }
 
-void core_report_init(struct core_report *r, struct loop *l, const struct node_config *nc)
-{
-    *r = (struct core_report){
-        .l = l, .nc = nc, .started_ms = dun_clock_mono_ms(), .unready_code = ""};
-}
-
 /* ---- service ---- */
 
-void core_service_set(struct loop *l, enum node_service service, bool stopping)
+static void set_service(struct loop *l, enum node_service service, bool stopping)
 {
     atomic_store(&l->readable, service != NODE_STARTS);
     if (stopping || atomic_exchange(&l->service, service) == service) return;
@@ -333,7 +319,7 @@ static void log_shedding(const struct core_report *r, enum node_service service)
                                     "cannot tell whether another one is");
 }
 
-void core_service_look(struct core_report *r, const struct node *node, bool stopping)
+void core_report_look(struct core_report *r, const struct node *node, bool stopping)
 {
     struct loop *l = r->l;
     struct node_status n;
@@ -343,14 +329,39 @@ void core_service_look(struct core_report *r, const struct node *node, bool stop
     if (swim_count(node_swim(node)) > 1) atomic_store(&l->joined, true);
     tell_lagging(l, &n);
     core_edge_look(l, &n);
-    if (!stopping) core_report_log(r, &n, was == NODE_SERVES);
+    if (!stopping) log_status(r, &n, was == NODE_SERVES);
     if (stopping || n.service == was) {
-        core_report_refresh(r, node, &n, stopping);
+        if (dun_clock_mono_ms() - r->status_ms >= STATUS_MS) publish_status(r, node, &n, stopping);
         return;
     }
     log_shedding(r, n.service);
     /* A client that reads in the status that the peer is ready must find workers that serve. */
-    if (n.ready) core_service_set(l, n.service, false);
-    core_report_status(r, node, &n, false);
-    if (!n.ready) core_service_set(l, n.service, false);
+    if (n.ready) set_service(l, n.service, false);
+    publish_status(r, node, &n, false);
+    if (!n.ready) set_service(l, n.service, false);
+}
+
+void core_report_stopping(struct core_report *r, const struct node *node)
+{
+    struct node_status n;
+    node_status(node, &n);
+    publish_status(r, node, &n, true);
+}
+
+void core_report_restart(struct core_report *r, const struct node *node, bool stopping)
+{
+    struct node_status n;
+    node_status(node, &n);
+    n.ready = false;
+    n.code = "recovering";
+    snprintf(n.reason, sizeof n.reason, "starting again under a new boot id");
+    publish_status(r, node, &n, stopping);
+    add_totals(&r->past, &n);
+    set_service(r->l, NODE_STARTS, stopping);
+}
+
+void core_report_init(struct core_report *r, struct loop *l, const struct node_config *nc)
+{
+    *r = (struct core_report){
+        .l = l, .nc = nc, .started_ms = dun_clock_mono_ms(), .unready_code = ""};
 }

@@ -44,21 +44,12 @@ struct core_report {
 };
 
 void core_report_init(struct core_report *r, struct loop *l, const struct node_config *nc);
-/* Copies the status for the workers. @stopping: the peer is never ready again. */
-void core_report_status(struct core_report *r, const struct node *node, const struct node_status *n,
-                        bool stopping);
-/* The same, if the last copy is old. */
-void core_report_refresh(struct core_report *r, const struct node *node,
-                         const struct node_status *n, bool stopping);
-/* Logs what has changed, and repeats now and then what lasts. Fills in causes that only the links
- * know. @was_ready: at the last call. */
-void core_report_log(struct core_report *r, struct node_status *n, bool was_ready);
-/* Adds the counters in @n to the totals, because its node ends. */
-void core_report_add_past(struct core_report *r, const struct node_status *n);
-
-/* Tells the workers of a change. @stopping: they are draining, and are told nothing more. */
-void core_service_set(struct loop *l, enum node_service service, bool stopping);
-/* Passes on what @node says now: to the workers, the status and the log. */
-void core_service_look(struct core_report *r, const struct node *node, bool stopping);
+/* Passes on the present state of @node to the workers, the status and the log.
+ * @stopping: the peer is never ready again, and its draining workers are told nothing more. */
+void core_report_look(struct core_report *r, const struct node *node, bool stopping);
+/* Reports at once that the peer is stopping. */
+void core_report_stopping(struct core_report *r, const struct node *node);
+/* Reports that @node is about to be replaced, and adds its counters to the totals. */
+void core_report_restart(struct core_report *r, const struct node *node, bool stopping);
 
 #endif

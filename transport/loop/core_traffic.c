@@ -3,14 +3,13 @@
 
 #include "base/assert.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* t->count: it is no voter. */
 static uint32_t find(const struct core_traffic *t, const char *name)
 {
     uint32_t i = 0;
-    while (i < t->count && strcmp(t->at[i].name, name) != 0)
+    while (i < t->count && strcmp(t->at[i].peer.name, name) != 0)
         i++;
     return i;
 }
@@ -27,16 +26,16 @@ void core_traffic_follow(struct core_traffic *t, const struct voter_names *voter
             t->at[at] = before.at[was];
             continue;
         }
-        memcpy(t->at[at].name, voters->at[i], sizeof t->at[at].name);
-        for (size_t p = 0; p < DUN_COUNT(t->at[at].plane); p++)
-            t->at[at].plane[p].heard_ms = now_ms;
+        memcpy(t->at[at].peer.name, voters->at[i], sizeof t->at[at].peer.name);
+        for (size_t p = 0; p < DUN_COUNT(t->at[at].heard_ms); p++)
+            t->at[at].heard_ms[p] = now_ms;
     }
 }
 
 void core_traffic_sent(struct core_traffic *t, enum node_plane plane, const char *to, size_t bytes)
 {
     uint32_t i = find(t, to);
-    if (i < t->count) t->at[i].plane[plane].sent_bytes += bytes;
+    if (i < t->count) t->at[i].peer.plane[plane].sent_bytes += bytes;
 }
 
 void core_traffic_heard(struct core_traffic *t, enum node_plane plane, const char *from,
@@ -44,8 +43,8 @@ void core_traffic_heard(struct core_traffic *t, enum node_plane plane, const cha
 {
     uint32_t i = find(t, from);
     if (i == t->count) return;
-    t->at[i].plane[plane].received_bytes += bytes;
-    t->at[i].plane[plane].heard_ms = now_ms;
+    t->at[i].peer.plane[plane].received_bytes += bytes;
+    t->at[i].heard_ms[plane] = now_ms;
 }
 
 void core_traffic_report(const struct core_traffic *t, uint64_t now_ms, struct hub_status *st)
@@ -53,13 +52,9 @@ void core_traffic_report(const struct core_traffic *t, uint64_t now_ms, struct h
     st->peer_count = t->count;
     for (uint32_t i = 0; i < t->count; i++) {
         struct hub_peer *p = &st->peers[i];
-        *p = (struct hub_peer){0};
-        snprintf(p->name, sizeof p->name, "%s", t->at[i].name);
-        for (size_t k = 0; k < DUN_COUNT(p->plane); k++) {
-            p->plane[k].sent_bytes = t->at[i].plane[k].sent_bytes;
-            p->plane[k].received_bytes = t->at[i].plane[k].received_bytes;
-            p->plane[k].silent_ms = now_ms - t->at[i].plane[k].heard_ms;
-        }
+        *p = t->at[i].peer;
+        for (size_t k = 0; k < DUN_COUNT(p->plane); k++)
+            p->plane[k].silent_ms = now_ms - t->at[i].heard_ms[k];
         for (uint32_t m = 0; m < st->node.missing_count; m++)
             if (strcmp(st->node.missing[m].name, p->name) == 0)
                 p->missing = st->node.missing[m].cause;

@@ -10,10 +10,8 @@
 struct core_traffic {
     uint32_t count;
     struct {
-        char name[DUN_NAME_MAX + 1];
-        struct {
-            uint64_t sent_bytes, received_bytes, heard_ms;
-        } plane[2];
+        struct hub_peer peer; /* only its name and its byte counts are kept here */
+        uint64_t heard_ms[2]; /* by plane */
     } at[DUN_VOTERS_MAX];
 };
 

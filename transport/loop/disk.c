@@ -25,7 +25,6 @@ struct disk {
     struct directory *directory;
     struct journal *journal; /* NULL: none is loaded */
     struct inbox *inbox;
-    struct inbox_item done_item;
     bool damaged;   /* the files that were loaded, and the operator has not accepted that */
     uint32_t looks; /* at the batch in flight */
     struct dun_log_throttle slow_log;
@@ -99,7 +98,7 @@ static void perform(struct disk *d, const struct journal_batch *batch)
 
 static void wake_core(struct disk *d)
 {
-    dun_err e = inbox_force(d->inbox, d->done_item);
+    dun_err e = inbox_force(d->inbox, (struct inbox_item){.type = CORE_SYNCED});
     (void)e; /* the core has ended, and disk_stop() goes on */
 }
 
@@ -140,27 +139,25 @@ static void *run(void *arg)
     return NULL;
 }
 
-dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox *inbox,
-                    struct inbox_item done, _Atomic uint64_t *progress_ms, char *why,
-                    size_t why_size)
+dun_err disk_create(struct loop *l, char *why, size_t why_size)
 {
     char wrong[512];
     struct directory *directory = NULL;
-    dun_err e = directory_open(&directory, c->store_dir, true, wrong, sizeof wrong);
+    dun_err e = directory_open(&directory, l->config.store_dir, true, wrong, sizeof wrong);
     if (e != DUN_OK) {
         (void)snprintf(why, why_size, "store.dir: %s", wrong);
         return e;
     }
     struct disk *d = dun_calloc(1, sizeof *d);
-    *d = (struct disk){.config = c, .directory = directory, .inbox = inbox, .done_item = done};
+    *d = (struct disk){.config = &l->config, .directory = directory, .inbox = l->mail.urgent};
     pthread_mutex_init(&d->directory_lock, NULL);
     pthread_mutex_init(&d->lock, NULL);
     pthread_cond_init(&d->changed, NULL);
-    directory_report_progress(directory, progress_ms);
+    directory_report_progress(directory, &l->loading_ms);
     (void)look_at_directory(d);
     int r = pthread_create(&d->thread, NULL, run, d);
     DUN_ASSERT(r == 0);
-    *out = d;
+    l->disk = d;
     return DUN_OK;
 }
 

@@ -9,17 +9,14 @@
 
 #include "store/journal.h"
 #include "transport/hub/status.h"
-#include "transport/loop/inbox.h"
 #include "transport/loop/loop.h"
 
 struct disk;
 
-/* Locks @c->store_dir. After each batch, and when it has other news, the thread pushes @done to
- * @inbox. @c is borrowed. Until disk_start() returns, *@progress_ms follows each read and write.
+/* Locks the data directory and sets @l->disk. After each batch, and when it has other news, the
+ * thread sends CORE_SYNCED. Until disk_start() returns, @l->loading_ms follows each read and write.
  * Errors: as directory_open(). */
-dun_err disk_create(struct disk **out, const struct loop_config *c, struct inbox *inbox,
-                    struct inbox_item done, _Atomic uint64_t *progress_ms, char *why,
-                    size_t why_size) DUN_MUST_USE;
+dun_err disk_create(struct loop *l, char *why, size_t why_size) DUN_MUST_USE;
 void disk_destroy(struct disk *d); /* before the store; NULL is fine */
 
 /* Reads the files into @nc->store, and sets @nc->journal and @nc->id for a new node. @discard: it
@@ -36,7 +33,7 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why,
 void disk_stop(struct disk *d, struct node *node);
 
 void disk_write(struct disk *d, const struct journal_batch *batch); /* from node_out */
-/* Call it for each @done item; it may end the process. true once for each batch that was performed. */
+/* Call it for each CORE_SYNCED; it may end the process. true once for each batch that was performed. */
 bool disk_attend(struct disk *d, struct node *node);
 /* Also logs what has changed. Unless the peer is @alone, a disk that hangs ends the process. */
 void disk_status(struct disk *d, bool alone, struct hub_disk *out);

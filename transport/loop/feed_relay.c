@@ -62,7 +62,5 @@ void feed_relay_take(struct loop *l, struct node *node, struct loop_batch *b)
     }
     dun_err e = core_edge_step(node, &r);
     (void)e; /* it cannot be refused */
-    if (b == NULL) return;
-    atomic_fetch_sub(&l->relay.bytes, b->bytes);
-    loop_batch_unref(b);
+    if (b != NULL) atomic_fetch_sub(&l->relay.bytes, b->bytes);
 }

@@ -28,7 +28,7 @@ struct feed_relay {
 struct log_source *feed_relay_init(struct loop *l);
 /* A feed's thread. Takes a reference of its own. @b NULL: the logs have changed. */
 void feed_relay_send(struct loop *l, struct loop_batch *b);
-/* The core: an item of CORE_FED, whose reference it drops. */
+/* The core: an item of CORE_FED. */
 void feed_relay_take(struct loop *l, struct node *node, struct loop_batch *b);
 /* The core: an item of CORE_COMPLETED. */
 void feed_relay_completed(struct node *node, const struct log_page *page);

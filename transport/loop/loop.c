@@ -7,8 +7,8 @@
 #include "transport/loop/settings.h"
 #include "transport/loop/tickets.h"
 #include "transport/loop/worker.h"
-#include "transport/net/listen.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -80,10 +80,7 @@ static dun_err create_store(struct loop *l)
                               .namespace_count = namespaces.count,
                               .max_memory = l->config.store_memory,
                               .guard = {loop_guard_begin, loop_guard_end, l}};
-    for (size_t i = 0; i < sizeof sc.hash_key; i += sizeof(uint64_t)) {
-        uint64_t v = loop_random();
-        memcpy(sc.hash_key + i, &v, sizeof v);
-    }
+    randombytes_buf(sc.hash_key, sizeof sc.hash_key);
     return store_create(&l->store, &sc);
 }
 
@@ -107,10 +104,7 @@ static void addrs_init(struct loop *l, uint32_t conn_max)
                              .rate = addr_rate(c),
                              .trusted = c->trusted,
                              .trusted_count = c->trusted_count};
-    for (size_t i = 0; i < sizeof q->hash_key; i += sizeof(uint64_t)) {
-        uint64_t v = loop_random();
-        memcpy(q->hash_key + i, &v, sizeof v);
-    }
+    randombytes_buf(q->hash_key, sizeof q->hash_key);
     l->users =
         (struct addr_quota){.conn_max = c->max_per_user == 0 ? UINT32_MAX : c->max_per_user,
                             .rate = c->connects_per_user == 0 ? UINT32_MAX : c->connects_per_user};

@@ -1,4 +1,4 @@
-/* transport/loop/loop_impl.c: random numbers, and what threads share: the locks and the status.
+/* transport/loop/loop_impl.c: what all threads share: small helpers, the locks and the status.
  * Why apart from loop.c: that calls the core and the workers, and these call the functions here. */
 #include "transport/loop/loop_impl.h"
 
@@ -14,6 +14,23 @@ uint64_t loop_random(void)
     int e = uv_random(NULL, NULL, &v, sizeof v, 0, NULL);
     DUN_ASSERT(e == 0);
     return v;
+}
+
+dun_err loop_step(struct node *node, struct node_event *ev)
+{
+    ev->now_ms = dun_clock_mono_ms();
+    ev->wall_ms = dun_clock_wall_ms();
+    return node_step(node, ev);
+}
+
+void loop_run(void *uv)
+{
+    uv_run(uv, UV_RUN_DEFAULT);
+}
+
+void loop_spin(uv_idle_t *idle)
+{
+    (void)idle;
 }
 
 void loop_guard_begin(void *loop, uint32_t group)

@@ -70,5 +70,12 @@ struct loop {
 };
 
 uint64_t loop_random(void);
+/* Sets the present time in @ev, and steps @node with it. */
+dun_err loop_step(struct node *node, struct node_event *ev);
+/* The body of a thread that only runs @uv, a uv_loop_t. */
+void loop_run(void *uv);
+/* An idle callback that does nothing. While its handle is active, the poll does not wait, and the
+ * turn that follows does the work. */
+void loop_spin(uv_idle_t *idle);
 
 #endif

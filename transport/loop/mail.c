@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "transport/loop/settings.h"
 
+#include <stdio.h>
 #include <unistd.h>
 
 struct loop_batch *loop_batch_create(uint32_t max)
@@ -28,6 +29,16 @@ void loop_batch_unref(struct loop_batch *b)
     for (uint32_t i = 0; i < b->count; i++)
         store_msg_unref(b->msgs[i]);
     dun_free(b);
+}
+
+struct loop_heard *loop_heard_create(const char *name, struct dun_slice bytes)
+{
+    struct loop_heard *m = dun_malloc(sizeof *m + bytes.len);
+    atomic_init(&m->refs, 1);
+    snprintf(m->name, sizeof m->name, "%s", name);
+    m->len = bytes.len;
+    memcpy(m->bytes, bytes.data, bytes.len);
+    return m;
 }
 
 void loop_heard_unref(struct loop_heard *m)
@@ -80,6 +91,15 @@ void mail_drop_for_worker(struct inbox_item *item)
     DUN_UNREACHABLE();
 }
 
+void mail_deinit_inbox(struct inbox *b, void (*drop)(struct inbox_item *item))
+{
+    struct inbox_item *items;
+    uint32_t n = inbox_take(b, &items);
+    for (uint32_t i = 0; i < n; i++)
+        drop(&items[i]);
+    inbox_deinit(b);
+}
+
 bool mail_push_core(struct mail *m, struct inbox_item item)
 {
     bool urgent = item.type == CORE_PACKET || item.type == CORE_LOST;
@@ -112,25 +132,39 @@ void mail_force_workers(struct mail *m, enum worker_item type, uint32_t arg)
         mail_force_worker(m, i, (struct inbox_item){.type = type, .arg = arg});
 }
 
+static uint8_t *put(uint8_t *p, struct dun_slice s)
+{
+    if (s.len > 0) memcpy(p, s.data, s.len);
+    return p + s.len;
+}
+
+struct inbox_item mail_submit_item(uint64_t cookie, const struct hub_publish *p)
+{
+    size_t len = p->channel.len + p->key.len + p->data.len + p->tags.len + p->info.len;
+    struct loop_submit *s = dun_malloc(sizeof *s + len);
+    s->cookie = cookie;
+    s->channel = (uint32_t)p->channel.len;
+    s->key = (uint32_t)p->key.len;
+    s->data = (uint32_t)p->data.len;
+    s->tags = (uint32_t)p->tags.len;
+    s->info = (uint32_t)p->info.len;
+    s->options = p->options;
+    uint8_t *at = put(put(put(s->bytes, p->channel), p->key), p->data);
+    put(put(at, p->tags), p->info);
+    return (struct inbox_item){.type = CORE_SUBMIT, .ptr = s, .bytes = sizeof *s + len};
+}
+
 void mail_publish(struct mail *m, struct dun_slice channel, struct dun_slice key,
                   struct dun_slice data)
 {
-    struct loop_submit *s = dun_malloc(sizeof *s + channel.len + key.len + data.len);
-    *s = (struct loop_submit){.cookie = (uint64_t)CORE_NOBODY << 56,
-                              .channel = (uint32_t)channel.len,
-                              .key = (uint32_t)key.len,
-                              .data = (uint32_t)data.len};
-    memcpy(s->bytes, channel.data, channel.len);
-    memcpy(s->bytes + channel.len, key.data, key.len);
-    memcpy(s->bytes + channel.len + key.len, data.data, data.len);
-    struct inbox_item item = {.type = CORE_SUBMIT, .ptr = s, .bytes = sizeof *s};
-    (void)mail_push_core(m, item);
+    struct hub_publish p = {.channel = channel, .key = key, .data = data};
+    (void)mail_push_core(m, mail_submit_item((uint64_t)CORE_NOBODY << 56, &p));
 }
 
 void mail_reply(struct mail *m, const struct node_reply *r)
 {
     struct loop_replies *list = dun_malloc(sizeof *list + sizeof list->at[0]);
-    list->count = 1;
+    list->count = list->cap = 1;
     list->at[0] = *r;
     mail_force_worker(m, (uint32_t)(r->cookie >> 56),
                       (struct inbox_item){.type = WORKER_REPLIES, .ptr = list});

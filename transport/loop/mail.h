@@ -44,6 +44,9 @@ struct loop_submit {
     uint8_t bytes[];
 };
 
+/* Returns an item of CORE_SUBMIT with a copy of @p. */
+struct inbox_item mail_submit_item(uint64_t cookie, const struct hub_publish *p);
+
 struct loop_forget {
     uint64_t cookie;
     char name[DUN_NAME_MAX + 1]; /* the voter to forget */
@@ -58,8 +61,8 @@ struct loop_namespaces {
 
 struct loop_packet {
     enum node_plane plane;
-    char
-        from_name[DUN_ADDR_MAX + 1]; /* the sender's name; in CORE_LOST, the other peer's address */
+    /* The sender's name; in CORE_LOST, the other peer's address. */
+    char from_name[DUN_ADDR_MAX + 1];
     uint64_t from_boot;
     size_t len;
     uint8_t bytes[];
@@ -105,7 +108,7 @@ struct loop_groups {
 };
 
 struct loop_replies {
-    uint32_t count;
+    uint32_t count, cap;
     struct node_reply at[];
 };
 
@@ -124,6 +127,7 @@ struct loop_heard {
     size_t len;
     uint8_t bytes[];
 };
+struct loop_heard *loop_heard_create(const char *name, struct dun_slice bytes);
 void loop_heard_unref(struct loop_heard *m);
 
 /* A connection that the admin listener hands to a worker, with the request already read from it. */
@@ -149,6 +153,8 @@ struct mail {
 
 void mail_drop_for_core(struct inbox_item *item); /* frees what the item owns */
 void mail_drop_for_worker(struct inbox_item *item);
+/* Passes what is left in @b to @drop, one of those two, and then calls inbox_deinit(). */
+void mail_deinit_inbox(struct inbox *b, void (*drop)(struct inbox_item *item));
 
 /* These two queue @item. They return false if the inbox is full or closed. */
 bool mail_push_core(struct mail *m, struct inbox_item item);

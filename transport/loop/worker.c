@@ -13,15 +13,12 @@
 #include "base/clock.h"
 #include "transport/loop/backends.h"
 #include "transport/loop/loop_impl.h"
-#include "transport/loop/settings.h"
 #include "transport/loop/tickets.h"
 #include "transport/loop/worker_ops.h"
 #include "transport/net/accept.h"
 #include "transport/presence/presence.h"
 #include "transport/protocol/admin/console.h"
 #include "transport/protocol/admin/status.h"
-
-#include <stdio.h>
 
 enum {
     WORKER_ITEMS_MAX = 1 << 16,
@@ -52,7 +49,6 @@ struct worker {
     uint64_t unready_ms, swept_ms;
     enum node_service service;
     struct hub hub;
-    struct loop_settings *settings; /* that the hub uses; NULL: those of the start */
     struct worker_ops ops;
     struct conns conns;
     struct accept accept;
@@ -64,7 +60,7 @@ struct worker {
     bool draining, stopping, drained;
 };
 
-static void take_inbox(struct worker *w);
+static void take_inbox(void *worker);
 static void follow_feeds(struct worker *w);
 
 /* ---- a turn ---- */
@@ -87,11 +83,6 @@ static void count(struct worker *w)
 static void on_wake(uv_timer_t *t)
 {
     (void)t; /* the turn that follows does the work */
-}
-
-static void on_spin(uv_idle_t *spin)
-{
-    (void)spin; /* likewise */
 }
 
 static void submit(struct worker *w)
@@ -160,7 +151,7 @@ static void on_prepare(uv_prepare_t *p)
     serve(w);
     if (w->stopping) return;
     if (use_spare_time(w) || w->ops.submit_count > 0 || hub_pace_due(&w->hub)) {
-        uv_idle_start(&w->spin, on_spin);
+        uv_idle_start(&w->spin, loop_spin);
     } else {
         uv_idle_stop(&w->spin);
     }
@@ -263,6 +254,13 @@ static void follow_feeds(struct worker *w)
     if (changed || (partial && due && !uv_is_active((uv_handle_t *)&w->unready))) begin_sweep(w);
 }
 
+static void resync_all(struct worker *w)
+{
+    bool all[DUN_GROUPS_MAX];
+    memset(all, true, sizeof all);
+    hub_resync(&w->hub, all);
+}
+
 /* Clients are sent away one after the other, so that the other peers do not get all at once. Those
  * that are still here when the peer is ready again stay. See core_report.h. */
 static void set_service(struct worker *w, enum node_service service)
@@ -270,11 +268,7 @@ static void set_service(struct worker *w, enum node_service service)
     if (w->draining) return;
     if (w->hub.serving) w->unready_ms = w->hub.now_ms;
     /* The logs could not be read, so cursors that were behind have stood still. */
-    if (w->service == NODE_STARTS && w->hub.sub_count > 0) {
-        struct loop_groups all;
-        memset(all.at, true, sizeof all.at);
-        hub_resync(&w->hub, all.at);
-    }
+    if (w->service == NODE_STARTS && w->hub.sub_count > 0) resync_all(w);
     w->service = service;
     w->hub.serving = service == NODE_SERVES;
     w->hub.stale = service != NODE_SERVES && service != NODE_STARTS;
@@ -303,8 +297,8 @@ static void begin_drain(struct worker *w)
     w->draining = true;
     uv_timer_stop(&w->unready);
     accept_stop(&w->accept);
-    w->hub.serving = w->hub.feeds_only =
-        false; /* no new clients; those here are spread over time */
+    /* It takes no new clients, and sends its own away over time. */
+    w->hub.serving = w->hub.feeds_only = false;
     w->hub.stopping = true;
     w->drain_each = w->hub.client_count / DRAIN_STEPS + 1;
     uv_timer_start(&w->drain, on_drain, 0, DRAIN_STEP_MS);
@@ -347,15 +341,8 @@ static void on_handover(struct worker *w, struct loop_handover *m)
         m->fd = -1;
 }
 
-static void on_replies(struct worker *w, const struct loop_replies *r)
-{
-    for (uint32_t i = 0; i < r->count; i++)
-        hub_replied(&w->hub, &r->at[i]);
-}
-
 static void on_resync(struct worker *w, const struct loop_groups *groups)
 {
-    struct loop_groups all;
     if (groups != NULL) {
         hub_resync(&w->hub, groups->at);
         return;
@@ -364,15 +351,7 @@ static void on_resync(struct worker *w, const struct loop_groups *groups)
     /* Cleared before the logs are read: a batch lost from here on asks for another comparison, and
      * one lost before is in the logs. */
     atomic_store(&w->l->mail.overflow[w->index], false);
-    memset(all.at, true, sizeof all.at);
-    hub_resync(&w->hub, all.at);
-}
-
-static void on_settings(struct worker *w, struct loop_settings *s)
-{
-    hub_set_options(&w->hub, &s->options);
-    settings_unref(w->settings);
-    w->settings = settings_ref(s);
+    resync_all(w);
 }
 
 static void on_edge_turn(struct worker *w)
@@ -389,17 +368,16 @@ static void on_edge_turn(struct worker *w)
 static void handle(struct worker *w, struct inbox_item *item)
 {
     const struct loop_batch *b = item->ptr;
-    const struct loop_heard *m = item->ptr;
     const struct loop_page *p = item->ptr;
     switch ((enum worker_item)item->type) {
     case WORKER_COMMITS: hub_deliver(&w->hub, b->msgs, b->count); return;
-    case WORKER_REPLIES: on_replies(w, item->ptr); return;
+    case WORKER_REPLIES:
+    case WORKER_HEARD:
+    case WORKER_SETTINGS: worker_ops_receive(&w->ops, &w->hub, item); return;
     case WORKER_RESYNC: on_resync(w, item->ptr); return;
     case WORKER_FEEDS_CHANGED: hub_feeds_changed(&w->hub); return;
     case WORKER_SERVICE: set_service(w, (enum node_service)item->arg); return;
     case WORKER_FAIL_PENDING: hub_fail_pending(&w->hub, (dun_err)(-(int)item->arg)); return;
-    case WORKER_HEARD: bus_receive(&w->hub, m->name, dun_slice(m->bytes, m->len)); return;
-    case WORKER_SETTINGS: on_settings(w, item->ptr); return;
     case WORKER_COMPLETED: hub_completed(&w->hub, &p->page); return;
     case WORKER_TURN: on_edge_turn(w); return;
     case WORKER_READS_FEEDS: hub_read_feeds(&w->hub); return;
@@ -410,8 +388,9 @@ static void handle(struct worker *w, struct inbox_item *item)
     DUN_UNREACHABLE();
 }
 
-static void take_inbox(struct worker *w)
+static void take_inbox(void *worker)
 {
+    struct worker *w = worker;
     struct inbox_item *items;
     conns_time(&w->conns);
     uint32_t n = inbox_take(&w->inbox, &items);
@@ -421,18 +400,7 @@ static void take_inbox(struct worker *w)
     }
 }
 
-static void on_inbox(void *ctx)
-{
-    take_inbox(ctx);
-}
-
 /* ---- life ---- */
-
-static void run(void *arg)
-{
-    struct worker *w = arg;
-    uv_run(&w->uv, UV_RUN_DEFAULT);
-}
 
 static void init_handles(struct worker *w)
 {
@@ -454,7 +422,7 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     w->index = index;
     int e = uv_loop_init(&w->uv);
     DUN_ASSERT(e == 0);
-    inbox_init(&w->inbox, &w->uv, on_inbox, w, WORKER_ITEMS_MAX,
+    inbox_init(&w->inbox, &w->uv, take_inbox, w, WORKER_ITEMS_MAX,
                lc->worker_inbox_bytes == 0 ? WORKER_BYTES_MAX : (size_t)lc->worker_inbox_bytes);
     l->mail.threads[index] = &w->inbox;
     l->hubs[index] = &w->hub;
@@ -489,7 +457,7 @@ void worker_start(struct worker *w)
 {
     uv_prepare_start(&w->prepare, on_prepare);
     uv_timer_start(&w->tick, on_tick, TICK_MS, TICK_MS);
-    int e = uv_thread_create(&w->thread, run, w);
+    int e = uv_thread_create(&w->thread, loop_run, &w->uv);
     DUN_ASSERT(e == 0);
 }
 
@@ -500,19 +468,14 @@ void worker_join(struct worker *w)
 
 void worker_destroy(struct worker *w)
 {
-    struct inbox_item *items;
     if (!w->stopping) { /* never started */
         end(w);
         uv_run(&w->uv, UV_RUN_DEFAULT);
     }
-    uint32_t n = inbox_take(&w->inbox, &items);
-    for (uint32_t i = 0; i < n; i++)
-        mail_drop_for_worker(&items[i]);
-    inbox_deinit(&w->inbox);
-    worker_ops_deinit(&w->ops);
+    mail_deinit_inbox(&w->inbox, mail_drop_for_worker);
     hub_deinit(&w->hub);
     backends_deinit(&w->backends);
-    settings_unref(w->settings);
+    worker_ops_deinit(&w->ops);
     int e = uv_loop_close(&w->uv);
     DUN_ASSERT(e == 0);
     dun_free(w);

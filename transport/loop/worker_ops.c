@@ -2,8 +2,10 @@
 #include "transport/loop/worker_ops.h"
 
 #include "base/clock.h"
+#include "transport/hub/bus.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
+#include "transport/loop/settings.h"
 
 #include <stdio.h>
 
@@ -50,12 +52,6 @@ static void ops_listen(void *ctx, uint32_t group, bool opened)
     count_listener(&o->l->any_listeners, o->index, &o->channel_count, opened);
 }
 
-static uint8_t *put(uint8_t *p, struct dun_slice s)
-{
-    if (s.len > 0) memcpy(p, s.data, s.len);
-    return p + s.len;
-}
-
 static dun_err ops_submit(void *ctx, uint64_t cookie, const struct hub_publish *p)
 {
     struct worker_ops *o = ctx;
@@ -63,24 +59,12 @@ static dun_err ops_submit(void *ctx, uint64_t cookie, const struct hub_publish *
         const struct hub_feeds *f = o->l->config.feeds;
         return hub_source_takes(p->ns->source) ? f->publish(f->ctx, cookie, p) : DUN_E_DENIED;
     }
-    size_t len = p->channel.len + p->key.len + p->data.len + p->tags.len + p->info.len;
     if (o->submit_count == DUN_PENDING_MAX) return DUN_E_OVERLOADED;
     if (o->submit_count == o->submit_cap) {
         o->submit_cap = o->submit_cap == 0 ? SUBMITS_START : o->submit_cap * 2;
         o->submits = dun_realloc(o->submits, o->submit_cap * sizeof *o->submits);
     }
-    struct loop_submit *s = dun_malloc(sizeof *s + len);
-    s->cookie = cookie;
-    s->channel = (uint32_t)p->channel.len;
-    s->key = (uint32_t)p->key.len;
-    s->data = (uint32_t)p->data.len;
-    s->tags = (uint32_t)p->tags.len;
-    s->info = (uint32_t)p->info.len;
-    s->options = p->options;
-    uint8_t *at = put(put(put(s->bytes, p->channel), p->key), p->data);
-    put(put(at, p->tags), p->info);
-    o->submits[o->submit_count++] =
-        (struct inbox_item){.type = CORE_SUBMIT, .ptr = s, .bytes = sizeof *s + len};
+    o->submits[o->submit_count++] = mail_submit_item(cookie, p);
     return DUN_OK;
 }
 
@@ -161,11 +145,7 @@ static void ops_report(void *ctx, const char *name, struct dun_buf *out)
 static dun_err ops_cast(void *ctx, const char *to_name, struct dun_slice bytes)
 {
     struct worker_ops *o = ctx;
-    struct loop_heard *m = dun_malloc(sizeof *m + bytes.len);
-    atomic_init(&m->refs, 1);
-    snprintf(m->name, sizeof m->name, "%s", to_name == NULL ? "" : to_name);
-    m->len = bytes.len;
-    memcpy(m->bytes, bytes.data, bytes.len);
+    struct loop_heard *m = loop_heard_create(to_name == NULL ? "" : to_name, bytes);
     struct inbox_item item = {
         .type = CORE_CAST, .arg = o->index, .ptr = m, .bytes = sizeof *m + bytes.len};
     return mail_push_core(&o->l->mail, item) ? DUN_OK : DUN_E_OVERLOADED;
@@ -222,6 +202,23 @@ void worker_ops_submit(struct worker_ops *o, struct hub *h)
     dun_free(items);
 }
 
+void worker_ops_receive(struct worker_ops *o, struct hub *h, const struct inbox_item *item)
+{
+    if (item->type == WORKER_REPLIES) {
+        const struct loop_replies *r = item->ptr;
+        for (uint32_t i = 0; i < r->count; i++)
+            hub_replied(h, &r->at[i]);
+    } else if (item->type == WORKER_HEARD) {
+        const struct loop_heard *m = item->ptr;
+        bus_receive(h, m->name, dun_slice(m->bytes, m->len));
+    } else if (item->type == WORKER_SETTINGS) {
+        struct loop_settings *s = item->ptr;
+        hub_set_options(h, &s->options);
+        settings_unref(o->settings);
+        o->settings = settings_ref(s);
+    }
+}
+
 void worker_ops_count_bad(struct worker_ops *o, const struct hub *h)
 {
     uint64_t keys = counter_get(&h->counters, COUNTER_BAD_KEYS);
@@ -241,5 +238,6 @@ void worker_ops_deinit(struct worker_ops *o)
     for (uint32_t i = 0; i < o->submit_count; i++)
         dun_free(o->submits[i].ptr);
     dun_free(o->submits);
+    settings_unref(o->settings);
     loop_members_unref(o->members);
 }

@@ -16,7 +16,8 @@ struct worker_ops {
     uint32_t channels[DUN_GROUPS_MAX], channel_count; /* that have subscribers here */
     struct loop_members *members;                     /* what the status points to */
     bool members_lent;                                /* in this turn, so the table must stay */
-    uint64_t bad_keys, bad_tokens; /* of its hub, as far as they are in the loop's totals */
+    struct loop_settings *settings; /* that the hub uses; NULL: those of the start */
+    uint64_t bad_keys, bad_tokens;  /* of its hub, as far as they are in the loop's totals */
 };
 
 /* @o outlives the hub. */
@@ -24,10 +25,13 @@ struct hub_ops worker_ops(struct worker_ops *o);
 /* Hands the turn's publishes to the core: does its work here when it is idle, else leaves them in
  * its inbox. Those that do not fit are answered with DUN_E_OVERLOADED. */
 void worker_ops_submit(struct worker_ops *o, struct hub *h);
+/* Handles the items that both the workers and the admin listener get: WORKER_REPLIES, WORKER_HEARD
+ * and WORKER_SETTINGS. It ignores all others. The caller still owns @item. */
+void worker_ops_receive(struct worker_ops *o, struct hub *h, const struct inbox_item *item);
 /* Tells the peer of wrong keys and tokens, and who sent the last. */
 void worker_ops_count_bad(struct worker_ops *o, const struct hub *h);
 /* Between two turns: no status from before is read any more. */
 void worker_ops_end_turn(struct worker_ops *o);
-void worker_ops_deinit(struct worker_ops *o);
+void worker_ops_deinit(struct worker_ops *o); /* after the hub, which uses the settings */
 
 #endif
