@@ -22,10 +22,17 @@ static inline void cover_begin(struct cover *c, uint64_t start, uint64_t end)
 }
 
 /* Everything below @position has been read. */
-void cover_reach(struct cover *c, uint64_t position);
+static inline void cover_reach(struct cover *c, uint64_t position)
+{
+    if (c->position < position) c->position = position;
+}
 
 /* The records below @low were deleted before they were read. */
-void cover_skip(struct cover *c, uint64_t low);
+static inline void cover_skip(struct cover *c, uint64_t low)
+{
+    if (low <= c->position) return; /* what was read stays read, also when Kafka deletes it */
+    c->from = c->position = low;
+}
 
 /* Records below this offset are not new, though they may be yet to be read. */
 static inline uint64_t cover_end(const struct cover *c)

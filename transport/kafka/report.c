@@ -76,6 +76,30 @@ static const struct prom_row topic_metrics[] = {
      AT(unrecoverable_subscriptions), PROM_ONE},
 };
 
+const char *kafka_drop_text(enum kafka_drop drop)
+{
+    switch (drop) {
+#define X(name, text) \
+    case name: return text;
+        KAFKA_DROP_MAP(X)
+#undef X
+    case KAFKA_DROPS: break;
+    }
+    DUN_UNREACHABLE();
+}
+
+const char *kafka_unread_text(enum kafka_unread reason)
+{
+    switch (reason) {
+#define X(name, text) \
+    case name: return text;
+        KAFKA_UNREAD_MAP(X)
+#undef X
+    case KAFKA_UNREADS: break;
+    }
+    DUN_UNREACHABLE();
+}
+
 /* ---- Prometheus ---- */
 
 static void write_dropped(struct prom *p, const struct kafka_status *s)
