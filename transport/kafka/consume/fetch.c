@@ -1,9 +1,10 @@
 /* transport/kafka/consume/fetch.c: see the header. librdkafka has a thread for each broker, which
- * calls the interceptors. */
+ * calls the interceptors and allocates the responses. */
 #include "transport/kafka/consume/fetch.h"
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/heap.h"
 
 #include <stdlib.h>
 
@@ -22,6 +23,35 @@ enum {
 static const char name[] = "dunlin-fetch";
 static _Thread_local size_t last_size;      /* of this broker's last response */
 static _Thread_local uint32_t last_wait_ms; /* of its last request */
+
+/* ---- the pages of large responses ---- */
+
+static _Thread_local size_t room_size; /* like last_size, but a request does not reset it */
+static atomic_bool unpacking;
+
+void fetch_reuse_pages(struct fetch *f)
+{
+    atomic_store(&f->reuses_pages, true);
+}
+
+bool fetch_is_unpacking(void)
+{
+    return atomic_load_explicit(&unpacking, memory_order_relaxed);
+}
+
+static void make_room(void)
+{
+    if (room_size >= DUN_HEAP_LARGE)
+        dun_heap_make_room(room_size + DUN_HEAP_LARGE); /* the next may be a little larger */
+    atomic_store(&unpacking, false);
+}
+
+static void note_size(size_t size)
+{
+    if (room_size >= DUN_HEAP_LARGE && size < DUN_HEAP_LARGE) dun_heap_keep_small();
+    if (size >= DUN_HEAP_LARGE) atomic_store(&unpacking, true);
+    room_size = size;
+}
 
 /* ---- the wait ---- */
 
@@ -71,6 +101,7 @@ static rd_kafka_resp_err_t on_sent(rd_kafka_t *rk, int fd, const char *broker, i
     last_size = 0;
     last_wait_ms = atomic_load(&f->wait_ms);
     if (last_wait_ms > FETCH_WAIT_MS) atomic_store(&f->long_ms, dun_clock_mono_ms() + last_wait_ms);
+    if (atomic_load(&f->reuses_pages)) make_room();
     return RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
@@ -81,8 +112,9 @@ static rd_kafka_resp_err_t on_received(rd_kafka_t *rk, int fd, const char *broke
 {
     (void)rk, (void)fd, (void)broker, (void)broker_id, (void)version, (void)id;
     struct fetch *f = ctx;
-    if (api_key != API_KEY_FETCH || err == RD_KAFKA_RESP_ERR__DESTROY)
-        return RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (api_key != API_KEY_FETCH) return RD_KAFKA_RESP_ERR_NO_ERROR;
+    if (atomic_load(&f->reuses_pages)) note_size(size);
+    if (err == RD_KAFKA_RESP_ERR__DESTROY) return RD_KAFKA_RESP_ERR_NO_ERROR;
     last_size = size;
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR || rtt_us / 1000 + EARLY_MS < last_wait_ms)
         fetch_stir(f);

@@ -22,7 +22,8 @@ enum { FETCH_WAIT_MS = 500, FETCH_WAIT_MS_MAX = 5000 };
 struct fetch {
     rd_kafka_t *rk;
     uint64_t budget;
-    bool fixed_wait; /* the user has set one */
+    bool fixed_wait;          /* the user has set one */
+    atomic_bool reuses_pages; /* see fetch_reuse_pages() */
     _Atomic uint32_t brokers, idle_wait_ms, wait_ms;
     _Atomic uint64_t long_ms;  /* until when a fetch with a long wait may be under way */
     _Atomic uint64_t busy_ms;  /* when a fetch last ended early */
@@ -54,5 +55,15 @@ void fetch_stir(struct fetch *f);
 uint32_t fetch_wait_ms_max(const struct fetch *f);
 /* Any thread. Is the wait long now? */
 bool fetch_is_idle(const struct fetch *f);
+
+/* Lets the consumer's large responses use the same pages again. librdkafka allocates each response
+ * anew, and the peer maps large blocks (base/heap.h). While a peer catches up, the page faults would
+ * take a quarter of its time (docs/kafka.md, "Speed"). Room is made only after a large response, so
+ * a reader that keeps up changes nothing. Call it before the consumer is made. */
+void fetch_reuse_pages(struct fetch *f);
+/* Returns true if a broker's thread of such a consumer has got a large response, and has not yet
+ * asked for the next. It is then probably allocating records. This is only a hint: with several
+ * brokers, the last one to act counts. Any thread may call it. */
+bool fetch_is_unpacking(void);
 
 #endif

@@ -7,7 +7,6 @@
 #include "store/runs.h"
 #include "transport/kafka/consume/nudge.h"
 #include "transport/kafka/consume/record.h"
-#include "transport/kafka/consume/room.h"
 #include "transport/kafka/consume/seen.h"
 #include "transport/kafka/consume/spent.h"
 #include "transport/kafka/key.h"
@@ -377,7 +376,7 @@ static void read_batch(struct reader *r)
     if (r->nudge != NULL) nudge_read(r->nudge, r->read_bytes);
     if (r->msg_count != 0) r->ops->deliver(r->ops->ctx, r->msgs, r->msg_count, r->msg_bytes);
     r->read_bytes = r->msg_bytes = r->msg_count = 0;
-    spent_free(&r->spent, count > 0 ? room_is_busy : NULL);
+    spent_free(&r->spent, count > 0 ? fetch_is_unpacking : NULL);
 }
 
 static void trim(struct reader *r)
@@ -474,7 +473,7 @@ void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_
     conf_set(conf, "auto.commit.enable", "false");
     conf_set(conf, "enable.auto.offset.store", "false");
     conf_set(conf, "auto.offset.reset", "error");
-    room_conf(conf);
+    fetch_reuse_pages(fetch);
 }
 
 static bool needs_seen(const struct kafka_options *o)
