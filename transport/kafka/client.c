@@ -208,6 +208,9 @@ static rd_kafka_t *new_consumer(struct kafka_client *c, rd_kafka_conf_t *conf, c
                                 size_t size)
 {
     static rd_kafka_conf_t *_Atomic spoiled;
+    /* Every consumer must be told of the end of a partition, and of a position that is lost. */
+    conf_set(conf, "enable.partition.eof", "true");
+    conf_set(conf, "auto.offset.reset", "error");
     if (atomic_load(&spoiled) != NULL) {
         rd_kafka_t *trial = new_handle(RD_KAFKA_CONSUMER, rd_kafka_conf_dup(conf), why, size);
         if (trial == NULL) {

@@ -8,9 +8,7 @@ enum {
     READS_MAX = 8, /* at a time; each may unpack a whole batch */
     ROUND_MAX = KAFKA_TOPICS_MAX,
     DUE_MAX = ROUND_MAX + KAFKA_TOPICS_MAX, /* a round, and what (3) adds to it */
-    IDLE_POLLS_MAX = 8, /* topics in a round, while the reader's fetches say that nothing happens */
-    FETCH_BYTES = 4096,
-    FETCH_WAIT_BRIEF_MS = 10 /* other questions wait behind it */
+    IDLE_POLLS_MAX = 8 /* topics in a round, while the reader's fetches say that nothing happens */
 };
 
 struct target {
@@ -36,16 +34,6 @@ struct probe {
     uint32_t round;     /* each begins with another partition */
     uint32_t poll_next; /* counts the topics that were polled */
 };
-
-void probe_conf(rd_kafka_conf_t *conf)
-{
-    conf_set(conf, "queued.min.messages", "1"); /* so one fetch is made, and no second one */
-    conf_set_u64(conf, "fetch.message.max.bytes", FETCH_BYTES);
-    conf_set_u64(conf, "fetch.wait.max.ms", FETCH_WAIT_BRIEF_MS);
-    conf_set(conf, "client.rack", ""); /* a follower may lag, or be dead */
-    conf_set(conf, "enable.partition.eof", "true");
-    conf_set(conf, "auto.offset.reset", "error");
-}
 
 struct probe *probe_create(void)
 {

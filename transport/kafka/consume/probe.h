@@ -17,9 +17,6 @@
 
 enum { PROBE_MS = 1200 }; /* so that subscribers are told within 3 s */
 
-/* The settings of its client, with which nobody else may consume. */
-void probe_conf(rd_kafka_conf_t *conf);
-
 struct probe *probe_create(void);
 void probe_destroy(struct probe *p);
 

@@ -468,11 +468,9 @@ void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_
     if (rd_kafka_version() >= CONF_VERSION_QUEUE)
         conf_set_u64(conf, "fetch.queue.backoff.ms", READER_BACKOFF_MS);
     conf_set_u64(conf, "topic.metadata.refresh.interval.ms", READER_METADATA_MS);
-    conf_set(conf, "enable.partition.eof", "true");
     conf_set(conf, "enable.auto.commit", "false");
     conf_set(conf, "auto.commit.enable", "false");
     conf_set(conf, "enable.auto.offset.store", "false");
-    conf_set(conf, "auto.offset.reset", "error");
     fetch_reuse_pages(fetch);
 }
 

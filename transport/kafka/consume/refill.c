@@ -378,8 +378,6 @@ static bool make_client(struct refill *f, char *why, size_t size)
     if (rd_kafka_version() >= CONF_VERSION_QUEUE)
         conf_set_u64(conf, "fetch.queue.backoff.ms", REFILL_WAIT_MS);
     conf_set(conf, "client.rack", ""); /* see follower.h */
-    conf_set(conf, "enable.partition.eof", "true");
-    conf_set(conf, "auto.offset.reset", "error");
     /* Its log would only repeat the one of watch.c. */
     if (!kafka_client_create(&f->client, RD_KAFKA_CONSUMER, conf, f->options, NULL, why, size))
         return false;

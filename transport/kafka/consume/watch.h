@@ -21,7 +21,7 @@ enum {
 
 struct watch;
 
-/* The settings of the client that asks. */
+/* Adds the settings of the client that asks. Only the probe (probe.h) may consume with it. */
 void watch_conf(rd_kafka_conf_t *conf);
 
 /* @asking   a client of its own: a broker answers the requests of a connection in their order, and
