@@ -30,11 +30,6 @@ uint64_t dun_clock_boot_ms(void)
     return read_ns(CLOCK_BOOTTIME) / 1000000;
 }
 
-uint64_t dun_clock_wall_us(void)
-{
-    return read_ns(CLOCK_REALTIME) / 1000;
-}
-
 uint64_t dun_clock_wall_ms(void)
 {
     return read_ns(CLOCK_REALTIME) / 1000000;

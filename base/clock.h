@@ -13,7 +13,6 @@ uint64_t dun_clock_mono_ms(void);
 uint64_t dun_clock_boot_ms(void);
 
 /* Unix time, for timestamps that others read. It jumps when the system's clock is set. */
-uint64_t dun_clock_wall_us(void);
 uint64_t dun_clock_wall_ms(void);
 uint64_t dun_clock_wall_s(void);
 

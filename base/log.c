@@ -1,7 +1,6 @@
 /* base/log.c: see the header. */
 #include "base/log.h"
 
-#include "base/assert.h"
 #include "base/clock.h"
 
 #include <errno.h>
@@ -12,7 +11,6 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -25,16 +23,6 @@ static const char *const level_names[] = {"debug", "info", "warning", "error"};
 const char *dun_log_level_name(enum dun_log_level level)
 {
     return level_names[level];
-}
-
-dun_err dun_log_level_parse(const char *name, enum dun_log_level *out)
-{
-    for (size_t i = 0; i < DUN_COUNT(level_names); i++) {
-        if (strcmp(level_names[i], name) != 0) continue;
-        *out = (enum dun_log_level)i;
-        return DUN_OK;
-    }
-    return DUN_E_UNKNOWN;
 }
 
 void dun_log(const struct dun_log *log, enum dun_log_level level, const char *fmt, ...)

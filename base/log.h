@@ -42,7 +42,5 @@ void dun_log_last_words(const char *fmt, ...) __attribute__((format(printf, 1, 2
 
 /* "debug", "info", "warning" or "error", as in each line and in the configuration. */
 const char *dun_log_level_name(enum dun_log_level level);
-/* Errors: DUN_E_UNKNOWN; @out is unchanged. */
-dun_err dun_log_level_parse(const char *name, enum dun_log_level *out) DUN_MUST_USE;
 
 #endif

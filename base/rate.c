@@ -6,22 +6,11 @@ bool dun_rate_idle(const struct dun_rate *r, uint64_t now_us)
     return r->due_us <= now_us;
 }
 
-bool dun_rate_allows(const struct dun_rate *r, struct dun_rate_limit limit, uint64_t now_us)
-{
-    uint64_t ahead_us = dun_rate_idle(r, now_us) ? 0 : r->due_us - now_us;
-    return ahead_us < limit.burst_us;
-}
-
-void dun_rate_charge(struct dun_rate *r, struct dun_rate_limit limit, uint64_t now_us)
-{
-    if (dun_rate_idle(r, now_us)) r->due_us = now_us;
-    r->due_us += limit.interval_us;
-}
-
 bool dun_rate_take(struct dun_rate *r, struct dun_rate_limit limit, uint64_t now_us)
 {
-    if (!dun_rate_allows(r, limit, now_us)) return false;
-    dun_rate_charge(r, limit, now_us);
+    uint64_t ahead_us = dun_rate_idle(r, now_us) ? 0 : r->due_us - now_us;
+    if (ahead_us >= limit.burst_us) return false;
+    r->due_us = now_us + ahead_us + limit.interval_us;
     return true;
 }
 

@@ -17,11 +17,8 @@ struct dun_rate {
     uint64_t due_us; /* when the events so far would have ended at exactly the sustained rate */
 };
 
-/* Whether one more event is within @limit. @now_us is monotonic. */
-bool dun_rate_allows(const struct dun_rate *r, struct dun_rate_limit limit, uint64_t now_us);
-/* Counts an event, even one over the limit. */
-void dun_rate_charge(struct dun_rate *r, struct dun_rate_limit limit, uint64_t now_us);
-/* Counts an event if it is within @limit, and returns whether it was. A refusal costs nothing. */
+/* Counts an event if it is within @limit, and returns whether it was. A refusal costs nothing.
+ * @now_us is monotonic. */
 bool dun_rate_take(struct dun_rate *r, struct dun_rate_limit limit, uint64_t now_us);
 /* Whether the whole burst is available again, so that @r may be forgotten. */
 bool dun_rate_idle(const struct dun_rate *r, uint64_t now_us);

@@ -25,14 +25,21 @@ static void the_monotonic_clock_is_the_same_in_all_units(void **state)
     assert_true(dun_clock_boot_ms() >= ms);
 }
 
+static uint64_t unix_time_us(void)
+{
+    struct timespec t;
+    assert_int_equal(clock_gettime(CLOCK_REALTIME, &t), 0);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
 static void the_wall_clock_is_unix_time_in_all_units(void **state)
 {
     (void)state;
     uint64_t before_s = (uint64_t)time(NULL);
-    uint64_t first_us = dun_clock_wall_us();
+    uint64_t first_us = unix_time_us();
     uint64_t ms = dun_clock_wall_ms();
     uint64_t s = dun_clock_wall_s();
-    uint64_t last_us = dun_clock_wall_us();
+    uint64_t last_us = unix_time_us();
     assert_in_range(ms, first_us / 1000, last_us / 1000);
     assert_in_range(s, before_s, last_us / 1000000);
 }

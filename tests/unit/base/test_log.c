@@ -200,14 +200,8 @@ static void levels_have_names(void **state)
 {
     (void)state;
     static const char *const names[] = {"debug", "info", "warning", "error"};
-    enum dun_log_level level = DUN_LOG_DEBUG;
-    for (int i = DUN_LOG_DEBUG; i <= DUN_LOG_ERROR; i++) {
+    for (int i = DUN_LOG_DEBUG; i <= DUN_LOG_ERROR; i++)
         assert_string_equal(dun_log_level_name((enum dun_log_level)i), names[i]);
-        assert_int_equal(dun_log_level_parse(names[i], &level), DUN_OK);
-        assert_int_equal(level, i);
-    }
-    assert_int_equal(dun_log_level_parse("warn", &level), DUN_E_UNKNOWN);
-    assert_int_equal(level, DUN_LOG_ERROR);
 }
 
 static void a_throttle_passes_one_line_a_period(void **state)

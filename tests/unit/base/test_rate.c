@@ -37,14 +37,12 @@ static void a_long_pause_saves_up_one_burst_only(void **state)
     assert_int_equal(take_all(&r, 1000000), 3);
 }
 
-static void a_charge_over_the_limit_delays_later_events(void **state)
+static void a_debt_over_the_limit_delays_later_events(void **state)
 {
     (void)state;
-    struct dun_rate r = {0};
-    for (int i = 0; i < 5; i++)
-        dun_rate_charge(&r, limit, 0);
-    assert_false(dun_rate_allows(&r, limit, 200));
-    assert_true(dun_rate_allows(&r, limit, 201));
+    struct dun_rate r = {.due_us = 5 * limit.interval_us};
+    assert_false(dun_rate_take(&r, limit, 200));
+    assert_true(dun_rate_take(&r, limit, 201));
 }
 
 static void a_window_holds_its_maximum_and_starts_again(void **state)
@@ -64,7 +62,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_burst_passes_and_then_the_sustained_rate),
         cmocka_unit_test(a_long_pause_saves_up_one_burst_only),
-        cmocka_unit_test(a_charge_over_the_limit_delays_later_events),
+        cmocka_unit_test(a_debt_over_the_limit_delays_later_events),
         cmocka_unit_test(a_window_holds_its_maximum_and_starts_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
