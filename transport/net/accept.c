@@ -1,7 +1,6 @@
 /* transport/net/accept.c: see the header. */
 #include "transport/net/accept.h"
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -30,19 +29,10 @@ static struct dun_ip ip_of(const struct sockaddr_storage *from)
     return ip;
 }
 
-static struct sockaddr_in6 sockaddr_of(const struct dun_ip *ip)
-{
-    struct sockaddr_in6 sa = {.sin6_family = AF_INET6};
-    memcpy(&sa.sin6_addr, ip->at, sizeof ip->at);
-    return sa;
-}
-
 /* Counts one more connection from that address, if its limits allow it. */
 static dun_err take_share(struct accept *a, struct conn_from *from)
 {
-    struct sockaddr_in6 sa = sockaddr_of(&from->ip);
-    dun_err e =
-        addr_quota_take(a->conns->quota, (struct sockaddr *)&sa, dun_clock_mono_ms(), &from->share);
+    dun_err e = addr_quota_take(a->conns->quota, &from->ip, dun_clock_mono_ms(), &from->share);
     if (e == DUN_E_FULL)
         log_refusal(a, "too many connections from one address, see client.max_per_address",
                     &from->ip);
@@ -52,17 +42,12 @@ static dun_err take_share(struct accept *a, struct conn_from *from)
     return e;
 }
 
-static bool is_trusted(const struct accept *a, const struct dun_ip *ip)
-{
-    struct sockaddr_in6 sa = sockaddr_of(ip);
-    return addr_quota_trusts(a->conns->quota, (struct sockaddr *)&sa);
-}
-
 /* @client: NULL if its address is unknown. */
 static void limit_metrics(const struct accept *a, const struct dun_ip *client,
                           struct conn_from *from)
 {
-    if (from->metrics == METRICS_TRUSTED && (client == NULL || !is_trusted(a, client)))
+    if (from->metrics == METRICS_TRUSTED &&
+        (client == NULL || !addr_quota_trusts(a->conns->quota, client)))
         from->metrics = METRICS_NONE;
 }
 
@@ -72,7 +57,7 @@ static void limit_metrics(const struct accept *a, const struct dun_ip *client,
  * none anyway. */
 static bool may_proxy(struct accept *a, const struct conn_from *from)
 {
-    if (is_trusted(a, &from->ip)) return true;
+    if (addr_quota_trusts(a->conns->quota, &from->ip)) return true;
     log_refusal(a,
                 "client.proxy_protocol is for balancers only; if this is one, add it to "
                 "client.trusted_addresses",

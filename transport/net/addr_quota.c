@@ -10,7 +10,7 @@
 
 struct addr_share {
     struct dun_map_node node;
-    struct in6_addr addr;
+    struct dun_ip addr;
     struct dun_rate rate;      /* of new connections */
     struct dun_list_node past; /* linked while it has no connections */
     uint32_t conn_count;
@@ -61,41 +61,25 @@ void addr_quota_deinit(struct addr_quota *q)
     pthread_mutex_destroy(&q->lock);
 }
 
-/* IPv4 addresses become IPv4-mapped IPv6 ones. */
-static struct in6_addr address_of(const struct sockaddr *from)
-{
-    if (from->sa_family == AF_INET6) {
-        struct sockaddr_in6 v6;
-        memcpy(&v6, from, sizeof v6);
-        return v6.sin6_addr;
-    }
-    struct sockaddr_in v4;
-    struct in6_addr a = {.s6_addr = {[10] = 0xff, [11] = 0xff}};
-    DUN_ASSERT(from->sa_family == AF_INET);
-    memcpy(&v4, from, sizeof v4);
-    memcpy(a.s6_addr + 12, &v4.sin_addr, sizeof v4.sin_addr);
-    return a;
-}
-
-static bool within(const struct in6_addr *a, const struct addr_net *n)
+static bool within(const struct dun_ip *a, const struct addr_net *n)
 {
     uint32_t whole = n->bits / 8u, rest = n->bits % 8u;
-    if (memcmp(a->s6_addr, n->addr.s6_addr, whole) != 0) return false;
-    return rest == 0 || ((a->s6_addr[whole] ^ n->addr.s6_addr[whole]) >> (8 - rest)) == 0;
+    if (memcmp(a->at, n->addr.s6_addr, whole) != 0) return false;
+    return rest == 0 || ((a->at[whole] ^ n->addr.s6_addr[whole]) >> (8 - rest)) == 0;
 }
 
 static bool same_addr(const struct dun_map_node *node, const void *key)
 {
     return memcmp(&DUN_CONTAINER(node, struct addr_share, node)->addr, key,
-                  sizeof(struct in6_addr)) == 0;
+                  sizeof(struct dun_ip)) == 0;
 }
 
-static struct addr_share *share_of(struct addr_quota *q, struct in6_addr a)
+static struct addr_share *share_of(struct addr_quota *q, struct dun_ip a)
 {
     uint8_t out[crypto_shorthash_BYTES];
     uint64_t hash;
-    if (!IN6_IS_ADDR_V4MAPPED(&a)) memset(a.s6_addr + 8, 0, 8);
-    crypto_shorthash(out, a.s6_addr, sizeof a, q->hash_key);
+    if (!dun_ip_is_v4(&a)) memset(a.at + 8, 0, 8);
+    crypto_shorthash(out, a.at, sizeof a, q->hash_key);
     memcpy(&hash, out, sizeof hash);
     struct dun_map_node *node = dun_map_find(&q->shares, hash, same_addr, &a);
     if (node != NULL) return DUN_CONTAINER(node, struct addr_share, node);
@@ -105,7 +89,7 @@ static struct addr_share *share_of(struct addr_quota *q, struct in6_addr a)
     return share;
 }
 
-static dun_err take(struct addr_quota *q, const struct in6_addr *a, uint64_t now_us,
+static dun_err take(struct addr_quota *q, const struct dun_ip *a, uint64_t now_us,
                     struct addr_share **out)
 {
     forget_past(q, now_us);
@@ -120,22 +104,20 @@ static dun_err take(struct addr_quota *q, const struct in6_addr *a, uint64_t now
     return DUN_OK;
 }
 
-bool addr_quota_trusts(const struct addr_quota *q, const struct sockaddr *from)
+bool addr_quota_trusts(const struct addr_quota *q, const struct dun_ip *from)
 {
-    struct in6_addr a = address_of(from);
     for (uint32_t i = 0; i < q->trusted_count; i++)
-        if (within(&a, &q->trusted[i])) return true;
+        if (within(from, &q->trusted[i])) return true;
     return false;
 }
 
-dun_err addr_quota_take(struct addr_quota *q, const struct sockaddr *from, uint64_t now_ms,
+dun_err addr_quota_take(struct addr_quota *q, const struct dun_ip *from, uint64_t now_ms,
                         struct addr_share **out)
 {
-    struct in6_addr a = address_of(from);
     *out = NULL;
     if (addr_quota_trusts(q, from)) return DUN_OK;
     pthread_mutex_lock(&q->lock);
-    dun_err e = take(q, &a, now_ms * 1000, out);
+    dun_err e = take(q, from, now_ms * 1000, out);
     pthread_mutex_unlock(&q->lock);
     return e;
 }
@@ -143,8 +125,8 @@ dun_err addr_quota_take(struct addr_quota *q, const struct sockaddr *from, uint6
 dun_err addr_quota_take_user(struct addr_quota *q, struct dun_slice user, uint64_t now_ms,
                              struct addr_share **out)
 {
-    struct in6_addr network = {0}; /* a keyed hash of 64 bits stands for the user */
-    crypto_shorthash(network.s6_addr, user.data, user.len, q->hash_key);
+    struct dun_ip network = {0}; /* a keyed hash of 64 bits stands for the user */
+    crypto_shorthash(network.at, user.data, user.len, q->hash_key);
     pthread_mutex_lock(&q->lock);
     dun_err e = take(q, &network, now_ms * 1000, out);
     pthread_mutex_unlock(&q->lock);

@@ -9,9 +9,9 @@
 #define DUN_TRANSPORT_ADDR_QUOTA_H
 
 #include "base/err.h"
+#include "base/ip.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "base/slice.h"
 
 #include <netinet/in.h>
 #include <pthread.h>
@@ -52,13 +52,13 @@ void addr_quota_set(struct addr_quota *q, uint32_t conn_max, uint32_t rate);
 /* Counts one more connection from @from. Pass *out to addr_quota_give() when the connection ends;
  * NULL: the address is trusted, and not limited.
  * Errors: DUN_E_FULL too many connections; DUN_E_OVERLOADED too many new ones a second. */
-dun_err addr_quota_take(struct addr_quota *q, const struct sockaddr *from, uint64_t now_ms,
+dun_err addr_quota_take(struct addr_quota *q, const struct dun_ip *from, uint64_t now_ms,
                         struct addr_share **out) DUN_MUST_USE;
 /* The same for a table of users in place of addresses. */
 dun_err addr_quota_take_user(struct addr_quota *q, struct dun_slice user, uint64_t now_ms,
                              struct addr_share **out) DUN_MUST_USE;
 void addr_quota_give(struct addr_quota *q, struct addr_share *share, uint64_t now_ms);
 /* May @from have any number of connections? */
-bool addr_quota_trusts(const struct addr_quota *q, const struct sockaddr *from);
+bool addr_quota_trusts(const struct addr_quota *q, const struct dun_ip *from);
 
 #endif

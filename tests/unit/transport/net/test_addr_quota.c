@@ -13,24 +13,12 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-static union any {
-    struct sockaddr sa;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-} address(const char *text)
-{
-    union any a = {.v4 = {.sin_family = AF_INET}};
-    if (inet_pton(AF_INET, text, &a.v4.sin_addr) == 1) return a;
-    a = (union any){.v6 = {.sin6_family = AF_INET6}};
-    assert_int_equal(inet_pton(AF_INET6, text, &a.v6.sin6_addr), 1);
-    return a;
-}
-
 static dun_err take(struct addr_quota *q, const char *from, uint64_t now_ms,
                     struct addr_share **out)
 {
-    union any a = address(from);
-    return addr_quota_take(q, &a.sa, now_ms, out);
+    struct dun_ip ip;
+    assert_int_equal(dun_ip_parse(dun_slice_str(from), strchr(from, ':') != NULL, &ip), DUN_OK);
+    return addr_quota_take(q, &ip, now_ms, out);
 }
 
 /* Rows: the first address, the second one, and whether they count as the same. */
