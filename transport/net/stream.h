@@ -43,4 +43,9 @@ extern const struct stream_ops stream_tcp;
 extern const struct stream_ops stream_tls;  /* its carrier is a struct tls_server */
 extern const struct stream_ops stream_ktls; /* what an idle stream_tls may become */
 
+/* stream_ktls shares these two with stream_tcp. */
+dun_err stream_tcp_writev(struct stream *s, const struct iovec *pieces, uint32_t count,
+                          size_t *len);
+void stream_tcp_close(struct stream *s);
+
 #endif

@@ -48,12 +48,6 @@ static dun_err ktls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
     return type == RECORD_DATA ? DUN_OK : DUN_E_IO;
 }
 
-static dun_err ktls_writev(struct stream *s, const struct iovec *pieces, uint32_t count,
-                           size_t *len)
-{
-    return stream_tcp.writev(s, pieces, count, len);
-}
-
 /* The kernel counts a record as written even if TCP had room for only a part of it. */
 static bool ktls_congested(const struct stream *s)
 {
@@ -77,13 +71,8 @@ static void ktls_shut(struct stream *s)
     (void)sendmsg(s->fd, &m, MSG_NOSIGNAL);
 }
 
-static void ktls_close(struct stream *s)
-{
-    stream_tcp.close(s);
-}
-
 const struct stream_ops stream_ktls = {.read = ktls_read,
-                                       .writev = ktls_writev,
+                                       .writev = stream_tcp_writev,
                                        .shut = ktls_shut,
                                        .congested = ktls_congested,
-                                       .close = ktls_close};
+                                       .close = stream_tcp_close};

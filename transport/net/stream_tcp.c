@@ -41,7 +41,7 @@ static ssize_t send_pieces(int fd, const struct iovec *pieces, uint32_t count)
     return send(fd, joined, len, MSG_NOSIGNAL);
 }
 
-static dun_err tcp_writev(struct stream *s, const struct iovec *pieces, uint32_t count, size_t *len)
+dun_err stream_tcp_writev(struct stream *s, const struct iovec *pieces, uint32_t count, size_t *len)
 {
     ssize_t n = send_pieces(s->fd, pieces, count);
     *len = n < 0 ? 0 : (size_t)n;
@@ -53,10 +53,10 @@ static void tcp_shut(struct stream *s)
     (void)shutdown(s->fd, SHUT_WR); /* fails only if the client has gone */
 }
 
-static void tcp_close(struct stream *s)
+void stream_tcp_close(struct stream *s)
 {
     close(s->fd);
 }
 
 const struct stream_ops stream_tcp = {
-    .read = tcp_read, .writev = tcp_writev, .shut = tcp_shut, .close = tcp_close};
+    .read = tcp_read, .writev = stream_tcp_writev, .shut = tcp_shut, .close = stream_tcp_close};

@@ -5,11 +5,8 @@
  */
 #include "transport/net/stream.h"
 
-#include "base/alloc.h"
-#include "base/assert.h"
 #include "transport/tls/tls_server.h"
 
-#include <errno.h>
 #include <openssl/err.h>
 #include <poll.h>
 #include <stdio.h>

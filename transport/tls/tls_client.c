@@ -10,7 +10,6 @@
 #include <openssl/x509v3.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <string.h>
 
 enum { PIECE = 16 * 1024, WHY_MAX = 300 };
 
