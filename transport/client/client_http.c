@@ -17,7 +17,6 @@
 
 struct client_http {
     uv_loop_t *loop;
-    const struct client_servers *servers;
     struct client_places *places, own; /* places: the caller's, or `own` */
     struct client_backoff backoff;
     struct dun_prng *prng;
@@ -70,13 +69,17 @@ static void on_timer_closed(uv_handle_t *t)
     dun_free(h);
 }
 
-static void end_dial(struct client_http *h)
+void client_http_cancel(struct client_http *h)
 {
+    DUN_ASSERT(h->cb != NULL);
+    h->cb = NULL;
+    client_wire_close(&h->wire);
     if (h->kept != NULL) {
         client_dial_reset(h->dial, NULL);
     } else {
         client_dial_destroy(h->dial);
     }
+    uv_close((uv_handle_t *)&h->timer, on_timer_closed);
 }
 
 static void finish(struct client_http *h, dun_err e)
@@ -87,7 +90,6 @@ static void finish(struct client_http *h, dun_err e)
                                    .attempts = h->attempts,
                                    .unknown = h->unknown};
     client_http_cb cb = h->cb;
-    DUN_ASSERT(cb != NULL);
     if (e == DUN_OK) {
         r.status = h->res.status;
         r.body = dun_buf_view(&h->body);
@@ -95,11 +97,8 @@ static void finish(struct client_http *h, dun_err e)
     } else {
         r.why = h->why;
     }
-    client_wire_close(&h->wire);
-    end_dial(h);
-    h->cb = NULL;
+    client_http_cancel(h); /* the loop frees @h later, so @r stays valid */
     cb(h->ctx, &r);
-    uv_close((uv_handle_t *)&h->timer, on_timer_closed);
 }
 
 static void on_wait_over(uv_timer_t *t)
@@ -311,7 +310,7 @@ static void write_request(struct client_http *h)
 static int send_request(struct client_http *h, const struct client_target *to)
 {
     h->target = *to;
-    h->server = &h->servers->list[to->server];
+    h->server = &h->places->servers->list[to->server];
     client_address_print(&to->address, h->address, sizeof h->address);
     h->wire.tcp->data = h;
     write_request(h);
@@ -344,7 +343,7 @@ static void on_dialled(void *ctx, dun_err e, uv_tcp_t *tcp, const struct client_
         attempt_failed(h, false);
         return;
     }
-    client_wire_open(&h->wire, tcp, &h->servers->list[to->server]);
+    client_wire_open(&h->wire, tcp, &h->places->servers->list[to->server]);
     int status = send_request(h, to);
     if (status != 0 && !try_next_address(h, uv_strerror(status)))
         attempt_broken(h, uv_strerror(status));
@@ -389,7 +388,6 @@ struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_
     DUN_ASSERT(cb != NULL);
     DUN_ASSERT(strlen(o->method) < sizeof h->method);
     h->loop = loop;
-    h->servers = o->servers;
     h->server = &o->servers->list[0];
     h->places = o->places != NULL ? o->places : &h->own;
     if (o->places == NULL) client_places_init(&h->own, o->servers);
@@ -423,15 +421,6 @@ struct client_http *client_http_start(uv_loop_t *loop, const struct client_http_
     }
     attempt(h);
     return h;
-}
-
-void client_http_cancel(struct client_http *h)
-{
-    DUN_ASSERT(h->cb != NULL);
-    h->cb = NULL;
-    end_dial(h);
-    client_wire_close(&h->wire);
-    uv_close((uv_handle_t *)&h->timer, on_timer_closed);
 }
 
 struct run {
