@@ -134,7 +134,7 @@ bool load_is_over(const void *load)
 void load_destroy(struct load *l)
 {
     l->destroyed = true;
-    if (l->client != NULL) client_destroy(l->client, NULL, NULL);
+    if (l->client != NULL) client_destroy(l->client);
     l->client = NULL;
     dun_buf_deinit(&l->data);
 }

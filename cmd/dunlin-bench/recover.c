@@ -259,8 +259,7 @@ static void start_clients(struct recover *r)
                                          .retrying = on_retrying,
                                          .closed = on_closed};
         if (client_create(&r->loop, &o, &c->client, why, sizeof why) != DUN_OK) fail(r, why);
-        if (!r->failed &&
-            client_subscribe(c->client, c->feed->channel, NULL, NULL, &c->sub) != DUN_OK)
+        if (!r->failed && client_subscribe(c->client, c->feed->channel, NULL, &c->sub) != DUN_OK)
             fail(r, "the channel name is not allowed");
     }
     dun_buf_deinit(&servers);
@@ -345,7 +344,7 @@ static int whole_run(struct recover *r)
     if (status == EXIT_FINE) report(r);
     r->publishing = false;
     for (uint64_t i = 0; i < r->count; i++)
-        if (r->clients[i].client != NULL) client_destroy(r->clients[i].client, NULL, NULL);
+        if (r->clients[i].client != NULL) client_destroy(r->clients[i].client);
     for (int i = 0; i < RECOVER_FEEDS; i++)
         uv_close((uv_handle_t *)&r->feeds[i].pace, NULL);
     bench_loop_close(&r->loop);

@@ -31,7 +31,7 @@ static void stop(struct sub_tool *t, int status)
     if (t->destroyed) return;
     t->destroyed = true;
     t->status = status;
-    client_destroy(t->client, NULL, NULL);
+    client_destroy(t->client);
     for (size_t i = 0; i < DUN_COUNT(t->signals); i++)
         uv_close((uv_handle_t *)&t->signals[i], NULL);
 }
@@ -158,7 +158,7 @@ static int run(struct sub_tool *t, const struct client_options *o,
         t->signals[i].data = t;
         (void)uv_signal_start(&t->signals[i], on_signal, numbers[i]);
     }
-    e = client_subscribe(t->client, t->channel, since, NULL, &t->sub);
+    e = client_subscribe(t->client, t->channel, since, &t->sub);
     if (e != DUN_OK)
         stop(t, args_fail(EXIT_USAGE, "sub: the channel \"%.60s\" must have 1 to %d bytes of UTF-8",
                           t->channel, DUN_CHANNEL_MAX));

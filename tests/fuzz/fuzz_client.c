@@ -31,8 +31,8 @@ static void note(struct app *a, const char *what, struct dun_slice text, uint64_
 
 static size_t index_of(const struct client_sub *sub)
 {
-    size_t i = (size_t)(uintptr_t)sub->user;
-    DUN_ASSERT(i < SUBS);
+    size_t i = strcmp(sub->channel, "a") == 0 ? 0 : 1;
+    DUN_ASSERT(i == 0 || strcmp(sub->channel, "room") == 0);
     return i;
 }
 
@@ -115,9 +115,9 @@ static void begin(struct app *a)
                                       .unsubscribed = on_unsubscribed};
     dun_prng_seed(&a->prng, 1);
     client_session_init(&a->s, &h, NULL, &a->prng);
-    dun_err e = client_session_subscribe(&a->s, "a", NULL, (void *)(uintptr_t)0, &sub);
+    dun_err e = client_session_subscribe(&a->s, "a", NULL, &sub);
     DUN_ASSERT(e == DUN_OK);
-    e = client_session_subscribe(&a->s, "room", &since, (void *)(uintptr_t)1, &sub);
+    e = client_session_subscribe(&a->s, "room", &since, &sub);
     DUN_ASSERT(e == DUN_OK);
     client_session_open(&a->s, NOW_MS, "h", "");
     client_session_flush(&a->s);

@@ -14,7 +14,6 @@
 
 #include <sodium.h>
 #include <stdio.h>
-#include <string.h>
 
 enum client_phase { PHASE_WAITING, PHASE_DIALLING, PHASE_OPEN, PHASE_CLOSED, PHASE_DESTROYED };
 
@@ -25,7 +24,6 @@ struct client {
     struct client_places places;
     struct client_backoff backoff;
     struct client_options options; /* without borrowed strings */
-    struct client_handlers handlers;
     struct dun_prng prng;
     enum client_phase phase;
     struct client_dial *dial;
@@ -36,8 +34,6 @@ struct client {
     uint64_t timer_at_ms;
     uv_prepare_t prepare;
     uint32_t handles; /* not yet closed */
-    void (*done)(void *ctx);
-    void *done_ctx;
     char read_buf[64 * 1024];
 };
 
@@ -50,11 +46,6 @@ void client_seed(struct dun_prng *p)
     DUN_ASSERT(status >= 0);
     randombytes_buf(&seed, sizeof seed);
     dun_prng_seed(p, seed);
-}
-
-bool client_ready(const struct client *c)
-{
-    return c->phase == PHASE_OPEN && c->session.state == CLIENT_READY && !c->session.end.ended;
 }
 
 const char *client_url(const struct client *c)
@@ -78,7 +69,7 @@ static void wait_for_next(struct client *c, const char *text)
     if (wait < away) wait = away;
     c->phase = PHASE_WAITING;
     uv_timer_start(&c->timer, on_wait_over, wait, 0);
-    if (c->options.retrying != NULL) c->options.retrying(c->handlers.ctx, wait, text);
+    if (c->options.retrying != NULL) c->options.retrying(c->options.handlers.ctx, wait, text);
 }
 
 /* What the end of a connection says about its place. */
@@ -107,7 +98,7 @@ static void connection_over(struct client *c)
     client_session_lost(&c->session, uv_now(c->loop));
     if (c->phase == PHASE_DESTROYED) return; /* by a callback */
     if (end.terminal) {
-        if (c->options.closed != NULL) c->options.closed(c->handlers.ctx, end.code, text);
+        if (c->options.closed != NULL) c->options.closed(c->options.handlers.ctx, end.code, text);
         return;
     }
     wait_for_next(c, text);
@@ -166,7 +157,12 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     struct dun_slice bytes;
     if (c == NULL || n == 0) return;
     const char *end = client_wire_read(&c->wire, n, buf->base, &bytes);
+    bool was_ready = c->session.state == CLIENT_READY;
     if (bytes.len > 0) client_session_recv(&c->session, uv_now(c->loop), bytes.data, bytes.len);
+    if (!was_ready && c->session.state == CLIENT_READY) {
+        client_backoff_up(&c->backoff, uv_now(c->loop));
+        client_places_good(&c->places, &c->target);
+    }
     if (end != NULL && c->phase == PHASE_OPEN) client_session_fail(&c->session, end);
     if (c->phase == PHASE_OPEN && c->session.end.ended) {
         write_out(c); /* the close frame, if there is one */
@@ -175,42 +171,6 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 }
 
 /* ---- connecting ---- */
-
-static void session_connected(void *ctx, struct dun_slice client_id)
-{
-    struct client *c = ctx;
-    client_backoff_up(&c->backoff, uv_now(c->loop));
-    client_places_good(&c->places, &c->target);
-    if (c->handlers.connected != NULL) c->handlers.connected(c->handlers.ctx, client_id);
-}
-
-static void session_subscribed(void *ctx, struct client_sub *sub,
-                               const struct client_subscribed *how)
-{
-    struct client *c = ctx;
-    if (c->handlers.subscribed != NULL) c->handlers.subscribed(c->handlers.ctx, sub, how);
-}
-
-static void session_message(void *ctx, struct client_sub *sub, const struct client_message *m)
-{
-    struct client *c = ctx;
-    if (c->handlers.message != NULL && c->phase == PHASE_OPEN)
-        c->handlers.message(c->handlers.ctx, sub, m);
-}
-
-static void session_gap(void *ctx, struct client_sub *sub, const struct client_gap *g)
-{
-    struct client *c = ctx;
-    if (c->handlers.gap != NULL) c->handlers.gap(c->handlers.ctx, sub, g);
-}
-
-static void session_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,
-                                 struct dun_slice reason)
-{
-    struct client *c = ctx;
-    if (c->handlers.unsubscribed != NULL)
-        c->handlers.unsubscribed(c->handlers.ctx, sub, code, reason);
-}
 
 static void use_target(struct client *c, const struct client_target *to)
 {
@@ -269,19 +229,12 @@ dun_err client_create(uv_loop_t *loop, const struct client_options *o, struct cl
     c->loop = loop;
     c->options = *o;
     c->options.servers = c->options.token = NULL;
-    c->handlers = o->handlers;
     c->backoff.ms_base = CLIENT_BACKOFF_MS_BASE;
     c->backoff.ms_max = o->backoff_ms_max != 0 ? o->backoff_ms_max : CLIENT_BACKOFF_MS_MAX;
     client_seed(&c->prng);
     client_places_init(&c->places, &c->servers);
     c->dial = client_dial_create(loop, &c->places, o->connect_ms, &c->prng, on_dialled, c);
-    const struct client_handlers h = {.ctx = c,
-                                      .connected = session_connected,
-                                      .subscribed = session_subscribed,
-                                      .message = session_message,
-                                      .gap = session_gap,
-                                      .unsubscribed = session_unsubscribed};
-    client_session_init(&c->session, &h, o->token, &c->prng);
+    client_session_init(&c->session, &o->handlers, o->token, &c->prng);
     int status = uv_timer_init(loop, &c->timer);
     DUN_ASSERT(status == 0);
     status = uv_prepare_init(loop, &c->prepare);
@@ -300,19 +253,14 @@ static void on_handle_closed(uv_handle_t *h)
     struct client *c = h->data;
     DUN_ASSERT(c->handles > 0);
     if (--c->handles > 0) return;
-    void (*done)(void *ctx) = c->done;
-    void *ctx = c->done_ctx;
     client_session_deinit(&c->session); /* no entry of it is on the stack here */
     client_wire_deinit(&c->wire);
     dun_free(c);
-    if (done != NULL) done(ctx);
 }
 
-void client_destroy(struct client *c, void (*done)(void *ctx), void *ctx)
+void client_destroy(struct client *c)
 {
     DUN_ASSERT(c->phase != PHASE_DESTROYED);
-    c->done = done;
-    c->done_ctx = ctx;
     client_dial_destroy(c->dial);
     if (c->phase == PHASE_OPEN) {
         client_session_bye(&c->session);
@@ -327,14 +275,13 @@ void client_destroy(struct client *c, void (*done)(void *ctx), void *ctx)
 }
 
 dun_err client_subscribe(struct client *c, const char *channel, const struct client_position *since,
-                         void *user, struct client_sub **out)
+                         struct client_sub **out)
 {
-    return client_session_subscribe(&c->session, channel, since, user, out);
+    return client_session_subscribe(&c->session, channel, since, out);
 }
 
 dun_err client_publish(struct client *c, struct dun_slice channel, struct dun_slice data,
                        client_answer_cb cb, void *ctx)
 {
-    if (!client_ready(c)) return DUN_E_CLOSED;
     return client_session_publish(&c->session, uv_now(c->loop), channel, data, cb, ctx);
 }

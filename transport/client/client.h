@@ -3,7 +3,7 @@
  * list of servers, another server at once after a loss, and the saved position
  * of each subscription, so that the next server continues where the last ended.
  * (1) All calls and handlers run on the loop's thread.
- * (2) `closed` is the last call of all; after it only client_destroy's callback.
+ * (2) `closed` is the last call of all.
  * (3) Commands given during one loop iteration leave in one write. */
 #ifndef DUN_TRANSPORT_CLIENT_CLIENT_H
 #define DUN_TRANSPORT_CLIENT_CLIENT_H
@@ -30,17 +30,16 @@ struct client_options {
 /* Starts connecting. Errors: DUN_E_USAGE bad server list, @why says which word. */
 dun_err client_create(uv_loop_t *loop, const struct client_options *o, struct client **out,
                       char *why, size_t why_len) DUN_MUST_USE;
-/* Says goodbye and frees; @done (may be NULL) runs when the loop holds nothing of it any more.
+/* Says goodbye, and frees @c once the loop has closed its handles.
  * Open requests are answered with DUN_E_CLOSED first. May be called from handlers. */
-void client_destroy(struct client *c, void (*done)(void *ctx), void *ctx);
+void client_destroy(struct client *c);
 
 /* As the functions of client_session.h. */
 dun_err client_subscribe(struct client *c, const char *channel, const struct client_position *since,
-                         void *user, struct client_sub **out) DUN_MUST_USE;
+                         struct client_sub **out) DUN_MUST_USE;
 dun_err client_publish(struct client *c, struct dun_slice channel, struct dun_slice data,
                        client_answer_cb cb, void *ctx) DUN_MUST_USE;
 
-bool client_ready(const struct client *c);
 /* The server in use, or the last one; of a name with the address: "http://dunlin.test:8000
  * (192.168.56.11)". "" before the first connection. */
 const char *client_url(const struct client *c);

@@ -200,8 +200,7 @@ dun_err client_session_publish(struct client_session *s, uint64_t now_ms, struct
 /* ---- subscriptions ---- */
 
 dun_err client_session_subscribe(struct client_session *s, const char *channel,
-                                 const struct client_position *since, void *user,
-                                 struct client_sub **out)
+                                 const struct client_position *since, struct client_sub **out)
 {
     size_t len = strlen(channel);
     if (len == 0 || !utf8_valid(dun_slice(channel, len))) return DUN_E_MALFORMED;
@@ -213,7 +212,6 @@ dun_err client_session_subscribe(struct client_session *s, const char *channel,
     memcpy(sub->channel, channel, len + 1);
     sub->backoff.ms_base = CLIENT_BACKOFF_MS_BASE;
     sub->backoff.ms_max = CLIENT_BACKOFF_MS_MAX;
-    sub->user = user;
     if (since != NULL) {
         sub->at = *since;
         sub->has_position = true;
@@ -264,9 +262,9 @@ static void say_connect(struct client_session *s)
     struct cmd_connect c = {.name = dun_slice_str("dunlin"), .version = dun_slice_str(DUN_VERSION)};
     if (s->token != NULL) c.token = dun_slice_str(s->token);
     state_set(s, CLIENT_CONNECTING);
-    s->connect_id = request_new(s, CMD_CONNECT, NULL, NULL, NULL);
-    DUN_ASSERT(s->connect_id != 0); /* client_session_lost emptied the table */
-    cmd_client_connect(line_begin(s, 0), s->connect_id, &c);
+    uint32_t id = request_new(s, CMD_CONNECT, NULL, NULL, NULL);
+    DUN_ASSERT(id != 0); /* client_session_lost emptied the table */
+    cmd_client_connect(line_begin(s, 0), id, &c);
     for (uint32_t i = 0; i < s->sub_count; i++) {
         client_session_ask(s, s->subs[i]);
     }

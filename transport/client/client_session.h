@@ -50,7 +50,6 @@ struct client_sub {
     bool sparse;       /* seq leaves holes, as in a channel from Kafka */
     uint64_t retry_ms; /* WANTED: not before this time; 0 = at once */
     struct client_backoff backoff;
-    void *user; /* the application's */
     /* Subscription JWT; NULL = none. Set it before the connection is ready; borrowed. */
     const char *token;
 };
@@ -143,7 +142,6 @@ struct client_session {
     char key[WS_KEY_LEN + 1];
     bool in_message; /* a fragmented message is open */
     uint32_t next_id, oldest_id;
-    uint32_t connect_id;
     uint32_t ping_ms; /* 0 = the server does not ping */
     bool pong;
     uint64_t heard_ms, handshake_ms;
@@ -181,7 +179,7 @@ void client_session_bye(struct client_session *s);
  * Errors: DUN_E_TOO_BIG channel name, DUN_E_MALFORMED empty or not UTF-8, DUN_E_CONFLICT
  * already subscribed, DUN_E_FULL. */
 dun_err client_session_subscribe(struct client_session *s, const char *channel,
-                                 const struct client_position *since, void *user,
+                                 const struct client_position *since,
                                  struct client_sub **out) DUN_MUST_USE;
 
 /* READY only. @data: JSON that json_check accepts (asserted in the codec's way: not checked here).

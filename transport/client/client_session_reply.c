@@ -30,6 +30,7 @@ static void deliver(struct client_session *s, struct client_sub *sub,
         }
         if (pub->offset > sub->at.seq) sub->at.seq = pub->offset;
     }
+    if (s->state == CLIENT_IDLE) return; /* a handler has destroyed the client */
     struct client_message m = {.data = pub->data,
                                .tags = pub->tags,
                                .info = pub->info,

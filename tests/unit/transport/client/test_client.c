@@ -41,7 +41,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct fixture *f = *state;
-    if (f->client != NULL && !f->destroyed) client_destroy(f->client, NULL, NULL);
+    if (f->client != NULL && !f->destroyed) client_destroy(f->client);
     for (size_t i = 0; i < DUN_COUNT(f->servers); i++)
         fake_kill(&f->servers[i]);
     uv_close((uv_handle_t *)&f->deadline, NULL);
@@ -84,7 +84,7 @@ static void on_message(void *ctx, struct client_sub *sub, const struct client_me
     f->recovered += m->recovered;
     if (!f->destroy_in_message || f->destroyed) return;
     f->destroyed = true;
-    client_destroy(f->client, NULL, NULL);
+    client_destroy(f->client);
 }
 
 static void on_gap(void *ctx, struct client_sub *sub, const struct client_gap *g)
@@ -132,7 +132,7 @@ static void start_client(struct fixture *f, const char *list)
         .retrying = on_retrying,
         .closed = on_closed};
     assert_int_equal(client_create(&f->loop, &o, &f->client, why, sizeof why), DUN_OK);
-    assert_int_equal(client_subscribe(f->client, "c", NULL, NULL, &f->sub), DUN_OK);
+    assert_int_equal(client_subscribe(f->client, "c", NULL, &f->sub), DUN_OK);
 }
 
 /* The server that has the client. */
@@ -180,7 +180,7 @@ static void all_addresses_of_a_name_are_tried(void **state)
     for (int i = 0; i < 8; i++) {
         start_client(f, list);
         UNTIL(f, holder(f) != NULL);
-        client_destroy(f->client, NULL, NULL);
+        client_destroy(f->client);
         f->client = NULL;
         UNTIL(f, holder(f) == NULL);
     }
@@ -255,7 +255,7 @@ static void a_close_below_3500_moves_on_and_does_not_spin(void **state)
         UNTIL(f, holder(f) != NULL);
         assert_ptr_equal(holder(f), &f->servers[1]);
         if (f->servers[0].connects > 0) break;
-        client_destroy(f->client, NULL, NULL);
+        client_destroy(f->client);
         f->client = NULL;
         UNTIL(f, holder(f) == NULL);
     }
@@ -296,7 +296,7 @@ static void publishes_are_answered(void **state)
     start_client(f, list);
     struct dun_slice c = dun_slice_str("x"), d = dun_slice_str("1");
     assert_int_equal(client_publish(f->client, c, d, answered, f), DUN_E_CLOSED);
-    UNTIL(f, client_ready(f->client));
+    UNTIL(f, f->connects == 1);
     for (int i = 0; i < 100; i++)
         assert_int_equal(client_publish(f->client, c, d, answered, f), DUN_OK);
     UNTIL(f, f->received == 100);
@@ -321,7 +321,7 @@ static void destroying_while_dialling_leaves_nothing(void **state)
 {
     struct fixture *f = *state;
     start_client(f, "http://127.0.0.1:1");
-    client_destroy(f->client, NULL, NULL);
+    client_destroy(f->client);
     f->client = NULL; /* teardown checks that the loop is empty */
     start_client(f, "http://host.invalid:1");
     (void)uv_run(&f->loop, UV_RUN_NOWAIT);

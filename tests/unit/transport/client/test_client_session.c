@@ -180,7 +180,7 @@ static struct client_sub *subscribe(struct fixture *f, const char *channel,
                                     const struct client_position *since)
 {
     struct client_sub *sub;
-    dun_err e = client_session_subscribe(&f->s, channel, since, NULL, &sub);
+    dun_err e = client_session_subscribe(&f->s, channel, since, &sub);
     assert_int_equal(e, DUN_OK);
     return sub;
 }
@@ -543,17 +543,17 @@ static void channel_names_are_checked(void **state)
     char name[DUN_CHANNEL_MAX + 2];
     memset(name, 'a', sizeof name);
     name[DUN_CHANNEL_MAX + 1] = '\0';
-    assert_int_equal(client_session_subscribe(&f->s, "", NULL, NULL, &sub), DUN_E_MALFORMED);
-    assert_int_equal(client_session_subscribe(&f->s, "\xff", NULL, NULL, &sub), DUN_E_MALFORMED);
-    assert_int_equal(client_session_subscribe(&f->s, name, NULL, NULL, &sub), DUN_E_TOO_BIG);
+    assert_int_equal(client_session_subscribe(&f->s, "", NULL, &sub), DUN_E_MALFORMED);
+    assert_int_equal(client_session_subscribe(&f->s, "\xff", NULL, &sub), DUN_E_MALFORMED);
+    assert_int_equal(client_session_subscribe(&f->s, name, NULL, &sub), DUN_E_TOO_BIG);
     name[DUN_CHANNEL_MAX] = '\0';
-    assert_int_equal(client_session_subscribe(&f->s, name, NULL, NULL, &sub), DUN_OK);
-    assert_int_equal(client_session_subscribe(&f->s, name, NULL, NULL, &sub), DUN_E_CONFLICT);
+    assert_int_equal(client_session_subscribe(&f->s, name, NULL, &sub), DUN_OK);
+    assert_int_equal(client_session_subscribe(&f->s, name, NULL, &sub), DUN_E_CONFLICT);
     for (int i = 1; i < CLIENT_SUBS_MAX; i++) {
         (void)snprintf(name, sizeof name, "c%d", i);
         (void)subscribe(f, name, NULL);
     }
-    assert_int_equal(client_session_subscribe(&f->s, "more", NULL, NULL, &sub), DUN_E_FULL);
+    assert_int_equal(client_session_subscribe(&f->s, "more", NULL, &sub), DUN_E_FULL);
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
