@@ -14,9 +14,8 @@ static uint64_t hash(const void *data, size_t len)
 
 struct mark mark_of(const rd_kafka_message_t *record)
 {
-    rd_kafka_timestamp_type_t type;
     return (struct mark){.offset = record->offset,
-                         .time_ms = rd_kafka_message_timestamp(record, &type),
+                         .time_ms = rd_kafka_message_timestamp(record, NULL),
                          .len = record->len,
                          .hash = hash(record->payload, record->len) +
                                  3 * hash(record->key, record->key_len),

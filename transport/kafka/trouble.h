@@ -8,7 +8,6 @@
 #include "base/log.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TROUBLE_TEXT_MAX = 512, TROUBLE_REPEAT_MS = 60 * 1000 };

@@ -564,7 +564,7 @@ void reader_destroy(struct reader *r)
         if (plan->what == READER_FORGET) rd_kafka_topic_destroy(plan->handle);
         dun_free(plan);
     }
-    if (r->seen != NULL) seen_destroy(r->seen);
+    seen_destroy(r->seen);
     store_runs_clear(&r->runs);
     spent_deinit(&r->spent);
     nudge_destroy(r->nudge);

@@ -17,7 +17,7 @@ static bool find_header(void *ctx, const char *name, struct dun_slice *value)
     return true;
 }
 
-struct names_headers record_headers(const rd_kafka_message_t *record)
+static struct names_headers record_headers(const rd_kafka_message_t *record)
 {
     return (struct names_headers){find_header, (void *)(uintptr_t)record};
 }
@@ -58,7 +58,6 @@ struct store_msg *record_message(const struct topics_rule *rule, const rd_kafka_
 
 uint64_t record_time_ms(const rd_kafka_message_t *record)
 {
-    rd_kafka_timestamp_type_t type;
-    int64_t ms = rd_kafka_message_timestamp(record, &type);
+    int64_t ms = rd_kafka_message_timestamp(record, NULL);
     return ms > 0 ? (uint64_t)ms : 0;
 }

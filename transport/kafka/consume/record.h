@@ -8,9 +8,6 @@
 
 #include <librdkafka/rdkafka.h>
 
-/* Headers of @record; borrowed from it. */
-struct names_headers record_headers(const rd_kafka_message_t *record);
-
 /* Names its channel. */
 enum names_result record_channel(const struct topics_rule *rule, const struct topic *t,
                                  const rd_kafka_message_t *record,

@@ -5,6 +5,26 @@
 
 #include <librdkafka/rdkafka.h>
 
+static const struct {
+    dun_err err; /* the answer to a record that certainly was not written */
+    const char *remedy;
+} faults[FAULTS] = {
+    [FAULT_NONE] = {DUN_E_OVERLOADED, ""},
+    [FAULT_TOO_BIG] = {DUN_E_TOO_BIG, "raise max.message.bytes of the topic; if its records are "
+                                      "small, lower batch.size in kafka.librdkafka"},
+    [FAULT_DENIED] = {DUN_E_DENIED, "allow the user of kafka.librdkafka to write to the topic "
+                                    "(operations Describe and Write)"},
+    [FAULT_NO_TOPIC] = {DUN_E_UNKNOWN,
+                        "create the topic, or correct its name in the configuration"},
+    [FAULT_INVALID] = {DUN_E_MALFORMED, "a compacted topic takes no record without a key; its "
+                                        "broker's log says more"},
+    [FAULT_FULL] = {DUN_E_OVERLOADED,
+                    "see why the brokers answer slowly or not at all, or raise kafka.max_memory"},
+    [FAULT_LATE] = {DUN_E_OVERLOADED, "see whether the brokers are up, and enough replicas in sync "
+                                      "(min.insync.replicas)"},
+    [FAULT_OTHER] = {DUN_E_OVERLOADED, "see the broker's log"},
+};
+
 enum fault fault_of(int rdkafka_code)
 {
     switch (rdkafka_code) {
@@ -33,32 +53,12 @@ enum fault fault_of(int rdkafka_code)
 
 dun_err fault_err(enum fault f)
 {
-    static const dun_err errs[] = {
-#define X(name, err, remedy) [name] = err,
-        FAULT_MAP(X)
-#undef X
-    };
     DUN_ASSERT(f < FAULTS);
-    return errs[f];
+    return faults[f].err;
 }
 
 const char *fault_remedy(enum fault f)
 {
-    static const char *const remedies[] = {
-#define X(name, err, remedy) [name] = remedy,
-        FAULT_MAP(X)
-#undef X
-    };
     DUN_ASSERT(f < FAULTS);
-    return remedies[f];
-}
-
-bool fault_log_due(struct fault_log *l, enum fault f, uint64_t now_ms, uint64_t *count)
-{
-    DUN_ASSERT(f < FAULTS);
-    l->kind[f].held++;
-    if (!dun_log_due(&l->kind[f].throttle, now_ms, FAULT_LOG_MS)) return false;
-    *count = l->kind[f].held;
-    l->kind[f].held = 0;
-    return true;
+    return faults[f].remedy;
 }

@@ -30,6 +30,7 @@ enum {
     PURGE_MS = 200,     /* and then librdkafka may report what it gave up */
     RENEW_MS = 1000,    /* first pause between two renewals; it doubles until a record is written */
     RENEW_MS_MAX = 10000,
+    FAULT_LOG_MS = 10000,
     RECORD_OVERHEAD = 512, /* librdkafka's bookkeeping for a record, and ours */
     LIVES = 2
 };
@@ -95,7 +96,8 @@ struct producer {
     struct store_idempotency done; /* the same, and Kafka has them */
     uint8_t hash_key[16];
     uint64_t bytes, sent, failed, unknown;
-    struct fault_log faults;
+    struct dun_log_throttle fault_logs[FAULTS];
+    uint64_t unlogged[FAULTS]; /* faults since the last line of each kind */
     char why[TROUBLE_TEXT_MAX];
     uint64_t why_ms;
 };
@@ -187,6 +189,8 @@ static int cause(rd_kafka_t *rk, int code)
     return fault_of(code) == FAULT_NONE && fault_of(fatal) == FAULT_DENIED ? fatal : code;
 }
 
+/* A fault may befall every record. So at most one line per FAULT_LOG_MS and kind is logged, with
+ * the number that it stands for. */
 static void report(struct producer *p, int code, const char *topic)
 {
     enum fault f = fault_of(code);
@@ -194,8 +198,11 @@ static void report(struct producer *p, int code, const char *topic)
     uint64_t count = 0, now = dun_clock_mono_ms();
     if (f == FAULT_NONE) return;
     pthread_mutex_lock(&p->lock);
-    bool due = fault_log_due(&p->faults, f, now, &count);
+    p->unlogged[f]++;
+    bool due = dun_log_due(&p->fault_logs[f], now, FAULT_LOG_MS);
     if (due) {
+        count = p->unlogged[f];
+        p->unlogged[f] = 0;
         snprintf(p->why, sizeof p->why, "%s: %s; %s", topic, why, fault_remedy(f));
         p->why_ms = now;
     }
