@@ -22,8 +22,13 @@ struct dun_map_node *dun_map_find(const struct dun_map *m, uint64_t hash, dun_ma
 {
     if (m->count == 0) return NULL;
     for (struct dun_map_node *n = *bucket(m, hash); n != NULL; n = n->next)
-        if (n->hash == hash && eq(n, key)) return n;
+        if (n->hash == hash && (eq == NULL || eq(n, key))) return n;
     return NULL;
+}
+
+struct dun_map_node *dun_map_get(const struct dun_map *m, uint64_t key)
+{
+    return dun_map_find(m, key, NULL, NULL);
 }
 
 static void grow(struct dun_map *m)

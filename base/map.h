@@ -27,6 +27,8 @@ typedef bool (*dun_map_eq)(const struct dun_map_node *node, const void *key);
 void dun_map_deinit(struct dun_map *m);
 struct dun_map_node *dun_map_find(const struct dun_map *m, uint64_t hash, dun_map_eq eq,
                                   const void *key);
+/* As dun_map_find(), for a map whose keys are numbers that serve as their own hashes. */
+struct dun_map_node *dun_map_get(const struct dun_map *m, uint64_t key);
 void dun_map_insert(struct dun_map *m, struct dun_map_node *node, uint64_t hash); /* not yet in */
 void dun_map_remove(struct dun_map *m, struct dun_map_node *node);                /* must be in */
 /* First node (after == NULL) or the one behind @after; NULL at the end.

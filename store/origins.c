@@ -63,15 +63,10 @@ static const struct store_origin_result *find_result(const struct store_origin *
     return NULL;
 }
 
-static bool has_id(const struct dun_map_node *node, const void *id)
-{
-    return node->hash == *(const uint64_t *)id;
-}
-
 static struct store_origin *find(const struct store_origins *t, uint64_t id)
 {
     uint64_t key = rules_origin_key(id);
-    return DUN_ITEM(dun_map_find(&t->map, key, has_id, &key), struct store_origin, node);
+    return DUN_ITEM(dun_map_get(&t->map, key), struct store_origin, node);
 }
 
 static struct store_origin *longest_idle(const struct store_origins *t)

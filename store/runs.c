@@ -14,14 +14,9 @@ void store_runs_clear(struct store_runs *t)
     *t = (struct store_runs){0};
 }
 
-static bool has_hash(const struct dun_map_node *node, const void *hash)
-{
-    return node->hash == *(const uint64_t *)hash;
-}
-
 struct store_run *store_runs_get(struct store_runs *t, uint64_t hash)
 {
-    struct dun_map_node *node = dun_map_find(&t->by_channel, hash, has_hash, &hash);
+    struct dun_map_node *node = dun_map_get(&t->by_channel, hash);
     if (node != NULL) return DUN_CONTAINER(node, struct store_run, node);
     if (t->by_channel.count == STORE_RUNS_MAX) return NULL;
     struct store_run *run = dun_calloc(1, sizeof *run);

@@ -22,7 +22,7 @@ void edge_cookies_add(struct edge_cookies *list, uint64_t cookie)
 
 struct edge_channel *edge_channel_find(const struct edge_client *c, uint64_t id)
 {
-    return DUN_ITEM(dun_map_find(&c->channels, id, edge_same_hash, &id), struct edge_channel, node);
+    return DUN_ITEM(dun_map_get(&c->channels, id), struct edge_channel, node);
 }
 
 static struct dun_slice name_of(const struct edge_channel *ch)

@@ -44,8 +44,7 @@ struct edge_session *edge_session_find(const struct edge_server *s, const char *
 
 static struct edge_session *of_origin(const struct edge_server *s, uint64_t origin)
 {
-    return DUN_ITEM(dun_map_find(&s->by_origin, origin, edge_same_hash, &origin),
-                    struct edge_session, by_origin);
+    return DUN_ITEM(dun_map_get(&s->by_origin, origin), struct edge_session, by_origin);
 }
 
 static void activate(struct edge_server *s, struct edge_session *e)

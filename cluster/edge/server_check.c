@@ -94,7 +94,7 @@ static void check_session(const struct edge_server *s, const struct edge_session
     uint64_t queued[EDGE_JOB_RESULT + 1] = {0};
     DUN_ASSERT(s->open);
     DUN_ASSERT(edge_session_find(s, e->peer.name) == e);
-    DUN_ASSERT(dun_map_find(&s->by_origin, e->origin, edge_same_hash, &e->origin) == &e->by_origin);
+    DUN_ASSERT(dun_map_get(&s->by_origin, e->origin) == &e->by_origin);
     DUN_ASSERT(e->serial != 0 && e->goal <= s->recent_number);
     edge_stream_check(&e->stream);
     uint64_t cursors = check_cursors(e, sums), reads = check_reads(e, sums);

@@ -116,7 +116,7 @@ static struct edge_frame frame_of(enum edge_frame_type type, const struct store_
 
 struct edge_cursor *edge_cursor_find(const struct edge_session *e, uint64_t id)
 {
-    return DUN_ITEM(dun_map_find(&e->cursors, id, edge_same_hash, &id), struct edge_cursor, node);
+    return DUN_ITEM(dun_map_get(&e->cursors, id), struct edge_cursor, node);
 }
 
 static struct log log_at(const struct edge_server *s, const struct edge_cursor *c)
@@ -483,8 +483,7 @@ static bool ask_source(struct edge_server *s, struct edge_read *r, const struct 
 
 void edge_server_refilled(struct edge_server *s, const struct log_page *reply)
 {
-    struct dun_map_node *node =
-        dun_map_find(&s->refills, reply->cookie, edge_same_hash, &reply->cookie);
+    struct dun_map_node *node = dun_map_get(&s->refills, reply->cookie);
     if (node == NULL) return; /* its session has ended */
     struct edge_read *r = DUN_CONTAINER(node, struct edge_read, in_refills);
     DUN_ASSERT(r->refilling && r->refilled == NULL);

@@ -109,12 +109,6 @@ struct edge_stream {
     struct dun_buf frames; /* not sent yet */
 };
 
-/* Both ends have maps in which the id of a cursor or request is its own hash. */
-static inline bool edge_same_hash(const struct dun_map_node *node, const void *key)
-{
-    return node->hash == *(const uint64_t *)key;
-}
-
 static inline bool edge_is_packet(struct dun_slice bytes)
 {
     return bytes.len != 0 && bytes.data[0] == EDGE_MAGIC;

@@ -52,16 +52,10 @@ struct lookup {
     struct dun_list publishes; /* each is a struct held */
 };
 
-static bool has_hash(const struct dun_map_node *node, const void *hash)
-{
-    return node->hash == *(const uint64_t *)hash;
-}
-
 static struct lookup *find_lookup(const struct hub *h, struct dun_slice channel)
 {
     if (h->lookups.count == 0) return NULL;
-    uint64_t hash = hub_hash(h, channel);
-    return DUN_ITEM(dun_map_find(&h->lookups, hash, has_hash, &hash), struct lookup, node);
+    return DUN_ITEM(dun_map_get(&h->lookups, hub_hash(h, channel)), struct lookup, node);
 }
 
 enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns,

@@ -99,14 +99,9 @@ void wait_leave(struct waiter *w)
     end_wait(w);
 }
 
-static bool has_id(const struct dun_map_node *node, const void *id)
-{
-    return node->hash == *(const uint64_t *)id;
-}
-
 struct waiter *wait_find(const struct hub *h, uint64_t id)
 {
-    return DUN_ITEM(dun_map_find(&h->requests, id, has_id, &id), struct waiter, by_id);
+    return DUN_ITEM(dun_map_get(&h->requests, id), struct waiter, by_id);
 }
 
 void hub_completed(struct hub *h, const struct log_page *page)

@@ -86,7 +86,6 @@ dun_err core_change_step(struct node *node, const struct dun_log *log, struct hu
     if (c->asked.type == CHANGE_VOTERS && to->count == 0 && !resolve(c)) return DUN_OK;
     qsort(to->at, to->count, sizeof to->at[0], by_name);
     struct node_event ev = {.type = NODE_EV_CHANGE,
-
                             .change = {.asked = &c->asked, .verdict = &c->verdict}};
     dun_err e = loop_step(node, &ev);
     if (e == DUN_E_MORE) return e;

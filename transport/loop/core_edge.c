@@ -90,11 +90,6 @@ static void drop_all_own(struct core_edge *e)
 
 /* ---- requests of the workers ---- */
 
-static bool has_key(const struct dun_map_node *node, const void *key)
-{
-    return node->hash == *(const uint64_t *)key;
-}
-
 /* One to one, and with low bits that differ. */
 static uint64_t key_of(uint64_t cookie)
 {
@@ -105,7 +100,7 @@ static uint64_t key_of(uint64_t cookie)
 static bool take_refusal(struct core_edge *e, uint64_t cookie)
 {
     uint64_t key = key_of(cookie);
-    struct dun_map_node *n = dun_map_find(&e->refused, key, has_key, &key);
+    struct dun_map_node *n = dun_map_get(&e->refused, key);
     if (n == NULL) return false;
     dun_map_remove(&e->refused, n);
     dun_free(n);

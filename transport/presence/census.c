@@ -196,15 +196,10 @@ static struct copy *copy_of(struct census *all, const char *peer, uint64_t worke
     return c;
 }
 
-static bool has_id(const struct dun_map_node *node, const void *id)
-{
-    return node->hash == *(const uint64_t *)id;
-}
-
 static void take_note(struct hub *h, struct copy *c, uint64_t verb, uint64_t id,
                       struct dun_slice bytes)
 {
-    struct dun_map_node *n = dun_map_find(&c->facts, id, has_id, &id);
+    struct dun_map_node *n = dun_map_get(&c->facts, id);
     if (verb == LIST_BEGIN && c->state == BROKEN) {
         announce_ended(h, UINT32_MAX); /* no old leave may follow a join of this list */
         for (n = NULL; (n = dun_map_next(&c->facts, n)) != NULL;)

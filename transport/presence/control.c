@@ -121,11 +121,6 @@ static uint64_t run_command(struct hub *h, struct dun_slice bytes)
     return count;
 }
 
-static bool has_hash(const struct dun_map_node *node, const void *hash)
-{
-    return node->hash == *(const uint64_t *)hash;
-}
-
 static struct command *oldest_command(const struct presence *p)
 {
     return DUN_ITEM(dun_slist_first(&p->commands_by_age), struct command, in_age);
@@ -142,8 +137,7 @@ uint64_t control_run(struct hub *h, struct dun_slice bytes)
 {
     struct presence *p = presence_of(h);
     uint64_t hash = hub_hash(h, bytes);
-    struct command *c =
-        DUN_ITEM(dun_map_find(&p->commands, hash, has_hash, &hash), struct command, node);
+    struct command *c = DUN_ITEM(dun_map_get(&p->commands, hash), struct command, node);
     if (c != NULL) return c->count;
     uint64_t count = run_command(h, bytes);
     if (p->commands.count == REMEMBERED_MAX) forget_oldest(p);

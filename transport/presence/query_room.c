@@ -17,15 +17,9 @@ struct query_account {
     uint32_t tickets;
 };
 
-static bool is_account_of(const struct dun_map_node *node, const void *payer)
-{
-    return node->hash == *(const uint64_t *)payer;
-}
-
 static struct query_account *find_account(const struct query_room *room, uint64_t payer)
 {
-    return DUN_ITEM(dun_map_find(&room->accounts, payer, is_account_of, &payer),
-                    struct query_account, node);
+    return DUN_ITEM(dun_map_get(&room->accounts, payer), struct query_account, node);
 }
 
 bool query_room_admits(const struct query_room *room, uint64_t payer)

@@ -93,15 +93,10 @@ dun_err refill_ask(struct refill *f, const struct kafka_refill *q)
     return DUN_E_FULL;
 }
 
-static bool has_hash(const struct dun_map_node *node, const void *hash)
-{
-    return node->hash == *(const uint64_t *)hash;
-}
-
 void refill_cancel(struct refill *f, uint64_t cookie)
 {
     pthread_mutex_lock(&f->lock);
-    struct dun_map_node *node = dun_map_find(&f->jobs, cookie, has_hash, &cookie);
+    struct dun_map_node *node = dun_map_get(&f->jobs, cookie);
     if (node != NULL) {
         struct scan_job *j = DUN_CONTAINER(node, struct scan_job, caller.by_cookie);
         dun_map_remove(&f->jobs, node);
@@ -307,7 +302,7 @@ static void read_batch(struct refill *f)
 
 static struct lane *find_lane(const struct refill *f, uint64_t epoch)
 {
-    return DUN_ITEM(dun_map_find(&f->lanes, epoch, has_hash, &epoch), struct lane, node);
+    return DUN_ITEM(dun_map_get(&f->lanes, epoch), struct lane, node);
 }
 
 static void queue_job(struct refill *f, struct scan_job *j)
