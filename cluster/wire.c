@@ -212,82 +212,63 @@ void wire_write_hello(struct dun_buf *b)
     begin(b, WIRE_HELLO);
 }
 
-void wire_write_state(struct dun_buf *b, const struct wire_frame *f)
+void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_frame *f)
 {
-    begin_in_group(b, WIRE_STATE, f->group);
-    write_summary(b, f);
-}
-
-void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f)
-{
-    begin_in_group(b, WIRE_PREPARE, f->group);
-    write_view(b, f->view);
-    mp_write_uint(b, f->commit);
-    write_entries(b, f);
-}
-
-void wire_write_prepare_ok(struct dun_buf *b, const struct wire_frame *f)
-{
-    begin_in_group(b, WIRE_PREPARE_OK, f->group);
-    write_view(b, f->view);
-    mp_write_uint(b, f->head);
-}
-
-void wire_write_commit(struct dun_buf *b, const struct wire_frame *f)
-{
-    begin_in_group(b, WIRE_COMMIT, f->group);
-    write_view(b, f->view);
-    mp_write_uint(b, f->commit);
-}
-
-void wire_write_forward(struct dun_buf *b, const struct wire_frame *f)
-{
-    DUN_ASSERT(f->bytes.len <= DUN_OP_MAX);
-    begin_in_group(b, WIRE_FORWARD, f->group);
-    mp_write_bytes(b, f->bytes);
-    mp_write_uint(b, f->request);
-}
-
-void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f)
-{
-    begin_in_group(b, WIRE_REFUSE, f->group);
-    mp_write_uint(b, f->request);
-    mp_write_uint(b, (uint64_t)-f->err);
-    mp_write_uint(b, f->origin);
-}
-
-void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f)
-{
-    begin_in_group(b, WIRE_GET_STATE, f->group);
-    write_view(b, f->view);
-    mp_write_uint(b, f->first_op);
-    mp_write_uint(b, 0); /* two retired fields */
-    mp_write_uint(b, 0);
-}
-
-void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f)
-{
-    begin_in_group(b, WIRE_NEW_STATE, f->group);
-    write_summary(b, f);
-    write_entries(b, f);
-}
-
-void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f)
-{
-    DUN_ASSERT(f->bytes.len <= CHUNK_MAX);
-    begin_in_group(b, WIRE_CHUNK, f->group);
-    write_view(b, f->view);
-    mp_write_uint(b, f->first_op);
-    mp_write_uint(b, f->stream);
-    mp_write_uint(b, f->chunk);
-    mp_write_bytes(b, f->bytes);
-}
-
-void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f)
-{
-    begin_in_group(b, WIRE_CHUNK_OK, f->group);
-    mp_write_uint(b, f->stream);
-    mp_write_uint(b, f->chunk);
+    begin_in_group(b, type, f->group);
+    switch (type) {
+    case WIRE_STATE: write_summary(b, f); return;
+    case WIRE_PREPARE:
+        write_view(b, f->view);
+        mp_write_uint(b, f->commit);
+        write_entries(b, f);
+        return;
+    case WIRE_PREPARE_OK:
+        write_view(b, f->view);
+        mp_write_uint(b, f->head);
+        return;
+    case WIRE_COMMIT:
+        write_view(b, f->view);
+        mp_write_uint(b, f->commit);
+        return;
+    case WIRE_FORWARD:
+        DUN_ASSERT(f->bytes.len <= DUN_OP_MAX);
+        mp_write_bytes(b, f->bytes);
+        mp_write_uint(b, f->request);
+        return;
+    case WIRE_REFUSE:
+        mp_write_uint(b, f->request);
+        mp_write_uint(b, (uint64_t)-f->err);
+        mp_write_uint(b, f->origin);
+        return;
+    case WIRE_GET_STATE:
+        write_view(b, f->view);
+        mp_write_uint(b, f->first_op);
+        mp_write_uint(b, 0); /* two retired fields */
+        mp_write_uint(b, 0);
+        return;
+    case WIRE_NEW_STATE:
+        write_summary(b, f);
+        write_entries(b, f);
+        return;
+    case WIRE_CHUNK:
+        DUN_ASSERT(f->bytes.len <= CHUNK_MAX);
+        write_view(b, f->view);
+        mp_write_uint(b, f->first_op);
+        mp_write_uint(b, f->stream);
+        mp_write_uint(b, f->chunk);
+        mp_write_bytes(b, f->bytes);
+        return;
+    case WIRE_CHUNK_OK:
+        mp_write_uint(b, f->stream);
+        mp_write_uint(b, f->chunk);
+        return;
+    case WIRE_HELLO:
+    case WIRE_CAST:
+    case WIRE_ROSTER:
+    case WIRE_PROPOSAL:
+    case WIRE_WISH: break;
+    }
+    DUN_UNREACHABLE();
 }
 
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes)

@@ -151,30 +151,17 @@ dun_err wire_read_header(struct mp_reader *r, struct wire_header *out) DUN_MUST_
 /* Errors: DUN_E_MALFORMED; DUN_E_MORE at the end of the packet. Slices borrow from the packet. */
 dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out) DUN_MUST_USE;
 
-/* Writers take the fields from the frame: */
+/* Writes a frame about f->group. Beside the group, it takes these fields from @f:
+ *   STATE       the summary: status view log_view start_view start_op head commit would_vote seed
+ *               works clock_ms, and the further bits
+ *   NEW_STATE   the summary, first_op entries     GET_STATE   view first_op
+ *   PREPARE     view commit first_op entries      PREPARE_OK  view head
+ *   COMMIT      view commit                       FORWARD     bytes request
+ *   CHUNK       view first_op stream chunk bytes  CHUNK_OK    stream chunk
+ *   REFUSE      request err origin
+ * The other types have the writers below. */
+void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_frame *f);
 void wire_write_hello(struct dun_buf *b);
-/* its summary: group status view log_view start_view start_op head commit would_vote seed works
- * clock_ms, and the further bits */
-void wire_write_state(struct dun_buf *b, const struct wire_frame *f);
-/* group view commit first_op entries */
-void wire_write_prepare(struct dun_buf *b, const struct wire_frame *f);
-/* group view head */
-void wire_write_prepare_ok(struct dun_buf *b, const struct wire_frame *f);
-/* group view commit */
-void wire_write_commit(struct dun_buf *b, const struct wire_frame *f);
-/* group bytes request */
-void wire_write_forward(struct dun_buf *b, const struct wire_frame *f);
-/* group request err origin */
-void wire_write_refuse(struct dun_buf *b, const struct wire_frame *f);
-/* group view first_op */
-void wire_write_get_state(struct dun_buf *b, const struct wire_frame *f);
-/* its summary, first_op entries */
-void wire_write_new_state(struct dun_buf *b, const struct wire_frame *f);
-/* group view first_op stream chunk bytes */
-void wire_write_chunk(struct dun_buf *b, const struct wire_frame *f);
-/* group stream chunk */
-void wire_write_chunk_ok(struct dun_buf *b, const struct wire_frame *f);
-/* bytes */
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes);
 /* its summary, lineage; @type is WIRE_ROSTER or WIRE_PROPOSAL */
 void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire_frame *f,

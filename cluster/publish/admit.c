@@ -144,7 +144,7 @@ dun_err admit_forward(struct admit *admit, uint32_t group, uint64_t after, struc
     f.group = group;
     f.bytes = op;
     f.request = after;
-    wire_write_forward(outbox_frames(o, primary), &f);
+    wire_write_frame(outbox_frames(o, primary), WIRE_FORWARD, &f);
     *written = outbox_written(o, primary);
     outbox_wrote(o, primary);
     return DUN_OK;
@@ -175,7 +175,7 @@ void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame
     refusal.request = op.request;
     refusal.origin = op.origin_boot;
     refusal.err = e;
-    wire_write_refuse(outbox_frames(&admit->shared->outbox, from), &refusal);
+    wire_write_frame(outbox_frames(&admit->shared->outbox, from), WIRE_REFUSE, &refusal);
     outbox_wrote(&admit->shared->outbox, from);
 }
 

@@ -339,7 +339,7 @@ static void write_state(struct vsr *v, uint32_t to, struct wire_frame *f)
     if (other)
         wire_write_roster(outbox_frames(o, to), WIRE_ROSTER, f, &v->roster);
     else
-        wire_write_state(outbox_frames(o, to), f);
+        wire_write_frame(outbox_frames(o, to), WIRE_STATE, f);
     outbox_wrote(o, to);
 }
 

@@ -133,7 +133,7 @@ static bool prepare_some(struct vsr *v, uint32_t to)
         f->entries[f->entry_count++] = (struct wire_entry){e->time_ms, dun_blob_slice(e->op)};
         bytes += e->op->len;
     }
-    wire_write_prepare(outbox_frames(&v->shared->outbox, to), f);
+    wire_write_frame(outbox_frames(&v->shared->outbox, to), WIRE_PREPARE, f);
     p->sent_bytes = outbox_written(&shared->outbox, to);
     outbox_wrote(&v->shared->outbox, to);
     p->commit_sent = f->commit;
@@ -159,7 +159,7 @@ static void primary_flush(struct vsr *v)
             f.group = v->group;
             f.view = v->view;
             f.commit = commit;
-            wire_write_commit(outbox_frames(&v->shared->outbox, i), &f);
+            wire_write_frame(outbox_frames(&v->shared->outbox, i), WIRE_COMMIT, &f);
             outbox_wrote(&v->shared->outbox, i);
             p->commit_sent = commit;
         }
@@ -179,7 +179,7 @@ void vsr_normal_flush(struct vsr *v)
     f.group = v->group;
     f.view = v->view;
     f.head = vsr_held(v);
-    wire_write_prepare_ok(outbox_frames(&v->shared->outbox, primary), &f);
+    wire_write_frame(outbox_frames(&v->shared->outbox, primary), WIRE_PREPARE_OK, &f);
     outbox_wrote(&v->shared->outbox, primary);
     v->ack_due = false;
 }

@@ -93,6 +93,6 @@ void vsr_stream_recv(struct vsr *v, uint32_t from, const struct wire_frame *f, b
     ack.group = v->group;
     ack.stream = f->stream;
     ack.chunk = is_current(v, from, f->stream) ? v->stream_in->next : WIRE_CHUNK_STOP;
-    wire_write_chunk_ok(outbox_frames(&shared->outbox, from), &ack);
+    wire_write_frame(outbox_frames(&shared->outbox, from), WIRE_CHUNK_OK, &ack);
     outbox_wrote(&shared->outbox, from);
 }

@@ -54,7 +54,7 @@ static void write_chunk(struct vsr_stream_out *o, uint64_t number, struct dun_sl
     f.stream = o->id;
     f.chunk = number;
     f.bytes = bytes;
-    wire_write_chunk(outbox_frames(outbox, o->to), &f);
+    wire_write_frame(outbox_frames(outbox, o->to), WIRE_CHUNK, &f);
     outbox_wrote(outbox, o->to);
 }
 

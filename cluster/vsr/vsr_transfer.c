@@ -25,7 +25,7 @@ static void ask(struct vsr *v)
     f.group = v->group;
     f.view = t->view;
     f.first_op = t->stage.head + 1;
-    wire_write_get_state(outbox_frames(&v->shared->outbox, t->peer), &f);
+    wire_write_frame(outbox_frames(&v->shared->outbox, t->peer), WIRE_GET_STATE, &f);
     outbox_wrote(&v->shared->outbox, t->peer);
     t->sent_ms = v->shared->now_ms;
     t->asked_head = v->log.head;
@@ -144,7 +144,7 @@ static uint32_t give_log(struct vsr *v, uint32_t to, uint64_t first_op)
         f->entries[f->entry_count++] = (struct wire_entry){e->time_ms, dun_blob_slice(e->op)};
         bytes += e->op->len;
     }
-    wire_write_new_state(outbox_frames(&v->shared->outbox, to), f);
+    wire_write_frame(outbox_frames(&v->shared->outbox, to), WIRE_NEW_STATE, f);
     outbox_wrote(&v->shared->outbox, to);
     return f->entry_count;
 }

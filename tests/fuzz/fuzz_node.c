@@ -225,16 +225,16 @@ static void write_frame(struct dun_buf *b, const struct wire_frame *f)
 {
     switch (f->type) {
     case WIRE_HELLO: wire_write_hello(b); return;
-    case WIRE_STATE: wire_write_state(b, f); return;
-    case WIRE_PREPARE: wire_write_prepare(b, f); return;
-    case WIRE_PREPARE_OK: wire_write_prepare_ok(b, f); return;
-    case WIRE_COMMIT: wire_write_commit(b, f); return;
-    case WIRE_FORWARD: wire_write_forward(b, f); return;
-    case WIRE_REFUSE: wire_write_refuse(b, f); return;
-    case WIRE_GET_STATE: wire_write_get_state(b, f); return;
-    case WIRE_NEW_STATE: wire_write_new_state(b, f); return;
-    case WIRE_CHUNK: wire_write_chunk(b, f); return;
-    case WIRE_CHUNK_OK: wire_write_chunk_ok(b, f); return;
+    case WIRE_STATE:
+    case WIRE_PREPARE:
+    case WIRE_PREPARE_OK:
+    case WIRE_COMMIT:
+    case WIRE_FORWARD:
+    case WIRE_REFUSE:
+    case WIRE_GET_STATE:
+    case WIRE_NEW_STATE:
+    case WIRE_CHUNK:
+    case WIRE_CHUNK_OK: wire_write_frame(b, f->type, f); return;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL: wire_write_roster(b, f->type, f, &f->roster); return;

@@ -399,7 +399,7 @@ static void a_frame_of_an_unknown_group_is_malformed(void **state)
     struct dun_buf b = {0};
     f->group = 2;
     wire_write_header(&b, &h);
-    wire_write_state(&b, f);
+    wire_write_frame(&b, WIRE_STATE, f);
     assert_int_equal(packet(t, 0, "n2", t->boot[1], &b), DUN_E_MALFORMED);
     free(f);
     dun_buf_deinit(&b);
@@ -426,7 +426,7 @@ static void a_forward_that_no_peer_should_send_is_not_taken(void **state)
         f->group = k == 3 ? 1 - group : group;
         f->bytes = dun_slice(bytes.data, bytes.len - (k == 4));
         wire_write_header(&b, &h);
-        wire_write_forward(&b, f);
+        wire_write_frame(&b, WIRE_FORWARD, f);
         assert_int_equal(packet(t, leader, net_names[sender], t->boot[sender], &b), DUN_OK);
         net_run(t, 100);
         assert_int_equal(net_position(t, leader, "c").seq, 1); /* only the first one */
@@ -438,7 +438,7 @@ static void a_forward_that_no_peer_should_send_is_not_taken(void **state)
     f->origin = 1;
     f->request = 77; /* none that waits */
     wire_write_header(&b, &h);
-    wire_write_refuse(&b, f);
+    wire_write_frame(&b, WIRE_REFUSE, f);
     assert_int_equal(packet(t, leader, net_names[sender], t->boot[sender], &b), DUN_OK);
     dun_buf_deinit(&b);
     free(f);
@@ -478,7 +478,7 @@ static void a_request_of_a_new_life_is_no_repeat(void **state)
         f->group = 0;
         f->bytes = dun_buf_view(&bytes);
         wire_write_header(&b, &h);
-        wire_write_forward(&b, f);
+        wire_write_frame(&b, WIRE_FORWARD, f);
         assert_int_equal(packet(t, leader, net_names[sender], t->boot[sender], &b), DUN_OK);
         assert_int_equal(sends_a_refusal(t, leader, f), k == 2);
         net_run(t, 100);

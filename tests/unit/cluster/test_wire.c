@@ -34,17 +34,17 @@ static struct wire_frame *sample(void)
 static void write_all(struct dun_buf *b, const struct wire_frame *f)
 {
     wire_write_hello(b);
-    wire_write_state(b, f);
-    wire_write_prepare(b, f);
-    wire_write_prepare_ok(b, f);
-    wire_write_commit(b, f);
-    wire_write_forward(b, f);
-    wire_write_refuse(b, f);
-    wire_write_get_state(b, f);
-    wire_write_new_state(b, f);
+    wire_write_frame(b, WIRE_STATE, f);
+    wire_write_frame(b, WIRE_PREPARE, f);
+    wire_write_frame(b, WIRE_PREPARE_OK, f);
+    wire_write_frame(b, WIRE_COMMIT, f);
+    wire_write_frame(b, WIRE_FORWARD, f);
+    wire_write_frame(b, WIRE_REFUSE, f);
+    wire_write_frame(b, WIRE_GET_STATE, f);
+    wire_write_frame(b, WIRE_NEW_STATE, f);
     wire_write_cast(b, f->bytes);
-    wire_write_chunk(b, f);
-    wire_write_chunk_ok(b, f);
+    wire_write_frame(b, WIRE_CHUNK, f);
+    wire_write_frame(b, WIRE_CHUNK_OK, f);
 }
 
 static void every_frame_survives_the_trip(void **state)

@@ -147,7 +147,7 @@ static dun_err send_state(struct story *s, uint64_t flags, struct vsr_view view)
     f.status = view.era != 0 ? VSR_NORMAL : VSR_RECOVERING;
     f.view = f.log_view = view;
     wire_write_header(&b, &h);
-    wire_write_state(&b, &f);
+    wire_write_frame(&b, WIRE_STATE, &f);
     dun_err e = from_old(s, NODE_REPLICATION, dun_buf_view(&b));
     dun_buf_deinit(&b);
     return e;
