@@ -33,6 +33,11 @@ static inline bool dun_slice_is(struct dun_slice a, const char *s)
     return dun_slice_eq(a, dun_slice_str(s));
 }
 
+static inline bool dun_slice_starts(struct dun_slice a, const char *prefix)
+{
+    return a.len >= strlen(prefix) && memcmp(a.data, prefix, strlen(prefix)) == 0;
+}
+
 /* Takes what stands before @separator off *text, or all of it. */
 static inline struct dun_slice dun_slice_take(struct dun_slice *text, char separator)
 {

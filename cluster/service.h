@@ -2,7 +2,7 @@
  * Why: clients that are sent away reconnect, which is load. If the other peers are slow too, that
  * load makes all of them slower. So this peer refuses new work early, but disconnects its clients
  * only if a better peer may exist.
- * (1) This peer sends its clients away once it has known of a ready voter for a second.
+ * (1) This peer sends its clients away once it has known of a ready replica for a second.
  * (2) This peer keeps its clients while it knows that no voter is ready.
  * (3) If this peer cannot know, it sends its clients away after unready_grace_ms. For example, a
  *     network partition looks the same as a pause of all other peers.

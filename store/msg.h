@@ -38,4 +38,9 @@ void store_msg_unref(struct store_msg *m); /* NULL is fine; any thread */
 /* Bytes it accounts for in the memory budget. */
 size_t store_msg_cost(const struct store_msg *m);
 
+static inline size_t store_msg_payload_bytes(const struct store_msg *m)
+{
+    return m->data.len + m->tags.len + m->info.len;
+}
+
 #endif

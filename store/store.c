@@ -157,17 +157,11 @@ static bool is_outdated(struct store_version last, const struct store_publish_op
            (o->version_epoch == 0 || o->version_epoch == last.epoch);
 }
 
-static bool has_prefix(struct dun_slice name, const char *prefix)
-{
-    size_t n = strlen(prefix);
-    return name.len >= n && memcmp(name.data, prefix, n) == 0;
-}
-
 /* See STORE_REMOVE_PREFIX. */
 static void remove_history(const struct store *s, struct store_group *g, const struct store_op *op)
 {
     struct dun_slice name = op->publish.data;
-    if (!has_prefix(op->publish.channel, STORE_REMOVE_PREFIX)) return;
+    if (!dun_slice_starts(op->publish.channel, STORE_REMOVE_PREFIX)) return;
     struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
     if (c != NULL) store_retention_clear(g, c);
 }
@@ -193,7 +187,7 @@ static void publish_to_log(struct store *s, struct store_group *g, const struct 
     if (!out->duplicate) {
         append(s, g, c, op, body);
         remove_history(s, g, op);
-        if (has_prefix(name, STORE_CLEAR_VERSIONS_PREFIX)) store_versions_clear(&g->versions);
+        if (dun_slice_starts(name, STORE_CLEAR_VERSIONS_PREFIX)) store_versions_clear(&g->versions);
         out->msg = s->last;
     }
     out->seq = c->seq;

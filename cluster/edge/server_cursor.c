@@ -399,11 +399,6 @@ void edge_read_destroy(struct edge_server *s, struct edge_read *r)
     dun_free(r);
 }
 
-static size_t bytes_of(const struct store_msg *m)
-{
-    return m->data.len + m->tags.len + m->info.len;
-}
-
 /* Where the newest messages up to @last begin that fit into @range. */
 static uint64_t newest_begin(const struct log *l, const struct log_range *range, uint64_t last)
 {
@@ -418,7 +413,7 @@ static uint64_t newest_begin(const struct log *l, const struct log_range *range,
                    bytes <= range->bytes_max;
             if (!more) continue;
             last = msgs[i]->prev_seq;
-            bytes += bytes_of(msgs[i]);
+            bytes += store_msg_payload_bytes(msgs[i]);
             taken++;
         }
     }
@@ -447,7 +442,7 @@ static uint64_t send_items(struct edge_server *s, const struct edge_read *r, con
             f.epoch = l->pos.epoch;
             edge_session_write(s, r->job.session, &f);
             at = msgs[i]->seq;
-            bytes += bytes_of(msgs[i]);
+            bytes += store_msg_payload_bytes(msgs[i]);
             taken++;
         }
     }

@@ -125,11 +125,6 @@ static const char *add_public(struct reading *r, EVP_PKEY *public, struct dun_sl
 
 static const char pem_begin[] = "-----BEGIN ";
 
-static bool starts_with(struct dun_slice text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
-}
-
 static void end_line(struct dun_buf *b)
 {
     if (b->len > 0 && b->data[b->len - 1] != '\n') dun_buf_byte(b, '\n');
@@ -141,11 +136,11 @@ static void unfold_line(struct dun_slice line, struct dun_buf *out)
 {
     bool in_marker = false;
     while (line.len > 0) {
-        bool dashes = starts_with(line, "-----");
-        bool breaks = starts_with(line, "\\n") || starts_with(line, "\\r") ||
+        bool dashes = dun_slice_starts(line, "-----");
+        bool breaks = dun_slice_starts(line, "\\n") || dun_slice_starts(line, "\\r") ||
                       (!in_marker && line.data[0] == ' ');
         size_t len = dashes ? 5 : breaks && line.data[0] == '\\' ? 2 : 1;
-        if (starts_with(line, pem_begin) || starts_with(line, "-----END ")) {
+        if (dun_slice_starts(line, pem_begin) || dun_slice_starts(line, "-----END ")) {
             in_marker = true;
             end_line(out);
         } else if (dashes) {
@@ -168,7 +163,7 @@ static void tidy_pem(struct dun_slice pem, struct dun_buf *out)
         struct dun_slice line = json_trim(utf8_skip_bom(dun_slice(pem.data, len)));
         len += len < pem.len;
         pem = dun_slice(pem.data + len, pem.len - len);
-        if (!starts_with(line, "#")) unfold_line(line, out);
+        if (!dun_slice_starts(line, "#")) unfold_line(line, out);
     }
 }
 
@@ -357,7 +352,7 @@ static bool is_for_signatures(const struct jwk *m)
     struct json_member op;
     bool listed = false, signs = false;
     if (m->use.len > 0 && !dun_slice_is(m->use, "sig")) return false;
-    if (starts_with(m->alg, "RSA-OAEP") || starts_with(m->alg, "ECDH-ES") ||
+    if (dun_slice_starts(m->alg, "RSA-OAEP") || dun_slice_starts(m->alg, "ECDH-ES") ||
         dun_slice_is(m->alg, "RSA1_5"))
         return false;
     if (json_array(m->key_ops, &it) != DUN_OK) /* one word in place of the list */

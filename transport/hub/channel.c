@@ -30,11 +30,9 @@ const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel
 
 uint64_t hub_hash(const struct hub *h, struct dun_slice bytes)
 {
-    uint8_t out[crypto_shorthash_BYTES];
-    uint64_t v;
-    crypto_shorthash(out, bytes.data, bytes.len, h->hash_key);
-    memcpy(&v, out, sizeof v);
-    return v;
+    uint64_t hash;
+    crypto_shorthash((uint8_t *)&hash, bytes.data, bytes.len, h->hash_key);
+    return hash;
 }
 
 static bool channel_eq(const struct dun_map_node *node, const void *key)
@@ -204,7 +202,7 @@ struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
 
 static size_t bytes_of(const struct store_msg *m)
 {
-    return sizeof *m + m->channel_len + m->data.len + m->tags.len + m->info.len;
+    return sizeof *m + m->channel_len + store_msg_payload_bytes(m);
 }
 
 static void drop_last(struct hub *h, struct hub_channel *c)

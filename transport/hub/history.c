@@ -101,7 +101,7 @@ static bool take_message(struct reading *r, struct store_msg *m)
         store_msg_unref(m);
         return true;
     }
-    size_t bytes = PUBLICATION_BYTES + m->data.len + m->tags.len + m->info.len;
+    size_t bytes = PUBLICATION_BYTES + store_msg_payload_bytes(m);
     if (o->count > 0 && REPLY_BYTES + r->bytes + bytes > bytes_max_of(&r->q)) {
         o->more = true;
         store_msg_unref(m);

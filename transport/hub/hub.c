@@ -184,11 +184,6 @@ static struct dun_slice channel_of(const struct store_msg *m)
     return dun_slice(m->channel, m->channel_len);
 }
 
-static size_t bytes_of(const struct store_msg *m)
-{
-    return m->data.len + m->tags.len + m->info.len;
-}
-
 /* Not a hole, nor a message that is in no log. */
 static bool moves_cursor(const struct store_msg *m)
 {
@@ -198,12 +193,12 @@ static bool moves_cursor(const struct store_msg *m)
 /* How many of @msgs form a run, see sub_offer_run(); 1: the first stands alone. */
 static uint32_t run_length(struct store_msg *const *msgs, uint32_t count)
 {
-    size_t bytes = bytes_of(msgs[0]);
+    size_t bytes = store_msg_payload_bytes(msgs[0]);
     uint32_t n = 1;
     if (!moves_cursor(msgs[0])) return 1;
     for (; n < count && n < RUN_MAX; n++) {
         const struct store_msg *m = msgs[n], *before = msgs[n - 1];
-        bytes += bytes_of(m);
+        bytes += store_msg_payload_bytes(m);
         if (bytes > RUN_BYTES_MAX || !moves_cursor(m) || m->epoch != before->epoch ||
             m->prev_seq != before->seq || !dun_slice_eq(channel_of(m), channel_of(before)))
             break;
@@ -218,7 +213,7 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
     if (c == NULL) return 1;
     uint32_t n = c->sub_count < RUN_SUBSCRIBERS_MIN ? 1 : run_length(msgs, count);
     for (uint32_t i = 0; i < n; i++)
-        coalesce_message(h, c, bytes_of(msgs[i]));
+        coalesce_message(h, c, store_msg_payload_bytes(msgs[i]));
     bool done = n > 1 && sub_offer_run(c, msgs, n);
     for (uint32_t i = 0; i < n && c != NULL; i++) {
         if (!done) {

@@ -196,7 +196,7 @@ static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint6
     struct dun_blob *blob = large_is(m) ? large_find(&h->large, &key) : NULL;
     struct dun_buf b = {0};
     if (blob != NULL) return blob;
-    dun_blob_begin(&b, m->channel_len + m->data.len + m->tags.len + m->info.len + AROUND);
+    dun_blob_begin(&b, m->channel_len + store_msg_payload_bytes(m) + AROUND);
     by->message(by, m, sub->channel->last, epoch, key.numbered, &b);
     blob = dun_blob_take(&b);
     h->encoded++;

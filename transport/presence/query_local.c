@@ -2,7 +2,6 @@
  * Messages are msgpack. Those from peers are untrusted until they are parsed. */
 #include "transport/presence/query_local.h"
 
-#include "base/assert.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 #include "transport/hub/options.h"

@@ -6,7 +6,6 @@
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_keys.h"
 
-#include <stdio.h>
 #include <string.h>
 
 _Static_assert((int)HUB_SOURCE_OUT == (int)HUB_SOURCE_IN + 1 &&

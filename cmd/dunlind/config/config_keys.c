@@ -2,7 +2,6 @@
 #include "cmd/dunlind/config/config_keys.h"
 
 #include "base/assert.h"
-#include "base/name.h"
 #include "transport/tls/tls_server.h"
 
 #define AT(member) offsetof(struct config, member)

@@ -2,7 +2,6 @@
 #include "cmd/dunlind/config/reload.h"
 
 #include "base/alloc.h"
-#include "base/assert.h"
 #include "cmd/dunlind/config/config_check.h"
 #include "cmd/dunlind/config/config_merge.h"
 

@@ -13,11 +13,6 @@ static bool has_header(const struct http_request *req, const char *name)
     return http_find(&req->headers, name, &value);
 }
 
-static bool starts_with(struct dun_slice text, const char *prefix)
-{
-    return text.len >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
-}
-
 /* Prometheus, balancers and the tool may use any name, so only browsers are held to the known ones.
  * Some browsers let a page change User-Agent, but it cannot remove Accept-Language. Node's fetch()
  * sends that too, with Sec-Fetch-Mode alone, which a page can neither set nor separate from
@@ -26,7 +21,7 @@ static bool is_browser(const struct http_request *req)
 {
     struct dun_slice agent = {0};
     (void)http_find(&req->headers, "User-Agent", &agent);
-    if (starts_with(agent, "Mozilla/") && !starts_with(agent, "Mozilla/5.0 (compatible"))
+    if (dun_slice_starts(agent, "Mozilla/") && !dun_slice_starts(agent, "Mozilla/5.0 (compatible"))
         return true;
     if (has_header(req, "Origin") || has_header(req, "Sec-Fetch-Site")) return true;
     return has_header(req, "Accept-Language") && !has_header(req, "Sec-Fetch-Mode");
@@ -34,8 +29,8 @@ static bool is_browser(const struct http_request *req)
 
 static bool is_origin_of(struct dun_slice origin, struct dun_slice host)
 {
-    size_t scheme = starts_with(origin, "https://") ? strlen("https://") : strlen("http://");
-    return host.len > 0 && origin.len > scheme && starts_with(origin, "http") &&
+    size_t scheme = dun_slice_starts(origin, "https://") ? strlen("https://") : strlen("http://");
+    return host.len > 0 && origin.len > scheme && dun_slice_starts(origin, "http") &&
            dun_slice_eq(dun_slice(origin.data + scheme, origin.len - scheme), host);
 }
 

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "transport/centrifuge/api_lines.h"
-#include "transport/codec/json_obj.h"
 #include "transport/hub/options.h"
 #include "transport/hub/rights.h"
 #include "transport/protocol/api/api_call.h"

@@ -2,7 +2,6 @@
  * Both methods answer at once with the progress, and the caller repeats them until `done`. */
 #include "transport/protocol/api/api_voters.h"
 
-#include "base/assert.h"
 #include "base/name.h"
 #include "transport/hub/voters.h"
 

@@ -3,7 +3,6 @@
 #include "transport/protocol/centrifuge/centrifuge.h"
 
 #include "transport/hub/options.h"
-#include "transport/presence/control.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_cmd.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"

@@ -8,7 +8,6 @@
 #include "base/alloc.h"
 #include "transport/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
-#include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"

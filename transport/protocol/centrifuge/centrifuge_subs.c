@@ -5,7 +5,6 @@
 #include "transport/centrifuge/api.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/resume.h"
-#include "transport/protocol/token.h"
 
 /* ---- which channels ---- */
 

@@ -7,7 +7,6 @@
 #include "transport/protocol/events/events.h"
 
 #include "base/alloc.h"
-#include "base/assert.h"
 #include "transport/centrifuge/cmd_codes.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
