@@ -1,13 +1,13 @@
 /* transport/hub/history.c: reads the log of a channel for a client.
- * Why in pages: a reply may be far larger than its request, so its size is bounded. And the store's
- * writer must not wait while the whole reply is read. So the lock is released after each page from
- * memory, which has at most HUB_PUMP_MAX messages.
+ * A reply may be far larger than its request, so its size is bounded. A log in memory is read in
+ * pages of at most HUB_PUMP_MAX messages, and the lock is released after each. So the store's
+ * writer never waits for a whole reply.
  * (1) The messages of a reply are contiguous and of one epoch. Reading ends at a page that has
  *     another epoch, or whose beginning has been trimmed.
  * (2) The reply's epoch and top (the log's newest seq) come from the first page.
  * (3) A log that lags would miss messages. So a request waits for a sync if other peers acknowledge
  *     publishes to the channel, or if the log does not know the requested position.
- * (4) If the source lacks some of the reply in memory, all pages are fetched from its upstream. */
+ * (4) If part of the reply is not in memory, all pages are fetched from the source's upstream. */
 #include "transport/hub/history.h"
 
 #include "base/alloc.h"
@@ -19,22 +19,21 @@ enum {
     REPLY_BYTES = 128       /* the size of a reply without publications */
 };
 
-/* One history request in progress. */
 struct reading {
     struct waiter waiter;
     struct session *s;
-    uint32_t id, max; /* the id for done(), and the most messages that the reply may hold */
+    uint32_t id, max; /* the request id to pass to done(); the most messages in the reply */
     struct history_query q;
     history_answer_fn done;
     struct hub_log log;
     struct log_query sync; /* the query for wait_for_sync() */
     bool waited;           /* the request has already waited, for a sync or a page */
 
-    bool started; /* the first page has set the fields below */
+    bool started; /* the first page has arrived, so the fields below are valid */
     struct history got;
     uint64_t at;   /* the next page begins after this seq; in reverse, it ends with this seq */
-    uint64_t left; /* the reply takes at most so many more messages */
-    bool capped;   /* the client asked for more than `max` messages, and more exist */
+    uint64_t left; /* how many more messages the reply may take */
+    bool capped;   /* `max`, not the client's limit, has reduced `left` */
     size_t bytes;  /* the size of the reply so far */
     uint32_t cap;  /* the capacity of got.msgs */
     char text[];   /* the channel and the epoch that `q` points to */
@@ -56,8 +55,7 @@ static void finish(struct reading *r, dun_err e)
     dun_free(r);
 }
 
-/* Returns true if the requested position is beyond the end of the log. Such a position is valid
- * only if the log lags. */
+/* A position beyond the end of the log can be valid only if the log lags. */
 static bool ahead(const struct history_query *q, const struct store_position *pos)
 {
     return q->has_since && q->since_seq > pos->seq + (q->reverse ? 1 : 0);
@@ -68,7 +66,6 @@ static uint32_t limit_of(const struct reading *r)
     return r->q.limit < 0 || (uint32_t)r->q.limit > r->max ? r->max : (uint32_t)r->q.limit;
 }
 
-/* Sets where reading begins, and how many messages it may take. */
 static void begin(struct reading *r, const struct store_position *pos)
 {
     const struct history_query *q = &r->q;
@@ -92,7 +89,7 @@ static size_t bytes_max_of(const struct history_query *q)
     return q->bytes_max != 0 ? q->bytes_max : DUN_CLIENT_REPLY_MAX;
 }
 
-/* Adds @m to the reply, and consumes the caller's reference. Returns false if @m does not fit. */
+/* Consumes the caller's reference to @m. Returns false if @m does not fit into the reply. */
 static bool take_message(struct reading *r, struct store_msg *m)
 {
     struct history *o = &r->got;
@@ -118,7 +115,7 @@ static bool take_message(struct reading *r, struct store_msg *m)
     return true;
 }
 
-/* Adds the messages of @page to the reply. Returns true if the reply needs another page. */
+/* Returns true if the reply needs another page. */
 static bool take_page(struct reading *r, const struct log_page *page)
 {
     const struct store_position *pos = &page->position;
@@ -134,7 +131,6 @@ static bool take_page(struct reading *r, const struct log_page *page)
     return page->count > 0;
 }
 
-/* Returns the range of the next page, with at most @count_max messages. */
 static struct log_range next_range(const struct reading *r, uint32_t count_max)
 {
     const struct history_query *q = &r->q;
@@ -157,9 +153,8 @@ static struct log_range next_range(const struct reading *r, uint32_t count_max)
     return range;
 }
 
-/* Decides whether reading can begin, from the log's position @pos and the source's @verdict.
- * Returns LOG_HELD if reading has begun, and LOG_SYNC_FIRST if a sync is needed. Returns LOG_RETRY
- * if the request has failed, with the error for the reply in *@e. */
+/* Returns LOG_HELD if reading has begun, and LOG_SYNC_FIRST if a sync is needed. LOG_RETRY means
+ * that the request has failed; *@e is then the error for the reply. */
 static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdict,
                                       const struct store_position *pos, bool synced, dun_err *e)
 {
@@ -206,8 +201,8 @@ static void on_page(struct waiter *w, bool ok, const struct log_page *page)
     finish(r, e);
 }
 
-/* Reads all pages from memory. Returns LOG_FETCH_FIRST if they must be fetched instead, and
- * otherwise the result of begin_reading(). */
+/* Returns LOG_FETCH_FIRST if the pages must come from the upstream, and otherwise the result of
+ * begin_reading(). */
 static enum log_verdict read_memory(struct reading *r, bool synced, dun_err *e)
 {
     struct hub *h = r->s->hub;

@@ -53,7 +53,7 @@ void hub_log_init(struct hub *h, const struct hub_feeds *feeds)
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel)
 {
-    /* The cast drops const only for the result. This function changes nothing. */
+    /* The result needs a non-const pointer. This function itself changes nothing. */
     struct hub_sources *s = (struct hub_sources *)(uintptr_t)&h->sources;
     struct log_source *source = s->cache.turn != 0 ? &s->cache.log : &s->replicated.log;
     if (ns != NULL && hub_source_feeds(ns->source) && h->ops.feeds != NULL)
@@ -107,7 +107,8 @@ bool hub_log_is_late(const struct hub *h, const struct hub_log *log)
     return !log->source->standalone && (h->sources.cache.turn != 0 || lags(h, log->group));
 }
 
-/* Always false for an edge's cache, because the channel may have been opened after the barrier. */
+/* Always false for an edge's cache: a read barrier does not cover a channel that was opened after
+ * it. */
 bool hub_log_synced_since(const struct hub *h, const struct hub_log *log, uint64_t number)
 {
     const struct replicated_source *r = &h->sources.replicated;

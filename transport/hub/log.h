@@ -5,10 +5,9 @@
 
 #include "transport/hub/wait.h"
 
-/* Initialises the hub's sources. @feeds may be NULL. Call it before the first channel is opened. */
+/* Call this before the first channel is opened. @feeds may be NULL. */
 void hub_log_init(struct hub *h, const struct hub_feeds *feeds);
-/* Returns the source and the group of @channel. @ns is the channel's namespace; it may be NULL for
- * a channel that cannot come from a feed. */
+/* @ns is the namespace of @channel. It may be NULL if the channel cannot come from a feed. */
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel);
 /* Returns true if @channel keeps a history in which clients can resume. */
@@ -21,19 +20,17 @@ static inline struct log_query hub_log_query(const struct hub_log *log, struct d
     return (struct log_query){.channel = channel, .group = log->group, .trust = LOG_PLACED};
 }
 
-/* Takes the group's lock, and returns the verdict of the source's locate(). */
+/* Unlike the source's locate(), this takes the group's lock itself. */
 enum log_verdict hub_log_locate(const struct hub *h, const struct hub_log *log,
                                 const struct log_query *q, struct log_span *out);
-/* Fetches @range from the upstream of @log, and makes @w wait for the page; see wait_for_page(). If
- * @log is an edge's cache, also counts a cache miss. */
+/* Like wait_for_page(), but also counts a cache miss if @log is an edge's cache. */
 dun_err hub_log_fetch(struct hub *h, struct session *s, struct waiter *w, const struct hub_log *log,
                       struct dun_slice channel, const struct log_range *range) DUN_MUST_USE;
-/* Counts a cache hit, if @pos is the position of a cache. */
+/* Does nothing unless @pos comes from an edge's cache. */
 void hub_log_count_hit(struct hub *h, const struct store_position *pos);
 
-/* Returns true if a new subscription may read @log now. The caller holds the group's lock. */
+/* The caller of these two must hold the group's lock. */
 bool hub_log_takes_subscribers(const struct hub *h, const struct hub_log *log);
-/* Returns true if a history request may read @log now. The caller holds the group's lock. */
 bool hub_log_shows_history(const struct hub *h, const struct hub_log *log);
 /* Returns true if @log lags or is an edge's cache. A failed sync then concerns only this log, so
  * the client should stay connected. Always false for a feed that this peer reads itself. */
@@ -41,8 +38,8 @@ bool hub_log_is_late(const struct hub *h, const struct hub_log *log);
 /* Returns true if @log has been synced since hub_log_next_sync() returned @number. */
 bool hub_log_synced_since(const struct hub *h, const struct hub_log *log, uint64_t number);
 uint64_t hub_log_next_sync(const struct hub *h); /* the number of the next read barrier; never 0 */
-/* If this peer reads @c from a feed, reports a new subscriber to that feed. The feed may warn the
- * operator of a subscription that will not work as expected. */
+/* If this peer reads @c from a feed, reports a new subscriber to that feed. The feed can then warn
+ * the operator if the subscription will not work as expected. */
 void hub_log_subscribed(const struct hub *h, const struct hub_channel *c);
 
 #endif

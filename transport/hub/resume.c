@@ -1,7 +1,7 @@
 /* transport/hub/resume.c: where the cursor of a new subscription begins.
  * Why: a client comes with its last position, from this peer or another. The reply says whether
  * anything after that position is lost, and may hold the first messages.
- * Before the reply, a subscribe may wait for each of these in turn. After each wait it tries again.
+ * Before the reply, a subscribe may have to wait for the following, in this order:
  * (1) The open of its channel. A subscription without a position begins where the open took effect,
  *     so it gets a publish that was sent right after the subscribe.
  * (2) A sync, if the log may lag.
@@ -37,17 +37,16 @@ enum step {
 struct subscribe {
     struct waiter waiter;
     struct sub *sub;
-    struct log_query query;       /* has the client's position, if that is a valid one */
-    bool recover, wants_messages; /* as in struct sub_resume, where the subscription allows them */
+    struct log_query query;       /* includes the client's position, if it is valid */
+    bool recover, wants_messages; /* the client's requests (sub_resume), where permitted */
     bool names_epoch;             /* the client has sent an epoch, valid or not */
-    enum step waited_for;         /* STEP_REPLY if it has not waited yet */
+    enum step waited_for;         /* the latest wait; STEP_REPLY before the first */
 };
 
 /* One attempt to place the cursor. A subscribe makes a new attempt after each wait. */
 struct attempt {
     const struct subscribe *sb;
-    /* A copy of sb->query, plus the fetched page. Its position is updated if the channel has
-     * moved. */
+    /* A copy of sb->query. The attempt adds the fetched page, and may change the position. */
     struct log_query query;
     struct log_span span;
     enum log_verdict verdict;
@@ -65,7 +64,6 @@ static void locate(struct attempt *a)
     a->verdict = source->ops->locate(source, &a->query, &a->span);
 }
 
-/* Turns the last verdict into the reply: a gap, or the messages that follow the position. */
 static void reply_by_verdict(struct attempt *a)
 {
     if (!a->query.has_position) a->span.loss = LOG_UNKNOWN_POSITION;
@@ -79,8 +77,8 @@ static void reply_by_verdict(struct attempt *a)
         reply_read_first(a->sb->sub, &a->query, a->span.pos.epoch, &a->st);
 }
 
-/* After LOG_FETCH_FIRST, returns true if the reply needs a page from the upstream. Returns false if
- * no page is needed because the client gets a gap, a backfill or the newest message. */
+/* Call this after LOG_FETCH_FIRST. No page is needed if the client will get a gap, a backfill or
+ * only the newest message. */
 static bool needs_page(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -90,7 +88,6 @@ static bool needs_page(const struct attempt *a)
            (a->span.pos.partial && sub->recoverable && sub->extra->backfill == NULL);
 }
 
-/* Changes the reply so that the client gets only the newest message. */
 static enum step reply_newest_only(struct attempt *a)
 {
     uint64_t newest = reply_newest(a->sb->sub, &a->query, &a->span.pos);
@@ -106,13 +103,12 @@ static enum step reply_newest_only(struct attempt *a)
     a->query.trust = LOG_PLACED;
     locate(a);
     if (a->verdict == LOG_RETRY) return STEP_RETRY; /* a feed may change its log at any time */
-    a->span.pos.end_seq = 0; /* as in recover(), the unread rest of a feed does not count */
+    a->span.pos.end_seq = 0; /* a gap must not skip the feed's unread history; see recover() */
     reply_by_verdict(a);
     return STEP_REPLY;
 }
 
-/* Changes the reply for a subscription that is not recoverable: any messages that the client has
- * missed are reported as a gap. */
+/* A subscription that is not recoverable gets a gap in place of the messages that it missed. */
 static void withhold(struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -143,9 +139,8 @@ static enum step recover(struct attempt *a)
     return STEP_REPLY;
 }
 
-/* Places a client that has no position at the end of the log. With the namespace option `latest`,
- * places it just before the newest message. @opened is the response to the channel's open, or
- * NULL. */
+/* With the namespace option `latest`, the client begins just before the newest message instead of
+ * at the end. @opened is the response to the channel's open, or NULL. */
 static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
 {
     const struct hub_channel *c = a->sb->sub->channel;
@@ -159,8 +154,7 @@ static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
     return newest == 0 && pos->partial ? STEP_PAGE : STEP_REPLY;
 }
 
-/* Locates the client's position, and fills in the reply if it can. Returns the next step. The
- * caller holds the group's lock. */
+/* The caller holds the group's lock. */
 static enum step read_log(struct attempt *a, const struct log_page *opened)
 {
     const struct sub *sub = a->sb->sub;
@@ -176,8 +170,8 @@ static enum step read_log(struct attempt *a, const struct log_page *opened)
     return a->sb->recover ? recover(a) : begin_at_end(a, opened);
 }
 
-/* Returns true if the upstream may fill the reply's gap. In cache mode, a client without an epoch
- * gets no backfill, because the backfill would read a whole partition for one message. */
+/* In cache mode, a client without an epoch gets no backfill, because the backfill would read a
+ * whole Kafka partition for one message. */
 static bool needs_backfill(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -209,8 +203,8 @@ static bool resume_in_backfill(const struct sub *sub, struct sub_start *st)
     return true;
 }
 
-/* Places the cursor, fills in the reply and returns STEP_REPLY. If that is not possible now,
- * returns the step to take instead. */
+/* Returns STEP_REPLY if the cursor is placed and a->st is complete. Otherwise returns the step to
+ * take instead. */
 static enum step place_cursor(struct attempt *a, const struct log_page *opened)
 {
     struct sub *sub = a->sb->sub;
@@ -240,7 +234,6 @@ static enum step place_cursor(struct attempt *a, const struct log_page *opened)
 
 /* ---- waiting ---- */
 
-/* Returns the range to fetch for STEP_PAGE. */
 static struct log_range page_for(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -262,7 +255,7 @@ static struct log_range page_for(const struct attempt *a)
     return range;
 }
 
-/* Begins to wait for @step. On failure, returns the error for the reply (sub_start.err). */
+/* On failure, returns the error for the reply (sub_start.err). */
 static dun_err wait_for_step(const struct attempt *a, enum step step)
 {
     struct sub *sub = a->sb->sub;
@@ -312,8 +305,7 @@ static void send_reply(const struct subscribe *sb, struct sub_start *st)
     dun_free(st->msgs);
 }
 
-/* Makes one attempt to place the cursor, and then either replies or begins to wait. @page is the
- * response that @sb has waited for, or NULL. */
+/* @page is the response that @sb has waited for, or NULL. */
 static void try_subscribe(struct subscribe *sb, const struct log_page *page)
 {
     struct sub *sub = sb->sub;
@@ -328,12 +320,13 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
     } else if (step != STEP_REPLY) {
         a.st.err = wait_for_step(&a, step);
         if (a.st.err == DUN_OK) return;
-        /* Protocols take `parked` to mean that the reply comes after a wait. This one does not. */
+        /* The first wait could not begin. Clear `parked`, or the protocol would assume that this
+         * reply comes after a wait. */
         if (sb->waited_for == STEP_REPLY) sub_unpark(sub);
     }
     if (a.st.err != DUN_OK) sub_end_backfill(sub);
-    /* This peer now serves only feeds, and the client is subscribed to some. Any error but DUN_E_IO
-     * would close the connection, and end those working subscriptions. */
+    /* This peer can now serve only feeds, and the client has working subscriptions to feeds. Any
+     * error but DUN_E_IO would close the connection, and end those too. */
     if (a.st.err != DUN_OK && sub_is_beside_feeds(sub)) {
         a.st.err = DUN_E_IO;
         sub->owner->unserved = true;
@@ -364,9 +357,9 @@ void sub_start(struct sub *sub, const struct sub_resume *r)
                            .names_epoch = r->epoch.len > 0};
     uint64_t epoch;
     bool positions;
-    /* A well-formed epoch means that the client got its position from the cluster. The store
-     * numbers the messages of every channel. So we check that position, and keep it up to date,
-     * even in a channel that retains no messages. */
+    /* A well-formed epoch means that the client got its position from the cluster. That position is
+     * checked and kept up to date even in a channel without history, because the store numbers the
+     * messages of every channel. */
     bool has_epoch = r->recover && sub_epoch_parse(r->epoch, &epoch);
     sub->resumed =
         has_epoch && source->ops->exists(source, sb.query.channel, &positions) && positions;
@@ -374,6 +367,6 @@ void sub_start(struct sub *sub, const struct sub_resume *r)
     sb.recover = has_epoch || (r->recover && sub->numbered);
     sb.query.has_position = sb.recover && sub->numbered && (has_epoch || !sb.names_epoch);
     if (has_epoch && sub->numbered)
-        sb.query.epoch = epoch != 0 ? epoch : UINT64_MAX; /* 0 would match any */
+        sb.query.epoch = epoch != 0 ? epoch : UINT64_MAX; /* in a query, 0 would match any epoch */
     try_subscribe(&sb, NULL);
 }

@@ -10,8 +10,8 @@ void reply_keep_first(struct sub_start *st, uint32_t keep)
     st->count = keep;
 }
 
-/* A large message (large.h) also ends the reply. The cursor sends it instead, and shares its
- * encoding with other clients. */
+/* The reply also ends before a large message (large.h). The cursor sends that message, so that its
+ * encoding is shared with other clients. */
 void reply_limit_bytes(struct sub_start *st)
 {
     size_t bytes = 0;
@@ -21,8 +21,8 @@ void reply_limit_bytes(struct sub_start *st)
     reply_keep_first(st, keep);
 }
 
-/* Returns how many messages the reply may hold. All replies in one turn of the worker's loop share
- * a budget, so a reconnect storm does not delay other clients. */
+/* All replies in one turn of the worker's loop share a budget of messages, so that a reconnect
+ * storm does not delay other clients. */
 static uint32_t inline_max(const struct session *s)
 {
     uint32_t left = s->hub->inline_left;
@@ -46,9 +46,9 @@ uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, 
     return end;
 }
 
-/* The reply's messages end before the first hole. At the hole the cursor ends the subscription, and
- * the client subscribes again. Only a subscribe reply can report the hole as a gap. So if the log
- * may have holes, one message is read even when the budget is used up. */
+/* Only a subscribe reply can report a hole as a gap. So if the log may have holes, one message is
+ * read even when the budget is used up. If a hole follows other messages, the reply ends before
+ * it. */
 void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t epoch,
                       struct sub_start *st)
 {

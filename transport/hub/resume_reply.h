@@ -1,11 +1,11 @@
-/* transport/hub/resume_reply.h: the messages that the reply to a subscribe holds, for resume.c.
- * The functions that take a query need the lock of its group. */
+/* transport/hub/resume_reply.h: chooses the messages that go into the reply to a subscribe.
+ * The caller (resume.c) must hold the group's lock for the functions that take a log_query. */
 #ifndef DUN_TRANSPORT_HUB_RESUME_REPLY_H
 #define DUN_TRANSPORT_HUB_RESUME_REPLY_H
 
 #include "transport/hub/sub.h"
 
-/* The size limit for the recovered messages in one reply. */
+/* A reply's recovered messages end with the one that takes their size over this limit. */
 enum { REPLY_BYTES_MAX = 512 * 1024 };
 
 /* Reads the first messages after st->from into @st, as far as the worker's budget allows. */
@@ -16,7 +16,6 @@ void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t
  * messages skipped. */
 uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
                           struct sub_start *st);
-/* Drops all messages of @st except the first @keep. */
 void reply_keep_first(struct sub_start *st, uint32_t keep);
 /* Drops the messages of @st that do not fit into the reply. The cursor sends them later. */
 void reply_limit_bytes(struct sub_start *st);

@@ -3,8 +3,8 @@
 
 #include "base/assert.h"
 
-/* The most synced waiters that one turn completes. Each of them reads a log, and thousands may
- * share a barrier. */
+/* Limits the waiters that one turn completes after a sync. Thousands may share one read barrier,
+ * and each of them then reads a log. */
 enum { SYNCED_MAX = 128 };
 
 static dun_err begin_wait(struct hub *h, struct session *s, struct waiter *w, uint32_t wait_ms)

@@ -12,11 +12,11 @@
 /* A waiter must be the first member of an allocated struct, because wait_forget() frees it. Zero
  * the waiter, and then set `done`. */
 struct waiter {
-    /* log.node is in a source's queue, or in the queue given to wait_in_queue(). */
+    /* log.node is in a source's sync queue, or in the queue given to wait_in_queue(). */
     struct log_waiter log;
     struct dun_list_node in_hub; /* in hub.waiters for as long as the waiter waits */
     struct dun_map_node by_id;   /* in hub.requests while `source` is set */
-    struct log_source *source;   /* the source that has our request for a page; otherwise NULL */
+    struct log_source *source;   /* the source that owes this waiter a page; otherwise NULL */
     struct hub *hub;
     struct session *s; /* the session whose limits the wait counts against; may be NULL */
     uint64_t until_ms;
@@ -30,10 +30,10 @@ struct waiter {
 /* The next three functions begin a wait, and never call w->done() before they return. After an
  * error, @w does not wait. Errors: DUN_E_UNREADY; DUN_E_OVERLOADED; those of the source's
  * fetch(). */
-/* Waits until @source has synced the log for @q. @q must stay valid while @w waits. */
+/* @q must stay valid while @w waits. */
 dun_err wait_for_sync(struct session *s, struct waiter *w, struct log_source *source,
                       const struct log_query *q) DUN_MUST_USE;
-/* Fetches @range from the upstream of @source, and waits for the page. @s may be NULL. */
+/* Also begins the fetch of the page. @s may be NULL. */
 dun_err wait_for_page(struct hub *h, struct session *s, struct waiter *w, struct log_source *source,
                       struct dun_slice channel, const struct log_range *range) DUN_MUST_USE;
 /* Waits in the caller's @queue, until wait_complete_all() or wait_complete_later() is called for
@@ -53,7 +53,7 @@ static inline bool wait_is_pending(const struct waiter *w)
 /* Cancels the wait of @w, if any, without calling w->done(). */
 void wait_leave(struct waiter *w);
 void wait_complete_all(struct dun_list *queue, bool ok, const struct log_page *page);
-/* Completes the waiters of @queue in the next turns, as if their sync had succeeded. */
+/* Completes the waiters of @queue with `ok` true, spread over the next turns; see (3). */
 void wait_complete_later(struct hub *h, struct dun_list *queue);
 /* Completes waiters whose sync has ended. Returns true if some are left for the next turn. */
 bool wait_complete_synced(struct hub *h);
