@@ -7,7 +7,7 @@
 
 enum { KEEP_BYTES = 2 << 20 };
 
-/* The data of one packet, bus message or hang-up. Each is allocated alone, so it never moves. */
+/* The data of one packet, bus message or hang-up. It has its own allocation, so it never moves. */
 struct effect_copy {
     char addr[DUN_ADDR_MAX + 1], name[DUN_NAME_MAX + 1];
     struct dun_buf bytes;

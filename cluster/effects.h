@@ -17,14 +17,13 @@ struct effects {
 void effects_packet(struct effects *effects, enum node_plane plane, const char *addr,
                     const char *to_name, const struct label *label, struct dun_slice head,
                     struct dun_slice body);
-/* Reports a committed message. Takes over the caller's reference to @msg. */
+/* Takes over the caller's reference to @msg. */
 void effects_commit(struct effects *effects, uint32_t group, uint64_t op, struct store_msg *msg);
 void effects_resync(struct effects *effects, uint32_t group);
 void effects_reply(struct effects *effects, const struct node_reply *reply);
 void effects_cast(struct effects *effects, const char *from_name, struct dun_slice bytes,
                   enum edge_hop hop);
 void effects_page(struct effects *effects, const struct log_page *page); /* copies @page */
-/* Asks the node's caller to close our connection to @addr. */
 void effects_hang_up(struct effects *effects, const char *addr);
 
 void effects_clear(struct effects *effects);

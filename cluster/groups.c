@@ -4,8 +4,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
-/* A voter counts as missing when a group has waited so long for it. The delay lets us notice a lost
- * majority first, which is the more useful reason to show in the status. */
+/* A voter counts as missing when a group has waited this long for it. The delay lets a lost
+ * majority be noticed first, which is the more useful reason to show in the status. */
 enum { MISSING_MS = 250 };
 
 void groups_init(struct groups *groups, const struct local *local)
@@ -128,13 +128,12 @@ uint64_t groups_user_messages(const struct groups *groups)
     const struct journal *j = groups->local->config.journal;
     for (uint32_t g = 0; g < groups->count; g++)
         if (j != NULL ? journal_has_messages(j, g) : store_has_messages(groups->shared.store, g))
-            return stats.messages != 0 ? stats.messages : 1; /* it may be only in the files */
+            return stats.messages != 0 ? stats.messages : 1; /* messages may be only on disk */
     return 0;
 }
 
-/* Sets shared.diverged once this peer may give up its state. A group has found that its log differs
- * from the cluster's, and other groups may differ too. Each such group must get a new epoch
- * first. */
+/* One group's log differs from the cluster's, and others may differ too. Each such group must get a
+ * new epoch before this peer gives up its state. */
 static void check_loss(struct groups *groups)
 {
     DUN_ASSERT(groups->shared.loss_ms != 0);
@@ -155,8 +154,8 @@ void groups_check_eras(struct groups *groups)
         fenced |= vsr_outcast(v);
         if (vsr_foreign(v) != REPLICA_NONE) groups->foreign = vsr_foreign(v);
     }
-    /* Even if the cluster has gone on without us in one group, we keep our state while another
-     * group waits for a new era. We may have the only copy of that group. */
+    /* Even if one group has continued without this peer, the peer keeps its state while another
+     * group waits for a new era: it may have the only copy of the waiting group. */
     for (uint32_t g = 0; fenced && g < groups->count; g++) {
         const struct vsr *v = groups->at[g];
         needed |= vsr_status(v) != VSR_RECOVERING && !vsr_outcast(v) && !vsr_works(v);

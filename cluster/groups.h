@@ -7,7 +7,7 @@
 #include "cluster/local.h"
 #include "cluster/vsr/vsr.h"
 
-enum { GROUPS_MOVES_MAX = 4 /* the most groups that we hand over or reconfigure at once */ };
+enum { GROUPS_MOVES_MAX = 4 /* the most groups being handed over or reconfigured at once */ };
 
 struct groups {
     const struct local *local;
@@ -46,8 +46,8 @@ static inline uint64_t groups_stamp(const struct groups *groups)
     return groups->shared.now_ms == 0 ? 1 : groups->shared.now_ms;
 }
 
-/* Returns true if this peer has the state of some group. This is true as soon as a packet has
- * brought the state, whereas peer_state.has_history waits for voters_update(). */
+/* Unlike peer_state.has_history, which waits for voters_update(), this is true as soon as a packet
+ * has brought the state of some group. */
 static inline bool groups_have_history(const struct groups *groups)
 {
     return groups->local->state.has_history || groups->reconfigurations != groups->shared.seals;
@@ -72,17 +72,15 @@ void groups_touch_all(struct groups *groups);
 /* Moves the touched groups to @out, from `first` on and wrapping around. Returns their number. */
 uint32_t groups_take_touched(struct groups *groups, uint32_t out[DUN_GROUPS_MAX]);
 
-/* Counts the groups that are not in VSR_RECOVERING. */
 uint32_t groups_with_state(const struct groups *groups);
 /* Counts the groups whose members have exactly these names. */
 uint32_t groups_with_names(const struct groups *groups, const struct roster *names);
-/* Returns the slots, a bit each, of the peers that some group waits for to begin a new era. */
+/* Returns a bit for the slot of each peer without which some group cannot begin a new era. */
 uint64_t groups_missing(const struct groups *groups);
-/* Returns 0 if no channel of a user holds a message. Otherwise returns the number of all retained
- * messages, including those that peers publish for each other. */
+/* Counts all retained messages, internal ones too, but returns 0 if no user's channel has any. */
 uint64_t groups_user_messages(const struct groups *groups);
-/* Updates `foreign`. Sets shared.diverged, which makes this peer start again without its state, if
- * the cluster has gone on with another history. */
+/* Updates `foreign`. If the cluster has continued with another history, sets shared.diverged, which
+ * makes this peer restart without its state. */
 void groups_check_eras(struct groups *groups);
 /* Logs one line for all groups that have formed since the last call. */
 void groups_log_forming(struct groups *groups);

@@ -5,8 +5,7 @@
 #include "cluster/node.h"
 #include "cluster/roster.h"
 
-/* What a peer gossips about itself. After changing a field of our own state, call
- * members_announce(). */
+/* What a peer gossips about itself. Call members_announce() after changing local.state. */
 struct peer_state {
     uint64_t features;   /* the formats that the peer reads: bits of enum wire_feature */
     uint64_t namespaces; /* a hash of its namespaces; 0 if not known */
@@ -34,8 +33,7 @@ struct local {
     struct dun_buf scratch; /* a temporary buffer that any part of the node may overwrite */
 };
 
-/* Validates @c, and fills in @local from it.
- * Errors: DUN_E_CONFIG; @why names the invalid setting. */
+/* Errors: DUN_E_CONFIG; @why names the invalid setting. */
 dun_err local_init(struct local *local, const struct node_config *c, char *why,
                    size_t why_size) DUN_MUST_USE;
 void local_check(const struct local *local);
@@ -48,7 +46,6 @@ static inline struct dun_buf *local_scratch(struct local *local) /* returns the 
     return &local->scratch;
 }
 
-/* Returns false if the configuration makes this peer the only voter. */
 static inline bool local_expects_others(const struct local *local)
 {
     return local->config.voters_wanted != 1 && !(local->file_voters.count == 1 && local->listed);

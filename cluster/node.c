@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-/* A step that comes so long after a tick was due shows that this process was paused. */
+/* A step that comes this long after a tick was due shows that this process was paused. */
 enum { LATE_MS = 30 };
 
 /* ---- creation ---- */
@@ -161,8 +161,8 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     dun_err e;
     bool admitted = identity_admits(&n->identity, ev, &bytes, &e);
     if (n->identity.updates.any) identity_update_gossip(&n->identity);
-    /* The packet has an unsupported version. If we have had no recent packet from that name, either
-     * the voter was downgraded, or a peer of another installation uses the voter's name. */
+    /* If that name has sent no valid packet recently, an unsupported version means that the voter
+     * was downgraded, or that a peer of another installation uses its name. */
     if (e == DUN_E_VERSION && !shared->fresh[replicas_find(&shared->replicas, from)])
         contact_note_other_version(&n->peers, from);
     if (!admitted) return e;
@@ -214,8 +214,7 @@ static dun_err cast(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* Records a pause of this process if this step comes well after the tick was due. Timeouts that
- * blame another peer leave the pauses out. */
+/* Pauses of this process are recorded so that they do not count towards another peer's timeout. */
 static void note_pause(struct node *n, uint64_t now_ms)
 {
     uint64_t due_ms = n->schedule.tick_ms > node_now_ms(n) ? n->schedule.tick_ms : node_now_ms(n);
@@ -233,8 +232,7 @@ static dun_err set_namespaces(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* Sets the join addresses, and the addresses that this peer advertises. They come in one event,
- * because the advertised addresses depend on where the other peers are. */
+/* The event also sets this peer's advertised addresses, which depend on where the others are. */
 static dun_err set_join_addresses(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->seeds.count <= DUN_SEEDS_MAX);

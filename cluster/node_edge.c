@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 enum {
-    EDGES_MS = 60000,            /* we assume that edges exist for so long after we last saw one */
+    EDGES_MS = 60000,            /* edges are assumed to exist this long after one was seen */
     PAUSE_MS = 2 * EDGE_BEAT_MS, /* a longer time between two steps is a pause of this process */
     CHANGE_AGAIN_MS = 500,       /* after this time, a change without a verdict is sent again */
     SELF_ROUNDS = 4              /* most exchanges between our own client and server in one flush */
@@ -78,7 +78,7 @@ static void host_send(struct edge_host *h, const struct edge_peer *to,
                  frames);
 }
 
-/* Closes the connection to @p, unless @p is a replica: the groups use that connection too. */
+/* A connection to a replica stays open, because the groups use it too. */
 static void host_hang_up(struct edge_host *h, const struct edge_peer *p)
 {
     if (replicas_find(&node_of(h)->groups.shared.replicas, p->name) == REPLICA_NONE)
@@ -305,7 +305,7 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
         edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;
     if (!edge_client_change(e->client, ++e->asked_number, c)) {
-        if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* it is between two voters */
+        if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* moving to another voter */
         change_ask(&n->voters, c, out); /* a peer without groups refuses, and says why */
         return DUN_OK;
     }

@@ -6,7 +6,7 @@
 
 enum {
     MOVE_TICK_MS = 100, /* how often we look for groups to hand over */
-    IDLE_PARTS = 20,    /* each second, the cleanup of all groups is done in so many parts */
+    IDLE_PARTS = 20,    /* each second's cleanup of all groups is split into this many parts */
     IDLE_PART_MS = 1000 / IDLE_PARTS,
     DROPS_MAX = 4, /* the most DROP operations that one cleanup proposes for a group */
 };
@@ -72,8 +72,8 @@ dun_err node_groups_submit(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* Makes our heartbeat due now, if this peer is idle and the heartbeat is due soon anyway. It
- * is called when a frame arrives, so idle peers end up sending their heartbeats together. */
+/* Sends an idle peer's heartbeat early when a frame arrives, so that idle peers end up sending
+ * their heartbeats together. */
 static void join_heartbeat(struct node *n)
 {
     uint64_t now_ms = node_now_ms(n);
@@ -139,8 +139,8 @@ dun_err node_groups_packet(struct node *n, const char *from_name, uint64_t from_
 {
     DUN_ASSERT(role_replicates(&n->role));
     uint32_t from = members_slot(&n->peers, from_name);
-    /* Our old cluster may send to us before the gossip knows the sender. Note the time, so that
-     * founding.c does not found a second cluster meanwhile. */
+    /* A cluster that this peer belonged to may send packets before gossip has announced the
+     * sender. `claimed_ms` keeps founding.c from founding a second cluster meanwhile. */
     if (from == REPLICA_NONE && packets_want_us(bytes))
         n->peers.claimed_ms = groups_stamp(&n->groups);
     if (from == REPLICA_NONE || from == n->groups.shared.replicas.self) return DUN_E_DENIED;
@@ -203,8 +203,6 @@ static void move_tick(struct node *n)
     }
 }
 
-/* If we are the primary of @group, proposes to drop its idle channels. One operation drops at most
- * STORE_DROP_MAX channels, so we may propose several. */
 static void drop_idle(struct node *n, uint32_t group)
 {
     DUN_ASSERT(group < n->groups.count);
@@ -239,8 +237,7 @@ static void idle_tick(struct node *n)
     if (n->schedule.idle_part == 0) store_fit_keys(n->local.config.store);
 }
 
-/* Runs the cleanups that are due, @since_ms after the last tick. An idle peer ticks rarely, so it
- * runs several at once. */
+/* An idle peer ticks rarely (last @since_ms ago), so each tick cleans up several parts. */
 static void idle_parts(struct node *n, uint64_t since_ms)
 {
     uint64_t parts = since_ms / IDLE_PART_MS;
@@ -314,8 +311,7 @@ static void flush_groups(struct node *n)
     const bool *fresh = n->groups.shared.fresh;
     if (memcmp(n->groups.flushed_fresh, fresh, sizeof n->groups.flushed_fresh) != 0) {
         memcpy(n->groups.flushed_fresh, fresh, sizeof n->groups.flushed_fresh);
-        /* The set of replicas that we hear has changed. A group that we lead may now have output
-         * for one that was silent. */
+        /* A group that this peer leads may have output for a replica that was silent until now. */
         groups_touch_all(&n->groups);
     }
     uint32_t count = groups_take_touched(&n->groups, touched);
@@ -340,7 +336,7 @@ static void flush_groups(struct node *n)
         if (vsr_head(v) != head) vsr_flush(v);
         node_drain(n);
     }
-    /* If flow control has run out of room, all these groups are visited again at the next flush. */
+    /* If flow control held output back, visit these groups again at the next flush. */
     for (uint32_t i = lacks_room(n) ? 0 : count; i < count; i++)
         groups_touch(&n->groups, touched[i]);
     if (++n->groups.first == n->groups.count) n->groups.first = 0;
@@ -360,8 +356,7 @@ static void note_recovery(struct node *n)
     dun_log(n->local.config.log, DUN_LOG_INFO, "recovered groups=%u", n->groups.count);
 }
 
-/* Returns true if this peer may tick only for its heartbeats, because no timeout can expire before
- * the next heartbeat is due. */
+/* While this holds, no timeout can expire before the next heartbeat, so ticks may wait for it. */
 static bool all_is_well(const struct node *n)
 {
     for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {

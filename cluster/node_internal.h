@@ -9,15 +9,15 @@
 #include "cluster/service.h"
 #include "cluster/voters/voters.h"
 
-/* Both ends of an edge's session. The client fills this peer's cache from one voter, which is this
- * peer itself while its role changes. The server serves the edges of this peer. */
+/* Both ends of an edge's session. `client` fills this peer's cache from one voter; during a change
+ * of role, that voter is this peer itself. `server` serves the edges attached to this peer. */
 struct node_edge {
     struct edge_host host;
     struct dun_prng prng;
     struct edge_client *client;
     struct edge_server *server;
     struct dun_slist to_self; /* packets between our own client and server */
-    /* When we last saw an edge in the gossip, or used a cache beside our groups; 0 if long ago. */
+    /* When this peer last saw an edge in the gossip, or had both cache and groups; 0: long ago. */
     uint64_t edges_ms;
     /* The last view of each group that we reported to our edges. */
     struct vsr_view views[DUN_GROUPS_MAX];
@@ -30,8 +30,7 @@ struct node_edge {
 
     /* An operator's change that this edge has passed on to its voter. */
     struct change asked;
-    /* The request number of `asked`, and when it was sent. asked_ms returns to 0 when
-     * node_edge_change() has returned the verdict. */
+    /* The request number of `asked`, and when it was sent (0 once its verdict was returned). */
     uint64_t asked_number, asked_ms;
     bool answered; /* `verdict` holds the voter's response to `asked` */
     struct change_verdict verdict;
@@ -60,8 +59,8 @@ static inline uint64_t node_now_ms(const struct node *n)
 
 /* ---- node_groups.c: events for the groups ---- */
 
-/* Carries out what the last call into a group has asked for. Sends the packets that are full, and
- * reports the applied operations. If a cluster has just been founded, starts all groups. */
+/* Carries out what the last call into a group has asked for: sends full packets, reports applied
+ * operations, and starts all groups if a cluster has just been founded. */
 void node_drain(struct node *n);
 /* Handles NODE_EV_SUBMIT; node_step() lists the errors. */
 dun_err node_groups_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
@@ -86,8 +85,8 @@ dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_bo
                          struct dun_slice bytes) DUN_MUST_USE;
 dun_err node_edge_request(struct node *n, const struct edge_request *r) DUN_MUST_USE;
 dun_err node_edge_cast(struct node *n, const struct node_event *ev) DUN_MUST_USE;
-/* Passes an operator's change on to this edge's voter. DUN_OK: @out has the verdict.
- * Errors: DUN_E_MORE there is no verdict yet; repeat the call in a moment. */
+/* Passes an operator's change on to this edge's voter, and writes the verdict to @out.
+ * Errors: DUN_E_MORE if there is no verdict yet; repeat the call in a moment. */
 dun_err node_edge_change(struct node *n, const struct change *c,
                          struct change_verdict *out) DUN_MUST_USE;
 void node_edge_tick(struct node *n);

@@ -5,7 +5,7 @@
 #include "store/cache.h"
 
 enum {
-    /* Our groups count as spare when nobody has needed them for so long. It must exceed LEASE_MS in
+    /* Groups that nobody has needed for this long are spare. The value must exceed LEASE_MS in
      * voters/change.c. */
     NEEDED_MS = 2000,
     RETIRE_MS = VSR_PATIENCE_MS_MAX + 1000,
@@ -28,7 +28,6 @@ static void close_cache(struct node *n)
     edge_client_close_all(n->edge.client);
 }
 
-/* Points the clients' reads and publishes at the cache or at the groups, as the role says. */
 static void direct_clients(struct node *n)
 {
     bool cached = role_reads_cache(&n->role);
@@ -111,8 +110,7 @@ static void step_role(struct node *n, struct role_input in)
 
 /* ---- input ---- */
 
-/* Returns false if this peer has a data directory. The directory belongs to one id for ever, and a
- * peer that drops its groups must take a new id. */
+/* An edge takes a new id when it drops its groups, but a data directory is bound to one id. */
 static bool may_be_edge(const struct node *n)
 {
     return n->local.config.journal == NULL;
@@ -139,9 +137,9 @@ static bool is_listed_by_voter(const struct node *n, const struct edge_health *h
     return h->contact && voter_names_has(&h->state.names, n->local.name);
 }
 
-/* Returns true if this edge may offer itself as a voter. Edges that are cut off from their voters
- * must not found a second cluster. So an edge that has @known voters, but sees no peer with a
- * history, is no candidate, unless most of those voters are back without their state. */
+/* Edges that are cut off from their voters must not found a second cluster. So an edge that had
+ * voters (@known) offers itself as a voter only if it sees a peer with a history, or if most of
+ * those voters are back without their state. */
 static bool may_be_candidate(const struct node *n, const struct voter_names *known)
 {
     uint32_t back = 0;
@@ -179,9 +177,9 @@ static bool may_promote(const struct node *n, const struct edge_health *h)
            (s.groups_behind == 0 || !h->ready || n->role.role == ROLE_PROMOTING);
 }
 
-/* Returns true unless this peer knows that it can safely drop its groups. A member that leaves may
- * have the only copy until a quorum of the new members has taken over. A learner that is cut off
- * may have been made a member meanwhile. */
+/* When in doubt, the groups are needed. A member that leaves may have the only copy until a quorum
+ * of the new members has taken over. A learner that is cut off may have been made a member without
+ * knowing it. */
 static bool groups_are_needed(const struct node *n)
 {
     const struct node_edge *e = &n->edge;
@@ -197,9 +195,8 @@ static bool groups_are_needed(const struct node *n)
     return !handed_over && groups_with_state(&n->groups) != 0;
 }
 
-/* Ends the retirement after RETIRE_MS, or earlier if this peer is a voter again. A retiring peer
- * keeps its id, because a primary may still think that it is up to date, and make it a member. To
- * that primary, the retiring peer only looks paused. */
+/* A retiring peer keeps its id for RETIRE_MS, because a primary may still consider it up to date
+ * and make it a member. To that primary, the retiring peer only looks paused. */
 static void retiring_tick(struct node *n, const struct edge_health *h)
 {
     if (is_listed_by_voter(n, h)) node_role_wanted(n);

@@ -8,8 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Fills in the group counts, `lagging` and `era_ms` of @s. Returns the time at which the group that
- * lags most was last up to date, or the present time if no group lags. */
+/* Returns when the group that lags most was last up to date; the present time if none lags. */
 static uint64_t count_groups(const struct node *n, struct node_status *s)
 {
     uint64_t since_ms = node_now_ms(n);
@@ -128,9 +127,8 @@ static bool has_stranded_files(const struct node *n, char *why, size_t size)
     return false;
 }
 
-/* Returns a node_status.code, and writes @why, if this peer cannot serve because its history
- * conflicts with another, or because it requires an existing cluster and finds none. Otherwise
- * returns NULL. */
+/* Returns a node_status.code and writes @why if this peer's history conflicts with another, or if
+ * the peer requires an existing cluster and finds none. Otherwise returns NULL. */
 static const char *beside_other_history(const struct node *n, const struct node_status *s,
                                         char *why, size_t size)
 {
@@ -271,8 +269,7 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
 
 /* ---- at an edge ---- */
 
-/* Describes the voters in @s from @state, the last report of this edge's voter. An edge without
- * groups has no other source. */
+/* An edge without groups knows the voters only from @state, its own voter's last report. */
 static void describe_cluster(const struct node *n, const struct edge_state *state,
                              struct node_status *s)
 {

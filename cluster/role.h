@@ -1,4 +1,4 @@
-/* cluster/role.h: whether a peer replicates the groups, and if its clients read them or a cache.
+/* cluster/role.h: whether a peer replicates the groups, and whether its clients read a cache.
  *
  *     EDGE --> CATCHING_UP <--> PROMOTING --> REPLICA
  *      ^         |    ^                        ^   |
@@ -35,7 +35,7 @@ struct role_input {
     enum {
         ROLE_EV_TICK,
         ROLE_EV_WANTED, /* the cluster wants this peer as a voter */
-        ROLE_EV_LEVEL   /* the cache has all that this peer's own groups have */
+        ROLE_EV_LEVEL   /* the cache has caught up with this peer's own groups */
     } event;
     uint64_t now_ms;
     bool was_ready; /* this peer has been ready, so it may have clients */

@@ -10,7 +10,7 @@
 enum {
     NODE_TICK_MS = 20,      /* the tick interval while submits wait or a group is busy */
     NODE_TICK_IDLE_MS = 50, /* the tick interval at other times */
-    NODE_REST_MS = 1000,    /* after so long without work, the node ticks only for heartbeats */
+    NODE_REST_MS = 1000,    /* after this long without work, tick only for heartbeats */
     NODE_HEARTBEAT_MS = 200 /* each group sends its STATE to every replica this often */
 };
 

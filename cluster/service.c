@@ -8,23 +8,22 @@
 enum {
     BETTER_MS = 1000,
     SPEAKS_MS = 2000, /* a voter probes each of the others within this time */
-    /* After a pause of this process, we read the packets that queued up within this time. Up to
-     * half of this time passes before we notice the pause. */
+    /* The time allowed for reading the packets that queued up during a pause of this process. Up to
+     * half of it passes before the pause is noticed. */
     BACKLOG_MS = 2 * NODE_HEARTBEAT_MS
 };
 
 enum elsewhere { ELSEWHERE_UNREADY, ELSEWHERE_UNKNOWN, ELSEWHERE_READY };
 
-/* Returns true if the peer @p has sent us a packet recently, and after we became unready. The
- * gossip still shows a voter as ready after it has stopped, so we need this sign of life too. */
+/* Gossip still shows a voter as ready after it has stopped. So a sign of life is needed too: a
+ * recent packet from @p, received after this peer became unready. */
 static bool speaks(const struct service *service, const struct contact *p)
 {
     uint64_t at_ms = p->heard_ms > p->gossip_ms ? p->heard_ms : p->gossip_ms;
     return at_ms > service->news_from_ms && vsr_waited_ms(service->shared, at_ms) < SPEAKS_MS;
 }
 
-/* Returns whether a voter is ready, as far as this edge can tell. If our own voter is not ready, no
- * voter is, because we would have moved to a ready one. */
+/* An edge moves to a ready voter if there is one. So if its own voter is unready, all are. */
 static enum elsewhere look_from_edge(const struct service *service)
 {
     struct edge_health h;
@@ -44,9 +43,8 @@ static enum elsewhere look_elsewhere(const struct service *service)
     for (uint32_t i = 0; i < shared->replicas.count && i < REPLICA_NONE; i++) {
         const struct contact *p = &service->peers->contacts[i];
         if (i == shared->replicas.self) continue;
-        /* The gossip lags, so it may show a replica as ready after the replica has lost its
-         * majority. The replica's packets report that loss sooner: its own bit in `reaches` is
-         * clear. */
+        /* Gossip may still show a replica as ready after it has lost its majority. Its packets
+         * report the loss sooner, by clearing its own bit in `reaches`. */
         bool cut_off = shared->fresh[i] && (p->reaches >> i & 1) == 0;
         bool ready = p->ready && !cut_off;
         if (ready && speaks(service, p)) return ELSEWHERE_READY;
@@ -61,16 +59,14 @@ static enum elsewhere look_elsewhere(const struct service *service)
                                                                : ELSEWHERE_UNREADY;
 }
 
-/* Returns true if we have just woken from a pause, and are not ready. The packets that we read now
- * may be old, and do not show that their senders still run. */
+/* Just after a pause, the packets being read may be old, and their senders may have stopped. */
 static bool reads_backlog(const struct service *service)
 {
     uint64_t ran_ms = vsr_waited_ms(service->shared, service->ready_ms);
     return ran_ms < service->shared->now_ms - service->ready_ms && ran_ms < BACKLOG_MS;
 }
 
-/* Returns true if @holds has been true for @ms. *@since_ms records when @holds became true, and is
- * 0 while @holds is false. */
+/* *@since_ms records when @holds became true, and is 0 while @holds is false. */
 static bool lasts(const struct service *service, bool holds, uint64_t *since_ms, uint64_t ms)
 {
     if (!holds || *since_ms == 0) *since_ms = holds ? service->shared->now_ms : 0;

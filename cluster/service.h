@@ -23,10 +23,10 @@ struct service {
 
     enum node_service when_unready; /* what this peer does while it is not ready */
     uint64_t ready_ms;              /* when this peer last was ready */
-    /* Packets from before this time do not count as a sign that another peer is ready. */
+    /* Only packets received after this time count as a sign that another peer is ready. */
     uint64_t news_from_ms;
-    uint64_t spoke_ms;  /* when we, as an unready edge, last had gossip from a ready voter */
-    uint64_t better_ms; /* since when we have known another peer to be ready; else 0 */
+    uint64_t spoke_ms;  /* when this peer, as an unready edge, last had gossip from a ready voter */
+    uint64_t better_ms; /* since when another peer is known to be ready; else 0 */
     uint64_t doubt_ms;  /* since when another peer is or may be ready; else 0 */
 };
 

@@ -37,10 +37,10 @@ struct edge_peer {
 /* What a voter reports to its edges with each heartbeat. */
 struct edge_state {
     uint64_t clock_ms; /* the highest clock among the voter's groups */
-    uint64_t era_ms;   /* when the present history began, since 1970 */
+    uint64_t era_ms;   /* when the present era began, in ms since 1970 */
     bool keys_full;
-    /* The next five fields describe the voters. `heard` counts those that the sender is in contact
-     * with. struct change_status explains the other four. */
+    /* `heard` counts the voters that the sender is in contact with. struct change_status explains
+     * `changing`, `groups_done`, `spare` and `names`. */
     bool changing;
     uint32_t groups_done, heard;
     int32_t spare;
@@ -53,8 +53,7 @@ static inline bool edge_host_is_self(const struct edge_host *h, const struct edg
     return strcmp(p->name, h->name) == 0;
 }
 
-/* Returns true if @ms have passed since @since_ms. Returns false for two heartbeats after a pause
- * of this process, because the pause may have caused the wait. */
+/* False for two heartbeats after a pause of this process, since the pause may explain the wait. */
 static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms, uint64_t ms)
 {
     return h->now_ms - since_ms >= ms && h->now_ms - h->paused_ms >= 2 * (uint64_t)EDGE_BEAT_MS;
@@ -96,7 +95,7 @@ struct edge_host_ops {
     uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
     /* Submits a read barrier to @group. Returns false if the node refuses it now. */
     bool (*barrier)(struct edge_host *h, uint32_t group);
-    /* Handles an operator's change that an edge has passed on. Writes the verdict to @out. */
+    /* Handles an operator's change that an edge has passed on. */
     void (*change)(struct edge_host *h, const struct change *c, struct change_verdict *out);
     /* Returns the number of the last operation that @group has applied. */
     uint64_t (*applied)(const struct edge_host *h, uint32_t group);
