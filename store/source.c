@@ -3,8 +3,8 @@
 
 bool log_guessed_wrong(const struct log_query *q, const struct store_position *pos)
 {
-    /* Before guess_from, the guessed log may have messages of the channel that this peer has not
-     * read. */
+    /* This peer has not read the guessed log before guess_from, so the channel may have messages
+     * there. */
     return pos->guess_epoch != 0 && pos->epoch != q->epoch && pos->guess_epoch == q->epoch &&
            q->seq >= pos->guess_from;
 }

@@ -2,8 +2,7 @@
  * Why: a channel's log may be replicated, read from a feed such as Kafka, or cached at an edge
  * (transport/source/). A reader need not know which. It calls locate(), and acts on the verdict.
  * The upstream of a source is where it gets messages that are not in memory: Kafka, or an edge's
- * voter. A fetch asks the upstream for a page of messages. A sync waits until the local log is
- * current.
+ * voter.
  * (1) After LOG_HELD, read() returns the messages that follow span.next, without a gap.
  * (2) A source reports a gap only when its upstream cannot have the messages either. It reports a
  *     change of epoch only when its log is known to be current.
@@ -21,12 +20,12 @@ struct log_range {
     uint64_t epoch;       /* 0 for any; if the log has another epoch, no message is returned */
     uint64_t after, last; /* last is UINT64_MAX for the end of the log */
     uint32_t count_max;   /* 0 asks only for the position */
-    /* A page ends with the message that takes it over this size. read() ignores the limit. */
+    /* fetch() stops after the message that takes the page over this size. read() has no limit. */
     uint32_t bytes_max;
     bool newest;  /* if not all fit, return the newest instead of the oldest */
     bool current; /* the log must hold all that was committed before this request */
-    /* Read from the feed itself the messages that the log in memory has dropped. The page then has
-     * all messages up to its position.seq, which may be below `last`. A page with epoch 0 means
+    /* Also fetch messages that are no longer in memory, from the feed (Kafka) itself. The page is
+     * then complete up to its position.seq, which may be below `last`. A page with epoch 0 means
      * "ask again". Do not combine this with `newest`. */
     bool from_source;
 };
@@ -41,9 +40,8 @@ struct log_page {
     uint32_t count;
 };
 
-/* Builds the page for a feed's response. With @e DUN_OK, @msgs are all messages up to @reached.
- * With DUN_E_GONE, the feed has deleted the messages up to @reached. Any other @e fails the
- * page. */
+/* If @e is DUN_OK, @msgs are all messages up to @reached. If it is DUN_E_GONE, the feed has deleted
+ * the messages up to @reached. */
 static inline struct log_page log_page_of_feed(uint64_t cookie, uint64_t epoch, dun_err e,
                                                uint64_t reached, struct store_msg **msgs,
                                                uint32_t count)
@@ -59,28 +57,24 @@ struct feed_state {
     uint64_t epoch;          /* 0 if it is not known yet; then nobody can subscribe */
     uint64_t past_epoch;     /* the epoch before, if this peer knew it; otherwise 0 */
     uint64_t from, position; /* this peer has read every message with from < seq <= position */
-    uint64_t end;            /* messages up to this seq count as history, even if not yet read */
-    /* The number of the last hub_feeds.confirm() call that verified `epoch`. */
-    uint64_t confirmed;
-    /* History that is not yet read may show that the channel is in another log. Readers retry while
-     * this is set. */
+    uint64_t end;            /* messages up to this seq are not new, even if still unread */
+    uint64_t confirmed;      /* the last result of hub_feeds.confirm() that verified `epoch` */
+    /* Older messages are still unread, and may put the channel in another log. Readers retry. */
     bool unsure;
     bool positions; /* clients can resume; false if the channel mixes several of the feed's logs */
 };
 
-/* What is known about a reader's position. It decides whether an unknown position needs a sync. */
+/* Where a reader's position comes from. A position that the log does not know may need a sync. */
 enum log_trust {
     LOG_UNSYNCED, /* the position may come from a peer that is ahead of this one */
     LOG_SYNCED,   /* a sync() has succeeded since the reader came with its position */
-    LOG_PLACED    /* the position is that of a cursor in this log */
+    LOG_PLACED    /* the position is that of a cursor that already reads this log */
 };
 
-/* What a reader asks of locate(). */
 struct log_query {
     struct dun_slice channel;
-    uint32_t group; /* what log_group_of() returns for the channel */
-    /* `epoch` and `seq` are set. If false, the reader only wants the log's position. */
-    bool has_position;
+    uint32_t group;      /* what log_group_of() returns for the channel */
+    bool has_position;   /* if false, `epoch` and `seq` are unset: only span.pos is wanted */
     uint64_t epoch, seq; /* the last message that the reader has; epoch 0 matches any */
     enum log_trust trust;
     bool needs_current; /* the reader must see every publish that any peer has acknowledged */
@@ -96,20 +90,18 @@ enum log_verdict {
     LOG_GAP,        /* span.loss says why the messages after span.next are lost */
     LOG_MOVED,      /* nothing is lost; continue after span.next in the span's epoch */
     LOG_SYNC_FIRST, /* the local log may lag; call sync(), then locate() again */
-    /* Only the upstream knows; call fetch(). span.loss says what is lost, if anything, should the
-     * reader do without the fetch. */
+    /* Only the upstream can decide; call fetch(). span.loss says what a reader loses if it does
+     * not fetch. */
     LOG_FETCH_FIRST,
     LOG_RETRY /* the source does not know the channel's log yet */
 };
 
-/* What locate() reports beside its verdict. */
 struct log_span {
     struct store_position pos;
     /* The reader continues after this seq. It is the query's seq, unless the reader can skip ahead
      * or its channel has moved. */
     uint64_t next;
-    /* In a feed, the seq after which this peer has begun to read; otherwise 0. */
-    uint64_t read_from;
+    uint64_t read_from; /* feed_state.from for a feed; otherwise 0 */
     enum log_loss { LOG_NO_LOSS, LOG_TRIMMED, LOG_OTHER_EPOCH, LOG_UNKNOWN_POSITION } loss;
 };
 
@@ -118,11 +110,9 @@ struct log_waiter {
     struct dun_list_node node;
     const struct log_query *query; /* the reader sets it, and keeps it valid while it waits */
     bool unlimited;                /* the reader is the server API, so no rate limit applies */
-    /* The source sets the fields below. When the sync ends, it moves the waiter to log_host.synced
-     * or log_host.unsynced. */
+    /* When the sync ends, the source sets this and moves `node` to log_host.synced or .unsynced. */
     bool synced;
-    /* For feeds only: when the wait began, and the result of hub_feeds.confirm() (0 if not
-     * called). */
+    /* Set by the feed source: when the wait began, and what hub_feeds.confirm() returned, or 0. */
     uint64_t since_ms, ticket;
 };
 
@@ -155,8 +145,7 @@ struct log_source {
 
 /* The caller must hold the group's lock for locate() and read(), and must not for the others. */
 struct log_source_ops {
-    /* Returns false if there is no such channel. Sets *@positions to whether clients can resume in
-     * it. */
+    /* Sets *@positions to whether clients can resume in the channel. */
     bool (*exists)(const struct log_source *s, struct dun_slice channel, bool *positions);
     enum log_verdict (*locate)(const struct log_source *s, const struct log_query *q,
                                struct log_span *out);
@@ -169,7 +158,7 @@ struct log_source_ops {
     dun_err (*fetch)(struct log_source *s, struct dun_slice channel, const struct log_range *range,
                      uint64_t id);
     /* The functions below may be NULL. */
-    /* Reports that nobody waits for the page with the cookie @id any more. It may still come. */
+    /* Nobody waits for the page with the cookie @id any more. The page may still arrive. */
     void (*cancel)(struct log_source *s, uint64_t id);
     /* Makes the upstream send the channel's new messages to this peer. Returns true if the reader
      * must first wait for a page with the cookie @id. The new messages follow that page's
@@ -192,19 +181,18 @@ static inline uint64_t log_end(const struct store_position *pos)
                                                                             : pos->seq;
 }
 
-/* Returns true if @pos is that of an edge's cache which does not have the channel. */
+/* Returns true if @pos comes from an edge's cache that does not have the channel. */
 static inline bool log_is_unloaded(const struct store_position *pos)
 {
     return pos->cached && pos->epoch == 0;
 }
 
-/* Returns true if @m is a hole: a placeholder for a feed's message that cannot be delivered. */
+/* A hole is a placeholder for a feed's message that cannot be delivered. */
 static inline bool log_is_hole(const struct store_msg *m)
 {
     return m->data.len == 0;
 }
 
-/* Returns the length of the initial run of @msgs for which log_is_hole() equals @holes. */
 static inline uint32_t log_count_while(struct store_msg *const *msgs, uint32_t count, bool holes)
 {
     uint32_t i = 0;
@@ -219,8 +207,7 @@ static inline uint32_t log_count_while(struct store_msg *const *msgs, uint32_t c
  * it. Returns true if @q's position is in the guessed log, but the first message came in another
  * log. */
 bool log_guessed_wrong(const struct log_query *q, const struct store_position *pos);
-/* Compares @q with out->pos, which the caller has set, and returns the verdict. Sets out->next and
- * out->loss. */
+/* Compares @q with out->pos, which the caller has set. Sets out->next and out->loss. */
 enum log_verdict log_compare(const struct log_query *q, struct log_span *out);
 /* Implements read() for a log in s->store. */
 uint32_t log_read(const struct log_source *s, const struct log_query *q,

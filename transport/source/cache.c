@@ -6,7 +6,7 @@
 _Static_assert((int)DUN_PENDING_MAX <= (int)CACHE_OPEN_MARK, "no publish has that bit");
 
 enum {
-    /* The size limit of a backfill's page. Live messages wait behind the page on the link. */
+    /* Limits a backfill's page, because live messages wait behind the page on the link. */
     PAGE_BYTES_MAX = 512 << 10
 };
 
@@ -22,8 +22,7 @@ static bool cache_exists(const struct log_source *s, struct dun_slice channel, b
     return feed == NULL || feed->ops->exists(feed, channel, positions);
 }
 
-/* Returns true if the cache at @pos has all of q->range. Always false for a feed, whose history is
- * read from the voter. */
+/* Always false for a feed, whose history is read from the voter. */
 static bool holds_range(const struct log_source *s, const struct log_query *q,
                         const struct store_position *pos)
 {
@@ -34,8 +33,8 @@ static bool holds_range(const struct log_source *s, const struct log_query *q,
     return (r->last < pos->seq ? r->last : pos->seq) + 1 >= pos->first_seq + r->count_max;
 }
 
-/* Returns true if the reader of a feed's channel has another epoch than the cache. The cache's
- * epoch may be only a guess (see log_guessed_wrong()), so the voter must decide. */
+/* The cached epoch of a feed's channel may be only a guess (see log_guessed_wrong()). So if the
+ * reader has another epoch, the voter must decide. */
 static bool doubts_epoch(const struct log_source *s, const struct log_query *q,
                          const struct store_position *pos)
 {
@@ -48,8 +47,8 @@ static bool extend_by_page(const struct log_source *s, const struct log_query *q
                            struct store_position *pos)
 {
     const struct store_position *voter = &q->page->position;
-    /* The voter confirms the reader's epoch, while the cache holds another. The epoch has not
-     * changed during the fetch, so there is no need to retry. */
+    /* The voter confirms the reader's epoch. The cache's differs, but not because of a change
+     * during the fetch. */
     if (voter->epoch == q->epoch && doubts_epoch(s, q, pos)) return true;
     if (voter->epoch != pos->epoch) return false;
     if (!pos->partial) return true;
@@ -65,8 +64,8 @@ static enum log_verdict cache_locate(const struct log_source *s, const struct lo
     struct store_position *pos = &out->pos;
     *out = (struct log_span){
         .pos = store_cache_position_in(s->store, q->group, q->channel, s->sparse ? q->epoch : 0)};
-    /* Once this edge has become a voter, the store shows the replicated groups instead of the
-     * cache. They do not have the channels of feeds, so treat the channel as not loaded. */
+    /* Once this edge has become a voter, the store reads from the replicated groups instead of the
+     * cache. Those groups hold no feed's channel, so treat the channel as not loaded. */
     if (s->sparse && !pos->cached) *pos = (struct store_position){.cached = true};
     if (q->range != NULL && pos->cached && !holds_range(s, q, pos)) return LOG_FETCH_FIRST;
     if (log_is_unloaded(pos) || (q->page != NULL && !extend_by_page(s, q, pos))) return LOG_RETRY;
@@ -110,7 +109,7 @@ static dun_err cache_fetch(struct log_source *s, struct dun_slice channel,
 {
     struct edge_request r = {.type = EDGE_READ, .cookie = id, .channel = channel, .range = *range};
     if (range->from_source) {
-        /* The size is a power of two, so that cursors at one position ask for the same page. */
+        /* Round down to a power of two, so that cursors at one position can share a page. */
         r.range.bytes_max = PAGE_BYTES_MAX;
         while (r.range.bytes_max > range->bytes_max)
             r.range.bytes_max /= 2;

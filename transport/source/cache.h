@@ -18,13 +18,12 @@ enum { EDGE_WAIT_MS = EDGE_READ_MS + 1000 };
 struct cache_source {
     struct log_source log;
     struct replicated_source *replicated; /* sends the barriers */
-    /* For a cache of feeds: the feed source, which knows which channels exist. NULL for the cache
-     * of replicated channels. */
+    /* Knows which of the feeds' channels exist. NULL if this cache is for replicated channels. */
     const struct log_source *feed;
     /* Hands a request to the node. Only an EDGE_READ may be refused. @ctx is log_host.ctx. */
     dun_err (*request)(void *ctx, const struct edge_request *r);
-    /* A copy of edge_status.turn, which the hub keeps up to date. It numbers the periods in which
-     * the cache is in use, and is 0 outside them. */
+    /* The hub's copy of edge_status.turn, which numbers the periods in which the cache is in use.
+     * It is 0 while the cache is not in use. */
     uint64_t turn;
 };
 

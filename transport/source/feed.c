@@ -18,9 +18,9 @@ static bool feed_exists(const struct log_source *s, struct dun_slice channel, bo
     return found;
 }
 
-/* Sets *@at to the state of the feed's log that holds the channel. @pos is the channel's entry in
- * the store. While this peer knows no message of the channel, the reader's epoch selects the log,
- * in preference to Kafka's partitioner. Returns false if the log is not known yet. */
+/* Sets *@at to the state of the feed's log that holds the channel, or returns false if that log is
+ * not known yet. If the store's entry @pos shows no message of the channel, the reader's epoch
+ * selects the log, in preference to Kafka's partitioner. */
 static bool find_log(const struct hub_feeds *f, const struct log_query *q,
                      const struct store_position *pos, struct feed_state *at)
 {
@@ -31,9 +31,8 @@ static bool find_log(const struct hub_feeds *f, const struct log_query *q,
     return !at->unsure || DUN_MUTATE(MUTATION_PLACE_EARLY);
 }
 
-/* Returns the channel's position, from its entry @pos in the store and the feed's state @at. The
- * result's seq is how far the feed has been read, which may be beyond the channel's newest
- * message. */
+/* Combines the store's entry @pos with the feed's state @at. The result's seq is how far the feed
+ * has been read, which may be beyond the channel's newest message. */
 static struct store_position position_in_log(const struct hub_feeds *f, const struct log_query *q,
                                              struct store_position pos, const struct feed_state *at)
 {
@@ -71,9 +70,8 @@ static bool is_idle(const struct hub_feeds *f, const struct log_query *q, uint64
     return stored.epoch != pos->epoch || stored.seq <= seq;
 }
 
-/* Returns the seq to which a cursor that needs only the newest message may skip. It may skip all
- * messages from before the channel moved to this log. It may also skip trimmed messages, if a newer
- * message is in memory. */
+/* A cursor that needs only the newest message may skip those from before the channel moved to this
+ * log. It may also skip trimmed ones, if a newer one is in memory. Returns its new seq. */
 static uint64_t skip_superseded(const struct hub_feeds *f, const struct log_query *q,
                                 const struct store_position *pos)
 {
@@ -108,8 +106,8 @@ static enum log_verdict feed_locate(const struct log_source *s, const struct log
     return verdict;
 }
 
-/* Queues @w. If this peer does not know the reader's epoch, that epoch may be newer than ours, so
- * we also ask the feed to confirm our epochs. */
+/* A reader's epoch that this peer does not know may be a newer one. In that case the feed is asked
+ * to confirm that this peer's epochs are current. */
 static void feed_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
 {
     struct feed_source *f = DUN_CONTAINER(s, struct feed_source, log);

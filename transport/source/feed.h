@@ -1,8 +1,7 @@
 /* transport/source/feed.h: the source for logs that this peer reads from a feed, such as Kafka.
  * A feed has no read barrier, but the peers that read it agree on its epoch within BARRIER_MS. So a
- * sync ends after that time. If this peer did not know the reader's epoch, the sync succeeds only
- * if the feed has confirmed this peer's epoch. A sync ends sooner if this peer reads up to the
- * reader's position. */
+ * sync waits that long, or until this peer has read up to the reader's position. If this peer did
+ * not know the reader's epoch, the sync succeeds only if the feed has confirmed this peer's own. */
 #ifndef DUN_TRANSPORT_SOURCE_FEED_H
 #define DUN_TRANSPORT_SOURCE_FEED_H
 
@@ -12,7 +11,7 @@ struct feed_source {
     struct log_source log;
     const struct hub_feeds *feeds;
     struct dun_list waiters; /* the readers that wait for a sync, the oldest first */
-    uint64_t polled_ms;      /* when feed_source_poll() last checked the waiters */
+    uint64_t polled_ms;
 };
 
 void feed_source_init(struct feed_source *f, struct log_host *host, const struct hub_feeds *feeds);

@@ -31,7 +31,7 @@ static enum log_verdict replicated_locate(const struct log_source *s, const stru
 {
     *out = (struct log_span){.pos = store_position(s->store, q->group, q->channel)};
     if (out->pos.cached)
-        return LOG_RETRY; /* this peer is now an edge, and this worker does not know yet */
+        return LOG_RETRY; /* this peer has become an edge, but the worker has not been told */
     return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : log_compare(q, out);
 }
 
@@ -93,7 +93,7 @@ void replicated_done(struct replicated_source *r, uint32_t group, dun_err result
     struct barrier *b = &r->barriers[group];
     DUN_ASSERT(b->in_flight);
     b->in_flight = false;
-    /* With FULL the barrier was applied too; the store only had no room for its channel. */
+    /* DUN_E_FULL also means that the barrier was applied; the store had no room for its channel. */
     if (result == DUN_OK || result == DUN_E_FULL) {
         b->applied = b->number;
         DUN_LIST_EACH (w, &b->covered, struct log_waiter, node)

@@ -16,11 +16,10 @@
 /* How long a reader waits for a sync. It is longer than a view change takes. */
 enum { BARRIER_MS = 2000 };
 
-/* The barriers of one group. */
 struct barrier {
     struct dun_list covered; /* the waiters that came before the barrier in flight was sent */
     struct dun_list later;   /* the waiters for the next barrier */
-    uint64_t sent_ms;        /* when the last barrier was sent */
+    uint64_t sent_ms;
     /* The numbers of the last barrier sent, and of the last one applied. */
     uint64_t number, applied;
     bool in_flight;
@@ -31,7 +30,7 @@ struct replicated_source {
     struct log_source log;
     struct barrier barriers[DUN_GROUPS_MAX];
     uint64_t last_number;        /* barriers are numbered across all groups, from 1 */
-    struct dun_rate prompt_rate; /* counts the clients' reads that skip the delay */
+    struct dun_rate prompt_rate; /* limits the clients' reads that skip the delay */
 };
 
 void replicated_init(struct replicated_source *r, struct log_host *host, const struct store *store,
@@ -41,7 +40,6 @@ void replicated_init(struct replicated_source *r, struct log_host *host, const s
 bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms);
 void replicated_done(struct replicated_source *r, uint32_t group, dun_err result);
 
-/* Returns true if readers wait for a barrier of @group that is not yet sent. */
 static inline bool replicated_is_delayed(const struct replicated_source *r, uint32_t group)
 {
     return !r->barriers[group].in_flight && !dun_list_empty(&r->barriers[group].later);
@@ -49,10 +47,9 @@ static inline bool replicated_is_delayed(const struct replicated_source *r, uint
 
 /* ---- shared with cache.c ---- */
 
-/* Returns true if the verdict on @q must be LOG_SYNC_FIRST, whatever its position. @shared says
- * that other peers acknowledge publishes too. */
+/* Returns true if @q needs a sync whatever its position. For @shared, see log_health.shared. */
 bool replicated_must_sync(const struct log_source *s, const struct log_query *q, bool shared);
-/* Queues @w for the next barrier of its group. @shared is as above. */
+/* Queues @w for the next barrier of its group. */
 void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool shared,
                      uint64_t now_us);
 
