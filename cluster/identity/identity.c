@@ -1,5 +1,5 @@
-/* cluster/identity/identity.c: admits the packets of our cluster, and chooses the cluster for a peer that has
- * no history. */
+/* cluster/identity/identity.c: admits the packets of our cluster, and chooses the cluster for a
+ * peer that has no history. */
 #include "cluster/identity/identity.h"
 
 #include "base/assert.h"
@@ -10,7 +10,7 @@
 enum {
     /* After our id changes, we accept members' packets with the former id for so long. */
     FORMER_MS = 10000,
-    /* After the first join report, we wait so long for the other addresses if we have no id. */
+    /* Without an id, we wait this long after the first join report for the other addresses. */
     ANSWERS_MS = 400,
     TOLD_MS = 1500, /* we wait so long for the gossip to show a reported history */
     /* After so long without a sign of our cluster, one join address can move us to another. */
@@ -61,9 +61,9 @@ static void ask_seeds(struct cluster_identity *id)
     id->updates.ask_seeds = id->updates.any = true;
 }
 
-/* Moves this peer, which has no history, to @cluster. @exists says that some peer has or sees that
- * cluster's history. If we were in a cluster, we rejoin the gossip: the members that we know may
- * not follow us, and our name may be in use in the new cluster. */
+/* @exists says that some peer has or sees the history of @cluster. If we leave a cluster, we join
+ * the gossip afresh: the members that we know may stay behind, and our name may be in use in the
+ * new cluster. */
 static void move_to(struct cluster_identity *id, struct dun_id cluster, bool exists)
 {
     DUN_ASSERT(!groups_have_history(id->groups));
@@ -86,8 +86,6 @@ static bool follows_member(const struct cluster_identity *id, const struct label
     return !is_backed(id) && (exists || dun_id_less(id->shared->cluster, l->cluster));
 }
 
-/* Returns true if the reports from our join addresses justify a move to the cluster @w. This peer
- * has no history. */
 static bool is_convincing(const struct cluster_identity *id, const struct join_winner *w)
 {
     struct swim_seed_count seeds = swim_seed_count(id->peers->swim);
@@ -103,8 +101,8 @@ static bool is_convincing(const struct cluster_identity *id, const struct join_w
 
 static void choose_cluster(struct cluster_identity *id)
 {
-    /* Wait while the summary of the gossip is out of date (survey_due). It may show a history at
-     * peers that have no cluster id, and such peers make no join report. */
+    /* Wait until sees_history is up to date. Peers without a cluster id cause no join report, so
+     * only the gossip shows their history. */
     if (groups_have_history(id->groups) || id->peers->survey_due) return;
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool waited =
@@ -152,8 +150,6 @@ static bool is_ours(const struct cluster_identity *id, const struct label *l)
            rules_is_own_cluster(dun_id_equal(l->cluster, id->shared->cluster));
 }
 
-/* Returns false if the sender has no cluster id and knows of no history, and so belongs to no
- * cluster yet. */
 static bool is_a_cluster(const struct label *l)
 {
     return !dun_id_is_none(l->cluster) || l->standing != LABEL_ADRIFT;
@@ -180,7 +176,7 @@ static void note_report(struct cluster_identity *id, const struct label *l, uint
 
 /* Records a claim: a packet of another cluster that treats us as its voter. A sole voter may have
  * no other way to find that cluster, because its only join address is its own. If we have neither
- * join addresses nor a history, the packet need not treat us as a voter. */
+ * join addresses nor a history, a packet is a claim even if it does not treat us as a voter. */
 static void note_claim(struct cluster_identity *id, const struct label *l, enum node_plane plane,
                        struct dun_slice bytes)
 {
@@ -207,9 +203,9 @@ static dun_err read_notice(struct cluster_identity *id, const struct node_event 
     if (asks) send_notice(id, LABEL_ANSWER, notice.addr, from_name, notice.token);
     note_report(id, l, asks ? 0 : notice.token, notice.addr, notice.lists_recipient);
     if (is_ours(id, l) || !is_a_cluster(l)) return DUN_OK;
-    /* Tell SWIM that the member that used to have this address is dead. An edge whose voters are
-     * all gone would otherwise take long to declare them dead, because no peer confirms its
-     * suspicion. */
+    /* Another cluster responds at this address, so our member there is dead. Tell SWIM: an edge
+     * that has lost all its voters has no peer to confirm a suspicion, and would be slow to declare
+     * them dead. */
     if (!asks && !groups_have_history(id->groups)) {
         id->updates.any = true;
         id->updates.taken_boot = ev->packet.from_boot;
@@ -239,8 +235,7 @@ static dun_err refuse_packet(struct cluster_identity *id, const struct node_even
 
 /* ---- admitting ---- */
 
-/* Returns true if our gossip knows the sender of @ev by name and boot id. Boot ids are unique, so a
- * peer of another cluster cannot match. */
+/* Boot ids are unique, so a peer of another cluster cannot match, even under a member's name. */
 static bool is_member(const struct cluster_identity *id, const struct node_event *ev)
 {
     struct swim_member m;
@@ -263,9 +258,8 @@ static bool read_bare_name(const struct cluster_identity *id, const struct node_
     return true;
 }
 
-/* Returns true if @l has our former cluster id, and we still accept that id. The sender will learn
- * the new id from our next packet. A sender with a history cannot change its id, so we refuse
- * it. */
+/* A sender that still uses our former id will learn the new one from our next packet. That does not
+ * hold for a sender with a history, which cannot change its id. */
 static bool uses_former_id(const struct cluster_identity *id, const struct label *l)
 {
     return l->kind == LABEL_PACKET && within(id, id->changed_ms, FORMER_MS) &&
@@ -296,9 +290,9 @@ bool identity_admits(struct cluster_identity *id, const struct node_event *ev,
     return admitted && l.kind == LABEL_PACKET;
 }
 
-/* Asks the join addresses again from time to time. SWIM stops asking silent addresses once it has
- * found all voters. But such an address may lead to a cluster that was founded apart from ours, or
- * to the cluster that we wait for because of cluster.existing. */
+/* SWIM stops asking silent join addresses once it has found all voters, so we ask them from time to
+ * time. One may lead to a cluster that was founded separately from ours, or to the cluster that
+ * cluster.existing makes us wait for. */
 static void look_around(struct cluster_identity *id)
 {
     bool waits = id->local->config.existing && !is_backed(id);

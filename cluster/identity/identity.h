@@ -12,7 +12,7 @@
 #include "cluster/peers/peers.h"
 #include "cluster/schedule.h"
 
-/* Calls into SWIM that wait for identity_update_gossip(). */
+/* Calls into SWIM that are deferred until identity_update_gossip(). */
 struct gossip_updates {
     bool any;
     bool rejoin;    /* forget all members, and join as a newcomer */
@@ -23,7 +23,7 @@ struct gossip_updates {
     char taken_addr[DUN_ADDR_MAX + 1];
 };
 
-/* In the times, 0 means "never". */
+/* In each *_ms field, 0 means "never". */
 struct cluster_identity {
     struct local *local;
     struct effects *effects;
@@ -36,16 +36,15 @@ struct cluster_identity {
     struct dun_id former; /* the id before the present one; it may be none */
     uint64_t changed_ms;  /* when the id last changed */
     uint64_t backed_ms;   /* when we last knew that our cluster exists */
-    uint64_t told_ms;     /* when we took the id, if a peer had reported that its cluster exists */
+    uint64_t told_ms;     /* when we took the id of a cluster that was reported to exist */
     uint64_t history_ms;  /* when a peer with our cluster's history last sent us a packet */
 
     struct join_reports reports;
-    /* Since when we have had a join report or a claim; 0 if we have neither. */
+    /* Since when we have had a join report or a `claim`; 0 if we have neither. */
     uint64_t reports_since_ms;
     uint64_t probed_ms; /* when we last asked the addresses in `reports` again */
     uint64_t asked_ms;  /* when we last asked all join addresses */
-    /* The label of another cluster that has contacted us and that we might join; see
-     * note_claim(). */
+    /* The label of another cluster that has contacted us and that we might join (note_claim()). */
     struct label claim;
     uint64_t claim_ms; /* when that cluster last contacted us */
 
@@ -66,8 +65,7 @@ void identity_take_id(struct cluster_identity *id, struct dun_id cluster);
 bool identity_admits(struct cluster_identity *id, const struct node_event *ev,
                      struct dun_slice *bytes, dun_err *e);
 void identity_tick(struct cluster_identity *id);
-/* Carries out `updates`. Call it after identity_tick(), and after a packet that has set
- * updates.any. */
+/* Call this after identity_tick(), and after a packet that has set updates.any. */
 void identity_update_gossip(struct cluster_identity *id);
 /* Returns true if a cluster is known or said to exist, but we do not see its history yet. */
 bool identity_expects_history(const struct cluster_identity *id);

@@ -11,9 +11,8 @@
 #include <stdio.h>
 
 enum {
-    /* The status shows another cluster once its packets have arrived for so long. The longer delay
-     * applies if their sender has no history, because it may soon notice that its cluster is
-     * gone. */
+    /* The status shows another cluster once its packets have kept arriving for this long. A sender
+     * without a history gets the longer delay: it may soon notice that its cluster is gone. */
     REPORT_AFTER_MS = 5000,
     REPORT_HISTORY_AFTER_MS = 1000,
 };
@@ -23,8 +22,7 @@ static bool is_heard(const struct cluster_identity *id)
     return id->other_ms != 0 && id->shared->now_ms - id->other_ms <= JOIN_REPORT_MS;
 }
 
-/* Ranks the sender of @l; the status describes the sender with the highest rank. We prefer a sender
- * with our cluster id, and then a sender that holds its cluster's history. */
+/* The status describes the sender with the highest rank. */
 static uint32_t rank(const struct cluster_identity *id, const struct label *l)
 {
     return l->standing +
@@ -71,8 +69,7 @@ static bool is_alone(const struct cluster_identity *id)
 }
 
 /* Returns true if we may discard our history and join the other cluster without asking the
- * operator. We may if the history has no messages. Without a data directory, we also may if we are
- * not a voter of our cluster, or if the other cluster lists us as a voter (@listed_there). */
+ * operator. @listed_there says that the other cluster lists us as a voter. */
 static bool may_join_at_once(const struct cluster_identity *id, bool listed_there)
 {
     bool voter = groups_self_votes(id->groups);
@@ -88,8 +85,7 @@ void stray_tick(struct cluster_identity *id)
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool single = id->groups->voters.count == 1 && roster_has(&id->groups->voters, id->local->name),
          alone = is_alone(id);
-    /* If we are configured as the only voter, ignore the join reports, because our join address may
-     * be out of date. */
+    /* A peer configured as the only voter ignores join reports: its join address may be stale. */
     if (single && !local_expects_others(id->local)) w.exists = false;
     claimed &= single && id->claim.standing == LABEL_HAS_HISTORY;
     bool most = w.exists && w.votes > swim_seed_count(id->peers->swim).all / 2;
@@ -125,8 +121,8 @@ void stray_status(const struct cluster_identity *id, struct node_status *s)
     out->messages = groups_user_messages(id->groups);
     out->age_ms = age_ms(id, out->id);
     out->other_age_ms = age_ms(id, id->other.label.cluster);
-    /* The names do not differ, so both clusters may belong to one installation, and clients may be
-     * spread over both. */
+    /* Unless cluster.name tells them apart, the two clusters may belong to one installation, whose
+     * clients may be spread over both. */
     if (holds && id->local->state.has_history &&
         !label_names_differ(id->other.label.name_hash, id->local->cluster_name_hash))
         memcpy(s->change.other_cluster, id->other.peer, sizeof id->other.peer);

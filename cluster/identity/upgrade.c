@@ -1,6 +1,5 @@
 /* cluster/identity/upgrade.c: `dunlin cluster upgrade`, which gives a cluster of release 0.2.0 its
- * id.
- * The peer that gets the command takes the id first. The other peers learn the id from that peer's
+ * id. The peer that gets the command takes the id first, and the others learn it from that peer's
  * packets. */
 #include "cluster/identity/identity.h"
 
@@ -39,8 +38,7 @@ static bool may_upgrade(const struct cluster_identity *id, struct change_verdict
                   "has another history; see two_clusters in the troubleshooting guide");
 }
 
-/* Returns true if the live voters are a quorum, and all of them have stored the cluster id. A voter
- * that is down gets the id when it returns. */
+/* A voter that is down does not count: it gets the id when it returns. */
 static bool all_have_id(const struct cluster_identity *id)
 {
     struct meta m;

@@ -1,12 +1,11 @@
 /* cluster/voters/bootstrap.c: chooses voters when no configuration file lists them: the founders of
- * a cluster, and the replacement of a voter that stays dead. They are chosen among the candidates,
- * the peers that offer to vote.
+ * a cluster, and the replacement of a voter that stays dead.
  * Why: the machines of an autoscaling group all have the same file, and nobody knows their names.
  * (1) Each candidate gossips which founders it would choose. A choice counts once bootstrap_expect
- *     candidates have made it. So a second cluster can arise only if there are twice as many
- *     candidates, or if candidates change their choice.
- * (2) A peer that has seen a cluster does not found another, because it may only be cut off from
- *     the first.
+ *     candidates have made it. So a second cluster can arise only if there are at least twice
+ *     that many candidates, or if candidates change their choice.
+ * (2) A peer that has seen a cluster does not found another: the first may still be running behind
+ *     a partition.
  * (3) A replacement is an ordinary change of one name. It needs a quorum, and keeps the number of
  *     voters. */
 #include "cluster/voters/voters.h"
@@ -15,8 +14,8 @@
 
 enum {
     CHOICE_SETTLE_MS = 500, /* we gossip our choice once it has not changed for so long */
-    /* We keep an agreed choice for so long after a cluster appears or the agreement ends. See also
-     * note_history(). */
+    /* An agreed choice is dropped this long after a cluster appears or the candidates stop
+     * agreeing. note_history() uses the same delay. */
     FOUNDING_MS = 10000,
     CANDIDATE_ALIVE_MS = 10000, /* a replacement must have been alive for so long */
 };
@@ -38,8 +37,8 @@ static uint32_t count_in_zone(const struct voters *voters, const struct roster *
     return count;
 }
 
-/* Finds the best candidate that is neither in @chosen nor a voter. Prefers the zone that has the
- * fewest peers of @chosen, and then the first name. Returns false if there is no candidate. */
+/* Spreads the voters over zones: prefers the zone with the fewest peers of @chosen, and then the
+ * name that sorts first. */
 static bool best_candidate(const struct voters *voters, const struct roster *chosen,
                            struct swim_member *best)
 {
@@ -62,7 +61,7 @@ static bool best_candidate(const struct voters *voters, const struct roster *cho
 
 /* ---- founding ---- */
 
-/* Counts the live candidates that gossip @choice. If @choice is 0, counts all live candidates. */
+/* A @choice of 0 counts all live candidates. */
 static uint32_t count_candidates(const struct voters *voters, uint64_t choice)
 {
     uint32_t count = 0;
@@ -126,8 +125,8 @@ static void found_tick(struct voters *voters)
 
 /* ---- replacing ---- */
 
-/* Updates each contact's unheard_ms, and returns the slot of the voter that has been silent to all
- * peers for longest. Returns REPLICA_NONE if no voter is silent, or if we have no majority. */
+/* Returns the slot of the voter that has been silent to all peers for longest, or REPLICA_NONE if
+ * none is silent or we have no majority. Also updates each contact's unheard_ms. */
 static uint32_t longest_dead(struct voters *voters)
 {
     uint32_t dead = REPLICA_NONE;
@@ -152,9 +151,8 @@ static void replace_tick(struct voters *voters)
     uint64_t after_ms = voters->local->config.replace_after_ms;
     struct roster names = {0};
     struct swim_member m;
-    /* Only the primary of group 0 runs an automatic replacement, so cancel ours if another peer is
-     * now the primary. That peer would mistake it for an operator's change, and wait for all
-     * voters. */
+    /* Cancel our automatic replacement if another peer has become the primary of group 0. That peer
+     * would mistake it for an operator's change, and wait for all voters. */
     if (voters->change.automatic && vsr_status(voters->groups->at[0]) == VSR_NORMAL &&
         !vsr_is_primary(voters->groups->at[0]))
         voters->change = (struct pending_change){0};
@@ -183,9 +181,10 @@ static void replace_tick(struct voters *voters)
 }
 
 /* Records whether a cluster exists, so that we do not found a second one. A replica that has been
- * ready remembers the cluster for good; for an edge, see node_role.c. A peer that has only seen the
- * cluster forgets it after FOUNDING_MS. Otherwise no cluster would be founded after a restart of
- * all machines, because the first to come back still see the last to stop. */
+ * ready remembers the cluster for good; for an edge, see node_role.c.
+ * A peer that has only seen the cluster forgets it FOUNDING_MS after the last sighting. When all
+ * machines restart, the first to come back still see the last to stop; if they remembered that,
+ * they would never found a new cluster. */
 static void note_history(struct voters *voters)
 {
     struct bootstrap *c = &voters->bootstrap;

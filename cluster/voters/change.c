@@ -1,9 +1,9 @@
 /* cluster/voters/change.c: the operator's commands that change the voters, or declare a voter's
  * state lost ("give it up", or "forget" it).
- * The peer that gets the command checks the change. It then repeats the change to the other
- * replicas with each heartbeat, until the change is done. They keep the change only for LEASE_MS,
- * so it expires if that peer stops. The primaries carry the change out (reconfigure.c). Without a
- * majority, it takes effect through a new era. */
+ * The peer that gets the command checks the change, and repeats it to the other replicas with each
+ * heartbeat until it is done. If that peer stops, the change expires after LEASE_MS. The primaries
+ * carry the change out (reconfigure.c). A change that is forced without a majority takes effect
+ * through a new era. */
 #include "cluster/voters/voters.h"
 
 #include "base/assert.h"
@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 enum {
-    LEASE_MS = 1000,        /* other peers keep a change for so long after its last repeat */
+    LEASE_MS = 1000,        /* counts from the last repeat of a change */
     CHANGE_MS_MAX = 600000, /* long enough for a newcomer to copy a large store */
     FORCE_MS_MAX = 60000,
 };
@@ -31,9 +31,8 @@ static bool refuse(struct change_verdict *out, const char *code, const char *fmt
     return false;
 }
 
-/* Returns true if a majority of the voters is in contact, and no group has lost its quorum or waits
- * for a missing peer. Contact alone is not enough: a voter may have restarted without the state
- * that made it a member. */
+/* Contact with a majority is not enough: a voter may have restarted without the state that made it
+ * a member. */
 static bool has_majority(const struct voters *voters)
 {
     for (uint32_t g = 0; g < voters->groups->count; g++)
@@ -78,8 +77,8 @@ static bool all_can_vote(const struct voters *voters, const struct roster *names
     return true;
 }
 
-/* Returns false, with the refusal in @out, if a voter that is not in @names still runs but does not
- * replicate with us. If we gave that voter up, it would go on as a second cluster. */
+/* A forced change gives up the voters that are not in @names. If one of them is only cut off from
+ * our replication, it would go on as a second cluster. */
 static bool others_are_gone(const struct voters *voters, const struct roster *names,
                             struct change_verdict *out)
 {
@@ -153,9 +152,8 @@ void change_begin(struct voters *voters, enum wire_wish type, const struct roste
     schedule_heartbeat_now(voters->schedule, voters->shared->now_ms);
 }
 
-/* Returns true if all reachable peers know the present configuration of every group. Only then is a
- * change done: an old voter that had missed the change could later begin an era without the new
- * voters. */
+/* A change is done only when all reachable peers know every group's new configuration. An old voter
+ * that missed the change could later begin an era without the new voters. */
 static bool known_to_all(const struct voters *voters)
 {
     for (uint32_t g = 0; g < voters->groups->count; g++)
@@ -212,8 +210,7 @@ dun_err change_forget(struct voters *voters, const char *name)
     return DUN_OK;
 }
 
-/* Declares a voter's state lost, as the operator could, once a group has waited for that voter for
- * loss_timeout. */
+/* Declares a voter's state lost, without an operator, once a group has waited loss_timeout. */
 static void forget_missing(struct voters *voters)
 {
     const struct vsr_shared *shared = voters->shared;
@@ -235,7 +232,6 @@ static void forget_missing(struct voters *voters)
     }
 }
 
-/* Returns true if some group may still count on the state of the peer in @slot. */
 static bool is_still_member(const struct voters *voters, uint32_t slot)
 {
     for (uint32_t g = 0; g < voters->groups->count; g++) {

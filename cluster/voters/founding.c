@@ -30,8 +30,8 @@ static bool has_listened(const struct voters *voters)
             dun_addr_is_loopback(&addr));
 }
 
-/* Returns true if the gossip shows a peer that has a history, but no recent replication packet has
- * come from that peer. With @only_ready, only peers that are ready and not suspect count. */
+/* Returns true if the gossip shows a peer with a history, but that peer has sent us no recent
+ * replication packet. */
 static bool misses_history(const struct voters *voters, bool only_ready)
 {
     for (uint32_t i = 0; i < voters->shared->replicas.count; i++) {
@@ -57,8 +57,8 @@ static enum vsr_founding founding_now(const struct voters *voters)
     return voters->shared->beside_old_release ? VSR_FOUNDS_GROUPS : VSR_FOUNDS_CLUSTER;
 }
 
-/* Returns true if this peer has only founded an empty cluster of its own, and is now configured to
- * have other voters. That happens after a first start with the package's default file. */
+/* Detects a peer that was first started with the package's default file: it founded an empty
+ * cluster of its own, and is now configured to have other voters. */
 static bool was_started_alone(const struct voters *voters)
 {
     return voters->local->config.journal != NULL && !voters->local->config.existing &&

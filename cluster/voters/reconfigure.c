@@ -1,11 +1,11 @@
-/* cluster/voters/reconfigure.c: decides which members each group should have next, and proposes them. */
+/* cluster/voters/reconfigure.c: chooses and proposes the next members of each group. */
 #include "cluster/voters/voters.h"
 
 #include "base/assert.h"
 
-/* Copies @names to @to, and fills in the id of each peer. Returns false if a new member has not
- * caught up yet, and either sends us packets or is named in a pending change. Other new members do
- * not delay the reconfiguration. */
+/* Copies @names to @to, and fills in each peer's id. Returns false if the reconfiguration must wait
+ * for a new member to catch up. We wait only for one that sends us packets, or that a pending
+ * change names. */
 static bool choose_ids(const struct voters *voters, const struct vsr *v, const struct roster *names,
                        struct roster *to)
 {
@@ -47,15 +47,15 @@ static bool may_change_names(const struct voters *voters)
         uint32_t slot = replicas_find(&voters->shared->replicas, w->names.names[k]);
         uint32_t seat = roster_find(now, w->names.names[k]);
         if (seat == now->count && !holds_all_groups(voters, slot)) return false;
-        /* Every voter that stays must keep up with the log, except in an automatic change. An
-         * automatic change swaps only one name, so the old and the new quorums overlap. */
+        /* An automatic change need not wait for the voters that stay: it swaps only one name, so
+         * the old and the new quorums overlap. */
         bool excused = seat == now->count || dun_id_is_none(now->ids[seat]) || w->automatic;
         if (!excused && !vsr_peer_keeps_up(voters->groups->at[0], slot)) return false;
     }
     return true;
 }
 
-/* Returns the names that the members of @group should have, or NULL if they are not to change. */
+/* Returns NULL if @group is to keep its members' names. */
 static const struct roster *next_names(const struct voters *voters, uint32_t group)
 {
     const struct vsr *first = voters->groups->at[0];
@@ -72,10 +72,9 @@ static bool propose_members(struct voters *voters, uint32_t group, const struct 
     struct roster to;
     if (names == NULL || !choose_ids(voters, v, names, &to) || roster_equal(&to, vsr_roster(v)))
         return false;
-    return vsr_seal(v, &to) == DUN_OK; /* otherwise the next tick tries again */
+    return vsr_seal(v, &to) == DUN_OK; /* on failure, the next tick tries again */
 }
 
-/* Returns true in the usual case: all voters are members, and no change is pending. */
 static bool is_settled(const struct voters *voters, const struct vsr *v)
 {
     return voters->change.until_ms == 0 && voters->shared->given_up == 0 &&

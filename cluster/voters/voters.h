@@ -1,9 +1,9 @@
 /* cluster/voters/voters.h: decides who votes: founds a cluster, and changes its voters.
  * The voters are the names of the members of group 0. A member is a name and an id, and a peer that
- * has lost its state has a new id. Each primary reconfigures its group until the members have the
- * voters' names and present ids.
+ * has lost its state has a new id. Each primary reconfigures its group until the members are the
+ * voters, under their current ids.
  * (1) A peer becomes a member only when it lags by fewer than max_inflight operations.
- * (2) Group 0 changes its names only when all groups have the present names, every new voter holds
+ * (2) The voters change only when the previous change has reached all groups, every new voter holds
  *     all groups, and every voter that stays is in contact. An automatic replacement skips the last
  *     condition. */
 #ifndef DUN_CLUSTER_VOTERS_VOTERS_H
@@ -19,7 +19,7 @@ struct pending_change {
     uint64_t until_ms;   /* when the change expires */
     bool ours;           /* the change was started at this peer */
     bool automatic;      /* the change replaces a dead voter, without an operator */
-    uint32_t peer;       /* the slot of the peer that started the change, unless it is ours */
+    uint32_t peer;       /* unless `ours`, the slot of the peer that started the change */
 };
 
 /* The choice of voters among candidates, the peers that offer to vote; see bootstrap.c. */
@@ -29,10 +29,10 @@ struct bootstrap {
     uint64_t choice_ms;   /* when `choice` last changed */
     bool agreed;          /* bootstrap_expect candidates have made the same choice */
     uint64_t agreed_ms;   /* when enough candidates last shared our choice */
-    uint64_t history_ms;  /* when we first saw a cluster; 0 if we know of none */
+    uint64_t history_ms;  /* when we first saw that a cluster exists; 0 if we know of none */
     uint64_t sighted_ms;  /* when we last saw that cluster */
     uint64_t spare_boot;  /* the boot id of the candidate that would replace a dead voter */
-    uint64_t spare_ms;    /* since when that candidate has been the best */
+    uint64_t spare_ms;    /* since when that candidate has been the first choice */
 };
 
 struct voters {
@@ -51,7 +51,7 @@ struct voters {
 
 /* ---- voters.c ---- */
 
-void voters_update(struct voters *voters); /* sets groups->voters, and the sets of slots */
+void voters_update(struct voters *voters); /* recomputes groups->voters and the slot masks */
 void voters_check(const struct voters *voters);
 
 /* ---- change.c: the operator's commands ---- */
@@ -63,7 +63,6 @@ void change_ask(struct voters *voters, const struct change *c, struct change_ver
 dun_err change_forget(struct voters *voters, const char *name) DUN_MUST_USE;
 void change_begin(struct voters *voters, enum wire_wish type, const struct roster *names,
                   bool automatic);
-/* Handles the WISH frame @f, in which the peer in slot @from repeats a pending change. */
 void change_receive(struct voters *voters, uint32_t from, const struct wire_frame *f);
 void change_tick(struct voters *voters, bool heartbeat);
 
@@ -82,8 +81,8 @@ void bootstrap_tick(struct voters *voters);
 void founding_tick(struct voters *voters);
 /* Draws a random id for the cluster that we have just founded in @era. */
 void founding_draw_id(struct voters *voters, uint64_t era);
-/* Returns true while this peer, which has just started, should wait for packets from the others
- * before it serves clients. Our files may hold a history that the other peers have abandoned. */
+/* Returns true while clients must wait after a start: until the other peers' packets arrive, we
+ * cannot know whether they have abandoned the history in our files. */
 bool founding_must_listen(const struct voters *voters);
 
 #endif

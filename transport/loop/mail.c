@@ -193,9 +193,8 @@ void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count)
     loop_batch_unref(msgs);
 }
 
-/* Tells @worker, which has missed a batch, to compare all its cursors with the logs. The lock
- * ensures that this request is queued before any sender's next batch. If a request is still queued,
- * it covers this loss too. */
+/* The lock ensures that the resync request is queued before any sender's next batch. A request that
+ * is still queued covers this lost batch too. */
 static void ask_for_resync(struct mail *m, uint32_t worker)
 {
     pthread_mutex_lock(&m->overflow_lock);

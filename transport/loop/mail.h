@@ -10,8 +10,9 @@
 
 #include <stdatomic.h>
 
-/* The upper byte of a cookie is the index of the thread that waits for the response. CORE_NOBODY
- * there means that no worker waits: a reply is dropped, and a page goes to the core. */
+/* The top byte of a cookie is the index of the thread that waits for the response. If it is
+ * CORE_NOBODY, no worker waits: a reply is dropped, and a page (struct loop_page) goes to the
+ * core. */
 enum { CORE_NOBODY = EDGE_FETCH_OWNER };
 _Static_assert((int)LOOP_WORKERS_MAX < (int)CORE_NOBODY, "no worker has this number");
 
@@ -44,7 +45,7 @@ struct loop_submit {
     uint8_t bytes[];
 };
 
-/* Returns an item of CORE_SUBMIT with a copy of @p. */
+/* The item holds a copy of @p. */
 struct inbox_item mail_submit_item(uint64_t cookie, const struct hub_publish *p);
 
 struct loop_forget {
@@ -68,9 +69,8 @@ struct loop_packet {
     uint8_t bytes[];
 };
 
-/* The item of CORE_EDGE. */
 struct loop_edge {
-    struct edge_request request; /* its channel points to `channel` */
+    struct edge_request request; /* request.channel points to `channel` below */
     bool own;                    /* opened for this peer, not a client; see loop_keep_open() */
     char channel[];
 };
@@ -121,8 +121,7 @@ struct loop_page {
 /* A bus message (transport/hub/bus.h), shared by reference. */
 struct loop_heard {
     atomic_uint refs;
-    /* The name of the sending peer. In CORE_CAST it names the receiving peer instead; "" means
-     * all. */
+    /* The sending peer. In CORE_CAST, the receiving peer instead, or "" for all peers. */
     char name[DUN_NAME_MAX + 1];
     size_t len;
     uint8_t bytes[];
@@ -141,8 +140,7 @@ struct loop_handover {
 /* The inboxes of all threads. Each is registered here when its thread is set up. */
 struct mail {
     struct inbox *core;
-    /* The core's second inbox, for CORE_PACKET and CORE_LOST, so that publishes cannot delay
-     * gossip. */
+    /* For the core's CORE_PACKET and CORE_LOST items, so that publishes cannot delay gossip. */
     struct inbox *urgent;
     /* The inboxes of the workers, followed by that of the admin listener, if there is one. */
     struct inbox *threads[LOOP_WORKERS_MAX + 1];
@@ -153,10 +151,10 @@ struct mail {
 
 void mail_drop_for_core(struct inbox_item *item); /* frees what the item owns */
 void mail_drop_for_worker(struct inbox_item *item);
-/* Passes what is left in @b to @drop, one of those two, and then calls inbox_deinit(). */
+/* Frees the items left in @b with @drop, one of the two functions above, and deinitialises @b. */
 void mail_deinit_inbox(struct inbox *b, void (*drop)(struct inbox_item *item));
 
-/* These two queue @item. They return false if the inbox is full or closed. */
+/* These two return false if the inbox is full or closed. */
 bool mail_push_core(struct mail *m, struct inbox_item item);
 bool mail_push_worker(struct mail *m, uint32_t worker, struct inbox_item item);
 /* These three queue an item even if the inbox is full, so the sender must limit how much it sends.
@@ -169,12 +167,11 @@ void mail_force_workers(struct mail *m, enum worker_item type, uint32_t arg);
  * several peers use the same key, only one message is published. */
 void mail_publish(struct mail *m, struct dun_slice channel, struct dun_slice key,
                   struct dun_slice data);
-/* Sends @r to the thread that its cookie names. */
+/* These two send a copy of each reply or page to the thread that its cookie names. */
 void mail_reply(struct mail *m, const struct node_reply *r);
-/* Sends a copy of each page to the thread that its cookie names. */
 void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count);
 
-struct loop_batch *loop_batch_create(uint32_t max);             /* with room for so many messages */
+struct loop_batch *loop_batch_create(uint32_t max);             /* has room for @max messages */
 void loop_batch_add(struct loop_batch *b, struct store_msg *m); /* takes a reference of its own */
 void loop_batch_unref(struct loop_batch *b);                    /* NULL is fine */
 /* Sends @b to each worker whose bit is set in @workers, and consumes the caller's reference. A
