@@ -1,5 +1,4 @@
-/* cluster/peers/contact.c: tracks the boot ids and ids of the other replicas, and decides which
- * replicas we can rely on. */
+/* cluster/peers/contact.c: tracks each replica's boot and id, and which replicas we can rely on. */
 #include "cluster/peers/peers.h"
 
 #include "base/assert.h"
@@ -9,7 +8,8 @@
 enum {
     CONTACT_SKEW_MS = 10000,  /* the length of a period in which clocks are compared */
     CONTACT_TRIPS_MS = 30000, /* the length of a period in which round trips are measured */
-    /* A packet that arrives this soon after a link broke does not show that its sender lives. */
+    /* A packet that arrives this soon after a link broke may have been sent before the break, so it
+     * does not show that its sender lives. */
     CONTACT_LINK_ECHO_MS = 50,
 };
 
@@ -20,8 +20,7 @@ static void reset_groups(struct peers *peers, uint32_t slot)
         vsr_peer_reset(peers->groups->at[g], slot);
 }
 
-/* Resets the timestamps and byte counts of our link to @slot. They are valid only until either side
- * has a new boot. */
+/* A link's timestamps and byte counts are valid only until either side has a new boot. */
 static void reset_link(struct peers *peers, uint32_t slot)
 {
     DUN_ASSERT(slot != peers->shared->replicas.self);
@@ -159,8 +158,6 @@ static uint64_t round_trip_ms(const struct contact *p)
     return p->trip_ms > p->trip_past_ms ? p->trip_ms : p->trip_past_ms;
 }
 
-/* Returns true if @at_ms lies within the timeout for a peer whose round trip takes @trip_ms. The
- * timeout is at least @least_ms. */
 static bool is_recent(const struct peers *peers, uint64_t trip_ms, uint64_t at_ms,
                       uint64_t least_ms)
 {
@@ -177,9 +174,9 @@ static uint64_t beyond(uint64_t ms, uint64_t usual_ms)
     return ms > usual_ms ? ms - usual_ms : 0;
 }
 
-/* Measures the round trip to the sender of @h. Call it before @p is updated from @h. The sender may
- * have held our timestamp until its next heartbeat, so we subtract that wait. We ignore a round
- * trip that spans an outage, because it would slow down the next failover. */
+/* Call this before @p is updated from @h. The sender may have held our timestamp until its next
+ * heartbeat, so that wait is subtracted. A round trip that spans an outage is ignored, because it
+ * would lengthen the timeouts and so delay the next failover. */
 static void time_round_trip(const struct peers *peers, struct contact *p,
                             const struct wire_header *h)
 {
@@ -200,9 +197,9 @@ static void time_round_trip(const struct peers *peers, struct contact *p,
     if (trip_ms > p->trip_ms && trip_ms < VSR_PATIENCE_MS_MAX) p->trip_ms = trip_ms;
 }
 
-/* Closes our connection to each replica that sends us packets but echoes none of ours, so that the
- * next packet reconnects. After packet loss, TCP retransmits at ever longer intervals, even when
- * the network has long recovered. */
+/* After packet loss, TCP retransmits at ever longer intervals, even when the network has recovered.
+ * So we close our connection to a replica that sends packets but echoes none of ours. Our next
+ * packet reconnects. */
 void contact_redial(struct peers *peers)
 {
     uint64_t now_ms = peers->shared->now_ms;
@@ -220,8 +217,7 @@ void contact_redial(struct peers *peers)
     }
 }
 
-/* Returns the round trip within which the quickest majority of the voters responds. Returns
- * UINT64_MAX if no majority is in contact. */
+/* The round trip of the quickest majority of voters; UINT64_MAX if no majority is in contact. */
 static uint64_t majority_trip_ms(const struct peers *peers)
 {
     uint64_t trips_ms[DUN_VOTERS_MAX];
@@ -322,7 +318,6 @@ static void compare_clocks(const struct peers *peers, struct contact *p, uint64_
     if (skew_ms > p->skew_ms) p->skew_ms = skew_ms;
 }
 
-/* Converts the header's lists of peers into sets of our slots. */
 static void read_heard(struct peers *peers, uint32_t from, const struct wire_header *h)
 {
     const struct replicas *r = &peers->shared->replicas;
@@ -346,8 +341,6 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     DUN_ASSERT(h->to_boot == shared->boots[shared->replicas.self]);
     time_round_trip(peers, p, h);
     p->heard_ms = groups_stamp(peers->groups);
-    /* A packet that arrives right after the link broke may have been sent before. It does not show
-     * that the peer lives. */
     if (peers->shared->now_ms - p->lost_ms > CONTACT_LINK_ECHO_MS) p->link_lost = false;
     shared->majority = (h->flags & WIRE_CONTACT) != 0;
     if (h->sent_ms >= p->sent_ms) { /* no newer packet has overtaken this one */
@@ -356,8 +349,7 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     }
     struct flow *flow = &shared->outbox.flows[from];
     if (h->sent_bytes > flow->received) flow->received = h->sent_bytes;
-    /* The sender has received more bytes than we count as sent, because we once freed its slot.
-     * Continue from the sender's count. */
+    /* The sender's count can exceed ours if we once freed its slot, and lost our count with it. */
     if (h->taken_bytes > flow->sent) {
         flow->sent = h->taken_bytes;
         flow_lost(flow);

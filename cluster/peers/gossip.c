@@ -20,7 +20,7 @@ bool gossip_can_vote(const struct peers *peers, const char *name)
     return gossip_find_live(peers, name, &meta) && (meta.state.features & WIRE_VERSION_6) != 0;
 }
 
-/* The metadata of a suspect member may be out of date, so this function does not read it. */
+/* Excludes suspect members, whose metadata may be out of date. */
 static bool find_alive(const struct peers *peers, const char *name, struct meta *meta)
 {
     struct swim_member m;

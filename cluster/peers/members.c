@@ -1,6 +1,5 @@
 /* cluster/peers/members.c: drives SWIM, and handles its events.
- * SWIM knows all peers and their addresses. Only the replicas among them get a slot in our
- * tables. */
+ * SWIM knows all peers, but only the replicas among them get a slot in our tables. */
 #include "cluster/peers/peers.h"
 
 #include "base/assert.h"
@@ -13,8 +12,7 @@ enum {
     SLOTS_TICK_MS = 1000,
 };
 
-/* Returns true if the configuration file of the peer with @meta lists other voters than our file.
- * Returns false once a cluster has been founded, because the lists then no longer matter. */
+/* The voter lists in the configuration files matter only until a cluster has been founded. */
 static bool has_other_list(const struct peers *peers, const struct meta *meta)
 {
     return meta->cluster_hash != peers->local->file_hash && meta->cluster_hash != 0 &&
@@ -67,8 +65,7 @@ static void learn_member(struct peers *peers, const struct swim_member *m)
     if (i != REPLICA_NONE && i != peers->shared->replicas.self) learn_peer(peers, i, m, &meta);
 }
 
-/* Fills in the contact of each new slot from the gossip. Groups, pending changes and packets add
- * slots with only a name. */
+/* Groups, pending changes and packets add slots with only a name. The gossip supplies the rest. */
 static void look_up_new_slots(struct peers *peers)
 {
     struct replicas *r = &peers->shared->replicas;
@@ -127,8 +124,7 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
         if (!known) return;
         peers->contacts[i].suspect = true;
         peers->contacts[i].absence = type == SWIM_EV_DEAD ? "dead" : "left";
-        /* If the member's replication packets still arrive, only its gossip is cut off. Keep the
-         * replication link in that case. */
+        /* If the member's replication packets still arrive, only its gossip is cut off. */
         if (peers->contacts[i].addr[0] != '\0' && !peers->shared->fresh[i])
             effects_hang_up(peers->effects, peers->contacts[i].addr);
         if (type == SWIM_EV_LEFT) peers->contacts[i].link_lost = true;
@@ -144,7 +140,7 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
     DUN_UNREACHABLE();
 }
 
-/* Recomputes the survey fields of struct peers from the gossip, and gives slots to new learners. */
+/* Also gives slots to new learners. */
 static void survey_members(struct peers *peers)
 {
     uint32_t same_list = 0, other_list = 0;
@@ -160,8 +156,7 @@ static void survey_members(struct peers *peers)
         other_list += has_other_list(peers, &meta);
         if (strcmp(m.name, peers->local->name) == 0) continue;
         peers->shared->beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
-        /* A learner counts as an edge, because it may become an edge at any moment. It would then
-         * need our recent messages. */
+        /* A learner may become an edge at any moment, and would then need our recent messages. */
         bool learner = meta.state.has_history && peers->local->state.has_history &&
                        !roster_has(&peers->groups->voters, m.name);
         peers->sees_edges |= meta.state.edge || learner;
@@ -231,8 +226,7 @@ void members_announce(struct peers *peers)
 void members_rejoin(struct peers *peers)
 {
     contact_restart_gossip(peers, peers->local->config.boot);
-    /* Forget the other peers' boot ids. In the new cluster, a peer of the same name may have a
-     * lower boot id. */
+    /* In the new cluster, a peer may have a lower boot id than the one we know for its name. */
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
         if (i != peers->shared->replicas.self) contact_reset(peers, i, 0);
     peers->sees_history = false;

@@ -35,7 +35,7 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
     for (uint32_t i = 0; i < local->file_voters.count; i++) {
         const char *name = local->file_voters.names[i];
         size_t part = strlen(name);
-        if (len + part + 1 > sizeof voters) break; /* only people read the list, so it may be cut */
+        if (len + part + 1 > sizeof voters) break;
         if (len != 0) voters[len++] = ',';
         memcpy(voters + len, name, part);
         len += part;
@@ -72,8 +72,8 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
     m->version = mp_read_bytes(&r, DUN_NAME_MAX);
     m->cluster_hash = mp_read_uint(&r);
     m->voters = mp_read_bytes(&r, DUN_META_MAX);
-    /* The metadata of a peer without wire version 6 ends here. We still report its address and
-     * version. */
+    /* A peer without wire version 6 sends no more fields. Its address and version are still
+     * reported. */
     if (mp_ok(&r) && !mp_at_end(&r)) {
         m->state.features = mp_read_uint(&r);
         (void)mp_read_uint(&r); /* the features that the peer considers agreed; unused */

@@ -1,4 +1,4 @@
-/* cluster/peers/meta.h: the metadata that each peer gossips about itself, and the formats that it may write. */
+/* cluster/peers/meta.h: what a peer gossips about itself, and which formats it may write. */
 #ifndef DUN_CLUSTER_PEERS_META_H
 #define DUN_CLUSTER_PEERS_META_H
 
@@ -10,20 +10,19 @@ struct meta {
     struct dun_slice version, zone;
     /* The voters in the peer's configuration file, as text for people; may be truncated. */
     struct dun_slice voters;
-    /* A hash of the full list and the number of groups; 0 if the list is empty. */
+    /* A hash of the untruncated voter list and the number of groups; 0 if the list is empty. */
     uint64_t cluster_hash;
     uint64_t cluster_name_hash;
     struct peer_state state;
 };
 
 void meta_write(const struct groups *groups, struct dun_buf *out); /* encodes our own metadata */
-/* Decodes @bytes into @m. Returns false if they are malformed or have an unknown format. */
+/* Returns false if @bytes are malformed or have an unknown format. */
 bool meta_read(struct dun_slice bytes, struct meta *m);
 
 /* Returns the formats (enum wire_feature) that we may write, because every peer reads them. */
 uint64_t features_agreed(const struct groups *groups);
-/* Returns the id that a cluster of release 0.2.0 gets at its upgrade. Call it only when this peer
- * has the state of group 0. */
+/* The id that a cluster of release 0.2.0 gets at its upgrade. Requires the state of group 0. */
 struct dun_id features_upgraded_id(const struct groups *groups);
 
 #endif

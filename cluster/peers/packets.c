@@ -1,5 +1,4 @@
-/* cluster/peers/packets.c: turns the groups' frames into packets, and checks the headers of
- * incoming packets. */
+/* cluster/peers/packets.c: packs the groups' frames into packets, and checks incoming headers. */
 #include "cluster/peers/peers.h"
 
 #include "base/assert.h"
@@ -9,8 +8,7 @@ struct label packets_label(const struct peers *peers)
 {
     struct label l = {LABEL_PACKET, LABEL_ADRIFT, peers->shared->cluster,
                       peers->local->cluster_name_hash};
-    /* Before we have joined the gossip we probe nobody, so the members that we know may be long
-     * dead. */
+    /* Until we join the gossip we probe nobody, so the members that we know may be long dead. */
     if ((peers->sees_history && swim_joined(peers->swim)) || peers->local->state.ready)
         l.standing = LABEL_SEES_HISTORY;
     if (groups_have_history(peers->groups)) l.standing = LABEL_HAS_HISTORY;
@@ -50,8 +48,7 @@ static void write_header(struct peers *peers, uint32_t to)
     wire_write_header(local_scratch(peers->local), &h);
 }
 
-/* Returns true if the configuration file of @p lists other voters than ours, so that we must not
- * found a cluster together. Returns false once a cluster exists. */
+/* Peers whose configuration files list different voters must not found a cluster together. */
 static bool lists_differ(const struct peers *peers, const struct contact *p)
 {
     return p->cluster_hash != peers->local->file_hash && p->cluster_hash != 0 &&

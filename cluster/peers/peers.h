@@ -1,7 +1,8 @@
-/* cluster/peers/peers.h: what this peer knows about the others: their gossip, our contact with
- * those that are replicas, and the headers of their packets. A replica is a voter or learner, and
- * its slot is its index in our tables. A boot is one run of a peer; later runs have higher boot
- * ids. A peer has a history if it holds the state of at least one group.
+/* cluster/peers/peers.h: what this peer ("we") knows about the others, from the gossip and from the
+ * headers of their packets.
+ * A replica is a voter or learner, and its slot is its index in our tables. A boot is one run of a
+ * peer; later runs have higher boot ids. A peer has a history if it holds the state of at least one
+ * group.
  * (1) A frame reaches a group only if it comes from the newest known boot of its sender, and was
  *     sent to our present boot.
  * (2) When another peer has a newer boot or a new id, every group discards that peer's earlier
@@ -9,9 +10,9 @@
  * (3) Each packet echoes the newest timestamp that its sender has received from the recipient. A
  *     replica is in contact if it has echoed a recent timestamp of ours. So a one-way link does not
  *     count, nor do packets that were delayed while one side was suspended.
- * (4) Before we treat a replica as lost, we wait for a few of its worst round trips. We count only
- *     the time in which our process ran. So peers that are all slow do not keep replacing their
- *     primaries. */
+ * (4) Before we treat a replica as lost, we wait for a few of its worst round trips, counting only
+ *     the time in which our process ran. Otherwise, peers that are all slow would keep replacing
+ *     their primaries. */
 #ifndef DUN_CLUSTER_PEERS_PEERS_H
 #define DUN_CLUSTER_PEERS_PEERS_H
 
@@ -27,7 +28,7 @@ enum {
 };
 
 enum {
-    /* We reconnect if a replica sends packets for so long, but echoes no recent timestamp. */
+    /* How long a replica may send packets without a recent echo before we reconnect. */
     CONTACT_REDIAL_MS = 1500,
     CONTACT_HELLO_MS = 300, /* the interval between HELLO frames to a silent replica */
     CONTACT_WARN_MS = 5000, /* the least time between two logged errors about one replica */
@@ -40,20 +41,20 @@ struct contact {
     char addr[DUN_ADDR_MAX + 1]; /* the replication address; empty if not known */
     uint64_t cluster_hash;       /* a hash of the voters in the replica's configuration file */
     bool ready, has_history, suspect;
-    /* The replica is alive and replicates, and either it or we have a history. */
+    /* The replica keeps its slot: it is alive and replicates, and it or we have a history. */
     bool linked;
     bool unupgraded;     /* the replica is in a cluster that runs on wire version 5 */
     const char *absence; /* why the replica is missing, if it is; see node_missing.cause */
 
     /* These come from the replica's packets. */
-    uint64_t heard_ms;   /* when its last packet for our present boot arrived */
+    uint64_t heard_ms;   /* when the replica's last packet for our present boot arrived */
     uint64_t greeted_ms; /* when its last packet arrived, even if we dropped that packet */
     uint64_t gossip_ms;  /* when its last gossip packet arrived */
     uint64_t sent_ms;    /* when it sent its newest packet, by its own clock */
     uint64_t echo_ms;    /* when we sent the newest packet that it has echoed */
     uint64_t order;      /* the number of its newest packet */
-    /* Sets of slots. `hears` has the peers from which the replica receives packets. `reaches` has
-     * those that the replica finds usable (see vsr_shared.usable). */
+    /* Sets of slots: the peers from which the replica receives packets, and the peers that it finds
+     * usable (see vsr_shared.usable). */
     uint64_t hears, reaches;
     /* The worst round trip since trips_since_ms, and the worst in the period before. */
     uint64_t trip_ms, trip_past_ms, trips_since_ms;
@@ -76,7 +77,7 @@ struct contact {
     uint64_t missed_ms;  /* since when a majority has been waiting for the replica */
     uint64_t unheard_ms; /* since when no peer has received a packet from the replica */
     bool forgotten;      /* the operator or loss_timeout has declared the replica's state lost */
-    /* Another peer has declared the replica's state lost. We accept that until this time. */
+    /* Until this time, we accept another peer's declaration that the replica's state is lost. */
     uint64_t forgotten_until_ms;
 };
 
@@ -89,15 +90,14 @@ struct peers {
 
     struct swim *swim;
     struct contact contacts[REPLICA_SLOTS];
-    /* A majority has echoed our packets within CONTACT_LOST_MS of real time. Service to clients
-     * depends on this field. The groups use shared->contact instead, which allows for slow
-     * links. */
+    /* A majority has echoed our packets within CONTACT_LOST_MS of real time. Clients are served on
+     * this condition. The groups use shared->contact, whose timeout grows on slow links. */
     bool hears_majority;
     uint64_t wanted_ms;  /* when a replica last said that we are, or are to be, a voter */
     uint64_t claimed_ms; /* when a peer unknown to the gossip last said that we are a voter */
     /* A boot id above ours that other peers know for our name; 0 if there is none. */
     uint64_t superseding_boot;
-    uint64_t sent_max;     /* the most bytes sent over any link that has since been reset */
+    uint64_t sent_max;     /* the highest flow.sent of any link that has been reset */
     uint64_t packet_order; /* the number of our last replication packet */
     uint64_t slots_ms;     /* when unused slots are next freed */
 
@@ -107,10 +107,9 @@ struct peers {
     bool sees_history;     /* another live peer has a history */
     bool history_unlinked; /* we had no free slot for a peer that has a history */
     bool sees_edges;       /* a live peer is an edge, or may soon become one */
-    /* Some live peers list other voters, and they are at least as many as those with our list. */
+    /* Live peers with another voter list exist, and are at least as many as those with ours. */
     bool outnumbered;
-    /* The name of a peer whose cluster still runs on wire version 5, so that we cannot join it.
-     * Empty if there is no such peer. */
+    /* A peer whose cluster we cannot join because it runs on wire version 5; empty if none. */
     char unupgraded[DUN_NAME_MAX + 1];
 };
 
@@ -121,9 +120,8 @@ static inline bool gossip_is_live(const struct swim_member *m)
     return m->state == SWIM_ALIVE || m->state == SWIM_SUSPECT;
 }
 
-/* Reads the metadata of @m. Returns false if @m is not live, or if the format is unknown. */
+/* Both return false unless the member is live and its metadata has a known format. */
 bool gossip_read_live(const struct swim_member *m, struct meta *meta);
-/* As gossip_read_live(), for the member called @name. */
 bool gossip_find_live(const struct peers *peers, const char *name, struct meta *meta);
 /* Returns true if the peer @name is alive or suspect, and supports our wire version. */
 bool gossip_can_vote(const struct peers *peers, const char *name);
@@ -133,13 +131,13 @@ struct dun_slice gossip_version_of(const struct peers *peers, const char *name);
 
 /* ---- contact.c: boots, round trips, and which replicas can be counted on ---- */
 
-/* Records that the peer in @slot has the boot id @boot, unless we know a higher one. For our own
- * slot, a higher @boot goes to contact_note_superseded(). */
+/* Records @boot unless we know a higher boot id for @slot. For our own slot, a higher @boot goes to
+ * contact_note_superseded(). */
 void contact_set_boot(struct peers *peers, uint32_t slot, uint64_t boot);
-/* Forgets the id and the link of the peer in @slot, and sets its boot id. 0 means not known. */
+/* Forgets the id and the link of the peer in @slot, and sets its boot id to @boot (0: unknown). */
 void contact_reset(struct peers *peers, uint32_t slot, uint64_t boot);
-/* Records the @id that the peer in @slot has sent in its packet number @order. Returns false for a
- * late packet from the peer's previous id. */
+/* @order is the number of the packet that carried @id. Returns false for a late packet from the
+ * peer's previous id. */
 bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64_t order);
 void contact_set_unupgraded(struct peers *peers, uint32_t slot, bool unupgraded);
 void contact_note_header(struct peers *peers, uint32_t from, const struct wire_header *h);
@@ -154,11 +152,9 @@ void contact_restart_gossip(struct peers *peers, uint64_t known_boot);
 void contact_redial(struct peers *peers);
 /* Recomputes which replicas are fresh, usable (see struct vsr_shared) and in contact. */
 void contact_refresh(struct peers *peers);
-/* Returns true if the replica in @slot has echoed a packet that we sent within CONTACT_LOST_MS; see
- * (3). Also returns true for our own slot. */
+/* True for our own slot, and if @slot has echoed a packet that we sent within CONTACT_LOST_MS. */
 bool contact_is_mutual(const struct peers *peers, uint32_t slot);
-/* Returns true if the peer in @slot has recently sent packets to us, or to a replica whose packets
- * reach us. */
+/* True if @slot has recently sent packets to us, or to a replica whose packets reach us. */
 bool contact_is_heard(const struct peers *peers, uint32_t slot);
 /* Returns true if we refuse to exchange replication packets with @slot; see unupgraded.c. */
 bool contact_is_shunned(const struct peers *peers, uint32_t slot);
@@ -167,15 +163,15 @@ void contact_check(const struct peers *peers);
 /* ---- packets.c: labels and headers ---- */
 
 struct label packets_label(const struct peers *peers); /* what our packets say about our cluster */
-/* Sends @head and @body as one packet, behind our label if the cluster has an id. */
+/* Sends @head and @body as one packet. If the cluster has an id, packets_label() precedes them. */
 void packets_send(struct peers *peers, enum node_plane plane, const char *addr, const char *to_name,
                   struct dun_slice head, struct dun_slice body);
 void packets_flush_full(struct peers *peers); /* sends only the packets that are full */
 void packets_flush_all(struct peers *peers);
 /* Returns true if a replication packet says that its recipient is, or is to be, a voter. */
 bool packets_want_us(struct dun_slice packet);
-/* Reads the header at @r, and records what it says about the sender. The caller must ignore the
- * frames unless h->to_boot is our boot id. Errors: those of NODE_EV_PACKET. */
+/* Also records what the header reports about the sender. The caller must ignore the frames unless
+ * h->to_boot is our boot id. Errors: those of NODE_EV_PACKET. */
 dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_boot,
                             struct mp_reader *r, struct wire_header *h) DUN_MUST_USE;
 
@@ -197,8 +193,8 @@ dun_err members_start(struct peers *peers) DUN_MUST_USE;
 void members_apply(struct peers *peers, const struct swim_out *so);
 void members_announce(struct peers *peers); /* gossips our addresses and local->state */
 void members_tick(struct peers *peers);
-/* Returns the slot of the peer @name, which has just sent us a packet. Assigns a slot if need be.
- * Returns REPLICA_NONE if the peer cannot get one. */
+/* Returns the slot of @name, the sender of a packet, and assigns one if need be. Returns
+ * REPLICA_NONE if the peer cannot get one. */
 uint32_t members_slot(struct peers *peers, const char *name);
 /* Joins the gossip as a newcomer, after our cluster id has changed. */
 void members_rejoin(struct peers *peers);

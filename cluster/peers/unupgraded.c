@@ -23,9 +23,8 @@ bool unupgraded_by_meta(const struct meta *meta)
            ((s->features & WIRE_VERSION_6) == 0 || serves_without_history);
 }
 
-/* Returns true if the sender of @f is in a cluster that is not upgraded: its view has an era but no
- * configuration. The gossip is not enough, because such a peer looks like a new peer while it is
- * not ready. */
+/* In a cluster that is not upgraded, a view has an era but no configuration. Frames must be checked
+ * as well as the gossip, in which such a cluster's peer looks new until it is ready. */
 bool unupgraded_by_frame(const struct wire_frame *f)
 {
     return f->view.era != 0 && vsr_view_config(f->view) == 0;

@@ -13,7 +13,8 @@ enum {
     BACKLOG_MS_MAX = 1000
 };
 
-/* The highest request of one origin in the log that we lead in @view. */
+/* `request` is the origin's highest request number, applied or not, in the log that we lead in
+ * `view`. */
 struct origin {
     struct dun_map_node node;
     uint64_t origin_id;
@@ -46,8 +47,6 @@ void admit_forget(struct admit *admit, uint32_t group, bool all)
     if (map->count == 0) dun_map_deinit(map);
 }
 
-/* Returns a pointer to the highest request number of @r's origin in our log, applied or not.
- * Creates the origin's record if there is none. */
 static uint64_t *highest_request(struct admit *admit, uint32_t group, const struct request_id *r)
 {
     DUN_ASSERT(vsr_is_primary(admit->groups->at[group]));
@@ -69,9 +68,8 @@ static uint64_t *highest_request(struct admit *admit, uint32_t group, const stru
     return &t->request;
 }
 
-/* Makes the group report again the result of @r, which has already been applied. The origin may
- * have received that part of the log as a snapshot, which has no results. So we append the request
- * again with a dummy payload, and the store reports the original result. */
+/* @r has been applied, but its origin may have received that part of the log as a snapshot, which
+ * has no results. Appending @r again, with a dummy payload, makes the store repeat the result. */
 static dun_err repeat_result(struct admit *admit, uint32_t group, const struct request_id *r)
 {
     struct store_op op = {.type = STORE_OP_PUBLISH,

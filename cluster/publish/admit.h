@@ -16,7 +16,6 @@
 #include "base/map.h"
 #include "cluster/identity/identity.h"
 
-/* Identifies one publish, and its order among the publishes of the same origin. */
 struct request_id {
     uint64_t origin_id;
     uint64_t number;     /* counts from 1, for each origin and group */
@@ -34,8 +33,8 @@ struct admit {
     struct dun_map origins[DUN_GROUPS_MAX]; /* the highest admitted request of each origin */
 };
 
-/* Appends the request @r, encoded in @op, to the log of @group. Returns DUN_OK if the request is in
- * the log now, or needs no further copy there. After an error the log is unchanged.
+/* Appends the request @r, encoded in @op, to the log of @group. Also returns DUN_OK if @r needs no
+ * further copy there. After an error the log is unchanged.
  * Errors: DUN_E_NOTPRIMARY; DUN_E_OVERLOADED; DUN_E_MORE an earlier request is missing. */
 dun_err admit_request(struct admit *admit, uint32_t group, const struct request_id *r,
                       struct dun_blob *op) DUN_MUST_USE;
@@ -50,7 +49,7 @@ void admit_forwarded(struct admit *admit, uint32_t from, const struct wire_frame
  * @op is the decoded @bytes. After an error, the caller must send the edge a REFUSE frame. */
 dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct store_op *op,
                        uint64_t after, struct dun_slice bytes) DUN_MUST_USE;
-/* Frees the records of the idle origins of @group. With @all, frees those of all its origins. */
+/* Frees the entries in origins[@group]: those of idle origins or, with @all, every one. */
 void admit_forget(struct admit *admit, uint32_t group, bool all);
 /* Returns the age above which an uncommitted operation holds up new requests; see (4). */
 uint64_t admit_backlog_ms(const struct groups *groups);

@@ -1,5 +1,4 @@
-/* cluster/publish/route.c: the two routes of a submit. A replica sends it to the group's primary.
- * An edge sends it to the edge's voter. */
+/* cluster/publish/route.c: a submit goes to its group's primary or, from an edge, to a voter. */
 #include "base/assert.h"
 #include "cluster/edge/client.h"
 #include "cluster/publish/submit.h"
@@ -18,7 +17,7 @@ static struct route_state primary_state(void *ctx, uint32_t group)
                                 .in_contact = admit->shared->contact,
                                 .healthy = majority && !vsr_moving(v),
                                 .local = vsr_is_primary(v),
-                                /* During a fetch, the result may be in the part that we lack. */
+                                /* During a log fetch, the result may be yet to arrive. */
                                 .may_lose = normal && !vsr_is_primary(v) && !vsr_fetching(v)};
 }
 

@@ -60,8 +60,7 @@ static void reply_to(struct submits *submits, uint32_t group, struct submit *p,
     if (q->unsent < q->first) q->unsent = q->first;
 }
 
-/* Fails @p. If no primary can have a copy, the reply is a refusal. Otherwise it is DUN_E_TIMEOUT,
- * which means that the outcome is unknown. */
+/* If a primary may have a copy of @p, the reply is DUN_E_TIMEOUT: the outcome is unknown. */
 static void give_up(struct submits *submits, uint32_t group, struct submit *p)
 {
     DUN_ASSERT(p->op != NULL);
@@ -70,7 +69,6 @@ static void give_up(struct submits *submits, uint32_t group, struct submit *p)
     reply_to(submits, group, p, (struct node_reply){.err = err});
 }
 
-/* Returns the last request before @request that still waits, or 0 if there is none. */
 static uint64_t waiting_before(const struct submit_queue *q, uint64_t request)
 {
     while (request > q->first)
@@ -78,7 +76,6 @@ static uint64_t waiting_before(const struct submit_queue *q, uint64_t request)
     return 0;
 }
 
-/* Sends @p along the route. Returns false if @p has to wait. */
 static bool send_submit(struct submits *submits, uint32_t group, struct submit *p)
 {
     struct submit_queue *q = &submits->queues[group];
@@ -95,8 +92,7 @@ static bool arrived(const struct submits *submits, uint32_t group)
     return submits->route->arrived(submits->route_ctx, group, submits->queues[group].written);
 }
 
-/* Returns true if sending should pause, for one of two reasons. The primary has just refused a
- * request, or the oldest request has waited for so long that the group has a backlog. */
+/* Sending pauses just after a refusal, and while the oldest request's age indicates a backlog. */
 static bool pushed_back(const struct submits *submits, uint32_t group)
 {
     const struct submit_queue *q = &submits->queues[group];
@@ -107,7 +103,6 @@ static bool pushed_back(const struct submits *submits, uint32_t group)
            now_ms - slot(q, q->first)->sent_ms > admit_backlog_ms(submits->groups);
 }
 
-/* Sends waiting submits in order, as long as the primary takes them. */
 static void send_waiting(struct submits *submits, uint32_t group, const struct route_state *route)
 {
     struct submit_queue *q = &submits->queues[group];
@@ -151,9 +146,8 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;
 }
 
-/* Encodes @op into a new blob. The store retains that blob, so spare capacity would waste memory. A
- * large publish without options is encoded directly into the blob. Any other is encoded in the
- * scratch buffer, and copied at its exact size. */
+/* The store retains the blob, so spare capacity would waste memory. Only a large publish without
+ * options is encoded in place. Any other is copied from the scratch buffer at its exact size. */
 static struct dun_blob *encode_op(struct submits *submits, const struct store_op *op)
 {
     enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* an upper bound for all numbers and lengths */ };
@@ -214,8 +208,8 @@ void submit_result(struct submits *submits, uint32_t group, uint64_t request,
     submits->queues[group].retries = 0;
     /* STALE means that an earlier copy was applied. */
     dun_err err = o->err == DUN_E_STALE ? DUN_OK : o->err;
-    /* A refusal is final only if we sent a single copy. With several, another may be in the log of
-     * an earlier view, and commit if the majority is lost. So the outcome is unknown. */
+    /* An error is final only if we sent a single copy. Another copy may be in the log of an earlier
+     * view, and could still commit if a majority loses its state. */
     if (err != DUN_OK && p->sends != 1) err = DUN_E_TIMEOUT;
     struct node_reply reply = {.err = err, .duplicate = o->duplicate, .epoch = o->epoch};
     reply.seq = o->seq == STORE_SEQ_SKIPPED ? 0 : o->seq;
@@ -243,8 +237,6 @@ void submit_resend(struct submits *submits, uint32_t group)
     submits->queues[group].view = (struct vsr_view){0};
 }
 
-/* Returns true if the oldest submit seems lost: nothing that we sent is still in transit, and no
- * result has come for a while. */
 static bool retry_due(const struct submits *submits, uint32_t group)
 {
     const struct submit_queue *q = &submits->queues[group];

@@ -18,8 +18,7 @@ struct submit {
     uint64_t cookie; /* the caller's id for the submit; returned in the reply */
     uint64_t deadline_ms, sent_ms;
     uint32_t sends; /* the number of copies that were sent and not refused */
-    /* The encoded operation; NULL after the reply. The slot is freed only when all earlier submits
-     * have had their replies too. */
+    /* NULL after the reply. The slot is freed only when all earlier submits have replies too. */
     struct dun_blob *op;
 };
 
@@ -31,12 +30,11 @@ struct route_state {
     bool keys_full;       /* submits with an idempotency key must be refused */
     bool open;            /* submits can be sent now */
     bool in_contact;      /* results may still arrive, so submits go on waiting */
-    bool healthy;         /* a submit that cannot be sent fails as overloaded, not as unready */
+    bool healthy;         /* unsent submits fail with DUN_E_OVERLOADED, not DUN_E_UNREADY */
     bool local;           /* this peer is the primary */
     bool may_lose;        /* a missing result may mean that the submit was lost */
 };
 
-/* How submits are sent towards a group's log. */
 struct submit_route {
     struct route_state (*state)(void *ctx, uint32_t group);
     /* Sends @s, or returns false if @s has to wait. If @s goes to another peer, sets *@written to
@@ -77,7 +75,6 @@ struct submits {
     uint64_t bytes;              /* the size of those submits */
 };
 
-/* The result of applying one request. */
 struct submit_outcome {
     dun_err err; /* see store_result.err */
     bool duplicate;
@@ -90,19 +87,16 @@ void submit_deinit(struct submits *submits);
 void submit_check(const struct submits *submits);
 
 /* submit_add() and submit_flush() may call into a group, so call node_drain() after each. */
-/* Queues the publish in @ev, and sends it if possible. node_step() lists the errors, under
- * SUBMIT. */
+/* Queues the publish in @ev, and sends it if possible. Errors: see SUBMIT at node_step(). */
 dun_err submit_add(struct submits *submits, const struct node_event *ev) DUN_MUST_USE;
-/* Sends the unsent submits of @group, as far as the route accepts them. */
 void submit_flush(struct submits *submits, uint32_t group);
 
-/* Fails the submits that are past their deadline or have lost contact, and schedules retries. */
+/* Fails submits that are past their deadline or whose route has lost contact. Schedules retries. */
 void submit_tick(struct submits *submits);
 /* Replies to the submit with the number @request, if it still waits. */
 void submit_result(struct submits *submits, uint32_t group, uint64_t request,
                    const struct submit_outcome *o);
-/* Handles a REFUSE frame for @request: either fails the submit, or schedules it to be sent
- * again. */
+/* Handles a REFUSE frame: fails the submit, or schedules it to be sent again. */
 void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err);
 /* Makes the next flush send all waiting submits of @group again. Call it for a new primary. */
 void submit_resend(struct submits *submits, uint32_t group);
