@@ -62,11 +62,14 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
     groups_init(&n->groups, &n->local);
     connect_parts(n);
     submit_init(&n->submits);
-    node_edge_init(n);
     node_role_init(n);
     e = members_start(&n->peers);
     if (e != DUN_OK) (void)snprintf(why, why_size, "gossip: %s", dun_err_text(e));
-    if (e == DUN_OK) e = groups_disk_load(&n->groups, why, why_size);
+    if (e == DUN_OK) {
+        node_edge_init(n);
+        node_role_start(n);
+        e = groups_disk_load(&n->groups, why, why_size);
+    }
     if (e != DUN_OK) {
         node_destroy(n);
         return e;

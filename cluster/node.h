@@ -218,7 +218,8 @@ struct node;
  * remembers may have an id just above @known. So the id also contains @chance, a random number. */
 uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance);
 
-/* Errors: DUN_E_CONFIG. A peer that is not among the voters is a learner. */
+/* Errors: DUN_E_CONFIG. A peer that is not among the voters starts as an edge, or as a learner if it
+ * has a data directory. */
 dun_err node_create(struct node **out, const struct node_config *c, char *why,
                     size_t why_size) DUN_MUST_USE;
 void node_destroy(struct node *n);

@@ -251,6 +251,7 @@ static void free_packet(struct own_packet *p)
 
 void node_edge_deinit(struct node *n)
 {
+    if (n->edge.client == NULL) return;
     edge_client_destroy(n->edge.client);
     edge_server_destroy(n->edge.server);
     for (struct own_packet *p; (p = next_to_self(n)) != NULL;)

@@ -98,7 +98,8 @@ void node_edge_flush_last(struct node *n);
 
 /* ---- node_role.c: carries out changes of role ---- */
 
-void node_role_init(struct node *n);   /* call it after node_edge_init(), before members_start() */
+void node_role_init(struct node *n);   /* call it before the gossip begins */
+void node_role_start(struct node *n);  /* call it after node_edge_init() */
 void node_role_wanted(struct node *n); /* the cluster wants this peer as a voter */
 void node_role_tick(struct node *n);
 void node_role_flush(struct node *n);

@@ -122,7 +122,11 @@ void node_role_init(struct node *n)
     n->role.role = edge ? ROLE_EDGE : ROLE_REPLICA;
     n->local.state.edge = edge;
     n->local.state.replicates = !edge;
-    if (!edge) return;
+}
+
+void node_role_start(struct node *n)
+{
+    if (n->role.role != ROLE_EDGE) return;
     open_cache(n);
     direct_clients(n);
 }
