@@ -6,6 +6,8 @@
 #ifndef DUN_BASE_MAP_H
 #define DUN_BASE_MAP_H
 
+#include "base/list.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -37,5 +39,14 @@ void dun_map_remove(struct dun_map *m, struct dun_map_node *node);              
 struct dun_map_node *dun_map_next(const struct dun_map *m, const struct dun_map_node *after);
 
 #define DUN_CONTAINER(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
+
+/* NOLINTBEGIN(bugprone-macro-parentheses): a type or a declared name cannot be in parentheses. */
+/* Declares @item and visits each. The body may remove and free @item, but no other. */
+#define DUN_MAP_EACH(item, map, type, member)                                                \
+    for (type *item = DUN_ITEM(dun_map_next(map, NULL), type, member), *item##_after = NULL; \
+         item != NULL &&                                                                     \
+         (item##_after = DUN_ITEM(dun_map_next(map, &item->member), type, member), true);    \
+         item = item##_after)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #endif

@@ -5,11 +5,8 @@
 
 void store_runs_clear(struct store_runs *t)
 {
-    for (struct dun_map_node *node = dun_map_next(&t->by_channel, NULL); node != NULL;) {
-        struct store_run *run = DUN_CONTAINER(node, struct store_run, node);
-        node = dun_map_next(&t->by_channel, node);
+    DUN_MAP_EACH (run, &t->by_channel, struct store_run, node)
         dun_free(run);
-    }
     dun_map_deinit(&t->by_channel);
     *t = (struct store_runs){0};
 }

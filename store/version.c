@@ -57,12 +57,8 @@ void store_version_set(struct store_versions *t, struct store_channel *c, struct
 
 void store_versions_clear(struct store_versions *t)
 {
-    struct dun_map_node *node = dun_map_next(&t->map, NULL);
-    while (node != NULL) {
-        struct entry *e = DUN_CONTAINER(node, struct entry, node);
-        node = dun_map_next(&t->map, node);
+    DUN_MAP_EACH (e, &t->map, struct entry, node)
         remove_entry(t, e);
-    }
     dun_map_deinit(&t->map);
     *t = (struct store_versions){0};
 }

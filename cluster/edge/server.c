@@ -128,12 +128,8 @@ static void free_results(struct dun_list *jobs)
 
 static void end(struct edge_server *s, struct edge_session *e)
 {
-    struct dun_map_node *node = dun_map_next(&e->cursors, NULL);
-    while (node != NULL) {
-        struct edge_cursor *c = DUN_CONTAINER(node, struct edge_cursor, node);
-        node = dun_map_next(&e->cursors, node);
+    DUN_MAP_EACH (c, &e->cursors, struct edge_cursor, node)
         edge_cursor_close(s, c);
-    }
     DUN_LIST_EACH_SAFE (r, &e->reads, struct edge_read, in_session)
         edge_read_destroy(s, r);
     DUN_ASSERT(e->cursor_bytes == 0 && e->parked_count == 0 && e->read_count == 0);

@@ -21,9 +21,7 @@ static uint64_t check_cursors(const struct edge_session *e, struct sums *sums)
 {
     uint32_t parked[DUN_GROUPS_MAX] = {0}, parked_count = 0;
     uint64_t bytes = 0, listed = 0;
-    for (const struct dun_map_node *n = dun_map_next(&e->cursors, NULL); n != NULL;
-         n = dun_map_next(&e->cursors, n)) {
-        const struct edge_cursor *c = DUN_CONTAINER(n, struct edge_cursor, node);
+    DUN_MAP_EACH (c, &e->cursors, const struct edge_cursor, node) {
         bool has_work = c->next != NULL || c->compare || c->epoch == 0 || c->parked;
         DUN_ASSERT(c->job.session == e && c->job.type == EDGE_JOB_CURSOR);
         DUN_ASSERT(c->job.group == c->topic->group);
@@ -162,9 +160,7 @@ static void check_topics(const struct edge_server *s, const struct sums *sums,
                          uint64_t recent_count)
 {
     uint64_t cursors = 0, recents = 0;
-    for (const struct dun_map_node *n = dun_map_next(&s->topics, NULL); n != NULL;
-         n = dun_map_next(&s->topics, n)) {
-        const struct edge_topic *t = DUN_CONTAINER(n, struct edge_topic, node);
+    DUN_MAP_EACH (t, &s->topics, const struct edge_topic, node) {
         uint64_t number = 0;
         DUN_ASSERT(!dun_list_empty(&t->cursors) || !dun_list_empty(&t->recents));
         DUN_ASSERT(dun_list_linked(&t->in_group) == !dun_list_empty(&t->cursors));

@@ -37,11 +37,9 @@ void admit_forget(struct admit *admit, uint32_t group, bool all)
 {
     DUN_ASSERT(group < DUN_GROUPS_MAX);
     struct dun_map *map = &admit->origins[group];
-    for (struct dun_map_node *node = dun_map_next(map, NULL), *next; node != NULL; node = next) {
-        struct origin *t = DUN_CONTAINER(node, struct origin, node);
-        next = dun_map_next(map, node);
+    DUN_MAP_EACH (t, map, struct origin, node) {
         if (!all && admit->shared->now_ms - t->used_ms < ORIGIN_KEEP_MS) continue;
-        dun_map_remove(map, node);
+        dun_map_remove(map, &t->node);
         dun_free(t);
     }
     if (map->count == 0) dun_map_deinit(map);
@@ -182,8 +180,7 @@ void admit_check(const struct admit *admit)
     for (uint32_t g = 0; g < DUN_GROUPS_MAX; g++) {
         const struct dun_map *map = &admit->origins[g];
         DUN_ASSERT(g < admit->groups->count || map->count == 0);
-        for (struct dun_map_node *at = dun_map_next(map, NULL); at != NULL;
-             at = dun_map_next(map, at))
-            DUN_ASSERT(DUN_CONTAINER(at, struct origin, node)->used_ms <= admit->shared->now_ms);
+        DUN_MAP_EACH (t, map, const struct origin, node)
+            DUN_ASSERT(t->used_ms <= admit->shared->now_ms);
     }
 }

@@ -59,9 +59,7 @@ void topics_deinit(struct topics *t)
 {
     for (uint32_t i = 0; i < t->rule_count; i++)
         if (t->rules[i].has_pattern) regfree(&t->rules[i].pattern);
-    for (struct dun_map_node *node = dun_map_next(&t->names, NULL); node != NULL;) {
-        struct topic *topic = DUN_CONTAINER(node, struct topic, node);
-        node = dun_map_next(&t->names, node);
+    DUN_MAP_EACH (topic, &t->names, struct topic, node) {
         dun_free(topic->partitions);
         dun_free(topic);
     }

@@ -37,11 +37,8 @@ static bool peer_eq(const struct dun_map_node *node, const void *key)
 static void peers_evict(struct link_receiver *r)
 {
     struct link_peer *oldest = NULL;
-    for (struct dun_map_node *n = dun_map_next(&r->senders, NULL); n != NULL;
-         n = dun_map_next(&r->senders, n)) {
-        struct link_peer *p = DUN_CONTAINER(n, struct link_peer, node);
+    DUN_MAP_EACH (p, &r->senders, struct link_peer, node)
         if (oldest == NULL || p->used < oldest->used) oldest = p;
-    }
     DUN_ASSERT(oldest != NULL);
     dun_map_remove(&r->senders, &oldest->node);
     dun_free(oldest);

@@ -151,11 +151,9 @@ static void announce_ended(struct hub *h, uint32_t max)
 /* Moves all facts of @c to `ended`, or the doubtful ones. */
 static void sweep(struct census *all, struct copy *c, bool whole)
 {
-    for (struct dun_map_node *n = dun_map_next(&c->facts, NULL), *next; n != NULL; n = next) {
-        struct census_fact *f = DUN_CONTAINER(n, struct census_fact, node);
-        next = dun_map_next(&c->facts, n);
+    DUN_MAP_EACH (f, &c->facts, struct census_fact, node) {
         if (!whole && !f->doubtful) continue;
-        dun_map_remove(&c->facts, n);
+        dun_map_remove(&c->facts, &f->node);
         dun_list_prepend(&all->ended, &f->in_list);
     }
 }

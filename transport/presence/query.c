@@ -215,11 +215,8 @@ static void bound_held(struct query_table *p, enum room room)
 {
     while (p->held_bytes[room] > held_max[room]) {
         struct question *most = NULL;
-        for (struct dun_map_node *n = dun_map_next(&p->questions, NULL); n != NULL;
-             n = dun_map_next(&p->questions, n)) {
-            struct question *q = DUN_CONTAINER(n, struct question, node);
+        DUN_MAP_EACH (q, &p->questions, struct question, node)
             if (q->room == room && (most == NULL || content(q) > content(most))) most = q;
-        }
         DUN_ASSERT(most != NULL && content(most) > 0); /* see has_room_for() */
         p->held_bytes[room] -= content(most);
         if (most->now != NULL) {
@@ -635,9 +632,7 @@ void query_tick(struct hub *h)
     struct dun_slist ended = {0};
     if (p == NULL || p->questions.count == 0) return;
     h->ops.status(h->ops.ctx, &st);
-    for (struct dun_map_node *n = dun_map_next(&p->questions, NULL), *next; n != NULL; n = next) {
-        struct question *q = DUN_CONTAINER(n, struct question, node);
-        next = dun_map_next(&p->questions, n);
+    DUN_MAP_EACH (q, &p->questions, struct question, node) {
         if (q->now != NULL) {
             if (!review(h, q, &st) && h->now_ms < q->until_ms) continue;
             dun_slist_prepend(&ended, &q->in_ended);
@@ -660,9 +655,7 @@ void query_check(const struct hub *h)
     const struct query_table *p = presence_of(h)->queries;
     size_t bytes[ROOM_COUNT] = {0};
     if (p == NULL) return;
-    for (const struct dun_map_node *n = dun_map_next(&p->questions, NULL); n != NULL;
-         n = dun_map_next(&p->questions, n)) {
-        const struct question *q = DUN_CONTAINER(n, struct question, node);
+    DUN_MAP_EACH (q, &p->questions, const struct question, node) {
         bool waits = q->now == NULL && !dun_slist_empty(&q->later);
         DUN_ASSERT(q->ticket.account != NULL && dun_list_linked(&q->ticket.in_queue) == waits);
         bytes[q->room] += held(q);
@@ -681,9 +674,7 @@ void query_deinit(struct hub *h)
 {
     struct query_table *p = presence_of(h)->queries;
     if (p == NULL) return;
-    for (struct dun_map_node *n = dun_map_next(&p->questions, NULL), *next; n != NULL; n = next) {
-        struct question *q = DUN_CONTAINER(n, struct question, node);
-        next = dun_map_next(&p->questions, n);
+    DUN_MAP_EACH (q, &p->questions, struct question, node) {
         free_callers(p, &q->covered); /* all sessions have ended */
         free_callers(p, &q->later);
         destroy_question(p, q);

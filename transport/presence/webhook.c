@@ -231,10 +231,8 @@ void webhook_heard(struct hub *h, const char *from_name, struct mp_reader *r)
 
 static void free_all(struct dun_map *m)
 {
-    for (struct dun_map_node *n = dun_map_next(m, NULL), *next; n != NULL; n = next) {
-        next = dun_map_next(m, n);
-        dun_free(DUN_CONTAINER(n, struct subject, node));
-    }
+    DUN_MAP_EACH (s, m, struct subject, node)
+        dun_free(s);
     dun_map_deinit(m);
 }
 

@@ -173,11 +173,8 @@ static void sweep(struct link_out *o)
         retire(least_used(o));
     if (now < o->sweep_ms) return;
     o->sweep_ms = now + LINK_IDLE_MS / 4;
-    for (struct dun_map_node *n = dun_map_next(&o->ends, NULL), *next; n != NULL; n = next) {
-        struct link_end *e = DUN_CONTAINER(n, struct link_end, node);
-        next = dun_map_next(&o->ends, n);
+    DUN_MAP_EACH (e, &o->ends, struct link_end, node)
         if (!atomic_load(&e->up) && now - e->used_ms >= LINK_IDLE_MS) retire(e);
-    }
 }
 
 static dun_err end_open(struct link_out *o, const char *addr, struct link_end **out)
@@ -275,9 +272,8 @@ struct link_out *link_out_create(struct link *l)
 
 void link_out_stop(struct link_out *o)
 {
-    for (struct dun_map_node *n = dun_map_next(&o->ends, NULL); n != NULL;
-         n = dun_map_next(&o->ends, n))
-        end_silence(DUN_CONTAINER(n, struct link_end, node));
+    DUN_MAP_EACH (e, &o->ends, struct link_end, node)
+        end_silence(e);
 }
 
 void link_out_destroy(struct link_out *o)
