@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "cmd/dunlin/cluster_notes.h"
+#include "cmd/dunlin/table.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json_obj.h"
 
@@ -28,22 +29,16 @@ struct run {
     char why[2 * CLIENT_WHY_MAX]; /* then this says how */
 };
 
-static struct dun_slice member(struct dun_slice object, const char *name)
-{
-    struct json_member m;
-    return object.len > 0 && json_find(object, name, &m) ? m.value : dun_slice("", 0);
-}
-
 static uint64_t number(const struct run *r, const char *name)
 {
-    struct dun_slice v = member(r->result, name);
+    struct dun_slice v = field(r->result, name);
     uint64_t n;
     return v.len > 0 && json_get_u64(v, &n) == DUN_OK ? n : 0;
 }
 
 static bool is_done(const struct run *r)
 {
-    return dun_slice_is(member(r->result, "done"), "true");
+    return dun_slice_is(field(r->result, "done"), "true");
 }
 
 static void write_names(struct json_obj *o, const char *key, const char *names)
@@ -73,7 +68,7 @@ static void write_request(struct dun_buf *b, const struct change_request *q)
 static int explain(struct run *r, struct dun_slice error)
 {
     const struct client_http_result *h = &r->http;
-    struct dun_slice detail = member(error, "detail");
+    struct dun_slice detail = field(error, "detail");
     if (h->e != DUN_OK) {
         (void)snprintf(r->why, sizeof r->why, "no server answered; %s", h->why);
         return h->unknown && !r->request->dry_run ? EXIT_UNKNOWN : EXIT_UNAVAILABLE;
@@ -83,7 +78,7 @@ static int explain(struct run *r, struct dun_slice error)
                        "%s needs an API key, or a different one: --api-key-file FILE or "
                        "DUNLIN_API_KEY",
                        h->url);
-    else if (h->status == 405 || dun_slice_is(member(error, "code"), "104"))
+    else if (h->status == 405 || dun_slice_is(field(error, "code"), "104"))
         (void)snprintf(r->why, sizeof r->why,
                        "%s runs a release without this command; upgrade one release at a time, as "
                        "docs/upgrading.md says",
@@ -110,8 +105,8 @@ static int send_request(struct run *r, uint32_t max_ms)
     client_http_run(&o, &r->http, &r->answer, &r->text);
     bool object = r->http.e == DUN_OK && json_check_type(r->http.body, JSON_OBJECT) == DUN_OK;
     if (!object) r->http.body = dun_slice("", 0);
-    r->result = member(r->http.body, "result");
-    return r->result.len > 0 ? EXIT_FINE : explain(r, member(r->http.body, "error"));
+    r->result = field(r->http.body, "result");
+    return r->result.len > 0 ? EXIT_FINE : explain(r, field(r->http.body, "error"));
 }
 
 /* Once the change is accepted, a refusal may pass: the peer restarts, or a voter is away. */
@@ -168,9 +163,9 @@ static int carry_out(struct run *r)
     write_request(&r->body, r->request);
     int status = send_request(r, ANSWER_MS);
     if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->command, r->why);
-    cluster_names_text(member(r->result, "voters"), &r->to);
-    cluster_names_text(member(r->result, "present"), &r->from);
-    struct dun_slice warning = member(r->result, "warning");
+    cluster_names_text(field(r->result, "voters"), &r->to);
+    cluster_names_text(field(r->result, "present"), &r->from);
+    struct dun_slice warning = field(r->result, "warning");
     if (warning.len >= 2)
         (void)args_fail(EXIT_FINE, "%s: warning: %.*s", r->command, (int)warning.len - 2,
                         (const char *)warning.data + 1);

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/cluster_notes.h"
+#include "cmd/dunlin/table.h"
 #include "transport/codec/json.h"
 #include "transport/codec/json_obj.h"
 
@@ -16,23 +17,9 @@
 
 enum { SKEW_MS = 1000 /* clocks further apart than this are reported */ };
 
-static struct dun_slice value_of(struct dun_slice object, const char *name)
-{
-    struct json_member m;
-    if (object.len == 0 || !json_find(object, name, &m)) return dun_slice("", 0);
-    return m.value;
-}
-
-/* The text between the quotes, still escaped: so it can do the terminal no harm. */
-static struct dun_slice text_of(struct dun_slice object, const char *name)
-{
-    struct dun_slice v = value_of(object, name);
-    return v.len >= 2 && v.data[0] == '"' ? dun_slice(v.data + 1, v.len - 2) : v;
-}
-
 static bool is_true(struct dun_slice object, const char *name)
 {
-    return dun_slice_is(value_of(object, name), "true");
+    return dun_slice_is(field(object, name), "true");
 }
 
 /* The voters, and after them the other peers. */
@@ -54,8 +41,8 @@ static bool next_peer(struct peers *p, struct dun_slice *peer)
 
 static struct peers peers_of(const struct ask *a)
 {
-    struct peers p = {.later = value_of(dun_buf_view(&a->status), "others")};
-    dun_err e = json_array(value_of(dun_buf_view(&a->status), "voters"), &p.it);
+    struct peers p = {.later = field(dun_buf_view(&a->status), "others")};
+    dun_err e = json_array(field(dun_buf_view(&a->status), "voters"), &p.it);
     DUN_ASSERT(e == DUN_OK); /* ask.c takes no answer without them */
     return p;
 }
@@ -75,7 +62,7 @@ static bool is_ready(const struct ask *a)
 static bool says_whole(const struct ask *a)
 {
     if (a->answered) return is_true(dun_buf_view(&a->status), "whole");
-    return is_ready(a) && dun_slice_is(value_of(dun_buf_view(&a->readyz), "missing"), "[]");
+    return is_ready(a) && dun_slice_is(field(dun_buf_view(&a->readyz), "missing"), "[]");
 }
 
 /* ---- the table ---- */
@@ -93,7 +80,7 @@ static void cell_uptime(struct dun_slice report, int width)
         uint64_t s, minor_s;
         char unit, minor;
     } units[] = {{86400, 3600, 'd', 'h'}, {3600, 60, 'h', 'm'}, {60, 1, 'm', 's'}};
-    struct dun_slice v = value_of(report, "uptime_s");
+    struct dun_slice v = field(report, "uptime_s");
     char text[48];
     uint64_t s;
     if (v.len == 0 || json_get_u64(v, &s) != DUN_OK) {
@@ -114,29 +101,29 @@ static void cell_uptime(struct dun_slice report, int width)
 static struct dun_slice version_of(struct dun_slice report)
 {
     static const char name[] = "dunlin ";
-    struct dun_slice v = text_of(report, "version");
+    struct dun_slice v = field_text(report, "version");
     size_t n = sizeof name - 1;
     return v.len > n && memcmp(v.data, name, n) == 0 ? dun_slice(v.data + n, v.len - n) : v;
 }
 
 static const char *state_of(struct dun_slice voter)
 {
-    struct dun_slice report = value_of(voter, "report");
-    if (value_of(voter, "missing").len > 0) return "MISSING";
-    if (report.len == 0 && value_of(voter, "ready").len == 0) return "SILENT";
+    struct dun_slice report = field(voter, "report");
+    if (field(voter, "missing").len > 0) return "MISSING";
+    if (report.len == 0 && field(voter, "ready").len == 0) return "SILENT";
     if (report.len == 0) report = voter; /* an edge knows of other edges only by gossip */
     return is_true(report, "ready") ? "ready" : "NOT READY";
 }
 
 static struct dun_slice role_of(struct dun_slice peer)
 {
-    struct dun_slice role = text_of(peer, "role");
+    struct dun_slice role = field_text(peer, "role");
     return role.len > 0 ? role : dun_slice_str("voter");
 }
 
 static uint64_t number_of(struct dun_slice object, const char *name)
 {
-    struct dun_slice v = value_of(object, name);
+    struct dun_slice v = field(object, name);
     uint64_t n = 0;
     return v.len > 0 && json_get_u64(v, &n) == DUN_OK ? n : 0;
 }
@@ -150,7 +137,7 @@ static void print_edge_cells(struct dun_slice edge, int name_width)
         (void)snprintf(behind, sizeof behind, "%" PRIu64 "ms", number_of(edge, "behind_ms"));
     if (reads > 0)
         (void)snprintf(hit_rate, sizeof hit_rate, "%.0f%%", 100 * (double)hits / (double)reads);
-    cell(text_of(edge, "voter"), name_width);
+    cell(field_text(edge, "voter"), name_width);
     cell(dun_slice_str(behind), 7);
     (void)fputs(hit_rate, stdout);
 }
@@ -162,13 +149,13 @@ static void print_table(const struct ask *a)
     int width = 4, addr_width = 7, role_width = 5;
     int zone_width = 0, voter_width = 0; /* 0: no such column */
     while (next_peer(&it, &voter)) {
-        int name_len = (int)text_of(voter, "name").len;
-        int addr_len = (int)text_of(value_of(voter, "report"), "client").len;
+        int name_len = (int)field_text(voter, "name").len;
+        int addr_len = (int)field_text(field(voter, "report"), "client").len;
         if (name_len > width) width = name_len;
         if (addr_len > addr_width) addr_width = addr_len;
         if ((int)role_of(voter).len > role_width) role_width = (int)role_of(voter).len;
-        if ((int)text_of(voter, "zone").len > zone_width)
-            zone_width = (int)text_of(voter, "zone").len;
+        if ((int)field_text(voter, "zone").len > zone_width)
+            zone_width = (int)field_text(voter, "zone").len;
         if (dun_slice_is(role_of(voter), "edge")) voter_width = 5;
     }
     if (zone_width > 0 && zone_width < 4) zone_width = 4;
@@ -183,25 +170,25 @@ static void print_table(const struct ask *a)
     putchar('\n');
     it = peers_of(a);
     while (next_peer(&it, &voter)) {
-        struct dun_slice report = value_of(voter, "report");
-        cell(text_of(voter, "name"), width);
+        struct dun_slice report = field(voter, "report");
+        cell(field_text(voter, "name"), width);
         printf("%-9s  ", state_of(voter));
         cell(role_of(voter), role_width);
         cell(version_of(report), 7);
         cell_uptime(report, 7);
-        cell(value_of(report, "clients"), 7);
-        cell(value_of(report, "groups_primary"), 5);
-        cell(value_of(report, "boot"), 16);
-        cell(text_of(report, "client"), addr_width);
-        struct dun_slice last = text_of(report, "commit");
+        cell(field(report, "clients"), 7);
+        cell(field(report, "groups_primary"), 5);
+        cell(field(report, "boot"), 16);
+        cell(field_text(report, "client"), addr_width);
+        struct dun_slice last = field_text(report, "commit");
         if (zone_width > 0) {
             cell(last, 12);
-            last = text_of(voter, "zone");
+            last = field_text(voter, "zone");
         }
         if (last.len == 0) last = dun_slice_str("-");
         if (voter_width > 0) {
             cell(last, zone_width > 0 ? zone_width : 12);
-            print_edge_cells(value_of(report, "edge"), voter_width);
+            print_edge_cells(field(report, "edge"), voter_width);
             last.len = 0;
         }
         printf("%.*s\n", (int)last.len, (const char *)last.data);
@@ -212,10 +199,10 @@ static void print_table(const struct ask *a)
 
 static void print_missing(struct dun_slice voter)
 {
-    struct dun_slice who = text_of(voter, "name"), report = value_of(voter, "report");
+    struct dun_slice who = field_text(voter, "name"), report = field(voter, "report");
     struct json_member m;
     struct json_iter it;
-    if (report.len == 0 || json_object(value_of(report, "missing"), &it) != DUN_OK) return;
+    if (report.len == 0 || json_object(field(report, "missing"), &it) != DUN_OK) return;
     while (json_next_member(&it, &m)) {
         struct dun_slice cause =
             m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
@@ -226,9 +213,9 @@ static void print_missing(struct dun_slice voter)
 
 static void print_kafka(struct dun_slice voter)
 {
-    struct dun_slice who = text_of(voter, "name"),
-                     kafka = value_of(value_of(voter, "report"), "kafka"),
-                     state = text_of(kafka, "state"), why = text_of(kafka, "why");
+    struct dun_slice who = field_text(voter, "name"),
+                     kafka = field(field(voter, "report"), "kafka"),
+                     state = field_text(kafka, "state"), why = field_text(kafka, "why");
     if (dun_slice_is(state, "filling"))
         printf("kafka: %.*s is still reading the history of its topics\n", (int)who.len,
                (const char *)who.data);
@@ -251,8 +238,8 @@ static void print_troubles(const struct ask *a)
     struct peers it = peers_of(a);
     int64_t skew_ms;
     while (next_peer(&it, &voter)) {
-        struct dun_slice who = text_of(voter, "name"), report = value_of(voter, "report");
-        struct dun_slice reason = text_of(report, "reason");
+        struct dun_slice who = field_text(voter, "name"), report = field(voter, "report");
+        struct dun_slice reason = field_text(report, "reason");
         if (reason.len > 0)
             printf("not ready: %.*s (%.*s)\n", (int)who.len, (const char *)who.data,
                    (int)reason.len, (const char *)reason.data);
@@ -265,16 +252,16 @@ static void print_troubles(const struct ask *a)
     }
     cluster_notes_print(all);
     print_namespaces(all);
-    v = value_of(all, "skew_ms");
+    v = field(all, "skew_ms");
     if (v.len > 0 && json_get_i64(v, &skew_ms) == DUN_OK &&
         (skew_ms > SKEW_MS || skew_ms < -SKEW_MS)) {
-        struct dun_slice peer = text_of(all, "skew_peer"), self = text_of(all, "name");
+        struct dun_slice peer = field_text(all, "skew_peer"), self = field_text(all, "name");
         printf("clocks: that of %.*s is %.1f s %s that of %.*s; synchronise both, as by NTP\n",
                (int)peer.len, (const char *)peer.data,
                (double)(skew_ms < 0 ? -skew_ms : skew_ms) / 1000,
                skew_ms < 0 ? "behind" : "ahead of", (int)self.len, (const char *)self.data);
     }
-    v = value_of(all, "history_kept_s");
+    v = field(all, "history_kept_s");
     if (v.len > 0)
         printf("memory is short: history is dropped after %.*s s; raise store.max_memory\n",
                (int)v.len, (const char *)v.data);
@@ -283,7 +270,7 @@ static void print_troubles(const struct ask *a)
 /* A line for a server whose /status did not answer. */
 static void print_unanswered(const struct ask *a)
 {
-    struct dun_slice readyz = dun_buf_view(&a->readyz), missing = value_of(readyz, "missing");
+    struct dun_slice readyz = dun_buf_view(&a->readyz), missing = field(readyz, "missing");
     if (!is_reachable(a)) {
         printf("no answer: %s\n", a->why);
         return;

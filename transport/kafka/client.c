@@ -281,11 +281,6 @@ void kafka_client_destroy(struct kafka_client *c)
     pthread_mutex_destroy(&c->lock);
 }
 
-void kafka_client_poll(struct kafka_client *c, int wait_ms)
-{
-    rd_kafka_poll(c->rk, wait_ms);
-}
-
 void kafka_client_heard(struct kafka_client *c, bool answered)
 {
     char why[TROUBLE_TEXT_MAX];

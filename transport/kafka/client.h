@@ -55,9 +55,6 @@ rd_kafka_t *kafka_client_successor(struct kafka_client *c, rd_kafka_conf_t *conf
 /* Destroys the consumer of @c, which nobody may be using, and takes @successor. */
 void kafka_client_replace(struct kafka_client *c, rd_kafka_t *successor);
 
-/* Runs callbacks that are due; waits for the first for at most @wait_ms. */
-void kafka_client_poll(struct kafka_client *c, int wait_ms);
-
 /* Whether the last request was answered. A broker that hangs causes no error for long. Only for the
  * thread that polls. */
 void kafka_client_heard(struct kafka_client *c, bool answered);

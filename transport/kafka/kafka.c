@@ -59,7 +59,8 @@ static dun_err create_reader(struct kafka *k, char *why, size_t size)
     fetch_attach(&k->fetch, k->reading.rk, &k->options);
     k->reader =
         reader_create(&k->reading, &k->fetch, &k->topics, k->store, &k->options, &k->ops, k->log);
-    k->watch = watch_create(&k->asking, &k->reading, &k->topics, k->reader, &k->ops, k->log);
+    k->watch =
+        watch_create(&k->asking, &k->reading, &k->fetch, &k->topics, k->reader, &k->ops, k->log);
     k->refill = refill_create(&k->topics, &k->options, &k->ops, k->log);
     atomic_store(&k->reads, true);
     return DUN_OK;

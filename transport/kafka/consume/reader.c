@@ -533,11 +533,6 @@ void reader_set_producer(struct reader *r, struct producer *p)
     r->producer = p;
 }
 
-struct fetch *reader_fetch(const struct reader *r)
-{
-    return r->fetch;
-}
-
 void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t *partitions)
 {
     if (r->nudge != NULL) nudge_set(r->nudge, partitions);

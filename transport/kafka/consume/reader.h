@@ -37,8 +37,6 @@ void reader_attach_topic(struct reader *r, struct topic *t, rd_kafka_topic_t *ha
 /* Of the store, as it was a second ago. */
 void reader_stats(struct reader *r, struct store_stats *out);
 
-struct fetch *reader_fetch(const struct reader *r);
-
 /* The settings of the client that a reader needs. */
 void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_options *o);
 

@@ -429,7 +429,7 @@ static void *run(void *arg)
         if (!ensure_client(f)) give_up(f);
         schedule(f);
         if (f->lanes.count == 0) continue;
-        kafka_client_poll(&f->client, 0);
+        rd_kafka_poll(f->client.rk, 0);
         read_batch(f);
     }
     give_up(f);

@@ -60,7 +60,7 @@ static void renew_asking(struct watch *w)
         DUN_ASSERT(d->known != NULL);
     }
     kafka_client_replace(w->asking, rk);
-    kafka_client_poll(w->asking, 0); /* it may need a token before it connects */
+    rd_kafka_poll(w->asking->rk, 0); /* it may need a token before it connects */
     w->ids = ids_create(rk);
     w->probe = probe_create();
 }
@@ -193,10 +193,10 @@ static void *run(void *arg)
         bool probing = probe_turn(w);
         bool asking = offsets_turn(w->offsets, w->now_ms);
         w->reading->fetch_wait_ms = fetch_wait_ms_max(w->fetch);
-        kafka_client_poll(w->reading, 0);
+        rd_kafka_poll(w->reading->rk, 0);
         uint64_t left_ms =
             w->now_ms < w->turn_ms + WATCH_TURN_MS ? w->turn_ms + WATCH_TURN_MS - w->now_ms : 0;
-        kafka_client_poll(w->asking, probing || asking ? WATCH_PROBING_MS : (int)left_ms);
+        rd_kafka_poll(w->asking->rk, probing || asking ? WATCH_PROBING_MS : (int)left_ms);
     }
     offsets_destroy(w->offsets); /* on this thread, as it may have to wait */
     w->offsets = NULL;
@@ -213,13 +213,13 @@ void watch_conf(rd_kafka_conf_t *conf)
 }
 
 struct watch *watch_create(struct kafka_client *asking, struct kafka_client *reading,
-                           struct topics *topics, struct reader *reader,
+                           struct fetch *fetch, struct topics *topics, struct reader *reader,
                            const struct kafka_ops *ops, const struct dun_log *log)
 {
     struct watch *w = dun_calloc(1, sizeof *w);
     w->asking = asking;
     w->reading = reading;
-    w->fetch = reader_fetch(reader);
+    w->fetch = fetch;
     w->topics = topics;
     w->reader = reader;
     w->ops = ops;

@@ -29,7 +29,7 @@ void watch_conf(rd_kafka_conf_t *conf);
  * @reading  the reader's
  * All are borrowed until watch_destroy(). */
 struct watch *watch_create(struct kafka_client *asking, struct kafka_client *reading,
-                           struct topics *topics, struct reader *reader,
+                           struct fetch *fetch, struct topics *topics, struct reader *reader,
                            const struct kafka_ops *ops, const struct dun_log *log);
 void watch_start(struct watch *w);
 void watch_interrupt(struct watch *w); /* it will end soon; watch_stop() waits for that */

@@ -552,8 +552,8 @@ static void read_reports(struct producer *p)
     struct kafka_client *old = &p->lives[1 - p->now].client;
     int wait_ms = old->rk == NULL ? POLL_MS : POLL_BOTH_MS;
     if (!dun_list_empty(&p->unread)) wait_ms = POLL_UNREAD_MS;
-    kafka_client_poll(&p->lives[p->now].client, wait_ms);
-    if (old->rk != NULL) kafka_client_poll(old, 0);
+    rd_kafka_poll(p->lives[p->now].client.rk, wait_ms);
+    if (old->rk != NULL) rd_kafka_poll(old->rk, 0);
     answer_read(p, dun_clock_mono_ms());
 }
 
