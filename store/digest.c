@@ -31,11 +31,12 @@ uint64_t store_digest(const struct store *s, uint32_t group)
         store_write_version(&b, g, c);
         channels += store_fixed_hash(b.data, b.len, hash);
     }
-    struct store_key_walk w = store_key_walk(&g->keys);
-    for (const struct store_key *k; (k = store_key_next(&w)) != NULL;) {
-        b.len = 0;
-        store_write_key(&b, k);
-        keys += store_fixed_hash(b.data, b.len, hash);
+    DUN_SLIST_EACH (block, &g->keys.blocks, const struct store_key_block, link) {
+        for (uint32_t i = block->first; i < block->end; i++) {
+            b.len = 0;
+            store_write_key(&b, &block->at[i]);
+            keys += store_fixed_hash(b.data, b.len, hash);
+        }
     }
     for (uint32_t i = 0; i < DUN_VOTERS_MAX; i++) {
         if (g->requests[i] == NULL) continue;

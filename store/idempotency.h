@@ -84,25 +84,4 @@ static inline uint64_t store_idempotency_newest_ms(const struct store_idempotenc
     return b == NULL ? 0 : b->at[b->end - 1].time_ms;
 }
 
-/* Walks all entries, oldest first. store_key_next() returns NULL at the end. */
-struct store_key_walk {
-    const struct dun_slist *blocks;
-    const struct store_key_block *block;
-    uint32_t at; /* entries of the block that were returned */
-};
-
-static inline struct store_key_walk store_key_walk(const struct store_idempotency *t)
-{
-    return (struct store_key_walk){&t->blocks, store_key_block_of(dun_slist_first(&t->blocks)), 0};
-}
-
-static inline const struct store_key *store_key_next(struct store_key_walk *w)
-{
-    if (w->block != NULL && w->at == w->block->end - w->block->first) {
-        w->block = store_key_block_of(dun_slist_next(w->blocks, &w->block->link));
-        w->at = 0;
-    }
-    return w->block == NULL ? NULL : &w->block->at[w->block->first + w->at++];
-}
-
 #endif

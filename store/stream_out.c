@@ -74,11 +74,11 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
         mp_write_array(table_record(o, STORE_RECORD_ORIGIN), STORE_ORIGIN_ELEMENTS);
         store_write_origin(b, i, g->requests[i]);
     }
-    struct store_key_walk w = store_key_walk(&g->keys);
-    for (const struct store_key *k;
-         rules_snapshot_has_keys() && (k = store_key_next(&w)) != NULL;) {
-        mp_write_array(table_record(o, STORE_RECORD_KEY), STORE_KEY_ELEMENTS);
-        store_write_key(b, k);
+    DUN_SLIST_EACH (block, &g->keys.blocks, const struct store_key_block, link) {
+        for (uint32_t i = block->first; i < block->end && rules_snapshot_has_keys(); i++) {
+            mp_write_array(table_record(o, STORE_RECORD_KEY), STORE_KEY_ELEMENTS);
+            store_write_key(b, &block->at[i]);
+        }
     }
     DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
         mp_write_array(table_record(o, STORE_RECORD_CHANNEL),
