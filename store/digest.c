@@ -21,7 +21,6 @@ uint64_t store_digest(const struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->replicated_count);
     const struct store_group *g = &s->groups[group];
-    uint8_t hash[STORE_CHECKSUM_SIZE];
     uint64_t channels = 0, keys = 0, origins = 0;
     struct dun_buf b = {0};
     /* Sums, because the order of channels and keys does not matter. */
@@ -29,26 +28,26 @@ uint64_t store_digest(const struct store *s, uint32_t group)
         b.len = 0;
         store_write_channel(&b, g, c);
         store_write_version(&b, g, c);
-        channels += store_fixed_hash(b.data, b.len, hash);
+        channels += store_fixed_hash(dun_buf_view(&b));
     }
     DUN_SLIST_EACH (block, &g->keys.blocks, const struct store_key_block, link) {
         for (uint32_t i = block->first; i < block->end; i++) {
             b.len = 0;
             store_write_key(&b, &block->at[i]);
-            keys += store_fixed_hash(b.data, b.len, hash);
+            keys += store_fixed_hash(dun_buf_view(&b));
         }
     }
     for (uint32_t i = 0; i < DUN_VOTERS_MAX; i++) {
         if (g->requests[i] == NULL) continue;
         b.len = 0;
         store_write_origin(&b, i, g->requests[i]);
-        origins += store_fixed_hash(b.data, b.len, hash);
+        origins += store_fixed_hash(dun_buf_view(&b));
     }
     DUN_LIST_EACH (o, &g->origins->order, const struct store_origin, order) {
         b.len = 0;
         mp_write_uint(&b, origins); /* a chain, because their order decides which is removed */
         store_origin_write(o, &b);
-        origins = store_fixed_hash(b.data, b.len, hash);
+        origins = store_fixed_hash(dun_buf_view(&b));
     }
     origins += g->origins->born_min;
     const uint64_t all[] = {g->epoch,          g->epoch_floor,    g->clock_ms,
@@ -58,7 +57,7 @@ uint64_t store_digest(const struct store *s, uint32_t group)
     write_parked(&b, g);
     for (size_t i = 0; i < DUN_COUNT(all); i++)
         mp_write_uint(&b, all[i]);
-    uint64_t digest = store_fixed_hash(b.data, b.len, hash);
+    uint64_t digest = store_fixed_hash(dun_buf_view(&b));
     dun_buf_deinit(&b);
     return digest;
 }

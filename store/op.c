@@ -36,15 +36,21 @@ static void write_head(const struct store_op *op, uint32_t elements, struct dun_
     mp_write_uint(out, op->request);
 }
 
-uint64_t store_version_epoch(struct dun_slice name)
+uint64_t store_fixed_hash(struct dun_slice bytes)
 {
     static const uint8_t fixed_key[crypto_shorthash_KEYBYTES]; /* zero: every peer must agree */
     uint8_t hash[crypto_shorthash_BYTES];
-    uint64_t number = 0;
+    uint64_t h = 0;
+    crypto_shorthash(hash, bytes.data, bytes.len, fixed_key);
+    for (size_t i = sizeof hash; i-- != 0;)
+        h = h << 8 | hash[i];
+    return h;
+}
+
+uint64_t store_version_epoch(struct dun_slice name)
+{
     if (name.len == 0) return 0;
-    crypto_shorthash(hash, name.data, name.len, fixed_key);
-    for (size_t i = 0; i < sizeof hash; i++)
-        number = number << 8 | hash[i];
+    uint64_t number = __builtin_bswap64(store_fixed_hash(name));
     return number == 0 ? 1 : number;
 }
 

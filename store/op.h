@@ -39,6 +39,8 @@ static inline bool store_publish_is_plain(const struct store_publish_options *o)
     return !o->skip_history && o->version == 0;
 }
 
+/* An unkeyed hash, the same on every peer. It finds damage, not forgery. */
+uint64_t store_fixed_hash(struct dun_slice bytes);
 /* The number that stands for the publisher's name of an epoch; 0 only for the empty one. */
 uint64_t store_version_epoch(struct dun_slice name);
 

@@ -3,30 +3,25 @@
 
 #include "base/alloc.h"
 
-#include <sodium.h>
-
 enum {
     SLOT_ELEMENTS = 3,
     PLACE_ELEMENTS = 4, /* of each position (parked.h) in the list of its slot */
     BITS_SIZE = DUN_REQUEST_WINDOW / 8,
 };
 
-_Static_assert(STORE_CHECKSUM_SIZE == crypto_shorthash_BYTES, "one word");
+_Static_assert(STORE_CHECKSUM_SIZE == sizeof(uint64_t), "one word");
 
-uint64_t store_fixed_hash(const void *data, size_t len, uint8_t out[STORE_CHECKSUM_SIZE])
+static void checksum_of(struct dun_slice bytes, uint8_t out[STORE_CHECKSUM_SIZE])
 {
-    static const uint8_t fixed_key[crypto_shorthash_KEYBYTES];
-    uint64_t h = 0;
-    crypto_shorthash(out, data, len, fixed_key);
-    for (size_t i = STORE_CHECKSUM_SIZE; i-- != 0;)
-        h = h << 8 | out[i];
-    return h;
+    uint64_t hash = store_fixed_hash(bytes);
+    for (size_t i = 0; i < STORE_CHECKSUM_SIZE; i++)
+        out[i] = (uint8_t)(hash >> (8 * i));
 }
 
 void store_checksum_append(struct dun_buf *b, size_t from)
 {
     uint8_t checksum[STORE_CHECKSUM_SIZE];
-    store_fixed_hash(b->data + from, b->len - from, checksum);
+    checksum_of(dun_slice(b->data + from, b->len - from), checksum);
     mp_write_bytes(b, dun_slice(checksum, sizeof checksum));
 }
 
@@ -35,7 +30,7 @@ bool store_checksum_matches(struct dun_slice bytes)
     uint8_t checksum[STORE_CHECKSUM_SIZE];
     if (bytes.len < STORE_CHECKSUM_ENCODED_SIZE) return false;
     size_t len = bytes.len - STORE_CHECKSUM_ENCODED_SIZE;
-    store_fixed_hash(bytes.data, len, checksum);
+    checksum_of(dun_slice(bytes.data, len), checksum);
     struct mp_reader r = mp_reader(dun_slice(bytes.data + len, STORE_CHECKSUM_ENCODED_SIZE));
     return dun_slice_eq(mp_read_bytes(&r, sizeof checksum), dun_slice(checksum, sizeof checksum));
 }

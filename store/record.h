@@ -18,8 +18,6 @@ enum {
     STORE_CHECKSUM_ENCODED_SIZE = 2 + STORE_CHECKSUM_SIZE, /* bin 8: tag, length, bytes */
 };
 
-/* An unkeyed hash, the same on every peer. It finds damage, not forgery. */
-uint64_t store_fixed_hash(const void *data, size_t len, uint8_t out[STORE_CHECKSUM_SIZE]);
 void store_checksum_append(struct dun_buf *b, size_t from); /* of the bytes from @from on */
 bool store_checksum_matches(struct dun_slice bytes);
 

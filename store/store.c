@@ -8,8 +8,6 @@
 #include "store/retention.h"
 #include "store/rules.h"
 
-#include <sodium.h>
-
 enum {
     KEYS_EXPIRE_MAX = 64, /* expired keys that each operation removes: more than it can add */
     KEYS_DROP_MAX =
@@ -80,14 +78,8 @@ void store_destroy(struct store *s)
 
 uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
 {
-    static const uint8_t fixed_key[crypto_shorthash_KEYBYTES]; /* zero: every peer must agree */
-    uint8_t hash[crypto_shorthash_BYTES];
-    uint64_t h = 0;
     DUN_ASSERT(group_count != 0);
-    crypto_shorthash(hash, channel.data, channel.len, fixed_key);
-    for (size_t i = sizeof hash; i-- != 0;)
-        h = h << 8 | hash[i];
-    return (uint32_t)(h % group_count);
+    return (uint32_t)(store_fixed_hash(channel) % group_count);
 }
 
 const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel)
