@@ -194,9 +194,11 @@ struct store_msg *store_copy_message(struct dun_slice channel, struct dun_slice 
     return m;
 }
 
-struct store_channel *store_read_channel(struct mp_reader *r, const struct store *s,
-                                         struct store_group *g)
+dun_err store_read_channel(struct mp_reader *r, const struct store *s, struct store_group *g)
 {
+    enum { WITH_VERSION = STORE_CHANNEL_ELEMENTS + STORE_VERSION_ELEMENTS };
+    uint32_t count = mp_read_array(r, WITH_VERSION);
+    if (count != STORE_CHANNEL_ELEMENTS && count != WITH_VERSION) return DUN_E_MALFORMED;
     struct dun_slice name = mp_read_bytes(r, DUN_CHANNEL_MAX);
     uint64_t epoch = mp_read_uint(r), seq = mp_read_uint(r), active_ms = mp_read_uint(r);
     bool evicted = mp_read_bool(r);
@@ -204,13 +206,18 @@ struct store_channel *store_read_channel(struct mp_reader *r, const struct store
     uint64_t after_ms = last != NULL ? last->active_ms : 0;
     if (!mp_ok(r) || name.len == 0 || seq == 0 || seq > STORE_SEQ_MAX || epoch > g->epoch ||
         active_ms > g->clock_ms || active_ms < after_ms)
-        return NULL;
+        return DUN_E_MALFORMED;
     uint64_t hash = store_name_hash(s, name);
-    if (store_group_find(g, hash, name) != NULL) return NULL;
+    if (store_group_find(g, hash, name) != NULL) return DUN_E_MALFORMED;
     struct store_channel *c = store_group_add(s, g, hash, name);
     c->epoch = epoch;
     c->seq = seq;
     c->active_ms = active_ms;
     c->evicted = evicted;
-    return c;
+    if (count != WITH_VERSION) return DUN_OK;
+    struct store_version v = {.number = mp_read_uint(r)};
+    v.epoch = mp_read_uint(r);
+    if (!mp_ok(r) || v.number == 0) return DUN_E_MALFORMED;
+    store_version_set(&g->versions, c, v);
+    return DUN_OK;
 }

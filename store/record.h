@@ -37,9 +37,8 @@ dun_err store_read_slot(struct mp_reader *r, struct store_group *g, uint32_t *ne
 dun_err store_read_origin(struct mp_reader *r, struct store_group *g) DUN_MUST_USE;
 dun_err store_read_key(struct mp_reader *r, const struct store *s,
                        struct store_group *g) DUN_MUST_USE;
-/* The fields of store_write_channel(), then `evicted`. NULL: malformed. */
-struct store_channel *store_read_channel(struct mp_reader *r, const struct store *s,
-                                         struct store_group *g);
+dun_err store_read_channel(struct mp_reader *r, const struct store *s,
+                           struct store_group *g) DUN_MUST_USE;
 
 struct store_msg *store_copy_message(struct dun_slice channel, struct dun_slice data,
                                      struct dun_slice tags, struct dun_slice info);

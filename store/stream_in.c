@@ -62,22 +62,6 @@ static dun_err read_head(struct store_stream_in *in, struct mp_reader *r)
     return DUN_OK;
 }
 
-static dun_err read_channel(struct store_stream_in *in, struct mp_reader *r)
-{
-    if (in->group.channels.count >= DUN_CHANNELS_PER_GROUP_MAX) return DUN_E_TOO_BIG;
-    enum { WITH_VERSION = STORE_CHANNEL_ELEMENTS + STORE_VERSION_ELEMENTS };
-    uint32_t count = mp_read_array(r, WITH_VERSION);
-    if (count != STORE_CHANNEL_ELEMENTS && count != WITH_VERSION) return DUN_E_MALFORMED;
-    struct store_channel *c = store_read_channel(r, in->store, &in->group);
-    if (c == NULL) return DUN_E_MALFORMED;
-    if (count != WITH_VERSION) return DUN_OK;
-    struct store_version v = {.number = mp_read_uint(r)};
-    v.epoch = mp_read_uint(r);
-    if (!mp_ok(r) || v.number == 0) return DUN_E_MALFORMED;
-    store_version_set(&in->group.versions, c, v);
-    return DUN_OK;
-}
-
 static dun_err read_op(struct store_stream_in *in, struct mp_reader *r)
 {
     struct store_op op;
@@ -165,7 +149,9 @@ static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
     case STORE_RECORD_KEY:
         if (g->keys.map.count >= DUN_IDEMPOTENCY_PER_GROUP_MAX) return DUN_E_TOO_BIG;
         return store_read_key(r, in->store, g);
-    case STORE_RECORD_CHANNEL: return read_channel(in, r);
+    case STORE_RECORD_CHANNEL:
+        if (g->channels.count >= DUN_CHANNELS_PER_GROUP_MAX) return DUN_E_TOO_BIG;
+        return store_read_channel(r, in->store, g);
     case STORE_RECORD_BORN_MIN: return read_born_min(g, r);
     case STORE_RECORD_BY_ID: return store_origins_read(g->origins, r, g->clock_ms);
     case STORE_RECORD_OP: return read_op(in, r);
