@@ -31,9 +31,8 @@ static bool idle_for(const struct store_channel *c, uint64_t ttl_ms, uint64_t no
 static void propose(struct store_op *out, const struct store_channel *c)
 {
     struct dun_slice name = store_channel_name(c);
-    size_t n = strlen(STORE_GENERATION_PREFIX);
     DUN_ASSERT(out->drop.count < STORE_DROP_MAX);
-    if (name.len >= n && memcmp(name.data, STORE_GENERATION_PREFIX, n) == 0) return;
+    if (dun_slice_starts(name, STORE_GENERATION_PREFIX)) return;
     out->drop.channels[out->drop.count++] = name;
     if (out->drop.until_ms < c->active_ms) out->drop.until_ms = c->active_ms;
 }

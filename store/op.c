@@ -207,28 +207,25 @@ dun_err store_op_decode(struct dun_slice bytes, struct store_op *out)
     dun_err e = DUN_OK;
     switch (type) {
     case STORE_OP_PUBLISH:
-        out->type = STORE_OP_PUBLISH;
         want = plain_publish_elements(out);
         e = decode_publish(&r, elements > want, out);
         if (elements > want) want += OP_OPTIONS_ELEMENTS;
         break;
     case STORE_OP_DROP:
-        out->type = STORE_OP_DROP;
         want = OP_DROP_ELEMENTS;
         e = decode_drop(&r, out);
         break;
     case STORE_OP_EPOCH:
-        out->type = STORE_OP_EPOCH;
         want = OP_EPOCH_ELEMENTS;
         out->epoch.epoch = mp_read_uint(&r);
         break;
     case STORE_OP_SEAL:
-        out->type = STORE_OP_SEAL;
         want = OP_SEAL_ELEMENTS;
         e = decode_seal(&r, out);
         break;
     default: return DUN_E_MALFORMED;
     }
+    out->type = (enum store_op_type)type;
     if (!mp_at_end(&r) || elements != want) return DUN_E_MALFORMED;
     return e;
 }
