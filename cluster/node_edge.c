@@ -140,13 +140,13 @@ static void host_outcome(struct edge_host *h, const struct edge_frame *f)
 {
     struct node *n = node_of(h);
     uint32_t group = (uint32_t)f->group;
-    struct submit_outcome o = {(dun_err) - (int)f->err, (f->flags & EDGE_FLAG_DUPLICATE) != 0,
-                               f->seq, f->epoch};
+    struct node_reply r = {.err = (dun_err) - (int)f->err, .seq = f->seq, .epoch = f->epoch};
+    r.duplicate = (f->flags & EDGE_FLAG_DUPLICATE) != 0;
     DUN_ASSERT(group < n->groups.count);
     if (!role_reads_cache(&n->role)) return;
     if (f->type == EDGE_F_VIEW) submit_resend(&n->submits, group);
-    if (f->type == EDGE_F_REFUSE) submit_refused(&n->submits, group, f->request, o.err);
-    if (f->type == EDGE_F_RESULT) submit_result(&n->submits, group, f->request, &o);
+    if (f->type == EDGE_F_REFUSE) submit_refused(&n->submits, group, f->request, r.err);
+    if (f->type == EDGE_F_RESULT) submit_result(&n->submits, group, f->request, r);
 }
 
 static void host_verdict(struct edge_host *h, const struct edge_frame *f)

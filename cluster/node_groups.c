@@ -28,9 +28,10 @@ static void report_operation(struct node *n, const struct vsr_applied *a)
     }
     if (r->msg != NULL) effects_commit(&n->effects, a->group, a->op, r->msg);
     if (r->resync) effects_resync(&n->effects, a->group);
-    if (r->origin == STORE_ORIGIN_BY_ID && r->origin_boot == n->local.origin_id)
-        submit_result(&n->submits, a->group, r->request,
-                      &(struct submit_outcome){r->err, r->duplicate, r->seq, r->epoch});
+    if (r->origin != STORE_ORIGIN_BY_ID || r->origin_boot != n->local.origin_id) return;
+    struct node_reply reply = {
+        .err = r->err, .duplicate = r->duplicate, .seq = r->seq, .epoch = r->epoch};
+    submit_result(&n->submits, a->group, r->request, reply);
 }
 
 static void report_applied(struct node *n)
@@ -372,7 +373,7 @@ static bool all_is_well(const struct node *n)
 static void end_rest_if_needed(struct node *n)
 {
     uint64_t now_ms = node_now_ms(n);
-    if (!all_is_well(n)) n->schedule.active_ms = now_ms;
+    if (!all_is_well(n)) schedule_busy(&n->schedule, now_ms);
     if (!schedule_is_idle(&n->schedule, now_ms) && n->schedule.tick_ms > now_ms + NODE_TICK_IDLE_MS)
         n->schedule.tick_ms = now_ms + NODE_TICK_MS;
 }

@@ -199,21 +199,19 @@ dun_err submit_add(struct submits *submits, const struct node_event *ev)
     return DUN_OK;
 }
 
-void submit_result(struct submits *submits, uint32_t group, uint64_t request,
-                   const struct submit_outcome *o)
+void submit_result(struct submits *submits, uint32_t group, uint64_t request, struct node_reply r)
 {
     struct submit *p = find_waiting(submits, group, request);
     if (p == NULL) return;
     submits->queues[group].applied_ms = submits->shared->now_ms;
     submits->queues[group].retries = 0;
     /* STALE means that an earlier copy was applied. */
-    dun_err err = o->err == DUN_E_STALE ? DUN_OK : o->err;
+    if (r.err == DUN_E_STALE) r.err = DUN_OK;
     /* An error is final only if we sent a single copy. Another copy may be in the log of an earlier
      * view, and could still commit if a majority loses its state. */
-    if (err != DUN_OK && p->sends != 1) err = DUN_E_TIMEOUT;
-    struct node_reply reply = {.err = err, .duplicate = o->duplicate, .epoch = o->epoch};
-    reply.seq = o->seq == STORE_SEQ_SKIPPED ? 0 : o->seq;
-    reply_to(submits, group, p, reply);
+    if (r.err != DUN_OK && p->sends != 1) r.err = DUN_E_TIMEOUT;
+    if (r.seq == STORE_SEQ_SKIPPED) r.seq = 0;
+    reply_to(submits, group, p, r);
 }
 
 void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err)

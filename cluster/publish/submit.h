@@ -75,12 +75,6 @@ struct submits {
     uint64_t bytes;              /* the size of those submits */
 };
 
-struct submit_outcome {
-    dun_err err; /* see store_result.err */
-    bool duplicate;
-    uint64_t seq, epoch;
-};
-
 /* The caller must have set all fields up to route_ctx. */
 void submit_init(struct submits *submits);
 void submit_deinit(struct submits *submits);
@@ -93,9 +87,9 @@ void submit_flush(struct submits *submits, uint32_t group);
 
 /* Fails submits that are past their deadline or whose route has lost contact. Schedules retries. */
 void submit_tick(struct submits *submits);
-/* Replies to the submit with the number @request, if it still waits. */
-void submit_result(struct submits *submits, uint32_t group, uint64_t request,
-                   const struct submit_outcome *o);
+/* Replies to the submit with the number @request, if it still waits. The caller fills @r from the
+ * store_result, and leaves the cookie out. */
+void submit_result(struct submits *submits, uint32_t group, uint64_t request, struct node_reply r);
 /* Handles a REFUSE frame: fails the submit, or schedules it to be sent again. */
 void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err);
 /* Makes the next flush send all waiting submits of @group again. Call it for a new primary. */
