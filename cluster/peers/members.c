@@ -74,7 +74,6 @@ static void look_up_new_slots(struct peers *peers)
         struct meta meta;
         if (!replica_in(r->added, i)) continue;
         r->added &= ~replica_bit(i);
-        if (peers->contacts[i].absence == NULL) peers->contacts[i].absence = "not_found";
         if (i == r->self || !swim_find(peers->swim, r->names[i], &m) || !read_meta(&m, &meta))
             continue;
         if (gossip_is_live(&m))
@@ -160,14 +159,12 @@ static void survey_members(struct peers *peers)
         bool learner = meta.state.has_history && peers->local->state.has_history &&
                        !roster_has(&peers->groups->voters, m.name);
         peers->sees_edges |= meta.state.edge || learner;
-        peers->sees_history |=
-            !role_replicates(peers->role) && meta.state.replicates && meta.state.has_history;
+        if (!meta.state.replicates) continue;
+        peers->sees_history |= meta.state.has_history;
         if (!role_replicates(peers->role)) continue;
-        if (!meta.state.replicates || !(meta.state.has_history || peers->local->state.has_history))
-            continue;
+        if (!meta.state.has_history && !peers->local->state.has_history) continue;
         uint32_t slot = add_learner(peers, m.name);
         peers->contacts[slot].linked = true;
-        peers->sees_history |= meta.state.has_history;
         peers->history_unlinked |= meta.state.has_history && slot == REPLICA_NONE;
     }
     /* `outnumbered` only explains why a majority is missing. It must not stop a peer that has a
@@ -240,7 +237,7 @@ void members_drop_slots(struct peers *peers)
     for (uint32_t i = 0; i < r->count; i++) {
         if (!replica_in(r->used, i) || i == r->self) continue;
         contact_reset(peers, i, 0);
-        peers->contacts[i] = (struct contact){.absence = "not_found"};
+        peers->contacts[i] = (struct contact){0};
         replicas_remove(r, i);
     }
     peers->hears_majority = false;
@@ -259,8 +256,6 @@ dun_err members_start(struct peers *peers)
 {
     DUN_ASSERT(peers->swim == NULL);
     const struct node_config *c = &peers->local->config;
-    for (uint32_t i = 0; i < REPLICA_SLOTS; i++)
-        peers->contacts[i].absence = "not_found";
     meta_write(peers->groups, local_scratch(peers->local));
     struct swim_config sc = {.name = peers->local->name,
                              .addr = c->gossip_addr,

@@ -44,7 +44,7 @@ struct contact {
     /* The replica keeps its slot: it is alive and replicates, and it or we have a history. */
     bool linked;
     bool unupgraded;     /* the replica is in a cluster that runs on wire version 5 */
-    const char *absence; /* why the replica is missing, if it is; see node_missing.cause */
+    const char *absence; /* the node_missing.cause if it is missing; NULL means "not_found" */
 
     /* These come from the replica's packets. */
     uint64_t heard_ms;   /* when the replica's last packet for our present boot arrived */
