@@ -16,10 +16,9 @@ enum {
 enum elsewhere { ELSEWHERE_UNREADY, ELSEWHERE_UNKNOWN, ELSEWHERE_READY };
 
 /* Gossip still shows a voter as ready after it has stopped. So a sign of life is needed too: a
- * recent packet from @p, received after this peer became unready. */
-static bool speaks(const struct service *service, const struct contact *p)
+ * recent packet, received at @at_ms, after this peer became unready. */
+static bool is_sign_of_life(const struct service *service, uint64_t at_ms)
 {
-    uint64_t at_ms = p->heard_ms > p->gossip_ms ? p->heard_ms : p->gossip_ms;
     return at_ms > service->news_from_ms && vsr_waited_ms(service->shared, at_ms) < SPEAKS_MS;
 }
 
@@ -29,9 +28,7 @@ static enum elsewhere look_from_edge(const struct service *service)
     struct edge_health h;
     edge_client_health(service->client, &h);
     if (h.voter_unready) return ELSEWHERE_UNREADY;
-    bool spoke = service->spoke_ms > service->news_from_ms &&
-                 vsr_waited_ms(service->shared, service->spoke_ms) < SPEAKS_MS;
-    return spoke ? ELSEWHERE_READY : ELSEWHERE_UNKNOWN;
+    return is_sign_of_life(service, service->spoke_ms) ? ELSEWHERE_READY : ELSEWHERE_UNKNOWN;
 }
 
 static enum elsewhere look_elsewhere(const struct service *service)
@@ -47,9 +44,11 @@ static enum elsewhere look_elsewhere(const struct service *service)
          * report the loss sooner, by clearing its own bit in `reaches`. */
         bool cut_off = shared->fresh[i] && (p->reaches >> i & 1) == 0;
         bool ready = p->ready && !cut_off;
-        if (ready && speaks(service, p)) return ELSEWHERE_READY;
+        bool speaks =
+            is_sign_of_life(service, p->heard_ms > p->gossip_ms ? p->heard_ms : p->gossip_ms);
+        if (ready && speaks) return ELSEWHERE_READY;
         if (!replica_in(service->groups->voter_slots, i)) continue;
-        if (!speaks(service, p) && !contact_is_heard(service->peers, i))
+        if (!speaks && !contact_is_heard(service->peers, i))
             silent++;
         else if (ready)
             unknown = true;

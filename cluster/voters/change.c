@@ -17,10 +17,8 @@ enum {
     FORCE_MS_MAX = 60000,
 };
 
-static bool refuse(struct change_verdict *out, const char *code, const char *fmt, ...)
-    __attribute__((format(printf, 3, 4)));
-
-static bool refuse(struct change_verdict *out, const char *code, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static bool refuse(struct change_verdict *out,
+                                                         const char *code, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
