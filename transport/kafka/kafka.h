@@ -217,8 +217,6 @@ enum kafka_unread {
         KAFKA_UNREADS
 };
 
-const char *kafka_unread_text(enum kafka_unread reason);
-
 enum { KAFKA_WHY_MAX = 200 };
 
 struct kafka_topic_status {

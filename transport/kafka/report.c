@@ -76,28 +76,15 @@ static const struct prom_row topic_metrics[] = {
      AT(unrecoverable_subscriptions), PROM_ONE},
 };
 
+#define X(name, text) [name] = (text),
+static const char *const drop_texts[] = {KAFKA_DROP_MAP(X)};
+static const char *const unread_texts[] = {KAFKA_UNREAD_MAP(X)};
+#undef X
+
 const char *kafka_drop_text(enum kafka_drop drop)
 {
-    switch (drop) {
-#define X(name, text) \
-    case name: return text;
-        KAFKA_DROP_MAP(X)
-#undef X
-    case KAFKA_DROPS: break;
-    }
-    DUN_UNREACHABLE();
-}
-
-const char *kafka_unread_text(enum kafka_unread reason)
-{
-    switch (reason) {
-#define X(name, text) \
-    case name: return text;
-        KAFKA_UNREAD_MAP(X)
-#undef X
-    case KAFKA_UNREADS: break;
-    }
-    DUN_UNREACHABLE();
+    DUN_ASSERT(drop < KAFKA_DROPS);
+    return drop_texts[drop];
 }
 
 /* ---- Prometheus ---- */
@@ -120,7 +107,7 @@ static void write_unread(struct prom *p, const struct kafka_status *s)
     for (uint32_t i = 0; i < s->topic_count; i++) {
         for (uint32_t reason = 0; reason < KAFKA_UNREADS; reason++) {
             prom_label(p, "topic", s->topics[i].name);
-            prom_label(p, "reason", kafka_unread_text((enum kafka_unread)reason));
+            prom_label(p, "reason", unread_texts[reason]);
             prom_value(p, s->topics[i].unread[reason], PROM_ONE);
         }
     }
@@ -271,7 +258,7 @@ static void write_topic(const struct kafka_topic_status *t, struct json_arr *lis
     json_obj_end(&dropped);
     struct json_obj unread = json_obj_object(&o, "unread");
     for (uint32_t reason = 0; reason < KAFKA_UNREADS; reason++)
-        json_obj_u64(&unread, kafka_unread_text((enum kafka_unread)reason), t->unread[reason]);
+        json_obj_u64(&unread, unread_texts[reason], t->unread[reason]);
     json_obj_end(&unread);
     json_obj_u64_always(&o, "new_epochs", t->epoch_changes);
     /* The generation is a hash, which is more than a number of JSON can be trusted with. */
