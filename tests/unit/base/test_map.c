@@ -223,6 +223,30 @@ static void deinit_makes_it_new(void **state)
     dun_map_deinit(&m);
 }
 
+static void numbers_are_their_own_hashes_and_each_item_is_visited_once(void **state)
+{
+    (void)state;
+    struct dun_map m = {0};
+    uint32_t sum = 0;
+    assert_null(dun_map_get(&m, 0));
+    for (uint32_t key = 1; key <= 100; key++) {
+        struct item *i = calloc(1, sizeof *i);
+        assert_non_null(i);
+        i->key = key;
+        dun_map_insert(&m, &i->node, (uint64_t)key << 32); /* all in one bucket */
+    }
+    assert_int_equal(item_of(dun_map_get(&m, (uint64_t)7 << 32))->key, 7);
+    assert_null(dun_map_get(&m, 0));
+    DUN_MAP_EACH (i, &m, struct item, node) {
+        sum += i->key;
+        dun_map_remove(&m, &i->node);
+        free(i);
+    }
+    assert_int_equal(sum, 5050);
+    assert_int_equal(m.count, 0);
+    dun_map_deinit(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +259,7 @@ int main(void)
         cmocka_unit_test(the_same_history_iterates_in_the_same_order),
         cmocka_unit_test(removing_what_is_not_in_is_caught),
         cmocka_unit_test(deinit_makes_it_new),
+        cmocka_unit_test(numbers_are_their_own_hashes_and_each_item_is_visited_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,12 +35,23 @@ static void a_prefix_is_not_the_string(void **state)
     assert_false(dun_slice_is(dun_slice_str("connected"), "connect"));
 }
 
+static void a_slice_starts_with_its_prefixes_only(void **state)
+{
+    (void)state;
+    struct dun_slice con = dun_slice("connect", 3);
+    assert_true(dun_slice_starts(con, ""));
+    assert_true(dun_slice_starts(con, "con"));
+    assert_false(dun_slice_starts(con, "conn"));
+    assert_false(dun_slice_starts(con, "on"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(equality_is_of_bytes),
         cmocka_unit_test(nothing_equals_nothing_wherever_it_lies),
         cmocka_unit_test(a_prefix_is_not_the_string),
+        cmocka_unit_test(a_slice_starts_with_its_prefixes_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -170,6 +170,15 @@ static void what_decodes_after_damage_encodes_again(void **state)
     dun_blob_unref(b);
 }
 
+/* The number is in the files, and peers of other releases compare it with their own. */
+static void the_number_of_a_version_epoch_never_changes(void **state)
+{
+    (void)state;
+    assert_true(store_version_epoch(dun_slice_str("")) == 0);
+    assert_true(store_version_epoch(dun_slice_str("a")) == 0x49a293cd6008c296);
+    assert_true(store_version_epoch(dun_slice_str("2026-12")) == 0x6ac1abeac6be78b1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +188,7 @@ int main(void)
         cmocka_unit_test(each_field_has_its_limit),
         cmocka_unit_test(unknown_types_wrong_counts_and_foreign_origins_are_malformed),
         cmocka_unit_test(what_decodes_after_damage_encodes_again),
+        cmocka_unit_test(the_number_of_a_version_epoch_never_changes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
