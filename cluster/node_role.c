@@ -5,8 +5,8 @@
 #include "store/cache.h"
 
 enum {
-    /* Groups that nobody has needed for this long are spare. The value must exceed LEASE_MS in
-     * voters/change.c. */
+    /* This peer may become an edge once the cluster has not needed its copies of the groups for
+     * this long. The value must exceed LEASE_MS in voters/change.c. */
     NEEDED_MS = 2000,
     RETIRE_MS = VSR_PATIENCE_MS_MAX + 1000,
     READS_ON_MS = 5000 /* after a promotion, reads that were under way may take this long */

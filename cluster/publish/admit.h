@@ -21,7 +21,7 @@ struct request_id {
     uint64_t number;     /* counts from 1, for each origin and group */
     uint64_t unanswered; /* the lowest number for which the origin still waits */
     uint64_t born_ms;    /* the group's clock when the origin accepted the publish */
-    uint64_t after;      /* the last earlier number for which the origin still waits; 0 if none */
+    uint64_t after;      /* the highest lower number for which the origin still waits; 0 if none */
 };
 
 struct admit {

@@ -14,8 +14,8 @@
 
 enum {
     CHOICE_SETTLE_MS = 500, /* we gossip our choice once it has not changed for so long */
-    /* An agreed choice is dropped this long after a cluster appears or the candidates stop
-     * agreeing. note_history() uses the same delay. */
+    /* How long we keep the agreed founders, once a cluster has appeared or the agreement has ended.
+     * Also how long we remember a cluster that we no longer see. */
     FOUNDING_MS = 10000,
     CANDIDATE_ALIVE_MS = 10000, /* a replacement must have been alive for so long */
 };

@@ -79,7 +79,7 @@ void bootstrap_tick(struct voters *voters);
 /* ---- founding.c ---- */
 
 void founding_tick(struct voters *voters);
-/* Draws a random id for the cluster that we have just founded in @era. */
+/* Gives the cluster that we have just founded its id, which is @era and a random number. */
 void founding_draw_id(struct voters *voters, uint64_t era);
 /* Returns true while clients must wait after a start: until the other peers' packets arrive, we
  * cannot know whether they have abandoned the history in our files. */

@@ -320,8 +320,8 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
     } else if (step != STEP_REPLY) {
         a.st.err = wait_for_step(&a, step);
         if (a.st.err == DUN_OK) return;
-        /* The first wait could not begin. Clear `parked`, or the protocol would assume that this
-         * reply comes after a wait. */
+        /* wait_for_step() has parked the subscription, but could not begin the wait. Undo that if
+         * there was no earlier wait, or the protocol would treat this reply as a delayed one. */
         if (sb->waited_for == STEP_REPLY) sub_unpark(sub);
     }
     if (a.st.err != DUN_OK) sub_end_backfill(sub);

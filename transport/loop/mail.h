@@ -32,7 +32,7 @@ enum core_item {
     /* New messages of a feed, for edges (feed_relay.h). ptr: struct loop_batch, one reference; NULL
      * means that the feeds' logs have changed. */
     CORE_FED,
-    CORE_SYNCED, /* the disk's thread has performed a batch of file operations */
+    CORE_SYNCED, /* the disk's thread has performed a batch, or has found files lost or moved */
     CORE_DRAIN,
     CORE_DRAINED /* after WORKER_DRAIN, a worker has no clients left */
 };

@@ -106,8 +106,8 @@ static enum log_verdict feed_locate(const struct log_source *s, const struct log
     return verdict;
 }
 
-/* A reader's epoch that this peer does not know may be a newer one. In that case the feed is asked
- * to confirm that this peer's epochs are current. */
+/* If this peer does not know the reader's epoch, its own may be out of date. So it asks the feed to
+ * confirm that its epochs are current. */
 static void feed_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
 {
     struct feed_source *f = DUN_CONTAINER(s, struct feed_source, log);
