@@ -12,7 +12,6 @@
 
 #include <netdb.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 static const uint8_t MASK[4] = {0, 0, 0, 0}; /* no proxy is in between */
@@ -227,7 +226,6 @@ static void took(struct crowd_conn *c, struct dun_slice pub, uint64_t seq)
         wrong(c, "out of order", dun_slice(text, (size_t)len));
     }
     c->seq = seq;
-    c->got++;
     w->messages++;
     if (w->o.message == NULL || !number_after(pub, "\"t\":", &sent_ns)) return;
     (void)number_after(pub, "\"n\":", &n);
@@ -470,7 +468,6 @@ static void on_connect(uv_connect_t *req, int status)
 {
     struct crowd_conn *c = req->data;
     struct crowd *w = c->crowd;
-    struct dun_buf b = {0};
     char key[WS_KEY_LEN + 1], target[CLIENT_PATH_MAX + 64];
     static const uint8_t random[16] = {'b', 'e', 'n', 'c', 'h'};
     if (c->closing) return;
@@ -489,10 +486,9 @@ static void on_connect(uv_connect_t *req, int status)
     if (server->tls) c->tls = tls_client_create(NULL, server->host);
     ws_make_key(random, key);
     (void)snprintf(target, sizeof target, "%s/connection/websocket", server->path);
-    ws_write_request(&b, dun_slice_str(server_of(c)->host), dun_slice_str(target), key, NULL, NULL);
+    ws_write_request(&c->out, dun_slice_str(server_of(c)->host), dun_slice_str(target), key, NULL,
+                     NULL);
     c->state = CROWD_UPGRADING;
-    dun_buf_slice(&c->out, dun_buf_view(&b));
-    dun_buf_deinit(&b);
     flush(c);
 }
 
@@ -611,8 +607,6 @@ void crowd_count(struct crowd *w)
 {
     w->bytes = w->messages = w->recovered = w->declared = w->unsubscribed = w->refused = 0;
     w->closes = (struct crowd_codes){0};
-    for (uint32_t i = 0; i < w->o.count; i++)
-        w->conns[i].got = 0;
 }
 
 static bool resolve(struct crowd *w, const struct client_servers *servers)

@@ -42,7 +42,6 @@ struct crowd_conn {
     struct tls_client *tls; /* NULL: plain */
     uint32_t sealed;        /* bytes of `out` that are encrypted already */
     uint64_t seq;           /* the last message it has */
-    uint32_t got;           /* messages since crowd_count() */
     uint32_t next_id;
     struct dun_buf in, out; /* half a frame; what the socket did not take */
     char epoch[CROWD_EPOCH_MAX];

@@ -12,7 +12,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 enum { RUN_MS_MAX = 300 * 1000, CONNECTING_MAX = 128 /* what a listen queue holds for certain */ };
 

@@ -17,7 +17,6 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -45,7 +44,7 @@ struct recover_client {
     struct recover_feed *feed;
     struct client *client;
     struct client_sub *sub;
-    uint64_t first, last, received, wrong; /* seq; count; out of order */
+    uint64_t first, last, wrong; /* seq; out of order */
     bool up, was_lost;
     double resumed_s; /* after the kill; 0 = not yet */
 };
@@ -110,7 +109,6 @@ static void on_message(void *ctx, struct client_sub *sub, const struct client_me
         c->wrong++;
     }
     c->last = m->seq;
-    c->received++;
 }
 
 static void on_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,
