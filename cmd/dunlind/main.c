@@ -11,6 +11,7 @@
 #include "cmd/dunlind/config/config_listen.h"
 #include "cmd/dunlind/config/config_resources.h"
 #include "cmd/dunlind/config/config_tls.h"
+#include "cmd/dunlind/config/config_token.h"
 #include "cmd/dunlind/config/config_voters.h"
 #include "cmd/dunlind/config/reload.h"
 #include "cmd/dunlind/feed.h"
@@ -27,7 +28,6 @@
 #include <sodium.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -70,15 +70,10 @@ static void on_name_taken(void *ctx, const char *addr)
 
 /* ---- running ---- */
 
-static int exit_of(dun_err e)
-{
-    return e == DUN_E_IN_USE || e == DUN_E_IO ? EXIT_BIND : EXIT_CONFIG;
-}
-
 static int fail(dun_err e, const char *why)
 {
     fprintf(stderr, "dunlind: %s\n", why);
-    return exit_of(e);
+    return e == DUN_E_IN_USE || e == DUN_E_IO ? EXIT_BIND : EXIT_CONFIG;
 }
 
 static void add_listeners(const struct app *a, const struct config *c, struct loop_config *lc)
@@ -181,8 +176,7 @@ static dun_err open_link(struct app *a, uint64_t boot, char *why, size_t why_siz
     memcpy(lk.keys, c->keys, sizeof lk.keys);
     dun_err e = link_create(&a->link, &lk, why, why_size);
     sodium_memzero(lk.keys, sizeof lk.keys);
-    if (e != DUN_OK) return e;
-    return DUN_OK;
+    return e;
 }
 
 static bool has_no_secrets(const struct config *c)
@@ -192,31 +186,17 @@ static bool has_no_secrets(const struct config *c)
            c->backend.urls[BACKEND_CONNECT] == NULL;
 }
 
-static void warn_no_secrets(const struct app *a, const struct config *c)
+static void warn_about_access(const struct app *a, const struct config *c)
 {
     if (has_no_secrets(c))
         dun_log(&a->log, DUN_LOG_WARN,
                 "no_secrets why=\"no client can connect, and no backend can publish\" remedy=\"set "
                 "token.hmac_secret and api.key, or try things out with --dev\"");
-}
-
-/* An identity provider signs for all its applications with the same keys. */
-static bool takes_any_audience(const struct config *c)
-{
-    return c->jwks_url != NULL && c->token_audience == NULL;
-}
-
-static void warn_any_audience(const struct app *a, const struct config *c)
-{
-    if (takes_any_audience(c))
+    if (token_takes_any_audience(c))
         dun_log(
             &a->log, DUN_LOG_WARN,
             "any_audience why=\"every token that is signed with a key of token.jwks_url is good "
             "here, also one for another application\" remedy=\"set token.audience\"");
-}
-
-static void warn_no_resume(const struct app *a, const struct config *c)
-{
     for (uint32_t i = 0; i < c->namespace_count && !c->insecure; i++) {
         const struct hub_namespace *ns = &c->namespaces[i];
         if (!hub_namespace_has_history(ns) || ns->force_recovery || ns->allow_recovery ||
@@ -268,9 +248,7 @@ static dun_err start(struct app *a, uint64_t boot, char *why, size_t why_size)
             "insecure why=\"client.insecure is set: anyone may use every channel\" remedy=\"set "
             "token.hmac_secret and api.key instead, unless this is a test\"");
     reload_log_warnings(c, &a->log);
-    warn_no_secrets(a, c);
-    warn_any_audience(a, c);
-    warn_no_resume(a, c);
+    warn_about_access(a, c);
     warn_memory_limit(a, c);
     struct link_ops link = link_ops(a->link);
     dun_err e = loop_start(a->loop, &n, &link, boot, why, why_size);
@@ -310,9 +288,7 @@ static void reload(struct app *a)
     dun_free(next);
     if (c == NULL) return;
     atomic_store(&a->log_level, (int)c->log_level);
-    warn_no_secrets(a, c);
-    warn_any_audience(a, c);
-    warn_no_resume(a, c);
+    warn_about_access(a, c);
 }
 
 /* Returns on SIGTERM or SIGINT. SIGHUP reads the configuration again. */
@@ -393,9 +369,8 @@ fail_feed:
 static void tell(const char *prefix, const struct dun_buf *lines)
 {
     for (struct dun_slice rest = dun_buf_view(lines); rest.len > 0;) {
-        size_t n = (size_t)((const uint8_t *)memchr(rest.data, '\n', rest.len) - rest.data) + 1;
-        fprintf(stderr, "dunlind: %s%.*s", prefix, (int)n, (const char *)rest.data);
-        rest = dun_slice(rest.data + n, rest.len - n);
+        struct dun_slice line = dun_slice_take(&rest, '\n');
+        fprintf(stderr, "dunlind: %s%.*s\n", prefix, (int)line.len, (const char *)line.data);
     }
 }
 
@@ -440,7 +415,7 @@ static int check_host(struct config *c, struct dun_cgroup_limits available, bool
         dun_buf_str(&notes,
                     "neither token.hmac_secret nor api.key is set, so no client can connect "
                     "and no backend can publish\n");
-    if (takes_any_audience(c))
+    if (token_takes_any_audience(c))
         dun_buf_str(&notes,
                     "token.audience is not set, so the tokens that token.jwks_url signs for other "
                     "applications are good here too\n");

@@ -9,6 +9,7 @@
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_template.h"
+#include "cmd/units.h"
 
 #include <ctype.h>
 #include <sodium.h>
@@ -148,11 +149,8 @@ bool config_is_full(const struct config *c)
     return c->fault_count > CONFIG_FAULTS_MAX;
 }
 
-static void add_line(struct dun_buf *lines, const struct config_source *at, const char *fmt,
-                     va_list args) __attribute__((format(printf, 3, 0)));
-
-static void add_line(struct dun_buf *lines, const struct config_source *at, const char *fmt,
-                     va_list args)
+__attribute__((format(printf, 3, 0))) static void
+add_line(struct dun_buf *lines, const struct config_source *at, const char *fmt, va_list args)
 {
     char text[CONFIG_WHY_MAX];
     vsnprintf(text, sizeof text, fmt, args);
@@ -216,13 +214,17 @@ static void clear_list(struct config_list *l)
     l->count = 0;
 }
 
+void config_free_pair(struct config_pair p)
+{
+    dun_free(p.name);
+    dun_free(p.value);
+    dun_free(p.file);
+}
+
 static void clear_map(struct config_map *m)
 {
-    for (uint32_t i = 0; i < m->count; i++) {
-        dun_free(m->at[i].name);
-        dun_free(m->at[i].value);
-        dun_free(m->at[i].file);
-    }
+    for (uint32_t i = 0; i < m->count; i++)
+        config_free_pair(m->at[i]);
     m->count = 0;
 }
 
@@ -324,35 +326,34 @@ static dun_err set_csv(const struct setting *s, struct config_list *l, const cha
     return e;
 }
 
-static dun_err parse_count(const char *value, uint64_t *out)
+static bool parse_count(const char *value, uint64_t *out)
 {
     uint64_t v = 0;
-    if (value[0] == '\0' || strlen(value) > 18) return DUN_E_CONFIG;
+    if (value[0] == '\0' || strlen(value) > 18) return false;
     for (const char *p = value; *p != '\0'; p++) {
         if (*p == '_' && p > value) continue; /* 10_000 */
-        if (*p < '0' || *p > '9') return DUN_E_CONFIG;
+        if (*p < '0' || *p > '9') return false;
         v = v * 10 + (uint64_t)(*p - '0');
     }
     *out = v;
-    return DUN_OK;
+    return true;
 }
 
-static dun_err parse_number(const struct key *k, const char *value, uint64_t *v, const char **want)
+static bool parse_number(const struct key *k, const char *value, uint64_t *v, const char **want)
 {
     *v = 0;
-    if (k->zero_word != NULL && strcmp(value, k->zero_word) == 0) return DUN_OK;
+    if (k->zero_word != NULL && strcmp(value, k->zero_word) == 0) return true;
     if (k->kind == DURATION) {
         *want = "is not a duration; write for instance 500ms, 30s, 5m or 1h";
-        return config_parse_duration(value, v);
+        return units_parse_duration(value, v);
     }
     if (k->kind == SIZE) {
         *want = "is not a size; write for instance 64KiB, 512MiB or 2GiB";
-        return config_parse_size(value, v);
+        return units_parse_size(value, v);
     }
     *want = k->zero_word == NULL ? "is not a whole number; write for instance 100"
                                  : "is neither a number nor auto; write for instance 4";
-    dun_err e = parse_count(value, v);
-    return e == DUN_OK && *v == 0 && k->zero_word != NULL ? DUN_E_CONFIG : e;
+    return parse_count(value, v) && (*v != 0 || k->zero_word == NULL);
 }
 
 /* "2s to 1h", in the unit of the key. */
@@ -369,7 +370,7 @@ static dun_err set_number(const struct setting *s, void *at, const char *value, 
     const struct key *k = s->key;
     uint64_t v;
     const char *want;
-    if (parse_number(k, value, &v, &want) != DUN_OK) return bad(s, value, want);
+    if (!parse_number(k, value, &v, &want)) return bad(s, value, want);
     if (v < k->min || v > k->max) {
         char range[96];
         range_text(k, range, sizeof range);
@@ -627,17 +628,18 @@ static bool ns_name_ok(const char *name)
     return strlen(name) <= DUN_NAME_MAX && strspn(name, allowed) == strlen(name);
 }
 
-static struct hub_namespace *find_namespace(struct config *c, const char *name)
+uint32_t config_namespace_place(const struct config *c, const char *name)
 {
-    for (uint32_t i = 0; i < c->namespace_count; i++)
-        if (strcmp(c->namespaces[i].store.name, name) == 0) return &c->namespaces[i];
-    return NULL;
+    uint32_t i = 0;
+    while (i < c->namespace_count && strcmp(c->namespaces[i].store.name, name) != 0)
+        i++;
+    return i;
 }
 
 struct hub_namespace *config_namespace(struct config *c, const char *name, struct config_source at)
 {
-    struct hub_namespace *ns = find_namespace(c, name);
-    if (ns != NULL) return ns;
+    uint32_t place = config_namespace_place(c, name);
+    if (place < c->namespace_count) return &c->namespaces[place];
     if (!ns_name_ok(name)) {
         config_fault(c, &at,
                      "namespaces: \"%.80s\" is not a name; write up to %d letters, digits, '-', "
@@ -650,9 +652,9 @@ struct hub_namespace *config_namespace(struct config *c, const char *name, struc
                      DUN_NAMESPACES_MAX);
         return NULL;
     }
-    ns = &c->namespaces[c->namespace_count++];
+    struct hub_namespace *ns = &c->namespaces[c->namespace_count++];
     *ns = (struct hub_namespace){0};
-    c->namespaces_at[ns - c->namespaces] = at;
+    c->namespaces_at[place] = at;
     snprintf(ns->store.name, sizeof ns->store.name, "%s", name);
     return ns;
 }

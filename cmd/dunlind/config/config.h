@@ -185,6 +185,8 @@ void config_set_list(struct config *c, struct hub_namespace *ns, const char *key
                      struct config_source at);
 /* Notes that @key had an unusable value. The caller has added the fault. */
 void config_refuse(struct config *c, const char *key, struct config_source at);
+/* The place of the namespace @name in @c; c->namespace_count: it has none. */
+uint32_t config_namespace_place(const struct config *c, const char *name);
 /* The namespace @name, created if need be. NULL: the name is invalid, or there are too many. */
 struct hub_namespace *config_namespace(struct config *c, const char *name, struct config_source at);
 /* One option of a namespace of @c. */
@@ -218,15 +220,12 @@ void config_print(const struct config *c, struct dun_buf *out);
 
 /* ---- values ---- */
 
-dun_err config_parse_duration(const char *text, uint64_t *ms) DUN_MUST_USE; /* see cmd/units.h */
-dun_err config_parse_size(const char *text, uint64_t *bytes) DUN_MUST_USE;
 dun_err config_parse_bool(const char *text,
                           bool *out) DUN_MUST_USE; /* true yes on 1, in any case */
 dun_err config_parse_level(const char *text, enum dun_log_level *out) DUN_MUST_USE;
 /* One line of a key file: 64 hex digits or base64. */
 dun_err config_parse_key(const char *line, uint8_t out[CONFIG_KEY_BYTES]) DUN_MUST_USE;
-/* The reverse; @out has room for CONFIG_NUMBER_MAX. */
-void config_duration_text(uint64_t ms, char *out);
+/* Writes a size with its unit; @out has room for CONFIG_NUMBER_MAX. */
 void config_size_text(uint64_t bytes, char *out);
 /* Writes the origin in the form that browsers send. If @text differs from it, it never matches.
  * Errors: DUN_E_CONFIG it names no host. */

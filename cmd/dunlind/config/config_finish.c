@@ -131,15 +131,12 @@ static void check_personal(struct config *c)
 {
     const char *key = "client.subscribe_to_user_personal_channel.personal_channel_namespace";
     const char *name = c->personal_namespace == NULL ? "" : c->personal_namespace;
-    bool found = !c->personal_channels;
-    for (uint32_t i = 0; i < c->namespace_count; i++)
-        found = found || strcmp(c->namespaces[i].store.name, name) == 0;
     if (c->single_connection && !c->personal_channels) {
         const char *single = "client.subscribe_to_user_personal_channel.single_connection";
         config_fault(c, config_source_of(c, single),
                      "%s: works only with `enabled: true` beside it; add that", single);
     }
-    if (!found)
+    if (c->personal_channels && config_namespace_place(c, name) == c->namespace_count)
         config_fault(c, config_source_of(c, key),
                      "%s: there is no namespace \"%s\"; add it to namespaces", key, name);
 }

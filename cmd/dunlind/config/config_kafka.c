@@ -233,10 +233,9 @@ static void finish_root(struct config *c, uint32_t n)
     static const char *const own[] = {"kafka_topic", "kafka_channel"};
     for (size_t i = 0; i < DUN_COUNT(own); i++)
         if (is_given(c, n, own[i]))
-            config_fault(c, option_source(c, n, own[i]),
-                         "%s: namespace \"/\" has the topics of kafka.topics, as /TOPIC/KEY; write "
-                         "this in a namespace with a name",
-                         own[i]);
+            refuse(c, n, own[i],
+                   "has the topics of kafka.topics, as /TOPIC/KEY; write this in a namespace with "
+                   "a name");
     c->namespaces[n].source = HUB_SOURCE_IN + c->kafka.feeds[n].direction;
     set_root_defaults(c, n);
     finish_records(c, n);

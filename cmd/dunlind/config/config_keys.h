@@ -67,6 +67,7 @@ void config_check_secret(struct config *c, const char *key, const char *value,
                          const struct config_source *at);
 /* Frees what the value of @k at @at owns. The caller then overwrites it. */
 void config_free_value(const struct key *k, void *at);
+void config_free_pair(struct config_pair p);
 /* Removes the value and the source of the TEXT or LIST at @index of config_keys. */
 void config_unset(struct config *c, uint32_t index);
 

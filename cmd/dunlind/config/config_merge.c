@@ -2,6 +2,7 @@
 #include "cmd/dunlind/config/config_merge.h"
 
 #include "base/alloc.h"
+#include "cmd/dunlind/config/config_token.h"
 
 #include <string.h>
 
@@ -13,14 +14,6 @@ bool config_merge_applies(const struct key *k, const struct config *used, const 
     if ((k->flags & KEY_CLUSTER) != 0 && (used->key_count == 0) != (next->key_count == 0))
         return false;
     return (k->flags & KEY_LIVE) != 0;
-}
-
-uint32_t config_merge_place(const struct config *c, const char *name)
-{
-    uint32_t i = 0;
-    while (i < c->namespace_count && strcmp(c->namespaces[i].store.name, name) != 0)
-        i++;
-    return i;
 }
 
 static char *copy_text(const char *text)
@@ -88,7 +81,7 @@ static bool is_replicated(const struct config *c, uint32_t place)
 static void merge_namespace(const struct config *used, uint32_t place, const struct config *next,
                             bool reshape, struct config *out)
 {
-    uint32_t next_place = config_merge_place(next, used->namespaces[place].store.name);
+    uint32_t next_place = config_namespace_place(next, used->namespaces[place].store.name);
     copy_namespace(used, place, out);
     if (next_place == next->namespace_count) return;
     bool history = reshape && is_replicated(used, place) && is_replicated(next, next_place);
@@ -103,7 +96,7 @@ static void add_namespaces(const struct config *next, struct config *out)
 {
     for (uint32_t i = 0; i < next->namespace_count; i++) {
         bool is_new =
-            config_merge_place(out, next->namespaces[i].store.name) == out->namespace_count;
+            config_namespace_place(out, next->namespaces[i].store.name) == out->namespace_count;
         if (is_new && is_replicated(next, i) && out->namespace_count < DUN_NAMESPACES_MAX)
             copy_namespace(next, i, out);
     }
@@ -149,11 +142,6 @@ static bool admits_no_client(const struct config *c)
            c->backend.urls[BACKEND_CONNECT] == NULL;
 }
 
-static bool admits_any_audience(const struct config *c)
-{
-    return c->jwks_url != NULL && c->token_audience == NULL;
-}
-
 void config_merge_check(const struct config *used, const struct config *next, struct config *merged)
 {
     static const struct {
@@ -165,7 +153,7 @@ void config_merge_check(const struct config *used, const struct config *next, st
         {admits_no_client, "token",
          "no client could connect, as token.jwks_url, backend.connect_url and client.insecure "
          "stay unset"},
-        {admits_any_audience, "token.audience",
+        {token_takes_any_audience, "token.audience",
          "tokens for other applications would be accepted, as token.jwks_url stays set"}};
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
         if (states[i].holds(merged) && !states[i].holds(used) && !states[i].holds(next))

@@ -8,8 +8,6 @@
 /* Does a reload from @used to @next apply the key or option @k? */
 bool config_merge_applies(const struct key *k, const struct config *used,
                           const struct config *next);
-/* The place of the namespace @name in @c; c->namespace_count: it has none. */
-uint32_t config_merge_place(const struct config *c, const char *name);
 
 /* Fills @out, fresh from config_init(), with values and their sources; config_check() derives the
  * rest. It gets the namespaces of @used, in their places, because the workers know them by these.

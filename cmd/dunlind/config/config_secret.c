@@ -215,13 +215,6 @@ static struct config_pair take_pair(struct config_map *m, struct config_pair *p)
     return taken;
 }
 
-static void free_pair(struct config_pair p)
-{
-    dun_free(p.name);
-    dun_free(p.value);
-    dun_free(p.file);
-}
-
 /* Replaces the entry NAME_file at @p with the entry NAME. */
 static void resolve_pair(struct config *c, const struct key *k, struct config_map *m,
                          struct config_pair *p)
@@ -233,7 +226,7 @@ static void resolve_pair(struct config *c, const struct key *k, struct config_ma
     (void)snprintf(file_key, sizeof file_key, "%s.%.*s_file", k->name, (int)name.len, file.name);
     struct config_pair *value = find_pair(m, name);
     if (value == NULL || file_wins(c, key, &value->source, file_key, &file.source)) {
-        if (value != NULL) free_pair(take_pair(m, value));
+        if (value != NULL) config_free_pair(take_pair(m, value));
         const struct secret_file f = {file_key, file.value, &file.source,
                                       strstr(key, "key.pem") != NULL,
                                       "name the file that holds the secret"};
@@ -246,7 +239,7 @@ static void resolve_pair(struct config *c, const struct key *k, struct config_ma
             value->names_file = false;
         }
     }
-    free_pair(file);
+    config_free_pair(file);
 }
 
 /* librdkafka reads these files itself. */

@@ -157,6 +157,11 @@ const char *token_url_fault(const char *url, struct client_servers *out)
     return "it must be https:// unless the host is this one";
 }
 
+bool token_takes_any_audience(const struct config *c)
+{
+    return c->jwks_url != NULL && c->token_audience == NULL;
+}
+
 void token_check(struct config *c)
 {
     struct client_servers url;

@@ -3,7 +3,6 @@
 #include "cmd/dunlind/config/config_keys.h"
 
 #include "base/assert.h"
-#include "cmd/units.h"
 #include "transport/codec/base64.h"
 
 #include <arpa/inet.h>
@@ -22,16 +21,6 @@ static const struct unit durations[] = {
     {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
 static const struct unit sizes[] = {
     {"B", 1}, {"KiB", 1ull << 10}, {"MiB", 1ull << 20}, {"GiB", 1ull << 30}};
-
-dun_err config_parse_duration(const char *text, uint64_t *ms)
-{
-    return units_parse_duration(text, ms) ? DUN_OK : DUN_E_CONFIG;
-}
-
-dun_err config_parse_size(const char *text, uint64_t *bytes)
-{
-    return units_parse_size(text, bytes) ? DUN_OK : DUN_E_CONFIG;
-}
 
 dun_err config_parse_bool(const char *text, bool *out)
 {
@@ -109,11 +98,6 @@ static void with_unit(uint64_t v, const struct unit *units, size_t count, char *
              units[i].name);
 }
 
-void config_duration_text(uint64_t ms, char *out)
-{
-    with_unit(ms, durations, sizeof durations / sizeof durations[0], out);
-}
-
 void config_size_text(uint64_t bytes, char *out)
 {
     with_unit(bytes, sizes, sizeof sizes / sizeof sizes[0], out);
@@ -124,7 +108,7 @@ void config_number_text(const struct key *k, uint64_t v, char *out)
     if (v == 0 && k->zero_word != NULL)
         snprintf(out, CONFIG_NUMBER_MAX, "%s", k->zero_word);
     else if (k->kind == DURATION)
-        config_duration_text(v, out);
+        with_unit(v, durations, DUN_COUNT(durations), out);
     else if (k->kind == SIZE)
         config_size_text(v, out);
     else

@@ -99,28 +99,25 @@ static void refuse_candidate_key(struct config *c, const char *key)
                  key);
 }
 
-static bool has_cluster_name(const struct config *c)
+/* An orchestrator passes an empty value where it knows none. */
+static const char *unless_empty(const char *text)
 {
-    return c->cluster_name != NULL && c->cluster_name[0] != '\0';
+    return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
-static void check_cluster(struct config *c)
+static void check_name(struct config *c, const char *key, const char *name, const char *example)
 {
-    if (has_cluster_name(c) && !dun_name_ok(dun_slice_str(c->cluster_name)))
-        config_fault(c, config_source_of(c, "cluster.name"),
-                     "cluster.name: write printable ASCII without blanks, commas and quotes, for "
-                     "instance shop-production");
+    if (name != NULL && !dun_name_ok(dun_slice_str(name)))
+        config_fault(c, config_source_of(c, key),
+                     "%s: write printable ASCII without blanks, commas and quotes, for instance %s",
+                     key, example);
 }
 
 void config_voters_finish(struct config *c)
 {
     const struct config_source *at = config_source_of(c, "voters");
-    /* An orchestrator passes an empty zone where it knows none. */
-    if (c->zone != NULL && c->zone[0] != '\0' && !dun_name_ok(dun_slice_str(c->zone)))
-        config_fault(c, config_source_of(c, "zone"),
-                     "zone: write printable ASCII without blanks, commas and quotes, for instance "
-                     "eu-west-1a");
-    check_cluster(c);
+    check_name(c, "zone", unless_empty(c->zone), "eu-west-1a");
+    check_name(c, "cluster.name", unless_empty(c->cluster_name), "shop-production");
     if (at->refused) return;
     if (is_count(c, at)) {
         check_candidate(c, at);
@@ -137,8 +134,8 @@ void config_voters_finish(struct config *c)
 
 void config_voters_apply(const struct config *c, struct node_config *out)
 {
-    out->zone = c->zone != NULL && c->zone[0] != '\0' ? c->zone : NULL;
-    out->cluster_name = has_cluster_name(c) ? c->cluster_name : NULL;
+    out->zone = unless_empty(c->zone);
+    out->cluster_name = unless_empty(c->cluster_name);
     out->existing = c->cluster_existing;
     if (c->voters_wanted != 0) {
         out->voters_wanted = c->voters_wanted;

@@ -94,7 +94,7 @@ static void compare_namespace(const struct config *used, uint32_t place, const s
                               const struct config *merged, struct changes *ch)
 {
     const char *name = used->namespaces[place].store.name;
-    uint32_t next_place = config_merge_place(next, name);
+    uint32_t next_place = config_namespace_place(next, name);
     if (next_place == next->namespace_count) {
         name_option(&ch->later, name, NULL);
         return;
@@ -114,8 +114,8 @@ static void compare(const struct config *used, const struct config *next,
     compare_keys(used, next, ch);
     for (uint32_t i = 0; i < next->namespace_count; i++) {
         const char *name = next->namespaces[i].store.name;
-        if (config_merge_place(used, name) < used->namespace_count) continue;
-        bool added = config_merge_place(merged, name) < merged->namespace_count;
+        if (config_namespace_place(used, name) < used->namespace_count) continue;
+        bool added = config_namespace_place(merged, name) < merged->namespace_count;
         name_option(added ? &ch->now : &ch->later, name, NULL);
     }
     for (uint32_t i = 0; i < used->namespace_count; i++)
