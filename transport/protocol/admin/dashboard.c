@@ -89,7 +89,7 @@ static void send_plain_page(struct session *s)
 static bool take_prefix(struct dun_slice *path, const char *prefix)
 {
     size_t len = strlen(prefix);
-    if (path->len < len || memcmp(path->data, prefix, len) != 0) return false;
+    if (!dun_slice_starts(*path, prefix)) return false;
     *path = dun_slice(path->data + len, path->len - len);
     return true;
 }
