@@ -4,8 +4,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/args.h"
+#include "cmd/dunlin/table.h"
 #include "transport/client/client.h"
-#include "transport/codec/json.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -103,12 +103,9 @@ static uint16_t admin_port_of(const struct ask *a)
 {
     const struct client_server *s = &a->server.list[0];
     struct client_servers clients, admins;
-    struct json_member m;
-    uint32_t port;
     if (a->readyz_code != 0) {
-        bool named = json_find(dun_buf_view(&a->readyz), "admin_port", &m) &&
-                     json_get_u32(m.value, &port) == DUN_OK && port <= UINT16_MAX;
-        return named ? (uint16_t)port : 0;
+        uint64_t port = field_u64(dun_buf_view(&a->readyz), "admin_port");
+        return port <= UINT16_MAX ? (uint16_t)port : 0;
     }
     parse_known(&clients, args_local_servers);
     parse_known(&admins, args_local_admins);
@@ -160,11 +157,9 @@ struct ask *ask_local(void)
 static uint16_t client_port_of(const struct ask *a)
 {
     struct dun_slice status = dun_buf_view(&a->status);
-    struct json_member self, voters, voter, m;
-    struct json_iter it;
-    if (!a->answered || !json_find(status, "name", &self) ||
-        !json_find(status, "voters", &voters) || json_array(voters.value, &it) != DUN_OK)
-        return 0;
+    struct json_member self, voter, m;
+    if (!a->answered || !json_find(status, "name", &self)) return 0;
+    struct json_iter it = field_items(status, "voters");
     while (json_next_item(&it, &voter)) {
         char text[DUN_HOST_PORT_MAX + 1];
         struct dun_addr addr;
@@ -217,10 +212,9 @@ void ask_info(struct ask *asks, uint32_t count, const char *api_key)
 static struct dun_slice list_hashes(struct dun_slice status, const char *key,
                                     struct dun_slice usual, uint32_t max, struct dun_buf *out)
 {
-    struct json_member peers, peer, name, hash;
+    struct json_member peer, name, hash;
     struct dun_slice last = usual;
-    struct json_iter it;
-    if (!json_find(status, key, &peers) || json_array(peers.value, &it) != DUN_OK) return last;
+    struct json_iter it = field_items(status, key);
     while (max > 0 && json_next_item(&it, &peer)) {
         if (!json_find(peer.value, "name", &name) || name.type != JSON_STRING ||
             !json_find(peer.value, "namespaces", &hash) || hash.type != JSON_STRING ||
@@ -238,9 +232,7 @@ static struct dun_slice list_hashes(struct dun_slice status, const char *key,
 bool ask_namespaces_differ(struct dun_slice status, struct dun_buf *out)
 {
     enum { LISTED_MAX = 8 };
-    struct json_member differ;
-    if (!json_find(status, "namespaces_differ", &differ) || !dun_slice_is(differ.value, "true"))
-        return false;
+    if (!field_is_true(status, "namespaces_differ")) return false;
     struct dun_slice usual = list_hashes(status, "voters", dun_slice("", 0), LISTED_MAX, out);
     list_hashes(status, "others", usual, LISTED_MAX, out);
     dun_buf_byte(out, 0);

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "cmd/dunlin/cluster_notes.h"
+#include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json_obj.h"
@@ -29,16 +30,9 @@ struct run {
     char why[2 * CLIENT_WHY_MAX]; /* then this says how */
 };
 
-static uint64_t number(const struct run *r, const char *name)
-{
-    struct dun_slice v = field(r->result, name);
-    uint64_t n;
-    return v.len > 0 && json_get_u64(v, &n) == DUN_OK ? n : 0;
-}
-
 static bool is_done(const struct run *r)
 {
-    return dun_slice_is(field(r->result, "done"), "true");
+    return field_is_true(r->result, "done");
 }
 
 static void write_names(struct json_obj *o, const char *key, const char *names)
@@ -74,10 +68,7 @@ static int explain(struct run *r, struct dun_slice error)
         return h->unknown && !r->request->dry_run ? EXIT_UNKNOWN : EXIT_UNAVAILABLE;
     }
     if (h->status == 401)
-        (void)snprintf(r->why, sizeof r->why,
-                       "%s needs an API key, or a different one: --api-key-file FILE or "
-                       "DUNLIN_API_KEY",
-                       h->url);
+        (void)snprintf(r->why, sizeof r->why, "%s " SERVER_API_NEEDS_KEY, h->url);
     else if (h->status == 405 || dun_slice_is(field(error, "code"), "104"))
         (void)snprintf(r->why, sizeof r->why,
                        "%s runs a release without this command; upgrade one release at a time, as "
@@ -128,7 +119,7 @@ static int follow(struct run *r)
         uint64_t left_ms = end - now > RETRY_MS ? end - now : RETRY_MS;
         if (send_request(r, left_ms < ANSWER_MS ? (uint32_t)left_ms : ANSWER_MS) == EXIT_FINE)
             (void)snprintf(r->why, sizeof r->why, "%" PRIu64 " of %" PRIu64 " groups done",
-                           number(r, "groups_done"), number(r, "groups"));
+                           field_u64(r->result, "groups_done"), field_u64(r->result, "groups"));
         now = dun_clock_mono_ms();
         if (r->s->json || strcmp(said, r->why) == 0) continue;
         if (!is_done(r) && now - said_ms < PROGRESS_MS) continue;

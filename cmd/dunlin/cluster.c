@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "cmd/dunlin/change.h"
 
-#include <stddef.h>
 #include <string.h>
 
 int dunlin_cluster(int argc, char **argv)

@@ -2,7 +2,7 @@
  * harm. */
 #include "cmd/dunlin/cluster_notes.h"
 
-#include "transport/codec/json.h"
+#include "cmd/dunlin/table.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,21 +16,14 @@ struct notes {
     const char *names;
 };
 
-static struct dun_slice member(struct dun_slice object, const char *name)
-{
-    struct json_member m;
-    if (object.len == 0 || !json_find(object, name, &m)) return dun_slice("", 0);
-    return m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
-}
-
 static bool is_true(struct dun_slice object, const char *name)
 {
-    return dun_slice_is(member(object, name), "true");
+    return dun_slice_is(field_text(object, name), "true");
 }
 
 static long long number(struct dun_slice object, const char *name)
 {
-    struct dun_slice v = member(object, name);
+    struct dun_slice v = field_text(object, name);
     int64_t n;
     return v.len > 0 && json_get_i64(v, &n) == DUN_OK ? n : 0;
 }
@@ -63,13 +56,13 @@ __attribute__((format(printf, 5, 6))) static void add_note(const struct notes *n
 
 static bool has_code(const struct notes *n, const char *key, const char *code)
 {
-    struct dun_slice list = member(n->status, key);
+    struct dun_slice list = field_text(n->status, key);
     struct json_iter it;
     struct json_member peer;
     if (list.len == 0 || json_array(list, &it) != DUN_OK) return false;
     while (json_next_item(&it, &peer))
-        if (dun_slice_eq(member(peer.value, "name"), member(n->status, "name")))
-            return dun_slice_is(member(member(peer.value, "report"), "code"), code);
+        if (dun_slice_eq(field_text(peer.value, "name"), field_text(n->status, "name")))
+            return dun_slice_is(field_text(field_text(peer.value, "report"), "code"), code);
     return false;
 }
 
@@ -86,13 +79,11 @@ struct tally {
 static struct tally count_voters(const struct notes *n)
 {
     struct tally t = {0};
-    struct dun_slice list = member(n->status, "voters");
-    struct json_iter it;
+    struct json_iter it = field_items(n->status, "voters");
     struct json_member peer;
-    if (list.len == 0 || json_array(list, &it) != DUN_OK) return t;
     while (json_next_item(&it, &peer)) {
-        struct dun_slice report = member(peer.value, "report");
-        t.absent += member(peer.value, "missing").len > 0 || report.len == 0;
+        struct dun_slice report = field_text(peer.value, "report");
+        t.absent += field_text(peer.value, "missing").len > 0 || report.len == 0;
         t.ready += is_true(report, "ready");
     }
     return t;
@@ -137,7 +128,7 @@ static void note_progress(const struct notes *n)
                  "run release 0.2.0 on all peers, then dunlin cluster upgrade; a later release "
                  "cannot join before that",
                  "the cluster is not upgraded, so its voters cannot change");
-    else if (reports_ids(n->cluster) && member(n->cluster, "id").len == 0 &&
+    else if (reports_ids(n->cluster) && field_text(n->cluster, "id").len == 0 &&
              number(n->cluster, "spare") >= 0)
         add_note(n, DOCTOR_WARN, "upgrade",
                  "run dunlin cluster upgrade, once all peers have this release and you will not go "
@@ -148,9 +139,9 @@ static void note_progress(const struct notes *n)
 static void note_other_history(const struct notes *n, struct dun_slice name,
                                struct dun_slice report)
 {
-    struct dun_slice rival = member(report, "two_clusters"),
-                     other = member(report, "other_cluster");
-    struct dun_slice text = member(other, "description"), advice = member(other, "remedy");
+    struct dun_slice rival = field_text(report, "two_clusters"),
+                     other = field_text(report, "other_cluster");
+    struct dun_slice text = field_text(other, "description"), advice = field_text(other, "remedy");
     char remedy[512] = "stop all peers of the side that is to go; if they are to join the other, "
                        "run dunlin store reset on each data directory, and start them again";
     if (advice.len > 0)
@@ -167,14 +158,15 @@ static void note_other_history(const struct notes *n, struct dun_slice name,
 /* Appends the peers of the list @key whose file differs to @differ. */
 static void note_peers(const struct notes *n, const char *key, struct dun_buf *differ)
 {
-    struct dun_slice list = member(n->status, key);
+    struct dun_slice list = field_text(n->status, key);
     struct json_iter it;
     struct json_member peer;
     if (list.len == 0 || json_array(list, &it) != DUN_OK) return;
     while (json_next_item(&it, &peer)) {
-        struct dun_slice name = member(peer.value, "name"), report = member(peer.value, "report");
+        struct dun_slice name = field_text(peer.value, "name"),
+                         report = field_text(peer.value, "report");
         note_other_history(n, name, report);
-        long long aside = number(member(report, "disk"), "aside");
+        long long aside = number(field_text(report, "disk"), "aside");
         if (aside > 0)
             add_note(n, DOCTOR_WARN, "set_aside", "see dunlin store list, on that host",
                      "%.*s has set files aside %lld time%s, which may hold the only copy of some "
@@ -201,20 +193,20 @@ static void list_name(struct listed *l, struct dun_slice name)
 
 static void note_edges(const struct notes *n)
 {
-    struct dun_slice list = member(n->status, "others");
+    struct dun_slice list = field_text(n->status, "others");
     struct listed unready = {0}, behind = {0};
     uint32_t count = 0;
     struct json_iter it;
     struct json_member peer;
     if (list.len == 0 || json_array(list, &it) != DUN_OK) return;
     while (json_next_item(&it, &peer)) {
-        struct dun_slice edge = member(member(peer.value, "report"), "edge");
-        if (!dun_slice_is(member(peer.value, "role"), "edge")) continue;
+        struct dun_slice edge = field_text(field_text(peer.value, "report"), "edge");
+        if (!dun_slice_is(field_text(peer.value, "role"), "edge")) continue;
         count++;
         if (!is_true(peer.value, "ready"))
-            list_name(&unready, member(peer.value, "name"));
+            list_name(&unready, field_text(peer.value, "name"));
         else if (number(edge, "behind_ms") > BEHIND_MS)
-            list_name(&behind, member(peer.value, "name"));
+            list_name(&behind, field_text(peer.value, "name"));
     }
     if (unready.count > 0)
         add_note(n, DOCTOR_WARN, "edges",
@@ -231,7 +223,7 @@ static void note_edges(const struct notes *n)
                  BEHIND_MS / 1000, (int)behind.text.len, (const char *)behind.text.data);
     if (count > 0 && unready.count + behind.count == 0)
         add_note(n, DOCTOR_OK, "edges", NULL, "%u of %u are ready%s", count, count,
-                 count > 1 && member(n->status, "edge").len > 0
+                 count > 1 && field_text(n->status, "edge").len > 0
                      ? "; ask a voter for the figures of the other edges"
                      : "");
     dun_buf_deinit(&unready.text);
@@ -240,17 +232,17 @@ static void note_edges(const struct notes *n)
 
 bool cluster_is_unupgraded(struct dun_slice status)
 {
-    struct dun_slice cluster = member(status, "cluster");
+    struct dun_slice cluster = field_text(status, "cluster");
     return cluster.len > 0 && !reports_ids(cluster) && !is_true(cluster, "upgraded") &&
            number(cluster, "spare") >= 0;
 }
 
 void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx)
 {
-    struct notes n = {cb, ctx, status, member(status, "cluster"), NULL};
+    struct notes n = {cb, ctx, status, field_text(status, "cluster"), NULL};
     struct dun_buf names = {0}, differ = {0};
     if (n.cluster.len == 0) return;
-    cluster_names_text(member(n.cluster, "names"), &names);
+    cluster_names_text(field_text(n.cluster, "names"), &names);
     n.names = (const char *)names.data;
     note_spare(&n);
     note_progress(&n);

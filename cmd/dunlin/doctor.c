@@ -8,6 +8,7 @@
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/commands.h"
+#include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
 
 #include <stdio.h>
@@ -111,14 +112,12 @@ static void say_note(void *d, const struct cluster_note *note)
 
 static void check_peers(struct doctor *d, struct dun_slice status)
 {
-    struct json_member self, voters, voter, m;
-    struct json_iter it;
+    struct json_member self, voter, m;
+    struct json_iter it = field_items(status, "voters");
     check_skew(d, status);
     check_namespaces(d, status);
     cluster_notes(status, say_note, d);
-    if (!json_find(status, "name", &self) || !json_find(status, "voters", &voters) ||
-        json_array(voters.value, &it) != DUN_OK)
-        return;
+    if (!json_find(status, "name", &self)) return;
     while (json_next_item(&it, &voter)) {
         struct json_member report;
         char name[64];
@@ -206,9 +205,7 @@ static void print_json(const struct doctor *d)
     dun_buf_slice(&b, dun_buf_view(&d->checks));
     json_arr_end(&checks);
     json_obj_bool_always(&o, "failed", d->worst == DOCTOR_FAIL);
-    json_obj_end(&o);
-    printf("%.*s\n", (int)b.len, (const char *)b.data);
-    dun_buf_deinit(&b);
+    print_json_line(&o);
 }
 
 int dunlin_doctor(int argc, char **argv)

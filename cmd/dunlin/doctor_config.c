@@ -3,7 +3,6 @@
  * `dunlind --print-config` has all of them, each key on a line of its own. */
 #include "cmd/dunlin/doctor.h"
 
-#include "base/assert.h"
 #include "cmd/dunlin/sibling.h"
 
 #include <ctype.h>

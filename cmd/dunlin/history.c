@@ -24,13 +24,6 @@ struct history_tool {
     struct dun_buf lines;
 };
 
-static uint64_t offset_of(struct dun_slice object)
-{
-    struct dun_slice v = field(object, "offset");
-    uint64_t offset = 0;
-    return v.len > 0 && json_get_u64(v, &offset) == DUN_OK ? offset : 0;
-}
-
 static void add_line(struct history_tool *t, struct dun_slice publication)
 {
     struct dun_buf line = {0};
@@ -80,17 +73,17 @@ static bool take_page(struct history_tool *t, struct dun_slice result, uint64_t 
     struct dun_slice epoch = field_text(result, "epoch");
     uint64_t count = 0;
     bool first = t->top == 0;
-    if (first) t->top = offset_of(result);
+    if (first) t->top = field_u64(result, "offset");
     (void)snprintf(t->at.epoch, sizeof t->at.epoch, "%.*s", (int)epoch.len,
                    (const char *)epoch.data);
     for (struct json_member m; t->left > 0 && json_next_item(&it, &m); count++, t->left--) {
-        if (count == 0) note_skipped(t, offset_of(m.value));
-        t->at.seq = offset_of(m.value);
+        if (count == 0) note_skipped(t, field_u64(m.value, "offset"));
+        t->at.seq = field_u64(m.value, "offset");
         add_line(t, m.value);
     }
     if (count == 0 && first) note_skipped(t, t->top + 1);
     t->has_position = true;
-    bool more = count == asked || dun_slice_is(field(result, "more"), "true");
+    bool more = count == asked || field_is_true(result, "more");
     return more && count > 0 && t->left > 0 && (t->newest ? t->at.seq > 1 : t->at.seq < t->top);
 }
 

@@ -7,6 +7,8 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "cmd/dunlin/server_api.h"
+#include "cmd/dunlin/table.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json_obj.h"
@@ -62,9 +64,7 @@ static void print_attempts(struct json_obj *o, const struct client_http_result *
     json_obj_str(o, "server", r->url);
     json_obj_str(o, "address", r->address);
     json_obj_u64_always(o, "attempts", r->attempts);
-    json_obj_end(o);
-    printf("%.*s\n", (int)o->b->len, (const char *)o->b->data);
-    dun_buf_deinit(o->b);
+    print_json_line(o);
 }
 
 /* No server confirmed the publish: reports whether it may have taken effect. @error: JSON. */
@@ -105,10 +105,7 @@ static int report(const struct client_http_result *r, const struct args_server *
         return status;
     }
     if (r->status == 401 && !r->unknown && !s->json)
-        return args_fail(EXIT_REFUSED,
-                         "pub: %s needs an API key, or a different one: --api-key-file FILE or "
-                         "DUNLIN_API_KEY",
-                         r->url);
+        return args_fail(EXIT_REFUSED, "pub: %s " SERVER_API_NEEDS_KEY, r->url);
     if (json_check_type(r->body, JSON_OBJECT) != DUN_OK) { /* a proxy's page */
         char status[32];
         (void)snprintf(status, sizeof status, "\"HTTP status %d\"", r->status);

@@ -32,10 +32,7 @@ static int explain(const struct server_api_call *call, const struct client_http_
         return r->unknown && call->changes ? EXIT_UNKNOWN : EXIT_UNAVAILABLE;
     }
     if (r->status == 401) {
-        dun_buf_printf(why,
-                       "%s needs an API key, or a different one: --api-key-file FILE or "
-                       "DUNLIN_API_KEY",
-                       r->url);
+        dun_buf_printf(why, "%s " SERVER_API_NEEDS_KEY, r->url);
     } else if (r->status == 403) {
         dun_buf_printf(why, "%s refuses (HTTP 403); does api.client_ca ask for a certificate?",
                        r->url);
@@ -114,7 +111,7 @@ bool server_api_check(const char *command, const char *what, const char *text, s
 
 bool server_api_partial(const char *command, struct dun_slice result)
 {
-    if (!dun_slice_is(field(result, "partial"), "true")) return false;
+    if (!field_is_true(result, "partial")) return false;
     (void)args_fail(EXIT_FINE,
                     "%s: a peer did not answer in time, so its clients are missing; "
                     "repeat the command",

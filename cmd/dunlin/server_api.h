@@ -5,6 +5,10 @@
 #include "base/buf.h"
 #include "cmd/args.h"
 
+/* This text follows the URL of a server that answered HTTP 401. */
+#define SERVER_API_NEEDS_KEY \
+    "needs an API key, or a different one: --api-key-file FILE or DUNLIN_API_KEY"
+
 struct server_api_call {
     const char *command; /* of the tool, for messages */
     const char *method;

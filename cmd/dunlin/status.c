@@ -3,7 +3,6 @@
  * output, not an error of the tool. */
 #include "cmd/dunlin/commands.h"
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/cluster_notes.h"
@@ -16,11 +15,6 @@
 #include <string.h>
 
 enum { SKEW_MS = 1000 /* clocks further apart than this are reported */ };
-
-static bool is_true(struct dun_slice object, const char *name)
-{
-    return dun_slice_is(field(object, name), "true");
-}
 
 /* The voters, and after them the other peers. */
 struct peers {
@@ -61,7 +55,7 @@ static bool is_ready(const struct ask *a)
 /* Where the admin port is off or filtered, /readyz tells at least whether a voter is missing. */
 static bool says_whole(const struct ask *a)
 {
-    if (a->answered) return is_true(dun_buf_view(&a->status), "whole");
+    if (a->answered) return field_is_true(dun_buf_view(&a->status), "whole");
     return is_ready(a) && dun_slice_is(field(dun_buf_view(&a->readyz), "missing"), "[]");
 }
 
@@ -80,10 +74,9 @@ static void cell_uptime(struct dun_slice report, int width)
         uint64_t s, minor_s;
         char unit, minor;
     } units[] = {{86400, 3600, 'd', 'h'}, {3600, 60, 'h', 'm'}, {60, 1, 'm', 's'}};
-    struct dun_slice v = field(report, "uptime_s");
     char text[48];
     uint64_t s;
-    if (v.len == 0 || json_get_u64(v, &s) != DUN_OK) {
+    if (json_get_u64(field(report, "uptime_s"), &s) != DUN_OK) {
         cell(dun_slice("", 0), width);
         return;
     }
@@ -112,7 +105,7 @@ static const char *state_of(struct dun_slice voter)
     if (field(voter, "missing").len > 0) return "MISSING";
     if (report.len == 0 && field(voter, "ready").len == 0) return "SILENT";
     if (report.len == 0) report = voter; /* an edge knows of other edges only by gossip */
-    return is_true(report, "ready") ? "ready" : "NOT READY";
+    return field_is_true(report, "ready") ? "ready" : "NOT READY";
 }
 
 static struct dun_slice role_of(struct dun_slice peer)
@@ -121,20 +114,13 @@ static struct dun_slice role_of(struct dun_slice peer)
     return role.len > 0 ? role : dun_slice_str("voter");
 }
 
-static uint64_t number_of(struct dun_slice object, const char *name)
-{
-    struct dun_slice v = field(object, name);
-    uint64_t n = 0;
-    return v.len > 0 && json_get_u64(v, &n) == DUN_OK ? n : 0;
-}
-
 /* The columns VOTER, BEHIND and HITS. */
 static void print_edge_cells(struct dun_slice edge, int name_width)
 {
     char behind[32] = "-", hit_rate[8] = "-";
-    uint64_t hits = number_of(edge, "cache_hits"), reads = hits + number_of(edge, "cache_misses");
+    uint64_t hits = field_u64(edge, "cache_hits"), reads = hits + field_u64(edge, "cache_misses");
     if (edge.len > 0)
-        (void)snprintf(behind, sizeof behind, "%" PRIu64 "ms", number_of(edge, "behind_ms"));
+        (void)snprintf(behind, sizeof behind, "%" PRIu64 "ms", field_u64(edge, "behind_ms"));
     if (reads > 0)
         (void)snprintf(hit_rate, sizeof hit_rate, "%.0f%%", 100 * (double)hits / (double)reads);
     cell(field_text(edge, "voter"), name_width);
@@ -310,9 +296,7 @@ static void print_json(const struct ask *asks, uint32_t count, bool whole)
     }
     json_arr_end(&servers);
     json_obj_bool_always(&all, "whole", whole);
-    json_obj_end(&all);
-    printf("%.*s\n", (int)b.len, (const char *)b.data);
-    dun_buf_deinit(&b);
+    print_json_line(&all);
 }
 
 /* The server that knows most: one whose /status answered, and of those one that is ready. NULL:

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "cmd/dunlin/store_backup.h"
 #include "cmd/dunlin/store_salvage.h"
+#include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
 #include "transport/disk/directory.h"
 #include "transport/disk/remedy.h"
@@ -74,9 +75,7 @@ static void print_json(const struct journal_report *r, const char *id, const str
     json_obj_u64_always(&o, "channels", s->channels);
     json_obj_u64_always(&o, "keys", s->keys);
     json_obj_u64_always(&o, "operations", r->operations);
-    json_obj_end(&o);
-    printf("%.*s\n", (int)b.len, (const char *)b.data);
-    dun_buf_deinit(&b);
+    print_json_line(&o);
 }
 
 static int check(struct directory *d, struct store *store, bool json)

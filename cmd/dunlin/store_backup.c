@@ -2,6 +2,7 @@
 #include "cmd/dunlin/store_backup.h"
 
 #include "cmd/args.h"
+#include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
 #include "transport/disk/backup_restore.h"
 #include "transport/disk/backup_scan.h"
@@ -145,9 +146,7 @@ static void print_contents_json(const struct contents *c)
         json_obj_u64_always(&o, "files", c->files);
         json_obj_u64_always(&o, "bytes", c->bytes);
     }
-    json_obj_end(&o);
-    printf("%.*s\n", (int)b.len, (const char *)b.data);
-    dun_buf_deinit(&b);
+    print_json_line(&o);
 }
 
 int store_check_backup(const char *file, bool json)

@@ -3,7 +3,6 @@
  * stderr, so a pipe gets data only. */
 #include "cmd/dunlin/commands.h"
 
-#include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/dunlin/position.h"
 #include "transport/client/client.h"
@@ -12,8 +11,6 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 struct sub_tool {
     struct client *client;

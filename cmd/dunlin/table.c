@@ -30,6 +30,17 @@ double field_number(struct dun_slice object, const char *name)
     return n > 0 && n < (double)INT64_MAX ? n : 0;
 }
 
+uint64_t field_u64(struct dun_slice object, const char *name)
+{
+    uint64_t n;
+    return json_get_u64(field(object, name), &n) == DUN_OK ? n : 0;
+}
+
+bool field_is_true(struct dun_slice object, const char *name)
+{
+    return dun_slice_is(field(object, name), "true");
+}
+
 struct json_iter field_items(struct dun_slice object, const char *name)
 {
     struct dun_slice v = field(object, name);
@@ -46,6 +57,13 @@ struct json_iter field_members(struct dun_slice object, const char *name)
     if (v.len == 0 || v.data[0] != '{') v = dun_slice_str("{}");
     if (json_object(v, &it) != DUN_OK) DUN_UNREACHABLE();
     return it;
+}
+
+void print_json_line(struct json_obj *o)
+{
+    json_obj_end(o);
+    printf("%.*s\n", (int)o->b->len, (const char *)o->b->data);
+    dun_buf_deinit(o->b);
 }
 
 void table_safe_text(struct dun_buf *out, struct dun_slice json)

@@ -9,7 +9,6 @@
 #include "transport/codec/utf8.h"
 
 #include <stdio.h>
-#include <string.h>
 
 int dunlin_token(int argc, char **argv)
 {

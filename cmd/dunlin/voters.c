@@ -7,7 +7,8 @@
 #include "base/name.h"
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/change.h"
-#include "transport/client/client.h"
+#include "cmd/dunlin/server_api.h"
+#include "cmd/dunlin/table.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json_obj.h"
 
@@ -22,10 +23,7 @@ static int report(const struct client_http_result *r, const struct args_server *
     if (r->e != DUN_OK)
         return args_fail(EXIT_UNAVAILABLE, "voters: no server answered; %s", r->why);
     if (r->status == 401)
-        return args_fail(EXIT_REFUSED,
-                         "voters: %s needs an API key, or a different one: --api-key-file FILE or "
-                         "DUNLIN_API_KEY",
-                         r->url);
+        return args_fail(EXIT_REFUSED, "voters: %s " SERVER_API_NEEDS_KEY, r->url);
     bool object = json_check_type(r->body, JSON_OBJECT) == DUN_OK;
     if (s->json && object) printf("%.*s\n", (int)r->body.len, (const char *)r->body.data);
     if (!object || !json_find(r->body, "result", &m))
@@ -63,8 +61,8 @@ static int forget(const struct client_servers *servers, const struct args_server
 static int print_list(const struct ask *a, bool json)
 {
     struct dun_slice status = dun_buf_view(&a->status);
-    struct json_member cluster, voters, voter, name;
-    struct json_iter it;
+    struct json_member cluster, voter, name;
+    struct json_iter it = field_items(status, "voters");
     if (json && json_find(status, "cluster", &cluster)) {
         printf("%.*s\n", (int)cluster.value.len, (const char *)cluster.value.data);
         return EXIT_FINE;
@@ -72,9 +70,8 @@ static int print_list(const struct ask *a, bool json)
     if (json)
         return args_fail(EXIT_REFUSED, "voters: %s runs an older version; use dunlin status --json",
                          a->url);
-    bool any = false,
-         listed = json_find(status, "voters", &voters) && json_array(voters.value, &it) == DUN_OK;
-    for (; listed && json_next_item(&it, &voter); any = true)
+    bool any = false;
+    for (; json_next_item(&it, &voter); any = true)
         if (json_find(voter.value, "name", &name) && name.type == JSON_STRING)
             printf("%.*s\n", (int)name.value.len - 2, (const char *)name.value.data + 1);
     return any ? EXIT_FINE : args_fail(EXIT_REFUSED, "voters: %s has found no voters", a->url);
