@@ -41,10 +41,11 @@ struct contact {
     char addr[DUN_ADDR_MAX + 1]; /* the replication address; empty if not known */
     uint64_t cluster_hash;       /* a hash of the voters in the replica's configuration file */
     bool ready, has_history, suspect;
-    /* The replica keeps its slot: it is alive and replicates, and it or we have a history. */
+    /* Set if the replica is live, holds or wants the groups, and either it or we have a history.
+     * We do not free the slot of a linked replica. */
     bool linked;
     bool unupgraded;     /* the replica is in a cluster that runs on wire version 5 */
-    const char *absence; /* the node_missing.cause if it is missing; NULL means "not_found" */
+    const char *absence; /* the cause to report if it is out of contact; NULL means "not_found" */
 
     /* These come from the replica's packets. */
     uint64_t heard_ms;   /* when the replica's last packet for our present boot arrived */
@@ -53,8 +54,8 @@ struct contact {
     uint64_t sent_ms;    /* when it sent its newest packet, by its own clock */
     uint64_t echo_ms;    /* when we sent the newest packet that it has echoed */
     uint64_t order;      /* the number of its newest packet */
-    /* Sets of slots: the peers from which the replica receives packets, and the peers that it finds
-     * usable (see vsr_shared.usable). */
+    /* Sets of slots. The replica receives packets from the peers in `hears`. It considers those in
+     * `reaches` usable, which means connected well enough to be a primary. */
     uint64_t hears, reaches;
     /* The worst round trip since trips_since_ms, and the worst in the period before. */
     uint64_t trip_ms, trip_past_ms, trips_since_ms;
@@ -74,7 +75,7 @@ struct contact {
 
     /* The code in voters/ owns the remaining fields. They are here so that they are cleared with
      * the slot. */
-    uint64_t missed_ms;  /* since when a majority has been waiting for the replica */
+    uint64_t missed_ms;  /* since when the replica's silence has counted towards loss_timeout */
     uint64_t unheard_ms; /* since when no peer has received a packet from the replica */
     bool forgotten;      /* the operator or loss_timeout has declared the replica's state lost */
     /* Until this time, we accept another peer's declaration that the replica's state is lost. */
@@ -90,14 +91,14 @@ struct peers {
 
     struct swim *swim;
     struct contact contacts[REPLICA_SLOTS];
-    /* A majority has echoed our packets within CONTACT_LOST_MS of real time. Clients are served on
-     * this condition. The groups use shared->contact, whose timeout grows on slow links. */
+    /* We serve clients only while a majority has echoed our packets within CONTACT_LOST_MS. This
+     * timeout is fixed. The groups use shared->contact, whose timeout grows on slow links. */
     bool hears_majority;
     uint64_t wanted_ms;  /* when a replica last said that we are, or are to be, a voter */
     uint64_t claimed_ms; /* when a peer unknown to the gossip last said that we are a voter */
-    /* A boot id above ours that other peers know for our name; 0 if there is none. */
+    /* A boot id that other peers have recorded for us, if it is higher than ours; otherwise 0. */
     uint64_t superseding_boot;
-    uint64_t sent_max;     /* the highest flow.sent of any link that has been reset */
+    uint64_t sent_max;     /* the highest count of sent bytes that any link had when reset */
     uint64_t packet_order; /* the number of our last replication packet */
     uint64_t slots_ms;     /* when unused slots are next freed */
 
@@ -107,9 +108,9 @@ struct peers {
     bool sees_history;     /* another live peer has a history */
     bool history_unlinked; /* we had no free slot for a peer that has a history */
     bool sees_edges;       /* a live peer is an edge, or may soon become one */
-    /* Live peers with another voter list exist, and are at least as many as those with ours. */
+    /* Set if live peers with a different voter list equal or outnumber those with our list. */
     bool outnumbered;
-    /* A peer whose cluster we cannot join because it runs on wire version 5; empty if none. */
+    /* The name of a peer in a cluster on wire version 5, which we cannot join; empty if none. */
     char unupgraded[DUN_NAME_MAX + 1];
 };
 
@@ -131,28 +132,28 @@ struct dun_slice gossip_version_of(const struct peers *peers, const char *name);
 
 /* ---- contact.c: boots, round trips, and which replicas can be counted on ---- */
 
-/* Records @boot unless we know a higher boot id for @slot. For our own slot, a higher @boot goes to
- * contact_note_superseded(). */
+/* Records @boot as the boot id of @slot, unless we know a higher one. If @slot is our own and @boot
+ * is higher than our boot id, calls contact_note_superseded() instead. */
 void contact_set_boot(struct peers *peers, uint32_t slot, uint64_t boot);
 /* Forgets the id and the link of the peer in @slot, and sets its boot id to @boot (0: unknown). */
 void contact_reset(struct peers *peers, uint32_t slot, uint64_t boot);
-/* @order is the number of the packet that carried @id. Returns false for a late packet from the
- * peer's previous id. */
+/* Records @id as the id of @slot. @order is the number of the packet that carried @id. Returns
+ * false, and keeps the known id, if that packet arrived late and carries an outdated id. */
 bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64_t order);
 void contact_set_unupgraded(struct peers *peers, uint32_t slot, bool unupgraded);
 void contact_note_header(struct peers *peers, uint32_t from, const struct wire_header *h);
 /* Records and logs that the peer @name sends packets in a format that we cannot read. */
 void contact_note_other_version(struct peers *peers, const char *name);
 void contact_link_lost(struct peers *peers, const char *addr);
-/* Records that other peers know our name under @boot, which is higher than our boot id. */
+/* Notes that other peers have recorded @boot as our boot id, although ours is lower. */
 void contact_note_superseded(struct peers *peers, uint64_t boot);
 void contact_take_new_boot(struct peers *peers); /* takes a boot id above superseding_boot */
 /* Rejoins the gossip with a boot id above @known_boot. Drops our packets that are not sent yet. */
 void contact_restart_gossip(struct peers *peers, uint64_t known_boot);
 void contact_redial(struct peers *peers);
-/* Recomputes which replicas are fresh, usable (see struct vsr_shared) and in contact. */
+/* Recomputes which replicas are fresh (heard lately), in contact, and usable as a primary. */
 void contact_refresh(struct peers *peers);
-/* True for our own slot, and if @slot has echoed a packet that we sent within CONTACT_LOST_MS. */
+/* True if @slot is our own, or has echoed a packet of ours that is under CONTACT_LOST_MS old. */
 bool contact_is_mutual(const struct peers *peers, uint32_t slot);
 /* True if @slot has recently sent packets to us, or to a replica whose packets reach us. */
 bool contact_is_heard(const struct peers *peers, uint32_t slot);
@@ -163,15 +164,15 @@ void contact_check(const struct peers *peers);
 /* ---- packets.c: labels and headers ---- */
 
 struct label packets_label(const struct peers *peers); /* what our packets say about our cluster */
-/* Sends @head and @body as one packet. If the cluster has an id, packets_label() precedes them. */
+/* Sends @head and @body as one packet. If the cluster has an id, our label comes first. */
 void packets_send(struct peers *peers, enum node_plane plane, const char *addr, const char *to_name,
                   struct dun_slice head, struct dun_slice body);
 void packets_flush_full(struct peers *peers); /* sends only the packets that are full */
 void packets_flush_all(struct peers *peers);
 /* Returns true if a replication packet says that its recipient is, or is to be, a voter. */
 bool packets_want_us(struct dun_slice packet);
-/* Also records what the header reports about the sender. The caller must ignore the frames unless
- * h->to_boot is our boot id. Errors: those of NODE_EV_PACKET. */
+/* Reads a header from @r into @h, and records what it says about the sender. The caller must ignore
+ * the packet's frames unless h->to_boot is our boot id. Errors: those of NODE_EV_PACKET. */
 dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_boot,
                             struct mp_reader *r, struct wire_header *h) DUN_MUST_USE;
 

@@ -23,8 +23,8 @@ bool unupgraded_by_meta(const struct meta *meta)
            ((s->features & WIRE_VERSION_6) == 0 || serves_without_history);
 }
 
-/* In a cluster that is not upgraded, a view has an era but no configuration. Frames must be checked
- * as well as the gossip, in which such a cluster's peer looks new until it is ready. */
+/* In a cluster that is not upgraded, a view has an era but no configuration. We need this check
+ * because the gossip cannot tell that cluster's peers from new peers until they are ready. */
 bool unupgraded_by_frame(const struct wire_frame *f)
 {
     return f->view.era != 0 && vsr_view_config(f->view) == 0;

@@ -13,8 +13,8 @@ enum {
     BACKLOG_MS_MAX = 1000
 };
 
-/* `request` is the origin's highest request number, applied or not, in the log that we lead in
- * `view`. */
+/* What a group's primary remembers about an origin. `request` is the highest request number that
+ * the origin has in the log, including applied requests. It is valid only during `view`. */
 struct origin {
     struct dun_map_node node;
     uint64_t origin_id;
@@ -112,7 +112,7 @@ dun_err admit_request(struct admit *admit, uint32_t group, const struct request_
     return e;
 }
 
-/* Admits a request that another peer has sent us. An error is the one to send in a REFUSE frame. */
+/* Admits a request from another peer. The caller must send any error back in a REFUSE frame. */
 static dun_err admit_copy(struct admit *admit, uint32_t group, const struct store_op *op,
                           uint64_t after, struct dun_slice bytes)
 {

@@ -21,7 +21,7 @@ struct request_id {
     uint64_t number;     /* counts from 1, for each origin and group */
     uint64_t unanswered; /* the lowest number for which the origin still waits */
     uint64_t born_ms;    /* the group's clock when the origin accepted the publish */
-    uint64_t after;      /* the highest lower number for which the origin still waits; 0 if none */
+    uint64_t after;      /* the highest number below `number` that is still unanswered, or 0 */
 };
 
 struct admit {
@@ -33,14 +33,14 @@ struct admit {
     struct dun_map origins[DUN_GROUPS_MAX]; /* the highest admitted request of each origin */
 };
 
-/* Appends the request @r, encoded in @op, to the log of @group. Also returns DUN_OK if @r needs no
- * further copy there. After an error the log is unchanged.
- * Errors: DUN_E_NOTPRIMARY; DUN_E_OVERLOADED; DUN_E_MORE an earlier request is missing. */
+/* Appends the request @r, encoded in @op, to the log of @group. Also returns DUN_OK if the log
+ * already has @r, or if the origin no longer waits for @r. After an error the log is unchanged.
+ * Errors: DUN_E_NOTPRIMARY; DUN_E_OVERLOADED; DUN_E_MORE if an earlier request is missing. */
 dun_err admit_request(struct admit *admit, uint32_t group, const struct request_id *r,
                       struct dun_blob *op) DUN_MUST_USE;
-/* Sends @op to the primary of @group. @after is request_id.after. Sets *@written to the total
- * number of bytes written to the primary, including @op.
- * Errors: DUN_E_NOTPRIMARY no primary is known; DUN_E_FULL flow control has no room. */
+/* Sends @op to the primary of @group. @after is request_id.after. Sets *@written to the number of
+ * bytes ever written to that peer, including @op, so the caller can check later if @op has arrived.
+ * Errors: DUN_E_NOTPRIMARY if no primary is known; DUN_E_FULL if flow control has no room. */
 dun_err admit_forward(struct admit *admit, uint32_t group, uint64_t after, struct dun_slice op,
                       uint64_t *written) DUN_MUST_USE;
 /* Admits the publish in the FORWARD frame @f. If that fails, sends a REFUSE frame to @from. */

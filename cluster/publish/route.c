@@ -17,7 +17,7 @@ static struct route_state primary_state(void *ctx, uint32_t group)
                                 .in_contact = admit->shared->contact,
                                 .healthy = majority && !vsr_moving(v),
                                 .local = vsr_is_primary(v),
-                                /* During a log fetch, the result may be yet to arrive. */
+                                /* A result may just be late while we fetch the group's log. */
                                 .may_lose = normal && !vsr_is_primary(v) && !vsr_fetching(v)};
 }
 

@@ -60,7 +60,7 @@ static void reply_to(struct submits *submits, uint32_t group, struct submit *p,
     if (q->unsent < q->first) q->unsent = q->first;
 }
 
-/* If a primary may have a copy of @p, the reply is DUN_E_TIMEOUT: the outcome is unknown. */
+/* Fails @p. If a primary may have a copy, the outcome is unknown, so we report a timeout. */
 static void give_up(struct submits *submits, uint32_t group, struct submit *p)
 {
     DUN_ASSERT(p->op != NULL);
@@ -92,7 +92,8 @@ static bool arrived(const struct submits *submits, uint32_t group)
     return submits->route->arrived(submits->route_ctx, group, submits->queues[group].written);
 }
 
-/* Sending pauses just after a refusal, and while the oldest request's age indicates a backlog. */
+/* Returns true if sending must pause: either the primary has just refused a request, or the oldest
+ * request has waited so long for its result that the group probably has a backlog. */
 static bool pushed_back(const struct submits *submits, uint32_t group)
 {
     const struct submit_queue *q = &submits->queues[group];
@@ -146,8 +147,9 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;
 }
 
-/* The store retains the blob, so spare capacity would waste memory. Only a large publish without
- * options is encoded in place. Any other is copied from the scratch buffer at its exact size. */
+/* The store keeps the returned blob, so unused capacity in it would waste memory. We therefore copy
+ * most operations into a blob of their exact size. A large publish without options is encoded
+ * straight into its blob, which saves the copy. */
 static struct dun_blob *encode_op(struct submits *submits, const struct store_op *op)
 {
     enum { SMALL_BYTES = 256, FIELDS_BYTES = 72 /* an upper bound for all numbers and lengths */ };
@@ -205,10 +207,10 @@ void submit_result(struct submits *submits, uint32_t group, uint64_t request, st
     if (p == NULL) return;
     submits->queues[group].applied_ms = submits->shared->now_ms;
     submits->queues[group].retries = 0;
-    /* STALE means that an earlier copy was applied. */
+    /* DUN_E_STALE means that an earlier copy was applied, so the publish has succeeded. */
     if (r.err == DUN_E_STALE) r.err = DUN_OK;
-    /* An error is final only if we sent a single copy. Another copy may be in the log of an earlier
-     * view, and could still commit if a majority loses its state. */
+    /* Unless we sent just one copy, an error does not prove failure, so report a timeout. Another
+     * copy may be in an earlier view's log, and could commit if a majority loses its state. */
     if (r.err != DUN_OK && p->sends != 1) r.err = DUN_E_TIMEOUT;
     if (r.seq == STORE_SEQ_SKIPPED) r.seq = 0;
     reply_to(submits, group, p, r);

@@ -18,7 +18,8 @@ struct submit {
     uint64_t cookie; /* the caller's id for the submit; returned in the reply */
     uint64_t deadline_ms, sent_ms;
     uint32_t sends; /* the number of copies that were sent and not refused */
-    /* NULL after the reply. The slot is freed only when all earlier submits have replies too. */
+    /* The encoded publish; NULL after the reply. The submit stays in its queue until all earlier
+     * submits have replies too. */
     struct dun_blob *op;
 };
 
@@ -30,7 +31,7 @@ struct route_state {
     bool keys_full;       /* submits with an idempotency key must be refused */
     bool open;            /* submits can be sent now */
     bool in_contact;      /* results may still arrive, so submits go on waiting */
-    bool healthy;         /* unsent submits fail with DUN_E_OVERLOADED, not DUN_E_UNREADY */
+    bool healthy;         /* the route works, so a submit that stays unsent indicates overload */
     bool local;           /* this peer is the primary */
     bool may_lose;        /* a missing result may mean that the submit was lost */
 };
@@ -54,7 +55,7 @@ struct submit_queue {
     uint64_t first, next; /* the queue holds the requests from first to next - 1 */
     uint64_t unsent;      /* the first request that waits to be sent, or to be sent again */
     uint64_t bytes;       /* the size of all waiting operations */
-    uint64_t written;     /* the link's byte count after our last send, for arrived() */
+    uint64_t written;     /* the value that the route's send() last stored, for its arrived() */
     uint64_t refused_ms;  /* when the primary refused a request; 0 once we have sent again */
     uint64_t applied_ms;  /* when the last result arrived */
     uint32_t retries;     /* how often the queue has been sent again since applied_ms */
@@ -87,8 +88,8 @@ void submit_flush(struct submits *submits, uint32_t group);
 
 /* Fails submits that are past their deadline or whose route has lost contact. Schedules retries. */
 void submit_tick(struct submits *submits);
-/* Replies to the submit with the number @request, if it still waits. The caller fills @r from the
- * store_result, and leaves the cookie out. */
+/* Sends @r as the reply to the submit with the number @request, if that submit still waits. The
+ * caller fills @r with the result of applying the publish. This function adds the cookie. */
 void submit_result(struct submits *submits, uint32_t group, uint64_t request, struct node_reply r);
 /* Handles a REFUSE frame: fails the submit, or schedules it to be sent again. */
 void submit_refused(struct submits *submits, uint32_t group, uint64_t request, dun_err err);
