@@ -4,8 +4,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
-/* A voter counts as missing when a group has waited this long for it. The delay lets a lost
- * majority be noticed first, which is the more useful reason to show in the status. */
+/* A voter counts as missing once a group's new era has waited this long for that voter. The delay
+ * lets the status report a lost majority first, which tells the operator more. */
 enum { MISSING_MS = 250 };
 
 void groups_init(struct groups *groups, const struct local *local)
@@ -128,12 +128,13 @@ uint64_t groups_user_messages(const struct groups *groups)
     const struct journal *j = groups->local->config.journal;
     for (uint32_t g = 0; g < groups->count; g++)
         if (j != NULL ? journal_has_messages(j, g) : store_has_messages(groups->shared.store, g))
-            return stats.messages != 0 ? stats.messages : 1; /* messages may be only on disk */
+            return stats.messages != 0 ? stats.messages
+                                       : 1; /* 1 if the messages are only on disk */
     return 0;
 }
 
-/* One group's log differs from the cluster's, and others may differ too. Each such group must get a
- * new epoch before this peer gives up its state. */
+/* Makes this peer give up its state, because its log of a group differs from the cluster's. Other
+ * groups may differ too, so the peer first waits until each group that differs has a new epoch. */
 static void check_loss(struct groups *groups)
 {
     DUN_ASSERT(groups->shared.loss_ms != 0);

@@ -46,8 +46,8 @@ static inline uint64_t groups_stamp(const struct groups *groups)
     return groups->shared.now_ms == 0 ? 1 : groups->shared.now_ms;
 }
 
-/* Unlike peer_state.has_history, which waits for voters_update(), this is true as soon as a packet
- * has brought the state of some group. */
+/* Returns true if this peer has the state of some group. It does so as soon as a packet has brought
+ * that state, whereas peer_state.has_history is not set until voters_update() runs. */
 static inline bool groups_have_history(const struct groups *groups)
 {
     return groups->local->state.has_history || groups->reconfigurations != groups->shared.seals;
@@ -75,7 +75,7 @@ uint32_t groups_take_touched(struct groups *groups, uint32_t out[DUN_GROUPS_MAX]
 uint32_t groups_with_state(const struct groups *groups);
 /* Counts the groups whose members have exactly these names. */
 uint32_t groups_with_names(const struct groups *groups, const struct roster *names);
-/* Returns a bit for the slot of each peer without which some group cannot begin a new era. */
+/* Returns a slot bit for each missing peer. Some group needs that peer to begin a new era. */
 uint64_t groups_missing(const struct groups *groups);
 /* Counts all retained messages, internal ones too, but returns 0 if no user's channel has any. */
 uint64_t groups_user_messages(const struct groups *groups);
@@ -91,9 +91,9 @@ void groups_log_forming(struct groups *groups);
  * Errors: DUN_E_CONFIG; @why names the group that cannot be read. */
 dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size) DUN_MUST_USE;
 bool groups_cluster_id_is_stored(const struct groups *groups);
-void groups_disk_begin(struct groups *groups);         /* call it at the first step */
+void groups_disk_begin(struct groups *groups);         /* sets timers at the node's first step */
 void groups_disk_update(struct groups *groups);        /* reports all changes to the journal */
-bool groups_disk_settled(const struct groups *groups); /* no group's view waits for a sync */
+bool groups_disk_settled(const struct groups *groups); /* no view change still needs a disk sync */
 /* If the journal is due to write, sets *@batch to the file operations that it needs. */
 void groups_disk_flush(struct groups *groups, const struct journal_batch **batch);
 

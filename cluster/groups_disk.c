@@ -9,8 +9,8 @@ dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
 {
     struct journal *journal = groups->shared.journal = groups->local->config.journal;
     if (journal != NULL) groups->shared.cluster = journal_cluster(journal);
-    /* voters_update() has not run yet, so take the founders from the configuration file. If the
-     * files were restored under a new name, vsr_disk_load() makes them each group's members. */
+    /* If the data was restored under a new peer name, vsr_disk_load() makes the founders the
+     * members of each group. voters_update() has not set the founders yet, so set them here. */
     groups->shared.founders = groups->local->file_voters;
     for (uint32_t g = 0; journal != NULL && g < groups->count; g++) {
         if (vsr_disk_load(groups->at[g]) == DUN_OK) continue;

@@ -103,8 +103,9 @@ uint64_t node_boot_next(uint64_t known, uint64_t wall_ms, uint64_t chance)
     uint64_t first = wall_ms << WIRE_BOOT_CHANCE_BITS, count = 1u << WIRE_BOOT_CHANCE_BITS;
     if (first <= known) {
         first = known + 1;
-        /* The clock is behind @known, so skip a random number of ids: at most 17 minutes' worth
-         * (ids follow the clock), and at most a sixteenth of the ids that are left. */
+        /* Boot ids follow the clock, but the clock is behind @known, an earlier run's id. So skip a
+         * random number of ids after @known, up to 17 minutes' worth or a sixteenth of the ids
+         * that are left, whichever is less. */
         count = (uint64_t)1 << 32;
         if (count > (WIRE_BOOT_MAX - known) / 16) count = (WIRE_BOOT_MAX - known) / 16 + 1;
     }

@@ -23,7 +23,7 @@ struct edge_host {
     struct log_source *feeds;
     const struct dun_log *log;
 
-    uint64_t origin; /* the origin id of this node's publishes */
+    uint64_t origin; /* the random id that marks this node's publishes */
     uint64_t now_ms;
     uint64_t paused_ms; /* when this process last resumed after a pause */
     struct dun_prng *prng;
@@ -53,7 +53,8 @@ static inline bool edge_host_is_self(const struct edge_host *h, const struct edg
     return strcmp(p->name, h->name) == 0;
 }
 
-/* False for two heartbeats after a pause of this process, since the pause may explain the wait. */
+/* Returns true if @ms have passed since @since_ms. Returns false for two heartbeats after a pause
+ * of this process, because the pause may be the reason for the delay. */
 static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms, uint64_t ms)
 {
     return h->now_ms - since_ms >= ms && h->now_ms - h->paused_ms >= 2 * (uint64_t)EDGE_BEAT_MS;
@@ -85,17 +86,17 @@ struct edge_host_ops {
     void (*page)(struct edge_host *h, const struct log_page *page);
     /* The voter has sent a RESULT, REFUSE or VIEW frame about this edge's publishes. */
     void (*outcome)(struct edge_host *h, const struct edge_frame *f);
-    /* The voter has responded to an operator's change that this edge passed on. */
+    /* This edge passed on an operator's request (struct change), and the voter has responded. */
     void (*verdict)(struct edge_host *h, const struct edge_frame *f);
 
     /* ---- for a voter ---- */
-    /* Forwards an edge's publish to the primary. The edge gets any error in a REFUSE frame. */
+    /* Forwards an edge's publish to the primary. On an error, the caller sends the edge REFUSE. */
     dun_err (*forward)(struct edge_host *h, const struct store_op *op, const struct edge_frame *f);
     /* Returns the request number that this peer's next publish to @group will have. */
     uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
     /* Submits a read barrier to @group. Returns false if the node refuses it now. */
     bool (*barrier)(struct edge_host *h, uint32_t group);
-    /* Handles an operator's change that an edge has passed on. */
+    /* Handles an operator's request to change the voters or upgrade, which an edge passed on. */
     void (*change)(struct edge_host *h, const struct change *c, struct change_verdict *out);
     /* Returns the number of the last operation that @group has applied. */
     uint64_t (*applied)(const struct edge_host *h, uint32_t group);

@@ -10,10 +10,12 @@
 enum {
     /* After our id changes, we accept members' packets with the former id for so long. */
     FORMER_MS = 10000,
-    /* Without an id, we wait this long after the first join report for the other addresses. */
+    /* Once a join address has named a cluster, a peer without an id waits this long for the other
+     * addresses to answer. */
     ANSWERS_MS = 400,
-    TOLD_MS = 1500, /* we wait so long for the gossip to show a reported history */
-    /* After so long without a sign of our cluster, one join address can move us to another. */
+    /* When a peer says that a cluster exists, we wait this long for gossip to show its history. */
+    TOLD_MS = 1500,
+    /* After this long with no sign of our cluster, we may join one that only one address names. */
     ADRIFT_MS = 60000,
     PROBE_MS = 1000,
     LOOK_MS = 20000,
@@ -101,8 +103,8 @@ static bool is_convincing(const struct cluster_identity *id, const struct join_w
 
 static void choose_cluster(struct cluster_identity *id)
 {
-    /* Wait until sees_history is up to date. Peers without a cluster id cause no join report, so
-     * only the gossip shows their history. */
+    /* Do not choose until the latest gossip has been surveyed. A peer without a cluster id may
+     * cause no join report, and then only the gossip shows that it has a history. */
     if (groups_have_history(id->groups) || id->peers->survey_due) return;
     struct join_winner w = join_reports_count(&id->reports, id->local->cluster_name_hash);
     bool waited =
@@ -258,8 +260,8 @@ static bool read_bare_name(const struct cluster_identity *id, const struct node_
     return true;
 }
 
-/* A sender that still uses our former id will learn the new one from our next packet. That does not
- * hold for a sender with a history, which cannot change its id. */
+/* Returns true if we may still admit a packet with our former id: its sender will learn the new id
+ * from our next packet. A sender with a history cannot change its id, so it is not admitted. */
 static bool uses_former_id(const struct cluster_identity *id, const struct label *l)
 {
     return l->kind == LABEL_PACKET && within(id, id->changed_ms, FORMER_MS) &&

@@ -39,8 +39,8 @@ struct cluster_identity {
     uint64_t told_ms;     /* when we took the id of a cluster that was reported to exist */
     uint64_t history_ms;  /* when a peer with our cluster's history last sent us a packet */
 
-    struct join_reports reports;
-    /* Since when we have had a join report or a `claim`; 0 if we have neither. */
+    struct join_reports reports; /* one for each join address at which another cluster answers */
+    /* Since when we have had an entry in `reports` or a `claim`; 0 if we have neither. */
     uint64_t reports_since_ms;
     uint64_t probed_ms; /* when we last asked the addresses in `reports` again */
     uint64_t asked_ms;  /* when we last asked all join addresses */

@@ -121,8 +121,8 @@ void stray_status(const struct cluster_identity *id, struct node_status *s)
     out->messages = groups_user_messages(id->groups);
     out->age_ms = age_ms(id, out->id);
     out->other_age_ms = age_ms(id, id->other.label.cluster);
-    /* Unless cluster.name tells them apart, the two clusters may belong to one installation, whose
-     * clients may be spread over both. */
+    /* Unless cluster.name tells the two clusters apart, raise the two_clusters warning: they may
+     * belong to one installation, and its clients may be spread over both. */
     if (holds && id->local->state.has_history &&
         !label_names_differ(id->other.label.name_hash, id->local->cluster_name_hash))
         memcpy(s->change.other_cluster, id->other.peer, sizeof id->other.peer);
