@@ -10,8 +10,8 @@ void reply_keep_first(struct sub_start *st, uint32_t keep)
     st->count = keep;
 }
 
-/* The reply also ends before a large message (large.h). The cursor sends that message, so that its
- * encoding is shared with other clients. */
+/* The reply ends at the byte limit, or before the first large message (large.h). The cursor sends
+ * that message later, so that its encoding is shared with other clients. */
 void reply_limit_bytes(struct sub_start *st)
 {
     size_t bytes = 0;
@@ -30,8 +30,8 @@ static uint32_t inline_max(const struct session *s)
     return left < DUN_CLIENT_HISTORY_MAX ? left : DUN_CLIENT_HISTORY_MAX;
 }
 
-/* A cursor that meets a hole makes the client subscribe again. If the reply did not skip the hole,
- * the client would retry from the same position for ever. */
+/* A hole stands for a feed's message that cannot be delivered. A cursor that meets one makes the
+ * client subscribe again, so the reply must skip the hole, or the client would loop for ever. */
 uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, uint32_t count,
                           struct sub_start *st)
 {
@@ -46,9 +46,9 @@ uint32_t reply_skip_first(const struct sub *sub, struct store_msg *const *msgs, 
     return end;
 }
 
-/* Only a subscribe reply can report a hole as a gap. So if the log may have holes, one message is
- * read even when the budget is used up. If a hole follows other messages, the reply ends before
- * it. */
+/* Only a subscribe reply can report a hole (log_is_hole()) as a gap. So if the log may have holes,
+ * check the first message for one even when inline_max() is 0. If a hole follows other messages,
+ * the reply ends before the hole. */
 void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t epoch,
                       struct sub_start *st)
 {

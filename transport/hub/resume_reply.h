@@ -5,7 +5,7 @@
 
 #include "transport/hub/sub.h"
 
-/* A reply's recovered messages end with the one that takes their size over this limit. */
+/* A reply takes no more recovered messages once their total size exceeds this limit. */
 enum { REPLY_BYTES_MAX = 512 * 1024 };
 
 /* Reads the first messages after st->from into @st, as far as the worker's budget allows. */

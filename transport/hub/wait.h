@@ -33,7 +33,7 @@ struct waiter {
 /* @q must stay valid while @w waits. */
 dun_err wait_for_sync(struct session *s, struct waiter *w, struct log_source *source,
                       const struct log_query *q) DUN_MUST_USE;
-/* Also begins the fetch of the page. @s may be NULL. */
+/* Asks @source to fetch a page, and waits for that page. @s may be NULL. */
 dun_err wait_for_page(struct hub *h, struct session *s, struct waiter *w, struct log_source *source,
                       struct dun_slice channel, const struct log_range *range) DUN_MUST_USE;
 /* Waits in the caller's @queue, until wait_complete_all() or wait_complete_later() is called for
@@ -53,7 +53,7 @@ static inline bool wait_is_pending(const struct waiter *w)
 /* Cancels the wait of @w, if any, without calling w->done(). */
 void wait_leave(struct waiter *w);
 void wait_complete_all(struct dun_list *queue, bool ok, const struct log_page *page);
-/* Completes the waiters of @queue with `ok` true, spread over the next turns; see (3). */
+/* Marks the waiters of @queue as successful. They are completed over the worker's next turns. */
 void wait_complete_later(struct hub *h, struct dun_list *queue);
 /* Completes waiters whose sync has ended. Returns true if some are left for the next turn. */
 bool wait_complete_synced(struct hub *h);

@@ -193,8 +193,8 @@ void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count)
     loop_batch_unref(msgs);
 }
 
-/* The lock ensures that the resync request is queued before any sender's next batch. A request that
- * is still queued covers this lost batch too. */
+/* Tells a worker that has missed a batch to compare its cursors with the logs. One queued request
+ * covers all missed batches. The lock keeps the request ahead of any sender's next batch. */
 static void ask_for_resync(struct mail *m, uint32_t worker)
 {
     pthread_mutex_lock(&m->overflow_lock);

@@ -32,7 +32,7 @@ enum core_item {
     /* New messages of a feed, for edges (feed_relay.h). ptr: struct loop_batch, one reference; NULL
      * means that the feeds' logs have changed. */
     CORE_FED,
-    CORE_SYNCED, /* the disk's thread has performed a batch, or has found files lost or moved */
+    CORE_SYNCED, /* the disk thread has done a journal batch, or files were lost or moved */
     CORE_DRAIN,
     CORE_DRAINED /* after WORKER_DRAIN, a worker has no clients left */
 };
@@ -71,7 +71,7 @@ struct loop_packet {
 
 struct loop_edge {
     struct edge_request request; /* request.channel points to `channel` below */
-    bool own;                    /* opened for this peer, not a client; see loop_keep_open() */
+    bool own;                    /* keep an internal channel open; see loop_keep_open() */
     char channel[];
 };
 
@@ -88,8 +88,8 @@ enum worker_item {
     WORKER_HEARD,        /* ptr: struct loop_heard, one reference */
     WORKER_SETTINGS,     /* ptr: struct loop_settings, one reference */
     WORKER_COMPLETED,    /* ptr: struct loop_page */
-    WORKER_TURN,         /* loop.edge_turn has changed */
-    WORKER_READS_FEEDS,  /* see hub_read_feeds() */
+    WORKER_TURN,         /* this peer has begun or stopped using its edge cache (loop.edge_turn) */
+    WORKER_READS_FEEDS,  /* this peer now reads the feeds itself, not through a voter */
     WORKER_HANDOVER,     /* ptr: struct loop_handover */
     WORKER_DRAIN,
     WORKER_STOP
@@ -115,7 +115,7 @@ struct loop_replies {
 /* The response to a fetch. */
 struct loop_page {
     struct log_page page;
-    struct loop_batch *msgs; /* one reference; the pages of one response share it */
+    struct loop_batch *msgs; /* one reference; readers that wait for the same page share it */
 };
 
 /* A bus message (transport/hub/bus.h), shared by reference. */
@@ -145,7 +145,7 @@ struct mail {
     /* The inboxes of the workers, followed by that of the admin listener, if there is one. */
     struct inbox *threads[LOOP_WORKERS_MAX + 1];
     uint32_t workers;
-    atomic_bool overflow[LOOP_WORKERS_MAX]; /* a worker has lost a batch; its resync is queued */
+    atomic_bool overflow[LOOP_WORKERS_MAX]; /* the worker missed a batch; WORKER_RESYNC is queued */
     pthread_mutex_t overflow_lock;
 };
 

@@ -22,7 +22,7 @@ static bool cache_exists(const struct log_source *s, struct dun_slice channel, b
     return feed == NULL || feed->ops->exists(feed, channel, positions);
 }
 
-/* Always false for a feed, whose history is read from the voter. */
+/* Returns true if the cache can serve q->range. A feed's history is always read from the voter. */
 static bool holds_range(const struct log_source *s, const struct log_query *q,
                         const struct store_position *pos)
 {
@@ -41,14 +41,14 @@ static bool doubts_epoch(const struct log_source *s, const struct log_query *q,
     return s->sparse && !q->newest_only && q->epoch != 0 && q->epoch != pos->epoch;
 }
 
-/* Extends @pos back to where the voter's log begins, according to q->page. Returns false if the
- * epoch has changed during the fetch. */
+/* Extends @pos back to the start of the voter's log, which q->page reports. Returns false if the
+ * channel's epoch changed while that page was being fetched. */
 static bool extend_by_page(const struct log_source *s, const struct log_query *q,
                            struct store_position *pos)
 {
     const struct store_position *voter = &q->page->position;
-    /* The voter confirms the reader's epoch. The cache's differs, but not because of a change
-     * during the fetch. */
+    /* The voter confirms the reader's epoch. The cached epoch may be only a guess, so a mismatch
+     * does not mean that the epoch changed during the fetch. */
     if (voter->epoch == q->epoch && doubts_epoch(s, q, pos)) return true;
     if (voter->epoch != pos->epoch) return false;
     if (!pos->partial) return true;
@@ -65,15 +65,15 @@ static enum log_verdict cache_locate(const struct log_source *s, const struct lo
     *out = (struct log_span){
         .pos = store_cache_position_in(s->store, q->group, q->channel, s->sparse ? q->epoch : 0)};
     /* Once this edge has become a voter, the store reads from the replicated groups instead of the
-     * cache. Those groups hold no feed's channel, so treat the channel as not loaded. */
+     * cache. A feed's channels are not in those groups, so treat this one as not loaded. */
     if (s->sparse && !pos->cached) *pos = (struct store_position){.cached = true};
     if (q->range != NULL && pos->cached && !holds_range(s, q, pos)) return LOG_FETCH_FIRST;
     if (log_is_unloaded(pos) || (q->page != NULL && !extend_by_page(s, q, pos))) return LOG_RETRY;
     if (replicated_must_sync(s, q, !s->sparse)) return LOG_SYNC_FIRST;
     struct log_query from = *q;
     bool judged = q->has_position && q->trust != LOG_PLACED;
-    /* The cache of a feed's channel ends at the channel's last message. But the reader of an idle
-     * channel may have been given a later position, which only the voter can confirm. */
+    /* For a feed, the cached position is that of the channel's last message. A reader's position
+     * may be later, because the feed advances while a channel is idle. So ask the voter. */
     if (judged && s->sparse && (q->epoch == 0 || q->epoch == pos->epoch) && q->seq > log_end(pos)) {
         if (q->page == NULL || q->seq > q->page->position.seq) return LOG_FETCH_FIRST;
         from.trust = LOG_PLACED;
@@ -109,7 +109,7 @@ static dun_err cache_fetch(struct log_source *s, struct dun_slice channel,
 {
     struct edge_request r = {.type = EDGE_READ, .cookie = id, .channel = channel, .range = *range};
     if (range->from_source) {
-        /* Round down to a power of two, so that cursors at one position can share a page. */
+        /* Round the size limit down to a power of two, as only equal requests share a page. */
         r.range.bytes_max = PAGE_BYTES_MAX;
         while (r.range.bytes_max > range->bytes_max)
             r.range.bytes_max /= 2;

@@ -12,7 +12,7 @@
 #include "transport/source/replicated.h"
 
 /* How long a reader waits for a page. Normally the node fails the read sooner, after EDGE_READ_MS.
- * This limit matters if the node has restarted meanwhile. */
+ * But if the core restarts the node, the read is forgotten, and only this limit ends the wait. */
 enum { EDGE_WAIT_MS = EDGE_READ_MS + 1000 };
 
 struct cache_source {
@@ -31,10 +31,10 @@ void cache_source_init(struct cache_source *c, struct replicated_source *replica
                        const struct log_source *feed,
                        dun_err (*request)(void *ctx, const struct edge_request *r));
 
-/* The node replies to an open in the same way as to a publish. To distinguish the two, an open's
- * cookie has CACHE_OPEN_MARK set. The id of an open has the worker's index in its upper byte, and a
- * counter in its lowest CACHE_ID_BITS. In the cookie, the counter is shifted left by
- * CACHE_ID_SHIFT. */
+/* The node replies to an EDGE_OPEN request in the same way as to a publish. To distinguish the two,
+ * the cookie of an EDGE_OPEN has CACHE_OPEN_MARK set. That cookie is made from the id passed to
+ * open(), which has the worker's index in its top byte and a counter in its lowest CACHE_ID_BITS.
+ * The cookie keeps the top byte, and has the counter shifted left by CACHE_ID_SHIFT. */
 enum { CACHE_OPEN_MARK = 1 << 16, CACHE_ID_SHIFT = 17, CACHE_ID_BITS = 56 - CACHE_ID_SHIFT };
 
 static inline bool cache_is_open_reply(uint64_t cookie)

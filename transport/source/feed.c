@@ -18,9 +18,9 @@ static bool feed_exists(const struct log_source *s, struct dun_slice channel, bo
     return found;
 }
 
-/* Sets *@at to the state of the feed's log that holds the channel, or returns false if that log is
- * not known yet. If the store's entry @pos shows no message of the channel, the reader's epoch
- * selects the log, in preference to Kafka's partitioner. */
+/* Sets *@at to the state of the log (Kafka partition) that holds the channel. Returns false if that
+ * log is not known yet. If the store's entry @pos shows no message of the channel, use the log that
+ * has the reader's epoch. If no log has it, use the one that Kafka's partitioner picks. */
 static bool find_log(const struct hub_feeds *f, const struct log_query *q,
                      const struct store_position *pos, struct feed_state *at)
 {
@@ -70,8 +70,9 @@ static bool is_idle(const struct hub_feeds *f, const struct log_query *q, uint64
     return stored.epoch != pos->epoch || stored.seq <= seq;
 }
 
-/* A cursor that needs only the newest message may skip those from before the channel moved to this
- * log. It may also skip trimmed ones, if a newer one is in memory. Returns its new seq. */
+/* Returns the seq after which a cursor continues if it needs only the newest message. The cursor
+ * skips messages from before the channel moved to this log. It also skips trimmed messages, if a
+ * newer message is in memory. */
 static uint64_t skip_superseded(const struct hub_feeds *f, const struct log_query *q,
                                 const struct store_position *pos)
 {
@@ -95,7 +96,7 @@ static enum log_verdict feed_locate(const struct log_source *s, const struct log
     if (!q->has_position) return LOG_HELD;
     struct log_query from = *q;
     bool same_epoch = q->epoch == 0 || q->epoch == at.epoch, placed = q->trust == LOG_PLACED;
-    /* Even after a sync, the position may come from a peer that has read further in the feed. */
+    /* The position may come from a peer further ahead in the feed, so wait, even after a sync. */
     if (same_epoch && !placed && q->seq > log_end(&out->pos)) return LOG_SYNC_FIRST;
     if (same_epoch && placed && q->newest_only) from.seq = skip_superseded(f, q, &out->pos);
     if (!same_epoch && !placed && q->epoch == at.past_epoch) from.trust = LOG_SYNCED;
@@ -106,8 +107,8 @@ static enum log_verdict feed_locate(const struct log_source *s, const struct log
     return verdict;
 }
 
-/* If this peer does not know the reader's epoch, its own may be out of date. So it asks the feed to
- * confirm that its epochs are current. */
+/* If the reader's epoch is unknown here, this peer's epoch may be out of date. So the sync also
+ * asks the feed to confirm this peer's epochs. */
 static void feed_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
 {
     struct feed_source *f = DUN_CONTAINER(s, struct feed_source, log);
@@ -124,7 +125,7 @@ static void end_sync(struct feed_source *f, struct log_waiter *w)
 {
     struct log_host *host = f->log.host;
     struct feed_state at;
-    /* Without a majority, this peer does not learn of a new epoch that the others agree on. */
+    /* Without a majority, this peer may miss a new epoch, so no epoch counts as confirmed. */
     w->synced = w->ticket == 0 || (!host->health(host->ctx, w->query->group).no_majority &&
                                    f->feeds->find(f->feeds->ctx, w->query->channel, 0, &at) &&
                                    at.confirmed >= w->ticket);

@@ -1,7 +1,7 @@
 /* transport/source/feed.h: the source for logs that this peer reads from a feed, such as Kafka.
  * A feed has no read barrier, but the peers that read it agree on its epoch within BARRIER_MS. So a
- * sync waits that long, or until this peer has read up to the reader's position. If this peer did
- * not know the reader's epoch, the sync succeeds only if the feed has confirmed this peer's own. */
+ * sync waits that long, or until this peer has read up to the reader's position. If the reader's
+ * epoch was unknown here, the sync succeeds only if the feed confirms this peer's epoch. */
 #ifndef DUN_TRANSPORT_SOURCE_FEED_H
 #define DUN_TRANSPORT_SOURCE_FEED_H
 

@@ -52,7 +52,7 @@ static void replicated_sync(struct log_source *s, struct log_waiter *w, uint64_t
                     now_us);
 }
 
-/* A replica has no upstream. */
+/* Always fails, because a replicated log has nowhere to fetch older messages from. */
 static dun_err replicated_fetch(struct log_source *s, struct dun_slice channel,
                                 const struct log_range *range, uint64_t id)
 {

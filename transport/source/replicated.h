@@ -47,7 +47,8 @@ static inline bool replicated_is_delayed(const struct replicated_source *r, uint
 
 /* ---- shared with cache.c ---- */
 
-/* Returns true if @q needs a sync whatever its position. For @shared, see log_health.shared. */
+/* Returns true if @q needs a sync whatever its position. @shared says that other peers acknowledge
+ * publishes too. */
 bool replicated_must_sync(const struct log_source *s, const struct log_query *q, bool shared);
 /* Queues @w for the next barrier of its group. */
 void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool shared,
