@@ -128,8 +128,7 @@ uint64_t groups_user_messages(const struct groups *groups)
     const struct journal *j = groups->local->config.journal;
     for (uint32_t g = 0; g < groups->count; g++)
         if (j != NULL ? journal_has_messages(j, g) : store_has_messages(groups->shared.store, g))
-            return stats.messages != 0 ? stats.messages
-                                       : 1; /* 1 if the messages are only on disk */
+            return stats.messages != 0 ? stats.messages : 1; /* 1 if only the disk has messages */
     return 0;
 }
 
