@@ -166,11 +166,6 @@ static void drop_copy(struct census *all, struct copy *c)
     dun_free(c);
 }
 
-static struct copy *next_copy(const struct census *all, const struct copy *c)
-{
-    return DUN_ITEM(dun_map_next(&all->copies, c == NULL ? NULL : &c->node), struct copy, node);
-}
-
 static bool is_same_worker(const struct dun_map_node *node, const void *key)
 {
     const struct copy *a = DUN_CONTAINER(node, struct copy, node), *b = key;
@@ -251,10 +246,8 @@ static void ask_for_list(struct hub *h, const struct copy *c)
 static void stop_keeping(struct hub *h)
 {
     struct census *all = presence_of(h)->census;
-    for (struct copy *c = next_copy(all, NULL), *next; c != NULL; c = next) {
-        next = next_copy(all, c);
+    DUN_MAP_EACH (c, &all->copies, struct copy, node)
         drop_copy(all, c);
-    }
     dun_map_deinit(&all->copies);
     for (struct census_fact *f; (f = fact_of(dun_list_pop(&all->ended))) != NULL; dun_free(f))
         all->bytes -= sizeof *f + f->len;
@@ -277,8 +270,7 @@ static void keep(struct hub *h)
     all->ready_ticks = h->serving ? all->ready_ticks + 1 : 0;
     bool whole = all->ready_ticks >= SETTLE_TICKS;
     if (whole) all->takes_over = false;
-    for (struct copy *c = next_copy(all, NULL), *next; c != NULL; c = next) {
-        next = next_copy(all, c);
+    DUN_MAP_EACH (c, &all->copies, struct copy, node) {
         bool live = hub_live_member(&st, dun_slice_str(c->peer)) != NULL;
         c->silent = h->serving ? c->silent + 1 : 0;
         whole = whole && c->state == WHOLE;
