@@ -134,8 +134,7 @@ static const char *interpret_empty(const struct hub_options *o, enum backend_kin
     }
     verdict_fail(CMD_ERR_PERMISSION_DENIED, v);
     return "its answer has no result, error or disconnect, so it refuses; respond with one of "
-           "them, "
-           "or set backend.empty_answer_grants";
+           "them, or set backend.empty_answer_grants";
 }
 
 static const char *answered(void *owner, enum backend_kind kind, dun_err e, struct dun_slice body)

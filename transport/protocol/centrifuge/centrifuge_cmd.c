@@ -20,9 +20,10 @@ enum {
     REFUSED_TOKENS_MAX = 8 /* of subscriptions; then the connection is closed */
 };
 
-static void fail(struct session *s, uint32_t id, enum cmd_error code)
+static void bad_request(struct session *s, uint32_t id, const char *text)
 {
-    centrifuge_conn_fail(s, id, code);
+    struct cmd_result r = {.id = id, .error = CMD_ERR_BAD_REQUEST, .error_text = text};
+    centrifuge_conn_reply(s, &r);
 }
 
 /* Sends an answer that came later. Others leave with the rest of the answers to the same input. */
@@ -38,7 +39,7 @@ static bool verify_sub_token(struct session *s, const struct cmd *c, struct jwt_
 {
     dun_err e = proto_token(s, c->subscribe.token, JWT_SUBSCRIPTION, claims);
     if (e == DUN_OK) return true;
-    fail(s, c->id, proto_token_error(e));
+    centrifuge_conn_fail(s, c->id, proto_token_error(e));
     if (s->refused_tokens >= REFUSED_TOKENS_MAX)
         centrifuge_conn_close(s, CMD_CLOSE_TOO_MANY_ERRORS);
     return false;
@@ -74,7 +75,8 @@ static bool authorize(struct session *s, const struct cmd *c, struct access_gran
     if (e == DUN_E_FORGED) {
         centrifuge_conn_close(s, CMD_CLOSE_INVALID_TOKEN);
     } else if (e != DUN_OK) {
-        fail(s, c->id, e == DUN_E_CONFLICT ? CMD_ERR_ALREADY_SUBSCRIBED : convert_error(e));
+        centrifuge_conn_fail(s, c->id,
+                             e == DUN_E_CONFLICT ? CMD_ERR_ALREADY_SUBSCRIBED : convert_error(e));
     }
     return e == DUN_OK;
 }
@@ -156,7 +158,7 @@ static void not_joined(struct session *s, dun_err e)
 {
     uint32_t id = centrifuge_conn(s)->extra->joining->id;
     if (centrifuge_conn(s)->refused) return;
-    fail(s, id, CMD_ERR_INTERNAL);
+    centrifuge_conn_fail(s, id, CMD_ERR_INTERNAL);
     if (e != DUN_E_IO) centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
 }
 
@@ -169,17 +171,15 @@ void centrifuge_cmd_started(struct session *s, struct sub *sub, const struct sub
         if (counted) centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
     } else if (st->err != DUN_OK && (sub->tag & CENTRIFUGE_BY_SERVER) != 0) {
         not_joined(s, st->err);
-    } else if (st->err == DUN_E_IO) { /* the channel's source cannot be read, by no peer perhaps */
+    } else if (st->err != DUN_OK) {
         sub_destroy(sub);
-        fail(s, id, CMD_ERR_INTERNAL);
-    } else if (st->err != DUN_OK) { /* another peer may answer, so the client has to go there */
-        sub_destroy(sub);
-        fail(s, id, CMD_ERR_INTERNAL);
-        centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
+        centrifuge_conn_fail(s, id, CMD_ERR_INTERNAL);
+        /* The client has to try another peer, unless the channel's source is unreadable. */
+        if (st->err != DUN_E_IO) centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
     } else if (st->gap.reason != HUB_GAP_NONE && sub->recoverable &&
                (sub->tag & CENTRIFUGE_ERROR_UNRECOVERED) != 0) {
         sub_destroy(sub);
-        fail(s, id, CMD_ERR_UNRECOVERABLE_POSITION);
+        centrifuge_conn_fail(s, id, CMD_ERR_UNRECOVERABLE_POSITION);
     } else {
         write_started(s, sub, st);
     }
@@ -200,11 +200,9 @@ static bool read_filter(struct session *s, const struct cmd *c, struct filter_wr
     if (tf.len == 0) return true;
     session_charge(s, tf.len * FILTER_DEPTH_MAX); /* each level scans the levels below it */
     if (centrifuge_conn(s)->framing->codec->read_filter(tf, out) == DUN_OK) return true;
-    struct cmd_result r = {.id = c->id,
-                           .error = CMD_ERR_BAD_REQUEST,
-                           .error_text = "bad request: tf is malformed, or has over 64 nodes, 16 "
-                                         "levels or 4096 bytes of keys and values"};
-    centrifuge_conn_reply(s, &r);
+    bad_request(s, c->id,
+                "bad request: tf is malformed, or has over 64 nodes, 16 "
+                "levels or 4096 bytes of keys and values");
     return false;
 }
 _Static_assert(FILTER_NODES_MAX == 64 && FILTER_DEPTH_MAX == 16 && FILTER_BYTES_MAX == 4096,
@@ -215,7 +213,7 @@ static void on_subscribe(struct session *s, const struct cmd *c)
     const struct cmd_subscribe *q = &c->subscribe;
     struct access_grant grant;
     if (!is_well_formed(q)) {
-        fail(s, c->id, CMD_ERR_BAD_REQUEST);
+        centrifuge_conn_fail(s, c->id, CMD_ERR_BAD_REQUEST);
         return;
     }
     if (!authorize(s, c, &grant)) return;
@@ -248,12 +246,6 @@ static void on_unsubscribe(struct session *s, const struct cmd *c)
 }
 
 /* ---- publish, history, presence ---- */
-
-static void refuse_publish(struct session *s, uint32_t id, const char *text)
-{
-    struct cmd_result r = {.id = id, .error = CMD_ERR_BAD_REQUEST, .error_text = text};
-    centrifuge_conn_reply(s, &r);
-}
 
 /* The backend may replace the data, and add what the server API takes with a publish. */
 static bool backend_allows(struct session *s, const struct cmd *c, struct hub_publish *p)
@@ -291,7 +283,7 @@ static void on_publish(struct session *s, const struct cmd *c)
 {
     const struct cmd_publish *q = &c->publish;
     if (!access_name_ok(q->channel) || q->data.len == 0) {
-        fail(s, c->id, CMD_ERR_BAD_REQUEST);
+        centrifuge_conn_fail(s, c->id, CMD_ERR_BAD_REQUEST);
         return;
     }
     struct publish_request p = {.message = {.channel = q->channel,
@@ -309,18 +301,18 @@ static void on_publish(struct session *s, const struct cmd *c)
         e = publish_submit(s->hub, &p);
     }
     if (e == DUN_E_TOO_BIG && p.message.info.len > DUN_INFO_MAX) {
-        refuse_publish(s, c->id,
-                       "bad request: user and info of your tokens are too long to publish with, "
-                       "over 4096 bytes");
+        bad_request(s, c->id,
+                    "bad request: user and info of your tokens are too long to publish with, "
+                    "over 4096 bytes");
     } else if (e == DUN_E_TOO_BIG) {
-        refuse_publish(s, c->id, "bad request: data is larger than the server allows");
+        bad_request(s, c->id, "bad request: data is larger than the server allows");
     } else if (e == DUN_E_MALFORMED) {
-        refuse_publish(s, c->id, "bad request: " PROTO_NO_JSON_TEXT);
+        bad_request(s, c->id, "bad request: " PROTO_NO_JSON_TEXT);
     } else if (e == DUN_E_UNKNOWN && hub_ns(s->hub, q->channel) != NULL) {
-        fail(s, c->id,
-             CMD_ERR_NOT_AVAILABLE); /* the channel is known, but its Kafka topic is missing */
+        /* The channel is known, but its Kafka topic is missing. */
+        centrifuge_conn_fail(s, c->id, CMD_ERR_NOT_AVAILABLE);
     } else if (e != DUN_OK) {
-        fail(s, c->id, convert_error(e));
+        centrifuge_conn_fail(s, c->id, convert_error(e));
     }
 }
 _Static_assert(DUN_INFO_MAX == 4096, "as the text above says");
@@ -330,7 +322,7 @@ void centrifuge_cmd_replied(struct session *s, uint32_t id, const struct node_re
     if (r->err == DUN_OK) {
         centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .type = CMD_PUBLISH});
     } else {
-        fail(s, id, cmd_error_of(r->err));
+        centrifuge_conn_fail(s, id, cmd_error_of(r->err));
     }
     flush(s);
 }
@@ -356,7 +348,7 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
     /* Several may have waited for the same barrier, and each answer is long. */
     if (e == DUN_OK && session_unread(s)) e = DUN_E_OVERLOADED;
     if (e != DUN_OK) {
-        fail(s, id, cmd_error_of(e));
+        centrifuge_conn_fail(s, id, cmd_error_of(e));
     } else if (suits(s, got->msgs, got->count)) {
         char epoch[SUB_EPOCH_MAX];
         struct cmd_publication *pubs = convert_publications(got->msgs, got->count);
@@ -376,7 +368,7 @@ static void on_history(struct session *s, const struct cmd *c)
 {
     enum cmd_error code = check_read(s, c->history.channel, RIGHTS_HISTORY);
     if (code != 0) {
-        fail(s, c->id, code);
+        centrifuge_conn_fail(s, c->id, code);
     } else {
         struct history_query q = convert_history(&c->history);
         history_ask(s, c->id, &q, DUN_CLIENT_HISTORY_MAX, history_done);
@@ -394,7 +386,7 @@ static void gathered(struct session *s, uint32_t id, enum query_kind kind, dun_e
     if (e == DUN_OK && session_unread(s)) e = DUN_E_OVERLOADED;
     if (e == DUN_OK && result->len > PRESENCE_MAX) e = DUN_E_FULL;
     if (e != DUN_OK) {
-        fail(s, id, cmd_error_of(e));
+        centrifuge_conn_fail(s, id, cmd_error_of(e));
     } else if (result->len <= CENTRIFUGE_CONN_SHORT_MAX ||
                !centrifuge_framing_is_ws(centrifuge_conn(s)->framing)) {
         struct dun_buf *b = centrifuge_conn_buffer(s);
@@ -419,13 +411,13 @@ static void on_presence(struct session *s, const struct cmd *c, bool stats)
                               binary ? convert_query_pb : convert_query_json, gathered);
         if (e != DUN_OK) code = cmd_error_of(e);
     }
-    if (code != 0) fail(s, c->id, code);
+    if (code != 0) centrifuge_conn_fail(s, c->id, code);
 }
 
 static void on_rpc(struct session *s, const struct cmd *c)
 {
     if (s->hub->options->backend.urls[BACKEND_RPC] == NULL) {
-        fail(s, c->id, CMD_ERR_NOT_AVAILABLE);
+        centrifuge_conn_fail(s, c->id, CMD_ERR_NOT_AVAILABLE);
         return;
     }
     const struct verdict *v = centrifuge_backend_result(s, BACKEND_RPC, c);
@@ -459,11 +451,11 @@ void centrifuge_cmd_run(struct session *s, const struct cmd *c)
         return;
     }
     if (c->bad_value && c->id != 0) {
-        fail(s, c->id, CMD_ERR_BAD_REQUEST); /* no close: other commands may be in flight */
+        centrifuge_conn_fail(s, c->id, CMD_ERR_BAD_REQUEST); /* no close: others may be in flight */
         return;
     }
     if (is_hasty(s, c)) {
-        fail(s, c->id, CMD_ERR_TOO_MANY_REQUESTS);
+        centrifuge_conn_fail(s, c->id, CMD_ERR_TOO_MANY_REQUESTS);
         return;
     }
     if (s->sub_count > DUN_CLIENT_CHANNELS_MAX) session_charge(s, s->sub_count); /* sub_find() */
