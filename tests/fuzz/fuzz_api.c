@@ -138,7 +138,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         refused(e, &why);
     }
 
-    struct api_channel c;
+    struct cmd_channel c;
     scratch.len = 0;
     e = api_decode_channel(body, &scratch, &c, &why);
     if (e == DUN_OK) {

@@ -279,7 +279,7 @@ dun_err api_decode_history(struct dun_slice body, struct dun_buf *scratch, struc
     return DUN_OK;
 }
 
-dun_err api_decode_channel(struct dun_slice body, struct dun_buf *scratch, struct api_channel *out,
+dun_err api_decode_channel(struct dun_slice body, struct dun_buf *scratch, struct cmd_channel *out,
                            struct api_refusal *why)
 {
     struct body b;
@@ -491,7 +491,7 @@ dun_err api_decode_empty(struct dun_slice body, struct api_refusal *why)
 
 /* ---- answers ---- */
 
-static void write_position(struct dun_buf *b, uint64_t offset, struct dun_slice epoch)
+void api_write_publish(struct dun_buf *b, uint64_t offset, struct dun_slice epoch)
 {
     struct json_obj reply = json_obj_begin(b);
     struct json_obj o = json_obj_object(&reply, "result");
@@ -550,11 +550,6 @@ int api_status(enum cmd_error code)
     DUN_UNREACHABLE();
 }
 
-void api_write_publish(struct dun_buf *b, uint64_t offset, struct dun_slice epoch)
-{
-    write_position(b, offset, epoch);
-}
-
 void api_responses_begin(struct dun_buf *b, struct api_responses *w)
 {
     w->reply = json_obj_begin(b);
@@ -566,7 +561,7 @@ void api_responses_item(struct dun_buf *b, struct api_responses *w, uint64_t off
                         struct dun_slice epoch)
 {
     json_arr_next(&w->items);
-    write_position(b, offset, epoch);
+    api_write_publish(b, offset, epoch);
 }
 
 void api_responses_error(struct dun_buf *b, struct api_responses *w, enum cmd_error code)

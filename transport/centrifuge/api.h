@@ -26,12 +26,6 @@ struct api_broadcast {
     uint32_t channel_count;    /* 1..DUN_API_CHANNELS_MAX */
 };
 
-/* history: limit 0 = position only, negative = all; presence and the like fill
- * the channel only. */
-struct api_channel {
-    struct dun_slice channel;
-};
-
 /* Why a body was refused. */
 struct api_refusal {
     enum cmd_error code;      /* CMD_ERR_BAD_REQUEST, CMD_ERR_NOT_AVAILABLE, ... */
@@ -50,6 +44,7 @@ DUN_MUST_USE dun_err api_decode_publish(struct dun_slice body, struct dun_buf *s
                                         struct api_publish *out, struct api_refusal *why);
 DUN_MUST_USE dun_err api_decode_broadcast(struct dun_slice body, struct dun_buf *scratch,
                                           struct api_broadcast *out, struct api_refusal *why);
+/* A limit of 0 asks for the position only, and a negative one for all messages. */
 DUN_MUST_USE dun_err api_decode_history(struct dun_slice body, struct dun_buf *scratch,
                                         struct cmd_history *out, struct api_refusal *why);
 /* What the `result` of a publish backend says beside the data. It is a valid JSON object, and
@@ -58,7 +53,7 @@ void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
                               struct api_publish *out);
 /* presence, presence_stats, history_remove */
 DUN_MUST_USE dun_err api_decode_channel(struct dun_slice body, struct dun_buf *scratch,
-                                        struct api_channel *out, struct api_refusal *why);
+                                        struct cmd_channel *out, struct api_refusal *why);
 /* disconnect, subscribe, unsubscribe, refresh: whose connections, by user, client or session. */
 struct api_order {
     struct dun_slice user, client, session; /* not all are empty */

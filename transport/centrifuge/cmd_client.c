@@ -15,8 +15,7 @@ struct cmd_client_command cmd_client_begin(struct dun_buf *b, uint32_t id, enum 
     DUN_ASSERT(id > 0);
     struct cmd_client_command c = {.outer = json_obj_begin(b)};
     json_obj_u64(&c.outer, "id", id);
-    json_obj_key(&c.outer, cmd_type_name(type));
-    c.inner = json_obj_begin(b);
+    c.inner = json_obj_object(&c.outer, cmd_type_name(type));
     return c;
 }
 

@@ -101,11 +101,7 @@ bool cmd_json_next(struct dun_slice *rest, struct dun_slice *line)
         while (empty + 1 < rest->len && rest->data[empty] == '\n')
             empty++;
         *rest = dun_slice(rest->data + empty, rest->len - empty);
-        const uint8_t *lf = memchr(rest->data, '\n', rest->len);
-        size_t n = lf != NULL ? (size_t)(lf - rest->data) : rest->len;
-        size_t step = lf != NULL ? n + 1 : n;
-        *line = json_trim(dun_slice(rest->data, n));
-        *rest = dun_slice(rest->data + step, rest->len - step);
+        *line = json_trim(dun_slice_take(rest, '\n'));
         if (line->len > 0) return true;
     }
     return false;
@@ -172,8 +168,8 @@ dun_err cmd_json_decode(struct dun_slice line, struct dun_buf *scratch, struct c
     return DUN_OK;
 }
 
-uint32_t cmd_json_read_subs(struct dun_slice subs, struct dun_buf *scratch,
-                            struct cmd_subscribe *out, uint32_t max)
+static uint32_t read_subs(struct dun_slice subs, struct dun_buf *scratch, struct cmd_subscribe *out,
+                          uint32_t max)
 {
     struct json_iter it;
     struct json_member m;
@@ -237,8 +233,8 @@ static dun_err read_leaf(const struct filter_node *n, struct dun_buf *scratch,
     return e;
 }
 
-static dun_err read_filter(struct dun_slice value, uint32_t depth, struct dun_buf *scratch,
-                           struct filter_writer *out)
+static dun_err read_node(struct dun_slice value, uint32_t depth, struct dun_buf *scratch,
+                         struct filter_writer *out)
 {
     struct filter_node n = {0};
     struct json_iter it;
@@ -250,15 +246,15 @@ static dun_err read_filter(struct dun_slice value, uint32_t depth, struct dun_bu
     if (n.op.len == 0) return read_leaf(&n, scratch, out);
     dun_err e = json_array(n.nodes, &it);
     for (; e == DUN_OK && json_next_item(&it, &m); count++)
-        e = read_filter(m.value, depth + 1, scratch, out);
+        e = read_node(m.value, depth + 1, scratch, out);
     return e == DUN_OK ? filter_join(out, n.op, count) : e;
 }
 
-dun_err cmd_json_read_filter(struct dun_slice tf, struct filter_writer *out)
+static dun_err read_filter(struct dun_slice tf, struct filter_writer *out)
 {
     struct dun_buf scratch = {0};
     dun_buf_reserve(&scratch, tf.len);
-    dun_err e = read_filter(tf, 0, &scratch, out);
+    dun_err e = read_node(tf, 0, &scratch, out);
     dun_buf_deinit(&scratch);
     return e;
 }
@@ -280,9 +276,9 @@ const struct cmd_codec cmd_json = {.name = "centrifuge-json",
                                    .between = "\n",
                                    .next = cmd_json_next,
                                    .decode = cmd_json_decode,
-                                   .read_subs = cmd_json_read_subs,
+                                   .read_subs = read_subs,
                                    .find_header = find_header,
-                                   .read_filter = cmd_json_read_filter,
+                                   .read_filter = read_filter,
                                    .read_post = read_post,
                                    .write_result = cmd_json_write_result,
                                    .write_sub = cmd_json_write_sub,
@@ -311,9 +307,9 @@ const struct cmd_codec cmd_json_one_way = {.name = "centrifuge-json",
                                            .one_way = true,
                                            .next = next_whole,
                                            .decode = decode_connect,
-                                           .read_subs = cmd_json_read_subs,
+                                           .read_subs = read_subs,
                                            .find_header = find_header,
-                                           .read_filter = cmd_json_read_filter,
+                                           .read_filter = read_filter,
                                            .write_result = cmd_json_write_bare_result,
                                            .write_sub = cmd_json_write_sub,
                                            .write_push = cmd_json_write_bare_push};

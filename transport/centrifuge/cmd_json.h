@@ -23,9 +23,6 @@ bool cmd_json_next(struct dun_slice *rest, struct dun_slice *line);
  * bad_value. DUN_E_MALFORMED: not one JSON object, no or several known members, or no id. */
 DUN_MUST_USE dun_err cmd_json_decode(struct dun_slice line, struct dun_buf *scratch,
                                      struct cmd *out);
-uint32_t cmd_json_read_subs(struct dun_slice subs, struct dun_buf *scratch,
-                            struct cmd_subscribe *out, uint32_t max);
-dun_err cmd_json_read_filter(struct dun_slice tf, struct filter_writer *out);
 void cmd_json_write_result(struct dun_buf *b, const struct cmd_result *r);
 void cmd_json_write_sub(struct dun_buf *b, struct dun_slice channel,
                         const struct cmd_subscribe_result *r);

@@ -98,8 +98,7 @@ static void write_sub_result(struct dun_buf *b, const struct cmd_subscribe_resul
     json_obj_bool(&o, "delta", r->delta);
     json_obj_bool(&o, "sparse", r->sparse);
     if (r->gap.len > 0) {
-        json_obj_key(&o, "gap");
-        struct json_obj g = json_obj_begin(b);
+        struct json_obj g = json_obj_object(&o, "gap");
         json_obj_u64_always(&g, "from", r->gap_from);
         json_obj_u64_always(&g, "to", r->gap_to);
         json_obj_text(&g, "reason", r->gap);

@@ -193,7 +193,7 @@ dun_err cmd_pb_decode(struct dun_slice one, struct dun_buf *scratch, struct cmd 
     return DUN_OK;
 }
 
-uint32_t cmd_pb_read_subs(struct dun_slice subs, struct dun_buf *scratch, struct cmd_subscribe *out,
+static uint32_t read_subs(struct dun_slice subs, struct dun_buf *scratch, struct cmd_subscribe *out,
                           uint32_t max)
 {
     struct pb_field f;
@@ -259,7 +259,7 @@ static dun_err read_leaf(struct dun_slice message, const struct filter_node *n,
     return e;
 }
 
-static dun_err read_filter(struct dun_slice message, uint32_t depth, struct filter_writer *out)
+static dun_err read_node(struct dun_slice message, uint32_t depth, struct filter_writer *out)
 {
     struct filter_node n = {0};
     struct pb_field f;
@@ -270,15 +270,15 @@ static dun_err read_filter(struct dun_slice message, uint32_t depth, struct filt
     if (n.op.len == 0) return read_leaf(message, &n, out);
     while (pb_next(&message, &f) == DUN_OK) {
         if (f.number != FILTER_NODES || f.wire != PB_BYTES) continue;
-        if (read_filter(f.bytes, depth + 1, out) != DUN_OK) return DUN_E_MALFORMED;
+        if (read_node(f.bytes, depth + 1, out) != DUN_OK) return DUN_E_MALFORMED;
         count++;
     }
     return filter_join(out, n.op, count);
 }
 
-dun_err cmd_pb_read_filter(struct dun_slice tf, struct filter_writer *out)
+static dun_err read_filter(struct dun_slice tf, struct filter_writer *out)
 {
-    return read_filter(tf, 0, out);
+    return read_node(tf, 0, out);
 }
 
 static dun_err read_post(struct dun_slice body, struct dun_buf *scratch, struct cmd_post *out)
@@ -298,9 +298,9 @@ const struct cmd_codec cmd_pb = {.name = "centrifuge-protobuf",
                                  .binary = true,
                                  .next = cmd_pb_next,
                                  .decode = cmd_pb_decode,
-                                 .read_subs = cmd_pb_read_subs,
+                                 .read_subs = read_subs,
                                  .find_header = find_header,
-                                 .read_filter = cmd_pb_read_filter,
+                                 .read_filter = read_filter,
                                  .read_post = read_post,
                                  .write_result = cmd_pb_write_result,
                                  .write_sub = cmd_pb_write_sub,

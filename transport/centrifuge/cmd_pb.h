@@ -15,9 +15,6 @@ extern const struct cmd_codec cmd_pb;
 bool cmd_pb_next(struct dun_slice *rest, struct dun_slice *one);
 /* A text that is no UTF-8, or JSON that is nested too deep, is a bad_value. */
 DUN_MUST_USE dun_err cmd_pb_decode(struct dun_slice one, struct dun_buf *scratch, struct cmd *out);
-uint32_t cmd_pb_read_subs(struct dun_slice subs, struct dun_buf *scratch, struct cmd_subscribe *out,
-                          uint32_t max);
-dun_err cmd_pb_read_filter(struct dun_slice tf, struct filter_writer *out);
 void cmd_pb_write_result(struct dun_buf *b, const struct cmd_result *r);
 void cmd_pb_write_sub(struct dun_buf *b, struct dun_slice channel,
                       const struct cmd_subscribe_result *r);

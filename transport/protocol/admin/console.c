@@ -34,7 +34,7 @@ static void send_error(struct session *s, enum cmd_error code, const char *detai
 static const struct hub_namespace *read_channel(struct session *s, const struct http_request *req,
                                                 struct dun_slice *channel)
 {
-    struct api_channel q;
+    struct cmd_channel q;
     struct api_refusal why = {0};
     if (api_decode_channel(req->body, session_buffer_empty(&s->hub->scratch), &q, &why) != DUN_OK) {
         send_error(s, CMD_ERR_BAD_REQUEST, why.detail);

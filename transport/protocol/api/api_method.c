@@ -200,7 +200,7 @@ static dun_err history(struct session *s, struct dun_slice body, struct api_refu
 
 static dun_err history_remove(struct session *s, struct dun_slice body, struct api_refusal *why)
 {
-    struct api_channel q;
+    struct cmd_channel q;
     dun_err e = api_decode_channel(body, &s->hub->scratch, &q, why);
     if (e == DUN_OK) e = check_channel(s, q.channel, RIGHTS_HISTORY, why);
     if (e != DUN_OK) return e;
@@ -237,7 +237,7 @@ static dun_err ask(struct session *s, enum query_kind kind, struct dun_slice sub
 static dun_err ask_channel(struct session *s, enum query_kind kind, struct dun_slice body,
                            struct api_refusal *why)
 {
-    struct api_channel q;
+    struct cmd_channel q;
     dun_err e = api_decode_channel(body, &s->hub->scratch, &q, why);
     if (e == DUN_OK) e = check_channel(s, q.channel, RIGHTS_PRESENCE, why);
     return e == DUN_OK ? ask(s, kind, q.channel, why) : e;

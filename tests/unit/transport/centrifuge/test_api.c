@@ -139,7 +139,7 @@ static void history_and_the_small_ones_decode(void **state)
     (void)state;
     struct dun_buf s = {0};
     struct cmd_history h;
-    struct api_channel c;
+    struct cmd_channel c;
     struct api_refusal why;
     assert_int_equal(api_decode_history(S("{\"channel\":\"c\",\"limit\":10,\"reverse\":true,"
                                           "\"since\":{\"offset\":3,\"epoch\":\"e\"}}"),
