@@ -16,11 +16,6 @@ struct notes {
     const char *names;
 };
 
-static bool is_true(struct dun_slice object, const char *name)
-{
-    return dun_slice_is(field_text(object, name), "true");
-}
-
 static long long number(struct dun_slice object, const char *name)
 {
     struct dun_slice v = field_text(object, name);
@@ -56,10 +51,8 @@ __attribute__((format(printf, 5, 6))) static void add_note(const struct notes *n
 
 static bool has_code(const struct notes *n, const char *key, const char *code)
 {
-    struct dun_slice list = field_text(n->status, key);
-    struct json_iter it;
+    struct json_iter it = field_items(n->status, key);
     struct json_member peer;
-    if (list.len == 0 || json_array(list, &it) != DUN_OK) return false;
     while (json_next_item(&it, &peer))
         if (dun_slice_eq(field_text(peer.value, "name"), field_text(n->status, "name")))
             return dun_slice_is(field_text(field_text(peer.value, "report"), "code"), code);
@@ -84,7 +77,7 @@ static struct tally count_voters(const struct notes *n)
     while (json_next_item(&it, &peer)) {
         struct dun_slice report = field_text(peer.value, "report");
         t.absent += field_text(peer.value, "missing").len > 0 || report.len == 0;
-        t.ready += is_true(report, "ready");
+        t.ready += field_is_true(report, "ready");
     }
     return t;
 }
@@ -119,7 +112,7 @@ static bool reports_ids(struct dun_slice cluster)
 
 static void note_progress(const struct notes *n)
 {
-    if (is_true(n->cluster, "changing"))
+    if (field_is_true(n->cluster, "changing"))
         add_note(n, DOCTOR_WARN, "changing", "wait before you stop a peer",
                  "%lld of %lld groups have the voters %s", number(n->cluster, "groups_done"),
                  number(n->cluster, "groups"), n->names);
@@ -147,7 +140,7 @@ static void note_other_history(const struct notes *n, struct dun_slice name,
     if (advice.len > 0)
         (void)snprintf(remedy, sizeof remedy, "%.*s", (int)advice.len, (const char *)advice.data);
     if (other.len > 0)
-        add_note(n, rival.len > 0 || !is_true(report, "ready") ? DOCTOR_FAIL : DOCTOR_WARN,
+        add_note(n, rival.len > 0 || !field_is_true(report, "ready") ? DOCTOR_FAIL : DOCTOR_WARN,
                  rival.len > 0 ? "two_clusters" : "other_cluster", remedy, "%.*s: %.*s",
                  (int)name.len, (const char *)name.data, (int)text.len, (const char *)text.data);
     else if (rival.len > 0)
@@ -158,10 +151,8 @@ static void note_other_history(const struct notes *n, struct dun_slice name,
 /* Appends the peers of the list @key whose file differs to @differ. */
 static void note_peers(const struct notes *n, const char *key, struct dun_buf *differ)
 {
-    struct dun_slice list = field_text(n->status, key);
-    struct json_iter it;
+    struct json_iter it = field_items(n->status, key);
     struct json_member peer;
-    if (list.len == 0 || json_array(list, &it) != DUN_OK) return;
     while (json_next_item(&it, &peer)) {
         struct dun_slice name = field_text(peer.value, "name"),
                          report = field_text(peer.value, "report");
@@ -172,7 +163,7 @@ static void note_peers(const struct notes *n, const char *key, struct dun_buf *d
                      "%.*s has set files aside %lld time%s, which may hold the only copy of some "
                      "messages",
                      (int)name.len, (const char *)name.data, aside, aside == 1 ? "" : "s");
-        if (!is_true(report, "file_differs")) continue;
+        if (!field_is_true(report, "file_differs")) continue;
         if (differ->len > 0) dun_buf_byte(differ, ',');
         dun_buf_slice(differ, name);
     }
@@ -203,7 +194,7 @@ static void note_edges(const struct notes *n)
         struct dun_slice edge = field_text(field_text(peer.value, "report"), "edge");
         if (!dun_slice_is(field_text(peer.value, "role"), "edge")) continue;
         count++;
-        if (!is_true(peer.value, "ready"))
+        if (!field_is_true(peer.value, "ready"))
             list_name(&unready, field_text(peer.value, "name"));
         else if (number(edge, "behind_ms") > BEHIND_MS)
             list_name(&behind, field_text(peer.value, "name"));
@@ -233,7 +224,7 @@ static void note_edges(const struct notes *n)
 bool cluster_is_unupgraded(struct dun_slice status)
 {
     struct dun_slice cluster = field_text(status, "cluster");
-    return cluster.len > 0 && !reports_ids(cluster) && !is_true(cluster, "upgraded") &&
+    return cluster.len > 0 && !reports_ids(cluster) && !field_is_true(cluster, "upgraded") &&
            number(cluster, "spare") >= 0;
 }
 
