@@ -337,7 +337,7 @@ static bool await_reader(struct producer *p, uint32_t i, const rd_kafka_message_
 {
     const char *topic = rd_kafka_topic_name(m->rkt);
     pthread_mutex_lock(&p->lock);
-    bool waits = p->flights[i].read_back && m->offset >= 0;
+    bool waits = p->flights[i].read_back;
     pthread_mutex_unlock(&p->lock);
     if (!waits) return false;
     size_t size = strlen(topic) + 1;
@@ -378,14 +378,18 @@ static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaqu
         int code = cause(rk, m->err);
         reply.err = sure ? fault_err(fault_of(code)) : DUN_E_TIMEOUT;
         report(p, code, topic);
+    } else if (m->offset < 0) {
+        /* No broker acknowledged this record: librdkafka inferred its success from that of a later
+         * one. But a broker accepts any sequence number from a producer that is new to it, so the
+         * record may be missing (KAFKA-14312). */
+        reply.err = DUN_E_TIMEOUT;
+        report(p, RD_KAFKA_RESP_ERR__NO_OFFSET, topic);
     } else {
         if (p->pause_ms != 0) trouble_clear(&p->renewals, "kafka_producer_works");
         p->renew_ms = p->pause_ms = 0;
         if (await_reader(p, (uint32_t)(uintptr_t)m->_private, m)) return;
-        if (m->offset >= 0) {
-            reply.seq = (uint64_t)m->offset + 1;
-            if (p->epoch != NULL) reply.epoch = p->epoch(p->epoch_ctx, topic, m->partition);
-        }
+        reply.seq = (uint64_t)m->offset + 1;
+        if (p->epoch != NULL) reply.epoch = p->epoch(p->epoch_ctx, topic, m->partition);
     }
     answer(p, (uint32_t)(uintptr_t)m->_private, reply);
 }

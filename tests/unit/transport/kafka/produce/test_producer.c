@@ -183,6 +183,32 @@ static void after_a_fatal_error_another_client_goes_on(void **state)
     mock_destroy(&m);
 }
 
+/* A broker accepts any sequence number from a producer that it does not know yet. */
+static void a_refused_first_record_is_not_acknowledged_by_the_second(void **state)
+{
+    (void)state;
+    enum { N = 4 };
+    struct mock m = mock_create();
+    struct fixture *f = fixture_of(&m);
+    set_option(f, "batch.num.messages", "1");
+    rd_kafka_mock_broker_set_rtt(m.cluster, 1, 100); /* so that several requests are in flight */
+    rd_kafka_mock_push_request_errors(m.cluster, API_PRODUCE, 1,
+                                      RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS);
+    fixture_start(f);
+    for (int i = 0; i < N; i++)
+        assert_int_equal(fixture_send(f, "k", "1"), DUN_OK);
+    fixture_wait(f, N);
+    uint64_t acknowledged = 0;
+    for (uint32_t i = 0; i < N; i++) {
+        acknowledged += f->r.of[i].err == DUN_OK;
+        assert_true(f->r.of[i].err == DUN_OK || f->r.of[i].err == DUN_E_TIMEOUT);
+    }
+    uint64_t in_topic = fixture_ask(f, "k", "1").seq - 1;
+    assert_int_equal(acknowledged, in_topic);
+    fixture_end(f);
+    mock_destroy(&m);
+}
+
 static void what_was_never_sent_is_not_unknown(void **state)
 {
     (void)state;
@@ -263,6 +289,7 @@ int main(void)
         cmocka_unit_test(a_repeated_publish_makes_no_other_record),
         cmocka_unit_test(a_publish_that_failed_can_be_repeated),
         cmocka_unit_test(after_a_fatal_error_another_client_goes_on),
+        cmocka_unit_test(a_refused_first_record_is_not_acknowledged_by_the_second),
         cmocka_unit_test(what_was_never_sent_is_not_unknown),
         cmocka_unit_test(the_end_answers_all),
         cmocka_unit_test(memory_is_bounded),
