@@ -19,7 +19,7 @@
 enum role {
     ROLE_EDGE,        /* has no groups; another voter fills its cache */
     ROLE_CATCHING_UP, /* replicates the groups, while another voter fills its cache */
-    ROLE_PROMOTING,   /* votes; fills its cache from its own groups until it has caught up */
+    ROLE_PROMOTING,   /* votes; fills its cache from its own groups until the cache catches up */
     ROLE_REPLICA,     /* a voter or learner whose clients read the groups */
     ROLE_DEMOTING,    /* a replica that is no longer needed, and fills a cache from its groups */
     ROLE_RETIRING,    /* an edge that keeps its groups and id while a primary may need them */

@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 enum {
-    NODE_TICK_MS = 20,      /* the tick interval while submits wait or a group is busy */
+    NODE_TICK_MS = 20,      /* the tick interval while publishes are pending or a group is busy */
     NODE_TICK_IDLE_MS = 50, /* the tick interval at other times */
     NODE_REST_MS = 1000,    /* after this long without work, tick only for heartbeats */
     NODE_HEARTBEAT_MS = 200 /* each group sends its STATE to every replica this often */
@@ -16,10 +16,11 @@ enum {
 
 struct schedule {
     uint64_t tick_ms, heartbeat_ms; /* when the next tick and the next heartbeat are due */
-    uint64_t move_ms, idle_ms;      /* when the next handover and the next cleanup are due */
-    uint32_t idle_part;             /* selects the groups that the next cleanup visits */
-    uint64_t ticked_ms;             /* when the groups last had a tick */
-    uint64_t active_ms;             /* when this peer last had work */
+    /* When to next hand groups over to better primaries, and when to next trim the store. */
+    uint64_t move_ms, idle_ms;
+    uint32_t idle_part; /* selects the groups that are trimmed next */
+    uint64_t ticked_ms; /* when the groups last had a tick */
+    uint64_t active_ms; /* when this peer last had work */
 };
 
 static inline bool schedule_is_idle(const struct schedule *s, uint64_t now_ms)

@@ -7,9 +7,9 @@
 
 enum {
     BETTER_MS = 1000,
-    SPEAKS_MS = 2000, /* a voter probes each of the others within this time */
-    /* The time allowed for reading the packets that queued up during a pause of this process. Up to
-     * half of it passes before the pause is noticed. */
+    SPEAKS_MS = 2000, /* how long a sign of life counts; a voter probes all others in this time */
+    /* The time allowed for reading the packets that queued up during a pause of this process. A
+     * pause counts only from the first missed tick, so it may itself use up half of this time. */
     BACKLOG_MS = 2 * NODE_HEARTBEAT_MS
 };
 
@@ -65,7 +65,7 @@ static bool reads_backlog(const struct service *service)
     return ran_ms < service->shared->now_ms - service->ready_ms && ran_ms < BACKLOG_MS;
 }
 
-/* *@since_ms records when @holds became true, and is 0 while @holds is false. */
+/* Returns true once @holds has been true for @ms. Keeps the start time in *@since_ms, or 0. */
 static bool lasts(const struct service *service, bool holds, uint64_t *since_ms, uint64_t ms)
 {
     if (!holds || *since_ms == 0) *since_ms = holds ? service->shared->now_ms : 0;

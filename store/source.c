@@ -3,8 +3,8 @@
 
 bool log_guessed_wrong(const struct log_query *q, const struct store_position *pos)
 {
-    /* This peer has not read the guessed log before guess_from, so the channel may have messages
-     * there. */
+    /* This peer has read the guessed log only from guess_from on. A reader with an earlier position
+     * may have missed messages in that log, so return false for such a reader. */
     return pos->guess_epoch != 0 && pos->epoch != q->epoch && pos->guess_epoch == q->epoch &&
            q->seq >= pos->guess_from;
 }

@@ -57,9 +57,10 @@ struct feed_state {
     uint64_t epoch;          /* 0 if it is not known yet; then nobody can subscribe */
     uint64_t past_epoch;     /* the epoch before, if this peer knew it; otherwise 0 */
     uint64_t from, position; /* this peer has read every message with from < seq <= position */
-    uint64_t end;            /* messages up to this seq are not new, even if still unread */
-    uint64_t confirmed;      /* the last result of hub_feeds.confirm() that verified `epoch` */
-    /* Older messages are still unread, and may put the channel in another log. Readers retry. */
+    uint64_t end;            /* new subscribers skip the backlog up to this seq, read or not */
+    uint64_t confirmed;      /* the newest log_waiter.ticket for which the feed verified `epoch` */
+    /* Until this peer has read the feed's older messages, it cannot tell which log holds the
+     * channel. Readers must retry while this is set. */
     bool unsure;
     bool positions; /* clients can resume; false if the channel mixes several of the feed's logs */
 };
@@ -110,15 +111,16 @@ struct log_waiter {
     struct dun_list_node node;
     const struct log_query *query; /* the reader sets it, and keeps it valid while it waits */
     bool unlimited;                /* the reader is the server API, so no rate limit applies */
-    /* When the sync ends, the source sets this and moves `node` to log_host.synced or .unsynced. */
+    /* Set to true if the sync succeeds. The source moves `node` to log_host.synced or .unsynced. */
     bool synced;
-    /* Set by the feed source: when the wait began, and what hub_feeds.confirm() returned, or 0. */
+    /* Only the feed source sets these: when the wait began, and the number of its request that the
+     * feed verify its epochs. `ticket` is 0 if the reader's epoch needed no such request. */
     uint64_t since_ms, ticket;
 };
 
 struct log_health {
     bool lags;        /* the log is known to lack what was committed a moment ago */
-    bool shared;      /* other peers acknowledge publishes too */
+    bool shared;      /* other peers acknowledge publishes too, so this log may lack some */
     bool no_majority; /* this peer is cut off from the cluster */
     bool unreachable; /* other peers can read the feeds, and this one cannot */
 };
@@ -137,7 +139,7 @@ struct log_source {
     struct log_host *host;
     const struct store *store;         /* holds the messages that are in memory */
     uint32_t first_group, group_count; /* the groups of that store over which channels are spread */
-    bool sparse;       /* the seqs come from a feed: they may skip, and messages may be holes */
+    bool sparse;       /* a feed's log: seqs may skip, and messages may be empty placeholders */
     bool standalone;   /* this peer reads the feed itself, so reading needs no majority */
     uint32_t sync_ms;  /* how long a sync() may take */
     uint32_t fetch_ms; /* how long a fetch() may take; 0 if a response is certain */

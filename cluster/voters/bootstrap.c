@@ -61,7 +61,7 @@ static bool best_candidate(const struct voters *voters, const struct roster *cho
 
 /* ---- founding ---- */
 
-/* A @choice of 0 counts all live candidates. */
+/* Counts the live candidates whose chosen founders have the hash @choice, or all if it is 0. */
 static uint32_t count_candidates(const struct voters *voters, uint64_t choice)
 {
     uint32_t count = 0;
@@ -101,7 +101,7 @@ static void found_tick(struct voters *voters)
     DUN_ASSERT(voters->local->config.voters_wanted != 0);
     struct bootstrap *c = &voters->bootstrap;
     bool over = c->history_ms != 0 && voters->shared->now_ms - c->history_ms >= FOUNDING_MS;
-    /* Count the agreement again: the candidates may have restarted, and chosen other founders. */
+    /* Candidates may restart and choose other founders, so check that enough still agree. */
     if (!c->agreed || count_candidates(voters, voters->local->state.choice) >=
                           voters->local->config.bootstrap_expect)
         c->agreed_ms = voters->shared->now_ms;
@@ -161,7 +161,7 @@ static void replace_tick(struct voters *voters)
             roster_add(&names, voters->groups->voters.names[k], (struct dun_id){0, 0});
     if (dead == REPLICA_NONE || !best_candidate(voters, &names, &m)) {
         c->spare_boot = 0;
-        /* The voter is back before its replacement was ready. */
+        /* The dead voter came back before its replacement was ready, so cancel the change. */
         if (dead == REPLICA_NONE && voters->change.automatic)
             voters->change = (struct pending_change){0};
         return;
@@ -181,10 +181,10 @@ static void replace_tick(struct voters *voters)
 }
 
 /* Records whether a cluster exists, so that we do not found a second one. A replica that has been
- * ready remembers the cluster for good; for an edge, see node_role.c.
- * A peer that has only seen the cluster forgets it FOUNDING_MS after the last sighting. When all
- * machines restart, the first to come back still see the last to stop; if they remembered that,
- * they would never found a new cluster. */
+ * ready remembers the cluster for good. Edges are held back by may_be_candidate() in node_role.c.
+ * A peer that has only seen the cluster forgets it FOUNDING_MS after the last sighting. Otherwise a
+ * restart of all machines could leave nobody to found a new cluster, because the peers that come
+ * back early still see the old one. */
 static void note_history(struct voters *voters)
 {
     struct bootstrap *c = &voters->bootstrap;

@@ -75,8 +75,8 @@ static bool all_can_vote(const struct voters *voters, const struct roster *names
     return true;
 }
 
-/* A forced change gives up the voters that are not in @names. If one of them is only cut off from
- * our replication, it would go on as a second cluster. */
+/* A forced change gives up the voters that are not in @names. Refuse the change if such a voter is
+ * still running but cut off from our replication, because it would become a second cluster. */
 static bool others_are_gone(const struct voters *voters, const struct roster *names,
                             struct change_verdict *out)
 {
@@ -208,13 +208,13 @@ dun_err change_forget(struct voters *voters, const char *name)
     return DUN_OK;
 }
 
-/* Declares a voter's state lost, without an operator, once a group has waited loss_timeout. */
+/* Gives up a silent voter once a group has waited loss_timeout for it to vote for a new era. */
 static void forget_missing(struct voters *voters)
 {
     const struct vsr_shared *shared = voters->shared;
     uint64_t missing = groups_missing(voters->groups);
     uint32_t heard = 0;
-    /* After a pause of this process, silence says nothing about the others. */
+    /* After a pause of this process, the silence may be our own fault, so restart the timeout. */
     bool paused = shared->now_ms - voters->schedule->ticked_ms > CONTACT_FRESH_MS;
     for (uint32_t i = 0; i < shared->replicas.count; i++)
         heard += replica_in(voters->groups->voter_slots, i) &&

@@ -1,8 +1,8 @@
 /* cluster/voters/founding.c: decides when this peer may found a cluster.
  * (1) A cluster is founded by one vote, in group 0 (vsr_era.c). Each founder that learns the result
  *     starts all groups by itself, so a quorum of the founders is enough from then on.
- * (2) Each group holds its own vote instead if a peer of release 0.2.0 is present, or if the state
- *     of some other groups has survived. Such votes create no cluster id. */
+ * (2) Each group holds its own vote instead if a peer of release 0.2.0 is present, or if any peer
+ *     still has the state of a group. Such votes create no cluster id. */
 #include "cluster/voters/voters.h"
 
 #include "base/addr.h"
@@ -30,8 +30,8 @@ static bool has_listened(const struct voters *voters)
             dun_addr_is_loopback(&addr));
 }
 
-/* Returns true if the gossip shows a peer with a history, but that peer has sent us no recent
- * replication packet. */
+/* Returns true if the gossip shows a peer that has the state of a group, but has sent us no recent
+ * replication packet. With @only_ready, only peers that are ready and not suspected count. */
 static bool misses_history(const struct voters *voters, bool only_ready)
 {
     for (uint32_t i = 0; i < voters->shared->replicas.count; i++) {
@@ -57,8 +57,8 @@ static enum vsr_founding founding_now(const struct voters *voters)
     return voters->shared->beside_old_release ? VSR_FOUNDS_GROUPS : VSR_FOUNDS_CLUSTER;
 }
 
-/* Detects a peer that was first started with the package's default file: it founded an empty
- * cluster of its own, and is now configured to have other voters. */
+/* Detects a peer that was first started with the unedited dunlin.yaml of the installed package. It
+ * then founded an empty cluster of its own, but is now configured to have other voters. */
 static bool was_started_alone(const struct voters *voters)
 {
     return voters->local->config.journal != NULL && !voters->local->config.existing &&

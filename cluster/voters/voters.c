@@ -47,8 +47,8 @@ void voters_update(struct voters *voters)
     const struct roster *names = vsr_roster(voters->groups->at[0]);
     voters->groups->reconfigurations = shared->seals;
     count_groups(voters);
-    /* We may have other groups but not group 0, if all peers that held it were lost while we were
-     * still copying. */
+    /* We may have other groups but not group 0, if all peers that held group 0 were lost while we
+     * were still copying. Then take the voters from the first group that we have. */
     for (uint32_t g = 1;
          names->count == 0 && voters->local->state.has_history && g < voters->groups->count; g++)
         names = vsr_roster(voters->groups->at[g]);

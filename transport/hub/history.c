@@ -5,9 +5,10 @@
  * (1) The messages of a reply are contiguous and of one epoch. Reading ends at a page that has
  *     another epoch, or whose beginning has been trimmed.
  * (2) The reply's epoch and top (the log's newest seq) come from the first page.
- * (3) A log that lags would miss messages. So a request waits for a sync if other peers acknowledge
- *     publishes to the channel, or if the log does not know the requested position.
- * (4) If part of the reply is not in memory, all pages are fetched from the source's upstream. */
+ * (3) This peer's log may lag, so a request may first wait for it to catch up (a sync). It waits if
+ *     the log does not know the requested position, or if other peers acknowledge publishes to the
+ *     channel, because the reply must include those publishes.
+ * (4) If part of the reply is not in memory, all pages are fetched from the edge's voter. */
 #include "transport/hub/history.h"
 
 #include "base/alloc.h"
@@ -22,7 +23,7 @@ enum {
 struct reading {
     struct waiter waiter;
     struct session *s;
-    uint32_t id, max; /* the request id to pass to done(); the most messages in the reply */
+    uint32_t id, max; /* `id` is passed to done(); the reply holds at most `max` messages */
     struct history_query q;
     history_answer_fn done;
     struct hub_log log;
@@ -33,7 +34,7 @@ struct reading {
     struct history got;
     uint64_t at;   /* the next page begins after this seq; in reverse, it ends with this seq */
     uint64_t left; /* how many more messages the reply may take */
-    bool capped;   /* `max`, not the client's limit, has reduced `left` */
+    bool capped;   /* `max` allows fewer messages than requested, so a full reply sets got.more */
     size_t bytes;  /* the size of the reply so far */
     uint32_t cap;  /* the capacity of got.msgs */
     char text[];   /* the channel and the epoch that `q` points to */
@@ -55,7 +56,7 @@ static void finish(struct reading *r, dun_err e)
     dun_free(r);
 }
 
-/* A position beyond the end of the log can be valid only if the log lags. */
+/* Returns true if @q's position is beyond the end of the log. The log may just be lagging. */
 static bool ahead(const struct history_query *q, const struct store_position *pos)
 {
     return q->has_since && q->since_seq > pos->seq + (q->reverse ? 1 : 0);
@@ -93,7 +94,7 @@ static size_t bytes_max_of(const struct history_query *q)
 static bool take_message(struct reading *r, struct store_msg *m)
 {
     struct history *o = &r->got;
-    if (log_is_hole(m)) { /* history leaves holes out; only cursors get a gap */
+    if (log_is_hole(m)) { /* skip the placeholder of an undeliverable message, and report no gap */
         r->at = r->q.reverse ? m->seq - 1 : m->seq;
         store_msg_unref(m);
         return true;
@@ -169,7 +170,7 @@ static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdic
     else if (!q->has_since || q->since_epoch.len == 0 || sub_epoch_parse(q->since_epoch, &epoch))
         *e = DUN_OK;
     if (*e != DUN_OK) return LOG_RETRY;
-    /* Even after a sync, a position in a feed may come from a peer that has read further. */
+    /* Other peers may have read more of a feed, so even a sync cannot rule out a later position. */
     bool unknown = epoch != pos->epoch ? !synced : ahead(q, pos) && (sparse || !synced);
     if (verdict == LOG_SYNC_FIRST || unknown) return LOG_SYNC_FIRST;
     *e = epoch != pos->epoch ? DUN_E_GONE : DUN_OK;

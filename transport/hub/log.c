@@ -53,7 +53,7 @@ void hub_log_init(struct hub *h, const struct hub_feeds *feeds)
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
                           struct dun_slice channel)
 {
-    /* The result needs a non-const pointer. This function itself changes nothing. */
+    /* Cast away const, because the result holds a non-const source. Nothing is changed here. */
     struct hub_sources *s = (struct hub_sources *)(uintptr_t)&h->sources;
     struct log_source *source = s->cache.turn != 0 ? &s->cache.log : &s->replicated.log;
     if (ns != NULL && hub_source_feeds(ns->source) && h->ops.feeds != NULL)

@@ -29,13 +29,14 @@ dun_err hub_log_fetch(struct hub *h, struct session *s, struct waiter *w, const 
 /* Does nothing unless @pos comes from an edge's cache. */
 void hub_log_count_hit(struct hub *h, const struct store_position *pos);
 
-/* The caller of these two must hold the group's lock. */
+/* These return true if this peer may now accept a subscriber to @log, or show its history. The
+ * caller must hold the group's lock. */
 bool hub_log_takes_subscribers(const struct hub *h, const struct hub_log *log);
 bool hub_log_shows_history(const struct hub *h, const struct hub_log *log);
-/* Returns true if @log lags or is an edge's cache. A failed sync then concerns only this log, so
- * the client should stay connected. Always false for a feed that this peer reads itself. */
+/* Returns true if @log lags or is an edge's cache. If a sync then fails, the client should retry
+ * the channel and stay connected. Always false for a feed that this peer reads itself. */
 bool hub_log_is_late(const struct hub *h, const struct hub_log *log);
-/* Returns true if @log has been synced since hub_log_next_sync() returned @number. */
+/* Returns true if the read barrier with this @number, or a later one, has synced @log. */
 bool hub_log_synced_since(const struct hub *h, const struct hub_log *log, uint64_t number);
 uint64_t hub_log_next_sync(const struct hub *h); /* the number of the next read barrier; never 0 */
 /* If this peer reads @c from a feed, reports a new subscriber to that feed. The feed can then warn

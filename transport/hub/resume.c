@@ -1,12 +1,13 @@
-/* transport/hub/resume.c: where the cursor of a new subscription begins.
- * Why: a client comes with its last position, from this peer or another. The reply says whether
+/* transport/hub/resume.c: decides where the cursor of a new subscription begins.
+ * A client comes with its last position, from this peer or another. The reply says whether
  * anything after that position is lost, and may hold the first messages.
  * Before the reply, a subscribe may have to wait for the following, in this order:
- * (1) The open of its channel. A subscription without a position begins where the open took effect,
- *     so it gets a publish that was sent right after the subscribe.
+ * (1) At an edge, the channel's open: a request that the voter send its new messages. A client
+ *     without a position begins at the position in the voter's response, so it gets a publish that
+ *     was sent right after the subscribe.
  * (2) A sync, if the log may lag.
- * (3) One page from the upstream, if the reply depends on something that only the upstream has.
- * (4) The first step of a backfill (backfill.h). It shows whether the upstream still has the
+ * (3) One page of messages from the edge's voter, if the reply depends on it.
+ * (4) The first step of a backfill (backfill.h). It shows whether Kafka or the voter still has the
  *     messages after the position. The cursor requests the later steps.
  * In cache mode (force_recovery_mode), a client recovers only the newest message. That mode is
  * unrelated to an edge's cache. */
@@ -38,9 +39,9 @@ struct subscribe {
     struct waiter waiter;
     struct sub *sub;
     struct log_query query;       /* includes the client's position, if it is valid */
-    bool recover, wants_messages; /* the client's requests (sub_resume), where permitted */
+    bool recover, wants_messages; /* resume after `query`; put the first messages into the reply */
     bool names_epoch;             /* the client has sent an epoch, valid or not */
-    enum step waited_for;         /* the latest wait; STEP_REPLY before the first */
+    enum step waited_for;         /* the step last waited for, or STEP_REPLY if there was none */
 };
 
 /* One attempt to place the cursor. A subscribe makes a new attempt after each wait. */
@@ -77,8 +78,8 @@ static void reply_by_verdict(struct attempt *a)
         reply_read_first(a->sb->sub, &a->query, a->span.pos.epoch, &a->st);
 }
 
-/* Call this after LOG_FETCH_FIRST. No page is needed if the client will get a gap, a backfill or
- * only the newest message. */
+/* Returns true if a page must be fetched, given that locate() has returned LOG_FETCH_FIRST. No
+ * fetch is needed if the client will get a gap, a backfill or only the newest message. */
 static bool needs_page(const struct attempt *a)
 {
     const struct sub *sub = a->sb->sub;
@@ -102,8 +103,9 @@ static enum step reply_newest_only(struct attempt *a)
     a->query.seq = newest - 1;
     a->query.trust = LOG_PLACED;
     locate(a);
-    if (a->verdict == LOG_RETRY) return STEP_RETRY; /* a feed may change its log at any time */
-    a->span.pos.end_seq = 0; /* a gap must not skip the feed's unread history; see recover() */
+    if (a->verdict == LOG_RETRY) return STEP_RETRY; /* a feed can change despite the group's lock */
+    /* Keep a gap from covering what this peer has yet to read: the newest message may be there. */
+    a->span.pos.end_seq = 0;
     reply_by_verdict(a);
     return STEP_REPLY;
 }
@@ -118,7 +120,7 @@ static void withhold(struct attempt *a)
     uint64_t from = st->recovered ? a->query.seq + 1 : st->gap.from;
     enum hub_gap why = st->recovered ? HUB_GAP_EXPIRED : st->gap.reason;
     if (!sub->numbered)
-        /* The client has a position, but the channel's messages no longer carry positions. */
+        /* The channel no longer supports positions, so report the client's epoch as changed. */
         why = HUB_GAP_EPOCH_CHANGED;
     if (sub->channel->history) why = HUB_GAP_NOT_ALLOWED;
     st->gap = (struct sub_gap){why, from, end, a->span.pos.epoch};
@@ -133,14 +135,15 @@ static enum step recover(struct attempt *a)
     enum step step = sub->recoverable && in_cache_mode(sub) ? reply_newest_only(a) : STEP_REPLY;
     if (step != STEP_REPLY) return step;
     if (!sub->recoverable) withhold(a);
-    /* In cache mode, do not skip the unread history of a feed: the newest message may be in it. */
+    /* In cache mode, do not skip what this peer has yet to read of a feed: the newest message may
+     * be there. */
     a->st.top = in_cache_mode(sub) ? a->span.pos.seq : log_end(&a->span.pos);
     if (!a->st.recovered && a->st.gap.reason != HUB_GAP_UNREADABLE) a->st.from = a->st.top;
     return STEP_REPLY;
 }
 
-/* With the namespace option `latest`, the client begins just before the newest message instead of
- * at the end. @opened is the response to the channel's open, or NULL. */
+/* Starts the client at the end of the log, or just before the newest message if the namespace has
+ * the option `latest`. @opened is the voter's response to the channel's open, or NULL. */
 static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
 {
     const struct hub_channel *c = a->sb->sub->channel;
@@ -269,8 +272,8 @@ static dun_err wait_for_step(const struct attempt *a, enum step step)
     sb->waited_for = step;
     if (step == STEP_SYNC) {
         e = has_synced ? DUN_E_STALE : wait_for_sync(s, &sb->waiter, c->log.source, &sb->query);
-        /* DUN_E_IO makes the client retry only this channel. One lagging log is no reason to close
-         * the connection: the node decides whether other peers would serve the client better. */
+        /* If the log lags or is a cache, return DUN_E_IO, so the client retries only this channel.
+         * Whether clients should move to another peer is decided in cluster/service.c. */
         return e != DUN_OK && e != DUN_E_UNREADY && hub_log_is_late(s->hub, &c->log) ? DUN_E_IO : e;
     }
     if (step == STEP_BACKFILL) {
@@ -320,13 +323,13 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
     } else if (step != STEP_REPLY) {
         a.st.err = wait_for_step(&a, step);
         if (a.st.err == DUN_OK) return;
-        /* wait_for_step() has parked the subscription, but could not begin the wait. Undo that if
-         * there was no earlier wait, or the protocol would treat this reply as a delayed one. */
+        /* The wait could not begin, but sub->extra->parked is now set, which marks the reply as
+         * delayed for the protocol. So clear that field, unless there was an earlier wait. */
         if (sb->waited_for == STEP_REPLY) sub_unpark(sub);
     }
     if (a.st.err != DUN_OK) sub_end_backfill(sub);
-    /* This peer can now serve only feeds, and the client has working subscriptions to feeds. Any
-     * error but DUN_E_IO would close the connection, and end those too. */
+    /* Without a majority, this peer can still serve feeds. If the client subscribes to any, fail
+     * only this subscribe: any error but DUN_E_IO would close the whole connection. */
     if (a.st.err != DUN_OK && sub_is_beside_feeds(sub)) {
         a.st.err = DUN_E_IO;
         sub->owner->unserved = true;
@@ -357,9 +360,9 @@ void sub_start(struct sub *sub, const struct sub_resume *r)
                            .names_epoch = r->epoch.len > 0};
     uint64_t epoch;
     bool positions;
-    /* A well-formed epoch means that the client got its position from the cluster. That position is
-     * checked and kept up to date even in a channel without history, because the store numbers the
-     * messages of every channel. */
+    /* A well-formed epoch means that the client got its position from the cluster. So check that
+     * position, and send a position with each message, even in a channel without history. This
+     * works because the store numbers the messages of every channel. */
     bool has_epoch = r->recover && sub_epoch_parse(r->epoch, &epoch);
     sub->resumed =
         has_epoch && source->ops->exists(source, sb.query.channel, &positions) && positions;

@@ -22,8 +22,8 @@ struct cache_source {
     const struct log_source *feed;
     /* Hands a request to the node. Only an EDGE_READ may be refused. @ctx is log_host.ctx. */
     dun_err (*request)(void *ctx, const struct edge_request *r);
-    /* The hub's copy of edge_status.turn, which numbers the periods in which the cache is in use.
-     * It is 0 while the cache is not in use. */
+    /* The hub's copy of edge_status.turn, a random value that identifies the current period in
+     * which the cache is in use. It is 0 while the cache is not in use. */
     uint64_t turn;
 };
 
