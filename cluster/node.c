@@ -164,8 +164,8 @@ static dun_err recv_packet(struct node *n, const struct node_event *ev)
     dun_err e;
     bool admitted = identity_admits(&n->identity, ev, &bytes, &e);
     if (n->identity.updates.any) identity_update_gossip(&n->identity);
-    /* If that name has sent no valid packet recently, an unsupported version means that the voter
-     * was downgraded, or that a peer of another installation uses its name. */
+    /* Report an unsupported version only if the sender has sent no valid packet recently. The
+     * sender was then downgraded, or is a peer of another installation with a replica's name. */
     if (e == DUN_E_VERSION && !shared->fresh[replicas_find(&shared->replicas, from)])
         contact_note_other_version(&n->peers, from);
     if (!admitted) return e;
@@ -235,7 +235,7 @@ static dun_err set_namespaces(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* The event also sets this peer's advertised addresses, which depend on where the others are. */
+/* Also sets our advertised addresses, whose default is the one that routes to a join address. */
 static dun_err set_join_addresses(struct node *n, const struct node_event *ev)
 {
     DUN_ASSERT(ev->seeds.count <= DUN_SEEDS_MAX);

@@ -10,7 +10,7 @@
 enum {
     EDGES_MS = 60000,            /* edges are assumed to exist this long after one was seen */
     PAUSE_MS = 2 * EDGE_BEAT_MS, /* a longer time between two steps is a pause of this process */
-    CHANGE_AGAIN_MS = 500,       /* after this time, a change without a verdict is sent again */
+    CHANGE_AGAIN_MS = 500,       /* we resend an operator's change after this wait for a reply */
     SELF_ROUNDS = 4              /* most exchanges between our own client and server in one flush */
 };
 
@@ -306,7 +306,7 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
         edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;
     if (!edge_client_change(e->client, ++e->asked_number, c)) {
-        if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* moving to another voter */
+        if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* we are switching voters */
         change_ask(&n->voters, c, out); /* a peer without groups refuses, and says why */
         return DUN_OK;
     }

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 
 enum {
-    MOVE_TICK_MS = 100, /* how often we look for groups to hand over */
+    MOVE_TICK_MS = 100, /* how often we check if groups that we lead need another primary */
     IDLE_PARTS = 20,    /* each second's cleanup of all groups is split into this many parts */
     IDLE_PART_MS = 1000 / IDLE_PARTS,
     DROPS_MAX = 4, /* the most DROP operations that one cleanup proposes for a group */
@@ -73,8 +73,8 @@ dun_err node_groups_submit(struct node *n, const struct node_event *ev)
     return DUN_OK;
 }
 
-/* Sends an idle peer's heartbeat early when a frame arrives, so that idle peers end up sending
- * their heartbeats together. */
+/* Called when a frame arrives. If this peer is idle and its own heartbeat is due soon, it sends
+ * that heartbeat now. So idle peers end up sending their heartbeats together. */
 static void join_heartbeat(struct node *n)
 {
     uint64_t now_ms = node_now_ms(n);
@@ -140,8 +140,8 @@ dun_err node_groups_packet(struct node *n, const char *from_name, uint64_t from_
 {
     DUN_ASSERT(role_replicates(&n->role));
     uint32_t from = members_slot(&n->peers, from_name);
-    /* A cluster that this peer belonged to may send packets before gossip has announced the
-     * sender. `claimed_ms` keeps founding.c from founding a second cluster meanwhile. */
+    /* A sender that we do not yet know from the gossip may call us a voter of its cluster. Record
+     * that in `claimed_ms`, which keeps founding.c from founding a second cluster meanwhile. */
     if (from == REPLICA_NONE && packets_want_us(bytes))
         n->peers.claimed_ms = groups_stamp(&n->groups);
     if (from == REPLICA_NONE || from == n->groups.shared.replicas.self) return DUN_E_DENIED;
@@ -225,7 +225,7 @@ static void drop_idle(struct node *n, uint32_t group)
     } while (++proposed < DROPS_MAX && op.drop.count == STORE_DROP_MAX);
 }
 
-/* Cleans up only a part of the groups in each call, so that heartbeats do not wait for it. */
+/* Each call cleans up only a few groups, so that the cleanup does not delay heartbeats. */
 static void idle_tick(struct node *n)
 {
     DUN_ASSERT(n->schedule.idle_part < IDLE_PARTS);
@@ -238,7 +238,7 @@ static void idle_tick(struct node *n)
     if (n->schedule.idle_part == 0) store_fit_keys(n->local.config.store);
 }
 
-/* An idle peer ticks rarely (last @since_ms ago), so each tick cleans up several parts. */
+/* An idle peer ticks rarely, so repeat idle_tick() to cover the @since_ms since the last tick. */
 static void idle_parts(struct node *n, uint64_t since_ms)
 {
     uint64_t parts = since_ms / IDLE_PART_MS;
@@ -357,7 +357,7 @@ static void note_recovery(struct node *n)
     dun_log(n->local.config.log, DUN_LOG_INFO, "recovered groups=%u", n->groups.count);
 }
 
-/* While this holds, no timeout can expire before the next heartbeat, so ticks may wait for it. */
+/* Returns true if no timeout can expire before the next heartbeat, so no earlier tick is needed. */
 static bool all_is_well(const struct node *n)
 {
     for (uint32_t i = 0; i < n->groups.shared.replicas.count; i++) {

@@ -17,7 +17,8 @@ struct node_edge {
     struct edge_client *client;
     struct edge_server *server;
     struct dun_slist to_self; /* packets between our own client and server */
-    /* When this peer last saw an edge in the gossip, or had both cache and groups; 0: long ago. */
+    /* When this peer last saw an edge in the gossip, or was changing its own role; 0 if long ago.
+     * For EDGES_MS after that time, `server` keeps recent messages for edges that may attach. */
     uint64_t edges_ms;
     /* The last view of each group that we reported to our edges. */
     struct vsr_view views[DUN_GROUPS_MAX];
@@ -25,7 +26,7 @@ struct node_edge {
     /* State for changes of role (node_role.c). A turn is one period in which the cache is used. */
     uint64_t turn;        /* the random id of the present turn; 0 in ROLE_REPLICA */
     bool opened;          /* in this turn, the workers have opened all their channels */
-    uint64_t needed_ms;   /* when this peer's groups were last needed */
+    uint64_t needed_ms;   /* when the cluster last needed this peer's copies of the groups */
     uint64_t promoted_ms; /* when our clients last switched to the groups; 0 if never */
 
     /* An operator's change that this edge has passed on to its voter. */

@@ -9,7 +9,8 @@ enum {
      * this long. The value must exceed LEASE_MS in voters/change.c. */
     NEEDED_MS = 2000,
     RETIRE_MS = VSR_PATIENCE_MS_MAX + 1000,
-    READS_ON_MS = 5000 /* after a promotion, reads that were under way may take this long */
+    /* A newly promoted edge keeps its session with itself this long, so pending reads finish. */
+    READS_ON_MS = 5000
 };
 
 /* ---- actions ---- */
@@ -43,7 +44,7 @@ static void join_groups(struct node *n)
     schedule_tick_now(&n->schedule, node_now_ms(n));
     n->edge.needed_ms = node_now_ms(n);
     n->local.state.replicates = n->peers.survey_due = true;
-    if (n->role.role == ROLE_REPLICA) { /* this peer has no clients to move */
+    if (n->role.role == ROLE_REPLICA) { /* this peer was never ready, so has no clients */
         direct_clients(n);
         close_cache(n);
         edge_client_use(n->edge.client, EDGE_SOURCE_NONE);
@@ -110,7 +111,7 @@ static void step_role(struct node *n, struct role_input in)
 
 /* ---- input ---- */
 
-/* An edge takes a new id when it drops its groups, but a data directory is bound to one id. */
+/* A peer with a data directory is bound to one id, and becoming an edge would need a new id. */
 static bool may_be_edge(const struct node *n)
 {
     return n->local.config.journal == NULL;
@@ -141,9 +142,9 @@ static bool is_listed_by_voter(const struct node *n, const struct edge_health *h
     return h->contact && voter_names_has(&h->state.names, n->local.name);
 }
 
-/* Edges that are cut off from their voters must not found a second cluster. So an edge that had
- * voters (@known) offers itself as a voter only if it sees a peer with a history, or if most of
- * those voters are back without their state. */
+/* An edge that is cut off from its voters (@known) must not found a second cluster. So it offers to
+ * become a voter only if a live peer holds the cluster's state, if it never had voters, or if most
+ * of its voters are alive but have lost their state. */
 static bool may_be_candidate(const struct node *n, const struct voter_names *known)
 {
     uint32_t back = 0;
@@ -181,9 +182,9 @@ static bool may_promote(const struct node *n, const struct edge_health *h)
            (s.groups_behind == 0 || !h->ready || n->role.role == ROLE_PROMOTING);
 }
 
-/* When in doubt, the groups are needed. A member that leaves may have the only copy until a quorum
- * of the new members has taken over. A learner that is cut off may have been made a member without
- * knowing it. */
+/* Returns true if the cluster may need this peer's copies of the groups. When in doubt, keep them:
+ * a removed member may have the only copy of a message until a quorum of the new members has taken
+ * over, and a learner that is cut off may have been made a member without knowing it. */
 static bool groups_are_needed(const struct node *n)
 {
     const struct node_edge *e = &n->edge;
@@ -199,8 +200,8 @@ static bool groups_are_needed(const struct node *n)
     return !handed_over && groups_with_state(&n->groups) != 0;
 }
 
-/* A retiring peer keeps its id for RETIRE_MS, because a primary may still consider it up to date
- * and make it a member. To that primary, the retiring peer only looks paused. */
+/* A retiring peer has stopped replicating, but keeps its groups and id for RETIRE_MS. Until then a
+ * primary may mistake the silence for a pause, and still make this peer a member. */
 static void retiring_tick(struct node *n, const struct edge_health *h)
 {
     if (is_listed_by_voter(n, h)) node_role_wanted(n);

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Returns when the group that lags most was last up to date; the present time if none lags. */
+/* Returns the time at which the most lagging group was last up to date, or now if none lags. */
 static uint64_t count_groups(const struct node *n, struct node_status *s)
 {
     uint64_t since_ms = node_now_ms(n);
@@ -127,8 +127,8 @@ static bool has_stranded_files(const struct node *n, char *why, size_t size)
     return false;
 }
 
-/* Returns a node_status.code and writes @why if this peer's history conflicts with another, or if
- * the peer requires an existing cluster and finds none. Otherwise returns NULL. */
+/* Returns a node_status.code and writes @why if this peer's history conflicts with that of other
+ * peers, or if this peer requires an existing cluster and finds none. Otherwise returns NULL. */
 static const char *beside_other_history(const struct node *n, const struct node_status *s,
                                         char *why, size_t size)
 {

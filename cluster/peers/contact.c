@@ -6,8 +6,8 @@
 #include "cluster/schedule.h"
 
 enum {
-    CONTACT_SKEW_MS = 10000,  /* the length of a period in which clocks are compared */
-    CONTACT_TRIPS_MS = 30000, /* the length of a period in which round trips are measured */
+    CONTACT_SKEW_MS = 10000,  /* a sample of clock skew is kept for one or two such periods */
+    CONTACT_TRIPS_MS = 30000, /* timeouts use the worst round trip of the last two such periods */
     /* A packet that arrives this soon after a link broke may have been sent before the break, so it
      * does not show that its sender lives. */
     CONTACT_LINK_ECHO_MS = 50,
@@ -33,8 +33,8 @@ static void reset_link(struct peers *peers, uint32_t slot)
     shared->answering &= ~replica_bit(slot);
     shared->reaches[slot] = 0;
     outbox_clear(&shared->outbox, slot);
-    /* Continue from the highest count that any link has reached. The other peer may remember our
-     * count from before we freed its slot, and would never acknowledge a lower count. */
+    /* Start the count of sent bytes at the highest value that any link has reached. The other peer
+     * may remember our count from before we freed its slot, and never acknowledges a lower one. */
     struct flow *flow = &shared->outbox.flows[slot];
     if (flow->sent > peers->sent_max) peers->sent_max = flow->sent;
     *flow = (struct flow){.sent = peers->sent_max};
@@ -100,8 +100,8 @@ bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64
     return true;
 }
 
-/* If we have a history, we keep our state and take a higher boot id at the next flush. Otherwise we
- * ask the node's owner to create the node again. */
+/* Other peers have recorded @boot for us, which is above our boot id. If we hold a group's state,
+ * we take a still higher boot id at the next flush. Otherwise we ask to be created again. */
 void contact_note_superseded(struct peers *peers, uint64_t boot)
 {
     DUN_ASSERT(boot < WIRE_BOOT_MAX);
@@ -217,7 +217,7 @@ void contact_redial(struct peers *peers)
     }
 }
 
-/* The round trip of the quickest majority of voters; UINT64_MAX if no majority is in contact. */
+/* Returns how soon a majority of the voters can reply, or UINT64_MAX if too few are in contact. */
 static uint64_t majority_trip_ms(const struct peers *peers)
 {
     uint64_t trips_ms[DUN_VOTERS_MAX];
@@ -349,7 +349,8 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     }
     struct flow *flow = &shared->outbox.flows[from];
     if (h->sent_bytes > flow->received) flow->received = h->sent_bytes;
-    /* The sender's count can exceed ours if we once freed its slot, and lost our count with it. */
+    /* The sender may acknowledge more bytes than we have counted as sent, because we lose that
+     * count when we free its slot. In that case, continue from the sender's number. */
     if (h->taken_bytes > flow->sent) {
         flow->sent = h->taken_bytes;
         flow_lost(flow);

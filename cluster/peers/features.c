@@ -5,8 +5,8 @@
  * 0.2.0 reads. */
 #include "cluster/peers/meta.h"
 
-/* A peer with neither a cluster id nor a history cannot know that the others read wire version 6,
- * so it returns 0. The result is gossiped, and a peer of release 0.2.0 would trust it. */
+/* Returns 0 if we have neither a cluster id nor any group's state, as others may not read even wire
+ * version 6. We gossip the result, and release 0.2.0 would assume that all voters support it. */
 uint64_t features_agreed(const struct groups *groups)
 {
     if (!dun_id_is_none(groups->shared.cluster)) return WIRE_FEATURES;

@@ -65,7 +65,7 @@ static void learn_member(struct peers *peers, const struct swim_member *m)
     if (i != REPLICA_NONE && i != peers->shared->replicas.self) learn_peer(peers, i, m, &meta);
 }
 
-/* Groups, pending changes and packets add slots with only a name. The gossip supplies the rest. */
+/* A new slot holds only the peer's name. This fills in its address and state from the gossip. */
 static void look_up_new_slots(struct peers *peers)
 {
     struct replicas *r = &peers->shared->replicas;
@@ -123,7 +123,7 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
         if (!known) return;
         peers->contacts[i].suspect = true;
         peers->contacts[i].absence = type == SWIM_EV_DEAD ? "dead" : "left";
-        /* If the member's replication packets still arrive, only its gossip is cut off. */
+        /* Keep the replication link while packets arrive on it: only the gossip is cut off. */
         if (peers->contacts[i].addr[0] != '\0' && !peers->shared->fresh[i])
             effects_hang_up(peers->effects, peers->contacts[i].addr);
         if (type == SWIM_EV_LEFT) peers->contacts[i].link_lost = true;
@@ -139,7 +139,7 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
     DUN_UNREACHABLE();
 }
 
-/* Also gives slots to new learners. */
+/* Recomputes the summary of the gossip in @peers, and gives slots to new learners. */
 static void survey_members(struct peers *peers)
 {
     uint32_t same_list = 0, other_list = 0;
@@ -155,7 +155,7 @@ static void survey_members(struct peers *peers)
         other_list += has_other_list(peers, &meta);
         if (strcmp(m.name, peers->local->name) == 0) continue;
         peers->shared->beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
-        /* A learner may become an edge at any moment, and would then need our recent messages. */
+        /* Count a learner as an edge: it may become one at any time, and need recent messages. */
         bool learner = meta.state.has_history && peers->local->state.has_history &&
                        !roster_has(&peers->groups->voters, m.name);
         peers->sees_edges |= meta.state.edge || learner;
@@ -223,7 +223,8 @@ void members_announce(struct peers *peers)
 void members_rejoin(struct peers *peers)
 {
     contact_restart_gossip(peers, peers->local->config.boot);
-    /* In the new cluster, a peer may have a lower boot id than the one we know for its name. */
+    /* Our cluster id has changed, so forget the other peers' boot ids. In the cluster that we now
+     * join, a peer may have a lower boot id than the one we know for its name. */
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
         if (i != peers->shared->replicas.self) contact_reset(peers, i, 0);
     peers->sees_history = false;

@@ -7,8 +7,8 @@
 
 enum {
     META_VERSION = 1,
-    /* The list of voters gets the room that all other fields leave. */
     META_STATE_MAX = 5 * (1 + (int)sizeof(uint64_t)) + 2 + 2 + DUN_ZONE_MAX,
+    /* The list of voters gets the room that all other fields leave. */
     META_VOTERS_MAX = DUN_META_MAX - (1 + 2 * (2 + DUN_ADDR_MAX) + 2 + DUN_NAME_MAX + 1 +
                                       (int)sizeof(uint64_t) + 2 + META_STATE_MAX)
 };
@@ -72,8 +72,8 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
     m->version = mp_read_bytes(&r, DUN_NAME_MAX);
     m->cluster_hash = mp_read_uint(&r);
     m->voters = mp_read_bytes(&r, DUN_META_MAX);
-    /* A peer without wire version 6 sends no more fields. Its address and version are still
-     * reported. */
+    /* A peer without wire version 6 sends no more fields. Accept its metadata anyway, so that we
+     * can still report its address and version. */
     if (mp_ok(&r) && !mp_at_end(&r)) {
         m->state.features = mp_read_uint(&r);
         (void)mp_read_uint(&r); /* the features that the peer considers agreed; unused */

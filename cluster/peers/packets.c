@@ -8,7 +8,8 @@ struct label packets_label(const struct peers *peers)
 {
     struct label l = {LABEL_PACKET, LABEL_ADRIFT, peers->shared->cluster,
                       peers->local->cluster_name_hash};
-    /* Until we join the gossip we probe nobody, so the members that we know may be long dead. */
+    /* Trust sees_history only once we have joined the gossip. Until then we probe nobody, so the
+     * members that we know may be long dead. */
     if ((peers->sees_history && swim_joined(peers->swim)) || peers->local->state.ready)
         l.standing = LABEL_SEES_HISTORY;
     if (groups_have_history(peers->groups)) l.standing = LABEL_HAS_HISTORY;
@@ -123,8 +124,8 @@ static dun_err check_sender(struct peers *peers, uint32_t from, uint64_t from_bo
         return DUN_E_STALE;
     if ((h->flags & WIRE_UPGRADED) != 0) contact_set_unupgraded(peers, from, false);
     if (contact_is_shunned(peers, from)) return DUN_E_STALE;
-    /* Valid boot ids are even. A peer of release 0.2.0 may send an odd to_boot to a voter that the
-     * operator has declared lost. */
+    /* Ignore an odd to_boot, because valid boot ids are even. A peer of release 0.2.0 may send an
+     * odd one to a voter that the operator has declared lost. */
     if (h->to_boot % 2 == 0) contact_set_boot(peers, shared->replicas.self, h->to_boot);
     if ((h->flags & WIRE_WANTED) != 0) peers->wanted_ms = groups_stamp(peers->groups);
     return DUN_OK;
