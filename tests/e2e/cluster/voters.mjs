@@ -62,6 +62,7 @@ story('a peer without voters waits for the cluster, serves clients, and is no vo
   const [n1, n2, n3] = peers;
   n2.start();
   await n2.logged(/ unready name=n2 code=\w+.* why=".*voters/, 20_000);
+  await until('n2 responds', 20_000, () => n2.readyz()); // it logs before its admin listener opens
   assert.deepEqual((await statusOf(n2)).cluster.names, []);
   await refused(n2, 1, /voters_unknown/, 'add', 'n2');
   await startAll([n1, n3]);
