@@ -17,8 +17,8 @@
 #include <stdint.h>
 
 enum role {
-    ROLE_EDGE,        /* has no groups; another voter fills its cache */
-    ROLE_CATCHING_UP, /* replicates the groups, while another voter fills its cache */
+    ROLE_EDGE,        /* has no groups; a voter fills its cache */
+    ROLE_CATCHING_UP, /* replicates the groups, while a voter fills its cache */
     ROLE_PROMOTING,   /* votes; fills its cache from its own groups until the cache catches up */
     ROLE_REPLICA,     /* a voter or learner whose clients read the groups */
     ROLE_DEMOTING,    /* a replica that is no longer needed, and fills a cache from its groups */
@@ -42,7 +42,7 @@ struct role_input {
     /* Only ROLE_EV_TICK uses the remaining fields. */
     bool spare;     /* nobody has needed this peer's groups for a while */
     bool can_vote;  /* this peer is a ready voter, and a member of every group */
-    bool replaced;  /* another voter now fills the cache, or no group has any state */
+    bool replaced;  /* the cache needs no local group: another peer fills it, or all are empty */
     bool forgotten; /* this peer has been retiring for longer than any primary waits for it */
 };
 

@@ -5,8 +5,8 @@
  *     operator how to upgrade.
  * (2) We exchange no replication packets with that cluster's peers of release 0.2.0. They would
  *     count us as a voter that is about to recover, and an upgrade in progress would wait for us.
- * (3) Rule (2) ends once we hold all groups. A peer on version 5 has then only missed the upgrade,
- *     and may copy the groups from us. */
+ * (3) Rule (2) ends once we hold all groups, which proves that the cluster was upgraded. A peer
+ *     that is still on version 5 is then a straggler, and may copy the groups from us. */
 #include "cluster/peers/peers.h"
 
 #include <stdio.h>

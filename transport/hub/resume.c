@@ -2,9 +2,9 @@
  * A client comes with its last position, from this peer or another. The reply says whether
  * anything after that position is lost, and may hold the first messages.
  * Before the reply, a subscribe may have to wait for the following, in this order:
- * (1) At an edge, the channel's open: a request that the voter send its new messages. A client
- *     without a position begins at the position in the voter's response, so it gets a publish that
- *     was sent right after the subscribe.
+ * (1) At an edge, the voter's response to the request that opens the channel. A client without a
+ *     position begins at the position in that response, and not at the cache's newest message. So
+ *     a client that subscribes and at once publishes receives its own message.
  * (2) A sync, if the log may lag.
  * (3) One page of messages from the edge's voter, if the reply depends on it.
  * (4) The first step of a backfill (backfill.h). It shows whether Kafka or the voter still has the
