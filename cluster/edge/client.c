@@ -444,6 +444,8 @@ void edge_client_status(const struct edge_client *c, struct edge_status *out)
             c->lag_ms + (silent_ms > 2 * (uint64_t)EDGE_BEAT_MS ? silent_ms : c->trip_ms);
     out->trip_ms = c->trip_ms;
     out->channels = c->channels.count;
+    out->channel_bytes = c->cursor_bytes;
+    out->channel_bytes_max = EDGE_CURSORS_BYTES_MAX;
     out->cache_bytes = store_cache_bytes(c->host->store);
     out->moves = c->moves;
     out->reads = c->reads;

@@ -64,12 +64,16 @@ struct edge_status {
     uint64_t behind_ms;           /* it has all that its voter had so long ago */
     uint64_t trip_ms;             /* the last round trip to a voter */
     uint64_t channels, cache_bytes;
+    /* What the open channels cost at the voter, and what the voter allows at present. */
+    uint64_t channel_bytes, channel_bytes_max;
+    uint64_t channels_lagging; /* channels whose messages wait at the voter for over 10 s */
     uint64_t moves, reads; /* sessions begun after the first; pages asked of a voter */
     /* As a voter: */
     uint32_t edges;
     uint64_t cursors, cursor_bytes;
     uint64_t recent_bytes; /* of the messages that it keeps for edges only */
     uint64_t casts_dropped;
+    uint64_t work; /* in both roles: the cursors, messages and frames visited so far */
 };
 
 #endif
