@@ -183,7 +183,7 @@ struct node_cast {
 struct node_out {
     struct node_packet *packets;
     uint32_t packet_count;
-    struct node_commit *commits;
+    struct node_commit *commits; /* at an edge also notices; see enum store_msg_kind */
     uint32_t commit_count;
     struct node_reply *replies;
     uint32_t reply_count;

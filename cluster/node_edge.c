@@ -3,6 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "cluster/rules.h"
+#include "store/cache.h"
 #include "store/internal_channels.h"
 
 #include <stdio.h>
@@ -119,9 +121,17 @@ static void host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct
         store_msg_unref(m);
 }
 
-static void host_resync(struct edge_host *h, uint32_t group)
+static void host_resync(struct edge_host *h, uint32_t group, struct dun_slice channel)
 {
-    if (role_reads_cache(&node_of(h)->role)) effects_resync(&node_of(h)->effects, group);
+    if (rules_edge_tells_jump_in_order())
+        host_commit(h, group, 0, store_cache_notice(h->store, channel, STORE_MSG_JUMPED));
+    else
+        effects_resync(&node_of(h)->effects, group);
+}
+
+static void host_missed(struct edge_host *h, uint32_t group, struct dun_slice channel)
+{
+    host_commit(h, group, 0, store_cache_notice(h->store, channel, STORE_MSG_MISSED));
 }
 
 static void host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq)
@@ -208,6 +218,7 @@ static const struct edge_host_ops host_ops = {.send = host_send,
                                               .voters = host_voters,
                                               .commit = host_commit,
                                               .resync = host_resync,
+                                              .missed = host_missed,
                                               .reply = host_reply,
                                               .page = host_page,
                                               .outcome = host_outcome,

@@ -30,6 +30,7 @@
     X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")                \
     X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")           \
     X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")        \
+    X(JUMP_BEFORE_RESYNC, jump_before_resync, "messages overtake the news of an edge's jump")      \
     X(EDGE_RESUMES_AT_HEAD, edge_resumes_at_head, "an edge comes to a voter without positions")    \
     X(EDGE_RETRIES_AS_NEW, edge_retries_as_new, "an edge repeats a publish as a new one")          \
     X(EDGE_SKIPS_BARRIER, edge_skips_barrier, "a voter answers edges from a log that may lag")     \
@@ -322,6 +323,12 @@ static inline uint64_t rules_entry_ms(uint64_t clock_ms, uint64_t wall_ms)
 }
 
 /* ---- edges ---- */
+
+/* An edge reports a channel's jump before the messages that follow it. */
+static inline bool rules_edge_tells_jump_in_order(void)
+{
+    return !DUN_MUTATE(MUTATION_JUMP_BEFORE_RESYNC);
+}
 
 /* An edge tells each new voter where it is in a channel. Epoch 0 would mean: at the end. */
 static inline uint64_t rules_edge_resumes_in(uint64_t epoch)

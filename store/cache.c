@@ -194,6 +194,20 @@ void store_cache_begin(struct store *s, struct store_cached *c, const struct sto
     leave(s, c->group);
 }
 
+struct store_msg *store_cache_notice(const struct store *s, struct dun_slice channel,
+                                     enum store_msg_kind kind)
+{
+    const struct store_cached *c = store_cache_find(s, channel);
+    struct dun_buf b = {0};
+    DUN_ASSERT(c != NULL && kind != STORE_MSG_PUBLISHED);
+    store_msg_begin(&b, channel, 0);
+    struct store_msg *m = store_msg_take(&b);
+    m->kind = (uint8_t)kind;
+    m->epoch = c->log->epoch;
+    m->prev_seq = c->log->seq;
+    return m;
+}
+
 void store_cache_moved(struct store *s, struct store_cached *c, uint64_t seq)
 {
     if (seq == 0) return;

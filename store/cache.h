@@ -60,6 +60,9 @@ void store_cache_append(struct store *s, struct store_cached *c, struct store_ms
 /* Takes those of the unbroken run @msgs that extend @c backwards. */
 void store_cache_extend(struct store *s, struct store_cached *c, struct store_msg *const *msgs,
                         uint32_t count);
+/* Returns a notice at the present position of @channel, which is open. It has one reference. */
+struct store_msg *store_cache_notice(const struct store *s, struct dun_slice channel,
+                                     enum store_msg_kind kind);
 /* Drops old messages from a part of the channels; call it ten times a second.
  * @clocks_ms: one for each group. */
 void store_cache_trim(struct store *s, const uint64_t *clocks_ms);

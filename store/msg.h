@@ -8,11 +8,20 @@
 #include "base/blob.h"
 #include "base/list.h"
 
+/* At an edge, a notice stands among a channel's messages where some are missing, so its subscribers
+ * learn of that before they get a later one. A notice has no payload, and its seq is 0. */
+enum store_msg_kind {
+    STORE_MSG_PUBLISHED,
+    STORE_MSG_JUMPED, /* the channel goes on after prev_seq in epoch */
+    STORE_MSG_MISSED  /* messages with skip_history may be missing */
+};
+
 struct store_msg {
     atomic_uint refs;
     uint16_t channel_len;
     /* The store had forgotten the channel, or never known it, so prev_seq may be too high. */
     bool prev_guessed;
+    uint8_t kind;      /* enum store_msg_kind */
     uint64_t seq;      /* rises within a channel; may leave holes. 0: it is in no log */
     uint64_t prev_seq; /* of the message before it in the channel; 0 = it is the first */
     uint64_t epoch;
@@ -37,6 +46,11 @@ struct store_msg *store_msg_ref(struct store_msg *m);
 void store_msg_unref(struct store_msg *m); /* NULL is fine; any thread */
 /* Bytes it accounts for in the memory budget. */
 size_t store_msg_cost(const struct store_msg *m);
+
+static inline bool store_msg_is_notice(const struct store_msg *m)
+{
+    return m->kind != STORE_MSG_PUBLISHED;
+}
 
 static inline size_t store_msg_payload_bytes(const struct store_msg *m)
 {

@@ -201,7 +201,7 @@ static dun_err take_position(struct edge_client *c, struct edge_channel *ch,
     store_cache_gone(c->host->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     ch->op = unread ? 0 : f->op;
     c->unloaded -= !jumps;
-    if (jumps) c->host->ops->resync(c->host, ch->cached->group);
+    if (jumps) c->host->ops->resync(c->host, ch->cached->group, name_of(ch));
     answer_waiters(c, ch);
     return DUN_OK;
 }

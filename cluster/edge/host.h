@@ -78,8 +78,10 @@ struct edge_host_ops {
     uint32_t (*voters)(struct edge_host *h, struct edge_candidate *out, uint32_t max);
     /* The cache has a new message, @m. The host takes over the caller's reference to it. */
     void (*commit)(struct edge_host *h, uint32_t group, uint64_t op, struct store_msg *m);
-    /* A channel of @group has jumped to a new position, so subscribers must check their cursors. */
-    void (*resync)(struct edge_host *h, uint32_t group);
+    /* The cache of @channel has just jumped, so its subscribers must check their cursors. */
+    void (*resync)(struct edge_host *h, uint32_t group, struct dun_slice channel);
+    /* The open @channel may have missed messages with skip_history. Its subscribers are told. */
+    void (*missed)(struct edge_host *h, uint32_t group, struct dun_slice channel);
     /* Completes a worker's EDGE_OPEN request with the channel's position. */
     void (*reply)(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq);
     /* Completes a worker's EDGE_READ request. @page is borrowed. */

@@ -231,8 +231,9 @@ static void take_effect(struct edge *e, struct fake_effect *x, bool full)
 {
     static const bool all[DUN_GROUPS_MAX] = {true, true, true, true};
     struct hub *h = &e->fx.hub;
-    if (x->type == FAKE_COMMIT && !full) hub_deliver(h, &x->msg, 1);
-    if (x->type == FAKE_RESYNC || (x->type == FAKE_COMMIT && full)) hub_resync(h, all);
+    DUN_ASSERT(x->type != FAKE_MISSED); /* a feed has no messages with skip_history */
+    if (x->msg != NULL && !full) hub_deliver(h, &x->msg, 1);
+    if (x->msg != NULL && full) hub_resync(h, all);
     if (x->type == FAKE_REPLY)
         hub_replied(h, &(struct node_reply){.cookie = x->cookie, .epoch = x->epoch, .seq = x->seq});
     if (x->type == FAKE_PAGE) hub_completed(h, &x->page);

@@ -2,7 +2,8 @@
  * Where the voters change, the readers also come to those, and stay while a peer changes its role.
  * sim_subscriber.c judges what the readers get. Beyond that:
  * (1) An edge commits what was committed at each position, without a hole or a repeat. It jumps only
- *     to a new epoch, or over a message that its voter need not have any more.
+ *     to a new epoch, or over a message that its voter need not have any more, and a notice of
+ *     the jump comes before the messages that follow it.
  * (2) The read barrier: a page of a current log, and the cache when a publish is answered, reach to
  *     all that was acknowledged before the question.
  * (3) After the healing every edge is ready, and its readers have everything. */
@@ -322,7 +323,7 @@ static void check_jump(struct sim *s, const struct sim_peer *p, uint32_t channel
 
 /* The cache of @p goes on after this position. */
 static void check_next(struct sim *s, struct sim_peer *p, uint32_t channel, struct sim_cursor at,
-                       bool resync)
+                       bool told)
 {
     struct sim_cursor *had = &p->shown[channel];
     uint32_t group = s->channels[channel].group;
@@ -332,7 +333,7 @@ static void check_next(struct sim *s, struct sim_peer *p, uint32_t channel, stru
             same ? at.seq > had->seq
                  : sim_check_epoch(s, group, at.epoch) > sim_check_epoch(s, group, had->epoch) ||
                        sim_loss_possible(s);
-        if (!resync || !onwards)
+        if (!told || !onwards)
             sim_fail(s,
                      "%s goes from epoch %" PRIu64 " seq %" PRIu64 " of %s to epoch %" PRIu64
                      " seq %" PRIu64,
@@ -340,6 +341,13 @@ static void check_next(struct sim *s, struct sim_peer *p, uint32_t channel, stru
         if (same) check_jump(s, p, channel);
     }
     *had = at;
+}
+
+static void check_notice(struct sim *s, struct sim_peer *p, const struct store_msg *m)
+{
+    for (uint32_t c = 0; c < s->o.channels && m->kind == STORE_MSG_JUMPED; c++)
+        if (strcmp(m->channel, s->channels[c].name) == 0)
+            check_next(s, p, c, (struct sim_cursor){true, m->epoch, m->prev_seq}, true);
 }
 
 void sim_edge_check_step(struct sim *s, struct sim_peer *p)
@@ -350,6 +358,10 @@ void sim_edge_check_step(struct sim *s, struct sim_peer *p)
     if (!p->cached) return;
     for (; p->commits_seen < out->commit_count && !s->failed; p->commits_seen++) {
         const struct node_commit *c = &out->commits[p->commits_seen];
+        if (store_msg_is_notice(c->msg)) {
+            check_notice(s, p, c->msg);
+            continue;
+        }
         uint32_t channel = 0;
         int64_t attempt = sim_check_identify(s, p, c->msg, &channel);
         if (attempt < 0) return;
@@ -357,15 +369,14 @@ void sim_edge_check_step(struct sim *s, struct sim_peer *p)
             sim_fail(s, "%s commits another message at seq %" PRIu64 " of %s", p->name, c->msg->seq,
                      c->msg->channel);
         check_next(s, p, channel, (struct sim_cursor){true, c->msg->epoch, c->msg->prev_seq},
-                   out->resync[c->group]);
+                   false);
         p->shown[channel].seq = c->msg->seq;
         SIM_COVER(s, EDGE_COMMITS);
     }
     for (uint32_t c = 0; c < s->o.channels && !s->failed; c++) {
         struct store_position pos = position(s, p, c);
         if (pos.cached && pos.epoch != 0)
-            check_next(s, p, c, (struct sim_cursor){true, pos.epoch, pos.seq},
-                       out->resync[s->channels[c].group]);
+            check_next(s, p, c, (struct sim_cursor){true, pos.epoch, pos.seq}, false);
     }
 }
 
@@ -393,7 +404,10 @@ static void offer(struct sim *s, struct reader *r, const struct node_out *out)
     for (uint32_t k = 0; k < out->commit_count && !s->failed; k++) {
         struct store_msg *m = out->commits[k].msg;
         if (strcmp(m->channel, s->channels[u->channel].name) != 0) continue;
-        if (m->epoch == u->at.epoch && m->prev_seq == u->at.seq) deliver_all(s, r, &m, 1);
+        if (store_msg_is_notice(m))
+            moved = true;
+        else if (m->epoch == u->at.epoch && m->prev_seq == u->at.seq)
+            deliver_all(s, r, &m, 1);
     }
     if (moved) (void)catch_up(s, r);
 }

@@ -23,6 +23,16 @@ void sim_role_start(struct sim *s, struct sim_peer *p)
     memset(p->shown, 0, sizeof p->shown);
 }
 
+static bool reports_jump(const struct sim_peer *p, const struct sim_channel *c)
+{
+    const struct node_out *out = node_out(p->node);
+    for (uint32_t i = 0; i < out->commit_count; i++) {
+        const struct store_msg *m = out->commits[i].msg;
+        if (m->kind == STORE_MSG_JUMPED && strcmp(m->channel, c->name) == 0) return true;
+    }
+    return out->resync[c->group];
+}
+
 static void check_sides(struct sim *s, const struct sim_peer *p)
 {
     for (uint32_t i = 0; i < s->o.channels; i++) {
@@ -34,7 +44,7 @@ static void check_sides(struct sim *s, const struct sim_peer *p)
             cache = (struct store_position){.epoch = p->shown[i].epoch, .seq = p->shown[i].seq};
         bool open = p->cached ? cache.epoch != 0 : sim_edge_is_read(s, p, i);
         /* The cache may have jumped in this very step. Its readers then compare with the log. */
-        if (!p->cached && node_out(p->node)->resync[c->group]) continue;
+        if (!p->cached && reports_jump(p, c)) continue;
         if (open && (cache.epoch != log.epoch || cache.seq != log.seq))
             sim_fail(s,
                      "%s changes sides with %s at epoch %" PRIu64 " seq %" PRIu64

@@ -211,6 +211,11 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
 {
     struct hub_channel *c = hub_find(h, channel_of(msgs[0]));
     if (c == NULL) return 1;
+    if (store_msg_is_notice(msgs[0])) {
+        DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
+            if (sub->started) sub_take_notice(sub, msgs[0]);
+        return 1;
+    }
     uint32_t n = c->sub_count < RUN_SUBSCRIBERS_MIN ? 1 : run_length(msgs, count);
     for (uint32_t i = 0; i < n; i++)
         coalesce_message(h, c, store_msg_payload_bytes(msgs[i]));

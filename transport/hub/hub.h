@@ -212,7 +212,7 @@ void hub_time_us(struct hub *h, uint64_t now_us, uint64_t wall_ms);
 
 /* ---- events of the peer ---- */
 
-/* Committed messages in the order of their groups' logs. Borrowed. */
+/* Committed messages in the order of their groups' logs, and an edge's notices. Borrowed. */
 void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count);
 /* The logs of @groups changed without hub_deliver(): compares every cursor in them with its log.
  * One walk over all channels, however many groups. */

@@ -19,6 +19,7 @@ enum hub_close {
     HUB_CLOSE_UNREADY,  /* this peer lost contact with the majority; another one may serve it */
     HUB_CLOSE_SHUTDOWN, /* this peer stops */
     HUB_CLOSE_SLOW,     /* the client does not read, and its channel keeps no history for it */
+    HUB_CLOSE_MISSED,   /* this peer has missed messages for it, and no gap can say so */
     HUB_CLOSE_FLOOD,    /* it sends more than can be carried out; see session_post() */
     HUB_CLOSE_UNSUITED  /* its encoding cannot carry a message of its channel */
 };
@@ -74,8 +75,8 @@ struct protocol {
     void (*started)(struct session *s, struct sub *sub, const struct sub_start *st);
     /* Messages after the cursor are lost: tell the client, and end the subscription. */
     void (*lost)(struct session *s, struct sub *sub, const struct sub_gap *gap);
-    /* Ends the subscription so that the client resumes it, and learns another epoch. NULL: each
-     * message names its epoch. */
+    /* Ends the subscription so that the client resumes it, to learn another epoch or because it has
+     * missed messages. NULL: each message names its epoch, and only the whole session can end. */
     void (*restart)(struct session *s, struct sub *sub);
     /* Who the client is; @out may borrow from the session and from @id. NULL: its clients have no
      * identity, so presence does not list them. */

@@ -6,7 +6,8 @@
  *     log, so a message that is committed meanwhile is either before the cursor or offered. A
  *     position that the log cannot place waits for a read barrier (wait.h).
  * (3) A channel without history has no log. Its messages wait in the output, up to
- *     session_out_room(); then the client is too slow (HUB_CLOSE_SLOW). */
+ *     session_out_room(); then the client is too slow (HUB_CLOSE_SLOW).
+ * (4) If this peer has missed messages and no gap can say so, the subscription ends. */
 #include "transport/hub/sub.h"
 
 #include "base/alloc.h"
@@ -347,6 +348,32 @@ bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t
     return all;
 }
 
+static void fall_behind(struct sub *sub)
+{
+    sub->behind = true;
+    hub_lag(sub->owner);
+}
+
+/* The client of a plain subscription knows no positions. Its cursor counts all the same, for (4). */
+static bool is_plain(const struct sub *sub)
+{
+    return !sub_gets_gaps(sub) && !sub->numbered;
+}
+
+static void offer_plain(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded)
+{
+    struct session *s = sub->owner;
+    if (log_is_hole(m) || s->quiet) {
+        skip_to(sub, m->epoch, m->seq);
+    } else if (m->prev_seq > sub->seq && !sub->channel->log.source->sparse) {
+        fall_behind(sub); /* the messages that follow a snapshot come before its hub_resync() */
+    } else if (s->blocked && s->out_bytes > room_without_history(s)) {
+        too_slow(s);
+    } else {
+        send_live(sub, m, encoded);
+    }
+}
+
 void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
@@ -356,13 +383,8 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
     }
     if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
     if (sub->behind || (m->epoch == sub->epoch && m->seq <= sub->seq)) return;
-    if (!sub_gets_gaps(sub) && !sub->numbered) {
-        if (log_is_hole(m) || s->quiet) return;
-        if (s->blocked && s->out_bytes > room_without_history(s)) {
-            too_slow(s);
-        } else {
-            send_live(sub, m, encoded);
-        }
+    if (is_plain(sub)) {
+        offer_plain(sub, m, encoded);
         return;
     }
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
@@ -378,8 +400,37 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
     /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
     if (sub->channel->log.source->sparse && m->epoch == sub->epoch && adjoins)
         skip_to(sub, sub->epoch, m->seq - 1);
-    sub->behind = true;
-    hub_lag(s);
+    fall_behind(sub);
+}
+
+/* Ends @sub; see (4). The client keeps its other subscriptions if its protocol allows that. */
+static void interrupt(struct sub *sub, enum hub_gap reason)
+{
+    struct session *s = sub->owner;
+    if (s->phase != SESSION_OPEN) return;
+    counter_add(&s->hub->counters, COUNTER_LOST + reason, 1);
+    if (s->proto->restart != NULL)
+        s->proto->restart(s, sub);
+    else
+        session_close(s, HUB_CLOSE_MISSED);
+}
+
+void sub_take_notice(struct sub *sub, const struct store_msg *notice)
+{
+    DUN_ASSERT(sub->started && store_msg_is_notice(notice));
+    if (notice->kind == STORE_MSG_MISSED) {
+        if (!sub->owner->quiet) interrupt(sub, HUB_GAP_EXPIRED);
+        return;
+    }
+    bool sparse = sub->channel->log.source->sparse;
+    bool same_epoch = notice->epoch == sub->epoch, skips = notice->prev_seq > sub->seq;
+    /* The log may be ahead of this worker, so a cursor that has lost nothing must not read it: without
+     * history it would find a gap. But only the log shows whether a feed's key has been elsewhere. */
+    if (same_epoch && !skips && (!sparse || is_plain(sub))) return;
+    if (!same_epoch && is_plain(sub) && !sub->behind && (sparse || !skips))
+        skip_to(sub, notice->epoch, notice->prev_seq);
+    else
+        fall_behind(sub);
 }
 
 static struct log_query query_of(const struct sub *sub)
@@ -421,12 +472,15 @@ static void tell_lost(struct sub *sub, const struct sub_gap *gap)
 /* The message after the cursor cannot be had. */
 static void lose(struct sub *sub, struct sub_gap gap)
 {
+    bool new_epoch = gap.reason == HUB_GAP_EPOCH_CHANGED;
     sub_end_backfill(sub);
     if (sub_gets_gaps(sub)) {
         tell_lost(sub, &gap);
-    } else if (gap.reason == HUB_GAP_EPOCH_CHANGED) { /* nothing was promised across epochs */
-        sub_skip_gap(sub, &gap);
+    } else if (new_epoch && (sub->channel->log.source->sparse || gap.to <= sub->seq)) {
+        sub_skip_gap(sub, &gap); /* the seqs show no loss, and the client knows of no epochs */
         sub->behind = false;
+    } else if (new_epoch || is_plain(sub)) {
+        interrupt(sub, gap.reason);
     } else {
         too_slow(sub->owner);
     }

@@ -160,6 +160,8 @@ static inline bool sub_needs_only_newest(const struct sub *sub)
 bool sub_advance_idle(struct session *s);
 /* A message that may be the cursor's next. */
 void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded);
+/* An edge's notice (store/msg.h) for a started subscription, which this may end. */
+void sub_take_notice(struct sub *sub, const struct store_msg *notice);
 /* A run: messages of one channel and epoch, each the next after the one before, and no holes. Gives
  * it as one piece to the subscribers of @c that take all of it as it is. false: there are others,
  * so offer each message too; those that have the run ignore it. */

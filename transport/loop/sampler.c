@@ -29,7 +29,7 @@ void sampler_add_commits(struct sampler *s, const struct node_commit *commits, u
     if (count == 0 || !atomic_load_explicit(&s->wanted, memory_order_relaxed)) return;
     pthread_mutex_lock(&s->lock);
     for (uint32_t i = 0; i < count; i++)
-        add_message(s, commits[i].msg);
+        if (!store_msg_is_notice(commits[i].msg)) add_message(s, commits[i].msg);
     pthread_mutex_unlock(&s->lock);
 }
 

@@ -46,6 +46,7 @@ enum cmd_close convert_close(enum hub_close why)
     case HUB_CLOSE_UNREADY: return CMD_CLOSE_FORCE_RECONNECT;
     case HUB_CLOSE_SHUTDOWN: return CMD_CLOSE_SHUTDOWN;
     case HUB_CLOSE_SLOW: return CMD_CLOSE_SLOW;
+    case HUB_CLOSE_MISSED: return CMD_CLOSE_INSUFFICIENT_STATE;
     case HUB_CLOSE_FLOOD: return CMD_CLOSE_TOO_MANY_REQUESTS;
     case HUB_CLOSE_UNSUITED: return CMD_CLOSE_INAPPROPRIATE_PROTOCOL;
     }

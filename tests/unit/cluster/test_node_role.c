@@ -51,6 +51,7 @@ static void observe(struct net *t, uint32_t i, const struct node_out *o)
     for (uint32_t k = 0; k < o->commit_count; k++) {
         const struct store_msg *m = o->commits[k].msg;
         char text[24] = "";
+        assert_false(store_msg_is_notice(m));
         memcpy(text, m->data.data, m->data.len < sizeof text ? m->data.len : sizeof text - 1);
         for (uint32_t c = 0; c < CHANNELS; c++)
             if (strcmp(m->channel, channels[c]) == 0)

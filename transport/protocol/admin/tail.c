@@ -74,7 +74,10 @@ static void on_timer(struct session *s)
 
 static void on_close(struct session *s, enum hub_close why)
 {
-    end_tail(s, why == HUB_CLOSE_SLOW ? "too_fast" : "unavailable");
+    if (why == HUB_CLOSE_MISSED)
+        end_tail(s, "gap");
+    else
+        end_tail(s, why == HUB_CLOSE_SLOW ? "too_fast" : "unavailable");
 }
 
 static void on_started(struct session *s, struct sub *sub, const struct sub_start *st)

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
+#include "store/cache.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -142,12 +143,22 @@ static void host_commit(struct edge_host *h, uint32_t group, uint64_t op, struct
     DESCRIBE(e, "commit %.16s %" PRIu64 " %.*s", m->channel, m->seq, SHORT(m->data));
 }
 
-static void host_resync(struct edge_host *h, uint32_t group)
+static void host_resync(struct edge_host *h, uint32_t group, struct dun_slice channel)
 {
     struct fake_effect *e = add_effect(h);
     DUN_ASSERT(group < h->group_count);
     e->type = FAKE_RESYNC;
+    e->msg = store_cache_notice(h->store, channel, STORE_MSG_JUMPED);
     DESCRIBE(e, "resync");
+}
+
+static void host_missed(struct edge_host *h, uint32_t group, struct dun_slice channel)
+{
+    struct fake_effect *e = add_effect(h);
+    DUN_ASSERT(group < h->group_count);
+    e->type = FAKE_MISSED;
+    e->msg = store_cache_notice(h->store, channel, STORE_MSG_MISSED);
+    DESCRIBE(e, "missed %.16s", e->msg->channel);
 }
 
 static void host_reply(struct edge_host *h, uint64_t cookie, uint64_t epoch, uint64_t seq)
@@ -237,6 +248,7 @@ static const struct edge_host_ops host_ops = {.send = host_send,
                                               .voters = host_voters,
                                               .commit = host_commit,
                                               .resync = host_resync,
+                                              .missed = host_missed,
                                               .reply = host_reply,
                                               .page = host_page,
                                               .outcome = host_outcome,

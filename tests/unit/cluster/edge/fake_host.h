@@ -19,13 +19,14 @@ struct fake_effect {
     enum {
         FAKE_COMMIT,
         FAKE_RESYNC,
+        FAKE_MISSED,
         FAKE_REPLY,
         FAKE_PAGE,
         FAKE_FORWARD,
         FAKE_OUTCOME,
         FAKE_OTHER
     } type;
-    struct store_msg *msg;       /* of a commit; the effect has a reference */
+    struct store_msg *msg;       /* of a commit or a notice; the effect has a reference */
     uint64_t cookie, epoch, seq; /* of a reply */
     uint64_t group, request;     /* of a publish that is forwarded, or has its outcome */
     struct log_page page;        /* the effect has a reference to each message */
