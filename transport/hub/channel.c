@@ -2,13 +2,17 @@
  * The declarations are in hub.h. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/hub/budget.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/sub.h"
 
 #include <sodium.h>
 
-enum { LAST_BYTES_MAX = 32 << 20 /* of messages kept as the base of a delta */ };
+enum {
+    LAST_BYTES_MAX = 32 << 20,  /* of messages kept as the base of a delta */
+    RECLAIM_BUCKETS_MAX = 16384 /* of the table, searched in one tick */
+};
 
 static const struct hub_namespace *ns_of(const struct hub *h, struct dun_slice name)
 {
@@ -59,6 +63,101 @@ struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *afte
     return DUN_ITEM(n, struct hub_channel, node);
 }
 
+/* ---- an edge's budget ---- */
+
+static struct budget_payer payer_of(const struct session *s)
+{
+    char id[HUB_CLIENT_ID_MAX];
+    struct hub_client who = {0};
+    if (s->proto->identify != NULL) s->proto->identify(s, id, &who);
+    return (struct budget_payer){who.user, s->ip};
+}
+
+/* Returns false if the budget has no room for another channel of @s. */
+static bool charge_channel(const struct session *s, struct hub_channel *c)
+{
+    const struct hub *h = s->hub;
+    DUN_ASSERT(!c->charged);
+    if (h->ops.budget == NULL || h->sources.cache.turn == 0 || c->log.source->standalone)
+        return true;
+    struct budget_payer payer = payer_of(s);
+    c->charged = budget_hold(h->ops.budget, hub_channel_name(c), &payer, h->now_ms);
+    return c->charged;
+}
+
+static void release_charge(const struct hub *h, struct hub_channel *c)
+{
+    if (c->charged) budget_release(h->ops.budget, hub_channel_name(c), h->now_ms);
+    c->charged = false;
+}
+
+/* Ends all subscriptions to @c, for which the edge has no room. A client that can subscribe again
+ * on its connection keeps that connection. This frees @c, and may free other channels. */
+static void refuse_channel(struct hub *h, const struct hub_channel *c)
+{
+    char text[DUN_CHANNEL_MAX];
+    memcpy(text, c->name, c->name_len);
+    struct dun_slice name = dun_slice(text, c->name_len);
+    while ((c = hub_find(h, name)) != NULL) {
+        struct sub *sub = sub_first_in(c);
+        struct session *s = sub->owner;
+        counter_add(&h->counters, COUNTER_BUDGET_REFUSED, 1);
+        if (s->phase == SESSION_OPEN && !sub->started)
+            s->proto->started(s, sub, &(struct sub_start){.err = DUN_E_FULL});
+        else if (s->phase == SESSION_OPEN && s->proto->restart != NULL)
+            s->proto->restart(s, sub);
+        else
+            session_close(s, HUB_CLOSE_UNREADY);
+        struct sub *left = sub_find(s, name);
+        if (left != NULL) sub_destroy(left);
+    }
+}
+
+/* refuse_channel() changes the table, so a walk over the table only notes the names for it. */
+static void note_name(struct dun_buf *names, const struct hub_channel *c)
+{
+    _Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "a name's length is noted in one byte");
+    dun_buf_slice(names, hub_channel_name(c));
+    dun_buf_byte(names, (uint8_t)c->name_len);
+}
+
+/* Returns a noted channel that still exists. If none is left, frees @names and returns NULL. */
+static struct hub_channel *pop_noted(const struct hub *h, struct dun_buf *names)
+{
+    while (names->len != 0) {
+        size_t len = names->data[names->len - 1];
+        names->len -= len + 1;
+        struct hub_channel *c = hub_find(h, dun_slice(names->data + names->len, len));
+        if (c != NULL) return c;
+    }
+    dun_buf_deinit(names);
+    return NULL;
+}
+
+/* A channel is taken from its payer only if no other user subscribes to it. */
+static bool is_reclaimed(const struct hub *h, const struct hub_channel *c)
+{
+    for (const struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub)) {
+        struct budget_payer payer = payer_of(sub->owner);
+        if (!budget_reclaims(h->ops.budget, hub_channel_name(c), &payer, h->now_ms)) return false;
+    }
+    return true;
+}
+
+void hub_channel_tick(struct hub *h)
+{
+    if (h->ops.budget == NULL || !budget_tick(h->ops.budget, h->now_ms)) return;
+    const struct dun_map *table = &h->channels;
+    struct dun_buf names = {0};
+    for (size_t i = 0; i < RECLAIM_BUCKETS_MAX && i < table->bucket_count; i++) {
+        struct dun_map_node *n = table->buckets[h->reclaim_bucket++ % table->bucket_count];
+        for (; n != NULL; n = n->next)
+            note_name(&names, DUN_CONTAINER(n, struct hub_channel, node));
+    }
+    for (const struct hub_channel *c; (c = pop_noted(h, &names)) != NULL;)
+        if (c->charged && is_reclaimed(h, c)) refuse_channel(h, c);
+}
+
 /* ---- opening a channel in its source ---- */
 
 struct opening {
@@ -98,20 +197,6 @@ static void wake_cursors(const struct hub_channel *c)
         if (sub->behind) hub_lag(sub->owner);
 }
 
-/* The node has no room for @c, so its clients have to go to another peer. */
-static void send_away(struct hub *h, const struct hub_channel *c)
-{
-    char text[DUN_CHANNEL_MAX];
-    memcpy(text, c->name, c->name_len);
-    struct dun_slice name = dun_slice(text, c->name_len);
-    while ((c = hub_find(h, name)) != NULL) { /* it ends with its last subscription */
-        struct session *s = sub_first_in(c)->owner;
-        session_close(s, HUB_CLOSE_UNREADY);
-        struct sub *left = sub_find(s, name);
-        if (left != NULL) sub_destroy(left);
-    }
-}
-
 static void on_opened(struct waiter *w, bool ok, const struct log_page *page)
 {
     struct opening *o = DUN_CONTAINER(w, struct opening, waiter);
@@ -123,7 +208,7 @@ static void on_opened(struct waiter *w, bool ok, const struct log_page *page)
     if (ok)
         wake_cursors(c);
     else
-        send_away(h, c);
+        refuse_channel(h, c);
     wait_complete_all(&subscribes, true, page);
 }
 
@@ -147,10 +232,19 @@ static void close_log(struct hub *h, struct hub_channel *c)
         c->log.source->ops->close(c->log.source, hub_channel_name(c), open_id_of(h, c));
 }
 
+/* A channel that is in use already may be paid for by any of its subscribers. */
+static bool charge_any_subscriber(struct hub_channel *c)
+{
+    for (const struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
+        if (charge_channel(sub->owner, c)) return true;
+    return false;
+}
+
 /* Binds the channels of @old to their present source. If @old is NULL, binds all, which the node has
  * closed because the turn has changed. */
 static void bind_channels_again(struct hub *h, const struct log_source *old)
 {
+    struct dun_buf refused = {0};
     for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c)) {
         if (old != NULL && c->log.source != old) continue;
         struct hub_log log = hub_log_of(h, c->ns, hub_channel_name(c));
@@ -162,9 +256,15 @@ static void bind_channels_again(struct hub *h, const struct log_source *old)
         }
         c->log = log;
         c->open_id = 0;
-        open_log(h, c);
+        release_charge(h, c);
+        if (charge_any_subscriber(c))
+            open_log(h, c);
+        else
+            note_name(&refused, c);
         wake_cursors(c);
     }
+    for (const struct hub_channel *c; (c = pop_noted(h, &refused)) != NULL;)
+        refuse_channel(h, c);
 }
 
 void hub_set_turn(struct hub *h, uint64_t turn)
@@ -181,9 +281,10 @@ void hub_read_feeds(struct hub *h)
 
 /* ---- life ---- */
 
-struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
+struct hub_channel *hub_channel(const struct session *s, struct dun_slice channel,
                                 const struct hub_namespace *ns)
 {
+    struct hub *h = s->hub;
     uint64_t hash = hub_hash(h, channel);
     struct hub_channel *c = find(h, channel, hash);
     if (c != NULL) return c;
@@ -193,6 +294,11 @@ struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
                               .name_len = (uint32_t)channel.len,
                               .history = hub_log_has_history(h, ns, channel)};
     memcpy(c->name, channel.data, channel.len);
+    if (!charge_channel(s, c)) {
+        counter_add(&h->counters, COUNTER_BUDGET_REFUSED, 1);
+        dun_free(c);
+        return NULL;
+    }
     dun_map_insert(&h->channels, &c->node, hash);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
     open_log(h, c);
@@ -220,6 +326,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     dun_map_remove(&h->channels, &c->node);
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, false);
     close_log(h, c);
+    release_charge(h, c);
     if (h->hooks.channel_closed != NULL) h->hooks.channel_closed(h, c);
     coalesce_forget(&h->coalesce, c);
     drop_last(h, c);

@@ -51,6 +51,8 @@
     X(CACHE_HITS, "edge_cache_hits_total",                                                         \
       "Reads of old messages that an edge answered from its cache.", SINGLE)                       \
     X(CACHE_MISSES, "edge_cache_misses_total", "Those for which it asked its voter.", SINGLE)      \
+    X(BUDGET_REFUSED, "edge_subscriptions_refused_total",                                          \
+      "Subscriptions refused or ended because of the edge's budget of channels.", SINGLE)          \
     X(RESUMED, "recoveries_total",                                                                 \
       "Subscribes with a position, by result: recovered, or the reason of the gap.", BY_RESULT)    \
     X(LOST, "subscriptions_cut_total",                                                             \

@@ -92,6 +92,7 @@ void hub_tick(struct hub *h)
     for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
         hub_lag(b->sub->owner);
     session_tick(h);
+    hub_channel_tick(h);
     large_trim(&h->large);
 }
 

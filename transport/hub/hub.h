@@ -55,6 +55,7 @@ struct hub_publish {
     struct store_publish_options options;
 };
 
+struct budget;
 struct hub_change;
 
 struct hub_ops {
@@ -87,6 +88,7 @@ struct hub_ops {
     /* For an edge's node; see source/cache.h. hub_replied() and hub_completed() give the answers. Only a READ
      * may be refused. */
     dun_err (*edge)(void *ctx, const struct edge_request *r);
+    struct budget *budget;         /* for an edge's channels; NULL: nobody is charged */
     const struct hub_feeds *feeds; /* NULL: there are none */
     struct dashboard *dashboard;   /* only the admin listener has one */
     struct hub_backend backend;    /* for the URLs in the options */
@@ -141,6 +143,7 @@ struct hub {
     uint8_t hash_key[16];
 
     struct dun_map channels;
+    size_t reclaim_bucket;                  /* where hub_channel_tick() continues in `channels` */
     struct dun_list wheel[HUB_WHEEL_SLOTS]; /* every session is in one slot */
     uint64_t wheel_s;                       /* slots up to this second are done */
     struct dun_slist dirty;   /* sessions with output or a state change for the worker */
@@ -271,7 +274,8 @@ struct hub_channel {
     uint32_t name_len;
     bool history; /* it keeps one; a reload may change that */
     bool opening; /* its source has not finished opening it */
-    /* The id of that open, without the worker; 0 if there was none. */
+    bool charged; /* this worker holds it in ops.budget */
+    /* The id of its open, without the worker; 0 if there was none. */
     uint64_t open_id : CACHE_ID_BITS;
     struct store_msg *last; /* delivered last, where messages may be told as changes */
     char name[];
@@ -286,8 +290,8 @@ static inline struct dun_slice hub_channel_name(const struct hub_channel *c)
 struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel);
 /* Returns the next channel of the table, or the first if @after is NULL; see dun_map_next(). */
 struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *after);
-/* Finds the channel, or adds it. */
-struct hub_channel *hub_channel(struct hub *h, struct dun_slice channel,
+/* Finds the channel, or adds it for @s. Returns NULL if an edge's budget refuses that (budget.h). */
+struct hub_channel *hub_channel(const struct session *s, struct dun_slice channel,
                                 const struct hub_namespace *ns);
 void hub_release(struct hub *h, struct hub_channel *c); /* if unused */
 /* Waits until @c, which is opening, is open. If w->done() gets a page, all messages after its position
@@ -296,6 +300,8 @@ dun_err hub_channel_await(struct session *s, const struct hub_channel *c,
                           struct waiter *w) DUN_MUST_USE;
 /* Keeps @m as the base for the next delta. If there is no room, the next message is sent whole. */
 void hub_channel_keep_last(struct hub *h, struct hub_channel *c, struct store_msg *m);
+/* If an edge's budget is nearly full, ends some subscriptions of the users that fill it. */
+void hub_channel_tick(struct hub *h);
 void hub_channel_check(const struct hub *h);
 
 /* Puts @s in the queue of sessions with a cursor that is behind its log, or takes it out. */

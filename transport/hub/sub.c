@@ -111,8 +111,9 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
                        const struct sub_options *o)
 {
     struct hub *h = s->hub;
+    struct hub_channel *c = hub_channel(s, channel, ns);
+    if (c == NULL) return NULL;
     struct sub *sub = dun_calloc(1, sizeof *sub);
-    struct hub_channel *c = hub_channel(h, channel, ns);
     sub->owner = s;
     sub->channel = c;
     sub->recoverable = o->recoverable;

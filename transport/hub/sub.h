@@ -21,7 +21,8 @@ struct sub_resume {
 /* The answer to sub_start(). */
 struct sub_start {
     dun_err err; /* else this peer cannot tell, but another one may: end the subscription. DUN_E_IO:
-                  * the channel's source or log is late, so the client tries again here */
+                  * the channel's source or log is late, so the client tries again here.
+                  * DUN_E_FULL: this edge has no room for the channel */
     uint64_t epoch, top;
     uint64_t from;           /* the client continues after this message */
     bool recovered;          /* nothing after the position it came with is lost */
@@ -126,7 +127,8 @@ bool sub_is_beside_feeds(const struct sub *sub);
 /* Whether @s stays within SUB_FILTERS_MAX and SUB_INFOS_MAX with so many more bytes.
  * @renewed: the subscription whose chan_info is replaced, or NULL. */
 bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed);
-/* Registers the subscription for delivery. The caller then calls sub_start(). */
+/* Registers the subscription for delivery. The caller then calls sub_start().
+ * Returns NULL if this edge has no room for another channel of the client (budget.h). */
 struct sub *sub_create(struct session *s, struct dun_slice channel, const struct hub_namespace *ns,
                        const struct sub_options *o);
 void sub_destroy(struct sub *sub);

@@ -3,6 +3,8 @@
 
 #include "transport/loop/loop_impl.h"
 
+#include <sodium.h>
+
 enum { OWN_MAX = 1024 /* one for each Kafka topic, and topics come and go */ };
 
 struct own_channel {
@@ -10,6 +12,27 @@ struct own_channel {
     size_t len;
     char name[];
 };
+
+static void lock_budget(void *lock)
+{
+    pthread_mutex_lock(lock);
+}
+
+static void unlock_budget(void *lock)
+{
+    pthread_mutex_unlock(lock);
+}
+
+void core_edge_init(struct core_edge *e, const struct dun_log *log)
+{
+    *e = (struct core_edge){.budget = {.lock = lock_budget,
+                                       .unlock = unlock_budget,
+                                       .ctx = &e->budget_lock,
+                                       .log = log,
+                                       .max = UINT64_MAX}}; /* until a voter grants one */
+    pthread_mutex_init(&e->budget_lock, NULL);
+    randombytes_buf(e->budget.hash_key, sizeof e->budget.hash_key);
+}
 
 static dun_err push_request(struct loop *l, const struct edge_request *r, bool own)
 {
@@ -142,6 +165,7 @@ void core_edge_look(struct loop *l, const struct node_status *n)
 {
     struct core_edge *e = &l->edge;
     const struct hub_feeds *f = l->config.feeds;
+    if (n->edge.channel_bytes_max != 0) e->budget.max = n->edge.channel_bytes_max;
     if (n->edge.turn != e->turn) {
         e->turn = n->edge.turn;
         e->workers_opened = 0;
@@ -162,5 +186,7 @@ void core_edge_deinit(struct core_edge *e)
 {
     forget_refusals(e);
     dun_map_deinit(&e->refused);
+    budget_deinit(&e->budget);
+    pthread_mutex_destroy(&e->budget_lock);
     drop_all_own(e);
 }

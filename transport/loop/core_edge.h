@@ -12,6 +12,9 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "cluster/node.h"
+#include "transport/hub/budget.h"
+
+#include <pthread.h>
 
 struct loop;
 struct loop_edge;
@@ -22,9 +25,12 @@ struct core_edge {
     struct dun_map refused; /* cookies of OPENs, until their CLOSE */
     struct dun_list own;    /* channels that the peer reads for itself, the oldest first */
     uint32_t own_count;
-    bool reads_feeds; /* hub_feeds.begin_reading was called */
+    bool reads_feeds;     /* hub_feeds.begin_reading was called */
+    struct budget budget; /* any thread */
+    pthread_mutex_t budget_lock;
 };
 
+void core_edge_init(struct core_edge *e, const struct dun_log *log);
 /* Any thread. Errors: as hub_ops.edge. */
 dun_err loop_edge_request(struct loop *l, const struct edge_request *r) DUN_MUST_USE;
 /* Any thread. Keeps an internal channel open whenever this peer is an edge. Call it again each time

@@ -204,6 +204,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
         goto fail_admin;
     }
     addrs_init(l, conn_max);
+    core_edge_init(&l->edge, c->log);
     if (admin_fd >= 0) l->admin = admin_loop_create(l, admin_fd);
     l->core = core_create(l);
     for (uint32_t i = 0; i < c->workers; i++)

@@ -176,6 +176,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .readable = ops_readable,
                             .lags = ops_lags,
                             .edge = ops_edge,
+                            .budget = &o->l->edge.budget,
                             .feeds = o->l->config.feeds,
                             .forget_voter = ops_forget_voter,
                             .change_voters = ops_change_voters,

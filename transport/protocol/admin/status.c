@@ -47,6 +47,9 @@ static void write_role(struct json_obj *o, const struct hub_status *st)
     json_obj_u64_always(&edge, "behind_ms", e->behind_ms);
     json_obj_u64_always(&edge, "moves", e->moves);
     json_obj_u64_always(&edge, "channels", e->channels);
+    json_obj_u64_always(&edge, "channel_bytes", e->channel_bytes);
+    json_obj_u64_always(&edge, "channel_bytes_max", e->channel_bytes_max);
+    json_obj_u64_always(&edge, "channels_lagging", e->channels_lagging);
     json_obj_u64_always(&edge, "cache_bytes", e->cache_bytes);
     json_obj_u64_always(&edge, "cache_hits", st->counters[COUNTER_CACHE_HITS]);
     json_obj_u64_always(&edge, "cache_misses", st->counters[COUNTER_CACHE_MISSES]);

@@ -120,5 +120,9 @@ void tail_begin(struct session *s, struct dun_slice channel, const struct hub_na
     session_become(s, &protocol_tail, dun_calloc(1, sizeof(struct tail)));
     s->encoding = &encoding;
     session_arm(s, session_now_s(s->hub) + LIFETIME_S);
-    sub_start(sub_create(s, channel, ns, &options), &(struct sub_resume){0});
+    struct sub *sub = sub_create(s, channel, ns, &options);
+    if (sub != NULL)
+        sub_start(sub, &(struct sub_resume){0});
+    else
+        end_tail(s, "unavailable");
 }

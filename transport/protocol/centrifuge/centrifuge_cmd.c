@@ -153,12 +153,15 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     dun_free(pubs);
 }
 
-/* A connect is answered with all its subscriptions, or not at all. */
-static void not_joined(struct session *s, dun_err e)
+/* Fails the subscribe or connect @id. @e is sub_start.err. */
+static void fail_start(struct session *s, uint32_t id, dun_err e)
 {
-    uint32_t id = centrifuge_conn(s)->extra->joining->id;
-    if (centrifuge_conn(s)->refused) return;
+    if (e == DUN_E_FULL) {
+        centrifuge_subs_refuse(s, id);
+        return;
+    }
     centrifuge_conn_fail(s, id, CMD_ERR_INTERNAL);
+    /* The client has to try another peer, unless the channel's source is unreadable. */
     if (e != DUN_E_IO) centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
 }
 
@@ -170,12 +173,12 @@ void centrifuge_cmd_started(struct session *s, struct sub *sub, const struct sub
         sub_destroy(sub);
         if (counted) centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
     } else if (st->err != DUN_OK && (sub->tag & CENTRIFUGE_BY_SERVER) != 0) {
-        not_joined(s, st->err);
+        /* A connect is answered with all its subscriptions, or not at all. */
+        const struct centrifuge_conn *conn = centrifuge_conn(s);
+        if (!conn->refused) fail_start(s, conn->extra->joining->id, st->err);
     } else if (st->err != DUN_OK) {
         sub_destroy(sub);
-        centrifuge_conn_fail(s, id, CMD_ERR_INTERNAL);
-        /* The client has to try another peer, unless the channel's source is unreadable. */
-        if (st->err != DUN_E_IO) centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
+        fail_start(s, id, st->err);
     } else if (st->gap.reason != HUB_GAP_NONE && sub->recoverable &&
                (sub->tag & CENTRIFUGE_ERROR_UNRECOVERED) != 0) {
         sub_destroy(sub);
@@ -224,6 +227,11 @@ static void on_subscribe(struct session *s, const struct cmd *c)
         return;
     }
     struct sub *sub = centrifuge_subs_create(s, q->channel, &grant);
+    if (sub == NULL) {
+        dun_buf_deinit(&filter.out);
+        centrifuge_subs_refuse(s, c->id);
+        return;
+    }
     bool delta = q->delta.len > 0 && grant.ns->allowed_delta_types != 0;
     sub_set_delivery(sub, dun_buf_view(&filter.out),
                      delta ? &centrifuge_conn(s)->framing->texts.hub : NULL);

@@ -108,7 +108,9 @@ void centrifuge_login_connect(struct session *s, const struct cmd *c)
     session_settle(s);
     session_watch(s);
     enum cmd_error code = centrifuge_subs_start(s, c->id, c->connect.subs, &claims);
-    if (code != 0) {
+    if (code == CMD_ERR_TOO_MANY_REQUESTS) {
+        centrifuge_subs_refuse(s, c->id);
+    } else if (code != 0) {
         centrifuge_conn_fail(s, c->id, code);
     } else if (conn->extra->joining == NULL || centrifuge_subs_begun(s)) {
         centrifuge_login_accept(s, c->id);

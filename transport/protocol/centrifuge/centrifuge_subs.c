@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "transport/centrifuge/api.h"
+#include "transport/hub/budget.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/resume.h"
 
@@ -112,6 +113,19 @@ struct sub *centrifuge_subs_create(struct session *s, struct dun_slice channel,
     return sub;
 }
 
+void centrifuge_subs_refuse(struct session *s, uint32_t id)
+{
+    _Static_assert(sizeof BUDGET_REFUSAL - 1 <= WS_REASON_MAX, "it is the reason of a close");
+    struct cmd_result r = {.id = id,
+                           .error = CMD_ERR_TOO_MANY_REQUESTS,
+                           .error_text = BUDGET_REFUSAL,
+                           .temporary = true};
+    if (centrifuge_conn(s)->framing->codec->one_way) /* it has no replies */
+        centrifuge_conn_end(s, CMD_CLOSE_TOO_MANY_REQUESTS, dun_slice_str(BUDGET_REFUSAL));
+    else
+        centrifuge_conn_reply(s, &r);
+}
+
 bool centrifuge_subs_fit(struct session *s, uint32_t id, size_t filter, size_t info,
                          const struct sub *renewed)
 {
@@ -127,7 +141,7 @@ bool centrifuge_subs_fit(struct session *s, uint32_t id, size_t filter, size_t i
 _Static_assert(SUB_FILTERS_MAX == 64 << 10 && SUB_INFOS_MAX == 512 << 10, "as the text above says");
 
 /* The namespace of @channel is known. Errors: as access_decide(); @terms are malformed;
- * DUN_E_FULL also by sub_state_fits(). */
+ * DUN_E_FULL also by sub_state_fits(); DUN_E_OVERLOADED this edge has no room for it. */
 static dun_err create_one(struct session *s, struct dun_slice channel, struct dun_slice terms,
                           struct sub **out)
 {
@@ -142,10 +156,9 @@ static dun_err create_one(struct session *s, struct dun_slice channel, struct du
     dun_err e = terms.len == 0 ? DUN_OK : jwt_read_claims(terms, &scratch, &claims);
     if (e == DUN_OK) e = access_decide(s->hub, &q, &granted);
     if (e == DUN_OK && !sub_state_fits(s, 0, granted.sub.chan_info.len, NULL)) e = DUN_E_FULL;
-    if (e == DUN_OK) {
-        *out = centrifuge_subs_create(s, channel, &granted);
-        (*out)->tag = CENTRIFUGE_BY_SERVER;
-    }
+    if (e == DUN_OK) *out = centrifuge_subs_create(s, channel, &granted);
+    if (e == DUN_OK && *out == NULL) e = DUN_E_OVERLOADED;
+    if (e == DUN_OK) (*out)->tag = CENTRIFUGE_BY_SERVER;
     dun_buf_deinit(&scratch);
     return e;
 }
@@ -184,6 +197,7 @@ static enum cmd_error create(struct session *s, const struct grants *g)
         if (e == DUN_OK) continue;
         while (sub_first(s) != NULL)
             sub_destroy(sub_first(s));
+        if (e == DUN_E_OVERLOADED) return CMD_ERR_TOO_MANY_REQUESTS;
         return e == DUN_E_EXPIRED ? CMD_ERR_EXPIRED : CMD_ERR_BAD_REQUEST;
     }
     return 0;

@@ -8,9 +8,12 @@
 #include "transport/codec/jwt.h"
 #include "transport/protocol/centrifuge/centrifuge_conn.h"
 
-/* Creates any subscription that access_decide() has granted. The caller starts it. */
+/* Creates any subscription that access_decide() has granted. The caller starts it.
+ * Returns NULL as sub_create() does. */
 struct sub *centrifuge_subs_create(struct session *s, struct dun_slice channel,
                                    const struct access_grant *granted);
+/* Replies to the subscribe or connect @id that this edge has no room for its channels. */
+void centrifuge_subs_refuse(struct session *s, uint32_t id);
 
 /* A connect that is not answered yet. */
 struct centrifuge_joining {
@@ -20,7 +23,7 @@ struct centrifuge_joining {
 };
 
 /* Sets conn->joining if there are any, and then centrifuge_subs_begun() is to be called once.
- * Errors: why the connect is refused. */
+ * Errors: why the connect is refused. For CMD_ERR_TOO_MANY_REQUESTS, call centrifuge_subs_refuse(). */
 enum cmd_error centrifuge_subs_start(struct session *s, uint32_t id, struct dun_slice positions,
                                      const struct jwt_claims *claims);
 /* One less to wait for. true: the last one, so answer the client, and then end. */

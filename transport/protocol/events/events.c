@@ -11,6 +11,7 @@
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/sse.h"
+#include "transport/hub/budget.h"
 #include "transport/protocol/admin/metrics.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/http.h"
@@ -324,10 +325,20 @@ static void all_begun(struct session *s)
     if (is_new || e->count > 0) end_poll(s, none);
 }
 
+/* A request gets all its channels or none. Its status stays 200, so that an EventSource retries. */
+static void refuse_for_budget(struct session *s)
+{
+    disconnect(s, CMD_CLOSE_TOO_MANY_REQUESTS, dun_slice_str(BUDGET_REFUSAL));
+}
+
 static void started(struct session *s, struct sub *sub, const struct sub_start *st)
 {
     struct events *e = s->state;
     char id[ID_MAX];
+    if (st->err == DUN_E_FULL) {
+        refuse_for_budget(s);
+        return;
+    }
     if (st->err != DUN_OK) {
         end(s, CMD_CLOSE_INSUFFICIENT_STATE); /* the client comes back with its old id */
         return;
@@ -389,6 +400,10 @@ static void subscribe(struct session *s, const struct events_wanted *w, uint32_t
 {
     struct dun_slice channel = w->channels[i];
     struct sub *sub = sub_create(s, channel, w->grants[i].ns, &w->grants[i].sub);
+    if (sub == NULL) {
+        refuse_for_budget(s);
+        return;
+    }
     struct sub_resume r = {0};
     if (w->form == EVENTS_ONE) resume_position(w->id, &r);
     if (w->form != EVENTS_ONE) resume_find(w->id, channel, &r);

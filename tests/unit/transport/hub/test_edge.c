@@ -207,7 +207,7 @@ static void a_cursor_asks_again_until_the_voter_names_the_gap(void **state)
     destroy_edge(f);
 }
 
-static void clients_of_a_channel_that_cannot_be_opened_are_sent_away(void **state)
+static void a_channel_that_cannot_be_opened_ends_only_its_subscriptions(void **state)
 {
     (void)state;
     struct fx *f = create_edge();
@@ -218,8 +218,9 @@ static void clients_of_a_channel_that_cannot_be_opened_are_sent_away(void **stat
     assert_int_equal(last[EDGE_OPEN].turn, 2);
     fx_say(d, subscribe);
     reply_to_open(f, DUN_E_FULL);
-    fx_has(fx_text(c), "close 3");
-    fx_has(fx_text(d), "close 3");
+    fx_has(fx_text(c), "\"unsubscribe\":{\"code\":2500");
+    fx_has(fx_text(d), "too many channels");
+    assert_true(c->s.phase == SESSION_OPEN && d->s.phase == SESSION_OPEN);
     fx_client_destroy(c);
     fx_client_destroy(d);
     destroy_edge(f);
@@ -271,7 +272,7 @@ int main(void)
         cmocka_unit_test(no_command_for_its_channel_passes_a_subscribe),
         cmocka_unit_test(a_voter_that_does_not_answer_causes_neither_gap_nor_close),
         cmocka_unit_test(a_cursor_asks_again_until_the_voter_names_the_gap),
-        cmocka_unit_test(clients_of_a_channel_that_cannot_be_opened_are_sent_away),
+        cmocka_unit_test(a_channel_that_cannot_be_opened_ends_only_its_subscriptions),
         cmocka_unit_test(a_promotion_answers_those_who_wait_for_an_open),
         cmocka_unit_test(history_is_joined_from_pages_or_dropped_with_its_client),
     };
