@@ -7,11 +7,11 @@ import { execFileSync } from 'node:child_process';
 import { createWriteStream, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { dunlin } from '../e2e/lib/env.mjs';
+import { dunlin, patience } from '../e2e/lib/env.mjs';
 import { call, caughtUp, eventStream } from '../e2e/lib/http.mjs';
 import { sleep, until } from '../e2e/lib/wait.mjs';
 import { Checker } from './checker.mjs';
-import { BULK, channelsOf, Clients, roams, UNEVEN } from './clients.mjs';
+import { BULK, channelsOf, CLIENT_ADDRESSES, Clients, roams, UNEVEN } from './clients.mjs';
 import { Chance, now } from './clock.mjs';
 import { FAULTS, possible, unmet } from './faults.mjs';
 import { Honest } from './honest.mjs';
@@ -25,6 +25,7 @@ import { saveRecord } from './record.mjs';
 import { Report } from './report.mjs';
 import { Resident } from './resident.mjs';
 import { canSkew } from './skew.mjs';
+import { allowanceMs, drain, installUplink, MOVE_TRIPS, NOTICE_TRIPS, UPLINKS } from './uplink.mjs';
 import { Visitor } from './visitor.mjs';
 import { testify } from './witness.mjs';
 
@@ -38,7 +39,7 @@ const CALM_MS = [1000, 2000];
 const STEADY_POLLS = 3; // answers of 200 in a row, as one may come before a peer knows it slept
 const FRESH_MESSAGES = 300; // read back at each peer at the end
 const FRESH_MS = 10_000; // for one channel
-const AGAIN_MS = 50; // before a stream that ended is opened again
+const SMALL_BYTES = 200; // a message that is not a large one, with its framing
 const STANDS_MS = 5000; // that long publishing may stand still at most, if a majority is well
 const SPARE_HOST = 30; // the last byte of its address; the edges follow it
 const STORES = ['always', 'background', 'memory'];
@@ -65,6 +66,8 @@ class Run {
     this.notes = createWriteStream(join(options.dir, 'run.log'));
     this.lagMs = 0; // the longest our own loop stood still since the faults began
     this.roundLagMs = 0; // and in this round: what part of a figure may be ours
+    this.historyBytes = 0; // what a voter held when this round began; only read with --links
+    this.copyMs = 0; // see allowCopies()
     this.bag = [];
     this.faults = 0;
     this.faultMs = 0; // from the first fault to the end of the last round
@@ -120,6 +123,7 @@ class Run {
       peer.configure(this.peers);
       if (this.options.skew) peer.ownClock(this.chance.range(-SKEW_S, SKEW_S));
     }
+    for (const [i, uplink] of this.options.uplinks.entries()) await installUplink(this.net, this.edges[i], uplink, CLIENT_ADDRESSES);
     for (const peer of this.serving) peer.start();
     await this.allReady();
     await this.whole();
@@ -135,6 +139,20 @@ class Run {
     await this.kafka?.subscribe();
   }
 
+  /** The time that the worst link of @peers may add to @work; see allowanceMs(). */
+  #allowanceMs(peers, work) {
+    return Math.max(0, ...peers.map((peer) => allowanceMs(peer.uplink, work)));
+  }
+
+  /** @edges vote in this round, so the history crosses their links: to them, and perhaps from them. */
+  allowCopies(edges) {
+    this.copyMs = this.#allowanceMs(edges, { trips: MOVE_TRIPS, bytes: this.historyBytes });
+  }
+
+  #bytesOf(channel, messages) {
+    return messages * (SMALL_BYTES + (this.bulk.channels.includes(channel) ? this.bulk.bytes : 0));
+  }
+
   /** Every peer said 200 several times in a row. */
   async allReady(peers = this.serving) {
     await Promise.all(
@@ -142,7 +160,7 @@ class Run {
         let good = 0;
         return until(
           `${peer.name} is ready`,
-          READY_MS,
+          READY_MS + this.copyMs,
           async () => {
             const status = await peer.readyStatus();
             good = status === 200 ? good + 1 : 0;
@@ -156,7 +174,7 @@ class Run {
   }
 
   /** All peers name @voters, these are in contact with each other, and the other edges are edges. */
-  whole(voters = this.peers, ms = READY_MS) {
+  whole(voters = this.peers, ms = READY_MS + this.copyMs) {
     const names = voters.map((peer) => peer.name).sort().join();
     const wrong = async (peer) => {
       const { role, cluster } = await peer.status();
@@ -222,7 +240,8 @@ class Run {
     const fault = possible(kind, this.options.can);
     const number = ++this.faults;
     const memo = { owner: `f${number}` };
-    const slackMs = fault.minority || fault.honest ? this.options.slackMs : 0; // time to refuse, and to be left
+    const noticeMs = this.options.slackMs + this.#allowanceMs(harmed, { trips: NOTICE_TRIPS });
+    const slackMs = fault.minority || fault.honest ? noticeMs : 0; // time to refuse, and to be left
     const ms = this.chance.range(...fault.ms) + slackMs;
     await sleep(lateMs);
     const names = harmed.map((peer) => peer.name);
@@ -280,7 +299,8 @@ class Run {
     return Promise.all(
       this.serving.map((peer, i) => {
         const stays = anyStays && (!harmed.includes(peer) || all('keepsClients'));
-        const pauseMs = stays && !(harmed.includes(peer) && all('lags')) ? STANDS_MS : undefined;
+        const standsMs = STANDS_MS + allowanceMs(peer.uplink, { trips: MOVE_TRIPS });
+        const pauseMs = stays && !(harmed.includes(peer) && all('lags')) ? standsMs : undefined;
         const promises = { stays, pauseMs, refusesNone: stays && all('refusesNone') };
         return new Resident(this, peer, CHANNELS[i % CHANNELS.length], promises).start();
       }),
@@ -288,6 +308,8 @@ class Run {
   }
 
   async #prepare(faults) {
+    this.copyMs = 0;
+    if (this.options.links) this.historyBytes = await this.peers[0].metric('dunlin_store_bytes');
     for (const fault of faults) await fault.prepare?.(this);
     // The open fault of `flap` is that an edge holds earlier outages against its voters. Other kinds cause such
     // outages too, so leaving it out takes edges that remember none.
@@ -386,16 +408,12 @@ class Run {
   }
 
   async everyoneHasAll() {
-    try {
-      await until('every client has everything', SETTLE_MS, () => {
-        const behind = this.checker.behind();
-        if (behind.length === 0) return true;
-        const { seen, last, top } = behind[0];
-        throw new Error(`${behind.length}: ${seen.who} ${seen.channel} at ${last} of ${top}`);
-      });
-    } catch (error) {
-      this.problem(error.message);
-    }
+    const missing = (weigh) => this.checker.behind().reduce((sum, { seen, last, top }) => sum + weigh(seen.channel, top - last), 0);
+    const bytes = missing((channel, count) => this.#bytesOf(channel, count));
+    const limitMs = patience(SETTLE_MS) + this.#allowanceMs(this.edges, { bytes });
+    const wrong = await drain(() => missing((_, count) => count), { limitMs, stallMs: HEARD_MS });
+    const behind = this.checker.behind().slice(0, 3).map(({ seen, last, top }) => `; ${seen.who} ${seen.channel} at ${last} of ${top}`);
+    if (wrong !== undefined) this.problem(`the clients are ${wrong}${behind.join('')}`);
   }
 
   async endOf(channel) {
@@ -431,7 +449,7 @@ class Run {
     const from = Math.max(0, offset - FRESH_MESSAGES);
     const who = `newcomer at ${peer.name}`;
     this.checker.subscribed(who, channel, { epoch, offset: from, recovered: false });
-    const events = await this.#eventsUpTo(peer, channel, `${epoch}:${from}`, `${epoch}:${offset}`);
+    const events = await this.#eventsUpTo(peer, channel, epoch, from, offset);
     for (const { id, type, data } of events) {
       const at = Number(id.slice(id.lastIndexOf(':') + 1));
       if (type !== 'message') this.problem(`${who} was told of a gap in ${channel}: ${data}`);
@@ -439,26 +457,26 @@ class Run {
     }
   }
 
-  /** What event streams at @peer send from id @from to id @to; one that ends is resumed. */
-  async #eventsUpTo(peer, channel, from, to) {
-    const events = [];
-    const end = now() + FRESH_MS;
-    let lastEventId = from;
-    while (lastEventId !== to && now() < end) {
-      const stream = eventStream(`${peer.url}/events/${channel}`, { lastEventId });
-      let over = false;
-      stream.closed.then(() => {
-        over = true;
-      });
-      await until(`${channel} ends at ${to}`, end - now(), () => over || stream.id === to).catch(
-        (error) => this.note('newcomer', error.message),
-      );
-      stream.close();
-      events.push(...stream.events);
-      lastEventId = stream.id ?? lastEventId;
-      if (over) await sleep(AGAIN_MS);
-    }
-    return events;
+  /** What event streams at @peer send after offset @from, up to @to; one that ends is resumed. */
+  async #eventsUpTo(peer, channel, epoch, from, to) {
+    const streams = [];
+    let lastEventId = `${epoch}:${from}`;
+    let open = false;
+    const left = () => {
+      lastEventId = streams.at(-1)?.id ?? lastEventId;
+      if (lastEventId === `${epoch}:${to}`) return 0;
+      if (!open) {
+        open = true;
+        streams.push(eventStream(`${peer.url}/events/${channel}`, { lastEventId }));
+        streams.at(-1).closed.then(() => (open = false));
+      }
+      return to - Number(lastEventId.split(':').at(-1));
+    };
+    const work = { trips: MOVE_TRIPS, bytes: this.#bytesOf(channel, to - from) };
+    const wrong = await drain(left, { limitMs: patience(FRESH_MS) + allowanceMs(peer.uplink, work), stallMs: FRESH_MS });
+    streams.at(-1)?.close();
+    if (wrong !== undefined) this.problem(`the newcomer at ${peer.name} in ${channel} is ${wrong}`);
+    return streams.flatMap((stream) => stream.events);
   }
 
   async go() {
@@ -526,7 +544,8 @@ function options() {
       prefix: string,
       dir: string,
       peers: { type: 'string', default: '3' },
-      edges: { type: 'string', default: '2' },
+      edges: string,
+      links: string,
       store: { type: 'string', default: 'always' },
       'except-open': { type: 'boolean', default: false },
       minutes: { type: 'string', default: '2' },
@@ -542,6 +561,9 @@ function options() {
     },
   });
   const peers = Number(values.peers);
+  const links = values.links?.split(',') ?? [];
+  if (links.length > 4 || !links.every((name) => Object.hasOwn(UPLINKS, name))) usage('--links is a list of up to four of perfect, narrow and far.');
+  values.edges ??= String(links.length || 2);
   const edges = Number(values.edges);
   const minutes = Number(values.minutes);
   const rate = Number(values.rate);
@@ -550,6 +572,7 @@ function options() {
   if (!(slackMs >= 0 && slackMs <= 60_000)) usage('--slack is 0 to 60000.');
   if (peers !== 3 && peers !== 5) usage('--peers is 3 or 5.');
   if (!/^[0-4]$/.test(values.edges)) usage('--edges is 0 to 4.');
+  if (links.length > 0 && links.length !== edges) usage('--links names one link for each edge; leave out --edges.');
   if (!STORES.includes(values.store)) usage('--store is always, background or memory.');
   if (!(minutes > 0 && minutes <= 24 * 60)) usage('--minutes is over 0 and at most 1440.');
   if (!(rate >= 8 && rate <= 2000)) usage('--rate is 8 to 2000.');
@@ -561,7 +584,7 @@ function options() {
   }
   if (values.store !== 'memory' && !values['list-faults'] && !existsSync(FALSE_DISK))
     usage(`no ${FALSE_DISK}; build the target false_disk, or use --store memory.`);
-  return { ...values, peers, edges, minutes, rate, seed, slackMs };
+  return { ...values, peers, edges, minutes, rate, seed, slackMs, uplinks: links.map((name) => UPLINKS[name]) };
 }
 
 /** The kinds of this run; what the kernel cannot do is said. */
@@ -594,6 +617,8 @@ if (run.options['list-faults']) {
   listFaults(can);
   process.exit(0);
 }
+for (const { needs, what } of run.options.uplinks)
+  if (needs !== undefined && !can[needs]) usage(`a link of ${what} needs ${needs === 'hold' ? HOLD : `a kernel with ${needs}`}.`);
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, async () => {
     await run.stop();

@@ -24,6 +24,7 @@ const TOOL_ROAMERS = 2;
 export const ROAM_MS = [200, 2000]; // how long a roaming client stays at one peer
 export const ROAM = 'roam-';
 const MACHINES = { publish: 21, sdk: 22, sse: 23, tool: 24, read: 25 }; // last byte of the address
+export const CLIENT_ADDRESSES = [1, ...Object.values(MACHINES)].map((last) => `${NETWORK}.${last}`); // 1 is the hub
 
 /** Large messages: with the first of them a peer that comes back copies more than 20 MB. */
 export const BULK = {

@@ -14,12 +14,13 @@ const HITS_MS = [0, 500]; // when a second fault follows the command: a change t
 const PASSING = / refuses: (busy|no_majority|voter_absent|voter_not_ready|unknown_peer|would_lose_majority):/;
 const INTERRUPTED = [69, 75]; // exit statuses: no server was reached; the outcome is unknown
 
+const timeoutS = (run) => TIMEOUT_S + Math.ceil(run.copyMs / 1000);
 const names = (peers) => peers.map((peer) => peer.name).join();
 const without = (peers, gone) => peers.filter((peer) => !gone.includes(peer));
 
 function tool(run, words) {
   const servers = run.peers.filter((peer) => peer.child !== undefined).map((peer) => peer.admin);
-  const args = ['voters', ...words, '--server', servers.join(), '--api-key', API_KEY, '--timeout', `${TIMEOUT_S}`];
+  const args = ['voters', ...words, '--server', servers.join(), '--api-key', API_KEY, '--timeout', `${timeoutS(run)}`];
   return new Promise((resolve) => {
     execFile(dunlin, args, (error, stdout, stderr) => resolve({ status: error?.code ?? error?.signal ?? 0, stderr }));
   });
@@ -27,7 +28,7 @@ function tool(run, words) {
 
 /** Runs `dunlin voters @words` until it succeeds, as an operator would. @mayBreak: a fault may interrupt it. */
 async function command(run, words, { mayBreak = false } = {}) {
-  const end = now() + TIMEOUT_S * 1000;
+  const end = now() + timeoutS(run) * 1000;
   for (;;) {
     const { status, stderr } = await tool(run, words);
     const text = `dunlin voters ${words.join(' ')} ended with ${status}: ${stderr.trim().split('\n').at(-1)}`;
@@ -76,6 +77,7 @@ async function retireSpare(run, founder) {
 function chooseEdge(run, memo) {
   [memo.edge] = run.chance.shuffle(run.edges);
   memo.how = `by ${memo.edge.name}`;
+  run.allowCopies([memo.edge]);
   return memo.edge;
 }
 
@@ -90,6 +92,7 @@ export const CHANGES = {
     begin(run, harmed, memo) {
       memo.added = run.chance.shuffle(run.edges).slice(0, run.chance.range(1, 2));
       memo.how = `by ${names(memo.added)}`;
+      run.allowCopies(memo.added);
       return change(run, ['add', names(memo.added)], [...run.peers, ...memo.added]);
     },
     end: (run, harmed, memo) => change(run, ['remove', names(memo.added)], run.peers),

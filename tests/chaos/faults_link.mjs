@@ -1,16 +1,21 @@
 // Links that lose no connection attempt, but are slow, narrow or forgetful. faults.mjs explains the members of a kind.
 import { until } from '../e2e/lib/wait.mjs';
+import { restoreDelay, restoreRate } from './uplink.mjs';
 
 const REDIALS_MS = 30_000; // by then a forgotten connection must be out of use
 const READY_MS = 20_000;
 
-function delay(run, edge, memo, range) {
-  const delayMs = run.chance.range(...range);
+async function delay(run, edge, memo, range) {
+  const delayMs = Math.max(run.chance.range(...range), edge.uplink.delayMs ?? 0);
   memo.how = `with round trips of ${delayMs} ms`;
-  return run.net.hold(edge.port, { delayMs, jitterMs: 0, overtake: 0, seed: 0 });
+  await run.net.unhold(edge.port);
+  await run.net.hold(edge.port, { delayMs, jitterMs: 0, overtake: 0, seed: 0 });
 }
 
-const undelay = async (run, [edge]) => run.note(`hold ${edge.name}`, await run.net.unhold(edge.port));
+async function undelay(run, [edge]) {
+  run.note(`hold ${edge.name}`, await run.net.unhold(edge.port));
+  await restoreDelay(run.net, edge);
+}
 
 const keyOf = ({ here, there }) => `${here} to ${there}`;
 const connectionsOf = (run) => run.serving.flatMap((peer) => run.net.connections(peer.port));
@@ -60,7 +65,10 @@ export const LINKS = {
       run.net.narrow(edge.port, kbit);
       run.clients.burst();
     },
-    end: (run, [edge]) => run.net.widen(edge.port),
+    end(run, [edge]) {
+      run.net.widen(edge.port);
+      restoreRate(run.net, edge);
+    },
   },
   firewall: {
     what: 'a firewall forgets all connections between peers: their packets vanish, and new connections pass',

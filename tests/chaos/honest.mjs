@@ -3,6 +3,7 @@
 // whatever is cut.
 import { sleep } from '../e2e/lib/wait.mjs';
 import { now } from './clock.mjs';
+import { allowanceMs, NOTICE_TRIPS } from './uplink.mjs';
 
 export const NOTICES_MS = 2000; // that long a peer may not know that it is cut off
 const MOVES_MS = 1000; // and so long its clients may need to go elsewhere
@@ -73,7 +74,7 @@ export class Honest {
   }
 
   limit(ms) {
-    return ms + this.run.options.slackMs + this.run.roundLagMs;
+    return ms + allowanceMs(this.peer.uplink, { trips: NOTICE_TRIPS }) + this.run.options.slackMs + this.run.roundLagMs;
   }
 
   /** Judged just before the fault ends; @silent(ms): its clients that got nothing for so long. */

@@ -7,6 +7,7 @@ import { fileOf } from '../lab/config.mjs';
 import { binDir, dunlind } from '../e2e/lib/env.mjs';
 import { api, request } from '../e2e/lib/http.mjs';
 import { setClock, skewed } from './skew.mjs';
+import { UPLINKS } from './uplink.mjs';
 
 export const API_KEY = 'the-API-key-of-chaos';
 export const API_HEADERS = { 'X-API-Key': API_KEY };
@@ -20,9 +21,8 @@ export class Peer {
     this.port = this.name; // of the bridge
     this.address = address;
     this.dir = hasDisk && run.options.store !== 'memory' ? join(run.dir, `${name}.data`) : undefined;
-    this.url = `http://${this.address}:8000`;
-    this.admin = `http://${this.address}:7948`; // answers also when the peer is not ready
-    this.ws = `ws://${this.address}:8000/connection/websocket`;
+    this.uplink = UPLINKS.perfect;
+    this.serveAt(address);
     this.logFile = join(run.dir, `${this.name}.log`);
     this.log = openSync(this.logFile, 'a');
     this.child = undefined;
@@ -30,6 +30,14 @@ export class Peer {
     this.expectExit = false;
     this.paused = false;
     this.clockFile = undefined; // the machine's own clock
+  }
+
+  /** Clients and operators reach the peer at @host. */
+  serveAt(host) {
+    this.host = host;
+    this.url = `http://${host}:8000`;
+    this.admin = `http://${host}:7948`; // answers also when the peer is not ready
+    this.ws = `ws://${host}:8000/connection/websocket`;
   }
 
   /** From the next start on the clock is @seconds ahead (or behind), but for clock(). */
@@ -61,6 +69,7 @@ export class Peer {
   start() {
     const room = ['--set', 'store.max_memory=1GiB', '--set', 'namespaces..history_size=200000'];
     const program = [dunlind, '--config', this.file, ...(this.run.options.uneven ? room : [])];
+    if (this.host !== this.address) program.push('--set', `admin.listen=${this.host}:7948`);
     const preloads = this.dir === undefined ? [] : [FALSE_DISK];
     if (this.dir !== undefined) program.push('--set', `store.dir=${this.dir}`, '--set', `store.sync=${this.run.options.store}`);
     const timed =
@@ -133,6 +142,11 @@ export class Peer {
 
   async status() {
     return (await request(`${this.admin}/status`, { timeoutMs: 2000, agent: false })).json();
+  }
+
+  async metric(name) {
+    const { text } = await request(`${this.admin}/metrics`, { timeoutMs: 2000, agent: false });
+    return Number(new RegExp(`^${name} (.+)$`, 'm').exec(text)[1]);
   }
 
   publish(body, timeoutMs) {

@@ -1,5 +1,5 @@
 // Writes a run into a Markdown page such as docs/failover-record.md. A page has one section for each
-// cluster size, with and without Kafka. A run replaces its section, so the page holds no past runs.
+// cluster size, with and without Kafka and --links. A run replaces its section, so the page holds no past runs.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, release, totalmem } from 'node:os';
@@ -18,10 +18,10 @@ const COLUMNS = [
   ['ready again', (r) => medianAndMax(r.ready_ms)],
 ];
 
-function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven, edges, store, 'except-open': exceptOpen }) {
+function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven, edges, links, store, 'except-open': exceptOpen }) {
   const kinds = (only ?? []).map((kind) => ` --only ${kind}`).join('') + (exceptOpen ? ' --except-open' : '');
   const slack = slackMs > 0 ? ` --slack ${slackMs}` : '';
-  return `scripts/chaos --peers ${peers} --edges ${edges} --store ${store} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${uneven ? ' --uneven' : ''}${kinds}`;
+  return `scripts/chaos --peers ${peers} ${links ? `--links ${links}` : `--edges ${edges}`} --store ${store} --minutes ${minutes} --seed ${seed} --rate ${rate}${slack}${kafka ? ' --kafka' : ''}${uneven ? ' --uneven' : ''}${kinds}`;
 }
 
 /** The faults that did not run, and those that this kernel could only imitate. */
@@ -93,8 +93,8 @@ export function withSection(page, title, body) {
 }
 
 export function saveRecord(path, run) {
-  const { peers, kafka } = run.options;
-  const title = `${peers === 3 ? 'Three' : 'Five'} voters${kafka ? ' with Kafka' : ''}`;
+  const { peers, kafka, links } = run.options;
+  const title = `${peers === 3 ? 'Three' : 'Five'} voters${kafka ? ' with Kafka' : ''}${links ? ', edges on uneven links' : ''}`;
   const page = existsSync(path) ? readFileSync(path, 'utf8') : '';
   writeFileSync(path, withSection(page, title, recordOf(run)));
 }

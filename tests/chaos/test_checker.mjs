@@ -13,6 +13,7 @@ import { Honest } from './honest.mjs';
 import { Minority } from './minority.mjs';
 import { openKinds } from './open.mjs';
 import { Resident } from './resident.mjs';
+import { allowanceMs, drain, UPLINKS } from './uplink.mjs';
 import { WebSocketServer } from '../e2e/node_modules/ws/wrapper.mjs';
 import { sleep } from '../e2e/lib/wait.mjs';
 
@@ -593,4 +594,16 @@ test('quantiles', () => {
   assert.deepEqual(quantiles([]), { p50: null, p90: null, p99: null, max: null });
   const hundred = Array.from({ length: 100 }, (_, i) => 100 - i);
   assert.deepEqual(quantiles(hundred), { p50: 50, p90: 90, p99: 99, max: 100 });
+});
+
+test('only a link that is not perfect extends a limit', () => {
+  const work = { trips: 2, bytes: 10 << 17 };
+  assert.deepEqual(Object.values(UPLINKS).map((uplink) => allowanceMs(uplink, work)), [0, 400 + 2098, 600 + 3000]);
+});
+
+test('a wait tells messages that are late from those that never come', async () => {
+  const fallingTo = (end, count = 5) => () => Math.max(end, count--);
+  assert.equal(await drain(fallingTo(0), { limitMs: 60_000, stallMs: 0 }), undefined);
+  assert.match(await drain(fallingTo(0), { limitMs: 1, stallMs: 60_000 }), /^slow/);
+  assert.match(await drain(fallingTo(5), { limitMs: 1, stallMs: 50 }), /^stuck: 5 /);
 });

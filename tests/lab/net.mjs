@@ -26,6 +26,9 @@ const RULES = 'table bridge chaos';
 const HOLD = join(binDir, 'chaos-hold');
 const HOLD_DEVICE = 'held0';
 const MACHINES = `${NETWORK}.0/25`; // narrower than the link's own route, so it is preferred
+const FRONT_OFFSET = 64; // from the last byte of a machine's address to that of its front
+
+const frontOf = (name) => `${name}-front`;
 
 export class Net {
   constructor(prefix) {
@@ -88,6 +91,24 @@ export class Net {
     run('ip', ['-n', space, 'link', 'set', 'lo', 'up']);
   }
 
+  /**
+   * Gives machine @name a second link, its front, for its traffic with the addresses @clients. No queue
+   * of the machine applies there. Returns the address of the front.
+   */
+  addFront(name, clients) {
+    const space = this.space(name);
+    const address = this.addresses.get(name).replace(/\d+$/, (last) => Number(last) + FRONT_OFFSET);
+    // Both links are on one bridge, so each may use only its own address in ARP.
+    const ownArp = 'cd /proc/sys/net/ipv4/conf/all && echo 1 >arp_ignore && echo 2 >arp_announce && echo 2 >rp_filter';
+    run('nsenter', [`--net=/run/netns/${space}`, 'sh', '-c', ownArp]);
+    run('ip', ['link', 'add', frontOf(name), 'type', 'veth', 'peer', 'name', 'eth1', 'netns', space]);
+    run('ip', ['link', 'set', frontOf(name), 'master', 'br0', 'up']);
+    run('ip', ['-n', space, 'addr', 'add', `${address}/32`, 'dev', 'eth1']);
+    run('ip', ['-n', space, 'link', 'set', 'eth1', 'up']);
+    for (const client of clients) run('ip', ['-n', space, 'route', 'add', client, 'dev', 'eth1']);
+    return address;
+  }
+
   /** The cable of machine @name is out: nothing gets through, and nobody is told. */
   unplug(name) {
     run('ip', ['link', 'set', name, 'down']);
@@ -141,9 +162,9 @@ export class Net {
     this.#apply();
   }
 
-  /** Everything from and to port @name is dropped. */
+  /** Everything from and to machine @name is dropped. */
   dropAll(owner, name) {
-    this.rules.set(owner, [`iifname "${name}" drop`, `oifname "${name}" drop`]);
+    this.rules.set(owner, [name, frontOf(name)].flatMap((port) => [`iifname "${port}" drop`, `oifname "${port}" drop`]));
     this.#apply();
   }
 
