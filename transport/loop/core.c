@@ -573,6 +573,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->l->link.attach(c->l->link.ctx, &c->uv);
     int r = uv_thread_create(&c->thread, run, c);
     DUN_ASSERT(r == 0);
+    (void)pthread_setname_np(c->thread, "dunlin-core"); /* so that `top -H` shows when it is full */
     return DUN_OK;
 }
 

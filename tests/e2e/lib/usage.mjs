@@ -13,6 +13,13 @@ export function cpuMs({ process: { pid } }) {
   return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + ns(thread), 0) / 1e6;
 }
 
+/** Processor time of its thread with @name. */
+export function threadCpuMs({ process: { pid } }, name) {
+  const read = (thread, file) => readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'utf8');
+  const thread = readdirSync(`/proc/${pid}/task`).find((one) => read(one, 'comm').trim() === name);
+  return Number(read(thread, 'schedstat').split(' ')[0]) / 1e6;
+}
+
 export const openFiles = ({ process: { pid } }) => readdirSync(`/proc/${pid}/fd`).length;
 
 export const residentMb = ({ process: { pid } }) =>
