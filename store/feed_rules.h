@@ -28,6 +28,7 @@
 /* The model needs an edge to find these. */
 #define FEED_EDGE_MUTATION_MAP(X)                                                           \
     X(RELAY_OLD_LOG, relay_old_log, "an edge is sent to a partition that the key has left") \
+    X(RETURN_IGNORED, return_ignored, "a cursor ignores a jump that skips no offset")       \
     X(RETURN_UNTOLD, return_untold, "an edge is not told that a key was in another partition")
 
 #define X(constant, name, text) MUTATION_##constant,

@@ -248,7 +248,9 @@ static void compare_cursors(struct hub *h, struct hub_channel *c, bool offered_a
     struct log_span span;
     (void)hub_log_locate(h, &c->log, &q, &span);
     DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
-        bool level = offered_all ? sub->seq >= span.read_from : sub->seq == span.pos.seq;
+        /* An edge may learn that a key was in another partition before it has the next message. */
+        bool at_end = sub->seq == span.pos.seq && sub->seq >= span.pos.moved_seq;
+        bool level = offered_all ? sub->seq >= span.read_from : at_end;
         if (sub->extra->parked != NULL || (sub->epoch == span.pos.epoch && level)) continue;
         sub->behind = true;
         hub_lag(sub->owner);

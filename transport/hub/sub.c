@@ -427,7 +427,8 @@ void sub_take_notice(struct sub *sub, const struct store_msg *notice)
     bool same_epoch = notice->epoch == sub->epoch, skips = notice->prev_seq > sub->seq;
     /* The log may be ahead of this worker, so a cursor that has lost nothing must not read it: without
      * history it would find a gap. But only the log shows whether a feed's key has been elsewhere. */
-    if (same_epoch && !skips && (!sparse || is_plain(sub))) return;
+    bool may_have_moved = sparse && !is_plain(sub) && !DUN_MUTATE(MUTATION_RETURN_IGNORED);
+    if (same_epoch && !skips && !may_have_moved) return;
     if (!same_epoch && is_plain(sub) && !sub->behind && (sparse || !skips))
         skip_to(sub, notice->epoch, notice->prev_seq);
     else

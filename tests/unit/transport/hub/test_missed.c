@@ -1,4 +1,5 @@
 /* Claims of transport/hub/sub.c about messages that the peer has missed, where no gap can say so. */
+#include "store/cache.h"
 #include "tests/unit/transport/hub_fixture.h"
 
 static void notify(struct fx *f, const char *channel, enum store_msg_kind kind, uint64_t epoch,
@@ -135,6 +136,70 @@ static void history_makes_up_for_a_jump_but_not_for_skip_history(void **state)
     fx_destroy(f);
 }
 
+static uint64_t open_cookie;
+
+static dun_err take_request(void *ctx, const struct edge_request *r)
+{
+    (void)ctx;
+    if (r->type == EDGE_OPEN) open_cookie = r->cookie;
+    return DUN_OK;
+}
+
+static bool find_topic(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
+{
+    (void)ctx, (void)channel, (void)epoch;
+    *out = (struct feed_state){.positions = true};
+    return true;
+}
+
+/* An edge whose channels come from Kafka through its voter. */
+static struct fx *create_edge_of_feed(void)
+{
+    static const struct hub_feeds feeds = {.find = find_topic};
+    static const struct hub_namespace fed = {
+        .store = {"", 1000, 300000, 0}, .source = HUB_SOURCE_IN, .force_recovery = true};
+    struct fx *f = fx_create();
+    f->options.namespaces = &fed;
+    f->options.namespace_count = 1;
+    hub_log_init(&f->hub, &feeds);
+    f->hub.ops.edge = take_request;
+    f->hub.sources.relays_feeds = true;
+    store_cache_create(f->store, 0);
+    store_cache_show(f->store, true);
+    hub_set_turn(&f->hub, 1);
+    return f;
+}
+
+/* The key was in another partition between its seqs 5 and 6, so the cursor seems to be level. */
+static void the_return_of_a_key_is_told_before_its_message_has_come(void **state)
+{
+    (void)state;
+    static const bool all[DUN_GROUPS_MAX] = {true, true, true, true};
+    for (int inbox_full = 0; inbox_full < 2; inbox_full++) {
+        struct fx *f = create_edge_of_feed();
+        struct fx_client *c = fx_ws(f, true);
+        struct store_cached *cached = store_cache_open(f->store, dun_slice_str("key"));
+        struct store_position at = {.epoch = FX_EPOCH, .seq = 5};
+        fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"key\"}}");
+        store_cache_begin(f->store, cached, &at);
+        hub_replied(&f->hub,
+                    &(struct node_reply){.cookie = open_cookie, .epoch = FX_EPOCH, .seq = 5});
+        fx_has(fx_text(c), "\"offset\":5");
+        at.moved_seq = 6;
+        store_cache_begin(f->store, cached, &at);
+        if (inbox_full)
+            hub_resync(&f->hub, all);
+        else
+            notify(f, "key", STORE_MSG_JUMPED, FX_EPOCH, 5);
+        fx_has(fx_text(c), "\"code\":2500");
+        assert_int_equal(counter_get(&f->hub.counters, COUNTER_LOST + HUB_GAP_EPOCH_CHANGED), 1);
+        fx_client_destroy(c);
+        store_cache_close(f->store, cached);
+        store_cache_destroy(f->store);
+        fx_destroy(f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +208,7 @@ int main(void)
         cmocka_unit_test(a_jump_that_skips_nothing_ends_nothing),
         cmocka_unit_test(a_message_before_the_reply_to_connect_is_no_loss),
         cmocka_unit_test(history_makes_up_for_a_jump_but_not_for_skip_history),
+        cmocka_unit_test(the_return_of_a_key_is_told_before_its_message_has_come),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
