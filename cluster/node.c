@@ -85,12 +85,49 @@ void node_destroy(struct node *n)
     for (uint32_t g = 0; g < n->groups.count; g++)
         admit_forget(&n->admit, g, true);
     submit_deinit(&n->submits);
+    casts_deinit(&n->casts);
     groups_deinit(&n->groups);
     node_edge_deinit(n);
     if (n->peers.swim != NULL) swim_destroy(n->peers.swim);
     effects_deinit(&n->effects);
     dun_buf_deinit(&n->local.scratch);
     dun_free(n);
+}
+
+/* ---- the bus between replicas ---- */
+
+static dun_err cast(struct node *n, const struct node_event *ev)
+{
+    struct vsr_shared *shared = &n->groups.shared;
+    const char *to = ev->cast.to_name;
+    if (ev->cast.bytes.len > WIRE_CAST_MAX) return DUN_E_TOO_BIG;
+    if (!role_replicates(&n->role) ||
+        (to != NULL && replicas_find(&shared->replicas, to) == REPLICA_NONE)) {
+        n->casts.dropped++;
+        return DUN_OK;
+    }
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        if (i == shared->replicas.self || !replica_in(shared->replicas.used, i)) continue;
+        if (to != NULL && strcmp(to, shared->replicas.names[i]) != 0) continue;
+        casts_note_peer(&n->casts, i, shared->boots[i], shared->fresh[i], shared->now_ms);
+        casts_add(&n->casts, i, ev->cast.bytes);
+        if (shared->fresh[i]) casts_write(&n->casts, i, &shared->outbox);
+    }
+    node_drain(n);
+    return DUN_OK;
+}
+
+static void flush_casts(struct node *n)
+{
+    struct vsr_shared *shared = &n->groups.shared;
+    for (uint32_t i = 0; i < REPLICA_NONE; i++) {
+        if (n->casts.queues[i].bytes == 0) continue;
+        bool heard = role_replicates(&n->role) && shared->fresh[i];
+        casts_note_peer(&n->casts, i, shared->boots[i], heard, shared->now_ms);
+        if (!heard) continue;
+        casts_write(&n->casts, i, &shared->outbox);
+        node_drain(n);
+    }
 }
 
 /* ---- time ---- */
@@ -100,6 +137,7 @@ static void flush(struct node *n)
     if (n->groups.shared.diverged) n->effects.out.outlived_boot = n->local.config.boot;
     if (n->peers.superseding_boot != 0) contact_take_new_boot(&n->peers);
     node_edge_flush_first(n);
+    flush_casts(n);
     if (role_replicates(&n->role)) node_groups_flush(n);
     node_edge_flush_last(n);
     node_role_flush(n);
@@ -199,22 +237,6 @@ static void link_lost(struct node *n, const struct node_event *ev)
     edge_client_link_lost(n->edge.client, ev->link.addr);
     edge_server_link_lost(n->edge.server, ev->link.addr);
     if (role_replicates(&n->role)) node_groups_link_lost(n, ev->link.addr);
-}
-
-static dun_err cast(struct node *n, const struct node_event *ev)
-{
-    struct vsr_shared *shared = &n->groups.shared;
-    if (ev->cast.bytes.len > WIRE_CAST_MAX) return DUN_E_TOO_BIG;
-    if (!role_replicates(&n->role)) return DUN_OK;
-    for (uint32_t i = 0; i < shared->replicas.count; i++) {
-        const char *to = ev->cast.to_name;
-        if (!shared->fresh[i] || (to != NULL && strcmp(to, shared->replicas.names[i]) != 0))
-            continue;
-        wire_write_cast(outbox_frames(&shared->outbox, i), ev->cast.bytes);
-        outbox_wrote(&shared->outbox, i);
-    }
-    node_drain(n);
-    return DUN_OK;
 }
 
 /* Pauses of this process are recorded so that they do not count towards another peer's timeout. */

@@ -286,6 +286,7 @@ struct node_status {
     uint64_t reforms; /* groups we started again after a majority had lost its memory */
     uint64_t era_ms;  /* when the present history began, since 1970; 0: not known yet */
     uint64_t ops_committed;
+    uint64_t casts_dropped;  /* for replicas that were slow or absent */
     uint64_t snapshot_bytes; /* of streams, encoded or read */
     bool drained;            /* DRAIN was asked for and no group has us as primary */
     struct edge_status edge;
@@ -300,9 +301,10 @@ uint64_t node_meta_namespaces(struct dun_slice meta);
 /* Its node_config.zone; "" when it has none. Borrowed. */
 struct dun_slice node_meta_zone(struct dun_slice meta);
 
-bool node_meta_replicates(struct dun_slice meta); /* it holds the groups of a cluster */
-bool node_meta_is_edge(struct dun_slice meta);    /* as its edge_status.cached */
-bool node_meta_is_ready(struct dun_slice meta);   /* as its node_status.ready */
+bool node_meta_replicates(struct dun_slice meta);     /* it holds the groups of a cluster */
+bool node_meta_is_edge(struct dun_slice meta);        /* as its edge_status.cached */
+bool node_meta_is_ready(struct dun_slice meta);       /* as its node_status.ready */
+bool node_meta_is_new_release(struct dun_slice meta); /* it runs a release after 0.2.0 */
 /* The edges of this voter; if @channel is not empty, those that have it open, and those that
  * may because they are resuming. Returns their number, at most @max. */
 uint32_t node_edges(const struct node *n, struct dun_slice channel, struct edge_attached *out,

@@ -4,6 +4,7 @@
 #ifndef DUN_CLUSTER_NODE_INTERNAL_H
 #define DUN_CLUSTER_NODE_INTERNAL_H
 
+#include "cluster/casts.h"
 #include "cluster/edge/server.h"
 #include "cluster/publish/submit.h"
 #include "cluster/service.h"
@@ -50,6 +51,7 @@ struct node {
     struct voters voters;
     struct node_edge edge;
     struct service service;
+    struct casts casts;
     struct wire_frame frame; /* the frame being decoded, which is too large for the stack */
 };
 

@@ -313,6 +313,7 @@ void node_status(const struct node *n, struct node_status *s)
     const struct node_edge *e = &n->edge;
     struct edge_health h;
     node_status_of_groups(n, s);
+    s->casts_dropped = n->casts.dropped;
     s->edge.turn = e->turn;
     s->edge.cached = role_reads_cache(&n->role);
     edge_server_status(e->server, &s->edge);

@@ -130,3 +130,9 @@ bool node_meta_is_ready(struct dun_slice meta)
     struct meta m;
     return meta_read(meta, &m) && m.state.ready;
 }
+
+bool node_meta_is_new_release(struct dun_slice meta)
+{
+    struct meta m;
+    return meta_read(meta, &m) && (m.state.features & WIRE_CLUSTER_ID) != 0;
+}
