@@ -32,8 +32,7 @@ dun_err bus_send(struct hub *h, const char *to_peer, const struct dun_buf *b)
 
 void bus_cast(struct hub *h, const char *to_peer, const struct dun_buf *b)
 {
-    dun_err e = bus_send(h, to_peer, b);
-    (void)e;
+    if (bus_send(h, to_peer, b) != DUN_OK) counter_add(&h->counters, COUNTER_BUS_DROPPED, 1);
 }
 
 void bus_receive(struct hub *h, const char *from_peer, struct dun_slice message)

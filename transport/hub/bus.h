@@ -1,7 +1,7 @@
 /* transport/hub/bus.h: typed messages between the workers of all peers.
  * A message is a msgpack array of its type and that type's fields. It may be lost, and its fields
  * are untrusted until the handler has parsed them. A worker ignores a type that it has no handler
- * for, so a release may add types. */
+ * for, so a release may add types. Whoever sends much uses a window (presence/window.h). */
 #ifndef DUN_TRANSPORT_HUB_BUS_H
 #define DUN_TRANSPORT_HUB_BUS_H
 
@@ -27,7 +27,12 @@ struct hub;
     X(BUS_DELEGATE, 13, 5)  /* presence/delegate.c */                                     \
     X(BUS_RESULT, 14, 7)    /* presence/delegate.c */                                     \
     X(BUS_VIEW_ASK, 15, 3)  /* protocol/admin/view.c; for the admin listener only */      \
-    X(BUS_VIEW_PART, 16, 4) /* likewise */
+    X(BUS_VIEW_PART, 16, 4) /* likewise */                                                \
+    X(BUS_PROBE, 17, 4)     /* presence/window.c */                                       \
+    X(BUS_ECHO, 18, 4)      /* likewise */                                                \
+    X(BUS_PENDING, 19, 4)   /* presence/delegate.c */                                     \
+    X(BUS_EVICT, 20, 1)     /* from presence/directory.c to presence/sole.c */            \
+    X(BUS_CLOCK, 21, 1)     /* presence/sole.c */
 
 enum bus_type {
 #define X(name, number, fields) name = (number),
@@ -51,7 +56,7 @@ void bus_begin(struct dun_buf *b, enum bus_type type);
  * (tree.h).
  * Errors: DUN_E_OVERLOADED. */
 dun_err bus_send(struct hub *h, const char *to_peer, const struct dun_buf *b) DUN_MUST_USE;
-/* As bus_send(), for senders that treat a refused message like a lost one. */
+/* As bus_send(), for senders that treat a refused message like a lost one. It is counted. */
 void bus_cast(struct hub *h, const char *to_peer, const struct dun_buf *b);
 /* Passes a message from another worker to its handler. */
 void bus_receive(struct hub *h, const char *from_peer, struct dun_slice message);

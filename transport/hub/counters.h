@@ -27,6 +27,9 @@
     X(CHANNELS_REFUSED, "channels_refused_total",                                                  \
       "Publishes refused because a client or namespace created too many channels.", SINGLE)        \
     X(QUERIES, "presence_gathers_total", "Presence queries sent to all peers.", SINGLE)            \
+    X(BUS_DROPPED, "bus_dropped_total",                                                            \
+      "Queries, replies, joins and the like that were dropped because a peer was slow or absent.", \
+      SINGLE)                                                                                      \
     X(PACED, "publishers_held_total",                                                              \
       "Times reading from a client was paused by publish flow control.", SINGLE)                   \
     X(UNREAD_BYTES, "unread_bytes", "Output that clients with full sockets have not read.",        \

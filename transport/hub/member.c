@@ -29,12 +29,26 @@ const struct hub_member *hub_member_find(const struct hub_member *sorted, uint32
     return count == 0 ? NULL : bsearch(text, sorted, count, sizeof *sorted, compare_name);
 }
 
+uint64_t hub_member_lingers(const struct hub_member *m, const struct hub_member *before,
+                            bool was_ready, uint64_t until_ms)
+{
+    bool dead = m->state == SWIM_DEAD;
+    if (m->state == SWIM_LEFT || (m->ready && !dead)) return 0;
+    if (before == NULL || before->boot != m->boot) return m->ready ? until_ms : 0;
+    if (before->lingers_until_ms == 0) return before->ready || m->ready ? until_ms : 0;
+    bool has_just_died = dead && before->state != SWIM_DEAD;
+    return has_just_died || !was_ready ? until_ms : before->lingers_until_ms;
+}
+
 struct hub_tree hub_member_tree(const struct hub_member *members, uint32_t count)
 {
     struct hub_tree tree = {0};
     for (uint32_t i = 0; i < count; i++) {
         const struct hub_member *m = &members[i];
+        if (m->lingers_until_ms > tree.lingers_until_ms)
+            tree.lingers_until_ms = m->lingers_until_ms;
         if (!hub_member_live(m)) continue;
+        tree.old_peers += !m->new_release;
         if (m->edge) {
             tree.edges++;
             if (m->ready) tree.ready_sum += dun_name_hash(m->name);

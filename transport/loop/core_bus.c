@@ -19,8 +19,7 @@ static void step_cast(struct core_bus *b, const char *to, struct dun_slice bytes
 {
     struct node_event ev = {.type = NODE_EV_CAST,
                             .cast = {.to_name = to, .bytes = bytes, .by_session = by_session}};
-    dun_err e = loop_step(b->node, &ev);
-    (void)e; /* the bus may lose messages; its users have deadlines or repair the loss */
+    if (loop_step(b->node, &ev) != DUN_OK) atomic_fetch_add(&b->l->bus_dropped, 1);
     b->stepped = true;
 }
 
@@ -53,7 +52,8 @@ static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint
         struct inbox_item item = {.type = WORKER_HEARD, .ptr = m, .bytes = bytes.len};
         if (i == except_worker) continue;
         atomic_fetch_add(&m->refs, 1);
-        (void)mail_push_worker(&l->mail, for_admin ? l->config.workers : i, item);
+        if (!mail_push_worker(&l->mail, for_admin ? l->config.workers : i, item))
+            atomic_fetch_add(&l->bus_dropped, 1);
     }
     loop_heard_unref(m);
 }

@@ -98,6 +98,7 @@ static void add_totals(struct node_status *to, const struct node_status *n)
     to->snapshots_in += n->snapshots_in;
     to->snapshots_out += n->snapshots_out;
     to->reforms += n->reforms;
+    to->casts_dropped += n->casts_dropped;
     to->edge.moves += n->edge.moves;
     to->edge.casts_dropped += n->edge.casts_dropped;
     to->change.seals += n->change.seals;

@@ -35,6 +35,7 @@ struct loop {
     struct admin_loop *admin; /* NULL: no such listener */
     /* Of all threads, the admin listener included; see worker_ops_count_bad(). */
     atomic_ullong bad_keys, bad_tokens;
+    atomic_ullong bus_dropped; /* messages that the core could not pass on */
     char client_addr[DUN_ADDR_MAX + 1], admin_addr[DUN_ADDR_MAX + 1];
     uint64_t clients_max; /* of all workers */
     atomic_uint clients;  /* likewise; counted only for config.connection_limit */

@@ -2,10 +2,14 @@
 #include "transport/loop/members.h"
 
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "transport/hub/voters.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+/* Beyond client.unready_grace, a peer needs this long to notice a cut and to close all clients. */
+enum { SHEDDING_MS = 5000 };
 
 static void copy_text(char *to, size_t size, struct dun_slice from)
 {
@@ -24,6 +28,7 @@ static void describe(const struct swim_member *m, const struct voter_names *vote
     out->edge = !out->voter && node_meta_is_edge(m->meta);
     out->learner = !out->voter && !out->edge && node_meta_replicates(m->meta);
     out->ready = node_meta_is_ready(m->meta);
+    out->new_release = node_meta_is_new_release(m->meta);
     out->boot = m->boot;
     out->namespaces = node_meta_namespaces(m->meta);
 }
@@ -31,6 +36,21 @@ static void describe(const struct swim_member *m, const struct voter_names *vote
 static int by_name(const void *a, const void *b)
 {
     return strcmp(((const struct hub_member *)a)->name, ((const struct hub_member *)b)->name);
+}
+
+static const struct hub_member *find_in(const struct loop_members *table, const char *name)
+{
+    return table == NULL ? NULL : hub_member_find(table->at, table->count, dun_slice_str(name));
+}
+
+static void note_lingering(struct loop_members *table, const struct loop_members *last,
+                           const struct node_config *nc)
+{
+    const struct hub_member *self = find_in(last, nc->name);
+    uint64_t until_ms = dun_clock_mono_ms() + nc->unready_grace_ms + SHEDDING_MS;
+    for (struct hub_member *m = table->at; m < table->at + table->count; m++)
+        m->lingers_until_ms =
+            hub_member_lingers(m, find_in(last, m->name), self != NULL && self->ready, until_ms);
 }
 
 struct loop_members *loop_members_update(const struct loop_members *last,
@@ -53,6 +73,7 @@ struct loop_members *loop_members_update(const struct loop_members *last,
         describe(&member, voters, &m->at[i]);
     }
     qsort(m->at, count, sizeof m->at[0], by_name);
+    note_lingering(m, last, nc);
     m->tree = hub_member_tree(m->at, count);
     return m;
 }

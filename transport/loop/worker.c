@@ -174,8 +174,7 @@ static void send_report(struct worker *w)
     if (ops->feeds != NULL) feed_health_look(&w->l->feed_health, &w->hub, &st, w->l->config.log);
     status_write_report(&w->hub, &st, &text);
     reports_write(&message, dun_buf_view(&text));
-    dun_err e = ops->cast(ops->ctx, NULL, dun_buf_view(&message));
-    (void)e; /* the next one comes in a second */
+    bus_cast(&w->hub, NULL, &message);
     dun_buf_deinit(&text);
     dun_buf_deinit(&message);
 }

@@ -133,6 +133,7 @@ static void ops_status(void *ctx, struct hub_status *out)
         out->workers[i].subscriptions = counter_get(c, COUNTER_SUBSCRIPTIONS);
     }
     out->counters[COUNTER_BAD_KEYS] = atomic_load(&l->bad_keys); /* with the admin listener's */
+    out->counters[COUNTER_BUS_DROPPED] += atomic_load(&l->bus_dropped) + out->node.casts_dropped;
     out->worker_count = l->config.workers;
     process_get(&l->process, &out->process);
 }

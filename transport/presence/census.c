@@ -11,16 +11,18 @@
 #include "transport/presence/row.h"
 #include "transport/presence/state.h"
 #include "transport/presence/webhook.h"
+#include "transport/presence/window.h"
 
 #include <stdio.h>
 
 enum {
-    NOTES_SOFT_MAX = 16 * 1024, /* of a message; a list takes one message a millisecond */
+    NOTES_SOFT_MAX = 16 * 1024, /* of a message; a list takes at most one a millisecond */
     INFO_MAX = 1024,            /* longer infos of a client are left out */
     ENDED_MAX = 128,            /* facts of a dead worker that end in one millisecond */
     DEAD_TICKS = 2,             /* of silence, if gossip says that the peer is dead, */
     SILENT_TICKS = 30,          /* and whatever it says: the peer may have fewer workers now */
     SETTLE_TICKS = 3,           /* after which a peer that became ready has heard every worker */
+    STALLED_MS = 3000,          /* a list goes on without a keeper that is silent for so long */
     COPIES_MAX = DUN_PEERS_MAX * HUB_WORKERS_MAX
 };
 _Static_assert(NOTES_SOFT_MAX + DUN_TOKEN_MAX + 2 * INFO_MAX <= DUN_PACKET_SOFT_MAX,
@@ -51,6 +53,8 @@ struct census {
     struct dun_list own;          /* newest first */
     struct census_fact *unlisted; /* the next one of the list being sent */
     bool listing, list_wanted;
+    struct window windows[DUN_REPLICAS_MAX]; /* to the keepers, while a list is being sent */
+    uint32_t window_count;
     uint64_t life, number, last_id;
     struct dun_buf notes;
     uint64_t stepped_ms;
@@ -292,6 +296,8 @@ static void send_notes(struct hub *h)
     mp_write_uint(&b, ++all->number);
     mp_write_bytes(&b, dun_buf_view(&all->notes));
     bus_cast(h, NULL, &b);
+    for (uint32_t i = 0; i < all->window_count; i++)
+        window_add(h, &all->windows[i], b.len);
     if (h->worker == 0 && !all->at_edge)
         take_notes(h, copy_of(all, h->options->name, 0, all->life), all->number,
                    dun_buf_view(&all->notes));
@@ -346,11 +352,49 @@ void census_recount(struct hub *h, const char *from_name, struct mp_reader *r)
         presence_of(h)->census->list_wanted = true;
 }
 
+static void close_windows(struct hub *h)
+{
+    struct census *all = presence_of(h)->census;
+    while (all->window_count > 0)
+        window_close(h, &all->windows[--all->window_count]);
+}
+
+static void open_windows(struct hub *h)
+{
+    struct census *all = presence_of(h)->census;
+    struct hub_status st;
+    h->ops.status(h->ops.ctx, &st);
+    close_windows(h);
+    for (uint32_t i = 0; i < st.tree.replicas; i++) {
+        const struct hub_member *m = &st.members[st.tree.replica_at[i]];
+        if (m->new_release && strcmp(m->name, h->options->name) != 0)
+            window_open(h, &all->windows[all->window_count++], m->name);
+    }
+}
+
+static bool all_keepers_stall(const struct hub *h, uint64_t for_ms)
+{
+    const struct census *all = presence_of(h)->census;
+    for (uint32_t i = 0; i < all->window_count; i++)
+        if (window_stalled_ms(h, &all->windows[i]) < for_ms) return false;
+    return all->window_count > 0;
+}
+
+/* A list goes to all keepers, at the rate of the slowest one that responds. */
+static bool may_list(const struct hub *h)
+{
+    const struct census *all = presence_of(h)->census;
+    for (const struct window *w = all->windows; w < all->windows + all->window_count; w++)
+        if (!window_has_room(w) && window_stalled_ms(h, w) < STALLED_MS) return false;
+    return (all->listing || all->list_wanted) && !all_keepers_stall(h, STALLED_MS);
+}
+
 /* Facts that come and go meanwhile have notes of their own, in the same order of messages. */
 static void list_some(struct hub *h)
 {
     struct census *all = presence_of(h)->census;
     if (!all->listing) {
+        open_windows(h);
         note(h, LIST_BEGIN, NULL);
         all->unlisted = fact_of(dun_list_first(&all->own));
         all->list_wanted = false;
@@ -359,7 +403,9 @@ static void list_some(struct hub *h)
          all->unlisted = next_own(all, all->unlisted))
         note(h, LIST_ITEM, all->unlisted);
     all->listing = all->unlisted != NULL;
-    if (!all->listing) note(h, LIST_END, NULL);
+    if (all->listing) return;
+    note(h, LIST_END, NULL);
+    close_windows(h);
 }
 
 bool census_flush(struct hub *h)
@@ -368,11 +414,11 @@ bool census_flush(struct hub *h)
     if (all == NULL) return false;
     if (all->stepped_ms != h->now_ms) {
         all->stepped_ms = h->now_ms;
-        if (all->listing || all->list_wanted) list_some(h);
+        if (may_list(h)) list_some(h);
         announce_ended(h, ENDED_MAX);
     }
     if (all->notes.len > 0) send_notes(h);
-    return all->listing || all->list_wanted || !dun_list_empty(&all->ended);
+    return may_list(h) || !dun_list_empty(&all->ended);
 }
 
 void census_tick(struct hub *h)
@@ -380,6 +426,7 @@ void census_tick(struct hub *h)
     if (h->worker >= h->options->worker_count || census_of(h) == NULL)
         return; /* it has no clients */
     send_notes(h);
+    if (all_keepers_stall(h, WINDOW_GIVE_UP_MS)) open_windows(h); /* there may be others now */
     if (h->worker == 0) keep(h);
 }
 
@@ -389,6 +436,7 @@ void census_deinit(struct hub *h)
     if (all == NULL) return;
     DUN_ASSERT(dun_list_empty(&all->own));
     stop_keeping(h);
+    close_windows(h);
     dun_buf_deinit(&all->notes);
     dun_free(all);
 }

@@ -4,23 +4,10 @@
 #include "base/alloc.h"
 #include "transport/codec/utf8.h"
 #include "transport/presence/control.h"
+#include "transport/presence/reply.h"
 
-enum {
-    PIECE_BYTES = 32 * 1024,
-    PIECES_PER_MS = 8,
-    QUEUE_BYTES_MAX = 64 << 20 /* an edge whose result does not fit asks again */
-};
+enum { PIECE_BYTES = 8 * 1024 };
 _Static_assert(PIECE_BYTES + CONTROL_MAX + 64 <= (int)DUN_PACKET_SOFT_MAX, "a piece fits");
-
-struct transfer {
-    struct dun_slist_node node;
-    struct delegator to;
-    struct dun_blob *result;
-    size_t sent;
-    enum query_kind kind;
-    size_t subject_len;
-    uint8_t subject[];
-};
 
 /* ---- the format ---- */
 
@@ -85,72 +72,49 @@ bool delegate_recode(struct dun_slice result, enum query_kind kind, query_encode
 
 /* ---- sending ---- */
 
-/* Returns the offset of the next piece. */
-static size_t send_piece(struct hub *h, const struct delegator *to, const struct query_subject *q,
-                         struct dun_slice result, size_t offset)
-{
-    struct dun_buf b = {0};
-    size_t len = result.len - offset < PIECE_BYTES ? result.len - offset : PIECE_BYTES;
-    bus_begin(&b, BUS_RESULT);
-    mp_write_uint(&b, to->worker);
-    mp_write_uint(&b, to->number);
-    mp_write_uint(&b, q->kind);
-    mp_write_bytes(&b, q->text);
-    mp_write_uint(&b, result.len);
-    mp_write_uint(&b, offset);
-    mp_write_bytes(&b, dun_slice(result.data + offset, len));
-    bus_cast(h, to->edge, &b);
-    dun_buf_deinit(&b);
-    return offset + len;
-}
-
-void delegate_send(struct hub *h, struct delegate_queue *queue, const struct delegator *to,
-                   const struct query_subject *q, struct dun_blob *result)
+struct dun_blob *delegate_split(const struct dun_blob *result)
 {
     struct dun_slice bytes = result == NULL ? dun_slice("", 0) : dun_blob_slice(result);
-    if (bytes.len > PIECE_BYTES && queue->bytes + bytes.len > QUEUE_BYTES_MAX) return;
-    size_t sent = send_piece(h, to, q, bytes, 0);
-    if (sent == bytes.len) return;
-    struct transfer *t = dun_malloc(sizeof *t + q->text.len);
-    *t = (struct transfer){.to = *to,
-                           .result = dun_blob_ref(result),
-                           .sent = sent,
-                           .kind = q->kind,
-                           .subject_len = q->text.len};
-    if (q->text.len > 0) memcpy(t->subject, q->text.data, q->text.len);
-    dun_slist_append(&queue->transfers, &t->node);
-    queue->bytes += bytes.len;
+    struct dun_buf pieces = {0}, piece = {0};
+    size_t offset = 0;
+    do {
+        size_t len = bytes.len - offset < PIECE_BYTES ? bytes.len - offset : PIECE_BYTES;
+        piece.len = 0;
+        mp_write_uint(&piece, bytes.len);
+        mp_write_uint(&piece, offset);
+        mp_write_bytes(&piece, dun_slice(bytes.data + offset, len));
+        mp_write_bytes(&pieces, dun_buf_view(&piece));
+        offset += len;
+    } while (offset < bytes.len);
+    struct dun_blob *blob = dun_blob_copy(pieces.data, pieces.len);
+    dun_buf_deinit(&piece);
+    dun_buf_deinit(&pieces);
+    return blob;
 }
 
-static void end_transfer(struct delegate_queue *queue, struct transfer *t)
+static void write_head(struct dun_buf *b, enum bus_type type, const struct delegator *to,
+                       const struct query_subject *q)
 {
-    queue->bytes -= t->result->len;
-    dun_blob_unref(t->result);
-    dun_free(t);
+    bus_begin(b, type);
+    mp_write_uint(b, to->worker);
+    mp_write_uint(b, to->number);
+    mp_write_uint(b, q->kind);
+    mp_write_bytes(b, q->text);
 }
 
-bool delegate_flush(struct hub *h, struct delegate_queue *queue)
+void delegate_send(struct hub *h, const struct delegator *to, const struct query_subject *q,
+                   struct dun_blob *pieces)
 {
-    struct dun_slist served = {0};
-    if (dun_slist_empty(&queue->transfers)) return false;
-    if (queue->sent_ms == h->now_ms) return true;
-    queue->sent_ms = h->now_ms;
-    for (uint32_t i = 0; i < PIECES_PER_MS && !dun_slist_empty(&queue->transfers); i++) {
-        struct transfer *t = DUN_CONTAINER(dun_slist_pop(&queue->transfers), struct transfer, node);
-        struct query_subject q = {.kind = t->kind, .text = dun_slice(t->subject, t->subject_len)};
-        t->sent = send_piece(h, &t->to, &q, dun_blob_slice(t->result), t->sent);
-        if (t->sent == t->result->len)
-            end_transfer(queue, t);
-        else
-            dun_slist_append(&served, &t->node);
-    }
-    for (struct dun_slist_node *n; (n = dun_slist_pop(&served)) != NULL;)
-        dun_slist_append(&queue->transfers, n);
-    return !dun_slist_empty(&queue->transfers);
+    struct dun_buf head = {0};
+    write_head(&head, BUS_RESULT, to, q);
+    reply_send(h, to->edge, to->node.hash, dun_buf_view(&head), pieces);
+    dun_buf_deinit(&head);
 }
 
-void delegate_deinit(struct delegate_queue *queue)
+void delegate_send_pending(struct hub *h, const struct delegator *to, const struct query_subject *q)
 {
-    for (struct dun_slist_node *n; (n = dun_slist_pop(&queue->transfers)) != NULL;)
-        end_transfer(queue, DUN_CONTAINER(n, struct transfer, node));
+    struct dun_buf b = {0};
+    write_head(&b, BUS_PENDING, to, q);
+    bus_cast(h, to->edge, &b);
+    dun_buf_deinit(&b);
 }

@@ -2,7 +2,8 @@
  * Why an edge does not gather by itself: if each of N edges asked N edges, the voters would carry
  * N * N answers. A voter runs one gather for all edges that have the same question (query.c).
  * The result travels in pieces: [BUS_RESULT, worker, number, kind, subject, length, offset, piece].
- * A length of 0 means that the list is too long. */
+ * A length of 0 means that the list is too long. Until the result is ready, the voter responds to
+ * each repeat of the query with BUS_PENDING, which has the first four of these fields. */
 #ifndef DUN_TRANSPORT_PRESENCE_DELEGATE_H
 #define DUN_TRANSPORT_PRESENCE_DELEGATE_H
 
@@ -10,15 +11,9 @@
 
 /* The query of an edge's worker. */
 struct delegator {
+    struct dun_map_node node; /* its hash identifies the query, as for reply_send() */
     char edge[DUN_NAME_MAX + 1];
     uint64_t worker, number;
-};
-
-/* Results on their way to edges. Zero-initialise to start. */
-struct delegate_queue {
-    struct dun_slist transfers;
-    size_t bytes;
-    uint64_t sent_ms;
 };
 
 /* A query_encode_fn, for the way to an edge. */
@@ -27,11 +22,11 @@ void delegate_encode(const struct query_answer *a, struct dun_buf *out);
 bool delegate_recode(struct dun_slice result, enum query_kind kind, query_encode_fn encode,
                      struct dun_buf *out);
 
-/* Sends the first piece of @result (NULL: too long), and queues the rest if there is room. */
-void delegate_send(struct hub *h, struct delegate_queue *queue, const struct delegator *to,
-                   const struct query_subject *q, struct dun_blob *result);
-/* Sends further pieces, so slowly that they fit an edge's session. true: call again soon. */
-bool delegate_flush(struct hub *h, struct delegate_queue *queue);
-void delegate_deinit(struct delegate_queue *queue);
+/* Cuts @result (NULL: too long) into the pieces for delegate_send(), which all edges share. */
+struct dun_blob *delegate_split(const struct dun_blob *result);
+void delegate_send(struct hub *h, const struct delegator *to, const struct query_subject *q,
+                   struct dun_blob *pieces);
+void delegate_send_pending(struct hub *h, const struct delegator *to,
+                           const struct query_subject *q);
 
 #endif

@@ -14,7 +14,8 @@ struct source { /* one peer */
     char name[DUN_NAME_MAX + 1];
     char version[QUERY_VERSION_MAX + 1];
     bool edge;
-    bool gone; /* it died during the gather */
+    bool gone; /* gossip holds it for dead, or it has left */
+    bool left;
     uint8_t attempt;
     uint32_t want, done;            /* all its workers, 0: unknown; how many have finished */
     uint32_t parts_want, parts_got; /* parts announced by finished workers; parts received */
@@ -30,10 +31,11 @@ size_t gather_size(const struct hub_status *st)
            (peers > SOURCES_MIN ? peers : SOURCES_MIN) * sizeof(struct source);
 }
 
-struct gather *gather_create(enum query_kind kind, const struct hub_status *st)
+struct gather *gather_create(enum query_kind kind, const struct hub_status *st, uint64_t now_ms)
 {
     struct gather *g = dun_calloc(1, sizeof *g);
     g->kind = kind;
+    g->began_ms = g->asked_ms = now_ms;
     g->reserved = gather_size(st);
     return g;
 }
@@ -98,11 +100,44 @@ static void expect_source(struct gather *g, const char *name, bool edge)
     ++*open_count(g, o);
 }
 
+static void note_state(struct gather *g, struct source *o, const struct hub_member *m)
+{
+    o->left = m->state == SWIM_LEFT;
+    if (o->gone == !hub_member_live(m)) return;
+    o->gone = !o->gone;
+    if (has_finished(o)) return;
+    if (o->gone)
+        --*open_count(g, o);
+    else
+        ++*open_count(g, o);
+}
+
+/* See (4). */
+static void expect_lingering(struct gather *g, const struct hub_status *st)
+{
+    if (st->tree.lingers_until_ms <= g->began_ms) return;
+    for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++) {
+        if (m->lingers_until_ms <= g->began_ms || find_source(g, m->name) != NULL) continue;
+        expect_source(g, m->name, m->edge);
+        struct source *o = find_source(g, m->name);
+        if (o != NULL) note_state(g, o, m);
+    }
+}
+
 void gather_expect_replicas(struct gather *g, const struct hub_status *st, const char *self)
 {
     expect_source(g, self, false);
     for (uint32_t i = 0; i < st->tree.replicas; i++)
         expect_source(g, st->members[st->tree.replica_at[i]].name, false);
+    /* A voter serves clients while it replicates, even if its gossip does not get through. */
+    for (const struct hub_peer *p = st->peers; p < st->peers + st->peer_count; p++) {
+        const struct hub_member *m =
+            hub_member_find(st->members, st->member_count, dun_slice_str(p->name));
+        if (p->missing == NULL && (m == NULL || m->state == SWIM_DEAD))
+            expect_source(g, p->name, false);
+    }
+    expect_lingering(g, st);
+    g->isolated = st->node.voters > 0 && !st->node.contact;
     g->ready_sum = st->tree.ready_sum;
     g->awaits_receipt = st->tree.edges > 0 || st->node.edge.edges > 0;
 }
@@ -128,6 +163,7 @@ bool gather_lacks_edges(const struct gather *g)
 void gather_widen(struct gather *g, const struct hub_status *st)
 {
     g->widened = true;
+    expect_lingering(g, st);
     for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++)
         if (m->edge && m->ready && hub_member_live(m)) expect_source(g, m->name, true);
 }
@@ -138,13 +174,7 @@ void gather_note_gone(struct gather *g, const struct hub_status *st)
         const struct hub_member *m =
             hub_member_find(st->members, st->member_count, dun_slice_str(o->name));
         bool self = &o->in_gather == dun_slist_first(&g->sources);
-        if (self || m == NULL || o->gone == !hub_member_live(m)) continue;
-        o->gone = !o->gone;
-        if (has_finished(o)) continue;
-        if (o->gone)
-            --*open_count(g, o);
-        else
-            ++*open_count(g, o);
+        if (!self && m != NULL) note_state(g, o, m);
     }
 }
 
@@ -167,9 +197,20 @@ bool gather_whole(const struct gather *g)
 
 /* ---- answers ---- */
 
+/* A room is charged for the capacity, so doubling it would halve the lists that fit. */
+void gather_append(struct gather *g, struct dun_slice rows)
+{
+    size_t need = g->rows.len + rows.len;
+    if (need > g->rows.cap) {
+        g->rows.cap = need + need / 8;
+        g->rows.data = dun_realloc(g->rows.data, g->rows.cap);
+    }
+    dun_buf_slice(&g->rows, rows);
+}
+
 static void add_rows(struct gather *g, const struct query_part *part)
 {
-    dun_buf_slice(&g->rows, part->rows);
+    gather_append(g, part->rows);
     g->rows_size += query_part_size(part);
     if (g->rows_size <= QUERY_LIST_MAX) return;
     if (g->kind == QUERY_CHANNELS) { /* many workers may have listed the same ones */
@@ -224,7 +265,7 @@ static uint32_t list_nodes(struct gather *g, struct query_node *out)
 {
     uint32_t count = 0;
     DUN_SLIST_EACH (o, &g->sources, struct source, in_gather) {
-        if (o->gone) continue;
+        if (o->gone && !has_finished(o)) continue;
         out[count++] = (struct query_node){.name = dun_slice_str(o->name),
                                            .version = dun_slice_str(o->version),
                                            .clients = o->clients,
@@ -237,11 +278,20 @@ static uint32_t list_nodes(struct gather *g, struct query_node *out)
     return count;
 }
 
-void gather_encode(struct gather *g, bool partial, query_encode_fn encode, struct dun_buf *out)
+static bool lacks_a_peer(const struct gather *g)
+{
+    DUN_SLIST_EACH (o, &g->sources, const struct source, in_gather)
+        if (!has_finished(o) && !o->left) return true;
+    return g->isolated || !gather_whole(g);
+}
+
+void gather_encode(struct gather *g, query_encode_fn encode, struct dun_buf *out)
 {
     struct query_node *nodes = NULL;
-    struct query_answer a = {
-        .kind = g->kind, .partial = partial, .clients = g->clients, .rows = dun_buf_view(&g->rows)};
+    struct query_answer a = {.kind = g->kind,
+                             .partial = lacks_a_peer(g),
+                             .clients = g->clients,
+                             .rows = dun_buf_view(&g->rows)};
     if (g->kind == QUERY_STATS) a.users = distinct_count(&g->users);
     if (g->kind == QUERY_INFO) {
         a.nodes = nodes = dun_calloc(g->by_name.count + 1, sizeof *nodes);

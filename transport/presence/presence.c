@@ -12,6 +12,7 @@
 #include "transport/presence/sole.h"
 #include "transport/presence/state.h"
 #include "transport/presence/webhook.h"
+#include "transport/presence/window.h"
 
 /* ---- channels and sessions in the census ---- */
 
@@ -95,7 +96,8 @@ static bool on_flush(struct hub *h)
     bool newcomers_wait = sole_flush(h);
     member_announce_joins(h);
     bool queries_wait = query_begin(h);
-    return census_flush(h) || queries_wait || newcomers_wait;
+    bool replies_wait = reply_flush(h);
+    return census_flush(h) || replies_wait || queries_wait || newcomers_wait;
 }
 
 static void on_tick(struct hub *h)
@@ -104,6 +106,7 @@ static void on_tick(struct hub *h)
     sole_tick(h);
     control_tick(h);
     census_tick(h);
+    window_tick(h);
 }
 
 static void on_deinit(struct hub *h)
@@ -113,6 +116,9 @@ static void on_deinit(struct hub *h)
     query_deinit(h);
     census_deinit(h);
     control_deinit(h);
+    reply_deinit(h);
+    DUN_ASSERT(p->windows.count == 0);
+    dun_map_deinit(&p->windows);
     client_index_deinit(&p->clients);
     dun_map_deinit(&p->members);
     dun_map_deinit(&p->freshness);
@@ -143,6 +149,9 @@ void presence_attach(struct hub *h)
     bus_listen(h, BUS_RECEIPT, query_on_receipt);
     bus_listen(h, BUS_DELEGATE, query_on_delegate);
     bus_listen(h, BUS_RESULT, query_on_result);
+    bus_listen(h, BUS_PENDING, query_on_pending);
+    bus_listen(h, BUS_PROBE, window_on_probe);
+    bus_listen(h, BUS_ECHO, window_on_echo);
     bus_listen(h, BUS_JOIN, join_on_join);
     bus_listen(h, BUS_LEAVE, join_on_leave);
     bus_listen(h, BUS_CENSUS, census_heard);

@@ -17,9 +17,10 @@
  * (4) No gather begins while a client's input is processed: until then the hub's buffer holds the
  *     replies to that client, so no other client can be answered.
  * (5) held_bytes counts, for each room, what is being gathered and what is kept. Beyond held_max the
- *     room's largest answer is dropped.
+ *     room's largest answer is dropped, a kept one first. For the server API, it is gathered again.
  * (6) A gather is complete when all workers of all live peers have sent all their parts (gather.h).
  *     SWIM decides which peers are live. At the deadline the answer is sent as it is, as "partial".
+ *     The deadline moves while a list is still arriving.
  * (7) An edge leaves the gathering to its voter, where it is one more caller (delegate.h). It
  *     repeats its question every second, because that voter may have died. */
 #include "transport/presence/query.h"
@@ -40,10 +41,12 @@
 
 enum {
     KEEP_MS = 1000,
-    GATHER_MS = 4000,    /* SDKs wait for 5 s */
-    DELEGATED_MS = 3000, /* so that even a partial result reaches the edge in time */
-    REPEAT_MS = 500,     /* of silence, until edges and their voters are asked again */
+    GATHER_MS = 4000,       /* SDKs wait for 5 s */
+    DELEGATED_MS = 3000,    /* so that even a partial result reaches the edge in time */
+    CONTROL_MS_MAX = 15000, /* less than the time for which control.c recognises a repeat */
+    REPEAT_MS = 500,        /* of silence, until edges and their voters are asked again */
     ATTEMPTS_MAX = 8,
+    RETRIES_MAX = 3, /* of a gather that was dropped to make room */
     BY_NAME_MAX = 8, /* with more silent edges, all are asked again */
     DELEGATORS_MAX = 1 << 16,
     REST_CLIENTS = 50, /* clients in an answer for each millisecond of rest */
@@ -86,7 +89,9 @@ struct question {
     query_encode_fn encode;
     enum query_kind kind;
     bool delegated; /* the running gather; see (7) */
-    bool outdated;  /* a join or leave was pushed since the last gather began */
+    bool evicted;   /* the running gather was dropped to make room, not for its own length */
+    uint8_t retries;
+    bool outdated; /* a join or leave was pushed since the last gather began */
 
     uint32_t channel_len;
     char channel[];
@@ -97,10 +102,10 @@ struct query_table {
     struct dun_map callers; /* side table of sessions, with an entry for each open query */
     struct query_room rooms[ROOM_COUNT];
     size_t held_bytes[ROOM_COUNT];
+    size_t kept_bytes[ROOM_COUNT]; /* the part of held_bytes that is in kept answers */
     uint64_t last_number;
-    uint32_t tellers; /* workers that answered the last question */
-    uint32_t delegators;
-    struct delegate_queue results;
+    uint32_t tellers;          /* workers that answered the last question */
+    struct dun_map delegators; /* the callers that are edges */
 };
 
 /* ---- callers ---- */
@@ -168,7 +173,7 @@ static struct query_subject subject_of(const struct hub *h, const struct questio
 
 static void free_caller(struct query_table *p, struct query_caller *c)
 {
-    p->delegators -= c->edge != NULL;
+    if (c->edge != NULL) dun_map_remove(&p->delegators, &c->edge->node);
     dun_free(c->edge);
     dun_free(c);
 }
@@ -178,10 +183,12 @@ static void answer_all(struct hub *h, struct dun_slist callers, const struct que
 {
     struct query_table *p = presence_of(h)->queries;
     struct query_subject subject = subject_of(h, q);
+    struct dun_blob *pieces = q->encode == delegate_encode ? delegate_split(text) : NULL;
     DUN_SLIST_EACH (c, &callers, struct query_caller, in_question) {
         if (c->s != NULL) answer_caller(c, q->kind, text);
-        if (c->edge != NULL) delegate_send(h, &p->results, c->edge, &subject, text);
+        if (c->edge != NULL) delegate_send(h, c->edge, &subject, pieces);
     }
+    dun_blob_unref(pieces);
     /* Only now, because one client may have asked several times. */
     for (struct dun_slist_node *n; (n = dun_slist_pop(&callers)) != NULL;) {
         struct query_caller *c = DUN_CONTAINER(n, struct query_caller, in_question);
@@ -204,6 +211,18 @@ static size_t held(const struct question *q)
     return content(q) + (q->now == NULL ? 0 : q->now->reserved);
 }
 
+static void count_held(struct query_table *p, const struct question *q)
+{
+    p->held_bytes[q->room] += held(q);
+    if (q->kept != NULL) p->kept_bytes[q->room] += q->kept->len;
+}
+
+static void uncount_held(struct query_table *p, const struct question *q)
+{
+    p->held_bytes[q->room] -= held(q);
+    if (q->kept != NULL) p->kept_bytes[q->room] -= q->kept->len;
+}
+
 static void drop_answer(struct question *q)
 {
     dun_blob_unref(q->kept);
@@ -211,19 +230,28 @@ static void drop_answer(struct question *q)
     q->until_ms = 0;
 }
 
+/* Nobody waits for a kept answer, so it is dropped first, unless that would free next to nothing. */
+static size_t drop_rank(const struct question *q)
+{
+    enum { KEPT_WEIGHT = 64 };
+    return content(q) * (q->now == NULL ? KEPT_WEIGHT : 1);
+}
+
 static void bound_held(struct query_table *p, enum room room)
 {
     while (p->held_bytes[room] > held_max[room]) {
         struct question *most = NULL;
         DUN_MAP_EACH (q, &p->questions, struct question, node)
-            if (q->room == room && (most == NULL || content(q) > content(most))) most = q;
+            if (q->room == room && (most == NULL || drop_rank(q) > drop_rank(most))) most = q;
         DUN_ASSERT(most != NULL && content(most) > 0); /* see has_room_for() */
-        p->held_bytes[room] -= content(most);
+        uncount_held(p, most);
         if (most->now != NULL) {
             gather_drop_content(most->now);
+            most->evicted = true;
         } else {
             drop_answer(most);
         }
+        count_held(p, most);
     }
 }
 
@@ -236,16 +264,16 @@ static bool has_room_for(const struct query_table *p, enum room room, size_t byt
 /* Moves @q, with the bytes that it holds, to the account of @payer. */
 static void charge_question(struct query_table *p, struct question *q, struct payer payer)
 {
-    p->held_bytes[q->room] -= held(q);
+    uncount_held(p, q);
     q->room = payer.room;
-    p->held_bytes[q->room] += held(q);
+    count_held(p, q);
     query_room_charge(&p->rooms[q->room], payer.id, &q->ticket);
     bound_held(p, q->room);
 }
 
 static void destroy_question(struct query_table *p, struct question *q)
 {
-    p->held_bytes[q->room] -= held(q);
+    uncount_held(p, q);
     query_room_release(&q->ticket);
     dun_map_remove(&p->questions, &q->node);
     gather_destroy(q->now);
@@ -262,7 +290,7 @@ static struct dun_blob *write_answer(const struct question *q, bool all)
     struct dun_buf b = {0};
     if (g->over) return NULL;
     if (!q->delegated)
-        gather_encode(g, !all, q->encode, &b);
+        gather_encode(g, q->encode, &b);
     else if (!all || !delegate_recode(dun_buf_view(&g->rows), q->kind, q->encode, &b))
         q->encode(&(struct query_answer){.kind = q->kind, .partial = true}, &b);
     struct dun_blob *text = b.len > QUERY_LIST_MAX ? NULL : dun_blob_copy(b.data, b.len);
@@ -272,20 +300,38 @@ static struct dun_blob *write_answer(const struct question *q, bool all)
 
 static void enqueue(struct hub *h, struct question *q);
 
+static void retry_gather(struct hub *h, struct question *q)
+{
+    uncount_held(presence_of(h)->queries, q);
+    gather_destroy(q->now);
+    q->now = NULL;
+    q->until_ms = 0;
+    q->retries++;
+    q->next_payer = (struct payer){ROOM_API, QUERY_ROOM_SOLE_PAYER};
+    for (struct dun_slist_node *n; (n = dun_slist_pop(&q->covered)) != NULL;)
+        dun_slist_append(&q->later, n);
+    enqueue(h, q);
+}
+
 /* May free @q. */
 static void finish(struct hub *h, struct question *q, bool all)
 {
     struct query_table *p = presence_of(h)->queries;
+    if (q->evicted && q->room == ROOM_API && q->retries < RETRIES_MAX) {
+        retry_gather(h, q);
+        return;
+    }
+    q->retries = 0;
     struct dun_slist callers = q->covered;
     q->covered = (struct dun_slist){0};
     p->tellers = q->now->tellers;
     q->edge_clients = q->now->edge_count > 0 && q->now->rows.len > 0 ? q->now->clients : 0;
-    p->held_bytes[q->room] -= held(q);
+    uncount_held(p, q);
     q->kept = write_answer(q, all);
     q->until_ms = h->now_ms + KEEP_MS;
     gather_destroy(q->now);
     q->now = NULL;
-    p->held_bytes[q->room] += held(q);
+    count_held(p, q);
     struct dun_blob *text = q->kept == NULL ? NULL : dun_blob_ref(q->kept);
     bound_held(p, q->room);
     if (!dun_slist_empty(&q->later)) enqueue(h, q);
@@ -297,12 +343,21 @@ static void finish(struct hub *h, struct question *q, bool all)
 
 /* ---- gathering ---- */
 
+/* More of the answer is on its way; see (6). */
+static void extend_deadline(const struct hub *h, struct question *q)
+{
+    uint64_t latest_ms =
+        q->now->began_ms + (q->kind == QUERY_CONTROL ? CONTROL_MS_MAX : REPLY_MS_MAX);
+    if (q->now->over) return;
+    q->until_ms = h->now_ms + GATHER_MS < latest_ms ? h->now_ms + GATHER_MS : latest_ms;
+}
+
 static void take(struct query_table *p, struct question *q, const char *from_name, uint8_t attempt,
                  uint32_t workers, const struct query_part *part)
 {
-    p->held_bytes[q->room] -= held(q);
+    uncount_held(p, q);
     gather_take(q->now, from_name, attempt, workers, part);
-    p->held_bytes[q->room] += held(q);
+    count_held(p, q);
     bound_held(p, q->room);
 }
 
@@ -371,7 +426,7 @@ static bool review(struct hub *h, struct question *q, const struct hub_status *s
     if (q->delegated) {
         /* The next voter needs its own time to learn that the last one is dead. */
         bool moved = g->moves != st->node.edge.moves && g->attempt++ == 0;
-        if (moved) q->until_ms = h->now_ms + GATHER_MS;
+        if (moved) extend_deadline(h, q);
         if (moved || (silent && h->now_ms < q->until_ms)) ask_voter(h, q, &st->node.edge);
         return false;
     }
@@ -400,13 +455,12 @@ static void begin(struct hub *h, struct question *q, const struct hub_status *st
     struct query_table *p = presence_of(h)->queries;
     struct query_subject ask = subject_of(h, q);
     DUN_ASSERT(q->now == NULL && dun_slist_empty(&q->covered));
-    p->held_bytes[q->room] -= held(q);
+    uncount_held(p, q);
     drop_answer(q);
-    q->now = gather_create(q->kind, st);
-    q->now->asked_ms = h->now_ms;
-    p->held_bytes[q->room] += held(q);
+    q->now = gather_create(q->kind, st, h->now_ms);
+    count_held(p, q);
     q->number = ++p->last_number;
-    q->outdated = false;
+    q->outdated = q->evicted = false;
     q->delegated = hub_uses_voter(&st->node.edge, h->options->name);
     q->until_ms = h->now_ms + (q->encode == delegate_encode ? DELEGATED_MS : GATHER_MS);
     q->covered = q->later;
@@ -443,6 +497,10 @@ static struct question *next_question(struct query_table *p, size_t size, uint64
 {
     for (enum room room = 0; room < ROOM_COUNT; room++) {
         if (!has_room_for(p, room, size)) continue;
+        /* The server API's lists wait for each other instead of failing. Those of clients must
+         * not, because then one user could hold up all others. */
+        size_t running = p->held_bytes[room] - p->kept_bytes[room];
+        if (room == ROOM_API && running + QUERY_LIST_MAX > held_max[room]) continue;
         struct query_ticket *ticket = query_room_next(&p->rooms[room], now_ms);
         if (ticket != NULL) return DUN_CONTAINER(ticket, struct question, ticket);
     }
@@ -466,7 +524,7 @@ bool query_begin(struct hub *h)
         for (struct question *q; (q = next_question(p, gather_size(&st), h->now_ms)) != NULL;)
             begin(h, q, &st);
     }
-    return delegate_flush(h, &p->results) || any_waits(p);
+    return any_waits(p);
 }
 
 /* ---- asking ---- */
@@ -640,7 +698,7 @@ void query_tick(struct hub *h)
             destroy_question(p, q);
         } else if (h->now_ms >= q->until_ms) {
             /* Otherwise the old answers of waiting questions could fill the room for good. */
-            p->held_bytes[q->room] -= held(q);
+            uncount_held(p, q);
             drop_answer(q);
         }
     }
@@ -681,7 +739,7 @@ void query_deinit(struct hub *h)
     }
     for (enum room room = 0; room < ROOM_COUNT; room++)
         query_room_deinit(&p->rooms[room]);
-    delegate_deinit(&p->results);
+    dun_map_deinit(&p->delegators);
     dun_map_deinit(&p->questions);
     dun_map_deinit(&p->callers);
     dun_free(p);
@@ -689,25 +747,25 @@ void query_deinit(struct hub *h)
 
 /* ---- from other workers ---- */
 
-struct asker {
-    struct hub *h;
-    const char *name;
-    uint64_t worker, number;
-    const struct query_subject *q;
-};
-
-static void tell(void *ctx, const struct query_part *part)
+static uint64_t without_attempt(uint64_t number)
 {
-    const struct asker *a = ctx;
+    return number & ((UINT64_C(1) << TREE_ATTEMPT_SHIFT) - 1);
+}
+
+/* The same for a query and its repeats. */
+static uint64_t query_id(const struct hub *h, const char *from_name, uint64_t worker,
+                         uint64_t number, const struct query_subject *q)
+{
+    const uint64_t parts[] = {dun_name_hash(from_name), worker, without_attempt(number), q->kind,
+                              hub_hash(h, q->text)};
+    return hub_hash(h, dun_slice(parts, sizeof parts));
+}
+
+static void collect_part(void *parts, const struct query_part *part)
+{
     struct dun_buf b = {0};
-    bus_begin(&b, BUS_TELL);
-    mp_write_uint(&b, a->worker);
-    mp_write_uint(&b, a->number);
-    mp_write_uint(&b, a->q->kind);
-    mp_write_bytes(&b, a->q->text);
-    mp_write_uint(&b, a->h->options->worker_count);
     query_part_write(&b, part);
-    bus_cast(a->h, a->name, &b);
+    mp_write_bytes(parts, dun_buf_view(&b));
     dun_buf_deinit(&b);
 }
 
@@ -723,12 +781,24 @@ static bool read_question(struct mp_reader *r, struct query_subject *q)
 void query_on_ask(struct hub *h, const char *from_name, struct mp_reader *r)
 {
     struct query_subject q;
-    struct asker a = {.h = h, .name = from_name, .q = &q};
-    a.worker = mp_read_uint(r);
-    a.number = mp_read_uint(r);
+    uint64_t worker = mp_read_uint(r), number = mp_read_uint(r);
     if (!read_question(r, &q)) return;
     q.key = mp_read_bytes(r, QUERY_KEY_BYTES);
-    if (mp_at_end(r) && q.key.len == QUERY_KEY_BYTES) query_local_run(h, &q, tell, &a);
+    uint64_t id = query_id(h, from_name, worker, number, &q);
+    if (!mp_at_end(r) || q.key.len != QUERY_KEY_BYTES || reply_is_under_way(h, id)) return;
+    struct dun_buf head = {0}, parts = {0};
+    bus_begin(&head, BUS_TELL);
+    mp_write_uint(&head, worker);
+    mp_write_uint(&head, number);
+    mp_write_uint(&head, q.kind);
+    mp_write_bytes(&head, q.text);
+    mp_write_uint(&head, h->options->worker_count);
+    query_local_run(h, &q, collect_part, &parts);
+    struct dun_blob *tails = dun_blob_copy(parts.data, parts.len);
+    dun_buf_deinit(&parts);
+    reply_send(h, from_name, id, dun_buf_view(&head), tails);
+    dun_blob_unref(tails);
+    dun_buf_deinit(&head);
 }
 
 /* Reads the fields that all replies begin with. NULL: no running gather of this worker is meant. */
@@ -739,7 +809,7 @@ static struct question *read_addressee(const struct hub *h, struct mp_reader *r,
     struct query_subject ask;
     if (worker != h->worker || !read_question(r, &ask)) return NULL;
     *attempt = (uint8_t)(number >> TREE_ATTEMPT_SHIFT);
-    number &= (UINT64_C(1) << TREE_ATTEMPT_SHIFT) - 1;
+    number = without_attempt(number);
     struct question *q =
         find(h, &(struct key){.kind = ask.kind, .channel = ask.text, .number = number});
     return q != NULL && q->now != NULL && q->delegated == delegated ? q : NULL;
@@ -753,6 +823,7 @@ void query_on_tell(struct hub *h, const char *from_name, struct mp_reader *r)
     uint64_t workers = mp_read_uint(r);
     if (q == NULL || workers == 0 || workers > UINT8_MAX + 1 || !query_part_read(r, &part)) return;
     take(presence_of(h)->queries, q, from_name, attempt, (uint32_t)workers, &part);
+    if (part.parts == 0) extend_deadline(h, q);
     advance(h, q);
 }
 
@@ -781,7 +852,7 @@ static uint32_t worker_for(const struct hub *h, struct dun_slice subject)
 
 void query_on_delegate(struct hub *h, const char *from_name, struct mp_reader *r)
 {
-    struct delegator who;
+    struct delegator who = {0};
     struct query_subject ask;
     who.worker = mp_read_uint(r);
     who.number = mp_read_uint(r);
@@ -789,16 +860,22 @@ void query_on_delegate(struct hub *h, const char *from_name, struct mp_reader *r
     uint64_t room = mp_read_uint(r);
     if (!mp_at_end(r) || room >= ROOM_COUNT || worker_for(h, ask.text) != h->worker) return;
     struct query_table *p = table(h);
+    uint64_t id = query_id(h, from_name, who.worker, who.number, &ask);
+    (void)snprintf(who.edge, sizeof who.edge, "%s", from_name);
+    if (dun_map_get(&p->delegators, id) != NULL || reply_is_under_way(h, id)) {
+        delegate_send_pending(h, &who, &ask);
+        return;
+    }
     const struct key k = {.kind = ask.kind, .channel = ask.text, .encode = delegate_encode};
     struct payer payer = {(enum room)room, QUERY_ROOM_SOLE_PAYER};
     if (room == ROOM_CLIENTS) payer.id = dun_name_hash(from_name);
-    struct question *q = p->delegators < DELEGATORS_MAX ? admit(h, find(h, &k), &k, payer) : NULL;
+    struct question *q =
+        p->delegators.count < DELEGATORS_MAX ? admit(h, find(h, &k), &k, payer) : NULL;
     if (q == NULL) return; /* the edge asks again */
     struct query_caller *c = dun_calloc(1, sizeof *c);
-    (void)snprintf(who.edge, sizeof who.edge, "%s", from_name);
     c->edge = dun_malloc(sizeof who);
     *c->edge = who;
-    p->delegators++;
+    dun_map_insert(&p->delegators, &c->edge->node, id);
     dun_slist_append(&q->later, &c->in_question);
 }
 
@@ -809,17 +886,29 @@ void query_on_result(struct hub *h, const char *from_name, struct mp_reader *r)
     struct question *q = read_addressee(h, r, true, &attempt);
     uint64_t length = mp_read_uint(r), offset = mp_read_uint(r);
     struct dun_slice piece = mp_read_bytes(r, DUN_PACKET_SOFT_MAX);
-    (void)from_name;
     if (q == NULL || !mp_at_end(r) || length > QUERY_LIST_MAX) return;
     struct gather *g = q->now;
-    if (offset != 0 && (offset != g->rows.len || length != g->rows_size)) return; /* one is lost */
-    p->held_bytes[q->room] -= held(q);
+    uint64_t from = dun_name_hash(from_name);
+    extend_deadline(h, q);
+    /* After a lost piece we go on asking, and get a new result once this one has ended. */
+    if (offset != 0 && (offset != g->rows.len || length != g->rows_size || from != g->result_from))
+        return;
+    g->result_from = from;
+    uncount_held(p, q);
     g->rows.len = offset;
     g->rows_size = length;
     g->asked_ms = h->now_ms;
-    dun_buf_slice(&g->rows, piece);
+    gather_append(g, piece);
     if (length == 0) gather_drop_content(g);
-    p->held_bytes[q->room] += held(q);
+    count_held(p, q);
     bound_held(p, q->room);
     if (g->over || g->rows.len >= length) finish(h, q, true);
+}
+
+void query_on_pending(struct hub *h, const char *from_name, struct mp_reader *r)
+{
+    uint8_t attempt = 0;
+    struct question *q = read_addressee(h, r, true, &attempt);
+    (void)from_name;
+    if (q != NULL && mp_at_end(r)) extend_deadline(h, q);
 }

@@ -31,7 +31,7 @@ struct query_node {
 
 struct query_answer {
     enum query_kind kind;
-    bool partial;                   /* a peer did not answer in time */
+    bool partial;                   /* it lacks a peer that may have clients */
     uint64_t clients, users;        /* for STATS; for CONTROL, the clients affected */
     struct dun_slice rows;          /* of the type that the kind has */
     const struct query_node *nodes; /* for INFO */
@@ -56,6 +56,7 @@ void query_on_tell(struct hub *h, const char *from_name, struct mp_reader *r);
 void query_on_receipt(struct hub *h, const char *from_name, struct mp_reader *r);
 void query_on_delegate(struct hub *h, const char *from_name, struct mp_reader *r);
 void query_on_result(struct hub *h, const char *from_name, struct mp_reader *r);
+void query_on_pending(struct hub *h, const char *from_name, struct mp_reader *r);
 /* The results so far about the channel of @sub are too old for its client; see query.c (2). */
 void query_expire_for(struct sub *sub);
 /* A join or leave in @channel was pushed, so its results so far are too old for the receivers. */

@@ -8,12 +8,15 @@
 #include "base/list.h"
 #include "transport/hub/hub.h"
 #include "transport/presence/client_index.h"
+#include "transport/presence/reply.h"
 
 struct presence {
     struct query_table *queries; /* each of these three is NULL until it is needed */
     struct census *census;
     struct webhook *webhook;
     struct client_index clients;
+    struct reply_queues replies;
+    struct dun_map windows;   /* all that are open; see window.c */
     struct dun_map members;   /* side table of subscriptions; see member.c */
     struct dun_list joining;  /* members whose join is not announced yet */
     struct dun_map freshness; /* side table of subscriptions; see freshness.c */

@@ -112,6 +112,7 @@ story('clients of an edge leave when it dies, not when its voter does', async ()
   await banned.end();
   const left = (...ids) => watchers.every((raw) => pushed(raw, 'leave').join() === ids.join());
   await until("only the voter's own client leaves", PATIENCE_MS, () => left(witness.id));
+  await until('the dead voter can have no clients', PATIENCE_MS, async () => !(await call(b, 'presence', { channel: 'who:hall' })).partial);
   const { presence, partial } = await call(b, 'presence', { channel: 'who:hall' });
   assert.deepEqual([Object.keys(presence).sort(), partial], [[victim, ...watchers].map(({ id }) => id).sort(), undefined]);
 

@@ -77,13 +77,13 @@ story('a thousand presence commands in one message cost little more than one', a
   for (const raw of [asker, ...clients]) raw.close();
 });
 
-story('while a peer hangs, an answer waits until its clients are counted out', async () => {
+story('while a peer hangs, an answer lacks its clients and says so', async () => {
   const cluster = await startCluster({ config });
   const [frozen, ...others] = cluster.peers;
   const clients = await crowd(cluster.peers, 'room', 3);
   await frozen.pause();
   const stats = await call(others[0], 'presence_stats', { channel: 'room' });
-  assert.deepEqual(stats, { num_clients: 2, num_users: 1 });
+  assert.deepEqual(stats, { num_clients: 2, num_users: 1, partial: true });
   assert.equal((await call(others[0], 'info', {})).nodes.length, cluster.all.length - 1);
   frozen.resume();
   await frozen.ready(30_000);

@@ -163,6 +163,10 @@ static void on_part(struct hub *h, const char *from_peer, struct mp_reader *r)
         len > ANSWER_MAX || at + part.len > len)
         return;
     dun_buf_slice(&q->answer, part);
+    /* A reply that is still arriving is not late. The list stays in the order of the deadlines. */
+    q->asked_ms = h->now_ms;
+    dun_list_remove(&q->node);
+    dun_list_append(&view_of(h)->questions, &q->node);
     if (q->answer.len < len || len < strlen("{}")) return;
     struct json_obj o = {.b = &q->answer, .any = true};
     q->answer.len--; /* its closing brace */

@@ -77,8 +77,9 @@ static void a_silent_peer_is_waited_for_until_it_is_dead(void **state)
     assert_string_equal(fx_text(a), "");
     p.a->members[1].state = SWIM_DEAD;
     fx_time(p.a, 1000);
-    assert_string_equal(fx_text(a),
-                        "{\"id\":3,\"presence_stats\":{\"num_clients\":1,\"num_users\":1}}");
+    assert_string_equal(
+        fx_text(a),
+        "{\"id\":3,\"presence_stats\":{\"num_clients\":1,\"num_users\":1,\"partial\":true}}");
     fx_client_destroy(a);
     pair_destroy(&p);
 }

@@ -1,10 +1,13 @@
 /* Claims of transport/hub/tree.h, and of presence over it: real hubs and routers, with one worker
- * each, on a network that is a queue. */
+ * each, on a network that is a queue. What a peer receives may pass a narrow or long link. */
 #include "../hub_fixture.h"
 
 #include "transport/hub/tree.h"
+#include "transport/presence/census.h"
 
 enum { EDGES = 30, VOTERS = 3, PEERS = EDGES + VOTERS, V0 = EDGES, NOBODY = PEERS, CLIENTS = 2000 };
+
+enum { LINK_BYTES_MAX = 1 << 20, LINGER_MS = 10000 };
 
 struct peer {
     struct fx *f;
@@ -13,11 +16,16 @@ struct peer {
     uint32_t voter; /* of an edge */
     bool dead;
     uint64_t received; /* messages from other peers */
+    uint64_t received_bytes;
+    uint32_t bytes_per_ms, delay_ms; /* of the link to it; 0: perfect */
+    uint64_t busy_until_us;
+    struct dun_slist link;
 };
 
 struct packet {
     struct dun_slist_node node;
     uint32_t to;
+    uint64_t due_ms;
     bool for_worker;
     enum edge_hop hop;
     char from[DUN_NAME_MAX + 1];
@@ -30,11 +38,47 @@ static struct {
     struct dun_slist queue;
     struct fx_client *clients[CLIENTS];
     uint32_t client_count;
+    uint64_t now_ms;
+    uint32_t overflows; /* messages that a full link has dropped */
 } w;
 
 static uint32_t index_of(const struct peer *p)
 {
     return (uint32_t)(p - w.peers);
+}
+
+static void enter_link(struct peer *to, struct packet *p)
+{
+    if (to->busy_until_us < w.now_ms * 1000) to->busy_until_us = w.now_ms * 1000;
+    if ((to->busy_until_us / 1000 - w.now_ms) * to->bytes_per_ms > LINK_BYTES_MAX) {
+        w.overflows++;
+        dun_free(p);
+        return;
+    }
+    to->busy_until_us += p->len * 1000 / to->bytes_per_ms;
+    p->due_ms = to->busy_until_us / 1000 + to->delay_ms;
+    dun_slist_append(&to->link, &p->node);
+}
+
+static void leave_link(struct peer *to)
+{
+    for (struct packet *p;
+         (p = DUN_ITEM(dun_slist_first(&to->link), struct packet, node)) != NULL &&
+         p->due_ms <= w.now_ms;)
+        dun_slist_append(&w.queue, dun_slist_pop(&to->link));
+}
+
+static void lose_link(uint32_t to)
+{
+    for (struct dun_slist_node *n; (n = dun_slist_pop(&w.peers[to].link)) != NULL;)
+        dun_free(DUN_CONTAINER(n, struct packet, node));
+}
+
+/* 2 Mbit/s. Two such peers have round trips of 600 ms. */
+static void make_slow(uint32_t peer)
+{
+    w.peers[peer].bytes_per_ms = 250;
+    w.peers[peer].delay_ms = 300;
 }
 
 static void post(struct packet head, const char *from, struct dun_slice bytes)
@@ -45,7 +89,10 @@ static void post(struct packet head, const char *from, struct dun_slice bytes)
     p->len = bytes.len;
     snprintf(p->from, sizeof p->from, "%s", from);
     memcpy(p->bytes, bytes.data, bytes.len);
-    dun_slist_append(&w.queue, &p->node);
+    if (p->for_worker || w.peers[p->to].bytes_per_ms == 0)
+        dun_slist_append(&w.queue, &p->node);
+    else
+        enter_link(&w.peers[p->to], p);
 }
 
 static void to_replicas(void *ctx, const char *name, struct dun_slice bytes)
@@ -105,18 +152,39 @@ static void attach(uint32_t edge, uint32_t voter)
     snprintf(st->voter, sizeof st->voter, "%s", voter == NOBODY ? "" : w.peers[voter].name);
 }
 
+static void gossip(uint32_t peer, enum swim_state state, bool ready)
+{
+    for (uint32_t i = 0; i < PEERS; i++) {
+        struct fx *f = w.peers[i].f;
+        struct hub_member *m = &f->members[peer], before = *m;
+        m->state = state;
+        m->ready = ready;
+        m->lingers_until_ms = hub_member_lingers(m, &before, true, f->now_ms + LINGER_MS);
+    }
+}
+
 static void declare_dead(uint32_t peer)
 {
+    gossip(peer, SWIM_DEAD, true);
+}
+
+/* It then ignores the types that release 0.2.0 does not know. */
+static void make_old(uint32_t peer)
+{
     for (uint32_t i = 0; i < PEERS; i++)
-        w.peers[i].f->members[peer].state = SWIM_DEAD;
+        w.peers[i].f->members[peer].new_release = false;
+    for (uint32_t type = BUS_PROBE; type < BUS_TYPE_END; type++)
+        w.peers[peer].f->hub.bus.handlers[type] = NULL;
 }
 
 /* Every peer ticks at each whole second. */
 static void run(uint32_t ms)
 {
     for (uint32_t step = ms > 100 ? 100 : 1; ms >= step; ms -= step) {
+        w.now_ms += step;
         for (struct peer *p = w.peers; p < w.peers + PEERS; p++) {
             fx_hub_time(&p->f->hub, p->f->now_ms += step, p->f->wall_ms += step);
+            leave_link(p);
             if (p->dead) continue;
             if (p->f->now_ms % 1000 < step) hub_tick(&p->f->hub);
             hub_barriers(&p->f->hub);
@@ -126,6 +194,7 @@ static void run(uint32_t ms)
             struct peer *p = &w.peers[m->to];
             struct dun_slice bytes = dun_slice(m->bytes, m->len);
             p->received += !m->for_worker;
+            if (!m->for_worker) p->received_bytes += m->len;
             if (!p->dead && m->for_worker) bus_receive(&p->f->hub, m->from, bytes);
             if (!p->dead && !m->for_worker) tree_receive(&p->tree, m->from, m->hop, bytes);
             dun_free(m);
@@ -146,12 +215,14 @@ static int setup(void **state)
         struct fx *f = p->f = fx_create();
         f->options.name = p->name;
         f->options.census = true;
+        f->options.ping_s = 3600; /* the clients here send no pongs */
         f->hub.worker = 0;
         dun_prng_seed(&f->hub.prng, i + 1);
         f->on_cast = on_cast;
         f->node.edge.cached = i < V0;
         for (uint32_t k = 0; k < PEERS; k++) {
-            f->members[k] = (struct hub_member){.voter = k >= V0, .edge = k < V0, .ready = true};
+            f->members[k] = (struct hub_member){
+                .voter = k >= V0, .edge = k < V0, .ready = true, .new_release = true};
             memcpy(f->members[k].name, w.peers[k].name, sizeof p->name);
         }
         f->member_count = PEERS;
@@ -173,6 +244,7 @@ static int teardown(void **state)
         fx_client_destroy(w.clients[--w.client_count]);
     run(10);
     for (struct peer *p = w.peers; p < w.peers + PEERS; p++) {
+        lose_link(index_of(p));
         fx_destroy(p->f);
         tree_deinit(&p->tree);
     }
@@ -296,6 +368,7 @@ static void an_edge_between_two_voters_is_waited_for(void **state)
     run(5000);
     fx_has(fx_http(c), "{\"num_clients\":0,\"num_users\":0,\"partial\":true}");
     declare_dead(4);
+    run(LINGER_MS);
     fx_has(api(6, "presence_stats", "{\"channel\":\"seen:x\"}"), "{\"num_clients\":0,");
 }
 
@@ -321,12 +394,12 @@ static void a_command_outlasts_the_voter_of_its_edge_and_counts_once(void **stat
         run(2000);
         declare_dead(lost);
         run(1500);
-        fx_has(fx_http(call), "{\"result\":{\"num_clients\":1}}");
+        fx_has(fx_http(call), "{\"result\":{\"num_clients\":1,\"partial\":true}}");
         assert_int_not_equal(c->s.phase, SESSION_OPEN);
     }
 }
 
-/* While v00 waits for a silent edge, e00 asks again, so a second gather follows the answer. */
+/* While v00 waits for a silent edge, e00 moves and asks again, so a second gather follows. */
 static void a_repeated_command_spares_a_client_that_came_later(void **state)
 {
     (void)state;
@@ -338,9 +411,12 @@ static void a_repeated_command_spares_a_client_that_came_later(void **state)
              (const char *)who.id.data);
     w.peers[5].dead = true;
     struct fx_client *call = api_send(0, "unsubscribe", body);
-    run(2000);
+    run(1000);
     fx_say(c, "{\"id\":3,\"subscribe\":{\"channel\":\"seen:x\"}}");
-    declare_dead(5);
+    attach(0, V0 + 1);
+    run(1000);
+    attach(5, NOBODY);
+    gossip(5, SWIM_LEFT, false);
     run(3000);
     fx_has(fx_http(call), "{\"result\":{\"num_clients\":0}}");
     assert_non_null(hub_find(&w.peers[1].f->hub, dun_slice_str("seen:x")));
@@ -399,6 +475,203 @@ static void messages_by_name_and_reports_reach_whom_they_should(void **state)
         assert_int_equal(received(i), VOTERS + (i == 8 ? PEERS - 1 : 0));
 }
 
+/* ---- slow links ---- */
+
+static struct fx_client *login(uint32_t peer, const char *claims)
+{
+    const struct jwt_key key = {.alg = JWT_HS256, .secret = dun_slice_str("secret")};
+    struct fx *f = w.peers[peer].f;
+    struct fx_client *c = w.clients[w.client_count++] = fx_ws(f, false);
+    struct dun_buf b = {0};
+    f->options.token_keys[0] = key;
+    f->options.token_key_count = 1;
+    dun_buf_str(&b, "{\"id\":1,\"connect\":{\"token\":\"");
+    jwt_sign(&b, &key, dun_slice_str(claims));
+    dun_buf_add(&b, "\"}}", 4);
+    fx_say(c, (const char *)b.data);
+    dun_buf_deinit(&b);
+    return c;
+}
+
+enum { BULKY = 200, INFO_BYTES = 8000, LIST_BYTES = BULKY * INFO_BYTES, LISTS = 3, CHANNELS = 12 };
+
+static void add_bulky_clients(uint32_t peer)
+{
+    struct dun_buf claims = {0};
+    dun_buf_printf(&claims, "{\"sub\":\"u\",\"info\":\"%*s\",\"channels\":[", INFO_BYTES, "");
+    for (uint32_t i = 0; i < CHANNELS; i++)
+        dun_buf_printf(&claims, "\"seen:%u\"%s", i, i + 1 < CHANNELS ? "," : "]}");
+    dun_buf_byte(&claims, 0);
+    for (uint32_t i = 0; i < BULKY; i++)
+        login(peer, (const char *)claims.data);
+    dun_buf_deinit(&claims);
+}
+
+static void ask_for_lists(uint32_t peer, struct fx_client **calls, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        char body[32];
+        snprintf(body, sizeof body, "{\"channel\":\"seen:%u\"}", i);
+        calls[i] = api_send(peer, "presence", body);
+    }
+}
+
+static const char *await_reply(struct fx_client *call)
+{
+    for (uint32_t ms = 0; call->s.deferred > 0; ms += 500) {
+        assert_true(ms < 70000);
+        run(500);
+    }
+    return fx_http(call);
+}
+
+static void assert_whole_list(struct fx_client *call)
+{
+    const char *reply = await_reply(call);
+    assert_int_equal(times(reply, "\"client\":"), BULKY);
+    assert_null(strstr(reply, "partial"));
+}
+
+static void long_lists_arrive_whole_and_once_and_let_commands_pass(void **state)
+{
+    (void)state;
+    static const uint32_t askers[] = {V0, 0};
+    add_bulky_clients(1);
+    make_slow(0);
+    make_slow(1);
+    make_slow(V0);
+    for (size_t k = 0; k < DUN_COUNT(askers); k++) {
+        struct fx_client *calls[LISTS];
+        w.peers[askers[k]].received_bytes = 0;
+        ask_for_lists(askers[k], calls, LISTS);
+        run(10000);
+        fx_has(await_reply(api_send(askers[k], "disconnect", "{\"user\":\"x\"}")),
+               "{\"num_clients\":0}");
+        assert_int_equal(calls[LISTS - 1]->s.deferred, 1);
+        for (uint32_t i = 0; i < LISTS; i++)
+            assert_whole_list(calls[i]);
+        run(10000);
+        assert_true(w.peers[askers[k]].received_bytes < LISTS * LIST_BYTES + LIST_BYTES / 2);
+    }
+    assert_int_equal(w.overflows, 0);
+}
+
+static void lists_that_do_not_fit_together_take_turns(void **state)
+{
+    (void)state;
+    struct fx_client *calls[CHANNELS];
+    add_bulky_clients(1);
+    make_slow(V0 + 2); /* so that no gather ends before all lists have arrived */
+    ask_for_lists(V0, calls, CHANNELS);
+    for (uint32_t ms = 0; ms < 1000; ms += 100)
+        run(100);
+    for (uint32_t i = 0; i < CHANNELS; i++)
+        assert_whole_list(calls[i]);
+}
+
+static void an_edge_that_moves_in_the_middle_of_a_result_gets_another(void **state)
+{
+    (void)state;
+    add_bulky_clients(V0 + 2);
+    make_slow(0);
+    for (uint32_t next = V0; next <= V0 + 1; next++) {
+        struct fx_client *call = api_send(0, "presence", "{\"channel\":\"seen:0\"}");
+        run(3000);
+        lose_link(0);
+        attach(0, next);
+        assert_whole_list(call);
+        run(3000);
+    }
+}
+
+static void a_list_that_stops_is_partial_and_counted(void **state)
+{
+    (void)state;
+    add_bulky_clients(1);
+    make_slow(V0);
+    struct fx_client *call = api_send(V0, "presence", "{\"channel\":\"seen:0\"}");
+    run(2000);
+    attach(1, NOBODY);
+    run(12000);
+    assert_non_null(strstr(fx_http(call), "\"partial\":true"));
+    assert_int_equal(counter_get(&w.peers[1].f->hub.counters, COUNTER_BUS_DROPPED), 1);
+}
+
+static void peers_of_the_previous_release_get_lists_without_echoes(void **state)
+{
+    (void)state;
+    add_bulky_clients(1);
+    make_old(0);
+    make_old(V0);
+    assert_whole_list(api_send(0, "presence", "{\"channel\":\"seen:0\"}"));
+}
+
+static void a_census_larger_than_the_queues_is_repaired(void **state)
+{
+    (void)state;
+    enum { FACTS = 3000 };
+    static struct census_fact *facts[FACTS];
+    char user[1000];
+    memset(user, 'u', sizeof user);
+    struct hub *h = &w.peers[1].f->hub;
+    struct hub_client who = {.user = dun_slice(user, sizeof user), .id = dun_slice_str("id")};
+    struct fx_client *watcher = subscriber(V0, "who:x");
+    run(5000);
+    fx_text(watcher);
+    attach(1, NOBODY);
+    for (uint32_t i = 0; i < FACTS; i++)
+        facts[i] = census_add(h, CENSUS_MEMBER, dun_slice_str(i % 100 ? "who:y" : "who:x"), &who);
+    run(1);
+    w.peers[V0].bytes_per_ms = 700;
+    w.peers[V0 + 2].dead = true; /* a silent keeper must not hold up the others */
+    attach(1, V0 + 1);
+    for (uint32_t ms = 0; ms < 12000; ms += 100)
+        run(100);
+    assert_int_equal(times(fx_text(watcher), "\"join\""), FACTS / 100);
+    assert_int_equal(w.overflows, 0);
+    for (uint32_t i = 0; i < FACTS; i++)
+        census_remove(h, &facts[i]);
+}
+
+/* ---- peers that fail ---- */
+
+/* A command and a query about a channel, each at a voter and at an edge. */
+static void assert_partial(bool want)
+{
+    struct fx_client *calls[] = {api_send(V0, "disconnect", "{\"user\":\"x\"}"),
+                                 api_send(0, "disconnect", "{\"user\":\"x\"}"),
+                                 api_send(V0, "presence", "{\"channel\":\"seen:x\"}"),
+                                 api_send(0, "presence", "{\"channel\":\"seen:x\"}")};
+    for (size_t i = 0; i < DUN_COUNT(calls); i++)
+        assert_int_equal(times(await_reply(calls[i]), "\"partial\":true"), want);
+    run(LINGER_MS);
+}
+
+static void a_result_is_partial_while_a_missing_peer_may_have_clients(void **state)
+{
+    (void)state;
+    static const uint32_t victims[] = {4, V0 + 2};
+    for (uint32_t i = 0; i < EDGES; i++)
+        attach(i, i == 4 ? NOBODY : V0);
+    for (size_t k = 0; k < DUN_COUNT(victims); k++) {
+        w.peers[victims[k]].dead = true;
+        gossip(victims[k], SWIM_SUSPECT, true);
+        assert_partial(true);
+        gossip(victims[k], SWIM_ALIVE, false); /* only its gossip gets through */
+        assert_partial(true);
+        declare_dead(victims[k]);
+        assert_partial(true);
+        assert_partial(false);
+    }
+    gossip(5, SWIM_ALIVE, false); /* it drains, and still responds */
+    assert_partial(false);
+    attach(6, NOBODY);
+    gossip(6, SWIM_LEFT, true);
+    assert_partial(false);
+    w.peers[V0].f->node.voters = VOTERS; /* and it has no contact with them */
+    assert_partial(true);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -413,6 +686,13 @@ int main(void)
         TEST(clients_leave_when_their_edge_dies_not_when_it_moves),
         TEST(a_new_keeper_repeats_no_joins),
         TEST(messages_by_name_and_reports_reach_whom_they_should),
+        TEST(long_lists_arrive_whole_and_once_and_let_commands_pass),
+        TEST(lists_that_do_not_fit_together_take_turns),
+        TEST(an_edge_that_moves_in_the_middle_of_a_result_gets_another),
+        TEST(a_list_that_stops_is_partial_and_counted),
+        TEST(peers_of_the_previous_release_get_lists_without_echoes),
+        TEST(a_census_larger_than_the_queues_is_repaired),
+        TEST(a_result_is_partial_while_a_missing_peer_may_have_clients),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,110 @@
+/* transport/presence/window.c: see the header. */
+#include "transport/presence/window.h"
+
+#include "transport/hub/options.h"
+#include "transport/presence/state.h"
+
+#include <stdio.h>
+
+enum {
+    PROBE_BYTES = 32 << 10,     /* between two probes */
+    PEER_BYTES_MIN = 256 << 10, /* the smallest windows of all workers together */
+    BYTES_MAX = 1 << 20,        /* a voter of release 0.2.0 queues no more for an edge */
+    SPAN_MS = 1000              /* longer than any round trip, so that a window can grow */
+};
+
+/* The fields of BUS_PROBE and BUS_ECHO: the window as it was when the probe left. */
+struct probe {
+    uint64_t id, sent, arrived, at_ms;
+};
+
+static void send_probe(struct hub *h, const char *to, enum bus_type type, struct probe p)
+{
+    struct dun_buf b = {0};
+    bus_begin(&b, type);
+    mp_write_uint(&b, p.id);
+    mp_write_uint(&b, p.sent);
+    mp_write_uint(&b, p.arrived);
+    mp_write_uint(&b, p.at_ms);
+    bus_cast(h, to, &b);
+    dun_buf_deinit(&b);
+}
+
+static bool read_probe(struct mp_reader *r, struct probe *p)
+{
+    p->id = mp_read_uint(r);
+    p->sent = mp_read_uint(r);
+    p->arrived = mp_read_uint(r);
+    p->at_ms = mp_read_uint(r);
+    return mp_at_end(r) && p->arrived <= p->sent;
+}
+
+static void resize_window(const struct hub *h, struct window *w, uint64_t size)
+{
+    uint64_t least = PROBE_BYTES + PEER_BYTES_MIN / h->options->worker_count;
+    if (size > BYTES_MAX) size = BYTES_MAX;
+    w->size = size < least ? least : size;
+}
+
+void window_open(struct hub *h, struct window *w, const char *peer)
+{
+    *w = (struct window){0};
+    (void)snprintf(w->peer, sizeof w->peer, "%s", peer);
+    resize_window(h, w, 0);
+    dun_map_insert(&presence_of(h)->windows, &w->node, dun_prng_next(&h->prng));
+}
+
+void window_close(struct hub *h, struct window *w)
+{
+    dun_map_remove(&presence_of(h)->windows, &w->node);
+}
+
+bool window_has_room(const struct window *w)
+{
+    return w->sent - w->arrived < w->size;
+}
+
+void window_probe(struct hub *h, struct window *w)
+{
+    w->probed = w->sent;
+    send_probe(h, w->peer, BUS_PROBE, (struct probe){w->node.hash, w->sent, w->arrived, h->now_ms});
+}
+
+void window_add(struct hub *h, struct window *w, size_t bytes)
+{
+    if (w->sent == w->arrived) w->progress_ms = h->now_ms;
+    w->sent += bytes;
+    if (w->sent - w->probed >= PROBE_BYTES) window_probe(h, w);
+}
+
+uint64_t window_stalled_ms(const struct hub *h, const struct window *w)
+{
+    return w->sent == w->arrived ? 0 : h->now_ms - w->progress_ms;
+}
+
+void window_tick(struct hub *h)
+{
+    DUN_MAP_EACH (w, &presence_of(h)->windows, struct window, node)
+        if (w->sent != w->arrived) window_probe(h, w);
+}
+
+void window_on_probe(struct hub *h, const char *from_name, struct mp_reader *r)
+{
+    struct probe p;
+    if (h->worker == 0 && read_probe(r, &p)) send_probe(h, from_name, BUS_ECHO, p);
+}
+
+void window_on_echo(struct hub *h, const char *from_name, struct mp_reader *r)
+{
+    struct probe p;
+    (void)from_name;
+    if (!read_probe(r, &p) || p.at_ms > h->now_ms) return;
+    struct window *w = DUN_ITEM(dun_map_get(&presence_of(h)->windows, p.id), struct window, node);
+    if (w == NULL || p.sent <= w->arrived || p.sent > w->probed) return;
+    uint64_t measured = (p.sent - p.arrived) * SPAN_MS / (h->now_ms - p.at_ms + 1);
+    /* A slow link may let a first burst through, so a window at most doubles in a round trip. */
+    uint64_t grown = w->size + (p.sent - w->arrived);
+    resize_window(h, w, measured < grown ? measured : grown);
+    w->arrived = p.sent;
+    w->progress_ms = h->now_ms;
+}
