@@ -51,8 +51,10 @@ static struct audience audience_of(const struct message *m)
         a.any = a.question = true;
         a.repeat = a.number >> TREE_ATTEMPT_SHIFT != 0;
         if (!a.repeat && (a.kind == KIND_PRESENCE || a.kind == KIND_STATS)) a.channel = a.subject;
+    } else if (type == BUS_SOLE) {
+        a.any = m->to != NULL; /* only if our own worker passes it on; see presence/sole.h */
     } else {
-        a.any = type == BUS_SOLE || (type == BUS_REPORT && !m->from_edge);
+        a.any = (type == BUS_REPORT || type == BUS_CLOCK) && !m->from_edge;
     }
     return mp_ok(&r) ? a : (struct audience){0};
 }

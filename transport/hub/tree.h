@@ -6,8 +6,8 @@
  * voter's work does not grow with the square of their number:
  *
  *   joins, leaves, questions about a channel   edges that have the channel open
- *   other questions, new sole connections      all edges
- *   the report of a voter                      the edges of that voter and of the others
+ *   other questions                            all edges
+ *   the report and the clock of a voter        the edges of that voter and of the others
  *   the census, reports of edges, the rest     no edge
  *
  * (1) A worker sees the name of the peer that wrote a message, whichever way it came.

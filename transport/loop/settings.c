@@ -24,7 +24,7 @@ bool settings_need_census(const struct hub_options *o)
 {
     for (uint32_t i = 0; i < o->namespace_count; i++)
         if (o->namespaces[i].join_leave || o->namespaces[i].force_push_join_leave) return true;
-    return o->backend.urls[BACKEND_EVENTS] != NULL;
+    return o->single_connection || o->backend.urls[BACKEND_EVENTS] != NULL;
 }
 
 struct loop_settings *settings_create(const struct hub_options *running,

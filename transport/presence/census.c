@@ -31,8 +31,11 @@ _Static_assert(NOTES_SOFT_MAX + DUN_TOKEN_MAX + 2 * INFO_MAX <= DUN_PACKET_SOFT_
 enum verb { ADD, REMOVE, LIST_BEGIN, LIST_ITEM, LIST_END };
 
 struct census_fact {
-    struct dun_map_node node;     /* its hash is its id */
-    struct dun_list_node in_list; /* `own`, or `ended` */
+    struct dun_map_node node; /* its hash is its id */
+    union {
+        struct dun_list_node in_list;  /* `own`, or `ended` */
+        struct directory_entry *entry; /* if len is 0: the keeper's copy of a CENSUS_USER */
+    };
     uint32_t len;
     bool doubtful;   /* the list that is arriving has not named it yet */
     uint8_t bytes[]; /* kind, channel, client */
@@ -43,8 +46,9 @@ struct copy { /* of the facts of one worker */
     char peer[DUN_NAME_MAX + 1];
     uint64_t worker, life, number;
     enum { WHOLE, BROKEN, LISTING } state;
-    uint32_t silent; /* ticks */
-    bool known;      /* its first list is news only to this keeper, not to the subscribers */
+    uint32_t silent;  /* ticks */
+    bool known;       /* its first list is news only to this keeper, not to the subscribers */
+    bool lacks_users; /* the directory had no room for one of its connections */
     struct dun_map facts;
 };
 
@@ -120,12 +124,33 @@ static void announce(struct hub *h, const struct fact *f, bool holds, bool unhea
     if (f->kind == CENSUS_CLIENT) webhook_client(h, &f->who, holds);
 }
 
+/* false: @bytes are no CENSUS_USER. */
+static bool begin_user(struct hub *h, struct copy *c, uint64_t id, struct dun_slice bytes)
+{
+    struct mp_reader r = mp_reader(bytes);
+    struct user_connection who;
+    if (mp_read_uint(&r) != CENSUS_USER) return false;
+    who.user = mp_read_bytes(&r, DUN_TOKEN_MAX);
+    who.client = mp_read_bytes(&r, HUB_CLIENT_ID_MAX);
+    who.since_ms = mp_read_uint(&r);
+    if (!mp_at_end(&r) || who.user.len == 0 || who.client.len == 0) return false;
+    struct directory_entry *entry = directory_add(h, c->peer, &who);
+    if (entry == NULL) {
+        c->lacks_users = presence_of(h)->directory.incomplete = true;
+        return true;
+    }
+    struct census_fact *f = dun_calloc(1, sizeof *f);
+    f->entry = entry;
+    dun_map_insert(&c->facts, &f->node, id);
+    return true;
+}
+
 static void begin_fact(struct hub *h, struct copy *c, uint64_t id, struct dun_slice bytes,
                        bool unheard)
 {
     struct fact f;
     size_t size = sizeof(struct census_fact) + bytes.len;
-    if (!read_fact(bytes, &f)) return;
+    if (begin_user(h, c, id, bytes) || !read_fact(bytes, &f)) return;
     if (f.kind == CENSUS_MEMBER && strcmp(c->peer, h->options->name) == 0)
         return; /* dies with us */
     if (presence_of(h)->census->bytes + size > CENSUS_BYTES_MAX) {
@@ -140,8 +165,12 @@ static void begin_fact(struct hub *h, struct copy *c, uint64_t id, struct dun_sl
 static void end_fact(struct hub *h, struct census_fact *kept, bool unheard)
 {
     struct fact f;
-    if (read_fact(dun_slice(kept->bytes, kept->len), &f)) announce(h, &f, false, unheard);
-    presence_of(h)->census->bytes -= sizeof *kept + kept->len;
+    if (kept->len == 0) {
+        directory_remove(h, kept->entry);
+    } else {
+        if (read_fact(dun_slice(kept->bytes, kept->len), &f)) announce(h, &f, false, unheard);
+        presence_of(h)->census->bytes -= sizeof *kept + kept->len;
+    }
     dun_free(kept);
 }
 
@@ -153,20 +182,23 @@ static void announce_ended(struct hub *h, uint32_t max)
 }
 
 /* Moves all facts of @c to `ended`, or the doubtful ones. */
-static void sweep(struct census *all, struct copy *c, bool whole)
+static void sweep(struct hub *h, struct copy *c, bool whole)
 {
     DUN_MAP_EACH (f, &c->facts, struct census_fact, node) {
         if (!whole && !f->doubtful) continue;
         dun_map_remove(&c->facts, &f->node);
-        dun_list_prepend(&all->ended, &f->in_list);
+        if (f->len == 0)
+            end_fact(h, f, false); /* there is nothing to announce */
+        else
+            dun_list_prepend(&presence_of(h)->census->ended, &f->in_list);
     }
 }
 
-static void drop_copy(struct census *all, struct copy *c)
+static void drop_copy(struct hub *h, struct copy *c)
 {
-    sweep(all, c, true);
+    sweep(h, c, true);
     dun_map_deinit(&c->facts);
-    dun_map_remove(&all->copies, &c->node);
+    dun_map_remove(&presence_of(h)->census->copies, &c->node);
     dun_free(c);
 }
 
@@ -176,15 +208,16 @@ static bool is_same_worker(const struct dun_map_node *node, const void *key)
     return a->worker == b->worker && strcmp(a->peer, b->peer) == 0;
 }
 
-static struct copy *copy_of(struct census *all, const char *peer, uint64_t worker, uint64_t life)
+static struct copy *copy_of(struct hub *h, const char *peer, uint64_t worker, uint64_t life)
 {
+    struct census *all = presence_of(h)->census;
     struct copy key = {.worker = worker, .life = life, .state = WHOLE};
     snprintf(key.peer, sizeof key.peer, "%s", peer);
     uint64_t hash = dun_name_hash(key.peer) + worker;
     struct copy *c =
         DUN_ITEM(dun_map_find(&all->copies, hash, is_same_worker, &key), struct copy, node);
     if (c != NULL && c->life == life) return c;
-    if (c != NULL) drop_copy(all, c); /* the peer has restarted */
+    if (c != NULL) drop_copy(h, c); /* the peer has restarted */
     if (all->copies.count == COPIES_MAX) return NULL;
     c = dun_malloc(sizeof *c);
     *c = key;
@@ -203,7 +236,7 @@ static void take_note(struct hub *h, struct copy *c, uint64_t verb, uint64_t id,
             DUN_CONTAINER(n, struct census_fact, node)->doubtful = true;
         c->state = LISTING;
     } else if (verb == LIST_END && c->state == LISTING) {
-        sweep(presence_of(h)->census, c, false);
+        sweep(h, c, false);
         c->state = WHOLE;
         c->known = false;
     } else if (verb == ADD || (verb == LIST_ITEM && c->state == LISTING)) {
@@ -234,7 +267,7 @@ void census_heard(struct hub *h, const char *from_name, struct mp_reader *r)
     uint64_t worker = mp_read_uint(r), life = mp_read_uint(r), number = mp_read_uint(r);
     struct dun_slice notes = mp_read_bytes(r, DUN_PACKET_SOFT_MAX);
     if (h->worker == 0 && mp_at_end(r) && census_of(h) != NULL && !census_of(h)->at_edge)
-        take_notes(h, copy_of(presence_of(h)->census, from_name, worker, life), number, notes);
+        take_notes(h, copy_of(h, from_name, worker, life), number, notes);
 }
 
 static void ask_for_list(struct hub *h, const struct copy *c)
@@ -251,7 +284,7 @@ static void stop_keeping(struct hub *h)
 {
     struct census *all = presence_of(h)->census;
     DUN_MAP_EACH (c, &all->copies, struct copy, node)
-        drop_copy(all, c);
+        drop_copy(h, c);
     dun_map_deinit(&all->copies);
     for (struct census_fact *f; (f = fact_of(dun_list_pop(&all->ended))) != NULL; dun_free(f))
         all->bytes -= sizeof *f + f->len;
@@ -267,6 +300,7 @@ static void keep(struct hub *h)
     struct hub_status st;
     h->ops.status(h->ops.ctx, &st);
     all->at_edge = hub_uses_voter(&st.node.edge, h->options->name);
+    presence_of(h)->directory.incomplete = false;
     if (all->at_edge) {
         stop_keeping(h);
         return;
@@ -278,8 +312,9 @@ static void keep(struct hub *h)
         bool live = hub_live_member(&st, dun_slice_str(c->peer)) != NULL;
         c->silent = h->serving ? c->silent + 1 : 0;
         whole = whole && c->state == WHOLE;
+        presence_of(h)->directory.incomplete |= c->lacks_users;
         if (c->state == BROKEN) ask_for_list(h, c);
-        if (c->silent > (live ? SILENT_TICKS : DEAD_TICKS)) drop_copy(all, c);
+        if (c->silent > (live ? SILENT_TICKS : DEAD_TICKS)) drop_copy(h, c);
     }
     webhook_tick(h, &st, whole);
 }
@@ -299,7 +334,7 @@ static void send_notes(struct hub *h)
     for (uint32_t i = 0; i < all->window_count; i++)
         window_add(h, &all->windows[i], b.len);
     if (h->worker == 0 && !all->at_edge)
-        take_notes(h, copy_of(all, h->options->name, 0, all->life), all->number,
+        take_notes(h, copy_of(h, h->options->name, 0, all->life), all->number,
                    dun_buf_view(&all->notes));
     all->notes.len = 0;
     dun_buf_deinit(&b);
@@ -314,6 +349,18 @@ static void note(struct hub *h, enum verb verb, const struct census_fact *f)
     mp_write_bytes(b, f == NULL || verb == REMOVE ? dun_slice("", 0) : dun_slice(f->bytes, f->len));
 }
 
+/* Frees @bytes. */
+static struct census_fact *add_own(struct hub *h, struct dun_buf *bytes)
+{
+    struct census *all = presence_of(h)->census;
+    struct census_fact *f = fact_create(dun_buf_view(bytes));
+    dun_buf_deinit(bytes);
+    f->node.hash = ++all->last_id;
+    dun_list_prepend(&all->own, &f->in_list);
+    note(h, ADD, f);
+    return f;
+}
+
 struct census_fact *census_add(struct hub *h, enum census_kind kind, struct dun_slice channel,
                                const struct hub_client *who)
 {
@@ -325,12 +372,18 @@ struct census_fact *census_add(struct hub *h, enum census_kind kind, struct dun_
     mp_write_uint(&b, kind);
     mp_write_bytes(&b, channel);
     row_write_client(&b, with_info ? who : &brief);
-    struct census_fact *f = fact_create(dun_buf_view(&b));
-    dun_buf_deinit(&b);
-    f->node.hash = ++all->last_id;
-    dun_list_prepend(&all->own, &f->in_list);
-    note(h, ADD, f);
-    return f;
+    return add_own(h, &b);
+}
+
+struct census_fact *census_add_user(struct hub *h, const struct user_connection *c)
+{
+    struct dun_buf b = {0};
+    if (census_of(h) == NULL) return NULL;
+    mp_write_uint(&b, CENSUS_USER);
+    mp_write_bytes(&b, c->user);
+    mp_write_bytes(&b, c->client);
+    mp_write_uint(&b, c->since_ms);
+    return add_own(h, &b);
 }
 
 void census_remove(struct hub *h, struct census_fact **fact)

@@ -7,19 +7,21 @@
  * (2) The copies take at most CENSUS_BYTES_MAX. Further facts are counted and not copied.
  * (3) Only a peer that is ready takes another for gone.
  * (4) An edge has no keeper. It gets the leaves from that of its voter. Its own facts are copied to
- *     all voters, so they last when it changes voters. */
+ *     all voters, so they last when it changes voters.
+ * (5) A list is sent only as fast as it arrives (window.h). */
 #ifndef DUN_TRANSPORT_PRESENCE_CENSUS_H
 #define DUN_TRANSPORT_PRESENCE_CENSUS_H
 
 #include "base/mp.h"
-#include "transport/hub/hub.h"
+#include "transport/presence/directory.h"
 
 enum { CENSUS_BYTES_MAX = 256 << 20 };
 
 enum census_kind {
     CENSUS_MEMBER,   /* a client is in a channel with joins and leaves */
     CENSUS_OCCUPIED, /* a channel has subscribers at this worker */
-    CENSUS_CLIENT    /* a client is connected */
+    CENSUS_CLIENT,   /* a client is connected */
+    CENSUS_USER      /* the same for the directory, with other fields; release 0.2.0 skips it */
 };
 
 struct census_fact;
@@ -27,6 +29,7 @@ struct census_fact;
 /* It holds until census_remove(). NULL: hub_options.census is off. */
 struct census_fact *census_add(struct hub *h, enum census_kind kind, struct dun_slice channel,
                                const struct hub_client *who);
+struct census_fact *census_add_user(struct hub *h, const struct user_connection *c);
 void census_remove(struct hub *h, struct census_fact **fact); /* *fact may be NULL */
 
 /* Sends what has changed, after all input was processed. true: there is more; call again soon. */

@@ -97,13 +97,15 @@ static bool on_flush(struct hub *h)
     member_announce_joins(h);
     bool queries_wait = query_begin(h);
     bool replies_wait = reply_flush(h);
-    return census_flush(h) || replies_wait || queries_wait || newcomers_wait;
+    bool census_waits = census_flush(h);
+    return directory_flush(h) || census_waits || replies_wait || queries_wait || newcomers_wait;
 }
 
 static void on_tick(struct hub *h)
 {
     query_tick(h);
     sole_tick(h);
+    directory_tick(h);
     control_tick(h);
     census_tick(h);
     window_tick(h);
@@ -123,7 +125,8 @@ static void on_deinit(struct hub *h)
     dun_map_deinit(&p->members);
     dun_map_deinit(&p->freshness);
     dun_map_deinit(&p->facts);
-    dun_map_deinit(&p->newcomers);
+    dun_map_deinit(&p->sole.clients);
+    dun_map_deinit(&p->directory.latest);
     dun_free(p);
     h->hooks_ctx = NULL;
 }
@@ -158,4 +161,6 @@ void presence_attach(struct hub *h)
     bus_listen(h, BUS_RECOUNT, census_recount);
     bus_listen(h, BUS_TOLD, webhook_heard);
     bus_listen(h, BUS_SOLE, sole_heard);
+    bus_listen(h, BUS_EVICT, sole_on_evict);
+    bus_listen(h, BUS_CLOCK, sole_on_clock);
 }

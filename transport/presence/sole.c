@@ -3,133 +3,208 @@
 
 #include "base/alloc.h"
 #include "transport/hub/options.h"
+#include "transport/presence/census.h"
 #include "transport/presence/state.h"
 
 enum {
-    RECENT_MS = 1000,       /* announcements that cross are less far apart */
+    /* Clocks that are closer than this are left alone, because the delay of a message would make
+     * good ones worse. */
+    SKEW_MS = 250,
+    LOOK_MS = 20,           /* between two looks at the releases of the peers */
     CONNECTION_LIMIT = 3504 /* the close code */
 };
 
-struct newcomer {
+struct sole_client {
     struct dun_map_node node;
-    struct dun_list_node in_list; /* in sole_unannounced or in sole_recent */
+    struct dun_list_node in_unannounced;
     struct session *s;
-    uint64_t wall_ms;      /* when it connected */
-    uint64_t announced_ms; /* monotonic */
+    struct census_fact *fact;
+    uint64_t since_ms;
 };
 
-struct announcement {
-    struct dun_slice user, client;
-    uint64_t wall_ms;
-};
+/* ---- the clock ---- */
 
-static struct newcomer *find_newcomer(const struct session *s)
+static void catch_up_with(struct hub *h, uint64_t clock_ms)
 {
-    return DUN_ITEM(side_find(&presence_of(s->hub)->newcomers, s), struct newcomer, node);
+    struct sole *all = &presence_of(h)->sole;
+    if (clock_ms > h->wall_ms + all->ahead_ms + SKEW_MS) all->ahead_ms = clock_ms - h->wall_ms;
 }
 
-static struct newcomer *first_newcomer(const struct dun_list *list)
+/* The result does not follow a wall clock that is set back. */
+static uint64_t read_clock(struct hub *h)
 {
-    return DUN_ITEM(dun_list_first(list), struct newcomer, in_list);
+    struct sole *all = &presence_of(h)->sole;
+    if (all->clock_ms != 0) catch_up_with(h, all->clock_ms + (h->now_ms - all->read_ms));
+    all->read_ms = h->now_ms;
+    all->clock_ms = h->wall_ms + all->ahead_ms;
+    return all->clock_ms;
 }
 
-static void move_to(struct dun_list *list, struct newcomer *n)
+void sole_tick(struct hub *h)
 {
-    dun_list_remove(&n->in_list);
-    dun_list_append(list, &n->in_list);
+    struct dun_buf b = {0};
+    if (!h->options->single_connection) return;
+    uint64_t clock_ms = read_clock(h);
+    if (h->worker != 0) return;
+    bus_begin(&b, BUS_CLOCK);
+    mp_write_uint(&b, clock_ms);
+    bus_cast(h, NULL, &b);
+    dun_buf_deinit(&b);
+}
+
+void sole_on_clock(struct hub *h, const char *from_name, struct mp_reader *r)
+{
+    uint64_t clock_ms = mp_read_uint(r);
+    (void)from_name;
+    if (mp_at_end(r) && clock_ms <= INT64_MAX) catch_up_with(h, clock_ms);
+}
+
+/* ---- connections ---- */
+
+static struct sole_client *find_client(const struct session *s)
+{
+    return DUN_ITEM(side_find(&presence_of(s->hub)->sole.clients, s), struct sole_client, node);
+}
+
+/* The result borrows from @id. */
+static struct user_connection describe_session(const struct session *s, uint64_t since_ms,
+                                               char id[HUB_CLIENT_ID_MAX])
+{
+    struct hub_client who = {0};
+    s->proto->identify(s, id, &who);
+    return (struct user_connection){who.user, who.id, since_ms};
+}
+
+/* Two connections of a user at this worker keep their order even within one millisecond. */
+static uint64_t time_after_rivals(struct hub *h, struct dun_slice user)
+{
+    uint64_t since_ms = read_clock(h);
+    struct client_walk walk = client_index_walk(h, user);
+    for (const struct session *s; (s = client_index_next(&walk)) != NULL;) {
+        const struct sole_client *rival = find_client(s);
+        if (rival != NULL && rival->since_ms >= since_ms) since_ms = rival->since_ms + 1;
+    }
+    return since_ms;
 }
 
 void sole_connected(struct session *s)
 {
     char id[HUB_CLIENT_ID_MAX];
-    struct hub_client who = {0};
     if (!s->hub->options->single_connection) return;
-    s->proto->identify(s, id, &who);
-    if (who.user.len == 0) return;
-    struct presence *p = presence_of(s->hub);
-    struct newcomer *n = dun_calloc(1, sizeof *n);
-    n->s = s;
-    n->wall_ms = s->hub->wall_ms;
-    side_insert(&p->newcomers, &n->node, s);
-    dun_list_append(&p->sole_unannounced, &n->in_list);
+    struct user_connection own = describe_session(s, 0, id);
+    if (own.user.len == 0) return;
+    struct sole *all = &presence_of(s->hub)->sole;
+    struct sole_client *c = dun_calloc(1, sizeof *c);
+    c->s = s;
+    c->since_ms = own.since_ms = time_after_rivals(s->hub, own.user);
+    c->fact = census_add_user(s->hub, &own);
+    side_insert(&all->clients, &c->node, s);
+    dun_list_append(&all->unannounced, &c->in_unannounced);
 }
 
 void sole_forget(struct session *s)
 {
-    struct newcomer *n = find_newcomer(s);
-    if (n == NULL) return;
-    dun_list_remove(&n->in_list);
-    dun_map_remove(&presence_of(s->hub)->newcomers, &n->node);
-    dun_free(n);
+    struct sole_client *c = find_client(s);
+    if (c == NULL) return;
+    census_remove(s->hub, &c->fact);
+    dun_list_remove(&c->in_unannounced);
+    dun_map_remove(&presence_of(s->hub)->sole.clients, &c->node);
+    dun_free(c);
 }
 
-/* All workers agree on this order. */
-static bool is_later(const struct newcomer *n, struct dun_slice id, const struct announcement *a)
+static void close_session(struct session *s)
 {
-    if (n->wall_ms != a->wall_ms) return n->wall_ms > a->wall_ms;
-    return memcmp(id.data, a->client.data, id.len < a->client.len ? id.len : a->client.len) > 0;
+    s->proto->disconnect(s, CONNECTION_LIMIT, dun_slice_str("connection limit"));
 }
 
-static void close_others(struct hub *h, const struct announcement *a)
+void sole_on_evict(struct hub *h, const char *from_name, struct mp_reader *r)
 {
-    struct client_walk walk = client_index_walk(h, a->user);
+    struct dun_slice id = mp_read_bytes(r, HUB_CLIENT_ID_MAX);
+    struct session *s = mp_at_end(r) ? client_index_find(h, id) : NULL;
+    (void)from_name;
+    if (s != NULL && s->phase == SESSION_OPEN) close_session(s);
+}
+
+/* ---- announcements; see (3) ---- */
+
+static void close_earlier(struct hub *h, const struct user_connection *announced)
+{
+    struct client_walk walk = client_index_walk(h, announced->user);
     for (struct session *s; (s = client_index_next(&walk)) != NULL;) {
         char id[HUB_CLIENT_ID_MAX];
-        struct hub_client who = {0};
-        struct newcomer *n = find_newcomer(s);
-        s->proto->identify(s, id, &who);
-        if (s->phase != SESSION_OPEN || dun_slice_eq(who.id, a->client)) continue;
-        if (n != NULL && is_later(n, who.id, a)) {
+        struct sole_client *c = find_client(s);
+        struct user_connection own = describe_session(s, c == NULL ? 0 : c->since_ms, id);
+        if (s->phase != SESSION_OPEN || dun_slice_eq(own.client, announced->client)) continue;
+        if (c == NULL || !directory_is_later(&own, announced)) {
+            close_session(s);
+        } else if (!dun_list_linked(&c->in_unannounced)) {
             /* Once more, because the other one may have connected after our announcement. */
-            move_to(&presence_of(h)->sole_unannounced, n);
-        } else {
-            s->proto->disconnect(s, CONNECTION_LIMIT, dun_slice_str("connection limit"));
+            dun_list_append(&presence_of(h)->sole.unannounced, &c->in_unannounced);
         }
     }
 }
 
+static void write_announcement(struct dun_buf *b, const struct user_connection *c)
+{
+    bus_begin(b, BUS_SOLE);
+    mp_write_bytes(b, c->user);
+    mp_write_bytes(b, c->client);
+    mp_write_uint(b, c->since_ms);
+}
+
+static bool edges_need_announcements(struct hub *h)
+{
+    struct sole *all = &presence_of(h)->sole;
+    if (h->now_ms - all->looked_ms >= LOOK_MS) {
+        struct hub_status st;
+        h->ops.status(h->ops.ctx, &st);
+        all->looked_ms = h->now_ms;
+        all->beside_old_release = st.tree.old_peers > 0 && st.tree.edges > 0 &&
+                                  !hub_uses_voter(&st.node.edge, h->options->name);
+    }
+    return all->beside_old_release || presence_of(h)->directory.incomplete;
+}
+
+static void take_announcement(struct hub *h, const struct user_connection *c)
+{
+    if (h->worker == 0 && edges_need_announcements(h)) {
+        struct dun_buf b = {0};
+        write_announcement(&b, c);
+        bus_cast(h, h->options->name, &b); /* hub/tree.c hands it to this peer's edges */
+        dun_buf_deinit(&b);
+    }
+    close_earlier(h, c);
+}
+
 /* Errors: DUN_E_OVERLOADED. */
-static dun_err announce(struct hub *h, const struct newcomer *n)
+static dun_err announce_client(struct hub *h, const struct sole_client *c)
 {
     char id[HUB_CLIENT_ID_MAX];
-    struct hub_client who = {0};
+    struct user_connection own = describe_session(c->s, c->since_ms, id);
     struct dun_buf b = {0};
-    n->s->proto->identify(n->s, id, &who);
-    bus_begin(&b, BUS_SOLE);
-    mp_write_bytes(&b, who.user);
-    mp_write_bytes(&b, who.id);
-    mp_write_uint(&b, n->wall_ms);
+    write_announcement(&b, &own);
     dun_err e = bus_send(h, NULL, &b);
     dun_buf_deinit(&b);
-    if (e == DUN_OK) close_others(h, &(struct announcement){who.user, who.id, n->wall_ms});
+    if (e == DUN_OK) take_announcement(h, &own);
     return e;
 }
 
 bool sole_flush(struct hub *h)
 {
-    struct presence *p = presence_of(h);
-    for (struct newcomer *n; (n = first_newcomer(&p->sole_unannounced)) != NULL;) {
-        if (n->s->phase == SESSION_OPEN && announce(h, n) != DUN_OK) return true;
-        n->announced_ms = h->now_ms;
-        move_to(&p->sole_recent, n);
+    struct dun_list *unannounced = &presence_of(h)->sole.unannounced;
+    for (struct dun_list_node *n; (n = dun_list_first(unannounced)) != NULL; dun_list_remove(n)) {
+        const struct sole_client *c = DUN_CONTAINER(n, struct sole_client, in_unannounced);
+        if (c->s->phase == SESSION_OPEN && announce_client(h, c) != DUN_OK) return true;
     }
     return false;
 }
 
-void sole_tick(struct hub *h)
-{
-    DUN_LIST_EACH_SAFE (n, &presence_of(h)->sole_recent, struct newcomer, in_list) {
-        if (h->now_ms < n->announced_ms + RECENT_MS) return;
-        sole_forget(n->s);
-    }
-}
-
 void sole_heard(struct hub *h, const char *from_name, struct mp_reader *r)
 {
-    struct announcement a;
+    struct user_connection c;
     (void)from_name;
-    a.user = mp_read_bytes(r, DUN_TOKEN_MAX);
-    a.client = mp_read_bytes(r, HUB_CLIENT_ID_MAX);
-    a.wall_ms = mp_read_uint(r);
-    if (mp_at_end(r) && a.client.len > 0) close_others(h, &a);
+    c.user = mp_read_bytes(r, DUN_TOKEN_MAX);
+    c.client = mp_read_bytes(r, HUB_CLIENT_ID_MAX);
+    c.since_ms = mp_read_uint(r);
+    if (mp_at_end(r) && c.client.len > 0) take_announcement(h, &c);
 }

@@ -8,7 +8,9 @@
 #include "base/list.h"
 #include "transport/hub/hub.h"
 #include "transport/presence/client_index.h"
+#include "transport/presence/directory.h"
 #include "transport/presence/reply.h"
+#include "transport/presence/sole.h"
 
 struct presence {
     struct query_table *queries; /* each of these three is NULL until it is needed */
@@ -22,10 +24,10 @@ struct presence {
     struct dun_map freshness; /* side table of subscriptions; see freshness.c */
     size_t held_push_bytes;   /* of all subscriptions; see freshness_hold() */
     struct dun_map facts;     /* side table of channels and sessions that are in the census */
-    struct dun_map newcomers; /* side table of sessions; see sole.c */
     struct dun_map commands;  /* control commands carried out lately; see control.c */
     struct dun_slist commands_by_age;
-    struct dun_list sole_unannounced, sole_recent;
+    struct sole sole;
+    struct directory directory;
 };
 
 static inline struct presence *presence_of(const struct hub *h)

@@ -4,6 +4,7 @@
 
 #include "transport/hub/tree.h"
 #include "transport/presence/census.h"
+#include "transport/presence/state.h"
 
 enum { EDGES = 30, VOTERS = 3, PEERS = EDGES + VOTERS, V0 = EDGES, NOBODY = PEERS, CLIENTS = 2000 };
 
@@ -477,7 +478,7 @@ static void messages_by_name_and_reports_reach_whom_they_should(void **state)
 
 /* ---- slow links ---- */
 
-static struct fx_client *login(uint32_t peer, const char *claims)
+static void login(uint32_t peer, const char *claims)
 {
     const struct jwt_key key = {.alg = JWT_HS256, .secret = dun_slice_str("secret")};
     struct fx *f = w.peers[peer].f;
@@ -490,7 +491,6 @@ static struct fx_client *login(uint32_t peer, const char *claims)
     dun_buf_add(&b, "\"}}", 4);
     fx_say(c, (const char *)b.data);
     dun_buf_deinit(&b);
-    return c;
 }
 
 enum { BULKY = 200, INFO_BYTES = 8000, LIST_BYTES = BULKY * INFO_BYTES, LISTS = 3, CHANNELS = 12 };
@@ -672,6 +672,106 @@ static void a_result_is_partial_while_a_missing_peer_may_have_clients(void **sta
     assert_partial(true);
 }
 
+/* ---- single_connection ---- */
+
+static void allow_one_connection(void)
+{
+    for (struct peer *p = w.peers; p < w.peers + PEERS; p++)
+        p->f->options.single_connection = true;
+    run(3000);
+}
+
+static void ann_at(uint32_t peer)
+{
+    login(peer, "{\"sub\":\"ann\"}");
+    run(3);
+}
+
+/* Of all clients, only the one that connected last is open. */
+static void assert_latest_stays(void)
+{
+    for (uint32_t i = 0; i < w.client_count; i++)
+        assert_int_equal(w.clients[i]->s.phase == SESSION_OPEN, i + 1 == w.client_count);
+}
+
+static void a_new_connection_reaches_only_the_edges_of_its_user(void **state)
+{
+    (void)state;
+    static const uint32_t route[] = {0, 1, 1, V0, 3, 0, V0 + 1, V0};
+    allow_one_connection();
+    for (uint32_t i = 4; i < EDGES; i++)
+        received(i);
+    for (size_t i = 0; i < DUN_COUNT(route); i++) {
+        ann_at(route[i]);
+        assert_latest_stays();
+    }
+    for (uint32_t i = 4; i < EDGES; i++)
+        assert_int_equal(received(i), 0);
+}
+
+static void one_connection_stays_when_edges_move_or_lag(void **state)
+{
+    (void)state;
+    allow_one_connection();
+    for (uint32_t moving = 0; moving <= 1; moving++) { /* the earlier one's edge, then the other */
+        attach(moving, NOBODY);
+        ann_at(0);
+        ann_at(1);
+        run(3000);
+        attach(moving, V0 + 2);
+        run(4000);
+        assert_latest_stays();
+    }
+    make_slow(V0);
+    w.peers[V0].delay_ms = 2500; /* so the news of the two cross */
+    ann_at(3);
+    ann_at(4);
+    run(8000);
+    assert_latest_stays();
+}
+
+static void the_later_connection_stays_whatever_the_clocks_say(void **state)
+{
+    (void)state;
+    w.peers[0].f->wall_ms += 3600000;
+    allow_one_connection();
+    ann_at(0);
+    run(1000);
+    ann_at(1);
+    assert_latest_stays();
+    for (struct peer *p = w.peers; p < w.peers + PEERS; p++)
+        p->f->wall_ms -= 7200000;
+    run(1000);
+    ann_at(2);
+    assert_latest_stays();
+}
+
+static void all_edges_hear_of_connections_that_the_directory_lacks(void **state)
+{
+    (void)state;
+    allow_one_connection();
+    for (uint32_t i = V0; i < PEERS; i++)
+        presence_of(&w.peers[i].f->hub)->directory.bytes = DIRECTORY_BYTES_MAX;
+    ann_at(0);
+    for (uint32_t i = V0; i < PEERS; i++)
+        presence_of(&w.peers[i].f->hub)->directory.bytes = 0;
+    run(2000);
+    ann_at(1);
+    assert_latest_stays();
+}
+
+static void an_edge_of_the_previous_release_hears_of_all_connections(void **state)
+{
+    (void)state;
+    make_old(0);
+    w.peers[0].f->options.census = false;
+    allow_one_connection();
+    for (uint32_t i = 0; i < 3; i++) {
+        ann_at(i % 2);
+        assert_latest_stays();
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -693,6 +793,11 @@ int main(void)
         TEST(peers_of_the_previous_release_get_lists_without_echoes),
         TEST(a_census_larger_than_the_queues_is_repaired),
         TEST(a_result_is_partial_while_a_missing_peer_may_have_clients),
+        TEST(a_new_connection_reaches_only_the_edges_of_its_user),
+        TEST(one_connection_stays_when_edges_move_or_lag),
+        TEST(the_later_connection_stays_whatever_the_clocks_say),
+        TEST(all_edges_hear_of_connections_that_the_directory_lacks),
+        TEST(an_edge_of_the_previous_release_hears_of_all_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
