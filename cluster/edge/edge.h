@@ -67,7 +67,7 @@ struct edge_status {
     /* What the open channels cost at the voter, and what the voter allows at present. */
     uint64_t channel_bytes, channel_bytes_max;
     uint64_t channels_lagging; /* channels whose messages wait at the voter for over 10 s */
-    uint64_t moves, reads; /* sessions begun after the first; pages asked of a voter */
+    uint64_t moves, reads;     /* sessions begun after the first; pages asked of a voter */
     /* As a voter: */
     uint32_t edges;
     uint64_t cursors, cursor_bytes;
