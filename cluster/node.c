@@ -187,6 +187,7 @@ static void tick(struct node *n)
 
 uint64_t node_deadline_ms(const struct node *n)
 {
+    if (n->edge.unfinished) return node_now_ms(n);
     uint64_t swim = swim_deadline_ms(n->peers.swim);
     return n->schedule.tick_ms < swim ? n->schedule.tick_ms : swim;
 }
@@ -300,7 +301,10 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_NAMESPACES: return set_namespaces(n, ev);
     case NODE_EV_EDGE: return node_edge_request(n, ev->edge);
     case NODE_EV_SYNCED: node_groups_synced(n); return DUN_OK;
-    case NODE_EV_DRAIN: n->groups.shared.draining = true; return DUN_OK;
+    case NODE_EV_DRAIN:
+        n->groups.shared.draining = true;
+        if (edge_server_in_use(n->edge.server)) schedule_tick_now(&n->schedule, ev->now_ms);
+        return DUN_OK;
     case NODE_EV_LEAVE: {
         const struct swim_out *so;
         swim_leave(n->peers.swim, ev->now_ms, &so);

@@ -274,6 +274,7 @@ void node_edge_step(struct node *n)
     struct edge_host *h = &n->edge.host;
     if (node_now_ms(n) - h->now_ms > PAUSE_MS) h->paused_ms = node_now_ms(n);
     h->now_ms = node_now_ms(n);
+    h->upgraded = !dun_id_is_none(n->groups.shared.cluster);
     h->addr = n->local.config.replication_addr;
 }
 
@@ -336,10 +337,10 @@ dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_bo
     dun_err err = edge_read_header(&r, &h);
     if (err != DUN_OK) return err;
     if (h.kind < EDGE_DOWN) {
-        if (h.offset == 0) update_server(n);
+        if (h.offset == 0 || h.session == EDGE_PROBE) update_server(n);
         return edge_server_packet(e->server, from_name, from_boot, &h, &r);
     }
-    if (!n->local.state.ready && h.kind == EDGE_DOWN && !n->groups.shared.draining)
+    if (h.kind == EDGE_DOWN && !edge_client_is_ready(e->client))
         n->schedule.tick_ms = node_now_ms(n);
     return edge_client_packet(e->client, from_name, &h, &r);
 }
@@ -392,11 +393,23 @@ static void deliver_to_self(struct node *n)
     }
 }
 
+/* The groups take turns at being first, because the window may have room for only one of them. */
+static void flush_submits(struct node *n)
+{
+    struct node_edge *e = &n->edge;
+    uint32_t first = e->first_group;
+    for (uint32_t i = 0; role_reads_cache(&n->role) && n->submits.count != 0 && i < n->groups.count;
+         i++) {
+        uint32_t group = (first + i) % n->groups.count;
+        uint64_t written = edge_client_written(e->client);
+        submit_flush(&n->submits, group);
+        if (edge_client_written(e->client) != written) e->first_group = group + 1;
+    }
+}
+
 static void flush_client(struct node *n)
 {
-    for (uint32_t g = 0; role_reads_cache(&n->role) && n->submits.count != 0 && g < n->groups.count;
-         g++)
-        submit_flush(&n->submits, g);
+    flush_submits(n);
     edge_client_flush(n->edge.client);
     deliver_to_self(n);
 }
@@ -417,6 +430,8 @@ void node_edge_flush_last(struct node *n)
         deliver_to_self(n);
         edge_server_flush(e->server);
     }
+    e->unfinished = edge_server_has_work(e->server) || edge_client_has_work(e->client) ||
+                    !dun_slist_empty(&e->to_self);
 }
 
 uint32_t node_edges(const struct node *n, struct dun_slice channel, struct edge_attached *out,

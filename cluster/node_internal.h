@@ -17,6 +17,8 @@ struct node_edge {
     struct dun_prng prng;
     struct edge_client *client;
     struct edge_server *server;
+    bool unfinished;          /* the last flush has left work for the next step */
+    uint32_t first_group;     /* whose publishes go to the voter first */
     struct dun_slist to_self; /* packets between our own client and server */
     /* When this peer last saw an edge in the gossip, or was changing its own role; 0 if long ago.
      * For EDGES_MS after that time, `server` keeps recent messages for edges that may attach. */

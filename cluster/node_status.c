@@ -292,6 +292,15 @@ static void describe_cluster(const struct node *n, const struct edge_state *stat
 static const char *why_edge_unready(const struct node *n, const struct edge_health *h,
                                     struct node_status *s)
 {
+    if (h->ready && h->lags && !n->groups.shared.draining) {
+        (void)snprintf(s->reason, sizeof s->reason,
+                       "behind: %llu of %llu channels lag, by up to %llu s; check this edge's "
+                       "bandwidth and processor",
+                       (unsigned long long)s->edge.channels_lagging,
+                       (unsigned long long)s->edge.channels,
+                       (unsigned long long)s->edge.behind_ms / 1000);
+        return "behind";
+    }
     if (h->ready) {
         (void)snprintf(s->reason, sizeof s->reason, "%s",
                        n->groups.shared.draining ? "draining: this peer is stopping" : "");

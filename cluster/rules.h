@@ -37,6 +37,15 @@
     X(EDGE_ANSWER_FIRST, edge_answer_first, "an answer to an edge overtakes messages")             \
     X(EDGE_ONE_CLOCK, edge_one_clock, "an edge takes the highest clock for that of each group")    \
     X(NO_FLOOR_RETENTION, no_floor_retention, "a voter keeps only the history for edges")          \
+    X(ONE_CURSOR_AT_A_TIME, one_cursor_at_a_time,                                                  \
+      "a channel keeps the link until it has caught up")                                           \
+    X(PAGES_GO_FIRST, pages_go_first, "live messages wait for all pages")                          \
+    X(IDLE_CHANNELS_FIRST, idle_channels_first, "after a move, publishes wait for all channels")   \
+    X(PENALTY_IS_VETO, penalty_is_veto, "every outage excludes a voter, for ever longer")          \
+    X(ONLY_ECHOES_COUNT, only_echoes_count, "a voter whose bytes arrive is taken for silent")      \
+    X(SCAN_BACKLOG, scan_backlog, "one step works through a cursor's whole backlog")               \
+    X(MISSED_UNTOLD, missed_untold, "an edge misses messages without a seq in silence")            \
+    X(BARRIER_OVERTAKES, barrier_overtakes, "a barrier's result overtakes its group's messages")   \
     X(OP_AFTER_SEAL, op_after_seal, "a log that ends in a SEAL takes operations")                  \
     X(SEAL_COUNTS_NEW_MEMBERS, seal_counts_new_members, "the new members commit a SEAL")           \
     X(COUNT_BY_NAME, count_by_name, "a peer with a member's name is that member")                  \
@@ -348,10 +357,58 @@ static inline bool rules_edge_needs_barrier(bool log_will_do)
     return !log_will_do && !DUN_MUTATE(MUTATION_EDGE_SKIPS_BARRIER);
 }
 
-/* An edge gets an answer after the messages that were committed before it. */
+/* An edge gets an answer after its channel's messages that were committed before it. */
 static inline bool rules_edge_answers_last(void)
 {
     return !DUN_MUTATE(MUTATION_EDGE_ANSWER_FIRST);
+}
+
+/* A read barrier's result waits for all of the edge's channels in its group. */
+static inline bool rules_edge_barrier_waits(void)
+{
+    return !DUN_MUTATE(MUTATION_BARRIER_OVERTAKES);
+}
+
+/* Cursors take turns on an edge's link. */
+static inline bool rules_edge_cursors_take_turns(void)
+{
+    return !DUN_MUTATE(MUTATION_ONE_CURSOR_AT_A_TIME);
+}
+
+/* Pages get a share of an edge's link, and no more. */
+static inline bool rules_edge_pages_share(void)
+{
+    return !DUN_MUTATE(MUTATION_PAGES_GO_FIRST);
+}
+
+/* After a move, publishes and busy channels go before the idle channels. */
+static inline bool rules_edge_busy_first(void)
+{
+    return !DUN_MUTATE(MUTATION_IDLE_CHANNELS_FIRST);
+}
+
+/* A penalty orders the voters and excludes none. The edge's own outage earns none. */
+static inline bool rules_edge_forgives(void)
+{
+    return !DUN_MUTATE(MUTATION_PENALTY_IS_VETO);
+}
+
+/* Any packet of a voter that hears the edge is a sign of life, however long it was queued. */
+static inline bool rules_edge_counts_any_packet(void)
+{
+    return !DUN_MUTATE(MUTATION_ONLY_ECHOES_COUNT);
+}
+
+/* No step takes time in proportion to a backlog. */
+static inline bool rules_edge_bounds_work(void)
+{
+    return !DUN_MUTATE(MUTATION_SCAN_BACKLOG);
+}
+
+/* An edge is told when it has missed a message that has no seq. */
+static inline bool rules_edge_tells_missed(void)
+{
+    return !DUN_MUTATE(MUTATION_MISSED_UNTOLD);
 }
 
 /* An edge dates a publish by the clock of its group. By a later clock, its id would stay in the

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/origins.h"
 #include "store/retention.h"
 #include "store/rules.h"
 
@@ -310,6 +311,11 @@ uint64_t store_cache_bytes(const struct store *s)
     return s->cache->bytes;
 }
 
+uint64_t store_cache_bytes_max(const struct store *s)
+{
+    return s->cache->bytes_max;
+}
+
 void store_cache_check(const struct store *s)
 {
     uint64_t bytes = 0, holders = 0;
@@ -391,6 +397,18 @@ uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slic
 }
 
 /* ---- for a voter of edges ---- */
+
+bool store_was_published(const struct store *s, uint32_t group, const struct store_op *op,
+                         struct store_result *out)
+{
+    if (!store_has_request(s, group, STORE_ORIGIN_BY_ID, op->origin_boot, op->request))
+        return false;
+    struct store_request_result at =
+        store_origins_result(s->groups[group].origins, op->origin_boot, op->request);
+    *out = (struct store_result){
+        .err = DUN_E_STALE, .request = op->request, .epoch = at.epoch, .seq = at.seq};
+    return at.epoch != 0;
+}
 
 uint64_t store_max_memory(const struct store *s)
 {

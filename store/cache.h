@@ -67,6 +67,7 @@ struct store_msg *store_cache_notice(const struct store *s, struct dun_slice cha
  * @clocks_ms: one for each group. */
 void store_cache_trim(struct store *s, const uint64_t *clocks_ms);
 uint64_t store_cache_bytes(const struct store *s);
+uint64_t store_cache_bytes_max(const struct store *s);
 void store_cache_check(const struct store *s);
 
 /* ---- for a voter of edges ---- */
@@ -79,6 +80,9 @@ dun_err store_log_read(const struct store *s, uint32_t group, struct dun_slice c
                        uint32_t *count) DUN_MUST_USE;
 uint32_t store_log_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
                               uint64_t last_seq, struct store_msg **out, uint32_t max);
+/* Returns true if @op, a request by id, has been published. @out is then the result of a repeat. */
+bool store_was_published(const struct store *s, uint32_t group, const struct store_op *op,
+                         struct store_result *out);
 uint64_t store_max_memory(const struct store *s);
 /* From now on the caller holds @bytes of max_memory; history makes room for them. */
 void store_lend(struct store *s, uint64_t bytes);

@@ -137,6 +137,15 @@ uint64_t store_origins_last(const struct store_origins *t, uint64_t id)
     return o == NULL ? 0 : o->last;
 }
 
+struct store_request_result store_origins_result(const struct store_origins *t, uint64_t id,
+                                                 uint64_t request)
+{
+    const struct store_origin *o = find(t, id);
+    const struct store_origin_result *r =
+        o != NULL && request <= o->last ? find_result(o, request) : NULL;
+    return r != NULL ? r->position : (struct store_request_result){0, 0};
+}
+
 dun_err store_origins_admit(struct store_origins *t, const struct store_op *op, uint32_t max,
                             uint64_t clock_ms, struct store_request_result *position)
 {

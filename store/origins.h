@@ -51,6 +51,10 @@ void store_origins_deinit(struct store_origins *t);
 /* The highest request applied; 0: none, or the origin was removed. */
 uint64_t store_origins_last(const struct store_origins *t, uint64_t id);
 
+/* Where @request was published; epoch 0 if it was not, or that is no longer known. */
+struct store_request_result store_origins_result(const struct store_origins *t, uint64_t id,
+                                                 uint64_t request);
+
 /* May the publish @op be applied? Then its origin is in the table, one of at most @max, and the
  * caller must call store_origins_record(). Otherwise it must not be applied now:
  * DUN_E_STALE    it was published at *position

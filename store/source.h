@@ -28,6 +28,7 @@ struct log_range {
      * then complete up to its position.seq, which may be below `last`. A page with epoch 0 means
      * "ask again". Do not combine this with `newest`. */
     bool from_source;
+    bool sparse; /* the channel belongs to a feed; the source sets this in fetch() */
 };
 
 /* The response to a fetch, or to an open. */
@@ -139,10 +140,12 @@ struct log_source {
     struct log_host *host;
     const struct store *store;         /* holds the messages that are in memory */
     uint32_t first_group, group_count; /* the groups of that store over which channels are spread */
-    bool sparse;       /* a feed's log: seqs may skip, and messages may be empty placeholders */
-    bool standalone;   /* this peer reads the feed itself, so reading needs no majority */
-    uint32_t sync_ms;  /* how long a sync() may take */
-    uint32_t fetch_ms; /* how long a fetch() may take; 0 if a response is certain */
+    bool sparse;     /* a feed's log: seqs may skip, and messages may be empty placeholders */
+    bool standalone; /* this peer reads the feed itself, so reading needs no majority */
+    /* In place of sync(), a reader fetches an empty page with log_range.current. That waits for its
+     * own channel only. */
+    bool syncs_by_fetch;
+    uint32_t sync_ms; /* how long a sync() may take */
 };
 
 /* The caller must hold the group's lock for locate() and read(), and must not for the others. */

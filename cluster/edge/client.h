@@ -1,18 +1,19 @@
 /* cluster/edge/client.h: an edge's end of the session with its voter.
  * Why sessions are cheap: all that an edge needs to go on is the position of each open channel. So
  * whatever goes wrong, it begins a new session, with the same voter or the next.
- * (1) A session first names all open channels, and only then reads or publishes.
+ * (1) A session names a channel before it reads from it or publishes to it. After a move, the
+ *     channels that were used last are named first.
  * (2) The cache changes only as the voter says, in the order in which it says it.
- * (3) Every read is answered once, by a page or by its deadline.
+ * (3) Every read is answered once, by a page, or when no page makes progress.
  * (4) Without a session, no channel counts as named, no read as sent, and no byte as written.
  * (5) Each open channel owns one entry of the cache, and is named at most once in a session.
  * (6) An OPEN waits only while its channel has no position. A channel is idle exactly when it has
  *     no user, and the one that has been idle for longest is closed first.
- * (7) Reads are sent in the order of their deadlines. Callers share a read only while it is
- *     unanswered, and a read of a current log only until it is sent.
- * (8) The page being received belongs to a read that was sent, and is unbroken.
+ * (7) Callers share a read only while it is unanswered, and a read of a current log only until it
+ *     is sent.
+ * (8) A page that is being received belongs to a read that was sent, and is unbroken.
  * (9) Each counter equals what it counts, and is within its limit.
- * edge_client_check() asserts (1) for reads, and (4) to (9).
+ * edge_client_check() asserts (4) to (9).
  * A node that holds the groups can be its own voter. That is how it changes roles without a hole. */
 #ifndef DUN_CLUSTER_EDGE_CLIENT_H
 #define DUN_CLUSTER_EDGE_CLIENT_H
@@ -30,6 +31,7 @@ struct edge_health {
     bool ready;              /* it has a ready voter, or had one a moment ago */
     bool contact;            /* its voter answers */
     bool voter_unready;      /* and says so */
+    bool lags;               /* in most of its channels */
     bool from_other;         /* it has contact, and its voter is another peer */
     struct edge_state state; /* as last told */
 };
@@ -46,6 +48,7 @@ dun_err edge_client_packet(struct edge_client *c, const char *from_name,
 void edge_client_link_lost(struct edge_client *c, const char *addr);
 void edge_client_tick(struct edge_client *c);
 void edge_client_flush(struct edge_client *c);
+bool edge_client_has_work(const struct edge_client *c); /* the next flush should come at once */
 
 /* As EDGE_OPEN, EDGE_CLOSE and EDGE_READ. */
 dun_err edge_client_open(struct edge_client *c, struct dun_slice channel,
@@ -70,7 +73,8 @@ uint64_t edge_client_clock(const struct edge_client *c, uint32_t group); /* now;
 uint64_t edge_client_session(const struct edge_client *c); /* its number; 0: there is none */
 /* Bytes written in this session, and whether the voter has had so many. */
 uint64_t edge_client_written(const struct edge_client *c);
-bool edge_client_arrived(const struct edge_client *c, uint64_t written);
+bool edge_client_arrived(const struct edge_client *c, uint32_t group, uint64_t written);
+uint64_t edge_client_trip_ms(const struct edge_client *c);
 bool edge_client_is_loaded(const struct edge_client *c); /* no channel or read waits */
 void edge_client_health(const struct edge_client *c, struct edge_health *out);
 void edge_client_status(const struct edge_client *c, struct edge_status *out);

@@ -25,6 +25,24 @@ struct edge_channel *edge_channel_find(const struct edge_client *c, uint64_t id)
     return DUN_ITEM(dun_map_get(&c->channels, id), struct edge_channel, node);
 }
 
+struct edge_channel *edge_channel_named(const struct edge_client *c, struct dun_slice name)
+{
+    const struct store_cached *cached = store_cache_find(c->host->store, name);
+    return cached != NULL ? cached->user : NULL;
+}
+
+static bool is_named(const struct edge_client *c, const struct edge_channel *ch)
+{
+    return c->connected && ch->session == c->session;
+}
+
+/* After a move, @ch is then among the first to be named. */
+static void note_use(struct edge_client *c, struct edge_channel *ch)
+{
+    dun_list_remove(&ch->link);
+    dun_list_prepend(&c->opened, &ch->link);
+}
+
 static struct dun_slice name_of(const struct edge_channel *ch)
 {
     return store_channel_name(ch->cached->log);
@@ -53,7 +71,8 @@ static void destroy(struct edge_client *c, struct edge_channel *ch)
     DUN_ASSERT(ch->cached->user == ch);
     DUN_ASSERT(c->cursor_bytes >= EDGE_CURSOR_BYTES + name_of(ch).len);
     DUN_ASSERT(is_loaded(ch) || c->unloaded != 0);
-    if (c->connected && ch->session == c->session)
+    c->host->work++;
+    if (is_named(c, ch))
         edge_client_write(c, &(struct edge_frame){.type = EDGE_F_CLOSE, .id = ch->node.hash});
     c->unloaded -= !is_loaded(ch);
     c->cursor_bytes -= EDGE_CURSOR_BYTES + name_of(ch).len;
@@ -74,7 +93,10 @@ static struct edge_channel *longest_idle(const struct edge_client *c)
 static struct edge_channel *create(struct edge_client *c, struct dun_slice name)
 {
     uint64_t cost = EDGE_CURSOR_BYTES + name.len;
-    while (c->cursor_bytes + cost > EDGE_CURSORS_BYTES_MAX) {
+    /* The budget may have fallen below what is open. Then a new channel can only replace others. */
+    uint64_t bytes_max =
+        c->cursor_bytes > c->cursor_bytes_max ? c->cursor_bytes : c->cursor_bytes_max;
+    while (c->cursor_bytes + cost > bytes_max) {
         if (longest_idle(c) == NULL) return NULL;
         destroy(c, longest_idle(c));
     }
@@ -82,7 +104,6 @@ static struct edge_channel *create(struct edge_client *c, struct dun_slice name)
     ch->cached = store_cache_open(c->host->store, name);
     ch->cached->user = ch;
     dun_map_insert(&c->channels, &ch->node, ++c->last_id);
-    dun_list_append(&c->unopened, &ch->link);
     c->cursor_bytes += cost;
     c->unloaded++;
     return ch;
@@ -91,9 +112,13 @@ static struct edge_channel *create(struct edge_client *c, struct dun_slice name)
 dun_err edge_client_open(struct edge_client *c, struct dun_slice channel, uint64_t cookie)
 {
     DUN_ASSERT(channel.len != 0 && channel.len <= DUN_CHANNEL_MAX);
-    const struct store_cached *cached = store_cache_find(c->host->store, channel);
-    struct edge_channel *ch = cached != NULL ? cached->user : create(c, channel);
+    struct edge_channel *ch = edge_channel_named(c, channel);
+    if (ch == NULL) ch = create(c, channel);
     if (ch == NULL) return DUN_E_FULL;
+    if (!is_named(c, ch)) {
+        dun_list_remove(&ch->link);
+        dun_list_append(&c->wanted, &ch->link);
+    }
     ch->users++;
     dun_list_remove(&ch->idle);
     if (cookie != EDGE_COOKIE_NONE && is_loaded(ch)) reply(c, ch, cookie);
@@ -103,8 +128,7 @@ dun_err edge_client_open(struct edge_client *c, struct dun_slice channel, uint64
 
 void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t cookie)
 {
-    const struct store_cached *cached = store_cache_find(c->host->store, channel);
-    struct edge_channel *ch = cached != NULL ? cached->user : NULL;
+    struct edge_channel *ch = edge_channel_named(c, channel);
     if (ch == NULL || ch->users == 0) return;
     for (uint32_t i = 0; i < ch->waiters.count; i++) {
         if (ch->waiters.at[i] != cookie) continue;
@@ -118,6 +142,7 @@ void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t
 
 void edge_client_close_all(struct edge_client *c)
 {
+    dun_list_splice(&c->opened, &c->wanted);
     dun_list_splice(&c->opened, &c->unopened);
     DUN_LIST_EACH (ch, &c->opened, struct edge_channel, link)
         answer_waiters(c, ch);
@@ -126,6 +151,7 @@ void edge_client_close_all(struct edge_client *c)
 
 void edge_channels_destroy(struct edge_client *c)
 {
+    dun_list_splice(&c->opened, &c->wanted);
     dun_list_splice(&c->opened, &c->unopened);
     DUN_LIST_EACH_SAFE (ch, &c->opened, struct edge_channel, link)
         destroy(c, ch);
@@ -138,29 +164,50 @@ void edge_channels_tick(struct edge_client *c)
     for (uint32_t n = 0; n < CLOSES_MAX && longest_idle(c) != NULL; n++) {
         DUN_ASSERT(longest_idle(c)->users == 0);
         if (c->host->now_ms - longest_idle(c)->idle_ms < LINGER_MS) break;
+        if (!edge_stream_room(&c->stream, 0) && n != 0) break;
         destroy(c, longest_idle(c));
     }
 }
 
-void edge_channels_send(struct edge_client *c)
+static void send_open(struct edge_client *c, struct edge_channel *ch)
 {
-    DUN_ASSERT(c->connected);
-    while (!dun_list_empty(&c->unopened) && edge_stream_room(&c->stream)) {
-        struct edge_channel *ch = DUN_ITEM(dun_list_pop(&c->unopened), struct edge_channel, link);
-        struct edge_frame f = {.type = EDGE_F_OPEN,
-                               .id = ch->node.hash,
-                               .epoch = rules_edge_resumes_in(ch->cached->log->epoch),
-                               .seq = ch->cached->log->seq,
-                               .op = ch->op,
-                               .channel = name_of(ch)};
-        DUN_ASSERT(ch->session < c->session); /* the voter refuses a second OPEN of an id */
-        ch->session = c->session;
+    struct edge_frame f = {.type = EDGE_F_OPEN,
+                           .id = ch->node.hash,
+                           .epoch = rules_edge_resumes_in(ch->cached->log->epoch),
+                           .seq = ch->cached->log->seq,
+                           .op = ch->op,
+                           .channel = name_of(ch)};
+    DUN_ASSERT(ch->session < c->session); /* the voter refuses a second OPEN of an id */
+    ch->session = c->session;
+    edge_client_write(c, &f);
+}
+
+void edge_channel_send(struct edge_client *c, struct edge_channel *ch)
+{
+    if (ch == NULL || is_named(c, ch)) return;
+    send_open(c, ch);
+    note_use(c, ch);
+}
+
+void edge_channels_send_wanted(struct edge_client *c)
+{
+    DUN_ASSERT(!dun_list_empty(&c->wanted));
+    edge_channel_send(c, DUN_ITEM(dun_list_first(&c->wanted), struct edge_channel, link));
+}
+
+void edge_channels_resume(struct edge_client *c)
+{
+    DUN_ASSERT(!c->resumed);
+    struct edge_channel *ch = DUN_ITEM(dun_list_pop(&c->unopened), struct edge_channel, link);
+    if (ch != NULL) {
+        send_open(c, ch);
         dun_list_append(&c->opened, &ch->link);
-        edge_client_write(c, &f);
+    } else if (!dun_list_empty(&c->wanted)) {
+        edge_channels_send_wanted(c);
+    } else {
+        c->resumed = true;
+        edge_client_write(c, &(struct edge_frame){.type = EDGE_F_RESUMED});
     }
-    if (c->resumed || !dun_list_empty(&c->unopened)) return;
-    c->resumed = true;
-    edge_client_write(c, &(struct edge_frame){.type = EDGE_F_RESUMED});
 }
 
 /* ---- what the voter says ---- */
@@ -200,6 +247,11 @@ static dun_err take_position(struct edge_client *c, struct edge_channel *ch,
     store_cache_begin(c->host->store, ch->cached, &at);
     store_cache_gone(c->host->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     ch->op = unread ? 0 : f->op;
+    ch->fetched_after = 0;
+    if (!jumps) { /* nobody waits for it any more, and it has had no message */
+        dun_list_remove(&ch->link);
+        dun_list_append(&c->opened, &ch->link);
+    }
     c->unloaded -= !jumps;
     if (jumps) c->host->ops->resync(c->host, ch->cached->group, name_of(ch));
     answer_waiters(c, ch);
@@ -214,6 +266,7 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
     if (!is_loaded(ch) || (f->seq != 0 && !follows)) return DUN_E_MALFORMED;
     struct store_msg *m = edge_frame_message(name_of(ch), f);
     if (f->op > ch->op) ch->op = f->op;
+    note_use(c, ch);
     if (m->seq != 0) store_cache_append(c->host->store, ch->cached, m);
     c->host->ops->commit(c->host, ch->cached->group, f->op, m);
     return DUN_OK;
@@ -221,11 +274,17 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
 
 dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f)
 {
-    DUN_ASSERT(f->type == EDGE_F_POSITION || f->type == EDGE_F_GONE || f->type == EDGE_F_MESSAGE);
     struct edge_channel *ch = edge_channel_find(c, f->id);
     if (ch == NULL) return DUN_OK; /* we have closed it since */
+    if (!is_named(c, ch)) return DUN_E_MALFORMED;
+    if (f->type == EDGE_F_MISSED) {
+        if (f->op > ch->op) ch->op = f->op; /* so that the next voter does not report it again */
+        c->host->ops->missed(c->host, ch->cached->group, name_of(ch));
+        return DUN_OK;
+    }
     if (f->type == EDGE_F_MESSAGE) return take_message(c, ch, f);
     if (f->type == EDGE_F_POSITION) return take_position(c, ch, f);
+    DUN_ASSERT(f->type == EDGE_F_GONE);
     store_cache_gone(c->host->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     return DUN_OK;
 }

@@ -8,8 +8,7 @@ struct channel_sums {
 };
 
 struct read_sums {
-    uint64_t count, joinable, waiters;
-    const struct edge_question *last;
+    uint64_t count, joinable, waiters, pages;
 };
 
 /* (1), (4) */
@@ -19,11 +18,12 @@ static void check_session(const struct edge_client *c)
     if (c->connected) {
         DUN_ASSERT(c->session != 0 && c->source != EDGE_SOURCE_NONE);
         DUN_ASSERT(edge_host_is_self(c->host, &c->voter) == (c->source == EDGE_SOURCE_SELF));
-        DUN_ASSERT(c->resumed || dun_list_empty(&c->asked));
+        DUN_ASSERT(c->resumed || c->stream.extended || dun_list_empty(&c->asked));
+        DUN_ASSERT(!c->resumed || dun_list_empty(&c->unopened));
         DUN_ASSERT(c->echo_ms <= c->host->now_ms);
     } else {
         DUN_ASSERT(dun_list_empty(&c->opened) && dun_list_empty(&c->asked));
-        DUN_ASSERT(c->stream.flow.sent == 0 && c->stream.flow.received == 0);
+        DUN_ASSERT(c->stream.window.sent == 0 && c->stream.received == 0);
         DUN_ASSERT(c->stream.frames.len == 0);
     }
 }
@@ -53,6 +53,8 @@ static void check_channels(const struct edge_client *c)
     uint64_t idle_count = 0, idle_ms = 0;
     DUN_LIST_EACH (ch, &c->opened, const struct edge_channel, link)
         check_channel(c, ch, true, &sums);
+    DUN_LIST_EACH (ch, &c->wanted, const struct edge_channel, link)
+        check_channel(c, ch, false, &sums);
     DUN_LIST_EACH (ch, &c->unopened, const struct edge_channel, link)
         check_channel(c, ch, false, &sums);
     DUN_LIST_EACH (ch, &c->idle, const struct edge_channel, idle) {
@@ -67,11 +69,28 @@ static void check_channels(const struct edge_client *c)
     DUN_ASSERT(c->cursor_bytes <= EDGE_CURSORS_BYTES_MAX);
 }
 
+/* (8) */
+static void check_page(const struct edge_question *q)
+{
+    const struct log_page *p = &q->page;
+    uint64_t bytes = 0;
+    DUN_ASSERT(p->count == 0 || (q->asked && p->count <= q->range.count_max));
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct store_msg *m = p->msgs[i];
+        DUN_ASSERT(m->prev_seq < m->seq);
+        DUN_ASSERT(i == 0 || m->prev_seq == p->msgs[i - 1]->seq);
+        bytes += m->data.len + m->tags.len + m->info.len;
+    }
+    DUN_ASSERT(q->page_bytes == bytes);
+}
+
 /* (7) */
 static void check_read(const struct edge_question *q, bool sent, struct read_sums *sums)
 {
-    DUN_ASSERT(sums->last == NULL || sums->last->request < q->request);
-    DUN_ASSERT(sums->last == NULL || sums->last->deadline_ms <= q->deadline_ms);
+    DUN_ASSERT(q->asked == sent);
+    DUN_ASSERT(sent || (q->waiters.count != 0 && dun_list_empty(&q->followers)));
+    DUN_ASSERT(dun_list_linked(&q->by_age) == (q->waiters.count != 0));
+    check_page(q);
     DUN_ASSERT(!q->joinable || q->waiters.count != 0);
     DUN_ASSERT(!(q->joinable && sent && q->range.current));
     DUN_ASSERT(q->range.count_max <= EDGE_PAGE_COUNT_MAX);
@@ -79,7 +98,7 @@ static void check_read(const struct edge_question *q, bool sent, struct read_sum
     sums->count++;
     sums->joinable += q->joinable;
     sums->waiters += q->waiters.count;
-    sums->last = q;
+    sums->pages += q->page.count != 0;
 }
 
 /* (9) */
@@ -88,8 +107,17 @@ static void check_reads(const struct edge_client *c)
     struct read_sums sums = {0};
     DUN_LIST_EACH (q, &c->asked, const struct edge_question, link)
         check_read(q, true, &sums);
-    DUN_ASSERT(c->asked_count == sums.count);
-    DUN_ASSERT(c->asked_count <= EDGE_READS_MAX);
+    DUN_ASSERT(c->requests.count == sums.count);
+    DUN_ASSERT(c->requests.count <= EDGE_READS_MAX);
+    DUN_ASSERT(c->pages_begun == sums.pages);
+    DUN_LIST_EACH (leader, &c->asked, const struct edge_question, link)
+        DUN_LIST_EACH (q, &leader->followers, const struct edge_question, link)
+            check_read(q, false, &sums);
+    uint64_t since_ms = 0;
+    DUN_LIST_EACH (q, &c->questions_by_age, const struct edge_question, by_age) {
+        DUN_ASSERT(since_ms <= q->since_ms);
+        since_ms = q->since_ms;
+    }
     DUN_LIST_EACH (q, &c->unasked, const struct edge_question, link)
         check_read(q, false, &sums);
     DUN_ASSERT(c->questions.count == sums.joinable);
@@ -97,28 +125,9 @@ static void check_reads(const struct edge_client *c)
     DUN_ASSERT(c->waiter_count <= DUN_PENDING_MAX);
 }
 
-/* (8) */
-static void check_page(const struct edge_client *c)
-{
-    const struct log_page *p = &c->page;
-    bool has_read = false;
-    uint64_t bytes = 0;
-    DUN_LIST_EACH (q, &c->asked, const struct edge_question, link)
-        has_read |= q->request == p->cookie && p->count <= q->range.count_max;
-    DUN_ASSERT(p->count == 0 || has_read);
-    for (uint32_t i = 0; i < p->count; i++) {
-        const struct store_msg *m = p->msgs[i];
-        DUN_ASSERT(m->prev_seq < m->seq);
-        DUN_ASSERT(i == 0 || m->prev_seq == p->msgs[i - 1]->seq);
-        bytes += m->data.len + m->tags.len + m->info.len;
-    }
-    DUN_ASSERT(c->page_bytes == bytes);
-}
-
 void edge_client_check(const struct edge_client *c)
 {
     check_session(c);
     check_channels(c);
     check_reads(c);
-    check_page(c);
 }

@@ -1,7 +1,9 @@
-/* cluster/edge/client_internal.h: the parts of an edge's end, shared by client*.c only. */
+/* cluster/edge/client_internal.h: the parts of an edge's end, shared by client*.c only.
+ * Each file calls only those that are listed before it here; client.c calls all. */
 #ifndef DUN_CLUSTER_EDGE_CLIENT_INTERNAL_H
 #define DUN_CLUSTER_EDGE_CLIENT_INTERNAL_H
 
+#include "base/assert.h"
 #include "cluster/edge/choice.h"
 #include "cluster/edge/client.h"
 #include "store/cache.h"
@@ -14,23 +16,35 @@ struct edge_cookies {
 
 struct edge_channel {
     struct dun_map_node node;  /* its hash is the cursor's id */
-    struct dun_list_node link; /* in `opened` or `unopened` */
+    struct dun_list_node link; /* in `opened`, `wanted` or `unopened` */
     struct dun_list_node idle; /* while it has no user */
     struct store_cached *cached;
     uint64_t op;      /* see edge_frame */
     uint64_t session; /* the last that was told of it */
     uint64_t idle_ms;
+    /* The last request for older messages, and the seq after which its page began. */
+    uint64_t fetch, fetched_after;
+    uint32_t fetched_cost; /* the mean cost of a message in that page */
     uint32_t users;
     struct edge_cookies waiters;
 };
 
 struct edge_question {
-    struct dun_map_node node;  /* while others may join it */
-    struct dun_list_node link; /* in `asked` or `unasked`, the oldest first */
-    bool joinable;
-    uint64_t request, deadline_ms;
+    struct dun_map_node node;       /* while others may join it */
+    struct dun_map_node by_request; /* while it is `asked` */
+    struct dun_list_node link;      /* in `asked`, `unasked`, or the `followers` of another */
+    struct dun_list_node by_age;    /* while it has waiters */
+    struct dun_list followers;      /* reads that this one's page may make needless */
+    bool joinable, asked;
+    bool fills;  /* nobody waits for the page, which only extends the cache */
+    bool direct; /* the cache could not be extended for this read */
+    /* If it has followed another read: the lowest `after` among all that did. Else UINT64_MAX. */
+    uint64_t fill_after;
+    uint64_t request, since_ms;
     struct log_range range;
     struct edge_cookies waiters;
+    struct log_page page; /* what has been received */
+    uint64_t page_bytes;
     uint8_t name_len;
     char name[];
 };
@@ -45,29 +59,39 @@ struct edge_client {
     struct edge_peer voter;
     uint64_t session, serial; /* serial 0: it has not answered yet */
     struct edge_stream stream;
+    uint64_t bulk_end;    /* the stream's offset after the last turn of bulk data */
+    uint64_t resume_end;  /* the same for the channels of earlier sessions */
+    uint32_t bulk_turn;   /* which kind of bulk data goes next */
+    uint32_t split_group; /* of the publish that is being split */
+    uint64_t split_end;   /* the stream's offset after the last part of a publish */
     uint64_t begun_ms, beat_ms;
-    uint64_t echo_ms; /* our newest packet that it has answered; at first the beginning */
+    uint64_t echo_ms;  /* our newest packet that it has answered; at first the beginning */
+    uint64_t alive_ms; /* its last sign that both directions work; at first the beginning */
     uint64_t trip_ms, lag_ms;
+    uint64_t channels_lagging;
     uint64_t look_ms, better_ms; /* the next look for a better voter; since when there is one */
+    uint64_t probe_ms;           /* the earliest time for the next probes of all other voters */
 
     bool ready, heard_ready; /* only a tick makes it ready, so that the node can act first */
-    uint64_t ready_ms;       /* as echo_ms, of any voter that was ready; 0: never */
+    uint64_t ready_ms;       /* as alive_ms, of any voter that was ready; 0: never */
     struct edge_state state;
     uint64_t clock_behind_ms[DUN_GROUPS_MAX]; /* of each group, behind state.clock_ms */
     uint64_t state_ms, trim_ms;
-    uint64_t moves, reads;
-    struct dun_log_throttle warned;
+    uint64_t moves, reads, casts_dropped;
+    struct dun_log_throttle warned, warned_lag;
 
     struct dun_map channels;
-    struct dun_list opened, unopened; /* in this session */
-    struct dun_list idle;             /* longest first */
-    uint64_t cursor_bytes, unloaded, last_id;
+    /* The channels that this session has named, with the last used first; those that a client
+     * waits for; and those of earlier sessions, which keep their order. */
+    struct dun_list opened, wanted, unopened;
+    struct dun_list idle; /* longest first */
+    uint64_t cursor_bytes, cursor_bytes_max, unloaded, last_id;
 
-    struct dun_map questions;
-    struct dun_list asked, unasked;
-    uint32_t asked_count, waiter_count;
-    struct log_page page; /* being received, */
-    uint64_t page_bytes;
+    struct dun_map questions, requests;
+    struct dun_list asked, unasked, questions_by_age;
+    uint32_t waiter_count;
+    uint32_t pages_begun; /* reads that have received an item */
+    uint64_t paged_ms;    /* when a part of any page last arrived */
 };
 
 static inline struct dun_slice edge_question_name(const struct edge_question *q)
@@ -75,25 +99,51 @@ static inline struct dun_slice edge_question_name(const struct edge_question *q)
     return dun_slice(q->name, q->name_len);
 }
 
-/* client.c */
-void edge_client_write(struct edge_client *c, const struct edge_frame *f);
+static inline bool edge_client_has_contact(const struct edge_client *c)
+{
+    return c->connected && c->serial != 0;
+}
+
+static inline void edge_client_write(struct edge_client *c, const struct edge_frame *f)
+{
+    DUN_ASSERT(f->type <= EDGE_F_CAST);
+    DUN_ASSERT(c->connected);
+    edge_stream_write(&c->stream, f);
+}
 
 /* client_channel.c */
 void edge_cookies_add(struct edge_cookies *list, uint64_t cookie);
 struct edge_channel *edge_channel_find(const struct edge_client *c, uint64_t id);
+struct edge_channel *edge_channel_named(const struct edge_client *c, struct dun_slice name);
 struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge_frame *f);
-/* A POSITION, GONE or MESSAGE. Errors: DUN_E_MALFORMED. */
+/* A POSITION, GONE, MISSED or MESSAGE. Errors: DUN_E_MALFORMED. */
 dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f) DUN_MUST_USE;
-void edge_channels_send(struct edge_client *c);
+/* Names @ch to the voter, unless this session has done so. @ch may be NULL. */
+void edge_channel_send(struct edge_client *c, struct edge_channel *ch);
+void edge_channels_send_wanted(struct edge_client *c); /* the first of `wanted` */
+void edge_channels_resume(struct edge_client *c);      /* the next channel, or else RESUMED */
 void edge_channels_tick(struct edge_client *c);
 void edge_channels_destroy(struct edge_client *c);
 
 /* client_read.c */
 /* An ITEM or PAGE. Errors: DUN_E_MALFORMED. */
 dun_err edge_reads_take(struct edge_client *c, const struct edge_frame *f) DUN_MUST_USE;
-void edge_reads_send(struct edge_client *c);
+bool edge_reads_are_due(const struct edge_client *c);
+void edge_reads_send(struct edge_client *c);   /* the first of `unasked` */
 void edge_reads_rewind(struct edge_client *c); /* the session has ended */
 void edge_reads_tick(struct edge_client *c);
 void edge_reads_destroy(struct edge_client *c);
+
+/* client_send.c */
+struct edge_header edge_client_header(const struct edge_client *c);
+void edge_client_send_packet(struct edge_stream *stream);
+
+/* client_voter.c */
+void edge_voter_restart(struct edge_client *c); /* a new session with the same voter */
+void edge_voter_give_up(struct edge_client *c, const char *why);
+void edge_voter_heard(struct edge_client *c, const struct edge_header *h);
+void edge_voter_probed(struct edge_client *c, const char *name, const struct edge_header *h);
+void edge_voter_watch(struct edge_client *c); /* probes the others, or moves, if that is due */
+void edge_voter_tick(struct edge_client *c);
 
 #endif

@@ -3,8 +3,8 @@
  * see in place of the groups. It reports commits, replies, casts and resync as a voter does.
  * (1) In one epoch, the cache of a channel is an unbroken piece of the committed log.
  * (2) What the cache lacks is a miss. Only a page can say that a message is gone.
- * (3) Before the reply to a submit, the open channels of its group have all that was committed
- *     before it. So a read barrier proves at an edge what it proves at a voter. */
+ * (3) Before the reply to a submit, its channel has all that was committed before it. The same
+ *     holds for a read of a current log, and with a read barrier, for all channels of the group. */
 #ifndef DUN_CLUSTER_EDGE_EDGE_H
 #define DUN_CLUSTER_EDGE_EDGE_H
 
@@ -14,7 +14,9 @@ enum {
     EDGE_PAGE_BYTES_MAX = 2 << 20,
     EDGE_PAGE_COUNT_MAX = 16384,
     EDGE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512,
-    EDGE_READ_MS = 4000, /* a read outlasts the move from a silent voter */
+    /* A read fails after this long in which no page has made progress. That outlasts the move from
+     * a silent voter. */
+    EDGE_READ_MS = 4000,
 };
 
 /* The upper byte of the cookie with which a voter fetches from a feed for an edge. */

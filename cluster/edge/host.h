@@ -10,6 +10,9 @@
 
 #define EDGE_COOKIE_NONE UINT64_MAX
 
+/* Each kind of backlog gets about this much of edge_host.work in one step of the node. */
+enum { EDGE_STEP_WORK = 2048 };
+
 struct edge_host_ops;
 
 /* The node owns this struct. Its edge client and its edge server share it. */
@@ -27,6 +30,8 @@ struct edge_host {
     uint64_t now_ms;
     uint64_t paused_ms; /* when this process last resumed after a pause */
     struct dun_prng *prng;
+    bool upgraded; /* the cluster has an id, so no peer runs release 0.2.0 */
+    uint64_t work; /* counts the cursors, messages and frames that both ends visit */
 };
 
 struct edge_peer {
@@ -62,6 +67,7 @@ static inline bool edge_host_waited(const struct edge_host *h, uint64_t since_ms
 
 struct edge_candidate {
     struct edge_peer peer;
+    uint64_t trip_ms;  /* the round trip that the gossip has measured; 0 if unknown */
     bool suspect;      /* SWIM suspects this voter, or it is not ready */
     bool feeds_behind; /* the voter lags in the Kafka feeds that this edge reads from it */
 };

@@ -1,17 +1,22 @@
-/* cluster/edge/server.c: see the header. Sessions, their rounds, and the read barriers. */
+/* cluster/edge/server.c: see the header. Sessions, their events, and the read barriers. */
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cluster/rules.h"
+#include "store/cache.h"
 
 #include <stdio.h>
 
 enum {
     SILENT_MS = 10000, /* then an edge's cursors go; it can open them again */
     BARRIER_AGAIN_MS = 1000,
-    CLOCKS_APART_MS = 500, /* a smaller difference is not worth a number for each group */
-    PLACES_MAX = 1024      /* in one tick */
+    CLOCKS_APART_MS = 500,    /* a smaller difference is not worth a number for each group */
+    REFUSALS_SLACK = 1 << 20, /* refusals cannot wait, so they get this much beyond the window */
+    /* When the queues of bus messages hold CASTS_BYTES_MAX together, only short ones may grow. */
+    CASTS_BYTES_MAX = 64 << 20,
+    CASTS_SHORT_BYTES = 1 << 20,
+    PLACES_MAX = 1024 /* in one tick */
 };
 
 /* Clients without the right to publish must not keep the cluster writing at full speed. */
@@ -36,7 +41,7 @@ static uint64_t hash_of(const struct edge_server *s, const char *name)
     return store_name_hash(s->host->store, dun_slice_str(name));
 }
 
-struct edge_session *edge_session_find(const struct edge_server *s, const char *name)
+static struct edge_session *find_session(const struct edge_server *s, const char *name)
 {
     return DUN_ITEM(dun_map_find(&s->by_name, hash_of(s, name), has_name, name),
                     struct edge_session, by_name);
@@ -47,63 +52,15 @@ static struct edge_session *of_origin(const struct edge_server *s, uint64_t orig
     return DUN_ITEM(dun_map_get(&s->by_origin, origin), struct edge_session, by_origin);
 }
 
-static void activate(struct edge_server *s, struct edge_session *e)
-{
-    if (!dun_list_linked(&e->active)) dun_list_append(&s->active, &e->active);
-}
-
-static void send_packet(struct edge_server *s, struct edge_session *e)
-{
-    const struct log_source *feeds = s->host->feeds;
-    bool starved = e->fed && feeds->host->health(feeds->host->ctx, 0).unreachable;
-    struct edge_header h = {.kind = s->ready && !starved ? EDGE_DOWN : EDGE_DOWN_UNREADY,
-                            .origin = e->origin,
-                            .session = e->number,
-                            .serial = e->serial,
-                            .time_ms = e->time_ms,
-                            .lag_ms =
-                                dun_list_empty(&e->round) ? 0 : s->host->now_ms - e->round_ms};
-    edge_stream_stamp(&e->stream, &h);
-    s->host->ops->send(s->host, &e->peer, &h, dun_buf_view(&e->stream.frames));
-    edge_stream_sent(&e->stream);
-}
-
-void edge_session_write(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
-{
-    DUN_ASSERT(f->type >= EDGE_F_CAST);
-    edge_write_frame(&e->stream.frames, f);
-    if (e->stream.frames.len >= DUN_PACKET_SOFT_MAX) send_packet(s, e);
-    activate(s, e);
-}
-
-static void write_state(struct edge_server *s, struct edge_session *e)
-{
-    size_t len = sizeof s->state.lagging;
-    while (len > 0 && s->state.lagging[len - 1] == 0)
-        len--;
-    struct edge_frame f = {.type = EDGE_F_STATE,
-                           .time_ms = s->state.clock_ms + (s->host->now_ms - s->state_ms),
-                           .era = s->state.era_ms,
-                           .count = s->state.groups_done,
-                           .heard = s->state.heard,
-                           .spare = (uint64_t)(s->state.spare + DUN_VOTERS_MAX),
-                           .info = dun_buf_view(&s->names),
-                           .flags = (s->state.keys_full ? EDGE_FLAG_KEYS_FULL : 0U) |
-                                    (s->state.changing ? EDGE_FLAG_CHANGING : 0U),
-                           .data = dun_slice(s->state.lagging, len)};
-    e->state_ms = s->host->now_ms;
-    if (e->reads_clocks && s->clocks.len != 0) {
-        edge_write_frame(&e->stream.frames, &f); /* no packet may end between the two */
-        f = (struct edge_frame){.type = EDGE_F_CLOCKS, .data = dun_buf_view(&s->clocks)};
-    }
-    edge_session_write(s, e, &f);
-}
-
 static struct edge_session *begin(struct edge_server *s, const struct edge_peer *peer,
                                   uint64_t boot, const struct edge_header *h)
 {
     DUN_ASSERT(s->open && s->by_name.count < DUN_PEERS_MAX);
-    struct edge_session *e = dun_calloc(1, sizeof *e);
+    struct edge_session *e = dun_calloc(1, sizeof *e + s->host->group_count * sizeof *e->fences);
+    e->server = s;
+    e->heard_ms = s->host->now_ms;
+    e->stream.send = edge_session_send_packet;
+    e->stream.extended = (h->features & EDGE_EXTENDED) != 0;
     e->peer = *peer;
     e->self = edge_host_is_self(s->host, peer);
     e->boot = boot;
@@ -114,35 +71,59 @@ static struct edge_session *begin(struct edge_server *s, const struct edge_peer 
     dun_map_insert(&s->by_name, &e->by_name, hash_of(s, peer->name));
     dun_map_insert(&s->by_origin, &e->by_origin, h->origin);
     dun_list_append(&s->sessions, &e->link);
-    write_state(s, e);
+    edge_session_write_state(e);
     return e;
 }
 
-static void free_results(struct dun_list *jobs)
+/* A session may have a million cursors, so free_ended() frees them over the next steps. */
+static void end(struct edge_server *s, struct edge_session *e)
 {
-    DUN_LIST_EACH_SAFE (job, jobs, struct edge_job, link) {
-        DUN_ASSERT(job->type == EDGE_JOB_RESULT);
-        dun_free(job);
+    DUN_ASSERT(!e->ended);
+    e->ended = true;
+    dun_list_splice(&e->reads, &e->held_reads);
+    DUN_LIST_EACH_SAFE (r, &e->reads, struct edge_read, reply.by_age)
+        edge_read_destroy(r);
+    DUN_ASSERT(e->read_count == 0);
+    s->cursor_count -= e->cursors.count;
+    s->cursor_bytes -= e->cursor_bytes;
+    s->cast_bytes -= e->stream.cast_bytes;
+    s->casts_dropped += edge_stream_cast_count(&e->stream);
+    edge_stream_deinit(&e->stream);
+    dun_map_remove(&s->by_name, &e->by_name);
+    dun_map_remove(&s->by_origin, &e->by_origin);
+    dun_list_remove(&e->active);
+    dun_list_remove(&e->link);
+    dun_list_append(&s->ended, &e->link);
+    e->next_freed = dun_map_next(&e->cursors, NULL);
+}
+
+static void free_ended(struct edge_server *s)
+{
+    uint64_t work_max = s->host->work + EDGE_STEP_WORK;
+    DUN_LIST_EACH_SAFE (e, &s->ended, struct edge_session, link) {
+        edge_results_expire(e);
+        while (e->next_freed != NULL && s->host->work++ < work_max) {
+            struct edge_cursor *c = DUN_CONTAINER(e->next_freed, struct edge_cursor, node);
+            e->next_freed = dun_map_next(&e->cursors, &c->node);
+            edge_cursor_close(c);
+        }
+        if (e->results.count != 0 || e->cursors.count != 0) return;
+        DUN_ASSERT(e->cursor_bytes == 0 && e->busy_count == 0 && e->lag_count == 0);
+        dun_map_deinit(&e->cursors);
+        dun_map_deinit(&e->results);
+        dun_list_remove(&e->link);
+        dun_free(e);
     }
 }
 
-static void end(struct edge_server *s, struct edge_session *e)
+/* What edges cost is taken from the store's history. Cursors exceed their pool while the edges of
+ * a dead voter are here, and that must not evict all history. */
+static void charge_store(struct edge_server *s)
 {
-    DUN_MAP_EACH (c, &e->cursors, struct edge_cursor, node)
-        edge_cursor_close(s, c);
-    DUN_LIST_EACH_SAFE (r, &e->reads, struct edge_read, in_session)
-        edge_read_destroy(s, r);
-    DUN_ASSERT(e->cursor_bytes == 0 && e->parked_count == 0 && e->read_count == 0);
-    DUN_ASSERT(dun_list_empty(&e->news));
-    free_results(&e->round);
-    free_results(&e->answers);
-    dun_map_deinit(&e->cursors);
-    dun_map_remove(&s->by_name, &e->by_name);
-    dun_map_remove(&s->by_origin, &e->by_origin);
-    dun_list_remove(&e->link);
-    dun_list_remove(&e->active);
-    dun_buf_deinit(&e->stream.frames);
-    dun_free(e);
+    uint64_t bytes = s->cursor_bytes < edge_cursor_pool(s) ? s->cursor_bytes : edge_cursor_pool(s);
+    bytes += s->recent_bytes + edge_tombstone_bytes(s);
+    if (bytes != s->lent_bytes) store_lend(s->host->store, bytes);
+    s->lent_bytes = bytes;
 }
 
 static void tell_ended(struct edge_server *s, const struct edge_peer *peer, uint64_t origin,
@@ -156,12 +137,16 @@ void edge_server_destroy(struct edge_server *s)
 {
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link)
         end(s, e);
+    while (!dun_list_empty(&s->ended))
+        free_ended(s);
     edge_recent_trim(s, true);
+    charge_store(s);
     DUN_ASSERT(s->cursor_count == 0 && s->topics.count == 0 && s->refills.count == 0);
     dun_map_deinit(&s->by_name);
     dun_map_deinit(&s->by_origin);
     dun_map_deinit(&s->topics);
     dun_map_deinit(&s->refills);
+    dun_map_deinit(&s->tombstones);
     dun_buf_deinit(&s->names);
     dun_buf_deinit(&s->clocks);
     dun_free(s);
@@ -198,7 +183,7 @@ void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_ex
     if (open && !news) return;
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
         if (open) {
-            write_state(s, e);
+            edge_session_write_state(e);
         } else {
             tell_ended(s, &e->peer, e->origin, e->number);
             end(s, e);
@@ -215,25 +200,23 @@ void edge_server_link_lost(struct edge_server *s, const char *addr)
 
 /* ---- barriers ---- */
 
-void edge_barrier_wait(struct edge_server *s, struct edge_job *job)
-{
-    DUN_ASSERT(job->type != EDGE_JOB_RESULT);
-    DUN_ASSERT(job->group < s->host->group_count);
-    dun_list_append(&s->barriers[job->group].later, &job->link);
-    s->barrier_wanted = true;
-}
-
 static void prove(struct edge_server *s, struct edge_barrier *b)
 {
     DUN_ASSERT(b->request != 0);
     b->request = 0;
     s->barrier_wanted = true;
-    while (!dun_list_empty(&b->covered)) {
-        struct edge_job *job = DUN_ITEM(dun_list_pop(&b->covered), struct edge_job, link);
+    dun_list_splice(&s->proven, &b->covered);
+}
+
+static void continue_proven(struct edge_server *s)
+{
+    for (uint32_t n = 0; n < EDGE_STEP_WORK && !dun_list_empty(&s->proven); n++) {
+        struct edge_job *job = DUN_ITEM(dun_list_pop(&s->proven), struct edge_job, link);
+        s->host->work++;
         if (job->type == EDGE_JOB_CURSOR)
-            edge_cursor_place(s, DUN_CONTAINER(job, struct edge_cursor, job));
+            edge_cursor_place(DUN_CONTAINER(job, struct edge_cursor, job));
         else
-            edge_session_queue(s, job);
+            edge_read_proven(DUN_CONTAINER(job, struct edge_read, reply.job));
     }
 }
 
@@ -260,86 +243,37 @@ bool edge_server_send_barriers(struct edge_server *s)
     return wanted;
 }
 
-/* ---- rounds ---- */
+/* ---- steps ---- */
 
-void edge_session_queue(struct edge_server *s, struct edge_job *job)
+static void continue_resync(struct edge_server *s)
 {
-    struct edge_session *e = job->session;
-    if (dun_list_empty(&e->news) && dun_list_empty(&e->answers)) e->news_ms = s->host->now_ms;
-    dun_list_append(job->type == EDGE_JOB_CURSOR ? &e->news : &e->answers, &job->link);
-    activate(s, e);
-}
-
-/* An answer waits while a cursor of its group is parked, or may be yet to come. */
-static void begin_round(struct edge_server *s, struct edge_session *e)
-{
-    DUN_ASSERT(dun_list_empty(&e->round));
-    e->goal = s->recent_number;
-    e->round_ms = e->news_ms;
-    if (!rules_edge_answers_last()) dun_list_splice(&e->round, &e->answers);
-    dun_list_splice(&e->round, &e->news);
-    if (!e->resumed) return;
-    if (e->parked_count == 0) dun_list_splice(&e->round, &e->answers);
-    DUN_LIST_EACH_SAFE (job, &e->answers, struct edge_job, link) {
-        if (e->parked[job->group] != 0) continue;
-        dun_list_remove(&job->link);
-        dun_list_append(&e->round, &job->link);
+    uint64_t work_max = s->host->work + EDGE_STEP_WORK;
+    if (dun_list_empty(&s->resyncing)) return;
+    while (!dun_list_empty(&s->resyncing)) {
+        if (s->host->work++ >= work_max) return;
+        struct edge_topic *t = DUN_ITEM(dun_list_pop(&s->resyncing), struct edge_topic, in_group);
+        dun_list_append(&s->watched[t->group], &t->in_group);
+        edge_topic_resync(s, t);
     }
-}
-
-static void send_result(struct edge_server *s, const struct edge_result *r)
-{
-    DUN_ASSERT(r->job.session->result_count != 0);
-    struct edge_frame f = {.type = EDGE_F_RESULT,
-                           .group = r->job.group,
-                           .request = r->request,
-                           .err = (uint64_t)-r->err,
-                           .epoch = r->epoch,
-                           .seq = r->seq,
-                           .flags = r->duplicate ? EDGE_FLAG_DUPLICATE : 0};
-    edge_session_write(s, r->job.session, &f);
-}
-
-/* false: it has to wait for room. */
-static bool do_job(struct edge_server *s, struct edge_job *job)
-{
-    if (job->type == EDGE_JOB_CURSOR) {
-        struct edge_cursor *c = DUN_CONTAINER(job, struct edge_cursor, job);
-        if (!edge_cursor_send(s, c)) return false;
-        dun_list_remove(&job->link);
-        if (c->next != NULL)
-            edge_cursor_wake(s, c);
-        else if (c->epoch == 0)
-            dun_list_append(&s->unplaced, &job->link);
-    } else if (job->type == EDGE_JOB_READ) {
-        if (!edge_stream_room(&job->session->stream)) return false;
-        struct edge_read *r = DUN_CONTAINER(job, struct edge_read, job);
-        if (edge_read_send(s, r)) edge_read_destroy(s, r);
-    } else {
-        send_result(s, DUN_CONTAINER(job, struct edge_result, job));
-        job->session->result_count--;
-        dun_list_remove(&job->link);
-        dun_free(job);
-    }
-    return true;
-}
-
-static void serve(struct edge_server *s, struct edge_session *e)
-{
-    struct edge_job *job;
-    do {
-        if (dun_list_empty(&e->round)) begin_round(s, e);
-        job = DUN_ITEM(dun_list_first(&e->round), struct edge_job, link);
-    } while (job != NULL && do_job(s, job));
-    if (e->stream.frames.len != 0 || flow_owes(&e->stream.flow)) send_packet(s, e);
-    dun_list_remove(&e->active);
+    DUN_LIST_EACH (e, &s->sessions, struct edge_session, link)
+        edge_fences_retry(e);
 }
 
 void edge_server_flush(struct edge_server *s)
 {
-    while (!dun_list_empty(&s->active))
-        serve(s, DUN_ITEM(dun_list_first(&s->active), struct edge_session, active));
+    continue_resync(s);
+    free_ended(s);
+    continue_proven(s);
+    edge_sessions_serve(s);
     edge_recent_trim(s, false);
+    charge_store(s);
+}
+
+bool edge_server_has_work(const struct edge_server *s)
+{
+    return !dun_list_empty(&s->active) || !dun_list_empty(&s->ended) ||
+           !dun_list_empty(&s->resyncing) || !dun_list_empty(&s->proven) ||
+           edge_recent_has_expired(s);
 }
 
 void edge_server_tick(struct edge_server *s)
@@ -347,8 +281,11 @@ void edge_server_tick(struct edge_server *s)
     s->barrier_wanted |= !dun_list_empty(&s->sessions);
     /* Nothing says when a feed has been read far enough to place a cursor. */
     for (uint32_t n = 0; n < PLACES_MAX && !dun_list_empty(&s->unplaced); n++)
-        edge_cursor_place(s, DUN_ITEM(dun_list_pop(&s->unplaced), struct edge_cursor, job.link));
+        edge_cursor_place(DUN_ITEM(dun_list_pop(&s->unplaced), struct edge_cursor, job.link));
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
+        edge_fences_retry(e);
+        edge_reads_expire(e);
+        edge_results_expire(e);
         if (e->self || !edge_host_waited(s->host, e->heard_ms, SILENT_MS)) continue;
         s->host->ops->hang_up(s->host, &e->peer);
         end(s, e);
@@ -361,38 +298,25 @@ void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
                          const struct store_result *r)
 {
     DUN_ASSERT(group < s->host->group_count);
-    if (r->msg != NULL) edge_recent_add(s, op, r->msg);
+    if (r->msg != NULL && edge_server_in_use(s)) edge_recent_add(s, op, r->msg);
     if (r->request == 0 || r->origin != STORE_ORIGIN_BY_ID) return;
     struct edge_barrier *b = &s->barriers[group];
     if (r->origin_boot == s->host->origin && b->request != 0 && r->request >= b->request)
         prove(s, b);
     struct edge_session *e = of_origin(s, r->origin_boot);
-    if (e == NULL || e->result_count == EDGE_RESULTS_MAX) return;
-    struct edge_result *result = dun_malloc(sizeof *result);
-    *result = (struct edge_result){.job = {.session = e, .group = group, .type = EDGE_JOB_RESULT},
-                                   .request = r->request,
-                                   .epoch = r->epoch,
-                                   .seq = r->seq,
-                                   .err = r->err,
-                                   .duplicate = r->duplicate};
-    e->result_count++;
-    edge_session_queue(s, &result->job);
+    if (e != NULL) edge_result_applied(e, group, r);
 }
 
 void edge_server_fed(struct edge_server *s, struct store_msg *m)
 {
-    edge_recent_add(s, 0, m);
+    if (edge_server_in_use(s)) edge_recent_add(s, 0, m);
 }
 
 void edge_server_resync(struct edge_server *s, uint32_t group)
 {
     DUN_ASSERT(group < s->host->group_count);
-    DUN_LIST_EACH (t, &s->watched[group], struct edge_topic, in_group) {
-        DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
-            c->compare = c->tell_gone = true;
-            edge_cursor_wake(s, c);
-        }
-    }
+    s->resyncs[group]++;
+    dun_list_splice(&s->resyncing, &s->watched[group]);
 }
 
 void edge_server_view(struct edge_server *s, uint32_t group)
@@ -400,7 +324,7 @@ void edge_server_view(struct edge_server *s, uint32_t group)
     DUN_ASSERT(group < s->host->group_count);
     struct edge_frame f = {.type = EDGE_F_VIEW, .group = group};
     DUN_LIST_EACH (e, &s->sessions, struct edge_session, link) {
-        if (e->publishes[group]) edge_session_write(s, e, &f);
+        if (e->publishes[group]) edge_session_write(e, &f);
         e->publishes[group] = false;
     }
 }
@@ -411,20 +335,22 @@ void edge_server_refused(struct edge_server *s, uint64_t origin, uint32_t group,
     struct edge_session *e = of_origin(s, origin);
     struct edge_frame f = {
         .type = EDGE_F_REFUSE, .group = group, .request = request, .err = (uint64_t)-err};
-    if (e != NULL && edge_stream_cast_room(&e->stream)) edge_session_write(s, e, &f);
+    if (e != NULL && edge_stream_room(&e->stream, REFUSALS_SLACK)) edge_session_write(e, &f);
 }
 
 dun_err edge_server_cast(struct edge_server *s, const char *to_name, struct dun_slice bytes)
 {
     DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
-    struct edge_session *e = edge_session_find(s, to_name);
+    struct edge_session *e = find_session(s, to_name);
     if (e == NULL || e->self) return DUN_E_UNREADY;
-    if (!edge_stream_cast_room(&e->stream)) {
-        s->casts_dropped++;
-        return DUN_E_OVERLOADED;
-    }
-    edge_session_write(s, e, &(struct edge_frame){.type = EDGE_F_CAST, .data = bytes});
-    return DUN_OK;
+    uint64_t queued = e->stream.cast_bytes;
+    bool full = s->cast_bytes >= CASTS_BYTES_MAX && queued >= CASTS_SHORT_BYTES;
+    dun_err err = full ? DUN_E_OVERLOADED : edge_stream_cast(&e->stream, bytes);
+    s->cast_bytes += e->stream.cast_bytes - queued;
+    s->casts_dropped += err != DUN_OK;
+    s->work_credit++;
+    edge_session_activate(e);
+    return err;
 }
 
 /* ---- from the edges ---- */
@@ -438,6 +364,7 @@ static dun_err take_publish(struct edge_server *s, struct edge_session *e,
         store_group_of(op.publish.channel, s->host->group_count) != f->group)
         return DUN_E_MALFORMED;
     e->publishes[f->group] = true;
+    if (!edge_result_expect(e, (uint32_t)f->group, &op)) return DUN_OK;
     dun_err refusal = s->host->ops->forward(s->host, &op, f);
     if (refusal != DUN_OK)
         edge_server_refused(s, e->origin, (uint32_t)f->group, op.request, refusal);
@@ -455,28 +382,31 @@ static dun_err take_change(struct edge_server *s, struct edge_session *e,
     if (!edge_read_names(f->info, &c.names) || (!upgrade && c.names.count == 0))
         return DUN_E_MALFORMED;
     s->host->ops->change(s->host, &c, &verdict);
-    write_state(s, e);
+    edge_session_write_state(e);
     struct edge_frame answer = {.type = EDGE_F_VERDICT,
                                 .request = f->request,
                                 .flags = verdict.done ? EDGE_FLAG_DONE : 0,
                                 .data = dun_slice_str(verdict.code),
                                 .tags = dun_slice_str(verdict.reason)};
-    edge_session_write(s, e, &answer);
+    edge_session_write(e, &answer);
     return DUN_OK;
 }
 
 static dun_err take_frame(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
 {
-    if (f->type == EDGE_F_OPEN) return edge_cursor_open(s, e, f);
-    if (f->type == EDGE_F_READ) return edge_read_begin(s, e, f);
+    s->host->work++;
+    if (f->type == EDGE_F_PART) return DUN_OK;
+    if (f->type == EDGE_F_OPEN) return edge_cursor_open(e, f);
+    if (f->type == EDGE_F_READ) return edge_read_begin(e, f);
     if (f->type == EDGE_F_PUBLISH) return take_publish(s, e, f);
     if (f->type == EDGE_F_CHANGE) return take_change(s, e, f);
     if (f->type == EDGE_F_CLOSE) {
         struct edge_cursor *c = edge_cursor_find(e, f->id);
         if (c == NULL) return DUN_E_MALFORMED;
-        edge_cursor_close(s, c);
+        edge_cursor_close(c);
     } else if (f->type == EDGE_F_RESUMED) {
         e->resumed = true;
+        edge_fences_retry(e);
     } else if (f->type == EDGE_F_CAST) {
         s->host->ops->cast(s->host, e->peer.name, EDGE_HOP_FROM_EDGE, f->data);
     } else {
@@ -493,9 +423,10 @@ static dun_err take_frames(struct edge_server *s, struct edge_session *e,
     if (err != DUN_OK) return err;
     e->heard_ms = s->host->now_ms;
     if (h->time_ms > e->time_ms) e->time_ms = h->time_ms;
-    if (e->heard_ms - e->state_ms >= EDGE_BEAT_MS / 2) write_state(s, e);
-    activate(s, e);
-    while ((err = edge_read_frame(r, &f)) == DUN_OK && (err = take_frame(s, e, &f)) == DUN_OK) {
+    if (e->heard_ms - e->state_ms >= EDGE_BEAT_MS / 2) edge_session_write_state(e);
+    edge_session_activate(e);
+    while ((err = edge_stream_read(&e->stream, r, &f)) == DUN_OK &&
+           (err = take_frame(s, e, &f)) == DUN_OK) {
     }
     return err == DUN_E_MORE ? DUN_OK : err;
 }
@@ -506,6 +437,16 @@ static bool may_begin(const struct edge_server *s, const struct edge_header *h)
            s->by_name.count < DUN_PEERS_MAX && of_origin(s, h->origin) == NULL;
 }
 
+static void reply_to_probe(struct edge_server *s, const struct edge_peer *peer,
+                           const struct edge_header *probe)
+{
+    bool ready = s->open && s->ready && probe->groups == s->host->group_count;
+    struct edge_header h = {.kind = ready ? EDGE_DOWN : EDGE_DOWN_UNREADY,
+                            .origin = probe->origin,
+                            .session = EDGE_PROBE};
+    s->host->ops->send(s->host, peer, &h, dun_slice("", 0));
+}
+
 dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_t from_boot,
                            const struct edge_header *h, struct mp_reader *frames)
 {
@@ -514,7 +455,11 @@ dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_
     struct edge_peer peer = {0};
     (void)snprintf(peer.name, sizeof peer.name, "%s", from_name);
     memcpy(peer.addr, h->addr.data, h->addr.len);
-    struct edge_session *e = edge_session_find(s, peer.name);
+    if (h->session == EDGE_PROBE) {
+        reply_to_probe(s, &peer, h);
+        return DUN_OK;
+    }
+    struct edge_session *e = find_session(s, peer.name);
     if (e != NULL && (from_boot != e->boot || h->origin != e->origin || h->session != e->number)) {
         bool same_run = from_boot == e->boot && h->origin == e->origin;
         if (from_boot < e->boot || (same_run && h->session < e->number)) return DUN_E_STALE;
@@ -543,9 +488,11 @@ bool edge_server_in_use(const struct edge_server *s)
 
 bool edge_server_self_is_current(const struct edge_server *s)
 {
-    const struct edge_session *e = edge_session_find(s, s->host->name);
-    return e != NULL && e->resumed && e->parked_count == 0 && e->stream.frames.len == 0 &&
-           dun_list_empty(&e->round) && dun_list_empty(&e->news) && dun_list_empty(&e->answers);
+    const struct edge_session *e = find_session(s, s->host->name);
+    for (enum edge_lane lane = EDGE_LANE_LARGE; e != NULL && lane < EDGE_LANES; lane++)
+        if (edge_lane_has_work(e, lane)) return false;
+    return e != NULL && e->resumed && e->busy_count == 0 && e->stream.frames.len == 0 &&
+           !e->fences_wait && dun_list_empty(&e->results_due) && dun_list_empty(&s->resyncing);
 }
 
 uint32_t edge_server_edges(const struct edge_server *s, struct dun_slice channel,
@@ -559,7 +506,7 @@ uint32_t edge_server_edges(const struct edge_server *s, struct dun_slice channel
     if (t == NULL) return count;
     DUN_LIST_EACH (c, &t->cursors, const struct edge_cursor, in_topic) {
         const struct edge_session *e = c->job.session;
-        if (count < max && !e->self && e->resumed)
+        if (count < max && !e->self && e->resumed && !e->ended)
             out[count++] = (struct edge_attached){e->peer.name, false};
     }
     return count;
@@ -568,9 +515,10 @@ uint32_t edge_server_edges(const struct edge_server *s, struct dun_slice channel
 void edge_server_status(const struct edge_server *s, struct edge_status *out)
 {
     out->edges = (uint32_t)s->by_name.count;
-    if (out->edges != 0 && edge_session_find(s, s->host->name) != NULL) out->edges--;
+    if (out->edges != 0 && find_session(s, s->host->name) != NULL) out->edges--;
     out->cursors = s->cursor_count;
     out->cursor_bytes = s->cursor_bytes;
     out->recent_bytes = s->recent_bytes;
-    out->casts_dropped = s->casts_dropped;
+    out->casts_dropped += s->casts_dropped;
+    out->work = s->host->work;
 }

@@ -2,14 +2,15 @@
  * Why no queue: an edge may be slow or stopped. The voter keeps one cursor for each edge and
  * channel, and reads on when flow control has room. So such an edge only lags.
  * (1) A cursor that the log cannot place waits for a read barrier. Only then does it jump.
- * (2) Work for an edge goes in rounds: first the cursors that had news when the round began, then
- *     the answers that were due by then. So no answer overtakes a message that was committed before
- *     it, and no busy channel starves the others.
- * (3) An edge costs at most EDGE_CURSORS_BYTES_MAX, a flow window, and its unanswered requests.
+ * (2) Cursors, pages and bus messages take turns on the link (stream.h). A reply waits for the
+ *     messages of its own channel that were committed before it, and for no others.
+ * (3) An edge costs at most EDGE_CURSORS_BYTES_MAX, a window, a queue of bus messages, and its
+ *     unanswered requests. A flush does a bounded part of any backlog.
  * (4) An edge has at most one session, and there are sessions only while the logs are open.
  * (5) No work is forgotten. A cursor that may have something to send is queued, a session that can
  *     send is due at the next flush, and a job at a barrier has one in flight or due.
- * (6) A job is in the one list that its state names; a read that waits for a source is in none.
+ * (6) A job is in the one list that its state names. A read that waits for a source is in none, nor
+ *     is a result before its publish is applied.
  * (7) A topic exists exactly while it has cursors or recent messages. Those are in the order of
  *     their arrival, and a cursor points only at one of its own topic.
  * (8) Each counter equals what it counts.
@@ -47,6 +48,7 @@ dun_err edge_server_cast(struct edge_server *s, const char *to_name,
 void edge_server_tick(struct edge_server *s);
 bool edge_server_send_barriers(struct edge_server *s); /* false: none was due */
 void edge_server_flush(struct edge_server *s);
+bool edge_server_has_work(const struct edge_server *s); /* the next flush should come at once */
 
 bool edge_server_in_use(const struct edge_server *s);
 /* Has this node's own session been sent all there is? */

@@ -2,10 +2,14 @@
 #include "cluster/edge/server_internal.h"
 
 #include "base/assert.h"
+#include "store/cache.h"
+
+enum { CURSORS = 1 << EDGE_JOB_CURSOR, READS = 1 << EDGE_JOB_READ, RESULTS = 1 << EDGE_JOB_RESULT };
+enum { ANY_GROUP = DUN_GROUPS_MAX };
 
 /* What the sessions own. The server's own lists and counters must add up to the same. */
 struct sums {
-    uint64_t sessions, active;
+    uint64_t sessions, active, cast_bytes;
     uint64_t cursors, cursor_bytes, parked, refilling;
     uint64_t outside; /* jobs that are in a list of the server, not of their session */
 };
@@ -16,43 +20,75 @@ static const struct edge_cursor *cursor_of(const struct edge_job *job)
     return DUN_CONTAINER(job, struct edge_cursor, job);
 }
 
-/* (1), (3), (5), (7), (8). Returns how many of the cursors are in a list of jobs. */
-static uint64_t check_cursors(const struct edge_session *e, struct sums *sums)
+/* (6). Adds the jobs of @list to @counts, by their type. @types has a bit for each legal type. */
+static void check_queue(const struct edge_session *e, const struct dun_list *list, uint32_t types,
+                        uint64_t *counts)
 {
-    uint32_t parked[DUN_GROUPS_MAX] = {0}, parked_count = 0;
+    DUN_LIST_EACH (job, list, const struct edge_job, link) {
+        DUN_ASSERT(job->session == e);
+        DUN_ASSERT((types >> job->type & 1) != 0);
+        DUN_ASSERT(job->type != EDGE_JOB_CURSOR ||
+                   (cursor_of(job)->busy && !cursor_of(job)->parked));
+        counts[job->type]++;
+    }
+}
+
+/* (1), (3), (5), (7), (8). Returns how many of the cursors are in a list of jobs. */
+static uint64_t check_cursors(const struct edge_session *e, struct sums *sums, uint64_t *queued)
+{
+    uint32_t busy[DUN_GROUPS_MAX] = {0}, left[DUN_GROUPS_MAX] = {0}, busy_count = 0, lag_count = 0;
     uint64_t bytes = 0, listed = 0;
     DUN_MAP_EACH (c, &e->cursors, const struct edge_cursor, node) {
-        bool has_work = c->next != NULL || c->compare || c->epoch == 0 || c->parked;
+        bool has_work = c->next != NULL || c->compare || c->parked || c->seeking ||
+                        c->tell_missed || c->lags || !dun_list_empty(&c->replies);
         DUN_ASSERT(c->job.session == e && c->job.type == EDGE_JOB_CURSOR);
         DUN_ASSERT(c->job.group == c->topic->group);
-        DUN_ASSERT(!has_work || dun_list_linked(&c->job.link));
+        DUN_ASSERT(!has_work || c->busy);
+        DUN_ASSERT(dun_list_linked(&c->job.link) == (c->busy || c->epoch == 0));
         DUN_ASSERT(c->next == NULL || c->next->topic == c->topic);
         DUN_ASSERT(c->next == NULL || !c->parked);
-        parked[c->job.group] += c->parked;
-        parked_count += c->parked;
+        DUN_ASSERT(c->searched == NULL ||
+                   (c->next != NULL && c->searched->number >= c->next->number));
+        check_queue(e, &c->replies, READS | RESULTS, queued);
+        busy[c->job.group] += c->busy;
+        left[c->job.group] += c->busy && c->fence != e->fences[c->job.group].number;
+        busy_count += c->busy;
+        lag_count += c->lags;
+        sums->parked += c->parked;
         bytes += EDGE_CURSOR_BYTES + (uint64_t)c->topic->name_len;
         listed += dun_list_linked(&c->job.link);
     }
-    DUN_ASSERT(e->parked_count == parked_count);
-    DUN_ASSERT(memcmp(e->parked, parked, sizeof parked) == 0);
+    for (uint32_t g = 0; g < e->server->host->group_count; g++) {
+        const struct edge_fence *f = &e->fences[g];
+        DUN_ASSERT(f->busy == busy[g] && f->left == left[g]);
+        DUN_ASSERT(f->left != 0 || dun_list_empty(&f->covered));
+        DUN_ASSERT(f->left != 0 || dun_list_empty(&f->later) || e->fences_wait);
+        check_queue(e, &f->covered, RESULTS, queued);
+        check_queue(e, &f->later, RESULTS, queued);
+    }
+    DUN_ASSERT(e->busy_count == busy_count && e->lag_count == lag_count);
     DUN_ASSERT(e->cursor_bytes == bytes);
     DUN_ASSERT(e->cursor_bytes <= EDGE_CURSORS_BYTES_MAX);
     sums->cursors += e->cursors.count;
     sums->cursor_bytes += bytes;
-    sums->parked += parked_count;
     return listed;
 }
 
 /* (3), (6), (8). Returns how many of the reads are in a list of jobs. */
 static uint64_t check_reads(const struct edge_session *e, struct sums *sums)
 {
+    const struct dun_list *lists[] = {&e->held_reads, &e->reads};
     uint64_t count = 0, refilling = 0;
-    DUN_LIST_EACH (r, &e->reads, const struct edge_read, in_session) {
-        DUN_ASSERT(r->job.session == e && r->job.type == EDGE_JOB_READ);
-        DUN_ASSERT(r->refilling != dun_list_linked(&r->job.link));
-        DUN_ASSERT(!r->refilling || r->refilled == NULL);
-        count++;
-        refilling += r->refilling;
+    for (size_t i = 0; i < DUN_COUNT(lists); i++) {
+        DUN_LIST_EACH (r, lists[i], const struct edge_read, reply.by_age) {
+            const struct edge_job *job = &r->reply.job;
+            DUN_ASSERT(job->session == e && job->type == EDGE_JOB_READ);
+            DUN_ASSERT(r->refilling != dun_list_linked(&job->link));
+            DUN_ASSERT(!r->loaded || r->from_source ||
+                       job == edge_first_job(&e->lanes[EDGE_LANE_PAGES]));
+            count++;
+            refilling += r->refilling;
+        }
     }
     DUN_ASSERT(e->read_count == count);
     DUN_ASSERT(e->read_count <= EDGE_READS_MAX);
@@ -60,50 +96,58 @@ static uint64_t check_reads(const struct edge_session *e, struct sums *sums)
     return count - refilling;
 }
 
-/* (1), (6). Adds the jobs of @list to @counts, by their type. */
-static void check_queue(const struct edge_session *e, const struct dun_list *list, uint64_t *counts)
+/* (3), (8). Returns how many of the results are in a list of jobs. */
+static uint64_t check_results(const struct edge_session *e)
 {
-    DUN_LIST_EACH (job, list, const struct edge_job, link) {
-        bool is_cursor = job->type == EDGE_JOB_CURSOR;
-        DUN_ASSERT(job->session == e);
-        DUN_ASSERT(list != (is_cursor ? &e->answers : &e->news));
-        DUN_ASSERT(!is_cursor || !cursor_of(job)->parked);
-        counts[job->type]++;
+    uint64_t count = 0, listed = 0;
+    DUN_LIST_EACH (r, &e->results_by_age, const struct edge_reply, by_age) {
+        count++;
+        listed += dun_list_linked(&r->job.link);
     }
+    DUN_ASSERT(e->results.count == count && count <= EDGE_RESULTS_MAX);
+    return listed;
+}
+
+/* (6), also for a session that has ended. */
+static void check_jobs(const struct edge_session *e, struct sums *sums)
+{
+    static const uint32_t types[EDGE_LANES] = {[EDGE_LANE_LARGE] = CURSORS,
+                                               [EDGE_LANE_PAGES] = READS,
+                                               [EDGE_LANE_FRESH] = CURSORS,
+                                               [EDGE_LANE_BUSY] = CURSORS,
+                                               [EDGE_LANE_READS] = READS};
+    uint64_t queued[EDGE_JOB_RESULT + 1] = {0};
+    uint64_t cursors = check_cursors(e, sums, queued), reads = check_reads(e, sums);
+    for (size_t lane = 0; lane < EDGE_LANES; lane++)
+        check_queue(e, &e->lanes[lane], types[lane], queued);
+    check_queue(e, &e->results_due, RESULTS, queued);
+    DUN_ASSERT(queued[EDGE_JOB_CURSOR] <= cursors && queued[EDGE_JOB_READ] <= reads);
+    DUN_ASSERT(queued[EDGE_JOB_RESULT] == check_results(e));
+    sums->outside += cursors + reads - queued[EDGE_JOB_CURSOR] - queued[EDGE_JOB_READ];
 }
 
 /* (5): a session that the next flush will not visit has nothing that it could send. */
 static void check_inactive(const struct edge_session *e)
 {
-    DUN_ASSERT(e->stream.frames.len == 0);
-    if (!dun_list_empty(&e->round)) {
-        DUN_ASSERT(!edge_stream_room(&e->stream));
-        return;
-    }
-    DUN_ASSERT(dun_list_empty(&e->news));
-    DUN_LIST_EACH (job, &e->answers, const struct edge_job, link)
-        DUN_ASSERT(!e->resumed || e->parked[job->group] != 0);
+    DUN_ASSERT(e->stream.frames.len == 0 && dun_list_empty(&e->results_due));
+    for (enum edge_lane lane = EDGE_LANE_LARGE; lane < EDGE_LANES; lane++)
+        DUN_ASSERT(!edge_lane_has_work(e, lane) || !edge_stream_room(&e->stream, 0));
 }
 
 /* (3), (4), (8) */
 static void check_session(const struct edge_server *s, const struct edge_session *e,
                           struct sums *sums)
 {
-    uint64_t queued[EDGE_JOB_RESULT + 1] = {0};
-    DUN_ASSERT(s->open);
-    DUN_ASSERT(edge_session_find(s, e->peer.name) == e);
+    DUN_ASSERT(s->open && !e->ended);
+    DUN_ASSERT(
+        dun_map_get(&s->by_name, store_name_hash(s->host->store, dun_slice_str(e->peer.name))) ==
+        &e->by_name);
     DUN_ASSERT(dun_map_get(&s->by_origin, e->origin) == &e->by_origin);
-    DUN_ASSERT(e->serial != 0 && e->goal <= s->recent_number);
+    DUN_ASSERT(e->serial != 0);
     edge_stream_check(&e->stream);
-    uint64_t cursors = check_cursors(e, sums), reads = check_reads(e, sums);
-    check_queue(e, &e->round, queued);
-    check_queue(e, &e->news, queued);
-    check_queue(e, &e->answers, queued);
-    DUN_ASSERT(queued[EDGE_JOB_CURSOR] <= cursors && queued[EDGE_JOB_READ] <= reads);
-    DUN_ASSERT(e->result_count == queued[EDGE_JOB_RESULT]);
-    DUN_ASSERT(e->result_count <= EDGE_RESULTS_MAX);
+    check_jobs(e, sums);
     if (!dun_list_linked(&e->active)) check_inactive(e);
-    sums->outside += cursors + reads - queued[EDGE_JOB_CURSOR] - queued[EDGE_JOB_READ];
+    sums->cast_bytes += e->stream.cast_bytes;
     sums->active += dun_list_linked(&e->active);
     sums->sessions++;
 }
@@ -112,7 +156,7 @@ static void check_session(const struct edge_server *s, const struct edge_session
 static void check_waiting(const struct dun_list *jobs, uint32_t group, struct sums *found)
 {
     DUN_LIST_EACH (job, jobs, const struct edge_job, link) {
-        DUN_ASSERT(job->group == group);
+        DUN_ASSERT(job->group == group || group == ANY_GROUP);
         DUN_ASSERT(job->type == EDGE_JOB_READ || cursor_of(job)->parked);
         found->parked += job->type == EDGE_JOB_CURSOR;
         found->outside++;
@@ -130,8 +174,9 @@ static void check_barriers(const struct edge_server *s, const struct sums *sums)
         check_waiting(&b->covered, g, &found);
         check_waiting(&b->later, g, &found);
     }
+    check_waiting(&s->proven, ANY_GROUP, &found);
     DUN_LIST_EACH (job, &s->unplaced, const struct edge_job, link) {
-        DUN_ASSERT(cursor_of(job)->epoch == 0 && !cursor_of(job)->parked);
+        DUN_ASSERT(cursor_of(job)->epoch == 0 && !cursor_of(job)->busy);
         found.outside++;
     }
     DUN_ASSERT(found.parked == sums->parked);
@@ -151,8 +196,23 @@ static uint64_t check_recents(const struct edge_server *s)
     }
     DUN_ASSERT(count == 0 || number == s->recent_number);
     DUN_ASSERT(s->recent_bytes == bytes);
-    DUN_ASSERT(s->lent_bytes <= s->recent_bytes);
+    DUN_ASSERT(s->lent_bytes <= store_max_memory(s->host->store) / 2 + edge_cursor_pool(s));
     return count;
+}
+
+/* (5), (7). Returns the number of cursors in @topics. */
+static uint64_t check_watched(const struct edge_server *s, const struct dun_list *topics,
+                              uint32_t group)
+{
+    uint64_t cursors = 0;
+    DUN_LIST_EACH (t, topics, const struct edge_topic, in_group) {
+        DUN_ASSERT(group == ANY_GROUP || (t->group == group && t->resyncs == s->resyncs[group]));
+        DUN_LIST_EACH (c, &t->cursors, const struct edge_cursor, in_topic) {
+            DUN_ASSERT(c->topic == t);
+            cursors++;
+        }
+    }
+    return cursors;
 }
 
 /* (7) */
@@ -170,15 +230,9 @@ static void check_topics(const struct edge_server *s, const struct sums *sums,
             recents++;
         }
     }
-    for (uint32_t g = 0; g < s->host->group_count; g++) {
-        DUN_LIST_EACH (t, &s->watched[g], const struct edge_topic, in_group) {
-            DUN_ASSERT(t->group == g);
-            DUN_LIST_EACH (c, &t->cursors, const struct edge_cursor, in_topic) {
-                DUN_ASSERT(c->topic == t);
-                cursors++;
-            }
-        }
-    }
+    for (uint32_t g = 0; g < s->host->group_count; g++)
+        cursors += check_watched(s, &s->watched[g], g);
+    cursors += check_watched(s, &s->resyncing, ANY_GROUP);
     DUN_ASSERT(recents == recent_count);
     DUN_ASSERT(cursors == sums->cursors);
 }
@@ -197,6 +251,9 @@ void edge_server_check(const struct edge_server *s)
     DUN_ASSERT(s->cursor_count == sums.cursors);
     DUN_ASSERT(s->cursor_bytes == sums.cursor_bytes);
     DUN_ASSERT(s->refills.count == sums.refilling);
+    DUN_ASSERT(s->cast_bytes == sums.cast_bytes);
+    DUN_LIST_EACH (e, &s->ended, const struct edge_session, link)
+        check_jobs(e, &sums);
     check_barriers(s, &sums);
     check_topics(s, &sums, check_recents(s));
 }

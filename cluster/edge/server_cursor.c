@@ -9,49 +9,41 @@
 #include "cluster/rules.h"
 #include "store/feed_rules.h"
 
-struct edge_cursor *edge_cursor_find(const struct edge_session *e, uint64_t id)
+/* One turn of a cursor on the link. */
+struct turn {
+    struct edge_cursor *cursor;
+    enum edge_lane lane;
+    uint64_t written_max; /* the turn ends at this offset of the stream */
+    bool too_large;       /* the next message has to wait for EDGE_LANE_LARGE */
+};
+
+static struct edge_log log_at(const struct edge_cursor *c)
 {
-    return DUN_ITEM(dun_map_get(&e->cursors, id), struct edge_cursor, node);
+    return edge_log_of(c->job.session->server->host, c->job.group, edge_topic_name(c->topic),
+                       c->epoch);
 }
 
-static struct edge_log log_at(const struct edge_server *s, const struct edge_cursor *c)
+void edge_cursor_place(struct edge_cursor *c)
 {
-    return edge_log_of(s->host, c->job.group, edge_topic_name(c->topic), c->epoch);
-}
-
-void edge_cursor_wake(struct edge_server *s, struct edge_cursor *c)
-{
-    if (!dun_list_linked(&c->job.link)) edge_session_queue(s, &c->job);
-}
-
-static void set_parked(struct edge_cursor *c, bool parked)
-{
-    if (c->parked == parked) return;
-    DUN_ASSERT(parked || c->job.session->parked[c->job.group] != 0);
-    uint32_t step = parked ? 1 : UINT32_MAX;
-    c->parked = parked;
-    c->job.session->parked[c->job.group] += step;
-    c->job.session->parked_count += step;
-}
-
-void edge_cursor_place(struct edge_server *s, struct edge_cursor *c)
-{
-    DUN_ASSERT(!dun_list_linked(&c->job.link));
-    set_parked(c, false);
-    if (c->epoch != 0 && c->epoch == log_at(s, c).pos.epoch) c->next = edge_recent_resume(s, c);
+    DUN_ASSERT(!dun_list_linked(&c->job.link) && c->next == NULL);
+    c->parked = false;
+    c->seeking = c->epoch != 0 && c->epoch == log_at(c).pos.epoch;
     c->compare = true;
     c->tell_gone = c->epoch != 0;
-    edge_cursor_wake(s, c);
+    edge_cursor_set_busy(c);
+    edge_job_queue(&c->job, EDGE_LANE_FRESH);
 }
 
-dun_err edge_cursor_open(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
+dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
 {
+    struct edge_server *s = e->server;
     DUN_ASSERT(f->type == EDGE_F_OPEN);
     DUN_ASSERT(f->channel.len != 0 && f->channel.len <= DUN_CHANNEL_MAX);
     uint64_t cost = EDGE_CURSOR_BYTES + f->channel.len;
     if (edge_cursor_find(e, f->id) != NULL || e->cursor_bytes + cost > EDGE_CURSORS_BYTES_MAX)
         return DUN_E_MALFORMED;
     struct edge_topic *t = edge_topic_get(s, f->channel);
+    edge_topic_resync(s, t);
     struct edge_cursor *c = dun_malloc(sizeof *c);
     *c = (struct edge_cursor){.job = {.session = e, .group = t->group, .type = EDGE_JOB_CURSOR},
                               .topic = t,
@@ -64,41 +56,61 @@ dun_err edge_cursor_open(struct edge_server *s, struct edge_session *e, const st
     e->cursor_bytes += cost;
     s->cursor_bytes += cost;
     s->cursor_count++;
-    struct edge_log l = log_at(s, c);
+    struct edge_log l = log_at(c);
     e->fed |= l.fed;
     bool known = c->epoch == l.pos.epoch && c->seq <= l.pos.seq &&
                  c->op <= s->host->ops->applied(s->host, t->group);
     if (!rules_edge_needs_barrier(c->epoch == 0 || known)) {
-        edge_cursor_place(s, c);
+        edge_cursor_place(c);
     } else {
-        set_parked(c, true);
-        edge_barrier_wait(s, &c->job);
+        c->parked = true;
+        edge_cursor_set_busy(c);
+        edge_barrier_wait(&c->job);
     }
     return DUN_OK;
 }
 
-void edge_cursor_close(struct edge_server *s, struct edge_cursor *c)
+void edge_cursor_close(struct edge_cursor *c)
 {
     struct edge_session *e = c->job.session;
     uint64_t cost = EDGE_CURSOR_BYTES + (uint64_t)c->topic->name_len;
-    DUN_ASSERT(e->cursor_bytes >= cost && s->cursor_bytes >= e->cursor_bytes);
-    set_parked(c, false);
+    DUN_ASSERT(e->cursor_bytes >= cost);
+    if (c->busy) edge_cursor_reached(c, UINT64_MAX);
     dun_list_remove(&c->job.link);
     dun_map_remove(&e->cursors, &c->node);
     dun_list_remove(&c->in_topic);
-    edge_topic_release(s, c->topic);
-    e->cursor_bytes -= cost;
-    s->cursor_bytes -= cost;
-    s->cursor_count--;
+    edge_topic_release(e->server, c->topic);
     dun_free(c);
+    e->cursor_bytes -= cost;
+    if (e->ended) return;
+    e->server->cursor_bytes -= cost;
+    e->server->cursor_count--;
 }
 
-/* @op 0: not known. */
-static void send_message(struct edge_server *s, struct edge_cursor *c, const struct store_msg *m,
-                         uint64_t op)
+/* ---- sending ---- */
+
+static bool turn_goes_on(const struct turn *t)
 {
+    const struct edge_session *e = t->cursor->job.session;
+    return !t->too_large && edge_stream_written(&e->stream) < t->written_max &&
+           edge_stream_room(&e->stream, 0);
+}
+
+/* @op 0: not known. Returns false if the message has to wait for another turn. */
+static bool send_message(struct turn *t, const struct store_msg *m, uint64_t op)
+{
+    struct edge_cursor *c = t->cursor;
+    struct edge_session *e = c->job.session;
     DUN_ASSERT(c->epoch != 0);
     DUN_ASSERT(m->seq == 0 || m->seq > c->seq);
+    if (!turn_goes_on(t)) return false;
+    if (edge_stream_must_split(&e->stream, store_msg_payload_bytes(m))) {
+        /* A cursor that has just had a message split goes behind the others. */
+        t->too_large = t->lane != EDGE_LANE_LARGE || e->split_cursor == c->node.hash;
+        if (t->too_large) return false;
+        e->split_cursor = c->node.hash;
+        e->split_seq = c->seq;
+    }
     struct edge_frame f = edge_frame_of(EDGE_F_MESSAGE, m);
     f.id = c->node.hash;
     f.op = op;
@@ -107,7 +119,8 @@ static void send_message(struct edge_server *s, struct edge_cursor *c, const str
         f.after = c->seq;
         c->seq = m->seq;
     }
-    edge_session_write(s, c->job.session, &f);
+    edge_stream_write_in(&e->stream, t->lane, &f);
+    return true;
 }
 
 /* Has a feed's channel been in another log and come back, unknown to the edge? Its seqs may adjoin
@@ -118,9 +131,9 @@ static bool missed_return(const struct edge_cursor *c, const struct edge_log *l)
            c->moved_seq < l->pos.moved_seq && !DUN_MUTATE(MUTATION_RETURN_UNTOLD);
 }
 
-static void jump(struct edge_server *s, struct edge_cursor *c, const struct edge_log *l,
-                 uint64_t epoch, uint64_t seq)
+static void jump(struct edge_cursor *c, const struct edge_log *l, uint64_t epoch, uint64_t seq)
 {
+    const struct edge_host *host = l->host;
     DUN_ASSERT(epoch != 0);
     DUN_ASSERT(epoch != c->epoch || seq > c->seq || missed_return(c, l));
     bool waits = c->next != NULL && c->next->op != 0;
@@ -128,7 +141,7 @@ static void jump(struct edge_server *s, struct edge_cursor *c, const struct edge
                            .id = c->node.hash,
                            .epoch = epoch,
                            .seq = seq,
-                           .op = waits ? c->next->op - 1 : s->host->ops->applied(s->host, l->group),
+                           .op = waits ? c->next->op - 1 : host->ops->applied(host, l->group),
                            .floor = epoch == l->pos.epoch ? edge_log_floor(l) : seq,
                            .flags = edge_log_flags(l)};
     if (epoch == l->pos.epoch && l->pos.guess_epoch != 0) {
@@ -145,8 +158,9 @@ static void jump(struct edge_server *s, struct edge_cursor *c, const struct edge
     c->epoch = epoch;
     c->seq = seq;
     c->moved_seq = f.era == 0 ? f.last : 0;
-    c->tell_gone |= f.floor > seq;
-    edge_session_write(s, c->job.session, &f);
+    if (f.floor > seq) c->tell_gone = true;
+    edge_reads_outdate(c);
+    edge_session_write(c->job.session, &f);
 }
 
 static bool has_had(const struct edge_cursor *c, const struct store_msg *m)
@@ -162,86 +176,138 @@ static bool comes_next(const struct edge_cursor *c, const struct store_msg *m)
 }
 
 /* Sends messages of the log up to @last. false: it does not have the next one. */
-static bool send_logged(struct edge_server *s, struct edge_cursor *c, const struct edge_log *l,
-                        uint64_t last)
+static bool send_logged(struct turn *t, const struct edge_log *l, uint64_t last)
 {
+    const struct edge_cursor *c = t->cursor;
     struct store_msg *msgs[EDGE_LOG_BATCH];
-    uint64_t before = c->seq;
     uint32_t count = l->pos.epoch == c->epoch ? edge_log_after(l, c->seq, msgs, EDGE_LOG_BATCH) : 0;
+    bool has_next = count != 0 && msgs[0]->seq <= last, sending = true;
+    c->job.session->server->host->work += count;
     for (uint32_t i = 0; i < count; i++) {
-        if (msgs[i]->seq <= last && edge_stream_room(&c->job.session->stream))
-            send_message(s, c, msgs[i], 0);
+        sending = sending && msgs[i]->seq <= last && send_message(t, msgs[i], 0);
         store_msg_unref(msgs[i]);
     }
-    return c->seq != before;
+    return has_next;
+}
+
+/* Takes one step of the search for the next recent message with a seq that the edge lacks. Returns
+ * true when the search has ended; *@found is then that message, or NULL. */
+static bool search_numbered(struct edge_cursor *c, const struct edge_recent **found)
+{
+    if (c->searched == NULL) c->searched = c->next;
+    const struct edge_recent *r = *found = c->searched;
+    if (r == NULL || (r->msg->seq != 0 && !has_had(c, r->msg))) return true;
+    *found = NULL;
+    if (edge_recent_after(r) == NULL) return true;
+    c->searched = edge_recent_after(r);
+    return false;
 }
 
 /* One step towards the next recent message with a seq, or else the end of the log. false: the
  * cursor is there. */
-static bool close_in(struct edge_server *s, struct edge_cursor *c)
+static bool close_in(struct turn *t)
 {
-    struct edge_log l = log_at(s, c);
-    const struct edge_recent *r = c->next;
+    struct edge_cursor *c = t->cursor;
+    const struct edge_recent *r;
+    if (!search_numbered(c, &r)) return true;
+    struct edge_log l = log_at(c);
     /* A feed's channel may have left the log of a recent message. The edge is not sent there. */
-    bool elsewhere = l.fed && r != NULL && r->msg->epoch != l.pos.epoch;
+    bool elsewhere = l.fed && c->next != NULL && c->next->msg->epoch != l.pos.epoch;
     c->unsure = elsewhere || l.pos.epoch == 0;
     if (elsewhere && !DUN_MUTATE(MUTATION_RELAY_OLD_LOG)) {
-        c->next = edge_recent_after(r);
+        edge_recent_pass(c);
         return true;
     }
-    while (r != NULL && (r->msg->seq == 0 || has_had(c, r->msg)))
-        r = edge_recent_after(r);
     uint64_t epoch = r != NULL ? r->msg->epoch : l.pos.epoch;
     uint64_t last = r != NULL ? r->msg->prev_seq : l.pos.seq;
     uint64_t floor = epoch == l.pos.epoch && edge_log_floor(&l) < last ? edge_log_floor(&l) : last;
     if (epoch == 0) return false; /* a resync comes when the log is known */
     if (epoch != c->epoch) {
         /* The peers' own channels are small, and an edge needs all of them. */
-        jump(s, c, &l, epoch, c->topic->name[0] == '~' ? floor : last);
+        jump(c, &l, epoch, c->topic->name[0] == '~' ? floor : last);
         return true;
     }
     if (missed_return(c, &l)) {
-        jump(s, c, &l, epoch, c->seq);
+        jump(c, &l, epoch, c->seq);
         return true;
     }
     if (last <= c->seq) return false;
-    if (send_logged(s, c, &l, last)) return true;
+    if (send_logged(t, &l, last)) return true;
     if (floor <= c->seq && r == NULL) return false; /* a feed was read past other channels */
-    jump(s, c, &l, epoch, floor > c->seq ? floor : last);
+    jump(c, &l, epoch, floor > c->seq ? floor : last);
     return true;
 }
 
-static void send_gone(struct edge_server *s, struct edge_cursor *c)
+static void send_gone(struct edge_cursor *c)
 {
-    struct edge_log l = log_at(s, c);
+    struct edge_log l = log_at(c);
     struct edge_frame f = {.type = EDGE_F_GONE,
                            .id = c->node.hash,
                            .floor = edge_log_floor(&l),
                            .flags = edge_log_flags(&l)};
     if (l.pos.epoch != c->epoch) return;
     c->tell_gone = f.floor > c->seq && c->next != NULL;
-    if (f.floor != 0) edge_session_write(s, c->job.session, &f);
+    if (f.floor == 0) return;
+    edge_reads_outdate(c);
+    edge_session_write(c->job.session, &f);
 }
 
-bool edge_cursor_send(struct edge_server *s, struct edge_cursor *c)
+static void send_missed(struct edge_cursor *c)
 {
-    DUN_ASSERT(!c->parked);
-    DUN_ASSERT(c->next == NULL || c->next->topic == c->topic);
-    const struct edge_session *e = c->job.session;
-    for (;;) {
+    struct edge_frame f = {.type = EDGE_F_MISSED, .id = c->node.hash, .op = c->op};
+    c->tell_missed = false;
+    edge_session_write(c->job.session, &f);
+}
+
+/* Returns true if only the log can say what the edge needs before c->next. */
+static bool needs_log(const struct edge_cursor *c)
+{
+    return c->compare || c->unsure || (c->next != NULL && !comes_next(c, c->next->msg));
+}
+
+/* Returns what the cursor has reached, for edge_cursor_reached(); 0 if that is not known. */
+static uint64_t send_backlog(struct turn *t)
+{
+    struct edge_cursor *c = t->cursor;
+    struct edge_server *s = c->job.session->server;
+    uint64_t reached = 0;
+    do {
         const struct edge_recent *r = c->next;
-        if (!edge_stream_room(&e->stream)) return false;
-        if (r != NULL && has_had(c, r->msg)) {
-            c->next = edge_recent_after(r);
-            continue;
+        if (c->seeking) {
+            edge_recent_seek(s, c);
+        } else if (c->tell_missed) {
+            send_missed(c);
+        } else if (r != NULL && has_had(c, r->msg)) {
+            edge_recent_pass(c);
+        } else if (!needs_log(c) || !close_in(t)) {
+            if (r == NULL) return UINT64_MAX;
+            reached = r->number - 1;
+            c->due_ms = r->at_ms;
+            if (c->epoch == 0 || send_message(t, r->msg, r->op)) edge_recent_pass(c);
         }
-        bool follows = r == NULL || comes_next(c, r->msg);
-        if ((c->compare || c->unsure || !follows) && close_in(s, c)) continue;
-        if (r == NULL) c->compare = false; /* until then the end of the log was not compared */
-        if (r == NULL || r->number > e->goal) break;
-        if (c->epoch != 0) send_message(s, c, r->msg, r->op);
-        c->next = edge_recent_after(r);
+    } while (++s->host->work < s->work_max && turn_goes_on(t));
+    return reached;
+}
+
+void edge_cursor_turn(struct edge_cursor *c, enum edge_lane lane)
+{
+    DUN_ASSERT(c->busy && !c->parked);
+    DUN_ASSERT(c->next == NULL || c->next->topic == c->topic);
+    struct edge_session *e = c->job.session;
+    struct turn t = {c, lane, edge_stream_written(&e->stream) + edge_stream_quantum(&e->stream),
+                     false};
+    uint64_t reached = send_backlog(&t);
+    edge_cursor_note_lag(c);
+    /* Nothing of this channel may overtake the parts, so the cursor stays first in its lane. */
+    if (edge_stream_is_splitting(&e->stream, lane)) return;
+    if (lane == EDGE_LANE_LARGE) e->split_cursor = 0;
+    if (reached != 0 && c->tell_gone) send_gone(c);
+    if (reached != 0) edge_cursor_reached(c, reached);
+    if (c->busy) {
+        bool large = t.too_large || !rules_edge_cursors_take_turns();
+        edge_job_queue(&c->job, large ? EDGE_LANE_LARGE : EDGE_LANE_BUSY);
+        return;
     }
-    if (c->tell_gone) send_gone(s, c);
-    return true;
+    c->compare = false; /* only now has the end of the log been compared */
+    if (c->epoch == 0) dun_list_append(&e->server->unplaced, &c->job.link);
 }

@@ -1,4 +1,5 @@
-/* cluster/edge/server_internal.h: the parts of a voter's end, shared by server*.c only. */
+/* cluster/edge/server_internal.h: the parts of a voter's end, shared by server*.c only.
+ * Each file calls only those that are listed before it here; server.c calls all. */
 #ifndef DUN_CLUSTER_EDGE_SERVER_INTERNAL_H
 #define DUN_CLUSTER_EDGE_SERVER_INTERNAL_H
 
@@ -6,16 +7,18 @@
 #include "cluster/edge/server.h"
 
 enum {
-    EDGE_RESULTS_MAX = 2 * DUN_PENDING_MAX, /* more are repeats, and the edge will repeat again */
-    EDGE_RECENT_OVERHEAD = 160              /* a struct edge_recent, and a topic of its own */
+    EDGE_RESULTS_MAX = 2 * DUN_PENDING_MAX, /* in one session; an edge repeats what is dropped */
+    EDGE_RECENT_OVERHEAD = 160,             /* a struct edge_recent, and a topic of its own */
+    EDGE_RECENT_MS = 10000, /* every message is kept this long; a cursor that needs longer lags */
 };
 
 /* A channel that has cursors or recent messages. */
 struct edge_topic {
     struct dun_map_node node;
-    struct dun_list_node in_group; /* while it has cursors */
+    struct dun_list_node in_group; /* while it has cursors: in `watched` or `resyncing` */
     struct dun_list cursors, recents;
-    uint32_t group;
+    uint32_t resyncs; /* the group's count when the cursors last compared with the log */
+    uint16_t group;
     uint8_t name_len;
     char name[];
 };
@@ -33,7 +36,7 @@ struct edge_recent {
 
 /* Something to do for an edge; the first member of the structs below. */
 struct edge_job {
-    struct dun_list_node link; /* in a list of its session, or of a barrier */
+    struct dun_list_node link; /* in a lane, or in a list of what the job waits for */
     struct edge_session *session;
     uint32_t group;
     enum { EDGE_JOB_CURSOR, EDGE_JOB_READ, EDGE_JOB_RESULT } type;
@@ -43,56 +46,99 @@ struct edge_cursor {
     struct edge_job job;
     struct dun_map_node node; /* its hash is the id */
     struct dun_list_node in_topic;
+    struct dun_list replies; /* that wait for this cursor, by their `goal` */
     struct edge_topic *topic;
     struct edge_recent *next; /* the first that it has not passed; NULL: none */
-    uint64_t epoch, seq, op;  /* what the edge has */
-    uint64_t moved_seq;       /* the last move into `epoch` that the edge was told of */
-    bool parked;              /* at a barrier */
-    bool compare;             /* the log may have more than the recent messages say */
-    bool unsure; /* a feed's log was unknown, or not that of a recent message; look again */
-    bool tell_gone;
+    /* How far the search from `next` for a message with a seq has come; NULL before it begins. */
+    struct edge_recent *searched;
+    uint64_t epoch, seq, op; /* what the edge has */
+    uint64_t moved_seq;      /* the last move into `epoch` that the edge was told of */
+    uint64_t due_ms;         /* since when its next message has waited */
+    uint32_t fence;          /* the number of the last fence that does not wait for it */
+    bool busy : 1;           /* the edge may lack something */
+    bool lags : 1;
+    bool parked : 1;  /* at a barrier */
+    bool seeking : 1; /* the edge may also lack recent messages before `next` */
+    bool compare : 1; /* the log may have more than the recent messages say */
+    bool unsure : 1;  /* a feed's log was unknown, or not that of a recent message; look again */
+    bool tell_gone : 1, tell_missed : 1;
+};
+
+/* What a read and a result have in common. */
+struct edge_reply {
+    struct edge_job job;
+    struct dun_list_node by_age; /* in a list of the session */
+    uint64_t request, since_ms;
+    uint64_t goal; /* the number of the newest recent message that must go before the reply */
 };
 
 struct edge_read {
-    struct edge_job job;
-    struct dun_list_node in_session;
-    uint64_t request, cursor;
+    struct edge_reply reply;
+    uint64_t cursor;
     struct log_range range;
     struct dun_map_node in_refills; /* while `refilling` */
-    struct log_page *refilled;      /* what the source has replied; it owns the messages */
     bool refilling;
+    bool loaded;             /* the fields below hold the page */
+    bool from_source;        /* the page has come from a feed's source */
+    struct edge_frame end;   /* the PAGE that follows the items */
+    struct store_msg **msgs; /* with a reference to each */
+    uint32_t count, sent;
     uint8_t name_len;
     char name[];
 };
 
+/* A result exists from the arrival of its publish on, because only that names the channel. */
 struct edge_result {
-    struct edge_job job;
-    uint64_t request, epoch, seq;
+    struct edge_reply reply;
+    struct dun_map_node node;
+    uint64_t epoch, seq;
     dun_err err;
     bool duplicate;
+    uint8_t name_len; /* 0 for a read barrier, which waits for all channels of its group */
+    char name[];
+};
+
+/* Makes the results of an edge's read barriers wait for its busy cursors in one group. */
+struct edge_fence {
+    struct dun_list covered, later; /* results that wait for this fence; for the next */
+    uint64_t goal;                  /* as in struct edge_reply */
+    uint32_t number;
+    uint32_t busy, left; /* the busy cursors; those of them that have not reached the goal */
 };
 
 struct edge_session {
+    struct edge_server *server;
     struct dun_map_node by_name, by_origin;
-    struct dun_list_node link, active;
+    struct dun_list_node link, active; /* `link` is in `sessions` or `ended` */
     struct edge_peer peer;
     uint64_t boot, origin, number, serial;
     uint64_t heard_ms, time_ms; /* its last packet, by our clock and by its own */
     uint64_t state_ms;          /* when it was last told our state */
     struct edge_stream stream;
+
+    struct dun_list lanes[EDGE_LANES];
+    /* The lane that has used the fewest bytes goes next. An idle lane is raised to `used_min`. */
+    uint64_t used[EDGE_LANES], used_min;
+    /* The cursor whose message is being split, and its seq before that message. */
+    uint64_t split_cursor, split_seq;
+
     struct dun_map cursors;
     uint64_t cursor_bytes;
-    struct dun_list round;         /* jobs of the present round */
-    struct dun_list news, answers; /* cursors and other jobs for the next */
-    uint64_t goal;                 /* the newest recent message of the round */
-    uint64_t round_ms, news_ms;    /* since when their jobs wait */
-    struct dun_list reads;
-    uint32_t read_count, result_count;
-    uint32_t parked_count, parked[DUN_GROUPS_MAX]; /* cursors */
-    bool publishes[DUN_GROUPS_MAX];                /* since the group's last VIEW */
-    bool resumed, self;
+    uint32_t busy_count, lag_count;  /* cursors */
+    uint64_t worst_lag_ms, worst_ms; /* the longest wait of a cursor lately, and when it was seen */
+    struct dun_map_node *next_freed; /* after the end: the cursor to free next */
+
+    struct dun_list held_reads, reads; /* that wait for a barrier or a cursor; all others */
+    uint32_t read_count;
+    struct dun_map results;
+    struct dun_list results_by_age, results_due;
+
+    bool publishes[DUN_GROUPS_MAX]; /* since the group's last VIEW */
+    bool resumed, self, ended;
     bool reads_clocks; /* EDGE_READS_CLOCKS */
     bool fed;          /* it has had a cursor in a feed */
+    bool fences_wait;  /* a fence could not begin yet */
+    struct edge_fence fences[];
 };
 
 struct edge_barrier {
@@ -103,22 +149,32 @@ struct edge_barrier {
 struct edge_server {
     struct edge_host *host;
     struct dun_list sessions, active;
+    struct dun_list ended; /* sessions whose cursors are being freed */
     struct dun_map by_name, by_origin;
     struct dun_map topics;
     struct dun_map refills;                  /* reads that wait for a feed's source */
     struct dun_list unplaced;                /* cursors that wait until a feed's log is known */
     struct dun_list watched[DUN_GROUPS_MAX]; /* topics with cursors */
+    struct dun_list resyncing;               /* such topics, until they have heard of a resync */
+    uint32_t resyncs[DUN_GROUPS_MAX];
     struct dun_slist recents;
     uint64_t recent_bytes, recent_number, lent_bytes;
+    struct dun_map tombstones; /* see server_recent.c */
+    struct dun_list tombstones_by_age;
     struct edge_barrier barriers[DUN_GROUPS_MAX];
+    struct dun_list proven; /* jobs whose barrier has been applied */
     bool barrier_wanted;
     struct dun_rate barrier_rate;
+    /* The next flush may do this much more work, so that it keeps up with the commits before it. */
+    uint64_t work_credit;
+    uint64_t work_max; /* the value of edge_host.work at which the present flush stops sending */
     struct edge_state state;
     uint64_t state_ms;
     struct dun_buf names;  /* those of the state, encoded */
     struct dun_buf clocks; /* the data of an EDGE_F_CLOCKS; empty while the clocks agree */
     bool open, ready, edges_exist;
-    uint64_t cursor_count, cursor_bytes, casts_dropped;
+    uint64_t cursor_count, cursor_bytes; /* of the sessions that have not ended */
+    uint64_t cast_bytes, casts_dropped;
     struct dun_log_throttle warned;
 };
 
@@ -132,37 +188,77 @@ static inline size_t edge_recent_cost(const struct edge_recent *r)
     return store_msg_cost(r->msg) + EDGE_RECENT_OVERHEAD;
 }
 
-/* server.c */
-struct edge_session *edge_session_find(const struct edge_server *s, const char *name);
-void edge_session_write(struct edge_server *s, struct edge_session *e, const struct edge_frame *f);
-void edge_session_queue(struct edge_server *s, struct edge_job *job); /* for the next round */
-void edge_barrier_wait(struct edge_server *s, struct edge_job *job);
+static inline struct edge_job *edge_first_job(const struct dun_list *jobs)
+{
+    return DUN_ITEM(dun_list_first(jobs), struct edge_job, link);
+}
+
+static inline struct edge_cursor *edge_cursor_find(const struct edge_session *e, uint64_t id)
+{
+    return DUN_ITEM(dun_map_get(&e->cursors, id), struct edge_cursor, node);
+}
+
+/* server_wait.c */
+void edge_session_activate(struct edge_session *e); /* the next flush visits it */
+void edge_session_write(struct edge_session *e, const struct edge_frame *f);
+void edge_job_queue(struct edge_job *job, enum edge_lane lane); /* moves it to the lane's end */
+void edge_barrier_wait(struct edge_job *job);
+void edge_cursor_set_busy(struct edge_cursor *c);
+void edge_cursor_wake(struct edge_cursor *c);
+void edge_cursor_note_lag(struct edge_cursor *c);
+/* The edge has all of the channel up to the recent message @number; with UINT64_MAX, all of it. */
+void edge_cursor_reached(struct edge_cursor *c, uint64_t number);
+/* Wakes the cursors of @t, if its group has had a resync that they have not heard of. */
+void edge_topic_resync(struct edge_server *s, struct edge_topic *t);
+/* Makes @r due once @c has sent all that is committed now. @c may be NULL. */
+void edge_reply_after_cursor(struct edge_reply *r, struct edge_cursor *c);
+void edge_reply_after_group(struct edge_reply *r); /* the same for all cursors of its group */
+void edge_fences_retry(struct edge_session *e);
 
 /* server_recent.c */
 struct edge_topic *edge_topic_find(const struct edge_server *s, struct dun_slice name);
 struct edge_topic *edge_topic_get(struct edge_server *s, struct dun_slice name);
 void edge_topic_release(struct edge_server *s, struct edge_topic *t); /* frees it if unused */
 struct edge_recent *edge_recent_after(const struct edge_recent *r);
-/* The first recent message that @c has not had. */
-struct edge_recent *edge_recent_resume(const struct edge_server *s, const struct edge_cursor *c);
+void edge_recent_pass(struct edge_cursor *c); /* moves c->next on by one */
+/* Moves c->next back by one, or ends the seeking if the edge has that message. */
+void edge_recent_seek(struct edge_server *s, struct edge_cursor *c);
 void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m);
+bool edge_recent_has_expired(const struct edge_server *s); /* a trim has work */
 void edge_recent_trim(struct edge_server *s, bool all);
+uint64_t edge_tombstone_bytes(const struct edge_server *s);
+
+/* server_read.c */
+/* Errors: DUN_E_MALFORMED. */
+dun_err edge_read_begin(struct edge_session *e, const struct edge_frame *f) DUN_MUST_USE;
+void edge_read_proven(struct edge_read *r); /* its barrier has been applied */
+void edge_read_turn(struct edge_read *r, enum edge_lane lane);
+/* The edge's cache drops messages of @c, so a page that is under way must not bring them back. */
+void edge_reads_outdate(const struct edge_cursor *c);
+void edge_reads_expire(struct edge_session *e);
+void edge_read_destroy(struct edge_read *r);
 
 /* server_cursor.c */
-struct edge_cursor *edge_cursor_find(const struct edge_session *e, uint64_t id);
 /* Errors: DUN_E_MALFORMED. */
-dun_err edge_cursor_open(struct edge_server *s, struct edge_session *e,
-                         const struct edge_frame *f) DUN_MUST_USE;
-void edge_cursor_close(struct edge_server *s, struct edge_cursor *c);
-void edge_cursor_place(struct edge_server *s, struct edge_cursor *c); /* the log is current */
-void edge_cursor_wake(struct edge_server *s, struct edge_cursor *c);
-/* Sends its part of the round. false: there was no room for all of it. */
-bool edge_cursor_send(struct edge_server *s, struct edge_cursor *c);
-/* Errors: DUN_E_MALFORMED. */
-dun_err edge_read_begin(struct edge_server *s, struct edge_session *e,
-                        const struct edge_frame *f) DUN_MUST_USE;
-/* false: it waits for a feed's source now, and has left the round. */
-bool edge_read_send(struct edge_server *s, struct edge_read *r);
-void edge_read_destroy(struct edge_server *s, struct edge_read *r);
+dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f) DUN_MUST_USE;
+void edge_cursor_close(struct edge_cursor *c);
+void edge_cursor_place(struct edge_cursor *c); /* the log is current */
+void edge_cursor_turn(struct edge_cursor *c, enum edge_lane lane);
+
+/* server_result.c */
+/* Returns false if @op has been applied already, and only its result has not been sent. */
+bool edge_result_expect(struct edge_session *e, uint32_t group, const struct store_op *op);
+void edge_result_applied(struct edge_session *e, uint32_t group,
+                         const struct store_result *applied);
+void edge_results_send(struct edge_session *e);
+/* Drops some of the results that the edge has given up, which after the session's end are all. */
+void edge_results_expire(struct edge_session *e);
+
+/* server_send.c */
+void edge_session_send_packet(struct edge_stream *stream);
+void edge_session_write_state(struct edge_session *e);
+bool edge_lane_has_work(const struct edge_session *e, enum edge_lane lane);
+void edge_sessions_serve(struct edge_server *s);
+uint64_t edge_cursor_pool(const struct edge_server *s); /* what all cursors together should cost */
 
 #endif

@@ -1,4 +1,6 @@
-/* cluster/edge/server_read.c: the pages that a voter sends to an edge. */
+/* cluster/edge/server_read.c: the pages that a voter sends to an edge.
+ * A page is read from the log at once, so it is consistent. A small one is also sent at once. Large
+ * ones queue in a lane of their own, and only the first of them holds messages of the log. */
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
@@ -6,52 +8,123 @@
 #include "cluster/edge/server_log.h"
 #include "cluster/rules.h"
 
-dun_err edge_read_begin(struct edge_server *s, struct edge_session *e, const struct edge_frame *f)
+enum {
+    ITEMS_MAX = 4096 /* of one page from the log; the edge asks for the rest */,
+    ITEM_BYTES = 32 /* of an item, beside its payload */
+};
+
+static struct edge_log log_of_read(const struct edge_read *r)
+{
+    const struct edge_job *job = &r->reply.job;
+    return edge_log_of(job->session->server->host, job->group, dun_slice(r->name, r->name_len),
+                       r->range.epoch);
+}
+
+static struct edge_cursor *cursor_of_read(const struct edge_read *r)
+{
+    return edge_cursor_find(r->reply.job.session, r->cursor);
+}
+
+static struct edge_read *create_read(struct edge_session *e, const struct edge_frame *f)
+{
+    const struct edge_host *host = e->server->host;
+    struct edge_read *r = dun_calloc(1, sizeof *r + f->channel.len);
+    r->reply.job = (struct edge_job){.session = e,
+                                     .group = store_group_of(f->channel, host->group_count),
+                                     .type = EDGE_JOB_READ};
+    r->reply.request = f->request;
+    r->reply.since_ms = host->now_ms;
+    r->cursor = f->id;
+    r->range =
+        (struct log_range){.epoch = f->epoch,
+                           .after = f->after,
+                           .last = f->last,
+                           .count_max = f->count < ITEMS_MAX ? (uint32_t)f->count : ITEMS_MAX,
+                           .bytes_max = (uint32_t)f->bytes,
+                           .newest = (f->flags & EDGE_FLAG_NEWEST) != 0,
+                           .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0};
+    r->name_len = (uint8_t)f->channel.len;
+    memcpy(r->name, f->channel.data, f->channel.len);
+    dun_list_append(&e->held_reads, &r->reply.by_age);
+    e->read_count++;
+    return r;
+}
+
+dun_err edge_read_begin(struct edge_session *e, const struct edge_frame *f)
 {
     DUN_ASSERT(f->type == EDGE_F_READ);
     DUN_ASSERT(f->channel.len != 0 && f->channel.len <= DUN_CHANNEL_MAX);
     if (e->read_count == EDGE_READS_MAX || f->count > EDGE_PAGE_COUNT_MAX ||
         f->bytes > EDGE_PAGE_BYTES_MAX)
         return DUN_E_MALFORMED;
-    struct edge_read *r = dun_calloc(1, sizeof *r + f->channel.len);
-    r->job = (struct edge_job){.session = e,
-                               .group = store_group_of(f->channel, s->host->group_count),
-                               .type = EDGE_JOB_READ};
-    r->request = f->request;
-    r->cursor = f->id;
-    r->range = (struct log_range){.epoch = f->epoch,
-                                  .after = f->after,
-                                  .last = f->last,
-                                  .count_max = (uint32_t)f->count,
-                                  .bytes_max = (uint32_t)f->bytes,
-                                  .newest = (f->flags & EDGE_FLAG_NEWEST) != 0,
-                                  .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0};
-    r->name_len = (uint8_t)f->channel.len;
-    memcpy(r->name, f->channel.data, f->channel.len);
-    dun_list_append(&e->reads, &r->in_session);
-    e->read_count++;
-    struct edge_log l = edge_log_of(s->host, r->job.group, f->channel, f->epoch);
+    struct edge_read *r = create_read(e, f);
+    struct edge_cursor *c = cursor_of_read(r);
+    struct edge_log l = log_of_read(r);
     uint64_t named = f->last != UINT64_MAX ? f->last : f->after;
     bool known = (f->epoch == 0 || f->epoch == l.pos.epoch) && named <= l.pos.seq;
-    if (!rules_edge_needs_barrier(known && (l.fed || (f->flags & EDGE_FLAG_CURRENT) == 0)))
-        edge_session_queue(s, &r->job);
+    /* Messages that the cursor has passed need not wait for its backlog. */
+    bool passed = c != NULL && !l.fed && c->epoch == f->epoch && f->last <= c->seq;
+    if (rules_edge_needs_barrier(known && (l.fed || (f->flags & EDGE_FLAG_CURRENT) == 0)))
+        edge_barrier_wait(&r->reply.job);
     else
-        edge_barrier_wait(s, &r->job);
+        edge_reply_after_cursor(&r->reply, passed ? NULL : c);
     return DUN_OK;
 }
 
-void edge_read_destroy(struct edge_server *s, struct edge_read *r)
+void edge_read_proven(struct edge_read *r)
 {
-    DUN_ASSERT(r->job.session->read_count != 0);
-    if (r->refilling) dun_map_remove(&s->refills, &r->in_refills);
-    for (uint32_t i = 0; r->refilled != NULL && i < r->refilled->count; i++)
-        store_msg_unref(r->refilled->msgs[i]);
-    if (r->refilled != NULL) dun_free(r->refilled->msgs);
-    dun_free(r->refilled);
-    r->job.session->read_count--;
-    dun_list_remove(&r->job.link);
-    dun_list_remove(&r->in_session);
+    edge_reply_after_cursor(&r->reply, cursor_of_read(r));
+}
+
+static void unload_page(struct edge_read *r)
+{
+    while (r->count != 0)
+        store_msg_unref(r->msgs[--r->count]);
+    dun_free(r->msgs);
+    r->msgs = NULL;
+    r->loaded = false;
+}
+
+void edge_read_destroy(struct edge_read *r)
+{
+    struct edge_session *e = r->reply.job.session;
+    DUN_ASSERT(e->read_count != 0);
+    if (r->refilling) dun_map_remove(&e->server->refills, &r->in_refills);
+    unload_page(r);
+    e->read_count--;
+    dun_list_remove(&r->reply.job.link);
+    dun_list_remove(&r->reply.by_age);
     dun_free(r);
+}
+
+/* Otherwise the reads of one lagging channel or group would use up EDGE_READS_MAX. */
+void edge_reads_expire(struct edge_session *e)
+{
+    DUN_LIST_EACH_SAFE (r, &e->held_reads, struct edge_read, reply.by_age) {
+        if (!e->stream.extended || e->server->host->now_ms - r->reply.since_ms < EDGE_READ_MS)
+            return;
+        struct edge_frame f = {
+            .type = EDGE_F_PAGE, .request = r->reply.request, .flags = EDGE_FLAG_FAILED};
+        edge_session_write(e, &f);
+        edge_read_destroy(r);
+    }
+}
+
+void edge_reads_outdate(const struct edge_cursor *c)
+{
+    struct dun_list_node *first = dun_list_first(&c->job.session->lanes[EDGE_LANE_PAGES]);
+    struct edge_read *r = DUN_ITEM(first, struct edge_read, reply.job.link);
+    if (r != NULL && r->loaded && r->end.id == c->node.hash) r->end.id = 0;
+}
+
+/* ---- pages from the log ---- */
+
+static void add_item(struct edge_read *r, struct store_msg *m)
+{
+    if ((r->count & (r->count - 1)) == 0)
+        r->msgs = dun_realloc(r->msgs, (2 * (size_t)r->count + 1) * sizeof(struct store_msg *));
+    r->msgs[r->count++] = store_msg_ref(m);
+    r->reply.job.session->server->host->work++;
 }
 
 /* Where the newest messages up to @last begin that fit into @range. */
@@ -76,35 +149,62 @@ static uint64_t newest_begin(const struct edge_log *l, const struct log_range *r
 }
 
 /* Returns the seq up to which the items are complete. */
-static uint64_t send_items(struct edge_server *s, const struct edge_read *r,
-                           const struct edge_log *l, uint64_t last)
+static uint64_t load_items(struct edge_read *r, const struct edge_log *l, uint64_t last)
 {
     struct store_msg *msgs[EDGE_LOG_BATCH];
     uint64_t at = r->range.newest ? newest_begin(l, &r->range, last) : r->range.after;
-    uint32_t taken = 0, count = EDGE_LOG_BATCH;
+    uint32_t count = EDGE_LOG_BATCH;
     size_t bytes = 0;
     bool more = true, cut = false;
     if (at < edge_log_floor(l)) at = edge_log_floor(l);
     while (more && count == EDGE_LOG_BATCH) {
         count = edge_log_after(l, at, msgs, EDGE_LOG_BATCH);
         for (uint32_t i = 0; i < count; store_msg_unref(msgs[i++])) {
-            more = more && msgs[i]->seq <= last && taken < r->range.count_max &&
+            more = more && msgs[i]->seq <= last && r->count < r->range.count_max &&
                    (r->range.newest || bytes <= r->range.bytes_max);
             cut |= !more && msgs[i]->seq <= last;
             if (!more) continue;
-            struct edge_frame f = edge_frame_of(EDGE_F_ITEM, msgs[i]);
-            f.request = r->request;
-            f.epoch = l->pos.epoch;
-            edge_session_write(s, r->job.session, &f);
+            add_item(r, msgs[i]);
             at = msgs[i]->seq;
             bytes += store_msg_payload_bytes(msgs[i]);
-            taken++;
         }
     }
     /* A feed's log may lose messages between two looks at it. */
     bool trimmed =
-        l->fed && edge_log_of(s->host, l->group, l->name, l->pos.epoch).pos.first_seq > at + 1;
+        l->fed && edge_log_of(l->host, l->group, l->name, l->pos.epoch).pos.first_seq > at + 1;
     return cut || trimmed ? at : last;
+}
+
+/* What the cursor has not brought yet is for the cursor to bring. A feed's position also moves
+ * without a message, and no cursor brings that. */
+static uint64_t end_of_page(const struct edge_read *r, const struct edge_log *l)
+{
+    const struct edge_session *e = r->reply.job.session;
+    const struct edge_cursor *c = cursor_of_read(r);
+    if (l->fed || c == NULL || c->epoch != l->pos.epoch) return l->pos.seq;
+    bool in_parts =
+        e->split_cursor == r->cursor && edge_stream_is_splitting(&e->stream, EDGE_LANE_LARGE);
+    uint64_t seq = in_parts ? e->split_seq : c->seq;
+    return seq < l->pos.seq ? seq : l->pos.seq;
+}
+
+static void load_page(struct edge_read *r, const struct edge_log *l)
+{
+    uint64_t end = end_of_page(r, l);
+    if (r->range.epoch == 0 || r->range.epoch == l->pos.epoch) {
+        uint64_t reached = load_items(r, l, r->range.last < end ? r->range.last : end);
+        if (r->range.from_source) end = reached;
+    }
+    r->loaded = true;
+    r->end = (struct edge_frame){.type = EDGE_F_PAGE,
+                                 .request = r->reply.request,
+                                 .id = r->cursor,
+                                 .epoch = l->pos.epoch,
+                                 .seq = end,
+                                 .floor = edge_log_floor(l) < end ? edge_log_floor(l) : end,
+                                 .flags = edge_log_flags(l)};
+    if (r->range.epoch == l->pos.epoch && r->range.after < l->pos.moved_seq)
+        r->end.flags |= EDGE_FLAG_MOVED;
 }
 
 /* ---- pages from a feed's source ---- */
@@ -125,7 +225,7 @@ static bool ask_source(struct edge_server *s, struct edge_read *r, const struct 
     if (range.last > edge_log_floor(l)) range.last = edge_log_floor(l);
     uint64_t id = (uint64_t)EDGE_FETCH_OWNER << 56 | dun_prng_next(s->host->prng) >> 8;
     dun_err e = feeds->ops->fetch(feeds, l->name, &range, id);
-    dun_list_remove(&r->job.link);
+    dun_list_remove(&r->reply.job.link);
     dun_map_insert(&s->refills, &r->in_refills, id);
     r->refilling = true;
     if (e != DUN_OK) edge_server_refilled(s, &(struct log_page){.cookie = id, .err = e});
@@ -137,67 +237,62 @@ void edge_server_refilled(struct edge_server *s, const struct log_page *reply)
     struct dun_map_node *node = dun_map_get(&s->refills, reply->cookie);
     if (node == NULL) return; /* its session has ended */
     struct edge_read *r = DUN_CONTAINER(node, struct edge_read, in_refills);
-    DUN_ASSERT(r->refilling && r->refilled == NULL);
-    struct log_page *page = r->refilled = dun_calloc(1, sizeof *page);
+    DUN_ASSERT(r->refilling && !r->loaded);
     dun_map_remove(&s->refills, node);
     r->refilling = false;
-    edge_session_queue(s, &r->job);
-    if (reply->err != DUN_OK) return;
-    page->position = reply->position;
-    if (page->position.first_seq <= r->range.after) page->position.first_seq = r->range.after + 1;
-    page->msgs = dun_calloc((size_t)reply->count + 1, sizeof(struct store_msg *));
-    for (; page->count < reply->count && page->count < r->range.count_max; page->count++)
-        page->msgs[page->count] = store_msg_ref(reply->msgs[page->count]);
-    if (page->count < reply->count) page->position.seq = reply->msgs[page->count]->seq - 1;
-}
-
-static void send_refilled(struct edge_server *s, const struct edge_read *r)
-{
-    const struct log_page *page = r->refilled;
-    for (uint32_t i = 0; i < page->count; i++) {
-        struct edge_frame f = edge_frame_of(EDGE_F_ITEM, page->msgs[i]);
-        f.request = r->request;
-        f.epoch = page->position.epoch;
-        f.after = i == 0 ? r->range.after : page->msgs[i - 1]->seq;
-        edge_session_write(s, r->job.session, &f);
-    }
+    r->loaded = r->from_source = true;
     /* It names no cursor, so it does not enter the cache, which shows what the voter's log has. */
-    struct edge_frame f = {.type = EDGE_F_PAGE,
-                           .request = r->request,
-                           .epoch = page->position.epoch,
-                           .seq = page->position.seq,
-                           .floor = page->position.epoch == 0 ? 0 : page->position.first_seq - 1};
-    edge_session_write(s, r->job.session, &f);
+    r->end = (struct edge_frame){.type = EDGE_F_PAGE, .request = r->reply.request};
+    edge_job_queue(&r->reply.job, EDGE_LANE_READS);
+    const struct store_position *pos = &reply->position;
+    if (reply->err != DUN_OK || pos->epoch == 0) return;
+    while (r->count < reply->count && r->count < r->range.count_max)
+        add_item(r, reply->msgs[r->count]);
+    r->end.epoch = pos->epoch;
+    r->end.seq = r->count < reply->count ? reply->msgs[r->count]->seq - 1 : pos->seq;
+    r->end.floor = pos->first_seq > r->range.after ? pos->first_seq - 1 : r->range.after;
 }
 
-bool edge_read_send(struct edge_server *s, struct edge_read *r)
+/* ---- sending ---- */
+
+/* An edge of release 0.2.0 takes no page while it is receiving another. */
+static bool goes_at_once(const struct edge_read *r)
 {
+    const struct edge_session *e = r->reply.job.session;
+    uint64_t bytes = 0, quantum = edge_stream_quantum(&e->stream);
+    for (uint32_t i = 0; i < r->count && bytes <= quantum; i++)
+        bytes += ITEM_BYTES + store_msg_payload_bytes(r->msgs[i]);
+    return bytes <= quantum && (e->stream.extended || dun_list_empty(&e->lanes[EDGE_LANE_PAGES]));
+}
+
+static void send_item(struct edge_read *r, enum edge_lane lane)
+{
+    struct edge_frame f = edge_frame_of(EDGE_F_ITEM, r->msgs[r->sent]);
+    f.request = r->reply.request;
+    f.epoch = r->end.epoch;
+    if (r->from_source) f.after = r->sent == 0 ? r->range.after : r->msgs[r->sent - 1]->seq;
+    r->sent++;
+    edge_stream_write_in(&r->reply.job.session->stream, lane, &f);
+}
+
+void edge_read_turn(struct edge_read *r, enum edge_lane lane)
+{
+    struct edge_session *e = r->reply.job.session;
     DUN_ASSERT(!r->refilling);
-    if (r->refilled != NULL) {
-        send_refilled(s, r);
-        return true;
+    if (!r->loaded) {
+        struct edge_log l = log_of_read(r);
+        if (ask_source(e->server, r, &l)) return;
+        load_page(r, &l);
     }
-    struct edge_log l =
-        edge_log_of(s->host, r->job.group, dun_slice(r->name, r->name_len), r->range.epoch);
-    if (ask_source(s, r, &l)) return false;
-    const struct edge_cursor *c = edge_cursor_find(r->job.session, r->cursor);
-    /* What has come since the round began is for the cursor to bring. A feed's position also moves
-     * without a message, and no cursor brings that. */
-    bool has_cursor = !l.fed && c != NULL && c->epoch == l.pos.epoch && c->seq < l.pos.seq;
-    uint64_t end = has_cursor ? c->seq : l.pos.seq;
-    if (r->range.epoch == 0 || r->range.epoch == l.pos.epoch) {
-        uint64_t reached = send_items(s, r, &l, r->range.last < end ? r->range.last : end);
-        if (r->range.from_source) end = reached;
+    if (lane == EDGE_LANE_READS && !goes_at_once(r)) {
+        if (!r->from_source) unload_page(r);
+        edge_job_queue(&r->reply.job, EDGE_LANE_PAGES);
+        return;
     }
-    struct edge_frame f = {.type = EDGE_F_PAGE,
-                           .request = r->request,
-                           .id = r->cursor,
-                           .epoch = l.pos.epoch,
-                           .seq = end,
-                           .floor = edge_log_floor(&l) < end ? edge_log_floor(&l) : end,
-                           .flags = edge_log_flags(&l)};
-    if (r->range.epoch == l.pos.epoch && r->range.after < l.pos.moved_seq)
-        f.flags |= EDGE_FLAG_MOVED;
-    edge_session_write(s, r->job.session, &f);
-    return true;
+    while (r->sent < r->count) {
+        send_item(r, lane);
+        if (lane == EDGE_LANE_PAGES) return; /* a large page sends one item in a turn */
+    }
+    edge_session_write(e, &r->end);
+    edge_read_destroy(r);
 }

@@ -1,6 +1,8 @@
 /* cluster/edge/server_recent.c: the messages of the last seconds, by channel.
  * Why: an edge that comes from a dead voter has missed some, and their namespace may keep few or
- * none. Only edges see these. They take their room from the store's history. */
+ * none. Only edges see these. They take their room from the store's history.
+ * A message with skip_history has no seq, so no position would show its loss. When such a message
+ * expires, its channel gets a tombstone, by which a cursor that comes later finds the loss. */
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
@@ -10,8 +12,16 @@
 #include "store/internal_channels.h"
 
 enum {
-    RECENT_MS = 10000,
-    RECENT_SHARE = 4 /* at most this part of the store's memory */
+    RECENT_SHARE = 4, /* at most this part of the store's memory */
+    TOMBSTONE_SHARE = 32,
+    TOMBSTONE_BYTES = 80,
+    SEND_WORK = 3 /* what it costs a cursor to send one small message */
+};
+
+struct tombstone {
+    struct dun_map_node node; /* the keyed hash of the channel stands for its name */
+    struct dun_list_node by_age;
+    uint64_t op, history; /* of the newest message without a seq that has expired */
 };
 
 static bool has_name(const struct dun_map_node *node, const void *key)
@@ -37,7 +47,8 @@ struct edge_topic *edge_topic_get(struct edge_server *s, struct dun_slice name)
     struct edge_topic *t = find(s, hash, name);
     if (t != NULL) return t;
     t = dun_calloc(1, sizeof *t + name.len);
-    t->group = store_group_of(name, s->host->group_count);
+    t->group = (uint16_t)store_group_of(name, s->host->group_count);
+    t->resyncs = s->resyncs[t->group];
     t->name_len = (uint8_t)name.len;
     memcpy(t->name, name.data, name.len);
     dun_map_insert(&s->topics, &t->node, hash);
@@ -63,19 +74,49 @@ static uint64_t history_of(const struct edge_server *s, const struct edge_topic 
     return store_group_first_epoch(s->host->store, t->group);
 }
 
-struct edge_recent *edge_recent_resume(const struct edge_server *s, const struct edge_cursor *c)
+void edge_recent_pass(struct edge_cursor *c)
 {
+    DUN_ASSERT(c->next != NULL);
+    if (c->searched == c->next) c->searched = NULL;
+    c->next = edge_recent_after(c->next);
+}
+
+static struct tombstone *tombstone_of(const struct edge_server *s, const struct edge_topic *t)
+{
+    return DUN_ITEM(dun_map_get(&s->tombstones, t->node.hash), struct tombstone, node);
+}
+
+/* The edge will never get the message @op, which has no seq. */
+static void note_missed(struct edge_server *s, struct edge_cursor *c, uint64_t op)
+{
+    if (c->epoch == 0 || c->job.session->ended) return;
+    c->op = op;
+    c->tell_missed = c->job.session->stream.extended && rules_edge_tells_missed();
+    if (!dun_log_due(&s->warned, s->host->now_ms, EDGE_RECENT_MS)) return;
+    dun_log(s->host->log, DUN_LOG_WARN,
+            "edge_too_slow peer=%s why=\"it has missed messages with skip_history\" "
+            "remedy=\"check its load and its network\"",
+            c->job.session->peer.name);
+}
+
+void edge_recent_seek(struct edge_server *s, struct edge_cursor *c)
+{
+    DUN_ASSERT(c->seeking && c->searched == NULL);
     const struct dun_list *all = &c->topic->recents;
     uint64_t history = history_of(s, c->topic);
-    struct edge_recent *first = NULL;
-    for (struct dun_list_node *n = dun_list_last(all); n != NULL; n = dun_list_prev(all, n)) {
-        struct edge_recent *r = DUN_CONTAINER(n, struct edge_recent, in_topic);
-        bool missed = r->msg->seq != 0 ? r->msg->epoch == c->epoch && r->msg->seq > c->seq
-                                       : r->history == history && r->op > c->op;
-        if (!missed) break;
-        first = r;
+    struct dun_list_node *node =
+        c->next == NULL ? dun_list_last(all) : dun_list_prev(all, &c->next->in_topic);
+    struct edge_recent *r = DUN_ITEM(node, struct edge_recent, in_topic);
+    if (r != NULL) {
+        c->seeking = r->msg->seq != 0 ? r->msg->epoch == c->epoch && r->msg->seq > c->seq
+                                      : r->history == history && r->op > c->op;
+        if (c->seeking) c->next = r;
+        return;
     }
-    return first;
+    const struct tombstone *stone = tombstone_of(s, c->topic);
+    c->seeking = false;
+    if (stone != NULL && stone->history == history && stone->op > c->op)
+        note_missed(s, c, stone->op);
 }
 
 static void tell_removal(struct edge_server *s, struct dun_slice channel)
@@ -84,14 +125,13 @@ static void tell_removal(struct edge_server *s, struct dun_slice channel)
     if (t == NULL) return;
     DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
         c->tell_gone = true;
-        edge_cursor_wake(s, c);
+        edge_cursor_wake(c);
     }
 }
 
 void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m)
 {
     struct dun_slice name = dun_slice(m->channel, m->channel_len);
-    if (!edge_server_in_use(s)) return;
     if (m->channel[0] == '~') {
         const struct store_internal_channel *internal = store_internal_channel(name);
         if (internal != NULL && !internal->may_forward) return;
@@ -111,45 +151,74 @@ void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m)
     dun_slist_append(&s->recents, &r->by_age);
     dun_list_append(&t->recents, &r->in_topic);
     s->recent_bytes += edge_recent_cost(r);
+    edge_topic_resync(s, t);
     DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
+        s->work_credit += SEND_WORK;
         if (c->next == NULL && !c->parked) c->next = r;
-        edge_cursor_wake(s, c);
+        edge_cursor_wake(c);
     }
 }
 
-/* A cursor that loses a message with a seq finds it in the log, or jumps. */
-static void pass(struct edge_server *s, struct edge_cursor *c, const struct edge_recent *r)
+uint64_t edge_tombstone_bytes(const struct edge_server *s)
 {
-    DUN_ASSERT(c->next == r && !c->parked);
-    c->next = edge_recent_after(r);
-    c->compare = true;
-    if (r->msg->seq != 0 || !dun_log_due(&s->warned, s->host->now_ms, RECENT_MS)) return;
-    dun_log(s->host->log, DUN_LOG_WARN,
-            "edge_too_slow peer=%s why=\"it has missed messages with skip_history\" "
-            "remedy=\"check its load and its network\"",
-            c->job.session->peer.name);
+    return s->tombstones.count * TOMBSTONE_BYTES;
+}
+
+static void set_tombstone(struct edge_server *s, const struct edge_recent *r)
+{
+    struct tombstone *stone = tombstone_of(s, r->topic);
+    if (stone == NULL) {
+        stone = dun_calloc(1, sizeof *stone);
+        dun_map_insert(&s->tombstones, &stone->node, r->topic->node.hash);
+    }
+    stone->op = r->op;
+    stone->history = r->history;
+    dun_list_remove(&stone->by_age);
+    dun_list_append(&s->tombstones_by_age, &stone->by_age);
+}
+
+/* A cursor that loses a message with a seq finds it in the log, or jumps. */
+static void drop_oldest(struct edge_server *s)
+{
+    struct edge_recent *r = DUN_ITEM(dun_slist_pop(&s->recents), struct edge_recent, by_age);
+    DUN_ASSERT(dun_list_first(&r->topic->recents) == &r->in_topic);
+    DUN_ASSERT(s->recent_bytes >= edge_recent_cost(r));
+    s->host->work++;
+    DUN_LIST_EACH (c, &r->topic->cursors, struct edge_cursor, in_topic) {
+        s->host->work++;
+        if (c->next != r) continue;
+        DUN_ASSERT(c->busy && !c->parked);
+        edge_recent_pass(c);
+        edge_cursor_note_lag(c);
+        c->compare = true;
+        if (r->msg->seq == 0) note_missed(s, c, r->op);
+    }
+    if (r->msg->seq == 0) set_tombstone(s, r);
+    dun_list_remove(&r->in_topic);
+    edge_topic_release(s, r->topic);
+    s->recent_bytes -= edge_recent_cost(r);
+    store_msg_unref(r->msg);
+    dun_free(r);
+}
+
+bool edge_recent_has_expired(const struct edge_server *s)
+{
+    const struct edge_recent *r =
+        DUN_ITEM(dun_slist_first(&s->recents), struct edge_recent, by_age);
+    return r != NULL && s->host->now_ms - r->at_ms >= rules_edge_recent_ms(EDGE_RECENT_MS);
 }
 
 void edge_recent_trim(struct edge_server *s, bool all)
 {
-    struct store *store = s->host->store;
-    uint64_t bytes_max = all ? 0 : store_max_memory(store) / RECENT_SHARE;
-    while (!dun_slist_empty(&s->recents)) {
-        struct edge_recent *r = DUN_ITEM(dun_slist_first(&s->recents), struct edge_recent, by_age);
-        if (s->recent_bytes <= bytes_max &&
-            s->host->now_ms - r->at_ms < rules_edge_recent_ms(RECENT_MS))
-            break;
-        DUN_LIST_EACH (c, &r->topic->cursors, struct edge_cursor, in_topic)
-            if (c->next == r) pass(s, c, r);
-        DUN_ASSERT(dun_list_first(&r->topic->recents) == &r->in_topic);
-        (void)dun_slist_pop(&s->recents);
-        dun_list_remove(&r->in_topic);
-        edge_topic_release(s, r->topic);
-        DUN_ASSERT(s->recent_bytes >= edge_recent_cost(r));
-        s->recent_bytes -= edge_recent_cost(r);
-        store_msg_unref(r->msg);
-        dun_free(r);
+    uint64_t memory = all ? 0 : store_max_memory(s->host->store);
+    uint64_t work_max = s->host->work + EDGE_STEP_WORK;
+    while (s->recent_bytes > memory / RECENT_SHARE ||
+           (s->host->work < work_max && edge_recent_has_expired(s)))
+        drop_oldest(s);
+    while (edge_tombstone_bytes(s) > memory / TOMBSTONE_SHARE) {
+        struct tombstone *stone =
+            DUN_ITEM(dun_list_pop(&s->tombstones_by_age), struct tombstone, by_age);
+        dun_map_remove(&s->tombstones, &stone->node);
+        dun_free(stone);
     }
-    if (s->lent_bytes != s->recent_bytes) store_lend(store, s->recent_bytes);
-    s->lent_bytes = s->recent_bytes;
 }

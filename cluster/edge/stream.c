@@ -1,180 +1,187 @@
 /* cluster/edge/stream.c: see the header. */
 #include "cluster/edge/stream.h"
 
+#include "base/alloc.h"
 #include "base/assert.h"
-#include "base/name.h"
+#include "cluster/flow.h"
 
 enum {
-    NUMBERS_MAX = 9,
-    NUMBER_BYTES_MAX = 9,
-    TEXTS_MAX = 3,
-    CAST_SLACK = 1 << 20,
+    WINDOW_QUANTA = 4,
     KEEP_BYTES = 16 << 10 /* of a buffer between two packets; a voter has one for each edge */
 };
 
-/* Offsets in struct edge_frame, each list up to its first 0. */
-struct layout {
-    uint8_t numbers[NUMBERS_MAX + 1];
-    struct {
-        uint8_t at;
-        uint32_t max;
-    } texts[TEXTS_MAX + 1];
+struct queued_cast {
+    struct dun_slist_node link;
+    size_t len;
+    uint8_t bytes[];
 };
 
-#define F(field) offsetof(struct edge_frame, field)
-
-static const struct layout layouts[EDGE_F_TYPES] = {
-    [EDGE_F_OPEN] = {.numbers = {F(id), F(epoch), F(seq), F(op)},
-                     .texts = {{F(channel), DUN_CHANNEL_MAX}}},
-    [EDGE_F_CLOSE] = {.numbers = {F(id)}},
-    [EDGE_F_READ] = {.numbers = {F(request), F(id), F(epoch), F(after), F(last), F(count), F(bytes),
-                                 F(flags)},
-                     .texts = {{F(channel), DUN_CHANNEL_MAX}}},
-    [EDGE_F_PUBLISH] = {.numbers = {F(group), F(after)}, .texts = {{F(data), DUN_OP_MAX}}},
-    [EDGE_F_CAST] = {.texts = {{F(data), EDGE_CAST_MAX}}},
-    [EDGE_F_POSITION] = {.numbers = {F(id), F(epoch), F(seq), F(op), F(floor), F(flags), F(last),
-                                     F(era), F(after)}},
-    [EDGE_F_GONE] = {.numbers = {F(id), F(floor), F(flags)}},
-    [EDGE_F_MESSAGE] = {.numbers = {F(id), F(epoch), F(seq), F(after), F(op), F(time_ms)},
-                        .texts = {{F(data), DUN_OP_MAX},
-                                  {F(tags), DUN_OP_MAX},
-                                  {F(info), DUN_INFO_MAX}}},
-    [EDGE_F_ITEM] = {.numbers = {F(request), F(epoch), F(seq), F(after), F(time_ms)},
-                     .texts = {{F(data), DUN_OP_MAX},
-                               {F(tags), DUN_OP_MAX},
-                               {F(info), DUN_INFO_MAX}}},
-    [EDGE_F_PAGE] = {.numbers = {F(request), F(id), F(epoch), F(seq), F(floor), F(flags)}},
-    [EDGE_F_RESULT] = {.numbers = {F(group), F(request), F(err), F(epoch), F(seq), F(flags)}},
-    [EDGE_F_REFUSE] = {.numbers = {F(group), F(request), F(err)}},
-    [EDGE_F_VIEW] = {.numbers = {F(group)}},
-    [EDGE_F_CHANGE] = {.numbers = {F(request), F(flags)}, .texts = {{F(info), DUN_INFO_MAX}}},
-    /* data: the code; tags: the reason */
-    [EDGE_F_VERDICT] = {.numbers = {F(request), F(flags)},
-                        .texts = {{F(data), DUN_NAME_MAX}, {F(tags), DUN_TAGS_MAX}}},
-    /* count: groups that have these names; data: a bit for each group that lags */
-    [EDGE_F_STATE] = {.numbers = {F(time_ms), F(era), F(flags), F(count), F(heard), F(spare)},
-                      .texts = {{F(data), DUN_GROUPS_MAX / 8}, {F(info), DUN_INFO_MAX}}},
-    /* data: a number for each group, the milliseconds by which its clock is behind the STATE's */
-    [EDGE_F_CLOCKS] = {.texts = {{F(data), DUN_GROUPS_MAX *NUMBER_BYTES_MAX}}},
-};
-
-_Static_assert(sizeof(struct edge_frame) <= UINT8_MAX, "a layout holds each offset in a byte");
-_Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "both ends hold the length of a name in a byte");
-
-void edge_write_header(struct dun_buf *b, const struct edge_header *h)
+static struct queued_cast *pop_cast(struct edge_stream *s)
 {
-    DUN_ASSERT(h->kind < EDGE_KINDS);
-    DUN_ASSERT(h->addr.len <= DUN_ADDR_MAX);
-    uint64_t either = h->kind < EDGE_DOWN ? h->features : h->lag_ms;
-    const uint64_t numbers[] = {EDGE_MAGIC, h->kind,  h->origin,  h->session, h->serial,
-                                h->offset,  h->taken, h->time_ms, either,     h->groups};
-    for (size_t i = 0; i < DUN_COUNT(numbers); i++)
-        mp_write_uint(b, numbers[i]);
-    mp_write_bytes(b, h->addr);
+    struct queued_cast *cast = DUN_ITEM(dun_slist_pop(&s->casts), struct queued_cast, link);
+    DUN_ASSERT(cast != NULL && s->cast_bytes >= sizeof *cast + cast->len);
+    s->cast_bytes -= sizeof *cast + cast->len;
+    s->casts_queued--;
+    return cast;
 }
 
-dun_err edge_read_header(struct mp_reader *r, struct edge_header *out)
+void edge_stream_deinit(struct edge_stream *s)
 {
-    uint64_t magic, either;
-    uint64_t *numbers[] = {&magic,       &out->kind,  &out->origin,  &out->session, &out->serial,
-                           &out->offset, &out->taken, &out->time_ms, &either,       &out->groups};
-    for (size_t i = 0; i < DUN_COUNT(numbers); i++)
-        *numbers[i] = mp_read_uint(r);
-    out->features = out->kind < EDGE_DOWN ? either : 0;
-    out->lag_ms = out->kind < EDGE_DOWN ? 0 : either;
-    out->addr = mp_read_bytes(r, DUN_ADDR_MAX);
-    if (!mp_ok(r) || magic != EDGE_MAGIC || out->kind >= EDGE_KINDS) return DUN_E_MALFORMED;
-    bool has_addr = out->addr.len != 0 && memchr(out->addr.data, 0, out->addr.len) == NULL;
-    return has_addr || out->kind >= EDGE_DOWN ? DUN_OK : DUN_E_MALFORMED;
-}
-
-void edge_write_frame(struct dun_buf *b, const struct edge_frame *f)
-{
-    DUN_ASSERT(f->type < EDGE_F_TYPES);
-    DUN_ASSERT(f->channel.len <= DUN_CHANNEL_MAX);
-    const struct layout *l = &layouts[f->type];
-    const char *base = (const char *)f;
-    mp_write_uint(b, f->type);
-    for (size_t i = 0; l->numbers[i] != 0; i++)
-        mp_write_uint(b, *(const uint64_t *)(const void *)(base + l->numbers[i]));
-    for (size_t i = 0; l->texts[i].at != 0; i++)
-        mp_write_bytes(b, *(const struct dun_slice *)(const void *)(base + l->texts[i].at));
-}
-
-dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out)
-{
-    if (mp_at_end(r)) return DUN_E_MORE;
-    uint64_t type = mp_read_uint(r);
-    if (type >= EDGE_F_TYPES) return DUN_E_MALFORMED;
-    const struct layout *l = &layouts[type];
-    char *base = (char *)out;
-    *out = (struct edge_frame){.type = (enum edge_frame_type)type};
-    for (size_t i = 0; l->numbers[i] != 0; i++)
-        *(uint64_t *)(void *)(base + l->numbers[i]) = mp_read_uint(r);
-    for (size_t i = 0; l->texts[i].at != 0; i++)
-        *(struct dun_slice *)(void *)(base + l->texts[i].at) = mp_read_bytes(r, l->texts[i].max);
-    bool named = l->texts[0].at != F(channel) || out->channel.len != 0;
-    return mp_ok(r) && named && out->err <= INT16_MAX ? DUN_OK : DUN_E_MALFORMED;
-}
-
-void edge_write_names(struct dun_buf *b, const struct voter_names *names)
-{
-    DUN_ASSERT(names->count <= DUN_VOTERS_MAX);
-    mp_write_array(b, names->count);
-    for (uint32_t k = 0; k < names->count; k++)
-        mp_write_bytes(b, dun_slice_str(names->at[k]));
-}
-
-bool edge_read_names(struct dun_slice text, struct voter_names *out)
-{
-    struct mp_reader r = mp_reader(text);
-    *out = (struct voter_names){.count = mp_read_array(&r, DUN_VOTERS_MAX)};
-    for (uint32_t k = 0; k < out->count; k++) {
-        struct dun_slice name = mp_read_bytes(&r, DUN_NAME_MAX);
-        if (!dun_name_ok(name)) return false;
-        memcpy(out->at[k], name.data, name.len);
-        for (uint32_t i = 0; i < k; i++)
-            if (strcmp(out->at[i], out->at[k]) == 0) return false;
+    while (s->cast_bytes != 0)
+        dun_free(pop_cast(s));
+    for (size_t i = 0; i < DUN_COUNT(s->splits); i++) {
+        dun_buf_deinit(&s->splits[i].out);
+        dun_buf_deinit(&s->splits[i].in);
     }
-    return mp_at_end(&r);
-}
-
-bool edge_stream_cast_room(const struct edge_stream *s)
-{
-    DUN_ASSERT(s->flow.taken <= s->flow.sent);
-    struct flow roomier = s->flow;
-    uint64_t waiting = s->flow.sent - s->flow.taken + s->frames.len;
-    roomier.taken = roomier.sent;
-    return waiting < CAST_SLACK || flow_room(&roomier, waiting - CAST_SLACK);
-}
-
-dun_err edge_stream_take(struct edge_stream *s, const struct edge_header *h, size_t len,
-                         uint64_t now_ms)
-{
-    if (h->offset < s->flow.received) return DUN_E_STALE;
-    if (h->offset > s->flow.received) return DUN_E_GONE;
-    s->flow.received += len;
-    flow_took(&s->flow, now_ms, h->taken);
-    return DUN_OK;
-}
-
-void edge_stream_stamp(const struct edge_stream *s, struct edge_header *h)
-{
-    h->offset = s->flow.sent;
-    h->taken = s->flow.received;
-}
-
-void edge_stream_sent(struct edge_stream *s)
-{
-    s->flow.sent += s->frames.len;
-    s->flow.reported = s->flow.received;
-    s->frames.len = 0;
-    if (s->frames.cap > KEEP_BYTES) dun_buf_deinit(&s->frames);
+    dun_buf_deinit(&s->joined);
+    dun_buf_deinit(&s->frames);
+    *s = (struct edge_stream){0};
 }
 
 void edge_stream_check(const struct edge_stream *s)
 {
-    DUN_ASSERT(s->flow.taken <= s->flow.sent);
-    DUN_ASSERT(s->flow.reported <= s->flow.received);
+    uint64_t cast_bytes = 0;
+    DUN_SLIST_EACH (cast, &s->casts, const struct queued_cast, link)
+        cast_bytes += sizeof *cast + cast->len;
+    DUN_ASSERT(s->cast_bytes == cast_bytes && cast_bytes <= EDGE_CASTS_BYTES_MAX);
+    DUN_ASSERT(s->window.taken <= s->window.sent);
+    DUN_ASSERT(s->reported <= s->received);
     DUN_ASSERT(s->frames.len < DUN_PACKET_SOFT_MAX);
+}
+
+/* ---- writing ---- */
+
+/* A peer of release 0.2.0 acknowledges only quarters of FLOW_MIN promptly. */
+static uint64_t window_of(const struct edge_stream *s)
+{
+    uint64_t bytes = edge_window_bytes(&s->window);
+    return s->extended || bytes > FLOW_MIN ? bytes : FLOW_MIN;
+}
+
+uint64_t edge_stream_quantum(const struct edge_stream *s)
+{
+    uint64_t bytes = window_of(s) / WINDOW_QUANTA;
+    if (bytes < EDGE_WINDOW_MIN / WINDOW_QUANTA) return EDGE_WINDOW_MIN / WINDOW_QUANTA;
+    return bytes < DUN_PACKET_SOFT_MAX ? bytes : DUN_PACKET_SOFT_MAX;
+}
+
+bool edge_stream_room(const struct edge_stream *s, uint64_t slack)
+{
+    return edge_stream_written(s) - s->window.taken < window_of(s) + slack;
+}
+
+bool edge_stream_must_split(const struct edge_stream *s, size_t bytes)
+{
+    return s->extended && bytes > 2 * edge_stream_quantum(s);
+}
+
+/* Packets are small on a narrow link, because only a whole packet is a sign of life. */
+void edge_stream_write(struct edge_stream *s, const struct edge_frame *f)
+{
+    DUN_ASSERT(s->extended || f->type < EDGE_F_PART);
+    edge_write_frame(&s->frames, f);
+    if (s->frames.len >= edge_stream_quantum(s)) s->send(s);
+}
+
+void edge_stream_write_in(struct edge_stream *s, enum edge_lane lane, const struct edge_frame *f)
+{
+    DUN_ASSERT(!edge_stream_is_splitting(s, lane));
+    if (!edge_stream_must_split(s, f->data.len + f->tags.len + f->info.len)) {
+        edge_stream_write(s, f);
+        return;
+    }
+    DUN_ASSERT(lane < EDGE_LANES_SPLIT);
+    edge_write_frame(&s->splits[lane].out, f);
+    s->splits[lane].written = 0;
+    edge_stream_write_part(s, lane);
+}
+
+void edge_stream_write_part(struct edge_stream *s, enum edge_lane lane)
+{
+    DUN_ASSERT(edge_stream_is_splitting(s, lane));
+    struct edge_split *split = &s->splits[lane];
+    size_t left = split->out.len - split->written;
+    bool last = left <= edge_stream_quantum(s);
+    struct edge_frame f = {
+        .type = EDGE_F_PART,
+        .id = lane,
+        .flags = last ? EDGE_FLAG_DONE : 0,
+        .data = dun_slice(split->out.data + split->written, last ? left : edge_stream_quantum(s))};
+    split->written += f.data.len;
+    edge_stream_write(s, &f);
+    if (last) dun_buf_deinit(&split->out);
+}
+
+dun_err edge_stream_cast(struct edge_stream *s, struct dun_slice bytes)
+{
+    DUN_ASSERT(bytes.len <= EDGE_CAST_MAX);
+    size_t size = sizeof(struct queued_cast) + bytes.len;
+    if (s->cast_bytes + size > EDGE_CASTS_BYTES_MAX) return DUN_E_OVERLOADED;
+    struct queued_cast *cast = dun_malloc(size);
+    *cast = (struct queued_cast){.len = bytes.len};
+    if (bytes.len != 0) memcpy(cast->bytes, bytes.data, bytes.len);
+    dun_slist_append(&s->casts, &cast->link);
+    s->cast_bytes += size;
+    s->casts_queued++;
+    return DUN_OK;
+}
+
+void edge_stream_write_cast(struct edge_stream *s)
+{
+    if (edge_stream_is_splitting(s, EDGE_LANE_CASTS)) {
+        edge_stream_write_part(s, EDGE_LANE_CASTS);
+        return;
+    }
+    struct queued_cast *cast = pop_cast(s);
+    struct edge_frame f = {.type = EDGE_F_CAST, .data = dun_slice(cast->bytes, cast->len)};
+    edge_stream_write_in(s, EDGE_LANE_CASTS, &f);
+    dun_free(cast);
+}
+
+bool edge_stream_is_due(const struct edge_stream *s)
+{
+    return s->frames.len != 0 || s->received - s->reported >= EDGE_ACK_BYTES;
+}
+
+void edge_stream_stamp(const struct edge_stream *s, struct edge_header *h)
+{
+    h->offset = s->window.sent;
+    h->taken = s->received;
+}
+
+void edge_stream_sent(struct edge_stream *s, uint64_t now_ms)
+{
+    edge_window_sent(&s->window, s->frames.len, now_ms);
+    s->reported = s->received;
+    s->frames.len = 0;
+    if (s->frames.cap > KEEP_BYTES) dun_buf_deinit(&s->frames);
+}
+
+/* ---- reading ---- */
+
+dun_err edge_stream_take(struct edge_stream *s, const struct edge_header *h, size_t len,
+                         uint64_t now_ms)
+{
+    if (h->offset < s->received) return DUN_E_STALE;
+    if (h->offset > s->received) return DUN_E_GONE;
+    s->received += len;
+    edge_window_took(&s->window, h->taken, now_ms);
+    return DUN_OK;
+}
+
+dun_err edge_stream_read(struct edge_stream *s, struct mp_reader *r, struct edge_frame *out)
+{
+    if (s->joined.len != 0) dun_buf_deinit(&s->joined);
+    dun_err e = edge_read_frame(r, out);
+    if (e != DUN_OK || out->type != EDGE_F_PART) return e;
+    if (out->id >= EDGE_LANES_SPLIT || out->data.len == 0) return DUN_E_MALFORMED;
+    struct dun_buf *parts = &s->splits[out->id].in;
+    if (parts->len + out->data.len > EDGE_FRAME_MAX) return DUN_E_MALFORMED;
+    dun_buf_slice(parts, out->data);
+    if ((out->flags & EDGE_FLAG_DONE) == 0) return DUN_OK;
+    s->joined = *parts;
+    *parts = (struct dun_buf){0};
+    struct mp_reader whole = mp_reader(dun_buf_view(&s->joined));
+    e = edge_read_frame(&whole, out);
+    return e == DUN_OK && out->type != EDGE_F_PART && mp_at_end(&whole) ? DUN_OK : DUN_E_MALFORMED;
 }

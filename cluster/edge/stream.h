@@ -1,145 +1,102 @@
-/* cluster/edge/stream.h: the packets between an edge and its voter, in msgpack.
- * Why: they share the replication link, which loses packets when it reconnects. Nothing is sent
- * twice. Each header says how many bytes of frames went before it in the session, so a loss shows,
- * and the edge begins a new session from its positions.
- *   packet: EDGE_MAGIC, header, frames up to its end
- *   frame:  type, then the fields that stream.c lists for it */
+/* cluster/edge/stream.h: one end of an edge's session, as a stream of frames.
+ * Why lanes: the link delivers in order, so whatever is written delays all that follows. Each kind of
+ * traffic therefore has a lane, and writes about one quantum in its turn, while the window has
+ * room. A frame that is much larger than a quantum goes in parts, between which other lanes write.
+ * (1) Each lane splits at most one frame at a time, and writes no other until its last part.
+ * (2) Bus messages wait in a queue of at most EDGE_CASTS_BYTES_MAX, and keep their order. */
 #ifndef DUN_CLUSTER_EDGE_STREAM_H
 #define DUN_CLUSTER_EDGE_STREAM_H
 
-#include "base/mp.h"
-#include "cluster/change.h"
-#include "cluster/edge/edge.h"
-#include "cluster/flow.h"
+#include "cluster/edge/frame.h"
+#include "cluster/edge/window.h"
 
-enum {
-    EDGE_MAGIC = 'E', /* the first byte; a replication packet has its version there */
-    EDGE_BEAT_MS = 200,
-    EDGE_READS_MAX = 256, /* in flight in one session */
-    /* What an edge's open channels may cost its voter. Each counts this and its name. */
-    EDGE_CURSOR_BYTES = 256,
-    EDGE_CURSORS_BYTES_MAX = 256 << 20,
+enum { EDGE_CASTS_BYTES_MAX = 16 << 20 };
+
+/* The numbers of the lanes that split frames are on the wire. */
+enum edge_lane {
+    EDGE_LANE_LARGE, /* live messages, or upwards publishes, that have to be split */
+    EDGE_LANE_PAGES, /* pages that are larger than a quantum, one after the other */
+    EDGE_LANE_CASTS,
+    EDGE_LANES_SPLIT,
+    EDGE_LANE_FRESH = EDGE_LANES_SPLIT, /* cursors that had nothing to send until now */
+    EDGE_LANE_BUSY,                     /* cursors that need more than one turn */
+    EDGE_LANE_READS,                    /* pages that may fit into one quantum */
+    EDGE_LANES
 };
 
-enum edge_kind {
-    EDGE_UP,
-    EDGE_UP_BYE,
-    EDGE_DOWN,
-    EDGE_DOWN_UNREADY,
-    EDGE_DOWN_ENDED, /* the voter does not have this session */
-    EDGE_KINDS
-};
-
-/* Frames that an edge of release 0.2.0 would take for malformed. */
-enum edge_feature { EDGE_READS_CLOCKS = 1 };
-
-struct edge_header {
-    uint64_t kind;
-    uint64_t origin;  /* the id under which the edge publishes */
-    uint64_t session; /* rises in a boot of the edge */
-    uint64_t serial;  /* down: tells this session from a copy that a late first packet began */
-    uint64_t offset, taken; /* bytes of frames sent before this packet; received */
-    uint64_t time_ms;       /* the edge's clock; down: the newest that was heard */
-    uint64_t lag_ms;        /* down: for so long something has waited to be sent */
-    uint64_t features;      /* up, in its place: the edge_feature bits of what the edge reads */
-    uint64_t groups;
-    struct dun_slice addr; /* up: the edge's */
-};
-
-enum edge_frame_type {
-    /* up */
-    EDGE_F_OPEN, /* a cursor `id` at this position; epoch 0: at the end */
-    EDGE_F_CLOSE,
-    EDGE_F_RESUMED, /* all channels that were open have been named */
-    EDGE_F_READ,
-    EDGE_F_PUBLISH,
-    EDGE_F_CHANGE, /* an operator's */
-    /* both ways */
-    EDGE_F_CAST,
-    /* down */
-    /* The cursor begins here, or jumps here. In a feed, last, era and after are stray_seq,
-     * guess_epoch and guess_from of struct store_position; without an era, last is moved_seq. */
-    EDGE_F_POSITION,
-    EDGE_F_GONE, /* clients can no longer get its messages up to `floor` */
-    EDGE_F_MESSAGE,
-    EDGE_F_ITEM, /* a message of the page that follows */
-    EDGE_F_PAGE,
-    EDGE_F_RESULT,
-    EDGE_F_REFUSE,
-    EDGE_F_VIEW, /* the group has another primary: publishes must be sent again */
-    EDGE_F_VERDICT,
-    EDGE_F_STATE,
-    EDGE_F_CLOCKS, /* follows a STATE if the groups' clocks differ */
-    EDGE_F_TYPES
-};
-
-enum edge_flag {
-    EDGE_FLAG_NEWEST = 1,
-    EDGE_FLAG_CURRENT = 2,
-    EDGE_FLAG_EVICTED = 4,
-    EDGE_FLAG_DUPLICATE = 8,
-    EDGE_FLAG_KEYS_FULL = 16,
-    EDGE_FLAG_CHANGING = 32,
-    EDGE_FLAG_DONE = 64,
-    EDGE_FLAG_UPGRADE = 128,
-    EDGE_FLAG_FORCE = 256,
-    EDGE_FLAG_DRY_RUN = 512,
-    EDGE_FLAG_SOURCE = 1024,
-    EDGE_FLAG_UNREAD = 2048, /* in a POSITION: op is end_seq, since a feed has no operations */
-    EDGE_FLAG_MOVED = 4096   /* in a PAGE: the channel came to this log after the range began */
-};
-
-struct edge_frame {
-    enum edge_frame_type type;
-    uint64_t id;      /* of a cursor, chosen by the edge */
-    uint64_t request; /* of a read or a publish */
-    uint64_t group, era;
-    uint64_t epoch, seq, floor;
-    uint64_t after, last; /* a range; the seq before a message; the request before a publish */
-    uint64_t op;          /* in the group's log: the position of messages that have no seq */
-    uint64_t time_ms, count, bytes, flags;
-    uint64_t heard, spare; /* voters; the latter + DUN_VOTERS_MAX */
-    uint64_t err;          /* negated */
-    struct dun_slice channel, data, tags, info;
-};
-
-/* One end of a session. Zero-initialise to start. */
+/* Zero-initialise, and set `send` and `extended`. */
 struct edge_stream {
-    struct flow flow;
-    struct dun_buf frames; /* not sent yet */
+    /* Sends `frames` as a packet, between edge_stream_stamp() and edge_stream_sent(). */
+    void (*send)(struct edge_stream *s);
+    bool extended; /* EDGE_EXTENDED */
+    struct edge_window window;
+    uint64_t received, reported; /* bytes of frames; of these, acknowledged */
+    struct dun_buf frames;       /* not sent yet */
+    struct edge_split {
+        struct dun_buf out, in; /* the encoded frames that are being sent and received */
+        size_t written;         /* of `out` */
+    } splits[EDGE_LANES_SPLIT];
+    struct dun_buf joined; /* the last frame that came in parts, until the next is read */
+    struct dun_slist casts;
+    uint64_t cast_bytes, casts_queued;
 };
 
-static inline bool edge_is_packet(struct dun_slice bytes)
+void edge_stream_deinit(struct edge_stream *s); /* also zeroes it */
+/* Asserts that the byte counts agree, and that no full packet waits. */
+void edge_stream_check(const struct edge_stream *s);
+
+/* ---- writing ---- */
+
+static inline uint64_t edge_stream_written(const struct edge_stream *s)
 {
-    return bytes.len != 0 && bytes.data[0] == EDGE_MAGIC;
+    return s->window.sent + s->frames.len;
 }
 
-/* Errors: DUN_E_MALFORMED. */
-dun_err edge_read_header(struct mp_reader *r, struct edge_header *out) DUN_MUST_USE;
-/* Errors: DUN_E_MALFORMED; DUN_E_MORE at the end of the packet. Slices borrow from it. */
-dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out) DUN_MUST_USE;
-void edge_write_header(struct dun_buf *b, const struct edge_header *h);
-void edge_write_frame(struct dun_buf *b, const struct edge_frame *f);
-/* Names as the text of a frame. */
-void edge_write_names(struct dun_buf *b, const struct voter_names *names);
-bool edge_read_names(struct dun_slice text, struct voter_names *out); /* valid and distinct? */
+uint64_t edge_stream_quantum(const struct edge_stream *s);
+/* Returns true if less than the window and @slack bytes are in flight. */
+bool edge_stream_room(const struct edge_stream *s, uint64_t slack);
+/* Returns true if a frame with @bytes of payload has to go in parts. */
+bool edge_stream_must_split(const struct edge_stream *s, size_t bytes);
+void edge_stream_write(struct edge_stream *s, const struct edge_frame *f);
+/* Writes @f, or if it has to be split, its first part. */
+void edge_stream_write_in(struct edge_stream *s, enum edge_lane lane, const struct edge_frame *f);
+void edge_stream_write_part(struct edge_stream *s, enum edge_lane lane); /* the next part */
 
-/* May bulk data be written? */
-static inline bool edge_stream_room(const struct edge_stream *s)
+static inline bool edge_stream_is_splitting(const struct edge_stream *s, enum edge_lane lane)
 {
-    return flow_room(&s->flow, s->frames.len);
+    return lane < EDGE_LANES_SPLIT && s->splits[lane].out.len != 0;
 }
 
-/* Casts cannot wait, so they get some room beyond that. */
-bool edge_stream_cast_room(const struct edge_stream *s);
+/* Returns the number of bus messages that have not been written whole. */
+static inline uint64_t edge_stream_cast_count(const struct edge_stream *s)
+{
+    return s->casts_queued + edge_stream_is_splitting(s, EDGE_LANE_CASTS);
+}
+
+static inline bool edge_stream_has_casts(const struct edge_stream *s)
+{
+    return edge_stream_cast_count(s) != 0;
+}
+
+/* Queues a bus message. Errors: DUN_E_OVERLOADED. */
+dun_err edge_stream_cast(struct edge_stream *s, struct dun_slice bytes) DUN_MUST_USE;
+void edge_stream_write_cast(struct edge_stream *s); /* the next bus message, or its next part */
+
+/* Returns true if frames wait, or the other end waits for an acknowledgement. */
+bool edge_stream_is_due(const struct edge_stream *s);
+/* Completes @h for a packet with all frames that wait; call edge_stream_sent() after it. */
+void edge_stream_stamp(const struct edge_stream *s, struct edge_header *h);
+void edge_stream_sent(struct edge_stream *s, uint64_t now_ms);
+
+/* ---- reading ---- */
+
 /* Takes a packet with @len bytes of frames.
  * Errors: DUN_E_STALE it has come before; DUN_E_GONE one before it is missing. */
 dun_err edge_stream_take(struct edge_stream *s, const struct edge_header *h, size_t len,
                          uint64_t now_ms) DUN_MUST_USE;
-/* Completes @h for a packet with all frames that wait; call edge_stream_sent() after it. */
-void edge_stream_stamp(const struct edge_stream *s, struct edge_header *h);
-void edge_stream_sent(struct edge_stream *s);
-/* Asserts that the byte counts agree, and that no full packet waits. */
-void edge_stream_check(const struct edge_stream *s);
+/* As edge_read_frame(), but in place of a last PART it returns the whole frame, which is valid until
+ * the next call. */
+dun_err edge_stream_read(struct edge_stream *s, struct mp_reader *r,
+                         struct edge_frame *out) DUN_MUST_USE;
 
 #endif

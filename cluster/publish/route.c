@@ -17,6 +17,7 @@ static struct route_state primary_state(void *ctx, uint32_t group)
                                 .in_contact = admit->shared->contact,
                                 .healthy = majority && !vsr_moving(v),
                                 .local = vsr_is_primary(v),
+                                .shows_backlog = true,
                                 /* A result may just be late while we fetch the group's log. */
                                 .may_lose = normal && !vsr_is_primary(v) && !vsr_fetching(v)};
 }
@@ -48,7 +49,8 @@ static struct route_state voter_state(void *client, uint32_t group)
                                 .open = edge_client_session(client) != 0,
                                 .in_contact = ready,
                                 .healthy = ready,
-                                .may_lose = true};
+                                .may_lose = true,
+                                .trip_ms = edge_client_trip_ms(client)};
 }
 
 static bool voter_send(void *client, uint32_t group, const struct submit *s, uint64_t *written)
@@ -70,8 +72,7 @@ static bool voter_send(void *client, uint32_t group, const struct submit *s, uin
 
 static bool voter_arrived(void *client, uint32_t group, uint64_t written)
 {
-    (void)group;
-    return edge_client_arrived(client, written);
+    return edge_client_arrived(client, group, written);
 }
 
 const struct submit_route route_to_voter = {voter_state, voter_send, voter_arrived};

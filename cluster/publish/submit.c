@@ -94,13 +94,14 @@ static bool arrived(const struct submits *submits, uint32_t group)
 
 /* Returns true if sending must pause: either the primary has just refused a request, or the oldest
  * request has waited so long for its result that the group probably has a backlog. */
-static bool pushed_back(const struct submits *submits, uint32_t group)
+static bool pushed_back(const struct submits *submits, uint32_t group,
+                        const struct route_state *route)
 {
     const struct submit_queue *q = &submits->queues[group];
     uint64_t now_ms = submits->shared->now_ms;
     if (q->refused_ms != 0 && (now_ms - q->refused_ms < NODE_TICK_MS || !arrived(submits, group)))
         return true;
-    return q->first < q->unsent &&
+    return route->shows_backlog && q->first < q->unsent &&
            now_ms - slot(q, q->first)->sent_ms > admit_backlog_ms(submits->groups);
 }
 
@@ -115,7 +116,7 @@ static void send_waiting(struct submits *submits, uint32_t group, const struct r
         q->unsent = q->first;
         q->refused_ms = q->retries = 0;
     }
-    if (q->unsent == q->next || pushed_back(submits, group)) return;
+    if (q->unsent == q->next || pushed_back(submits, group, route)) return;
     q->refused_ms = 0;
     while (q->unsent < q->next) {
         struct submit *p = slot(q, q->unsent++);
@@ -205,8 +206,11 @@ void submit_result(struct submits *submits, uint32_t group, uint64_t request, st
 {
     struct submit *p = find_waiting(submits, group, request);
     if (p == NULL) return;
-    submits->queues[group].applied_ms = submits->shared->now_ms;
-    submits->queues[group].retries = 0;
+    /* At an edge, later results may pass the oldest request. They must not put off its retry. */
+    if (request == submits->queues[group].first || route_of(submits, group).shows_backlog) {
+        submits->queues[group].applied_ms = submits->shared->now_ms;
+        submits->queues[group].retries = 0;
+    }
     /* DUN_E_STALE means that an earlier copy was applied, so the publish has succeeded. */
     if (r.err == DUN_E_STALE) r.err = DUN_OK;
     /* Unless we sent just one copy, an error does not prove failure, so report a timeout. Another
@@ -243,7 +247,7 @@ static bool retry_due(const struct submits *submits, uint32_t group)
     if (q->first == q->unsent || !route_of(submits, group).may_lose) return false;
     uint64_t since_ms = slot(q, q->first)->sent_ms;
     if (since_ms < q->applied_ms) since_ms = q->applied_ms;
-    uint64_t wait_ms = (uint64_t)RETRY_MS << q->retries;
+    uint64_t wait_ms = (RETRY_MS + route_of(submits, group).trip_ms) << q->retries;
     return arrived(submits, group) && vsr_waited_ms(submits->shared, since_ms) >= wait_ms;
 }
 

@@ -27,6 +27,7 @@ struct submit {
 struct route_state {
     struct vsr_view view; /* when it changes, all waiting submits are sent again */
     uint64_t clock_ms;    /* the group's clock */
+    uint64_t trip_ms;     /* what the way to a voter and back adds to the wait for a result */
     bool accepts;         /* new submits may be accepted */
     bool keys_full;       /* submits with an idempotency key must be refused */
     bool open;            /* submits can be sent now */
@@ -34,6 +35,8 @@ struct route_state {
     bool healthy;         /* the route works, so a submit that stays unsent indicates overload */
     bool local;           /* this peer is the primary */
     bool may_lose;        /* a missing result may mean that the submit was lost */
+    /* A late result means that the group has a backlog. At an edge, it may just be one channel. */
+    bool shows_backlog;
 };
 
 struct submit_route {

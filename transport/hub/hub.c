@@ -153,6 +153,7 @@ void hub_fail_pending(struct hub *h, dun_err e)
 {
     broadcast_stop(h, DUN_E_UNREADY);
     pending_fail(h, e);
+    wait_expire_fetches(h);
 }
 
 struct session *hub_dirty(struct hub *h)

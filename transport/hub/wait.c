@@ -15,6 +15,7 @@ static dun_err begin_wait(struct hub *h, struct session *s, struct waiter *w, ui
         (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX || h->waiting >= DUN_PENDING_MAX))
         return DUN_E_OVERLOADED;
     w->log = (struct log_waiter){0};
+    w->asks_node = false;
     w->hub = h;
     w->s = s;
     w->until_ms = wait_ms == 0 ? UINT64_MAX : h->now_ms + wait_ms;
@@ -52,29 +53,38 @@ uint64_t wait_next_id(struct hub *h)
     return (uint64_t)h->worker << 56 | h->last_request;
 }
 
-dun_err wait_for_sync(struct session *s, struct waiter *w, struct log_source *source,
-                      const struct log_query *q)
+static dun_err fetch_page(struct waiter *w, struct log_source *source, struct dun_slice channel,
+                          const struct log_range *range)
 {
-    dun_err e = begin_wait(s->hub, s, w, source->sync_ms);
-    if (e != DUN_OK) return e;
-    w->log.query = q;
-    w->log.unlimited = !s->proto->client;
-    source->ops->sync(source, &w->log, s->hub->now_us);
-    return DUN_OK;
-}
-
-dun_err wait_for_page(struct hub *h, struct session *s, struct waiter *w, struct log_source *source,
-                      struct dun_slice channel, const struct log_range *range)
-{
-    dun_err e = begin_wait(h, s, w, source->fetch_ms);
-    if (e != DUN_OK) return e;
-    uint64_t id = wait_next_id(h);
-    e = source->ops->fetch(source, channel, range, id);
+    uint64_t id = wait_next_id(w->hub);
+    dun_err e = source->ops->fetch(source, channel, range, id);
+    w->asks_node = !source->standalone;
     if (e == DUN_OK)
         expect_page(w, source, id);
     else
         end_wait(w);
     return e;
+}
+
+dun_err wait_for_sync(struct session *s, struct waiter *w, struct log_source *source,
+                      const struct log_query *q)
+{
+    static const struct log_range current = {.last = UINT64_MAX, .current = true};
+    dun_err e = begin_wait(s->hub, s, w, source->sync_ms);
+    if (e != DUN_OK) return e;
+    w->log.query = q;
+    w->log.unlimited = !s->proto->client;
+    if (source->syncs_by_fetch) return fetch_page(w, source, q->channel, &current);
+    source->ops->sync(source, &w->log, s->hub->now_us);
+    return DUN_OK;
+}
+
+/* A page has no deadline here, because only its source sees whether it makes progress. */
+dun_err wait_for_page(struct hub *h, struct session *s, struct waiter *w, struct log_source *source,
+                      struct dun_slice channel, const struct log_range *range)
+{
+    dun_err e = begin_wait(h, s, w, 0);
+    return e == DUN_OK ? fetch_page(w, source, channel, range) : e;
 }
 
 dun_err wait_in_queue(struct session *s, struct waiter *w, struct dun_list *queue, uint32_t wait_ms)
@@ -107,7 +117,22 @@ struct waiter *wait_find(const struct hub *h, uint64_t id)
 void hub_completed(struct hub *h, const struct log_page *page)
 {
     struct waiter *w = wait_find(h, page->cookie);
-    if (w != NULL) complete(w, page->err == DUN_OK, page);
+    if (w == NULL) return;
+    if (w->log.query == NULL || page->err != DUN_OK) {
+        complete(w, page->err == DUN_OK, page);
+        return;
+    }
+    /* The page ends a sync, which thousands may share. */
+    dun_map_remove(&h->requests, &w->by_id);
+    w->source = NULL;
+    w->log.synced = true;
+    dun_list_append(&h->sources.host.synced, &w->log.node);
+}
+
+void wait_expire_fetches(struct hub *h)
+{
+    DUN_LIST_EACH (w, &h->waiters, struct waiter, in_hub)
+        if (w->asks_node) w->until_ms = h->now_ms;
 }
 
 static struct waiter *first_in(const struct dun_list *queue)

@@ -20,6 +20,7 @@ struct waiter {
     struct hub *hub;
     struct session *s; /* the session whose limits the wait counts against; may be NULL */
     uint64_t until_ms;
+    bool asks_node; /* it waits for a page that the node fetches from an edge's voter */
     /* Called when the wait ends. @ok is false after an error or at the deadline. @page is borrowed,
      * and may be NULL. */
     void (*done)(struct waiter *w, bool ok, const struct log_page *page);
@@ -57,6 +58,8 @@ void wait_complete_all(struct dun_list *queue, bool ok, const struct log_page *p
 void wait_complete_later(struct hub *h, struct dun_list *queue);
 /* Completes waiters whose sync has ended. Returns true if some are left for the next turn. */
 bool wait_complete_synced(struct hub *h);
+/* The node has started anew and forgotten its reads, so the next tick fails their waiters. */
+void wait_expire_fetches(struct hub *h);
 void wait_tick(struct hub *h);
 /* Cancels and frees the waiters of @s. If @s is NULL, does so for the waiters without a session. */
 void wait_forget(struct hub *h, const struct session *s);

@@ -6,7 +6,7 @@
 _Static_assert((int)DUN_PENDING_MAX <= (int)CACHE_OPEN_MARK, "no publish has that bit");
 
 enum {
-    /* Limits a backfill's page, because live messages wait behind the page on the link. */
+    /* Limits a backfill's page, because other clients' large pages wait behind it. */
     PAGE_BYTES_MAX = 512 << 10
 };
 
@@ -108,6 +108,7 @@ static dun_err cache_fetch(struct log_source *s, struct dun_slice channel,
                            const struct log_range *range, uint64_t id)
 {
     struct edge_request r = {.type = EDGE_READ, .cookie = id, .channel = channel, .range = *range};
+    r.range.sparse = s->sparse;
     if (range->from_source) {
         /* Round the size limit down to a power of two, as only equal requests share a page. */
         r.range.bytes_max = PAGE_BYTES_MAX;
@@ -156,7 +157,7 @@ void cache_source_init(struct cache_source *c, struct replicated_source *replica
                                  .group_count = replicated->log.group_count,
                                  .sparse = feed != NULL,
                                  .sync_ms = EDGE_READ_MS,
-                                 .fetch_ms = EDGE_WAIT_MS};
+                                 .syncs_by_fetch = feed == NULL};
     c->replicated = replicated;
     c->feed = feed;
     c->request = request;

@@ -3,17 +3,13 @@
  * The cache holds only the channels that are open, and may lack their older messages.
  * (1) A message that the cache lacks is fetched from the voter. It counts as lost only if the
  *     voter's response says so.
- * (2) A sync is a read barrier, as at a voter. It covers only the channels that were open before
- *     the barrier was sent. */
+ * (2) A sync asks the voter about one channel, so it does not wait for others that lag. For a feed,
+ *     it is a read barrier, which covers the channels that were open before it was sent. */
 #ifndef DUN_TRANSPORT_SOURCE_CACHE_H
 #define DUN_TRANSPORT_SOURCE_CACHE_H
 
 #include "cluster/edge/edge.h"
 #include "transport/source/replicated.h"
-
-/* How long a reader waits for a page. Normally the node fails the read sooner, after EDGE_READ_MS.
- * But if the core restarts the node, the read is forgotten, and only this limit ends the wait. */
-enum { EDGE_WAIT_MS = EDGE_READ_MS + 1000 };
 
 struct cache_source {
     struct log_source log;

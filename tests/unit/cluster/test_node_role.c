@@ -135,8 +135,10 @@ static void listen_at(struct net *t, uint32_t i)
 static void finish(struct net *t)
 {
     run(t, 1000);
-    for (uint64_t cookie = 1; cookie <= cookies; cookie++)
-        assert_true(t->replied[cookie] && t->replies[cookie].err == DUN_OK);
+    for (uint64_t cookie = 1; cookie <= cookies; cookie++) {
+        assert_true(t->replied[cookie]);
+        assert_string_equal(dun_err_text(t->replies[cookie].err), dun_err_text(DUN_OK));
+    }
     for (uint32_t i = 0; i < t->count; i++)
         if (clients[i].on) assert_memory_equal(clients[i].got, published, sizeof published);
     net_destroy(t);
@@ -317,7 +319,7 @@ static void a_stopped_edge_costs_its_voter_one_window(void **state)
         for (uint32_t k = 0; k < t->packet_count; k++)
             sent += t->packets[k].to == 1 ? t->packets[k].bytes->len : 0;
     }
-    assert_in_range(sent, FLOW_MIN, FLOW_MIN + 70000);
+    assert_in_range(sent, EDGE_WINDOW_MIN, 2 * EDGE_WINDOW_MIN);
     run(t, 100);
     assert_int_equal(clients[2].got[KEPT], 200);
     assert_int_equal(status(t, 0).edge.cursors, 2 * CHANNELS);

@@ -6,6 +6,8 @@
 
 #include "cluster/edge/client_internal.h"
 #include "cluster/edge/server_internal.h"
+#include "cluster/flow.h"
+#include "store/internal_channels.h"
 #include "tests/unit/cluster/edge/fake_host.h"
 #include "tests/unit/store/fixture.h"
 
@@ -14,11 +16,18 @@ enum { GROUPS = 2, EPOCH = 7, EDGE_ORIGIN = 100, START_MS = 100000 };
 static struct fake_host edge, near, far;
 static struct fake_host *const hosts[] = {&edge, &near, &far};
 static struct dun_buf words;
+static bool upgraded;
 
 #define S(text) dun_slice_str(text)
 #define EXPECT(got, want) assert_string_equal(got, want)
 #define FRAME(name, ...) (&(struct edge_frame){.type = EDGE_F_##name, __VA_ARGS__})
-#define STORY(name) cmocka_unit_test_setup_teardown(name, story_begin, story_end)
+/* A story in a session with EDGE_EXTENDED; in one that release 0.2.0 understands; and in both. */
+#define EXTENDED_STORY(name) cmocka_unit_test_setup_teardown(name, story_begin_extended, story_end)
+#define BASIC_STORY(name)                                          \
+    {                                                              \
+#name " (basic)", name, story_begin_basic, story_end, NULL \
+    }
+#define STORY(name) EXTENDED_STORY(name), BASIC_STORY(name)
 
 static inline uint32_t group_of(const char *channel)
 {
@@ -43,10 +52,11 @@ static inline const char *end_words(void)
 static inline void describe_frame(const struct edge_frame *f)
 {
     static const char *const names[EDGE_F_TYPES] = {
-        "OPEN",   "CLOSE",    "RESUMED", "READ",    "PUBLISH", "CHANGE",
-        "CAST",   "POSITION", "GONE",    "MESSAGE", "ITEM",    "PAGE",
-        "RESULT", "REFUSE",   "VIEW",    "VERDICT", "STATE",   "CLOCKS"};
-    if (f->type == EDGE_F_STATE) return; /* it comes with every heartbeat */
+        "OPEN",     "CLOSE",   "RESUMED", "READ",   "PUBLISH", "CHANGE", "CAST",
+        "POSITION", "GONE",    "MESSAGE", "ITEM",   "PAGE",    "RESULT", "REFUSE",
+        "VIEW",     "VERDICT", "STATE",   "CLOCKS", "PART",    "MISSED", "LOAD"};
+    if (f->type == EDGE_F_STATE || f->type == EDGE_F_LOAD)
+        return; /* they come with every heartbeat */
     next_word();
     dun_buf_str(&words, names[f->type]);
     if (f->channel.len != 0)
@@ -183,7 +193,7 @@ static inline struct edge_header header_down(void)
                                 .origin = EDGE_ORIGIN,
                                 .session = edge.client->session,
                                 .serial = edge.client->serial,
-                                .offset = edge.client->stream.flow.received};
+                                .offset = edge.client->stream.received};
 }
 
 static inline struct edge_header header_up(void)
@@ -191,7 +201,7 @@ static inline struct edge_header header_up(void)
     return (struct edge_header){.kind = EDGE_UP,
                                 .origin = EDGE_ORIGIN,
                                 .session = edge.client->session,
-                                .offset = session() == NULL ? 0 : session()->stream.flow.received,
+                                .offset = session() == NULL ? 0 : session()->stream.received,
                                 .groups = GROUPS,
                                 .addr = S("e")};
 }
@@ -259,7 +269,7 @@ static inline void commit_barrier(struct fake_host *voter, const char *channel)
     commit_request(voter, channel, voter->host.origin, voter->requests[group_of(channel)]);
 }
 
-/* A text of which four fill a flow window. */
+/* A text of which four fill the window of a basic session. */
 static inline const char *bulky(void)
 {
     static char text[FLOW_MIN / 4 + 1];
@@ -310,6 +320,20 @@ static inline bool publish(const char *channel, const char *data, uint64_t reque
     return sent;
 }
 
+/* The channel of a read barrier in the group of @channel. */
+static inline const char *barrier_for(const char *channel)
+{
+    static char name[STORE_INTERNAL_NAME_MAX];
+    name[store_internal_name(STORE_BARRIER_PREFIX, group_of(channel), GROUPS, name).len] = 0;
+    return name;
+}
+
+static inline bool uses(const struct fake_host *voter)
+{
+    return edge_client_has_contact(edge.client) &&
+           strcmp(edge.client->voter.name, voter->self.name) == 0;
+}
+
 static inline struct store_position cached(const char *channel)
 {
     return fx_position(edge.host.store, group_of(channel), channel);
@@ -346,6 +370,7 @@ static inline void start_host(struct fake_host *f, const char *name, uint64_t or
                                           .store = store,
                                           .group_count = GROUPS,
                                           .origin = origin,
+                                          .upgraded = upgraded,
                                           .now_ms = START_MS});
     if (f == &edge) return;
     for (uint32_t g = 0; g < GROUPS; g++)
@@ -377,6 +402,18 @@ static inline int story_begin(void **state)
     (void)state;
     start_hosts(FX_BIG);
     return 0;
+}
+
+static inline int story_begin_extended(void **state)
+{
+    upgraded = true;
+    return story_begin(state);
+}
+
+static inline int story_begin_basic(void **state)
+{
+    upgraded = false;
+    return story_begin(state);
 }
 
 static inline int story_end(void **state)

@@ -69,7 +69,7 @@ static void a_voter_whose_feeds_are_behind_comes_before_only_a_suspect_one(void 
     }
 }
 
-static void when_all_have_failed_the_one_that_is_forgiven_first_is_chosen(void **state)
+static void when_all_have_failed_the_one_that_was_left_first_is_chosen(void **state)
 {
     (void)state;
     for (size_t first = 0; first < 3; first++) {
@@ -105,12 +105,12 @@ static void a_full_table_forgets_the_penalty_that_ends_first(void **state)
     (void)state;
     struct edge_choice c = {0};
     char name[16];
-    for (uint32_t i = 0; i <= DUN_COUNT(c.failures); i++) {
+    for (uint32_t i = 0; i <= DUN_COUNT(c.voters); i++) {
         (void)snprintf(name, sizeof name, "v%u", i);
         edge_choice_failed(&c, name, NOW_MS + i);
         if (i == 0) edge_choice_failed(&c, name, NOW_MS);
     }
-    for (uint32_t i = 0; i <= DUN_COUNT(c.failures); i++) {
+    for (uint32_t i = 0; i <= DUN_COUNT(c.voters); i++) {
         (void)snprintf(name, sizeof name, "v%u", i);
         assert_int_equal(edge_choice_avoids(&c, name, NOW_MS + 100), i != 1);
     }
@@ -124,7 +124,7 @@ int main(void)
         cmocka_unit_test(edges_spread_evenly_and_only_those_of_a_lost_voter_move),
         cmocka_unit_test(a_suspect_voter_comes_after_the_ready_ones_and_before_one_that_failed),
         cmocka_unit_test(a_voter_whose_feeds_are_behind_comes_before_only_a_suspect_one),
-        cmocka_unit_test(when_all_have_failed_the_one_that_is_forgiven_first_is_chosen),
+        cmocka_unit_test(when_all_have_failed_the_one_that_was_left_first_is_chosen),
         cmocka_unit_test(
             each_failure_doubles_the_penalty_up_to_a_limit_and_a_quiet_minute_resets_it),
         cmocka_unit_test(a_full_table_forgets_the_penalty_that_ends_first),

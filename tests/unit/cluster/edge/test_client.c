@@ -1,11 +1,6 @@
 /* An edge's session, and when it begins another. */
 #include "tests/unit/cluster/edge/session.h"
 
-static bool uses(const struct fake_host *voter)
-{
-    return strcmp(status_of(&edge).voter, voter->self.name) == 0;
-}
-
 static void only_a_tick_makes_an_edge_ready(void **state)
 {
     (void)state;
@@ -22,8 +17,9 @@ static void a_session_names_its_channels_before_it_reads_or_publishes(void **sta
     load_channel("a");
     lose_near();
     read_range("a", range_after(0), 1);
+    assert_false(publish("a", "p", 1));
+    EXPECT(up(), "OPEN a 7:2, RESUMED, READ a");
     assert_true(publish("a", "p", 1));
-    EXPECT(up(), "OPEN a 7:2, RESUMED, PUBLISH, READ a");
     assert_int_equal(status_of(&edge).moves, 1);
 }
 
@@ -45,9 +41,9 @@ static void a_publish_waits_for_room_and_is_known_to_have_arrived(void **state)
         assert_true(publish("a", bulky(), request));
     uint64_t written = edge_client_written(edge.client);
     assert_false(publish("a", "p", 5));
-    assert_false(edge_client_arrived(edge.client, written));
+    assert_false(edge_client_arrived(edge.client, group_of("a"), written));
     (void)round_trip();
-    assert_true(edge_client_arrived(edge.client, written));
+    assert_true(edge_client_arrived(edge.client, group_of("a"), written));
     assert_true(publish("a", "p", 5));
 }
 
@@ -136,9 +132,8 @@ static void behind_a_slow_link_an_edge_has_the_time_to_move(void **state)
     (void)state;
     run(200);
     tick(EDGE_BEAT_MS);
-    (void)up();
     pass(200);
-    (void)down();
+    (void)round_trip();
     edge.voter_count = 0;
     lose_near();
     tick(2399);
@@ -152,13 +147,15 @@ static void an_unready_voter_is_left_only_for_a_ready_one(void **state)
     (void)state;
     struct edge_health health;
     run(200);
-    edge.voters[1].suspect = true;
+    fake_host_serve(&far, false); /* the gossip still calls it ready */
     fake_host_serve(&near, false);
     run(1000);
     edge_client_health(edge.client, &health);
     assert_true(uses(&near) && health.voter_unready && !health.ready);
-    edge.voters[1].suspect = false;
+    fake_host_serve(&far, true);
+    edge.voters[1].suspect = true; /* and now it still does not */
     run(200);
+    tick(1);
     assert_true(uses(&far) && edge_client_is_ready(edge.client));
 }
 
@@ -277,9 +274,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(only_a_tick_makes_an_edge_ready),
-        STORY(a_session_names_its_channels_before_it_reads_or_publishes),
-        STORY(a_publish_does_not_overtake_an_earlier_open),
-        STORY(a_publish_waits_for_room_and_is_known_to_have_arrived),
+        BASIC_STORY(a_session_names_its_channels_before_it_reads_or_publishes),
+        BASIC_STORY(a_publish_does_not_overtake_an_earlier_open),
+        BASIC_STORY(a_publish_waits_for_room_and_is_known_to_have_arrived),
         STORY(after_a_lost_packet_the_edge_resumes_with_the_same_voter),
         STORY(a_packet_of_another_session_or_peer_is_stale),
         STORY(a_copy_of_the_session_at_the_voter_ends_it),

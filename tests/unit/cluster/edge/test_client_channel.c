@@ -175,6 +175,23 @@ static void many_channels_are_named_a_window_at_a_time(void **state)
     assert_non_null(strstr(second, "RESUMED, READ a"));
 }
 
+static void channels_are_charged_to_the_voters_store_and_refused_beyond_half_of_it(void **state)
+{
+    (void)state;
+    enum { MEMORY = 4 << 20, COST = EDGE_CURSOR_BYTES + 250 };
+    char name[DUN_CHANNEL_MAX + 1];
+    uint32_t count = 0;
+    (void)story_end(NULL);
+    start_hosts(MEMORY);
+    commit_at(&near, "long:a", bulky(), 60);
+    do
+        (void)snprintf(name, sizeof name, "%0250u", count++);
+    while (edge_client_open(edge.client, S(name), EDGE_COOKIE_NONE) == DUN_OK);
+    run(2000);
+    assert_int_equal(status_of(&near).cursors, MEMORY / 2 / COST);
+    assert_in_range(fx_stats(near.host.store).bytes, MEMORY / 8, MEMORY / 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -187,7 +204,8 @@ int main(void)
         STORY(what_a_voter_tells_of_a_feed_lasts_for_the_epoch),
         STORY(a_channel_without_a_message_may_be_in_the_logs_that_the_voter_accepts),
         STORY(a_message_that_does_not_follow_the_cache_is_malformed),
-        STORY(many_channels_are_named_a_window_at_a_time),
+        BASIC_STORY(many_channels_are_named_a_window_at_a_time),
+        EXTENDED_STORY(channels_are_charged_to_the_voters_store_and_refused_beyond_half_of_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,19 +7,19 @@
     X(read_before_resumed, c->resumed = false, "c->resumed ||")                  \
     X(named_without_session, c->connected = false, "dun_list_empty(&c->opened)") \
     X(wrong_source, c->source = EDGE_SOURCE_SELF, "EDGE_SOURCE_SELF")            \
-    X(received_unsent, c->stream.flow.taken = UINT64_MAX, "flow.taken <=")       \
+    X(received_unsent, c->stream.window.taken = UINT64_MAX, "window.taken <=")   \
     X(cache_of_another, ch->cached->user = NULL, "user == ch")                   \
     X(named_in_old_session, ch->session--, "named ==")                           \
     X(waits_though_loaded, edge_cookies_add(&ch->waiters, 9), "!loaded ||")      \
     X(unused_but_not_idle, ch->users = 0, "&ch->idle")                           \
     X(unloaded_count, c->unloaded++, "c->unloaded ==")                           \
     X(cursor_bytes, c->cursor_bytes--, "c->cursor_bytes ==")                     \
-    X(deadlines_unordered, q->deadline_ms++, "deadline_ms <=")                   \
+    X(deadlines_unordered, q->since_ms++, "since_ms <=")                         \
     X(current_read_shared, q->range.current = true, "q->range.current")          \
-    X(asked_count, c->asked_count++, "c->asked_count ==")                        \
+    X(asked_count, c->requests.count++, "c->requests.count ==")                  \
     X(waiter_count, c->waiter_count--, "c->waiter_count ==")                     \
-    X(page_without_read, c->page.cookie++, "has_read")                           \
-    X(page_with_hole, c->page.msgs[0]->seq++, "m->prev_seq ==")
+    X(page_without_read, q->asked = false, "q->asked ==")                        \
+    X(page_with_hole, q->page.msgs[0]->seq++, "m->prev_seq ==")
 
 #define X(name, damage, assertion)                                                                 \
     static void name(void *arg)                                                                    \
@@ -53,7 +53,7 @@ static void each_damage_fails_its_assertion(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        STORY(each_damage_fails_its_assertion),
+        BASIC_STORY(each_damage_fails_its_assertion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -112,10 +112,10 @@ static void reads_stay_within_what_the_voter_accepts(void **state)
 {
     (void)state;
     struct log_range range = {.count_max = UINT32_MAX, .bytes_max = UINT32_MAX};
-    for (range.after = 0; range.after < EDGE_READS_MAX + 3; range.after++)
+    for (range.after = 0; range.after < EDGE_READS_BASIC_MAX + 3; range.after++)
         read_range("a", range, range.after);
-    assert_int_equal(occurrences(up(), "READ"), EDGE_READS_MAX);
-    assert_int_equal(occurrences(down(), "PAGE"), EDGE_READS_MAX);
+    assert_int_equal(occurrences(up(), "READ"), EDGE_READS_BASIC_MAX);
+    assert_int_equal(occurrences(down(), "PAGE"), EDGE_READS_BASIC_MAX);
     assert_int_equal(occurrences(round_trip(), "PAGE"), 3);
 }
 
@@ -151,6 +151,66 @@ static void a_page_that_is_broken_or_unasked_is_malformed(void **state)
     assert_int_equal(forge_down(FRAME(PAGE, .request = 1)), DUN_E_MALFORMED);
 }
 
+static struct log_range older_than_cache(uint64_t after, uint32_t count_max)
+{
+    return (struct log_range){.epoch = EPOCH,
+                              .after = after,
+                              .last = cached("long:a").first_seq - 1,
+                              .count_max = count_max,
+                              .bytes_max = EDGE_PAGE_BYTES_MAX};
+}
+
+static void readers_at_different_positions_fetch_a_history_about_once(void **state)
+{
+    (void)state;
+    uint32_t items = 0;
+    commit("long:a", 100);
+    load_channel("long:a");
+    for (uint64_t i = 0; i < 80; i++)
+        read_range("long:a", older_than_cache(79 - i, 10), i);
+    for (int i = 0; i < 3; i++)
+        items += occurrences(round_trip(), "ITEM");
+    assert_int_equal(items, 10 + 100);
+    assert_int_equal(occurrences(effects(&edge), " of 10"), 80);
+}
+
+static void a_lone_reader_gets_its_oldest_messages_first(void **state)
+{
+    (void)state;
+    commit("long:a", 100);
+    load_channel("long:a");
+    read_range("long:a", older_than_cache(0, 2), 1);
+    EXPECT(round_trip(), "ITEM 1, ITEM 2, PAGE 7:100");
+    read_range("long:a", older_than_cache(2, 2), 2);
+    EXPECT(round_trip(), "ITEM 3, ITEM 4, PAGE 7:100");
+}
+
+static void a_read_does_not_time_out_while_pages_arrive(void **state)
+{
+    (void)state;
+    commit_at(&near, "long:a", bulky(), 20);
+    read_range("long:a",
+               (struct log_range){.last = 20, .count_max = 20, .bytes_max = EDGE_PAGE_BYTES_MAX},
+               1);
+    read_range("long:a", (struct log_range){.last = 20, .count_max = 1}, 2);
+    while (edge.client->waiter_count != 0) {
+        session()->stream.window.bytes = 0; /* as on a narrow link */
+        tick(500);
+        (void)round_trip();
+    }
+    assert_true(edge.host.now_ms - START_MS > EDGE_READ_MS);
+    EXPECT(effects(&edge), "page 1 of 20, page 2 of 1");
+}
+
+static void the_voter_gives_up_a_read_whose_barrier_never_comes(void **state)
+{
+    (void)state;
+    read_range("a", (struct log_range){.current = true}, 1);
+    run(EDGE_READ_MS + 200);
+    EXPECT(effects(&edge), "page 1 timed out");
+    assert_true(session()->read_count == 0 && edge.client->requests.count == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,11 +219,15 @@ int main(void)
         STORY(a_read_of_a_current_log_is_shared_only_until_it_is_sent),
         STORY(a_page_that_reaches_the_cache_extends_it),
         STORY(a_read_starts_again_with_the_next_voter),
-        STORY(a_late_read_is_answered_once_by_its_deadline),
+        BASIC_STORY(a_late_read_is_answered_once_by_its_deadline),
         STORY(a_read_times_out_without_a_voter_too),
-        STORY(reads_stay_within_what_the_voter_accepts),
+        BASIC_STORY(reads_stay_within_what_the_voter_accepts),
         STORY(waiting_callers_are_bounded),
-        STORY(a_page_that_is_broken_or_unasked_is_malformed),
+        BASIC_STORY(a_page_that_is_broken_or_unasked_is_malformed),
+        EXTENDED_STORY(readers_at_different_positions_fetch_a_history_about_once),
+        EXTENDED_STORY(a_lone_reader_gets_its_oldest_messages_first),
+        EXTENDED_STORY(a_read_does_not_time_out_while_pages_arrive),
+        EXTENDED_STORY(the_voter_gives_up_a_read_whose_barrier_never_comes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

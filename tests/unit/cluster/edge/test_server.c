@@ -110,9 +110,15 @@ static void a_frame_that_no_edge_sends_ends_the_session(void **state)
 static void unanswered_reads_and_results_are_bounded(void **state)
 {
     (void)state;
-    for (uint64_t request = 1; request <= EDGE_RESULTS_MAX + 1; request++)
-        commit_request(&near, "a", EDGE_ORIGIN, request);
-    assert_int_equal(occurrences(down(), "RESULT"), EDGE_RESULTS_MAX);
+    struct store_op op = {.publish.channel = S("a")};
+    uint32_t results = 0;
+    for (op.request = 1; op.request <= EDGE_RESULTS_MAX + 1; op.request++) {
+        assert_true(edge_result_expect(session(), group_of("a"), &op));
+        commit_request(&near, "a", EDGE_ORIGIN, op.request);
+    }
+    while (edge_server_has_work(near.server))
+        results += occurrences(down(), "RESULT");
+    assert_int_equal(results, EDGE_RESULTS_MAX);
     for (uint32_t i = 0; i < EDGE_READS_MAX; i++)
         assert_int_equal(forge_up(FRAME(READ, .channel = S("a"))), DUN_OK);
     assert_int_equal(forge_up(FRAME(READ, .channel = S("a"))), DUN_E_MALFORMED);
@@ -129,30 +135,36 @@ static void a_result_follows_the_messages_that_were_committed_before_it(void **s
     commit_request(&near, "long:a", EDGE_ORIGIN, 2);
     commit_request(&near, "long:a", EDGE_ORIGIN + 1, 3);
     EXPECT(down(), "MESSAGE 1, MESSAGE 2, MESSAGE 3, MESSAGE 4");
-    commit("long:a", 1); /* the next round has it, so a busy channel delays no result */
-    EXPECT(round_trip(), "MESSAGE 5, MESSAGE 6, RESULT 2, MESSAGE 7");
+    commit("long:a", 1); /* a busy channel delays a result by one turn at most */
+    commit_at(&near, "long:a", bulky(), 2);
+    EXPECT(round_trip(), "MESSAGE 5, MESSAGE 6, MESSAGE 7, MESSAGE 8, RESULT 2, MESSAGE 9");
 }
 
-static void a_result_waits_until_the_edge_has_named_its_channels(void **state)
+static void a_barriers_result_waits_until_the_edge_has_named_its_channels(void **state)
 {
     (void)state;
     struct edge_header h = header_up();
     h.offset = 0;
     h.session++;
     assert_int_equal(forge(&near, &edge, &h, NULL), DUN_OK);
+    struct store_op op = {.request = 1, .publish.channel = S(barrier_for("a"))};
+    assert_true(edge_result_expect(session(), group_of("a"), &op));
     commit_request(&near, "a", EDGE_ORIGIN, 1);
     EXPECT(down(), "");
     assert_int_equal(forge(&near, &edge, &h, FRAME(RESUMED, .id = 0)), DUN_OK);
     EXPECT(down(), "RESULT 1");
 }
 
-static void a_result_waits_for_a_parked_cursor_of_its_own_group_only(void **state)
+static void a_barriers_result_waits_for_a_parked_cursor_of_its_own_group_only(void **state)
 {
     (void)state;
     commit_at(&near, "a", "m", 1);
     load_channel("a");
     lose_near();
     EXPECT(round_trip(), "");
+    assert_true(publish(barrier_for("a"), "0", 1));
+    assert_true(publish(barrier_for(in_other_group_than("a")), "0", 2));
+    (void)up();
     commit_request(&far, "a", EDGE_ORIGIN, 1);
     commit_request(&far, in_other_group_than("a"), EDGE_ORIGIN, 2);
     EXPECT(down(), "RESULT 2");
@@ -221,7 +233,7 @@ static void a_refusal_goes_back_and_a_new_primary_is_told_to_those_who_published
     EXPECT(down(), "VIEW");
 }
 
-static void casts_go_both_ways_and_a_stopped_edge_loses_them(void **state)
+static void casts_go_both_ways_and_wait_in_a_bounded_queue(void **state)
 {
     (void)state;
     uint32_t sent = 0;
@@ -231,10 +243,13 @@ static void casts_go_both_ways_and_a_stopped_edge_loses_them(void **state)
     (void)round_trip();
     EXPECT(effects(&near), "cast up from edge e");
     assert_non_null(strstr(effects(&edge), "cast down from voter"));
-    while (sent < 100 && edge_server_cast(near.server, "e", S(bulky())) == DUN_OK)
+    while (sent < 1000 && edge_server_cast(near.server, "e", S(bulky())) == DUN_OK)
         sent++;
-    assert_int_equal(sent, (FLOW_MIN + (1 << 20)) / strlen(bulky()));
+    assert_int_equal(sent, EDGE_CASTS_BYTES_MAX / strlen(bulky()) - 1);
     assert_int_equal(status_of(&near).casts_dropped, 1);
+    for (int i = 0; i < 100; i++)
+        (void)round_trip();
+    assert_int_equal(occurrences(effects(&edge), "cast"), sent);
 }
 
 static void an_operators_change_is_decided_by_the_voter(void **state)
@@ -264,6 +279,18 @@ static void an_edge_that_resumes_may_have_any_channel(void **state)
     assert_true(found[0].resuming);
 }
 
+/* Its channel may not have been named in this session yet. */
+static void a_publish_of_an_earlier_session_gets_its_result_only_when_it_is_repeated(void **state)
+{
+    (void)state;
+    commit_request(&near, "a", EDGE_ORIGIN, 1);
+    EXPECT(down(), "");
+    assert_true(publish("a", "p", 1));
+    (void)up();
+    commit_request(&near, "a", EDGE_ORIGIN, 1);
+    EXPECT(down(), "RESULT 1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,16 +300,17 @@ int main(void)
         STORY(a_silent_edge_loses_its_session_with_all_that_waits),
         STORY(a_frame_that_no_edge_sends_ends_the_session),
         STORY(unanswered_reads_and_results_are_bounded),
-        STORY(a_result_follows_the_messages_that_were_committed_before_it),
-        STORY(a_result_waits_until_the_edge_has_named_its_channels),
-        STORY(a_result_waits_for_a_parked_cursor_of_its_own_group_only),
+        BASIC_STORY(a_result_follows_the_messages_that_were_committed_before_it),
+        STORY(a_barriers_result_waits_until_the_edge_has_named_its_channels),
+        STORY(a_barriers_result_waits_for_a_parked_cursor_of_its_own_group_only),
         STORY(a_barrier_proves_only_what_was_asked_before_it),
         STORY(a_barrier_that_is_refused_or_lost_is_submitted_again),
         STORY(barriers_have_a_rate_limit),
         STORY(a_refusal_goes_back_and_a_new_primary_is_told_to_those_who_published),
-        STORY(casts_go_both_ways_and_a_stopped_edge_loses_them),
+        STORY(casts_go_both_ways_and_wait_in_a_bounded_queue),
         STORY(an_operators_change_is_decided_by_the_voter),
         STORY(an_edge_that_resumes_may_have_any_channel),
+        STORY(a_publish_of_an_earlier_session_gets_its_result_only_when_it_is_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

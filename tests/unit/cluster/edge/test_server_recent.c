@@ -98,6 +98,37 @@ static void a_removed_history_leaves_the_cache_too(void **state)
     assert_true(cached("a").first_seq == 3 && !cached("a").partial);
 }
 
+static void an_edge_is_told_once_that_it_missed_a_message_without_a_seq(void **state)
+{
+    (void)state;
+    commit_unlogged("b", "had");
+    load_channel("a");
+    load_channel("b");
+    lose_near();
+    commit_unlogged("a", "lost");
+    pass(RECENT_MS);
+    (void)down();
+    commit_unlogged("a", "kept");
+    (void)round_trip();
+    EXPECT(effects(&edge), "missed a, commit a 0 kept");
+    edge_voter_restart(edge.client);
+    EXPECT(round_trip(), "");
+}
+
+static void a_slow_cursor_is_told_too(void **state)
+{
+    (void)state;
+    load_channel("a");
+    for (int i = 0; i < 3; i++)
+        commit_unlogged("a", bulky());
+    (void)down();
+    pass(RECENT_MS);
+    (void)down();
+    for (int i = 0; i < 5; i++)
+        (void)round_trip();
+    EXPECT(effects(&edge), "commit a 0 xxxxxxxxxxxxxxxx, missed a");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -105,9 +136,11 @@ int main(void)
         STORY(messages_without_a_position_come_once_and_in_order_after_a_move),
         STORY(recent_messages_end_after_ten_seconds_with_their_topic),
         STORY(recent_messages_take_a_quarter_of_the_memory_at_most),
-        STORY(a_slow_cursor_finds_in_the_log_what_is_no_longer_recent),
+        BASIC_STORY(a_slow_cursor_finds_in_the_log_what_is_no_longer_recent),
         STORY(without_edges_nothing_is_kept),
         STORY(a_removed_history_leaves_the_cache_too),
+        EXTENDED_STORY(an_edge_is_told_once_that_it_missed_a_message_without_a_seq),
+        EXTENDED_STORY(a_slow_cursor_is_told_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -172,7 +172,13 @@ static void a_voter_that_does_not_answer_causes_neither_gap_nor_close(void **sta
         fx_say(c, resume_2);
         if (opens) reply_to_open(f, DUN_OK);
         assert_int_equal(sent[EDGE_READ], opens);
-        fx_time(f, EDGE_WAIT_MS);
+        fx_time(f, EDGE_READ_MS);
+        if (opens) { /* only the node knows whether the page is still arriving */
+            fx_time(f, EDGE_READ_MS);
+            assert_string_equal(fx_text(c), "");
+            hub_completed(&f->hub, &(struct log_page){.cookie = last[EDGE_READ].cookie,
+                                                      .err = DUN_E_TIMEOUT});
+        }
         const char *text = fx_text(c);
         fx_has(text, "\"temporary\":true");
         fx_lacks(text, "close");
@@ -197,7 +203,8 @@ static void a_cursor_asks_again_until_the_voter_names_the_gap(void **state)
                   &(struct log_page){.cookie = last[EDGE_READ].cookie, .err = DUN_E_TIMEOUT});
     fx_time(f, 1000);
     assert_string_equal(fx_text(c), "");
-    fx_time(f, EDGE_WAIT_MS); /* this one is lost with its node */
+    hub_fail_pending(&f->hub, DUN_E_TIMEOUT); /* this one is lost with its node */
+    fx_time(f, 1000);
     assert_string_equal(fx_text(c), "");
     assert_int_equal(sent[EDGE_READ], 4);
     send_page(f, "a", 5, 5);
@@ -262,6 +269,25 @@ static void history_is_joined_from_pages_or_dropped_with_its_client(void **state
     destroy_edge(f);
 }
 
+static void a_position_ahead_of_the_cache_waits_only_for_its_own_channel(void **state)
+{
+    (void)state;
+    struct fx *f = create_edge();
+    struct fx_client *c = fx_ws(f, true);
+    fx_say(c, "{\"id\":2,\"subscribe\":{\"channel\":\"a\",\"recover\":true,"
+              "\"epoch\":\"abc\",\"offset\":6}}");
+    reply_to_open(f, DUN_OK);
+    assert_string_equal(fx_text(c), "");
+    assert_true(last[EDGE_READ].range.current && f->submit_count == 0);
+    begin_at(f, 6);
+    hub_completed(&f->hub, &(struct log_page){.cookie = last[EDGE_READ].cookie});
+    hub_check(&f->hub);
+    hub_barriers(&f->hub);
+    fx_has(fx_text(c), "\"recovered\":true");
+    fx_client_destroy(c);
+    destroy_edge(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +301,7 @@ int main(void)
         cmocka_unit_test(a_channel_that_cannot_be_opened_ends_only_its_subscriptions),
         cmocka_unit_test(a_promotion_answers_those_who_wait_for_an_open),
         cmocka_unit_test(history_is_joined_from_pages_or_dropped_with_its_client),
+        cmocka_unit_test(a_position_ahead_of_the_cache_waits_only_for_its_own_channel),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

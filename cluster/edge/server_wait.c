@@ -1,0 +1,177 @@
+/* cluster/edge/server_wait.c: what a voter's jobs for an edge wait for, and what ends each wait.
+ * A cursor waits for a turn in a lane. A reply first waits for the cursor of its own channel. */
+#include "cluster/edge/server_internal.h"
+
+#include "base/assert.h"
+#include "cluster/rules.h"
+
+enum { WORST_LAG_KEEP_MS = 1000 };
+
+void edge_session_activate(struct edge_session *e)
+{
+    if (!e->ended && !dun_list_linked(&e->active)) dun_list_append(&e->server->active, &e->active);
+}
+
+void edge_session_write(struct edge_session *e, const struct edge_frame *f)
+{
+    DUN_ASSERT(f->type >= EDGE_F_CAST);
+    DUN_ASSERT(!e->ended);
+    edge_stream_write(&e->stream, f);
+    edge_session_activate(e);
+}
+
+static void move_job(struct edge_job *job, struct dun_list *to)
+{
+    dun_list_remove(&job->link);
+    dun_list_append(to, &job->link);
+}
+
+void edge_job_queue(struct edge_job *job, enum edge_lane lane)
+{
+    DUN_ASSERT(job->type != EDGE_JOB_RESULT && lane != EDGE_LANE_CASTS);
+    move_job(job, &job->session->lanes[lane]);
+    edge_session_activate(job->session);
+}
+
+void edge_barrier_wait(struct edge_job *job)
+{
+    struct edge_server *s = job->session->server;
+    DUN_ASSERT(job->type != EDGE_JOB_RESULT);
+    DUN_ASSERT(job->group < s->host->group_count);
+    move_job(job, &s->barriers[job->group].later);
+    s->barrier_wanted = true;
+}
+
+static void release_reply(struct edge_reply *r)
+{
+    struct edge_session *e = r->job.session;
+    if (r->job.type == EDGE_JOB_RESULT) {
+        move_job(&r->job, &e->results_due);
+        edge_session_activate(e);
+        return;
+    }
+    dun_list_remove(&r->by_age);
+    dun_list_append(&e->reads, &r->by_age);
+    edge_job_queue(&r->job, EDGE_LANE_READS);
+}
+
+/* ---- fences ---- */
+
+static void advance_fence(struct edge_session *e, struct edge_fence *f)
+{
+    while (f->left == 0) {
+        if (!dun_list_empty(&f->covered)) edge_session_activate(e);
+        dun_list_splice(&e->results_due, &f->covered);
+        if (dun_list_empty(&f->later)) return;
+        /* A cursor that is yet to be opened, or to hear of a resync, is not counted as busy. */
+        if (!e->resumed || !dun_list_empty(&e->server->resyncing)) {
+            e->fences_wait = true;
+            return;
+        }
+        dun_list_splice(&f->covered, &f->later);
+        f->number++;
+        f->goal = e->server->recent_number;
+        f->left = f->busy;
+    }
+}
+
+void edge_fences_retry(struct edge_session *e)
+{
+    if (!e->fences_wait) return;
+    e->fences_wait = false;
+    for (uint32_t g = 0; g < e->server->host->group_count; g++)
+        advance_fence(e, &e->fences[g]);
+}
+
+/* ---- cursors ---- */
+
+void edge_cursor_set_busy(struct edge_cursor *c)
+{
+    struct edge_session *e = c->job.session;
+    if (c->busy) return;
+    c->busy = true;
+    c->due_ms = e->server->host->now_ms;
+    c->fence = e->fences[c->job.group].number;
+    e->fences[c->job.group].busy++;
+    e->busy_count++;
+}
+
+void edge_cursor_wake(struct edge_cursor *c)
+{
+    if (c->busy) return;
+    edge_cursor_set_busy(c);
+    edge_job_queue(&c->job, EDGE_LANE_FRESH);
+}
+
+void edge_cursor_note_lag(struct edge_cursor *c)
+{
+    struct edge_session *e = c->job.session;
+    uint64_t now_ms = e->server->host->now_ms, lag_ms = c->busy ? now_ms - c->due_ms : 0;
+    /* A cursor that jumps from one expired message to the next is just under the limit each time. */
+    bool lags = lag_ms >= (c->lags ? EDGE_RECENT_MS / 2 : EDGE_RECENT_MS);
+    e->lag_count = e->lag_count - c->lags + lags;
+    c->lags = lags;
+    if (lag_ms < e->worst_lag_ms && now_ms - e->worst_ms < WORST_LAG_KEEP_MS) return;
+    e->worst_lag_ms = lag_ms;
+    e->worst_ms = now_ms;
+}
+
+void edge_cursor_reached(struct edge_cursor *c, uint64_t number)
+{
+    DUN_ASSERT(c->busy);
+    struct edge_session *e = c->job.session;
+    struct edge_fence *f = &e->fences[c->job.group];
+    DUN_LIST_EACH_SAFE (r, &c->replies, struct edge_reply, job.link) {
+        if (r->goal > number) break;
+        release_reply(r);
+    }
+    if (number == UINT64_MAX) {
+        DUN_ASSERT(f->busy != 0 && e->busy_count != 0);
+        c->busy = false;
+        f->busy--;
+        e->busy_count--;
+        dun_list_remove(&c->job.link);
+        edge_cursor_note_lag(c);
+    }
+    if (c->fence == f->number || number < f->goal) return;
+    DUN_ASSERT(f->left != 0);
+    c->fence = f->number;
+    f->left--;
+    advance_fence(e, f);
+}
+
+void edge_topic_resync(struct edge_server *s, struct edge_topic *t)
+{
+    if (t->resyncs == s->resyncs[t->group]) return;
+    t->resyncs = s->resyncs[t->group];
+    DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
+        s->host->work++;
+        c->compare = c->tell_gone = true;
+        edge_cursor_wake(c);
+    }
+}
+
+/* ---- replies ---- */
+
+void edge_reply_after_cursor(struct edge_reply *r, struct edge_cursor *c)
+{
+    struct edge_server *s = r->job.session->server;
+    if (c != NULL) edge_topic_resync(s, c->topic);
+    r->goal = s->recent_number;
+    if (c != NULL && c->busy && rules_edge_answers_last())
+        move_job(&r->job, &c->replies);
+    else
+        release_reply(r);
+}
+
+void edge_reply_after_group(struct edge_reply *r)
+{
+    DUN_ASSERT(r->job.type == EDGE_JOB_RESULT);
+    struct edge_fence *f = &r->job.session->fences[r->job.group];
+    if (!rules_edge_barrier_waits()) {
+        release_reply(r);
+        return;
+    }
+    move_job(&r->job, &f->later);
+    advance_fence(r->job.session, f);
+}

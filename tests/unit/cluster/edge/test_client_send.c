@@ -1,0 +1,63 @@
+/* What an edge writes to its voter first. */
+#include "tests/unit/cluster/edge/session.h"
+
+static void after_a_move_a_publish_and_the_busy_channel_go_before_idle_ones(void **state)
+{
+    (void)state;
+    enum { IDLE = 6000 };
+    char name[16];
+    load_channel("busy");
+    for (uint32_t i = 0; i < IDLE; i++) {
+        (void)snprintf(name, sizeof name, "idle%u", i);
+        open_channel(name, EDGE_COOKIE_NONE);
+    }
+    commit("busy", 1);
+    run(1500);
+    lose_near();
+    assert_true(publish("idle5000", "p", 1));
+    const char *frames = up();
+    assert_ptr_equal(strstr(frames, "OPEN idle5000 7:0, PUBLISH, OPEN busy 7:1, "), frames);
+    assert_in_range(occurrences(frames, "OPEN"), 3, EDGE_STEP_WORK + 1);
+    commit_request(&far, "idle5000", EDGE_ORIGIN, 1);
+    EXPECT(down(), "RESULT 1");
+    run(1500);
+    assert_int_equal(status_of(&far).cursors, IDLE + 1);
+}
+
+static void a_large_publish_goes_in_parts_and_only_other_groups_pass_it(void **state)
+{
+    (void)state;
+    char other[2] = "b";
+    while (group_of(other) == group_of("a"))
+        other[0]++;
+    assert_true(publish("a", bulky(), 1));
+    uint64_t written = edge_client_written(edge.client);
+    assert_false(publish("a", "p", 2));
+    assert_true(publish(other, "p", 7));
+    (void)round_trip();
+    EXPECT(effects(&near), "forward 7 after 6");
+    assert_false(edge_client_arrived(edge.client, group_of("a"), written));
+    run(400);
+    EXPECT(effects(&near), "forward 1 after 0");
+    assert_true(edge_client_arrived(edge.client, group_of("a"), written));
+    assert_true(publish("a", "p", 2));
+}
+
+static void publishes_that_fill_the_window_do_not_starve_a_subscribe(void **state)
+{
+    (void)state;
+    for (uint64_t request = 1; publish("a", "p", request);)
+        request++;
+    open_channel("b", 1);
+    assert_non_null(strstr(up(), "OPEN b"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        EXTENDED_STORY(after_a_move_a_publish_and_the_busy_channel_go_before_idle_ones),
+        EXTENDED_STORY(a_large_publish_goes_in_parts_and_only_other_groups_pass_it),
+        EXTENDED_STORY(publishes_that_fill_the_window_do_not_starve_a_subscribe),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
