@@ -32,7 +32,7 @@ static void check_frames(struct dun_slice frames)
 static void note_headers(struct net *t, uint32_t i, const struct node_out *o)
 {
     for (uint32_t k = 0; k < o->packet_count; k++) {
-        struct mp_reader r = mp_reader(o->packets[k].bytes);
+        struct mp_reader r = mp_reader(net_body(o->packets[k].bytes));
         struct edge_header h;
         if (o->packets[k].plane != NODE_REPLICATION || edge_read_header(&r, &h) != DUN_OK) continue;
         h.offset += (uint64_t)(r.end - r.p);
@@ -84,6 +84,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_frames(frames);
     struct net *t = start();
     if (from == EDGE) net_run(t, 1);
+    DUN_ASSERT(next[from].session != 0);
+    net_write_label(t, from, &packet);
     edge_write_header(&packet, &next[from]);
     dun_buf_slice(&packet, frames);
     struct node_event ev = {
