@@ -9,6 +9,7 @@
 enum {
     PROBE_BYTES = 32 << 10,     /* between two probes */
     PEER_BYTES_MIN = 256 << 10, /* the smallest windows of all workers together */
+    PEER_BYTES_MAX = 8 << 20,   /* the largest ones together: half of the queue before a link */
     BYTES_MAX = 1 << 20,        /* a voter of release 0.2.0 queues no more for an edge */
     SPAN_MS = 1000              /* longer than any round trip, so that a window can grow */
 };
@@ -42,6 +43,8 @@ static bool read_probe(struct mp_reader *r, struct probe *p)
 static void resize_window(const struct hub *h, struct window *w, uint64_t size)
 {
     uint64_t least = PROBE_BYTES + PEER_BYTES_MIN / h->options->worker_count;
+    uint64_t most = PEER_BYTES_MAX / h->options->worker_count;
+    if (size > most) size = most;
     if (size > BYTES_MAX) size = BYTES_MAX;
     w->size = size < least ? least : size;
 }
