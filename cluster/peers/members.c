@@ -128,6 +128,7 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
             effects_hang_up(peers->effects, peers->contacts[i].addr);
         if (type == SWIM_EV_LEFT) peers->contacts[i].link_lost = true;
         return;
+    case SWIM_EV_UNANSWERED: effects_hang_up(peers->effects, m->addr); return;
     case SWIM_EV_CONFLICT:
         (void)snprintf(peers->effects->out.conflict, sizeof peers->effects->out.conflict, "%s",
                        m->addr);
@@ -247,10 +248,20 @@ void members_drop_slots(struct peers *peers)
 
 static bool has_our_cluster_name(void *ctx, struct dun_slice meta)
 {
-    const struct local *local = ctx;
+    const struct local *local = ((const struct peers *)ctx)->local;
     struct meta m;
     return local->cluster_name_hash == 0 || !meta_read(meta, &m) ||
            !label_names_differ(m.cluster_name_hash, local->cluster_name_hash);
+}
+
+/* An edge on a bad link accuses the voters, which know better. */
+static bool is_heard_replica(void *ctx, const char *name)
+{
+    const struct peers *peers = ctx;
+    uint32_t slot = replicas_find(&peers->shared->replicas, name);
+    const struct contact *p = &peers->contacts[slot];
+    return peers->shared->usable[slot] && !p->link_lost &&
+           vsr_waited_ms(peers->shared, p->heard_ms) < CONTACT_SUSPECT_MS;
 }
 
 dun_err members_start(struct peers *peers)
@@ -264,7 +275,8 @@ dun_err members_start(struct peers *peers)
                              .seeds_later = c->seeds_later,
                              .meta = dun_buf_view(&peers->local->scratch),
                              .admits = has_our_cluster_name,
-                             .admits_ctx = peers->local,
+                             .vouches = is_heard_replica,
+                             .ctx = peers,
                              .boot = c->boot,
                              .prng_seed = dun_prng_next(&peers->shared->prng),
                              .log = c->log};

@@ -204,7 +204,10 @@ static void dispatch(struct swim *s, const char *from, const struct swim_packet 
         swim_join_on_table(s, from, p);
         swim_pushpull_answer(s, from, p);
         return;
-    case SWIM_PUSH_PULL_REPLY: swim_join_on_table(s, from, p); return;
+    case SWIM_PUSH_PULL_REPLY:
+        swim_join_on_table(s, from, p);
+        if (p->seq != 0) swim_probe_measure(s, from);
+        return;
     case SWIM_GOSSIP:
     case SWIM_WHO: /* it asks for a peer with its own name, and we have another */
     case SWIM_WHO_ACK: return;
@@ -334,14 +337,14 @@ uint32_t swim_count(const struct swim *s)
 struct swim_member swim_member_at(const struct swim *s, uint32_t i)
 {
     DUN_ASSERT(i < s->node_count);
-    return swim_view(s->nodes[i]);
+    return swim_view(s, s->nodes[i]);
 }
 
 bool swim_find(const struct swim *s, const char *name, struct swim_member *out)
 {
     const struct swim_node *n = swim_member_get(s, dun_slice_str(name));
     if (n == NULL) return false;
-    *out = swim_view(n);
+    *out = swim_view(s, n);
     return true;
 }
 

@@ -43,7 +43,10 @@ struct swim_config {
     struct dun_slice meta; /* opaque to SWIM, <= DUN_META_MAX; copied */
     /* NULL, or says whether a peer with this metadata may become a member. */
     bool (*admits)(void *ctx, struct dun_slice meta);
-    void *admits_ctx;
+    /* NULL, or says whether the caller has proof that this member lives. Another member's
+     * accusation is then only passed on to the accused. */
+    bool (*vouches)(void *ctx, const char *name);
+    void *ctx;     /* for both */
     uint64_t boot; /* this life's boot id */
     uint64_t prng_seed;
     uint32_t probe_interval_ms;    /* 0 = default 300 */
@@ -65,6 +68,9 @@ struct swim_member {
     uint64_t boot;
     uint32_t incarnation;
     enum swim_state state;
+    /* The least of our last round trips to it; 0: unknown. Just after we have joined, it may be an
+     * estimate from the time that the join took. swim_changes() does not count it. */
+    uint32_t trip_ms;
 };
 
 enum swim_event_type {
@@ -74,8 +80,9 @@ enum swim_event_type {
     SWIM_EV_ALIVE, /* a suspicion was refuted */
     SWIM_EV_DEAD,
     SWIM_EV_LEFT,
-    SWIM_EV_CONFLICT, /* a live peer at another address answers to OUR name: member = that one */
-    SWIM_EV_OUTLIVED  /* others know a newer boot of our name: member.boot = that boot */
+    SWIM_EV_UNANSWERED, /* it has long answered none of our own pings: dial it again */
+    SWIM_EV_CONFLICT,   /* a live peer at another address answers to OUR name: member = that one */
+    SWIM_EV_OUTLIVED    /* others know a newer boot of our name: member.boot = that boot */
 };
 
 /* With more live members than these, we probe and gossip with some of them only (swim_rings.c). */

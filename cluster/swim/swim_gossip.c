@@ -143,6 +143,21 @@ void swim_send(struct swim *s, const char *addr, const char *to_name, struct swi
     dun_buf_deinit(&entries);
 }
 
+void swim_gossip_warn(struct swim *s, const struct swim_node *n, const struct swim_entry *e)
+{
+    struct dun_buf entry = {0}, bytes = {0};
+    struct swim_node accused = *n;
+    accused.claim = e->claim;
+    swim_copy(accused.origin, sizeof accused.origin, e->origin);
+    swim_wire_write_entry(&entry, &accused, false);
+    swim_wire_write(&bytes, &(struct swim_packet){.type = SWIM_GOSSIP,
+                                                  .from_addr = dun_slice_str(s->self->addr),
+                                                  .entry_count = 1,
+                                                  .entries = dun_buf_view(&entry)});
+    swim_out_packet(s, n->addr, n->name, bytes);
+    dun_buf_deinit(&entry);
+}
+
 uint32_t swim_gossip_interval_ms(const struct swim *s)
 {
     uint32_t third = s->config.probe_interval_ms / 3;

@@ -6,6 +6,7 @@
  *   swim_rings.c      the neighbours to which a member of a large cluster talks
  *   swim_suspicion.c  how long a suspect may take to refute
  *   swim_probe.c      pings, indirect pings, nacks, local health
+ *   swim_trip.c       round trips, and the time that a member gets for a reply
  *   swim_gossip.c     dissemination of changes by piggyback
  *   swim_join.c       finding the cluster, and whether our name is free
  *   swim_seed.c       the addresses to join by, and which of them answer
@@ -32,6 +33,12 @@ enum {
     SWIM_EVENTS_QUEUED_MAX = 4 * DUN_PEERS_MAX,  /* over it packets are refused */
     SWIM_PACKETS_QUEUED_MAX = 2 * DUN_PEERS_MAX, /* over it packets are dropped */
     SWIM_INCARNATION_MAX = 1 << 30,              /* over it only a new boot helps */
+    SWIM_PINGS_MAX = 128,                        /* recent pings whose acks are timed */
+    SWIM_TRIPS_KEPT = 4,                         /* samples of each member */
+    SWIM_REPLY_MS_MAX = 4000, /* enough for new connections at 600 ms of round trip */
+    SWIM_REDIAL_MS = 10000,   /* SWIM_EV_UNANSWERED needs this time without an ack, */
+    SWIM_REDIAL_PINGS = 3,    /* and so many pings */
+    SWIM_DOUBT_MS = 5000,     /* a member that was cut off may spread false deaths for so long */
     SWIM_JOIN_GRACE_MS = 400, /* prefer the answer of an established peer for this long */
     SWIM_JOIN_BACKOFF_MS_MIN = 300,
     SWIM_JOIN_BACKOFF_MS_MAX = 5000,
@@ -77,6 +84,13 @@ struct swim_suspicion {
     char from[1 + SWIM_CONFIRMATIONS_MAX][DUN_NAME_MAX + 1];
 };
 
+struct swim_trips {
+    uint32_t ms[SWIM_TRIPS_KEPT]; /* a ring of samples; 0: none yet */
+    uint32_t next;
+    uint32_t unanswered; /* our pings since the member's last ack */
+    uint64_t asked_ms;   /* when the first of those was sent */
+};
+
 struct swim_node {
     struct dun_map_node link; /* in by_name */
     char name[DUN_NAME_MAX + 1];
@@ -88,6 +102,8 @@ struct swim_node {
     uint64_t changed_ms;             /* of the last change of state */
     uint32_t tx_left;                /* piggybacks still allowed; see swim_gossip.c */
     struct swim_suspicion suspicion; /* while SUSPECT */
+    struct swim_trips trips;         /* to its present boot */
+    uint64_t doubted_until_ms;       /* SWIM_DOUBT_MS after it has refuted an accusation */
     uint64_t ring_key;               /* from its name alone, so the same at every member */
     bool neighbour;                  /* see swim_rings_update() */
 };
@@ -128,6 +144,12 @@ struct swim_probe {
     uint64_t timeout_ms;  /* when the direct ping counts as unanswered */
     uint64_t deadline_ms; /* when the target becomes suspect */
     uint32_t nacks_wanted, nacks;
+};
+
+struct swim_ping {
+    uint32_t seq;
+    uint64_t ring_key; /* identifies the target, which may leave the table meanwhile */
+    uint64_t sent_ms;
 };
 
 struct swim_relay { /* a ping sent for someone else */
@@ -189,12 +211,14 @@ struct swim {
     uint64_t probe_next_ms;
     struct swim_probe probes[SWIM_PROBES_MAX];
     struct swim_relay relays[SWIM_RELAYS_MAX];
+    struct swim_ping pings[SWIM_PINGS_MAX]; /* by seq */
 
     uint32_t gossip_count; /* nodes with tx_left > 0 */
     uint64_t gossip_next_ms;
     bool send_self; /* the sender of this packet knows an old state of ours */
 
     enum swim_join join;
+    uint64_t seeking_ms, joined_ms; /* when we first asked the seeds, and when we joined */
     struct swim_seed seeds[DUN_SEEDS_MAX];
     uint32_t seed_count, seed_token;
     bool seeds_known; /* false: they are still being looked up */
@@ -278,6 +302,8 @@ void swim_gossip_queue(struct swim *s, struct swim_node *n);
 void swim_gossip_cancel(struct swim *s, struct swim_node *n);
 /* Fills in our address, adds gossip where the type carries it, and queues @p. */
 void swim_send(struct swim *s, const char *addr, const char *to_name, struct swim_packet *p);
+/* Sends @n the accusation @e, which we do not believe, so that @n can refute it. */
+void swim_gossip_warn(struct swim *s, const struct swim_node *n, const struct swim_entry *e);
 /* Sends changes to a few members at once, at most once an interval. */
 void swim_gossip_flush(struct swim *s);
 uint32_t swim_gossip_interval_ms(const struct swim *s);
@@ -288,6 +314,9 @@ void swim_probe_start(struct swim *s); /* our name is settled: probing may begin
 void swim_probe_tick(struct swim *s);
 uint64_t swim_probe_deadline(const struct swim *s);
 void swim_probe_link_lost(struct swim *s, struct swim_node *n);
+/* Pings our neighbours and the member @seed, where the round trip is unknown: until it is known,
+ * a failure takes seconds to detect. A member that is pinged does the same in return. */
+void swim_probe_measure(struct swim *s, const char *seed);
 void swim_probe_forget(struct swim *s, const struct swim_node *n);
 void swim_probe_shift(struct swim *s, uint64_t late_ms); /* we were paused: verdicts wait */
 void swim_probe_health(struct swim *s, int32_t delta);
@@ -295,6 +324,16 @@ void swim_probe_on_ping(struct swim *s, const char *from, const struct swim_pack
 void swim_probe_on_ack(struct swim *s, const char *from, const struct swim_packet *p);
 void swim_probe_on_nack(struct swim *s, const struct swim_packet *p);
 void swim_probe_on_ping_req(struct swim *s, const char *from, const struct swim_packet *p);
+
+/* --- swim_trip.c --- */
+
+void swim_trip_pinged(struct swim *s, struct swim_node *n, uint32_t seq);
+void swim_trip_acked(struct swim *s, const char *from, uint32_t seq);
+/* These two return 0 before the first sample. */
+uint32_t swim_trip_ms(const struct swim_node *n);
+uint32_t swim_trip_reply_ms(const struct swim_node *n); /* enough even over new connections */
+uint32_t swim_trip_join_ms(const struct swim *s);       /* how long the seeds took to answer */
+uint32_t swim_trip_guess_ms(const struct swim *s, const struct swim_node *n); /* for swim_member */
 
 /* --- swim_join.c --- */
 
@@ -347,6 +386,6 @@ dun_err swim_wire_read(struct dun_slice bytes, struct swim_packet *out) DUN_MUST
 struct swim_entry swim_wire_next_entry(struct dun_slice *rest);
 
 /* A member as others may see it; pointers into the table. */
-struct swim_member swim_view(const struct swim_node *n);
+struct swim_member swim_view(const struct swim *s, const struct swim_node *n);
 
 #endif

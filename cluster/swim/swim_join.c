@@ -27,6 +27,7 @@ static void join_set(struct swim *s, enum swim_join to)
 static void settle(struct swim *s, const char *addr, const char *name)
 {
     join_set(s, SWIM_JOIN_DONE);
+    s->joined_ms = s->now_ms;
     dun_log(&s->log, DUN_LOG_INFO, "swim_joined name=%s boot=%" PRIu64 " members=%" PRIu32,
             s->self->name, s->self->claim.boot, s->live_count);
     swim_probe_start(s);
@@ -41,6 +42,7 @@ static void settle(struct swim *s, const char *addr, const char *name)
 
 void swim_join_start(struct swim *s)
 {
+    s->seeking_ms = s->now_ms;
     s->joined_after_ms = s->now_ms + SWIM_JOIN_GRACE_MS;
     s->join_next_ms = s->now_ms;
     s->join_backoff_ms = SWIM_JOIN_BACKOFF_MS_MIN;
@@ -50,6 +52,7 @@ void swim_join_start(struct swim *s)
 
 void swim_join_again(struct swim *s)
 {
+    if (!swim_joined(s)) s->seeking_ms = s->now_ms;
     s->join_next_ms = s->now_ms;
     s->join_backoff_ms = SWIM_JOIN_BACKOFF_MS_MIN;
     s->joined_after_ms = s->now_ms + SWIM_JOIN_GRACE_MS;
@@ -84,7 +87,7 @@ static void who_start(struct swim *s, const struct swim_entry *e)
     join_set(s, SWIM_JOIN_WHO);
     swim_copy(s->who_addr, sizeof s->who_addr, e->addr);
     s->who_boot = e->claim.boot;
-    s->who_end_ms = s->now_ms + SWIM_WHO_TIMEOUT_MS;
+    s->who_end_ms = s->now_ms + SWIM_WHO_TIMEOUT_MS + swim_trip_join_ms(s);
     dun_log(&s->log, DUN_LOG_INFO,
             "swim_name_known name=%s addr=%s why=\"asking the peer at that "
             "address whether it still has this name\"",

@@ -169,6 +169,12 @@ static void take(struct swim *s, struct swim_node *n, const struct swim_claim *c
     bool was_up = swim_up(was.state), again = !was_up || was.boot != c->boot;
     bool moved = e->full && !dun_slice_is(e->addr, n->addr), changed = identity_set(n, e);
     claim_set(s, n, c);
+    if (again) swim_probe_forget(s, n);
+    if (was.boot != c->boot || moved)
+        n->trips = (struct swim_trips){0};
+    else if (was.state != SWIM_ALIVE)
+        n->doubted_until_ms = s->now_ms + SWIM_DOUBT_MS;
+    if (again) n->trips.unanswered = 0;
     if (c->state == SWIM_SUSPECT) swim_suspicion_start(s, n, origin);
     if (was.state != c->state || was.boot != c->boot) log_state(s, n, from);
     if (swim_up(c->state)) {
@@ -190,10 +196,24 @@ static void take(struct swim *s, struct swim_node *n, const struct swim_claim *c
     swim_gossip_queue(s, n);
 }
 
+/* A member that was cut off has accused all others meanwhile. */
+static bool was_cut_off(const struct swim *s, const char *name)
+{
+    const struct swim_node *n = swim_member_get(s, dun_slice_str(name));
+    return n != NULL && (n->claim.state != SWIM_ALIVE || s->now_ms < n->doubted_until_ms);
+}
+
+static bool is_false_accusation(const struct swim *s, const struct swim_node *n,
+                                const struct swim_claim *c)
+{
+    return (c->state == SWIM_SUSPECT || c->state == SWIM_DEAD) && n->claim.state == SWIM_ALIVE &&
+           c->boot == n->claim.boot && swim_supersedes(c, &n->claim) && s->config.vouches != NULL &&
+           s->config.vouches(s->config.ctx, n->name);
+}
+
 void swim_member_apply(struct swim *s, const struct swim_entry *e, bool exchange, const char *from)
 {
-    if (e->full && s->config.admits != NULL && !s->config.admits(s->config.admits_ctx, e->meta))
-        return;
+    if (e->full && s->config.admits != NULL && !s->config.admits(s->config.ctx, e->meta)) return;
     if (dun_slice_is(e->name, s->self->name)) {
         swim_join_about_self(s, e);
         return;
@@ -209,7 +229,11 @@ void swim_member_apply(struct swim *s, const struct swim_entry *e, bool exchange
         return;
     }
     if (c.boot != n->claim.boot && !e->full) return; /* a new life, without its address */
-    if (exchange && c.state == SWIM_DEAD && swim_up(n->claim.state)) {
+    if (is_false_accusation(s, n, &c)) {
+        swim_gossip_warn(s, n, e);
+        return;
+    }
+    if (c.state == SWIM_DEAD && swim_up(n->claim.state) && (exchange || was_cut_off(s, from))) {
         c.state = SWIM_SUSPECT; /* after a partition each side wrongly holds the other for dead */
         origin = dun_slice_str(from);
     }

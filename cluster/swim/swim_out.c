@@ -40,7 +40,7 @@ void swim_out_clear(struct swim *s)
     s->out.event_count = 0;
 }
 
-struct swim_member swim_view(const struct swim_node *n)
+struct swim_member swim_view(const struct swim *s, const struct swim_node *n)
 {
     return (struct swim_member){
         .name = n->name,
@@ -49,6 +49,7 @@ struct swim_member swim_view(const struct swim_node *n)
         .boot = n->claim.boot,
         .incarnation = n->claim.incarnation,
         .state = n->claim.state,
+        .trip_ms = swim_trip_guess_ms(s, n),
     };
 }
 
@@ -72,7 +73,7 @@ void swim_out_fill(struct swim *s)
         dun_slist_prepend(&s->events_given, &e->link);
         uint32_t i = s->out.event_count++;
         s->out.events[i].type = e->type;
-        s->out.events[i].member = swim_view(&e->node);
+        s->out.events[i].member = swim_view(s, &e->node);
     }
 }
 

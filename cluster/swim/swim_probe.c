@@ -15,6 +15,17 @@ static uint32_t scaled(const struct swim *s, uint32_t ms)
     return ms * (s->health + 1);
 }
 
+static uint32_t longer(uint32_t a_ms, uint32_t b_ms)
+{
+    return a_ms > b_ms ? a_ms : b_ms;
+}
+
+/* A member that has never answered us may be far away. */
+static uint32_t reply_ms(const struct swim_node *n)
+{
+    return swim_trip_ms(n) == 0 ? SWIM_REPLY_MS_MAX : swim_trip_reply_ms(n);
+}
+
 void swim_probe_health(struct swim *s, int32_t delta)
 {
     int32_t health = (int32_t)s->health + delta;
@@ -50,8 +61,10 @@ static void send_indirect(struct swim *s, struct swim_probe *probe)
                                 .target = dun_slice_str(probe->target->name),
                                 .target_addr = dun_slice_str(probe->target->addr)};
         swim_send(s, via[i]->addr, via[i]->name, &p);
+        /* If a relay is too far for its nack to come in time, that says nothing of our health. */
+        probe->nacks_wanted += s->now_ms + swim_trip_ms(via[i]) < probe->deadline_ms ||
+                               swim_trip_ms(via[i]) < s->config.probe_timeout_ms;
     }
-    probe->nacks_wanted = count;
 }
 
 static struct swim_probe *slot(struct swim *s)
@@ -67,14 +80,18 @@ static struct swim_probe *begin(struct swim *s, struct swim_node *target, bool f
     DUN_ASSERT(swim_up(target->claim.state));
     struct swim_probe *probe = slot(s);
     if (probe == NULL) return NULL; /* its turn comes again */
-    uint32_t timeout = scaled(s, s->config.probe_timeout_ms);
-    uint32_t patience = fast ? 2 * timeout : scaled(s, s->config.probe_interval_ms);
+    uint32_t usual = scaled(s, s->config.probe_timeout_ms);
+    uint32_t timeout = longer(usual, swim_trip_reply_ms(target) / (fast ? 1 : 3));
+    uint32_t patience =
+        fast ? timeout + usual
+             : longer(scaled(s, s->config.probe_interval_ms), usual + reply_ms(target));
     *probe = (struct swim_probe){.active = true,
                                  .fast = fast,
                                  .seq = ++s->seq,
                                  .target = target,
                                  .timeout_ms = s->now_ms + timeout,
                                  .deadline_ms = s->now_ms + patience};
+    swim_trip_pinged(s, target, probe->seq);
     send_ping(s, target, probe->seq);
     return probe;
 }
@@ -180,6 +197,21 @@ void swim_probe_link_lost(struct swim *s, struct swim_node *n)
     if (probe != NULL) send_indirect(s, probe);
 }
 
+static void measure_member(struct swim *s, struct swim_node *n)
+{
+    if (!runs(s) || n == NULL || swim_trip_ms(n) != 0 || n->trips.unanswered != 0) return;
+    swim_trip_pinged(s, n, ++s->seq);
+    send_ping(s, n, s->seq);
+}
+
+void swim_probe_measure(struct swim *s, const char *seed)
+{
+    measure_member(s, swim_member_get(s, dun_slice_str(seed)));
+    swim_rings_update(s);
+    for (uint32_t i = 1; i < s->node_count; i++)
+        if (s->nodes[i]->neighbour) measure_member(s, s->nodes[i]);
+}
+
 void swim_probe_forget(struct swim *s, const struct swim_node *n)
 {
     for (uint32_t i = 0; i < SWIM_PROBES_MAX; i++)
@@ -196,6 +228,8 @@ void swim_probe_shift(struct swim *s, uint64_t late_ms)
     }
     for (uint32_t i = 1; i < s->node_count; i++)
         if (s->nodes[i]->claim.state == SWIM_SUSPECT) s->nodes[i]->suspicion.start_ms += late_ms;
+    for (uint32_t i = 0; i < SWIM_PINGS_MAX; i++)
+        s->pings[i].sent_ms += late_ms;
     swim_probe_health(s, 1);
 }
 
@@ -212,15 +246,26 @@ void swim_probe_on_ping(struct swim *s, const char *from, const struct swim_pack
      * not keep that member alive. */
     if (s->join == SWIM_JOIN_DONE && dun_slice_is(p->target, s->self->name))
         send_ack(s, addr, from, p->seq);
+    measure_member(s, swim_member_get(s, dun_slice_str(from)));
     swim_pushpull_ask_stranger(s, from, p);
+}
+
+/* Probes of a far member overlap. An ack for one makes the earlier ones pointless. */
+static void end_probes_up_to(struct swim *s, const struct swim_probe *last)
+{
+    for (uint32_t i = 0; i < SWIM_PROBES_MAX; i++) {
+        struct swim_probe *p = &s->probes[i];
+        if (p->target == last->target && last->seq - p->seq <= INT32_MAX) p->active = false;
+    }
 }
 
 void swim_probe_on_ack(struct swim *s, const char *from, const struct swim_packet *p)
 {
+    swim_trip_acked(s, from, p->seq);
     for (uint32_t i = 0; i < SWIM_PROBES_MAX; i++) {
         struct swim_probe *probe = &s->probes[i];
         if (!probe->active || probe->seq != p->seq) continue;
-        probe->active = false;
+        end_probes_up_to(s, probe);
         swim_probe_health(s, -1);
         return;
     }
@@ -257,11 +302,13 @@ void swim_probe_on_ping_req(struct swim *s, const char *from, const struct swim_
     for (uint32_t i = 0; i < SWIM_RELAYS_MAX && relay == NULL; i++)
         if (!s->relays[i].active) relay = &s->relays[i];
     if (relay == NULL) return; /* the asker misses our nack, and so becomes more patient */
+    const struct swim_node *target = swim_member_get(s, p->target);
+    uint32_t wait_ms = longer(s->config.probe_interval_ms, target == NULL ? 0 : reply_ms(target));
     *relay = (struct swim_relay){.active = true,
                                  .seq = ++s->seq,
                                  .their_seq = p->seq,
                                  .nack_ms = s->now_ms + s->config.probe_timeout_ms * 4 / 5,
-                                 .end_ms = s->now_ms + s->config.probe_interval_ms};
+                                 .end_ms = s->now_ms + wait_ms};
     swim_copy(relay->target, sizeof relay->target, p->target);
     swim_copy(relay->from_name, sizeof relay->from_name, dun_slice_str(from));
     swim_copy(relay->from_addr, sizeof relay->from_addr, p->from_addr);

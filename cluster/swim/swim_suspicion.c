@@ -2,7 +2,7 @@
  * Why: a slow observer suspects healthy members. So a single suspicion waits long, and each
  * independent confirmation shortens the wait.
  * Source: Lifeguard (2018), section IV-B. Integers only, so runs replay alike.
- * (1) min_ms <= wait <= max_ms.
+ * (1) min_ms <= wait <= max_ms, unless the round trips to the suspect need longer.
  * (2) One accuser counts once. */
 #include "base/assert.h"
 #include "cluster/swim/swim_internal.h"
@@ -74,7 +74,9 @@ uint64_t swim_suspicion_deadline(const struct swim_node *n)
     const struct swim_suspicion *x = &n->suspicion;
     DUN_ASSERT(n->claim.state == SWIM_SUSPECT);
     DUN_ASSERT(x->count >= 1);
-    return x->start_ms + swim_suspicion_ms(x->count - 1, x->wanted, x->min_ms, x->max_ms);
+    uint32_t wait_ms = swim_suspicion_ms(x->count - 1, x->wanted, x->min_ms, x->max_ms);
+    uint32_t reply_ms = swim_trip_reply_ms(n);
+    return x->start_ms + (wait_ms > reply_ms ? wait_ms : reply_ms);
 }
 
 void swim_suspicion_tick(struct swim *s)

@@ -93,7 +93,8 @@ void crowd_watch_event(struct crowd *c, uint32_t observer, enum swim_event_type 
         if (c->watches[subject].first_ms == 0) c->watches[subject].first_ms = c->now_ms;
         return;
     case SWIM_EV_UPDATED:
-    case SWIM_EV_ALIVE: return;
+    case SWIM_EV_ALIVE:
+    case SWIM_EV_UNANSWERED: return;
     case SWIM_EV_CONFLICT:
     case SWIM_EV_OUTLIVED: break; /* nobody here bears another's name, boots only rise */
     }

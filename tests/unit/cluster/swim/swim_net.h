@@ -32,7 +32,9 @@ struct net_peer {
     char addr[DUN_ADDR_MAX + 1];
     uint64_t boot;
     bool paused;
-    int side; /* peers on different sides do not hear each other */
+    int side;                             /* peers on different sides do not hear each other */
+    uint32_t trip_ms;                     /* what its link adds to each round trip */
+    uint64_t connected_ms[NET_PEERS_MAX]; /* when its dial to each peer ends; 0: not begun */
     uint32_t event_count;
     struct net_event events[NET_EVENTS_MAX];
 };
@@ -102,7 +104,10 @@ static inline void net_send(struct net *n, struct net_peer *from, const char *ad
     if (to == NULL || to->side != from->side) return;
     if (dun_prng_chance(&n->prng, n->loss_per_million)) return;
     struct net_packet *p = dun_calloc(1, sizeof *p);
-    p->at_ms = n->now_ms + dun_prng_range(&n->prng, 0, 3);
+    uint64_t trip_ms = from->trip_ms + to->trip_ms, *up_ms = &from->connected_ms[to - n->peers];
+    if (*up_ms == 0) *up_ms = n->now_ms + 2 * trip_ms;
+    uint64_t sent_ms = *up_ms > n->now_ms ? *up_ms : n->now_ms;
+    p->at_ms = sent_ms + trip_ms / 2 + dun_prng_range(&n->prng, 0, 3);
     p->from_boot = from->boot;
     swim_copy(p->from_name, sizeof p->from_name, dun_slice_str(from->name));
     swim_copy(p->to_addr, sizeof p->to_addr, dun_slice_str(addr));
