@@ -117,6 +117,14 @@ void effects_hang_up(struct effects *effects, const char *addr)
     o->forgotten[o->forgotten_count++] = new_copy(effects, addr, "")->addr;
 }
 
+void effects_redial(struct effects *effects, const char *addr)
+{
+    struct node_out *o = &effects->out;
+    o->unanswered =
+        grow(o->unanswered, o->unanswered_count, &effects->unanswered_cap, sizeof *o->unanswered);
+    o->unanswered[o->unanswered_count++] = new_copy(effects, addr, "")->addr;
+}
+
 void effects_clear(struct effects *effects)
 {
     struct node_out *o = &effects->out;
@@ -136,7 +144,7 @@ void effects_clear(struct effects *effects)
     }
     effects->copy_count = o->page_count = 0;
     o->packet_count = o->commit_count = o->reply_count = o->cast_count = 0;
-    o->forgotten_count = 0;
+    o->forgotten_count = o->unanswered_count = 0;
     o->new_boot = 0;
     if (o->resync_any) memset(o->resync, 0, sizeof o->resync);
     o->resync_any = false;
@@ -152,6 +160,7 @@ void effects_deinit(struct effects *effects)
     }
     dun_free(effects->copies);
     dun_free(effects->out.forgotten);
+    dun_free(effects->out.unanswered);
     dun_free(effects->out.packets);
     dun_free(effects->out.commits);
     dun_free(effects->out.replies);

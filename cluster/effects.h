@@ -10,7 +10,7 @@ struct effects {
     /* The first copy_count entries own the addresses, names and bytes that `out` points to. */
     struct effect_copy **copies;
     uint32_t copy_count, copy_cap;
-    uint32_t packet_cap, commit_cap, reply_cap, cast_cap, page_cap, forgotten_cap;
+    uint32_t packet_cap, commit_cap, reply_cap, cast_cap, page_cap, forgotten_cap, unanswered_cap;
 };
 
 /* Adds one packet that consists of @label, @head and @body. @label may be NULL. */
@@ -25,6 +25,7 @@ void effects_cast(struct effects *effects, const char *from_name, struct dun_sli
                   enum edge_hop hop);
 void effects_page(struct effects *effects, const struct log_page *page); /* copies @page */
 void effects_hang_up(struct effects *effects, const char *addr);
+void effects_redial(struct effects *effects, const char *addr); /* see node_out.unanswered */
 
 void effects_clear(struct effects *effects);
 void effects_deinit(struct effects *effects);

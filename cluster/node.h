@@ -194,6 +194,9 @@ struct node_out {
     const char *
         *forgotten; /* addresses whose connections are to be closed; the next packet dials */
     uint32_t forgotten_count;
+    /* Replication addresses that do not answer. Close the connection unless it is new or moves. */
+    const char **unanswered;
+    uint32_t unanswered_count;
     /* Groups whose log moved other than by the commits above (snapshot, new
      * epoch): every subscriber of theirs must compare its cursor with the log. */
     bool resync[DUN_GROUPS_MAX];

@@ -198,21 +198,21 @@ static void time_round_trip(const struct peers *peers, struct contact *p,
 }
 
 /* After packet loss, TCP retransmits at ever longer intervals, even when the network has recovered.
- * So we close our connection to a replica that sends packets but echoes none of ours. Our next
- * packet reconnects. */
+ * A firewall or a proxy may also have forgotten the connection. So we replace our connection to a
+ * replica that echoes none of our packets. */
 void contact_redial(struct peers *peers)
 {
     uint64_t now_ms = peers->shared->now_ms;
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++) {
         struct contact *p = &peers->contacts[i];
-        if (i == peers->shared->replicas.self || !peers->shared->fresh[i] ||
+        if (i == peers->shared->replicas.self || p->addr[0] == '\0' ||
             is_recent(peers, round_trip_ms(p), p->echo_ms, CONTACT_FRESH_MS)) {
             p->unanswered_ms = 0;
         } else if (p->unanswered_ms == 0) {
             p->unanswered_ms = now_ms;
         } else if (vsr_waited_ms(peers->shared, p->unanswered_ms) >= CONTACT_REDIAL_MS) {
             p->unanswered_ms = now_ms;
-            effects_hang_up(peers->effects, p->addr);
+            effects_redial(peers->effects, p->addr);
         }
     }
 }

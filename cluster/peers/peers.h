@@ -28,7 +28,7 @@ enum {
 };
 
 enum {
-    /* How long a replica may send packets without a recent echo before we reconnect. */
+    /* How long a replica may be without a recent echo before we reconnect. */
     CONTACT_REDIAL_MS = 1500,
     CONTACT_HELLO_MS = 300, /* the interval between HELLO frames to a silent replica */
     CONTACT_WARN_MS = 5000, /* the least time between two logged errors about one replica */
@@ -65,7 +65,7 @@ struct contact {
     uint64_t skew_since_ms;
 
     uint64_t back_ms; /* when the replica's packets last resumed after an outage */
-    /* Since when the replica's packets have echoed no recent packet of ours. */
+    /* Since when the replica has echoed no recent packet of ours. */
     uint64_t unanswered_ms;
     uint64_t hello_ms; /* when we last sent the replica a HELLO frame */
     uint64_t lost_ms;  /* when our connection to it last broke */

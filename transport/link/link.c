@@ -271,6 +271,13 @@ void link_forget(struct link *l, const char *addr)
     leave(l);
 }
 
+void link_redial(struct link *l, const char *addr)
+{
+    enter(l);
+    tcp_out_redial(l->replication_out, addr);
+    leave(l);
+}
+
 void link_set_boot(struct link *l, uint64_t boot)
 {
     enter(l);
@@ -314,6 +321,11 @@ static void ops_forget(void *ctx, const char *addr)
     link_forget(ctx, addr);
 }
 
+static void ops_redial(void *ctx, const char *addr)
+{
+    link_redial(ctx, addr);
+}
+
 static void ops_set_boot(void *ctx, uint64_t boot)
 {
     link_set_boot(ctx, boot);
@@ -336,6 +348,7 @@ struct link_ops link_ops(struct link *l)
                              .detach = ops_detach,
                              .send = ops_send,
                              .forget = ops_forget,
+                             .redial = ops_redial,
                              .set_boot = ops_set_boot,
                              .stats = ops_stats,
                              .other_key = ops_other_key};

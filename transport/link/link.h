@@ -14,6 +14,7 @@
  *     LINK_KEPT_MAX.
  * (5) Without a key the link listens on, dials and accepts loopback addresses only.
  * (6) Unauthenticated connections are limited as link_strangers.h says.
+ * (7) Dead connections break as link_deadline.h says, and the next packet dials again.
  * link_send and its siblings assert (3). */
 #ifndef DUN_TRANSPORT_LINK_H
 #define DUN_TRANSPORT_LINK_H
@@ -83,6 +84,9 @@ dun_err link_send(struct link *l, enum node_plane plane, const char *addr, const
                   struct dun_slice bytes) DUN_MUST_USE;
 /* Closes the outgoing endpoints to @addr. */
 void link_forget(struct link *l, const char *addr);
+/* The peer at the replication address @addr does not answer. Closes the connection, unless it is
+ * new, or slow and still moving. Threads: as link_forget. */
+void link_redial(struct link *l, const char *addr);
 /* A peer restarted under a new boot id of ours: further packets carry it. */
 void link_set_boot(struct link *l, uint64_t boot);
 

@@ -19,7 +19,6 @@ enum {
     LINK_WINDOWS_MAX = DUN_PEERS_MAX, /* senders whose counters a plane remembers */
     LINK_RECONNECT_MS_MIN = 10,
     LINK_DOWN_QUEUE_MAX = 64, /* packets kept for an unconnected peer: a fresh few, not a flood */
-    LINK_DIAL_MS_MAX = 1000,  /* dial anew after that; the kernel repeats a SYN after 1, 3, 7 s */
 };
 
 _Static_assert((int)LINK_KEYS_MAX == (int)SEAL_KEYS_MAX, "one keyring");

@@ -30,6 +30,7 @@ struct link_ops {
     void (*detach)(void *ctx);
     void (*send)(void *ctx, const struct node_packet *packet); /* may lose it */
     void (*forget)(void *ctx, const char *addr);
+    void (*redial)(void *ctx, const char *addr);
     void (*set_boot)(void *ctx, uint64_t boot);
     void (*stats)(void *ctx, struct link_stats *out);
     bool (*other_key)(void *ctx, const char *name);

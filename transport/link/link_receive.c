@@ -17,7 +17,7 @@ struct sender {
 /* What a plane has received from one sender. */
 struct link_peer {
     struct dun_map_node node;
-    uint64_t used; /* tick of the last packet */
+    struct dun_list_node by_use;
     /* Its newest boot and one other. Two peers may use one name for a while, or a clock may have
      * gone back; both must be received until SWIM settles which of them keeps the name. */
     struct seal_window window, before;
@@ -36,9 +36,7 @@ static bool peer_eq(const struct dun_map_node *node, const void *key)
  * replayed. That is harmless: VR and SWIM reject them by boot and incarnation. */
 static void peers_evict(struct link_receiver *r)
 {
-    struct link_peer *oldest = NULL;
-    DUN_MAP_EACH (p, &r->senders, struct link_peer, node)
-        if (oldest == NULL || p->used < oldest->used) oldest = p;
+    struct link_peer *oldest = DUN_ITEM(dun_list_pop(&r->by_use), struct link_peer, by_use);
     DUN_ASSERT(oldest != NULL);
     dun_map_remove(&r->senders, &oldest->node);
     dun_free(oldest);
@@ -58,7 +56,8 @@ static struct link_peer *peer_get(struct link_receiver *r, const struct sender *
         p->cluster = s->cluster;
         dun_map_insert(&r->senders, &p->node, hash);
     }
-    p->used = ++r->tick;
+    dun_list_remove(&p->by_use);
+    dun_list_append(&r->by_use, &p->by_use);
     return p;
 }
 

@@ -15,7 +15,7 @@ struct link_receiver {
     enum node_plane plane;
     struct link_keys keys;
     struct dun_map senders;
-    uint64_t tick;
+    struct dun_list by_use; /* the same, least recently heard first */
 };
 
 enum link_verdict {

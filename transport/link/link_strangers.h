@@ -7,7 +7,7 @@
  * (2) At most LINK_STRANGERS_MAX strangers, LINK_STRANGERS_PER_HOST_MAX from one address:
  *     beyond that the oldest of them is closed, not the newcomer. Unfinished messages
  *     of strangers hold at most DUN_STRANGERS_BYTES_MAX.
- * (3) A connection that has delivered a valid packet is never closed, however quiet. */
+ * (3) A connection that has delivered a valid packet stays while its host answers, however quiet. */
 #ifndef DUN_TRANSPORT_LINK_STRANGERS_H
 #define DUN_TRANSPORT_LINK_STRANGERS_H
 

@@ -157,6 +157,8 @@ static void perform(struct core *c)
     core_bus_take(&c->bus, o);
     for (uint32_t i = 0; i < o->forgotten_count; i++)
         link->forget(link->ctx, o->forgotten[i]);
+    for (uint32_t i = 0; i < o->unanswered_count; i++)
+        link->redial(link->ctx, o->unanswered[i]);
     if (o->resync_any) send_resync(c, o);
     if (o->conflict[0] != '\0') lc->name_taken(lc->ctx, o->conflict);
     uint64_t outlived = o->outlived_boot;

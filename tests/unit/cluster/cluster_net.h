@@ -155,7 +155,7 @@ static inline void net_perform(struct net *t, uint32_t i)
     }
     if (t->observe != NULL) t->observe(t, i, o);
     t->commits[i] += o->commit_count;
-    t->closed[i] += o->forgotten_count;
+    t->closed[i] += o->forgotten_count + o->unanswered_count;
     node_out_clear(t->node[i]);
 }
 

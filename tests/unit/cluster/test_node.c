@@ -125,7 +125,7 @@ static void killing_any_primary_loses_nothing_and_is_short(void **state)
     net_destroy(t);
 }
 
-static void a_voter_that_is_heard_and_does_not_answer_is_dialled_anew(void **state)
+static void a_voter_that_does_not_answer_is_dialled_anew(void **state)
 {
     (void)state;
     struct net *t = formed(3, 1);
@@ -135,7 +135,7 @@ static void a_voter_that_is_heard_and_does_not_answer_is_dialled_anew(void **sta
     uint32_t closed = t->closed[0];
     net_run(t, 2 * CONTACT_REDIAL_MS);
     assert_in_range(t->closed[0] - closed, 1, 2);
-    assert_int_equal(t->closed[1], 0); /* it cannot tell a dead peer from a deaf line */
+    assert_in_range(t->closed[1], 1, 3); /* it does not hear n1, and its own line may be dead too */
     t->cut[0][1] = false;
     net_run(t, 1000);
     closed = t->closed[0];
@@ -354,7 +354,7 @@ int main(void)
         cmocka_unit_test(a_publish_through_any_peer_is_applied_on_all),
         cmocka_unit_test(a_key_publishes_once_through_any_peer),
         cmocka_unit_test(killing_any_primary_loses_nothing_and_is_short),
-        cmocka_unit_test(a_voter_that_is_heard_and_does_not_answer_is_dialled_anew),
+        cmocka_unit_test(a_voter_that_does_not_answer_is_dialled_anew),
         cmocka_unit_test(a_paused_primary_is_replaced_and_catches_up),
         cmocka_unit_test(a_peer_far_behind_gets_a_snapshot),
         cmocka_unit_test(a_total_restart_starts_empty_under_a_new_epoch),

@@ -1,6 +1,7 @@
 /* transport/link/nng/link_err.c: see the header. */
 #include "transport/link/nng/link_err.h"
 
+#include "transport/link/link_deadline.h"
 #include "transport/link/nng/link_replaced.h"
 
 #include <errno.h>
@@ -30,6 +31,24 @@ const char *link_err_text(int nng_code)
     if (resolver == EAI_ADDRFAMILY) return "this host has no address of that family";
     if (resolver < 0 && resolver > -100) return gai_strerror(resolver);
     return nng_strerror(nng_code);
+}
+
+static bool is_in_nng(const void *code)
+{
+    Dl_info caller, nng;
+    return dladdr(code, &caller) != 0 && dladdr(nng_version(), &nng) != 0 &&
+           caller.dli_fbase == nng.dli_fbase;
+}
+
+/* Replaces libc's setsockopt(), so that a dead connection of NNG ends with an error. NNG has no
+ * option for that and hides its descriptors, but it sets SO_KEEPALIVE on each new connection. */
+int setsockopt(int fd, int level, int name, const void *value, socklen_t len)
+{
+    typedef int set_fn(int, int, int, const void *, socklen_t);
+    static atomic_uintptr_t next;
+    if (level == SOL_SOCKET && name == SO_KEEPALIVE && is_in_nng(__builtin_return_address(0)))
+        link_set_deadlines(fd);
+    return ((set_fn *)link_replaced(&next, "setsockopt"))(fd, level, name, value, len);
 }
 
 #if LINK_NNG_BEFORE_1_6

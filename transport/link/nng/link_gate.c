@@ -35,7 +35,7 @@ struct conn {
     struct dun_map_node node, by_ends;
     uint32_t id;
     enum conn_state state;
-    uint64_t number;   /* the older, the lower */
+    struct dun_list_node waiting;
     uint64_t since_ms; /* of the gate's clock */
     struct ends ends;
 };
@@ -142,6 +142,7 @@ static struct conn *find(const struct link_gate *g, nng_pipe pipe)
 static void state_set(struct link_gate *g, struct conn *c, enum conn_state to)
 {
     DUN_ASSERT(c->state != to && c->state != PEER && c->state != CUT);
+    dun_list_remove(&c->waiting);
     if (c->state == STRANGER) g->strangers--;
     if (c->state == DOOMED) g->doomed--;
     if (to == DOOMED) g->doomed++;
@@ -154,14 +155,10 @@ static bool make_room(struct link_gate *g, const struct addr *newcomer)
     if (g->strangers < LINK_STRANGERS_PER_HOST_MAX) return false; /* nearly always */
     struct conn *oldest = NULL, *oldest_here = NULL;
     uint32_t here = 0;
-    for (struct dun_map_node *n = dun_map_next(&g->conns, NULL); n != NULL;
-         n = dun_map_next(&g->conns, n)) {
-        struct conn *c = DUN_CONTAINER(n, struct conn, node);
-        if (c->state != STRANGER) continue;
-        if (oldest == NULL || c->number < oldest->number) oldest = c;
-        if (memcmp(c->ends.far.ip, newcomer->ip, sizeof newcomer->ip) != 0) continue;
-        if (oldest_here == NULL || c->number < oldest_here->number) oldest_here = c;
-        here++;
+    DUN_LIST_EACH (c, &g->waiting, struct conn, waiting) {
+        if (oldest == NULL) oldest = c;
+        if (memcmp(c->ends.far.ip, newcomer->ip, sizeof newcomer->ip) == 0 && here++ == 0)
+            oldest_here = c;
     }
     if (here >= LINK_STRANGERS_PER_HOST_MAX)
         oldest = oldest_here;
@@ -184,7 +181,7 @@ enum link_gate_entry link_gate_enter(struct link_gate *g, nng_pipe pipe)
         c->id = (uint32_t)nng_pipe_id(pipe);
         c->ends = ends;
         c->since_ms = g->clock_ms;
-        c->number = ++g->entered;
+        dun_list_append(&g->waiting, &c->waiting);
         c->state = STRANGER;
         g->strangers++;
         g->roused = true;
@@ -235,11 +232,9 @@ static bool judge(struct link_gate *g)
 {
     pthread_mutex_lock(&g->lock);
     g->clock_ms += g->pause_ms;
-    for (struct dun_map_node *n = g->strangers == 0 ? NULL : dun_map_next(&g->conns, NULL);
-         n != NULL; n = dun_map_next(&g->conns, n)) {
-        struct conn *c = DUN_CONTAINER(n, struct conn, node);
-        if (c->state == STRANGER && g->clock_ms - c->since_ms >= LINK_STRANGER_MS)
-            state_set(g, c, DOOMED);
+    DUN_LIST_EACH_SAFE (c, &g->waiting, struct conn, waiting) {
+        if (g->clock_ms - c->since_ms < LINK_STRANGER_MS) break;
+        state_set(g, c, DOOMED);
     }
     bool any = g->doomed > 0;
     pthread_mutex_unlock(&g->lock);

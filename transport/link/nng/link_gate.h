@@ -41,13 +41,13 @@ struct link_gate {
     pthread_mutex_t lock; /* guards all below */
     pthread_cond_t wake;
     bool stopping;
-    bool roused;          /* ends a long pause: a connection has come, or the gate stops */
-    struct dun_map conns; /* by pipe id */
-    struct dun_map ends;  /* the same by addresses */
-    uint32_t strangers;   /* without a valid packet so far; not counting the doomed */
-    uint32_t doomed;      /* to be closed */
-    uint64_t entered;     /* connections so far */
-    uint64_t clock_ms;    /* advances with the checks, so not while the process is suspended */
+    bool roused;             /* ends a long pause: a connection has come, or the gate stops */
+    struct dun_map conns;    /* by pipe id */
+    struct dun_map ends;     /* the same by addresses */
+    uint32_t strangers;      /* without a valid packet so far; not counting the doomed */
+    uint32_t doomed;         /* to be closed */
+    struct dun_list waiting; /* the strangers, oldest first */
+    uint64_t clock_ms;       /* advances with the checks, so not while the process is suspended */
 };
 
 enum link_gate_entry {

@@ -9,9 +9,10 @@
 
 enum {
     LINK_URL_MAX = DUN_ADDR_MAX + 16,
-    LINK_RECONNECT_MS_MAX = 500,
-    LINK_IDLE_MS = 15000, /* an address that does not answer is dialled no longer after that */
-    LINK_QUIET_MS = 50,   /* from the last use of a connection to its close; see link_out.c (3) */
+    LINK_RECONNECT_MS_MAX = 250,
+    LINK_DIAL_MS_MAX = 3000, /* for two round trips; the kernel repeats a SYN after 1, 3, 7 s */
+    LINK_IDLE_MS = 15000,    /* an address that does not answer is dialled no longer after that */
+    LINK_QUIET_MS = 50, /* from the last use of a connection to its close; see link_out.c (3) */
     LINK_CLOSE_MS_MAX = 3000, /* link_destroy waits for NNG no longer than this */
 };
 

@@ -165,12 +165,21 @@ static struct link_end *least_used(const struct link_out *o)
     return DUN_ITEM(dun_list_first(&o->by_use), struct link_end, in_use);
 }
 
+/* (2) */
+static bool stuck(const struct link_end *e)
+{
+    return !atomic_load(&e->up) && dun_clock_mono_ms() - e->dial_ms >= LINK_DIAL_MS_MAX;
+}
+
 /* (5), (6) */
 static void sweep(struct link_out *o)
 {
     uint64_t now = dun_clock_mono_ms();
-    while (o->ends.count > LINK_KEPT_MAX && now - least_used(o)->used_ms >= LINK_LINGER_MS)
-        retire(least_used(o));
+    size_t left = o->ends.count;
+    DUN_LIST_EACH_SAFE (e, &o->by_use, struct link_end, in_use) {
+        if (left-- <= LINK_KEPT_MAX || now - e->used_ms < LINK_LINGER_MS) break;
+        if (atomic_load(&e->up) || stuck(e)) retire(e); /* a far one may still be dialling */
+    }
     if (now < o->sweep_ms) return;
     o->sweep_ms = now + LINK_IDLE_MS / 4;
     DUN_MAP_EACH (e, &o->ends, struct link_end, node)
@@ -215,12 +224,6 @@ fail:
     dun_free(e);
     DUN_ASSERT(err != DUN_OK);
     return err;
-}
-
-/* (2) */
-static bool stuck(const struct link_end *e)
-{
-    return !atomic_load(&e->up) && dun_clock_mono_ms() - e->dial_ms >= LINK_DIAL_MS_MAX;
 }
 
 static dun_err end_get(struct link_out *o, const char *addr, struct link_end **out)

@@ -11,6 +11,10 @@
 
 enum {
     RETRY_MS_MAX = 160,
+    RETRIES_MS = 1000, /* a refused dial is repeated for so long, while its packets are fresh */
+    /* The longest round trip. The kernel repeats a SYN after 1, 3 and 7 s, so with a new dial after
+     * this time, a silent host gets one each second. */
+    TRIP_MS_MAX = 2000,
     LOOKUP_POLL_MS = 5,
     WRITE_FRAMES_MAX = 64, /* in one system call */
 };
@@ -26,12 +30,14 @@ struct queued {
 };
 
 struct end {
-    struct dun_list_node node;
+    struct dun_map_node by_addr;
+    struct dun_list_node by_use, due;
     struct tcp_out *out;
     enum end_state state;
     struct tcp_lookup *lookup;
     struct tcp_socket *socket;
-    uint64_t dial_ms, until_ms; /* the next dial, and when dialling is given up */
+    uint64_t dial_ms, until_ms; /* the next dial, and when no further one begins */
+    uint64_t since_ms;          /* when it became CONNECTING, GREETING or UP */
     uint32_t retry_ms;
     uint8_t greeting[FRAME_GREETING_BYTES];
     size_t greeting_len;
@@ -47,10 +53,17 @@ struct tcp_out {
     bool attached;
     uv_async_t wake;
     uv_timer_t timer;
-    /* Least recently used first. Only voters are sent to, so a search compares a few strings. */
-    struct dun_list ends;
-    uint32_t count; /* of those that are not DROPPED */
+    struct dun_map by_addr; /* the endpoints that are not DROPPED */
+    struct dun_list by_use; /* the same, least recently used first */
+    struct dun_list due;    /* all that are not UP, or whose socket has just filled up */
 };
+
+/* The loop looks only at these endpoints, because a voter has one for each of its edges. */
+static void mark_due(struct end *e)
+{
+    dun_list_remove(&e->due);
+    dun_list_append(&e->out->due, &e->due);
+}
 
 /* ---- the queue ---- */
 
@@ -103,18 +116,32 @@ static void write_queue(struct end *e)
 
 static void end_drop(struct end *e)
 {
-    if (e->state != DROPPED) e->out->count--;
+    if (e->state == DROPPED) return;
     e->state = DROPPED;
+    dun_map_remove(&e->out->by_addr, &e->by_addr);
+    dun_list_remove(&e->by_use);
+    mark_due(e);
 }
 
 static void end_free(struct end *e)
 {
     end_drop(e);
-    dun_list_remove(&e->node);
+    dun_list_remove(&e->due);
     dequeue(e, e->queue_bytes);
     tcp_socket_destroy(e->socket);
     tcp_lookup_destroy(e->lookup);
     dun_free(e);
+}
+
+static void end_enter(struct end *e, enum end_state state)
+{
+    e->state = state;
+    e->since_ms = dun_clock_mono_ms();
+}
+
+static uint64_t give_up_ms(const struct end *e)
+{
+    return e->state == WAITING ? e->until_ms : e->since_ms + TRIP_MS_MAX;
 }
 
 static void dial_later(struct end *e)
@@ -138,7 +165,7 @@ static void dial(struct end *e)
         dial_later(e);
         return;
     }
-    e->state = CONNECTING;
+    end_enter(e, CONNECTING);
     e->greeting_len = 0;
     tcp_socket_watch(e->socket, UV_WRITABLE);
 }
@@ -149,19 +176,20 @@ static uint64_t advance(struct end *e, uint64_t now_ms)
     if (e->state == LOOKUP) {
         if (!tcp_lookup_done(e->lookup)) return now_ms + LOOKUP_POLL_MS;
         e->state = WAITING;
-        e->until_ms = now_ms + LINK_DIAL_MS_MAX;
+        e->until_ms = now_ms + RETRIES_MS;
     }
     if (e->state == UP) {
         tcp_socket_watch(e->socket, UV_READABLE | (e->queue_count != 0 ? UV_WRITABLE : 0));
+        dun_list_remove(&e->due);
         return UINT64_MAX;
     }
     if (e->state == BROKEN) link_report_lost(e->out->link, NODE_REPLICATION, e->addr);
-    if (e->state == BROKEN || e->state == DROPPED || now_ms >= e->until_ms) {
+    if (e->state == BROKEN || e->state == DROPPED || now_ms >= give_up_ms(e)) {
         end_free(e);
         return UINT64_MAX;
     }
     if (e->state == WAITING && now_ms >= e->dial_ms) dial(e);
-    return e->state == WAITING && e->dial_ms < e->until_ms ? e->dial_ms : e->until_ms;
+    return e->state == WAITING && e->dial_ms < e->until_ms ? e->dial_ms : give_up_ms(e);
 }
 
 static void on_timer(uv_timer_t *t);
@@ -169,7 +197,7 @@ static void on_timer(uv_timer_t *t);
 static void advance_all(struct tcp_out *o)
 {
     uint64_t now_ms = dun_clock_mono_ms(), next_ms = UINT64_MAX;
-    DUN_LIST_EACH_SAFE (e, &o->ends, struct end, node) {
+    DUN_LIST_EACH_SAFE (e, &o->due, struct end, due) {
         uint64_t at_ms = advance(e, now_ms);
         if (at_ms < next_ms) next_ms = at_ms;
     }
@@ -202,7 +230,7 @@ static void send_greeting(struct end *e)
         dial_later(e);
         return;
     }
-    e->state = GREETING;
+    end_enter(e, GREETING);
     tcp_socket_watch(e->socket, UV_READABLE);
 }
 
@@ -216,7 +244,7 @@ static void read_greeting(struct end *e)
     if (n <= 0 || err == DUN_E_MALFORMED)
         dial_later(e);
     else if (err == DUN_OK)
-        e->state = UP;
+        end_enter(e, UP);
 }
 
 /* After its greeting the other side sends nothing, so whatever can be read ends the connection. */
@@ -244,18 +272,22 @@ static void on_event(uv_poll_t *poll, int status, int events)
         else
             read_greeting(e);
     }
+    mark_due(e);
     advance_all(o);
     pthread_mutex_unlock(&o->lock);
 }
 
 /* ---- on any thread ---- */
 
+static bool has_addr(const struct dun_map_node *node, const void *addr)
+{
+    return strcmp(DUN_CONTAINER(node, struct end, by_addr)->addr, addr) == 0;
+}
+
 static struct end *find(struct tcp_out *o, const char *addr)
 {
-    DUN_LIST_EACH (e, &o->ends, struct end, node) {
-        if (e->state != DROPPED && strcmp(e->addr, addr) == 0) return e;
-    }
-    return NULL;
+    struct dun_map_node *n = dun_map_find(&o->by_addr, link_hash(o->link, addr), has_addr, addr);
+    return DUN_ITEM(n, struct end, by_addr);
 }
 
 static dun_err end_create(struct tcp_out *o, const char *addr, struct end **out)
@@ -263,17 +295,16 @@ static dun_err end_create(struct tcp_out *o, const char *addr, struct end **out)
     struct dun_addr parsed;
     dun_err err = link_parse_dial(o->link, addr, &parsed);
     if (err != DUN_OK) return err;
-    DUN_LIST_EACH (old, &o->ends, struct end, node) {
-        if (o->count < LINK_ENDPOINTS_MAX) break;
-        end_drop(old);
-    }
+    if (o->by_addr.count >= LINK_ENDPOINTS_MAX)
+        end_drop(DUN_ITEM(dun_list_first(&o->by_use), struct end, by_use));
     struct end *e = dun_calloc(1, sizeof *e);
     e->out = o;
     e->state = LOOKUP;
     e->lookup = tcp_lookup_create(&parsed);
     e->retry_ms = LINK_RECONNECT_MS_MIN;
     snprintf(e->addr, sizeof e->addr, "%s", addr);
-    o->count++;
+    dun_map_insert(&o->by_addr, &e->by_addr, link_hash(o->link, addr));
+    mark_due(e);
     uv_async_send(&o->wake);
     *out = e;
     return DUN_OK;
@@ -286,6 +317,7 @@ static dun_err write_frame(struct end *e, struct dun_slice frame)
     ssize_t n = send(e->socket->fd, frame.data, frame.len, MSG_NOSIGNAL);
     if (n == (ssize_t)frame.len) return DUN_OK;
     if (n < 0 && !tcp_socket_would_block()) e->state = BROKEN;
+    mark_due(e);
     uv_async_send(&e->out->wake);
     if (e->state == BROKEN) return DUN_E_IO;
     size_t written = n < 0 ? 0 : (size_t)n;
@@ -299,8 +331,8 @@ dun_err tcp_out_send(struct tcp_out *o, const char *addr, struct dun_slice frame
     struct end *e = find(o, addr);
     if (err == DUN_OK && e == NULL) err = end_create(o, addr, &e);
     if (err == DUN_OK) {
-        dun_list_remove(&e->node);
-        dun_list_append(&o->ends, &e->node);
+        dun_list_remove(&e->by_use);
+        dun_list_append(&o->by_use, &e->by_use);
         err = write_frame(e, frame);
     }
     pthread_mutex_unlock(&o->lock);
@@ -312,6 +344,18 @@ void tcp_out_forget(struct tcp_out *o, const char *addr)
     pthread_mutex_lock(&o->lock);
     struct end *e = find(o, addr);
     if (e != NULL) {
+        end_drop(e);
+        uv_async_send(&o->wake);
+    }
+    pthread_mutex_unlock(&o->lock);
+}
+
+void tcp_out_redial(struct tcp_out *o, const char *addr)
+{
+    pthread_mutex_lock(&o->lock);
+    struct end *e = find(o, addr);
+    if (e != NULL && e->state == UP && dun_clock_mono_ms() - e->since_ms >= TRIP_MS_MAX &&
+        !tcp_socket_is_moving(e->socket, TRIP_MS_MAX)) {
         end_drop(e);
         uv_async_send(&o->wake);
     }
@@ -343,9 +387,10 @@ void tcp_out_detach(struct tcp_out *o)
 {
     pthread_mutex_lock(&o->lock);
     o->attached = false;
-    DUN_LIST_EACH_SAFE (e, &o->ends, struct end, node) {
+    DUN_LIST_EACH_SAFE (e, &o->by_use, struct end, by_use)
+        end_drop(e);
+    DUN_LIST_EACH_SAFE (e, &o->due, struct end, due)
         end_free(e);
-    }
     pthread_mutex_unlock(&o->lock);
     uv_close((uv_handle_t *)&o->wake, NULL);
     uv_close((uv_handle_t *)&o->timer, NULL);
@@ -354,6 +399,7 @@ void tcp_out_detach(struct tcp_out *o)
 void tcp_out_destroy(struct tcp_out *o)
 {
     DUN_ASSERT(!o->attached);
+    dun_map_deinit(&o->by_addr);
     pthread_mutex_destroy(&o->lock);
     dun_free(o);
 }

@@ -3,9 +3,9 @@
  *     copied, and the loop writes that later. All else that needs the loop is left to its thread.
  * (2) An endpoint serves one connection. When that breaks, what waited is dropped and the loss is
  *     reported, so a peer that returns is not flooded with the past. The next frame dials anew.
- * (3) An endpoint that is not connected after LINK_DIAL_MS_MAX is dropped too, without a report:
+ * (3) An endpoint that does not get connected in time is dropped too, without a report:
  *     the kernel's own retries grow to a minute, and the host may be back long before.
- * Threads: any for send and forget, the loop's for attach and detach. */
+ * Threads: any for send, forget and redial, the loop's for attach and detach. */
 #ifndef DUN_TRANSPORT_LINK_TCP_OUT_H
 #define DUN_TRANSPORT_LINK_TCP_OUT_H
 
@@ -19,5 +19,6 @@ void tcp_out_destroy(struct tcp_out *o);
 /* @frame is borrowed. Errors: as link_send. */
 dun_err tcp_out_send(struct tcp_out *o, const char *addr, struct dun_slice frame) DUN_MUST_USE;
 void tcp_out_forget(struct tcp_out *o, const char *addr);
+void tcp_out_redial(struct tcp_out *o, const char *addr); /* see link_redial() */
 
 #endif

@@ -21,6 +21,8 @@ void tcp_socket_destroy(struct tcp_socket *s);
 void tcp_socket_watch(struct tcp_socket *s, int events); /* UV_READABLE, UV_WRITABLE, or 0 */
 /* Sets the options of a new connection and sends the greeting. false: it is not connected. */
 bool tcp_socket_greet(const struct tcp_socket *s, enum frame_role role);
+/* Does it have a backlog, and has the other host sent an acknowledgement @within_ms? */
+bool tcp_socket_is_moving(const struct tcp_socket *s, uint32_t within_ms);
 /* After a call that returned -1: is there just no data or no room yet? */
 bool tcp_socket_would_block(void);
 

@@ -50,6 +50,7 @@ static const struct link_ops no_link = {.attach = no_link_attach,
                                         .detach = no_link_detach,
                                         .send = no_link_send,
                                         .forget = no_link_forget,
+                                        .redial = no_link_forget,
                                         .set_boot = no_link_set_boot,
                                         .stats = no_link_stats,
                                         .other_key = no_link_other_key};
