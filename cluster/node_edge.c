@@ -305,8 +305,9 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
 {
     DUN_ASSERT(role_reads_cache(&n->role));
     struct node_edge *e = &n->edge;
-    bool waits = e->asked_ms != 0 && node_now_ms(n) - e->asked_ms < CHANGE_AGAIN_MS &&
-                 is_same_change(c, &e->asked);
+    uint64_t again_ms = CHANGE_AGAIN_MS + 2 * edge_client_trip_ms(e->client);
+    bool waits =
+        e->asked_ms != 0 && node_now_ms(n) - e->asked_ms < again_ms && is_same_change(c, &e->asked);
     if (waits && e->answered) {
         *out = e->verdict;
         e->asked_ms = 0;

@@ -427,11 +427,17 @@ static bool lock_in_time(struct core *c)
     return false;
 }
 
-static dun_err try_change(struct core *c, struct hub_change *change)
+/* With DUN_E_MORE, sets *@trip_ms to the round trip to this edge's voter. */
+static dun_err try_change(struct core *c, struct hub_change *change, uint64_t *trip_ms)
 {
     if (!lock_in_time(c)) return DUN_E_UNREADY;
     bool runs = c->node != NULL && c->phase == CORE_RUNNING;
     dun_err e = runs ? core_change_step(c->node, c->l->config.log, change) : DUN_E_UNREADY;
+    if (e == DUN_E_MORE) {
+        struct node_status n;
+        node_status(c->node, &n);
+        *trip_ms = n.edge.trip_ms;
+    }
     pthread_mutex_unlock(&c->own);
     if (runs) inbox_wake(&c->inbox); /* its thread flushes */
     return e;
@@ -440,11 +446,11 @@ static dun_err try_change(struct core *c, struct hub_change *change)
 /* An edge asks its voter. Operators' commands are rare enough to wait for that round trip. */
 dun_err core_change(struct core *c, struct hub_change *change)
 {
-    uint64_t until_ms = dun_clock_mono_ms() + CHANGE_WAIT_MS;
+    uint64_t until_ms = dun_clock_mono_ms() + CHANGE_WAIT_MS, trip_ms = 0;
     for (;; uv_sleep(1)) {
         struct hub_change attempt = *change;
-        dun_err e = try_change(c, &attempt);
-        if (e == DUN_E_MORE && dun_clock_mono_ms() < until_ms) continue;
+        dun_err e = try_change(c, &attempt, &trip_ms);
+        if (e == DUN_E_MORE && dun_clock_mono_ms() < until_ms + 2 * trip_ms) continue;
         *change = attempt;
         return e == DUN_E_MORE ? DUN_E_UNREADY : e;
     }
