@@ -4,7 +4,6 @@
 import assert from 'node:assert/strict';
 import { pick } from '../lib/env.mjs';
 import { api, call } from '../lib/http.mjs';
-import { strictCheck } from '../lib/open_faults.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 import { sleep, spread, until } from '../lib/wait.mjs';
@@ -61,9 +60,7 @@ class Load {
   /** No publish since the last call was refused, or left with an unknown outcome. */
   checkAllTaken(scenario) {
     const failures = this.failures.splice(0);
-    strictCheck(`e2e/edge_stays/${scenario}`, () =>
-      assert.equal(failures.length, 0, `${scenario}: ${failures.length} publishes failed: ${[...new Set(failures)].join('; ')}`),
-    );
+    assert.equal(failures.length, 0, `${scenario}: ${failures.length} publishes failed: ${[...new Set(failures)].join('; ')}`);
   }
 
   /** Waits until every client has a message of each lane that was published after now. */
