@@ -80,6 +80,7 @@ dun_e2e_test(candidates 200)
 dun_e2e_test(current_reads 200 FULL asan tsan)
 dun_e2e_test(edge_stays 600 LOAD 2 GATE asan tsan)
 dun_e2e_test(edge_cache 200 GATE asan tsan)
+dun_e2e_test(edge_budget 120 FULL asan tsan)
 
 # The data directory.
 add_library(false_disk MODULE lib/false_disk.c)
