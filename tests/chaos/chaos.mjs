@@ -311,16 +311,6 @@ class Run {
     this.copyMs = 0;
     if (this.options.links) this.historyBytes = await this.peers[0].metric('dunlin_store_bytes');
     for (const fault of faults) await fault.prepare?.(this);
-    // The open fault of `flap` is that an edge holds earlier outages against its voters. Other kinds cause such
-    // outages too, so leaving it out takes edges that remember none.
-    if (this.options.leftOut.includes('flap') && faults.some((fault) => fault.movesEdges))
-      for (const edge of this.edges.filter((one) => one.hasLogged('voter_left'))) {
-        await edge.terminate();
-        edge.start();
-        await this.allReady([edge]);
-        this.clients.home();
-        await this.heard(now());
-      }
     if (faults.some((fault) => fault.refusesNone)) await this.whole();
   }
 

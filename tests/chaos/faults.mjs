@@ -7,7 +7,7 @@
 // of 2f+1 peers it harms, alone; forgets: the values of --store under which a majority loses its memory;
 // hearsNobody: TCP stalls both ways; atEdge: it harms one edge, alone; inTurn: it harms one peer at a time;
 // requires: 'edges', 'disk' or both.
-// movesEdges: a voter may turn unready and still answer its edges; prepare(run): comes before the round's promises.
+// prepare(run): comes before the round's promises.
 // The promises that resident.mjs checks: keepsClients: also the harmed peers keep theirs; lags: and may deliver late;
 // refusesNone: a peer that keeps its clients takes every publish.
 
@@ -197,7 +197,6 @@ export const FAULTS = {
     },
   }),
   strand: dropping('a voter sees no other voter, but its edges still reach it', {
-    movesEdges: true,
     requires: ['edges'],
     ms: [9500, 12_000],
     minority: true,
@@ -245,7 +244,6 @@ export const FAULTS = {
     },
   }),
   bridge: dropping('two sides see each other only through the peer between them', {
-    movesEdges: true,
     ms: [4000, 9000],
     begin(run, harmed, memo) {
       const far = run.chance.shuffle(otherVoters(run, harmed)).slice(0, (run.peers.length - 1) / 2);
@@ -254,7 +252,6 @@ export const FAULTS = {
     },
   }),
   unheard: dropping('what a peer sends on its replication connections is lost; all else arrives', {
-    movesEdges: true,
     needs: 'ports',
     ms: [6000, 10_000],
     minority: true,
@@ -269,7 +266,6 @@ export const FAULTS = {
     },
   }),
   oneway: dropping('one TCP connection between two peers passes packets one way only', {
-    movesEdges: true,
     needs: 'ports',
     ms: [6000, 10_000],
     honest: true,

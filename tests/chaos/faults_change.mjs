@@ -81,7 +81,7 @@ function chooseEdge(run, memo) {
   return memo.edge;
 }
 
-const SMOOTH = { keepsClients: true, refusesNone: true, movesEdges: true, ms: [1000, 3000] };
+const SMOOTH = { keepsClients: true, refusesNone: true, ms: [1000, 3000] };
 
 export const CHANGES = {
   grow: {
@@ -119,7 +119,6 @@ export const CHANGES = {
   swapkill: {
     what: 'an edge replaces a voter, while this or another voter is killed and comes back',
     requires: ['edges'],
-    movesEdges: true,
     takes: () => 1,
     ms: [1000, 3000],
     begin(run, [victim], memo) {

@@ -83,7 +83,6 @@ const ROLLING = {
   takes: allVoters,
   inTurn: true,
   refusesNone: true,
-  movesEdges: true,
   ms: [300, 1000],
   async begin(run, harmed) {
     for (const voter of harmed) {
@@ -100,7 +99,6 @@ export const STOPS = {
   term: {
     what: 'SIGTERM of a voter, and a new process; the other peers refuse no publish',
     takes: () => 1,
-    movesEdges: true,
     refusesNone: true,
     ms: [300, 3000],
     begin: terminate,

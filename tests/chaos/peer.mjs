@@ -1,7 +1,7 @@
 // A peer: dunlind on a machine of its own, with the address and the configuration file of a machine
 // of deploy/vagrant. What the machines do not share there comes by the environment, as secrets do.
 import { spawn } from 'node:child_process';
-import { mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileOf } from '../lab/config.mjs';
 import { binDir, dunlind } from '../e2e/lib/env.mjs';
@@ -101,11 +101,6 @@ export class Peer {
 
   note(line) {
     writeSync(this.log, `${line}\n`);
-  }
-
-  /** Whether the running process has logged @event. */
-  hasLogged(event) {
-    return readFileSync(this.logFile, 'utf8').split(`--- ${this.name} started`).at(-1).includes(` ${event} `);
   }
 
   async kill() {
