@@ -18,10 +18,8 @@ static void report_operation(struct node *n, const struct vsr_applied *a)
     const struct store_result *r = &a->result;
     DUN_ASSERT(a->group < n->groups.count);
     if (n->local.config.observe != NULL) n->local.config.observe(n->local.config.observe_ctx, a);
-    if (edge_server_in_use(n->edge.server)) {
-        edge_server_applied(n->edge.server, a->group, a->op, r);
-        if (r->resync) edge_server_resync(n->edge.server, a->group);
-    }
+    edge_server_applied(n->edge.server, a->group, a->op, r);
+    if (r->resync) edge_server_resync(n->edge.server, a->group);
     if (role_reads_cache(&n->role)) { /* our clients get the message through the cache */
         store_msg_unref(r->msg);
         return;

@@ -387,7 +387,7 @@ static inline bool rules_edge_busy_first(void)
     return !DUN_MUTATE(MUTATION_IDLE_CHANNELS_FIRST);
 }
 
-/* A penalty orders the voters and excludes none. The edge's own outage earns none. */
+/* A penalty orders the voters and excludes none. Silence of all voters earns none. */
 static inline bool rules_edge_forgives(void)
 {
     return !DUN_MUTATE(MUTATION_PENALTY_IS_VETO);

@@ -123,6 +123,7 @@ static dun_err take_frame(struct edge_client *c, const struct edge_frame *f)
     case EDGE_F_CLOCKS: return take_clocks(c, f);
     case EDGE_F_VERDICT: c->host->ops->verdict(c->host, f); return DUN_OK;
     case EDGE_F_CAST:
+        c->bus_bytes += f->data.len;
         c->host->ops->cast(c->host, c->voter.name, EDGE_HOP_FROM_VOTER, f->data);
         return DUN_OK;
     case EDGE_F_OPEN:
@@ -197,7 +198,7 @@ uint64_t edge_client_trip_ms(const struct edge_client *c)
 bool edge_client_is_loaded(const struct edge_client *c)
 {
     return c->connected && c->resumed && c->unloaded == 0 && dun_list_empty(&c->wanted) &&
-           c->waiter_count == 0;
+           dun_list_empty(&c->unasked) && c->requests.count == c->syncs_asked;
 }
 
 void edge_client_health(const struct edge_client *c, struct edge_health *out)
@@ -220,6 +221,9 @@ void edge_client_status(const struct edge_client *c, struct edge_status *out)
     if (c->source == EDGE_SOURCE_VOTER)
         out->behind_ms =
             c->lag_ms + (silent_ms > 2 * (uint64_t)EDGE_BEAT_MS ? silent_ms : c->trip_ms);
+    /* The voter knows nothing of the channels that have yet to be named. */
+    if (c->connected && !c->resumed && out->behind_ms < c->host->now_ms - c->begun_ms)
+        out->behind_ms = c->host->now_ms - c->begun_ms;
     out->trip_ms = c->trip_ms;
     out->channels = c->channels.count;
     out->channel_bytes = c->cursor_bytes;

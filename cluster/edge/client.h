@@ -75,7 +75,7 @@ uint64_t edge_client_session(const struct edge_client *c); /* its number; 0: the
 uint64_t edge_client_written(const struct edge_client *c);
 bool edge_client_arrived(const struct edge_client *c, uint32_t group, uint64_t written);
 uint64_t edge_client_trip_ms(const struct edge_client *c);
-bool edge_client_is_loaded(const struct edge_client *c); /* no channel or read waits */
+bool edge_client_is_loaded(const struct edge_client *c); /* no channel or page waits */
 void edge_client_health(const struct edge_client *c, struct edge_health *out);
 void edge_client_status(const struct edge_client *c, struct edge_status *out);
 void edge_client_check(const struct edge_client *c); /* slow, for tests */

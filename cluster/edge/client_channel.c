@@ -36,11 +36,17 @@ static bool is_named(const struct edge_client *c, const struct edge_channel *ch)
     return c->connected && ch->session == c->session;
 }
 
+/* All clients may depend on one of the peers' own channels, so those go first after a move. */
+static struct dun_list *opened_list(struct edge_client *c, const struct edge_channel *ch)
+{
+    return store_channel_name(ch->cached->log).data[0] == '~' ? &c->opened_own : &c->opened;
+}
+
 /* After a move, @ch is then among the first to be named. */
 static void note_use(struct edge_client *c, struct edge_channel *ch)
 {
     dun_list_remove(&ch->link);
-    dun_list_prepend(&c->opened, &ch->link);
+    dun_list_prepend(opened_list(c, ch), &ch->link);
 }
 
 static struct dun_slice name_of(const struct edge_channel *ch)
@@ -142,6 +148,7 @@ void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t
 
 void edge_client_close_all(struct edge_client *c)
 {
+    dun_list_splice(&c->opened, &c->opened_own);
     dun_list_splice(&c->opened, &c->wanted);
     dun_list_splice(&c->opened, &c->unopened);
     DUN_LIST_EACH (ch, &c->opened, struct edge_channel, link)
@@ -151,6 +158,7 @@ void edge_client_close_all(struct edge_client *c)
 
 void edge_channels_destroy(struct edge_client *c)
 {
+    dun_list_splice(&c->opened, &c->opened_own);
     dun_list_splice(&c->opened, &c->wanted);
     dun_list_splice(&c->opened, &c->unopened);
     DUN_LIST_EACH_SAFE (ch, &c->opened, struct edge_channel, link)
@@ -201,7 +209,7 @@ void edge_channels_resume(struct edge_client *c)
     struct edge_channel *ch = DUN_ITEM(dun_list_pop(&c->unopened), struct edge_channel, link);
     if (ch != NULL) {
         send_open(c, ch);
-        dun_list_append(&c->opened, &ch->link);
+        dun_list_append(opened_list(c, ch), &ch->link);
     } else if (!dun_list_empty(&c->wanted)) {
         edge_channels_send_wanted(c);
     } else {
@@ -250,7 +258,7 @@ static dun_err take_position(struct edge_client *c, struct edge_channel *ch,
     ch->fetched_after = 0;
     if (!jumps) { /* nobody waits for it any more, and it has had no message */
         dun_list_remove(&ch->link);
-        dun_list_append(&c->opened, &ch->link);
+        dun_list_append(opened_list(c, ch), &ch->link);
     }
     c->unloaded -= !jumps;
     if (jumps) c->host->ops->resync(c->host, ch->cached->group, name_of(ch));

@@ -8,7 +8,7 @@ struct channel_sums {
 };
 
 struct read_sums {
-    uint64_t count, joinable, waiters, pages;
+    uint64_t count, joinable, waiters, pages, syncs;
 };
 
 /* (1), (4) */
@@ -52,6 +52,8 @@ static void check_channels(const struct edge_client *c)
     struct channel_sums sums = {0};
     uint64_t idle_count = 0, idle_ms = 0;
     DUN_LIST_EACH (ch, &c->opened, const struct edge_channel, link)
+        check_channel(c, ch, true, &sums);
+    DUN_LIST_EACH (ch, &c->opened_own, const struct edge_channel, link)
         check_channel(c, ch, true, &sums);
     DUN_LIST_EACH (ch, &c->wanted, const struct edge_channel, link)
         check_channel(c, ch, false, &sums);
@@ -98,6 +100,7 @@ static void check_read(const struct edge_question *q, bool sent, struct read_sum
     sums->count++;
     sums->joinable += q->joinable;
     sums->waiters += q->waiters.count;
+    sums->syncs += q->range.count_max == 0;
     sums->pages += q->page.count != 0;
 }
 
@@ -109,7 +112,7 @@ static void check_reads(const struct edge_client *c)
         check_read(q, true, &sums);
     DUN_ASSERT(c->requests.count == sums.count);
     DUN_ASSERT(c->requests.count <= EDGE_READS_MAX);
-    DUN_ASSERT(c->pages_begun == sums.pages);
+    DUN_ASSERT(c->pages_begun == sums.pages && c->syncs_asked == sums.syncs);
     DUN_LIST_EACH (leader, &c->asked, const struct edge_question, link)
         DUN_LIST_EACH (q, &leader->followers, const struct edge_question, link)
             check_read(q, false, &sums);
@@ -118,6 +121,8 @@ static void check_reads(const struct edge_client *c)
         DUN_ASSERT(since_ms <= q->since_ms);
         since_ms = q->since_ms;
     }
+    DUN_LIST_EACH (q, &c->unasked_syncs, const struct edge_question, link)
+        check_read(q, false, &sums);
     DUN_LIST_EACH (q, &c->unasked, const struct edge_question, link)
         check_read(q, false, &sums);
     DUN_ASSERT(c->questions.count == sums.joinable);

@@ -69,6 +69,7 @@ struct edge_client {
     uint64_t alive_ms; /* its last sign that both directions work; at first the beginning */
     uint64_t trip_ms, lag_ms;
     uint64_t channels_lagging;
+    uint64_t bus_bytes;          /* received since the last look for a better voter */
     uint64_t look_ms, better_ms; /* the next look for a better voter; since when there is one */
     uint64_t probe_ms;           /* the earliest time for the next probes of all other voters */
 
@@ -84,12 +85,13 @@ struct edge_client {
     /* The channels that this session has named, with the last used first; those that a client
      * waits for; and those of earlier sessions, which keep their order. */
     struct dun_list opened, wanted, unopened;
-    struct dun_list idle; /* longest first */
+    struct dun_list opened_own; /* in place of `opened`, for the peers' own channels */
+    struct dun_list idle;       /* longest first */
     uint64_t cursor_bytes, cursor_bytes_max, unloaded, last_id;
 
     struct dun_map questions, requests;
-    struct dun_list asked, unasked, questions_by_age;
-    uint32_t waiter_count;
+    struct dun_list asked, unasked, unasked_syncs, questions_by_age;
+    uint32_t waiter_count, syncs_asked;
     uint32_t pages_begun; /* reads that have received an item */
     uint64_t paged_ms;    /* when a part of any page last arrived */
 };
@@ -129,7 +131,7 @@ void edge_channels_destroy(struct edge_client *c);
 /* An ITEM or PAGE. Errors: DUN_E_MALFORMED. */
 dun_err edge_reads_take(struct edge_client *c, const struct edge_frame *f) DUN_MUST_USE;
 bool edge_reads_are_due(const struct edge_client *c);
-void edge_reads_send(struct edge_client *c);   /* the first of `unasked` */
+void edge_reads_send(struct edge_client *c);   /* the next one that is due */
 void edge_reads_rewind(struct edge_client *c); /* the session has ended */
 void edge_reads_tick(struct edge_client *c);
 void edge_reads_destroy(struct edge_client *c);

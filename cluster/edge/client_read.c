@@ -38,6 +38,12 @@ static uint64_t hash_of(const struct edge_client *c, const struct key *k)
     return store_name_hash(c->host->store, dun_slice(parts, sizeof parts));
 }
 
+/* A read without messages is a sync. Syncs and pages queue apart, so neither starves the other. */
+static bool is_sync(const struct edge_question *q)
+{
+    return q->range.count_max == 0;
+}
+
 static struct edge_question *create_question(struct edge_client *c, struct dun_slice channel,
                                              const struct log_range *range)
 {
@@ -68,7 +74,7 @@ dun_err edge_client_read(struct edge_client *c, struct dun_slice channel,
         q->joinable = true;
         dun_list_append(&c->questions_by_age, &q->by_age);
         dun_map_insert(&c->questions, &q->node, hash);
-        dun_list_append(&c->unasked, &q->link);
+        dun_list_append(is_sync(q) ? &c->unasked_syncs : &c->unasked, &q->link);
     }
     edge_cookies_add(&q->waiters, cookie);
     c->waiter_count++;
@@ -91,6 +97,7 @@ static void withdraw(struct edge_client *c, struct edge_question *q)
         follower->fill_after = fill_after;
     dun_list_splice(&c->unasked, &q->followers);
     if (q->asked) dun_map_remove(&c->requests, &q->by_request);
+    c->syncs_asked -= q->asked && is_sync(q);
     q->asked = false;
     c->pages_begun -= q->page.count != 0;
     for (uint32_t i = 0; i < q->page.count; i++)
@@ -148,6 +155,7 @@ static void ask_voter(struct edge_client *c, struct edge_question *q, struct edg
     dun_list_append(&c->asked, &q->link);
     dun_map_insert(&c->requests, &q->by_request, q->request);
     q->asked = true;
+    c->syncs_asked += is_sync(q);
     c->reads++;
     edge_channel_send(c, ch);
     edge_client_write(c, &f);
@@ -241,16 +249,27 @@ static void note_fetched(const struct edge_client *c, struct edge_question *q)
 
 /* ---- steps ---- */
 
-bool edge_reads_are_due(const struct edge_client *c)
+/* Returns NULL if no read can be sent now. */
+static struct edge_question *next_unasked(const struct edge_client *c)
 {
     size_t max = c->stream.extended ? EDGE_READS_MAX : EDGE_READS_BASIC_MAX;
-    return !dun_list_empty(&c->unasked) && c->requests.count < max;
+    if (c->requests.count == max) return NULL;
+    if (c->syncs_asked < max / 2 && !dun_list_empty(&c->unasked_syncs))
+        return DUN_ITEM(dun_list_first(&c->unasked_syncs), struct edge_question, link);
+    if (c->requests.count - c->syncs_asked == EDGE_READS_MAX / 2) return NULL;
+    return DUN_ITEM(dun_list_first(&c->unasked), struct edge_question, link);
+}
+
+bool edge_reads_are_due(const struct edge_client *c)
+{
+    return next_unasked(c) != NULL;
 }
 
 void edge_reads_send(struct edge_client *c)
 {
-    DUN_ASSERT(c->connected && edge_reads_are_due(c));
-    struct edge_question *q = DUN_ITEM(dun_list_pop(&c->unasked), struct edge_question, link);
+    struct edge_question *q = next_unasked(c);
+    DUN_ASSERT(c->connected && q != NULL);
+    dun_list_remove(&q->link);
     struct edge_channel *ch = edge_channel_named(c, edge_question_name(q));
     if (may_share(q, ch))
         share_or_ask(c, q, ch);
@@ -262,19 +281,24 @@ void edge_reads_rewind(struct edge_client *c)
 {
     DUN_LIST_EACH_SAFE (q, &c->asked, struct edge_question, link) {
         withdraw(c, q);
-        if (q->waiters.count == 0) destroy(c, q);
+        if (q->waiters.count == 0) {
+            destroy(c, q);
+        } else if (is_sync(q)) {
+            dun_list_remove(&q->link);
+            dun_list_prepend(&c->unasked_syncs, &q->link);
+        }
     }
     dun_list_splice(&c->asked, &c->unasked);
     dun_list_splice(&c->unasked, &c->asked);
 }
 
-/* While pages arrive, a read only waits for its turn. One that was asked keeps its place until the
- * voter has answered, which counts it too. */
+/* While pages arrive, a read only waits for its turn: in an extended session, the voter fails those
+ * that are stuck. A read that was sent counts towards the limit until the voter has replied. */
 void edge_reads_tick(struct edge_client *c)
 {
     uint64_t now_ms = c->host->now_ms, wait_ms = EDGE_READ_MS + 2 * c->trip_ms;
     uint64_t work_max = c->host->work + EDGE_STEP_WORK;
-    if (now_ms - c->paged_ms < wait_ms) return;
+    if (c->host->upgraded && now_ms - c->paged_ms < wait_ms) return;
     DUN_LIST_EACH_SAFE (q, &c->questions_by_age, struct edge_question, by_age) {
         if (now_ms - q->since_ms < wait_ms || c->host->work++ >= work_max) return;
         answer(c, q, (struct log_page){.err = DUN_E_TIMEOUT});
@@ -285,6 +309,7 @@ void edge_reads_tick(struct edge_client *c)
 void edge_reads_destroy(struct edge_client *c)
 {
     edge_reads_rewind(c);
+    dun_list_splice(&c->unasked, &c->unasked_syncs);
     DUN_LIST_EACH_SAFE (q, &c->unasked, struct edge_question, link)
         destroy(c, q);
     DUN_ASSERT(c->questions.count == 0 && c->waiter_count == 0);

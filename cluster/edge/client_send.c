@@ -127,7 +127,7 @@ bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after, 
         return false;
     /* A subscription that came before the publish must get it, so its OPEN goes first. */
     if ((!c->resumed || !dun_list_empty(&c->wanted)) && store_op_decode(op, &decoded) == DUN_OK)
-        edge_channel_send(c, edge_channel_named(c, decoded.publish.channel));
+        edge_channel_send(c, edge_channel_named(c, edge_subject_of(&decoded)));
     if (!large) {
         edge_client_write(c, &f);
         return true;

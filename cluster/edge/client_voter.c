@@ -11,7 +11,7 @@ enum {
     /* These times grow by round trips, of at most TRIP_MS_MAX each. */
     LATE_MS = 3 * EDGE_BEAT_MS,
     SILENT_MS = 1200,
-    READY_MS = 1800, /* without an answer from a ready voter; the manual promises 2 s */
+    READY_MS = 1800, /* without an answer from a ready voter; on a near link, under 2 s in all */
     READY_MS_MAX = 6000,
     TRIP_MS_MAX = 1200,
     DIAL_TRIPS = 5, /* each side dials, greets, and sends a packet */
@@ -66,6 +66,7 @@ static void end_session(struct edge_client *c)
     edge_stream_deinit(&c->stream);
     dun_list_splice(&c->opened, &c->unopened);
     dun_list_splice(&c->unopened, &c->opened);
+    dun_list_splice(&c->wanted, &c->opened_own);
     edge_reads_rewind(c);
 }
 
@@ -220,8 +221,8 @@ static void return_to_best(struct edge_client *c)
     } else if (c->better_ms == 0) {
         c->better_ms = now_ms + dun_prng_range(c->host->prng, RETURN_MS, 2 * (uint64_t)RETURN_MS);
     } else if (now_ms + LOOK_MS >= c->better_ms) {
-        /* A move would throw away the pages and parts that are under way. */
-        bool calm = c->pages_begun == 0 && c->lag_ms < LOOK_MS &&
+        /* A move would throw away the pages, parts and bus messages that are under way. */
+        bool calm = c->bus_bytes < EDGE_WINDOW_MIN && c->pages_begun == 0 && c->lag_ms < LOOK_MS &&
                     !edge_stream_has_casts(&c->stream) &&
                     !edge_stream_is_splitting(&c->stream, EDGE_LANE_LARGE);
         if (calm && now_ms >= c->better_ms &&
@@ -285,6 +286,7 @@ void edge_voter_tick(struct edge_client *c)
         if (c->trip_ms >= FAR_MS && best_voter(c, OTHER_VOTER, &standby))
             send_probe(c, &standby.peer);
         return_to_best(c);
+        c->bus_bytes = 0;
     }
     connect_source(c);
     c->ready |= c->heard_ready;

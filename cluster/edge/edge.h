@@ -24,7 +24,7 @@ enum { EDGE_FETCH_OWNER = 0xff };
 
 enum edge_request_type {
     /* One more user of the channel. A node_reply with the cookie follows when the cache has the
-     * channel's position, which it has too if the cache is shown; from then on its messages are commits. Error: DUN_E_FULL. */
+     * channel's position. From then on its messages are commits. Error: DUN_E_FULL. */
     EDGE_OPEN,
     EDGE_CLOSE,  /* that user has gone; if its cookie has had no reply, it gets none */
     EDGE_OPENED, /* all channels that were in use when the turn began have been opened */

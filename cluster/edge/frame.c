@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/name.h"
+#include "store/internal_channels.h"
 
 enum {
     NUMBERS_MAX = 9,
@@ -141,4 +142,12 @@ bool edge_read_names(struct dun_slice text, struct voter_names *out)
             if (strcmp(out->at[i], out->at[k]) == 0) return false;
     }
     return mp_at_end(&r);
+}
+
+struct dun_slice edge_subject_of(const struct store_op *op)
+{
+    struct dun_slice channel = op->publish.channel, data = op->publish.data;
+    if (dun_slice_starts(channel, STORE_BARRIER_PREFIX)) return dun_slice("", 0);
+    bool removes = dun_slice_starts(channel, STORE_REMOVE_PREFIX);
+    return removes && data.len != 0 && data.len <= DUN_CHANNEL_MAX ? data : channel;
 }

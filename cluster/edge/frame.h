@@ -52,7 +52,7 @@ struct edge_header {
     uint64_t serial;  /* down: tells this session from a copy that a late first packet began */
     uint64_t offset, taken; /* bytes of frames sent before this packet; received */
     uint64_t time_ms;       /* the edge's clock; down: the newest that was heard */
-    uint64_t lag_ms;        /* down: for so long something has waited to be sent */
+    uint64_t lag_ms;        /* down: for so long a message has waited to be sent */
     uint64_t features;      /* up, in its place: the edge_feature bits of what the edge reads */
     uint64_t groups;        /* up: the number of groups */
     uint64_t unheard_ms;    /* down, in its place: the time since the edge's last packet */
@@ -135,5 +135,7 @@ void edge_write_frame(struct dun_buf *b, const struct edge_frame *f);
 /* Names as the text of a frame. */
 void edge_write_names(struct dun_buf *b, const struct voter_names *names);
 bool edge_read_names(struct dun_slice text, struct voter_names *out); /* valid and distinct? */
+/* Returns the channel that the publish @op changes, or an empty name for a read barrier. */
+struct dun_slice edge_subject_of(const struct store_op *op);
 
 #endif

@@ -175,6 +175,7 @@ void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_ex
     s->open = open;
     s->ready = ready;
     s->edges_exist = edges_exist;
+    s->had_edges |= edges_exist;
     s->state = *state;
     s->state_ms = s->host->now_ms;
     s->names.len = 0;
@@ -298,7 +299,13 @@ void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
                          const struct store_result *r)
 {
     DUN_ASSERT(group < s->host->group_count);
-    if (r->msg != NULL && edge_server_in_use(s)) edge_recent_add(s, op, r->msg);
+    if (!edge_server_in_use(s)) {
+        /* An edge that has long been taken for dead may only be frozen, and still have clients. */
+        if (s->had_edges && r->msg != NULL && r->msg->seq == 0)
+            edge_recent_skip(s, group, op, r->msg);
+        return;
+    }
+    if (r->msg != NULL) edge_recent_add(s, op, r->msg);
     if (r->request == 0 || r->origin != STORE_ORIGIN_BY_ID) return;
     struct edge_barrier *b = &s->barriers[group];
     if (r->origin_boot == s->host->origin && b->request != 0 && r->request >= b->request)
@@ -364,8 +371,12 @@ static dun_err take_publish(struct edge_server *s, struct edge_session *e,
         store_group_of(op.publish.channel, s->host->group_count) != f->group)
         return DUN_E_MALFORMED;
     e->publishes[f->group] = true;
-    if (!edge_result_expect(e, (uint32_t)f->group, &op)) return DUN_OK;
-    dun_err refusal = s->host->ops->forward(s->host, &op, f);
+    dun_err refusal = DUN_OK;
+    /* Such a publish would end with an unknown outcome, and until then hold up its group's queue. */
+    if (edge_result_would_lag(e, (uint32_t)f->group, &op))
+        refusal = DUN_E_OVERLOADED;
+    else if (edge_result_expect(e, (uint32_t)f->group, &op))
+        refusal = s->host->ops->forward(s->host, &op, f);
     if (refusal != DUN_OK)
         edge_server_refused(s, e->origin, (uint32_t)f->group, op.request, refusal);
     return DUN_OK;

@@ -3,7 +3,8 @@
  * channel, and reads on when flow control has room. So such an edge only lags.
  * (1) A cursor that the log cannot place waits for a read barrier. Only then does it jump.
  * (2) Cursors, pages and bus messages take turns on the link (stream.h). A reply waits for the
- *     messages of its own channel that were committed before it, and for no others.
+ *     messages of its own channel that were committed before it. Only a read barrier's waits for
+ *     all channels of its group.
  * (3) An edge costs at most EDGE_CURSORS_BYTES_MAX, a window, a queue of bus messages, and its
  *     unanswered requests. A flush does a bounded part of any backlog.
  * (4) An edge has at most one session, and there are sessions only while the logs are open.

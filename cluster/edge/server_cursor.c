@@ -283,10 +283,16 @@ static uint64_t send_backlog(struct turn *t)
             if (r == NULL) return UINT64_MAX;
             reached = r->number - 1;
             c->due_ms = r->at_ms;
-            if (c->epoch == 0 || send_message(t, r->msg, r->op)) edge_recent_pass(c);
+            if (c->epoch != 0 && !send_message(t, r->msg, r->op)) break;
+            edge_recent_pass(c);
+            if (!c->compare) reached = r->number;
         }
     } while (++s->host->work < s->work_max && turn_goes_on(t));
-    return reached;
+    /* A cursor that has sent its last message must not queue again just to find that out. */
+    bool at_end = c->next == NULL && !c->seeking && !c->tell_missed &&
+                  !edge_stream_is_splitting(&c->job.session->stream, t->lane);
+    t->written_max = 0;
+    return at_end && (!needs_log(c) || !close_in(t)) ? UINT64_MAX : reached;
 }
 
 void edge_cursor_turn(struct edge_cursor *c, enum edge_lane lane)

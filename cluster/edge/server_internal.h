@@ -9,7 +9,7 @@
 enum {
     EDGE_RESULTS_MAX = 2 * DUN_PENDING_MAX, /* in one session; an edge repeats what is dropped */
     EDGE_RECENT_OVERHEAD = 160,             /* a struct edge_recent, and a topic of its own */
-    EDGE_RECENT_MS = 10000, /* every message is kept this long; a cursor that needs longer lags */
+    EDGE_RECENT_MS = 10000, /* the age of the oldest recent message; a slower cursor lags */
 };
 
 /* A channel that has cursors or recent messages. */
@@ -130,6 +130,7 @@ struct edge_session {
 
     struct dun_list held_reads, reads; /* that wait for a barrier or a cursor; all others */
     uint32_t read_count;
+    uint64_t source_bytes; /* that its reads have asked of a feed's source */
     struct dun_map results;
     struct dun_list results_by_age, results_due;
 
@@ -172,7 +173,7 @@ struct edge_server {
     uint64_t state_ms;
     struct dun_buf names;  /* those of the state, encoded */
     struct dun_buf clocks; /* the data of an EDGE_F_CLOCKS; empty while the clocks agree */
-    bool open, ready, edges_exist;
+    bool open, ready, edges_exist, had_edges;
     uint64_t cursor_count, cursor_bytes; /* of the sessions that have not ended */
     uint64_t cast_bytes, casts_dropped;
     struct dun_log_throttle warned;
@@ -224,6 +225,9 @@ void edge_recent_pass(struct edge_cursor *c); /* moves c->next on by one */
 /* Moves c->next back by one, or ends the seeking if the edge has that message. */
 void edge_recent_seek(struct edge_server *s, struct edge_cursor *c);
 void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m);
+/* Leaves only a tombstone for @m, which has no seq. */
+void edge_recent_skip(struct edge_server *s, uint32_t group, uint64_t op,
+                      const struct store_msg *m);
 bool edge_recent_has_expired(const struct edge_server *s); /* a trim has work */
 void edge_recent_trim(struct edge_server *s, bool all);
 uint64_t edge_tombstone_bytes(const struct edge_server *s);
@@ -246,7 +250,9 @@ void edge_cursor_place(struct edge_cursor *c); /* the log is current */
 void edge_cursor_turn(struct edge_cursor *c, enum edge_lane lane);
 
 /* server_result.c */
-/* Returns false if @op has been applied already, and only its result has not been sent. */
+/* Returns true if @op is new, and its channel lags so far that the result would come too late. */
+bool edge_result_would_lag(const struct edge_session *e, uint32_t group, const struct store_op *op);
+/* Returns true if @op must be forwarded, and false if it has been applied already. */
 bool edge_result_expect(struct edge_session *e, uint32_t group, const struct store_op *op);
 void edge_result_applied(struct edge_session *e, uint32_t group,
                          const struct store_result *applied);

@@ -1,6 +1,7 @@
 /* cluster/edge/server_read.c: the pages that a voter sends to an edge.
- * A page is read from the log at once, so it is consistent. A small one is also sent at once. Large
- * ones queue in a lane of their own, and only the first of them holds messages of the log. */
+ * A page is read from the log in one step, so it is consistent. A small one is sent in one turn.
+ * Large ones queue in a lane of their own, where only the first holds messages of the log. Pages
+ * from a feed's source hold theirs while they queue, up to SOURCE_BYTES_MAX. */
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
@@ -9,6 +10,7 @@
 #include "cluster/rules.h"
 
 enum {
+    SOURCE_BYTES_MAX = 128 << 20,
     ITEMS_MAX = 4096 /* of one page from the log; the edge asks for the rest */,
     ITEM_BYTES = 32 /* of an item, beside its payload */
 };
@@ -91,6 +93,7 @@ void edge_read_destroy(struct edge_read *r)
     DUN_ASSERT(e->read_count != 0);
     if (r->refilling) dun_map_remove(&e->server->refills, &r->in_refills);
     unload_page(r);
+    if (r->refilling || r->from_source) e->source_bytes -= r->range.bytes_max;
     e->read_count--;
     dun_list_remove(&r->reply.job.link);
     dun_list_remove(&r->reply.by_age);
@@ -224,7 +227,11 @@ static bool ask_source(struct edge_server *s, struct edge_read *r, const struct 
     if (edge_log_locate(l, &q, &span) != LOG_FETCH_FIRST) return false;
     if (range.last > edge_log_floor(l)) range.last = edge_log_floor(l);
     uint64_t id = (uint64_t)EDGE_FETCH_OWNER << 56 | dun_prng_next(s->host->prng) >> 8;
-    dun_err e = feeds->ops->fetch(feeds, l->name, &range, id);
+    struct edge_session *session = r->reply.job.session;
+    session->source_bytes += range.bytes_max;
+    dun_err e = session->source_bytes > SOURCE_BYTES_MAX
+                    ? DUN_E_OVERLOADED
+                    : feeds->ops->fetch(feeds, l->name, &range, id);
     dun_list_remove(&r->reply.job.link);
     dun_map_insert(&s->refills, &r->in_refills, id);
     r->refilling = true;

@@ -81,9 +81,9 @@ void edge_recent_pass(struct edge_cursor *c)
     c->next = edge_recent_after(c->next);
 }
 
-static struct tombstone *tombstone_of(const struct edge_server *s, const struct edge_topic *t)
+static struct tombstone *tombstone_of(const struct edge_server *s, uint64_t hash)
 {
-    return DUN_ITEM(dun_map_get(&s->tombstones, t->node.hash), struct tombstone, node);
+    return DUN_ITEM(dun_map_get(&s->tombstones, hash), struct tombstone, node);
 }
 
 /* The edge will never get the message @op, which has no seq. */
@@ -113,7 +113,7 @@ void edge_recent_seek(struct edge_server *s, struct edge_cursor *c)
         if (c->seeking) c->next = r;
         return;
     }
-    const struct tombstone *stone = tombstone_of(s, c->topic);
+    const struct tombstone *stone = tombstone_of(s, c->topic->node.hash);
     c->seeking = false;
     if (stone != NULL && stone->history == history && stone->op > c->op)
         note_missed(s, c, stone->op);
@@ -164,17 +164,24 @@ uint64_t edge_tombstone_bytes(const struct edge_server *s)
     return s->tombstones.count * TOMBSTONE_BYTES;
 }
 
-static void set_tombstone(struct edge_server *s, const struct edge_recent *r)
+static void set_tombstone(struct edge_server *s, uint64_t hash, uint64_t op, uint64_t history)
 {
-    struct tombstone *stone = tombstone_of(s, r->topic);
+    struct tombstone *stone = tombstone_of(s, hash);
     if (stone == NULL) {
         stone = dun_calloc(1, sizeof *stone);
-        dun_map_insert(&s->tombstones, &stone->node, r->topic->node.hash);
+        dun_map_insert(&s->tombstones, &stone->node, hash);
     }
-    stone->op = r->op;
-    stone->history = r->history;
+    if (stone->history != history || stone->op < op) stone->op = op;
+    stone->history = history;
     dun_list_remove(&stone->by_age);
     dun_list_append(&s->tombstones_by_age, &stone->by_age);
+}
+
+void edge_recent_skip(struct edge_server *s, uint32_t group, uint64_t op, const struct store_msg *m)
+{
+    const struct store *store = s->host->store;
+    uint64_t hash = store_name_hash(store, dun_slice(m->channel, m->channel_len));
+    set_tombstone(s, hash, op, store_group_first_epoch(store, group));
 }
 
 /* A cursor that loses a message with a seq finds it in the log, or jumps. */
@@ -193,7 +200,7 @@ static void drop_oldest(struct edge_server *s)
         c->compare = true;
         if (r->msg->seq == 0) note_missed(s, c, r->op);
     }
-    if (r->msg->seq == 0) set_tombstone(s, r);
+    if (r->msg->seq == 0) set_tombstone(s, r->topic->node.hash, r->op, r->history);
     dun_list_remove(&r->in_topic);
     edge_topic_release(s, r->topic);
     s->recent_bytes -= edge_recent_cost(r);

@@ -6,7 +6,6 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/cache.h"
-#include "store/internal_channels.h"
 
 enum { RESULT_KEEP_MS = 10000 }; /* after the last copy of its publish */
 
@@ -41,20 +40,11 @@ static void destroy_result(struct edge_session *e, struct edge_result *r)
     dun_free(r);
 }
 
-/* Returns the channel that @op changes, or an empty name for a read barrier. */
-static struct dun_slice subject_of(const struct store_op *op)
-{
-    struct dun_slice channel = op->publish.channel, data = op->publish.data;
-    if (dun_slice_starts(channel, STORE_BARRIER_PREFIX)) return dun_slice("", 0);
-    bool removes = dun_slice_starts(channel, STORE_REMOVE_PREFIX);
-    return removes && data.len != 0 && data.len <= DUN_CHANNEL_MAX ? data : channel;
-}
-
 bool edge_result_expect(struct edge_session *e, uint32_t group, const struct store_op *op)
 {
     struct edge_result *r = find_result(e, group, op->request);
     if (r == NULL) {
-        struct dun_slice name = subject_of(op);
+        struct dun_slice name = edge_subject_of(op);
         DUN_ASSERT(name.len <= DUN_CHANNEL_MAX);
         if (e->results.count == EDGE_RESULTS_MAX) destroy_result(e, oldest_result(e));
         r = dun_calloc(1, sizeof *r + name.len);
@@ -82,6 +72,15 @@ static struct edge_cursor *cursor_in(const struct edge_session *e, struct dun_sl
     DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic)
         if (c->job.session == e) return c;
     return NULL;
+}
+
+bool edge_result_would_lag(const struct edge_session *e, uint32_t group, const struct store_op *op)
+{
+    if (e->lag_count == 0 || find_result(e, group, op->request) != NULL) return false;
+    const struct edge_cursor *c = cursor_in(e, op->publish.channel);
+    return c != NULL && c->lags &&
+           !store_has_request(e->server->host->store, group, STORE_ORIGIN_BY_ID, e->origin,
+                              op->request);
 }
 
 void edge_result_applied(struct edge_session *e, uint32_t group, const struct store_result *applied)

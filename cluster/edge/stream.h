@@ -95,7 +95,7 @@ void edge_stream_sent(struct edge_stream *s, uint64_t now_ms);
 dun_err edge_stream_take(struct edge_stream *s, const struct edge_header *h, size_t len,
                          uint64_t now_ms) DUN_MUST_USE;
 /* As edge_read_frame(), but in place of a last PART it returns the whole frame, which is valid until
- * the next call. */
+ * the next call. Earlier PARTs are returned as they are. */
 dun_err edge_stream_read(struct edge_stream *s, struct mp_reader *r,
                          struct edge_frame *out) DUN_MUST_USE;
 

@@ -152,11 +152,6 @@ dun_err admit_for_edge(struct admit *admit, uint32_t group, const struct store_o
     DUN_ASSERT(op->request != 0);
     uint64_t written;
     if (vsr_is_primary(admit->groups->at[group])) return admit_copy(admit, group, op, after, bytes);
-    /* A backup can apply a request before its primary does, and before the edge has moved here. The
-     * primary repeats only a result that it has, so our acknowledgement must reach it first. */
-    if (store_has_request(admit->shared->store, group, STORE_ORIGIN_BY_ID, op->origin_boot,
-                          op->request))
-        vsr_flush(admit->groups->at[group]);
     return admit_forward(admit, group, after, bytes, &written);
 }
 

@@ -211,6 +211,17 @@ static void the_voter_gives_up_a_read_whose_barrier_never_comes(void **state)
     assert_true(session()->read_count == 0 && edge.client->requests.count == 0);
 }
 
+static void syncs_that_are_stuck_hold_up_neither_a_page_nor_a_promotion(void **state)
+{
+    (void)state;
+    for (uint64_t i = 0; i < EDGE_READS_MAX; i++)
+        read_range("a", (struct log_range){.after = i, .current = true}, i);
+    run(500);
+    assert_true(edge_client_is_loaded(edge.client));
+    read_range("b", range_after(0), 1);
+    EXPECT(round_trip(), "PAGE 7:0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -228,6 +239,7 @@ int main(void)
         EXTENDED_STORY(a_lone_reader_gets_its_oldest_messages_first),
         EXTENDED_STORY(a_read_does_not_time_out_while_pages_arrive),
         EXTENDED_STORY(the_voter_gives_up_a_read_whose_barrier_never_comes),
+        STORY(syncs_that_are_stuck_hold_up_neither_a_page_nor_a_promotion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

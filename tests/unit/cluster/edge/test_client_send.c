@@ -52,12 +52,26 @@ static void publishes_that_fill_the_window_do_not_starve_a_subscribe(void **stat
     assert_non_null(strstr(up(), "OPEN b"));
 }
 
+static void a_removed_channel_and_the_peers_own_are_named_first(void **state)
+{
+    (void)state;
+    char removal[STORE_INTERNAL_NAME_MAX] = {0};
+    (void)store_internal_name(STORE_REMOVE_PREFIX, group_of("b"), GROUPS, removal);
+    load_channel("a");
+    load_channel("b");
+    load_channel("~f:t");
+    lose_near();
+    assert_true(publish(removal, "b", 1));
+    EXPECT(up(), "OPEN b 7:0, PUBLISH, OPEN ~f:t 7:0, OPEN a 7:0, RESUMED");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         EXTENDED_STORY(after_a_move_a_publish_and_the_busy_channel_go_before_idle_ones),
         EXTENDED_STORY(a_large_publish_goes_in_parts_and_only_other_groups_pass_it),
         EXTENDED_STORY(publishes_that_fill_the_window_do_not_starve_a_subscribe),
+        EXTENDED_STORY(a_removed_channel_and_the_peers_own_are_named_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

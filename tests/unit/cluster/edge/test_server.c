@@ -135,9 +135,9 @@ static void a_result_follows_the_messages_that_were_committed_before_it(void **s
     commit_request(&near, "long:a", EDGE_ORIGIN, 2);
     commit_request(&near, "long:a", EDGE_ORIGIN + 1, 3);
     EXPECT(down(), "MESSAGE 1, MESSAGE 2, MESSAGE 3, MESSAGE 4");
-    commit("long:a", 1); /* a busy channel delays a result by one turn at most */
+    commit("long:a", 1); /* a busy channel does not hold the result back */
     commit_at(&near, "long:a", bulky(), 2);
-    EXPECT(round_trip(), "MESSAGE 5, MESSAGE 6, MESSAGE 7, MESSAGE 8, RESULT 2, MESSAGE 9");
+    EXPECT(round_trip(), "MESSAGE 5, MESSAGE 6, RESULT 2, MESSAGE 7, MESSAGE 8, MESSAGE 9");
 }
 
 static void a_barriers_result_waits_until_the_edge_has_named_its_channels(void **state)

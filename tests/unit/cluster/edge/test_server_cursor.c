@@ -145,7 +145,7 @@ static void a_page_of_an_open_channel_ends_where_its_cursor_is(void **state)
     read_range("a", range_after(4), 1);
     assert_int_equal(occurrences(round_trip(), "MESSAGE"), 4);
     commit_at(&near, "a", bulky(), 2);
-    EXPECT(round_trip(), "MESSAGE 5, MESSAGE 6, ITEM 5, PAGE 7:6, MESSAGE 7");
+    EXPECT(round_trip(), "MESSAGE 5, ITEM 5, PAGE 7:5, MESSAGE 6, MESSAGE 7");
 }
 
 int main(void)

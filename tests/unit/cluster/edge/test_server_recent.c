@@ -129,6 +129,16 @@ static void a_slow_cursor_is_told_too(void **state)
     EXPECT(effects(&edge), "commit a 0 xxxxxxxxxxxxxxxx, missed a");
 }
 
+static void an_edge_that_was_taken_for_dead_is_told_too(void **state)
+{
+    (void)state;
+    load_channel("a");
+    lose_near();
+    edge_server_set(far.server, true, true, false, &(struct edge_state){0});
+    commit_unlogged("a", "lost");
+    EXPECT(round_trip(), "MISSED");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +151,7 @@ int main(void)
         STORY(a_removed_history_leaves_the_cache_too),
         EXTENDED_STORY(an_edge_is_told_once_that_it_missed_a_message_without_a_seq),
         EXTENDED_STORY(a_slow_cursor_is_told_too),
+        EXTENDED_STORY(an_edge_that_was_taken_for_dead_is_told_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

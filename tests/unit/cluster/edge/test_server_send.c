@@ -90,6 +90,9 @@ static void lag_is_told_and_the_edge_lags_once_most_channels_do(void **state)
     overload_for(15000, "none:a", "none:a");
     assert_true(status_of(&edge).channels_lagging == 1 && status_of(&edge).behind_ms > 9000);
     assert_false(edge_lags());
+    assert_true(publish("none:a", "p", 1) && publish("none:b", "p", 2));
+    assert_non_null(strstr(round_trip(), "REFUSE 1"));
+    EXPECT(effects(&near), "forward 2 after 1");
     overload_for(15000, "none:a", "none:b");
     assert_true(edge_lags());
     run(EDGE_RECENT_MS + 500);
@@ -114,6 +117,20 @@ static void a_backlog_takes_linear_work_in_bounded_steps(void **state)
     assert_in_range(far.host.work, COUNT, 4 * COUNT);
 }
 
+static void a_message_that_ends_its_turn_is_followed_by_its_result(void **state)
+{
+    (void)state;
+    load_channel("a");
+    load_channel("b");
+    assert_true(publish("a", "p", 1));
+    (void)up();
+    commit_at(&near, "a", bulky() + strlen(bulky()) - 9000, 1);
+    commit_at(&near, "b", bulky() + strlen(bulky()) - 9000, 9);
+    commit_request(&near, "a", EDGE_ORIGIN, 1);
+    const char *frames = down();
+    assert_ptr_equal(strstr(frames, "MESSAGE 1, RESULT 1"), frames);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -122,6 +139,7 @@ int main(void)
         EXTENDED_STORY(a_page_that_a_removal_has_overtaken_stays_out_of_the_cache),
         EXTENDED_STORY(lag_is_told_and_the_edge_lags_once_most_channels_do),
         EXTENDED_STORY(a_backlog_takes_linear_work_in_bounded_steps),
+        EXTENDED_STORY(a_message_that_ends_its_turn_is_followed_by_its_result),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
