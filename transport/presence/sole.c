@@ -159,10 +159,10 @@ static bool edges_need_announcements(struct hub *h)
         struct hub_status st;
         h->ops.status(h->ops.ctx, &st);
         all->looked_ms = h->now_ms;
-        all->beside_old_release = st.tree.old_peers > 0 && st.tree.edges > 0 &&
-                                  !hub_uses_voter(&st.node.edge, h->options->name);
+        all->relays = (st.tree.old_peers > 0 || !h->options->single_connection) &&
+                      st.tree.edges > 0 && !hub_uses_voter(&st.node.edge, h->options->name);
     }
-    return all->beside_old_release || presence_of(h)->directory.incomplete;
+    return all->relays || presence_of(h)->directory.incomplete;
 }
 
 static void take_announcement(struct hub *h, const struct user_connection *c)

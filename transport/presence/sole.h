@@ -7,7 +7,7 @@
  *     wrong clock can only change the order of connections that begin within a moment.
  * (3) A new connection is also announced to its own peer and to the voters, by BUS_SOLE. A voter
  *     passes that on to all its edges only while the directory cannot know every connection: beside
- *     a peer of release 0.2.0, or when it is full. */
+ *     a peer of release 0.2.0, when only the edges have the option, or when it is full. */
 #ifndef DUN_TRANSPORT_PRESENCE_SOLE_H
 #define DUN_TRANSPORT_PRESENCE_SOLE_H
 
@@ -19,8 +19,8 @@ struct sole {
     struct dun_list unannounced;
     uint64_t ahead_ms;          /* of the clock in (2), compared with our wall clock */
     uint64_t clock_ms, read_ms; /* the last reading of that clock, and its monotonic time */
-    uint64_t looked_ms;         /* when `beside_old_release` was last updated */
-    bool beside_old_release;
+    uint64_t looked_ms;         /* when `relays` was last updated */
+    bool relays;                /* this voter passes all announcements on; see (3) */
 };
 
 /* Notes a client that has just connected, if the option is on and it has a user. */

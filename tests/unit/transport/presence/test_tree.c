@@ -760,6 +760,18 @@ static void all_edges_hear_of_connections_that_the_directory_lacks(void **state)
     assert_latest_stays();
 }
 
+static void the_option_also_works_if_only_the_edges_have_it(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < PEERS; i++)
+        w.peers[i].f->options.single_connection = w.peers[i].f->options.census = i < EDGES;
+    run(3000);
+    for (uint32_t i = 0; i < 4; i++) {
+        ann_at(i);
+        assert_latest_stays();
+    }
+}
+
 static void an_edge_of_the_previous_release_hears_of_all_connections(void **state)
 {
     (void)state;
@@ -797,6 +809,7 @@ int main(void)
         TEST(one_connection_stays_when_edges_move_or_lag),
         TEST(the_later_connection_stays_whatever_the_clocks_say),
         TEST(all_edges_hear_of_connections_that_the_directory_lacks),
+        TEST(the_option_also_works_if_only_the_edges_have_it),
         TEST(an_edge_of_the_previous_release_hears_of_all_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
