@@ -21,6 +21,7 @@
     X(REFORM_KEEPS_EPOCH, reform_keeps_epoch, "re-forming after a loss keeps the epoch")           \
     X(SKIP_STAGING, skip_staging, "state is taken over before it has arrived whole")               \
     X(HALF_CONTACT, half_contact, "a peer that we hear is taken to hear us")                       \
+    X(REDIALS_ONLY_HEARD, redials_only_heard, "a connection to a silent peer is never replaced")   \
     X(READY_BEHIND, ready_behind, "a peer says of a lagging log that it is current")               \
     X(SHED_AT_ONCE, shed_at_once, "an unready peer closes its clients, though none is better")     \
     X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")          \
@@ -286,6 +287,13 @@ static inline uint32_t rules_clocks_that_agree(uint32_t majority)
 static inline uint64_t rules_contact_ms(uint64_t echo_ms, uint64_t heard_ms)
 {
     return DUN_MUTATE(MUTATION_HALF_CONTACT) ? heard_ms : echo_ms;
+}
+
+/* An unanswered connection is replaced even if the other peer is not @heard: its own connection
+ * may be dead too, and then each would wait for the other. */
+static inline bool rules_redials(bool heard)
+{
+    return heard || !DUN_MUTATE(MUTATION_REDIALS_ONLY_HEARD);
 }
 
 /* The round trip for which a primary is waited for. One that is slow beside a quick majority gets

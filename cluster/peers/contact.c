@@ -206,6 +206,7 @@ void contact_redial(struct peers *peers)
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++) {
         struct contact *p = &peers->contacts[i];
         if (i == peers->shared->replicas.self || p->addr[0] == '\0' ||
+            !rules_redials(peers->shared->fresh[i]) ||
             is_recent(peers, round_trip_ms(p), p->echo_ms, CONTACT_FRESH_MS)) {
             p->unanswered_ms = 0;
         } else if (p->unanswered_ms == 0) {

@@ -151,6 +151,8 @@ static void firewall(struct wan *w)
         if (WAN_PICK(w, behind) == i || WAN_PICK(w, behind) == WAN_HOSTS)
             wan_net_forget(&w->net, i);
     wan_run(w, 4000);
+    for (uint32_t i = 0; i < WAN_VOTERS; i++) /* they do not wait for the kernel's timeout */
+        wan_bound(w, "voters out of contact", WAN_VOTERS - wan_status(w, i).voters_heard, 0);
     run_until_whole(w);
     wan_run(w, 10000); /* gossip notices a dead connection only when it uses that */
     w->edge_stays_ready = true;
