@@ -275,6 +275,7 @@ void node_edge_step(struct node *n)
     struct edge_host *h = &n->edge.host;
     if (node_now_ms(n) - h->now_ms > PAUSE_MS) h->paused_ms = node_now_ms(n);
     h->now_ms = node_now_ms(n);
+    h->wall_ms = n->groups.shared.wall_ms;
     h->upgraded = !dun_id_is_none(n->groups.shared.cluster);
     h->addr = n->local.config.replication_addr;
 }

@@ -289,6 +289,56 @@ static void describe_cluster(const struct node *n, const struct edge_state *stat
                                .spare = s->contact ? state->spare : -1};
 }
 
+static void add_missing(struct node_status *s, const char *name, const char *cause)
+{
+    if (cause == NULL || s->missing_count == DUN_VOTERS_MAX) return;
+    struct node_missing *m = &s->missing[s->missing_count++];
+    (void)snprintf(m->name, sizeof m->name, "%s", name);
+    m->cause = cause;
+}
+
+/* An edge talks to one voter, and knows of the others by gossip. Without contact it tries them all. */
+static const char *absence_at_edge(const struct node *n, const struct node_status *s,
+                                   const char *name)
+{
+    struct meta meta;
+    if (strcmp(name, s->edge.voter) == 0 || strcmp(name, n->local.name) == 0) return NULL;
+    if (!gossip_find_live(&n->peers, name, &meta)) return gossip_absence(&n->peers, name);
+    if (s->contact) return NULL;
+    return meta.state.serves_edges ? "no_replication" : "starting";
+}
+
+/* @voters is empty until a voter has reported them. */
+static void list_missing_at_edge(const struct node *n, const struct voter_names *voters,
+                                 struct node_status *s)
+{
+    for (uint32_t i = 0; i < voters->count; i++)
+        add_missing(s, voters->at[i], absence_at_edge(n, s, voters->at[i]));
+    if (voters->count != 0 || s->contact) return;
+    for (uint32_t i = 0; i < swim_count(n->peers.swim); i++) {
+        struct swim_member m = swim_member_at(n->peers.swim, i);
+        struct meta meta;
+        if (meta_read(m.meta, &meta) && meta.state.serves_edges)
+            add_missing(s, m.name, absence_at_edge(n, s, m.name));
+    }
+    if (s->missing_count != 0 || n->peers.unreadable[0] == '\0') return;
+    const char *cause = gossip_absence(&n->peers, n->peers.unreadable);
+    if (cause != NULL && strcmp(cause, "other_version") == 0)
+        add_missing(s, n->peers.unreadable, cause);
+}
+
+/* A peer sends nothing to one whose packets it cannot open, unless that is among its join addresses.
+ * It only closes the connection. Call this last, since it replaces a vaguer reason. */
+static void suspect_key(const struct node *n, struct node_status *s)
+{
+    bool alone = strcmp(s->code, "no_voters") == 0 || strcmp(s->code, "not_a_voter") == 0;
+    if (!alone || n->peers.sees_history || swim_seed_count(n->peers.swim).hanging_up == 0) return;
+    s->code = "wrong_key";
+    (void)snprintf(s->reason, sizeof s->reason,
+                   "the peers in join close every connection without a reply, as they do for "
+                   "another cluster key; use the same key file on all peers");
+}
+
 static const char *why_edge_unready(const struct node *n, const struct edge_health *h,
                                     struct node_status *s)
 {
@@ -311,6 +361,14 @@ static const char *why_edge_unready(const struct node *n, const struct edge_heal
                        "no voter is ready for this edge; ask %.63s why", s->edge.voter);
         return "no_majority";
     }
+    if (strcmp(s->code, "other_cluster") == 0 || strcmp(s->code, "wire_version") == 0)
+        return s->code;
+    if (misses(s, "other_version")) {
+        (void)snprintf(s->reason, sizeof s->reason,
+                       "no voter serves this edge, and one runs a version of Dunlin that this one "
+                       "does not understand; install the same on all");
+        return "wire_version";
+    }
     if (!n->local.was_ready && !role_replicates(&n->role)) return s->code;
     (void)snprintf(s->reason, sizeof s->reason,
                    "no voter serves this edge: they are down, out of reach, or have no state yet");
@@ -326,11 +384,18 @@ void node_status(const struct node *n, struct node_status *s)
     s->edge.turn = e->turn;
     s->edge.cached = role_reads_cache(&n->role);
     edge_server_status(e->server, &s->edge);
-    if (!role_reads_cache(&n->role)) return;
+    if (!role_reads_cache(&n->role)) {
+        suspect_key(n, s);
+        return;
+    }
     edge_client_health(e->client, &h);
     edge_client_status(e->client, &s->edge);
     s->contact = h.ready || h.contact;
     s->era_ms = h.state.era_ms;
+    if (h.from_other && e->host.upgraded && !role_replicates(&n->role)) {
+        s->skew_ms = h.skew_ms;
+        memcpy(s->skew_peer, s->edge.voter, sizeof s->skew_peer);
+    }
     s->groups_behind = 0;
     for (uint32_t g = 0; g < s->groups; g++) {
         s->lagging[g] = !h.ready || (h.state.lagging[g / 8] >> g % 8 & 1) != 0;
@@ -339,7 +404,10 @@ void node_status(const struct node *n, struct node_status *s)
     if (!role_replicates(&n->role)) s->groups_normal = h.ready ? s->groups : 0;
     if ((!role_replicates(&n->role) || n->groups.voters.count == 0) && h.state.names.count != 0)
         describe_cluster(n, &h.state, s);
+    if (!role_replicates(&n->role) && s->missing_count == 0)
+        list_missing_at_edge(n, &h.state.names, s);
     s->code = why_edge_unready(n, &h, s);
+    suspect_key(n, s);
     s->ready = s->code[0] == '\0';
     s->service = s->ready ? NODE_SERVES : n->service.when_unready;
 }

@@ -86,8 +86,17 @@ static dun_err take_clocks(struct edge_client *c, const struct edge_frame *f)
     return mp_at_end(&r) ? DUN_OK : DUN_E_MALFORMED;
 }
 
+/* The voter read its clock at some time between our packet that it echoes, and now. */
+static void compare_clocks(struct edge_client *c, uint64_t voter_ms)
+{
+    int64_t ahead_ms = (int64_t)(voter_ms - c->host->wall_ms);
+    int64_t delay_ms = (int64_t)(c->host->now_ms - c->echo_ms);
+    c->skew_ms = ahead_ms > 0 ? ahead_ms : ahead_ms < -delay_ms ? ahead_ms + delay_ms : 0;
+}
+
 static void take_load(struct edge_client *c, const struct edge_frame *f)
 {
+    compare_clocks(c, f->time_ms);
     c->channels_lagging = f->count;
     c->cursor_bytes_max = f->bytes < EDGE_CURSORS_BYTES_MAX ? f->bytes : EDGE_CURSORS_BYTES_MAX;
     if (f->count == 0 || !dun_log_due(&c->warned_lag, c->host->now_ms, WARN_LAG_MS)) return;
@@ -207,6 +216,7 @@ void edge_client_health(const struct edge_client *c, struct edge_health *out)
     out->voter_unready = out->contact && !c->voter_ready;
     out->ready = c->ready;
     out->lags = out->contact && 2 * c->channels_lagging > c->channels.count;
+    out->skew_ms = c->skew_ms;
     out->state = c->state;
     out->from_other = out->contact && c->source == EDGE_SOURCE_VOTER;
 }

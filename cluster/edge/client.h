@@ -28,11 +28,12 @@ enum edge_source {
 
 /* How an edge is doing. */
 struct edge_health {
-    bool ready;              /* it has a ready voter, or had one a moment ago */
-    bool contact;            /* its voter answers */
-    bool voter_unready;      /* and says so */
-    bool lags;               /* in most of its channels */
-    bool from_other;         /* it has contact, and its voter is another peer */
+    bool ready;         /* it has a ready voter, or had one a moment ago */
+    bool contact;       /* its voter answers */
+    bool voter_unready; /* and says so */
+    bool lags;          /* in most of its channels */
+    bool from_other;    /* it has contact, and its voter is another peer */
+    int64_t skew_ms;    /* its voter's wall clock minus its own, as far as no delay explains it */
     struct edge_state state; /* as last told */
 };
 

@@ -70,6 +70,7 @@ struct edge_client {
     uint64_t trip_ms, lag_ms;
     uint64_t channels_lagging;
     uint64_t bus_bytes;          /* received since the last look for a better voter */
+    int64_t skew_ms;             /* see edge_health */
     uint64_t look_ms, better_ms; /* the next look for a better voter; since when there is one */
     uint64_t probe_ms;           /* the earliest time for the next probes of all other voters */
 

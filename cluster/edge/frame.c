@@ -57,7 +57,7 @@ static const struct layout layouts[EDGE_F_TYPES] = {
     [EDGE_F_CLOCKS] = {.texts = {{F(data), DUN_GROUPS_MAX *NUMBER_BYTES_MAX}}},
     [EDGE_F_PART] = {.numbers = {F(id), F(flags)}, .texts = {{F(data), DUN_PACKET_SOFT_MAX}}},
     [EDGE_F_MISSED] = {.numbers = {F(id), F(op)}},
-    [EDGE_F_LOAD] = {.numbers = {F(count), F(bytes)}},
+    [EDGE_F_LOAD] = {.numbers = {F(count), F(bytes), F(time_ms)}},
 };
 
 _Static_assert(sizeof(struct edge_frame) <= UINT8_MAX, "a layout holds each offset in a byte");

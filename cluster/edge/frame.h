@@ -86,7 +86,7 @@ enum edge_frame_type {
     /* with EDGE_EXTENDED */
     EDGE_F_PART,   /* both ways: the next bytes of a large frame in the lane `id` */
     EDGE_F_MISSED, /* down: messages without a seq are lost to the cursor, up to `op` */
-    EDGE_F_LOAD,   /* down: `count` channels lag, and all together may cost `bytes` */
+    EDGE_F_LOAD,   /* down: `count` channels lag, all may cost `bytes`; `time_ms`: wall clock */
     EDGE_F_TYPES
 };
 

@@ -27,7 +27,7 @@ struct edge_host {
     const struct dun_log *log;
 
     uint64_t origin; /* the random id that marks this node's publishes */
-    uint64_t now_ms;
+    uint64_t now_ms, wall_ms;
     uint64_t paused_ms; /* when this process last resumed after a pause */
     struct dun_prng *prng;
     bool upgraded; /* the cluster has an id, so no peer runs release 0.2.0 */

@@ -85,7 +85,10 @@ void edge_session_write_state(struct edge_session *e)
     }
     edge_session_write(e, &f);
     if (!e->stream.extended) return;
-    f = (struct edge_frame){.type = EDGE_F_LOAD, .count = e->lag_count, .bytes = cursor_budget(e)};
+    f = (struct edge_frame){.type = EDGE_F_LOAD,
+                            .count = e->lag_count,
+                            .bytes = cursor_budget(e),
+                            .time_ms = s->host->wall_ms};
     edge_session_write(e, &f);
 }
 

@@ -5,6 +5,8 @@
 #include "cluster/rules.h"
 #include "cluster/schedule.h"
 
+#include <stdio.h>
+
 enum {
     CONTACT_SKEW_MS = 10000,  /* a sample of clock skew is kept for one or two such periods */
     CONTACT_TRIPS_MS = 30000, /* timeouts use the worst round trip of the last two such periods */
@@ -281,10 +283,18 @@ void contact_refresh(struct peers *peers)
 void contact_note_other_version(struct peers *peers, const char *name)
 {
     uint32_t i = replicas_find(&peers->shared->replicas, name);
-    if (i == REPLICA_NONE) return;
-    peers->contacts[i].absence = "other_version";
+    struct dun_log_throttle *warned = &peers->contacts[i].warned;
+    if (i != REPLICA_NONE) {
+        peers->contacts[i].absence = "other_version";
+    } else if (role_reads_cache(peers->role)) {
+        (void)snprintf(peers->unreadable, sizeof peers->unreadable, "%s", name);
+        peers->unreadable_ms = peers->shared->now_ms;
+        warned = &peers->unreadable_warned;
+    } else {
+        return;
+    }
     struct dun_slice theirs = gossip_version_of(peers, name);
-    if (!dun_log_due(&peers->contacts[i].warned, peers->shared->now_ms, CONTACT_WARN_MS)) return;
+    if (!dun_log_due(warned, peers->shared->now_ms, CONTACT_WARN_MS)) return;
     dun_log(peers->shared->log, DUN_LOG_ERROR,
             "version_mismatch peer=%s ours=%s why=\"its packets have another format\" "
             "remedy=\"install the same dunlind on all peers\" theirs=%.*s",

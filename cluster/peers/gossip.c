@@ -3,6 +3,8 @@
 
 #include "base/name.h"
 
+enum { UNREADABLE_MS = 20000 }; /* longer than a peer waits before it tries again */
+
 bool gossip_read_live(const struct swim_member *m, struct meta *meta)
 {
     return gossip_is_live(m) && meta_read(m->meta, meta);
@@ -31,6 +33,18 @@ bool gossip_holds_history(const struct peers *peers, const char *name)
 {
     struct meta meta;
     return find_alive(peers, name, &meta) && meta.state.has_history;
+}
+
+const char *gossip_absence(const struct peers *peers, const char *name)
+{
+    struct swim_member m;
+    struct meta meta;
+    bool known = swim_find(peers->swim, name, &m);
+    if (known && gossip_is_live(&m)) return meta_read(m.meta, &meta) ? NULL : "other_version";
+    if (strcmp(peers->unreadable, name) == 0 &&
+        peers->shared->now_ms - peers->unreadable_ms < UNREADABLE_MS)
+        return "other_version";
+    return !known ? "not_found" : m.state == SWIM_DEAD ? "dead" : "left";
 }
 
 struct dun_slice gossip_version_of(const struct peers *peers, const char *name)

@@ -100,7 +100,11 @@ struct peers {
     uint64_t superseding_boot;
     uint64_t sent_max;     /* the highest count of sent bytes that any link had when reset */
     uint64_t packet_order; /* the number of our last replication packet */
-    uint64_t slots_ms;     /* when unused slots are next freed */
+    /* An edge has no slots. It keeps the last peer whose packets it could not read, and when. */
+    char unreadable[DUN_NAME_MAX + 1];
+    uint64_t unreadable_ms;
+    struct dun_log_throttle unreadable_warned;
+    uint64_t slots_ms; /* when unused slots are next freed */
 
     /* The fields below summarise the gossip, and are called the survey. members_tick() recomputes
      * them when survey_due is set. */
@@ -127,6 +131,8 @@ bool gossip_find_live(const struct peers *peers, const char *name, struct meta *
 /* Returns true if the peer @name is alive or suspect, and supports our wire version. */
 bool gossip_can_vote(const struct peers *peers, const char *name);
 bool gossip_holds_history(const struct peers *peers, const char *name);
+/* The cause of struct node_missing for the voter @name, as far as the gossip shows one, or NULL. */
+const char *gossip_absence(const struct peers *peers, const char *name);
 /* The release that @name runs, if it is known and safe to log; otherwise "unknown". */
 struct dun_slice gossip_version_of(const struct peers *peers, const char *name);
 

@@ -252,6 +252,7 @@ void swim_link_lost(struct swim *s, uint64_t now_ms, const char *addr, const str
     step_begin(s, now_ms);
     struct swim_node *n = swim_member_by_addr(s, addr);
     if (n != NULL) swim_probe_link_lost(s, n);
+    swim_seed_link_lost(s, addr);
     step_end(s, out);
 }
 

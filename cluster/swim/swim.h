@@ -176,6 +176,7 @@ void swim_seed_refuses(struct swim *s, uint32_t token);
 struct swim_seed_count {
     uint32_t all; /* without ourselves; at least 1 while they are being looked up */
     uint32_t answered;
+    uint32_t hanging_up; /* they accept our connections, and keep closing them without an answer */
 };
 struct swim_seed_count swim_seed_count(const struct swim *s);
 

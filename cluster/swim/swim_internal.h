@@ -44,8 +44,8 @@ enum {
     SWIM_JOIN_BACKOFF_MS_MAX = 5000,
     SWIM_WHO_RETRY_MS = 500,
     SWIM_WHO_TIMEOUT_MS = 1500,
-    SWIM_RECONNECT_MS = 5000,         /* lost seeds and dead members are tried again this often */
-    SWIM_SEED_PATIENCE_MS = 2000,     /* peers that start together are given this long */
+    SWIM_RECONNECT_MS = 5000, /* lost seeds and dead members are tried again this often */
+    SWIM_SEED_PATIENCE_MS = SWIM_REPLY_MS_MAX, /* until a seed is called silent */
     SWIM_SEED_NOTE_MS = 30000,        /* between log lines about a seed that does not answer */
     SWIM_ASK_MS = 1000,               /* and strangers that ping us asked for their table */
     SWIM_TIMING_MS_MAX = 3600 * 1000, /* so that scaled times cannot overflow */
@@ -170,6 +170,8 @@ struct swim_seed {
     bool self;                   /* it is us, maybe under another address */
     bool answered;               /* in this life */
     bool refuses;                /* likewise; see swim_seed_refuses() */
+    uint32_t hang_ups;           /* our connections that it has closed since its last answer */
+    uint64_t hung_up_ms;         /* when it closed the last one */
 };
 
 /*  SEEKING -> DONE, or SEEKING -> WHO -> DONE | CONFLICT
@@ -358,6 +360,7 @@ bool swim_seed_is(const struct swim *s, const char *addr);
 void swim_seed_answered(struct swim *s, const char *from, const struct swim_packet *p);
 /* Our own question @p came back: that seed is ourselves under another address. */
 void swim_seed_reflected(struct swim *s, const struct swim_packet *p);
+void swim_seed_link_lost(struct swim *s, const char *addr);
 void swim_seed_ask_all(struct swim *s);
 void swim_seed_ask_unknown(struct swim *s); /* those where no live member is known */
 void swim_seed_ask_lost(struct swim *s);    /* the same, but rarely unless seeds are wanted */

@@ -12,7 +12,11 @@
 #include "base/assert.h"
 #include "cluster/swim/swim_internal.h"
 
-enum { SEED_LOOK_MS = 20000 }; /* between two questions while nobody is missing */
+enum {
+    SEED_LOOK_MS = 20000,              /* between two questions while nobody is missing */
+    HANG_UPS_MIN = 3,                  /* fewer may be restarts */
+    HANG_UP_MS = 3 * SWIM_RECONNECT_MS /* they count while they are no further apart */
+};
 
 static struct swim_seed *by_addr(struct swim_seed *seeds, uint32_t count, const char *addr)
 {
@@ -71,6 +75,7 @@ void swim_seed_answered(struct swim *s, const char *from, const struct swim_pack
         bool answered = p->type == SWIM_PUSH_PULL_REPLY && p->seq == seed->token;
         if (!answered && !dun_slice_is(p->from_addr, seed->addr)) continue;
         seed->answered = true;
+        seed->hang_ups = 0;
         swim_copy(seed->name, sizeof seed->name, dun_slice_str(from));
     }
 }
@@ -103,6 +108,19 @@ static bool lives(const struct swim *s, const struct swim_seed *seed)
         if (strcmp(n->addr, seed->addr) == 0 || strcmp(n->name, seed->name) == 0) return true;
     }
     return false;
+}
+
+static uint32_t recent_hang_ups(const struct swim *s, const struct swim_seed *seed)
+{
+    return s->now_ms - seed->hung_up_ms < HANG_UP_MS ? seed->hang_ups : 0;
+}
+
+void swim_seed_link_lost(struct swim *s, const char *addr)
+{
+    struct swim_seed *seed = by_addr(s->seeds, s->seed_count, addr);
+    if (seed == NULL) return;
+    seed->hang_ups = lives(s, seed) ? 0 : recent_hang_ups(s, seed) + 1;
+    seed->hung_up_ms = s->now_ms;
 }
 
 bool swim_seeds_wanted(const struct swim *s)
@@ -157,6 +175,7 @@ struct swim_seed_count swim_seed_count(const struct swim *s)
     for (uint32_t i = 0; i < s->seed_count; i++) {
         count.all += !s->seeds[i].self;
         count.answered += !s->seeds[i].self && s->seeds[i].answered;
+        count.hanging_up += recent_hang_ups(s, &s->seeds[i]) >= HANG_UPS_MIN;
     }
     return count;
 }

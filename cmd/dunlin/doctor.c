@@ -110,6 +110,24 @@ static void say_note(void *d, const struct cluster_note *note)
     doctor_say(d, note->level, note->check, note->remedy, "%s", note->text);
 }
 
+/* An edge without a voter sends its report to nobody, so only the edge itself can say why. */
+static void check_own_report(struct doctor *d, struct dun_slice status,
+                             const struct json_member *self)
+{
+    struct json_member peer, m;
+    struct json_iter it = field_items(status, "others");
+    char name[64];
+    copy(self, name, sizeof name);
+    while (json_next_item(&it, &peer)) {
+        if (!json_find(peer.value, "name", &m) || !dun_slice_eq(m.value, self->value) ||
+            !json_find(peer.value, "report", &m) || field_is_true(m.value, "ready"))
+            continue;
+        if (!dun_slice_is(field_text(m.value, "missing"), "{}"))
+            check_contact(d, name, m.value, false);
+        check_ready(d, name, m.value);
+    }
+}
+
 static void check_peers(struct doctor *d, struct dun_slice status)
 {
     struct json_member self, voter, m;
@@ -118,6 +136,7 @@ static void check_peers(struct doctor *d, struct dun_slice status)
     check_namespaces(d, status);
     cluster_notes(status, say_note, d);
     if (!json_find(status, "name", &self)) return;
+    check_own_report(d, status, &self);
     while (json_next_item(&it, &voter)) {
         struct json_member report;
         char name[64];

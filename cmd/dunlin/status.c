@@ -188,6 +188,8 @@ static void print_missing(struct dun_slice voter)
     struct dun_slice who = field_text(voter, "name"), report = field(voter, "report");
     struct json_member m;
     struct json_iter it;
+    /* Every ready edge would repeat what the voters say. */
+    if (dun_slice_is(role_of(voter), "edge") && field_is_true(report, "ready")) return;
     if (report.len == 0 || json_object(field(report, "missing"), &it) != DUN_OK) return;
     while (json_next_member(&it, &m)) {
         struct dun_slice cause =

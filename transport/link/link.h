@@ -97,7 +97,8 @@ dun_err link_set_keys(struct link *l, const uint8_t (*keys)[LINK_KEY_BYTES],
 
 void link_stats(const struct link *l, struct link_stats *out); /* any thread */
 /* Any thread. Did a packet from a sender that calls itself @name arrive lately, sealed with an
- * unknown key, or unsealed though we have a key? Anybody can send one, so this is only for logs. */
+ * unknown key, or unsealed though we have a key? Anybody can send one, so this is only for logs.
+ * An empty @name stands for any sender. */
 bool link_other_key(struct link *l, const char *name);
 
 #endif

@@ -52,8 +52,9 @@ bool link_note_other_key(struct link_notes *n, const char *name, uint64_t now_ms
     bool found = false;
     pthread_mutex_lock(&n->lock);
     for (uint32_t i = 0; i < LINK_NOTE_NAMES_MAX; i++)
-        if (strcmp(n->other_key[i].name, name) == 0)
-            found = now_ms < n->other_key[i].at_ms + LINK_NOTE_NAME_MS;
+        if (name[0] == '\0' ? n->other_key[i].name[0] != '\0'
+                            : strcmp(n->other_key[i].name, name) == 0)
+            found |= now_ms < n->other_key[i].at_ms + LINK_NOTE_NAME_MS;
     pthread_mutex_unlock(&n->lock);
     return found;
 }

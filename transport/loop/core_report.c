@@ -194,6 +194,15 @@ static void find_other_keys(const struct core_report *r, struct node_status *n)
         n->missing[i].cause = "other_key";
         count++;
     }
+    /* An edge that has just started does not know the names of its voters. */
+    bool alone = strcmp(n->code, "no_voters") == 0 || strcmp(n->code, "not_a_voter") == 0;
+    if (alone && (count != 0 || (n->missing_count == 0 && link->other_key(link->ctx, "")))) {
+        n->code = "wrong_key";
+        snprintf(n->reason, sizeof n->reason,
+                 "no voter serves this peer, and packets come that are sealed with another cluster "
+                 "key; use the same key file on all peers");
+    }
+    if (n->edge.cached) return; /* an edge's no_majority is about its voter, which it can read */
     if (count == 0 || strcmp(n->code, "no_majority") != 0) return;
     /* Would there be a majority if the keys were the same? */
     if (n->voters_heard + count <= n->voters / 2) return;

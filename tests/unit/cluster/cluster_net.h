@@ -36,6 +36,7 @@ struct net {
     void (*observe)(struct net *t, uint32_t i, const struct node_out *o); /* may be NULL */
     uint32_t candidates; /* not 0: no peer has a list, and the cluster is to have so many voters */
     const char *zones[NET_PEERS];
+    int64_t ahead_ms[NET_PEERS];    /* the error of each wall clock */
     bool cut[NET_PEERS][NET_PEERS]; /* [from][to] */
     struct net_packet packets[NET_PACKETS];
     uint32_t packet_count;
@@ -162,7 +163,7 @@ static inline void net_perform(struct net *t, uint32_t i)
 static inline dun_err net_event(struct net *t, uint32_t i, struct node_event ev)
 {
     ev.now_ms = t->now_ms;
-    ev.wall_ms = 1700000000000u + t->now_ms;
+    ev.wall_ms = 1700000000000u + t->now_ms + (uint64_t)t->ahead_ms[i];
     return node_step(t->node[i], &ev);
 }
 

@@ -28,7 +28,7 @@ struct words {
     uint32_t voters, absent;
 };
 
-/* NULL: all is well with this voter. An edge has no list of missing voters. */
+/* NULL: all is well with this voter. */
 static const struct cause *cause_of(const struct overview_peer *p, bool majority)
 {
     const char *code = p->missing;
