@@ -329,8 +329,9 @@ void swim_probe_on_ping_req(struct swim *s, const char *from, const struct swim_
 
 /* --- swim_trip.c --- */
 
-void swim_trip_pinged(struct swim *s, struct swim_node *n, uint32_t seq);
-void swim_trip_acked(struct swim *s, const char *from, uint32_t seq);
+/* Returns true if it is time to dial @n again. */
+bool swim_trip_pinged(struct swim *s, struct swim_node *n, uint32_t seq);
+void swim_trip_acked(struct swim *s, struct swim_node *n, uint32_t seq); /* @n may be NULL */
 /* These two return 0 before the first sample. */
 uint32_t swim_trip_ms(const struct swim_node *n);
 uint32_t swim_trip_reply_ms(const struct swim_node *n); /* enough even over new connections */

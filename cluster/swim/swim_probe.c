@@ -50,6 +50,12 @@ static void send_ping(struct swim *s, const struct swim_node *target, uint32_t s
     swim_send(s, target->addr, target->name, &p);
 }
 
+static void send_timed_ping(struct swim *s, struct swim_node *target, uint32_t seq)
+{
+    if (swim_trip_pinged(s, target, seq)) swim_out_event(s, SWIM_EV_UNANSWERED, target);
+    send_ping(s, target, seq);
+}
+
 static void send_indirect(struct swim *s, struct swim_probe *probe)
 {
     struct swim_node *via[SWIM_INDIRECT_MAX];
@@ -91,8 +97,7 @@ static struct swim_probe *begin(struct swim *s, struct swim_node *target, bool f
                                  .target = target,
                                  .timeout_ms = s->now_ms + timeout,
                                  .deadline_ms = s->now_ms + patience};
-    swim_trip_pinged(s, target, probe->seq);
-    send_ping(s, target, probe->seq);
+    send_timed_ping(s, target, probe->seq);
     return probe;
 }
 
@@ -200,8 +205,7 @@ void swim_probe_link_lost(struct swim *s, struct swim_node *n)
 static void measure_member(struct swim *s, struct swim_node *n)
 {
     if (!runs(s) || n == NULL || swim_trip_ms(n) != 0 || n->trips.unanswered != 0) return;
-    swim_trip_pinged(s, n, ++s->seq);
-    send_ping(s, n, s->seq);
+    send_timed_ping(s, n, ++s->seq);
 }
 
 void swim_probe_measure(struct swim *s, const char *seed)
@@ -261,7 +265,7 @@ static void end_probes_up_to(struct swim *s, const struct swim_probe *last)
 
 void swim_probe_on_ack(struct swim *s, const char *from, const struct swim_packet *p)
 {
-    swim_trip_acked(s, from, p->seq);
+    swim_trip_acked(s, swim_member_get(s, dun_slice_str(from)), p->seq);
     for (uint32_t i = 0; i < SWIM_PROBES_MAX; i++) {
         struct swim_probe *probe = &s->probes[i];
         if (!probe->active || probe->seq != p->seq) continue;

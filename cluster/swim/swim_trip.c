@@ -15,20 +15,19 @@ static uint32_t capped(uint64_t ms)
     return ms < SWIM_REPLY_MS_MAX ? (uint32_t)ms : SWIM_REPLY_MS_MAX;
 }
 
-void swim_trip_pinged(struct swim *s, struct swim_node *n, uint32_t seq)
+bool swim_trip_pinged(struct swim *s, struct swim_node *n, uint32_t seq)
 {
     s->pings[seq % SWIM_PINGS_MAX] = (struct swim_ping){seq, n->ring_key, s->now_ms};
     if (n->trips.unanswered++ == 0) n->trips.asked_ms = s->now_ms;
     if (n->trips.unanswered <= SWIM_REDIAL_PINGS || s->now_ms - n->trips.asked_ms < SWIM_REDIAL_MS)
-        return;
+        return false;
     n->trips.unanswered = 0;
-    swim_out_event(s, SWIM_EV_UNANSWERED, n);
+    return true;
 }
 
-void swim_trip_acked(struct swim *s, const char *from, uint32_t seq)
+void swim_trip_acked(struct swim *s, struct swim_node *n, uint32_t seq)
 {
     struct swim_ping *ping = &s->pings[seq % SWIM_PINGS_MAX];
-    struct swim_node *n = swim_member_get(s, dun_slice_str(from));
     if (n == NULL || ping->seq != seq || ping->ring_key != n->ring_key) return;
     uint64_t ms = s->now_ms - ping->sent_ms;
     *ping = (struct swim_ping){0};
@@ -55,12 +54,12 @@ uint32_t swim_trip_reply_ms(const struct swim_node *n)
 
 uint32_t swim_trip_join_ms(const struct swim *s)
 {
-    return capped((swim_joined(s) ? s->joined_ms : s->now_ms) - s->seeking_ms);
+    return capped((s->join == SWIM_JOIN_DONE ? s->joined_ms : s->now_ms) - s->seeking_ms);
 }
 
 uint32_t swim_trip_guess_ms(const struct swim *s, const struct swim_node *n)
 {
-    bool is_new = swim_joined(s) && s->now_ms - s->joined_ms < SWIM_REPLY_MS_MAX;
+    bool is_new = s->join == SWIM_JOIN_DONE && s->now_ms - s->joined_ms < SWIM_REPLY_MS_MAX;
     if (swim_trip_ms(n) != 0 || n == s->self || !is_new) return swim_trip_ms(n);
     return swim_trip_join_ms(s) / COLD_TRIPS;
 }
