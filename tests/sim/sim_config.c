@@ -136,6 +136,11 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
+    /* A single voter votes and begins the era in one step, so note_vote() has not seen it. */
+    const struct node_group *had = &p->had[group];
+    s->stale_vote |= now->roster->count == 1 && had->log_era == old->era &&
+                     vsr_view_config(log_view_of(had)) < old->number &&
+                     !roster_same_names(now->roster, &old->roster);
     check_stale_vote(s, p, group);
     if (sim_loss_barred(s) && !s->formed)
         sim_fail(s, "%s founds group %u a second time", p->name, group);

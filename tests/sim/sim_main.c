@@ -3,6 +3,7 @@
 #include "sim_report.h"
 
 #include "cluster/rules.h"
+#include "store/journal_rules.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -21,9 +22,10 @@ int dun_mutation;
 
 static const struct {
     const char *name, *text;
-} mutations[] = {{"none", "no fault"},
-#define X(constant, name, text) {#name, text},
-                 STORE_MUTATION_MAP(X) CLUSTER_MUTATION_MAP(X)
+    int number;
+} mutations[] = {{"none", "no fault", 0},
+#define X(constant, name, text) {#name, text, MUTATION_##constant},
+                 STORE_MUTATION_MAP(X) CLUSTER_MUTATION_MAP(X) JOURNAL_MUTATION_MAP(X)
 #undef X
 };
 
@@ -31,6 +33,7 @@ struct settings {
     uint64_t seeds, first;
     double minutes;
     uint32_t jobs;
+    size_t mutation; /* its index in the table above */
     struct sim_choice choice;
     double until_s;
     bool events, verbose, find, replay;
@@ -210,7 +213,7 @@ static int conclude(const struct settings *set, struct sim_report *t, double spe
 {
     bool ok = set->find ? t->failed > 0 : t->failed == 0;
     if (set->find) {
-        printf("mutation=%s %s", mutations[dun_mutation].name, ok ? "found" : "NOT FOUND");
+        printf("mutation=%s %s", mutations[set->mutation].name, ok ? "found" : "NOT FOUND");
         if (ok) printf(" seed=%" PRIu64, t->first_failed);
         printf(" after %" PRIu64 " seeds\n", t->seeds);
     } else {
@@ -276,7 +279,9 @@ static int run_schedules(const struct settings *set)
     uint32_t passed = 0, failed = 0;
     for (uint32_t i = 0; i < sim_schedule_count; i++) {
         const struct sim_schedule *k = &sim_schedules[i];
-        if (strcmp(set->schedule, "all") != 0 && strcmp(set->schedule, k->name) != 0) continue;
+        bool shows_open_fault = strncmp(k->name, "open_", 5) == 0; /* run_open runs those */
+        bool among_all = strcmp(set->schedule, "all") == 0 && !shows_open_fault;
+        if (!among_all && strcmp(set->schedule, k->name) != 0) continue;
         bool ok = set->find ? finds_mutation(k, set->events) : k->run(set->events);
         printf("%s %s\n", ok ? "ok" : "FAILED", k->name);
         fflush(stdout);
@@ -371,7 +376,8 @@ static bool option(struct settings *set, const char *arg, const char *value)
     if (strcmp(arg, "--mutate") == 0)
         for (size_t i = 0; i < DUN_COUNT(mutations); i++)
             if (strcmp(value, mutations[i].name) == 0) {
-                dun_mutation = (int)i;
+                set->mutation = i;
+                dun_mutation = mutations[i].number;
                 return true;
             }
     return false;

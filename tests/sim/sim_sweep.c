@@ -136,12 +136,9 @@ bool sim_sweep_majority(bool trace)
     return sweep((struct sweep){.peers = 4, .groups = 4, .names = 0xb, .majority = true}, trace);
 }
 
-/* n3 misses that n4 to n6 have taken over. Then n1 and n2 restart on its side of a cut, and the
- * three begin an era. No rule can prevent that. So both sides must say it, and keep what they have. */
-bool sim_two_clusters(bool trace)
+/* n3 misses the change. Then n1 and n2 restart on its side of a cut, and the three begin an era. */
+static void miss_change(struct sim *s)
 {
-    struct sweep w = {.peers = 6, .groups = 1, .names = 0x38, .majority = true};
-    struct sim *s = begin(&w, trace);
     sim_net_split(s, 0x4, true);
     sim_run_ms(s, APART_MS);
     (void)run_to(s, UINT32_MAX);
@@ -152,6 +149,23 @@ bool sim_two_clusters(bool trace)
     for (uint32_t i = 0; i < 2; i++)
         sim_peer_start(s, i, sim_peer_boot_next(s, i));
     sim_run_ms(s, APART_MS);
+}
+
+/* The new voters all keep their memory, so no era should begin. See open.txt. */
+bool sim_missed_change(bool trace)
+{
+    struct sim *s = begin(&(struct sweep){.peers = 6, .groups = 1, .names = 0x38}, trace);
+    miss_change(s);
+    return end(s);
+}
+
+/* n3 misses that n4 to n6 have taken over. Then n1 and n2 restart on its side of a cut, and the
+ * three begin an era. No rule can prevent that. So both sides must say it, and keep what they have. */
+bool sim_two_clusters(bool trace)
+{
+    struct sweep w = {.peers = 6, .groups = 1, .names = 0x38, .majority = true};
+    struct sim *s = begin(&w, trace);
+    miss_change(s);
     uint64_t crashes = s->cover.counts[SIM_COVER_CRASHES];
     sim_net_split(s, 0x7, false);
     sim_run_ms(s, AGREE_MS);
