@@ -6,8 +6,10 @@
 #include "cluster/rules.h"
 
 enum {
-    LINGER_MS = 30000, /* a client that reconnects finds its channel as it left it */
-    CLOSES_MAX = 2048  /* in one tick */
+    LINGER_MS = 30000,    /* a client that reconnects finds its channel as it left it */
+    LINGER_LAG_MS = 1000, /* with more lag than this, an unused channel must not load the link */
+    CROWD_MIN = 256,      /* channels that wait for their position */
+    CLOSES_MAX = 2048     /* in one tick */
 };
 
 void edge_cookies_add(struct edge_cookies *list, uint64_t cookie)
@@ -142,6 +144,10 @@ void edge_client_close(struct edge_client *c, struct dun_slice channel, uint64_t
         break;
     }
     if (--ch->users != 0) return;
+    if (!is_loaded(ch) && !is_named(c, ch)) { /* opening it now would only delay others */
+        destroy(c, ch);
+        return;
+    }
     ch->idle_ms = c->host->now_ms;
     dun_list_append(&c->idle, &ch->idle);
 }
@@ -200,7 +206,11 @@ void edge_channel_send(struct edge_client *c, struct edge_channel *ch)
 void edge_channels_send_wanted(struct edge_client *c)
 {
     DUN_ASSERT(!dun_list_empty(&c->wanted));
-    edge_channel_send(c, DUN_ITEM(dun_list_first(&c->wanted), struct edge_channel, link));
+    /* A long queue is served from both ends, so a subscribe need not wait for a burst before it. */
+    c->wanted_last = c->unloaded > CROWD_MIN && !c->wanted_last;
+    struct dun_list_node *next =
+        c->wanted_last ? dun_list_last(&c->wanted) : dun_list_first(&c->wanted);
+    edge_channel_send(c, DUN_ITEM(next, struct edge_channel, link));
 }
 
 void edge_channels_resume(struct edge_client *c)
@@ -277,6 +287,7 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
     note_use(c, ch);
     if (m->seq != 0) store_cache_append(c->host->store, ch->cached, m);
     c->host->ops->commit(c->host, ch->cached->group, f->op, m);
+    if (ch->users == 0 && c->lag_ms > LINGER_LAG_MS) destroy(c, ch);
     return DUN_OK;
 }
 

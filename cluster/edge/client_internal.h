@@ -87,6 +87,7 @@ struct edge_client {
      * waits for; and those of earlier sessions, which keep their order. */
     struct dun_list opened, wanted, unopened;
     struct dun_list opened_own; /* in place of `opened`, for the peers' own channels */
+    bool wanted_last;           /* the last channel that was named came from the end of `wanted` */
     struct dun_list idle;       /* longest first */
     uint64_t cursor_bytes, cursor_bytes_max, unloaded, last_id;
 
@@ -123,7 +124,7 @@ struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge
 dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f) DUN_MUST_USE;
 /* Names @ch to the voter, unless this session has done so. @ch may be NULL. */
 void edge_channel_send(struct edge_client *c, struct edge_channel *ch);
-void edge_channels_send_wanted(struct edge_client *c); /* the first of `wanted` */
+void edge_channels_send_wanted(struct edge_client *c); /* one of `wanted` */
 void edge_channels_resume(struct edge_client *c);      /* the next channel, or else RESUMED */
 void edge_channels_tick(struct edge_client *c);
 void edge_channels_destroy(struct edge_client *c);

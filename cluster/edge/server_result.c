@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "store/cache.h"
 
-enum { RESULT_KEEP_MS = 10000 }; /* after the last copy of its publish */
+enum { RESULT_KEEP_MS = 30000 }; /* after the last copy of its publish */
 
 /* The odd factor spreads the requests of one group over all buckets. */
 static uint64_t key_of(uint32_t group, uint64_t request)

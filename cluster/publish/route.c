@@ -4,6 +4,9 @@
 #include "cluster/publish/submit.h"
 #include "cluster/rules.h"
 
+/* A message goes up to the voter and down again before its result, at 1 Mbit/s in the worst case. */
+enum { EDGE_MS_PER_KIB = 20 };
+
 static struct route_state primary_state(void *ctx, uint32_t group)
 {
     const struct admit *admit = ctx;
@@ -50,6 +53,7 @@ static struct route_state voter_state(void *client, uint32_t group)
                                 .in_contact = ready,
                                 .healthy = ready,
                                 .may_lose = true,
+                                .ms_per_kib = EDGE_MS_PER_KIB,
                                 .trip_ms = edge_client_trip_ms(client)};
 }
 

@@ -193,6 +193,8 @@ dun_err submit_add(struct submits *submits, const struct node_event *ev)
         .id = {.origin_id = submits->local->origin_id, .number = q->next, .born_ms = op.born_ms},
         .deadline_ms = ev->now_ms + submits->local->config.submit_timeout_ms,
         .op = encode_op(submits, &op)};
+    if (ev->submit.data.len > DUN_PAYLOAD_DEFAULT)
+        p->deadline_ms += (ev->submit.data.len - DUN_PAYLOAD_DEFAULT) / 1024 * route.ms_per_kib;
     q->next++;
     q->bytes += p->op->len;
     submits->bytes += p->op->len;

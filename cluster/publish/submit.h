@@ -28,6 +28,7 @@ struct route_state {
     struct vsr_view view; /* when it changes, all waiting submits are sent again */
     uint64_t clock_ms;    /* the group's clock */
     uint64_t trip_ms;     /* what the way to a voter and back adds to the wait for a result */
+    uint64_t ms_per_kib;  /* the time that a submit gets for each KiB beyond the usual size limit */
     bool accepts;         /* new submits may be accepted */
     bool keys_full;       /* submits with an idempotency key must be refused */
     bool open;            /* submits can be sent now */

@@ -194,9 +194,10 @@ static void note_edges(const struct notes *n)
         struct dun_slice edge = field_text(field_text(peer.value, "report"), "edge");
         if (!dun_slice_is(field_text(peer.value, "role"), "edge")) continue;
         count++;
-        if (!field_is_true(peer.value, "ready"))
+        bool lags = number(edge, "channels_lagging") > 0; /* so its port is open */
+        if (!field_is_true(peer.value, "ready") && !lags)
             list_name(&unready, field_text(peer.value, "name"));
-        else if (number(edge, "behind_ms") > BEHIND_MS)
+        else if (lags || number(edge, "behind_ms") > BEHIND_MS)
             list_name(&behind, field_text(peer.value, "name"));
     }
     if (unready.count > 0)

@@ -192,6 +192,25 @@ static void channels_are_charged_to_the_voters_store_and_refused_beyond_half_of_
     assert_in_range(fx_stats(near.host.store).bytes, MEMORY / 8, MEMORY / 2);
 }
 
+static void a_subscribe_passes_a_burst_and_abandoned_channels_are_never_opened(void **state)
+{
+    (void)state;
+    enum { COUNT = 3000 };
+    char name[DUN_CHANNEL_MAX + 1];
+    for (uint32_t i = 0; i < COUNT; i++) {
+        (void)snprintf(name, sizeof name, "%0250u", i);
+        open_channel(name, i);
+    }
+    open_channel("a", COUNT);
+    assert_int_equal(occurrences(up(), "OPEN a"), 1);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        (void)snprintf(name, sizeof name, "%0250u", i);
+        edge_client_close(edge.client, S(name), i);
+    }
+    (void)down();
+    EXPECT(up(), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +225,7 @@ int main(void)
         STORY(a_message_that_does_not_follow_the_cache_is_malformed),
         BASIC_STORY(many_channels_are_named_a_window_at_a_time),
         EXTENDED_STORY(channels_are_charged_to_the_voters_store_and_refused_beyond_half_of_it),
+        EXTENDED_STORY(a_subscribe_passes_a_burst_and_abandoned_channels_are_never_opened),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -131,6 +131,17 @@ static void a_message_that_ends_its_turn_is_followed_by_its_result(void **state)
     assert_ptr_equal(strstr(frames, "MESSAGE 1, RESULT 1"), frames);
 }
 
+static void an_unused_channel_does_not_keep_a_full_link_busy(void **state)
+{
+    (void)state;
+    load_channel("none:a");
+    overload_for(15000, "none:a", "none:a");
+    assert_true(edge_lags());
+    edge_client_close(edge.client, S("none:a"), EDGE_COOKIE_NONE);
+    overload_for(3000, "none:a", "none:a");
+    assert_true(!edge_lags() && status_of(&near).cursors == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +151,7 @@ int main(void)
         EXTENDED_STORY(lag_is_told_and_the_edge_lags_once_most_channels_do),
         EXTENDED_STORY(a_backlog_takes_linear_work_in_bounded_steps),
         EXTENDED_STORY(a_message_that_ends_its_turn_is_followed_by_its_result),
+        EXTENDED_STORY(an_unused_channel_does_not_keep_a_full_link_busy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
