@@ -157,7 +157,9 @@ static struct fx *create_edge_of_feed(void)
 {
     static const struct hub_feeds feeds = {.find = find_topic};
     static const struct hub_namespace fed = {
-        .store = {"", 1000, 300000, 0}, .source = HUB_SOURCE_IN, .force_recovery = true};
+        .store = {.history_size = 1000, .history_ttl_ms = 300000},
+        .source = HUB_SOURCE_IN,
+        .force_recovery = true};
     struct fx *f = fx_create();
     f->options.namespaces = &fed;
     f->options.namespace_count = 1;
