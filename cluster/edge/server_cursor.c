@@ -56,6 +56,7 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
     e->cursor_bytes += cost;
     s->cursor_bytes += cost;
     s->cursor_count++;
+    s->work_credit += EDGE_TURN_WORK; /* or busy channels would queue behind the idle ones */
     struct edge_log l = log_at(c);
     e->fed |= l.fed;
     bool known = c->epoch == l.pos.epoch && c->seq <= l.pos.seq &&

@@ -9,6 +9,7 @@
 enum {
     EDGE_RESULTS_MAX = 2 * DUN_PENDING_MAX, /* in one session; an edge repeats what is dropped */
     EDGE_RECENT_OVERHEAD = 160,             /* a struct edge_recent, and a topic of its own */
+    EDGE_TURN_WORK = 3,                     /* of a cursor's turn with at most one small message */
     EDGE_RECENT_MS = 10000, /* the age of the oldest recent message; a slower cursor lags */
 };
 

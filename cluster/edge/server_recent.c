@@ -15,7 +15,6 @@ enum {
     RECENT_SHARE = 4, /* at most this part of the store's memory */
     TOMBSTONE_SHARE = 32,
     TOMBSTONE_BYTES = 80,
-    SEND_WORK = 3 /* what it costs a cursor to send one small message */
 };
 
 struct tombstone {
@@ -153,7 +152,7 @@ void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m)
     s->recent_bytes += edge_recent_cost(r);
     edge_topic_resync(s, t);
     DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
-        s->work_credit += SEND_WORK;
+        s->work_credit += EDGE_TURN_WORK;
         if (c->next == NULL && !c->parked) c->next = r;
         edge_cursor_wake(c);
     }

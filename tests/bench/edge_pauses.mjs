@@ -62,7 +62,7 @@ async function whole(edge) {
       const { cluster } = await voter.status();
       return cluster.spare === 1 && !cluster.changing;
     });
-  await wait('the edge is ready', async () => (await edge.readyStatus()) === 200);
+  for (const peer of [...voters, edge]) await wait(`${peer.name} is ready`, async () => (await peer.readyStatus()) === 200);
 }
 
 /** A subscriber of the busy channels at @peer. */
