@@ -383,14 +383,19 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
         return;
     }
     if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
-    if (sub->behind || (m->epoch == sub->epoch && m->seq <= sub->seq)) return;
+    /* A client that gets no gaps knows of no epochs, so only the seqs have to adjoin. No log keeps @m
+     * for a plain cursor, so that takes it even if it has yet to compare with the log. */
+    bool follows =
+        !sub_gets_gaps(sub) && m->prev_seq == sub->seq && !sub->channel->log.source->sparse;
+    if (sub->behind && !(follows && is_plain(sub))) return;
+    if (m->epoch == sub->epoch && m->seq <= sub->seq) return;
     if (is_plain(sub)) {
         offer_plain(sub, m, encoded);
         return;
     }
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
     bool adjoins = m->prev_seq <= sub->seq || m->prev_guessed;
-    bool next = m->epoch == sub->epoch && adjoins && !log_is_hole(m);
+    bool next = (follows || (m->epoch == sub->epoch && adjoins)) && !log_is_hole(m);
     uint32_t max =
         sub->channel->history ? session_out_room(s, OUT_SOFT_MAX) : room_without_history(s);
     bool room = !s->quiet && s->out_bytes < max && (!s->blocked || !sub->channel->history);

@@ -43,11 +43,9 @@ static void the_first_message_after_an_epoch_is_whole(void **state)
     publish(f, "A2");
     fx_has(fx_text(c), "\"delta\":true");
     fx_set_epoch(f, 0xabd);
-    publish(f, "B1"); /* the client is placed behind it */
-    (void)fx_text(c);
+    publish(f, "B1");
+    fx_has(fx_text(c), "xxB1xx");
     publish(f, "B2");
-    fx_has(fx_text(c), "xxB2xx");
-    publish(f, "B3");
     fx_has(fx_text(c), "\"delta\":true");
     fx_client_destroy(c);
     fx_destroy(f);
