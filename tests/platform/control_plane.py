@@ -30,7 +30,9 @@ def api(path, method="GET", body=None):
         with urllib.request.urlopen(request, timeout=DEADLINE_S, context=trust) as response:
             return response.status, json.load(response)
     except urllib.error.HTTPError as error:
-        return error.code, json.load(error)
+        # Until a new kind of resource is served, its path gets a 404 in plain text.
+        is_json = error.headers.get_content_type() == "application/json"
+        return error.code, json.load(error) if is_json else {"message": error.read().decode()}
 
 
 def get(path):
