@@ -7,11 +7,12 @@
 #include <stdio.h>
 
 enum {
-    PROBE_BYTES = 32 << 10,     /* between two probes */
-    PEER_BYTES_MIN = 256 << 10, /* the smallest windows of all workers together */
-    PEER_BYTES_MAX = 8 << 20,   /* the largest ones together: half of the queue before a link */
-    BYTES_MAX = 1 << 20,        /* a voter of release 0.2.0 queues no more for an edge */
-    SPAN_MS = 1000              /* longer than any round trip, so that a window can grow */
+    PROBES = 8,               /* in one window */
+    BYTES_MIN = 16 << 10,     /* of a window, and its first size */
+    PEER_BYTES_MAX = 8 << 20, /* the windows of all workers: half of the queue before a link */
+    BYTES_MAX = 1 << 20,      /* a voter of release 0.2.0 queues no more for an edge */
+    SLACK_MS = 100,           /* for peers that are busy */
+    SPAN_MS_MAX = 1000        /* longer than any round trip */
 };
 
 /* The fields of BUS_PROBE and BUS_ECHO: the window as it was when the probe left. */
@@ -42,16 +43,15 @@ static bool read_probe(struct mp_reader *r, struct probe *p)
 
 static void resize_window(const struct hub *h, struct window *w, uint64_t size)
 {
-    uint64_t least = PROBE_BYTES + PEER_BYTES_MIN / h->options->worker_count;
     uint64_t most = PEER_BYTES_MAX / h->options->worker_count;
     if (size > most) size = most;
     if (size > BYTES_MAX) size = BYTES_MAX;
-    w->size = size < least ? least : size;
+    w->size = size < BYTES_MIN ? BYTES_MIN : size;
 }
 
 void window_open(struct hub *h, struct window *w, const char *peer)
 {
-    *w = (struct window){0};
+    *w = (struct window){.span_ms = SPAN_MS_MAX};
     (void)snprintf(w->peer, sizeof w->peer, "%s", peer);
     resize_window(h, w, 0);
     dun_map_insert(&presence_of(h)->windows, &w->node, dun_prng_next(&h->prng));
@@ -77,7 +77,7 @@ void window_add(struct hub *h, struct window *w, size_t bytes)
 {
     if (w->sent == w->arrived) w->progress_ms = h->now_ms;
     w->sent += bytes;
-    if (w->sent - w->probed >= PROBE_BYTES) window_probe(h, w);
+    if (w->sent - w->probed >= w->size / PROBES) window_probe(h, w);
 }
 
 uint64_t window_stalled_ms(const struct hub *h, const struct window *w)
@@ -104,7 +104,9 @@ void window_on_echo(struct hub *h, const char *from_name, struct mp_reader *r)
     if (!read_probe(r, &p) || p.at_ms > h->now_ms) return;
     struct window *w = DUN_ITEM(dun_map_get(&presence_of(h)->windows, p.id), struct window, node);
     if (w == NULL || p.sent <= w->arrived || p.sent > w->probed) return;
-    uint64_t measured = (p.sent - p.arrived) * SPAN_MS / (h->now_ms - p.at_ms + 1);
+    uint64_t trip_ms = h->now_ms - p.at_ms + 1;
+    if (2 * trip_ms + SLACK_MS < w->span_ms) w->span_ms = 2 * trip_ms + SLACK_MS;
+    uint64_t measured = (p.sent - p.arrived) * w->span_ms / trip_ms;
     /* A slow link may let a first burst through, so a window at most doubles in a round trip. */
     uint64_t grown = w->size + (p.sent - w->arrived);
     resize_window(h, w, measured < grown ? measured : grown);

@@ -3,7 +3,8 @@
  * those queues delays every command behind it, and overflows them in the end.
  * How: the sender puts a BUS_PROBE between its messages, and the other peer returns it as a
  * BUS_ECHO. The bus keeps the order, so everything before that probe has arrived or is lost.
- * (1) What is in flight is about what arrives in a second, however slow the path is.
+ * (1) What is in flight is about what arrives in two round trips, and at most in a second.
+ *     That is enough for a window to grow, and it is all that a command waits for.
  * (2) A lost probe is repeated at the next tick.
  * Release 0.2.0 returns no probes; see hub_member.new_release. */
 #ifndef DUN_TRANSPORT_PRESENCE_WINDOW_H
@@ -18,6 +19,7 @@ struct window {
     char peer[DUN_NAME_MAX + 1];
     uint64_t sent, probed, arrived; /* positions in the bytes sent, in descending order */
     uint64_t size;
+    uint64_t span_ms;     /* the time of (1), from the shortest round trip */
     uint64_t progress_ms; /* when `arrived` last rose, or nothing was in flight */
 };
 

@@ -556,6 +556,22 @@ static void long_lists_arrive_whole_and_once_and_let_commands_pass(void **state)
     assert_int_equal(w.overflows, 0);
 }
 
+static void a_command_waits_under_a_second_for_a_list_at_one_megabit(void **state)
+{
+    (void)state;
+    struct fx_client *list;
+    add_bulky_clients(V0);
+    w.peers[0].bytes_per_ms = 125;
+    ask_for_lists(0, &list, 1);
+    for (uint32_t i = 0; i < 5; i++) {
+        run(500);
+        struct fx_client *call = api_send(0, "disconnect", "{\"user\":\"x\"}");
+        run(900);
+        fx_has(fx_http(call), "{\"num_clients\":0}");
+    }
+    assert_whole_list(list);
+}
+
 static void lists_that_do_not_fit_together_take_turns(void **state)
 {
     (void)state;
@@ -799,6 +815,7 @@ int main(void)
         TEST(a_new_keeper_repeats_no_joins),
         TEST(messages_by_name_and_reports_reach_whom_they_should),
         TEST(long_lists_arrive_whole_and_once_and_let_commands_pass),
+        TEST(a_command_waits_under_a_second_for_a_list_at_one_megabit),
         TEST(lists_that_do_not_fit_together_take_turns),
         TEST(an_edge_that_moves_in_the_middle_of_a_result_gets_another),
         TEST(a_list_that_stops_is_partial_and_counted),
