@@ -5,6 +5,7 @@ import { checkComplete } from '../lib/check.mjs';
 import { Record, disconnectAll, sdkClient } from '../lib/client.mjs';
 import { pick } from '../lib/env.mjs';
 import { api, call, caughtUp } from '../lib/http.mjs';
+import { strictCheck } from '../lib/open_faults.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -113,4 +114,21 @@ story('a peer that wakes up behind answers nothing from its old log', async () =
   await Promise.all(answers.map((answered) => answered()));
   for (const raw of raws) raw.close();
   await frozen.ready(30_000);
+});
+
+story('a voter that wakes up delivers all that had skip_history, or tells its clients', async () => {
+  const count = pick(10, 10, 6000); // 6,000 are more than the logs hold, so the voter must copy the group
+  const [frozen, other] = (await startCluster({ dev: true })).peers;
+  const raw = await connected(frozen);
+  await raw.reply(raw.batch({ subscribe: { channel: 'live' } })[0]);
+  await frozen.pause();
+  for (let i = 0; i < count; i++) await call(other, 'publish', { channel: 'live', data: 'x'.repeat(50_000), skip_history: true });
+  frozen.resume();
+  await call(other, 'publish', { channel: 'live', data: 'last' });
+  const told = () => raw.socket.readyState > 1 || raw.pushes.some(({ unsubscribe }) => unsubscribe);
+  await until('the client has the last message, or is told', 30_000, () => told() || raw.pushes.at(-1)?.pub.data === 'last');
+  strictCheck('e2e/paused/skip_history', () =>
+    assert.ok(told() || raw.pushes.length === count + 1, `${count + 1 - raw.pushes.length} messages are missing without a word`),
+  );
+  raw.close();
 });
