@@ -43,6 +43,16 @@ struct change_verdict {
     bool done;        /* all groups are as asked */
 };
 
+/* A change of voters that is under way, as a replica sees it. An edge has none. */
+struct change_progress {
+    struct voter_names to;            /* sorted; empty: there is no such change */
+    char by[DUN_NAME_MAX + 1];        /* the peer that took the command, or began it by itself */
+    bool automatic;                   /* no operator has asked for it */
+    bool can_cancel;                  /* no group has the new voters yet */
+    char waits_for[DUN_NAME_MAX + 1]; /* a peer that is absent or lags; "": none is known */
+    uint64_t stalled_ms;              /* since it last made progress */
+};
+
 /* The voters as the running cluster has them, whatever the configuration file says. */
 struct change_status {
     struct voter_names names; /* sorted; empty: not known yet */
@@ -50,9 +60,11 @@ struct change_status {
     bool changing;            /* a change of names is under way */
     uint32_t groups_done;     /* groups that have @names */
     bool file_differs;        /* node_config.voters is another list */
+    bool file_lacks_voters;   /* the configuration has neither a list nor a number */
     int32_t spare;            /* further voters that can fail; below 0: a group has no majority */
     uint64_t seals;           /* configurations that this peer has entered, in all groups */
     char other_cluster[DUN_NAME_MAX + 1]; /* a peer with an unrelated history; "": none */
+    struct change_progress progress;
 };
 
 #endif

@@ -56,6 +56,7 @@ static void describe_voters(const struct node *n, struct change_status *s)
     s->changing = n->voters.change.until_ms != 0;
     s->file_differs =
         n->local.file_voters.count != 0 && !roster_same_names(&n->local.file_voters, names);
+    s->file_lacks_voters = n->local.file_voters.count == 0 && n->local.config.voters_wanted == 0;
     s->seals = n->groups.shared.seals;
     s->spare = DUN_VOTERS_MAX;
     for (uint32_t g = 0; g < n->groups.count; g++) {
