@@ -26,7 +26,8 @@
 #include "cluster/view.h"
 #include "store/store.h"
 
-struct journal; /* store/journal.h */
+struct credentials; /* cluster/credentials.h */
+struct journal;     /* store/journal.h */
 struct journal_batch;
 struct vsr_applied; /* cluster/vsr/vsr.h */
 
@@ -55,6 +56,7 @@ struct node_config {
     uint64_t boot;    /* node_boot_next() */
     uint64_t prng_seed;
     uint64_t namespaces_hash; /* gossiped, so that operators see a difference; 0: not known */
+    const struct credentials *credentials; /* copied; NULL: they are not compared */
     uint32_t group_count;
     struct store *store; /* borrowed; this node is its only writer */
     /* NULL, or just opened on that store, and @id is its id. Borrowed. The caller performs its first
@@ -144,7 +146,8 @@ struct node_event {
         struct {
             const struct store_namespace *at; /* borrowed; see store_set_namespaces() */
             uint32_t count;
-            uint64_t hash; /* as in node_config */
+            uint64_t hash;                         /* as in node_config */
+            const struct credentials *credentials; /* likewise */
         } namespaces;
     };
 };
@@ -262,6 +265,14 @@ enum node_service {
     NODE_SERVES
 };
 
+/* How the live peers' tokens and keys compare, as far as they gossip them. */
+struct credentials_status {
+    /* A static string: a key of the configuration in which @peer differs from @other. NULL: none. */
+    const char *setting;
+    char peer[DUN_NAME_MAX + 1], other[DUN_NAME_MAX + 1];
+    char rotating[DUN_NAME_MAX + 1]; /* a peer with more than one cluster key; "": none */
+};
+
 struct node_status {
     bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
     enum node_service service;
@@ -279,6 +290,7 @@ struct node_status {
     bool voter; /* its name is among the voters */
     struct change_status change;
     struct identity_status identity;
+    struct credentials_status credentials;
     bool contact; /* we hear a majority and it hears us */
     uint64_t boot;
     uint32_t voters, voters_heard;
