@@ -146,7 +146,8 @@ static void flush(struct node *n)
 static bool is_busy(const struct node *n)
 {
     if (n->submits.count != 0) return true;
-    if (!role_replicates(&n->role)) return !n->local.state.ready && n->peers.sees_history;
+    if (!role_replicates(&n->role))
+        return !n->local.state.ready && n->peers.sees_history && !n->agreement.unfit;
     for (uint32_t g = 0; g < n->groups.count; g++)
         if (groups_is_busy(n->groups.at[g])) return true;
     return false;
@@ -179,6 +180,7 @@ static void tick(struct node *n)
         submit_tick(&n->submits);
         struct node_status status;
         node_status(n, &status);
+        agreement_tick(&n->agreement, &n->peers, &status.change.names);
         service_tick(&n->service, status.ready);
         n->schedule.tick_ms = next_tick_ms(n);
     }
@@ -252,7 +254,8 @@ static dun_err set_namespaces(struct node *n, const struct node_event *ev)
 {
     dun_err e =
         store_set_namespaces(n->local.config.store, ev->namespaces.at, ev->namespaces.count);
-    if (e != DUN_OK || n->local.state.namespaces == ev->namespaces.hash) return e;
+    if (e != DUN_OK) return e;
+    n->local.config.credentials = ev->namespaces.credentials;
     n->local.state.namespaces = ev->namespaces.hash;
     members_announce(&n->peers);
     return DUN_OK;

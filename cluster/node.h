@@ -56,7 +56,7 @@ struct node_config {
     uint64_t boot;    /* node_boot_next() */
     uint64_t prng_seed;
     uint64_t namespaces_hash; /* gossiped, so that operators see a difference; 0: not known */
-    const struct credentials *credentials; /* copied; NULL: they are not compared */
+    const struct credentials *credentials; /* borrowed; NULL: they are not compared */
     uint32_t group_count;
     struct store *store; /* borrowed; this node is its only writer */
     /* NULL, or just opened on that store, and @id is its id. Borrowed. The caller performs its first

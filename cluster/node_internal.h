@@ -6,6 +6,7 @@
 
 #include "cluster/casts.h"
 #include "cluster/edge/server.h"
+#include "cluster/peers/agreement.h"
 #include "cluster/publish/submit.h"
 #include "cluster/service.h"
 #include "cluster/voters/voters.h"
@@ -53,6 +54,7 @@ struct node {
     struct voters voters;
     struct node_edge edge;
     struct service service;
+    struct agreement agreement;
     struct casts casts;
     struct wire_frame frame; /* the frame being decoded, which is too large for the stack */
 };

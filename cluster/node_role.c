@@ -150,7 +150,7 @@ static bool may_be_candidate(const struct node *n, const struct voter_names *kno
     uint32_t back = 0;
     for (uint32_t k = 0; k < known->count; k++)
         back += gossip_can_vote(&n->peers, known->at[k]);
-    return n->local.config.voters_wanted != 0 &&
+    return n->local.config.voters_wanted != 0 && !n->agreement.unfit &&
            (n->peers.sees_history || known->count == 0 || back > known->count / 2);
 }
 

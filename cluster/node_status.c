@@ -376,6 +376,15 @@ static const char *why_edge_unready(const struct node *n, const struct edge_heal
     return "no_voters";
 }
 
+/* Adds the reasons that apply in every role. */
+static void conclude_status(const struct node *n, struct node_status *s)
+{
+    suspect_key(n, s);
+    agreement_status(&n->agreement, &n->peers, s);
+    s->ready = s->code[0] == '\0';
+    s->service = s->ready ? NODE_SERVES : n->service.when_unready;
+}
+
 void node_status(const struct node *n, struct node_status *s)
 {
     const struct node_edge *e = &n->edge;
@@ -386,7 +395,7 @@ void node_status(const struct node *n, struct node_status *s)
     s->edge.cached = role_reads_cache(&n->role);
     edge_server_status(e->server, &s->edge);
     if (!role_reads_cache(&n->role)) {
-        suspect_key(n, s);
+        conclude_status(n, s);
         return;
     }
     edge_client_health(e->client, &h);
@@ -408,7 +417,5 @@ void node_status(const struct node *n, struct node_status *s)
     if (!role_replicates(&n->role) && s->missing_count == 0)
         list_missing_at_edge(n, &h.state.names, s);
     s->code = why_edge_unready(n, &h, s);
-    suspect_key(n, s);
-    s->ready = s->code[0] == '\0';
-    s->service = s->ready ? NODE_SERVES : n->service.when_unready;
+    conclude_status(n, s);
 }

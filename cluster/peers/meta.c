@@ -4,6 +4,7 @@
 #include "cluster/peers/meta.h"
 
 #include "base/assert.h"
+#include "cluster/credentials.h"
 
 enum {
     META_VERSION = 1,
@@ -22,6 +23,16 @@ enum {
     META_FEEDS_BEHIND = 1 << 5,
     META_UPGRADED = 1 << 6
 };
+
+/* The credentials get the room that is left, which only very long addresses make too small. */
+static void write_credentials(const struct credentials *c, struct dun_buf *out)
+{
+    enum { LENGTH_BYTES = 2 };
+    uint8_t bytes[CREDENTIALS_BYTES_MAX];
+    if (c == NULL || out->len + LENGTH_BYTES >= DUN_META_MAX) return;
+    size_t len = credentials_encode(c, DUN_META_MAX - LENGTH_BYTES - out->len, bytes);
+    mp_write_bytes(out, dun_slice(bytes, len));
+}
 
 void meta_write(const struct groups *groups, struct dun_buf *out)
 {
@@ -60,6 +71,7 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
     mp_write_uint(out, state->choice);
     mp_write_bytes(out, dun_slice_str(c->zone != NULL ? c->zone : ""));
     mp_write_uint(out, local->cluster_name_hash);
+    write_credentials(c->credentials, out);
 }
 
 bool meta_read(struct dun_slice bytes, struct meta *m)
@@ -92,6 +104,7 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
     }
     if (mp_ok(&r) && !mp_at_end(&r))
         m->cluster_name_hash = mp_read_uint(&r); /* added in release 0.3.0 */
+    if (mp_ok(&r) && !mp_at_end(&r)) m->credentials = mp_read_bytes(&r, DUN_META_MAX);
     return mp_ok(&r);
 }
 

@@ -13,6 +13,7 @@ struct meta {
     /* A hash of the untruncated voter list and the number of groups; 0 if the list is empty. */
     uint64_t cluster_hash;
     uint64_t cluster_name_hash;
+    struct dun_slice credentials; /* for credentials_decode() */
     struct peer_state state;
 };
 

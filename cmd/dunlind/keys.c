@@ -2,6 +2,7 @@
 #include "cmd/dunlind/keys.h"
 
 #include "cmd/dunlind/config/config_tls.h"
+#include "cmd/dunlind/fingerprint.h"
 #include "cmd/dunlind/jwks.h"
 
 static void set_jwks(struct keys *k, struct jwks *j)
@@ -43,6 +44,7 @@ static void apply_settings(struct keys *k, const struct config *c)
                 "jwks_too_long keys=%u used=%u why=\"a peer takes %d keys\" remedy=\"remove old "
                 "ones\"",
                 set->count + set->overflow, room, JWT_KEYS_MAX);
+    fingerprint_credentials(c, o, &lc.credentials);
     loop_reload(k->loop, &lc);
 }
 

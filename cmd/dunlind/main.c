@@ -15,6 +15,7 @@
 #include "cmd/dunlind/config/config_voters.h"
 #include "cmd/dunlind/config/reload.h"
 #include "cmd/dunlind/feed.h"
+#include "cmd/dunlind/fingerprint.h"
 #include "cmd/dunlind/keys.h"
 #include "cmd/dunlind/notify.h"
 #include "cmd/dunlind/options.h"
@@ -330,6 +331,7 @@ static int run(struct app *a)
                     "remedy=\"run `modprobe tls`, and restart this peer\"");
     }
     loop_config_of(a, &a->config, &lc);
+    fingerprint_credentials(&a->config, &lc.session, &lc.credentials);
     e = loop_create(&a->loop, &lc, why, sizeof why);
     if (e != DUN_OK) goto fail_feed;
     feed_attach(&a->feed, a->loop);

@@ -11,6 +11,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rsa.h>
+#include <openssl/x509.h>
 #include <string.h>
 
 enum { HALF_MAX = 66 /* of a signature by P-521 */, DER_MAX = 16 + 2 * HALF_MAX };
@@ -133,6 +134,14 @@ dun_err jwt_key_read_id(struct dun_slice value, struct dun_buf *scratch, struct 
     if (type != JSON_NULL && type != JSON_NUMBER) return json_get_string(value, scratch, out);
     *out = type == JSON_NUMBER ? value : dun_slice("", 0);
     return DUN_OK;
+}
+
+void jwt_key_write_public(const struct jwt_key *key, struct dun_buf *out)
+{
+    uint8_t *der = NULL;
+    int len = key->public == NULL ? 0 : i2d_PUBKEY(key->public, &der);
+    if (len > 0) dun_buf_add(out, der, (size_t)len);
+    OPENSSL_free(der);
 }
 
 struct jwt_key jwt_key_of_secret(struct dun_slice secret)

@@ -63,6 +63,9 @@ size_t jwt_key_sign(const struct jwt_key *key, struct dun_slice text, uint8_t ou
 dun_err jwt_key_read_id(struct dun_slice value, struct dun_buf *scratch,
                         struct dun_slice *out) DUN_MUST_USE;
 
+/* Appends the public key in DER, whatever form it was read from. A secret appends nothing. */
+void jwt_key_write_public(const struct jwt_key *key, struct dun_buf *out);
+
 /* Good for all three HMAC algorithms. It borrows @secret. */
 struct jwt_key jwt_key_of_secret(struct dun_slice secret);
 /* A copy that borrows nothing, for jwt_key_free(). */

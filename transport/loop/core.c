@@ -52,7 +52,8 @@ struct core {
     uint64_t armed_ms, look_ms; /* the deadline; the next look at readiness */
     struct node *node;
     struct node_config nc;
-    struct loop_seeds *seeds; /* the last; the node reads its addresses. NULL: none came */
+    struct credentials credentials; /* the node borrows them */
+    struct loop_seeds *seeds;       /* the last; the node reads its addresses. NULL: none came */
     /* Being gathered; indexed like mail.threads. */
     struct loop_replies *replies[LOOP_WORKERS_MAX + 1];
     struct core_report report;
@@ -291,6 +292,8 @@ static void on_namespaces(struct core *c, struct loop_namespaces *list)
     ev.namespaces.at = list->at;
     ev.namespaces.count = list->count;
     ev.namespaces.hash = c->nc.namespaces_hash = list->hash;
+    c->credentials = list->credentials;
+    ev.namespaces.credentials = &c->credentials;
     dun_err e = loop_step(c->node, &ev);
     DUN_ASSERT(e == DUN_OK); /* they were checked, and include those in use */
 }
@@ -567,6 +570,8 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     c->nc.log = c->l->config.log;
     c->nc.group_count = c->l->config.group_count;
     c->nc.namespaces_hash = c->l->config.namespaces_hash;
+    c->credentials = c->l->config.credentials;
+    c->nc.credentials = &c->credentials;
     c->nc.boot = boot;
     c->nc.feeds = feed_relay_init(c->l);
     c->nc.feeds_from_voter = c->nc.feeds != NULL && c->l->config.feeds->begin_reading != NULL;

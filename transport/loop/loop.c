@@ -66,6 +66,7 @@ static void list_namespaces(const struct loop_config *c, struct loop_namespaces 
 {
     const struct hub_options *o = &c->session;
     out->hash = c->namespaces_hash;
+    out->credentials = c->credentials;
     for (out->count = 0; out->count < o->namespace_count; out->count++)
         out->at[out->count] = hub_namespace_store(&o->namespaces[out->count]);
     out->at[out->count++] = tickets_namespace; /* for the other peers, if this one has no TLS */

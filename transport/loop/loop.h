@@ -10,6 +10,7 @@
 #ifndef DUN_TRANSPORT_LOOP_H
 #define DUN_TRANSPORT_LOOP_H
 
+#include "cluster/credentials.h"
 #include "transport/hub/options.h"
 #include "transport/hub/session.h"
 #include "transport/link/link_ops.h"
@@ -40,7 +41,8 @@ struct loop_config {
     uint32_t max_per_user, connects_per_user; /* likewise for a user; 0: any number */
     const struct addr_net *trusted;           /* addresses without limits; must outlive the loop */
     uint32_t trusted_count;
-    uint64_t namespaces_hash; /* of all options of session.namespaces; 0: not known */
+    uint64_t namespaces_hash;       /* of all options of session.namespaces; 0: not known */
+    struct credentials credentials; /* fingerprints of the secrets in session */
     uint32_t group_count;
     uint64_t store_memory;
     const char *store_dir; /* must outlive the loop; NULL: history is in memory only */

@@ -5,6 +5,7 @@
 #ifndef DUN_TRANSPORT_LOOP_MAIL_H
 #define DUN_TRANSPORT_LOOP_MAIL_H
 
+#include "cluster/credentials.h"
 #include "transport/loop/inbox.h"
 #include "transport/loop/loop.h"
 
@@ -53,9 +54,10 @@ struct loop_forget {
     char name[DUN_NAME_MAX + 1]; /* the voter to forget */
 };
 
-/* The namespaces for the store, after a reload. */
+/* The namespaces for the store and the fingerprints for the gossip, after a reload. */
 struct loop_namespaces {
     uint64_t hash; /* loop_config.namespaces_hash */
+    struct credentials credentials;
     uint32_t count;
     struct store_namespace at[DUN_NAMESPACES_MAX + 1];
 };

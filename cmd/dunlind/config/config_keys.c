@@ -18,6 +18,7 @@ static const struct key keys[] = {
      KEY_SECRET | KEY_LINES | KEY_LIVE | KEY_CLUSTER, NULL},
     {"cluster.key_file", TEXT, AT(key_file), 1, 4095, NULL, KEY_FILE | KEY_LIVE | KEY_CLUSTER,
      NULL},
+    {"cluster.own_credentials", BOOL, AT(own_credentials), 0, 0, NULL, KEY_LIVE, NULL},
     {"cluster.loss_timeout", DURATION, AT(loss_timeout_ms), 0, UINT32_MAX, NULL, 0, NULL},
     {"client.listen", LIST, AT(client_listen), 1, CONFIG_LISTEN_MAX, NULL, KEY_ONE, "0.0.0.0:8000"},
     {"client.proxy_protocol", ADDRESS, AT(client_proxied), 0, 0, NULL, 0, NULL},
