@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "cmd/dunlin/ask.h"
+#include "cmd/dunlin/can_stop.h"
 #include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/table.h"
 #include "transport/codec/json.h"
@@ -343,7 +344,8 @@ static int report(struct ask *asks, uint32_t count, const struct args_server *s)
 int dunlin_status(int argc, char **argv)
 {
     struct args_server s = ARGS_SERVER_DEFAULT;
-    const struct args_opt opts[] = {ARGS_SERVER_OPTS(s), ARGS_API_KEY_OPT(s),
+    struct can_stop_options stop = {0};
+    const struct args_opt opts[] = {ARGS_SERVER_OPTS(s), ARGS_API_KEY_OPT(s), CAN_STOP_OPTS(stop),
                                     ARGS_UNUSED_TOKEN_OPT};
     const struct args args = {
         .usage = "status [OPTION]...",
@@ -364,6 +366,7 @@ int dunlin_status(int argc, char **argv)
     char why[CLIENT_WHY_MAX];
     if (client_servers_parse(&servers, s.servers, why, sizeof why) != DUN_OK)
         return args_fail(EXIT_USAGE, "status: %s", why);
+    if (can_stop_is_asked(&stop)) return can_stop_run(&stop, &s, &servers);
     bool local = s.servers == args_local_servers;
     uint32_t count = local ? 1 : servers.count;
     struct ask *asks = local ? ask_local() : ask_all(&servers);

@@ -23,6 +23,7 @@ REQUIRED = ["--set=image.repository=localhost/dunlin,image.tag=test,existingSecr
 HELM = ["helm", "--namespace", NAMESPACE]
 OPTIONAL = {
     "drainSeconds": 1,
+    "stopWaitSeconds": 2,
     "voters": {"persistence": {"enabled": False}, "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}]},
     "edges": {"env": [{"name": "DUNLIN_LOG_LEVEL", "value": "info"}], "podAnnotations": {"a": "b"}},
     "image": {"pullSecrets": ["registry"]},
@@ -189,6 +190,8 @@ def check_rolling_update():
     settle(3, 2)
     kubelet.before_stop = lambda _pod: None
     assert stopped == [f"dunlin-voter-{n}" for n in (2, 1, 0)]
+    for pod in old[:3]:
+        assert pod.hook_output.startswith(f"{pod.name} may stop"), pod.hook_output
     assert not {pod.address for pod in old} & {pod.address for pod in kubelet.pods.values()}
 
 

@@ -35,6 +35,7 @@ class Pod:
         self.bundle = WORK / self.link
         self.process = self.ready = self.stop_at = None
         self.started = self.signalled = False
+        self.hook, self.hook_output = None, ""
 
     def read(self, kind, name):
         found = get(f"/api/v1/namespaces/{self.namespace}/{kind}/{name}")["data"]
@@ -148,7 +149,15 @@ class Pod:
         """Returns whether the pod has ended."""
         if self.stop_at is None:
             hook = self.container.get("lifecycle", {}).get("preStop", {"sleep": {"seconds": 0}})
-            self.stop_at = time.monotonic() + hook["sleep"]["seconds"]
+            self.stop_at = time.monotonic() + hook.get("sleep", {"seconds": 0})["seconds"]
+            if "exec" in hook:
+                words = [*RUNC, "exec", self.id, *hook["exec"]["command"]]
+                self.hook = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+        if self.hook and not self.signalled:
+            if self.hook.poll() is None:
+                assert time.monotonic() < self.stop_at + self.spec["terminationGracePeriodSeconds"], "the hook hangs"
+                return False
+            self.hook_output = self.hook.communicate()[0]
         if not self.signalled and time.monotonic() >= self.stop_at:
             self.signalled = True
             run(*RUNC, "kill", self.id, "TERM")

@@ -10,7 +10,7 @@ import { devPort, run, scratchDir } from '../e2e/lib/peers.mjs';
 import { until, within } from '../e2e/lib/wait.mjs';
 
 const ROUTES = [
-  ...['/', '/health', '/healthz', '/readyz', '/status', '/metrics', '/api/openapi.json'],
+  ...['/', '/health', '/healthz', '/readyz', '/status', '/can-stop', '/metrics', '/api/openapi.json'],
   ...['/events/news', '/poll/news', '/events', '/poll', '/emulation'],
   ...['websocket', 'sse', 'http_stream'].flatMap((t) => [`/connection/${t}`, `/connection/uni_${t}`]),
 ];

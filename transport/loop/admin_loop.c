@@ -60,6 +60,7 @@ static void on_tick(uv_timer_t *t)
     conns_time(&a->conns);
     hub_tick(&a->hub);
     view_tick(&a->hub);
+    stop_poll_tick(&a->hub);
     sampler_tick(&a->ops.l->sampler, a->hub.now_ms);
     a->accept.refused_told = a->hub.refused; /* that one made room for another is no fault */
     accept_tick(&a->accept);
@@ -132,6 +133,7 @@ struct admin_loop *admin_loop_create(struct loop *l, int fd)
     ops.dashboard = &a->dashboard;
     hub_init(&a->hub, &l->config.session, l->store, &ops, (uint8_t)a->ops.index, loop_random());
     view_listen(&a->hub);
+    stop_poll_listen(&a->hub);
     a->hub.serving = true; /* connections may stay open between two requests */
     a->quota = (struct addr_quota){
         .conn_max = ADMIN_CONNS_MAX, .rate = 1, .trusted = &everyone, .trusted_count = 1};

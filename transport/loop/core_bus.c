@@ -38,7 +38,7 @@ static bool is_for_admin(struct dun_slice message)
     struct mp_reader in = mp_reader(message);
     (void)mp_read_array(&in, UINT32_MAX);
     uint64_t type = mp_read_uint(&in);
-    return type == BUS_VIEW_ASK || type == BUS_VIEW_PART;
+    return type == BUS_VIEW_ASK || type == BUS_VIEW_PART || type == BUS_STOP_REPLY;
 }
 
 static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint32_t except_worker)

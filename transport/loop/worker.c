@@ -19,6 +19,7 @@
 #include "transport/presence/presence.h"
 #include "transport/protocol/admin/console.h"
 #include "transport/protocol/admin/status.h"
+#include "transport/protocol/admin/stop_poll.h"
 
 enum {
     WORKER_ITEMS_MAX = 1 << 16,
@@ -432,6 +433,7 @@ struct worker *worker_create(struct loop *l, uint32_t index, const int *fds, uin
     ops.backend = backends_init(&w->backends, &w->uv, &lc->session.backend);
     hub_init(&w->hub, &lc->session, l->store, &ops, (uint8_t)index, loop_random());
     presence_attach(&w->hub);
+    if (index == 0) stop_poll_serve(&w->hub);
     uint32_t for_guests = conn_max / GUESTS_SHARE;
     w->hub.client_max =
         conn_max - (for_guests > WORKER_GUESTS_MIN ? for_guests : WORKER_GUESTS_MIN);

@@ -117,6 +117,8 @@ static void route_admin(struct session *s, const struct http_request *req)
         dashboard_request(s, req);
     } else if (!dun_slice_is(req->method, "GET") && !req->head_only) {
         proto_http_text(s, 405, "", "Allow: GET, HEAD\r\n");
+    } else if (s->hub->ops.dashboard != NULL && dun_slice_is(req->path, "/can-stop")) {
+        stop_poll_request(s, req);
     } else {
         proto_admin_request(s, req);
     }

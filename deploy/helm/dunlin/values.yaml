@@ -77,6 +77,8 @@ extraVolumeMounts: []
 
 # A stopping peer goes on serving for so long, while balancers take it off their lists.
 drainSeconds: 5
+# A voter then waits at most so long until `dunlin status --can-stop` agrees. 0: it does not ask.
+stopWaitSeconds: 30
 
 # On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:

@@ -6,6 +6,7 @@
 #include "transport/codec/http.h"
 #include "transport/hub/busiest.h"
 #include "transport/hub/session.h"
+#include "transport/protocol/admin/stop_poll.h"
 #include "transport/protocol/admin/view.h"
 
 #define DASHBOARD_PREFIX "/dashboard/"
@@ -18,6 +19,7 @@ struct dashboard {
      * Errors: DUN_E_OVERLOADED, nothing has changed. */
     dun_err (*hand_over)(void *ctx, struct session *s, struct dun_slice request);
     struct view view;
+    struct stop_polls stop_polls;
 };
 
 /* Is @path the page, or below DASHBOARD_PREFIX? */

@@ -37,6 +37,7 @@ resources:
 {{- $votes := eq (last .) "voter" -}}
 {{- $own := $votes | ternary $values.voters $values.edges -}}
 {{- $disk := and $votes $values.voters.persistence.enabled -}}
+{{- $stopWait := $votes | ternary (int $values.stopWaitSeconds) 0 -}}
 {{- $name := include "dunlin.name" $root -}}
 {{- $selector := include "dunlin.roleSelector" . -}}
 metadata:
@@ -49,7 +50,7 @@ metadata:
     {{- end }}
 spec:
   {{- include "dunlin.podBasics" (list $values $own) | nindent 2 }}
-  terminationGracePeriodSeconds: {{ add $values.drainSeconds 25 }}
+  terminationGracePeriodSeconds: {{ add $values.drainSeconds $stopWait 25 }}
   topologySpreadConstraints:
     {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
     - topologyKey: {{ . }}
@@ -115,10 +116,22 @@ spec:
         periodSeconds: 2
         timeoutSeconds: 2
         failureThreshold: 2
-      {{- with $values.drainSeconds }}
+      {{- if $stopWait }}
+      # A hook can only delay the stop. The image has no shell, so the tool also does the sleeping.
       lifecycle:
         preStop:
-          sleep: {seconds: {{ . }}}
+          exec:
+            command:
+              - dunlin
+              - status
+              - --server=http://127.0.0.1:7948
+              - --can-stop=@
+              - --delay={{ $values.drainSeconds }}
+              - --wait={{ $stopWait }}
+      {{- else if $values.drainSeconds }}
+      lifecycle:
+        preStop:
+          sleep: {seconds: {{ $values.drainSeconds }}}
       {{- end }}
       terminationMessagePolicy: FallbackToLogsOnError
       volumeMounts:

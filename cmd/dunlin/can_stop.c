@@ -1,0 +1,121 @@
+/* cmd/dunlin/can_stop.c: see the header. */
+#include "cmd/dunlin/can_stop.h"
+
+#include "base/assert.h"
+#include "base/clock.h"
+#include "base/name.h"
+#include "cmd/dunlin/table.h"
+#include "transport/client/client.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { RESPONSE_MS = 5000, REPEAT_MS = 500 };
+
+struct response {
+    struct dun_buf verdict; /* a JSON object; empty: there is none, for the reason in `why` */
+    char why[2 * CLIENT_WHY_MAX];
+    bool temporary;
+};
+
+static void on_response(void *ctx, const struct client_http_result *r)
+{
+    struct response *out = ctx;
+    struct json_member m;
+    if (r->e != DUN_OK) {
+        (void)snprintf(out->why, sizeof out->why, "%s", r->why);
+        out->temporary = true;
+    } else if (json_check_type(r->body, JSON_OBJECT) == DUN_OK &&
+               json_find(r->body, "can_stop", &m)) {
+        json_strip_newlines(&out->verdict, r->body);
+        out->temporary = field_is_true(r->body, "temporary");
+    } else {
+        (void)snprintf(out->why, sizeof out->why, "%.150s responds with HTTP %d; %s", r->url,
+                       r->status,
+                       r->status == 404 ? "ask a peer of a release after 0.2.0" : "try again");
+        out->temporary = r->status != 404;
+    }
+}
+
+static void ask_server(const char *url, const char *path, struct response *out)
+{
+    struct client_servers server;
+    uv_loop_t loop;
+    struct dun_prng prng;
+    if (client_servers_parse(&server, url, out->why, sizeof out->why) != DUN_OK) return;
+    const struct client_http_options request = {
+        .servers = &server, .method = "GET", .path = path, .answer_ms = RESPONSE_MS};
+    int rc = uv_loop_init(&loop);
+    DUN_ASSERT(rc == 0);
+    client_seed(&prng);
+    (void)client_http_start(&loop, &request, &prng, on_response, out);
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    rc = uv_loop_close(&loop);
+    DUN_ASSERT(rc == 0);
+}
+
+/* Ready servers go first, because an unready one may be cut off. NULL: the quickstart's servers. */
+static void ask_servers(const struct client_servers *servers, const char *path,
+                        struct response *out)
+{
+    uint32_t count = servers == NULL ? 1 : servers->count;
+    struct ask *asks = servers == NULL ? ask_local() : ask_all(servers);
+    out->verdict.len = 0;
+    out->temporary = false;
+    (void)snprintf(out->why, sizeof out->why, "%s", asks[0].why);
+    for (int ready = 1; ready >= 0; ready--)
+        for (const struct ask *a = asks; a < asks + count && out->verdict.len == 0; a++)
+            if (a->answered && (a->readyz_code == 200) == ready)
+                ask_server(a->admin_url, path, out);
+    ask_free(asks, count);
+}
+
+static void print_member(struct dun_slice object, const char *key, const char *after)
+{
+    struct json_member m;
+    if (json_find(object, key, &m) && m.type == JSON_STRING)
+        printf("%.*s%s", (int)m.value.len - 2, (const char *)m.value.data + 1, after);
+}
+
+static int print_verdict(struct dun_slice verdict, bool json)
+{
+    bool yes = field_is_true(verdict, "can_stop");
+    if (json) {
+        printf("%.*s\n", (int)verdict.len, (const char *)verdict.data);
+    } else {
+        print_member(verdict, "name", yes ? " may stop: " : " must not stop: ");
+        print_member(verdict, "reason", " (");
+        print_member(verdict, "code", ")\n");
+    }
+    return yes ? EXIT_FINE : EXIT_REFUSED;
+}
+
+int can_stop_run(const struct can_stop_options *o, const struct args_server *s,
+                 const struct client_servers *servers)
+{
+    if (o->name == NULL)
+        return args_fail(EXIT_USAGE, "status: --wait and --delay need --can-stop NAME");
+    bool itself = strcmp(o->name, "@") == 0;
+    if (!dun_name_ok(dun_slice_str(o->name)))
+        return args_fail(EXIT_USAGE, "status: --can-stop: \"%s\" is not the name of a peer",
+                         o->name);
+    if (itself && servers->count != 1)
+        return args_fail(EXIT_USAGE, "status: --can-stop @ needs exactly one address in --server");
+    struct dun_buf path = {0};
+    dun_buf_str(&path, itself ? "/can-stop" : "/can-stop?name=");
+    for (const char *c = o->name; !itself && *c != '\0'; c++)
+        dun_buf_printf(&path, "%%%02x", (unsigned)*c);
+    dun_buf_byte(&path, 0);
+    uv_sleep((unsigned)o->delay_s * 1000);
+    uint64_t until_ms = dun_clock_mono_ms() + o->wait_s * 1000;
+    struct response r = {0};
+    for (;; uv_sleep(REPEAT_MS)) {
+        ask_servers(s->servers == args_local_servers ? NULL : servers, (const char *)path.data, &r);
+        if (!r.temporary || dun_clock_mono_ms() + REPEAT_MS > until_ms) break;
+    }
+    int status = r.verdict.len == 0 ? args_fail(EXIT_UNAVAILABLE, "status: %s", r.why)
+                                    : print_verdict(dun_buf_view(&r.verdict), s->json);
+    dun_buf_deinit(&r.verdict);
+    dun_buf_deinit(&path);
+    return status;
+}

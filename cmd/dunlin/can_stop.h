@@ -1,0 +1,31 @@
+/* cmd/dunlin/can_stop.h: dunlin status --can-stop. */
+#ifndef DUN_CMD_DUNLIN_CAN_STOP_H
+#define DUN_CMD_DUNLIN_CAN_STOP_H
+
+#include "cmd/args.h"
+#include "cmd/dunlin/ask.h"
+
+struct can_stop_options {
+    const char *name; /* NULL: not asked */
+    uint64_t wait_s, delay_s;
+};
+
+/* clang-format off */
+#define CAN_STOP_OPTS(o)                                                                        \
+    {"can-stop", OPT_TEXT, "NAME", "may this peer stop now? Exit status 0 yes, 1 no. @ is the server", \
+     &(o).name, 0, 0},                                                                          \
+    {"wait", OPT_NUMBER, "S", "with --can-stop: wait so long for a yes", &(o).wait_s, 0, 86400}, \
+    {"delay", OPT_NUMBER, "S", "with --can-stop: sleep first, for hooks without a shell",       \
+     &(o).delay_s, 0, 86400}
+/* clang-format on */
+
+static inline bool can_stop_is_asked(const struct can_stop_options *o)
+{
+    return o->name != NULL || o->wait_s != 0 || o->delay_s != 0;
+}
+
+/* Asks the best of @servers, and prints its verdict. Returns the exit status. */
+int can_stop_run(const struct can_stop_options *o, const struct args_server *s,
+                 const struct client_servers *servers);
+
+#endif

@@ -1,0 +1,96 @@
+/* tests/unit/transport/protocol/admin/test_can_stop.c: whether one more peer may stop. */
+#include "transport/protocol/admin/can_stop.h"
+
+#include "base/assert.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+/* A letter for each peer, in upper case for a voter: ready, unready, silent, down, without
+ * credentials (x), without a spare (n), and with Kafka that is ok (k), filling or broken. */
+static struct stop_facts facts_of(const char *letters)
+{
+    struct stop_facts f = {.known = true};
+    for (const char *at = letters; *at != '\0'; at++) {
+        int c = *at | ' ';
+        struct stop_peer *p = &f.peers[f.count++];
+        *p = (struct stop_peer){.name = {'n', (char)('0' + f.count)},
+                                .voter = c != *at,
+                                .edge = c == *at,
+                                .down = c == 'd',
+                                .replied = strchr("sd", c) == NULL,
+                                .ready = strchr("sdux", c) == NULL,
+                                .replicates = strchr("sdu", c) == NULL,
+                                .no_spare = c == 'n'};
+        if (c == 'k') p->kafka = STOP_KAFKA_OK;
+        if (c == 'f') p->kafka = STOP_KAFKA_FILLS;
+        if (c == 'b') p->kafka = STOP_KAFKA_FAILS;
+    }
+    return f;
+}
+
+static void expect_code(const struct stop_facts *f, const char *code)
+{
+    struct stop_verdict v = can_stop(f);
+    assert_string_equal(v.code, code);
+    assert_int_equal(v.can_stop, strcmp(code, "ok") == 0 || strcmp(code, "already_down") == 0);
+}
+
+static void the_first_peer_may_stop_if_the_others_can_do_its_work(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *code, *clusters[16];
+    } rows[] = {{"ok",
+                 {"RRR", "SRR", "UNN", "RRX", "RRRRD", "FKF", "BBB", "KKB", "KRR", "rRRDr", "uRRR",
+                  "kKKKfk"}},
+                {"already_down", {"DNN", "dRRR"}},
+                {"needed_for_majority", {"RRS", "RRU", "RRD", "RRRD", "RRRSD", "RXX", "RRDrr"}},
+                {"copying", {"RNR", "NRR"}},
+                {"kafka_history", {"KKF", "KBB", "kKKKf"}},
+                {"last_edge", {"rRRR", "sRRR", "rRRRsu"}},
+                {"too_few_voters", {"R", "RR"}},
+                {"no_majority", {"RSS", "DUD", "rSSSr", "u"}}};
+    for (size_t i = 0; i < DUN_COUNT(rows); i++)
+        for (const char *const *letters = rows[i].clusters; *letters != NULL; letters++) {
+            struct stop_facts f = facts_of(*letters);
+            expect_code(&f, rows[i].code);
+        }
+}
+
+static void the_remaining_voters_must_reach_each_other(void **state)
+{
+    (void)state;
+    struct stop_facts f = facts_of("RRR");
+    f.peers[1].misses = 1U << 2;
+    expect_code(&f, "needed_for_majority");
+    f.peers[1].misses = 1U << 0;
+    expect_code(&f, "ok");
+}
+
+static void waiting_helps_with_a_change_but_not_with_a_wrong_name(void **state)
+{
+    (void)state;
+    struct stop_facts f = facts_of("RRR");
+    f.changing = true;
+    expect_code(&f, "changing");
+    assert_true(can_stop(&f).may_pass);
+    f = facts_of("dRRR");
+    f.known = false;
+    expect_code(&f, "unknown_peer");
+    assert_false(can_stop(&f).may_pass);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_first_peer_may_stop_if_the_others_can_do_its_work),
+        cmocka_unit_test(the_remaining_voters_must_reach_each_other),
+        cmocka_unit_test(waiting_helps_with_a_change_but_not_with_a_wrong_name),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,263 @@
+/* transport/protocol/admin/stop_poll.c: see the header. */
+#include "transport/protocol/admin/stop_poll.h"
+
+#include "base/name.h"
+#include "transport/hub/options.h"
+#include "transport/protocol/admin/can_stop.h"
+#include "transport/protocol/admin/dashboard.h"
+#include "transport/protocol/admin/status.h"
+#include "transport/protocol/http.h"
+
+#include <stdio.h>
+
+enum {
+    REPLY_MS = 1500, /* longer than the time between two periodic reports */
+    POLLS_S_MAX = 50 /* the route needs no key, and each poll causes traffic between the peers */
+};
+
+struct stop_poll {
+    struct proto_http_call http;
+    struct dun_list_node node;
+    struct session *session;
+    uint64_t id, asked_ms;
+    struct stop_facts facts;
+    uint32_t awaited; /* a bit for each index of facts.peers */
+    /* For a peer of release 0.2.0: its last report before the question. Otherwise empty. */
+    struct dun_buf earlier[STOP_PEERS_MAX];
+};
+
+static struct stop_polls *polls_of(const struct hub *h)
+{
+    return &h->ops.dashboard->stop_polls;
+}
+
+/* An edge does not know whom a change concerns, and leaves that to the voters. */
+static bool change_needs(const struct node_status *n, const char *name)
+{
+    const struct change_status *c = &n->change;
+    if (!c->changing) return false;
+    return voter_names_has(&c->names, name) || voter_names_has(&c->progress.to, name) ||
+           (n->voter && (c->progress.to.count == 0 || !c->progress.can_cancel));
+}
+
+static bool copy_name(struct dun_slice name, char out[DUN_NAME_MAX + 1])
+{
+    if (!dun_name_ok(name)) return false;
+    (void)snprintf(out, DUN_NAME_MAX + 1, "%.*s", (int)name.len, (const char *)name.data);
+    return true;
+}
+
+/* ---- at the peers that are asked ---- */
+
+static void on_ask(struct hub *h, const char *from_peer, struct mp_reader *r)
+{
+    char name[DUN_NAME_MAX + 1];
+    uint64_t id = mp_read_uint(r);
+    if (!copy_name(mp_read_bytes(r, DUN_NAME_MAX), name) || !mp_at_end(r)) return;
+    struct hub_status st;
+    struct dun_buf report = {0};
+    struct dun_buf b = {0};
+    h->ops.status(h->ops.ctx, &st);
+    status_write_report(h, &st, &report);
+    bus_begin(&b, BUS_STOP_REPLY);
+    mp_write_uint(&b, id);
+    mp_write_bool(&b, change_needs(&st.node, name));
+    mp_write_bytes(&b, dun_buf_view(&report));
+    bus_cast(h, from_peer, &b);
+    dun_buf_deinit(&report);
+    dun_buf_deinit(&b);
+}
+
+void stop_poll_serve(struct hub *h)
+{
+    bus_listen(h, BUS_STOP_ASK, on_ask);
+}
+
+/* ---- replies ---- */
+
+/* Returns the member @key as JSON text, which is empty if there is none. */
+static struct dun_slice member_of(struct dun_slice object, const char *key)
+{
+    struct json_member m;
+    return dun_slice_starts(object, "{") && json_find(object, key, &m) ? m.value : dun_slice("", 0);
+}
+
+static void take_report(struct stop_poll *poll, uint32_t index, struct dun_slice report)
+{
+    struct stop_facts *f = &poll->facts;
+    struct stop_peer *p = &f->peers[index];
+    struct dun_slice code = member_of(report, "code");
+    struct dun_slice kafka = member_of(member_of(report, "kafka"), "state");
+    struct dun_slice spare = member_of(member_of(report, "figures"), "spare");
+    struct dun_slice missing = member_of(report, "missing");
+    poll->awaited &= ~(1U << index);
+    p->replied = true;
+    p->down = false;
+    p->ready = dun_slice_is(member_of(report, "ready"), "true");
+    p->replicates = p->ready || dun_slice_is(code, "\"credentials_differ\"") ||
+                    dun_slice_is(code, "\"kafka_lost\"");
+    p->no_spare = dun_slice_is(spare, "0") || dun_slice_starts(spare, "-");
+    if (kafka.len != 0) p->kafka = STOP_KAFKA_FAILS;
+    if (dun_slice_is(kafka, "\"ok\"")) p->kafka = STOP_KAFKA_OK;
+    if (dun_slice_is(kafka, "\"filling\"")) p->kafka = STOP_KAFKA_FILLS;
+    for (uint32_t i = 0; i < f->count; i++)
+        if (member_of(missing, f->peers[i].name).len != 0) p->misses |= 1U << i;
+    /* The peer has changed its role, and the news has not reached us. */
+    f->changing |= p->ready && p->voter != dun_slice_is(member_of(report, "role"), "\"voter\"");
+}
+
+static void destroy_poll(struct proto_http_call *call)
+{
+    struct stop_poll *poll = DUN_CONTAINER(call, struct stop_poll, http);
+    dun_list_remove(&poll->node);
+    for (uint32_t i = 0; i < poll->facts.count; i++)
+        dun_buf_deinit(&poll->earlier[i]);
+    dun_free(poll);
+}
+
+/* Frees @poll. This peer's own report is taken last, so that it is as fresh as can be. */
+static void send_verdict(struct stop_poll *poll)
+{
+    struct hub *h = poll->session->hub;
+    struct stop_facts *f = &poll->facts;
+    struct hub_status st;
+    h->ops.status(h->ops.ctx, &st);
+    status_write_report(h, &st, session_buffer_empty(&h->body));
+    for (uint32_t i = 0; i < f->count; i++)
+        if (strcmp(f->peers[i].name, h->options->name) == 0)
+            take_report(poll, i, dun_buf_view(&h->body));
+    f->changing |= change_needs(&st.node, f->peers[0].name);
+    struct stop_verdict v = can_stop(f);
+    struct json_obj o = json_obj_begin(session_buffer_empty(&h->body));
+    json_obj_str(&o, "name", f->peers[0].name);
+    json_obj_bool_always(&o, "can_stop", v.can_stop);
+    json_obj_str(&o, "code", v.code);
+    json_obj_str(&o, "reason", v.reason);
+    json_obj_bool(&o, "temporary", v.may_pass);
+    json_obj_end(&o);
+    dun_buf_byte(o.b, '\n');
+    proto_http_answer(poll->session, v.can_stop ? 200 : 409, "application/json", dun_buf_view(o.b),
+                      "Cache-Control: no-store\r\n");
+}
+
+static void finish_if_due(struct stop_poll *poll)
+{
+    struct session *s = poll->session;
+    if (poll->awaited != 0 && s->hub->now_ms - poll->asked_ms < REPLY_MS) return;
+    send_verdict(poll);
+    session_resume(s);
+}
+
+static void on_reply(struct hub *h, const char *from_peer, struct mp_reader *r)
+{
+    uint64_t id = mp_read_uint(r);
+    bool changing = mp_read_bool(r);
+    struct dun_slice report = mp_read_bytes(r, DUN_PACKET_SOFT_MAX);
+    if (!mp_at_end(r) || json_check_type(report, JSON_OBJECT) != DUN_OK) return;
+    DUN_LIST_EACH (poll, &polls_of(h)->waiting, struct stop_poll, node) {
+        if (poll->id != id) continue;
+        for (uint32_t i = 0; i < poll->facts.count; i++)
+            if (strcmp(poll->facts.peers[i].name, from_peer) == 0) take_report(poll, i, report);
+        poll->facts.changing |= changing;
+        finish_if_due(poll);
+        return;
+    }
+}
+
+void stop_poll_listen(struct hub *h)
+{
+    bus_listen(h, BUS_STOP_REPLY, on_reply);
+}
+
+static void take_periodic_reports(struct hub *h, struct stop_poll *poll)
+{
+    for (uint32_t i = 0; i < poll->facts.count; i++) {
+        if (poll->earlier[i].len == 0) continue;
+        struct dun_buf *now = session_buffer_empty(&h->body);
+        h->ops.report(h->ops.ctx, poll->facts.peers[i].name, now);
+        if (now->len != 0 && !dun_slice_eq(dun_buf_view(now), dun_buf_view(&poll->earlier[i])))
+            take_report(poll, i, dun_buf_view(now));
+    }
+}
+
+void stop_poll_tick(struct hub *h)
+{
+    polls_of(h)->begun = 0;
+    DUN_LIST_EACH_SAFE (poll, &polls_of(h)->waiting, struct stop_poll, node) {
+        take_periodic_reports(h, poll);
+        finish_if_due(poll);
+    }
+}
+
+/* ---- the request ---- */
+
+static void ask_peer(struct stop_poll *poll, const struct hub_status *st, const char *name)
+{
+    struct hub *h = poll->session->hub;
+    const struct hub_member *m =
+        hub_member_find(st->members, st->member_count, dun_slice_str(name));
+    uint32_t index = poll->facts.count++;
+    struct stop_peer *p = &poll->facts.peers[index];
+    (void)snprintf(p->name, sizeof p->name, "%s", name);
+    p->voter = voter_names_has(&st->node.change.names, name);
+    p->edge = m != NULL && m->edge;
+    p->down = m == NULL || m->state == SWIM_DEAD || m->state == SWIM_LEFT;
+    if (index == 0) poll->facts.known = p->voter || m != NULL;
+    if (p->down || strcmp(name, h->options->name) == 0) return;
+    poll->awaited |= 1U << index;
+    if (!m->new_release) {
+        h->ops.report(h->ops.ctx, name, &poll->earlier[index]);
+        return;
+    }
+    struct dun_buf b = {0};
+    bus_begin(&b, BUS_STOP_ASK);
+    mp_write_uint(&b, poll->id);
+    mp_write_bytes(&b, dun_slice_str(poll->facts.peers[0].name));
+    bus_cast(h, name, &b);
+    dun_buf_deinit(&b);
+}
+
+static void ask_peers(struct stop_poll *poll, const char *name)
+{
+    struct hub *h = poll->session->hub;
+    struct hub_status st;
+    h->ops.status(h->ops.ctx, &st);
+    const struct voter_names *voters = &st.node.change.names;
+    ask_peer(poll, &st, name);
+    for (uint32_t i = 0; i < voters->count; i++)
+        if (strcmp(voters->at[i], name) != 0) ask_peer(poll, &st, voters->at[i]);
+    if (!poll->facts.peers[0].edge) return;
+    /* One ready edge is enough. The random start lets a repeated question find it among many. */
+    for (uint32_t i = 0; i < st.member_count && poll->facts.count < STOP_PEERS_MAX; i++) {
+        const struct hub_member *m = &st.members[(poll->id + i) % st.member_count];
+        if (m->edge && m->ready && hub_member_live(m) && strcmp(m->name, name) != 0)
+            ask_peer(poll, &st, m->name);
+    }
+}
+
+void stop_poll_request(struct session *s, const struct http_request *req)
+{
+    struct hub *h = s->hub;
+    char name[DUN_NAME_MAX + 1];
+    struct dun_slice asked = dun_slice_str(h->options->name);
+    /* A misspelt parameter must not get a verdict on another peer. */
+    if ((req->query.len != 0 &&
+         http_query(req->query, "name", session_buffer_empty(&h->scratch), &asked) != DUN_OK) ||
+        !copy_name(asked, name)) {
+        proto_http_text(s, 400, "ask for /can-stop?name=PEER, with the name of a peer\n", NULL);
+        return;
+    }
+    if (++polls_of(h)->begun > POLLS_S_MAX) {
+        proto_http_text(s, 503, "too many requests; try again\n", "Retry-After: 1\r\n");
+        return;
+    }
+    struct stop_poll *poll = dun_malloc(sizeof *poll);
+    *poll = (struct stop_poll){.http.destroy = destroy_poll,
+                               .session = s,
+                               .id = dun_prng_next(&h->prng),
+                               .asked_ms = h->now_ms};
+    dun_list_append(&polls_of(h)->waiting, &poll->node);
+    proto_http_wait(s, &poll->http);
+    ask_peers(poll, name);
+    if (poll->awaited == 0) send_verdict(poll);
+}

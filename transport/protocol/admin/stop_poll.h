@@ -1,0 +1,24 @@
+/* transport/protocol/admin/stop_poll.h: GET /can-stop. Asks the peers concerned for a fresh report,
+ * and responds with the verdict of can_stop.h.
+ * A peer of release 0.2.0 cannot be asked, so its next periodic report counts as its reply. */
+#ifndef DUN_TRANSPORT_PROTOCOL_ADMIN_STOP_POLL_H
+#define DUN_TRANSPORT_PROTOCOL_ADMIN_STOP_POLL_H
+
+#include "transport/codec/http.h"
+#include "transport/hub/session.h"
+
+/* Zero-initialise to start. */
+struct stop_polls {
+    struct dun_list waiting; /* at most one for each connection */
+    uint32_t begun;          /* since the last tick */
+};
+
+/* Makes @h reply to other peers. Call it for one worker, since a peer may have no admin listener. */
+void stop_poll_serve(struct hub *h);
+
+/* These take the admin listener's hub. */
+void stop_poll_listen(struct hub *h);
+void stop_poll_request(struct session *s, const struct http_request *req); /* responds within 3 s */
+void stop_poll_tick(struct hub *h);                                        /* once a second */
+
+#endif
