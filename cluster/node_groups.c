@@ -119,7 +119,7 @@ static dun_err dispatch_frames(struct node *n, uint32_t from, uint64_t order, st
         } else if (f->type == WIRE_HELLO) {
             groups_touch_all(&n->groups);
             for (uint32_t g = 0; g < n->groups.count; g++)
-                vsr_announce(n->groups.at[g]);
+                vsr_peer_greeted(n->groups.at[g], from);
         } else if (f->type == WIRE_CAST) {
             effects_cast(&n->effects, n->groups.shared.replicas.names[from], f->bytes,
                          EDGE_HOP_NONE);

@@ -255,7 +255,7 @@ void contact_refresh(struct peers *peers)
     struct vsr_shared *shared = peers->shared;
     uint32_t heard = groups_self_votes(peers->groups), prompt = heard;
     uint64_t reaches = 0, majority_ms = majority_trip_ms(peers);
-    shared->round_trip_ms = shared->answering = 0;
+    shared->round_trip_ms = shared->answering = shared->broken = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         const struct contact *p = &peers->contacts[i];
         if (i == shared->replicas.self) continue;
@@ -266,6 +266,7 @@ void contact_refresh(struct peers *peers)
         shared->usable[i] =
             keeps_up(peers, p, majority_ms) && !p->link_lost && (shared->reaches[i] >> i & 1) != 0;
         reaches |= (uint64_t)shared->usable[i] << i;
+        if (p->link_lost) shared->broken |= replica_bit(i);
         if (contact && shared->fresh[i] && !dun_id_is_none(shared->replicas.ids[i]))
             shared->answering |= replica_bit(i);
         if (!replica_in(peers->groups->voter_slots, i)) continue;

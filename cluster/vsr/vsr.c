@@ -437,6 +437,7 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
         vsr_era_answer_loss(v, p);
         return DUN_OK;
     }
+    vsr_fetch_heard(v, from, f);
     if (p->early_op != 0 && !vsr_fenced(v)) vsr_answer_early_request(v, from);
     break_promise(v, p);
     if (f->type == WIRE_PROPOSAL) vsr_era_vote(v, f);
@@ -456,8 +457,8 @@ static dun_err recv_state(struct vsr *v, uint32_t from, const struct wire_frame 
     }
     if (order == 0 && vsr_is_primary(v))
         mark(v, vsr_settled(v) ? vsr_held(v) : v->log.head, led_ms(v));
-    if (v->status == VSR_NORMAL && p->status != VSR_RECOVERING && order < 0)
-        vsr_announce(v); /* the peer is behind: show it our view */
+    /* Show our view to a peer that is behind. If it was copying, it has ignored our vote. */
+    if (order < 0) vsr_announce(v);
     if (order > 0) {
         vsr_view_change(v, p->view, "higher_view_heard");
         if (p->status == VSR_NORMAL && v->status == VSR_VIEW_CHANGE) vsr_view_join(v, from);
@@ -532,6 +533,12 @@ void vsr_peer_reset(struct vsr *v, uint32_t slot)
     if (v->stream_in != NULL && v->stream_in->peer == slot) vsr_stream_in_drop(v);
     vsr_stream_out_drop(v, slot);
     v->state_due = true;
+}
+
+void vsr_peer_greeted(struct vsr *v, uint32_t slot)
+{
+    if (vsr_fetching(v) && v->fetch.peer == slot) v->fetch.interrupted = true;
+    vsr_announce(v);
 }
 
 void vsr_check(const struct vsr *v)

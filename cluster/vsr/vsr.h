@@ -71,6 +71,7 @@ struct vsr_shared {
     bool beside_old_release; /* the gossip shows a peer of release 0.2.0 */
     uint64_t given_up;       /* slots whose memory the operator has declared lost */
     uint64_t answering;      /* slots whose present id has lately answered a packet of ours */
+    uint64_t broken;         /* slots whose link broke, and that have not been heard since */
     uint64_t now_ms, wall_ms;
     struct pauses pauses;
     uint64_t boots[REPLICA_SLOTS]; /* newest known of each replica, and our own */
@@ -180,6 +181,8 @@ void vsr_tick(struct vsr *v);
 void vsr_flush(struct vsr *v); /* writes PREPAREs, acknowledgements and STATE to the outbox */
 /* @slot has another boot or id, or is free. */
 void vsr_peer_reset(struct vsr *v, uint32_t slot);
+/* @slot has sent a HELLO, as it does on a new connection. Its last frames may be lost. */
+void vsr_peer_greeted(struct vsr *v, uint32_t slot);
 void vsr_members_match(struct vsr *v); /* the id of a slot has become known */
 /* Send STATE of this group at the next flush. */
 void vsr_announce(struct vsr *v);

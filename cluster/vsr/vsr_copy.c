@@ -49,7 +49,7 @@ static bool is_source(const struct vsr *v, uint32_t i)
     const struct vsr_peer *p = &v->peers[i];
     bool short_of_seed = v->seed && p->log_view.era == v->log_view.era && p->commit < v->commit;
     if (p->seed || p->differs || short_of_seed) return false;
-    return vsr_peer_has_state(v, i) && vsr_hears_us(v->shared, i) && p->head >= v->commit &&
+    return vsr_peer_has_state(v, i) && vsr_can_ask(v->shared, i) && p->head >= v->commit &&
            vsr_config_cmp(p->log_view, v->offer.view) == 0;
 }
 

@@ -89,6 +89,8 @@ struct vsr_fetch {
     uint64_t snap_op;
     uint64_t sent_ms;
     uint32_t tries;
+    uint64_t begun_ms, piece_ms; /* when the fetch began, and when its last piece arrived */
+    bool interrupted;            /* a link broke since we asked, so no reply may be coming */
 };
 
 /* A configuration that we may copy from any peer that has it. */
@@ -251,6 +253,12 @@ static inline bool vsr_hears_us(const struct vsr_shared *shared, uint32_t voter)
     return shared->fresh[voter] && (shared->hears[voter] >> shared->replicas.self & 1) != 0;
 }
 
+/* Would @slot reply to a request? A peer that was just killed still seems to hear us. */
+static inline bool vsr_can_ask(const struct vsr_shared *shared, uint32_t slot)
+{
+    return vsr_hears_us(shared, slot) && !replica_in(shared->broken, slot);
+}
+
 /* The last operation of our log that we know to be committed. */
 static inline uint64_t vsr_decided(const struct vsr *v)
 {
@@ -387,6 +395,8 @@ void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uin
                      uint64_t target);
 void vsr_fetch_stop(struct vsr *v);
 void vsr_fetch_tick(struct vsr *v);
+/* Any STATE. Stops a fetch that @from can no longer serve, so that the same frame begins the next. */
+void vsr_fetch_heard(struct vsr *v, uint32_t from, const struct wire_frame *f);
 void vsr_recv_get_state(struct vsr *v, uint32_t from, const struct wire_frame *f);
 void vsr_answer_early_request(struct vsr *v, uint32_t from); /* see vsr_peer.early_op */
 dun_err vsr_recv_new_state(struct vsr *v, uint32_t from, const struct wire_frame *f) DUN_MUST_USE;

@@ -27,7 +27,7 @@ uint32_t vsr_stream_donor(const struct vsr *v)
     const struct vsr_stream_in *in = v->stream_in;
     bool arriving =
         in != NULL && in->next != 0 && v->shared->now_ms - in->chunk_ms < VSR_STREAM_PREFER_MS;
-    return arriving ? in->peer : REPLICA_NONE;
+    return arriving && !replica_in(v->shared->broken, in->peer) ? in->peer : REPLICA_NONE;
 }
 
 static void begin(struct vsr *v, uint32_t from, uint64_t id)

@@ -3,7 +3,9 @@
  * (1) The pieces are put together in vsr_fetch, and replace our own state only when complete. Only
  *     a backup that fills a hole in the log of its own view takes each piece at once.
  * (2) The log comes from one peer in one view. If that changes, the fetch starts over. The snapshot
- *     comes from the same peer, in that view or an earlier one. */
+ *     comes from the same peer, in that view or an earlier one.
+ * (3) A fetch reacts at once when its source changes view or a link breaks. The timeout is only for
+ *     a source that falls silent. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
@@ -29,6 +31,7 @@ static void ask(struct vsr *v)
     outbox_wrote(&v->shared->outbox, t->peer);
     t->sent_ms = v->shared->now_ms;
     t->asked_head = v->log.head;
+    t->interrupted = false;
 }
 
 /* Have the operations up to @op arrived in another way? Then a snapshot of them must not replace
@@ -83,11 +86,33 @@ void vsr_fetch_start(struct vsr *v, enum vsr_fetch_kind kind, uint32_t peer, uin
     t->view = v->peers[peer].valid && kind != VSR_FETCH_APPEND ? v->peers[peer].view : v->view;
     t->log_view = v->peers[peer].log_view;
     t->target = target;
+    t->begun_ms = t->piece_ms = v->shared->now_ms;
     vsr_log_reset(&t->stage, kept);
     (void)adopt_stream(v);
     v->shared->transfers++;
     if (skip_staging(v, kept)) return;
     ask(v);
+}
+
+static void give_up_source(struct vsr *v)
+{
+    bool elect = v->fetch.kind == VSR_FETCH_START;
+    vsr_fetch_stop(v);
+    vsr_announce(v); /* peers that are ahead reply with what they have now */
+    if (elect && v->status == VSR_VIEW_CHANGE) vsr_view_next(v, "log_owner_silent");
+}
+
+/* Another source would start from nothing, and over links that break often a long transfer would
+ * never end. So the link may take as long to return as the pieces that we hold took to arrive. */
+static void watch_link(struct vsr *v)
+{
+    struct vsr_fetch *t = &v->fetch;
+    if (replica_in(v->shared->broken, t->peer)) {
+        t->interrupted = true;
+        if (v->shared->now_ms - t->piece_ms >= t->piece_ms - t->begun_ms) give_up_source(v);
+    } else if (t->interrupted && vsr_hears_us(v->shared, t->peer)) {
+        ask(v);
+    }
 }
 
 void vsr_fetch_tick(struct vsr *v)
@@ -102,6 +127,7 @@ void vsr_fetch_tick(struct vsr *v)
         vsr_fetch_stop(v); /* PREPAREs have filled the hole */
         vsr_stream_in_drop(v);
     }
+    if (t->kind != VSR_FETCH_NONE) watch_link(v);
     if (t->kind == VSR_FETCH_NONE || vsr_waited_ms(v->shared, t->sent_ms) < VSR_FETCH_MS) return;
     if (t->kind == VSR_FETCH_APPEND && v->log.head > t->asked_head && !t->snapshot) {
         /* PREPAREs are filling it, and a copy would only delay them. */
@@ -110,13 +136,10 @@ void vsr_fetch_tick(struct vsr *v)
         t->asked_head = v->log.head;
         return;
     }
-    if (++t->tries > VSR_FETCH_TRIES_MAX || !vsr_hears_us(v->shared, t->peer)) {
-        bool elect = t->kind == VSR_FETCH_START;
-        vsr_fetch_stop(v);
-        if (elect && v->status == VSR_VIEW_CHANGE) vsr_view_next(v, "log_owner_silent");
-        return;
-    }
-    ask(v);
+    if (++t->tries > VSR_FETCH_TRIES_MAX || !vsr_hears_us(v->shared, t->peer))
+        give_up_source(v);
+    else
+        ask(v);
 }
 
 /* ---- the giving side ---- */
@@ -205,19 +228,28 @@ void vsr_answer_early_request(struct vsr *v, uint32_t from)
 
 /* ---- the taking side ---- */
 
+/* Does @f show the source with the log that the fetch began on? */
+static bool source_unchanged(const struct vsr_fetch *t, const struct wire_frame *f)
+{
+    if (vsr_view_cmp(f->view, t->view) != 0) return false;
+    bool same_log = vsr_view_cmp(f->log_view, t->log_view) == 0;
+    if (t->kind == VSR_FETCH_START) return f->status == VSR_VIEW_CHANGE && same_log;
+    if (t->kind == VSR_FETCH_COPY) return f->status != VSR_RECOVERING && same_log;
+    return f->status == VSR_NORMAL;
+}
+
+void vsr_fetch_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
+{
+    const struct vsr_fetch *t = &v->fetch;
+    if (t->kind != VSR_FETCH_NONE && from == t->peer && !source_unchanged(t, f)) vsr_fetch_stop(v);
+}
+
 /* Does this answer come from the peer of our fetch, and in the same view as before? */
 static bool answers(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     struct vsr_fetch *t = &v->fetch;
     if (t->kind == VSR_FETCH_NONE || from != t->peer) return false;
-    bool same = vsr_view_cmp(f->view, t->view) == 0;
-    if (t->kind == VSR_FETCH_START)
-        same = same && f->status == VSR_VIEW_CHANGE && vsr_view_cmp(f->log_view, t->log_view) == 0;
-    else if (t->kind == VSR_FETCH_COPY)
-        same = same && f->status != VSR_RECOVERING && vsr_view_cmp(f->log_view, t->log_view) == 0;
-    else
-        same = same && f->status == VSR_NORMAL;
-    if (!same) {
+    if (!source_unchanged(t, f)) {
         vsr_fetch_stop(v);
         return false;
     }
@@ -291,6 +323,7 @@ static void go_on(struct vsr *v)
 {
     struct vsr_fetch *t = &v->fetch;
     t->tries = 0;
+    t->piece_ms = v->shared->now_ms;
     if (!t->snapshot && t->stage.first > v->log.head + 1) {
         vsr_fetch_stop(v); /* the peer withdrew the snapshot that the stage follows */
         return;
@@ -361,5 +394,6 @@ void vsr_recv_chunk(struct vsr *v, uint32_t from, const struct wire_frame *f)
     }
     if (t->snapshot) return;
     t->tries = 0;
+    if (f->bytes.len != 0) t->piece_ms = v->shared->now_ms;
     if (adopt_stream(v)) ask(v); /* the answer shows that the donor is still in this view */
 }

@@ -236,7 +236,7 @@ void vsr_view_join(struct vsr *v, uint32_t from)
         return;
     }
     /* A peer that does not hear us cannot answer. Wait for the STATE of one that does. */
-    if (vsr_hears_us(v->shared, from)) vsr_fetch_start(v, VSR_FETCH_JOIN, from, ours, p->head);
+    if (vsr_can_ask(v->shared, from)) vsr_fetch_start(v, VSR_FETCH_JOIN, from, ours, p->head);
 }
 
 void vsr_view_tick(struct vsr *v)

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 import { full, pick } from '../lib/env.mjs';
 import { call } from '../lib/http.mjs';
-import { strictCheck } from '../lib/open_faults.mjs';
 import { story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
 import { planCluster, settled, startAll, startLoad, statusOf, succeeds } from '../lib/voters.mjs';
@@ -28,9 +27,7 @@ function below(n) {
 const longest = (times) => times.reduce((a, b) => Math.max(a, b), 0);
 
 const checkPauses = (scenario, times) =>
-  strictCheck(`e2e/voters_churn/${scenario}`, () =>
-    assert.ok(longest(times) <= PAUSE_MAX_MS, `${scenario}: a publish waited for ${longest(times).toFixed(0)} ms`),
-  );
+  assert.ok(longest(times) <= PAUSE_MAX_MS, `${scenario}: a publish waited for ${longest(times).toFixed(0)} ms`);
 
 function otherVoters(names, present) {
   for (;;) {
