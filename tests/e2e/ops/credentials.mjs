@@ -1,7 +1,9 @@
 // A peer that would refuse what the voters accept is not ready, and no rotation makes a peer unready.
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
 import { join } from 'node:path';
 import { dunlin } from '../lib/env.mjs';
 import { call, eventStream } from '../lib/http.mjs';
@@ -75,6 +77,20 @@ story('a peer names each setting that it lacks, and a reload cures it', async ()
     call(edge, 'publish', { channel: 'a', data: 1 }, { headers: { 'X-API-Key': API } }));
   await change(peers[0], { ...WHOLE, token });
   await peers[0].ready();
+});
+
+story('a mirror of the key set and a backend of its own will do', async () => {
+  const key = () => generateKeyPairSync('ed25519').publicKey.export({ format: 'jwk' });
+  const [right, wrong] = [key(), key()];
+  const server = http.createServer((req, res) => res.end(JSON.stringify({ keys: [req.url === '/wrong' ? wrong : right] })));
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  const url = (path) => `http://127.0.0.1:${server.address().port}/${path}`;
+  const using = (path) => ({ ...BARE, token: { jwks_url: url(path) }, backend: { connect_url: url(path) } });
+  const { peers: [voter], edges } = await new Cluster({ peers: 1, edges: 3, config }).plan();
+  await start(voter, using('keys')).ready();
+  await start(edges[0], using('mirror')).ready();
+  await lacks(start(edges[1], using('wrong')), 'token.jwks_url');
+  await lacks(start(edges[2], { ...using('keys'), backend: undefined }), 'backend.connect_url');
 });
 
 story('rotations make no peer unready, and an edge that was left out steps aside', async () => {

@@ -22,7 +22,8 @@ struct stop_poll {
     uint64_t id, asked_ms;
     struct stop_facts facts;
     uint32_t awaited; /* a bit for each index of facts.peers */
-    /* For a peer of release 0.2.0: its last report before the question. Otherwise empty. */
+    uint32_t old;     /* likewise, for the peers of release 0.2.0 */
+    /* For each old peer, its last report before the question, if there was one. */
     struct dun_buf earlier[STOP_PEERS_MAX];
 };
 
@@ -172,7 +173,7 @@ void stop_poll_listen(struct hub *h)
 static void take_periodic_reports(struct hub *h, struct stop_poll *poll)
 {
     for (uint32_t i = 0; i < poll->facts.count; i++) {
-        if (poll->earlier[i].len == 0) continue;
+        if ((poll->old >> i & 1) == 0) continue;
         struct dun_buf *now = session_buffer_empty(&h->body);
         h->ops.report(h->ops.ctx, poll->facts.peers[i].name, now);
         if (now->len != 0 && !dun_slice_eq(dun_buf_view(now), dun_buf_view(&poll->earlier[i])))
@@ -206,6 +207,7 @@ static void ask_peer(struct stop_poll *poll, const struct hub_status *st, const 
     if (p->down || strcmp(name, h->options->name) == 0) return;
     poll->awaited |= 1U << index;
     if (!m->new_release) {
+        poll->old |= 1U << index;
         h->ops.report(h->ops.ctx, name, &poll->earlier[index]);
         return;
     }
