@@ -55,6 +55,7 @@ uint64_t store_digest(const struct store *s, uint32_t group)
                             g->keys.map.count, g->keys.forget_ms, origins};
     b.len = 0;
     write_parked(&b, g);
+    if (g->intent.len != 0) mp_write_bytes(&b, dun_buf_view(&g->intent));
     for (size_t i = 0; i < DUN_COUNT(all); i++)
         mp_write_uint(&b, all[i]);
     uint64_t digest = store_fixed_hash(dun_buf_view(&b));

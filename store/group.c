@@ -41,6 +41,7 @@ void store_group_deinit(struct store_group *g)
     store_origins_deinit(g->origins);
     dun_free(g->origins);
     dun_free(g->fifos);
+    dun_buf_deinit(&g->intent);
     *g = (struct store_group){0};
 }
 

@@ -59,6 +59,7 @@ struct store_group {
     struct store_parked *moves; /* of a feed: where channels last moved to; NULL: none has moved */
     struct store_idempotency keys;
     struct store_versions versions;
+    struct dun_buf intent;                          /* of the last INTENT */
     struct store_request *requests[DUN_VOTERS_MAX]; /* by voter index; NULL until heard of */
     struct store_origins *origins;                  /* requests by id */
     struct store_fifo *fifos;                       /* by namespace */

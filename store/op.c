@@ -3,7 +3,8 @@
  *            skip, version, its epoch
  *   DROP     until, keys before, [channel, ...]
  *   EPOCH    epoch
- *   SEAL     era, view, [name, id high, id low, ...] */
+ *   SEAL     era, view, [name, id high, id low, ...]
+ *   INTENT   bytes */
 #include "store/op.h"
 
 #include "base/assert.h"
@@ -17,6 +18,7 @@ enum {
     OP_OPTIONS_ELEMENTS = 3,
     OP_DROP_ELEMENTS = 7,
     OP_EPOCH_ELEMENTS = 5,
+    OP_INTENT_ELEMENTS = 5,
     OP_BY_ID_ELEMENTS = 2,
     OP_SEAL_ELEMENTS = 7,
     OP_MEMBER_ELEMENTS = 3,
@@ -114,6 +116,10 @@ void store_op_encode(const struct store_op *op, struct dun_buf *out)
         mp_write_uint(out, op->epoch.epoch);
         return;
     case STORE_OP_SEAL: encode_seal(op, out); return;
+    case STORE_OP_INTENT:
+        write_head(op, OP_INTENT_ELEMENTS, out);
+        mp_write_bytes(out, op->intent);
+        return;
     }
     DUN_UNREACHABLE();
 }
@@ -222,6 +228,10 @@ dun_err store_op_decode(struct dun_slice bytes, struct store_op *out)
     case STORE_OP_SEAL:
         want = OP_SEAL_ELEMENTS;
         e = decode_seal(&r, out);
+        break;
+    case STORE_OP_INTENT:
+        want = OP_INTENT_ELEMENTS;
+        out->intent = take(&r, 1, STORE_INTENT_MAX, &e);
         break;
     default: return DUN_E_MALFORMED;
     }

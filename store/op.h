@@ -15,10 +15,11 @@ enum store_op_type {
     STORE_OP_PUBLISH = 1,
     STORE_OP_DROP = 2,  /* drop idle channels, except for their positions, and old keys */
     STORE_OP_EPOCH = 3, /* first operation of a new era: every channel gets this epoch */
-    STORE_OP_SEAL = 4   /* last operation of a configuration; the store only validates it */
+    STORE_OP_SEAL = 4,  /* last operation of a configuration; the store only validates it */
+    STORE_OP_INTENT = 5 /* replaces store_group_intent(); release 0.2.0 cannot read it */
 };
 
-enum { STORE_DROP_MAX = 256 /* channels in one DROP */ };
+enum { STORE_DROP_MAX = 256 /* channels in one DROP */, STORE_INTENT_MAX = 4096 /* bytes */ };
 
 /* As store_op.origin: the origin is known by a random id. Peers submit nothing else, but the log
  * of an upgraded cluster may still have requests whose origin is a voter's index. */
@@ -82,6 +83,7 @@ struct store_op {
             uint32_t count;    /* at least 1 */
             struct store_member members[DUN_VOTERS_MAX]; /* by rising name */
         } seal;
+        struct dun_slice intent; /* 1..STORE_INTENT_MAX */
     };
 };
 

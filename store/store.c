@@ -249,6 +249,10 @@ static void apply_new(struct store *s, struct store_group *g, const struct store
     case STORE_OP_DROP: apply_drop(s, g, op, out); return;
     case STORE_OP_EPOCH: apply_epoch(g, op, out); return;
     case STORE_OP_SEAL: return;
+    case STORE_OP_INTENT:
+        g->intent.len = 0;
+        dun_buf_slice(&g->intent, op->intent);
+        return;
     }
     DUN_UNREACHABLE();
 }
@@ -373,6 +377,12 @@ uint32_t store_log_read_until(const struct store *s, uint32_t group, struct dun_
     const struct store_group *g = &s->groups[group];
     const struct store_channel *c = store_group_find(g, store_name_hash(s, channel), channel);
     return c == NULL ? 0 : store_channel_read_until(c, last_seq, out, max);
+}
+
+struct dun_slice store_group_intent(const struct store *s, uint32_t group)
+{
+    DUN_ASSERT(group < s->replicated_count);
+    return dun_buf_view(&s->groups[group].intent);
 }
 
 uint64_t store_group_first_epoch(const struct store *s, uint32_t group)

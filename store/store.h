@@ -202,6 +202,8 @@ uint64_t store_group_epoch(const struct store *s,
                            uint32_t group); /* reader; 0 before the first EPOCH */
 /* Reader. The epoch that the last EPOCH operation gave; 0 before the first. */
 uint64_t store_group_first_epoch(const struct store *s, uint32_t group);
+/* The bytes of the last INTENT, until the next writer call. cluster/voters/intent.h reads them. */
+struct dun_slice store_group_intent(const struct store *s, uint32_t group);
 /* Reader. The highest request applied of that boot of @origin; 0: none. With STORE_ORIGIN_BY_ID,
  * @boot is the id, here and below. */
 uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot);

@@ -17,6 +17,7 @@
  *   CHANNEL  [name, epoch, seq, active, evicted, (version, its epoch)]         longest idle first
  *   BORN_MIN [time]     only if an origin was removed; see origins.h
  *   BY_ID    as in origins.h, longest idle first
+ *   INTENT   [bytes]    only if the group has applied one
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info]                     the tables
  *   END      []                                                                last
@@ -38,7 +39,8 @@ enum store_record {
     STORE_RECORD_MESSAGE,
     STORE_RECORD_END,
     STORE_RECORD_BORN_MIN,
-    STORE_RECORD_BY_ID
+    STORE_RECORD_BY_ID,
+    STORE_RECORD_INTENT
 };
 
 /* The operations that were applied to the group since the stream began. */

@@ -121,12 +121,21 @@ static dun_err read_born_min(struct store_group *g, struct mp_reader *r)
     return DUN_OK;
 }
 
+static dun_err read_intent(struct store_group *g, struct mp_reader *r)
+{
+    uint32_t count = mp_read_array(r, 1);
+    struct dun_slice bytes = mp_read_bytes(r, STORE_INTENT_MAX);
+    if (!mp_ok(r) || count != 1 || bytes.len == 0 || g->intent.len != 0) return DUN_E_MALFORMED;
+    dun_buf_slice(&g->intent, bytes);
+    return DUN_OK;
+}
+
 /* Records come in the order of their ranks. */
 static const uint8_t ranks[] = {
-    [STORE_RECORD_HEAD] = 1,  [STORE_RECORD_SLOT] = 2,    [STORE_RECORD_ORIGIN] = 3,
-    [STORE_RECORD_KEY] = 4,   [STORE_RECORD_CHANNEL] = 5, [STORE_RECORD_BORN_MIN] = 6,
-    [STORE_RECORD_BY_ID] = 7, [STORE_RECORD_OP] = 8,      [STORE_RECORD_MESSAGE] = 8,
-    [STORE_RECORD_END] = 9,
+    [STORE_RECORD_HEAD] = 1,    [STORE_RECORD_SLOT] = 2,    [STORE_RECORD_ORIGIN] = 3,
+    [STORE_RECORD_KEY] = 4,     [STORE_RECORD_CHANNEL] = 5, [STORE_RECORD_BORN_MIN] = 6,
+    [STORE_RECORD_BY_ID] = 7,   [STORE_RECORD_INTENT] = 8,  [STORE_RECORD_OP] = 9,
+    [STORE_RECORD_MESSAGE] = 9, [STORE_RECORD_END] = 10,
 };
 
 static bool in_order(uint64_t last, uint64_t type)
@@ -144,6 +153,7 @@ static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
     in->last_type = type;
     switch ((enum store_record)type) {
     case STORE_RECORD_HEAD: return read_head(in, r);
+    case STORE_RECORD_INTENT: return read_intent(g, r);
     case STORE_RECORD_SLOT: return store_read_slot(r, g, &in->next_slot);
     case STORE_RECORD_ORIGIN: return store_read_origin(r, g);
     case STORE_RECORD_KEY:

@@ -93,6 +93,9 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
     }
     DUN_LIST_EACH (origin, &g->origins->order, const struct store_origin, order)
         store_origin_write(origin, table_record(o, STORE_RECORD_BY_ID));
+    if (g->intent.len == 0) return;
+    mp_write_array(table_record(o, STORE_RECORD_INTENT), 1);
+    mp_write_bytes(b, dun_buf_view(&g->intent));
 }
 
 struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group, uint64_t op)

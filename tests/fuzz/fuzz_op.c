@@ -30,6 +30,7 @@ static void check_same(const struct store_op *a, const struct store_op *b)
             DUN_ASSERT(dun_slice_eq(a->drop.channels[i], b->drop.channels[i]));
         break;
     case STORE_OP_EPOCH: DUN_ASSERT(a->epoch.epoch == b->epoch.epoch); break;
+    case STORE_OP_INTENT: DUN_ASSERT(dun_slice_eq(a->intent, b->intent)); break;
     case STORE_OP_SEAL:
         DUN_ASSERT(a->seal.era == b->seal.era && a->seal.num == b->seal.num);
         DUN_ASSERT(a->seal.count == b->seal.count);
