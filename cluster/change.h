@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/limits.h"
+#include "base/mp.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -21,27 +22,65 @@ static inline bool voter_names_has(const struct voter_names *names, const char *
     return false;
 }
 
-/* Repeating a change is harmless. */
+/* In any order. */
+static inline bool voter_names_equal(const struct voter_names *a, const struct voter_names *b)
+{
+    for (uint32_t i = 0; i < a->count; i++)
+        if (!voter_names_has(b, a->at[i])) return false;
+    return a->count == b->count;
+}
+
+void voter_names_write(struct dun_buf *b, const struct voter_names *names);
+/* Returns false unless the names are valid and distinct. */
+bool voter_names_read(struct mp_reader *r, struct voter_names *out);
+
+/* The numbers are on the wire. */
+enum change_type {
+    CHANGE_VOTERS,
+    CHANGE_UPGRADE, /* gives the cluster an id, and turns on the newest formats */
+    CHANGE_CANCEL,  /* ends the change of voters that is under way */
+    CHANGE_FORGET,  /* declares the state of the one voter in `names` lost for good */
+    CHANGE_TYPES
+};
+
+#define CHANGE_ID_MAX ((UINT64_C(1) << 53) - 1) /* JavaScript reads no larger number exactly */
+
+/* Repeating a change is harmless. Each list has valid and distinct names, in any order. */
 struct change {
-    enum {
-        CHANGE_VOTERS, /* to @names, which are valid and distinct, in any order */
-        CHANGE_UPGRADE /* gives the cluster an id, and turns on the newest formats */
-    } type;
-    struct voter_names names;
+    enum change_type type;
+    struct voter_names names; /* the new voters; empty: the present ones, with `add` and `remove` */
+    struct voter_names add, remove;
+    /* 0, or change_verdict.id. With it, a repeat does not begin again what has ended. */
+    uint64_t id;
     /* Without a majority: give up the voters that nobody hears, and all that only they hold. */
     bool force;
     bool dry_run;
+    bool allow_weaker_storage;
 };
 
 struct change_verdict {
-    /* A static string. "": accepted. Refusals: "not_upgraded", "no_majority" (now),
-     * "would_lose_majority", "unknown_peer", "voter_absent" (one that stays), "busy" (another change
-     * is under way), "voter_alive" (one that would be given up), "old_voter" and
-     * "voter_not_ready" (these two of an upgrade). */
-    const char *code;
+    char code[32];    /* "": accepted; docs/troubleshooting.md lists the refusals */
     char reason[256]; /* of a refusal, with its remedy */
-    bool done;        /* all groups are as asked */
+    char warning[384];
+    bool done;                          /* all groups are as asked */
+    uint64_t id;                        /* 0: the cluster keeps no record of this change */
+    struct voter_names present, voters; /* before and after the change; sorted */
+    uint32_t groups_done;               /* groups that have `voters` */
 };
+
+/* Returns false. */
+__attribute__((format(printf, 3, 4))) bool change_refuse(struct change_verdict *out,
+                                                         const char *code, const char *fmt, ...);
+/* Computes out->voters from out->present. Returns false after a refusal. */
+bool change_resolve(const struct change *c, struct change_verdict *out);
+void change_warn(struct change_verdict *out, const char *text);
+bool change_equal(const struct change *a, const struct change *b);
+
+/* An edge passes a change on to its voter. The readers return false for malformed bytes. */
+void change_write(struct dun_buf *b, const struct change *c);
+bool change_read(struct dun_slice bytes, struct change *out);
+void change_verdict_write(struct dun_buf *b, const struct change_verdict *v);
+bool change_verdict_read(struct dun_slice bytes, struct change_verdict *out);
 
 /* A change of voters that is under way, as a replica sees it. An edge has none. */
 struct change_progress {

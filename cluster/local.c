@@ -5,6 +5,7 @@
 #include "base/name.h"
 #include "base/prng.h"
 #include "cluster/wire.h"
+#include "store/journal.h"
 
 #include <stdio.h>
 
@@ -56,6 +57,14 @@ static dun_err check_config(const struct node_config *c, char *why, size_t why_s
     return DUN_OK;
 }
 
+static enum storage_mode storage_of(const struct node_config *c)
+{
+    struct journal_stats stats;
+    if (c->journal == NULL) return STORAGE_MEMORY;
+    journal_stats(c->journal, 0, &stats);
+    return stats.always ? STORAGE_ALWAYS : STORAGE_BACKGROUND;
+}
+
 dun_err local_init(struct local *local, const struct node_config *c, char *why, size_t why_size)
 {
     dun_err e = check_config(c, why, why_size);
@@ -65,6 +74,8 @@ dun_err local_init(struct local *local, const struct node_config *c, char *why, 
                             .state = {.features = WIRE_FEATURES,
                                       .namespaces = c->namespaces_hash,
                                       .candidate = c->voters_wanted != 0}};
+    local->state.storage = storage_of(c);
+    if (c->replace_after_ms != 0) local->state.voters_wanted = c->voters_wanted;
     struct node_config *own = &local->config;
     if (c->max_inflight == 0 || c->max_inflight > DUN_INFLIGHT_MAX)
         own->max_inflight = DUN_INFLIGHT_MAX;

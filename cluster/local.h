@@ -5,6 +5,14 @@
 #include "cluster/node.h"
 #include "cluster/roster.h"
 
+/* How a peer keeps its state, from weak to strong. The numbers are on the wire. */
+enum storage_mode {
+    STORAGE_UNKNOWN, /* release 0.2.0 does not tell */
+    STORAGE_MEMORY,
+    STORAGE_BACKGROUND,
+    STORAGE_ALWAYS
+};
+
 /* What a peer gossips about itself. Call members_announce() after changing local.state. */
 struct peer_state {
     uint64_t features;   /* the formats that the peer reads: bits of enum wire_feature */
@@ -18,6 +26,10 @@ struct peer_state {
     bool edge;           /* the peer's clients read its cache */
     bool serves_edges;   /* the peer is a voter whose logs may be read */
     bool feeds_behind;   /* the peer serves edges, but lags in reading its Kafka feeds */
+    bool stopping;       /* the peer is about to leave */
+    bool copying;        /* the peer is to be a voter, and has lately received some of the state */
+    enum storage_mode storage;
+    uint32_t voters_wanted; /* the number in `voters`; 0 if the peer changes no voters by itself */
 };
 
 struct local {

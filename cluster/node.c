@@ -177,6 +177,7 @@ static void tick(struct node *n)
         identity_update_gossip(&n->identity);
         node_edge_tick(n);
         node_role_tick(n);
+        seat_tick(&n->voters);
         submit_tick(&n->submits);
         struct node_status status;
         node_status(n, &status);
@@ -294,7 +295,6 @@ dun_err node_step(struct node *n, const struct node_event *ev)
     case NODE_EV_SUBMIT: return node_groups_submit(n, ev);
     case NODE_EV_LINK_LOST: link_lost(n, ev); return DUN_OK;
     case NODE_EV_CAST: return ev->cast.by_session ? node_edge_cast(n, ev) : cast(n, ev);
-    case NODE_EV_FORGET: return change_forget(&n->voters, ev->forget.name);
     case NODE_EV_CHANGE:
         if (role_reads_cache(&n->role))
             return node_edge_change(n, ev->change.asked, ev->change.verdict);

@@ -63,7 +63,7 @@ struct node_config {
      * batches between node_create() and the first step. */
     struct journal *journal;
     /* If a group cannot continue without a silent voter: how long to wait before that voter's
-     * memory is declared lost, as by NODE_EV_FORGET. 0: the operator decides. */
+     * memory is declared lost, as by CHANGE_FORGET. 0: the operator decides. */
     uint64_t loss_timeout_ms;
     /* How long an unready peer keeps its clients if it cannot tell whether another one is ready. */
     uint64_t unready_grace_ms;
@@ -89,7 +89,6 @@ enum node_event_type {
     NODE_EV_SUBMIT,     /* a local client publishes */
     NODE_EV_LINK_LOST,  /* a connection of ours to addr broke */
     NODE_EV_CAST,       /* send an opaque message to other peers (presence and the like) */
-    NODE_EV_FORGET,     /* the operator declares a voter's memory lost for good */
     NODE_EV_CHANGE,     /* the operator changes the voters, or upgrades the cluster */
     NODE_EV_SEEDS,      /* new addresses to join by */
     NODE_EV_NAMESPACES, /* a reload: the store keeps these from now on */
@@ -129,9 +128,6 @@ struct node_event {
             bool by_session;
         } cast;
         const struct edge_request *edge; /* borrowed */
-        struct {
-            const char *name; /* a voter that is not heard */
-        } forget;
         struct {
             const struct change *asked;     /* borrowed */
             struct change_verdict *verdict; /* written */
@@ -237,9 +233,7 @@ void node_destroy(struct node *n);
  * (other voters list).
  * NAMESPACES: as store_set_namespaces().
  * SEEDS: DUN_E_CONFIG (an address does not parse).
- * CHANGE: DUN_E_MORE (an edge has asked its voter: flush, and ask again in a moment).
- * FORGET: DUN_E_DENIED (no such voter, or it is this peer), DUN_E_CONFLICT (the voter is heard, on
- * either plane). */
+ * CHANGE: DUN_E_MORE (an edge has asked its voter: flush, and ask again in a moment). */
 dun_err node_step(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 /* What the steps since the last clear ask for; valid until the next step. */
 const struct node_out *node_out(struct node *n);
@@ -277,6 +271,7 @@ struct node_status {
     bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
     enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
+     * "seat_open",
      * "draining", "cluster_mismatch", "wire_version", "not_a_voter", "no_voters", "two_clusters",
      * "files_at_non_voter", "other_cluster", "later_era", "loss_found", "wrong_key"; "" when ready.
      * A static string. */

@@ -50,17 +50,6 @@ static void update_server(struct node *n)
                     s.ready && e->turn == 0, edges, &state);
 }
 
-static const char *known_code(struct dun_slice code)
-{
-    static const char *const codes[] = {"",           "not_upgraded",    "no_majority",
-                                        "busy",       "unknown_peer",    "voter_absent",
-                                        "old_voter",  "voter_not_ready", "would_lose_majority",
-                                        "voter_alive"};
-    for (size_t i = 0; i < DUN_COUNT(codes); i++)
-        if (dun_slice_is(code, codes[i])) return codes[i];
-    return "refused";
-}
-
 /* ---- struct edge_host_ops ---- */
 
 static void host_send(struct edge_host *h, const struct edge_peer *to,
@@ -164,9 +153,15 @@ static void host_verdict(struct edge_host *h, const struct edge_frame *f)
 {
     struct node_edge *e = &node_of(h)->edge;
     if (f->request != e->asked_number) return;
+    if ((f->flags & EDGE_FLAG_WHOLE) != 0) {
+        e->answered = change_verdict_read(f->tags, &e->verdict);
+        return;
+    }
     e->answered = true;
-    e->verdict = (struct change_verdict){.code = known_code(f->data),
-                                         .done = (f->flags & EDGE_FLAG_DONE) != 0};
+    e->verdict.done = (f->flags & EDGE_FLAG_DONE) != 0;
+    if (e->verdict.done) e->verdict.groups_done = h->group_count;
+    (void)snprintf(e->verdict.code, sizeof e->verdict.code, "%.*s", (int)f->data.len,
+                   (const char *)f->data.data);
     (void)snprintf(e->verdict.reason, sizeof e->verdict.reason, "%.*s", (int)f->tags.len,
                    (const char *)f->tags.data);
 }
@@ -293,13 +288,30 @@ void node_edge_tick(struct node *n)
     edge_client_tick(e->client);
 }
 
-static bool is_same_change(const struct change *a, const struct change *b)
+static bool has_old_voter(const struct node *n)
 {
-    bool same = a->type == b->type && a->force == b->force && a->dry_run == b->dry_run &&
-                a->names.count == b->names.count;
-    for (uint32_t k = 0; same && k < a->names.count; k++)
-        same = strcmp(a->names.at[k], b->names.at[k]) == 0;
-    return same;
+    struct edge_status s = {0};
+    struct meta meta;
+    edge_client_status(n->edge.client, &s);
+    return !n->edge.host.upgraded && !(gossip_find_live(&n->peers, s.voter, &meta) &&
+                                       (meta.state.features & WIRE_CLUSTER_ID) != 0);
+}
+
+/* A voter of release 0.2.0 takes only a whole list, and returns only a code. So this edge fills in
+ * c->names, and the rest of the verdict. Returns false after a refusal. */
+static bool resolve_for_old_voter(const struct node *n, struct change *c,
+                                  struct change_verdict *out)
+{
+    struct edge_health h;
+    edge_client_health(n->edge.client, &h);
+    out->present = h.state.names;
+    if (c->type == CHANGE_CANCEL || c->type == CHANGE_FORGET)
+        return change_refuse(out, "old_voter",
+                             "this edge has no voter of its own release; ask a voter");
+    if (!change_resolve(c, out) || !change_names_are_known(&n->voters, c, out)) return false;
+    if (voter_names_equal(&out->present, &out->voters)) out->groups_done = h.state.groups_done;
+    c->names = out->voters;
+    return true;
 }
 
 dun_err node_edge_change(struct node *n, const struct change *c, struct change_verdict *out)
@@ -308,24 +320,29 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
     struct node_edge *e = &n->edge;
     uint64_t again_ms = CHANGE_AGAIN_MS + 2 * edge_client_trip_ms(e->client);
     bool waits =
-        e->asked_ms != 0 && node_now_ms(n) - e->asked_ms < again_ms && is_same_change(c, &e->asked);
+        e->asked_ms != 0 && node_now_ms(n) - e->asked_ms < again_ms && change_equal(c, &e->asked);
     if (waits && e->answered) {
         *out = e->verdict;
         e->asked_ms = 0;
         return DUN_OK;
     }
     if (waits) return DUN_E_MORE;
+    *out = (struct change_verdict){0};
     /* Do not forward an upgrade while any peer runs release 0.2.0. A voter of that release would
      * mistake the request for its own upgrade command, and report success. */
     if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->groups.shared.cluster) &&
         edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;
-    if (!edge_client_change(e->client, ++e->asked_number, c)) {
+    struct change sent = *c;
+    bool old = has_old_voter(n);
+    if (old && !resolve_for_old_voter(n, &sent, out)) return DUN_OK;
+    if (!edge_client_change(e->client, ++e->asked_number, &sent, !old)) {
         if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* we are switching voters */
         change_ask(&n->voters, c, out); /* a peer without groups refuses, and says why */
         return DUN_OK;
     }
     e->asked = *c;
+    e->verdict = *out;
     e->asked_ms = groups_stamp(&n->groups);
     e->answered = false;
     return DUN_E_MORE;

@@ -19,6 +19,7 @@ static void report_operation(struct node *n, const struct vsr_applied *a)
     DUN_ASSERT(a->group < n->groups.count);
     if (n->local.config.observe != NULL) n->local.config.observe(n->local.config.observe_ctx, a);
     edge_server_applied(n->edge.server, a->group, a->op, r);
+    if (r->type == STORE_OP_INTENT) schedule_tick_now(&n->schedule, node_now_ms(n));
     if (r->resync) edge_server_resync(n->edge.server, a->group);
     if (role_reads_cache(&n->role)) { /* our clients get the message through the cache */
         store_msg_unref(r->msg);
@@ -123,8 +124,9 @@ static dun_err dispatch_frames(struct node *n, uint32_t from, uint64_t order, st
         } else if (f->type == WIRE_CAST) {
             effects_cast(&n->effects, n->groups.shared.replicas.names[from], f->bytes,
                          EDGE_HOP_NONE);
-        } else if (f->type == WIRE_WISH) {
-            change_receive(&n->voters, from, f);
+        } else if (f->type == WIRE_WISH || f->type == WIRE_INTENT) {
+            voters_receive(&n->voters, from, f);
+            node_drain(n);
         } else {
             e = frame_for_group(n, from, f);
             node_drain(n);
@@ -274,9 +276,12 @@ void node_groups_tick(struct node *n)
         node_drain(n);
     }
     groups_log_forming(&n->groups);
-    change_tick(&n->voters, announce);
+    pending_tick(&n->voters, announce);
+    forget_tick(&n->voters, announce);
     node_drain(n);
     if (announce) bootstrap_tick(&n->voters);
+    if (announce) autopilot_tick(&n->voters);
+    node_drain(n);
     if (announce) groups_check_eras(&n->groups);
     reconfigure_tick(n);
     contact_redial(&n->peers);

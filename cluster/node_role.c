@@ -6,7 +6,7 @@
 
 enum {
     /* This peer may become an edge once the cluster has not needed its copies of the groups for
-     * this long. The value must exceed LEASE_MS in voters/change.c. */
+     * this long. The value must exceed VOTERS_LEASE_MS. */
     NEEDED_MS = 2000,
     RETIRE_MS = VSR_PATIENCE_MS_MAX + 1000,
     /* A newly promoted edge keeps its session with itself this long, so pending reads finish. */
@@ -86,7 +86,7 @@ static void drop_groups(struct node *n)
     groups_drop(&n->groups);
     for (uint32_t g = 0; g < n->groups.count; g++)
         admit_forget(&n->admit, g, true);
-    n->voters.change = (struct pending_change){0};
+    n->voters.change = n->voters.request = (struct pending_change){0};
     n->voters.bootstrap = (struct bootstrap){0};
     n->local.listed = n->local.state.has_history = false;
     members_announce(&n->peers);
@@ -190,7 +190,7 @@ static bool groups_are_needed(const struct node *n)
     const struct node_edge *e = &n->edge;
     bool handed_over = n->groups.has_all;
     if (replica_in(n->groups.wanted_slots, n->groups.shared.replicas.self) ||
-        n->voters.change.ours || n->peers.wanted_ms > e->needed_ms)
+        n->voters.change.ours || n->voters.request.ours || n->peers.wanted_ms > e->needed_ms)
         return true;
     for (uint32_t g = 0; handed_over && g < n->groups.count; g++) {
         const struct vsr *v = n->groups.at[g];

@@ -50,10 +50,10 @@ static void describe_voters(const struct node *n, struct change_status *s)
 {
     const struct roster *names =
         n->groups.voters.count != 0 ? &n->groups.voters : &n->local.file_voters;
-    s->names.count = names->count;
-    memcpy(s->names.at, names->names, sizeof s->names.at);
+    s->names = roster_names(names);
     s->upgraded = n->groups.has_all && n->local.state.upgraded;
-    s->changing = n->voters.change.until_ms != 0;
+    s->changing = pending_change(&n->voters) != NULL;
+    progress_describe(&n->voters, &s->progress);
     s->file_differs =
         n->local.file_voters.count != 0 && !roster_same_names(&n->local.file_voters, names);
     s->file_lacks_voters = n->local.file_voters.count == 0 && n->local.config.voters_wanted == 0;
@@ -110,7 +110,8 @@ static const char *without_voters(const struct node *n, char *why, size_t size)
                  n->voters.bootstrap.seen, n->local.config.bootstrap_expect);
     else
         snprintf(why, size,
-                 "no voters found, and this peer founds no cluster: start them, or check join");
+                 "no voters found, and this peer founds no cluster: start them, or check join. "
+                 "If all voters have restarted, write their names into voters");
     return "no_voters";
 }
 
@@ -274,9 +275,7 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
 static void describe_cluster(const struct node *n, const struct edge_state *state,
                              struct node_status *s)
 {
-    struct roster names = {0};
-    for (uint32_t k = 0; k < state->names.count; k++)
-        roster_add(&names, state->names.at[k], (struct dun_id){0, 0});
+    struct roster names = roster_of_names(&state->names);
     s->voters = names.count;
     s->voters_heard = s->contact ? state->heard : 0;
     s->missing_count = 0;
@@ -381,6 +380,7 @@ static void conclude_status(const struct node *n, struct node_status *s)
 {
     suspect_key(n, s);
     agreement_status(&n->agreement, &n->peers, s);
+    if (s->code[0] == '\0' && seat_is_open(&n->voters, s)) s->code = "seat_open";
     s->ready = s->code[0] == '\0';
     s->service = s->ready ? NODE_SERVES : n->service.when_unready;
 }

@@ -51,6 +51,21 @@ uint32_t roster_find(const struct roster *r, const char *name)
     return r->count;
 }
 
+struct roster roster_of_names(const struct voter_names *names)
+{
+    struct roster r = {0};
+    for (uint32_t k = 0; k < names->count; k++)
+        roster_add(&r, names->at[k], (struct dun_id){0, 0});
+    return r;
+}
+
+struct voter_names roster_names(const struct roster *r)
+{
+    struct voter_names names = {.count = r->count};
+    memcpy(names.at, r->names, sizeof names.at);
+    return names;
+}
+
 bool roster_has(const struct roster *r, const char *name)
 {
     return roster_find(r, name) < r->count;

@@ -8,7 +8,7 @@
 #define DUN_CLUSTER_ROSTER_H
 
 #include "base/id.h"
-#include "base/limits.h"
+#include "cluster/change.h"
 
 struct roster {
     uint32_t count; /* 0: not known */
@@ -21,6 +21,8 @@ struct roster {
 void roster_init(struct roster *r, const char *const *names, uint32_t count);
 void roster_add(struct roster *r, const char *name, struct dun_id id); /* a new name; with room */
 uint32_t roster_find(const struct roster *r, const char *name);        /* its seat, or @count */
+struct roster roster_of_names(const struct voter_names *names);
+struct voter_names roster_names(const struct roster *r);
 bool roster_has(const struct roster *r, const char *name);
 bool roster_is_member(const struct roster *r, const char *name, struct dun_id id);
 bool roster_same_names(const struct roster *a, const struct roster *b);

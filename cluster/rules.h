@@ -27,6 +27,11 @@
     X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")          \
     X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")      \
     X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower")    \
+    X(CHANGE_WITHOUT_BASE, change_without_base, "a change applies to whatever list it finds")      \
+    X(REPEAT_BEGINS_AGAIN, repeat_begins_again, "a repeat begins a cancelled change again")        \
+    X(ALIVE_IS_HEALTHY, alive_is_healthy, "a candidate that copies nothing is waited for")         \
+    X(READY_BEFORE_SEAT, ready_before_seat, "a new candidate is ready while a seat is open")       \
+    X(STORAGE_WEAKENS, storage_weakens, "a peer without a directory replaces one that has one")    \
     X(REQUESTS_OVERTAKE, requests_overtake, "a primary takes requests in any order")               \
     X(WALL_CLOCK, wall_clock, "ages are measured by the wall clock of the primary")                \
     X(SNAPSHOT_IN_ONE_STEP, snapshot_in_one_step, "a donor encodes a group in one step")           \
@@ -411,6 +416,36 @@ static inline bool rules_edge_counts_any_packet(void)
 static inline bool rules_edge_bounds_work(void)
 {
     return !DUN_MUTATE(MUTATION_SCAN_BACKLOG);
+}
+
+/* A change of voters applies only to the list from which it was computed. */
+static inline bool rules_change_applies(uint64_t base_hash, uint64_t present_hash)
+{
+    return base_hash == present_hash || DUN_MUTATE(MUTATION_CHANGE_WITHOUT_BASE);
+}
+
+/* The voters remember how a change has ended, because its command may still be repeated. */
+static inline bool rules_change_ends_once(void)
+{
+    return !DUN_MUTATE(MUTATION_REPEAT_BEGINS_AGAIN);
+}
+
+/* A candidate that makes no progress gives way to the next one. */
+static inline bool rules_candidate_fails(bool stalled)
+{
+    return stalled && !DUN_MUTATE(MUTATION_ALIVE_IS_HEALTHY);
+}
+
+/* Whoever replaces machines stops the next one as soon as a new one is ready. */
+static inline bool rules_ready_needs_seats(void)
+{
+    return !DUN_MUTATE(MUTATION_READY_BEFORE_SEAT);
+}
+
+/* Only the operator may weaken the voters' storage. */
+static inline bool rules_storage_counts(void)
+{
+    return !DUN_MUTATE(MUTATION_STORAGE_WEAKENS);
 }
 
 /* An edge is told when it has missed a message that has no seq. */

@@ -28,6 +28,7 @@ static const uint8_t field_counts[] = {
     [WIRE_ROSTER] = 2 + SUMMARY_FIELDS + 3,
     [WIRE_PROPOSAL] = 2 + SUMMARY_FIELDS + 3,
     [WIRE_WISH] = 4,
+    [WIRE_INTENT] = 4,
 };
 
 static void write_id(struct dun_buf *b, struct dun_id id)
@@ -266,6 +267,7 @@ void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_
     case WIRE_CAST:
     case WIRE_ROSTER:
     case WIRE_PROPOSAL:
+    case WIRE_INTENT:
     case WIRE_WISH: break;
     }
     DUN_UNREACHABLE();
@@ -298,9 +300,18 @@ void wire_write_wish(struct dun_buf *b, enum wire_wish wish, uint64_t from,
     write_seats(b, names);
 }
 
+void wire_write_intent(struct dun_buf *b, uint64_t id, uint64_t from, const struct roster *names)
+{
+    begin(b, WIRE_INTENT);
+    mp_write_uint(b, id);
+    mp_write_uint(b, from);
+    write_seats(b, names);
+}
+
 static void read_body(struct mp_reader *r, struct wire_frame *f)
 {
-    bool in_group = f->type != WIRE_HELLO && f->type != WIRE_CAST && f->type != WIRE_WISH;
+    bool in_group = f->type != WIRE_HELLO && f->type != WIRE_CAST && f->type != WIRE_WISH &&
+                    f->type != WIRE_INTENT;
     if (in_group) f->group = (uint32_t)mp_read_uint(r);
     switch (f->type) {
     case WIRE_HELLO: break;
@@ -354,6 +365,11 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
         read_summary(r, f);
         f->lineage.era = mp_read_uint(r);
         f->lineage.op = mp_read_uint(r);
+        read_seats(r, &f->roster);
+        break;
+    case WIRE_INTENT:
+        f->request = mp_read_uint(r);
+        f->from = mp_read_uint(r);
         read_seats(r, &f->roster);
         break;
     case WIRE_WISH:

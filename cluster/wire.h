@@ -86,7 +86,10 @@ enum wire_type {
     WIRE_CHUNK_OK,    /* the next chunk that the receiver needs, or WIRE_CHUNK_STOP */
     WIRE_ROSTER = 15, /* a STATE with the members of its log_view, for a peer that has others */
     WIRE_PROPOSAL, /* a STATE whose view is in a new era that the sender proposes, with its members */
-    WIRE_WISH      /* what the operator has asked the sender for; repeated while it holds */
+    WIRE_WISH,     /* what the operator has asked the sender for; repeated while it holds */
+    /* Asks the primary of group 0 to record the change with the id `request`: these names in place
+     * of those with the hash in `from`. The same names cancel it. Needs a cluster id. */
+    WIRE_INTENT
 };
 
 enum wire_wish {
@@ -166,6 +169,7 @@ void wire_write_cast(struct dun_buf *b, struct dun_slice bytes);
 /* its summary, lineage; @type is WIRE_ROSTER or WIRE_PROPOSAL */
 void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire_frame *f,
                        const struct roster *roster);
+void wire_write_intent(struct dun_buf *b, uint64_t id, uint64_t from, const struct roster *names);
 void wire_write_wish(struct dun_buf *b, enum wire_wish wish, uint64_t from,
                      const struct roster *names);
 

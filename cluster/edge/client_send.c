@@ -157,18 +157,23 @@ dun_err edge_client_cast(struct edge_client *c, struct dun_slice bytes)
     return edge_stream_cast(&c->stream, bytes);
 }
 
-bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change)
+bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change,
+                        bool whole)
 {
-    struct dun_buf names = {0};
+    struct dun_buf b = {0};
     if (!c->connected || c->serial == 0) return false;
-    edge_write_names(&names, &change->names);
+    if (whole)
+        change_write(&b, change);
+    else
+        voter_names_write(&b, &change->names);
     struct edge_frame f = {.type = EDGE_F_CHANGE,
                            .request = request,
-                           .flags = (change->type == CHANGE_UPGRADE ? EDGE_FLAG_UPGRADE : 0U) |
+                           .flags = (whole ? EDGE_FLAG_WHOLE : 0U) |
+                                    (change->type == CHANGE_UPGRADE ? EDGE_FLAG_UPGRADE : 0U) |
                                     (change->force ? EDGE_FLAG_FORCE : 0U) |
                                     (change->dry_run ? EDGE_FLAG_DRY_RUN : 0U),
-                           .info = dun_buf_view(&names)};
+                           .info = dun_buf_view(&b)};
     edge_client_write(c, &f);
-    dun_buf_deinit(&names);
+    dun_buf_deinit(&b);
     return true;
 }

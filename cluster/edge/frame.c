@@ -122,26 +122,10 @@ dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out)
     return mp_ok(r) && named && out->err <= INT16_MAX ? DUN_OK : DUN_E_MALFORMED;
 }
 
-void edge_write_names(struct dun_buf *b, const struct voter_names *names)
-{
-    DUN_ASSERT(names->count <= DUN_VOTERS_MAX);
-    mp_write_array(b, names->count);
-    for (uint32_t k = 0; k < names->count; k++)
-        mp_write_bytes(b, dun_slice_str(names->at[k]));
-}
-
 bool edge_read_names(struct dun_slice text, struct voter_names *out)
 {
     struct mp_reader r = mp_reader(text);
-    *out = (struct voter_names){.count = mp_read_array(&r, DUN_VOTERS_MAX)};
-    for (uint32_t k = 0; k < out->count; k++) {
-        struct dun_slice name = mp_read_bytes(&r, DUN_NAME_MAX);
-        if (!dun_name_ok(name)) return false;
-        memcpy(out->at[k], name.data, name.len);
-        for (uint32_t i = 0; i < k; i++)
-            if (strcmp(out->at[i], out->at[k]) == 0) return false;
-    }
-    return mp_at_end(&r);
+    return voter_names_read(&r, out) && mp_at_end(&r);
 }
 
 struct dun_slice edge_subject_of(const struct store_op *op)

@@ -104,7 +104,9 @@ enum edge_flag {
     EDGE_FLAG_SOURCE = 1024,
     EDGE_FLAG_UNREAD = 2048, /* in a POSITION: op is end_seq, since a feed has no operations */
     EDGE_FLAG_MOVED = 4096,  /* in a PAGE: the channel came to this log after the range began */
-    EDGE_FLAG_FAILED = 8192  /* in a PAGE: the voter has given the read up */
+    EDGE_FLAG_FAILED = 8192, /* in a PAGE: the voter has given the read up */
+    /* A CHANGE or VERDICT has its whole struct (cluster/change.h). Release 0.2.0 cannot read that. */
+    EDGE_FLAG_WHOLE = 16384
 };
 
 struct edge_frame {
@@ -133,7 +135,6 @@ dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out) DUN_MUST_US
 void edge_write_header(struct dun_buf *b, const struct edge_header *h);
 void edge_write_frame(struct dun_buf *b, const struct edge_frame *f);
 /* Names as the text of a frame. */
-void edge_write_names(struct dun_buf *b, const struct voter_names *names);
 bool edge_read_names(struct dun_slice text, struct voter_names *out); /* valid and distinct? */
 /* Returns the channel that the publish @op changes, or an empty name for a read barrier. */
 struct dun_slice edge_subject_of(const struct store_op *op);

@@ -179,7 +179,7 @@ void edge_server_set(struct edge_server *s, bool open, bool ready, bool edges_ex
     s->state = *state;
     s->state_ms = s->host->now_ms;
     s->names.len = 0;
-    edge_write_names(&s->names, &state->names);
+    voter_names_write(&s->names, &state->names);
     if (open) encode_clocks(s);
     if (open && !news) return;
     DUN_LIST_EACH_SAFE (e, &s->sessions, struct edge_session, link) {
@@ -382,9 +382,29 @@ static dun_err take_publish(struct edge_server *s, struct edge_session *e,
     return DUN_OK;
 }
 
+static dun_err take_whole_change(struct edge_server *s, struct edge_session *e,
+                                 const struct edge_frame *f)
+{
+    struct change c;
+    struct change_verdict verdict;
+    struct dun_buf b = {0};
+    if (!change_read(f->info, &c)) return DUN_E_MALFORMED;
+    s->host->ops->change(s->host, &c, &verdict);
+    change_verdict_write(&b, &verdict);
+    edge_session_write_state(e);
+    struct edge_frame answer = {.type = EDGE_F_VERDICT,
+                                .request = f->request,
+                                .flags = EDGE_FLAG_WHOLE,
+                                .tags = dun_buf_view(&b)};
+    edge_session_write(e, &answer);
+    dun_buf_deinit(&b);
+    return DUN_OK;
+}
+
 static dun_err take_change(struct edge_server *s, struct edge_session *e,
                            const struct edge_frame *f)
 {
+    if ((f->flags & EDGE_FLAG_WHOLE) != 0) return take_whole_change(s, e, f);
     bool upgrade = (f->flags & EDGE_FLAG_UPGRADE) != 0;
     struct change c = {.type = upgrade ? CHANGE_UPGRADE : CHANGE_VOTERS,
                        .force = (f->flags & EDGE_FLAG_FORCE) != 0,

@@ -7,9 +7,7 @@
 
 static bool refuse(struct change_verdict *out, const char *code, const char *name, const char *text)
 {
-    (void)snprintf(out->reason, sizeof out->reason, "%s %s", name, text);
-    out->code = code;
-    return false;
+    return change_refuse(out, code, "%s %s", name, text);
 }
 
 bool upgrade_all_are_new(const struct peers *peers, struct change_verdict *out)
@@ -55,7 +53,7 @@ void upgrade_cluster(struct cluster_identity *id, bool dry_run, struct change_ve
 {
     if (id->peers->unupgraded[0] != '\0') {
         unupgraded_reason(id->peers, out->reason, sizeof out->reason);
-        out->code = "old_voter";
+        (void)snprintf(out->code, sizeof out->code, "old_voter");
     } else if (!id->groups->has_all) {
         (void)refuse(out, "voter_not_ready", id->local->name,
                      "is not a ready voter; ask one that is");

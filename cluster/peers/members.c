@@ -33,6 +33,7 @@ static void learn_peer(struct peers *peers, uint32_t i, const struct swim_member
     p->addr[meta->replication.len] = '\0';
     p->ready = meta->state.ready && !has_other_list(peers, meta);
     p->has_history = meta->state.has_history;
+    p->storage = meta->state.storage;
     p->cluster_hash = meta->cluster_hash;
     p->hello_due = true;
     contact_set_boot(peers, i, m->boot);

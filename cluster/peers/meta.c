@@ -21,8 +21,16 @@ enum {
     META_EDGE = 1 << 3,
     META_SERVES_EDGES = 1 << 4,
     META_FEEDS_BEHIND = 1 << 5,
-    META_UPGRADED = 1 << 6
+    META_UPGRADED = 1 << 6,
+    META_STOPPING = 1 << 7,
+    META_COPYING = 1 << 8,
+    /* Two small numbers share the flags' field, with three bits each. */
+    META_STORAGE_SHIFT = 9,
+    META_WANTED_SHIFT = 12,
+    META_NUMBER_MASK = 7
 };
+
+_Static_assert(DUN_VOTERS_MAX == (int)META_NUMBER_MASK, "three bits hold any number of voters");
 
 /* The credentials get the room that is left, which only very long addresses make too small. */
 static void write_credentials(const struct credentials *c, struct dun_buf *out)
@@ -67,7 +75,10 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
                  (state->candidate ? META_CANDIDATE : 0u) | (state->edge ? META_EDGE : 0u) |
                  (state->serves_edges ? META_SERVES_EDGES : 0u) |
                  (state->feeds_behind ? META_FEEDS_BEHIND : 0u) |
-                 (state->upgraded ? META_UPGRADED : 0u));
+                 (state->upgraded ? META_UPGRADED : 0u) | (state->stopping ? META_STOPPING : 0u) |
+                 (state->copying ? META_COPYING : 0u) |
+                 (uint32_t)state->storage << META_STORAGE_SHIFT |
+                 state->voters_wanted << META_WANTED_SHIFT);
     mp_write_uint(out, state->choice);
     mp_write_bytes(out, dun_slice_str(c->zone != NULL ? c->zone : ""));
     mp_write_uint(out, local->cluster_name_hash);
@@ -99,6 +110,11 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
         m->state.serves_edges = (flags & META_SERVES_EDGES) != 0;
         m->state.feeds_behind = (flags & META_FEEDS_BEHIND) != 0;
         m->state.upgraded = (flags & META_UPGRADED) != 0;
+        m->state.stopping = (flags & META_STOPPING) != 0;
+        m->state.copying = (flags & META_COPYING) != 0;
+        uint64_t storage = flags >> META_STORAGE_SHIFT & META_NUMBER_MASK;
+        if (storage <= STORAGE_ALWAYS) m->state.storage = (enum storage_mode)storage;
+        m->state.voters_wanted = flags >> META_WANTED_SHIFT & META_NUMBER_MASK;
         m->state.choice = mp_read_uint(&r);
         m->zone = mp_read_bytes(&r, DUN_ZONE_MAX);
     }

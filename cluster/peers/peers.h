@@ -41,6 +41,7 @@ struct contact {
     char addr[DUN_ADDR_MAX + 1]; /* the replication address; empty if not known */
     uint64_t cluster_hash;       /* a hash of the voters in the replica's configuration file */
     bool ready, has_history, suspect;
+    enum storage_mode storage;
     /* Set if the replica is live, holds or wants the groups, and either it or we have a history.
      * We do not free the slot of a linked replica. */
     bool linked;

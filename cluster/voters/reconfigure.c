@@ -28,13 +28,6 @@ static bool choose_ids(const struct voters *voters, const struct vsr *v, const s
     return true;
 }
 
-static bool holds_all_groups(const struct voters *voters, uint32_t slot)
-{
-    for (uint32_t g = 0; slot != voters->shared->replicas.self && g < voters->groups->count; g++)
-        if (!vsr_peer_has_state(voters->groups->at[g], slot)) return false;
-    return true;
-}
-
 static bool may_change_names(const struct voters *voters)
 {
     const struct pending_change *w = &voters->change;
@@ -46,13 +39,16 @@ static bool may_change_names(const struct voters *voters)
     for (uint32_t k = 0; k < w->names.count; k++) {
         uint32_t slot = replicas_find(&voters->shared->replicas, w->names.names[k]);
         uint32_t seat = roster_find(now, w->names.names[k]);
-        if (seat == now->count && !holds_all_groups(voters, slot)) return false;
-        /* An automatic change need not wait for the voters that stay: it swaps only one name, so
+        if (seat == now->count &&
+            survey_groups_held(voters, w->names.names[k]) != voters->groups->count)
+            return false;
+        /* A replacement need not wait for the voters that stay: it swaps only one name, so
          * the old and the new quorums overlap. */
-        bool excused = seat == now->count || dun_id_is_none(now->ids[seat]) || w->automatic;
+        bool excused =
+            seat == now->count || dun_id_is_none(now->ids[seat]) || w->cause == CAUSE_REPLACE;
         if (!excused && !vsr_peer_keeps_up(voters->groups->at[0], slot)) return false;
     }
-    return true;
+    return !vsr_has_unapplied(voters->groups->at[0], STORE_OP_INTENT); /* it may be a cancel */
 }
 
 /* Returns NULL if @group is to keep its members' names. */

@@ -19,6 +19,7 @@ static void set_voters(struct voters *voters, const struct roster *names)
     if (roster_same_names(names, &voters->groups->voters)) return;
     if (voters->local->state.has_history)
         dun_log(voters->shared->log, DUN_LOG_INFO, "voters names=%s", roster_text(names, text));
+    past_voters_add(&voters->seen, &voters->groups->voters);
     voters->groups->voters = *names;
     voters->peers->survey_due |= voters->groups->has_all;
     voters->groups->voter_slots = slots_of(voters, names);
@@ -55,6 +56,7 @@ void voters_update(struct voters *voters)
     if (names->count == 0 && voters->bootstrap.agreed) names = &voters->bootstrap.choice;
     if (names->count == 0 && voters->local->listed) names = &voters->local->file_voters;
     set_voters(voters, names);
+    pending_refresh(voters);
     shared->founders = shared->forced.count != 0 ? shared->forced : voters->groups->voters;
     voters->groups->member_slots |= voters->groups->voter_slots;
     voters->groups->wanted_slots =
@@ -62,12 +64,23 @@ void voters_update(struct voters *voters)
         (voters->change.until_ms != 0 ? slots_of(voters, &voters->change.names) : 0);
 }
 
+void voters_receive(struct voters *voters, uint32_t from, const struct wire_frame *f)
+{
+    DUN_ASSERT(from != voters->shared->replicas.self);
+    if (f->type == WIRE_WISH && f->wish == WIRE_WISH_FORGET) {
+        uint32_t slot = replicas_find(&voters->shared->replicas, f->roster.names[0]);
+        voters->peers->contacts[slot].forgotten_until_ms = voters->shared->now_ms + VOTERS_LEASE_MS;
+        return;
+    }
+    pending_receive(voters, from, f);
+}
+
 void voters_check(const struct voters *voters)
 {
     const struct pending_change *c = &voters->change;
     const struct bootstrap *b = &voters->bootstrap;
     DUN_ASSERT(c->until_ms != 0 || (!c->ours && c->names.count == 0));
-    DUN_ASSERT(c->ours || !c->automatic);
+    DUN_ASSERT(c->ours || c->id != 0 || c->cause == CAUSE_OPERATOR);
     DUN_ASSERT(c->type != WIRE_WISH_FORGET);
     DUN_ASSERT(!replica_in(voters->shared->given_up, voters->shared->replicas.self));
     DUN_ASSERT(b->choice.count <= voters->local->config.voters_wanted);

@@ -114,6 +114,16 @@ uint64_t vsr_last_request(const struct vsr *v, uint64_t origin_id, uint64_t max)
     return last;
 }
 
+bool vsr_has_unapplied(const struct vsr *v, enum store_op_type type)
+{
+    struct store_op op;
+    for (uint64_t at = v->commit + 1; at <= v->log.head; at++)
+        if (store_op_decode(dun_blob_slice(vsr_log_at(&v->log, at)->op), &op) == DUN_OK &&
+            op.type == type)
+            return true;
+    return false;
+}
+
 uint32_t vsr_primary(const struct vsr *v)
 {
     return vsr_promised(v) ? REPLICA_NONE : vsr_primary_of(v, v->view);
@@ -501,6 +511,7 @@ static dun_err recv_frame(struct vsr *v, uint32_t from, const struct wire_frame 
     case WIRE_HELLO:
     case WIRE_FORWARD:
     case WIRE_REFUSE:
+    case WIRE_INTENT:
     case WIRE_WISH:
     case WIRE_CAST: break; /* the node's */
     }

@@ -213,6 +213,7 @@ uint64_t vsr_missing(const struct vsr *v, uint64_t for_ms);
 /* The highest request of the origin with that id, up to @max, that is in the log and not applied
  * yet. 0: none. */
 uint64_t vsr_last_request(const struct vsr *v, uint64_t origin_id, uint64_t max);
+bool vsr_has_unapplied(const struct vsr *v, enum store_op_type type);
 /* Primary: for how long its oldest uncommitted operation has waited in this view; 0: none does. */
 uint64_t vsr_backlog_ms(const struct vsr *v);
 /* When the group's history began, since 1970. 0: it has none. */

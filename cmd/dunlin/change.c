@@ -1,8 +1,9 @@
 /* cmd/dunlin/change.c: see the header.
- * The first response names the whole new list. The tool repeats the request with that list until
- * all groups are done, so the change also goes on if the peer that accepted it dies. */
+ * The tool repeats its request until all groups are done. It never turns `add` or `remove` into a
+ * list, which would undo another change that comes first. */
 #include "cmd/dunlin/change.h"
 
+#include "base/assert.h"
 #include "base/clock.h"
 #include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/server_api.h"
@@ -23,6 +24,7 @@ struct run {
     const char *command; /* in messages */
     struct client_servers servers;
     struct dun_buf body, answer;
+    uint64_t id;             /* of the change, if the cluster has given one */
     struct dun_buf to, from; /* the voters after and before, as text with a NUL */
     struct client_http_result http;
     struct client_http_text text;
@@ -46,13 +48,16 @@ static void write_names(struct json_obj *o, const char *key, const char *names)
     json_arr_end(&list);
 }
 
-static void write_request(struct dun_buf *b, const struct change_request *q)
+static void write_request(struct dun_buf *b, const struct change_request *q, uint64_t id)
 {
     b->len = 0;
     struct json_obj o = json_obj_begin(b);
     write_names(&o, "set", q->set);
     write_names(&o, "add", q->add);
     write_names(&o, "remove", q->remove);
+    json_obj_bool(&o, "cancel", q->cancel);
+    json_obj_u64(&o, "id", id);
+    json_obj_bool(&o, "allow_weaker_storage", q->allow_weaker_storage);
     json_obj_bool(&o, "force", q->force);
     json_obj_bool(&o, "dry_run", q->dry_run);
     json_obj_end(&o);
@@ -69,7 +74,12 @@ static int explain(struct run *r, struct dun_slice error)
     }
     if (h->status == 401)
         (void)snprintf(r->why, sizeof r->why, "%s " SERVER_API_NEEDS_KEY, h->url);
-    else if (h->status == 405 || dun_slice_is(field(error, "code"), "104"))
+    else if (h->status == 403 && detail.len == 0)
+        (void)snprintf(r->why, sizeof r->why,
+                       "%s answers HTTP 403; with api.client_ca, run this on that peer's host",
+                       h->url);
+    else if (h->status == 405 || dun_slice_starts(detail, "\"the members are") ||
+             dun_slice_is(field(error, "code"), "104"))
         (void)snprintf(r->why, sizeof r->why,
                        "%s runs a release without this command; upgrade one release at a time, as "
                        "docs/upgrading.md says",
@@ -85,6 +95,7 @@ static int explain(struct run *r, struct dun_slice error)
 
 static int send_request(struct run *r, uint32_t max_ms)
 {
+    write_request(&r->body, r->request, r->id);
     const struct client_http_options o = {.servers = &r->servers,
                                           .method = "POST",
                                           .path = r->request->upgrade ? "/api/cluster_upgrade"
@@ -97,18 +108,25 @@ static int send_request(struct run *r, uint32_t max_ms)
     bool object = r->http.e == DUN_OK && json_check_type(r->http.body, JSON_OBJECT) == DUN_OK;
     if (!object) r->http.body = dun_slice("", 0);
     r->result = field(r->http.body, "result");
+    if (r->result.len > 0) r->id = field_u64(r->result, "id");
     return r->result.len > 0 ? EXIT_FINE : explain(r, field(r->http.body, "error"));
 }
 
-/* Once the change is accepted, a refusal may pass: the peer restarts, or a voter is away. */
+/* Once the change is accepted, other refusals may pass: the peer restarts, or a voter is away. */
+static bool is_refused_for_good(const struct run *r)
+{
+    static const char *const codes[] = {
+        "cancelled:", "too_late:", "unknown_voter:", "too_many:", "weaker_storage:"};
+    struct dun_slice detail = field_text(field(r->http.body, "error"), "detail");
+    for (size_t i = 0; i < DUN_COUNT(codes); i++)
+        if (dun_slice_starts(detail, codes[i])) return true;
+    return false;
+}
+
 static int follow(struct run *r)
 {
     uint64_t now = dun_clock_mono_ms(), end = now + r->request->timeout_s * 1000, said_ms = now;
     char said[sizeof r->why] = "";
-    struct change_request again = *r->request;
-    again.set = again.upgrade ? NULL : (const char *)r->to.data;
-    again.add = again.remove = NULL;
-    write_request(&r->body, &again);
     while (!is_done(r)) {
         if (now >= end)
             return args_fail(EXIT_UNKNOWN,
@@ -120,8 +138,9 @@ static int follow(struct run *r)
         if (send_request(r, left_ms < ANSWER_MS ? (uint32_t)left_ms : ANSWER_MS) == EXIT_FINE)
             (void)snprintf(r->why, sizeof r->why, "%" PRIu64 " of %" PRIu64 " groups done",
                            field_u64(r->result, "groups_done"), field_u64(r->result, "groups"));
+        if (is_refused_for_good(r)) return args_fail(EXIT_REFUSED, "%s: %s", r->command, r->why);
         now = dun_clock_mono_ms();
-        if (r->s->json || strcmp(said, r->why) == 0) continue;
+        if (r->s->json || r->request->cancel || strcmp(said, r->why) == 0) continue;
         if (!is_done(r) && now - said_ms < PROGRESS_MS) continue;
         printf("%s\n", r->why);
         (void)fflush(stdout);
@@ -137,6 +156,10 @@ static void print_plan(const struct run *r)
     bool dry = r->request->dry_run;
     if (is_done(r) && r->request->upgrade)
         printf("The cluster is upgraded already.\n");
+    else if (is_done(r) && r->request->cancel)
+        printf("No change is under way. The voters are %s.\n", to);
+    else if (r->request->cancel)
+        printf("%s the change that is under way.\n", dry ? "Would cancel" : "Cancelling");
     else if (is_done(r))
         printf("The voters are %s already.\n", to);
     else if (r->request->upgrade)
@@ -151,7 +174,6 @@ static void print_plan(const struct run *r)
 
 static int carry_out(struct run *r)
 {
-    write_request(&r->body, r->request);
     int status = send_request(r, ANSWER_MS);
     if (status != EXIT_FINE) return args_fail(status, "%s: %s", r->command, r->why);
     cluster_names_text(field(r->result, "voters"), &r->to);
@@ -164,6 +186,8 @@ static int carry_out(struct run *r)
     if (r->request->dry_run || is_done(r)) return EXIT_FINE;
     status = follow(r);
     if (status != EXIT_FINE || r->s->json) return status;
+    r->to.len = 0;
+    cluster_names_text(field(r->result, "voters"), &r->to);
     if (r->request->upgrade)
         printf("The cluster is upgraded.\n");
     else

@@ -93,7 +93,7 @@ static int list(const struct client_servers *servers, const struct args_server *
     return status;
 }
 
-enum verb { LIST, SET, ADD, REMOVE, REPLACE, FORGET, VERBS };
+enum verb { LIST, SET, ADD, REMOVE, REPLACE, CANCEL, FORGET, VERBS };
 
 static const struct {
     const char *name, *words;
@@ -103,6 +103,7 @@ static const struct {
                   {"add", " NAME,...", 1},
                   {"remove", " NAME,...", 1},
                   {"replace", " OLD NEW", 2},
+                  {"cancel", "", 0},
                   {"forget", " NAME", 1}};
 
 static bool are_names(const char *text, bool several)
@@ -119,10 +120,11 @@ static bool are_names(const char *text, bool several)
 static int check_words(enum verb verb, const struct args_parsed *p, const struct change_request *q)
 {
     if (verb == VERBS)
-        return args_fail(EXIT_USAGE,
-                         "voters: \"%.60s\" is not known; write list, set, add, remove, replace or "
-                         "forget",
-                         p->words[0]);
+        return args_fail(
+            EXIT_USAGE,
+            "voters: \"%.60s\" is not known; write list, set, add, remove, replace, cancel or "
+            "forget",
+            p->words[0]);
     if (p->word_count - 1 != verbs[verb].word_count)
         return args_fail(EXIT_USAGE, "voters: %s; write voters %s%s",
                          p->word_count - 1 < verbs[verb].word_count ? "a name is missing"
@@ -135,18 +137,22 @@ static int check_words(enum verb verb, const struct args_parsed *p, const struct
     if ((verb == LIST || verb == FORGET) && (q->dry_run || q->force))
         return args_fail(EXIT_USAGE, "voters: %s takes neither --dry-run nor --force",
                          verbs[verb].name);
+    if ((verb == LIST || verb >= CANCEL) && (q->force || q->allow_weaker_storage))
+        return args_fail(EXIT_USAGE, "voters: %s takes neither --force nor --allow-weaker-storage",
+                         verbs[verb].name);
     return EXIT_FINE;
 }
 
 static const char summary[] =
     "Changes the voters while the cluster serves, and returns when all groups are done.\n"
-    "A new voter must be running, with join and the cluster key. Any peer takes the\n"
+    "A new voter must be running, with a copy of a voter's file. Any peer takes the\n"
     "command, and it may be repeated.\n\n"
     "  list              print the voters of the running cluster\n"
     "  set NAME,...      make these the voters\n"
     "  add NAME,...      make these voters too\n"
     "  remove NAME,...   these no longer vote; they serve clients until you stop them\n"
     "  replace OLD NEW   both in one step\n"
+    "  cancel            end a change whose new voters have not taken over yet\n"
     "  forget NAME       stop waiting for a voter that is gone, but keep its seat\n\n"
     "Without a majority, the others wait for a voter that may hold messages that nobody\n"
     "else has. First try to bring it back. forget and --force end the wait.\n"
@@ -161,6 +167,8 @@ int dunlin_voters(int argc, char **argv)
     struct change_request q = {.timeout_s = CHANGE_TIMEOUT_S};
     const struct args_opt opts[] = {
         {"force", OPT_FLAG, NULL, "without a majority, give up the absent voters", &q.force, 0, 0},
+        {"allow-weaker-storage", OPT_FLAG, NULL, "accept voters that keep less on disk",
+         &q.allow_weaker_storage, 0, 0},
         CHANGE_OPTS(s, q)};
     const struct args args = {.usage = "voters COMMAND [NAME,...] [OPTION]...",
                               .summary = summary,
@@ -182,6 +190,7 @@ int dunlin_voters(int argc, char **argv)
         return args_fail(EXIT_USAGE, "voters: %s", why);
     if (verb == LIST) return list(&servers, &s);
     if (verb == FORGET) return forget(&servers, &s, p.words[1]);
+    q.cancel = verb == CANCEL;
     if (verb == SET) q.set = p.words[1];
     if (verb == REMOVE || verb == REPLACE) q.remove = p.words[1];
     if (verb == ADD || verb == REPLACE) q.add = p.words[p.word_count - 1];

@@ -6,7 +6,7 @@ target_compile_definitions(dun_sim_node PUBLIC DUN_SIM_MUTATIONS)
 target_link_libraries(dun_sim_node PUBLIC dun_base PkgConfig::SODIUM)
 
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_CURRENT_SOURCE_DIR}/identity/*.c
-     ${CMAKE_CURRENT_SOURCE_DIR}/wan/*.c)
+     ${CMAKE_CURRENT_SOURCE_DIR}/wan/*.c ${CMAKE_CURRENT_SOURCE_DIR}/voters/*.c)
 set_property(SOURCE ${CMAKE_CURRENT_SOURCE_DIR}/sim_main.c APPEND
              PROPERTY COMPILE_DEFINITIONS DUN_GIT_COMMIT="${DUN_GIT_COMMIT}")
 add_executable(dunlin-sim ${sim_sources})

@@ -4,7 +4,7 @@
  * once. Once a change is done, the machines that left may be stopped at once.
  * (1) When all peers are healed, a repeated command gets done.
  * (2) Candidates replace a voter that stays dead.
- * (3) A command that adds or removes some names leaves the others as the last command has set them. */
+ * (3) Each change is a command, applied to the voters before it. So none undoes another. */
 #include "sim.h"
 
 #include <stdio.h>
@@ -51,15 +51,13 @@ static uint32_t set_of(const struct sim *s, const struct roster *r)
     return set;
 }
 
-/* The voters as @p knows them. */
-static uint32_t set_at(const struct sim *s, const struct sim_peer *p)
+static struct voter_names names_of(const struct sim *s, uint32_t set)
 {
-    struct node_status now;
-    struct roster names = {0};
-    node_status(p->node, &now);
-    for (uint32_t k = 0; k < now.change.names.count; k++)
-        roster_add(&names, now.change.names.at[k], (struct dun_id){0, 0});
-    return set_of(s, &names);
+    struct voter_names names = {0};
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        if ((set >> i & 1) != 0)
+            (void)snprintf(names.at[names.count++], DUN_NAME_MAX + 1, "%s", s->names[i]);
+    return names;
 }
 
 /* 0 if @set is empty. */
@@ -97,28 +95,51 @@ static uint32_t draw_names(struct sim *s, uint32_t now)
 static void draw_command(struct sim *s, struct sim_command *c)
 {
     uint32_t now = set_of(s, &sim_config_newest(s, 0)->roster), names = draw_names(s, now);
-    s->change.abandoned |= c->open;
     *c = (struct sim_command){.open = true, .names = names};
     if (s->o.relative_ppm != 0 && dun_prng_chance(&s->prng, s->o.relative_ppm) && names != now)
         *c = (struct sim_command){.open = true, .add = names & ~now, .remove = now & ~names};
+}
+
+static uint32_t apply_command(const struct sim_command *c, uint32_t set)
+{
+    return (c->add | c->remove) == 0 ? c->names : (set & ~c->remove) | c->add;
+}
+
+/* (3) */
+void sim_change_check(struct sim *s, const struct roster *from, const struct roster *to)
+{
+    uint32_t before = set_of(s, from), after = set_of(s, to);
+    bool replaces =
+        s->o.replace_after_ms != 0 && from->count == to->count && set_size(before ^ after) == 2;
+    if (before != after && !replaces && !s->gave_up && !s->change.leads_to[before][after])
+        sim_fail(s, "no command makes the voters 0x%x of 0x%x", after, before);
+}
+
+/* Another operator has come first, so the tool ends with an error. */
+static bool is_overtaken(const struct change_verdict *v)
+{
+    return strcmp(v->code, "unknown_voter") == 0 || strcmp(v->code, "cancelled") == 0 ||
+           (strcmp(v->code, "would_lose_majority") == 0 && v->voters.count == 0);
 }
 
 /* true: it is done. */
 static bool ask(struct sim *s, struct sim_command *c, uint32_t at, bool force)
 {
     const struct sim_peer *p = &s->peers[at];
-    struct change asked = {.type = CHANGE_VOTERS, .force = force};
-    uint32_t before = set_at(s, p);
-    uint32_t names = c->names != 0 ? c->names : (before & ~c->remove) | c->add;
-    if (c->names == 0 && before == 0) return false;
-    if (names == 0) names = c->remove; /* the other operator has removed the rest */
-    for (uint32_t i = 0; i < s->o.voters; i++)
-        if ((names >> i & 1) != 0)
-            (void)snprintf(asked.names.at[asked.names.count++], DUN_NAME_MAX + 1, "%s",
-                           s->names[i]);
+    struct change asked = {.add = names_of(s, c->add),
+                           .remove = names_of(s, c->remove),
+                           .id = c->id,
+                           .force = force,
+                           .allow_weaker_storage = true};
+    if ((c->add | c->remove) == 0) asked.names = names_of(s, c->names);
+    for (uint32_t set = 1; set < 1U << s->o.voters; set++)
+        s->change.leads_to[set][apply_command(c, set)] = true;
     struct change_verdict verdict = {.code = ""};
     struct node_event ev = {.type = NODE_EV_CHANGE, .change = {&asked, &verdict}};
     dun_err e = sim_peer_command(s, at, &ev);
+    struct roster told = roster_of_names(&verdict.voters);
+    uint32_t names = e == DUN_OK ? set_of(s, &told)
+                                 : apply_command(c, set_of(s, &sim_config_newest(s, 0)->roster));
     SIM_TRACE(s, "%s CHANGE names=0x%x add=0x%x remove=0x%x force=%d done=%d %s %s", p->name, names,
               c->add, c->remove, force, verdict.done, e == DUN_OK ? verdict.code : "forwarded",
               verdict.reason);
@@ -126,10 +147,12 @@ static bool ask(struct sim *s, struct sim_command *c, uint32_t at, bool force)
         sim_fail(s, "%s: change: %s", p->name, dun_err_text(e));
     bool refused = verdict.code[0] != '\0';
     if (refused && verdict.reason[0] == '\0') sim_fail(s, "%s refuses without a reason", p->name);
+    if (is_overtaken(&verdict)) c->open = false;
     if (refused) return false;
-    c->names = names; /* the tool repeats the list that the first peer has made */
+    if (e == DUN_OK) c->id = verdict.id;
+    if (verdict.done) c->names = names;
     if (force) {
-        s->gave_up = s->change.abandoned = true;
+        s->gave_up = true;
         SIM_COVER(s, FORCED);
     }
     if (!verdict.done) s->change.accepted |= names;
@@ -144,23 +167,10 @@ static bool any_open(const struct sim *s)
     return false;
 }
 
-/* (3) */
-static void check_others_kept(struct sim *s, const struct sim_command *c)
-{
-    uint32_t touched = c->add | c->remove, last = s->change.settled;
-    if (touched == 0 || last == 0 || s->change.abandoned || !sim_loss_barred(s)) return;
-    if (((c->names ^ last) & ~touched) != 0)
-        sim_fail_named(s, "change_undone",
-                       "adding 0x%x and removing 0x%x makes the voters 0x%x of 0x%x", c->add,
-                       c->remove, c->names, last);
-}
-
 static void done(struct sim *s, struct sim_command *c)
 {
     c->open = false;
     SIM_COVER(s, CHANGES);
-    check_others_kept(s, c);
-    s->change.settled = c->names;
     if (any_open(s)) {
         SIM_COVER(s, CHANGES_AT_ONCE);
         return;
@@ -299,10 +309,7 @@ void sim_change_operate(struct sim *s)
     uint32_t healed = healed_names(s), at = healed_peer(s);
     if (!listens(&s->peers[at])) return;
     for (struct sim_command *c = s->change.commands; c < s->change.commands + SIM_OPERATORS; c++) {
-        if (c->open && set_size(healed) != s->o.voters) {
-            c->open = false;
-            s->change.abandoned = true;
-        }
+        if (c->open && set_size(healed) != s->o.voters) c->open = false;
         if (c->open && !s->failed && ask(s, c, at, false)) done(s, c);
     }
     if (set_size(healed) == s->o.voters && !waits_for_files(s)) return;
@@ -321,11 +328,24 @@ void sim_change_operate(struct sim *s)
     (void)ask(s, &(struct sim_command){.names = healed}, at, true);
 }
 
+/* A peer without a directory need not take the seat of one that has a directory. */
+static bool has_spare(const struct sim *s, uint32_t voters)
+{
+    bool any = false, with_directory = false, needs_directory = false;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++) {
+        bool votes = (voters >> p->name_index & 1) != 0;
+        any |= !votes && listens(p);
+        with_directory |= !votes && listens(p) && p->disk != NULL;
+        needs_directory |= votes && p->disk != NULL;
+    }
+    return s->o.replace_after_ms != 0 && (needs_directory ? with_directory : any);
+}
+
 bool sim_change_converged(const struct sim *s, const struct sim_peer *voter, char *why, size_t size)
 {
     uint32_t healed = healed_names(s), voters = set_of(s, voter->had[0].roster);
     bool all = set_size(healed) == s->o.voters;
-    bool spare = s->o.replace_after_ms != 0 && (healed & ~voters) != 0;
+    bool spare = has_spare(s, voters);
     const char *what = NULL;
     if (any_open(s)) what = "the last change is not done";
     if (spare && (voters & ~healed) != 0) what = "a dead voter is not replaced";

@@ -198,6 +198,8 @@ static struct sim_config *add(struct sim *s, const struct sim_peer *p, uint32_t 
     if (old != NULL && old->era != now->log_era) check_new_era(s, p, group, now, old);
     if (old != NULL && old->era == now->log_era) {
         SIM_COVER(s, SEALS);
+        if (group == 0 && old->number + 1 == vsr_view_config(log_view_of(now)))
+            sim_change_check(s, &old->roster, now->roster);
         /* A single member may have gone on in the same step. */
         if (now->roster->quorum > 1 && old->number + 1 == vsr_view_config(log_view_of(now)))
             check_quorum(s, p, group, old, now->commit);

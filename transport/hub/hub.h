@@ -76,10 +76,8 @@ struct hub_ops {
     bool (*readable)(void *ctx);
     /* May the log of a replicated group lack what was committed a moment ago? NULL: never. */
     bool (*lags)(void *ctx, uint32_t group);
-    /* Declares, for the operator, that the memory of the voter @name is gone for good. The answer
-     * comes as for submit. Errors: DUN_E_OVERLOADED. */
-    dun_err (*forget_voter)(void *ctx, uint64_t cookie, struct dun_slice name);
-    /* Begins a change of voters, and fills in its result at once. Errors: DUN_E_UNREADY. */
+    /* Begins a change of voters, and fills in its result at once.
+     * Errors: DUN_E_UNREADY; DUN_E_TIMEOUT if an edge's voter has not responded. */
     dun_err (*change_voters)(void *ctx, struct hub_change *c);
     /* Counts a connection of @user at this peer, until user_give(). NULL: users have no limits.
      * Errors: DUN_E_FULL too many connections; DUN_E_OVERLOADED too many new ones a second. */
@@ -223,7 +221,7 @@ void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX]);
 /* A feed has a new epoch, or has skipped records: the cursors that this concerns compare with their
  * logs. The others have missed nothing, which they know better than a log that forgets channels. */
 void hub_feeds_changed(struct hub *h);
-/* The answer to a request that ops.submit or ops.forget_voter took. */
+/* The answer to a request that ops.submit took. */
 void hub_replied(struct hub *h, const struct node_reply *r);
 /* A source's upstream has responded to a fetch. @page is borrowed. */
 void hub_completed(struct hub *h, const struct log_page *page);

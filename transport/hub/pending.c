@@ -21,7 +21,7 @@
 #include "transport/hub/quota.h"
 #include "transport/hub/wait.h"
 
-enum kind { PUBLISH, BARRIER, REMOVE, FORGET };
+enum kind { PUBLISH, BARRIER, REMOVE };
 
 struct pending {
     struct session *s; /* NULL: free, or its session has gone */
@@ -164,17 +164,6 @@ dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel
     struct hub_publish pub = {
         .channel = store_internal_name(STORE_REMOVE_PREFIX, group, groups, name), .data = channel};
     return submit(s->hub, &pub, (struct pending){.kind = REMOVE, .s = s, .tag = tag});
-}
-
-dun_err pending_forget_voter(struct session *s, uint32_t tag, struct dun_slice name)
-{
-    struct hub *h = s->hub;
-    uint64_t cookie;
-    dun_err e = next_cookie(h, &cookie);
-    if (e == DUN_OK) e = h->ops.forget_voter(h->ops.ctx, cookie, name);
-    if (e == DUN_OK)
-        take_slot(h, (struct pending){.kind = FORGET, .s = s, .tag = tag, .ns = NO_NS});
-    return e;
 }
 
 void pending_drop(struct session *s)

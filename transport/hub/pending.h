@@ -15,8 +15,6 @@ dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
 dun_err pending_barrier(struct hub *h, uint32_t group) DUN_MUST_USE;
 /* Removes the history of a replicated channel at all peers. Its position stays. */
 dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel) DUN_MUST_USE;
-/* Declares that the memory of a voter is gone. */
-dun_err pending_forget_voter(struct session *s, uint32_t tag, struct dun_slice name) DUN_MUST_USE;
 
 void pending_replied(struct hub *h, const struct node_reply *r);
 void pending_fail(struct hub *h, dun_err e); /* answers all requests */

@@ -276,16 +276,6 @@ static void on_packet(struct core *c, enum node_plane plane, const char *from_na
                 dun_err_text(e));
 }
 
-static void on_forget(struct core *c, const struct loop_forget *m)
-{
-    struct node_event ev = {.type = NODE_EV_FORGET};
-    ev.forget.name = m->name;
-    struct node_reply r = {.cookie = m->cookie, .err = loop_step(c->node, &ev)};
-    dun_log(c->l->config.log, DUN_LOG_WARN, "voter_forget voter=%s result=\"%s\"", m->name,
-            dun_err_text(r.err));
-    add_reply(c, &r);
-}
-
 static void on_namespaces(struct core *c, struct loop_namespaces *list)
 {
     struct node_event ev = {.type = NODE_EV_NAMESPACES};
@@ -330,7 +320,6 @@ static void dispatch(struct core *c, struct inbox_item *item)
         on_packet(c, p->plane, p->from_name, p->from_boot, dun_slice(p->bytes, p->len));
         return;
     case CORE_LOST: on_lost(c, p); return;
-    case CORE_FORGET: on_forget(c, item->ptr); return;
     case CORE_SEEDS: on_seeds(c, item); return;
     case CORE_NAMESPACES: on_namespaces(c, item->ptr); return;
     case CORE_EDGE: core_edge_take(c->l, c->node, item->ptr); return;
@@ -451,11 +440,9 @@ dun_err core_change(struct core *c, struct hub_change *change)
 {
     uint64_t until_ms = dun_clock_mono_ms() + CHANGE_WAIT_MS, trip_ms = 0;
     for (;; uv_sleep(1)) {
-        struct hub_change attempt = *change;
-        dun_err e = try_change(c, &attempt, &trip_ms);
+        dun_err e = try_change(c, change, &trip_ms);
         if (e == DUN_E_MORE && dun_clock_mono_ms() < until_ms + 2 * trip_ms) continue;
-        *change = attempt;
-        return e == DUN_E_MORE ? DUN_E_UNREADY : e;
+        return e == DUN_E_MORE ? DUN_E_TIMEOUT : e;
     }
 }
 

@@ -6,7 +6,6 @@
 #include "transport/loop/loop_impl.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     NAMES_TEXT_MAX = DUN_VOTERS_MAX * (DUN_NAME_MAX + 1),
@@ -25,74 +24,28 @@ static const char *names_text(const struct voter_names *names, char out[NAMES_TE
     return out;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(a, b);
-}
-
-/* Returns false. */
-static bool refuse(struct hub_change *c, const char *code, const char *name, const char *text)
-{
-    c->verdict.code = code;
-    (void)snprintf(c->verdict.reason, sizeof c->verdict.reason, "%s%s", name, text);
-    return false;
-}
-
-/* Makes the whole list from c->add and c->remove. A name to remove that is no voter is fine if the
- * change was made before. Otherwise it is a typing error, which would only add a voter. */
-static bool resolve(struct hub_change *c)
-{
-    struct voter_names *to = &c->asked.names;
-    if (c->before.count == 0)
-        return refuse(c, "voters_unknown", "",
-                      "this peer has not found the voters yet; ask another one");
-    for (uint32_t i = 0; i < c->before.count; i++)
-        if (!voter_names_has(&c->remove, c->before.at[i]))
-            memcpy(to->at[to->count++], c->before.at[i], sizeof to->at[0]);
-    for (uint32_t i = 0; i < c->add.count; i++) {
-        if (voter_names_has(to, c->add.at[i])) continue;
-        if (to->count == DUN_VOTERS_MAX)
-            return refuse(c, "too_many", "", "a cluster has at most 7 voters; remove one first");
-        memcpy(to->at[to->count++], c->add.at[i], sizeof to->at[0]);
-    }
-    if (to->count == 0)
-        return refuse(c, "would_lose_majority", "", "no voter would be left; add another first");
-    for (uint32_t i = 0; i < c->remove.count; i++)
-        if (!voter_names_has(&c->before, c->remove.at[i]) && !voter_names_equal(to, &c->before))
-            return refuse(c, "unknown_voter", c->remove.at[i],
-                          " is no voter; `dunlin voters list` shows them");
-    return true;
-}
-
 /* The node logs what it accepts, once however often the tool repeats it. */
-static void log_refusal(const struct dun_log *log, const struct hub_change *c)
+static void log_verdict(const struct dun_log *log, const struct hub_change *c)
 {
     char names[NAMES_TEXT_MAX];
-    if (c->asked.dry_run || c->verdict.code[0] == '\0') return;
-    dun_log(log, DUN_LOG_INFO, "%s voters=%s code=%s",
-            c->asked.type == CHANGE_UPGRADE ? "upgrade_refused" : "voters_refused",
-            names_text(&c->asked.names, names), c->verdict.code);
+    bool refused = c->verdict.code[0] != '\0';
+    if (c->asked.type == CHANGE_FORGET)
+        dun_log(log, DUN_LOG_WARN, "voter_forget voter=%s result=\"%s\"", c->asked.names.at[0],
+                refused ? c->verdict.code : "ok");
+    else if (refused && !c->asked.dry_run)
+        dun_log(log, DUN_LOG_INFO, "%s voters=%s code=%s",
+                c->asked.type == CHANGE_UPGRADE ? "upgrade_refused" : "voters_refused",
+                names_text(&c->verdict.voters, names), c->verdict.code);
 }
 
 dun_err core_change_step(struct node *node, const struct dun_log *log, struct hub_change *c)
 {
-    struct voter_names *to = &c->asked.names;
-    struct node_status n;
-    node_status(node, &n);
-    c->verdict = (struct change_verdict){.code = ""};
-    c->before = n.change.names;
-    c->groups = n.groups;
-    if (c->asked.type == CHANGE_UPGRADE) *to = c->before;
-    if (c->asked.type == CHANGE_VOTERS && to->count == 0 && !resolve(c)) return DUN_OK;
-    qsort(to->at, to->count, sizeof to->at[0], by_name);
     struct node_event ev = {.type = NODE_EV_CHANGE,
                             .change = {.asked = &c->asked, .verdict = &c->verdict}};
     dun_err e = loop_step(node, &ev);
     if (e == DUN_E_MORE) return e;
-    if (e != DUN_OK) (void)refuse(c, "failed", "", dun_err_text(e));
-    if (voter_names_equal(to, &c->before)) c->groups_done = n.change.groups_done;
-    if (c->verdict.done) c->groups_done = c->groups;
-    log_refusal(log, c);
+    if (e != DUN_OK) change_refuse(&c->verdict, "failed", "%s", dun_err_text(e));
+    log_verdict(log, c);
     return DUN_OK;
 }
 

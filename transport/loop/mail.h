@@ -25,7 +25,6 @@ enum core_item {
     CORE_CAST,
     CORE_PACKET,     /* ptr: struct loop_packet */
     CORE_LOST,       /* a link has broken; ptr: struct loop_packet, with the address in from_name */
-    CORE_FORGET,     /* ptr: struct loop_forget */
     CORE_SEEDS,      /* ptr: struct loop_seeds */
     CORE_NAMESPACES, /* ptr: struct loop_namespaces */
     CORE_EDGE,       /* ptr: struct loop_edge */
@@ -48,11 +47,6 @@ struct loop_submit {
 
 /* The item holds a copy of @p. */
 struct inbox_item mail_submit_item(uint64_t cookie, const struct hub_publish *p);
-
-struct loop_forget {
-    uint64_t cookie;
-    char name[DUN_NAME_MAX + 1]; /* the voter to forget */
-};
 
 /* The namespaces for the store and the fingerprints for the gossip, after a reload. */
 struct loop_namespaces {

@@ -68,17 +68,6 @@ static dun_err ops_submit(void *ctx, uint64_t cookie, const struct hub_publish *
     return DUN_OK;
 }
 
-static dun_err ops_forget_voter(void *ctx, uint64_t cookie, struct dun_slice name)
-{
-    struct worker_ops *o = ctx;
-    struct loop_forget *m = dun_calloc(1, sizeof *m);
-    DUN_ASSERT(name.len <= DUN_NAME_MAX);
-    m->cookie = cookie;
-    memcpy(m->name, name.data, name.len);
-    struct inbox_item item = {.type = CORE_FORGET, .ptr = m, .bytes = sizeof *m};
-    return mail_push_core(&o->l->mail, item) ? DUN_OK : DUN_E_OVERLOADED;
-}
-
 static dun_err ops_change_voters(void *ctx, struct hub_change *c)
 {
     return core_change(((struct worker_ops *)ctx)->l->core, c);
@@ -179,7 +168,6 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .edge = ops_edge,
                             .budget = &o->l->edge.budget,
                             .feeds = o->l->config.feeds,
-                            .forget_voter = ops_forget_voter,
                             .change_voters = ops_change_voters,
                             .status = ops_status,
                             .report = ops_report,

@@ -98,10 +98,9 @@ static bool is_admin_method(struct dun_slice path)
 }
 
 /* The admin port cannot check the certificate that api.client_ca asks for. */
-static bool lacks_certificate(const struct session *s, struct dun_slice path)
+static bool lacks_certificate(const struct session *s)
 {
-    return s->hub->options->api_needs_certificate && !dun_ip_is_loopback(&s->ip) &&
-           !dun_slice_is(path, "/api/voters_forget");
+    return s->hub->options->api_needs_certificate && !dun_ip_is_loopback(&s->ip);
 }
 
 static void route_admin(struct session *s, const struct http_request *req)
@@ -109,7 +108,7 @@ static void route_admin(struct session *s, const struct http_request *req)
     if (!admit_operator(s, req)) return;
     if (is_admin_method(req->path) && dun_slice_is(req->method, "POST")) {
         size_t api = strlen("/api/");
-        if (lacks_certificate(s, req->path))
+        if (lacks_certificate(s))
             proto_http_text(s, 403, "With api.client_ca, call this on the peer's own host.\n", "");
         else
             proto_api_request(s, req, dun_slice(req->path.data + api, req->path.len - api));

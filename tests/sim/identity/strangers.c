@@ -130,7 +130,7 @@ static void names_differ(struct world *w)
     world_run(w, 5000);
     EXPECT(w, strcmp(world_status(w, 0).code, "other_cluster") == 0);
     EXPECT(w, strcmp(world_force(w, 0, "1").code, "voter_alive") == 0);
-    EXPECT(w, world_forget(w, 0, "n2") == DUN_E_CONFLICT);
+    EXPECT(w, strcmp(world_forget(w, 0, "n2").code, "voter_alive") == 0);
     w->hosts[0].file.cluster_name = "live";
     world_restart(w, "0");
 

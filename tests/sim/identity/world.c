@@ -90,7 +90,9 @@ static void begin_life(struct host *h, bool discard)
     h->boot = node_boot_next(h->boot, wall_ms(h), dun_prng_next(&w->prng));
     struct node_config c = {.name = h->file.name,
                             .voters_wanted = h->file.voters_wanted,
-                            .replace_after_ms = 2000,
+                            .zone = h->file.zone,
+                            .replace_after_ms =
+                                h->file.replace_after_ms != 0 ? h->file.replace_after_ms : 2000,
                             .cluster_name = h->file.cluster_name,
                             .existing = h->file.existing,
                             .id = {dun_prng_next(&w->prng), 1},
@@ -303,6 +305,22 @@ bool world_same_cluster(const struct world *w, const char *hosts)
     return !dun_id_is_none(id);
 }
 
+bool world_until_voters(struct world *w, uint32_t host, const char *voters, uint64_t ms)
+{
+    struct voter_names list = world_names(voters);
+    for (uint64_t end_ms = w->now_ms + ms; w->now_ms < end_ms && !w->failed; world_run(w, 10)) {
+        struct node_status s = world_status(w, host);
+        if (!s.change.changing && voter_names_equal(&s.change.names, &list)) return true;
+    }
+    return false;
+}
+
+void world_close_port(struct world *w, uint32_t host, bool closed)
+{
+    for (uint32_t i = 0; i < HOSTS; i++)
+        w->cut[i][host][NODE_REPLICATION] = closed;
+}
+
 uint32_t world_restarts(const struct world *w)
 {
     uint32_t count = 0;
@@ -311,24 +329,49 @@ uint32_t world_restarts(const struct world *w)
     return count;
 }
 
+void world_stop(struct world *w, uint32_t host)
+{
+    struct host *h = &w->hosts[host];
+    EXPECT(w, step(h, &(struct node_event){.type = NODE_EV_DRAIN}) == DUN_OK);
+    world_run(w, 1000);
+    EXPECT(w, step(h, &(struct node_event){.type = NODE_EV_LEAVE}) == DUN_OK);
+    perform(h);
+    end_life(h);
+}
+
+struct voter_names world_names(const char *voters)
+{
+    struct voter_names list = {0};
+    for (; *voters != '\0'; voters++)
+        (void)snprintf(list.at[list.count++], sizeof list.at[0], "n%c", *voters);
+    return list;
+}
+
+struct change_verdict world_ask(struct world *w, uint32_t host, struct change c)
+{
+    struct change_verdict verdict = {0};
+    struct node_event ev = {.type = NODE_EV_CHANGE, .change = {&c, &verdict}};
+    for (int ms = 0; step(&w->hosts[host], &ev) != DUN_OK && !w->failed; ms++) {
+        EXPECT(w, ms < 3000);
+        world_run(w, 1);
+    }
+    return verdict;
+}
+
 struct change_verdict world_force(struct world *w, uint32_t host, const char *voters)
 {
-    struct change c = {.type = CHANGE_VOTERS, .force = true};
-    struct change_verdict verdict = {.code = ""};
-    for (; *voters != '\0'; voters++)
-        (void)snprintf(c.names.at[c.names.count++], sizeof c.names.at[0], "n%c", *voters);
+    struct change_verdict verdict = {0};
     for (int i = 0; i < 100 && !verdict.done && verdict.code[0] == '\0'; i++) {
-        struct node_event ev = {.type = NODE_EV_CHANGE, .change = {&c, &verdict}};
-        EXPECT(w, step(&w->hosts[host], &ev) == DUN_OK);
+        verdict = world_ask(w, host, (struct change){.names = world_names(voters), .force = true});
         world_run(w, 100);
     }
     return verdict;
 }
 
-dun_err world_forget(struct world *w, uint32_t host, const char *name)
+struct change_verdict world_forget(struct world *w, uint32_t host, const char *name)
 {
-    struct node_event ev = {.type = NODE_EV_FORGET, .forget.name = name};
-    return step(&w->hosts[host], &ev);
+    return world_ask(w, host,
+                     (struct change){.type = CHANGE_FORGET, .names = world_names(name + 1)});
 }
 
 static struct dun_slice channel_name(uint32_t channel)

@@ -18,6 +18,8 @@ struct host_file {
     uint32_t voters_wanted;
     const char *cluster_name;
     bool existing, directory;
+    const char *zone;
+    uint64_t replace_after_ms; /* 0: two seconds */
 };
 
 struct host {
@@ -68,16 +70,24 @@ void world_start_voters(struct world *w, const char *hosts,
                         struct host_file file); /* n1, n2, ... */
 void world_restart(struct world *w, const char *hosts);
 void world_crash(struct world *w, const char *hosts); /* those that run */
+void world_stop(struct world *w, uint32_t host);      /* as SIGTERM does */
 void world_cut(struct world *w, const char *these, const char *those, bool on);
 void world_run(struct world *w, uint64_t ms);
 
 struct node_status world_status(const struct world *w, uint32_t host);
 bool world_until_ready(struct world *w, const char *hosts, uint64_t ms);
 bool world_same_cluster(const struct world *w, const char *hosts);
+/* Waits until @host has @voters, as in struct host_file, and no change is under way. */
+bool world_until_voters(struct world *w, uint32_t host, const char *voters, uint64_t ms);
+/* Closes or opens the replication port of @host. */
+void world_close_port(struct world *w, uint32_t host, bool closed);
 uint32_t world_restarts(const struct world *w);
+struct voter_names world_names(const char *voters); /* as in struct host_file */
+/* Time passes only if @host is an edge, which has to ask its voter. */
+struct change_verdict world_ask(struct world *w, uint32_t host, struct change c);
 /* @voters as in struct host_file. The verdict of the last try. */
 struct change_verdict world_force(struct world *w, uint32_t host, const char *voters);
-dun_err world_forget(struct world *w, uint32_t host, const char *name);
+struct change_verdict world_forget(struct world *w, uint32_t host, const char *name);
 
 /* With @text as data and key. true: it was acknowledged, with w->reply. */
 bool world_publish(struct world *w, uint32_t host, uint32_t channel, const char *text);

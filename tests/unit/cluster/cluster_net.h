@@ -250,6 +250,13 @@ static inline struct change_verdict net_ask(struct net *t, uint32_t i, struct ch
     return verdict;
 }
 
+static inline struct change_verdict net_forget(struct net *t, uint32_t i, const char *name)
+{
+    struct change c = {.type = CHANGE_FORGET, .names.count = 1};
+    (void)snprintf(c.names.at[0], sizeof c.names.at[0], "%s", name);
+    return net_ask(t, i, c);
+}
+
 /* @digits: "124" for n1, n2 and n4. */
 static inline struct change net_voters(const char *digits)
 {

@@ -380,13 +380,12 @@ static void a_voter_that_another_one_hears_is_not_forgotten(void **state)
 {
     (void)state;
     struct net *t = formed(3, 3, 1);
-    struct node_event ev = {.type = NODE_EV_FORGET, .forget.name = "n3"};
     t->cut[0][2] = t->cut[2][0] = true;
     net_run(t, 5000);
-    assert_int_equal(net_event(t, 0, ev), DUN_E_CONFLICT);
+    assert_string_equal(net_forget(t, 0, "n3").code, "voter_alive");
     net_down(t, 2);
     net_run(t, 2000);
-    assert_int_equal(net_event(t, 0, ev), DUN_OK);
+    assert_string_equal(net_forget(t, 0, "n3").code, "");
     net_destroy(t);
 }
 

@@ -38,7 +38,9 @@ struct fx {
     void (*on_unlock)(struct fx *f); /* what the writer does as soon as it may */
     /* Requests that are not decided yet. */
     uint64_t cookies[FX_SUBMITS_MAX];
-    struct dun_blob *ops[FX_SUBMITS_MAX]; /* for fx_commit(); NULL: a voter to forget */
+    struct dun_blob *ops[FX_SUBMITS_MAX]; /* for fx_commit() */
+    struct change_verdict verdict;
+    dun_err change_error;
     uint32_t submit_count;
     bool keeps_ops; /* else the test answers the requests itself */
     dun_err submit_error;
@@ -119,23 +121,14 @@ static bool fx_readable(void *ctx)
     return !((struct fx *)ctx)->unreadable;
 }
 
-static dun_err fx_forget_voter(void *ctx, uint64_t cookie, struct dun_slice name)
-{
-    struct fx *f = ctx;
-    DUN_ASSERT(name.len >= 1 && name.len <= DUN_NAME_MAX);
-    if (f->submit_count == FX_SUBMITS_MAX) return DUN_E_OVERLOADED;
-    snprintf(f->submitted, sizeof f->submitted, "forget %.*s", (int)name.len,
-             (const char *)name.data);
-    fx_keep(f, cookie, NULL);
-    return DUN_OK;
-}
-
 static dun_err fx_change_voters(void *ctx, struct hub_change *c)
 {
-    (void)ctx;
-    DUN_ASSERT(c->asked.names.count <= DUN_VOTERS_MAX && c->add.count <= DUN_VOTERS_MAX);
-    c->verdict.code = c->asked.force ? "no_majority" : "";
-    return DUN_OK;
+    struct fx *f = ctx;
+    DUN_ASSERT(c->asked.names.count <= DUN_VOTERS_MAX && c->asked.add.count <= DUN_VOTERS_MAX);
+    if (c->asked.type == CHANGE_FORGET)
+        snprintf(f->submitted, sizeof f->submitted, "forget %s", c->asked.names.at[0]);
+    c->verdict = c->asked.force ? (struct change_verdict){.code = "no_majority"} : f->verdict;
+    return f->change_error;
 }
 
 static void fx_status(void *ctx, struct hub_status *out)
@@ -210,8 +203,8 @@ static inline struct store_msg *fx_log_bytes(struct fx *f, const char *channel,
 static inline void fx_commit(struct fx *f)
 {
     for (uint32_t i = 0; i < f->submit_count; i++) {
-        struct store_result r = {.err = DUN_E_DENIED}; /* of a voter to forget */
-        struct store_msg *m = f->ops[i] == NULL ? NULL : fx_apply(f, f->ops[i], &r);
+        struct store_result r = {0};
+        struct store_msg *m = fx_apply(f, f->ops[i], &r);
         if (m != NULL) hub_deliver(&f->hub, &m, 1);
         store_msg_unref(m);
         struct node_reply reply = {.cookie = f->cookies[i],
@@ -274,7 +267,6 @@ static inline void fx_init(struct fx *f, bool insecure, size_t memory_max)
                           .log_unlock = fx_unlock,
                           .submit = fx_submit,
                           .readable = fx_readable,
-                          .forget_voter = fx_forget_voter,
                           .change_voters = fx_change_voters,
                           .status = fx_status,
                           .report = fx_report,

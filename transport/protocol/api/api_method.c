@@ -390,27 +390,6 @@ static dun_err rpc(struct session *s, struct dun_slice body, struct api_refusal 
 
 /* ---- voters ---- */
 
-static void forgotten(struct session *s, uint32_t tag, const struct node_reply *r)
-{
-    if (r->err == DUN_E_CONFLICT) {
-        api_call_error(s, CMD_ERR_BAD_REQUEST,
-                       "this voter is alive and heard; nothing is forgotten");
-    } else if (r->err == DUN_E_DENIED) {
-        api_call_error(s, CMD_ERR_BAD_REQUEST,
-                       "no other voter has this name, or this peer is no voter itself");
-    } else {
-        done(s, tag, r);
-    }
-}
-
-static dun_err voters_forget(struct session *s, struct dun_slice body, struct api_refusal *why)
-{
-    struct dun_slice name;
-    dun_err e = api_decode_name(body, &s->hub->scratch, &name, why);
-    api_call(s)->http.replied = forgotten;
-    return e == DUN_OK ? unless_failed(pending_forget_voter(s, 0, name), why) : e;
-}
-
 /* ---- all ---- */
 
 static const struct method {
@@ -432,7 +411,7 @@ static const struct method {
     {"subscribe", subscribe, READS},
     {"unsubscribe", unsubscribe, READS},
     {"rpc", rpc, ALWAYS},
-    {"voters_forget", voters_forget, ALWAYS},
+    {"voters_forget", api_voters_forget, ALWAYS},
     {"voters_change", api_voters_change, ALWAYS},
     {"cluster_upgrade", api_cluster_upgrade, ALWAYS},
 };

@@ -1,8 +1,9 @@
 /* transport/protocol/api/api_voters.c: see the header.
- * Both methods answer at once with the progress, and the caller repeats them until `done`. */
+ * A change is answered at once with its progress, and the caller repeats it until `done`. */
 #include "transport/protocol/api/api_voters.h"
 
 #include "base/name.h"
+#include "transport/hub/options.h"
 #include "transport/hub/voters.h"
 
 static dun_err refuse(struct api_refusal *why, const char *detail)
@@ -33,7 +34,21 @@ static dun_err read_names(struct dun_slice array, struct dun_buf *scratch, struc
 static dun_err read_flag(struct dun_slice value, bool *out, struct api_refusal *why)
 {
     if (json_get_bool(value, out) == DUN_OK) return DUN_OK;
-    return refuse(why, "force and dry_run are true or false");
+    return refuse(why, "cancel, allow_weaker_storage, force and dry_run are true or false");
+}
+
+static dun_err read_cancel(struct dun_slice value, struct change *c, struct api_refusal *why)
+{
+    bool cancel = false;
+    dun_err e = read_flag(value, &cancel, why);
+    c->type = cancel ? CHANGE_CANCEL : CHANGE_VOTERS;
+    return e;
+}
+
+static dun_err read_id(struct dun_slice value, uint64_t *out, struct api_refusal *why)
+{
+    if (json_get_u64(value, out) == DUN_OK && *out <= CHANGE_ID_MAX) return DUN_OK;
+    return refuse(why, "id is the number that an earlier result had");
 }
 
 /* An unknown member is refused: a misspelt dry_run must not start a change. */
@@ -45,9 +60,15 @@ static dun_err read_member(const struct json_member *m, struct dun_buf *scratch,
     if (c->asked.type == CHANGE_UPGRADE) return refuse(why, "the only member is dry_run");
     if (json_key_is(m->key, "force")) return read_flag(m->value, &c->asked.force, why);
     if (json_key_is(m->key, "set")) return read_names(m->value, scratch, &c->asked.names, why);
-    if (json_key_is(m->key, "add")) return read_names(m->value, scratch, &c->add, why);
-    if (json_key_is(m->key, "remove")) return read_names(m->value, scratch, &c->remove, why);
-    return refuse(why, "the members are set, add, remove, force and dry_run");
+    if (json_key_is(m->key, "add")) return read_names(m->value, scratch, &c->asked.add, why);
+    if (json_key_is(m->key, "remove")) return read_names(m->value, scratch, &c->asked.remove, why);
+    if (json_key_is(m->key, "cancel")) return read_cancel(m->value, &c->asked, why);
+    if (json_key_is(m->key, "id")) return read_id(m->value, &c->asked.id, why);
+    if (json_key_is(m->key, "allow_weaker_storage"))
+        return read_flag(m->value, &c->asked.allow_weaker_storage, why);
+    return refuse(
+        why,
+        "the members are set, add, remove, cancel, id, allow_weaker_storage, force and dry_run");
 }
 
 static dun_err read_request(struct dun_slice body, struct dun_buf *scratch, struct hub_change *c,
@@ -70,18 +91,17 @@ static void write_names(struct json_obj *o, const char *key, const struct voter_
     json_arr_end(&list);
 }
 
-static void write_result(struct dun_buf *b, const struct hub_change *c)
+static void write_result(struct dun_buf *b, const struct change_verdict *v, uint32_t groups)
 {
     struct json_obj reply = json_obj_begin(b);
     struct json_obj o = json_obj_object(&reply, "result");
-    write_names(&o, "voters", &c->asked.names);
-    write_names(&o, "present", &c->before);
-    json_obj_bool_always(&o, "done", c->verdict.done);
-    json_obj_u64_always(&o, "groups_done", c->groups_done);
-    json_obj_u64_always(&o, "groups", c->groups);
-    if (c->asked.type == CHANGE_VOTERS && c->asked.names.count % 2 == 0)
-        json_obj_str(&o, "warning",
-                     "an even number of voters survives no more failures than one voter fewer");
+    write_names(&o, "voters", &v->voters);
+    write_names(&o, "present", &v->present);
+    json_obj_bool_always(&o, "done", v->done);
+    json_obj_u64_always(&o, "groups_done", v->groups_done);
+    json_obj_u64_always(&o, "groups", groups);
+    json_obj_u64(&o, "id", v->id);
+    json_obj_text(&o, "warning", dun_slice_str(v->warning));
     json_obj_end(&o);
     json_obj_end(&reply);
 }
@@ -89,16 +109,26 @@ static void write_result(struct dun_buf *b, const struct hub_change *c)
 static void run_change(struct session *s, struct hub_change *c)
 {
     const struct hub_ops *ops = &s->hub->ops;
-    if (ops->change_voters(ops->ctx, c) != DUN_OK) {
+    dun_err e = ops->change_voters(ops->ctx, c);
+    bool forgets = c->asked.type == CHANGE_FORGET;
+    if (e == DUN_E_TIMEOUT && forgets) {
+        api_call_error(s, cmd_error_of(e), "this edge's voter has not responded; repeat the call");
+    } else if (e == DUN_E_TIMEOUT) {
+        api_call_unavailable(s, "this edge's voter has not responded; repeat the call");
+    } else if (e != DUN_OK) {
         api_call_unavailable(s, "this peer is starting, stopping or busy; nothing is changed");
     } else if (c->verdict.code[0] != '\0') {
         struct dun_buf detail = {0};
-        dun_buf_printf(&detail, "%s: %s", c->verdict.code, c->verdict.reason);
+        if (!forgets) dun_buf_printf(&detail, "%s: ", c->verdict.code);
+        dun_buf_str(&detail, c->verdict.reason);
         dun_buf_byte(&detail, 0);
         api_call_error(s, CMD_ERR_BAD_REQUEST, (const char *)detail.data);
         dun_buf_deinit(&detail);
     } else {
-        write_result(api_call_body(s), c);
+        if (forgets)
+            api_write_empty(api_call_body(s));
+        else
+            write_result(api_call_body(s), &c->verdict, s->hub->options->group_count);
         api_call_answer(s, 200);
     }
 }
@@ -108,11 +138,26 @@ dun_err api_voters_change(struct session *s, struct dun_slice body, struct api_r
     struct hub_change c = {.asked.type = CHANGE_VOTERS};
     dun_err e = read_request(body, &s->hub->scratch, &c, why);
     if (e != DUN_OK) return e;
-    if ((c.asked.names.count == 0) == (c.add.count + c.remove.count == 0))
+    int lists = (c.asked.names.count != 0) + (c.asked.add.count + c.asked.remove.count != 0);
+    if (c.asked.type == CHANGE_CANCEL && (lists != 0 || c.asked.force))
+        return refuse(why, "cancel takes neither names nor force");
+    if (c.asked.type == CHANGE_VOTERS && lists != 1)
         return refuse(why, "name the voters either in set, or in add and remove");
-    for (uint32_t i = 0; i < c.add.count; i++)
-        if (voter_names_has(&c.remove, c.add.at[i]))
+    for (uint32_t i = 0; i < c.asked.add.count; i++)
+        if (voter_names_has(&c.asked.remove, c.asked.add.at[i]))
             return refuse(why, "a peer is both in add and in remove");
+    run_change(s, &c);
+    return DUN_OK;
+}
+
+dun_err api_voters_forget(struct session *s, struct dun_slice body, struct api_refusal *why)
+{
+    struct hub_change c = {.asked = {.type = CHANGE_FORGET, .names.count = 1}};
+    struct dun_slice name;
+    dun_err e = api_decode_name(body, &s->hub->scratch, &name, why);
+    if (e != DUN_OK) return e;
+    if (!dun_name_ok(name)) return refuse(why, "no other voter has this name");
+    memcpy(c.asked.names.at[0], name.data, name.len);
     run_change(s, &c);
     return DUN_OK;
 }

@@ -5,6 +5,7 @@
 #include "transport/protocol/api/api_call.h"
 
 dun_err api_voters_change(struct session *s, struct dun_slice body, struct api_refusal *why);
+dun_err api_voters_forget(struct session *s, struct dun_slice body, struct api_refusal *why);
 dun_err api_cluster_upgrade(struct session *s, struct dun_slice body, struct api_refusal *why);
 
 #endif

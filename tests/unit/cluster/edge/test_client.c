@@ -121,7 +121,7 @@ static void without_any_voter_an_edge_is_unready_within_two_seconds(void **state
     assert_true(edge_client_is_ready(edge.client));
     assert_false(publish("a", "p", 1));
     assert_int_equal(edge_client_cast(edge.client, S("c")), DUN_E_UNREADY);
-    assert_false(edge_client_change(edge.client, 1, &(struct change){0}));
+    assert_false(edge_client_change(edge.client, 1, &(struct change){0}, true));
     tick(1);
     assert_false(edge_client_is_ready(edge.client));
     assert_int_equal(status_of(&edge).behind_ms, 1800);

@@ -143,7 +143,7 @@ static void names_must_be_valid_and_distinct(void **state)
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct dun_buf b = {0};
         struct voter_names back;
-        edge_write_names(&b, &t[i].names);
+        voter_names_write(&b, &t[i].names);
         assert_int_equal(edge_read_names(dun_buf_view(&b), &back), t[i].ok);
         if (t[i].ok) assert_memory_equal(&back, &t[i].names, sizeof back);
         dun_buf_byte(&b, 0);

@@ -256,7 +256,7 @@ static void an_operators_change_is_decided_by_the_voter(void **state)
 {
     (void)state;
     struct change c = {.type = CHANGE_VOTERS, .names = {2, {"a", "b"}}, .dry_run = true};
-    assert_true(edge_client_change(edge.client, 5, &c));
+    assert_true(edge_client_change(edge.client, 5, &c, false));
     EXPECT(round_trip(), "VERDICT");
     EXPECT(effects(&near), "change to 2 dry_run");
     EXPECT(effects(&edge), "verdict 5 busy");

@@ -185,8 +185,7 @@ static void assert_stays_out(struct story *s)
     assert_non_null(strstr(upgrade.reason, steps));
     assert_false(upgrade.done);
     assert_string_equal(net_ask(s->t, 0, net_voters("1")).code, "not_upgraded");
-    struct node_event forget = {.type = NODE_EV_FORGET, .forget.name = "n2"};
-    assert_int_not_equal(net_event(s->t, 0, forget), DUN_OK);
+    assert_string_not_equal(net_forget(s->t, 0, "n2").code, "");
 }
 
 static void no_kind_of_peer_founds_a_cluster_beside_an_old_one(void **state)

@@ -64,8 +64,7 @@ static void change(struct net *t, uint32_t i, struct change c)
 
 static void forget(struct net *t, uint32_t i, const char *name)
 {
-    struct node_event ev = {.type = NODE_EV_FORGET, .forget = {name}};
-    assert_int_equal(net_event(t, i, ev), DUN_OK);
+    assert_string_equal(net_forget(t, i, name).reason, "");
 }
 
 static void restart(struct net *t, uint32_t i)
@@ -158,7 +157,7 @@ static void a_change_is_taken_back_only_where_it_was_asked(void **state)
     assert_string_equal(net_ask(t, 0, net_voters("124")).code, "");
     net_run(t, 300);
     assert_string_equal(net_ask(t, 1, net_voters("123")).code, "busy");
-    assert_true(net_ask(t, 0, net_voters("123")).done);
+    assert_string_equal(net_ask(t, 0, net_voters("123")).code, "");
     net_run(t, 1500);
     assert_true(net_ask(t, 1, net_voters("123")).done);
     net_destroy(t);

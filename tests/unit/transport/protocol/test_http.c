@@ -312,21 +312,22 @@ static void a_voter_is_forgotten_through_an_unready_peer(void **state)
     (void)state;
     static const struct {
         dun_err e;
+        struct change_verdict verdict;
         const char *want;
     } t[] = {
-        {DUN_OK, "{\"result\":{}}"},
-        {DUN_E_CONFLICT, "\"detail\":\"this voter is alive and heard; nothing is forgotten\""},
-        {DUN_E_DENIED, "\"detail\":\"no other voter has this name"},
-        {DUN_E_TIMEOUT, "\"code\":1000,"},
+        {DUN_OK, {.code = ""}, "{\"result\":{}}"},
+        {DUN_OK, {.code = "voter_alive", .reason = "it is heard"}, "\"detail\":\"it is heard\""},
+        {DUN_E_UNREADY, {.code = ""}, "\"code\":100,"},
+        {DUN_E_TIMEOUT, {.code = ""}, "\"code\":1000,"},
     };
     struct fx *f = fx_create();
     struct fx_client *c = fx_admin(f);
     f->unreadable = true;
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        f->verdict = t[i].verdict;
+        f->change_error = t[i].e;
         request(c, "POST /api/voters_forget HTTP/1.1\r\n", "{\"name\":\"n3\"}", false);
         assert_string_equal(f->submitted, "forget n3");
-        struct node_reply r = {.cookie = f->cookies[f->submit_count - 1], .err = t[i].e};
-        hub_replied(&f->hub, &r);
         fx_has(fx_http(c), t[i].want);
     }
     request(c, "POST /api/voters_forget HTTP/1.1\r\n", "{}", false);

@@ -1,0 +1,20 @@
+/* tests/sim/voters/stories.h: stories about changes of voters, told in the world of identity/. */
+#ifndef DUN_TESTS_SIM_VOTERS_STORIES_H
+#define DUN_TESTS_SIM_VOTERS_STORIES_H
+
+#include <stdbool.h>
+
+bool sim_two_operators(bool trace);
+bool sim_late_request(bool trace);
+bool sim_cancelled(bool trace);
+bool sim_cancel_races(bool trace);
+bool sim_typing_error(bool trace);
+bool sim_weaker_storage(bool trace);
+bool sim_forget_at_edge(bool trace);
+bool sim_group_refresh(bool trace);
+bool sim_broken_spare(bool trace);
+bool sim_zone_returns(bool trace);
+bool sim_new_count(bool trace);
+bool sim_weak_candidate(bool trace);
+
+#endif
