@@ -3,16 +3,8 @@
 #define DUN_CMD_DUNLIN_TABLE_H
 
 #include "base/buf.h"
+#include "transport/codec/field.h"
 #include "transport/codec/json_obj.h"
-
-/* These take valid JSON, or an empty slice. What is absent is empty, or 0. */
-struct dun_slice field(struct dun_slice object, const char *name);
-struct dun_slice field_text(struct dun_slice object, const char *name); /* still escaped */
-double field_number(struct dun_slice object, const char *name);
-uint64_t field_u64(struct dun_slice object, const char *name);
-bool field_is_true(struct dun_slice object, const char *name);
-struct json_iter field_items(struct dun_slice object, const char *name);
-struct json_iter field_members(struct dun_slice object, const char *name);
 
 /* Appends @json, with the control characters that JSON allows raw as escapes. */
 void table_safe_text(struct dun_buf *out, struct dun_slice json);
