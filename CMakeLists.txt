@@ -95,10 +95,11 @@ dun_library(dun_cluster DIRS cluster cluster/edge cluster/identity cluster/peers
 dun_library(dun_codec DIRS transport/codec LINK dun_base PkgConfig::SODIUM PkgConfig::OPENSSL
             PkgConfig::ZLIB ${HTTP_PARSER})
 dun_library(dun_centrifuge DIRS transport/centrifuge LINK dun_codec)
+dun_library(dun_verdict DIRS transport/verdict LINK dun_codec)
 dun_library(dun_hub DIRS transport/hub transport/source LINK dun_codec dun_cluster)
 dun_library(dun_presence DIRS transport/presence LINK dun_hub)
 dun_library(dun_protocol DIRS transport/protocol transport/protocol/admin transport/protocol/api
-            transport/protocol/centrifuge transport/protocol/events LINK dun_presence dun_centrifuge)
+            transport/protocol/centrifuge transport/protocol/events LINK dun_presence dun_centrifuge dun_verdict)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS transport/protocol/api/openapi.json)
 file(READ transport/protocol/api/openapi.json openapi HEX)
 string(REGEX REPLACE "(..)" "0x\\1," openapi ${openapi})
@@ -141,7 +142,7 @@ foreach(program dunlin dunlin-bench)
   add_executable(${program} ${sources})
   target_link_libraries(${program} dun_args dun_client)
 endforeach()
-target_link_libraries(dunlin dun_disk)
+target_link_libraries(dunlin dun_disk dun_verdict)
 
 option(DUN_COVERAGE "count the executed lines of store/ and cluster/ (scripts/coverage)" OFF)
 if(DUN_COVERAGE)

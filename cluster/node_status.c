@@ -414,7 +414,10 @@ void node_status(const struct node *n, struct node_status *s)
     if (!role_replicates(&n->role)) s->groups_normal = h.ready ? s->groups : 0;
     if ((!role_replicates(&n->role) || n->groups.voters.count == 0) && h.state.names.count != 0)
         describe_cluster(n, &h.state, s);
-    if (!role_replicates(&n->role) && s->missing_count == 0)
+    /* An edge that has just begun to learn the groups has not greeted all voters yet. */
+    bool is_learning = role_replicates(&n->role) && !s->voter && h.ready;
+    if (is_learning) s->missing_count = 0;
+    if ((is_learning || !role_replicates(&n->role)) && s->missing_count == 0)
         list_missing_at_edge(n, &h.state.names, s);
     s->code = why_edge_unready(n, &h, s);
     conclude_status(n, s);

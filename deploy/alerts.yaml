@@ -2,11 +2,13 @@
 # Each alert needs a person. None fires while scripts/rolling-restart works, which has one peer down
 # at a time, for less than 5 minutes. The annotation `runbook` names the page and its section.
 # The rules take all peers that this Prometheus knows for one cluster.
+# The peers judge the state of the cluster, and report it as dunlin_finding (docs/health.md). The rules
+# only say how long a finding may last, and add those about rates and load.
 groups:
   - name: dunlin
     rules:
       - alert: DunlinNoPeerServes
-        expr: absent(dunlin_ready == 1)
+        expr: absent(dunlin_ready == 1) or min(dunlin_finding{code="no_majority"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -15,6 +17,26 @@ groups:
             Start the peers that are down; a majority of the voters must run and reach each other. Do not
             restart those that run: messages live in their memory. /readyz of each peer says what it waits for.
           runbook: docs/troubleshooting.md#a-peer-runs-but-is-not-ready-readyz-is-503
+
+      - alert: DunlinNoEdgeServes
+        expr: >-
+          max by (code, peer) (dunlin_finding{code="no_edges"} and on (instance) dunlin_ready == 1) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No edge serves clients."
+          description: "Clients that are sent only to edges cannot connect. Start edges, and read the logs of the old ones."
+          runbook: docs/troubleshooting.md#the-cluster-has-a-finding
+
+      - alert: DunlinCertificateExpired
+        expr: >-
+          max by (code, peer) (dunlin_finding{code="certificate_expired"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A certificate of {{ $labels.peer }} has expired."
+          description: "Clients refuse to connect. Renew client.tls.cert, and reload."
+          runbook: docs/troubleshooting.md#the-cluster-has-a-finding
 
       - alert: DunlinHistoryLost
         # If all peers restart, none is left to count a reform. They may be down for up to a day.
@@ -31,18 +53,18 @@ groups:
           runbook: docs/troubleshooting.md#a-majority-died-at-once
 
       - alert: DunlinPeerMissing
-        expr: min by (peer) (dunlin_peer_in_contact and on (instance) dunlin_ready == 1) == 0
+        expr: max by (code, peer) (dunlin_finding{code="voter_missing"} and on (instance) dunlin_ready == 1) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} is missing. One more failure may stop the cluster."
+          summary: '{{ or $labels.peer "A voter" }} is missing. One more failure may stop the cluster.'
           description: >-
             `dunlin status` says why. Start the peer again, or repair its network. If its host is gone, start a
             new one under the same name, or run `dunlin voters replace`.
           runbook: docs/troubleshooting.md#a-host-died-for-good
 
       - alert: DunlinTwoClusters
-        expr: max(dunlin_two_clusters) == 1
+        expr: max by (code) (dunlin_finding{code="two_clusters"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -53,22 +75,56 @@ groups:
           runbook: docs/troubleshooting.md#there-are-two-clusters
 
       - alert: DunlinChangeStuck
-        expr: max(dunlin_voters_changing) == 1
+        expr: max(dunlin_finding{code=~"changing|change_stuck"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: A change of voters, or an upgrade, does not end.
-          description: "`dunlin status` shows how many groups are done, and which voter is missing. Start that one."
+          description: "`dunlin status` names the peer that it waits for. Start that one, or run `dunlin voters cancel`."
           runbook: docs/troubleshooting.md#a-change-of-voters-is-refused-or-does-not-end
 
       - alert: DunlinPeerNotReady
-        expr: dunlin_ready == 0
+        expr: max by (peer) (dunlin_finding{code=~"not_ready|edge_not_ready|not_joined"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} runs, but does not serve clients."
+          summary: "{{ $labels.peer }} runs, but does not serve clients."
           description: "`code` and `reason` in its /readyz say why, and what to do."
           runbook: docs/troubleshooting.md#a-peer-runs-but-is-not-ready-readyz-is-503
+
+      - alert: DunlinDegraded
+        expr: >-
+          max by (code, peer) (
+          dunlin_finding{code=~"edges_dead|change_stuck|other_cluster|disk_slow|edge_channels_full|clock_skew|certificate_expiring"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has the finding {{ $labels.code }}{{ with $labels.peer }} at {{ . }}{{ end }}."
+          description: "`dunlin status` gives the reason and the remedy."
+          runbook: docs/troubleshooting.md#the-cluster-has-a-finding
+
+      # These are normal while a new configuration is rolled out.
+      - alert: DunlinMisconfigured
+        expr: >-
+          max by (code) (
+          dunlin_finding{code=~"(secrets|namespaces)_differ|(storage|file)_differs|key_rotation|zone_majority|file_lacks_voters"}) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has the finding {{ $labels.code }}."
+          description: "`dunlin status` gives the reason and the remedy."
+          runbook: docs/troubleshooting.md#the-cluster-has-a-finding
+
+      # These may be intended.
+      - alert: DunlinAdvice
+        expr: >-
+          max by (code, peer) (dunlin_finding{code=~"few_voters|not_upgraded"}) == 1
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: "The cluster has the finding {{ $labels.code }}."
+          description: "`dunlin status` gives the reason and the remedy."
+          runbook: docs/troubleshooting.md#the-cluster-has-a-finding
 
       - alert: DunlinGroupsBehind
         expr: dunlin_groups_behind > 0 and on (instance) dunlin_ready == 1
@@ -82,11 +138,11 @@ groups:
           runbook: docs/troubleshooting.md#some-channels-lag
 
       - alert: DunlinEdgeBehind
-        expr: dunlin_edge_behind_seconds > 2 and on (instance) dunlin_ready == 1
+        expr: max by (code, peer) (dunlin_finding{code="edge_behind"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The edge {{ $labels.instance }} is {{ $value | humanizeDuration }} behind its voter."
+          summary: "The edge {{ $labels.peer }} is behind its voter."
           description: Its clients get their messages late. Look for a full processor or link, there and at the voter.
           runbook: docs/troubleshooting.md#an-edge-lags-or-keeps-changing-voters
 
@@ -122,30 +178,30 @@ groups:
           runbook: docs/troubleshooting.md#publishers-get-errors
 
       - alert: DunlinHistoryShort
-        expr: dunlin_store_history_short == 1
+        expr: max by (code, peer) (dunlin_finding{code="history_short"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} drops messages early, for lack of memory."
+          summary: "{{ $labels.peer }} drops messages early, for lack of memory."
           description: >-
             Clients that return may miss messages. Raise store.max_memory, or lower history_size or history_ttl.
           runbook: docs/troubleshooting.md#clients-get-errors
 
       - alert: DunlinDiskNearlyFull
-        expr: dunlin_disk_in_use == 1 and dunlin_disk_free_bytes < 4 * dunlin_store_bytes_max - dunlin_disk_bytes
+        expr: max by (code, peer) (dunlin_finding{code="disk_low"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has less room for its data directory than it may need."
+          summary: "{{ $labels.peer }} has less room for its data directory than it may need."
           description: A full disk ends the peer. Provide four times store.max_memory.
           runbook: docs/troubleshooting.md#a-disk-is-full-slow-or-damaged
 
       - alert: DunlinFilesSetAside
-        expr: dunlin_disk_aside_sets > 0
+        expr: max by (code, peer) (dunlin_finding{code="files_set_aside"}) == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has set files aside, which may hold the only copy of some messages."
+          summary: "{{ $labels.peer }} has set files aside, which may hold the only copy of some messages."
           description: Read them with dunlin store salvage, and then remove them with dunlin store remove.
           runbook: docs/troubleshooting.md#a-disk-is-full-slow-or-damaged
 
@@ -161,11 +217,11 @@ groups:
 
       # Without Kafka there are none of these metrics, and the rules below are silent.
       - alert: DunlinKafkaFails
-        expr: dunlin_kafka_failing == 1
+        expr: max by (code, peer) (dunlin_finding{code="kafka_failing"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot read or write all of its Kafka topics."
+          summary: "{{ $labels.peer }} cannot read or write all of its Kafka topics."
           description: >-
             No broker answers, a login is refused or a topic is missing: `dunlin status` says which, and what to do.
             Clients keep what they had.

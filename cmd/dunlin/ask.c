@@ -207,38 +207,6 @@ void ask_info(struct ask *asks, uint32_t count, const char *api_key)
     ask_once(asks, count, info, on_info);
 }
 
-/* Appends "NAME has HASH" for up to @max peers of the list @key whose hash is not @usual. Returns
- * the last of those hashes. */
-static struct dun_slice list_hashes(struct dun_slice status, const char *key,
-                                    struct dun_slice usual, uint32_t max, struct dun_buf *out)
-{
-    struct json_member peer, name, hash;
-    struct dun_slice last = usual;
-    struct json_iter it = field_items(status, key);
-    while (max > 0 && json_next_item(&it, &peer)) {
-        if (!json_find(peer.value, "name", &name) || name.type != JSON_STRING ||
-            !json_find(peer.value, "namespaces", &hash) || hash.type != JSON_STRING ||
-            dun_slice_eq(hash.value, usual))
-            continue;
-        dun_buf_printf(out, "%s%.*s has %.*s", out->len > 0 ? ", " : "", (int)name.value.len - 2,
-                       (const char *)name.value.data + 1, (int)hash.value.len - 2,
-                       (const char *)hash.value.data + 1);
-        last = hash.value;
-        max--;
-    }
-    return last;
-}
-
-bool ask_namespaces_differ(struct dun_slice status, struct dun_buf *out)
-{
-    enum { LISTED_MAX = 8 };
-    if (!field_is_true(status, "namespaces_differ")) return false;
-    struct dun_slice usual = list_hashes(status, "voters", dun_slice("", 0), LISTED_MAX, out);
-    list_hashes(status, "others", usual, LISTED_MAX, out);
-    dun_buf_byte(out, 0);
-    return true;
-}
-
 void ask_free(struct ask *asks, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {

@@ -31,13 +31,6 @@ struct ask *ask_local(void);
 /* Adds `info`, from the client port of each server. @api_key may be NULL. */
 void ask_info(struct ask *asks, uint32_t count, const char *api_key);
 
-#define ASK_NAMESPACES_REMEDY                                                                  \
-    "give all peers the same namespaces, then reload or restart them; dunlind --print-config " \
-    "shows them"
-/* Do the peers in a @status differ in their namespaces? Then @out gets "n1 has HASH, ...", in one
- * line and with a NUL. */
-bool ask_namespaces_differ(struct dun_slice status, struct dun_buf *out);
-
 void ask_free(struct ask *asks, uint32_t count);
 
 #endif

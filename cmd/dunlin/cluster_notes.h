@@ -1,28 +1,23 @@
-/* cmd/dunlin/cluster_notes.h: what a peer's /status says about the voters as a whole, for
- * `status`, `doctor` and `voters list`. */
+/* cmd/dunlin/cluster_notes.h: the verdict on a cluster as lines, for `status`, `doctor` and `top`. */
 #ifndef DUN_CMD_DUNLIN_CLUSTER_NOTES_H
 #define DUN_CMD_DUNLIN_CLUSTER_NOTES_H
 
-#include "cmd/dunlin/doctor.h"
+#include "transport/verdict/findings.h"
 
-#define CLUSTER_VERSION_REMEDY                                                                  \
-    "restart no further peer; put the old package back, and upgrade one release at a time, as " \
-    "docs/upgrading.md says"
-
+/* A finding, or with LEVEL_OK a fact, whose code and remedy are "". */
 struct cluster_note {
-    enum doctor_result level;
-    const char *check, *text;
-    const char *remedy; /* NULL: none is needed */
+    enum finding_level level;
+    const char *code, *check, *text, *remedy;
 };
 
 typedef void (*cluster_note_cb)(void *ctx, const struct cluster_note *note);
 
-/* Does the cluster serve, and still wait for `dunlin cluster upgrade`? */
-bool cluster_is_unupgraded(struct dun_slice status);
-/* Makes none for the @status of an older peer. */
-void cluster_notes(struct dun_slice status, cluster_note_cb cb, void *ctx);
-/* Prints them, one a line. */
-void cluster_notes_print(struct dun_slice status);
+/* Returns the member "health" of @status. An earlier release sends none, so then the tool judges,
+ * and the result borrows from the empty buffer @scratch. */
+struct dun_slice cluster_health(struct dun_slice status, struct dun_buf *scratch);
+void cluster_notes(struct dun_slice health, cluster_note_cb cb, void *ctx);
+/* Returns LEVEL_COUNT if no level has this name. */
+enum finding_level cluster_level_named(struct dun_slice name);
 /* Appends a JSON array of names as "n1,n2,n3", with a NUL. */
 void cluster_names_text(struct dun_slice array, struct dun_buf *out);
 

@@ -15,30 +15,20 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SKEW_MS = 1000 };
-
 static const char config_path[] = "/etc/dunlin/dunlin.yaml";
 
 /* ---- with a peer that answers ---- */
 
-static const char *remedy_of(const char *cause, bool unupgraded)
+/* Returns the finding with @code about @peer, or about any if that is empty; empty if there is none. */
+static struct dun_slice find_finding(struct dun_slice health, enum finding_code code,
+                                     struct dun_slice peer)
 {
-    static const char *const remedies[][2] = {
-        {"not_found", "start it, and compare join here and there"},
-        {"dead", "look at its host and its log; if it is lost, see dunlin voters replace"},
-        {"left", "start it again"},
-        {"no_replication", "open the replication port (7947) both ways"},
-        {"other_key", "give both the same cluster.key_file"},
-        {"other_version", CLUSTER_VERSION_REMEDY},
-        {"other_voters", "make voters the same on both"},
-    };
-    /* A later release sends such a cluster nothing, which looks like a closed port. */
-    if (unupgraded && strcmp(cause, "no_replication") == 0)
-        return "if it runs a later release, put its old package back; otherwise open the "
-               "replication port (7947) both ways";
-    for (size_t i = 0; i < DUN_COUNT(remedies); i++)
-        if (strcmp(remedies[i][0], cause) == 0) return remedies[i][1];
-    return "wait; if it lasts, look at its log";
+    struct json_iter it = field_items(health, "findings");
+    for (struct json_member m; json_next_item(&it, &m);)
+        if (dun_slice_is(field_text(m.value, "code"), finding_kinds[code].code) &&
+            (peer.len == 0 || dun_slice_eq(field_text(m.value, "peer"), peer)))
+            return m.value;
+    return dun_slice("", 0);
 }
 
 /* A string's content or else the value as it is, cut to fit. */
@@ -51,7 +41,7 @@ static void copy(const struct json_member *m, char *out, size_t size)
 
 /* Whom this peer misses: so both directions between any two are known. */
 static void check_contact(struct doctor *d, const char *name, struct dun_slice report,
-                          bool unupgraded)
+                          struct dun_slice health)
 {
     struct json_member missing, m;
     struct json_iter it;
@@ -59,27 +49,20 @@ static void check_contact(struct doctor *d, const char *name, struct dun_slice r
     if (!json_find(report, "missing", &missing) || json_object(missing.value, &it) != DUN_OK)
         return;
     for (; json_next_member(&it, &m); any = true) {
-        char cause[32];
+        char cause[32], remedy[256] = "check the network between the two, and read their logs";
+        struct json_member advice;
+        struct dun_slice finding = find_finding(health, FINDING_VOTER_MISSING, m.key);
+        if (finding.len == 0) finding = find_finding(health, FINDING_NOT_JOINED, dun_slice("", 0));
+        if (finding.len > 0 && json_find(finding, "remedy", &advice))
+            copy(&advice, remedy, sizeof remedy);
         copy(&m, cause, sizeof cause);
-        doctor_say(d, DOCTOR_FAIL, "contact", remedy_of(cause, unupgraded), "%s misses %.*s (%s)",
-                   name, (int)m.key.len, (const char *)m.key.data, cause);
+        doctor_say(d, DOCTOR_FAIL, "contact", remedy, "%s misses %.*s (%s)", name, (int)m.key.len,
+                   (const char *)m.key.data, cause);
     }
     if (!any) doctor_say(d, DOCTOR_OK, "contact", NULL, "%s is in contact with all voters", name);
 }
 
-static void check_ready(struct doctor *d, const char *name, struct dun_slice report)
-{
-    struct json_member m;
-    char code[32], reason[256];
-    if (!json_find(report, "code", &m)) return;
-    copy(&m, code, sizeof code);
-    if (!json_find(report, "reason", &m)) return;
-    copy(&m, reason, sizeof reason);
-    doctor_say(d, DOCTOR_WARN, "ready", "if it lasts, look up that code in troubleshooting.md",
-               "%s is not ready (%s): %s", name, code, reason);
-}
-
-static void check_skew(struct doctor *d, struct dun_slice status)
+static void say_small_skew(struct doctor *d, struct dun_slice status)
 {
     struct json_member ms, peer;
     char name[64];
@@ -88,30 +71,21 @@ static void check_skew(struct doctor *d, struct dun_slice status)
         !json_find(status, "skew_peer", &peer))
         return;
     copy(&peer, name, sizeof name);
-    bool bad = skew_ms > SKEW_MS || skew_ms < -SKEW_MS;
-    doctor_say(d, bad ? DOCTOR_WARN : DOCTOR_OK, "clock_skew",
-               bad ? "synchronise the clocks of all hosts, as by NTP" : NULL,
-               "the peers' clocks differ by %lld ms at most (%s)",
+    doctor_say(d, DOCTOR_OK, "clock_skew", NULL, "the peers' clocks differ by %lld ms at most (%s)",
                (long long)(skew_ms < 0 ? -skew_ms : skew_ms), name);
-}
-
-static void check_namespaces(struct doctor *d, struct dun_slice status)
-{
-    struct dun_buf list = {0};
-    if (ask_namespaces_differ(status, &list))
-        doctor_say(d, DOCTOR_WARN, "namespaces", ASK_NAMESPACES_REMEDY,
-                   "the peers' namespaces differ, so clients that move may get gaps or errors: %s",
-                   (const char *)list.data);
-    dun_buf_deinit(&list);
 }
 
 static void say_note(void *d, const struct cluster_note *note)
 {
-    doctor_say(d, note->level, note->check, note->remedy, "%s", note->text);
+    if (note->level == LEVEL_OK)
+        doctor_say(d, DOCTOR_OK, note->check, NULL, "%s", note->text);
+    else
+        doctor_say(d, note->level == LEVEL_DOWN ? DOCTOR_FAIL : DOCTOR_WARN, note->check,
+                   note->remedy, "%s [%s]", note->text, note->code);
 }
 
 /* An edge without a voter sends its report to nobody, so only the edge itself can say why. */
-static void check_own_report(struct doctor *d, struct dun_slice status,
+static void check_own_report(struct doctor *d, struct dun_slice status, struct dun_slice health,
                              const struct json_member *self)
 {
     struct json_member peer, m;
@@ -123,8 +97,7 @@ static void check_own_report(struct doctor *d, struct dun_slice status,
             !json_find(peer.value, "report", &m) || field_is_true(m.value, "ready"))
             continue;
         if (!dun_slice_is(field_text(m.value, "missing"), "{}"))
-            check_contact(d, name, m.value, false);
-        check_ready(d, name, m.value);
+            check_contact(d, name, m.value, health);
     }
 }
 
@@ -132,11 +105,13 @@ static void check_peers(struct doctor *d, struct dun_slice status)
 {
     struct json_member self, voter, m;
     struct json_iter it = field_items(status, "voters");
-    check_skew(d, status);
-    check_namespaces(d, status);
-    cluster_notes(status, say_note, d);
+    struct dun_buf scratch = {0};
     if (!json_find(status, "name", &self)) return;
-    check_own_report(d, status, &self);
+    struct dun_slice health = cluster_health(status, &scratch);
+    check_own_report(d, status, health, &self);
+    if (find_finding(health, FINDING_CLOCK_SKEW, dun_slice("", 0)).len == 0)
+        say_small_skew(d, status);
+    cluster_notes(health, say_note, d);
     while (json_next_item(&it, &voter)) {
         struct json_member report;
         char name[64];
@@ -144,11 +119,11 @@ static void check_peers(struct doctor *d, struct dun_slice status)
         copy(&m, name, sizeof name);
         /* A peer that is cut off sends no report, but the gossip may know its addresses. */
         bool told = json_find(voter.value, "report", &report) && report.type == JSON_OBJECT;
-        if (told) check_contact(d, name, report.value, cluster_is_unupgraded(status));
-        if (told) check_ready(d, name, report.value);
+        if (told) check_contact(d, name, report.value, health);
         if (!dun_slice_eq(m.value, self.value))
             doctor_peer(d, name, told ? report.value : voter.value);
     }
+    dun_buf_deinit(&scratch);
 }
 
 /* ---- what to ask ---- */

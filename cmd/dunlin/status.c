@@ -4,6 +4,7 @@
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/can_stop.h"
 #include "cmd/dunlin/cluster_notes.h"
@@ -14,8 +15,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <uv.h>
 
-enum { SKEW_MS = 1000 /* clocks further apart than this are reported */ };
+enum { REPORTS_WAIT_MS = 2500, REPORTS_POLL_MS = 200 };
 
 /* The voters, and after them the other peers. */
 struct peers {
@@ -200,60 +202,39 @@ static void print_missing(struct dun_slice voter)
     }
 }
 
-static void print_kafka(struct dun_slice voter)
+/* What does not fit into the row of a peer. */
+static void print_details(const struct ask *a)
 {
-    struct dun_slice who = field_text(voter, "name"),
-                     kafka = field(field(voter, "report"), "kafka"),
-                     state = field_text(kafka, "state"), why = field_text(kafka, "why");
-    if (dun_slice_is(state, "filling"))
-        printf("kafka: %.*s is still reading the history of its topics\n", (int)who.len,
-               (const char *)who.data);
-    if (dun_slice_is(state, "failing"))
-        printf("kafka: %.*s (%.*s)\n", (int)who.len, (const char *)who.data, (int)why.len,
-               (const char *)why.data);
-}
-
-static void print_namespaces(struct dun_slice status)
-{
-    struct dun_buf list = {0};
-    if (ask_namespaces_differ(status, &list))
-        printf("namespaces differ: %s; " ASK_NAMESPACES_REMEDY "\n", (const char *)list.data);
-    dun_buf_deinit(&list);
-}
-
-static void print_troubles(const struct ask *a)
-{
-    struct dun_slice all = dun_buf_view(&a->status), voter, v;
     struct peers it = peers_of(a);
-    int64_t skew_ms;
-    while (next_peer(&it, &voter)) {
-        struct dun_slice who = field_text(voter, "name"), report = field(voter, "report");
-        struct dun_slice reason = field_text(report, "reason");
-        if (reason.len > 0)
-            printf("not ready: %.*s (%.*s)\n", (int)who.len, (const char *)who.data,
-                   (int)reason.len, (const char *)reason.data);
-        if (strcmp(state_of(voter), "SILENT") == 0)
-            printf("silent: %.*s lives, but tells nothing of itself; it has just started or "
-                   "stopped, or is of an older version\n",
+    for (struct dun_slice peer; next_peer(&it, &peer);) {
+        struct dun_slice who = field_text(peer, "name");
+        if (strcmp(state_of(peer), "SILENT") == 0)
+            printf("silent: %.*s is alive but has sent no report; it has just started or stopped, "
+                   "or is of an older version\n",
                    (int)who.len, (const char *)who.data);
-        print_missing(voter);
-        print_kafka(voter);
+        print_missing(peer);
+        if (dun_slice_is(field_text(field(field(peer, "report"), "kafka"), "state"), "filling"))
+            printf("kafka: %.*s is still reading the history of its topics\n", (int)who.len,
+                   (const char *)who.data);
     }
-    cluster_notes_print(all);
-    print_namespaces(all);
-    v = field(all, "skew_ms");
-    if (v.len > 0 && json_get_i64(v, &skew_ms) == DUN_OK &&
-        (skew_ms > SKEW_MS || skew_ms < -SKEW_MS)) {
-        struct dun_slice peer = field_text(all, "skew_peer"), self = field_text(all, "name");
-        printf("clocks: that of %.*s is %.1f s %s that of %.*s; synchronise both, as by NTP\n",
-               (int)peer.len, (const char *)peer.data,
-               (double)(skew_ms < 0 ? -skew_ms : skew_ms) / 1000,
-               skew_ms < 0 ? "behind" : "ahead of", (int)self.len, (const char *)self.data);
-    }
-    v = field(all, "history_kept_s");
-    if (v.len > 0)
-        printf("memory is short: history is dropped after %.*s s; raise store.max_memory\n",
-               (int)v.len, (const char *)v.data);
+}
+
+static void print_note(void *ctx, const struct cluster_note *note)
+{
+    (void)ctx;
+    /* The documented line "namespaces differ" already begins with its check. */
+    if (strcmp(note->check, "namespaces") != 0) printf("%s: ", note->check);
+    if (note->level == LEVEL_OK)
+        puts(note->text);
+    else
+        printf("%s; %s [%s %s]\n", note->text, note->remedy, finding_levels[note->level],
+               note->code);
+}
+
+static void raise_level(void *ctx, const struct cluster_note *note)
+{
+    enum finding_level *worst = ctx;
+    if (note->level > *worst) *worst = note->level;
 }
 
 /* A line for a server whose /status did not answer. */
@@ -269,17 +250,19 @@ static void print_unanswered(const struct ask *a)
     printf(", says its /readyz. The table needs the admin port: %s\n", a->why);
 }
 
-static void print_text(const struct ask *asks, uint32_t count, const struct ask *best)
+static void print_text(const struct ask *asks, uint32_t count, const struct ask *best,
+                       struct dun_slice health)
 {
     if (best != NULL && best->answered) {
         print_table(best);
-        print_troubles(best);
+        print_details(best);
+        cluster_notes(health, print_note, NULL);
     }
     for (uint32_t i = 0; i < count; i++)
         if (!asks[i].answered) print_unanswered(&asks[i]);
 }
 
-static void print_json(const struct ask *asks, uint32_t count, bool whole)
+static void print_json(const struct ask *asks, uint32_t count, bool whole, struct dun_slice health)
 {
     struct dun_buf b = {0};
     struct json_obj all = json_obj_begin(&b);
@@ -299,6 +282,7 @@ static void print_json(const struct ask *asks, uint32_t count, bool whole)
     }
     json_arr_end(&servers);
     json_obj_bool_always(&all, "whole", whole);
+    json_obj_raw(&all, "health", health);
     print_json_line(&all);
 }
 
@@ -317,8 +301,28 @@ static const struct ask *best_of(const struct ask *asks, uint32_t count)
     return best;
 }
 
-/* Returns the exit status. */
-static int report(struct ask *asks, uint32_t count, const struct args_server *s)
+/* A server that is ready and misses nobody may still hold reports from before a voter's start. */
+static bool awaits_reports(const struct ask *a)
+{
+    return a != NULL && a->answered && is_ready(a) && !says_whole(a) &&
+           dun_slice_is(field(dun_buf_view(&a->readyz), "missing"), "[]");
+}
+
+/* @servers NULL: the peers of the quickstart. */
+static struct ask *ask_until_current(const struct client_servers *servers, uint32_t count)
+{
+    uint64_t until_ms = dun_clock_mono_ms() + REPORTS_WAIT_MS;
+    for (;;) {
+        struct ask *asks = servers == NULL ? ask_local() : ask_all(servers);
+        if (!awaits_reports(best_of(asks, count)) || dun_clock_mono_ms() >= until_ms) return asks;
+        ask_free(asks, count);
+        uv_sleep(REPORTS_POLL_MS);
+    }
+}
+
+/* Returns the exit status. @fail_on is LEVEL_COUNT unless the verdict decides it. */
+static int report(struct ask *asks, uint32_t count, const struct args_server *s,
+                  enum finding_level fail_on)
 {
     const struct ask *best = best_of(asks, count);
     bool whole = best != NULL && says_whole(best);
@@ -330,23 +334,41 @@ static int report(struct ask *asks, uint32_t count, const struct args_server *s)
             (void)args_fail(EXIT_REFUSED, "status: %s refuses this API key for /api/info (HTTP %d)",
                             a->url, a->info_code);
     }
+    struct dun_buf scratch = {0};
+    struct dun_slice health = {0};
+    enum finding_level worst = LEVEL_OK;
+    if (best != NULL && best->answered)
+        health = cluster_health(dun_buf_view(&best->status), &scratch);
+    cluster_notes(health, raise_level, &worst);
     if (s->json)
-        print_json(asks, count, whole);
+        print_json(asks, count, whole, health);
     else
-        print_text(asks, count, best);
+        print_text(asks, count, best, health);
+    dun_buf_deinit(&scratch);
     if (best == NULL)
         return args_fail(EXIT_UNAVAILABLE,
                          "status: no server answered. Start one (dunlin dev), or name another: "
                          "--server URL,URL");
-    return whole ? EXIT_FINE : EXIT_REFUSED;
+    if (fail_on == LEVEL_COUNT) return whole ? EXIT_FINE : EXIT_REFUSED;
+    if (!best->answered)
+        return args_fail(EXIT_UNAVAILABLE,
+                         "status: --fail-on needs an admin port, and none answered");
+    return worst < fail_on ? EXIT_FINE : EXIT_REFUSED;
 }
 
 int dunlin_status(int argc, char **argv)
 {
     struct args_server s = ARGS_SERVER_DEFAULT;
     struct can_stop_options stop = {0};
-    const struct args_opt opts[] = {ARGS_SERVER_OPTS(s), ARGS_API_KEY_OPT(s), CAN_STOP_OPTS(stop),
-                                    ARGS_UNUSED_TOKEN_OPT};
+    const char *level = NULL;
+    const struct args_opt opts[] = {
+        ARGS_SERVER_OPTS(s),
+        ARGS_API_KEY_OPT(s),
+        CAN_STOP_OPTS(stop),
+        {"fail-on", OPT_TEXT, "LEVEL",
+         "exit with 1 only for a finding of this level or worse: notice, warning or down", &level,
+         0, 0},
+        ARGS_UNUSED_TOKEN_OPT};
     const struct args args = {
         .usage = "status [OPTION]...",
         .summary =
@@ -362,15 +384,22 @@ int dunlin_status(int argc, char **argv)
     struct args_parsed p;
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
+    enum finding_level fail_on =
+        level == NULL ? LEVEL_COUNT : cluster_level_named(dun_slice_str(level));
+    if (level != NULL && (fail_on == LEVEL_OK || fail_on == LEVEL_COUNT))
+        return args_fail(EXIT_USAGE, "status: --fail-on takes notice, warning or down, not \"%s\"",
+                         level);
     struct client_servers servers;
     char why[CLIENT_WHY_MAX];
     if (client_servers_parse(&servers, s.servers, why, sizeof why) != DUN_OK)
         return args_fail(EXIT_USAGE, "status: %s", why);
+    if (can_stop_is_asked(&stop) && level != NULL)
+        return args_fail(EXIT_USAGE, "status: give either --can-stop or --fail-on");
     if (can_stop_is_asked(&stop)) return can_stop_run(&stop, &s, &servers);
     bool local = s.servers == args_local_servers;
     uint32_t count = local ? 1 : servers.count;
-    struct ask *asks = local ? ask_local() : ask_all(&servers);
-    status = report(asks, count, &s);
+    struct ask *asks = ask_until_current(local ? NULL : &servers, count);
+    status = report(asks, count, &s, fail_on);
     ask_free(asks, count);
     return status;
 }

@@ -2,6 +2,7 @@
 #include "cmd/dunlin/top_screen.h"
 
 #include "base/assert.h"
+#include "cmd/dunlin/cluster_notes.h"
 #include "cmd/dunlin/table.h"
 
 #include <stdio.h>
@@ -26,6 +27,14 @@ static void write_field_line(struct dun_slice object, const char *name, struct d
     if (text.len > 0) dun_buf_byte(out, '\n');
 }
 
+/* The remedy has its own line, because the screen cuts long ones. */
+static void write_finding(void *out, const struct cluster_note *note)
+{
+    if (note->level == LEVEL_OK) return;
+    dun_buf_printf(out, "%s %s: %s\n  %s\n", finding_levels[note->level], note->code, note->text,
+                   note->remedy);
+}
+
 static void write_health(const struct top_screen *s, struct dun_buf *out)
 {
     struct dun_slice health = field(s->data, "health");
@@ -35,8 +44,12 @@ static void write_health(const struct top_screen *s, struct dun_buf *out)
     table_safe_text(out, field_text(health, "headline"));
     dun_buf_str(out, s->colour ? "\033[0m, says " : ", says ");
     write_field_line(s->data, "name", out);
-    write_field_line(health, "reason", out);
-    write_field_line(health, "remedy", out);
+    size_t before = out->len;
+    cluster_notes(health, write_finding, out);
+    if (out->len == before) { /* all is well, or an earlier release lists no findings */
+        write_field_line(health, "reason", out);
+        write_field_line(health, "remedy", out);
+    }
     if (field(s->data, "only_here").len > 0)
         dun_buf_str(out, "No voter answers this edge, so the figures lack the other edges.\n");
 }

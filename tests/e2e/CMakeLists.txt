@@ -156,6 +156,7 @@ dun_e2e_test(doctor 200)
 dun_e2e_test(metrics 200)
 dun_e2e_test(credentials 300)
 dun_e2e_test(can_stop 300 FULL asan tsan)
+dun_e2e_test(verdict 900 LOCK previous) # its full form runs the previous release
 dun_e2e_test(rolling_script 600 LOAD 2)
 dun_e2e_test(mixed 900 LOAD 4 LOCK previous) # builds the previous release
 dun_e2e_test(upgrade_chain 1200 LOAD 4 LONG LOCK previous) # and all before it

@@ -18,6 +18,12 @@ struct dun_slice field_text(struct dun_slice object, const char *name)
     return v.len >= 2 && v.data[0] == '"' ? dun_slice(v.data + 1, v.len - 2) : v;
 }
 
+struct dun_slice field_string(struct dun_slice object, const char *name)
+{
+    struct dun_slice v = field(object, name);
+    return v.len >= 2 && v.data[0] == '"' ? dun_slice(v.data + 1, v.len - 2) : dun_slice("", 0);
+}
+
 double field_number(struct dun_slice object, const char *name)
 {
     struct dun_slice v = field(object, name);

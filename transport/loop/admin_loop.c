@@ -59,6 +59,7 @@ static void on_tick(uv_timer_t *t)
     struct admin_loop *a = t->data;
     conns_time(&a->conns);
     hub_tick(&a->hub);
+    worker_ops_watch_edges(&a->ops, &a->hub, &a->dashboard.view.verdict);
     view_tick(&a->hub);
     stop_poll_tick(&a->hub);
     sampler_tick(&a->ops.l->sampler, a->hub.now_ms);

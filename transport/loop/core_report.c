@@ -37,6 +37,7 @@ static void compare_file(struct loop *l, struct change_status *c)
     if (l->reloaded)
         c->file_differs = l->file_voters.count != 0 && c->names.count != 0 &&
                           !voter_names_equal(&l->file_voters, &c->names);
+    if (l->reloaded && l->file_voters.count != 0) c->file_lacks_voters = false;
     pthread_mutex_unlock(&l->status_lock);
 }
 

@@ -81,6 +81,13 @@ static void keep(struct reports *r, const char *name, struct dun_slice text, uin
     dun_list_append(&r->by_age, &report->in_age);
 }
 
+void reports_put(struct reports *r, const char *name, struct dun_slice text, uint64_t now_ms)
+{
+    pthread_mutex_lock(&r->lock);
+    keep(r, name, text, now_ms);
+    pthread_mutex_unlock(&r->lock);
+}
+
 bool reports_take(struct reports *r, const char *from_name, struct dun_slice message,
                   uint64_t now_ms)
 {
@@ -88,9 +95,7 @@ bool reports_take(struct reports *r, const char *from_name, struct dun_slice mes
     if (mp_read_array(&in, UINT32_MAX) != 2 || mp_read_uint(&in) != BUS_REPORT) return false;
     struct dun_slice text = mp_read_bytes(&in, REPORTS_TEXT_MAX);
     if (!mp_at_end(&in) || json_check_type(text, JSON_OBJECT) != DUN_OK) return true;
-    pthread_mutex_lock(&r->lock);
-    keep(r, from_name, text, now_ms);
-    pthread_mutex_unlock(&r->lock);
+    reports_put(r, from_name, text, now_ms);
     return true;
 }
 

@@ -29,6 +29,8 @@ void reports_init(struct reports *r); /* zeroed before */
 void reports_deinit(struct reports *r);
 /* The message that carries @text to the other peers. */
 void reports_write(struct dun_buf *b, struct dun_slice text);
+/* Keeps @text, a JSON object, as the report of @name. */
+void reports_put(struct reports *r, const char *name, struct dun_slice text, uint64_t now_ms);
 /* Keeps the report in @message. false: it is another kind of message. */
 bool reports_take(struct reports *r, const char *from_name, struct dun_slice message,
                   uint64_t now_ms);

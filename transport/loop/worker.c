@@ -173,6 +173,7 @@ static void send_report(struct worker *w)
     const struct hub_ops *ops = &w->hub.ops;
     ops->status(ops->ctx, &st);
     if (ops->feeds != NULL) feed_health_look(&w->l->feed_health, &w->hub, &st, w->l->config.log);
+    if (w->l->admin == NULL) worker_ops_watch_edges(&w->ops, &w->hub, NULL);
     status_write_report(&w->hub, &st, &text);
     reports_write(&message, dun_buf_view(&text));
     bus_cast(&w->hub, NULL, &message);

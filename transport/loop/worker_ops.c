@@ -223,8 +223,26 @@ void worker_ops_count_bad(struct worker_ops *o, const struct hub *h)
     o->bad_tokens = tokens;
 }
 
+_Static_assert((int)STATUS_REPORT_MAX <= (int)REPORTS_TEXT_MAX, "the other peers keep our report");
+
+void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const struct verdict *v)
+{
+    struct hub_status st;
+    struct verdict own = {0};
+    struct dun_buf text = {0};
+    ops_status(o, &st);
+    edge_watch_update(&o->edges, st.members, st.member_count, st.ready, h->now_ms);
+    if (!st.node.voter) return;
+    if (v == NULL) status_judge(h, &st, &own);
+    status_write_edges(&o->edges, v != NULL ? v : &own, &text);
+    reports_put(&o->l->reports, STATUS_OF_EDGES, dun_buf_view(&text), dun_clock_mono_ms());
+    dun_buf_deinit(&text);
+    verdict_deinit(&own);
+}
+
 void worker_ops_deinit(struct worker_ops *o)
 {
+    edge_watch_deinit(&o->edges);
     for (uint32_t i = 0; i < o->submit_count; i++)
         dun_free(o->submits[i].ptr);
     dun_free(o->submits);

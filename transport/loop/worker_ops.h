@@ -7,6 +7,7 @@
 
 #include "transport/loop/inbox.h"
 #include "transport/loop/loop.h"
+#include "transport/protocol/admin/status.h"
 
 struct worker_ops {
     struct loop *l;
@@ -18,6 +19,7 @@ struct worker_ops {
     bool members_lent;                                /* in this turn, so the table must stay */
     struct loop_settings *settings; /* that the hub uses; NULL: those of the start */
     uint64_t bad_keys, bad_tokens;  /* of its hub, as far as they are in the loop's totals */
+    struct edge_watch edges;        /* only of the thread that calls worker_ops_watch_edges() */
 };
 
 /* @o outlives the hub. */
@@ -30,6 +32,9 @@ void worker_ops_submit(struct worker_ops *o, struct hub *h);
 void worker_ops_receive(struct worker_ops *o, struct hub *h, const struct inbox_item *item);
 /* Tells the peer of wrong keys and tokens, and who sent the last. */
 void worker_ops_count_bad(struct worker_ops *o, const struct hub *h);
+/* Renews what this peer's report says of the edges. One thread calls it once a second: the admin
+ * listener, with its last verdict @v, or without that the first worker, with NULL. */
+void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const struct verdict *v);
 /* Between two turns: no status from before is read any more. */
 void worker_ops_end_turn(struct worker_ops *o);
 void worker_ops_deinit(struct worker_ops *o); /* after the hub, which uses the settings */

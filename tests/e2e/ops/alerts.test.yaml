@@ -11,9 +11,10 @@ tests:
       - {series: 'dunlin_ready{instance="a"}', values: '1x9 _x2 0x1 1x40'}
       - {series: 'dunlin_ready{instance="b"}', values: '1x19 _x2 0x1 1x30'}
       - {series: 'dunlin_ready{instance="c"}', values: '1x29 _x2 0x1 1x20'}
-      - {series: 'dunlin_peer_in_contact{instance="b",peer="a"}', values: '1x9 0x5 1x3 _x2 0x1 1x30'}
-      - {series: 'dunlin_peer_in_contact{instance="c",peer="b"}', values: '1x19 0x5 1x3 _x2 0x1 1x20'}
-      - {series: 'dunlin_peer_in_contact{instance="a",peer="c"}', values: '1x9 _x2 0x1 1x16 0x5 1x18'}
+      - {series: 'dunlin_finding{code="not_ready",instance="c",peer="c"}', values: '_x32 1x1 stale'}
+      - {series: 'dunlin_finding{code="voter_missing",instance="b",peer="a"}', values: '0x9 1x5 0x3 _x2 1x1 0x30'}
+      - {series: 'dunlin_finding{code="voter_missing",instance="c",peer="b"}', values: '0x19 1x5 0x3 _x2 1x1 0x20'}
+      - {series: 'dunlin_finding{code="voter_missing",instance="a",peer="c"}', values: '0x9 _x2 1x1 0x16 1x5 0x18'}
       - {series: 'dunlin_reforms_total{instance="a"}', values: '0x9 _x2 0x42'}
       - {series: 'dunlin_era_start_time_seconds{instance="a"}', values: '1000x9 _x2 0x1 1000x40'}
       - {series: 'dunlin_era_start_time_seconds{instance="b"}', values: '1000x19 _x2 0x1 1000x30'}
@@ -23,7 +24,7 @@ tests:
       - {series: 'dunlin_clients_max{instance="a"}', values: '1000x53'}
       - {series: 'dunlin_edge_moves_total{instance="e"}', values: '0x9 1x5 2x3 3x5 4x3 5x5 6x18'}
       # Kafka is read anew after the start, at once a record that was dropped before.
-      - {series: 'dunlin_kafka_failing{instance="a"}', values: '0x9 _x2 0x42'}
+      - {series: 'dunlin_finding{code="kafka_failing",instance="a"}', values: '0x9 _x2 0x42'}
       - {series: 'dunlin_kafka_lag_records{instance="a",topic="t"}', values: '0x9 _x2 90000 0x41'}
       - {series: 'dunlin_kafka_records_total{instance="a",topic="t"}', values: '0+300x9 _x2 10000+300x42'}
       - {series: 'dunlin_kafka_dropped_total{instance="a",topic="t",reason="no_json"}', values: '1x9 _x2 1x42'}
@@ -39,16 +40,17 @@ tests:
     input_series:
       - {series: 'dunlin_ready{instance="a"}', values: '1x30'}
       - {series: 'dunlin_ready{instance="c"}', values: '1x2 0x28'}
-      - {series: 'dunlin_peer_in_contact{instance="a",peer="b"}', values: '1x30'}
-      - {series: 'dunlin_peer_in_contact{instance="a",peer="c"}', values: '1x2 0x28'}
-      - {series: 'dunlin_peer_in_contact{instance="c",peer="a"}', values: '1x2 0x28'}
-      - {series: 'dunlin_peer_in_contact{instance="c",peer="b"}', values: '1x2 0x28'}
+      - {series: 'dunlin_finding{code="not_ready",instance="c",peer="c"}', values: '_x3 1x28'}
+      - {series: 'dunlin_finding{code="voter_missing",instance="a",peer="b"}', values: '0x30'}
+      - {series: 'dunlin_finding{code="voter_missing",instance="a",peer="c"}', values: '0x2 1x28'}
+      - {series: 'dunlin_finding{code="voter_missing",instance="c",peer="a"}', values: '0x2 1x28'}
+      - {series: 'dunlin_finding{code="voter_missing",instance="c",peer="b"}', values: '0x2 1x28'}
     promql_expr_test:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 10m
         exp_samples:
-          - {labels: 'ALERTS{alertname="DunlinPeerMissing",alertstate="firing",severity="warning",peer="c"}', value: 1}
-          - {labels: 'ALERTS{alertname="DunlinPeerNotReady",alertstate="firing",severity="warning",instance="c"}', value: 1}
+          - {labels: 'ALERTS{alertname="DunlinPeerMissing",alertstate="firing",severity="warning",code="voter_missing",peer="c"}', value: 1}
+          - {labels: 'ALERTS{alertname="DunlinPeerNotReady",alertstate="firing",severity="warning",peer="c"}', value: 1}
 
   - name: a group that keeps lagging at a ready peer
     interval: 30s
@@ -65,13 +67,13 @@ tests:
     interval: 30s
     input_series:
       - {series: 'dunlin_ready{instance="a"}', values: '1x40'}
-      - {series: 'dunlin_two_clusters{instance="a"}', values: '0x2 1x38'}
-      - {series: 'dunlin_voters_changing{instance="a"}', values: '0x2 1x38'}
+      - {series: 'dunlin_finding{code="two_clusters",instance="a"}', values: '0x2 1x38'}
+      - {series: 'dunlin_finding{code="changing",instance="a"}', values: '0x2 1x38'}
     promql_expr_test:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 10m
         exp_samples:
-          - {labels: 'ALERTS{alertname="DunlinTwoClusters",alertstate="firing",severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="DunlinTwoClusters",code="two_clusters",alertstate="firing",severity="critical"}', value: 1}
       - expr: 'ALERTS{alertstate="firing",severity="warning"}'
         eval_time: 19m
         exp_samples:
@@ -112,12 +114,9 @@ tests:
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="0.5"}', values: '0+90x60'}
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="1"}', values: '0+100x60'}
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="+Inf"}', values: '0+100x60'}
-      - {series: 'dunlin_store_history_short{instance="a"}', values: '1x60'}
-      - {series: 'dunlin_disk_in_use{instance="a"}', values: '1x60'}
-      - {series: 'dunlin_disk_aside_sets{instance="a"}', values: '1x60'}
-      - {series: 'dunlin_disk_bytes{instance="a"}', values: '100x60'}
-      - {series: 'dunlin_disk_free_bytes{instance="a"}', values: '200x60'}
-      - {series: 'dunlin_store_bytes_max{instance="a"}', values: '100x60'}
+      - {series: 'dunlin_finding{code="history_short",instance="a"}', values: '1x60'}
+      - {series: 'dunlin_finding{code="disk_low",instance="a"}', values: '1x60'}
+      - {series: 'dunlin_finding{code="files_set_aside",instance="a"}', values: '1x60'}
       - {series: 'dunlin_clients{instance="a"}', values: '900x60'}
       - {series: 'dunlin_clients_max{instance="a"}', values: '1000x60'}
     promql_expr_test:
@@ -136,7 +135,7 @@ tests:
     interval: 30s
     input_series:
       - {series: 'dunlin_ready{instance="a"}', values: '1x60'}
-      - {series: 'dunlin_kafka_failing{instance="a"}', values: '1x60'}
+      - {series: 'dunlin_finding{code="kafka_failing",instance="a"}', values: '1x60'}
       - {series: 'dunlin_kafka_lag_records{instance="a",topic="hangs"}', values: '3x60'}
       - {series: 'dunlin_kafka_records_total{instance="a",topic="hangs"}', values: '70x60'}
       - {series: 'dunlin_kafka_lag_records{instance="a",topic="fine"}', values: '3000x60'}
@@ -160,13 +159,13 @@ tests:
     input_series:
       - {series: 'dunlin_ready{instance="e1"}', values: '1x30'}
       - {series: 'dunlin_ready{instance="e2"}', values: '1x30'}
-      - {series: 'dunlin_edge_behind_seconds{instance="e1"}', values: '0.1x2 5x28'}
-      - {series: 'dunlin_edge_behind_seconds{instance="e2"}', values: '0.1x15 5x2 0.1x12'}
+      - {series: 'dunlin_finding{code="edge_behind",peer="e1"}', values: '0x2 1x28'}
+      - {series: 'dunlin_finding{code="edge_behind",peer="e2"}', values: '0x15 1x2 0x12'}
       - {series: 'dunlin_edge_moves_total{instance="e1"}', values: '0x30'}
       - {series: 'dunlin_edge_moves_total{instance="e2"}', values: '0+2x30'}
     promql_expr_test:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 10m
         exp_samples:
-          - {labels: 'ALERTS{alertname="DunlinEdgeBehind",alertstate="firing",severity="warning",instance="e1"}', value: 1}
+          - {labels: 'ALERTS{alertname="DunlinEdgeBehind",alertstate="firing",severity="warning",code="edge_behind",peer="e1"}', value: 1}
           - {labels: 'ALERTS{alertname="DunlinEdgeUnstable",alertstate="firing",severity="warning",instance="e2"}', value: 1}

@@ -2,13 +2,13 @@
 // docs/metrics.md speak of metrics that exist. promtool has the say about form and rules.
 // `node metrics.mjs --write` writes the tables of docs/metrics.md anew.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dunlin } from '../lib/env.mjs';
 import { eventStream, request } from '../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
+import { promtool } from '../lib/promtool.mjs';
 import { until } from '../lib/wait.mjs';
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../../..');
@@ -25,18 +25,6 @@ const metrics = async (peer) =>
 function value(text, sample) {
   const line = text.split('\n').find((l) => l.startsWith(`${sample} `));
   return line === undefined ? undefined : Number(line.slice(sample.length + 1));
-}
-
-function promtool(args, input) {
-  const own = join(root, 'build/tools/promtool');
-  const { error, status, stdout, stderr } = spawnSync(existsSync(own) ? own : 'promtool', args, {
-    input,
-    encoding: 'utf8',
-  });
-  assert.equal(error, undefined, 'promtool is missing; scripts/test gets it');
-  assert.equal(`${stdout}${stderr}`.match(/FAILED.*/s)?.[0], undefined);
-  assert.equal(status, 0, stdout + stderr);
-  return stdout + stderr;
 }
 
 /** In the order of the answer. */
@@ -133,7 +121,7 @@ story('without Kafka a peer serves, and says what is wrong', async () => {
   assert.match(page, /<h2>kafka<\/h2>.*<td>failing<tr><td>why<td>[^<]+brokers/);
   const tool = run(dunlin, ['status', '--server', n1.admin]);
   assert.equal((await tool.exited).status, 0, tool.stderr);
-  assert.match(tool.stdout, /^kafka: n2 \(.*brokers.*\)$/m);
+  assert.match(tool.stdout, /^kafka: n2 cannot use Kafka \(.*brokers.*\); .* \[warning kafka_failing\]$/m);
 });
 
 story('a peer that is gone is missing, by name and cause', async () => {

@@ -368,7 +368,7 @@ story('a peer without majority: pub is refused, a voter can be declared gone', a
   const { reason } = JSON.parse((await left.readyz()).text);
   const status = await tool('status', '--server', left.statusUrl);
   assert.match(status.stdout, /^n1 +NOT READY /m);
-  assert.ok(status.stdout.includes(`not ready: n1 (${reason})`), status.stdout);
+  assert.ok(status.stdout.includes(`n1 is not ready (no_majority): ${reason};`), status.stdout);
   const pub = await tool('pub', 'a', 1, '--timeout', 300, '--json', ...server);
   assert.equal(pub.status, 1, pub.stderr);
   assert.match(pub.stderr, /not published/);

@@ -138,6 +138,7 @@ void proto_admin_request(struct session *s, const struct http_request *req)
         h->ops.status(h->ops.ctx, &st);
         type = "text/plain; version=0.0.4; charset=utf-8";
         proto_metrics_write(&st, h->options->commit, b);
+        proto_metrics_write_verdict(h, &st, b);
         if (h->ops.feeds != NULL) h->ops.feeds->metrics(h->ops.feeds->ctx, b);
     } else if (dun_slice_is(req->path, "/")) {
         h->ops.status(h->ops.ctx, &st);

@@ -7,6 +7,7 @@
 #include "transport/codec/prom.h"
 #include "transport/codec/ws.h"
 #include "transport/hub/sub.h"
+#include "transport/protocol/admin/status.h"
 
 #include <stdlib.h>
 
@@ -328,4 +329,33 @@ void proto_metrics_write(const struct hub_status *st, const char *commit, struct
         write_counter(&p, &counter_rows[i], &st->counters[counter_rows[i].first]);
     p.prefix = "";
     prom_rows(&p, process_metrics, DUN_COUNT(process_metrics), st);
+}
+
+static void write_finding(struct prom *p, enum finding_code code, const char *peer, bool found)
+{
+    prom_label(p, "code", finding_kinds[code].code);
+    prom_label(p, "level", finding_levels[finding_kinds[code].level]);
+    if (peer[0] != '\0') prom_label(p, "peer", peer);
+    prom_value(p, found, PROM_ONE);
+}
+
+void proto_metrics_write_verdict(const struct hub *h, const struct hub_status *st,
+                                 struct dun_buf *b)
+{
+    struct prom p = {.b = b, .prefix = "dunlin_"};
+    struct verdict v;
+    status_judge(h, st, &v);
+    prom_family(&p, "health",
+                "The level of the worst finding: 0 none, 1 notice, 2 warning, 3 down.");
+    prom_value(&p, verdict_level(&v), PROM_ONE);
+    prom_family(&p, "finding",
+                "1 for each finding about the cluster, by code, level and the peer concerned; 0 "
+                "for other codes.");
+    for (enum finding_code code = 0; code < FINDING_CODES; code++) {
+        const struct finding_list *list = &v.findings.of[code];
+        if (list->count == 0) write_finding(&p, code, "", false);
+        for (uint32_t i = 0; i < list->count; i++)
+            write_finding(&p, code, list->at[i].peer, true);
+    }
+    verdict_deinit(&v);
 }

@@ -40,7 +40,6 @@ void overview_read_report(struct overview_peer *p, struct dun_slice report)
         } else if (dun_slice_is(m.key, "disk") && json_find(m.value, "sync_ms", &inner)) {
             p->has_disk = true;
             p->sync_ms = fraction(inner.value);
-            if (json_find(m.value, "aside", &inner)) p->aside_sets = whole_number(inner.value);
         }
     }
 }

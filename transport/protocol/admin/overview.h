@@ -16,7 +16,7 @@ struct overview_peer {
     /* From its report; all zero without one. */
     size_t report_at, report_len; /* in overview.reports */
     bool ready, has_kafka, has_disk;
-    uint64_t clients, kafka_lag, aside_sets;
+    uint64_t clients, kafka_lag;
     double sync_ms;
     struct figures figures;
     /* The timeline fills these in. */

@@ -2,7 +2,7 @@
 #include "transport/protocol/admin/status.h"
 
 #include "base/assert.h"
-#include "transport/codec/json.h"
+#include "transport/codec/field.h"
 #include "transport/codec/json_obj.h"
 #include "transport/hub/identity_text.h"
 #include "transport/hub/options.h"
@@ -83,9 +83,54 @@ static void write_other_cluster(struct json_obj *report, const struct node_statu
     json_obj_end(&o);
 }
 
+static void write_symptoms(struct json_obj *o, const struct hub_status *st)
+{
+    if (st->node.skew_peer[0] != '\0') {
+        json_obj_text_always(o, "skew_peer", dun_slice_str(st->node.skew_peer));
+        json_obj_i64_always(o, "skew_ms", st->node.skew_ms);
+    }
+    if (st->history_short)
+        json_obj_u64_always(o, "history_kept_s", st->store.evicted_age_ms / 1000);
+}
+
+static void write_progress(struct json_obj *parent, const struct change_progress *p)
+{
+    if (p->to.count == 0) return;
+    struct json_obj o = json_obj_object(parent, "change");
+    struct json_arr names = json_obj_array(&o, "to");
+    for (uint32_t i = 0; i < p->to.count; i++)
+        json_arr_text(&names, dun_slice_str(p->to.at[i]));
+    json_arr_end(&names);
+    json_obj_str(&o, "by", p->by);
+    json_obj_bool_always(&o, "automatic", p->automatic);
+    json_obj_bool_always(&o, "can_cancel", p->can_cancel);
+    json_obj_text(&o, "waits_for", dun_slice_str(p->waits_for));
+    json_obj_u64_always(&o, "stalled_ms", p->stalled_ms);
+    json_obj_end(&o);
+}
+
+void status_write_edges(const struct edge_watch *w, const struct verdict *v, struct dun_buf *b)
+{
+    struct json_obj o = json_obj_begin(b);
+    edge_watch_write(w, &o);
+    findings_export(&v->findings, STATUS_REPORT_MAX / 8, &o);
+    json_obj_end(&o);
+}
+
+/* This member goes last, and only if it fits behind the @used bytes of the report. */
+static void append_edges(const struct hub *h, size_t used, struct json_obj *report)
+{
+    struct dun_buf text = {0};
+    h->ops.report(h->ops.ctx, STATUS_OF_EDGES, &text);
+    if (used + text.len + strlen(",\"of_edges\":}") <= STATUS_REPORT_MAX)
+        json_obj_raw(report, "of_edges", dun_buf_view(&text));
+    dun_buf_deinit(&text);
+}
+
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     const struct node_status *n = &st->node;
+    size_t begin = b->len;
     struct json_obj o = json_obj_begin(b);
     json_obj_text_always(&o, "name", dun_slice_str(h->options->name));
     json_obj_bool_always(&o, "ready", st->ready);
@@ -108,6 +153,12 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     const struct hub_member *self = hub_live_member(st, dun_slice_str(h->options->name));
     if (self != NULL) json_obj_text(&o, "zone", dun_slice_str(self->zone));
     json_obj_bool(&o, "file_differs", n->change.file_differs);
+    json_obj_bool(&o, "file_lacks_voters", n->voter && n->change.file_lacks_voters);
+    write_progress(&o, &n->change.progress);
+    write_symptoms(&o, st);
+    if (st->tls.expires_s != 0)
+        json_obj_i64_always(&o, "certificate_left_s",
+                            (int64_t)st->tls.expires_s - (int64_t)(h->wall_ms / 1000));
     json_obj_text(&o, "two_clusters", dun_slice_str(n->change.other_cluster));
     if (n->identity.other.peer[0] != '\0') write_other_cluster(&o, n);
     figures_write(&o, st, h->now_ms);
@@ -116,6 +167,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
         json_obj_key(&o, h->ops.feeds->name);
         h->ops.feeds->report(h->ops.feeds->ctx, false, b);
     }
+    if (n->voter) append_edges(h, b->len - begin, &o);
     json_obj_end(&o);
 }
 
@@ -246,7 +298,29 @@ static void write_others(const struct hub *h, const struct hub_status *st, struc
     json_arr_end(&list);
 }
 
-static void write_cluster(const struct node_status *n, struct json_obj *status)
+/* An edge knows of a change only from its voter's report. */
+static void write_change(const struct hub *h, const struct node_status *n, struct json_obj *cluster)
+{
+    struct dun_buf report = {0};
+    write_progress(cluster, &n->change.progress);
+    if (!n->edge.cached || n->change.progress.to.count > 0) return;
+    h->ops.report(h->ops.ctx, n->edge.voter, &report);
+    json_obj_raw(cluster, "change", field(dun_buf_view(&report), "change"));
+    dun_buf_deinit(&report);
+}
+
+static void write_credentials(const struct credentials_status *c, struct json_obj *cluster)
+{
+    json_obj_text(cluster, "key_rotation", dun_slice_str(c->rotating));
+    if (c->setting == NULL) return;
+    struct json_obj o = json_obj_object(cluster, "secrets_differ");
+    json_obj_str(&o, "setting", c->setting);
+    json_obj_str(&o, "peer", c->peer);
+    json_obj_str(&o, "other", c->other);
+    json_obj_end(&o);
+}
+
+static void write_cluster(const struct hub *h, const struct node_status *n, struct json_obj *status)
 {
     const struct change_status *c = &n->change;
     char id[DUN_ID_TEXT_SIZE];
@@ -259,6 +333,8 @@ static void write_cluster(const struct node_status *n, struct json_obj *status)
     json_arr_end(&names);
     json_obj_bool_always(&o, "upgraded", c->upgraded);
     json_obj_bool_always(&o, "changing", c->changing);
+    write_change(h, n, &o);
+    write_credentials(&n->credentials, &o);
     json_obj_u64_always(&o, "groups_done", c->groups_done);
     json_obj_u64_always(&o, "groups", n->groups);
     json_obj_bool_always(&o, "file_differs", c->file_differs);
@@ -267,7 +343,7 @@ static void write_cluster(const struct node_status *n, struct json_obj *status)
     json_obj_end(&o);
 }
 
-void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
+static void write_facts(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     struct voter voters[DUN_VOTERS_MAX];
     uint32_t count = list_voters(st, voters);
@@ -282,16 +358,32 @@ void status_write(const struct hub *h, const struct hub_status *st, struct dun_b
     }
     json_arr_end(&list);
     write_others(h, st, &o);
-    write_cluster(&st->node, &o);
+    write_cluster(h, &st->node, &o);
     json_obj_bool_always(&o, "whole", whole);
     json_obj_bool(&o, "namespaces_differ", namespaces_differ(st));
     json_obj_bool(&o, "api_needs_key", !proto_api_is_open(h->options));
-    if (st->node.skew_peer[0] != '\0') {
-        json_obj_text_always(&o, "skew_peer", dun_slice_str(st->node.skew_peer));
-        json_obj_i64_always(&o, "skew_ms", st->node.skew_ms);
-    }
-    if (st->history_short)
-        json_obj_u64_always(&o, "history_kept_s", st->store.evicted_age_ms / 1000);
+    write_symptoms(&o, st);
+    json_obj_end(&o);
+}
+
+void status_judge(const struct hub *h, const struct hub_status *st, struct verdict *out)
+{
+    struct dun_buf facts = {0};
+    write_facts(h, st, &facts);
+    verdict_judge(dun_buf_view(&facts), out);
+    dun_buf_deinit(&facts);
+}
+
+void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
+{
+    struct json_obj o = {.b = b, .any = true};
+    struct verdict v;
+    size_t begin = b->len;
+    write_facts(h, st, b);
+    verdict_judge(dun_slice(b->data + begin, b->len - begin), &v);
+    b->len--; /* reopens the object */
+    verdict_write(&v, &o);
+    verdict_deinit(&v);
     json_obj_end(&o);
     dun_buf_byte(b, '\n');
 }

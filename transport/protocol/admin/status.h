@@ -4,6 +4,13 @@
 
 #include "transport/codec/json_obj.h"
 #include "transport/hub/hub.h"
+#include "transport/protocol/admin/edge_watch.h"
+#include "transport/verdict/verdict.h"
+
+enum { STATUS_REPORT_MAX = 4096 /* bytes; other peers ignore a longer report */ };
+
+/* hub_ops.report() returns the last status_write_edges() under this name, which no peer can have. */
+#define STATUS_OF_EDGES "of edges"
 
 /* {"name":"n1","whole":false,"voters":[{"name":"n1","state":"alive","report":{...}},
  * {"name":"n2","state":"dead","missing":"dead"}],...}. A voter without a report has sent none for
@@ -11,6 +18,10 @@
 void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
 /* What this peer says of itself, for the others; see loop/reports.h. */
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
+/* The verdict that status_write() would include. The caller ends it with verdict_deinit(). */
+void status_judge(const struct hub *h, const struct hub_status *st, struct verdict *out);
+/* What a voter's report says of the edges: which are dead, and the findings of @v about the rest. */
+void status_write_edges(const struct edge_watch *w, const struct verdict *v, struct dun_buf *b);
 const char *status_state_name(enum swim_state state);
 /* Writes the missing voters as the member @name, such as "causes":{"n2":"dead"}. */
 void status_write_causes(struct json_obj *o, const char *name, const struct node_status *n);

@@ -2,7 +2,6 @@
 #include "transport/protocol/admin/timeline.h"
 
 #include "transport/hub/gap.h"
-#include "transport/protocol/admin/health.h"
 
 #include <stdio.h>
 
@@ -135,10 +134,17 @@ static const char *event_of(const struct overview_peer *before, const struct ove
     return strcmp(p->state, "left") == 0 ? "left" : "died";
 }
 
+static bool has_ready_voter(const struct overview *o)
+{
+    for (const struct overview_peer *p = o->peers; p < o->peers + o->count; p++)
+        if (p->voter && p->ready && p->missing == NULL) return true;
+    return false;
+}
+
 static void add_events(struct timeline *t, const struct overview *now, const struct node_status *n)
 {
     char voters[TIMELINE_NAMES_MAX] = "";
-    bool majority = health_has_majority(now);
+    bool majority = has_ready_voter(now);
     if (t->sample_count == 1) add_event(t, "started");
     for (const struct overview_peer *p = now->peers; p < now->peers + now->count; p++) {
         const char *type = event_of(overview_find(&t->now, p->name), p);

@@ -4,7 +4,7 @@
 #include "transport/codec/utf8.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"
-#include "transport/protocol/admin/health.h"
+#include "transport/protocol/admin/status.h"
 #include "transport/protocol/http.h"
 
 enum {
@@ -49,7 +49,9 @@ static void take_sample(struct hub *h)
     json_obj_str(&o, "name", h->options->name);
     json_obj_u64_always(&o, "boot", st.node.boot);
     json_obj_bool(&o, "only_here", v->is_edge);
-    health_write(&v->timeline.now, h->options->name, &st, &o);
+    verdict_deinit(&v->verdict);
+    status_judge(h, &st, &v->verdict);
+    verdict_write(&v->verdict, &o);
 }
 
 static void write_cluster(struct hub *h, uint64_t after, struct dun_buf *b)
@@ -233,6 +235,7 @@ void view_listen(struct hub *h)
 
 void view_deinit(struct view *v)
 {
+    verdict_deinit(&v->verdict);
     timeline_deinit(&v->timeline);
     dun_buf_deinit(&v->head);
 }

@@ -7,6 +7,7 @@
 
 #include "transport/hub/session.h"
 #include "transport/protocol/admin/timeline.h"
+#include "transport/verdict/verdict.h"
 
 /* The numbers are on the wire. */
 enum view_topic { VIEW_CLUSTER = 0, VIEW_BUSIEST = 1 };
@@ -14,7 +15,8 @@ enum view_topic { VIEW_CLUSTER = 0, VIEW_BUSIEST = 1 };
 /* Zero-initialise to start. */
 struct view {
     struct timeline timeline;
-    struct dun_buf head; /* the start of a VIEW_CLUSTER, up to the health */
+    struct verdict verdict; /* as of the last tick */
+    struct dun_buf head;    /* the start of a VIEW_CLUSTER, up to the health */
     /* At an edge: */
     bool is_edge;
     char voter[DUN_NAME_MAX + 1];  /* whom to ask; "": nobody */

@@ -17,7 +17,8 @@
  * @property {{ voter?: string, behind_ms?: number, cache_bytes?: number }} [edge]
  */
 /** @typedef {{ name: string, role: string, zone?: string, state: string, missing?: string, report?: Report }} Peer */
-/** @typedef {{ level: string, headline: string, reason: string, remedy?: string }} Health */
+/** @typedef {{ level: string, code: string, reason: string, remedy: string }} Finding */
+/** @typedef {{ level: string, headline: string, reason: string, remedy?: string, edges?: number, edges_ready?: number, findings?: Finding[] }} Health */
 /**
  * @typedef {object} Sample
  * @property {number} age_ms

@@ -52,6 +52,18 @@ function showStale(cluster) {
   drawVerdict('stale', 'This data is stale', lines, el('ul.voters', {}, ...links));
 }
 
+/**
+ * Findings in a row share their remedy. A voter of an earlier release sends only one reason and remedy.
+ * @param {import('./feed.js').Health} health
+ */
+function findingLines({ findings = [], ...health }) {
+  if (findings.length === 0) return [el('p', {}, health.reason), health.remedy && el('p.remedy', {}, health.remedy)];
+  return findings.flatMap(({ level, code, reason, remedy }, i) => [
+    el('p', {}, `${reason} `, el(`span.pill.${level === 'notice' ? 'idle' : level}`, {}, code)),
+    remedy !== findings[i + 1]?.remedy && el('p.remedy', {}, `${remedy[0].toUpperCase()}${remedy.slice(1)}.`),
+  ]);
+}
+
 /** @param {Cluster | undefined} cluster */
 export function showHealth(cluster) {
   if (cluster === undefined) {
@@ -60,7 +72,7 @@ export function showHealth(cluster) {
   }
   const age = Date.now() - cluster.at;
   const stale = age > STALE_MS;
-  const { level, headline, reason, remedy } = cluster.health;
+  const { level, headline, edges = 0, edges_ready: ready } = cluster.health;
   document.body.classList.toggle('is-stale', stale);
   document.title = `${stale ? 'Stale' : headline} · Dunlin ${cluster.via ?? cluster.name}`;
   const freshness = stale ? `Stale for ${duration(Math.round(age / 1000) * 1000)}` : `Live from ${cluster.name}${cluster.via ? ` via ${cluster.via}` : ''}`;
@@ -73,11 +85,9 @@ export function showHealth(cluster) {
     const condition = conditionOf(peer);
     return el(`li.${condition.level}`, {}, el('b', {}, peer.name), el('span', {}, condition.text));
   });
-  const edges = cluster.peers.filter(({ role, state }) => role === 'edge' && state !== 'left');
-  const ready = edges.filter((peer) => conditionOf(peer).level === 'ok').length;
-  if (edges.length > 0 && !cluster.only_here)
-    voters.push(el(`li.${ready === edges.length ? 'ok' : 'warning'}`, {}, el('b', {}, 'Edges'), el('span', {}, `${ready} of ${edges.length}`)));
-  const lines = [el('p', {}, reason), remedy && el('p.remedy', {}, remedy), cluster.only_here && el('p.muted', {}, 'No voter answers this edge, so the figures lack the other edges.')];
+  if (edges > 0 && !cluster.only_here)
+    voters.push(el(`li.${ready === edges ? 'ok' : ready ? 'warning' : 'down'}`, {}, el('b', {}, 'Edges'), el('span', {}, `${ready} of ${edges}`)));
+  const lines = [...findingLines(cluster.health), cluster.only_here && el('p.muted', {}, 'No voter answers this edge, so the figures lack the other edges.')];
   drawVerdict(level, headline, lines, el('ul.voters', {}, ...voters));
 }
 

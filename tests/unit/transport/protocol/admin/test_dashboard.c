@@ -1,4 +1,4 @@
-/* Claims of timeline.h, health.h, console.h and view.h in transport/protocol/admin. */
+/* Claims of timeline.h, console.h and view.h in transport/protocol/admin. */
 #include "../../hub_fixture.h"
 
 #include "transport/protocol/admin/dashboard.h"
@@ -86,19 +86,20 @@ static void health_says_how_many_can_be_lost_and_what_to_do(void **state)
     lose(2, "other_key");
     const char *got = tick();
     fx_has(got, "{\"level\":\"warning\",\"spare\":0,\"headline\":\"Can lose 0 more voters\"");
-    fx_has(got, "n3 has another cluster key.");
-    fx_has(got, "\"remedy\":\"Give n3 the same key file");
+    fx_has(got, "n3 has another cluster key");
+    fx_has(got, "\"remedy\":\"give both the same cluster.key_file");
     lose(1, "other_key");
     got = tick();
     fx_has(got, "{\"level\":\"down\",\"headline\":\"No majority\"");
-    fx_has(got, "n2 and n3 have another cluster key.");
+    fx_has(got, "n2 has another cluster key");
+    fx_has(got, "n3 has another cluster key");
 }
 
 static void a_voter_that_lacks_a_group_is_not_spare(void **state)
 {
     (void)state;
     f->node.change.spare = 0;
-    fx_has(tick(), "Can lose 0 more voters\",\"reason\":\"A voter does not hold all groups");
+    fx_has(tick(), "Can lose 0 more voters\",\"reason\":\"a voter does not hold all groups");
 }
 
 static void files_that_were_set_aside_are_a_warning(void **state)
@@ -107,11 +108,11 @@ static void files_that_were_set_aside_are_a_warning(void **state)
     (void)snprintf(report, sizeof report, "{\"ready\":true,\"disk\":{\"aside\":2,\"sync_ms\":1}}");
     const char *got = tick();
     fx_has(got, "{\"level\":\"warning\",\"spare\":1,");
-    fx_has(got, "in contact. n2 and 1 more have set files aside, which may hold the only copy");
+    fx_has(got, "n2 has set files aside 2 times, which may hold the only copy");
     lose(1, "dead");
     got = tick();
-    fx_has(got, "publishing. n3 has set files aside,");
-    fx_has(got, "ended. See dunlin store list on n3.");
+    fx_has(got, "n3 has set files aside");
+    fx_has(got, "see dunlin store list");
 }
 
 static void a_peer_that_does_not_vote_goes_by_the_voters(void **state)
@@ -124,7 +125,7 @@ static void a_peer_that_does_not_vote_goes_by_the_voters(void **state)
     f->member_count = 4;
     fx_has(tick(), "Can lose 1 more voter");
     f->members[3].state = SWIM_DEAD;
-    fx_has(tick(), "Can lose 0 more voters\",\"reason\":\"n4 has stopped responding.");
+    fx_has(tick(), "Can lose 0 more voters\",\"reason\":\"n4 has stopped responding");
     f->members[2].state = SWIM_DEAD;
     fx_has(tick(), "No majority");
 }

@@ -1,0 +1,236 @@
+// Provokes each finding of docs/health.md, and sees it in all six places, at voters and at edges.
+// The slow ones need DUN_TEST_FULL=1. With DUN_SCREENSHOTS=DIR, that form keeps a picture of each.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { statfsSync, writeFileSync } from 'node:fs';
+import net from 'node:net';
+import { join } from 'node:path';
+import { LIBRARY } from '../../chaos/skew.mjs';
+import { diskCluster, setFault, useDirectory } from '../lib/disk.mjs';
+import { dunlin, dunlind, full } from '../lib/env.mjs';
+import { call } from '../lib/http.mjs';
+import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
+import { release } from '../lib/previous.mjs';
+import { connected } from '../lib/raw.mjs';
+import { reload } from '../lib/reload.mjs';
+import { makeCertificate } from '../lib/tls.mjs';
+import { allIsWell, checkAlerts, closeBrowser, documented, shownEverywhere } from '../lib/verdict.mjs';
+import { startAll, succeeds, tool } from '../lib/voters.mjs';
+import { until } from '../lib/wait.mjs';
+
+const set = (...settings) => settings.flatMap((setting) => ['--set', setting]);
+const withCertificate = ({ cert, key }) => set(`client.tls.cert=${cert}`, `client.tls.key=${key}`);
+const provoked = new Set();
+
+/** A story that must see exactly @codes, through the function that @body gets. */
+function provokes(codes, body, runs = true) {
+  for (const code of codes) provoked.add(code);
+  if (!runs) return;
+  story(codes.join(', '), async () => {
+    const seen = new Set();
+    await body((code, ...peers) => {
+      seen.add(code);
+      return shownEverywhere(code, peers);
+    });
+    assert.deepEqual(seen, new Set(codes));
+    checkAlerts();
+  });
+}
+
+const provokesInFull = (codes, body) => provokes(codes, body, full);
+
+provokes(['edges_dead', 'no_edges', 'voter_missing', 'no_majority', 'not_ready', 'edge_not_ready'], async (sees) => {
+  const { peers: [n1, n2, n3], edges: [e1, e2, e3, e4] } = await new Cluster({ edges: 4 }).plan();
+  await startAll([n1, n2, n3, e1, e2, e3]);
+  assert.equal((await tool([n1], 'status')).status, 0, 'it waits for the first reports');
+  assert.equal((await tool([n1], 'status', '--fail-on', 'ok')).status, 64);
+  await e3.terminate();
+  await allIsWell([n1, e1]);
+  await e2.kill();
+  assert.match((await sees('edges_dead', n1, e1)).reason, /^e2 died .* 1 of 2 /);
+  assert.equal((await tool([n1], 'status', '--fail-on', 'down')).status, 0);
+  await e1.kill();
+  await sees('no_edges', n1);
+  assert.equal((await tool([n1], 'status')).status, 0, 'the voters are whole');
+  await startAll([e1, e4]);
+  await allIsWell([n1, e4]);
+  await n3.kill();
+  await sees('voter_missing', n1, e1);
+  await n2.kill();
+  await sees('no_majority', n1, e1);
+  await sees('not_ready', n1);
+  await sees('edge_not_ready', e1);
+});
+
+provokes(['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', 'certificate_expiring', 'kafka_failing'], async (sees) => {
+  const cluster = await new Cluster({ edges: 2 }).plan();
+  const [n1, n2, n3, e1, e2] = cluster.all;
+  useDirectory(n2, 'background');
+  const { blocks, bsize } = statfsSync(n2.dir);
+  n2.extra.push(...set(`store.max_memory=${Math.ceil((blocks * bsize) / 2 ** 32) + 1}GiB`));
+  n3.extra = set(`kafka.brokers=127.0.0.1:${await freePort()}`, 'kafka.topics=prices');
+  e2.extra = withCertificate(makeCertificate(scratchDir(), 'soon', { days: 2 }));
+  for (const [i, peer] of cluster.all.entries()) peer.extra.push(...set(`zone=${'aabcc'[i]}`));
+  await cluster.start();
+  for (const code of ['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', 'kafka_failing']) await sees(code, n1, e1);
+  assert.equal((await sees('certificate_expiring', e1, n1)).peer, 'e2');
+});
+
+provokes(['file_differs', 'file_lacks_voters'], async (sees) => {
+  const { all: [n1, n2, n3, e1] } = await startCluster({ edges: 1, dev: true, config: 'workers: 1\n' });
+  await allIsWell([e1]);
+  const logged = e1.log.length;
+  await succeeds([n1], 'voters', 'replace', 'n3', 'e1');
+  await n3.becomes('edge');
+  await sees('file_differs', n1, n3);
+  await sees('file_lacks_voters', n2, n3);
+  assert.deepEqual(e1.log.slice(logged).filter((line) => line.includes('voters_missing')), []);
+  await reload(e1, 'workers: 1\nvoters: [e1, n1, n2]\n', /reload/);
+  await until('the remedy works', 20_000, async () => (await n1.status()).health.findings.map(({ code }) => code).join() === 'file_differs,file_differs');
+});
+
+provokes(['not_joined', 'other_cluster'], async (sees) => {
+  const { peers: [, , n3] } = await startCluster({ extra: set('cluster.name=shop') });
+  await n3.kill();
+  Object.assign(n3, { extra: set('cluster.name=shpo') }).start();
+  await sees('not_joined', n3);
+  await sees('other_cluster', n3);
+  const { checks } = JSON.parse((await tool([n3], 'doctor', '--json')).stdout);
+  for (const { remedy } of checks.filter(({ result }) => result === 'fail')) assert.match(remedy, /cluster\.name/);
+});
+
+provokes(['few_voters', 'history_short', 'files_set_aside'], async (sees) => {
+  const cluster = await (await diskCluster({ peers: 1, edges: 1, sync: 'background', extra: set('store.max_memory=1MiB') })).start();
+  const [n1, e1] = cluster.all;
+  await sees('few_voters', n1, e1);
+  for (let i = 0; i < 40; i++) await call(n1, 'publish', { channel: 'long', data: 'x'.repeat(60_000) });
+  await sees('history_short', n1, e1);
+  await n1.terminate();
+  assert.equal((await run(dunlin, ['store', 'reset', n1.dir]).exited).status, 0);
+  await sees('files_set_aside', n1.start());
+});
+
+provokes(['secrets_differ', 'key_rotation'], async (sees) => {
+  const secret = () => randomBytes(32).toString('hex');
+  const [key, tokens] = [secret(), secret()];
+  const configWith = (keys, tokenSecret) => (peer) => {
+    const file = join(scratchDir(), `${peer.name}.key`);
+    writeFileSync(file, `${keys.join('\n')}\n`, { mode: 0o600 });
+    return `cluster: {key_file: "${file}"}\ntoken: {hmac_secret: "${tokenSecret}"}\n`;
+  };
+  const { all: [n1, n2, , e1] } = await startCluster({ edges: 1, config: configWith([key], tokens) });
+  await reload(n2, configWith([key, secret()], secret()), /reload/);
+  assert.match((await sees('secrets_differ', n1, e1)).reason, /token\.hmac_secret/);
+  await sees('key_rotation', n1, e1);
+  await reload(n2, configWith([key], tokens), /reload/);
+  await allIsWell([n1, e1]);
+});
+
+provokesInFull(['clock_skew', 'certificate_expired'], async (sees) => {
+  const cluster = await new Cluster({ peers: 1, edges: 2 }).plan();
+  const [n1, e1, e2] = cluster.all;
+  await startAll([n1, e1]);
+  cluster.env = { LD_PRELOAD: LIBRARY, FAKETIME: '+3d', FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+  e2.extra = withCertificate(makeCertificate(scratchDir(), 'past', { days: 2 }));
+  await e2.start().ready();
+  await sees('clock_skew', n1, e1, e2);
+  await sees('certificate_expired', n1, e1, e2);
+});
+
+provokesInFull(['disk_slow', 'two_clusters'], async (sees) => {
+  const cluster = await (await diskCluster({ extra: set('store.max_memory=16MiB') })).start();
+  const [n1, , n3] = cluster.peers;
+  await allIsWell([n1]);
+  setFault(n3, 'slow 700');
+  await whilePublishing(n1, 1, () => sees('disk_slow', n1));
+  setFault(n3, undefined);
+  await cluster.killAll();
+  for (const peer of cluster.peers) useDirectory(peer, undefined);
+  await cluster.start();
+  await n1.terminate();
+  useDirectory(n1, 'always');
+  await sees('two_clusters', n1.start());
+});
+
+/** Publishes @data to the channel "a" five times a second, until @body has ended. */
+async function whilePublishing(peer, data, body) {
+  const timer = setInterval(() => call(peer, 'publish', { channel: 'a', data }).catch(() => {}), 200);
+  await body().finally(() => clearInterval(timer));
+}
+
+/** Lets about 50 kB a second reach the replication port of @peer, from its next start on. */
+async function narrowLinkTo(peer) {
+  const port = await freePort();
+  net.createServer((near) => {
+    const far = net.connect(peer.ports.replication, '127.0.0.1');
+    far.pipe(near);
+    near.on('data', (bytes) => {
+      far.write(bytes);
+      near.pause();
+      setTimeout(() => near.resume(), bytes.length / 50);
+    });
+    for (const [one, other] of [[near, far], [far, near]]) one.on('error', () => {}).on('close', () => other.destroy());
+  }).listen(port, '127.0.0.1').unref();
+  peer.extra = set(`replication.advertise=127.0.0.1:${port}`);
+}
+
+provokesInFull(['edge_channels_full', 'edge_behind'], async (sees) => {
+  const cluster = await new Cluster({ peers: 1, edges: 2, extra: set('store.max_memory=16MiB') }).plan();
+  const [n1, e1, e2] = cluster.all;
+  await narrowLinkTo(e2);
+  await cluster.start();
+  const clients = [await connected(e2)];
+  await clients[0].ask({ subscribe: { channel: 'a' } });
+  await whilePublishing(n1, 'x'.repeat(30_000), () => sees('edge_behind', n1, e1));
+  while (!clients.at(-1).replies.some(({ error }) => error)) {
+    const client = await connected(e1);
+    clients.push(client);
+    client.batch(...Array.from({ length: 127 }, (_, i) => ({ subscribe: { channel: `${clients.length}-${i}`.padEnd(255, 'x') } })));
+    await until('all subscribes have replies', 20_000, () => client.replies.length === 128, { every: 2 });
+  }
+  await sees('edge_channels_full', n1, e1);
+  for (const client of clients) client.close();
+});
+
+provokesInFull(['changing', 'change_stuck'], async (sees) => {
+  const { all: [n1, n2, n3, e1, e2] } = await new Cluster({ edges: 2 }).plan();
+  await narrowLinkTo(e2);
+  await startAll([n1, n2, n3, e1, e2]);
+  for (let i = 0; i < 100; i++) await call(n1, 'publish', { channel: `c${i}`, data: 'x'.repeat(30_000) });
+  await allIsWell([n1]);
+  assert.equal((await tool([n1], 'voters', 'replace', 'n3', 'e2', '--timeout', '1')).status, 75);
+  await sees('changing', n2, e1);
+  await e2.terminate();
+  const { reason, remedy } = await sees('change_stuck', e1, n2);
+  assert.match(`${reason}; ${remedy}`, /to e2,n1,n2.* wait for e2.*dunlin voters cancel/);
+  await succeeds([n1], 'voters', 'cancel');
+  await allIsWell([n2, e1]);
+});
+
+provokesInFull(['not_upgraded'], async (sees) => {
+  const cluster = await new Cluster({ edges: 1, extra: set('store.max_memory=16MiB') }).plan();
+  const [n1, n2, n3] = cluster.peers;
+  for (const peer of cluster.all) peer.program = release().dunlind;
+  for (const peer of cluster.peers) useDirectory(peer, 'always');
+  await cluster.start();
+  const onlyFinding = (peer, codes) =>
+    until(`the tool finds "${codes}" at ${peer.name}`, 30_000, async () => {
+      const { whole, health } = JSON.parse((await tool([peer], 'status', '--json')).stdout);
+      assert.deepEqual(health.findings.map(({ code }) => code), codes);
+      return whole === n1.running;
+    }, { every: 250 });
+  await onlyFinding(n2, []);
+  await n1.terminate();
+  await onlyFinding(n3, ['voter_missing']);
+  await Object.assign(n1, { program: dunlind }).start().ready();
+  await onlyFinding(n1, ['not_upgraded']);
+  await sees('not_upgraded', n1);
+});
+
+story('each code of the peer is in the manual, and has a provocation', async () => {
+  await closeBrowser();
+  const { peers: [peer] } = await startCluster({ peers: 1 });
+  const codes = new Set((await peer.metrics()).match(/(?<=^dunlin_finding\{code=")\w+/gm));
+  assert.deepEqual(new Set(documented.keys()), codes);
+  assert.deepEqual(provoked, codes);
+});

@@ -1,0 +1,169 @@
+/* transport/verdict/rules_peers.c: what single peers report of themselves, and the edges as a whole. */
+#include "transport/verdict/rules.h"
+
+enum {
+    SKEW_MS = 1000,
+    BEHIND_MS = 2000,
+    SLOW_SYNC_MS = 500,
+    DISK_PER_MEMORY = 4, /* a directory may need this many times store.max_memory */
+    HOUR_S = 3600,
+    EXPIRING_S = 7 * 24 * HOUR_S,
+    UNSERVED_S = 10, /* the first edge may take so long to start, and the last one to stop */
+    MIB = 1 << 20
+};
+
+static void judge_readiness(const struct peer_facts *p, struct verdict *v)
+{
+    if (p->is_ready || p->ready.len == 0) return;
+    if (!p->is_voter && dun_slice_is(p->code, "draining")) return;
+    struct finding *found =
+        facts_note(&v->findings, p->is_edge ? FINDING_EDGE_NOT_READY : FINDING_NOT_READY, p,
+                   "%.*s is not ready", TEXT(p->name));
+    if (found == NULL) return;
+    if (p->code.len > 0)
+        dun_buf_printf(&found->reason, " (%.*s): %.*s", TEXT(p->code), TEXT(p->reason));
+    if (p->is_edge && v->findings.of[FINDING_NO_MAJORITY].count > 0)
+        dun_buf_str(&found->remedy, "an edge needs a voter that is ready, and that it can reach");
+    else if (p->code.len > 0)
+        dun_buf_str(&found->remedy, finding_kinds[FINDING_NOT_READY].remedy);
+}
+
+static void judge_identity(const struct peer_facts *p, struct findings *all)
+{
+    if (p->other_cluster.len > 0) {
+        struct dun_slice text = field_string(p->other_cluster, "description");
+        struct finding *found =
+            facts_note(all, p->two_clusters.len > 0 ? FINDING_TWO_CLUSTERS : FINDING_OTHER_CLUSTER,
+                       p, "%.*s: %.*s", TEXT(p->name), TEXT(text));
+        if (found != NULL) dun_buf_slice(&found->remedy, field_string(p->other_cluster, "remedy"));
+    } else if (p->two_clusters.len > 0) {
+        facts_note(all, FINDING_TWO_CLUSTERS, p, "%.*s and %.*s have different histories",
+                   TEXT(p->name), TEXT(p->two_clusters));
+    }
+}
+
+static void judge_disk(const struct peer_facts *p, struct findings *all)
+{
+    if (p->disk.len == 0) return;
+    uint64_t aside = field_u64(p->disk, "aside");
+    if (aside > 0)
+        facts_note(
+            all, FINDING_FILES_SET_ASIDE, p,
+            "%.*s has set files aside %llu time%s, which may hold the only copy of some messages",
+            TEXT(p->name), (unsigned long long)aside, aside == 1 ? "" : "s");
+    if (p->is_edge || field(p->disk, "unused").len > 0) return;
+    double room = field_number(p->disk, "bytes") + field_number(p->disk, "free_bytes");
+    double needed = DISK_PER_MEMORY * field_number(p->figures, "store_max");
+    double sync_ms = field_number(p->disk, "sync_ms");
+    if (room < needed)
+        facts_note(all, FINDING_DISK_LOW, p,
+                   "%.*s has %.0f MiB of disk for its data directory, which may grow to %.0f MiB",
+                   TEXT(p->name), room / MIB, needed / MIB);
+    if (sync_ms > SLOW_SYNC_MS)
+        facts_note(all, FINDING_DISK_SLOW, p, "%.*s needed %.0f ms for each of its last syncs",
+                   TEXT(p->name), sync_ms);
+}
+
+static void judge_sources(const struct peer_facts *p, struct findings *all)
+{
+    struct dun_slice why = field_string(p->kafka, "why");
+    if (dun_slice_is(field_string(p->kafka, "state"), "failing"))
+        facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot use Kafka (%.*s)", TEXT(p->name),
+                   TEXT(why));
+    if (p->history_kept_s.len > 0)
+        facts_note(all, FINDING_HISTORY_SHORT, p,
+                   "memory is short at %.*s: history is dropped after %lld s", TEXT(p->name),
+                   (long long)facts_number(p->history_kept_s));
+}
+
+static void judge_certificate(const struct peer_facts *p, struct findings *all)
+{
+    int64_t left_s = facts_number(p->certificate_left_s);
+    if (p->certificate_left_s.len == 0 || left_s >= EXPIRING_S) return;
+    if (left_s <= 0)
+        facts_note(all, FINDING_CERTIFICATE_EXPIRED, p,
+                   "a certificate of %.*s has expired, so clients refuse to connect",
+                   TEXT(p->name));
+    else
+        facts_note(all, FINDING_CERTIFICATE_EXPIRING, p,
+                   "a certificate of %.*s expires within %d h", TEXT(p->name),
+                   (int)(left_s / HOUR_S + 1));
+}
+
+static void judge_clock(const struct peer_facts *p, struct findings *all)
+{
+    double skew_ms = (double)facts_number(p->skew_ms);
+    double apart_ms = skew_ms < 0 ? -skew_ms : skew_ms;
+    if (apart_ms > SKEW_MS)
+        facts_note(all, FINDING_CLOCK_SKEW, p,
+                   "different clocks: that of %.*s is %.1f s %s that of %.*s", TEXT(p->skew_peer),
+                   apart_ms / 1000, skew_ms < 0 ? "behind" : "ahead of", TEXT(p->name));
+}
+
+static void judge_edge_load(const struct peer_facts *p, struct findings *all)
+{
+    uint64_t behind_ms = field_u64(p->edge, "behind_ms");
+    uint64_t lagging = field_u64(p->edge, "channels_lagging");
+    double used = (double)field_u64(p->edge, "channel_bytes");
+    double budget = (double)field_u64(p->edge, "channel_bytes_max");
+    if (lagging > 0)
+        facts_note(all, FINDING_EDGE_BEHIND, p, "%.*s is behind its voter in %llu of its channels",
+                   TEXT(p->name), (unsigned long long)lagging);
+    else if (p->is_ready && behind_ms > BEHIND_MS)
+        facts_note(all, FINDING_EDGE_BEHIND, p, "%.*s is %.1f s behind its voter", TEXT(p->name),
+                   (double)behind_ms / 1000);
+    /* Refusals begin at three quarters (hub/budget.h), so the use may stay just below that. */
+    if (budget > 0 && used > 0.74 * budget)
+        facts_note(
+            all, FINDING_EDGE_CHANNELS_FULL, p,
+            "%.*s has used %.0f %% of its budget for channels, so users with many get no more",
+            TEXT(p->name), 100 * used / budget);
+}
+
+/* The gossip forgets the dead, so the voters remember them (admin/edge_watch.h). A voter that has
+ * restarted since knows fewer, and one that is cut off takes all edges for dead. */
+static void judge_lost_edges(const struct facts *f, struct verdict *v)
+{
+    struct dun_slice names = {0};
+    uint32_t dead = 0;
+    bool unserved = false;
+    bool voters_have_clients = false;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        uint64_t count = field_u64(p->of_edges, "dead");
+        if (!p->is_ready) continue;
+        voters_have_clients |= facts_number(p->clients) > 0;
+        unserved |= field_u64(p->of_edges, "unserved_s") >= UNSERVED_S;
+        if (count <= dead || count > DUN_PEERS_MAX) continue;
+        dead = (uint32_t)count;
+        names = field_string(p->of_edges, "dead_names");
+    }
+    v->edges += dead;
+    /* Clients that reach the voters do not depend on the edges, which may be mere spares. */
+    bool outage = v->edges_ready == 0 && !voters_have_clients;
+    if (dead > 0)
+        facts_note(&v->findings, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
+                   "%.*s died without leaving, and %u of %u edges serve clients", TEXT(names),
+                   v->edges_ready, v->edges);
+    else if (outage && unserved && v->edges > 0)
+        dun_buf_str(&facts_note(&v->findings, FINDING_NO_EDGES, NULL,
+                                "edges run, but 0 of %u serve clients", v->edges)
+                         ->remedy,
+                    "see why they are not ready");
+}
+
+void judge_peers(const struct facts *f, struct verdict *v)
+{
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        v->edges += p->is_edge;
+        v->edges_ready += p->is_edge && p->is_ready;
+        if (p->is_other && f->from_voter.len > 0) continue; /* the voter has judged it */
+        judge_readiness(p, v);
+        judge_identity(p, &v->findings);
+        judge_disk(p, &v->findings);
+        judge_sources(p, &v->findings);
+        judge_certificate(p, &v->findings);
+        judge_clock(p, &v->findings);
+        judge_edge_load(p, &v->findings);
+    }
+    judge_lost_edges(f, v);
+}

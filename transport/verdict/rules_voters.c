@@ -1,0 +1,203 @@
+/* transport/verdict/rules_voters.c: whether a majority works, who is missing, and changes of voters. */
+#include "transport/verdict/rules.h"
+
+#include "base/assert.h"
+
+enum { STUCK_MS = 20 * 1000 /* a change without progress for so long is stuck */ };
+
+static const char version_remedy[] = "restart no further peer; put the old package back, and "
+                                     "upgrade one release at a time, as docs/upgrading.md says";
+
+/* The causes of node_missing. The last row is for any other. */
+static const struct cause {
+    const char *code, *text, *remedy;
+} causes[] = {
+    {"dead", "has stopped responding",
+     "check the host, its network and its log; if it is lost, see dunlin voters replace"},
+    {"left", "was stopped", "start it again"},
+    {"not_found", "has not been seen",
+     "start it, and check that join and cluster.name match on both hosts"},
+    {"no_replication", "does not replicate", "open the replication port (7947) both ways"},
+    {"other_key", "has another cluster key", "give both the same cluster.key_file"},
+    {"other_version", "runs an incompatible version", version_remedy},
+    {"other_voters", "has another list of voters", "make voters the same on both"},
+    {"other_cluster", "runs, but with another cluster.name or history",
+     "correct its cluster.name, or see what dunlin status says there"},
+    {"starting", "is still copying the state", ""},
+    {"", "is not in contact", ""}};
+
+static bool is_working(const struct peer_facts *p)
+{
+    return p->is_voter && p->is_ready && p->cause.len == 0;
+}
+
+/* Release 0.2.0 reports no id, and means by "upgraded" the upgrade from 0.1.0. */
+static bool waits_for_first_upgrade(const struct facts *f)
+{
+    return field(f->cluster, "id").len == 0 &&
+           dun_slice_is(field(f->cluster, "upgraded"), "false") &&
+           facts_number(field(f->cluster, "spare")) >= 0;
+}
+
+/* A peer that is kept out cannot tell which voters run, so it must blame none. */
+static bool judge_joining(const struct facts *f, struct findings *all)
+{
+    const struct peer_facts *self = f->self;
+    if (self != NULL && dun_slice_is(self->code, "other_cluster")) {
+        struct finding *found =
+            facts_note(all, FINDING_NOT_JOINED, self,
+                       "%.*s has another cluster.name or history than the peers that it finds",
+                       TEXT(self->name));
+        if (self->two_clusters.len > 0)
+            dun_buf_str(&found->remedy, "choose the history to keep, as two_clusters says");
+        else
+            dun_buf_str(&found->remedy, "correct cluster.name or join, and restart this peer");
+    } else if (self != NULL && dun_slice_is(self->code, "wire_version")) {
+        struct finding *found =
+            facts_note(all, FINDING_NOT_JOINED, self,
+                       "this peer cannot join the others with the release that it runs");
+        dun_buf_str(&found->remedy, version_remedy);
+    } else if (f->voter_count == 0) {
+        facts_note(all, FINDING_NOT_JOINED, self, "this peer has found no voters");
+    }
+    return all->of[FINDING_NOT_JOINED].count == 0;
+}
+
+static void judge_contact(const struct facts *f, const struct peer_facts *voter,
+                          struct findings *all)
+{
+    struct dun_slice code = voter->cause;
+    const struct peer_facts *witness = NULL;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        struct json_iter it = field_members(p->report, "missing");
+        for (struct json_member m; code.len == 0 && is_working(p) && json_next_member(&it, &m);) {
+            if (m.type != JSON_STRING || !dun_slice_eq(m.key, voter->name)) continue;
+            code = dun_slice(m.value.data + 1, m.value.len - 2);
+            witness = p;
+        }
+        if (code.len > 0 && dun_slice_eq(field_string(p->other_cluster, "peer"), voter->name))
+            code = dun_slice_str("other_cluster");
+    }
+    if (code.len == 0) return;
+    const struct cause *c = causes;
+    while (c < causes + DUN_COUNT(causes) - 1 && !dun_slice_is(code, c->code))
+        c++;
+    struct finding *found =
+        facts_note(all, FINDING_VOTER_MISSING, voter, "%.*s %s", TEXT(voter->name), c->text);
+    if (witness != NULL) dun_buf_printf(&found->reason, ", says %.*s", TEXT(witness->name));
+    /* A later release sends such a cluster nothing, which looks like a closed port. */
+    if (waits_for_first_upgrade(f) && dun_slice_is(code, "no_replication"))
+        dun_buf_str(&found->remedy,
+                    "if it runs a later release, put its old package back; otherwise ");
+    dun_buf_str(&found->remedy, c->remedy);
+}
+
+/* A ready voter knows best. Any other peer takes the most cautious word of the ready voters, which
+ * may be a second older than the membership. */
+static int32_t find_spare(const struct facts *f)
+{
+    bool serves = f->self != NULL && f->self->is_ready;
+    bool knows = serves && f->self->is_voter;
+    int64_t reported = DUN_VOTERS_MAX;
+    int64_t spare = -(int64_t)(f->voter_count / 2 + 1);
+    uint32_t unready = 0;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        struct dun_slice said = field(p->figures, "spare");
+        if (p->cause.len > 0) continue;
+        spare++;
+        unready += p->report.len > 0 && !p->is_ready;
+        serves |= p->is_ready;
+        if (p->is_ready && said.len > 0 && (!knows || p == f->self) &&
+            facts_number(said) < reported)
+            reported = facts_number(said);
+    }
+    if (!serves || spare < 0 || reported < 0) return -1;
+    /* A ready peer proves a majority, even if the others' last reports are from their start. */
+    spare = spare > unready ? spare - unready : 0;
+    return (int32_t)(reported < spare ? reported : spare);
+}
+
+static void note_outage(const struct facts *f, struct findings *all)
+{
+    uint32_t reached = 0;
+    for (uint32_t i = 0; i < f->voter_count; i++)
+        reached += f->peers[i].cause.len == 0;
+    struct finding *found = facts_note(
+        all, FINDING_NO_MAJORITY, NULL,
+        "no majority of %.*s is in contact and has its state: this peer reaches %u of %u voters",
+        TEXT(f->names), reached, f->voter_count);
+    if (reached == f->voter_count)
+        dun_buf_str(&found->remedy, "all of them run, so see why they are not ready");
+}
+
+static void note_progress(struct dun_slice change, struct findings *all)
+{
+    struct dun_slice by = field_string(change, "by");
+    struct dun_slice waits_for = field_string(change, "waits_for");
+    uint64_t stalled_ms = field_u64(change, "stalled_ms");
+    bool is_stuck = stalled_ms >= STUCK_MS;
+    struct finding *found = facts_note(all, is_stuck ? FINDING_CHANGE_STUCK : FINDING_CHANGING,
+                                       NULL, "the voters are changing to ");
+    facts_join(change, "to", &found->reason);
+    if (by.len > 0)
+        dun_buf_printf(&found->reason, ", as %.*s %s", TEXT(by),
+                       field_is_true(change, "automatic") ? "has decided" : "was asked");
+    if (waits_for.len > 0) dun_buf_printf(&found->reason, ", and wait for %.*s", TEXT(waits_for));
+    if (!is_stuck) return;
+    dun_buf_printf(&found->reason, ", without progress for %llu s",
+                   (unsigned long long)(stalled_ms / 1000));
+    if (!field_is_true(change, "can_cancel"))
+        dun_buf_str(&found->remedy, "start the peer that it waits for, or a new one with that "
+                                    "name; it is too late to cancel");
+}
+
+/* Returns true during a change. */
+static bool judge_change(const struct facts *f, struct findings *all)
+{
+    struct dun_slice change = field(f->cluster, "change");
+    if (change.len > 0)
+        note_progress(change, all);
+    else if (field_is_true(f->cluster, "changing"))
+        facts_note(all, FINDING_CHANGING, NULL, "%.0f of %.0f groups have the voters %.*s",
+                   field_number(f->cluster, "groups_done"), field_number(f->cluster, "groups"),
+                   TEXT(f->names));
+    else
+        return false;
+    return true;
+}
+
+static void judge_upgrade(const struct facts *f, struct findings *all)
+{
+    if (waits_for_first_upgrade(f)) {
+        struct finding *found =
+            facts_note(all, FINDING_NOT_UPGRADED, NULL,
+                       "the cluster is not upgraded, so its voters cannot change");
+        dun_buf_str(&found->remedy, "run release 0.2.0 on all peers, then dunlin cluster upgrade; "
+                                    "a later release cannot join before that");
+    } else if (dun_slice_is(field(f->cluster, "id"), "\"\"")) {
+        facts_note(all, FINDING_NOT_UPGRADED, NULL,
+                   "the cluster has no id yet, so it cannot tell another one from its own");
+    }
+}
+
+void judge_voters(const struct facts *f, struct verdict *v)
+{
+    struct findings *all = &v->findings;
+    bool all_ready = true;
+    v->spare = -1;
+    if (!judge_joining(f, all)) return;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        judge_contact(f, p, all);
+        all_ready &= p->is_ready || p->report.len == 0;
+    }
+    v->spare = find_spare(f);
+    if (v->spare < 0) note_outage(f, all);
+    if (judge_change(f, all) || v->spare < 0) return;
+    judge_upgrade(f, all);
+    if (f->voter_count < 3)
+        facts_note(all, FINDING_FEW_VOTERS, NULL, "the cluster has only %u voter%s", f->voter_count,
+                   f->voter_count == 1 ? "" : "s");
+    if (all_ready && all->of[FINDING_VOTER_MISSING].count == 0 &&
+        v->spare < (int32_t)(f->voter_count - 1) / 2)
+        facts_note(all, FINDING_VOTER_MISSING, NULL, "a voter does not hold all groups yet");
+}
