@@ -68,7 +68,7 @@ bool change_resolve(const struct change *c, struct change_verdict *out)
 bool change_equal(const struct change *a, const struct change *b)
 {
     return a->type == b->type && a->id == b->id && a->force == b->force &&
-           a->dry_run == b->dry_run && a->allow_weaker_storage == b->allow_weaker_storage &&
+           a->dry_run == b->dry_run && a->keep_storage == b->keep_storage &&
            voter_names_equal(&a->names, &b->names) && voter_names_equal(&a->add, &b->add) &&
            voter_names_equal(&a->remove, &b->remove);
 }
@@ -101,7 +101,7 @@ void change_write(struct dun_buf *b, const struct change *c)
     mp_write_uint(b, c->id);
     mp_write_bool(b, c->force);
     mp_write_bool(b, c->dry_run);
-    mp_write_bool(b, c->allow_weaker_storage);
+    mp_write_bool(b, c->keep_storage);
     voter_names_write(b, &c->names);
     voter_names_write(b, &c->add);
     voter_names_write(b, &c->remove);
@@ -116,7 +116,7 @@ bool change_read(struct dun_slice bytes, struct change *out)
     out->id = mp_read_uint(&r);
     out->force = mp_read_bool(&r);
     out->dry_run = mp_read_bool(&r);
-    out->allow_weaker_storage = mp_read_bool(&r);
+    out->keep_storage = mp_read_bool(&r);
     return voter_names_read(&r, &out->names) && voter_names_read(&r, &out->add) &&
            voter_names_read(&r, &out->remove) && (type != CHANGE_FORGET || out->names.count == 1);
 }

@@ -55,13 +55,13 @@ struct change {
     /* Without a majority: give up the voters that nobody hears, and all that only they hold. */
     bool force;
     bool dry_run;
-    bool allow_weaker_storage;
+    bool keep_storage; /* refuse voters that keep less on disk, instead of warning */
 };
 
 struct change_verdict {
     char code[32];    /* "": accepted; docs/troubleshooting.md lists the refusals */
     char reason[256]; /* of a refusal, with its remedy */
-    char warning[384];
+    char warning[512];
     bool done;                          /* all groups are as asked */
     uint64_t id;                        /* 0: the cluster keeps no record of this change */
     struct voter_names present, voters; /* before and after the change; sorted */

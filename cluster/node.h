@@ -271,10 +271,9 @@ struct node_status {
     bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
     enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
-     * "seat_open",
      * "draining", "cluster_mismatch", "wire_version", "not_a_voter", "no_voters", "two_clusters",
-     * "files_at_non_voter", "other_cluster", "later_era", "loss_found", "wrong_key"; "" when ready.
-     * A static string. */
+     * "files_at_non_voter", "other_cluster", "later_era", "loss_found", "wrong_key", "seat_open",
+     * "credentials_differ"; "" when ready. A static string. */
     const char *code;
     char reason[160]; /* the same for people */
     struct node_missing missing[DUN_VOTERS_MAX];

@@ -305,7 +305,7 @@ static bool resolve_for_old_voter(const struct node *n, struct change *c,
     struct edge_health h;
     edge_client_health(n->edge.client, &h);
     out->present = h.state.names;
-    if (c->type == CHANGE_CANCEL || c->type == CHANGE_FORGET)
+    if (c->type == CHANGE_CANCEL || c->type == CHANGE_FORGET || c->keep_storage)
         return change_refuse(out, "old_voter",
                              "this edge has no voter of its own release; ask a voter");
     if (!change_resolve(c, out) || !change_names_are_known(&n->voters, c, out)) return false;

@@ -5,6 +5,8 @@
 
 #include "base/assert.h"
 
+#include <stdio.h>
+
 static bool all_can_vote(const struct voters *voters, const struct roster *names, bool force,
                          struct change_verdict *out)
 {
@@ -107,7 +109,7 @@ bool change_names_are_known(const struct voters *voters, const struct change *c,
     return true;
 }
 
-static bool keeps_storage(const struct voters *voters, const struct roster *names, bool allowed,
+static bool keeps_storage(const struct voters *voters, const struct roster *names, bool required,
                           struct change_verdict *out)
 {
     if (!storage_weakens(survey_storage(voters, &voters->groups->voters),
@@ -121,15 +123,15 @@ static bool keeps_storage(const struct voters *voters, const struct roster *name
         least = mode;
         weakest = names->names[k];
     }
-    change_warn(out, "the new voters keep less on disk, so a power cut can lose more messages");
-    return allowed ||
-           change_refuse(
-               out, "weaker_storage",
-               "%s has %s, so a power cut could lose messages that the present voters keep; "
-               "give it their store settings, or pass --allow-weaker-storage",
-               weakest,
-               least == STORAGE_MEMORY ? "no data directory (store.dir)"
-                                       : "store.sync: background");
+    char text[sizeof out->reason];
+    (void)snprintf(text, sizeof text,
+                   "%s has %s, so a power cut could lose messages that the present voters keep; "
+                   "restart it with their store settings",
+                   weakest,
+                   least == STORAGE_MEMORY ? "no data directory (store.dir)"
+                                           : "store.sync: background");
+    change_warn(out, text);
+    return !required || change_refuse(out, "weaker_storage", "%s", text);
 }
 
 static void warn_of_files(const struct voters *voters, const struct roster *names,
@@ -189,7 +191,7 @@ static void begin_change(struct voters *voters, const struct change *c, const st
         change_refuse(out, "busy", "another change has reached %u of %u groups; try again after it",
                       done, voters->groups->count);
     } else if (all_can_vote(voters, names, false, out) &&
-               keeps_storage(voters, names, c->allow_weaker_storage, out) && !c->dry_run) {
+               keeps_storage(voters, names, c->keep_storage, out) && !c->dry_run) {
         out->id = other != NULL && other->id != 0
                       ? other->id
                       : pending_begin(voters, WIRE_WISH_VOTERS, names, c->id);
@@ -200,7 +202,7 @@ static void force_change(struct voters *voters, const struct change *c, const st
                          struct change_verdict *out)
 {
     if (others_are_gone(voters, names, out) && all_can_vote(voters, names, true, out) &&
-        keeps_storage(voters, names, true, out) && !c->dry_run)
+        keeps_storage(voters, names, c->keep_storage, out) && !c->dry_run)
         (void)pending_begin(voters, WIRE_WISH_FORCE, names, 0);
 }
 

@@ -57,7 +57,7 @@ static void write_request(struct dun_buf *b, const struct change_request *q, uin
     write_names(&o, "remove", q->remove);
     json_obj_bool(&o, "cancel", q->cancel);
     json_obj_u64(&o, "id", id);
-    json_obj_bool(&o, "allow_weaker_storage", q->allow_weaker_storage);
+    json_obj_bool(&o, "keep_storage", q->keep_storage);
     json_obj_bool(&o, "force", q->force);
     json_obj_bool(&o, "dry_run", q->dry_run);
     json_obj_end(&o);
@@ -78,8 +78,11 @@ static int explain(struct run *r, struct dun_slice error)
         (void)snprintf(r->why, sizeof r->why,
                        "%s answers HTTP 403; with api.client_ca, run this on that peer's host",
                        h->url);
-    else if (h->status == 405 || dun_slice_starts(detail, "\"the members are") ||
-             dun_slice_is(field(error, "code"), "104"))
+    else if (dun_slice_starts(detail, "\"the members are"))
+        (void)snprintf(r->why, sizeof r->why,
+                       "%s runs release 0.2.0, which has neither cancel nor --keep-storage",
+                       h->url);
+    else if (h->status == 405 || dun_slice_is(field(error, "code"), "104"))
         (void)snprintf(r->why, sizeof r->why,
                        "%s runs a release without this command; upgrade one release at a time, as "
                        "docs/upgrading.md says",

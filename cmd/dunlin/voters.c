@@ -137,8 +137,8 @@ static int check_words(enum verb verb, const struct args_parsed *p, const struct
     if ((verb == LIST || verb == FORGET) && (q->dry_run || q->force))
         return args_fail(EXIT_USAGE, "voters: %s takes neither --dry-run nor --force",
                          verbs[verb].name);
-    if ((verb == LIST || verb >= CANCEL) && (q->force || q->allow_weaker_storage))
-        return args_fail(EXIT_USAGE, "voters: %s takes neither --force nor --allow-weaker-storage",
+    if ((verb == LIST || verb >= CANCEL) && (q->force || q->keep_storage))
+        return args_fail(EXIT_USAGE, "voters: %s takes neither --force nor --keep-storage",
                          verbs[verb].name);
     return EXIT_FINE;
 }
@@ -167,8 +167,8 @@ int dunlin_voters(int argc, char **argv)
     struct change_request q = {.timeout_s = CHANGE_TIMEOUT_S};
     const struct args_opt opts[] = {
         {"force", OPT_FLAG, NULL, "without a majority, give up the absent voters", &q.force, 0, 0},
-        {"allow-weaker-storage", OPT_FLAG, NULL, "accept voters that keep less on disk",
-         &q.allow_weaker_storage, 0, 0},
+        {"keep-storage", OPT_FLAG, NULL, "refuse voters that keep less on disk", &q.keep_storage, 0,
+         0},
         CHANGE_OPTS(s, q)};
     const struct args args = {.usage = "voters COMMAND [NAME,...] [OPTION]...",
                               .summary = summary,

@@ -126,11 +126,8 @@ static bool is_overtaken(const struct change_verdict *v)
 static bool ask(struct sim *s, struct sim_command *c, uint32_t at, bool force)
 {
     const struct sim_peer *p = &s->peers[at];
-    struct change asked = {.add = names_of(s, c->add),
-                           .remove = names_of(s, c->remove),
-                           .id = c->id,
-                           .force = force,
-                           .allow_weaker_storage = true};
+    struct change asked = {
+        .add = names_of(s, c->add), .remove = names_of(s, c->remove), .id = c->id, .force = force};
     if ((c->add | c->remove) == 0) asked.names = names_of(s, c->names);
     for (uint32_t set = 1; set < 1U << s->o.voters; set++)
         s->change.leads_to[set][apply_command(c, set)] = true;

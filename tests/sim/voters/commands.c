@@ -157,11 +157,12 @@ bool sim_typing_error(bool trace)
 static void weaker_storage(struct world *w)
 {
     struct change c = replace("3", "4");
+    c.keep_storage = true;
     start_five(w, true, false);
     world_crash(w, "2");
     world_run(w, world_draw(w, 2) ? 3000 : 90000);
     EXPECT(w, has_code(ask(w, 4 * world_draw(w, 2), &c), "weaker_storage"));
-    c.allow_weaker_storage = true;
+    c.keep_storage = false;
     EXPECT(w, ask(w, 4, &c).warning[0] != '\0' && follow(w, 4, &c).done);
 }
 

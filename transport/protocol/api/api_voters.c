@@ -34,7 +34,7 @@ static dun_err read_names(struct dun_slice array, struct dun_buf *scratch, struc
 static dun_err read_flag(struct dun_slice value, bool *out, struct api_refusal *why)
 {
     if (json_get_bool(value, out) == DUN_OK) return DUN_OK;
-    return refuse(why, "cancel, allow_weaker_storage, force and dry_run are true or false");
+    return refuse(why, "cancel, keep_storage, force and dry_run are true or false");
 }
 
 static dun_err read_cancel(struct dun_slice value, struct change *c, struct api_refusal *why)
@@ -64,11 +64,10 @@ static dun_err read_member(const struct json_member *m, struct dun_buf *scratch,
     if (json_key_is(m->key, "remove")) return read_names(m->value, scratch, &c->asked.remove, why);
     if (json_key_is(m->key, "cancel")) return read_cancel(m->value, &c->asked, why);
     if (json_key_is(m->key, "id")) return read_id(m->value, &c->asked.id, why);
-    if (json_key_is(m->key, "allow_weaker_storage"))
-        return read_flag(m->value, &c->asked.allow_weaker_storage, why);
-    return refuse(
-        why,
-        "the members are set, add, remove, cancel, id, allow_weaker_storage, force and dry_run");
+    if (json_key_is(m->key, "keep_storage"))
+        return read_flag(m->value, &c->asked.keep_storage, why);
+    return refuse(why,
+                  "the members are set, add, remove, cancel, id, keep_storage, force and dry_run");
 }
 
 static dun_err read_request(struct dun_slice body, struct dun_buf *scratch, struct hub_change *c,
