@@ -101,7 +101,8 @@ story('rotations make no peer unready, and an edge that was left out steps aside
     await peer.kill();
     await start(peer, settings).ready();
   };
-  await Promise.all(all.map((peer) => start(peer, step([KEY_1], WHOLE.token)).ready()));
+  const initial = step([KEY_1], WHOLE.token);
+  await Promise.all(all.map((peer) => start(peer, initial).ready()));
   for (const settings of [
     step([KEY_1, KEY_2], WHOLE.token),
     step([KEY_2, KEY_1], { hmac_secret: NEW, hmac_secret_previous: OLD }),
