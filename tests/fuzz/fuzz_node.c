@@ -238,6 +238,9 @@ static void write_frame(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_CAST: wire_write_cast(b, f->bytes); return;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL: wire_write_roster(b, f->type, f, &f->roster); return;
+    case WIRE_INTENT:
+        wire_write_intent(b, f->chunk, roster_hash(&story.members, GROUPS), &f->roster);
+        return;
     case WIRE_WISH:
         wire_write_wish(b, (enum wire_wish)(f->chunk % WIRE_WISH_COUNT),
                         roster_hash(&story.members, GROUPS), &f->roster);
@@ -252,7 +255,8 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
     struct wire_frame *f = dun_calloc(1, sizeof *f);
     struct node_group g;
     struct dun_buf op = {0};
-    f->type = (enum wire_type)(WIRE_HELLO + fuzz_u8(in) % WIRE_WISH);
+    uint8_t type = fuzz_u8(in); /* the corpus depends on what each value means */
+    f->type = type == UINT8_MAX - 1 ? WIRE_INTENT : (enum wire_type)(WIRE_HELLO + type % WIRE_WISH);
     f->group = fuzz_u8(in) % GROUPS;
     node_group(p->t->node[0], f->group, &g);
     f->status = fuzz_u8(in) % (VSR_STATUS_COUNT + 1);
