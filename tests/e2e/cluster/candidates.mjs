@@ -46,10 +46,6 @@ async function main() {
   // By name and by age a2 comes first, but its zone has a voter.
   const [a2, c2] = [boot('a2', 'a', dns), boot('c2', 'c', dns)];
   await settled(machines, ['a1', 'b1', 'c1']);
-  await until('both are old enough', 30_000, async () => {
-    const { others } = await statusOf(a1);
-    return others.length === 2 && others.every(({ report }) => report?.uptime_s > 10);
-  }, { every: 500 });
   assert.deepEqual((await statusOf(b1)).voters.map(({ zone }) => zone), ['a', 'b', 'c']);
   c1.process.child.kill('SIGKILL');
   const killed = performance.now();

@@ -1,19 +1,12 @@
-// The voters change while the cluster serves: the procedures of docs/operations.md, and what the
-// tool refuses.
+// What `dunlin voters` prints and refuses. recipes.mjs follows the procedures of the manual.
 import assert from 'node:assert/strict';
+import { mkdtempSync } from 'node:fs';
 import { api, call } from '../lib/http.mjs';
 import { gauge } from '../lib/idlers.mjs';
-import { story } from '../lib/peers.mjs';
+import { scratchDir, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
-import { CONFIG, followManual, planCluster, settled, startAll, startLoad, statusOf, succeeds, tool } from '../lib/voters.mjs';
+import { CONFIG, planCluster, says, settled, startAll, startLoad, statusOf, succeeds, tool } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
-
-const says = (peer, command, pattern) =>
-  until(`dunlin ${command} says ${pattern}`, 20_000, async () => {
-    const { stdout } = await tool([peer], command);
-    assert.match(stdout, pattern);
-    return stdout;
-  }, { every: 200 });
 
 async function refused(peer, status, pattern, ...args) {
   const it = await tool([peer], 'voters', ...args);
@@ -21,40 +14,41 @@ async function refused(peer, status, pattern, ...args) {
   assert.match(it.stderr, pattern);
 }
 
-story('grow, shrink and replace a machine, as the manual says, under load', async () => {
+story('two commands at once both take effect, a typo is no repeat, and old files do no harm', async () => {
   const { peers } = await planCluster(3, 5);
-  const [n1, n2, n3, n4, n5] = peers;
-  await startAll([n1, n2, n3]);
+  const [n1, n2, n3, n4, n5] = await startAll(peers);
   const load = await startLoad(peers);
-  await startAll([n4, n5]);
+  await Promise.all([succeeds([n1], 'voters', 'replace', 'n2', 'n4'), succeeds([n2], 'voters', 'replace', 'n3', 'n5')]);
+  await settled(peers, ['n1', 'n4', 'n5']);
+  assert.equal((await succeeds([n2], 'voters', 'list')).stdout, 'n1\nn4\nn5\n');
+  for (const peer of [n2, n5]) {
+    await refused(peer, 1, /unknown_voter: n33 is no voter/, 'remove', 'n33');
+    assert.match((await succeeds([peer], 'voters', 'remove', 'n3')).stdout, /already/);
+  }
+  assert.match((await succeeds([n1], 'voters', 'remove', 'n4,n5', '--dry-run')).stderr, /warning: a single voter/);
+  assert.match((await succeeds([n3], 'voters', 'cancel')).stdout, /^No change is under way/);
 
-  const grown = await followManual('operations.md', 'Grow', [n4]);
-  assert.match(grown, /^Would change the voters from n1,n2,n3 to n1,n2,n3,n4,n5\.\nChanging .*64 of 64 groups done\nThe voters are n1,n2,n3,n4,n5\.$/ms);
-  await settled(peers, ['n1', 'n2', 'n3', 'n4', 'n5']);
-  await says(n1, 'status', /^voters: the cluster can lose 2 more voters$/m);
-  await says(n4, 'status', /^file_differs: n1,n2,n3 have other voters configured than the running n1,n2,n3,n4,n5;/m);
-  assert.match((await succeeds([n2], 'voters', 'add', 'n4,n5')).stdout, /already/);
-  await load.goesOn();
-
-  await followManual('operations.md', 'Shrink', [n5]);
-  await settled(peers, ['n1', 'n2', 'n3']);
-  assert.equal(await n5.terminate(), 0);
-  await load.goesOn();
-
-  await n3.kill();
-  await says(n1, 'status', /^voters: the cluster can lose 0 more voters$/m);
-  await followManual('operations.md', 'Replace a machine', [n1]);
-  await settled([n1, n2, n4], ['n1', 'n2', 'n4']);
-  assert.match((await succeeds([n1], 'voters', 'replace', 'n3', 'n4')).stdout, /already/);
-  assert.equal((await succeeds([n2], 'voters', 'list')).stdout, 'n1\nn2\nn4\n');
-
-  // The new voter counts, and a peer with the old list in its file finds the running one.
-  await n1.kill();
+  // The new voters count, and a peer with the old list in its file finds the running one.
+  await Promise.all([n1.kill(), n3.kill()]);
+  await says(n4, 'status', /^voters: the cluster can lose 0 more voters$/m);
   await load.goesOn();
   await startAll([n1, n3]);
-  await settled([n1, n2, n3, n4], ['n1', 'n2', 'n4']);
+  await settled(peers, ['n1', 'n4', 'n5']);
   await load.finish();
-  load.publisher.checkNoErrors(({ peer, code }) => peer === n5 && code === 100); // it was stopped by SIGTERM
+  load.publisher.checkNoErrors();
+});
+
+story('weaker storage brings a warning, or with --keep-storage a refusal', async () => {
+  const { peers } = await planCluster(1, 3);
+  const [n1, n2] = peers;
+  for (const peer of [n1, n2]) peer.extra = ['--set', `store.dir=${mkdtempSync(`${scratchDir()}/data-`)}`];
+  n2.extra.push('--set', 'store.sync=background');
+  await startAll(peers);
+  await says(n1, 'status', /^n2 +ready .*\nn3 +ready /m);
+  await refused(n1, 1, /weaker_storage: n2 has store.sync: background/, 'replace', 'n1', 'n2', '--keep-storage');
+  await refused(n2, 1, /weaker_storage: n3 has no data directory/, 'replace', 'n1', 'n3', '--keep-storage');
+  assert.match((await succeeds([n2], 'voters', 'replace', 'n1', 'n3')).stderr, /warning: .*n3 has no data directory/);
+  await settled(peers, ['n3']);
 });
 
 story('a peer without voters waits for the cluster, serves clients, and is no voter', async () => {
@@ -111,42 +105,14 @@ story('a reload ends the warning about the file, and asks for no restart', async
   assert.ok(!n1.log.some((line) => / restart_needed /.test(line)));
 });
 
-story('lose a majority, as the manual says: the history of the survivor stays, under a new epoch', async () => {
-  const { peers } = await planCluster(3, 5);
-  const [n1, n2, n3, n4, n5] = peers;
-  await startAll([n1, n2, n3]);
-  const before = await call(n1, 'publish', { channel: 'a', data: 1 });
+story('cluster.loss_timeout ends the wait for a voter, which gets its seat back', async () => {
+  const { peers } = await planCluster(3, 3, { extra: ['--set', 'cluster.loss_timeout=2s'] });
+  const [n1, n2, n3] = await startAll(peers);
+  const { epoch } = await call(n1, 'publish', { channel: 'a', data: 1 });
   await Promise.all([n2.kill(), n3.kill()]);
-  for (const peer of [n4, n5]) peer.start();
-  await until('n1 sees the new peers', 20_000, async () => (await statusOf(n1)).others.length === 2);
-  await until('n1 is not ready', 20_000, async () => (await n1.readyz()).json().code === 'no_majority');
-  await says(n1, 'status', /^voters: no majority of n1,n2,n3 /m);
-  await refused(n1, 1, /no_majority: .*--force/, 'set', 'n1,n4,n5');
-  await followManual('operations.md', 'Lose a majority', [n1]);
-  await settled([n1, n4, n5], ['n1', 'n4', 'n5']);
-  const after = await call(n4, 'history', { channel: 'a', limit: 10 });
-  assert.notEqual(after.epoch, before.epoch);
-  assert.deepEqual(after.publications.map(({ data }) => data), [1]);
-  await call(n5, 'publish', { channel: 'a', data: 2 });
+  await startAll([n2]);
+  await n1.ready();
+  assert.notEqual((await call(n2, 'publish', { channel: 'a', data: 2 })).epoch, epoch);
+  await startAll([n3]);
+  await settled(peers, ['n1', 'n2', 'n3']);
 });
-
-for (const way of ['voters forget', 'cluster.loss_timeout'])
-  story(`${way} ends the wait for a voter, which gets its seat back`, async () => {
-    const timed = way === 'cluster.loss_timeout';
-    const { peers } = await planCluster(3, 3, { extra: timed ? ['--set', `${way}=2s`] : [] });
-    const [n1, n2, n3] = await startAll(peers);
-    const { epoch } = await call(n1, 'publish', { channel: 'a', data: 1 });
-    await Promise.all([n2.kill(), n3.kill()]);
-    n2.start();
-    if (!timed) {
-      await until('n1 waits for n3', 20_000, async () => {
-        const { code, causes } = (await n1.readyz()).json();
-        return code === 'waiting_for_voters' && causes.n3 === 'dead';
-      });
-      await until('n3 is declared gone', 20_000, async () => (await tool([n1], 'voters', 'forget', 'n3')).status === 0, { every: 200 });
-    }
-    await Promise.all([n1.ready(), n2.ready()]);
-    assert.notEqual((await call(n2, 'publish', { channel: 'a', data: 2 })).epoch, epoch);
-    await startAll([n3]);
-    await settled(peers, ['n1', 'n2', 'n3']);
-  });

@@ -215,13 +215,13 @@ export class Peer {
     return (await request(`${this.admin}/metrics`, { agent: false })).text;
   }
 
-  async ready(ms = 20_000) {
+  async ready(ms = 20_000, polling = {}) {
     await until(`${this.name} is ready`, ms, async () => {
       if (!this.running) throw new Error(`it ended: ${this.process?.status}`);
       const res = await this.readyz();
       if (res.status !== 200) throw new Error(`HTTP ${res.status} ${res.text}`);
       return true;
-    });
+    }, polling);
     return this;
   }
 

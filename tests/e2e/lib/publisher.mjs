@@ -11,7 +11,9 @@ const WAIT_MS = 1500; // for one answer, before another peer is asked
 const WAITING_MAX = 500; // without an answer; a machine too slow for the rate gets a lower one
 
 export class Publisher {
-  constructor(peers, channels, { rate = 1000, size = 0, retryForMs = 60_000 } = {}) {
+  /** The caller may change the array @peers at any time. */
+  constructor(peers, channels, { rate = 1000, size = 0, retryForMs = 60_000, headers } = {}) {
+    this.headers = headers;
     this.peers = peers;
     this.channels = channels;
     this.rate = rate;
@@ -87,9 +89,11 @@ export class Publisher {
     this.waiting++;
     for (let turn = n; ; turn++) {
       const k = turn % this.peers.length;
+      const peer = this.peers[k];
       try {
-        const res = await api(this.peers[k], 'publish', body, {
-          agent: this.agents[k],
+        const res = await api(peer, 'publish', body, {
+          agent: this.agents[k % this.agents.length],
+          headers: this.headers,
           timeoutMs: patience(WAIT_MS),
         });
         const answer = res.json();
@@ -101,7 +105,7 @@ export class Publisher {
           this.faults.push(`${id}: ${res.text}`);
           break;
         }
-        this.errors.push({ peer: this.peers[k], code: answer.error.code, at: performance.now() });
+        this.errors.push({ peer, code: answer.error.code, at: performance.now() });
       } catch {
         // a lost connection or no answer: the outcome is unknown, so ask again with the same key
       }

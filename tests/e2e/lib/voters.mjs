@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { checkComplete } from './check.mjs';
-import { Record, disconnectAll, sdkClient } from './client.mjs';
+import { Record, sdkClient } from './client.mjs';
 import { dunlin } from './env.mjs';
 import { request } from './http.mjs';
 import { Cluster, run } from './peers.mjs';
@@ -50,6 +50,13 @@ export async function followManual(page, heading, peers) {
   return printed;
 }
 
+export const says = (peer, command, pattern) =>
+  until(`dunlin ${command} says ${pattern}`, 20_000, async () => {
+    const { stdout } = await tool([peer], command);
+    assert.match(stdout, pattern);
+    return stdout;
+  }, { every: 200 });
+
 export const statusOf = async (peer) => (await request(`${peer.admin}/status`, { agent: false })).json();
 
 /** Waits until all of @peers are ready and know these voters, all of them in contact. */
@@ -65,17 +72,18 @@ export const settled = (peers, names) =>
     return true;
   }, { every: 100 });
 
+const clientAtEach = (peers) => peers.map((_, i) => sdkClient([...peers.slice(i), ...peers.slice(0, i)]));
+
 /** Publishes through all @peers, running or not, to clients that move between them. */
-export async function startLoad(peers) {
-  const channels = Array.from({ length: 12 }, (_, i) => `load-${i}`);
-  const records = peers.flatMap((_, i) => {
-    const client = sdkClient([...peers.slice(i), ...peers.slice(0, i)]);
+export async function startLoad(peers, { prefix = 'load', headers, clients = clientAtEach(peers) } = {}) {
+  const channels = Array.from({ length: 12 }, (_, i) => `${prefix}-${i}`);
+  const records = clients.flatMap((client) => {
     const own = channels.map((channel) => new Record(client, channel, { recoverable: true }));
     client.connect();
     return own;
   });
   await until('all clients are subscribed', 30_000, () => records.every((record) => record.subscribed));
-  const publisher = new Publisher(peers, channels, { rate: 50 }).start();
+  const publisher = new Publisher(peers, channels, { rate: 50, headers }).start();
   return {
     publisher,
     goesOn(from = publisher.acked) {
@@ -88,7 +96,19 @@ export async function startLoad(peers) {
         records.every((record) => record.got.length >= publisher.logs.get(record.channel).size),
       );
       checkComplete(publisher, records);
-      disconnectAll();
+      for (const client of clients) client.disconnect();
+    },
+    /** For a load through the loss of a majority. Throws unless every subscriber was told, and receives again. */
+    async finishAfterLoss() {
+      await until('every subscriber has a message of a new epoch', 40_000, () =>
+        records.every(({ starts, epoch, last }) => {
+          const told = starts.findLast(({ recovered }) => !recovered).streamPosition;
+          return epoch !== starts[0].streamPosition.epoch && told.epoch === epoch && last > told.offset;
+        }),
+      );
+      await publisher.stop().catch(() => {}); // the new epoch may give out an offset again
+      assert.deepEqual(publisher.faults.filter((fault) => !/ given to /.test(fault)), []);
+      for (const client of clients) client.disconnect();
     },
   };
 }
