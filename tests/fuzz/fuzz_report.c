@@ -1,7 +1,28 @@
 /* tests/fuzz/fuzz_report.c: the reports of another peer, one a line and a second.
- * Claim: whatever their figures, the samples that the dashboard serves are JSON. */
+ * Claim: whatever their figures, the samples that the dashboard serves are JSON, and so is the verdict. */
 #include "tests/fuzz/fuzz.h"
 #include "transport/protocol/admin/timeline.h"
+#include "transport/verdict/verdict.h"
+
+/* An edge and its voter both send @report. */
+static void judge_report(struct dun_slice report)
+{
+    struct dun_buf b = {0};
+    struct verdict v;
+    dun_buf_str(&b, "{\"name\":\"e1\",\"voters\":[{\"name\":\"n2\",\"report\":");
+    dun_buf_slice(&b, report);
+    dun_buf_str(&b, "}],\"others\":[{\"name\":\"e1\",\"role\":\"edge\",\"report\":");
+    dun_buf_slice(&b, report);
+    dun_buf_str(&b, "}]}");
+    verdict_judge(dun_buf_view(&b), &v);
+    b.len = 0;
+    struct json_obj o = json_obj_begin(&b);
+    verdict_write(&v, &o);
+    json_obj_end(&o);
+    DUN_ASSERT(json_check(dun_buf_view(&b)) == DUN_OK);
+    verdict_deinit(&v);
+    dun_buf_deinit(&b);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -14,7 +35,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct overview now = {.peers = dun_calloc(1, sizeof *now.peers), .count = 1};
         now.peers[0] = (struct overview_peer){
             .name = "n2", .state = "alive", .voter = true, .live = true, .boot = 1};
-        if (json_check_type(report, JSON_OBJECT) == DUN_OK) overview_read_report(now.peers, report);
+        if (json_check_type(report, JSON_OBJECT) == DUN_OK) {
+            overview_read_report(now.peers, report);
+            judge_report(report);
+        }
         now_ms += 1000;
         timeline_add(t, &now, &node, now_ms);
         fuzz_copy_free(report);

@@ -104,7 +104,7 @@ provokes(['few_voters', 'history_short', 'files_set_aside'], async (sees) => {
   const [n1, e1] = cluster.all;
   await sees('few_voters', n1, e1);
   for (let i = 0; i < 40; i++) await call(n1, 'publish', { channel: 'long', data: 'x'.repeat(60_000) });
-  await sees('history_short', n1, e1);
+  await whilePublishing(n1, 'x'.repeat(60_000), () => sees('history_short', n1, e1));
   await n1.terminate();
   assert.equal((await run(dunlin, ['store', 'reset', n1.dir]).exited).status, 0);
   await sees('files_set_aside', n1.start());
@@ -158,20 +158,23 @@ async function whilePublishing(peer, data, body) {
   await body().finally(() => clearInterval(timer));
 }
 
-/** Lets about 50 kB a second reach the replication port of @peer, from its next start on. */
+/** Lets about 50 kB a second reach the replication port of @peer, from its next start on. Returns a switch for the link. */
 async function narrowLinkTo(peer) {
   const port = await freePort();
+  const link = { isCut: false };
   net.createServer((near) => {
     const far = net.connect(peer.ports.replication, '127.0.0.1');
     far.pipe(near);
     near.on('data', (bytes) => {
-      far.write(bytes);
+      if (link.isCut) near.destroy();
+      else far.write(bytes);
       near.pause();
       setTimeout(() => near.resume(), bytes.length / 50);
     });
     for (const [one, other] of [[near, far], [far, near]]) one.on('error', () => {}).on('close', () => other.destroy());
   }).listen(port, '127.0.0.1').unref();
   peer.extra = set(`replication.advertise=127.0.0.1:${port}`);
+  return link;
 }
 
 provokesInFull(['edge_channels_full', 'edge_behind'], async (sees) => {
@@ -194,16 +197,17 @@ provokesInFull(['edge_channels_full', 'edge_behind'], async (sees) => {
 
 provokesInFull(['changing', 'change_stuck'], async (sees) => {
   const { all: [n1, n2, n3, e1, e2] } = await new Cluster({ edges: 2 }).plan();
-  await narrowLinkTo(e2);
+  const link = await narrowLinkTo(e2);
   await startAll([n1, n2, n3, e1, e2]);
   for (let i = 0; i < 100; i++) await call(n1, 'publish', { channel: `c${i}`, data: 'x'.repeat(30_000) });
   await allIsWell([n1]);
   assert.equal((await tool([n1], 'voters', 'replace', 'n3', 'e2', '--timeout', '1')).status, 75);
   await sees('changing', n2, e1);
-  await e2.terminate();
+  link.isCut = true;
   const { reason, remedy } = await sees('change_stuck', e1, n2);
   assert.match(`${reason}; ${remedy}`, /to e2,n1,n2.* wait for e2.*dunlin voters cancel/);
   await succeeds([n1], 'voters', 'cancel');
+  await e2.terminate();
   await allIsWell([n2, e1]);
 });
 
