@@ -281,8 +281,8 @@ static void print_json(const struct ask *asks, uint32_t count, bool whole, struc
         json_obj_end(&o);
     }
     json_arr_end(&servers);
-    json_obj_bool_always(&all, "whole", whole);
     json_obj_raw(&all, "health", health);
+    json_obj_bool_always(&all, "whole", whole);
     print_json_line(&all);
 }
 

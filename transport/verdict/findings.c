@@ -29,7 +29,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "stop no other voter until it has caught up; if this lasts, read its log"},
     [FINDING_CHANGE_STUCK] = {"change_stuck", LEVEL_WARNING, "changing",
                               "A change of voters is stuck",
-                              "start the peer that it waits for, and open its replication port "
+                              "check the peer that it waits for, and open its replication port "
                               "both ways; or run dunlin voters cancel"},
     [FINDING_EDGES_DEAD] = {"edges_dead", LEVEL_WARNING, "edges", "Edges have died",
                             "check their hosts and logs, and start them or new ones; stop edges "
