@@ -299,12 +299,13 @@ static bool has_old_voter(const struct node *n)
 
 /* A voter of release 0.2.0 takes only a whole list, and returns only a code. So this edge fills in
  * c->names, and the rest of the verdict. Returns false after a refusal. */
-static bool resolve_for_old_voter(const struct node *n, struct change *c,
-                                  struct change_verdict *out)
+static bool resolve_for_old_voter(struct node *n, struct change *c, struct change_verdict *out)
 {
     struct edge_health h;
     edge_client_health(n->edge.client, &h);
     out->present = h.state.names;
+    struct roster present = roster_of_names(&out->present);
+    past_voters_add(&n->voters.seen, &present);
     if (c->type == CHANGE_CANCEL || c->type == CHANGE_FORGET || c->keep_storage)
         return change_refuse(out, "old_voter",
                              "this edge has no voter of its own release; ask a voter");

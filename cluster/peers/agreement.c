@@ -125,20 +125,13 @@ static bool survey_members(struct agreement *a, const struct peers *peers,
     return serving != 0 && serving >= failing;
 }
 
-static bool same_voters(const struct voter_names *a, const struct voter_names *b)
-{
-    for (uint32_t i = 0; i < a->count; i++)
-        if (!voter_names_has(b, a->at[i])) return false;
-    return a->count == b->count;
-}
-
 void agreement_tick(struct agreement *a, const struct peers *peers,
                     const struct voter_names *voters)
 {
     const struct credentials *own = peers->local->config.credentials;
     uint64_t now_ms = peers->shared->now_ms;
     if (own == NULL || now_ms - a->survey_ms < SURVEY_MS) return;
-    if (a->changes == swim_changes(peers->swim) && same_voters(&a->voters, voters)) return;
+    if (a->changes == swim_changes(peers->swim) && voter_names_equal(&a->voters, voters)) return;
     a->changes = swim_changes(peers->swim);
     a->voters = *voters;
     a->survey_ms = now_ms;

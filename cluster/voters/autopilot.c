@@ -32,18 +32,23 @@ static bool has_left_its_state(const struct voters *voters, const char *name)
            survey_storage_of(voters, name) == STORAGE_MEMORY;
 }
 
+static bool is_overdue(const struct voters *voters, const char *name)
+{
+    uint64_t unheard_ms =
+        voters->peers->contacts[replicas_find(&voters->shared->replicas, name)].unheard_ms;
+    return unheard_ms != 0 &&
+           vsr_waited_ms(voters->shared, unheard_ms) >= voters->local->config.replace_after_ms;
+}
+
 static struct plan_peer describe_voter(const struct voters *voters, const char *name)
 {
     uint32_t slot = replicas_find(&voters->shared->replicas, name);
-    uint64_t unheard_ms = voters->peers->contacts[slot].unheard_ms;
     struct plan_peer p = {
         .name = name, .zone = dun_slice_str(""), .storage = survey_storage_of(voters, name)};
     struct meta meta;
     bool lives = gossip_find_live(voters->peers, name, &meta);
     if (lives) p.zone = meta.zone;
-    if (has_left_its_state(voters, name) ||
-        (unheard_ms != 0 &&
-         vsr_waited_ms(voters->shared, unheard_ms) >= voters->local->config.replace_after_ms))
+    if (has_left_its_state(voters, name) || is_overdue(voters, name))
         p.presence = PLAN_GONE;
     else if (!lives || !meta.state.ready || !contact_is_mutual(voters->peers, slot))
         p.presence = PLAN_AWAY;
@@ -78,6 +83,26 @@ static void note_failures(struct voters *voters)
     }
 }
 
+static void mark_candidates(struct voters *voters, struct plan_peer *candidates, uint32_t count)
+{
+    for (struct plan_peer *p = candidates; p < candidates + count; p++) {
+        p->dismissed = voters->intent.pinned && past_voters_has(&voters->intent.past, p->name);
+        uint64_t hash = roster_name_hash(p->name, 0);
+        const struct candidate_failure *f = find_failure(&voters->autopilot, hash);
+        if (f->name_hash == hash && voters->shared->now_ms < f->at_ms + FAILED_MS)
+            p->failed_ms = f->at_ms;
+    }
+    /* Two failures count against a whole zone, or each of its candidates would get a turn first. */
+    for (const struct plan_peer *p = candidates; p < candidates + count; p++) {
+        uint32_t failed = 0;
+        for (uint32_t i = 0; p->failed_ms > 1 && p->zone.len != 0 && i < count; i++)
+            failed += candidates[i].failed_ms > 1 && dun_slice_eq(candidates[i].zone, p->zone);
+        for (uint32_t i = 0; failed >= 2 && i < count; i++)
+            if (candidates[i].failed_ms == 0 && dun_slice_eq(candidates[i].zone, p->zone))
+                candidates[i].failed_ms = 1;
+    }
+}
+
 static struct plan make_plan(struct voters *voters, const struct plan_peer *present)
 {
     const struct intent *intent = &voters->intent;
@@ -88,12 +113,9 @@ static struct plan make_plan(struct voters *voters, const struct plan_peer *pres
                             .wanted = is_new ? wanted : count,
                             .evens_zones = pending_is_recorded(voters) && !intent->pinned};
     struct plan_peer *candidates = survey_candidates(voters, &in.candidate_count);
-    for (struct plan_peer *p = candidates; p < candidates + in.candidate_count; p++) {
-        uint64_t hash = roster_name_hash(p->name, 0);
-        const struct candidate_failure *f = find_failure(&voters->autopilot, hash);
-        if (f->name_hash == hash && voters->shared->now_ms < f->at_ms + FAILED_MS)
-            p->failed_ms = f->at_ms;
-    }
+    mark_candidates(voters, candidates, in.candidate_count);
+    for (uint32_t k = 0; k < count; k++)
+        in.takes_dismissed |= is_overdue(voters, present[k].name);
     in.candidates = candidates;
     struct plan plan = plan_next(&in);
     dun_free(candidates);

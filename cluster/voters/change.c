@@ -180,6 +180,15 @@ static void confirm_voters(struct voters *voters, const struct change *c,
     out->done = survey_is_settled(voters);
 }
 
+/* May @c follow a change that its operator did not know of? A list would undo that change, and a
+ * replacement whose new voter has got another seat would only remove one. */
+static bool may_follow(const struct change *c, const struct voter_names *present)
+{
+    for (uint32_t k = 0; c->remove.count != 0 && k < c->add.count; k++)
+        if (voter_names_has(present, c->add.at[k])) return false;
+    return c->names.count == 0;
+}
+
 static void begin_change(struct voters *voters, const struct change *c, const struct roster *names,
                          struct change_verdict *out)
 {
@@ -190,6 +199,11 @@ static void begin_change(struct voters *voters, const struct change *c, const st
     } else if (done != voters->groups->count) {
         change_refuse(out, "busy", "another change has reached %u of %u groups; try again after it",
                       done, voters->groups->count);
+    } else if (other == NULL && pending_is_overtaken(voters, c->id) &&
+               !may_follow(c, &out->present)) {
+        bool is_current = vsr_works(voters->groups->at[0]) && survey_is_settled(voters);
+        change_refuse(out, is_current ? "overtaken" : "busy",
+                      "another change came first; `dunlin voters list` shows its result");
     } else if (all_can_vote(voters, names, false, out) &&
                keeps_storage(voters, names, c->keep_storage, out) && !c->dry_run) {
         out->id = other != NULL && other->id != 0
@@ -212,6 +226,12 @@ static void change_voters(struct voters *voters, const struct change *c, struct 
     if (outcome == OUTCOME_CANCELLED) {
         change_refuse(out, "cancelled",
                       "this change was cancelled; `dunlin voters list` shows the voters");
+        return;
+    }
+    if (outcome == OUTCOME_ABANDONED) {
+        change_refuse(out, "abandoned",
+                      "a peer that this change needs has stopped, or has made no progress; see "
+                      "dunlin status");
         return;
     }
     if (outcome == OUTCOME_DONE) { /* and a later change may have followed */
@@ -256,6 +276,13 @@ static void cancel_change(struct voters *voters, const struct change *c, struct 
                       w->by);
     } else if (w->id == 0 || has_majority(voters, out)) {
         out->id = w->id;
+        if (w->cause == CAUSE_REPLACE)
+            change_warn(
+                out,
+                "the voters will try again, for as long as a voter is gone and a candidate runs");
+        else if (w->id == 0)
+            change_warn(out,
+                        "stop the command that waits for this change, or it will begin it again");
         if (!c->dry_run) pending_cancel(voters);
     }
 }

@@ -37,14 +37,13 @@ void intent_end(struct intent *intent, uint64_t id, enum change_outcome outcome)
     if (intent->ended_count < INTENT_ENDED_MAX) intent->ended_count++;
     memmove(intent->ended + 1, intent->ended, (intent->ended_count - 1) * sizeof intent->ended[0]);
     intent->ended[0].id = id;
-    intent->ended[0].cancelled = outcome == OUTCOME_CANCELLED;
+    intent->ended[0].outcome = outcome;
 }
 
 enum change_outcome intent_outcome(const struct intent *intent, uint64_t id)
 {
     for (uint32_t i = 0; id != 0 && i < intent->ended_count; i++)
-        if (intent->ended[i].id == id)
-            return intent->ended[i].cancelled ? OUTCOME_CANCELLED : OUTCOME_DONE;
+        if (intent->ended[i].id == id) return intent->ended[i].outcome;
     return OUTCOME_UNKNOWN;
 }
 
@@ -62,7 +61,7 @@ void intent_write(struct dun_buf *b, const struct intent *intent)
     mp_write_array(b, 2 * intent->ended_count);
     for (uint32_t i = 0; i < intent->ended_count; i++) {
         mp_write_uint(b, intent->ended[i].id);
-        mp_write_bool(b, intent->ended[i].cancelled);
+        mp_write_uint(b, intent->ended[i].outcome);
     }
     mp_write_array(b, intent->past.count);
     for (uint32_t i = 0; i < intent->past.count; i++)
@@ -95,7 +94,9 @@ static bool read_history(struct mp_reader *r, struct intent *out)
     out->ended_count = elements / 2;
     for (uint32_t i = 0; i < out->ended_count; i++) {
         out->ended[i].id = mp_read_uint(r);
-        out->ended[i].cancelled = mp_read_bool(r);
+        uint64_t outcome = mp_read_uint(r);
+        if (outcome > OUTCOME_ABANDONED) return false;
+        out->ended[i].outcome = (enum change_outcome)outcome;
     }
     out->past.count = mp_read_array(r, PAST_VOTERS_MAX);
     for (uint32_t i = 0; i < out->past.count; i++)

@@ -8,10 +8,10 @@
 
 enum { PAST_VOTERS_MAX = 64, INTENT_ENDED_MAX = 16 };
 
-/* The numbers are stored. */
+/* The numbers of these two are stored. */
 enum change_cause { CAUSE_OPERATOR, CAUSE_REPLACE, CAUSE_COUNT, CAUSE_ZONES, CAUSES };
 
-enum change_outcome { OUTCOME_UNKNOWN, OUTCOME_DONE, OUTCOME_CANCELLED };
+enum change_outcome { OUTCOME_UNKNOWN, OUTCOME_DONE, OUTCOME_CANCELLED, OUTCOME_ABANDONED };
 
 /* The last names that have voted, as hashes, newest first. They tell a repeat from a typing error. */
 struct past_voters {
@@ -34,7 +34,7 @@ struct intent {
     uint32_t ended_count;
     struct {
         uint64_t id;
-        bool cancelled;
+        enum change_outcome outcome;
     } ended[INTENT_ENDED_MAX]; /* newest first */
     struct past_voters past;
 };

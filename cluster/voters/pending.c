@@ -14,7 +14,9 @@
 enum {
     REQUEST_MS = 10000, /* outlasts a change of the primary */
     STALLED_MS_MAX = 600000,
-    DEAD_MS = 2000, /* the primary may hear of a new peer later than the one that asks */
+    DEAD_MS = 15000, /* a new voter that the operator has named may restart in this time */
+    /* The low bits of an id are those of the hash of the voters from which the change began. */
+    ID_BASE_MASK = 0xffff,
     FORCE_MS_MAX = 60000,
 };
 
@@ -28,6 +30,11 @@ bool pending_is_recorded(const struct voters *voters)
 static uint64_t present_hash(const struct voters *voters)
 {
     return voters_hash(voters, vsr_roster(voters->groups->at[0]));
+}
+
+bool pending_is_overtaken(const struct voters *voters, uint64_t id)
+{
+    return id != 0 && ((id ^ present_hash(voters)) & ID_BASE_MASK) != 0;
 }
 
 static bool is_cancel(const struct voters *voters, const struct pending_change *request)
@@ -105,7 +112,9 @@ static bool record_request(struct voters *voters, struct pending_change r)
     struct intent next;
     if (!open_record(voters, &next) || r.id == 0 || is_request_over(voters, &r)) return false;
     uint32_t count = survey_wanted_count(voters);
-    if (r.cause == CAUSE_OPERATOR && count != 0) next.count = count;
+    bool chooses_count = r.names.count != voters->groups->voters.count ||
+                         (r.id == next.id && next.cause == CAUSE_COUNT);
+    if (r.cause == CAUSE_OPERATOR && chooses_count && count != 0) next.count = count;
     if (is_cancel(voters, &r)) {
         next.pinned |= r.id == next.id && next.cause == CAUSE_ZONES;
         intent_end(&next, r.id, OUTCOME_CANCELLED);
@@ -130,7 +139,8 @@ void pending_abandon(struct voters *voters, const char *why)
         voters->change = (struct pending_change){0};
     } else {
         if (!open_record(voters, &next) || next.id == 0) return;
-        intent_end(&next, next.id, OUTCOME_UNKNOWN);
+        intent_end(&next, next.id,
+                   next.cause == CAUSE_OPERATOR ? OUTCOME_ABANDONED : OUTCOME_UNKNOWN);
         if (!write_record(voters, &next)) return;
     }
     dun_log(voters->shared->log, DUN_LOG_INFO, "change_abandoned voters=%s why=\"%s\"", text, why);
@@ -160,7 +170,8 @@ static struct pending_change create_change(struct voters *voters, enum wire_wish
         w.until_ms = voters->shared->now_ms + FORCE_MS_MAX;
     } else if (pending_is_recorded(voters)) {
         w.until_ms = voters->shared->now_ms + REQUEST_MS;
-        w.id = dun_prng_range(&voters->shared->prng, 1, CHANGE_ID_MAX);
+        w.id = dun_prng_range(&voters->shared->prng, ID_BASE_MASK + 1, CHANGE_ID_MAX);
+        w.id = (w.id & ~(uint64_t)ID_BASE_MASK) | (w.from & ID_BASE_MASK);
     }
     return w;
 }
@@ -269,7 +280,8 @@ static void end_if_over(struct voters *voters)
     if (w->type == WIRE_WISH_FORCE) return;
     if (w->until_ms == 0) {
         if (voters->intent.id != 0 && open_record(voters, &next)) (void)write_record(voters, &next);
-    } else if (vsr_waited_ms(voters->shared, voters->progress.alive_ms) >= DEAD_MS) {
+    } else if (vsr_waited_ms(voters->shared, voters->progress.alive_ms) >
+               (w->cause == CAUSE_OPERATOR ? DEAD_MS : 0)) {
         pending_abandon(voters, "a new voter has stopped");
     } else if (progress_stalled_ms(voters) >= STALLED_MS_MAX) {
         pending_abandon(voters, "it has made no progress for ten minutes");

@@ -69,6 +69,7 @@ static bool is_better(const struct draft *d, const struct plan_peer *a, const st
 {
     uint32_t beside_a = count_in_zone(d, a), beside_b = count_in_zone(d, b);
     if (a->failed_ms != b->failed_ms) return a->failed_ms < b->failed_ms;
+    if (a->dismissed != b->dismissed) return b->dismissed;
     return beside_a != beside_b ? beside_a < beside_b : strcmp(a->name, b->name) < 0;
 }
 
@@ -88,6 +89,7 @@ static const struct plan_peer *best_candidate(const struct plan_input *in, const
     const struct plan_peer *best = NULL;
     for (uint32_t i = 0; i < in->candidate_count; i++) {
         const struct plan_peer *p = &in->candidates[i];
+        if (p->dismissed && cause == CAUSE_REPLACE && !in->takes_dismissed) continue;
         if (may_join(d, p, cause) && (best == NULL || is_better(d, p, best))) best = p;
     }
     return best;

@@ -25,6 +25,7 @@ struct plan_peer {
         PLAN_GONE
     } presence;         /* of a voter */
     uint64_t failed_ms; /* when a candidate last made no progress; 0: not lately */
+    bool dismissed;     /* an operator may have removed this candidate, and be about to stop it */
 };
 
 struct plan_input {
@@ -32,6 +33,7 @@ struct plan_input {
     uint32_t voter_count, candidate_count;
     uint32_t wanted; /* the number of voters */
     bool evens_zones;
+    bool takes_dismissed; /* as a replacement, if there is no other */
 };
 
 struct plan {

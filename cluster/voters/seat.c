@@ -40,14 +40,15 @@ static bool votes_in_all_groups(const struct voters *voters)
 }
 
 struct seats {
-    bool get_filled;    /* the voters replace one that is gone */
+    bool get_filled;    /* whichever voter leads, it replaces one that is gone */
     bool need_more;     /* they all have a stronger storage than this peer */
     const char *absent; /* NULL: no voter is known to be */
 };
 
 static struct seats look_at_seats(const struct voters *voters, const struct node_status *s)
 {
-    struct seats seats = {.need_more = true,
+    struct seats seats = {.get_filled = true,
+                          .need_more = true,
                           .absent = s->missing_count != 0 ? s->missing[0].name : NULL};
     for (uint32_t k = 0; k < s->change.names.count; k++) {
         struct meta meta;
@@ -55,7 +56,7 @@ static struct seats look_at_seats(const struct voters *voters, const struct node
         if (!lives || meta.state.stopping) seats.absent = s->change.names.at[k];
         if (!lives) continue;
         bool old_release = (meta.state.features & WIRE_CLUSTER_ID) == 0;
-        seats.get_filled |= old_release ? meta.state.candidate : meta.state.voters_wanted != 0;
+        seats.get_filled &= old_release ? meta.state.candidate : meta.state.voters_wanted != 0;
         seats.need_more &= meta.state.storage > voters->local->state.storage;
     }
     return seats;
@@ -84,10 +85,11 @@ bool seat_is_open(const struct voters *voters, struct node_status *s)
                        "a new candidate waits until it knows that all voters are in contact and "
                        "hold the state");
     else
-        (void)snprintf(
-            s->reason, sizeof s->reason,
-            "a new candidate waits until the voter %.32s is back or replaced; %s", seats.absent,
-            seats.need_more ? "to replace it, this peer needs the voters' store.dir and store.sync"
-                            : "that can take replace_after");
+        (void)snprintf(s->reason, sizeof s->reason,
+                       "a new candidate waits until the voter %.32s is back or replaced; %s",
+                       seats.absent,
+                       seats.need_more
+                           ? "to replace it, this peer needs the voters' store.dir and store.sync"
+                           : "that can take replace_after, and needs a candidate with its storage");
     return true;
 }

@@ -112,6 +112,8 @@ bool pending_is_recorded(const struct voters *voters); /* does this cluster reco
 void pending_refresh(struct voters *voters);           /* reads the record of group 0 */
 /* The change that is under way, or that this peer has just asked for; NULL if there is none. */
 const struct pending_change *pending_change(const struct voters *voters);
+/* Have the voters changed since the change @id was accepted? */
+bool pending_is_overtaken(const struct voters *voters, uint64_t id);
 /* Begins an operator's change. Returns its id, which is @id unless that is 0. */
 uint64_t pending_begin(struct voters *voters, enum wire_wish type, const struct roster *names,
                        uint64_t id);

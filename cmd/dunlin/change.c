@@ -119,7 +119,8 @@ static int send_request(struct run *r, uint32_t max_ms)
 static bool is_refused_for_good(const struct run *r)
 {
     static const char *const codes[] = {
-        "cancelled:", "too_late:", "unknown_voter:", "too_many:", "weaker_storage:"};
+        "cancelled:",     "abandoned:", "overtaken:",     "too_late:",
+        "unknown_voter:", "too_many:",  "weaker_storage:"};
     struct dun_slice detail = field_text(field(r->http.body, "error"), "detail");
     for (size_t i = 0; i < DUN_COUNT(codes); i++)
         if (dun_slice_starts(detail, codes[i])) return true;

@@ -115,10 +115,11 @@ void sim_change_check(struct sim *s, const struct roster *from, const struct ros
         sim_fail(s, "no command makes the voters 0x%x of 0x%x", after, before);
 }
 
-/* Another operator has come first, so the tool ends with an error. */
+/* Another operator has come first, or a new voter was away, so the tool ends with an error. */
 static bool is_overtaken(const struct change_verdict *v)
 {
     return strcmp(v->code, "unknown_voter") == 0 || strcmp(v->code, "cancelled") == 0 ||
+           strcmp(v->code, "abandoned") == 0 || strcmp(v->code, "overtaken") == 0 ||
            (strcmp(v->code, "would_lose_majority") == 0 && v->voters.count == 0);
 }
 
@@ -301,6 +302,29 @@ static bool waits_for_files(struct sim *s)
     return reported && !s->failed;
 }
 
+/* A peer without a directory need not take the seat of one that has a directory. */
+static bool has_spare(const struct sim *s, uint32_t voters)
+{
+    bool any = false, with_directory = false, needs_directory = false;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++) {
+        bool votes = (voters >> p->name_index & 1) != 0;
+        any |= !votes && listens(p);
+        with_directory |= !votes && listens(p) && p->disk != NULL;
+        needs_directory |= votes && p->disk != NULL;
+    }
+    return needs_directory ? with_directory : any;
+}
+
+/* If the only spares have a weaker storage, the operator has to fill a dead voter's seat. */
+static void accept_weaker_storage(struct sim *s, uint32_t healed, uint32_t at)
+{
+    const struct sim_config *newest = sim_config_newest(s, 0);
+    if (s->o.replace_after_ms == 0 || newest == NULL || s->now_us < s->healed_us + STUCK_US) return;
+    uint32_t voters = set_of(s, &newest->roster);
+    if ((voters & ~healed) != 0 && (healed & ~voters) != 0 && !has_spare(s, voters))
+        (void)ask(s, &(struct sim_command){.names = healed}, at, false);
+}
+
 void sim_change_operate(struct sim *s)
 {
     uint32_t healed = healed_names(s), at = healed_peer(s);
@@ -309,6 +333,7 @@ void sim_change_operate(struct sim *s)
         if (c->open && set_size(healed) != s->o.voters) c->open = false;
         if (c->open && !s->failed && ask(s, c, at, false)) done(s, c);
     }
+    accept_weaker_storage(s, healed, at);
     if (set_size(healed) == s->o.voters && !waits_for_files(s)) return;
     if (!sim_change_names(s) || sim_loss_barred(s) || s->now_us < s->healed_us + NOTICED_US ||
         s->now_us < s->change.forced_us + FORCE_EVERY_US || sim_config_survives(s, SIM_PEERS_MAX))
@@ -325,24 +350,11 @@ void sim_change_operate(struct sim *s)
     (void)ask(s, &(struct sim_command){.names = healed}, at, true);
 }
 
-/* A peer without a directory need not take the seat of one that has a directory. */
-static bool has_spare(const struct sim *s, uint32_t voters)
-{
-    bool any = false, with_directory = false, needs_directory = false;
-    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++) {
-        bool votes = (voters >> p->name_index & 1) != 0;
-        any |= !votes && listens(p);
-        with_directory |= !votes && listens(p) && p->disk != NULL;
-        needs_directory |= votes && p->disk != NULL;
-    }
-    return s->o.replace_after_ms != 0 && (needs_directory ? with_directory : any);
-}
-
 bool sim_change_converged(const struct sim *s, const struct sim_peer *voter, char *why, size_t size)
 {
     uint32_t healed = healed_names(s), voters = set_of(s, voter->had[0].roster);
     bool all = set_size(healed) == s->o.voters;
-    bool spare = has_spare(s, voters);
+    bool spare = s->o.replace_after_ms != 0 && (healed & ~voters) != 0;
     const char *what = NULL;
     if (any_open(s)) what = "the last change is not done";
     if (spare && (voters & ~healed) != 0) what = "a dead voter is not replaced";

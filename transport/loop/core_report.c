@@ -352,6 +352,13 @@ void core_report_look(struct core_report *r, const struct node *node, bool stopp
     if (!n.ready) set_service(l, n.service, false);
 }
 
+void core_report_refresh(struct core_report *r, const struct node *node)
+{
+    struct node_status n;
+    node_status(node, &n);
+    if (n.service == atomic_load(&r->l->service)) publish_status(r, node, &n, false);
+}
+
 void core_report_stopping(struct core_report *r, const struct node *node)
 {
     struct node_status n;

@@ -47,6 +47,8 @@ void core_report_init(struct core_report *r, struct loop *l, const struct node_c
 /* Passes on the present state of @node to the workers, the status and the log.
  * @stopping: the peer is never ready again, and its draining workers are told nothing more. */
 void core_report_look(struct core_report *r, const struct node *node, bool stopping);
+/* Publishes the status at once, so that it shows the result of a command that has returned. */
+void core_report_refresh(struct core_report *r, const struct node *node);
 /* Reports at once that the peer is stopping. */
 void core_report_stopping(struct core_report *r, const struct node *node);
 /* Reports that @node is about to be replaced, and adds its counters to the totals. */

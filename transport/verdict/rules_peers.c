@@ -137,6 +137,9 @@ static void judge_lost_edges(const struct facts *f, struct verdict *v)
         dead = (uint32_t)count;
         names = field_string(p->of_edges, "dead_names");
     }
+    uint32_t waiting = 0; /* new candidates, which are about to vote */
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
+        waiting += p->is_edge && dun_slice_is(p->code, "seat_open");
     v->edges += dead;
     /* Clients that reach the voters do not depend on the edges, which may be mere spares. */
     bool outage = v->edges_ready == 0 && !voters_have_clients;
@@ -144,7 +147,7 @@ static void judge_lost_edges(const struct facts *f, struct verdict *v)
         facts_note(&v->findings, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
                    "%.*s died without leaving, and %u of %u edges serve clients", TEXT(names),
                    v->edges_ready, v->edges);
-    else if (outage && unserved && v->edges > 0)
+    else if (outage && unserved && v->edges > waiting)
         dun_buf_str(&facts_note(&v->findings, FINDING_NO_EDGES, NULL,
                                 "edges run, but 0 of %u serve clients", v->edges)
                          ->remedy,

@@ -66,7 +66,7 @@ static void judge_zones(const struct facts *f, struct findings *all)
         uint32_t count = 0;
         for (uint32_t i = 0; i < f->voter_count; i++)
             count += dun_slice_eq(f->peers[i].zone, p->zone);
-        if (p->zone.len == 0 || count <= f->voter_count / 2) continue;
+        if (p->zone.len == 0 || 2 * count < f->voter_count) continue;
         facts_note(all, FINDING_ZONE_MAJORITY, NULL,
                    "zone %.*s holds %u of %u voters, so its outage would stop the cluster",
                    TEXT(p->zone), count, f->voter_count);

@@ -44,6 +44,7 @@ static void group_refresh(struct world *w)
                                     CHANGE_MS +
                                         (clean && !directories ? 0 : REPLACE_AFTER_MS + 2000)));
     }
+    if (w->failed) return;
     EXPECT(w, world_publish_all(w, HOSTS - 1, "last") && w->reply.epoch == epoch);
     for (uint32_t i = 0; i < HOSTS; i++)
         if (w->hosts[i].node != NULL && world_status(w, i).voter && !world_status(w, i).edge.cached)
@@ -53,6 +54,15 @@ static void group_refresh(struct world *w)
 bool sim_group_refresh(bool trace)
 {
     return world_tell(group_refresh, 12, trace);
+}
+
+static void broken_zone(struct world *w)
+{
+    start_group(w, HOSTS, false);
+    for (uint32_t host = 3; host < HOSTS; host += 3)
+        world_close_port(w, host, true);
+    world_stop(w, 0);
+    EXPECT(w, world_until_voters(w, 1, "124", 2 * 9000 + CHANGE_MS)); /* only two get a turn */
 }
 
 static void broken_spare(struct world *w)
@@ -65,7 +75,7 @@ static void broken_spare(struct world *w)
 
 bool sim_broken_spare(bool trace)
 {
-    return world_tell(broken_spare, 4, trace);
+    return world_tell(broken_spare, 4, trace) && world_tell(broken_zone, 1, trace);
 }
 
 static void change_by_hand(struct world *w, const char *voters)
@@ -109,6 +119,11 @@ static void new_count(struct world *w)
     EXPECT(w, world_until_voters(w, 0, "01234", REPLACE_AFTER_MS + CHANGE_MS));
     roll_out_count(w, 3);
     EXPECT(w, world_until_voters(w, 0, "012", REPLACE_AFTER_MS + CHANGE_MS));
+    roll_out_count(w, 7); /* there are too few candidates yet */
+    change_by_hand(w, "013");
+    start_candidate(w, 5, true);
+    start_candidate(w, 6, true);
+    EXPECT(w, world_until_voters(w, 0, "0123456", REPLACE_AFTER_MS + 2 * CHANGE_MS));
     change_by_hand(w, "01234");
 }
 
@@ -132,4 +147,18 @@ static void weak_candidate(struct world *w)
 bool sim_weak_candidate(bool trace)
 {
     return world_tell(weak_candidate, 2, trace);
+}
+
+static void dismissed_voter(struct world *w)
+{
+    start_group(w, 4, false);
+    change_by_hand(w, "013");
+    world_stop(w, 1);
+    EXPECT(w, !world_until_voters(w, 0, "023", REPLACE_AFTER_MS - 1000));
+    EXPECT(w, world_until_voters(w, 0, "023", 2ULL * CHANGE_MS));
+}
+
+bool sim_dismissed_voter(bool trace)
+{
+    return world_tell(dismissed_voter, 2, trace);
 }

@@ -185,3 +185,37 @@ bool sim_forget_at_edge(bool trace)
 {
     return world_tell(forget_at_edge, 6, trace);
 }
+
+static void overtaken(struct world *w)
+{
+    struct change first = replace("3", "4"), second = replace("2", "4");
+    if (world_draw(w, 2)) {
+        first = (struct change){.names = world_names("124")};
+        second = (struct change){.names = world_names("134")};
+    }
+    start_five(w, false, false);
+    EXPECT(w, has_code(ask(w, 0, &first), "") && has_code(ask(w, 1, &second), ""));
+    struct change_verdict one = follow(w, 0, &first), other = follow(w, 1, &second);
+    EXPECT(w, one.done != other.done && has_code(one.done ? other : one, "overtaken"));
+    EXPECT(w, world_until_voters(w, 0, one.done ? "124" : "134", 10));
+}
+
+bool sim_overtaken(bool trace)
+{
+    return world_tell(overtaken, 6, trace);
+}
+
+static void abandoned(struct world *w)
+{
+    struct change c = replace("3", "4");
+    start_five(w, false, false);
+    world_crash(w, "3");
+    EXPECT(w, has_code(ask(w, 0, &c), "") && world_until_voters(w, 0, "123", 25000));
+    world_restart(w, "3");
+    EXPECT(w, world_until_ready(w, "3", 10000) && has_code(follow(w, 1, &c), "abandoned"));
+}
+
+bool sim_abandoned(bool trace)
+{
+    return world_tell(abandoned, 2, trace);
+}

@@ -16,5 +16,8 @@ bool sim_broken_spare(bool trace);
 bool sim_zone_returns(bool trace);
 bool sim_new_count(bool trace);
 bool sim_weak_candidate(bool trace);
+bool sim_overtaken(bool trace);
+bool sim_abandoned(bool trace);
+bool sim_dismissed_voter(bool trace);
 
 #endif

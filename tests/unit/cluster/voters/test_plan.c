@@ -17,7 +17,7 @@ struct peer_list {
 };
 
 /* "a1 b2Dx": the letter of a name is its zone, and n is none. Marks follow: D a directory with
- * sync always, d with background, u unknown storage, x gone, ? away, ! it has failed. */
+ * sync always, d with background, u unknown storage, x gone, ? away, ! failed, - dismissed. */
 static void parse(const char *text, struct peer_list *out)
 {
     for (*out = (struct peer_list){0}; *text != '\0'; text += *text == ' ') {
@@ -30,6 +30,7 @@ static void parse(const char *text, struct peer_list *out)
             if (*text == 'u') p->storage = STORAGE_UNKNOWN;
             if (*text == 'x') p->presence = PLAN_GONE;
             if (*text == '?') p->presence = PLAN_AWAY;
+            p->dismissed |= *text == '-';
             p->failed_ms += *text == '!';
         }
     }
@@ -51,6 +52,7 @@ static void each_situation_has_its_plan(void **state)
         {"a1 a2x b1 b2? c1", "a3", 3, "a1,a3,b1,b2,c1"},
         {"a1 b1 c1x", "a2 c2!", 3, "a1,a2,b1"},
         {"a1 b1 c1x", "a2! c2!!", 3, "a1,a2,b1"},
+        {"a1 b1 c1x", "a2 c2-", 3, "a1,a2,b1"},
         {"a1D b1D c1Dx", "c2 c3d", 3, ""},
         {"a1D b1D c1ux", "c2 a2D", 3, "a1,a2,b1"},
         {"a1 b1 c1Dx", "c2", 3, ""},
@@ -70,8 +72,8 @@ static void each_situation_has_its_plan(void **state)
         char text[ROSTER_TEXT_MAX];
         parse(t[i].voters, &voters);
         parse(t[i].candidates, &candidates);
-        struct plan plan = plan_next(&(struct plan_input){voters.at, candidates.at, voters.count,
-                                                          candidates.count, t[i].wanted, true});
+        struct plan plan = plan_next(&(struct plan_input){
+            voters.at, candidates.at, voters.count, candidates.count, t[i].wanted, true, true});
         if (strcmp(roster_text(&plan.names, text), t[i].want) != 0)
             fail_msg("%s with %s: %s", t[i].voters, t[i].candidates, text);
     }

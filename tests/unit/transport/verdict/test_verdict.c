@@ -80,6 +80,8 @@ static void voters_and_their_changes(void **state)
          .others = EDGE("'ready':false")},
         {"not_joined not_ready", .all = ",'ready':false,'code':'other_cluster'",
          .members = {"", DEAD, DEAD}},
+        {"edge_not_ready", .all = ",'of_edges':{'unserved_s':30}",
+         .others = EDGE("'ready':false,'code':'seat_open'")},
         {"two_clusters", .n3 = ",'two_clusters':'x'"},
         {"changing", .cluster = "'changing':true"},
         {"changing", .cluster = "'change':{'to':['n1'],'stalled_ms':19999}"},
