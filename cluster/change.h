@@ -61,7 +61,7 @@ struct change {
 struct change_verdict {
     char code[32];    /* "": accepted; docs/troubleshooting.md lists the refusals */
     char reason[256]; /* of a refusal, with its remedy */
-    char warning[512];
+    char warning[640];
     bool done;                          /* all groups are as asked */
     uint64_t id;                        /* 0: the cluster keeps no record of this change */
     struct voter_names present, voters; /* before and after the change; sorted */
@@ -100,6 +100,7 @@ struct change_status {
     uint32_t groups_done;     /* groups that have @names */
     bool file_differs;        /* node_config.voters is another list */
     bool file_lacks_voters;   /* the configuration has neither a list nor a number */
+    uint32_t voters_wanted;   /* its number, if this peer changes the voters by itself; else 0 */
     int32_t spare;            /* further voters that can fail; below 0: a group has no majority */
     uint64_t seals;           /* configurations that this peer has entered, in all groups */
     char other_cluster[DUN_NAME_MAX + 1]; /* a peer with an unrelated history; "": none */

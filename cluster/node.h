@@ -265,6 +265,7 @@ struct credentials_status {
     const char *setting;
     char peer[DUN_NAME_MAX + 1], other[DUN_NAME_MAX + 1];
     char rotating[DUN_NAME_MAX + 1]; /* a peer with more than one cluster key; "": none */
+    bool unfit; /* this peer refuses what the voters accept, even if it is ready */
 };
 
 struct node_status {

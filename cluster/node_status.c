@@ -57,6 +57,7 @@ static void describe_voters(const struct node *n, struct change_status *s)
     s->file_differs =
         n->local.file_voters.count != 0 && !roster_same_names(&n->local.file_voters, names);
     s->file_lacks_voters = n->local.file_voters.count == 0 && n->local.config.voters_wanted == 0;
+    s->voters_wanted = n->local.state.voters_wanted;
     s->seals = n->groups.shared.seals;
     s->spare = DUN_VOTERS_MAX;
     for (uint32_t g = 0; g < n->groups.count; g++) {

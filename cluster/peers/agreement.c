@@ -148,6 +148,7 @@ void agreement_status(const struct agreement *a, const struct peers *peers, stru
 {
     const struct local *local = peers->local;
     s->credentials = a->status;
+    s->credentials.unfit = a->unfit;
     if (local->config.credentials == NULL || s->code[0] != '\0') return;
     if (local->was_ready &&
         (a->dispensable_ms == 0 || peers->shared->now_ms - a->dispensable_ms < GRACE_MS))

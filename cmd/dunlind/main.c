@@ -131,6 +131,7 @@ static void loop_config_of(void *ctx, const struct config *c, struct loop_config
     o->commit = DUN_GIT_COMMIT;
     o->compression = c->compression;
     o->insecure = c->insecure;
+    o->edge_required = c->edge_required;
     o->anonymous_without_token = c->anonymous_without_token;
     o->no_anonymous_tokens = c->no_anonymous_tokens;
     o->single_connection = c->single_connection;

@@ -40,6 +40,7 @@ struct loop_settings *settings_create(const struct hub_options *running,
     s->options.issuer = wanted->issuer == NULL ? NULL : dun_strdup(wanted->issuer);
     s->options.audience = wanted->audience == NULL ? NULL : dun_strdup(wanted->audience);
     copy_secrets(&s->options, wanted);
+    s->options.edge_required = wanted->edge_required;
     s->options.origin_count = wanted->origin_count;
     for (uint32_t i = 0; i < wanted->origin_count; i++)
         s->options.origins[i] = dun_strdup(wanted->origins[i]);

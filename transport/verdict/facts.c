@@ -37,6 +37,9 @@ static const struct row report_rows[] = {VALUE(ready),
                                          VALUE(other_cluster),
                                          VALUE(file_differs),
                                          VALUE(file_lacks_voters),
+                                         VALUE(voters_wanted),
+                                         VALUE(edge_required),
+                                         VALUE(credentials_differ),
                                          VALUE(skew_ms),
                                          STRING(skew_peer),
                                          VALUE(history_kept_s),
@@ -133,6 +136,18 @@ int64_t facts_number(struct dun_slice value)
 {
     int64_t n = 0;
     return value.len > 0 && json_get_i64(value, &n) == DUN_OK ? n : 0;
+}
+
+int64_t facts_voters_wanted(const struct facts *f)
+{
+    int64_t wanted = 0;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        int64_t own = facts_number(p->voters_wanted);
+        if (p->report.len == 0) continue;
+        if (own == 0 || (wanted != 0 && own != wanted)) return 0;
+        wanted = own;
+    }
+    return wanted;
 }
 
 void facts_join(struct dun_slice object, const char *name, struct dun_buf *out)

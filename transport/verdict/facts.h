@@ -19,6 +19,7 @@ struct peer_facts {
     struct dun_slice code, reason, clients, edge, figures, disk, kafka, of_edges;
     struct dun_slice two_clusters, other_cluster, file_differs, file_lacks_voters;
     struct dun_slice skew_ms, skew_peer, history_kept_s, certificate_left_s;
+    struct dun_slice voters_wanted, edge_required, credentials_differ;
 };
 
 struct facts {
@@ -43,5 +44,7 @@ void facts_join(struct dun_slice object, const char *name, struct dun_buf *out);
 struct finding *facts_note(struct findings *all, enum finding_code code,
                            const struct peer_facts *peer, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* The number in `voters` of all voters that report; 0 if they have none, or differ. */
+int64_t facts_voters_wanted(const struct facts *f);
 
 #endif

@@ -14,11 +14,17 @@ enum {
 
 static void judge_readiness(const struct peer_facts *p, struct verdict *v)
 {
+    if (p->is_ready && dun_slice_is(p->credentials_differ, "true"))
+        facts_note(&v->findings, FINDING_SECRETS_DIFFER, p,
+                   "%.*s is ready, but refuses tokens or API keys that most voters accept",
+                   TEXT(p->name));
     if (p->is_ready || p->ready.len == 0) return;
     if (!p->is_voter && dun_slice_is(p->code, "draining")) return;
     struct finding *found =
-        facts_note(&v->findings, p->is_edge ? FINDING_EDGE_NOT_READY : FINDING_NOT_READY, p,
-                   "%.*s is not ready", TEXT(p->name));
+        facts_note(&v->findings,
+                   p->is_edge && !dun_slice_is(p->code, "seat_open") ? FINDING_EDGE_NOT_READY
+                                                                     : FINDING_NOT_READY,
+                   p, "%.*s is not ready", TEXT(p->name));
     if (found == NULL) return;
     if (p->code.len > 0)
         dun_buf_printf(&found->reason, " (%.*s): %.*s", TEXT(p->code), TEXT(p->reason));
@@ -120,38 +126,61 @@ static void judge_edge_load(const struct peer_facts *p, struct findings *all)
             TEXT(p->name), 100 * used / budget);
 }
 
+/* What the ready voters say about the edges. */
+struct edge_summary {
+    uint32_t dead;
+    struct dun_slice dead_names;
+    bool unserved; /* none has been ready for a while */
+    bool required, voters_have_clients;
+};
+
 /* The gossip forgets the dead, so the voters remember them (admin/edge_watch.h). A voter that has
  * restarted since knows fewer, and one that is cut off takes all edges for dead. */
-static void judge_lost_edges(const struct facts *f, struct verdict *v)
+static struct edge_summary ask_voters(const struct facts *f)
 {
-    struct dun_slice names = {0};
-    uint32_t dead = 0;
-    bool unserved = false;
-    bool voters_have_clients = false;
+    struct edge_summary s = {0};
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
         uint64_t count = field_u64(p->of_edges, "dead");
         if (!p->is_ready) continue;
-        voters_have_clients |= facts_number(p->clients) > 0;
-        unserved |= field_u64(p->of_edges, "unserved_s") >= UNSERVED_S;
-        if (count <= dead || count > DUN_PEERS_MAX) continue;
-        dead = (uint32_t)count;
-        names = field_string(p->of_edges, "dead_names");
+        s.required |= dun_slice_is(p->edge_required, "true");
+        s.voters_have_clients |= facts_number(p->clients) > 0;
+        s.unserved |= field_u64(p->of_edges, "unserved_s") >= UNSERVED_S;
+        if (count <= s.dead || count > DUN_PEERS_MAX) continue;
+        s.dead = (uint32_t)count;
+        s.dead_names = field_string(p->of_edges, "dead_names");
     }
-    uint32_t waiting = 0; /* new candidates, which are about to vote */
+    return s;
+}
+
+static void judge_all_edges(const struct facts *f, struct verdict *v)
+{
+    struct edge_summary s = ask_voters(f);
+    struct findings *all = &v->findings;
+    uint32_t serving = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++)
-        waiting += p->is_edge && dun_slice_is(p->code, "seat_open");
-    v->edges += dead;
-    /* Clients that reach the voters do not depend on the edges, which may be mere spares. */
-    bool outage = v->edges_ready == 0 && !voters_have_clients;
-    if (dead > 0)
-        facts_note(&v->findings, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
-                   "%.*s died without leaving, and %u of %u edges serve clients", TEXT(names),
-                   v->edges_ready, v->edges);
-    else if (outage && unserved && v->edges > waiting)
-        dun_buf_str(&facts_note(&v->findings, FINDING_NO_EDGES, NULL,
-                                "edges run, but 0 of %u serve clients", v->edges)
-                         ->remedy,
-                    "see why they are not ready");
+        serving += p->is_edge && p->is_ready && !dun_slice_is(p->credentials_differ, "true");
+    v->edges += s.dead;
+    /* Clients that reach the voters do not depend on the edges, and among candidates they are spares. */
+    bool outage =
+        serving == 0 && (s.required || (!s.voters_have_clients && facts_voters_wanted(f) == 0));
+    struct finding *found;
+    if (s.dead > 0) {
+        found = facts_note(all, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
+                           "%.*s died without leaving, and %u of %u edges serve clients",
+                           TEXT(s.dead_names), serving, v->edges);
+        if (s.required) dun_buf_str(&found->remedy, finding_kinds[FINDING_EDGES_DEAD].remedy);
+    } else if (outage && v->edges_ready > 0) {
+        found = facts_note(all, FINDING_NO_EDGES, NULL,
+                           "every ready edge refuses tokens or API keys that the voters accept");
+        dun_buf_str(&found->remedy, finding_kinds[FINDING_SECRETS_DIFFER].remedy);
+    } else if (outage && v->edges > 0 && (s.unserved || s.required)) {
+        found = facts_note(all, FINDING_NO_EDGES, NULL, "edges run, but 0 of %u serve clients",
+                           v->edges);
+        dun_buf_str(&found->remedy, "see why they are not ready");
+    } else if (outage && s.required) {
+        found = facts_note(all, FINDING_NO_EDGES, NULL, "no edge runs, and edge.required is set");
+        dun_buf_str(&found->remedy, "start edges");
+    }
 }
 
 void judge_peers(const struct facts *f, struct verdict *v)
@@ -168,5 +197,5 @@ void judge_peers(const struct facts *f, struct verdict *v)
         judge_clock(p, &v->findings);
         judge_edge_load(p, &v->findings);
     }
-    judge_lost_edges(f, v);
+    judge_all_edges(f, v);
 }

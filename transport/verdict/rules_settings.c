@@ -100,6 +100,19 @@ static void judge_lists(const struct facts *f, struct findings *all)
     dun_buf_deinit(&list);
 }
 
+static void judge_count(const struct facts *f, struct findings *all)
+{
+    int64_t wanted = facts_voters_wanted(f);
+    if (wanted == 0 || wanted == f->voter_count || all->of[FINDING_FILE_DIFFERS].count > 0) return;
+    struct finding *found = facts_note(all, FINDING_FILE_DIFFERS, NULL,
+                                       "the files ask for %lld voters, and the cluster has %u",
+                                       (long long)wanted, f->voter_count);
+    dun_buf_str(
+        &found->remedy,
+        "a new number needs enough candidates, all voters in contact, and replace_after; "
+        "after a command, write its number into voters, and restart the peers one at a time");
+}
+
 /* One voter with the running list or a data directory brings all back. A silent one may have either. */
 static void judge_founders(const struct facts *f, struct findings *all)
 {
@@ -143,5 +156,6 @@ void judge_settings(const struct facts *f, struct verdict *v)
     judge_storage(f, &v->findings);
     judge_zones(f, &v->findings);
     judge_lists(f, &v->findings);
+    judge_count(f, &v->findings);
     judge_founders(f, &v->findings);
 }

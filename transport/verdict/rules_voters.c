@@ -89,7 +89,12 @@ static void judge_contact(const struct facts *f, const struct peer_facts *voter,
     if (waits_for_first_upgrade(f) && dun_slice_is(code, "no_replication"))
         dun_buf_str(&found->remedy,
                     "if it runs a later release, put its old package back; otherwise ");
-    dun_buf_str(&found->remedy, c->remedy);
+    if (facts_voters_wanted(f) != 0 && (dun_slice_is(code, "left") || dun_slice_is(code, "dead")))
+        dun_buf_str(&found->remedy, "start it, or a candidate, which takes its seat within "
+                                    "replace_after if a majority works; "
+                                    "to go on with fewer voters, see dunlin voters remove");
+    else
+        dun_buf_str(&found->remedy, c->remedy);
 }
 
 /* A ready voter knows best. Any other peer takes the most cautious word of the ready voters, which
@@ -139,9 +144,8 @@ static void note_progress(struct dun_slice change, struct findings *all)
     struct finding *found = facts_note(all, is_stuck ? FINDING_CHANGE_STUCK : FINDING_CHANGING,
                                        NULL, "the voters are changing to ");
     facts_join(change, "to", &found->reason);
-    if (by.len > 0)
-        dun_buf_printf(&found->reason, ", as %.*s %s", TEXT(by),
-                       field_is_true(change, "automatic") ? "has decided" : "was asked");
+    if (field_is_true(change, "automatic")) dun_buf_str(&found->reason, " by themselves");
+    if (by.len > 0) dun_buf_printf(&found->reason, " (see the log of %.*s)", TEXT(by));
     if (waits_for.len > 0) dun_buf_printf(&found->reason, ", and wait for %.*s", TEXT(waits_for));
     if (!is_stuck) return;
     dun_buf_printf(&found->reason, ", without progress for %llu s",

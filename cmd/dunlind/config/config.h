@@ -106,7 +106,7 @@ struct config {
     char *zone;                            /* NULL = none */
     struct addr_net nets[CONFIG_LIST_MAX]; /* parsed from trusted by config_finish() */
     char *cluster_name;                    /* NULL or "" = none */
-    bool cluster_existing, own_credentials;
+    bool cluster_existing, own_credentials, edge_required;
     char *cluster_key, *key_file;           /* NULL = none */
     struct config_list client_listen;       /* one or more */
     struct config_list tls_certs, tls_keys; /* files, in pairs; none: no TLS */

@@ -120,6 +120,7 @@ static const struct key keys[] = {
     {"store.sync", WORD, AT(store_sync), 0, 0, "always, background", 0, NULL},
     {"store.max_message_size", SIZE, AT(max_message_size), 1 << 10, DUN_PAYLOAD_MAX, NULL, 0,
      "64KiB"},
+    {"edge.required", BOOL, AT(edge_required), 0, 0, NULL, KEY_LIVE, NULL},
     {"edge.cache_memory", SIZE, AT(edge_cache_memory), 0, 1ull << 50, "auto", 0, NULL},
     {"kafka.brokers", LIST, AT(kafka.brokers), 0, CONFIG_LIST_MAX, NULL, KEY_KAFKA, NULL},
     {"kafka.topics", LIST, AT(kafka.topics), 0, KAFKA_RULES_MAX, NULL, KEY_KAFKA, NULL},

@@ -62,6 +62,13 @@ provokes(['edges_dead', 'no_edges', 'voter_missing', 'no_majority', 'not_ready',
   await sees('edge_not_ready', e1);
 });
 
+provokes(['no_edges'], async (sees) => {
+  const { all: [n1, e1] } = await startCluster({ peers: 1, edges: 1, dev: true, config: 'workers: 1\n' });
+  await e1.terminate();
+  await reload(n1, 'workers: 1\nedge: {required: true}\n', /changed=edge.required/);
+  await sees('no_edges', n1);
+});
+
 provokes(['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', 'certificate_expiring', 'kafka_failing'], async (sees) => {
   const cluster = await new Cluster({ edges: 2 }).plan();
   const [n1, n2, n3, e1, e2] = cluster.all;

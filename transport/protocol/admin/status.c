@@ -154,6 +154,9 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     if (self != NULL) json_obj_text(&o, "zone", dun_slice_str(self->zone));
     json_obj_bool(&o, "file_differs", n->change.file_differs);
     json_obj_bool(&o, "file_lacks_voters", n->voter && n->change.file_lacks_voters);
+    json_obj_u64(&o, "voters_wanted", n->voter ? n->change.voters_wanted : 0);
+    json_obj_bool(&o, "edge_required", h->options->edge_required);
+    json_obj_bool(&o, "credentials_differ", n->credentials.unfit);
     write_progress(&o, &n->change.progress);
     write_symptoms(&o, st);
     if (st->tls.expires_s != 0)

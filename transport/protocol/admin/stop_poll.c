@@ -95,6 +95,7 @@ static void take_report(struct stop_poll *poll, uint32_t index, struct dun_slice
     p->replied = true;
     p->down = false;
     p->ready = dun_slice_is(member_of(report, "ready"), "true");
+    if (!p->voter && member_of(report, "credentials_differ").len != 0) p->ready = false;
     p->replicates = p->ready || dun_slice_is(code, "\"credentials_differ\"") ||
                     dun_slice_is(code, "\"kafka_lost\"");
     p->no_spare = dun_slice_is(spare, "0") || dun_slice_starts(spare, "-");

@@ -70,6 +70,7 @@ spec:
         - --join={{ $name }}-voter.{{ $root.Release.Namespace }}.svc.{{ $values.clusterDomain }}:7946
         {{- if $votes }}
         - --voters={{ include "dunlin.voters" $root }}
+        - --set=edge.required={{ $values.edges.enabled }}
         {{- end }}
         {{- if $disk }}
         - --set=store.dir=/var/lib/dunlin

@@ -80,7 +80,7 @@ static void voters_and_their_changes(void **state)
          .others = EDGE("'ready':false")},
         {"not_joined not_ready", .all = ",'ready':false,'code':'other_cluster'",
          .members = {"", DEAD, DEAD}},
-        {"edge_not_ready", .all = ",'of_edges':{'unserved_s':30}",
+        {"not_ready", .all = ",'voters_wanted':3,'of_edges':{'unserved_s':30}",
          .others = EDGE("'ready':false,'code':'seat_open'")},
         {"two_clusters", .n3 = ",'two_clusters':'x'"},
         {"changing", .cluster = "'changing':true"},
@@ -103,6 +103,8 @@ static void settings_that_do_not_fit_together(void **state)
         {"file_lacks_voters", .all = ",'file_lacks_voters':true"},
         {"", .n3 = ",'file_lacks_voters':true"},
         {"", .all = DISK("'free_bytes':300") ",'file_lacks_voters':true"},
+        {"file_differs", .all = ",'voters_wanted':5"},
+        {"", .all = ",'voters_wanted':5", .n3 = ",'voters_wanted':3"},
         {"file_differs", .others = EDGE("'file_differs':true")},
         {"namespaces_differ", .members = {",'namespaces':'a'", "", ",'namespaces':'b'"}},
         {"", .members = {",'zone':'a'", ",'zone':'a'", ",'zone':'b'"}},
@@ -140,6 +142,10 @@ static void dead_edges_are_an_outage_if_clients_have_no_other_way(void **state)
 {
     (void)state;
     static const struct example t[] = {
+        {"no_edges", .n3 = ",'edge_required':true,'clients':1"},
+        {"", .n3 = ",'edge_required':true", .others = EDGE("")},
+        {"edges_dead", .all = ",'voters_wanted':3,'of_edges':{'dead':2}"},
+        {"no_edges secrets_differ", .others = EDGE("'credentials_differ':true")},
         {"no_edges", .n3 = ",'of_edges':{'dead':2}"},
         {"edges_dead", .n3 = ",'of_edges':{'dead':2}", .others = EDGE("")},
         {"edges_dead", .n3 = ",'of_edges':{'dead':2},'clients':1"},
