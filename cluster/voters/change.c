@@ -4,6 +4,7 @@
 #include "cluster/voters/voters.h"
 
 #include "base/assert.h"
+#include "cluster/peers/agreement.h"
 
 #include <stdio.h>
 
@@ -147,6 +148,25 @@ static void warn_of_files(const struct voters *voters, const struct roster *name
                      "restart of all");
 }
 
+static void warn_of_newcomers(const struct voters *voters, const struct change *c,
+                              struct change_verdict *out)
+{
+    char text[sizeof out->reason] = "";
+    for (uint32_t k = 0; k < out->voters.count; k++) {
+        const char *name = out->voters.at[k];
+        bool votes = voter_names_has(&out->present, name);
+        if (!votes && agreement_is_unfit(voters->peers, name))
+            (void)snprintf(text, sizeof text,
+                           "%s refuses tokens or API keys that the voters accept; correct its "
+                           "file, and reload",
+                           name);
+        if (votes && voter_names_has(&c->add, name) && out->voters.count < out->present.count)
+            (void)snprintf(text, sizeof text, "%s votes already, so this leaves fewer voters",
+                           name);
+    }
+    if (text[0] != '\0') change_warn(out, text);
+}
+
 static bool refuse_as_busy(const struct pending_change *other, struct change_verdict *out)
 {
     char text[ROSTER_TEXT_MAX];
@@ -242,6 +262,7 @@ static void change_voters(struct voters *voters, const struct change *c, struct 
         !change_names_are_known(voters, c, out))
         return;
     struct roster names = roster_of_names(&out->voters);
+    warn_of_newcomers(voters, c, out);
     warn_of_files(voters, &names, out);
     if (c->force && !survey_has_majority(voters))
         force_change(voters, c, &names, out);

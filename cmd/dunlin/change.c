@@ -12,6 +12,7 @@
 #include "transport/codec/json_obj.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -176,6 +177,16 @@ static void print_plan(const struct run *r)
     (void)fflush(stdout);
 }
 
+static void on_interrupt(int number)
+{
+    static const char text[] =
+        "\ndunlin: voters: the change goes on; see dunlin status, or dunlin voters cancel\n";
+    ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
+    (void)written;
+    (void)signal(number, SIG_DFL);
+    (void)raise(number);
+}
+
 static int carry_out(struct run *r)
 {
     int status = send_request(r, ANSWER_MS);
@@ -188,6 +199,8 @@ static int carry_out(struct run *r)
                         (const char *)warning.data + 1);
     if (!r->s->json) print_plan(r);
     if (r->request->dry_run || is_done(r)) return EXIT_FINE;
+    if (!r->request->upgrade && !r->request->cancel && signal(SIGINT, on_interrupt) == SIG_IGN)
+        (void)signal(SIGINT, SIG_IGN);
     status = follow(r);
     if (status != EXIT_FINE || r->s->json) return status;
     r->to.len = 0;

@@ -46,8 +46,10 @@ story('the voters follow a new number once all their files have it', () =>
     await site.serve(site.add(site.file(5)), site.add(site.file(5)));
     for (const voter of voters) {
       await site.settle(3);
-      await site.halt('terminate', voter);
       voter.configure(site.file(5));
+      voter.signal('SIGHUP');
+      await voter.logged(/restart.*=voters\b/, 20_000);
+      await site.halt('terminate', voter);
       await site.serve(voter);
     }
     await site.settle(5);

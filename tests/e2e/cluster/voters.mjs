@@ -26,6 +26,7 @@ story('two commands at once both take effect, a typo is no repeat, and old files
     assert.match((await succeeds([peer], 'voters', 'remove', 'n3')).stdout, /already/);
   }
   assert.match((await succeeds([n1], 'voters', 'remove', 'n4,n5', '--dry-run')).stderr, /warning: a single voter/);
+  assert.match((await succeeds([n1], 'voters', 'replace', 'n4', 'n5', '--dry-run')).stderr, /n5 votes already/);
   assert.match((await succeeds([n3], 'voters', 'cancel')).stdout, /^No change is under way/);
 
   // The new voters count, and a peer with the old list in its file finds the running one.
