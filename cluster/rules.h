@@ -29,6 +29,7 @@
     X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower")    \
     X(CHANGE_WITHOUT_BASE, change_without_base, "a change applies to whatever list it finds")      \
     X(REPEAT_BEGINS_AGAIN, repeat_begins_again, "a repeat begins a cancelled change again")        \
+    X(SEAL_AFTER_CANCEL, seal_after_cancel, "a change is made while its cancel is in the log")     \
     X(ALIVE_IS_HEALTHY, alive_is_healthy, "a candidate that copies nothing is waited for")         \
     X(READY_BEFORE_SEAT, ready_before_seat, "a new candidate is ready while a seat is open")       \
     X(STORAGE_WEAKENS, storage_weakens, "a peer without a directory replaces one that has one")    \
@@ -428,6 +429,12 @@ static inline bool rules_change_applies(uint64_t base_hash, uint64_t present_has
 static inline bool rules_change_ends_once(void)
 {
     return !DUN_MUTATE(MUTATION_REPEAT_BEGINS_AGAIN);
+}
+
+/* A record that is not applied yet may cancel the change, so the SEAL waits for it. */
+static inline bool rules_change_may_seal(bool record_unapplied)
+{
+    return !record_unapplied || DUN_MUTATE(MUTATION_SEAL_AFTER_CANCEL);
 }
 
 /* A candidate that makes no progress gives way to the next one. */

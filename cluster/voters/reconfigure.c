@@ -2,6 +2,7 @@
 #include "cluster/voters/voters.h"
 
 #include "base/assert.h"
+#include "cluster/rules.h"
 
 /* Copies @names to @to, and fills in each peer's id. Returns false if the reconfiguration must wait
  * for a new member to catch up. We wait only for one that sends us packets, or that a pending
@@ -48,7 +49,7 @@ static bool may_change_names(const struct voters *voters)
             seat == now->count || dun_id_is_none(now->ids[seat]) || w->cause == CAUSE_REPLACE;
         if (!excused && !vsr_peer_keeps_up(voters->groups->at[0], slot)) return false;
     }
-    return !vsr_has_unapplied(voters->groups->at[0], STORE_OP_INTENT); /* it may be a cancel */
+    return rules_change_may_seal(vsr_has_unapplied(voters->groups->at[0], STORE_OP_INTENT));
 }
 
 /* Returns NULL if @group is to keep its members' names. */
