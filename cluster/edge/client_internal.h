@@ -73,6 +73,10 @@ struct edge_client {
     int64_t skew_ms;             /* see edge_health */
     uint64_t look_ms, better_ms; /* the next look for a better voter; since when there is one */
     uint64_t probe_ms;           /* the earliest time for the next probes of all other voters */
+    struct edge_probed {
+        struct edge_peer voter;
+        uint64_t at_ms; /* of the last probe; 0: this entry is free */
+    } probed[DUN_VOTERS_MAX];
 
     bool ready, heard_ready; /* only a tick makes it ready, so that the node can act first */
     uint64_t ready_ms;       /* as alive_ms, of any voter that was ready; 0: never */

@@ -18,6 +18,7 @@ enum {
     FAR_MS = 40,    /* from this round trip on, probes keep the next voter's connections open */
     REST_MS = 100,  /* between sessions that get no answer */
     LOOK_MS = 1000,
+    PROBED_MS = 3 * LOOK_MS, /* the connections of a probe stay open for so long */
     /* A better voter must be ready for so long, and so have all recent messages. Its edges then
      * return one by one, within as long again. */
     RETURN_MS = 11000,
@@ -96,13 +97,19 @@ void edge_voter_restart(struct edge_client *c)
     begin_session(c, &c->voter);
 }
 
+/* Each side has a connection of its own to close. */
+static void say_bye(struct edge_client *c, const struct edge_peer *voter)
+{
+    struct edge_header bye = edge_client_header(c);
+    bye.kind = EDGE_UP_BYE;
+    c->host->ops->send(c->host, voter, &bye, dun_slice("", 0));
+    c->host->ops->hang_up(c->host, voter);
+}
+
 static void leave_voter(struct edge_client *c)
 {
     if (!c->connected) return;
-    struct edge_header bye = edge_client_header(c);
-    bye.kind = EDGE_UP_BYE;
-    c->host->ops->send(c->host, &c->voter, &bye, dun_slice("", 0));
-    c->host->ops->hang_up(c->host, &c->voter);
+    say_bye(c, &c->voter);
     end_session(c);
 }
 
@@ -158,8 +165,30 @@ void edge_client_link_lost(struct edge_client *c, const char *addr)
 
 /* ---- watching the voters ---- */
 
+static void note_probe(struct edge_client *c, const struct edge_peer *to)
+{
+    struct edge_probed *place = c->probed; /* that of this voter, or else the oldest */
+    for (struct edge_probed *p = c->probed; p < c->probed + DUN_VOTERS_MAX; p++) {
+        bool same = strcmp(p->voter.name, to->name) == 0;
+        if (same || p->at_ms < place->at_ms) place = p;
+        if (same) break;
+    }
+    *place = (struct edge_probed){*to, c->host->now_ms};
+}
+
+/* Otherwise one slow moment would leave every edge connected to every voter. */
+static void close_probed(struct edge_client *c)
+{
+    for (struct edge_probed *p = c->probed; p < c->probed + DUN_VOTERS_MAX; p++) {
+        if (p->at_ms == 0 || c->host->now_ms - p->at_ms < PROBED_MS) continue;
+        if (strcmp(p->voter.addr, c->voter.addr) != 0) say_bye(c, &p->voter);
+        p->at_ms = 0;
+    }
+}
+
 static void send_probe(struct edge_client *c, const struct edge_peer *to)
 {
+    note_probe(c, to);
     struct edge_header h = edge_client_header(c);
     h.session = EDGE_PROBE;
     h.offset = 1;
@@ -285,6 +314,7 @@ void edge_voter_tick(struct edge_client *c)
         c->look_ms = c->host->now_ms + LOOK_MS;
         if (c->trip_ms >= FAR_MS && best_voter(c, OTHER_VOTER, &standby))
             send_probe(c, &standby.peer);
+        close_probed(c);
         return_to_best(c);
         c->bus_bytes = 0;
     }

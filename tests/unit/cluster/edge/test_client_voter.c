@@ -58,6 +58,20 @@ static void a_far_voter_has_the_time_to_dial_and_the_next_is_kept_connected(void
     assert_int_equal(status_of(&near).edges, 0); /* a probe begins no session */
 }
 
+static void both_sides_close_the_connections_of_a_needless_probe(void **state)
+{
+    (void)state;
+    run(200);
+    for (int i = 0; i < 8; i++) /* the voter is late, and nothing is lost */
+        tick(100);
+    run(1000);
+    assert_int_equal(occurrences(effects(&edge), "hang up"), 0);
+    run(5000);
+    assert_true(uses(&near));
+    assert_int_equal(occurrences(effects(&edge), "hang up"), 1);
+    assert_int_equal(occurrences(effects(&far), "hang up"), 1);
+}
+
 static void packets_from_a_long_queue_are_signs_of_life(void **state)
 {
     (void)state;
@@ -102,6 +116,7 @@ int main(void)
         EXTENDED_STORY(a_stopping_voter_is_left_at_once_whatever_the_other_has_done),
         EXTENDED_STORY(the_edges_own_outage_earns_no_voter_a_penalty),
         EXTENDED_STORY(a_far_voter_has_the_time_to_dial_and_the_next_is_kept_connected),
+        EXTENDED_STORY(both_sides_close_the_connections_of_a_needless_probe),
         EXTENDED_STORY(packets_from_a_long_queue_are_signs_of_life),
         EXTENDED_STORY(a_voter_that_sends_but_hears_nothing_is_left),
         BASIC_STORY(an_upgrade_of_the_cluster_begins_an_extended_session),
