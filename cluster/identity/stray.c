@@ -116,7 +116,7 @@ void stray_status(const struct cluster_identity *id, struct node_status *s)
     if (!is_heard(id)) return;
     bool holds = id->other.label.standing == LABEL_HAS_HISTORY;
     uint64_t after_ms = holds ? REPORT_HISTORY_AFTER_MS : REPORT_AFTER_MS;
-    if (!id->stray && id->other_ms - id->other_since_ms < after_ms) return;
+    if (!id->stray && !stray_by_name(id) && id->other_ms - id->other_since_ms < after_ms) return;
     out->other = id->other;
     out->messages = groups_user_messages(id->groups);
     out->age_ms = age_ms(id, out->id);
