@@ -1,12 +1,12 @@
 // A peer that would refuse what the voters accept is not ready, and no rotation makes a peer unready.
 import assert from 'node:assert/strict';
-import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { join } from 'node:path';
 import { dunlin } from '../lib/env.mjs';
 import { call, eventStream, request } from '../lib/http.mjs';
+import { newKeyPair } from '../lib/keys.mjs';
 import { Cluster, run, scratchDir, story } from '../lib/peers.mjs';
 import { reload } from '../lib/reload.mjs';
 import { until } from '../lib/wait.mjs';
@@ -53,7 +53,7 @@ story('the file that the manual shows for an edge serves a client and a backend'
 });
 
 story('a peer names each setting that it lacks, and a reload cures it', async () => {
-  const [right, wrong] = [0, 1].map(() => generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey);
+  const [right, wrong] = [0, 1].map(() => newKeyPair('ec', { namedCurve: 'P-256' }).publicKey);
   const pem = (key) => [key.export({ type: 'spki', format: 'pem' })];
   const token = { hmac_secret: OLD, public_keys: pem(right), issuer: 'us', audience: 'app' };
   const { peers, edges: [edge, own] } = await new Cluster({ edges: 2, config }).plan();
@@ -80,7 +80,7 @@ story('a peer names each setting that it lacks, and a reload cures it', async ()
 });
 
 story('a mirror of the key set and a backend of its own will do', async () => {
-  const key = () => generateKeyPairSync('ed25519').publicKey.export({ format: 'jwk' });
+  const key = () => newKeyPair('ed25519').publicKey.export({ format: 'jwk' });
   const [right, wrong] = [key(), key()];
   const server = http.createServer((req, res) => res.end(JSON.stringify({ keys: [req.url === '/wrong' ? wrong : right] })));
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');

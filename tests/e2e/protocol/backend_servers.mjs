@@ -1,7 +1,6 @@
 // The way to a backend: real servers, TLS, names with several addresses, headers and deadlines.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import https from 'node:https';
@@ -12,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
 import { dunlind } from '../lib/env.mjs';
 import { request } from '../lib/http.mjs';
+import { newKeyPair } from '../lib/keys.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { Raw, connected } from '../lib/raw.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
@@ -110,7 +110,7 @@ story('backend.ca_file names a private authority, and the log advises it', async
 
 story('token.jwks_ca_file does the same for token.jwks_url', async (t) => {
   const tls = makeCertificate(dir, 'provider');
-  const keys = [generateKeyPairSync('ed25519').publicKey.export({ format: 'jwk' })];
+  const keys = [newKeyPair('ed25519').publicKey.export({ format: 'jwk' })];
   const server = https.createServer({ cert: readFileSync(tls.cert), key: readFileSync(tls.key) }, (_, res) => res.end(JSON.stringify({ keys })));
   const port = await freePort();
   server.listen(port, '127.0.0.1');

@@ -1,16 +1,17 @@
 // An empty key set withdraws its keys, and a broken one does not. Unsafe uses of token.jwks_url are reported.
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, sign } from 'node:crypto';
+import { sign } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { join } from 'node:path';
 import { dunlind, patience } from '../lib/env.mjs';
+import { newKeyPair } from '../lib/keys.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { Raw } from '../lib/raw.mjs';
 import { reload } from '../lib/reload.mjs';
 import { until } from '../lib/wait.mjs';
 
-const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+const { publicKey, privateKey } = newKeyPair('ed25519');
 const part = (value) => Buffer.from(JSON.stringify(value)).toString('base64url');
 const signed = `${part({ alg: 'EdDSA', kid: 'k' })}.${part({ sub: 'ann', iss: 'login' })}`;
 const token = `${signed}.${sign(null, Buffer.from(signed), privateKey).toString('base64url')}`;

@@ -1,7 +1,7 @@
 // Identity providers as they are: keys and tokens that the library jose makes, in the encodings that others publish;
 // keys that change; addresses that redirect.
 import assert from 'node:assert/strict';
-import { constants, generateKeyPairSync, sign } from 'node:crypto';
+import { constants, sign } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
@@ -10,6 +10,7 @@ import { Centrifuge } from 'centrifuge';
 import { CompactSign, SignJWT, exportJWK, exportSPKI, generateKeyPair } from 'jose';
 import WebSocket from 'ws';
 import { dunlind } from '../lib/env.mjs';
+import { newKeyPair } from '../lib/keys.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { Raw, connected, inSeconds } from '../lib/raw.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
@@ -159,7 +160,7 @@ story('keys are taken however they are encoded, and the rest is named', async ()
     enc: await jwk(otherRsa, { use: 'enc' }),
     ops: await jwk(otherRsa, { key_ops: ['encrypt', 'wrapKey'] }),
     oaep: await jwk(otherRsa, { alg: 'RSA-OAEP' }),
-    weak: await jwk(generateKeyPairSync('rsa', { modulusLength: 1024 })),
+    weak: await jwk(newKeyPair('rsa', { modulusLength: 1024 })),
     koblitz: await jwk(await generateKeyPair('ES256K')),
     secret: { kty: 'oct', k: 'c2VjcmV0' },
     broken: { kty: 'RSA', n: '!', e: 'AQAB' },
@@ -201,7 +202,7 @@ story('keys are taken however they are encoded, and the rest is named', async ()
 
 story('every key of a PEM file counts', async () => {
   const [ec, inline] = [await newEc(), await newEc()];
-  const pss = generateKeyPairSync('rsa-pss', { modulusLength: 2048, hashAlgorithm: 'sha256' });
+  const pss = newKeyPair('rsa-pss', { modulusLength: 2048, hashAlgorithm: 'sha256' });
   const blocks = [
     (await exportSPKI(rsa.publicKey)).replaceAll('\n', '\r'),
     '-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n',

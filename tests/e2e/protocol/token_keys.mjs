@@ -1,21 +1,22 @@
 // Tokens that others sign: public keys in files, and sets of keys from a file and from an address, which change while
 // the peer runs.
 import assert from 'node:assert/strict';
-import { createHmac, generateKeyPairSync, sign } from 'node:crypto';
+import { createHmac, sign } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { join } from 'node:path';
 import { Centrifuge } from 'centrifuge';
 import WebSocket from 'ws';
+import { newKeyPair } from '../lib/keys.mjs';
 import { scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { connected, Raw } from '../lib/raw.mjs';
 import { until } from '../lib/wait.mjs';
 
 const dir = scratchDir();
 const PAIRS = {
-  RS256: generateKeyPairSync('rsa', { modulusLength: 2048 }),
-  ES256: generateKeyPairSync('ec', { namedCurve: 'P-256' }),
-  EdDSA: generateKeyPairSync('ed25519'),
+  RS256: newKeyPair('rsa', { modulusLength: 2048 }),
+  ES256: newKeyPair('ec', { namedCurve: 'P-256' }),
+  EdDSA: newKeyPair('ed25519'),
 };
 const HASHES = { RS256: 'sha256', ES256: 'sha256', EdDSA: null };
 
@@ -83,7 +84,7 @@ story('keys from all places are good, and others are not', async () => {
   assert.ok(await good(hmacToken(secrets.now)));
   assert.ok(await good(hmacToken(secrets.before)));
   assert.ok(!(await good(tokenOf('RS256', PAIRS.RS256, 'rsa'))));
-  assert.ok(!(await good(tokenOf('ES256', generateKeyPairSync('ec', { namedCurve: 'P-256' })))));
+  assert.ok(!(await good(tokenOf('ES256', newKeyPair('ec', { namedCurve: 'P-256' })))));
 });
 
 story('tokens for others are refused', async () => {
@@ -127,7 +128,7 @@ story('an issuer without keys is asked again, and its keys are used without a re
   const next = comer(tokenOf('ES256', PAIRS.ES256, 'next'));
   await until('the new key is used', 30_000, () => next.fate.connected);
   next.client.disconnect();
-  const stranger = comer(tokenOf('RS256', generateKeyPairSync('rsa', { modulusLength: 2048 }), 'unknown'));
+  const stranger = comer(tokenOf('RS256', newKeyPair('rsa', { modulusLength: 2048 }), 'unknown'));
   await until('it is refused for good', 30_000, () => stranger.fate.closed === 3500);
   issuer.close();
 });
