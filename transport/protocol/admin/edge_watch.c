@@ -2,6 +2,7 @@
 #include "transport/protocol/admin/edge_watch.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 
 enum {
     NAMED_MAX = 3,
@@ -111,6 +112,7 @@ static void settle_deaths(struct edge_watch *w, struct turnover t)
 void edge_watch_update(struct edge_watch *w, const struct hub_member *members, uint32_t count,
                        bool is_ready, uint64_t now_ms)
 {
+    DUN_ASSERT(w->peers != NULL || w->count == 0);
     if (w->peers == NULL) w->started_ms = w->served_ms = now_ms;
     w->now_ms = now_ms;
     w->live = w->ready = 0;
