@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "cmd/dunlin/position.h"
+#include "cmd/dunlin/table.h"
 #include "transport/client/client.h"
 #include "transport/codec/json_obj.h"
 
@@ -18,6 +19,7 @@ struct sub_tool {
     const char *channel, *sub_token;
     bool json, quiet, destroyed, hinted;
     uint64_t count_max, count; /* count_max 0 = no end */
+    uint32_t postponed_code;   /* the last temporary error, so that its repeats are not printed */
     int status;
     uv_signal_t signals[2];
     struct dun_buf line;
@@ -72,6 +74,7 @@ static void on_message(void *ctx, struct client_sub *sub, const struct client_me
 static void on_subscribed(void *ctx, struct client_sub *sub, const struct client_subscribed *how)
 {
     struct sub_tool *t = ctx;
+    t->postponed_code = 0;
     if (t->quiet) return;
     if (how->recovered) {
         fprintf(stderr, "recovered %" PRIu64 " messages after %s:%" PRIu64 " from %s\n",
@@ -99,6 +102,22 @@ static void on_gap(void *ctx, struct client_sub *sub, const struct client_gap *g
     fprintf(stderr, ", reason %.*s", (int)g->reason.len, (const char *)g->reason.data);
     if (sub->has_position) fprintf(stderr, "; now at %s:%" PRIu64, sub->at.epoch, sub->at.seq);
     fputc('\n', stderr);
+}
+
+static void on_postponed(void *ctx, struct client_sub *sub, uint32_t code, struct dun_slice reason)
+{
+    struct sub_tool *t = ctx;
+    (void)sub;
+    if (t->quiet || code == t->postponed_code) return;
+    t->postponed_code = code;
+    t->line.len = 0;
+    table_safe_text(&t->line, reason);
+    fprintf(stderr, "%s cannot serve %s yet: %u %.*s; trying again\n", client_url(t->client),
+            t->channel, code, (int)t->line.len, (const char *)t->line.data);
+    if (code == CMD_ERR_INTERNAL)
+        fputs("The peer may lack a majority, or the channel's Kafka topic may be missing or out of "
+              "reach. dunlin status says which.\n",
+              stderr);
 }
 
 static void on_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,
@@ -213,6 +232,7 @@ int dunlin_sub(int argc, char **argv)
                                                   .subscribed = on_subscribed,
                                                   .message = on_message,
                                                   .gap = on_gap,
+                                                  .postponed = on_postponed,
                                                   .unsubscribed = on_unsubscribed},
                                      .retrying = on_retrying,
                                      .closed = on_closed};

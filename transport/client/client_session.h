@@ -90,6 +90,8 @@ struct client_handlers {
     void (*subscribed)(void *ctx, struct client_sub *sub, const struct client_subscribed *how);
     void (*message)(void *ctx, struct client_sub *sub, const struct client_message *m);
     void (*gap)(void *ctx, struct client_sub *sub, const struct client_gap *g);
+    /* The subscribe got a temporary error, and will be repeated. */
+    void (*postponed)(void *ctx, struct client_sub *sub, uint32_t code, struct dun_slice reason);
     /* Final; @sub is freed when it returns. */
     void (*unsubscribed)(void *ctx, struct client_sub *sub, uint32_t code, struct dun_slice reason);
 };

@@ -142,6 +142,8 @@ static void on_subscribe_error(struct client_session *s, struct client_sub *sub,
     sub->state = CLIENT_SUB_WANTED;
     if (error->temporary) {
         sub->retry_ms = s->now_ms + 1 + client_backoff_lost(&sub->backoff, s->now_ms, s->prng);
+        if (s->handlers.postponed != NULL)
+            s->handlers.postponed(s->handlers.ctx, sub, error->code, error->message);
         return;
     }
     finish_sub(s, sub, error->code, error->message);

@@ -5,8 +5,9 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { EventSource } from 'eventsource';
 import { events } from '../../../clients/js/index.js';
+import { dunlin } from '../lib/env.mjs';
 import { startKafka } from '../lib/kafka.mjs';
-import { Cluster, story } from '../lib/peers.mjs';
+import { Cluster, run, story } from '../lib/peers.mjs';
 import { until } from '../lib/wait.mjs';
 
 const SOON = 30_000; // a broker needs 6 s to start, on an idle machine
@@ -76,11 +77,17 @@ story('a topic may come later', async () => {
   for (const peer of cluster.peers) await peer.logged(/ kafka_topic_missing topic=later .*create it/);
   assert.equal(await number(n1, 'filled{topic="later"}'), 0);
   const early = listen(n1, '/later/k');
+  const tool = run(dunlin, ['sub', '/later/k', '--count', '1', '--server', n1.url]);
+  await until('dunlin sub says why it waits', SOON, () => /cannot serve \/later\/k yet: 100 [^]*Kafka topic/.test(tool.stderr));
+  assert.match((await run(dunlin, ['status', '--server', n1.admin]).exited).stdout, /topic later: Kafka has no such topic/);
   await kafka.createTopic('later');
   await kafka.createTopic('live', { partitions: 2 });
   await early.begins();
+  await until('dunlin sub has subscribed', SOON, () => tool.stderr.includes('subscribed at'));
   await say('later', 1);
   await early.has(1);
+  await until('dunlin sub has the record', SOON, () => tool.status === 0);
+  assert.equal(tool.stderr.match(/cannot serve/g).length, 1);
   early.stream.close();
   for (const peer of cluster.peers)
     await until(`${peer.name} is well`, SOON, async () => (await state(peer)) === 'ok');
