@@ -54,8 +54,9 @@ static void log_other_cluster(struct core_change_log *last, const struct node_co
 {
     char text[IDENTITY_TEXT_MAX];
     uint64_t now_ms = dun_clock_mono_ms();
-    if (n->identity.other.peer[0] != '\0' && n->identity.other.notice.addr[0] != '\0' &&
-        dun_log_due(&last->other_cluster, now_ms, TWO_CLUSTERS_AGAIN_MS))
+    bool is_described =
+        n->identity.other.peer[0] != '\0' && n->identity.other.notice.addr[0] != '\0';
+    if (is_described && dun_log_due(&last->other_cluster, now_ms, TWO_CLUSTERS_AGAIN_MS))
         dun_log(nc->log, n->identity.stray ? DUN_LOG_ERROR : DUN_LOG_WARN,
                 "other_cluster name=%s peer=%s why=\"%s\" remedy=\"%s\"", nc->name,
                 n->identity.other.peer, identity_describe(n, text), identity_remedy(n));
@@ -64,7 +65,8 @@ static void log_other_cluster(struct core_change_log *last, const struct node_co
         dun_log(nc->log, DUN_LOG_WARN,
                 "two_clusters name=%s peer=%s why=\"that peer has another history than this one\" "
                 "remedy=\"%s\"",
-                nc->name, n->change.other_cluster, identity_remedy(n));
+                nc->name, n->change.other_cluster,
+                is_described ? "see the line other_cluster" : identity_remedy(n));
 }
 
 void core_change_log(struct core_change_log *last, const struct node_config *nc,

@@ -1,6 +1,8 @@
 /* transport/verdict/rules_peers.c: what single peers report of themselves, and the edges as a whole. */
 #include "transport/verdict/rules.h"
 
+#include "base/assert.h"
+
 enum {
     SKEW_MS = 1000,
     BEHIND_MS = 2000,
@@ -20,6 +22,8 @@ static void judge_readiness(const struct peer_facts *p, struct verdict *v)
                    TEXT(p->name));
     if (p->is_ready || p->ready.len == 0) return;
     if (p->is_stopping) return; /* see judge_stop() */
+    if (dun_slice_is(p->code, "other_cluster") && p->other_cluster.len > 0)
+        return; /* see judge_identity() */
     struct finding *found =
         facts_note(&v->findings,
                    p->is_edge && !dun_slice_is(p->code, "seat_open") ? FINDING_EDGE_NOT_READY
@@ -81,13 +85,33 @@ static void judge_reload(const struct peer_facts *p, struct findings *all)
                    "%.*s has changes in its configuration that wait for a restart", TEXT(p->name));
 }
 
-static void judge_identity(const struct peer_facts *p, struct findings *all)
+/* Whether @finding already describes the cluster that @p has met, with the same remedy. */
+static bool describes_same_cluster(const struct facts *f, const struct finding *finding,
+                                   const struct peer_facts *p)
+{
+    static const char *const keys[] = {"id", "name", "remedy"};
+    const struct peer_facts *q = f->peers;
+    while (q < p && !dun_slice_is(q->name, finding->peer))
+        q++;
+    bool same = q < p;
+    for (size_t i = 0; same && i < DUN_COUNT(keys); i++)
+        same = dun_slice_eq(field(p->other_cluster, keys[i]), field(q->other_cluster, keys[i]));
+    return same;
+}
+
+static void judge_identity(const struct facts *f, const struct peer_facts *p, struct findings *all)
 {
     if (p->other_cluster.len > 0) {
+        enum finding_code code =
+            p->two_clusters.len > 0 ? FINDING_TWO_CLUSTERS : FINDING_OTHER_CLUSTER;
+        struct finding_list *list = &all->of[code];
+        /* The description is a paragraph, so further witnesses are only counted. */
+        if (list->count > 0 && describes_same_cluster(f, &list->at[list->count - 1], p)) {
+            list->more++;
+            return;
+        }
         struct dun_slice text = field_string(p->other_cluster, "description");
-        struct finding *found =
-            facts_note(all, p->two_clusters.len > 0 ? FINDING_TWO_CLUSTERS : FINDING_OTHER_CLUSTER,
-                       p, "%.*s: %.*s", TEXT(p->name), TEXT(text));
+        struct finding *found = facts_note(all, code, p, "%.*s: %.*s", TEXT(p->name), TEXT(text));
         if (found != NULL) dun_buf_slice(&found->remedy, field_string(p->other_cluster, "remedy"));
     } else if (p->two_clusters.len > 0) {
         facts_note(all, FINDING_TWO_CLUSTERS, p, "%.*s and %.*s have different histories",
@@ -263,7 +287,7 @@ void judge_peers(const struct facts *f, struct verdict *v)
         judge_stop(f, p, &v->findings);
         judge_drain(p, &v->findings);
         judge_reload(p, &v->findings);
-        judge_identity(p, &v->findings);
+        judge_identity(f, p, &v->findings);
         judge_disk(p, &v->findings);
         judge_sources(p, &v->findings);
         judge_certificate(p, &v->findings);

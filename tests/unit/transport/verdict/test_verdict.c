@@ -95,6 +95,29 @@ static void a_stopping_voter_says_what_remains(void **state)
     }
 }
 
+#define MET(id) ",'two_clusters':'x','other_cluster':{'id':'" id "','description':'d','remedy':'r'}"
+
+static void another_cluster_is_described_once(void **state)
+{
+    (void)state;
+    static const struct {
+        struct example cluster;
+        uint32_t described, counted;
+    } t[] = {
+        {{"two_clusters", .all = MET("a")}, 1, 2},
+        {{"two_clusters", .all = MET("a"), .n3 = MET("b")}, 2, 1},
+        {{"two_clusters", .n3 = ",'ready':false,'code':'other_cluster'" MET("a")}, 1, 0},
+    };
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct verdict v;
+        expect_codes(&t[i].cluster, 1);
+        judge(&t[i].cluster, &v);
+        assert_int_equal(v.findings.of[FINDING_TWO_CLUSTERS].count, t[i].described);
+        assert_int_equal(v.findings.of[FINDING_TWO_CLUSTERS].more, t[i].counted);
+        verdict_deinit(&v);
+    }
+}
+
 static void voters_and_their_changes(void **state)
 {
     (void)state;
@@ -251,6 +274,7 @@ static void the_codes_are_ordered_by_level(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(another_cluster_is_described_once),
         cmocka_unit_test(voters_and_their_changes),
         cmocka_unit_test(a_stopping_voter_says_what_remains),
         cmocka_unit_test(a_missing_voter_has_the_word_of_each_peer_that_misses_it),
