@@ -144,6 +144,8 @@ dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)
 dun_test(platform/helm platform 1800 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/platform/helm)
+dun_test(platform/helm_ipv6 platform 1800 LOAD 4 ONLINE LONG LOCK cgroups
+         COMMAND env DUN_TEST_IPV6=1 ${here}/platform/helm)
 dun_test(platform/debian13 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/debian13)
 dun_test(platform/arm64 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/arm64)
 

@@ -52,7 +52,7 @@ class Container:
     def __init__(self, name, number, service, image):
         self.name, self.service, self.image = name, service, image
         self.id = f"{WORK.name}-{name}"  # it names a cgroup, so it must be unique on this machine
-        self.address = f"{NETWORK}.{10 + number}"
+        self.address = f"{NETWORK}{10 + number}"
         self.bundle = WORK / name
         self.bundle.mkdir()
         self.process = None

@@ -1,6 +1,7 @@
 """What the tests that run the image share. Their first argument is the work directory."""
 
 import json
+import os
 import subprocess
 import sys
 import time
@@ -9,8 +10,9 @@ from pathlib import Path
 REPOSITORY = Path(__file__).resolve().parents[2]
 WORK = Path(sys.argv[1])
 ROOT = WORK / "root"
-NETWORK = "192.168.77"
-GATEWAY = f"{NETWORK}.1"
+IPV6 = os.environ.get("DUN_TEST_IPV6") == "1"  # containers then have no IPv4 address besides their loopback
+NETWORK = "fd77::" if IPV6 else "192.168.77."
+GATEWAY = f"{NETWORK}1"
 RUNC = ["runc", "--root", WORK / "runc"]
 DEADLINE_S = 60
 
@@ -34,6 +36,16 @@ def until(what, condition, seconds=DEADLINE_S):
         time.sleep(0.1)
 
 
+def host_of(address):
+    """The address as it stands in a URL."""
+    return f"[{address}]" if IPV6 else address
+
+
+def on_network(address):
+    """The words that give `ip address add` this address, ready for use at once."""
+    return [f"{address}/64", "nodad"] if IPV6 else [f"{address}/24"]
+
+
 def unpack_image():
     """Unpacks the image into ROOT, prints its size and returns its configuration."""
 
@@ -54,7 +66,7 @@ def start_network():
     """A bridge with a name server, which knows only the running containers, as Docker's does."""
     run("mount", "-t", "tmpfs", "tmpfs", "/run")
     run("ip", "link", "add", "containers", "up", "type", "bridge")
-    run("ip", "address", "add", f"{GATEWAY}/24", "dev", "containers")
+    run("ip", "address", "add", *on_network(GATEWAY), "dev", "containers")
     (WORK / "names").mkdir()
     (WORK / "resolv.conf").write_text(f"nameserver {GATEWAY}\noptions ndots:0\n")
     (WORK / "resolv.conf").chmod(0o644)

@@ -8,7 +8,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from containers import DEADLINE_S, WORK, run, until
+from containers import DEADLINE_S, IPV6, WORK, run, until
 
 SERVER = "https://127.0.0.1:6443"
 FOLDER = WORK / "control"
@@ -73,13 +73,13 @@ def start_control_plane():
         etcd_servers="http://127.0.0.1:2379",
         cert_dir=FOLDER,
         bind_address="127.0.0.1",
-        advertise_address="127.0.0.1",
+        advertise_address="::1" if IPV6 else "127.0.0.1",
         endpoint_reconciler_type="none",
         token_auth_file=FOLDER / "tokens",
         service_account_key_file=key,
         service_account_signing_key_file=key,
         service_account_issuer=SERVER,
-        service_cluster_ip_range="10.96.0.0/24",
+        service_cluster_ip_range="fd96::/112" if IPV6 else "10.96.0.0/24",
         # The WebSocket of `kubectl exec` then reaches the node as it is, and not as SPDY.
         feature_gates="TranslateStreamCloseWebsocketRequests=false",
     )

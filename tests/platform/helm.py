@@ -12,7 +12,7 @@ import time
 import urllib.request
 
 import yaml
-from containers import REPOSITORY, ROOT, WORK, attempt, run, start_network, unpack_image, until
+from containers import REPOSITORY, ROOT, WORK, attempt, host_of, run, start_network, unpack_image, until
 from control_plane import api, create, get, start_control_plane
 from kubelet import ZONE, Kubelet
 
@@ -131,7 +131,7 @@ def call(method, body, service="dunlin", trust=None):
 
     def succeeds():
         for address in [at for name, at in kubelet.endpoints() if name == service]:
-            url = f"{'https' if trust else 'http'}://{address}:8000/api/{method}"
+            url = f"{'https' if trust else 'http'}://{host_of(address)}:8000/api/{method}"
             request = urllib.request.Request(url, json.dumps(body).encode(), {"X-API-Key": SECRETS["DUNLIN_API_KEY"]})
             with contextlib.suppress(OSError, KeyError), urllib.request.urlopen(request, timeout=5, context=trust) as r:
                 results.append(json.load(r)["result"])

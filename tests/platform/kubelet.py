@@ -16,7 +16,7 @@ import time
 import urllib.request
 from pathlib import Path
 
-from containers import GATEWAY, NETWORK, ROOT, RUNC, WORK, attempt, run
+from containers import GATEWAY, NETWORK, ROOT, RUNC, WORK, attempt, host_of, on_network, run
 from control_plane import api, create, get
 from kubelet_exec import serve_exec
 
@@ -31,7 +31,7 @@ class Pod:
         self.spec = described["spec"]
         (self.container,) = self.spec["containers"]
         self.id = f"{WORK.name}-{number}"  # it names a cgroup, so it must be unique on this machine
-        self.link, self.address = f"pod{number}", f"{NETWORK}.{number}"
+        self.link, self.address = f"pod{number}", f"{NETWORK}{number}"
         self.bundle = WORK / self.link
         self.process = self.ready = self.stop_at = None
         self.started = self.signalled = False
@@ -121,7 +121,7 @@ class Pod:
         run("ip", "netns", "add", self.link)
         veth = ["type", "veth", "peer", "name", "eth0", "netns", self.link]
         run("ip", "link", "add", self.link, "up", "master", "containers", *veth)
-        run("ip", "-n", self.link, "address", "add", f"{self.address}/24", "dev", "eth0")
+        run("ip", "-n", self.link, "address", "add", *on_network(self.address), "dev", "eth0")
         for device in ("lo", "eth0"):
             run("ip", "-n", self.link, "link", "set", device, "up")
         with (self.bundle / "log").open("w") as log:
@@ -133,7 +133,7 @@ class Pod:
 
     def url(self, port, path):
         (number,) = (p["containerPort"] for p in self.container["ports"] if p["name"] == port)
-        return f"http://{self.address}:{number}{path}"
+        return f"http://{host_of(self.address)}:{number}{path}"
 
     def passes(self, probe):
         if probe not in self.container:
