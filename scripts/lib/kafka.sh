@@ -126,7 +126,8 @@ kafka_take_port() { # sets port
 
 # kafka_plan: chooses ports and writes the nodes' files. Sets at[LISTENER], the addresses for clients.
 kafka_plan() {
-    local n name port voters='' protocols=''
+    local n name port voters='' protocols='' before_port=$host
+    [[ $host != *:* ]] || before_port=[$host]
     local -A listen=()
     local -a names=(PLAINTEXT)
     ! $sasl || names+=(SASL_PLAINTEXT)
@@ -137,12 +138,12 @@ kafka_plan() {
     for ((n = 1; n <= nodes; n++)); do
         for name in "${names[@]}"; do
             kafka_take_port
-            listen[$n]+=${listen[$n]:+,}$name://$host:$port
-            at[$name]+=${at[$name]:+,}$host:$port
+            listen[$n]+=${listen[$n]:+,}$name://$before_port:$port
+            at[$name]+=${at[$name]:+,}$before_port:$port
         done
         kafka_take_port
-        voters+=${voters:+,}$n@$host:$port
-        listen[controller$n]=CONTROLLER://$host:$port
+        voters+=${voters:+,}$n@$before_port:$port
+        listen[controller$n]=CONTROLLER://$before_port:$port
     done
     for ((n = 1; n <= nodes; n++)); do
         mkdir -p "$dir/$n"

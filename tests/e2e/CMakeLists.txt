@@ -200,6 +200,7 @@ if(DUN_KAFKA)
   dun_e2e_test(kafka_faults 400 LOAD 2)
   dun_e2e_test(kafka_lossless 900 LOAD 3)
   dun_e2e_test(kafka_login 400 LOAD 2)
+  dun_e2e_test(kafka_ipv6 400 LOAD 2 LONG)
   dun_e2e_test(kafka_topics 900 LOAD 3 FULL asan)
   dun_e2e_test(kafka_edges 600 LOAD 3 FULL asan)
   dun_e2e_test(prometheus 1200 LOAD 2 LONG) # waits as long as the alerts do

@@ -78,6 +78,16 @@ static void report_down(struct kafka_client *c)
                 "start the brokers, or correct kafka.brokers; it is tried again all the time");
 }
 
+/* librdkafka looks for an IPv6 address in the certificate together with its brackets. */
+static const char *remedy_of_tls(const char *reason)
+{
+    if (strstr(reason, "://[") != NULL)
+        return "give kafka.brokers by name, since librdkafka cannot match an IPv6 address in "
+               "brackets with a certificate; ssl.ca.location must name the brokers' authority";
+    return "set ssl.ca.location under kafka.librdkafka to the authority of the brokers' "
+           "certificates, and use the names that these are for";
+}
+
 static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
 {
     (void)rk;
@@ -86,9 +96,7 @@ static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
     if (err == RD_KAFKA_RESP_ERR__AUTHENTICATION) {
         on_refusal(c, "kafka_login_refused", reason, remedy_of_login(c));
     } else if (err == RD_KAFKA_RESP_ERR__SSL) {
-        on_refusal(c, "kafka_tls_failed", reason,
-                   "set ssl.ca.location under kafka.librdkafka to the authority of the brokers' "
-                   "certificates, and use the names that these are for");
+        on_refusal(c, "kafka_tls_failed", reason, remedy_of_tls(reason));
     } else if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
         /* It also says so when all refuse us, and then that is the news. */
         if (c->refused_ms != 0 && dun_clock_mono_ms() - c->refused_ms < REFUSAL_MS) return;

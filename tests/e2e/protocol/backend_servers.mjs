@@ -10,6 +10,7 @@ import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { startBackend } from '../lib/backend.mjs';
 import { dunlind } from '../lib/env.mjs';
+import { dunlindWithHosts } from '../lib/hosts.mjs';
 import { request } from '../lib/http.mjs';
 import { newKeyPair } from '../lib/keys.mjs';
 import { Cluster, freePort, run, scratchDir, startCluster, story } from '../lib/peers.mjs';
@@ -125,10 +126,9 @@ story('a name is tried at all its addresses, and resolved again when it moves', 
   let crashes = false;
   const answer = (_, res) => (crashes ? void res.destroy() : void res.setHeader('Connection', 'close').end(JSON.stringify(admit())));
   const first = await startBackend(answer);
-  const [hosts, program] = [join(dir, 'hosts'), join(dir, 'with_hosts')];
+  const hosts = join(dir, 'hosts');
   writeFileSync(hosts, '::1 app.test\n127.0.0.1 app.test\n');
-  const inner = `mount --bind ${hosts} /etc/hosts && exec ${dunlind} "$@"`;
-  writeFileSync(program, `#!/bin/sh\nexec unshare --mount sh -c '${inner}' sh "$@"\n`, { mode: 0o755 });
+  const program = dunlindWithHosts(dir, hosts);
   const cluster = await new Cluster({ peers: 1, config: configOf(`http://app.test:${first.port}`) }).plan();
   const [peer] = cluster.peers;
   peer.program = program;
@@ -156,10 +156,9 @@ story('a backend may have an IPv6 address, or a name with a final dot', async ()
   if (!isRoot) return console.log('skipped: only root may replace /etc/hosts for a process');
   const tls = makeCertificate(dir, 'six', { names: ['DNS:app.test', 'IP:::1'] });
   const backend = await startBackend(admit, tls, { host: '::1' });
-  const [hosts, program] = [join(dir, 'dotted_hosts'), join(dir, 'with_dotted_hosts')];
+  const hosts = join(dir, 'dotted_hosts');
   writeFileSync(hosts, '::1 app.test.\n');
-  const inner = `mount --bind ${hosts} /etc/hosts && exec ${dunlind} "$@"`;
-  writeFileSync(program, `#!/bin/sh\nexec unshare --mount sh -c '${inner}' sh "$@"\n`, { mode: 0o755 });
+  const program = dunlindWithHosts(dir, hosts);
   for (const [host, sent] of [['[::1]', '[::1]'], ['app.test.', 'app.test']]) {
     const cluster = await new Cluster({ peers: 1, config: configOf(`https://${host}:${backend.port}`, { ca_file: tls.cert }) }).plan();
     cluster.peers[0].program = program;
