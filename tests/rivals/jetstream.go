@@ -42,6 +42,20 @@ func createStream(nc *nats.Conn, name string, subjects []string, replicas int, p
 	must(waitFor("replicas of "+name, 30*time.Second, func() bool { return streamLeader(js, name, replicas) != "" }))
 }
 
+// awaitRoutes waits until each server passes a publish to the subject on to its stream.
+// Until a server has heard of the leader's subscription, it answers 503.
+func awaitRoutes(s *System, subject string) {
+	for _, url := range s.natsURLs {
+		nc, err := nats.Connect(url)
+		must(err)
+		must(waitFor("a route from "+url, 10*time.Second, func() bool {
+			_, err := nc.Request(subject, nil, time.Second)
+			return err == nil
+		}))
+		nc.Close()
+	}
+}
+
 // streamLeader returns the name of the leader once all replicas are current, and "" before.
 func streamLeader(js nats.JetStreamContext, name string, replicas int) string {
 	i, err := js.StreamInfo(name)
