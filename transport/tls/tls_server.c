@@ -261,7 +261,7 @@ static SSL_CTX *context(struct pairs *p)
     SSL_CTX_set_tlsext_servername_callback(ctx, on_name);
     SSL_CTX_set_tlsext_servername_arg(ctx, p);
     SSL_CTX_set_alpn_select_cb(ctx, on_protocols, NULL);
-    tls_kernel_prepare(ctx);
+    tls_keys_prepare(ctx);
     return ctx;
 }
 
@@ -320,7 +320,7 @@ SSL *tls_server_accept(struct tls_server *t, int fd)
     DUN_ASSERT(ok == 1);
     SSL_set_app_data(ssl, p);
     SSL_set_accept_state(ssl);
-    if (t->uses_kernel) tls_kernel_follow(ssl);
+    if (t->uses_kernel) tls_keys_follow(ssl);
     return ssl;
 }
 
@@ -332,7 +332,10 @@ bool tls_server_use_kernel(struct tls_server *t)
 
 dun_err tls_server_hand_over(SSL *ssl)
 {
-    dun_err e = tls_kernel_hand_over(ssl);
+    struct tls_keys keys;
+    dun_err e =
+        tls_keys_take(ssl, &keys) ? tls_kernel_hand_over(SSL_get_fd(ssl), &keys) : DUN_E_DENIED;
+    OPENSSL_cleanse(&keys, sizeof keys);
     if (e == DUN_OK)
         atomic_fetch_add_explicit(&server_of(ssl)->handed_over, 1, memory_order_relaxed);
     return e;
@@ -341,7 +344,7 @@ dun_err tls_server_hand_over(SSL *ssl)
 void tls_server_end(SSL *ssl)
 {
     struct pairs *p = SSL_get_app_data(ssl);
-    tls_kernel_forget(ssl);
+    tls_keys_forget(ssl);
     SSL_free(ssl);
     pairs_unref(p);
 }
