@@ -41,7 +41,8 @@ static dun_err read_chunks(struct journal_cursor *c, struct store_stream_in *in)
         dun_err e = journal_cursor_next(c, &type, &r);
         if (e != DUN_OK) return e;
         struct dun_slice chunk = mp_read_bytes(&r, JOURNAL_RECORD_MAX);
-        if (type != JOURNAL_CHUNK || !mp_at_end(&r) || store_stream_in_add(in, chunk) != DUN_OK)
+        if (type != JOURNAL_CHUNK || !mp_at_end(&r) ||
+            store_stream_in_add_intact(in, chunk) != DUN_OK)
             return journal_cursor_fail(c, "malformed record");
     }
     return DUN_OK;

@@ -74,6 +74,8 @@ struct store_stream_in *store_stream_in_create(struct store *s);
 void store_stream_in_destroy(struct store_stream_in *in); /* NULL is fine */
 /* Errors: DUN_E_MALFORMED, DUN_E_VERSION, DUN_E_TOO_BIG; the reader can then only be destroyed. */
 dun_err store_stream_in_add(struct store_stream_in *in, struct dun_slice chunk) DUN_MUST_USE;
+/* The same for a chunk that another checksum has covered, as on the disk. Its own is not computed. */
+dun_err store_stream_in_add_intact(struct store_stream_in *in, struct dun_slice chunk) DUN_MUST_USE;
 bool store_stream_in_ended(const struct store_stream_in *in);
 uint64_t store_stream_in_op(const struct store_stream_in *in); /* the last one applied */
 /* Does what was read lack or contradict a message that @group has? The stream must have ended, and be

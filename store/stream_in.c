@@ -175,7 +175,12 @@ static dun_err read_record(struct store_stream_in *in, struct mp_reader *r)
 
 dun_err store_stream_in_add(struct store_stream_in *in, struct dun_slice chunk)
 {
-    if (!store_checksum_matches(chunk)) return DUN_E_MALFORMED;
+    return store_checksum_matches(chunk) ? store_stream_in_add_intact(in, chunk) : DUN_E_MALFORMED;
+}
+
+dun_err store_stream_in_add_intact(struct store_stream_in *in, struct dun_slice chunk)
+{
+    if (chunk.len < STORE_CHECKSUM_ENCODED_SIZE) return DUN_E_MALFORMED;
     struct mp_reader r = mp_reader(dun_slice(chunk.data, chunk.len - STORE_CHECKSUM_ENCODED_SIZE));
     dun_err e = DUN_OK;
     while (e == DUN_OK && !mp_at_end(&r))
