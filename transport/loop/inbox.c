@@ -67,7 +67,7 @@ static dun_err push(struct inbox *b, struct inbox_item item, bool force)
         b->in[b->in_count++] = item;
         b->in_bytes += item.bytes;
     }
-    bool first = e == DUN_OK && b->in_count == 1;
+    bool first = e == DUN_OK && b->in_count == 1 && !atomic_load(&b->attended);
     pthread_mutex_unlock(&b->lock);
     if (first) inbox_wake(b);
     return e;
@@ -86,6 +86,20 @@ dun_err inbox_force(struct inbox *b, struct inbox_item item)
 bool inbox_empty(struct inbox *b)
 {
     pthread_mutex_lock(&b->lock);
+    bool empty = b->in_count == 0;
+    pthread_mutex_unlock(&b->lock);
+    return empty;
+}
+
+void inbox_attend(struct inbox *b)
+{
+    atomic_store_explicit(&b->attended, true, memory_order_relaxed);
+}
+
+bool inbox_leave(struct inbox *b)
+{
+    pthread_mutex_lock(&b->lock);
+    atomic_store_explicit(&b->attended, false, memory_order_relaxed);
     bool empty = b->in_count == 0;
     pthread_mutex_unlock(&b->lock);
     return empty;

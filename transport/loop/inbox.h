@@ -6,13 +6,15 @@
  *     forced in by senders that have a bound of their own.
  * (3) A receiver that was woken does not wait for the sender, whose processor it has often taken.
  *     So waking happens outside the lock, and by an eventfd: with uv_async_t, libuv 1.44 makes the
- *     receiver spin until the sender has run again. */
+ *     receiver spin until the sender has run again.
+ * (4) A receiver that is awake anyway can spare both sides these system calls: inbox_attend(). */
 #ifndef DUN_TRANSPORT_LOOP_INBOX_H
 #define DUN_TRANSPORT_LOOP_INBOX_H
 
 #include "base/err.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -30,6 +32,7 @@ struct inbox {
     uint32_t in_count, in_cap, out_cap, item_max;
     size_t in_bytes, byte_max;
     bool closed;
+    atomic_bool attended;
     int fd; /* the eventfd; open until inbox_deinit(), so that waking cannot race with the close */
     uv_poll_t poll;
     void (*wake)(void *ctx);
@@ -50,6 +53,9 @@ dun_err inbox_push(struct inbox *b, struct inbox_item item) DUN_MUST_USE;
 dun_err inbox_force(struct inbox *b, struct inbox_item item) DUN_MUST_USE;
 bool inbox_empty(struct inbox *b); /* any thread; at this moment */
 void inbox_wake(struct inbox *b);  /* any thread. Calls the receiver once more. */
+/* Receiver's thread: no item wakes it until it calls inbox_leave(), which it must before it waits. */
+void inbox_attend(struct inbox *b);
+bool inbox_leave(struct inbox *b) DUN_MUST_USE; /* false: items wait, and nobody will wake it */
 /* Receiver's thread: all items; valid until the next call. */
 uint32_t inbox_take(struct inbox *b, struct inbox_item **items);
 

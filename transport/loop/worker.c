@@ -124,11 +124,15 @@ static void release_batches(struct worker *w)
 
 static void serve(struct worker *w)
 {
+    inbox_attend(&w->inbox);
     take_inbox(w);
     if (w->stopping) return;
     /* A client may have been told by /readyz, before this worker's next tick. */
     if (w->hub.starved && !w->draining && !atomic_load(&w->l->feed_health.starved)) follow_feeds(w);
-    submit(w); /* after the answers, which let paused input go on */
+    bool publishes = w->ops.submit_count > 0;
+    submit(w);                    /* after the answers, which let paused input go on */
+    if (publishes) take_inbox(w); /* a single voter in memory has committed them already */
+    if (w->stopping) return;
     release_batches(w);
     conns_write(&w->conns);
     count(w);
@@ -168,7 +172,8 @@ static void on_prepare(uv_prepare_t *p)
     struct worker *w = p->data;
     serve(w);
     if (w->stopping) return;
-    if (use_spare_time(w) || w->ops.submit_count > 0 || hub_pace_due(&w->hub)) {
+    bool more = use_spare_time(w);
+    if (!inbox_leave(&w->inbox) || more || w->ops.submit_count > 0 || hub_pace_due(&w->hub)) {
         uv_idle_start(&w->spin, loop_spin);
     } else {
         uv_idle_stop(&w->spin);
@@ -179,6 +184,7 @@ static void on_prepare(uv_prepare_t *p)
 static void on_event(void *ctx)
 {
     struct worker *w = ctx;
+    inbox_attend(&w->inbox); /* on_prepare() comes before the next wait */
     if (dun_clock_mono_ns() - w->served_ns >= (uint64_t)TURN_US * 1000) serve(w);
 }
 

@@ -97,11 +97,34 @@ static void its_bounds_hold_but_for_what_is_forced(void **state)
     assert_int_equal(uv_loop_close(&r.loop), 0);
 }
 
+static void an_attended_inbox_wakes_nobody(void **state)
+{
+    (void)state;
+    struct receiver r = {0};
+    uv_loop_init(&r.loop);
+    inbox_init(&r.inbox, &r.loop, on_wake, &r, 10, 1000);
+    inbox_attend(&r.inbox);
+    assert_int_equal(inbox_push(&r.inbox, (struct inbox_item){.arg = 0}), DUN_OK);
+    uv_run(&r.loop, UV_RUN_NOWAIT);
+    assert_int_equal(r.wakes, 0);
+    assert_false(inbox_leave(&r.inbox));
+    on_wake(&r);
+    assert_true(inbox_leave(&r.inbox));
+    assert_int_equal(inbox_push(&r.inbox, (struct inbox_item){.arg = 1}), DUN_OK);
+    uv_run(&r.loop, UV_RUN_NOWAIT);
+    assert_int_equal(r.total, 2);
+    inbox_close(&r.inbox);
+    uv_run(&r.loop, UV_RUN_DEFAULT);
+    inbox_deinit(&r.inbox);
+    assert_int_equal(uv_loop_close(&r.loop), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_items_arrive_in_each_senders_order),
         cmocka_unit_test(its_bounds_hold_but_for_what_is_forced),
+        cmocka_unit_test(an_attended_inbox_wakes_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
