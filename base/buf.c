@@ -13,15 +13,20 @@ void dun_buf_deinit(struct dun_buf *b)
     *b = (struct dun_buf){0};
 }
 
-void dun_buf_reserve(struct dun_buf *b, size_t extra)
+/* Kept apart, so that the check before it is small enough to be inlined everywhere. */
+__attribute__((noinline)) static void grow(struct dun_buf *b, size_t extra)
 {
     size_t need = b->len + extra;
     DUN_ASSERT(need >= b->len);
-    if (need <= b->cap) return;
     size_t cap = b->cap < 128 ? 128 : b->cap * 2;
     if (cap < need) cap = need;
     b->data = dun_realloc(b->data, cap);
     b->cap = cap;
+}
+
+void dun_buf_reserve(struct dun_buf *b, size_t extra)
+{
+    if (b->len + extra > b->cap || b->len + extra < extra) grow(b, extra);
 }
 
 void dun_buf_add(struct dun_buf *b, const void *data, size_t len)

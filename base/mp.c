@@ -1,6 +1,7 @@
 /* base/mp.c: see the header. Format: the msgpack specification's family bytes. */
 #include "base/mp.h"
 
+#include <endian.h>
 #include <msgpack.h>
 
 bool mp_ok(const struct mp_reader *r)
@@ -25,15 +26,23 @@ static uint64_t take_be(struct mp_reader *r, size_t width)
         fail(r);
         return 0;
     }
+    const uint8_t *p = r->p;
     uint64_t v = 0;
+    r->p += width;
+    if (r->end - p >= (ptrdiff_t)sizeof v) { /* one load, whatever the width */
+        memcpy(&v, p, sizeof v);
+        return be64toh(v) >> (8 * (sizeof v - width));
+    }
     for (size_t i = 0; i < width; i++)
-        v = v << 8 | *r->p++;
+        v = v << 8 | p[i];
     return v;
 }
 
 static uint8_t take_tag(struct mp_reader *r)
 {
-    return (uint8_t)take_be(r, 1);
+    if (r->p != r->end) return *r->p++;
+    fail(r);
+    return 0;
 }
 
 uint64_t mp_read_uint(struct mp_reader *r)
