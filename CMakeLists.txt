@@ -118,7 +118,7 @@ file(CONFIGURE OUTPUT assets.c CONTENT
      "#include \"transport/protocol/admin/assets.h\"\nconst struct asset assets[] = {${asset_rows}{0}};\n")
 target_sources(dun_protocol PRIVATE ${CMAKE_BINARY_DIR}/openapi.c ${CMAKE_BINARY_DIR}/assets.c)
 dun_library(dun_disk DIRS transport/disk LINK dun_store)
-dun_library(dun_tls DIRS transport/tls LINK dun_base PkgConfig::OPENSSL Threads::Threads)
+dun_library(dun_tls DIRS transport/tls LINK dun_base PkgConfig::OPENSSL PkgConfig::SODIUM Threads::Threads)
 dun_library(dun_net DIRS transport/net LINK dun_hub dun_tls PkgConfig::UV Threads::Threads)
 dun_library(dun_loop DIRS transport/loop LINK dun_protocol dun_net dun_client dun_disk PkgConfig::UV
             Threads::Threads)
@@ -153,7 +153,8 @@ endif()
 # A message passes through many short functions in many files, so dunlind is optimised across them.
 # So is the simulator. Other programs link the ordinary code of these objects, which is quicker.
 if(CMAKE_C_COMPILER_ID STREQUAL GNU AND NOT DUN_SANITIZE AND NOT DUN_COVERAGE)
-  foreach(target dun_base dun_store dun_cluster dun_codec dun_kafka)
+  foreach(target dun_base dun_store dun_cluster dun_codec dun_centrifuge dun_hub dun_protocol dun_net dun_loop
+                 dun_link dun_kafka)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -flto -ffat-lto-objects)
     endif()

@@ -197,7 +197,11 @@ static void rest(struct conn *c)
 static void touch(struct conn *c, bool had_begun)
 {
     struct conns *cs = c->all;
-    if (c->stream.ops->rest == NULL || c->closing) return;
+    if (c->closing) return;
+    if (c->stream.ops->rest == NULL) { /* also one that has just changed its ops */
+        leave_queue(c, had_begun ? &cs->warm : &cs->beginning);
+        return;
+    }
     if (!c->stream.begun) {
         if (dun_list_linked(&c->use)) return;
         if (cs->beginning.count >= CONN_BEGINNING_MAX) close_conn(oldest_in(&cs->beginning));

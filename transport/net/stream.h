@@ -24,7 +24,7 @@ struct stream {
 };
 
 struct stream_ops {
-    /* Reads up to @max bytes. If it has more, it sets `holds`, as only the socket tells when more
+    /* Reads up to @max bytes, and may change its ops. If it has more, it sets `holds`, as only the socket tells when more
      * comes. Errors: DUN_E_MORE nothing is there yet; DUN_E_CLOSED the client has ended its side;
      * DUN_E_IO. */
     dun_err (*read)(struct stream *s, uint8_t *to, size_t max, size_t *len);
@@ -43,9 +43,18 @@ extern const struct stream_ops stream_tcp;
 extern const struct stream_ops stream_tls;  /* its carrier is a struct tls_server */
 extern const struct stream_ops stream_ktls; /* what an idle stream_tls may become */
 
-/* stream_ktls shares these two with stream_tcp. */
+struct tls_keys;
+/* What a stream_tls becomes after its handshake, unless the kernel is to take it. Its reads need
+ * room for a whole record. */
+void stream_records_begin(struct stream *s, const struct tls_keys *keys);
+
+/* The other streams share these with stream_tcp. */
 dun_err stream_tcp_writev(struct stream *s, const struct iovec *pieces, uint32_t count,
                           size_t *len);
+bool stream_tcp_is_full(const struct stream *s);
 void stream_tcp_close(struct stream *s);
+/* Copies the bytes of @pieces from @from on, at most @max. Returns how many. */
+size_t stream_gather(const struct iovec *pieces, uint32_t count, size_t from, uint8_t *to,
+                     size_t max);
 
 #endif

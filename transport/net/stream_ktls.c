@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <linux/tls.h>
-#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -48,13 +47,6 @@ static dun_err ktls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
     return type == RECORD_DATA ? DUN_OK : DUN_E_IO;
 }
 
-/* The kernel counts a record as written even if TCP had room for only a part of it. */
-static bool ktls_congested(const struct stream *s)
-{
-    struct pollfd p = {.fd = s->fd, .events = POLLOUT};
-    return poll(&p, 1, 0) == 0;
-}
-
 /* Says close_notify. No shutdown() follows, as that could overtake the last record. */
 static void ktls_shut(struct stream *s)
 {
@@ -71,8 +63,9 @@ static void ktls_shut(struct stream *s)
     (void)sendmsg(s->fd, &m, MSG_NOSIGNAL);
 }
 
+/* It can be congested: the kernel counts a record as written even if TCP took only a part of it. */
 const struct stream_ops stream_ktls = {.read = ktls_read,
                                        .writev = stream_tcp_writev,
                                        .shut = ktls_shut,
-                                       .congested = ktls_congested,
+                                       .congested = stream_tcp_is_full,
                                        .close = stream_tcp_close};

@@ -2,6 +2,7 @@
 #include "transport/net/stream.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -46,6 +47,30 @@ dun_err stream_tcp_writev(struct stream *s, const struct iovec *pieces, uint32_t
     ssize_t n = send_pieces(s->fd, pieces, count);
     *len = n < 0 ? 0 : (size_t)n;
     return n < 0 && err_of(errno) != DUN_E_MORE ? DUN_E_IO : DUN_OK;
+}
+
+size_t stream_gather(const struct iovec *pieces, uint32_t count, size_t from, uint8_t *to,
+                     size_t max)
+{
+    size_t len = 0;
+    for (uint32_t i = 0; i < count && len < max; i++) {
+        size_t have = pieces[i].iov_len;
+        if (from >= have) {
+            from -= have;
+            continue;
+        }
+        size_t n = have - from < max - len ? have - from : max - len;
+        memcpy(to + len, (const uint8_t *)pieces[i].iov_base + from, n);
+        len += n;
+        from = 0;
+    }
+    return len;
+}
+
+bool stream_tcp_is_full(const struct stream *s)
+{
+    struct pollfd p = {.fd = s->fd, .events = POLLOUT};
+    return poll(&p, 1, 0) == 0;
 }
 
 static void tcp_shut(struct stream *s)

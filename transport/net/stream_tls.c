@@ -2,13 +2,13 @@
  * OpenSSL works on the socket itself, not on memory: so nothing is copied once more, and what the
  * socket does not take stays with the session, which bounds it. (1) A connection costs nothing here
  * until its first byte has come. (2) Its buffers, 34 KB, exist only while it is in use; see rest().
- */
+ * (3) Most connections leave OpenSSL right after their handshake; see leave_openssl(). */
 #include "transport/net/stream.h"
 
+#include "transport/tls/tls_keys.h"
 #include "transport/tls/tls_server.h"
 
 #include <openssl/err.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -63,6 +63,34 @@ static dun_err begin(struct stream *s)
     return why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE ? DUN_E_MORE : fail(s);
 }
 
+/* ---- leaving OpenSSL ---- */
+
+/* false: OpenSSL holds a part of a record. */
+static bool free_buffers(struct stream *s)
+{
+    /* Within a record that frees too much in OpenSSL 3.0.13 and before (CVE-2024-4741). "RH": it
+     * waits for the header of the next one. */
+    bool between = s->begun && strcmp(SSL_rstate_string(ssl_of(s)), "RH") == 0;
+    return between && SSL_has_pending(ssl_of(s)) != 1 &&
+           SSL_free_buffers(ssl_of(s)) == 1; /* it fails if output waits */
+}
+
+/* A reload must be able to verify a client's certificate again. */
+static bool may_leave(const struct stream *s)
+{
+    return !s->holds && !s->certified && tls_keys_known(ssl_of(s));
+}
+
+static void leave_openssl(struct stream *s)
+{
+    struct tls_keys keys;
+    if (tls_keys_take(ssl_of(s), &keys)) {
+        tls_server_end(ssl_of(s));
+        stream_records_begin(s, &keys);
+    }
+    OPENSSL_cleanse(&keys, sizeof keys);
+}
+
 /* ---- input ---- */
 
 static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
@@ -81,6 +109,7 @@ static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
     int why = SSL_get_error(ssl_of(s), e);
     bool ended = e != 1 && why != SSL_ERROR_WANT_READ && why != SSL_ERROR_WANT_WRITE;
     s->holds = ended || (e == 1 && SSL_has_pending(ssl_of(s)) == 1);
+    if (!tls_server_uses_kernel(s->carrier) && may_leave(s) && free_buffers(s)) leave_openssl(s);
     if (all > 0) return DUN_OK; /* the socket may stay silent, so the next call tells the end */
     switch (why) {
     case SSL_ERROR_WANT_READ:
@@ -92,24 +121,6 @@ static dun_err tls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
 
 /* ---- output ---- */
 
-/* Copies the bytes from @from on, at most a record of them. */
-static size_t gather(const struct iovec *pieces, uint32_t count, size_t from, uint8_t *to)
-{
-    size_t len = 0;
-    for (uint32_t i = 0; i < count && len < RECORD_MAX; i++) {
-        size_t have = pieces[i].iov_len;
-        if (from >= have) {
-            from -= have;
-            continue;
-        }
-        size_t n = have - from < RECORD_MAX - len ? have - from : RECORD_MAX - len;
-        memcpy(to + len, (const uint8_t *)pieces[i].iov_base + from, n);
-        len += n;
-        from = 0;
-    }
-    return len;
-}
-
 /* If the socket is full, OpenSSL keeps the record that it was to send. The caller comes back with
  * the same bytes. */
 static dun_err tls_writev(struct stream *s, const struct iovec *pieces, uint32_t count, size_t *len)
@@ -119,7 +130,7 @@ static dun_err tls_writev(struct stream *s, const struct iovec *pieces, uint32_t
     *len = 0;
     ERR_clear_error();
     if (!s->begun) return DUN_E_IO; /* there is nobody yet who could read it */
-    while ((n = gather(pieces, count, *len, record)) > 0) {
+    while ((n = stream_gather(pieces, count, *len, record, sizeof record)) > 0) {
         size_t written;
         int e = SSL_write_ex(ssl_of(s), record, n, &written);
         if (e != 1) return SSL_get_error(ssl_of(s), e) == SSL_ERROR_WANT_WRITE ? DUN_OK : DUN_E_IO;
@@ -141,18 +152,16 @@ static void tls_shut(struct stream *s)
 /* A full socket would not take the close_notify. */
 static bool tls_congested(const struct stream *s)
 {
-    struct pollfd p = {.fd = s->fd, .events = POLLOUT};
-    return s->begun && poll(&p, 1, 0) == 0;
+    return s->begun && stream_tcp_is_full(s);
 }
 
 static void tls_rest(struct stream *s)
 {
-    /* Within a record that frees too much in OpenSSL 3.0.13 and before (CVE-2024-4741). "RH": it
-     * waits for the header of the next one. */
-    bool between = s->begun && strcmp(SSL_rstate_string(ssl_of(s)), "RH") == 0;
-    if (!between || SSL_has_pending(ssl_of(s)) == 1) return;
-    if (SSL_free_buffers(ssl_of(s)) != 1 || s->holds) return; /* it fails if output waits */
-    if (s->certified) return; /* a reload must be able to verify its certificate again */
+    if (!free_buffers(s) || !may_leave(s)) return;
+    if (!tls_server_uses_kernel(s->carrier)) {
+        leave_openssl(s);
+        return;
+    }
     dun_err e = tls_server_hand_over(ssl_of(s));
     if (e == DUN_E_DENIED) return;
     if (e != DUN_OK) (void)shutdown(s->fd, SHUT_RDWR); /* nothing may leave unencrypted */

@@ -320,13 +320,18 @@ SSL *tls_server_accept(struct tls_server *t, int fd)
     DUN_ASSERT(ok == 1);
     SSL_set_app_data(ssl, p);
     SSL_set_accept_state(ssl);
-    if (t->uses_kernel) tls_keys_follow(ssl);
+    tls_keys_follow(ssl);
     return ssl;
 }
 
 bool tls_server_use_kernel(struct tls_server *t)
 {
     t->uses_kernel = tls_kernel_available();
+    return t->uses_kernel;
+}
+
+bool tls_server_uses_kernel(const struct tls_server *t)
+{
     return t->uses_kernel;
 }
 

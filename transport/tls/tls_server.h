@@ -50,6 +50,7 @@ void tls_server_set_keys(struct tls_server *t, const uint8_t keys[][TLS_TICKET_K
 /* Lets later connections be handed over. Call it before other threads use @t. false: the kernel
  * has no TLS. */
 bool tls_server_use_kernel(struct tls_server *t);
+bool tls_server_uses_kernel(const struct tls_server *t);
 /* Gives the keys of @ssl, which holds no part of a record, to the kernel. On success the caller ends
  * @ssl. Errors: as tls_kernel_hand_over(). */
 dun_err tls_server_hand_over(SSL *ssl) DUN_MUST_USE;

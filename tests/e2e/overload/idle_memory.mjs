@@ -22,4 +22,4 @@ async function bytesForEach(tls) {
 // The margin is for the buffers that a busy machine touches while the clients connect.
 story('about 700 bytes without TLS', async () => assert.ok((await bytesForEach()) <= 720));
 if (full) // 15,000 handshakes take most of a minute
-  story('16 KiB with TLS', async () => assert.ok((await bytesForEach(makeCertificate(scratchDir()))) <= 16 * 1024));
+  story('4 KiB with TLS', async () => assert.ok((await bytesForEach(makeCertificate(scratchDir()))) <= 4 * 1024));
