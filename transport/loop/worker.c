@@ -129,10 +129,7 @@ static void serve(struct worker *w)
     if (w->stopping) return;
     /* A client may have been told by /readyz, before this worker's next tick. */
     if (w->hub.starved && !w->draining && !atomic_load(&w->l->feed_health.starved)) follow_feeds(w);
-    bool publishes = w->ops.submit_count > 0;
     submit(w);                    /* after the answers, which let paused input go on */
-    if (publishes) take_inbox(w); /* a single voter in memory has committed them already */
-    if (w->stopping) return;
     release_batches(w);
     conns_write(&w->conns);
     count(w);

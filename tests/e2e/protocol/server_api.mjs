@@ -96,6 +96,14 @@ story('each command of a batch sees those before it, and has its own answer', as
   assert.equal((await admin('history', { channel })).offset, 3, 'a malformed batch does nothing');
 });
 
+// A single voter commits within the worker's own turn. What follows must not wait for the worker's next tick, a second away.
+story('at a single voter, the command after a publish needs no other event', async () => {
+  const [alone] = (await startCluster({ peers: 1, extra: ['--set', 'workers=2', '--set', 'namespaces..presence=true'] })).peers;
+  const commands = Array.from({ length: 200 }, (_, i) => [{ publish: { channel: 'a', data: 1 } }, { presence: { channel: `p${i}` } }]).flat();
+  const { replies } = (await api(alone, 'batch', { commands })).json();
+  assert.deepEqual(replies.map((reply) => Object.keys(reply)[0]), commands.map((command) => Object.keys(command)[0]));
+});
+
 story('a pipelined batch answers as a plain one does, and each channel keeps its order', async () => {
   const run = async (prefix, pipeline, key = 'admin') => {
     const commands = Array.from({ length: 1024 }, (_, i) => ({ publish: { channel: `${prefix}${i % 20}`, data: i } }));
