@@ -27,6 +27,7 @@ struct contexts {
 };
 
 static pthread_key_t contexts_key;
+static bool may_use_sodium;
 
 static void free_contexts(void *arg)
 {
@@ -36,8 +37,10 @@ static void free_contexts(void *arg)
     dun_free(c);
 }
 
-static void create_contexts_key(void)
+static void prepare_ciphers(void)
 {
+    may_use_sodium =
+        crypto_aead_aes256gcm_is_available() && !EVP_default_properties_is_fips_enabled(NULL);
     int e = pthread_key_create(&contexts_key, free_contexts);
     DUN_ASSERT(e == 0);
 }
@@ -49,8 +52,6 @@ static EVP_CIPHER_CTX *context_of(enum tls_cipher cipher)
         [TLS_AES_128_GCM] = EVP_aes_128_gcm,
         [TLS_AES_256_GCM] = EVP_aes_256_gcm,
         [TLS_CHACHA20_POLY1305] = EVP_chacha20_poly1305};
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, create_contexts_key);
     struct contexts *c = pthread_getspecific(contexts_key);
     if (c == NULL) {
         c = dun_calloc(1, sizeof *c);
@@ -69,14 +70,15 @@ static EVP_CIPHER_CTX *context_of(enum tls_cipher cipher)
 static bool run_cipher(enum tls_cipher cipher, struct tls_direction *d, bool encrypt,
                        uint8_t *record, size_t len)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, prepare_ciphers);
     uint8_t nonce[TLS_IV_BYTES], *text = record + TLS_HEADER_BYTES, *tag = text + len;
     uint64_t number = d->records++;
     int n;
     memcpy(nonce, d->iv, sizeof nonce);
     for (size_t i = 0; i < sizeof number; i++) /* 5.3 */
         nonce[sizeof nonce - 1 - i] ^= (uint8_t)(number >> (8 * i));
-    if (encrypt && cipher == TLS_AES_256_GCM && len < SHORT_BYTES &&
-        crypto_aead_aes256gcm_is_available())
+    if (encrypt && cipher == TLS_AES_256_GCM && len < SHORT_BYTES && may_use_sodium)
         return crypto_aead_aes256gcm_encrypt_detached(text, tag, NULL, text, len, record,
                                                       TLS_HEADER_BYTES, NULL, nonce, d->key) == 0;
     EVP_CIPHER_CTX *ctx = context_of(cipher);
@@ -217,6 +219,7 @@ struct dun_slice tls_records_seal(struct tls_records *r, struct tls_output *out,
 
 struct dun_slice tls_records_goodbye(struct tls_records *r, struct tls_output *out)
 {
+    if (r->end == DUN_E_IO && r->alert == SSL_AD_CLOSE_NOTIFY) return dun_slice(NULL, 0);
     out->text[0] = r->alert == SSL_AD_CLOSE_NOTIFY ? SSL3_AL_WARNING : SSL3_AL_FATAL;
     out->text[1] = r->alert;
     return seal(r, out, SSL3_RT_ALERT, 2);

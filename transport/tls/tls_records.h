@@ -47,7 +47,7 @@ void tls_records_open(struct tls_records *r, uint8_t *bytes, size_t len, size_t 
 /* Seals the first @len bytes of out->text, at most TLS_TEXT_MAX. Returns the part of @out to send.
  * It is empty if OpenSSL has failed; then nothing more may be sealed. */
 struct dun_slice tls_records_seal(struct tls_records *r, struct tls_output *out, size_t len);
-/* Likewise for the last record: the alert. */
+/* Likewise for the last record: the alert. Empty also after a fatal one of the client. */
 struct dun_slice tls_records_goodbye(struct tls_records *r, struct tls_output *out);
 
 #endif

@@ -251,6 +251,8 @@ static SSL_CTX *context(struct pairs *p)
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                  SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA |
                                  SSL_OP_IGNORE_UNEXPECTED_EOF);
+    /* The host's openssl.cnf may set it. The kernel would then encrypt our records again. */
+    SSL_CTX_clear_options(ctx, SSL_OP_ENABLE_KTLS);
     SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_read_ahead(ctx, 1); /* one system call a record, not two */
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);

@@ -63,6 +63,9 @@ static void each_type_of_record_has_its_effect(void **state)
         for (size_t k = 0; k < DUN_COUNT(t[i].records) && t[i].records[k].data != NULL; k++)
             tls_test_send(&client, t[i].records[k], &wire);
         expect(&r, &wire, t[i].text, t[i].end, t[i].alert);
+        static struct tls_output out;
+        bool client_failed = t[i].end == DUN_E_IO && t[i].alert == 0;
+        assert_int_equal(tls_records_goodbye(&r, &out).len == 0, client_failed);
     }
 }
 
