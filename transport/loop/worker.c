@@ -129,7 +129,7 @@ static void serve(struct worker *w)
     if (w->stopping) return;
     /* A client may have been told by /readyz, before this worker's next tick. */
     if (w->hub.starved && !w->draining && !atomic_load(&w->l->feed_health.starved)) follow_feeds(w);
-    submit(w);                    /* after the answers, which let paused input go on */
+    submit(w); /* after the answers, which let paused input go on */
     release_batches(w);
     conns_write(&w->conns);
     count(w);
