@@ -28,7 +28,10 @@ __attribute__((weak)) void rd_kafka_message_destroy(rd_kafka_message_t *record)
     void (*destroy)(rd_kafka_message_t *);
     *(void **)&destroy = dlsym(RTLD_NEXT, "rd_kafka_message_destroy");
     __tsan_release(&references);
+    bool was = of_librdkafka;
+    of_librdkafka = true; /* the record may hold the last reference to its answer */
     destroy(record);
+    of_librdkafka = was;
 }
 
 void __sanitizer_free_hook(const volatile void *block);
