@@ -15,11 +15,9 @@
 _Static_assert(sizeof(mtx_t) == sizeof(pthread_mutex_t), "glibc's are the same");
 _Static_assert(sizeof(cnd_t) == sizeof(pthread_cond_t), "glibc's are the same");
 
-/* librdkafka ends an answer, a request or a partition with its last reference. It knows that by an
- * atomic count that ThreadSanitizer does not see, so we tell it of that order: what a thread of
- * librdkafka frees or destroys comes after each record that was given back, and after what its other
- * threads did before their last free or unlock. */
-static char references;
+/* A broker's thread frees its answer once all records in it were given back. It knows that by an
+ * atomic count that ThreadSanitizer does not see, so these two functions tell it of that order. */
+static char records_given_back;
 static _Thread_local bool of_librdkafka;
 
 /* Weak, because test_spent.c has its own. */
@@ -27,20 +25,15 @@ __attribute__((weak)) void rd_kafka_message_destroy(rd_kafka_message_t *record)
 {
     void (*destroy)(rd_kafka_message_t *);
     *(void **)&destroy = dlsym(RTLD_NEXT, "rd_kafka_message_destroy");
-    __tsan_release(&references);
-    bool was = of_librdkafka;
-    of_librdkafka = true; /* the record may hold the last reference to its answer */
+    __tsan_release(&records_given_back);
     destroy(record);
-    of_librdkafka = was;
 }
 
 void __sanitizer_free_hook(const volatile void *block);
 __attribute__((no_sanitize_thread)) void __sanitizer_free_hook(const volatile void *block)
 {
     (void)block;
-    if (!of_librdkafka) return;
-    __tsan_acquire(&references);
-    __tsan_release(&references);
+    if (of_librdkafka) __tsan_acquire(&records_given_back);
 }
 
 struct start {
@@ -89,7 +82,6 @@ int mtx_init(mtx_t *m, int type)
 
 void mtx_destroy(mtx_t *m)
 {
-    if (of_librdkafka) __tsan_acquire(&references);
     pthread_mutex_destroy((pthread_mutex_t *)m);
 }
 
@@ -100,9 +92,7 @@ int mtx_lock(mtx_t *m)
 
 int mtx_unlock(mtx_t *m)
 {
-    int no = pthread_mutex_unlock((pthread_mutex_t *)m);
-    if (of_librdkafka) __tsan_release(&references);
-    return result(no);
+    return result(pthread_mutex_unlock((pthread_mutex_t *)m));
 }
 
 int cnd_init(cnd_t *c)
