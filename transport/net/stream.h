@@ -24,9 +24,9 @@ struct stream {
 };
 
 struct stream_ops {
-    /* Reads up to @max bytes, and may change its ops. If it has more, it sets `holds`, as only the socket tells when more
-     * comes. Errors: DUN_E_MORE nothing is there yet; DUN_E_CLOSED the client has ended its side;
-     * DUN_E_IO. */
+    /* Reads up to @max bytes, and may change the stream's ops. If it has more, it sets `holds`, as
+     * only the socket tells when more comes. Errors: DUN_E_MORE nothing is there yet; DUN_E_CLOSED
+     * the client has ended its side; DUN_E_IO. */
     dun_err (*read)(struct stream *s, uint8_t *to, size_t max, size_t *len);
     /* Writes @count pieces, or as much of them as the socket takes now. The next call has to begin
      * with the bytes that were left. Errors: DUN_E_IO. */
