@@ -91,6 +91,14 @@ endfunction()
 
 dun_library(dun_base DIRS base LINK Msgpack::C)
 dun_library(dun_store DIRS store LINK dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
+# Some builds of libxxhash can choose the processor's widest instructions when they run.
+include(CheckSymbolExists)
+set(CMAKE_REQUIRED_LIBRARIES PkgConfig::XXHASH)
+check_symbol_exists(XXH3_64bits_withSeed_dispatch xxh_x86dispatch.h DUN_XXH_DISPATCH)
+unset(CMAKE_REQUIRED_LIBRARIES)
+if(DUN_XXH_DISPATCH)
+  set_source_files_properties(store/journal_format.c PROPERTIES COMPILE_DEFINITIONS DUN_XXH_DISPATCH)
+endif()
 dun_library(dun_cluster DIRS cluster cluster/edge cluster/identity cluster/peers cluster/publish cluster/swim
             cluster/voters cluster/vsr LINK dun_store)
 dun_library(dun_codec DIRS transport/codec LINK dun_base PkgConfig::SODIUM PkgConfig::OPENSSL

@@ -114,8 +114,12 @@ dun_err journal_cursor_next(struct journal_cursor *c, uint64_t *type, struct mp_
     e = journal_cursor_peek(c, size, &bytes);
     if (e != DUN_OK) return e;
     if (bytes.len < size) return journal_cursor_fail(c, "the file ends within a record");
-    if (!journal_record_open(bytes, &c->chain, body))
+    if (c->skims && bytes.data[JOURNAL_LENGTH_SIZE] == JOURNAL_OPS) {
+        c->chain = journal_stored_checksum(bytes.data + size);
+        *body = mp_reader(dun_slice(bytes.data + JOURNAL_LENGTH_SIZE, 1));
+    } else if (!journal_record_open(bytes, &c->chain, body)) {
         return journal_cursor_fail(c, "wrong checksum");
+    }
     c->offset += size;
     *type = mp_read_uint(body);
     return DUN_OK;

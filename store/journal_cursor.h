@@ -7,6 +7,7 @@
 /* Zero-initialise, and set the reader. One cursor can read many files, one after the other. */
 struct journal_cursor {
     const struct journal_reader *reader;
+    bool skims; /* records of type OPS are not verified; their bodies must not be used then */
     char name[JOURNAL_NAME_SIZE];
     struct journal_header header;
     uint64_t offset, chain; /* after the last valid record */

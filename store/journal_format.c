@@ -9,6 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
+#ifdef DUN_XXH_DISPATCH
+#include <xxh_x86dispatch.h>
+#endif
 
 static const char magic[8] = {'D', 'U', 'N', 'L', 'I', 'N', 'D', 'B'};
 

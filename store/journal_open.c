@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/group.h"
 #include "store/journal_holes.h"
 #include "store/journal_rules.h"
 
@@ -150,17 +151,36 @@ static dun_err end_scan(struct journal_scan *s, dun_err e)
     return e;
 }
 
-dun_err journal_open(struct journal **out, const struct journal_config *c,
-                     const struct journal_reader *reader, struct journal_report *report)
+/* Reads the files into the journal and its store. The replay verifies every record that it passes, so
+ * the scan may @skim. But then it cannot tell where damage begins, and we stop at the first sign. */
+static dun_err read_files(struct journal *j, struct journal_scan *s, bool skim)
 {
-    DUN_ASSERT(c->name == NULL || strlen(c->name) <= DUN_NAME_MAX);
+    s->cursor.skims = skim;
+    dun_err e = journal_scan(s);
+    s->cursor.skims = false;
+    if (e == DUN_OK && s->damaged && skim) return DUN_OK;
+    if (e == DUN_OK && s->damaged) e = journal_scan_past_holes(s);
+    s->report->end = s->last.end;
+    if (e == DUN_OK) e = check_owner(&j->config, j->group_count, s->report);
+    if (e == DUN_OK && (s->damaged || s->last.end.batch != 0)) e = journal_replay(j, s);
+    return e;
+}
+
+/* Errors: DUN_E_MORE the files must be read again without @skim, and the store is empty. */
+static dun_err try_open(struct journal **out, const struct journal_config *c,
+                        const struct journal_reader *reader, struct journal_report *report,
+                        bool skim)
+{
     struct journal *j = journal_create(c);
     struct journal_scan *s = begin_scan(j->group_count, reader, report);
-    dun_err e = journal_scan(s);
-    if (e == DUN_OK && s->damaged) e = journal_scan_past_holes(s);
-    report->end = s->last.end;
-    if (e == DUN_OK) e = check_owner(c, j->group_count, report);
-    if (e == DUN_OK && (s->damaged || s->last.end.batch != 0)) e = journal_replay(j, s);
+    dun_err e = read_files(j, s, skim);
+    if (e == DUN_OK && s->damaged && skim) {
+        for (uint32_t i = 0; i < j->group_count; i++)
+            store_reset(c->store, i);
+        while (!dun_slist_empty(&c->store->discarded))
+            store_group_free_discarded(c->store);
+        e = DUN_E_MORE;
+    }
     if (e == DUN_OK) {
         go_on(j, s, report);
         *out = j;
@@ -168,6 +188,15 @@ dun_err journal_open(struct journal **out, const struct journal_config *c,
         journal_destroy(j);
     }
     return end_scan(s, e);
+}
+
+dun_err journal_open(struct journal **out, const struct journal_config *c,
+                     const struct journal_reader *reader, struct journal_report *report)
+{
+    DUN_ASSERT(c->name == NULL || strlen(c->name) <= DUN_NAME_MAX);
+    /* A second attempt would report operations to left_out() twice. */
+    dun_err e = try_open(out, c, reader, report, c->left_out == NULL);
+    return e == DUN_E_MORE ? try_open(out, c, reader, report, false) : e;
 }
 
 dun_err journal_peek(const struct journal_config *c, uint32_t group_count,
