@@ -136,8 +136,12 @@ if(DUN_KAFKA)
   dun_library(dun_kafka DIRS transport/kafka transport/kafka/consume transport/kafka/produce
               LINK dun_store dun_codec PkgConfig::RDKAFKA Threads::Threads)
   if(DUN_SANITIZE MATCHES thread)
-    target_sources(dun_kafka INTERFACE
-                   $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:${CMAKE_SOURCE_DIR}/tests/tsan_threads.c>)
+    set(rdkafka_dir ${CMAKE_BINARY_DIR}/librdkafka)
+    add_custom_command(OUTPUT ${rdkafka_dir}/librdkafka.so.1 DEPENDS tests/tsan_librdkafka
+                       COMMAND ${CMAKE_SOURCE_DIR}/tests/tsan_librdkafka ${rdkafka_dir})
+    add_custom_target(tsan_librdkafka DEPENDS ${rdkafka_dir}/librdkafka.so.1)
+    add_dependencies(dun_kafka tsan_librdkafka)
+    list(APPEND CMAKE_BUILD_RPATH ${rdkafka_dir})
   endif()
 endif()
 dun_library(dun_client DIRS transport/client LINK dun_centrifuge dun_tls PkgConfig::UV)

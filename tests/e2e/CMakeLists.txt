@@ -192,8 +192,7 @@ dun_e2e_test(tickets 200)
 dun_e2e_test(clock_step 120)
 dun_e2e_test(ktls 300 ALONE WITH ${CMAKE_CURRENT_SOURCE_DIR}/with_ktls)
 
-# With a real Kafka, which scripts/test gets. librdkafka knows nothing of the thread sanitizer, which then
-# sees races in it.
+# With a real Kafka, which scripts/test gets.
 if(DUN_KAFKA)
   dun_e2e_test(kafka 3600 LOAD 4 FULL asan)
   dun_e2e_test(kafka_broker 400 LOAD 4 LONG)
