@@ -10,14 +10,19 @@ import (
 	"syscall"
 )
 
+// processStat returns the fields after the name. A server has them until we wait for it, even once it has ended.
+func processStat(pid int) []string {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	must(err)
+	s := string(b)
+	return strings.Fields(s[strings.LastIndexByte(s, ')')+2:])
+}
+
+func hasEnded(pid int) bool { return processStat(pid)[0] == "Z" }
+
 // processCPU returns the user and system time of a process, in seconds.
 func processCPU(pid int) float64 {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0
-	}
-	s := string(b)
-	f := strings.Fields(s[strings.LastIndexByte(s, ')')+2:])
+	f := processStat(pid)
 	u, _ := strconv.ParseFloat(f[11], 64)
 	k, _ := strconv.ParseFloat(f[12], 64)
 	return (u + k) / 100
@@ -52,6 +57,7 @@ func sampleUsage(pids []int) usageSample {
 
 type Usage struct {
 	wall, server, client, busy, steal float64 // seconds; busy covers the whole machine, without steal
+	serverEnded                       bool
 }
 
 func usageSince(a usageSample, pids []int) Usage {
@@ -59,6 +65,7 @@ func usageSince(a usageSample, pids []int) Usage {
 	u := Usage{wall: float64(b.t-a.t) / 1e9, client: b.client - a.client}
 	for _, p := range pids {
 		u.server += b.server[p] - a.server[p]
+		u.serverEnded = u.serverEnded || hasEnded(p)
 	}
 	for i := range b.sys {
 		d := b.sys[i] - a.sys[i]
@@ -76,8 +83,11 @@ func usageSince(a usageSample, pids []int) Usage {
 // perCPUSecond divides work by the servers' processor time, which /proc counts in hundredths.
 func (u Usage) perCPUSecond(work float64) float64 { return work / max(u.server, 0.01) }
 
-// addTo adds the cores that were in use to a row.
+// addTo adds the cores that were in use to a row. A system that has lost a server does less, so its row fails.
 func (u Usage) addTo(r *Row) {
+	if u.serverEnded {
+		r.fail("a server has ended; the logs are in %s", options.workDir)
+	}
 	r.value("server_cpu", u.server/u.wall).value("client_cpu", u.client/u.wall)
 	r.value("other_cpu", max(0, (u.busy-u.server-u.client)/u.wall))
 	r.value("steal_pct", 100*u.steal/u.wall/float64(cores))
