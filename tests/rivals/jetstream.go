@@ -80,7 +80,7 @@ func streamLeader(js nats.JetStreamContext, name string, replicas int) string {
 func moveLeader(nc *nats.Conn, name, want string) {
 	js, err := nc.JetStream(nats.MaxWait(2 * time.Second))
 	must(err)
-	_ = waitFor("leader", 15*time.Second, func() bool {
+	must(waitFor(want+" as the leader of "+name, 15*time.Second, func() bool {
 		if streamLeader(js, name, 3) == want {
 			return true
 		}
@@ -88,5 +88,5 @@ func moveLeader(nc *nats.Conn, name, want string) {
 		_, _ = nc.Request("$JS.API.STREAM.LEADER.STEPDOWN."+name, placement, time.Second)
 		time.Sleep(300 * time.Millisecond)
 		return false
-	})
+	}))
 }
