@@ -1,7 +1,7 @@
 // W8: what clients see when a server gets kill -9.
 //
 // 100 clients follow 10 channels at two edges, or at two nodes of Centrifugo. A backend publishes into
-// each channel every 10 ms. Every round has a fresh system and one kill.
+// each channel every 10 ms. Every round has a fresh system and one kill, at a random moment of those 10 ms.
 //
 //	pause         the longest time that any client went without a new message, including those 10 ms
 //	lost          acknowledged messages that a client never received, summed over the clients
@@ -12,6 +12,7 @@
 package main
 
 import (
+	"math/rand/v2"
 	"strings"
 	"time"
 )
@@ -50,6 +51,11 @@ func (o Outage) round(victim *Server) *Row {
 		e.closed > 0 {
 		return o.describe().fail("the system did not work before the kill: %s", e.why)
 	}
+	// The last message has just arrived. A kill now would never meet a publish in flight, and would hide the
+	// beginning of the outage in the wait for the next one.
+	killAt := now() + rand.Int64N(int64(publishInterval))
+	e.timerAt(killAt)
+	clients.run(time.Second, func() bool { return now() >= killAt })
 	for i := range clients.all {
 		clients.all[i].longestPause = 0
 	}
