@@ -19,7 +19,7 @@ func workStart() {
 		return
 	}
 	waitForIdleMachine()
-	dir, err := os.MkdirTemp(options.workDir, "start") // on the disk of the other works
+	dir, err := os.MkdirTemp(options.dataDir, "start") // on the disk of the other works
 	must(err)
 	defer os.RemoveAll(dir)
 	resultPath, mib := filepath.Join(dir, "result.json"), max(16, int(scaled(1024)))
