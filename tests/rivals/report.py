@@ -86,8 +86,14 @@ def main() -> int:
     runs = read_runs(args.results)
     if not any(runs):
         sys.exit(f"scripts/rivals: {args.results} has no results")
+    if not (args.results / "setup").is_file():
+        sys.exit(f"scripts/rivals: {args.results} lacks the file setup, which says what was measured")
     setup = read_setup(args.results)
     print_report(setup, runs)
+    if len({len(run) for run in runs}) > 1:
+        counts = ", ".join(str(len(run)) for run in runs)
+        print(f"\nThe runs have {counts} rows, and a ratio needs its rows in all. If the last run was interrupted, "
+              "move its file away.", file=sys.stderr)
     failed = [row for run in runs for row in run if "error" in row]
     for row in failed:
         print(f"FAILED: {row['work']}, {row['system']}: {row['error']}", file=sys.stderr)

@@ -9,8 +9,9 @@ Run = list[Row]
 
 
 def read_runs(directory: Path) -> list[Run]:
+    """Without a last line that was cut short, as by a full disk."""
     files = sorted(directory.glob("run*.jsonl"))
-    return [[json.loads(line) for line in file.read_text().splitlines()] for file in files]
+    return [[json.loads(line) for line in file.read_text().split("\n")[:-1]] for file in files]
 
 
 def read_setup(directory: Path) -> dict[str, str]:
