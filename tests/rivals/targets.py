@@ -8,7 +8,7 @@ Goals = dict[int, float | None]  # the target for each load
 
 
 def publishes(title: str, metric: str, sync: str, goals: Goals, unit: str = "") -> list[Comparison]:
-    """Dunlin's links are encrypted, and JetStream syncs as Dunlin does. With a unit, the metric is a latency."""
+    """Dunlin's links are encrypted, and JetStream has its nearest way to sync. With a unit, the metric is a latency."""
     work, mode = ("W2d", f"`{sync}`") if sync else ("W2", MEMORY)
     ours, rival = f"dunlin3+key {sync}".strip(), f"jetstream3 {sync}"
     return [
