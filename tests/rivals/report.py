@@ -7,7 +7,7 @@ from pathlib import Path
 
 from chart import draw
 from comparison import Comparison, Result, compare
-from runs import Run, read_runs, read_setup
+from runs import Run, read_runs, read_setup, with_build
 from summary import summary
 from tables import comparison_table, outage_rows, outage_table
 from targets import OTHERS, TARGETS
@@ -67,8 +67,9 @@ def write_manual(docs: Path, setup: dict[str, str], runs: list[Run]) -> None:
 
 
 def print_report(setup: dict[str, str], runs: list[Run]) -> None:
+    print(f"\n== Commit {setup['commit']}")
     if len(runs) > 1:  # a single run has just printed these rows
-        print(f"\n== Medians of {len(runs)} runs\n{summary(runs)}")
+        print(f"\nMedians of {len(runs)} runs\n{summary(runs)}")
     tables = [comparison_table(results) for group in (TARGETS, OTHERS) if (results := measured(group, runs))]
     for part in filter(None, (*tables, outage_table(runs), provenance(setup, len(runs)))):
         print(f"\n{part}")
@@ -89,19 +90,22 @@ def main() -> int:
     if not (args.results / "setup").is_file():
         sys.exit(f"scripts/rivals: {args.results} lacks the file setup, which says what was measured")
     setup = read_setup(args.results)
-    print_report(setup, runs)
+    if setup.get("beside"):
+        print_report({**setup, "commit": setup["beside"]}, with_build(runs, "other"))
+    print_report(setup, with_build(runs, None))
     if len({len(run) for run in runs}) > 1:
         counts = ", ".join(str(len(run)) for run in runs)
         print(f"\nThe runs have {counts} rows, and a ratio needs its rows in all. If the last run was interrupted, "
               "move its file away.", file=sys.stderr)
     failed = [row for run in runs for row in run if "error" in row]
     for row in failed:
-        print(f"FAILED: {row['work']}, {row['system']}: {row['error']}", file=sys.stderr)
+        build = " of the other build" if "build" in row else ""
+        print(f"FAILED: {row['work']}, {row['system']}{build}: {row['error']}", file=sys.stderr)
     is_the_manual = args.docs and args.docs.resolve() == Path(__file__).resolve().parents[2] / "docs"
     if is_the_manual and setup["quick_look"]:
         print("\nThe manual stays as it is, since this was a quick look.")
     elif args.docs:
-        write_manual(args.docs, setup, runs)
+        write_manual(args.docs, setup, with_build(runs, None))
     return int(bool(failed))
 
 

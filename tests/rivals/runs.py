@@ -14,6 +14,11 @@ def read_runs(directory: Path) -> list[Run]:
     return [[json.loads(line) for line in file.read_text().split("\n")[:-1]] for file in files]
 
 
+def with_build(runs: list[Run], build: str | None) -> list[Run]:
+    """The rivals' rows, and Dunlin's of one build: "other" for that of --beside, else None."""
+    return [[row for row in run if row.get("build") == build or not row["system"].startswith("dunlin")] for run in runs]
+
+
 def read_setup(directory: Path) -> dict[str, str]:
     """The versions and the machine."""
     return dict(line.split("=", 1) for line in (directory / "setup").read_text().splitlines())
