@@ -7,21 +7,15 @@ go_fetches_toolchains() {
     [[ $(go env GOVERSION 2>/dev/null) =~ ^go1\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 21))
 }
 
-# go_unpack DIR: unpacks Debian's newest Go into DIR. It keeps its own package lists there, so the
-# machine's sources stay as they are. In a subshell, for the directory.
+# go_unpack DIR: unpacks Debian's newest Go into DIR. In a subshell, for the directory.
 go_unpack() (
     set -e
-    release=$(. /etc/os-release && printf '%s' "$VERSION_CODENAME")
-    # shellcheck disable=SC2016 # apt-get expands it
-    mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' "Release: $release" | sed -n 1p)
-    mkdir -p "$1/apt/lists/partial"
+    . "$(dirname "${BASH_SOURCE[0]}")/archive.sh"
+    mkdir -p "$1/apt"
     cd "$1/apt"
-    printf 'deb %s %s main\n' "$mirror" "$release" "$mirror" "$release-backports" >sources.list
-    apt=(-q -o "Dir::Etc::SourceList=$PWD/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$PWD/lists"
-        -o "Dir::Cache=$PWD")
-    apt-get "${apt[@]}" update
-    package=$(apt-cache "${apt[@]}" pkgnames golang-1. | grep -E '^golang-1\.[0-9]+-go$' | sort -V | tail -n 1)
-    apt-get "${apt[@]}" download "$package" "${package%-go}-src"
+    archive_open deb -backports
+    package=$(archive apt-cache pkgnames golang-1. | grep -E '^golang-1\.[0-9]+-go$' | sort -V | tail -n 1)
+    archive apt-get download "$package" "${package%-go}-src"
     for file in *.deb; do dpkg-deb -x "$file" ..; done
     cd ..
     rm -rf apt
