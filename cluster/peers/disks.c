@@ -22,16 +22,42 @@ void disks_note_flags(struct contact *p, uint64_t flags)
     p->slow_disk = (flags & WIRE_SLOW_DISK) != 0;
 }
 
+/* Our own slot is never usable. */
+static bool is_other_voter(const struct peers *peers, uint32_t slot)
+{
+    return peers->shared->usable[slot] && replica_in(peers->groups->voter_slots, slot);
+}
+
+/* Returns 0 if no majority is usable. */
+static uint64_t quorum_disk_ms(const struct peers *peers, uint64_t own_ms)
+{
+    const struct replicas *replicas = &peers->shared->replicas;
+    uint64_t sorted[REPLICA_SLOTS] = {own_ms};
+    uint32_t count = replica_in(peers->groups->voter_slots, replicas->self);
+    uint32_t last_needed = peers->groups->voters.count / 2;
+    for (uint32_t i = 0; i < replicas->count; i++) {
+        if (!is_other_voter(peers, i)) continue;
+        uint64_t ms = peers->contacts[i].disk_ms;
+        uint32_t at = count++;
+        for (; at > 0 && sorted[at - 1] > ms; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = ms;
+    }
+    return last_needed < count ? sorted[last_needed] : 0;
+}
+
 void disks_compare(struct peers *peers)
 {
     struct vsr_shared *shared = peers->shared;
     uint64_t own_ms = groups_disk_wait_ms(peers->groups), self = replica_bit(shared->replicas.self);
     bool was_slow = (shared->slow_disks & self) != 0;
     uint32_t faster = 0;
+    shared->quorum_disk_ms =
+        quorum_disk_ms(peers, own_ms - own_ms % WIRE_DISK_UNIT_MS); /* as the others */
     shared->slow_disks = 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         const struct contact *p = &peers->contacts[i];
-        if (!shared->usable[i] || !replica_in(peers->groups->voter_slots, i)) continue;
+        if (!is_other_voter(peers, i)) continue;
         if (p->slow_disk) shared->slow_disks |= replica_bit(i);
         faster += p->disk_ms * SLOW_FACTOR <= own_ms;
     }

@@ -176,7 +176,7 @@ void contact_check(const struct peers *peers);
 
 uint64_t disks_flags(const struct peers *peers); /* what our headers say about our disk */
 void disks_note_flags(struct contact *p, uint64_t flags);
-void disks_compare(struct peers *peers); /* sets shared->slow_disks */
+void disks_compare(struct peers *peers); /* sets shared->slow_disks and quorum_disk_ms */
 
 /* ---- packets.c: labels and headers ---- */
 

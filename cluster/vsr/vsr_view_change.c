@@ -259,7 +259,9 @@ void vsr_view_tick(struct vsr *v)
     if (!vsr_settled(v)) v->entered_ms = shared->now_ms; /* our vote has not left yet */
     uint64_t waited_ms = vsr_waited_ms(shared, v->entered_ms);
     bool hopeless = p != shared->replicas.self && !vsr_handover_trusts(v, p) && waited_ms > 50;
-    if (hopeless ||
-        waited_ms > vsr_patience_ms(shared->round_trip_ms + shared->sync_ms, v->change_ms))
-        vsr_view_next(v, "no_progress");
+    /* The votes and then the new view are synced, each perhaps behind another batch. No other view
+     * would start sooner, so this part has no limit. */
+    uint64_t patience_ms = vsr_patience_ms(shared->round_trip_ms + shared->sync_ms, v->change_ms) +
+                           4 * shared->quorum_disk_ms;
+    if (hopeless || waited_ms > patience_ms) vsr_view_next(v, "no_progress");
 }

@@ -28,6 +28,7 @@ static const struct sim_schedule stories[] = {
     {"dismissed_voter", sim_dismissed_voter},
     {"one_slow_disk", sim_one_slow_disk},
     {"all_disks_slow", sim_all_disks_slow},
+    {"slow_disk_and_dead_voter", sim_slow_disk_and_dead_voter},
     {"reserved_spare", sim_reserved_spare},
     {"stop_at_first_ready", sim_stop_at_first_ready},
     {"source_changes_view", sim_source_changes_view},

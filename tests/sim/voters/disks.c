@@ -32,7 +32,7 @@ static void one_slow_disk(struct world *w)
     w->hosts[slow].slower_ms = hangs ? 20000 : 2000;
     EXPECT(w, publishes_at_once(w, other, "first"));
     world_run(w, 2000);
-    EXPECT(w, world_status(w, slow).groups_primary == 0);
+    EXPECT(w, world_status(w, slow).groups_primary == 0 && world_status(w, slow).disk_lags);
     EXPECT(w, publishes_at_once(w, slow, "second") && publishes_at_once(w, other, "third"));
     world_run(w, 4000);
     EXPECT(w, strcmp(world_status(w, slow).code, hangs ? "disk_hung" : "") == 0);
@@ -61,4 +61,27 @@ static void all_disks_slow(struct world *w)
 bool sim_all_disks_slow(bool trace)
 {
     return world_tell(all_disks_slow, 2, trace);
+}
+
+/* Every view needs the slow disk twice or more, and each time a batch may be under way. */
+static void slow_disk_and_dead_voter(struct world *w)
+{
+    start_three(w);
+    uint32_t dead = find_a_primary(w), slow = (dead + 1 + world_draw(w, 2)) % 3;
+    uint32_t quick = 3 - dead - slow;
+    w->hosts[slow].slower_ms = 1000 + world_draw(w, 3000);
+    if (w->seed % 2 == 0) EXPECT(w, publishes_at_once(w, quick, "first"));
+    world_kill(w, (char[]){(char)('0' + dead), '\0'});
+    world_run(w, 8 * w->hosts[slow].slower_ms);
+    struct node_status s = world_status(w, quick);
+    EXPECT(w, s.ready && s.groups_normal == s.groups && world_status(w, slow).ready);
+    EXPECT(w, !world_status(w, slow).disk_lags); /* the cluster needs it */
+    if (w->hosts[slow].slower_ms < 2000) EXPECT(w, world_publish_all(w, quick, "second"));
+    world_run(w, 20000);
+    EXPECT(w, world_status(w, quick).view_changes == s.view_changes);
+}
+
+bool sim_slow_disk_and_dead_voter(bool trace)
+{
+    return world_tell(slow_disk_and_dead_voter, 16, trace);
 }
