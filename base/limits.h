@@ -73,6 +73,10 @@ enum {
     DUN_PING_S_DEFAULT = 25,
     DUN_PONG_S_DEFAULT = 8, /* or just below a shorter ping interval */
 
+    /* A data directory takes at most so many times store.max_memory, and these bytes. */
+    DUN_DISK_PER_MEMORY = 4,
+    DUN_DISK_EXTRA_BYTES = 256 << 20,
+
     /* codecs */
     DUN_JSON_DEPTH_MAX = 56, /* nesting of what clients send */
     DUN_JSON_REPLY_DEPTH_MAX =

@@ -5,8 +5,6 @@
 
 #include <stdio.h>
 
-enum { HUNG_MS = 5000 }; /* a publish has timed out by then */
-
 dun_err groups_disk_load(struct groups *groups, char *why, size_t why_size)
 {
     struct journal *journal = groups->shared.journal = groups->local->config.journal;
@@ -55,7 +53,7 @@ uint64_t groups_disk_wait_ms(const struct groups *groups)
 uint64_t groups_disk_hung_ms(const struct groups *groups)
 {
     uint64_t age_ms = batch_age_ms(groups);
-    return age_ms >= HUNG_MS && publishes_wait(groups) ? age_ms : 0;
+    return age_ms >= JOURNAL_HUNG_MS && publishes_wait(groups) ? age_ms : 0;
 }
 
 void groups_disk_begin(struct groups *groups)

@@ -368,6 +368,7 @@ void journal_stats(const struct journal *j, uint64_t now_ms, struct journal_stat
                                   .written_bytes = j->written_bytes,
                                   .batches = j->batches,
                                   .snapshots = j->snapshots,
+                                  .age_ms = age_ms,
                                   .batch_ms = age_ms > j->batch_ms ? age_ms : j->batch_ms};
     for (uint32_t i = 0; i < j->group_count; i++)
         out->bytes += j->groups[i].snapshot.bytes;

@@ -26,6 +26,7 @@
 enum {
     JOURNAL_BACKGROUND_MS = 50,       /* between batches without `always` */
     JOURNAL_COMMIT_MS = 200,          /* a commit alone causes a batch after so long */
+    JOURNAL_HUNG_MS = 5000,           /* for a batch; a publish has timed out by then */
     JOURNAL_KEEP_MS = 30 * 60 * 1000, /* a segment of this age is replaced by snapshots */
     JOURNAL_BACKLOG_BYTES = 32 << 20, /* unwritten; then a primary takes no more */
 };
@@ -217,7 +218,8 @@ struct journal_stats {
     uint64_t bytes;         /* of all files */
     uint64_t backlog_bytes; /* of operations that are in no batch yet */
     uint64_t written_bytes, batches, snapshots;
-    uint64_t batch_ms; /* the longest lately, or the age of the one in flight */
+    uint64_t age_ms;   /* of the batch in flight; 0: there is none */
+    uint64_t batch_ms; /* the longest lately, or that age */
 };
 void journal_stats(const struct journal *j, uint64_t now_ms, struct journal_stats *out);
 

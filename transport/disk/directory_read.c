@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/limits.h"
 #include "transport/disk/files.h"
 #include "transport/disk/remedy.h"
 
@@ -13,11 +14,6 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-enum {
-    ROOM_FACTOR = 4,        /* times max_memory, */
-    ROOM_BYTES = 256 << 20, /* plus this, is the most that the files take */
-};
 
 /* ---- reading ---- */
 
@@ -117,7 +113,8 @@ dun_err directory_read(struct directory *d, const struct journal_config *c, stru
 
 bool directory_is_large_enough(struct directory *d, uint64_t max_memory, char *why, size_t why_size)
 {
-    uint64_t room = directory_free_bytes(d), needed = ROOM_FACTOR * max_memory + ROOM_BYTES;
+    uint64_t room = directory_free_bytes(d),
+             needed = DUN_DISK_PER_MEMORY * max_memory + DUN_DISK_EXTRA_BYTES;
     struct stat st;
     for (uint32_t i = 0; i < d->name_count && room < needed; i++)
         if (fstatat(d->fd, d->names[i], &st, 0) == 0) room += (uint64_t)st.st_size;

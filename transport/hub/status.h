@@ -32,6 +32,7 @@ struct hub_disk {
     uint64_t aside_count, aside_bytes; /* sets of files that wait for the operator */
     uint64_t snapshots, syncs, sync_us;
     uint64_t recent_us; /* of one sync */
+    uint64_t hung_s;    /* for which the present one has hung; 0: it has not */
 };
 
 /* Another voter, as this peer sees it. Planes by enum node_plane. */

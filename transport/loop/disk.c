@@ -14,8 +14,9 @@
 
 enum {
     LOOK_EVERY_MS =
-        2000, /* also while nothing is written: others may fill the disk, or delete files */
-    SLOW_MS = 1000,
+        2000,       /* also while nothing is written: others may fill the disk, or delete files */
+    SLOW_MS = 1000, /* for one batch */
+    SLOW_AVERAGE_MS = 500, /* as for the finding disk_slow */
     WARN_AGAIN_MS = 60000,
     HUNG_LOOKS = 150, /* of disk_status(): 30 s in which this process ran */
 };
@@ -429,20 +430,25 @@ void disk_write(struct disk *d, const struct journal_batch *batch)
     pthread_cond_broadcast(&lane->changed);
 }
 
-static void warn_if_slow(struct disk *d, const struct journal_stats *s, uint64_t now_ms)
+static void warn_of_slowness(struct disk *d, const struct journal_stats *s, uint64_t now_ms)
 {
     const struct loop_config *c = d->config;
-    if (s->batch_ms >= SLOW_MS && dun_log_due(&d->slow_log, now_ms, WARN_AGAIN_MS))
+    if (dun_log_due(&d->slow_log, now_ms, WARN_AGAIN_MS))
         dun_log(c->log, DUN_LOG_WARN,
-                "disk_slow dir=%s ms=%" PRIu64 " why=\"a write and its sync take this long, which "
-                "delays publishes\" remedy=\"check the disk, and what else uses it\"",
-                c->store_dir, s->batch_ms);
+                "disk_slow dir=%s ms=%" PRIu64 " why=\"a write and its syncs take this long, so "
+                "%s\" remedy=\"check the disk, and what else uses it\"",
+                c->store_dir, s->batch_ms,
+                s->always ? "publishes wait whenever the majority needs this peer"
+                          : "a crash would lose that much of this peer's copy");
 }
 
-/* A voter that can sync nothing is of no use, but its heartbeats would keep it from being replaced. */
-static void end_if_hung(struct disk *d)
+/* A voter that can sync nothing is of no use, but its heartbeats would keep it from being replaced.
+ * Unless it @lags behind a majority, it stays: the cluster needs it, and with `background` the last
+ * messages may be in memory only. */
+static void end_if_hung(struct disk *d, bool lags)
 {
-    if (++d->looks < HUNG_LOOKS) return;
+    d->looks = lags ? d->looks + 1 : 0;
+    if (d->looks < HUNG_LOOKS) return;
     dun_log(
         d->config->log, DUN_LOG_ERROR,
         "disk_failed file=%s offset=0 why=\"a write has not ended for 30 s\" remedy=\"check the "
@@ -451,13 +457,12 @@ static void end_if_hung(struct disk *d)
     _exit(EXIT_DISK);
 }
 
-void disk_status(struct disk *d, bool alone, struct hub_disk *out)
+void disk_status(struct disk *d, bool lags, struct hub_disk *out)
 {
     struct journal_stats s;
     uint64_t now_ms = dun_clock_mono_ms();
     if (d->journal == NULL) return;
     journal_stats(d->journal, now_ms, &s);
-    warn_if_slow(d, &s, now_ms);
     pthread_mutex_lock(&d->lock);
     *out = (struct hub_disk){.sync = s.always ? "always" : "background",
                              .unused = s.in_use ? NULL : "the first write has not ended yet",
@@ -474,6 +479,9 @@ void disk_status(struct disk *d, bool alone, struct hub_disk *out)
                              .recent_us = d->recent_us};
     bool writes = d->lanes[JOURNAL_LANE_LOG].batch != NULL;
     if (writes && s.batch_ms >= SLOW_MS) out->recent_us = s.batch_ms * 1000;
-    if (writes && !alone) end_if_hung(d);
+    if (writes && s.age_ms >= JOURNAL_HUNG_MS) out->hung_s = s.age_ms / 1000;
+    if (writes) end_if_hung(d, lags);
     pthread_mutex_unlock(&d->lock);
+    if (s.batch_ms >= SLOW_MS || (writes && out->recent_us / 1000 > SLOW_AVERAGE_MS))
+        warn_of_slowness(d, &s, now_ms);
 }

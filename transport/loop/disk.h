@@ -38,7 +38,7 @@ void disk_stop(struct disk *d, struct node *node);
 void disk_write(struct disk *d, const struct journal_batch *batch); /* from node_out */
 /* Call it for each CORE_SYNCED; it may end the process. true once for each batch of @lane. */
 bool disk_attend(struct disk *d, enum journal_lane lane, struct node *node);
-/* Also logs what has changed. Unless the peer is @alone, a disk that hangs ends the process. */
-void disk_status(struct disk *d, bool alone, struct hub_disk *out);
+/* Also logs what has changed. A disk that hangs ends the process, if it @lags as in struct node_status. */
+void disk_status(struct disk *d, bool lags, struct hub_disk *out);
 
 #endif

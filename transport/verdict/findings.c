@@ -61,7 +61,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
         {"disk_low", LEVEL_WARNING, "disk", "A disk may fill up",
          "give store.dir four times store.max_memory and 256 MiB, or lower store.max_memory"},
     [FINDING_DISK_SLOW] = {"disk_slow", LEVEL_WARNING, "disk", "A disk is slow",
-                           "look for other load on that disk, or move store.dir to a faster one"},
+                           "check that disk and its other load, or move store.dir to a faster one"},
     [FINDING_HISTORY_SHORT] = {"history_short", LEVEL_WARNING, "history",
                                "Memory cuts the history short",
                                "raise store.max_memory, or lower history_size or history_ttl"},

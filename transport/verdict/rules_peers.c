@@ -2,12 +2,12 @@
 #include "transport/verdict/rules.h"
 
 #include "base/assert.h"
+#include "base/limits.h"
 
 enum {
     SKEW_MS = 1000,
     BEHIND_MS = 2000,
     SLOW_SYNC_MS = 500,
-    DISK_PER_MEMORY = 4, /* a directory may need this many times store.max_memory */
     HOUR_S = 3600,
     EXPIRING_S = 7 * 24 * HOUR_S,
     UNSERVED_S = 10, /* the first edge may take so long to start, and the last one to stop */
@@ -130,13 +130,19 @@ static void judge_disk(const struct peer_facts *p, struct findings *all)
             TEXT(p->name), (unsigned long long)aside, aside == 1 ? "" : "s");
     if (p->is_edge || field(p->disk, "unused").len > 0) return;
     double room = field_number(p->disk, "bytes") + field_number(p->disk, "free_bytes");
-    double needed = DISK_PER_MEMORY * field_number(p->figures, "store_max");
+    double memory = field_number(p->figures, "store_max");
+    double needed = DUN_DISK_PER_MEMORY * memory + DUN_DISK_EXTRA_BYTES;
     double sync_ms = field_number(p->disk, "sync_ms");
-    if (room < needed)
+    uint64_t hung_s = field_u64(p->disk, "hung_s");
+    if (memory > 0 && room < needed)
         facts_note(all, FINDING_DISK_LOW, p,
                    "%.*s has %.0f MiB of disk for its data directory, which may grow to %.0f MiB",
                    TEXT(p->name), room / MIB, needed / MIB);
-    if (sync_ms > SLOW_SYNC_MS)
+    if (hung_s > 0)
+        facts_note(all, FINDING_DISK_SLOW, p,
+                   "a write to the disk of %.*s has not ended for %llu s", TEXT(p->name),
+                   (unsigned long long)hung_s);
+    else if (sync_ms > SLOW_SYNC_MS)
         facts_note(all, FINDING_DISK_SLOW, p, "%.*s needed %.0f ms for each of its last syncs",
                    TEXT(p->name), sync_ms);
 }

@@ -144,9 +144,20 @@ static void note_outage(const struct facts *f, struct findings *all)
 {
     uint32_t reached = 0;
     uint32_t stopping = 0;
+    uint32_t hung = 0;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
         reached += p->cause.len == 0;
         stopping += p->cause.len == 0 && p->is_stopping;
+        hung += p->cause.len == 0 && dun_slice_is(p->code, "disk_hung");
+    }
+    if (reached > f->voter_count / 2 && reached - hung <= f->voter_count / 2) {
+        struct finding *found = facts_note(all, FINDING_NO_MAJORITY, NULL,
+                                           "the disk hangs at %u of %u voters, so no majority of "
+                                           "%.*s can store a message",
+                                           hung, f->voter_count, TEXT(f->names));
+        dun_buf_str(&found->remedy,
+                    "check the disks; the voters serve again when their writes end");
+        return;
     }
     if (stopping == reached && reached > f->voter_count / 2) {
         struct finding *found = facts_note(all, FINDING_NO_MAJORITY, NULL,

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { diskCluster, filesOf, historyOf, powerCut, setFault } from '../lib/disk.mjs';
-import { dunlind, short } from '../lib/env.mjs';
+import { dunlin, dunlind, short } from '../lib/env.mjs';
 import { call, request } from '../lib/http.mjs';
 import { gauge } from '../lib/idlers.mjs';
 import { run, story } from '../lib/peers.mjs';
@@ -12,6 +12,7 @@ import { until, within } from '../lib/wait.mjs';
 
 const publish = (peer, data, channel = 'a') => call(peer, 'publish', { channel, data });
 const dataOf = async (peer) => [...(await historyOf(peer, 'a')).messages.values()];
+const statusOf = async (peer, ...args) => (await run(dunlin, ['status', '--server', peer.admin, ...args]).exited).stdout;
 const LARGE = 'x'.repeat(50_000);
 
 async function singlePeer(options) {
@@ -123,11 +124,41 @@ if (!short)
     setFault(n1, 'slow 600000');
     publish(n1, 1).catch(() => {});
     await until('it says why', 20_000, async () => (await n1.readyz()).json().code === 'disk_hung');
+    await until('so does the verdict', 20_000, async () => /the disk hangs at 1 of 1 voters/.test(await statusOf(n1)));
     n1.expectExit = true;
     n1.process.child.kill('SIGTERM');
     const { status, stderr } = await within('it ends', 30_000, n1.process.exited);
     assert.equal(status, 74);
     assert.match(stderr, /disk_failed .*has not ended for 10 s/);
+  });
+
+if (!short)
+  story('a hung disk ends its peer only if a majority works without it', async () => {
+    const oneHangs = async () => {
+      const [n1, , n3] = (await (await diskCluster()).start()).peers;
+      n3.expectExit = true;
+      setFault(n3, 'slow 600000');
+      await until('the others take it', 20_000, () => publish(n1, 1));
+      assert.equal((await within('it ends', 90_000, n3.process.exited)).status, 74);
+    };
+    const allHang = async () => {
+      const cluster = await (await diskCluster({ sync: 'background' })).start();
+      const [n1] = cluster.peers;
+      for (const peer of cluster.peers) setFault(peer, 'slow 600000');
+      await publish(n1, 1);
+      await until('they have hung for long', 90_000, async () => /has not ended for (3[5-9]|[4-9]\d) s/.test(await statusOf(n1)));
+      await publish(n1, 2);
+      for (const peer of cluster.peers) assert.deepEqual(await dataOf(peer), [1, 2]);
+      await Promise.all(cluster.peers.map((peer) => peer.kill()));
+    };
+    const isNeeded = async () => {
+      const [n1, , n3] = (await (await diskCluster({ sync: 'background' })).start()).peers;
+      setFault(n3, 'slow 600000');
+      await publish(n1, 1);
+      await until('no other voter may stop', 30_000, async () => /n3 has a disk that hangs/.test(await statusOf(n1, '--can-stop', 'n2')));
+      await n3.kill();
+    };
+    await Promise.all([oneHangs(), allHang(), isNeeded()]);
   });
 
 story('--check finds what a start would refuse, also beside a running peer', async () => {

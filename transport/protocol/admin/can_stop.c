@@ -66,6 +66,7 @@ static struct remaining survey_voters(const struct stop_facts *f)
 
 static const char *describe_absence(const struct stop_peer *p)
 {
+    if (p->disk_hung) return "has a disk that hangs";
     if (p->replied) return "is not ready";
     return p->down ? "is down" : "does not reply";
 }

@@ -19,6 +19,7 @@ struct stop_peer {
     bool replied;
     bool ready;
     bool drained;
+    bool disk_hung;      /* then it does not count as replicating */
     bool replicates;     /* it is ready, or unready for a reason that concerns only its clients */
     bool reload_refused; /* or a renewal of its keys has failed */
     bool candidate;      /* it does not vote, and waits for a seat */

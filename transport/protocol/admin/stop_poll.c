@@ -110,6 +110,9 @@ static void take_report(struct stop_poll *poll, uint32_t index, struct dun_slice
     if (!p->voter && p->drained) p->ready = false;
     p->replicates = p->ready || dun_slice_is(code, "\"credentials_differ\"") ||
                     dun_slice_is(code, "\"kafka_lost\"");
+    /* With `background` it is still ready, but only until its backlog is full. */
+    p->disk_hung = member_of(member_of(report, "disk"), "hung_s").len != 0;
+    if (p->disk_hung) p->replicates = false;
     struct dun_slice reserved = member_of(report, "stop_reserved_s");
     if (reserved.len == 0 || json_get_u64(reserved, &p->reserved_s) != DUN_OK) p->reserved_s = 0;
     p->reload_refused = member_of(report, "reload_refused").len != 0 ||

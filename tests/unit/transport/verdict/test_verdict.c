@@ -64,7 +64,7 @@ static void expect_codes(const struct example *examples, size_t count)
 #define DEAD ",'missing':'dead','report':null"
 #define EDGE(report) "{'name':'e1','role':'edge','zone':'c','ready':true,'report':{" report "}}"
 #define DISK(members) \
-    ",'figures':{'store_max':100},'disk':{'sync':'always','bytes':100," members "}"
+    ",'figures':{'store_max':100},'disk':{'sync':'always','bytes':268435556," members "}"
 
 #define STOPPING ",'ready':false,'code':'draining'"
 
@@ -188,6 +188,7 @@ static void what_a_peer_reports_of_itself(void **state)
         {"disk_low", .all = DISK("'free_bytes':299")},
         {"", .all = DISK("'free_bytes':0,'unused':'not yet'")},
         {"files_set_aside disk_slow", .all = DISK("'free_bytes':300,'aside':1,'sync_ms':500.5")},
+        {"disk_slow", .all = DISK("'free_bytes':300,'hung_s':5")},
         {"kafka_failing", .n3 = ",'kafka':{'state':'failing','why':'a \\'quote\\''}"},
         {"", .n3 = ",'kafka':{'state':'filling'},'skew_ms':-1000,'certificate_left_s':604800"},
         {"reload_refused", .others = EDGE("'reload_refused':true")},
