@@ -79,7 +79,8 @@ story('a topic may come later', async () => {
   const early = listen(n1, '/later/k');
   const tool = run(dunlin, ['sub', '/later/k', '--count', '1', '--server', n1.url]);
   await until('dunlin sub says why it waits', SOON, () => /cannot serve \/later\/k yet: 100 [^]*Kafka topic/.test(tool.stderr));
-  assert.match((await run(dunlin, ['status', '--server', n1.admin]).exited).stdout, /topic later: Kafka has no such topic/);
+  await until('so does the next report', SOON, async () =>
+    /topic later: Kafka has no such topic/.test((await run(dunlin, ['status', '--server', n1.admin]).exited).stdout));
   await kafka.createTopic('later');
   await kafka.createTopic('live', { partitions: 2 });
   await early.begins();
