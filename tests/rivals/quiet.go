@@ -8,12 +8,20 @@ import (
 	"time"
 )
 
-const otherCoresMax = 0.25 // a window in which other programs used more is measured again
+const (
+	otherCoresMax = 0.25
+	// Steal time is what the host of a virtual machine gave to others. A busy virtual disk alone causes up to 10 %.
+	stealPercentMax = 15
+)
+
+// disturbance is 1 or more for a window that is to be measured again.
+func disturbance(r *Row) float64 {
+	return max(r.number("other_cpu")/otherCoresMax, r.number("steal_pct")/stealPercentMax)
+}
 
 // measureWindows measures until n windows were undisturbed, at most n+2 times, and returns the median
 // of the n least disturbed. The choice never looks at the result. A failed window is returned at once.
 func measureWindows(n int, measure func() *Row) *Row {
-	otherCores := func(r *Row) float64 { return r.number("other_cpu") }
 	var rows []*Row
 	for quiet := 0; len(rows) < n+2 && quiet < n; {
 		r := measure()
@@ -21,11 +29,11 @@ func measureWindows(n int, measure func() *Row) *Row {
 			return r
 		}
 		rows = append(rows, r)
-		if options.busy || otherCores(r) < otherCoresMax {
+		if options.busy || disturbance(r) < 1 {
 			quiet++
 		}
 	}
-	slices.SortStableFunc(rows, func(a, b *Row) int { return cmp.Compare(otherCores(a), otherCores(b)) })
+	slices.SortStableFunc(rows, func(a, b *Row) int { return cmp.Compare(disturbance(a), disturbance(b)) })
 	return medianRow(rows[:n])
 }
 
