@@ -372,6 +372,9 @@ public final class KafkaTool {
         config.put("batch.size", 128 << 10);
         config.put("buffer.memory", 64L << 20);
         config.put("max.block.ms", 60_000); // so long may a broker be away
+        // A broker that has just become the leader may refuse a new producer's first batch and take its second.
+        // Then it never takes the first (KAFKA-15591).
+        config.put("max.in.flight.requests.per.connection", 1);
         String id = args.text("transaction-id", "kafka-tool-" + System.nanoTime());
         if (!transaction.isEmpty()) config.put("transactional.id", id);
         config.putAll(args.pairs("set"));
