@@ -10,7 +10,7 @@ import (
 
 const (
 	otherCoresMax = 0.25
-	// Steal time is what the host of a virtual machine gave to others. A busy virtual disk alone causes up to 10 %.
+	// Steal time is what the host of a virtual machine gave to others. A busy virtual disk alone can cause about 10 %.
 	stealPercentMax = 15
 )
 
