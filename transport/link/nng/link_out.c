@@ -20,7 +20,9 @@
  * (5) An address that does not answer would be dialled for ever, though nothing is
  *     sent there any more: it is given up after LINK_IDLE_MS.
  * (6) Gossip reaches every member sooner or later. So only the LINK_KEPT_MAX connections that were
- *     used last stay open; the others are closed once they have been idle for LINK_LINGER_MS. */
+ *     used last stay open; the others are closed once they have been idle for LINK_LINGER_MS.
+ * (7) Every member tries a dead one now and then, and by (4) NNG dials four times in each reconnect
+ *     time. So that time grows with the cluster, of which we see the number of our endpoints. */
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
@@ -28,6 +30,8 @@
 #include "transport/link/nng/link_nng.h"
 
 #include <nng/protocol/pipeline0/push.h>
+
+enum { RECONNECT_MS_PER_ENDPOINT = 32 };
 
 /* One address we send to. Freed only after its socket is closed, so
  * NNG's callbacks may hold it. */
@@ -99,13 +103,23 @@ static void on_pipe(nng_pipe pipe, nng_pipe_ev ev, void *arg)
     }
 }
 
+/* (7) */
+static nng_duration reconnect_ms_max(const struct link_out *o)
+{
+    size_t count = o->ends.count < LINK_KEPT_MAX ? o->ends.count : LINK_KEPT_MAX;
+    nng_duration ms = (nng_duration)count * RECONNECT_MS_PER_ENDPOINT;
+    return ms > LINK_RECONNECT_MS_MAX ? ms : LINK_RECONNECT_MS_MAX;
+}
+
 static dun_err dial(struct link_end *e, const char *url)
 {
+    nng_duration max_ms = reconnect_ms_max(e->out);
+    nng_duration min_ms = max_ms * LINK_RECONNECT_MS_MIN / LINK_RECONNECT_MS_MAX;
     int rv = nng_dialer_create(&e->dialer, e->sock, url);
     if (rv != 0) return link_err(rv);
     nng_dialer dialer = e->dialer;
-    if ((rv = nng_dialer_set_ms(dialer, NNG_OPT_RECONNMINT, LINK_RECONNECT_MS_MIN)) != 0 ||
-        (rv = nng_dialer_set_ms(dialer, NNG_OPT_RECONNMAXT, LINK_RECONNECT_MS_MAX)) != 0 ||
+    if ((rv = nng_dialer_set_ms(dialer, NNG_OPT_RECONNMINT, min_ms)) != 0 ||
+        (rv = nng_dialer_set_ms(dialer, NNG_OPT_RECONNMAXT, max_ms)) != 0 ||
         (rv = nng_dialer_set_bool(dialer, NNG_OPT_TCP_NODELAY, true)) != 0 ||
         (rv = nng_dialer_set_bool(dialer, NNG_OPT_TCP_KEEPALIVE, true)) != 0 ||
         (rv = nng_dialer_start(dialer, NNG_FLAG_NONBLOCK)) != 0) {

@@ -8,6 +8,7 @@
 #include <nng/nng.h>
 #include <nng/protocol/pipeline0/pull.h>
 #include <nng/protocol/pipeline0/push.h>
+#include <poll.h>
 #include <sodium.h>
 
 static struct peer a, b, c;
@@ -597,6 +598,38 @@ static void gossip_closes_idle_connections_beyond_a_few(void **state)
     close_pair();
 }
 
+/* A slow machine dials less often, so the bound cannot fail by chance. */
+static void in_a_large_cluster_a_dead_peer_is_dialled_rarely(void **state)
+{
+    (void)state;
+    enum { DEAD = 8, MS = 2000, DIALS_EACH_MAX = 24 }; /* about 12; a small cluster makes 36 */
+    char addr[DUN_ADDR_MAX + 1];
+    struct pollfd dead[DEAD];
+    peer_open(&a, &(struct peer_options){.name = "a1", .boot = 1, .key = 1});
+    peer_open(&b, &(struct peer_options){.name = "b2", .boot = 2, .key = 1, .gossip = "0.0.0.0:0"});
+    for (uint32_t i = 1; i <= LINK_KEPT_MAX; i++) {
+        snprintf(addr, sizeof addr, "127.0.0.%u%s", i,
+                 strrchr(link_addr(b.link, NODE_GOSSIP), ':'));
+        assert_int_equal(peer_send(&a, NODE_GOSSIP, addr, "", 16, i), DUN_OK);
+        assert_true(peer_wait(&b, &b.packets[NODE_GOSSIP], i));
+    }
+    uint64_t until = now_ms() + MS;
+    for (size_t i = 0; i < DEAD; i++) {
+        dead[i] = (struct pollfd){.fd = deaf_listen(addr, sizeof addr), .events = POLLIN};
+        assert_int_equal(peer_send(&a, NODE_GOSSIP, addr, "", 16, 0), DUN_OK);
+    }
+    uint32_t dials = 0;
+    while (now_ms() < until || dials < DEAD) {
+        assert_true(poll(dead, DEAD, 10) >= 0 && now_ms() < until + DEADLINE_MS);
+        for (size_t i = 0; i < DEAD; i++)
+            if (dead[i].revents != 0) dials += close(accept(dead[i].fd, NULL, NULL)) == 0;
+    }
+    assert_in_range(dials, DEAD, DEAD * DIALS_EACH_MAX);
+    close_pair();
+    for (size_t i = 0; i < DEAD; i++)
+        close(dead[i].fd);
+}
+
 static void links_close_in_the_middle_of_everything(void **state)
 {
     (void)state;
@@ -656,6 +689,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_replication_plane_talks_to_sockets_of_nng),
         cmocka_unit_test(a_host_that_never_greets_is_dialled_anew_and_is_no_loss),
         cmocka_unit_test(gossip_closes_idle_connections_beyond_a_few),
+        cmocka_unit_test(in_a_large_cluster_a_dead_peer_is_dialled_rarely),
         cmocka_unit_test(links_close_in_the_middle_of_everything),
     };
     static const struct CMUnitTest on_each_plane[] = {
