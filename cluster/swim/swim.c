@@ -152,7 +152,7 @@ static void step_end(struct swim *s, const struct swim_out **out)
     uint64_t at = s->now_ms + SWIM_IDLE_MS;
     uint64_t due[] = {swim_join_deadline(s), swim_probe_deadline(s), swim_pushpull_deadline(s),
                       s->self->claim.state == SWIM_LEFT ? UINT64_MAX : swim_member_deadline(s),
-                      s->gossip_count > 0 && s->join == SWIM_JOIN_DONE &&
+                      s->push_count > 0 && s->join == SWIM_JOIN_DONE &&
                               s->self->claim.state != SWIM_LEFT && s->live_count > 1
                           ? s->gossip_next_ms
                           : UINT64_MAX};
@@ -365,6 +365,7 @@ static void check_node(const struct swim *s, const struct swim_node *n)
     DUN_ASSERT(n->addr[0] != '\0' && n->meta_len <= DUN_META_MAX);
     DUN_ASSERT(n->claim.incarnation <= SWIM_INCARNATION_MAX);
     DUN_ASSERT(n->tx_left <= swim_gossip_limit(DUN_PEERS_MAX, s->config.retransmit_mult));
+    DUN_ASSERT(n->push_left <= n->tx_left);
     if (n->claim.state != SWIM_SUSPECT) return;
     DUN_ASSERT(n->suspicion.count >= 1 && n->suspicion.count <= 1 + SWIM_CONFIRMATIONS_MAX);
     DUN_ASSERT(n->suspicion.min_ms <= n->suspicion.max_ms && n->origin[0] != '\0');
@@ -372,7 +373,7 @@ static void check_node(const struct swim *s, const struct swim_node *n)
 
 void swim_check(const struct swim *s)
 {
-    uint32_t live = 0, gossip = 0;
+    uint32_t live = 0, gossip = 0, pushed = 0;
     DUN_ASSERT(s->node_count >= 1 && s->node_count <= DUN_PEERS_MAX);
     DUN_ASSERT(s->by_name.count == s->node_count && s->nodes[0] == s->self);
     DUN_ASSERT(s->self->claim.state == SWIM_ALIVE || s->self->claim.state == SWIM_LEFT);
@@ -380,8 +381,9 @@ void swim_check(const struct swim *s)
         check_node(s, s->nodes[i]);
         live += swim_up(s->nodes[i]->claim.state);
         gossip += s->nodes[i]->tx_left > 0;
+        pushed += s->nodes[i]->push_left > 0;
     }
-    DUN_ASSERT(live == s->live_count && gossip == s->gossip_count);
+    DUN_ASSERT(live == s->live_count && gossip == s->gossip_count && pushed == s->push_count);
     for (uint32_t i = 0; i + 1 < s->node_count; i++)
         DUN_ASSERT(swim_member_get(s, dun_slice_str(s->order[i]->name)) == s->order[i]);
     DUN_ASSERT(s->order_next < s->node_count);

@@ -6,7 +6,10 @@
  * (2) A member that we hold for suspect or dead learns so from every packet that we send to it. A
  *     member that knows an old state of ours gets the present one with our answer (Lifeguard's
  *     buddy system). Both come before other changes, and do not count as dissemination.
- * (3) gossip_count == members with tx_left > 0. swim_check() asserts it. */
+ * (3) gossip_count == members with tx_left > 0, and push_count likewise. swim_check() asserts it.
+ * (4) A change is also pushed in packets of its own. In a large cluster that ends after
+ *     SWIM_GOSSIP_PUSHES transmissions: all but e^-6 of the members then know it, and the probes
+ *     carry it to the rest. Further pushes would load every member just when one has failed. */
 #include "base/assert.h"
 #include "cluster/swim/swim_internal.h"
 
@@ -22,7 +25,8 @@ void swim_gossip_cancel(struct swim *s, struct swim_node *n)
 {
     if (n->tx_left == 0) return;
     DUN_ASSERT(s->gossip_count > 0);
-    n->tx_left = 0;
+    s->push_count -= n->push_left > 0;
+    n->tx_left = n->push_left = 0;
     s->gossip_count--;
 }
 
@@ -45,6 +49,9 @@ void swim_gossip_queue(struct swim *s, struct swim_node *n)
     if (n->tx_left == 0) s->gossip_count++;
     n->tx_left = swim_gossip_limit(s->live_count, s->config.retransmit_mult);
     DUN_ASSERT(n->tx_left > 0);
+    if (n->push_left == 0) s->push_count++;
+    bool pushes_all = swim_rings_hold_all(s) || n->tx_left < SWIM_GOSSIP_PUSHES;
+    n->push_left = pushes_all ? n->tx_left : SWIM_GOSSIP_PUSHES;
 }
 
 /* false: no room, @b is as before. */
@@ -96,6 +103,7 @@ static uint32_t collect_news(struct swim *s, struct dun_buf *b, size_t room, con
         }
         added++;
         if (--n->tx_left == 0) s->gossip_count--;
+        if (n->push_left > 0 && --n->push_left == 0) s->push_count--;
     }
     return added;
 }
@@ -167,7 +175,7 @@ uint32_t swim_gossip_interval_ms(const struct swim *s)
 void swim_gossip_flush(struct swim *s)
 {
     DUN_ASSERT(s->gossip_count <= s->node_count);
-    if (s->gossip_count == 0 || s->now_ms < s->gossip_next_ms) return;
+    if (s->push_count == 0 || s->now_ms < s->gossip_next_ms) return;
     if (s->join != SWIM_JOIN_DONE || s->self->claim.state == SWIM_LEFT) return;
     struct swim_node *to[SWIM_GOSSIP_FANOUT];
     uint32_t count = swim_member_pick(s, SWIM_AMONG_NEIGHBOURS, SWIM_GOSSIP_FANOUT, NULL, to);

@@ -29,6 +29,7 @@ enum {
     SWIM_INDIRECT_MAX = 16,     /* k; more would only be load */
     SWIM_RINGS = 8,             /* with two neighbours in each */
     SWIM_GOSSIP_FANOUT = 3,     /* members that get a change at once */
+    SWIM_GOSSIP_PUSHES = 6,     /* in a large cluster, how often a change causes a packet */
     SWIM_GOSSIP_MISSES_MAX = 4, /* after so many changes that do not fit, the packet is full */
     SWIM_EVENTS_QUEUED_MAX = 4 * DUN_PEERS_MAX,  /* over it packets are refused */
     SWIM_PACKETS_QUEUED_MAX = 2 * DUN_PEERS_MAX, /* over it packets are dropped */
@@ -101,6 +102,7 @@ struct swim_node {
     struct swim_claim claim;
     uint64_t changed_ms;             /* of the last change of state */
     uint32_t tx_left;                /* piggybacks still allowed; see swim_gossip.c */
+    uint32_t push_left;              /* how many of these justify a packet of their own */
     struct swim_suspicion suspicion; /* while SUSPECT */
     struct swim_trips trips;         /* to its present boot */
     uint64_t doubted_until_ms;       /* SWIM_DOUBT_MS after it has refuted an accusation */
@@ -216,6 +218,7 @@ struct swim {
     struct swim_ping pings[SWIM_PINGS_MAX]; /* by seq */
 
     uint32_t gossip_count; /* nodes with tx_left > 0 */
+    uint32_t push_count;   /* nodes with push_left > 0 */
     uint64_t gossip_next_ms;
     bool send_self; /* the sender of this packet knows an old state of ours */
 
@@ -282,6 +285,8 @@ void swim_copy(char *to, size_t size, struct dun_slice from); /* NUL-terminated,
 
 /* Sets `neighbour` of every member. Only live ones are neighbours. */
 void swim_rings_update(struct swim *s);
+/* Returns true if the cluster is so small that all live members are neighbours. */
+bool swim_rings_hold_all(const struct swim *s);
 
 /* --- swim_suspicion.c --- */
 

@@ -6,7 +6,9 @@
  * (1) health is in [0, SWIM_HEALTH_MAX] and scales interval and timeout by health + 1.
  * (2) At most one fast probe of one member is in flight, so a link that drops again and again costs
  *     no more than one that drops once.
- * (3) A slot in use belongs to a member of the table. */
+ * (3) A slot in use belongs to a member of the table.
+ * (4) Only neighbours probe, also after a lost link. Every member has a link to a seed, and all
+ *     would otherwise probe it at once, and ask each other to. */
 #include "base/assert.h"
 #include "cluster/swim/swim_internal.h"
 
@@ -195,7 +197,8 @@ uint64_t swim_probe_deadline(const struct swim *s)
 
 void swim_probe_link_lost(struct swim *s, struct swim_node *n)
 {
-    if (!runs(s) || !swim_up(n->claim.state)) return;
+    swim_rings_update(s);
+    if (!runs(s) || !n->neighbour) return;
     for (uint32_t i = 0; i < SWIM_PROBES_MAX; i++)
         if (s->probes[i].active && s->probes[i].fast && s->probes[i].target == n) return;
     struct swim_probe *probe = begin(s, n, true);

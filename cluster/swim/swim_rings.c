@@ -38,11 +38,16 @@ static void mark_neighbours(struct swim *s, uint32_t ring)
     if (next != NULL && previous != NULL) next->neighbour = previous->neighbour = true;
 }
 
+bool swim_rings_hold_all(const struct swim *s)
+{
+    return s->live_count <= SWIM_NEIGHBOURS_MAX + 1;
+}
+
 void swim_rings_update(struct swim *s)
 {
     if (s->rings_valid) return;
     s->rings_valid = true;
-    bool few = s->live_count <= SWIM_NEIGHBOURS_MAX + 1;
+    bool few = swim_rings_hold_all(s);
     for (uint32_t i = 1; i < s->node_count; i++)
         s->nodes[i]->neighbour = few && swim_up(s->nodes[i]->claim.state);
     for (uint32_t ring = 0; ring < SWIM_RINGS && !few; ring++)

@@ -302,9 +302,77 @@ static void in_a_large_cluster_only_neighbours_are_pinged_and_dead_ones_replaced
     swim_destroy(s);
 }
 
+static void in_a_large_cluster_only_neighbours_probe_after_a_lost_link(void **state)
+{
+    (void)state;
+    enum { COUNT = 200 };
+    bool neighbours[COUNT] = {0};
+    struct swim *s = one_create();
+    add_many(s, COUNT);
+    find_pinged(s, neighbours);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        const struct swim_out *out;
+        char addr[16];
+        snprintf(addr, sizeof addr, "x%u:1", i);
+        swim_link_lost(s, s->now_ms, addr, &out);
+        assert_int_equal(out->packet_count != 0, neighbours[i]);
+    }
+    swim_destroy(s);
+}
+
+/* Returns how many packets in @out carry only gossip, and sets *@ping to the number of a ping. */
+static uint32_t count_pushes(const struct swim_out *out, uint32_t *ping)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < out->packet_count; i++) {
+        struct swim_packet p;
+        assert_int_equal(swim_wire_read(out->packets[i].bytes, &p), DUN_OK);
+        count += p.type == SWIM_GOSSIP;
+        if (p.type == SWIM_PING) *ping = p.seq;
+    }
+    return count;
+}
+
+/* Answers all pings until no change is left to send. Returns the packets with only gossip. */
+static uint32_t spread_all(struct swim *s)
+{
+    uint32_t count = 0;
+    for (int ticks = 0; s->gossip_count > 0; ticks++) {
+        const struct swim_out *out;
+        uint32_t ping = 0;
+        assert_true(ticks < 10000);
+        swim_tick(s, swim_deadline_ms(s), &out);
+        count += count_pushes(out, &ping);
+        if (ping != 0) count += count_pushes(answer(s, "x0", SWIM_ACK, ping), &ping);
+    }
+    return count;
+}
+
+static uint32_t pushes_of_one_death(uint32_t members)
+{
+    struct swim *s = one_create();
+    struct swim_node dead = one_node("x1", 5, 1, SWIM_DEAD);
+    uint32_t ping = 0;
+    add_many(s, members);
+    spread_all(s);
+    uint32_t count = count_pushes(one_tell(s, SWIM_GOSSIP, &dead, false), &ping);
+    count += spread_all(s);
+    swim_destroy(s);
+    return count;
+}
+
+static void in_a_large_cluster_a_change_causes_few_packets_and_probes_carry_it_on(void **state)
+{
+    (void)state;
+    assert_in_range(pushes_of_one_death(200), SWIM_GOSSIP_FANOUT, 6);
+    assert_true(pushes_of_one_death(SWIM_NEIGHBOURS_MAX) > 12);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(in_a_large_cluster_only_neighbours_probe_after_a_lost_link),
+        cmocka_unit_test(in_a_large_cluster_a_change_causes_few_packets_and_probes_carry_it_on),
         cmocka_unit_test(in_a_large_cluster_only_neighbours_are_pinged_and_dead_ones_replaced),
         cmocka_unit_test(each_round_pings_everyone_once_in_a_new_order),
         cmocka_unit_test(a_suspect_is_told_first_by_every_ping_to_it),
