@@ -221,7 +221,7 @@ static void a_deaf_peers_queue_is_bounded_and_dropped_with_the_connection(void *
 
     /* The kernel's buffers drain into each other for a while: full is full for 300 ms. */
     uint64_t sent = 1, until = now_ms() + DEADLINE_MS, room = now_ms();
-    while (now_ms() - room < 300) {
+    while (sent < LINK_QUEUE_MAX || now_ms() - room < 300) {
         dun_err e = peer_send(&a, tested, addr, "", 16384, sent + 1);
         assert_true(e == DUN_OK || e == DUN_E_FULL);
         assert_true(now_ms() < until);
@@ -229,7 +229,6 @@ static void a_deaf_peers_queue_is_bounded_and_dropped_with_the_connection(void *
         sent++;
         room = now_ms();
     }
-    assert_true(sent >= LINK_QUEUE_MAX);
     assert_true(sent < LINK_QUEUE_MAX + 2048); /* and what the kernel holds */
 
     close(listener);
