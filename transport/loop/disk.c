@@ -39,6 +39,7 @@ struct disk {
     bool damaged;   /* the files that were loaded, and the operator has not accepted that */
     uint32_t looks; /* at the log's batch in flight */
     struct dun_log_throttle slow_log;
+    struct disk_watchdog *start_watchdog; /* NULL once the peer has started */
 
     /* The core uses the directory too, at a start and a stop. Then the lanes have no batches, but the
      * log's thread still looks at it now and then. */
@@ -177,6 +178,7 @@ dun_err disk_create(struct loop *l, char *why, size_t why_size)
     pthread_mutex_init(&d->directory_lock, NULL);
     pthread_mutex_init(&d->lock, NULL);
     directory_report_progress(directory, &l->loading_ms);
+    d->start_watchdog = disk_watchdog_start(directory, &l->config, DISK_WATCHDOG_START);
     (void)look_at_directory(d);
     for (enum journal_lane i = 0; i < JOURNAL_LANES; i++) {
         d->lanes[i] = (struct lane){.disk = d, .index = i};
@@ -235,6 +237,7 @@ void disk_unload(struct disk *d)
 void disk_destroy(struct disk *d)
 {
     if (d == NULL) return;
+    disk_watchdog_stop(d->start_watchdog);
     disk_unload(d);
     pthread_mutex_lock(&d->lock);
     d->ending = true;
@@ -382,13 +385,16 @@ dun_err disk_start(struct disk *d, const struct node *node, char *why, size_t wh
                        "store.dir: %s/restored cannot be removed: %s; check the disk",
                        d->config->store_dir, strerror(errno));
     pthread_mutex_unlock(&d->directory_lock);
+    disk_watchdog_stop(d->start_watchdog);
+    d->start_watchdog = NULL;
     return e;
 }
 
 void disk_stop(struct disk *d, struct node *node)
 {
     uint64_t woken[DUN_GROUPS_MAX / 64];
-    struct disk_watchdog *watchdog = disk_watchdog_start(d->directory, d->config);
+    struct disk_watchdog *watchdog =
+        disk_watchdog_start(d->directory, d->config, DISK_WATCHDOG_STOP);
     wait_until_idle(d);
     (void)look_at_directory(d);
     (void)tell_journal(d);

@@ -11,26 +11,32 @@
 #include <unistd.h>
 
 /* It counts looks rather than time, which also passes while the process is frozen. */
-enum { LOOK_MS = 10, HUNG_S = 10, HUNG_LOOKS = HUNG_S * 1000 / LOOK_MS };
+enum {
+    LOOK_MS = 10,
+    HUNG_S = 10,
+    HUNG_LOOKS = HUNG_S * 1000 / LOOK_MS,
+    AGAIN_LOOKS = 30000 / LOOK_MS
+};
 
 struct disk_watchdog {
     const struct directory *directory;
     const struct loop_config *config;
+    enum disk_watchdog_phase phase;
     pthread_t thread;
     atomic_bool ends;
 };
 
-static void *watch(void *arg)
+static void log_hung_start(const struct disk_watchdog *w, uint32_t looks)
 {
-    struct disk_watchdog *w = arg;
-    uint64_t seen = 0;
-    for (uint32_t looks = 0; looks < HUNG_LOOKS; looks++) {
-        if (atomic_load(&w->ends)) return NULL;
-        uint64_t operations = directory_operations(w->directory);
-        if (operations != seen) looks = 0;
-        seen = operations;
-        (void)poll(NULL, 0, LOOK_MS);
-    }
+    if (looks % AGAIN_LOOKS != JOURNAL_HUNG_MS / LOOK_MS) return;
+    dun_log(w->config->log, DUN_LOG_WARN,
+            "unready code=disk_hung dir=%s why=\"a read or write has not ended for %u s\" "
+            "remedy=\"check the disk; the start goes on when it works\"",
+            w->config->store_dir, looks * LOOK_MS / 1000);
+}
+
+static _Noreturn void end_hung_stop(const struct disk_watchdog *w)
+{
     dun_log(w->config->log, DUN_LOG_ERROR,
             "disk_failed file=%s offset=0 why=\"a write has not ended for %d s, and this peer is "
             "stopping\" "
@@ -39,12 +45,31 @@ static void *watch(void *arg)
     _exit(EXIT_DISK);
 }
 
+static void *watch(void *arg)
+{
+    struct disk_watchdog *w = arg;
+    uint64_t seen = 0;
+    for (uint32_t looks = 0; !atomic_load(&w->ends); looks++) {
+        uint64_t operations = directory_operations(w->directory);
+        if (operations != seen) looks = 0;
+        seen = operations;
+        if (w->phase == DISK_WATCHDOG_START)
+            log_hung_start(w, looks);
+        else if (looks == HUNG_LOOKS)
+            end_hung_stop(w);
+        (void)poll(NULL, 0, LOOK_MS);
+    }
+    return NULL;
+}
+
 struct disk_watchdog *disk_watchdog_start(const struct directory *directory,
-                                          const struct loop_config *config)
+                                          const struct loop_config *config,
+                                          enum disk_watchdog_phase phase)
 {
     struct disk_watchdog *w = dun_calloc(1, sizeof *w);
     w->directory = directory;
     w->config = config;
+    w->phase = phase;
     int r = pthread_create(&w->thread, NULL, watch, w);
     DUN_ASSERT(r == 0);
     return w;
@@ -52,6 +77,7 @@ struct disk_watchdog *disk_watchdog_start(const struct directory *directory,
 
 void disk_watchdog_stop(struct disk_watchdog *w)
 {
+    if (w == NULL) return;
     atomic_store(&w->ends, true);
     pthread_join(w->thread, NULL);
     dun_free(w);

@@ -1,6 +1,6 @@
-/* transport/loop/disk_watchdog.h: ends the process if its disk hangs while it stops.
- * Why: a stop waits for the last writes, and would ignore SIGTERM for as long as they hang. A disk that
- * is only slow may take its time: each file operation that begins counts as progress. */
+/* transport/loop/disk_watchdog.h: watches the disk while the peer starts or stops.
+ * Why: the core then waits for the disk, and cannot notice that it hangs. A disk that is only slow may
+ * take its time: each file operation that begins counts as progress. */
 #ifndef DUN_TRANSPORT_LOOP_DISK_WATCHDOG_H
 #define DUN_TRANSPORT_LOOP_DISK_WATCHDOG_H
 
@@ -9,9 +9,15 @@
 
 struct disk_watchdog;
 
-/* Both are borrowed until disk_watchdog_stop(). */
+enum disk_watchdog_phase {
+    DISK_WATCHDOG_START, /* logs a hang; another start would only hang again */
+    DISK_WATCHDOG_STOP   /* ends the process, which would otherwise ignore SIGTERM */
+};
+
+/* Both pointers are borrowed until disk_watchdog_stop(). */
 struct disk_watchdog *disk_watchdog_start(const struct directory *directory,
-                                          const struct loop_config *config);
-void disk_watchdog_stop(struct disk_watchdog *w);
+                                          const struct loop_config *config,
+                                          enum disk_watchdog_phase phase);
+void disk_watchdog_stop(struct disk_watchdog *w); /* NULL is fine */
 
 #endif

@@ -98,7 +98,16 @@ uint64_t loop_status(struct loop *l, struct hub_status *out)
     out->renewal_failed = atomic_load(&l->renewal_failed);
     out->stop_reserved_s = count_reserved_seconds(l);
     if (loading_ms == 0) return dun_clock_mono_ms() - then;
+    out->loading = true;
     snprintf(out->reason, sizeof out->reason, "reading the data directory");
     uint64_t idle_ms = dun_clock_mono_ms() - loading_ms;
+    if (idle_ms >= JOURNAL_HUNG_MS) {
+        out->node.code = "disk_hung";
+        snprintf(
+            out->reason, sizeof out->reason,
+            "this peer is starting, and a read or write in store.dir has not ended for %llu s; "
+            "check the disk",
+            (unsigned long long)idle_ms / 1000);
+    }
     return idle_ms < LOADING_PATIENCE_MS ? 0 : idle_ms;
 }

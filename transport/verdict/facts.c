@@ -51,13 +51,14 @@ static const struct row report_rows[] = {VALUE(ready),
                                          VALUE(certificate_left_s)};
 
 struct document {
-    struct dun_slice name, voters, others, cluster, skew_ms, skew_peer, history_kept_s;
+    struct dun_slice name, voters, others, cluster, loading, skew_ms, skew_peer, history_kept_s;
 };
 
 static const struct row document_rows[] = {ROW(document, "name", name, true),
                                            ROW(document, "voters", voters, false),
                                            ROW(document, "others", others, false),
                                            ROW(document, "cluster", cluster, false),
+                                           ROW(document, "loading", loading, true),
                                            ROW(document, "skew_ms", skew_ms, false),
                                            ROW(document, "skew_peer", skew_peer, true),
                                            ROW(document, "history_kept_s", history_kept_s, false)};
@@ -103,6 +104,7 @@ void facts_init(struct facts *f, struct dun_slice status)
     dun_buf_reserve(&peers, DUN_VOTERS_MAX * sizeof *f->peers);
     read_peers(d.voters, DUN_VOTERS_MAX, &peers);
     *f = (struct facts){.cluster = d.cluster,
+                        .loading = d.loading,
                         .voter_count = (uint32_t)(peers.len / sizeof *f->peers)};
     read_peers(d.others, DUN_PEERS_MAX, &peers);
     f->peers = (void *)peers.data;

@@ -28,7 +28,8 @@ struct facts {
     uint32_t count, voter_count;
     const struct peer_facts *self; /* wrote the document; NULL: it is not listed */
     struct dun_slice cluster;
-    struct dun_buf names; /* the voters, as "n1,n2,n3" */
+    struct dun_slice loading; /* the peer's code, while it reads its data directory */
+    struct dun_buf names;     /* the voters, as "n1,n2,n3" */
     /* At an edge, the member "of_edges" of its voter's report. */
     struct dun_slice from_voter;
 };

@@ -57,6 +57,12 @@ static bool judge_joining(const struct facts *f, struct findings *all)
             facts_note(all, FINDING_NOT_JOINED, self,
                        "this peer cannot join the others with the release that it runs");
         dun_buf_str(&found->remedy, version_remedy);
+    } else if (f->loading.len > 0) {
+        struct finding *found = facts_note(all, FINDING_NOT_JOINED, self,
+                                           "this peer has not read its data directory yet");
+        dun_buf_str(&found->remedy, dun_slice_is(f->loading, "disk_hung")
+                                        ? "check the disk; the start goes on when it works"
+                                        : "wait; a large directory can take minutes");
     } else if (f->voter_count == 0) {
         facts_note(all, FINDING_NOT_JOINED, self, "this peer has found no voters");
     }

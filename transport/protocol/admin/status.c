@@ -373,6 +373,7 @@ static void write_facts(const struct hub *h, const struct hub_status *st, struct
     write_cluster(h, &st->node, &o);
     json_obj_bool_always(&o, "whole", whole);
     json_obj_bool(&o, "namespaces_differ", namespaces_differ(st));
+    if (st->loading) json_obj_text(&o, "loading", dun_slice_str(st->node.code));
     json_obj_bool(&o, "api_needs_key", !proto_api_is_open(h->options));
     write_symptoms(&o, st);
     json_obj_end(&o);
