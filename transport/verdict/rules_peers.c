@@ -14,6 +14,15 @@ enum {
     MIB = 1 << 20
 };
 
+/* Some reasons begin with their code, as in "behind: ...". */
+static struct dun_slice reason_after_code(const struct peer_facts *p)
+{
+    size_t skip = p->code.len + 2;
+    bool repeats = p->reason.len > skip && memcmp(p->reason.data, p->code.data, p->code.len) == 0 &&
+                   p->reason.data[p->code.len] == ':';
+    return repeats ? dun_slice(p->reason.data + skip, p->reason.len - skip) : p->reason;
+}
+
 static void judge_readiness(const struct peer_facts *p, struct verdict *v)
 {
     if (p->is_ready && dun_slice_is(p->credentials_differ, "true"))
@@ -31,7 +40,7 @@ static void judge_readiness(const struct peer_facts *p, struct verdict *v)
                    p, "%.*s is not ready", TEXT(p->name));
     if (found == NULL) return;
     if (p->code.len > 0)
-        dun_buf_printf(&found->reason, " (%.*s): %.*s", TEXT(p->code), TEXT(p->reason));
+        dun_buf_printf(&found->reason, " (%.*s): %.*s", TEXT(p->code), TEXT(reason_after_code(p)));
     if (p->is_edge && v->findings.of[FINDING_NO_MAJORITY].count > 0)
         dun_buf_str(&found->remedy, "an edge needs a voter that is ready, and that it can reach");
     else if (p->code.len > 0)
@@ -143,7 +152,7 @@ static void judge_disk(const struct peer_facts *p, struct findings *all)
                    "a write to the disk of %.*s has not ended for %llu s", TEXT(p->name),
                    (unsigned long long)hung_s);
     else if (sync_ms > SLOW_SYNC_MS)
-        facts_note(all, FINDING_DISK_SLOW, p, "%.*s needed %.0f ms for each of its last syncs",
+        facts_note(all, FINDING_DISK_SLOW, p, "%.*s needed %.0f ms for each of its last writes",
                    TEXT(p->name), sync_ms);
 }
 

@@ -82,7 +82,8 @@ static struct stop_verdict judge_voter(const struct stop_facts *f, const struct 
     if (r->working + self->replicates < quorum)
         return make_verdict(NO, "no_majority",
                             "no majority of the voters is known to work, and %s may hold the only "
-                            "copy of a message; start the missing voters, or ask another peer",
+                            "copy of a message; bring back the voters that dunlin status names, or "
+                            "ask another peer",
                             self->name);
     if (r->working < quorum && r->absent != NULL)
         return make_verdict(
