@@ -214,6 +214,10 @@ static const char *why_unready(const struct node *n, const struct node_status *s
                                             : "start new ones under their names");
         return "no_majority";
     }
+    if (disks_cost_majority(&n->peers)) {
+        snprintf(why, size, "no majority: the disks of other voters hang; check them");
+        return "no_majority";
+    }
     if (waits != 0) {
         snprintf(why, size,
                  "all voters are needed for a first start, and after a majority stopped: start the "

@@ -31,6 +31,7 @@
     X(REPEAT_BEGINS_AGAIN, repeat_begins_again, "a repeat begins a cancelled change again")        \
     X(SEAL_AFTER_CANCEL, seal_after_cancel, "a change is made while its cancel is in the log")     \
     X(OVERTAKEN_GOES_ON, overtaken_goes_on, "a command undoes the change that came first")         \
+    X(HUNG_DISK_VOTES, hung_disk_votes, "a voter whose disk hangs counts towards a majority")      \
     X(ALIVE_IS_HEALTHY, alive_is_healthy, "a candidate that copies nothing is waited for")         \
     X(READY_BEFORE_SEAT, ready_before_seat, "a new candidate is ready while a seat is open")       \
     X(STORAGE_WEAKENS, storage_weakens, "a peer without a directory replaces one that has one")    \
@@ -464,6 +465,12 @@ static inline bool rules_change_may_seal(bool record_unapplied)
 static inline bool rules_overtaken_ends(bool may_follow)
 {
     return !may_follow && !DUN_MUTATE(MUTATION_OVERTAKEN_GOES_ON);
+}
+
+/* A voter whose disk hangs still sends heartbeats, but a majority that needs it commits nothing. */
+static inline bool rules_hung_disk_is_absent(void)
+{
+    return !DUN_MUTATE(MUTATION_HUNG_DISK_VOTES);
 }
 
 /* A candidate that makes no progress gives way to the next one. */

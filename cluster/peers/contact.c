@@ -367,7 +367,6 @@ void contact_note_header(struct peers *peers, uint32_t from, const struct wire_h
     if (h->sent_ms >= p->sent_ms) { /* no newer packet has overtaken this one */
         p->sent_ms = h->sent_ms;
         read_heard(peers, from, h);
-        disks_note_flags(p, h->flags);
     }
     struct flow *flow = &shared->outbox.flows[from];
     if (h->sent_bytes > flow->received) flow->received = h->sent_bytes;

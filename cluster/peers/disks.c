@@ -1,8 +1,12 @@
 /* cluster/peers/disks.c: finds the voters whose disks are much slower than those of a majority.
  * Why: a primary syncs each view before it speaks, and takes no publish while its backlog is full. So
  * such a voter should lead no group. If all disks are slow, moving the groups would only add syncs.
- * Each peer judges its own disk, by the times in the others' headers. So all agree on the result. */
+ * Each peer judges its own disk, by the times in the others' headers. So all agree on the result.
+ * A replica whose disk hangs still sends heartbeats, so its headers say that too. The others then count
+ * on it no more than on a dead one. */
 #include "cluster/peers/peers.h"
+
+#include "cluster/rules.h"
 
 enum {
     SLOW_MS = 1000, /* for a batch */
@@ -13,13 +17,17 @@ uint64_t disks_flags(const struct peers *peers)
 {
     const struct vsr_shared *shared = peers->shared;
     return groups_disk_wait_ms(peers->groups) / WIRE_DISK_UNIT_MS << WIRE_DISK_SHIFT |
-           (replica_in(shared->slow_disks, shared->replicas.self) ? WIRE_SLOW_DISK : 0U);
+           (replica_in(shared->slow_disks, shared->replicas.self) ? WIRE_SLOW_DISK : 0U) |
+           (groups_disk_hung_ms(peers->groups) != 0 ? WIRE_HUNG_DISK : 0U);
 }
 
-void disks_note_flags(struct contact *p, uint64_t flags)
+void disks_note_header(struct contact *p, const struct wire_header *h)
 {
+    uint64_t flags = h->flags;
+    if (h->sent_ms < p->sent_ms) return; /* a newer packet has overtaken this one */
     p->disk_ms = (uint64_t)(uint32_t)(flags >> WIRE_DISK_SHIFT) * WIRE_DISK_UNIT_MS;
     p->slow_disk = (flags & WIRE_SLOW_DISK) != 0;
+    p->hung_disk = rules_hung_disk_is_absent() && (flags & WIRE_HUNG_DISK) != 0;
 }
 
 /* Our own slot is never usable. */
@@ -55,11 +63,14 @@ void disks_compare(struct peers *peers)
     shared->quorum_disk_ms =
         quorum_disk_ms(peers, own_ms - own_ms % WIRE_DISK_UNIT_MS); /* as the others */
     shared->slow_disks = 0;
+    shared->hung_disks = groups_disk_hung_ms(peers->groups) != 0 ? self : 0;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         const struct contact *p = &peers->contacts[i];
+        if (p->hung_disk && (shared->fresh[i] || contact_is_mutual(peers, i)))
+            shared->hung_disks |= replica_bit(i);
         if (!is_other_voter(peers, i)) continue;
         if (p->slow_disk) shared->slow_disks |= replica_bit(i);
-        faster += p->disk_ms * SLOW_FACTOR <= own_ms;
+        faster += !p->hung_disk && p->disk_ms * SLOW_FACTOR <= own_ms;
     }
     if (own_ms < SLOW_MS || faster <= peers->groups->voters.count / 2) return;
     shared->slow_disks |= self;
@@ -68,4 +79,22 @@ void disks_compare(struct peers *peers)
             "disk_lags name=%s ms=%llu why=\"the disks of a majority are much faster, so they take "
             "over this peer's groups\" remedy=\"check the disk, and what else uses it\"",
             peers->local->name, (unsigned long long)own_ms);
+}
+
+bool disks_hang_at(const struct peers *peers, const char *name)
+{
+    return replica_in(peers->shared->hung_disks, replicas_find(&peers->shared->replicas, name));
+}
+
+bool disks_cost_majority(const struct peers *peers)
+{
+    const struct vsr_shared *shared = peers->shared;
+    uint32_t heard = 0, storing = 0, half = peers->groups->voters.count / 2;
+    for (uint32_t i = 0; i < shared->replicas.count; i++) {
+        if (!replica_in(peers->groups->voter_slots, i) || !contact_is_mutual(peers, i)) continue;
+        heard++;
+        storing += i == shared->replicas.self ? groups_disk_hung_ms(peers->groups) == 0
+                                              : !replica_in(shared->hung_disks, i);
+    }
+    return heard > half && storing <= half;
 }

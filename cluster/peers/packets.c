@@ -147,9 +147,11 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
     }
     if (e == DUN_OK) e = check_sender(peers, from, from_boot, h);
     if (e != DUN_OK) return e;
-    if (h->to_boot == peers->shared->boots[replicas->self])
+    if (h->to_boot == peers->shared->boots[replicas->self]) {
         contact_note_header(peers, from, h);
-    else
+        disks_note_header(&peers->contacts[from], h);
+    } else {
         peers->contacts[from].hello_due = true; /* so that the sender learns our boot id */
+    }
     return DUN_OK;
 }

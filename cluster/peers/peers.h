@@ -57,6 +57,7 @@ struct contact {
     uint64_t order;      /* the number of its newest packet */
     uint64_t disk_ms;    /* its groups_disk_wait_ms() */
     bool slow_disk;      /* it says that it should lead no group */
+    bool hung_disk;      /* it says that its disk hangs */
     /* Sets of slots. The replica receives packets from the peers in `hears`. It considers those in
      * `reaches` usable, which means connected well enough to be a primary. */
     uint64_t hears, reaches;
@@ -172,11 +173,14 @@ bool contact_is_heard(const struct peers *peers, uint32_t slot);
 bool contact_is_shunned(const struct peers *peers, uint32_t slot);
 void contact_check(const struct peers *peers);
 
-/* ---- disks.c: which voters have a slow disk ---- */
+/* ---- disks.c: which replicas have a slow or hung disk ---- */
 
 uint64_t disks_flags(const struct peers *peers); /* what our headers say about our disk */
-void disks_note_flags(struct contact *p, uint64_t flags);
-void disks_compare(struct peers *peers); /* sets shared->slow_disks and quorum_disk_ms */
+void disks_note_header(struct contact *p, const struct wire_header *h);
+void disks_compare(struct peers *peers); /* sets shared->slow_disks, hung_disks, quorum_disk_ms */
+bool disks_hang_at(const struct peers *peers, const char *name);
+/* Returns true if a majority of the voters is in contact, but too many of their disks hang. */
+bool disks_cost_majority(const struct peers *peers);
 
 /* ---- packets.c: labels and headers ---- */
 

@@ -19,6 +19,12 @@ static bool all_can_vote(const struct voters *voters, const struct roster *names
     for (uint32_t k = 0; k < names->count; k++) {
         const char *name = names->names[k];
         uint32_t seat = roster_find(now, name);
+        if (disks_hang_at(voters->peers, name))
+            return change_refuse(
+                out, "disk_hung",
+                "the disk of %s hangs; repair it, or leave that peer out of the new "
+                "voters",
+                name);
         if (seat == now->count || force) {
             if (!gossip_can_vote(voters->peers, name))
                 return change_refuse(
@@ -85,6 +91,10 @@ static bool has_state(const struct voters *voters, struct change_verdict *out)
 
 static bool has_majority(const struct voters *voters, struct change_verdict *out)
 {
+    if (disks_cost_majority(voters->peers))
+        return change_refuse(out, "disk_hung",
+                             "no majority can store a change, because disks hang; repair them, or "
+                             "stop those voters and give them up with --force");
     return survey_has_majority(voters) ||
            change_refuse(
                out, "no_majority",

@@ -97,6 +97,7 @@ struct vsr_shared {
     uint64_t sync_ms;        /* the longest that a batch of it took lately */
     uint64_t quorum_disk_ms; /* the quickest majority of the voters needs so long for a batch */
     uint64_t slow_disks;     /* slots, ours too, that should lead no group because of their disk */
+    uint64_t hung_disks;     /* slots, ours too, that still send packets but can store nothing */
     struct dun_prng prng;
     const struct dun_log *log;
 

@@ -130,7 +130,7 @@ bool vsr_known_to_all(const struct vsr *v)
     for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         if (!vsr_peer_has_state(v, i)) continue;
         bool older = vsr_config_cmp(v->peers[i].log_view, v->log_view) < 0;
-        if (older && v->shared->usable[i]) return false;
+        if (older && v->shared->usable[i] && !replica_in(v->shared->hung_disks, i)) return false;
         entered += !older && replica_in(v->members, i);
     }
     return entered >= v->roster.quorum;

@@ -57,10 +57,12 @@ bool vsr_is_member(const struct vsr *v)
 
 uint32_t vsr_members_usable(const struct vsr *v)
 {
-    uint32_t count = vsr_is_member(v) && !vsr_promised(v);
+    uint64_t storing = v->members & ~v->shared->hung_disks;
+    uint32_t count =
+        vsr_is_member(v) && !vsr_promised(v) && replica_in(storing, v->shared->replicas.self);
     for (uint32_t k = 0; vsr_has_memory(v) && k < v->roster.count; k++) {
         uint32_t i = v->slots[k];
-        count += replica_in(v->members, i) && v->shared->usable[i] && vsr_peer_has_state(v, i);
+        count += replica_in(storing, i) && v->shared->usable[i] && vsr_peer_has_state(v, i);
     }
     return count;
 }
@@ -74,6 +76,7 @@ bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot)
 {
     DUN_ASSERT(vsr_is_primary(v));
     const struct vsr_peer *p = &v->peers[slot];
+    if (replica_in(v->shared->hung_disks, slot)) return false;
     if (slot == v->shared->replicas.self) return true;
     return v->shared->usable[slot] && p->valid && !p->differs && p->status == VSR_NORMAL &&
            vsr_view_cmp(p->view, v->view) == 0 && v->log.head - p->ack < v->shared->max_inflight;

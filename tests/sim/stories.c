@@ -29,6 +29,8 @@ static const struct sim_schedule stories[] = {
     {"one_slow_disk", sim_one_slow_disk},
     {"all_disks_slow", sim_all_disks_slow},
     {"slow_disk_and_dead_voter", sim_slow_disk_and_dead_voter},
+    {"change_beside_hung_disk", sim_change_beside_hung_disk},
+    {"hung_majority", sim_hung_majority},
     {"reserved_spare", sim_reserved_spare},
     {"stop_at_first_ready", sim_stop_at_first_ready},
     {"source_changes_view", sim_source_changes_view},

@@ -112,8 +112,21 @@ if (!short)
     n1.start();
     const reason = async () => (await n1.readyz()).json().reason;
     await until('it says what it does', 20_000, async () => (await reason()) === 'reading the data directory');
+    assert.match(await statusOf(n1), /has not read its data directory yet; wait/);
     for (const path of ['/healthz', '/status', '/metrics']) assert.equal((await request(`${n1.admin}${path}`)).status, 200);
     setFault(n1, undefined);
+    await n1.ready();
+  });
+
+if (!short)
+  story('a peer that starts on a hung disk says so, and goes on when the disk works', async () => {
+    const [n1] = await singlePeer();
+    setFault(n1, 'slow 9000');
+    n1.start();
+    await until('it says why', 20_000, async () => (await n1.readyz()).json().code === 'disk_hung');
+    setFault(n1, undefined);
+    assert.match(await statusOf(n1), /has not read its data directory yet; check the disk/);
+    await until('so does its log', 20_000, () => /unready code=disk_hung dir=/.test(n1.process.stderr));
     await n1.ready();
   });
 
@@ -139,6 +152,10 @@ if (!short)
       n3.expectExit = true;
       setFault(n3, 'slow 600000');
       await until('the others take it', 20_000, () => publish(n1, 1));
+      await until('no change may depend on it', 20_000, async () => {
+        const { stderr } = await run(dunlin, ['voters', 'remove', 'n2', '--dry-run', '--server', n1.admin]).exited;
+        return /disk_hung: the disk of n3 hangs/.test(stderr);
+      });
       assert.equal((await within('it ends', 90_000, n3.process.exited)).status, 74);
     };
     const allHang = async () => {

@@ -85,3 +85,87 @@ bool sim_slow_disk_and_dead_voter(bool trace)
 {
     return world_tell(slow_disk_and_dead_voter, 16, trace);
 }
+
+enum { HANG_MS = 60000, NOTICED_MS = JOURNAL_HUNG_MS + 1500 };
+
+/* Three voters, and n4, which has a directory too and does not vote. */
+static void start_four(struct world *w)
+{
+    start_three(w);
+    world_start(w, 3, (struct host_file){"n4", .voters = "123", .join = "012", .directory = true});
+    EXPECT(w, world_until_ready(w, "0123", 15000));
+}
+
+static struct change replace(const char *old, const char *by)
+{
+    return (struct change){.remove = world_names(old), .add = world_names(by)};
+}
+
+static bool is_refused_as_hung(struct world *w, uint32_t host, struct change c)
+{
+    return strcmp(world_ask(w, host, c).code, "disk_hung") == 0;
+}
+
+static bool is_done_within(struct world *w, uint32_t host, struct change c, uint64_t ms)
+{
+    for (uint64_t waited_ms = 0; waited_ms < ms; waited_ms += 100) {
+        struct change_verdict v = world_ask(w, host, c);
+        if (v.done) return true;
+        if (v.code[0] == '\0') c.id = v.id;
+        world_run(w, 100);
+    }
+    return false;
+}
+
+static void change_beside_hung_disk(struct world *w)
+{
+    start_four(w);
+    bool voter_hangs = w->seed % 2 == 0;
+    w->hosts[voter_hangs ? 1 : 3].slower_ms = HANG_MS;
+    EXPECT(w, publishes_at_once(w, 0, "first"));
+    world_run(w, NOTICED_MS);
+    EXPECT(w, world_status(w, 0).change.spare == (voter_hangs ? 0 : 1));
+    for (uint32_t host = 0; host < 4; host++) {
+        EXPECT(w, is_refused_as_hung(w, host, replace("3", "4")));
+        EXPECT(w, !voter_hangs || is_refused_as_hung(w, host, replace("3", "")));
+    }
+    /* A change that does not need the hung peer does not wait for it. */
+    EXPECT(w, is_done_within(w, 0, voter_hangs ? replace("2", "4") : replace("2", ""), 3000));
+    EXPECT(w, publishes_at_once(w, 0, "second"));
+}
+
+bool sim_change_beside_hung_disk(bool trace)
+{
+    return world_tell(change_beside_hung_disk, 4, trace);
+}
+
+/* The first voter to hang has given its groups away, so none of them lags at the healthy one. */
+static void hung_majority(struct world *w)
+{
+    start_four(w);
+    w->hosts[1].slower_ms = HANG_MS / 2;
+    EXPECT(w, publishes_at_once(w, 0, "first"));
+    world_run(w, NOTICED_MS);
+    EXPECT(w, world_status(w, 0).ready);
+    if (w->seed % 2 == 0)
+        w->hosts[2].slower_ms = HANG_MS / 2;
+    else
+        world_kill(w, "2");
+    EXPECT(w, !world_publish(w, 0, 0, "stuck"));
+    world_run(w, NOTICED_MS);
+    EXPECT(w, strcmp(world_status(w, 0).code, "no_majority") == 0 && !world_status(w, 3).ready);
+    EXPECT(w, is_refused_as_hung(w, 0, (struct change){.names = world_names("14"), .force = true}));
+    if (w->seed % 4 == 0) { /* a hung voter that dies is in contact for another second */
+        world_kill(w, "12");
+        for (int i = 0; i < 100; i++, world_run(w, 20))
+            EXPECT(w, !world_status(w, 0).ready);
+        return;
+    }
+    w->hosts[1].slower_ms = w->hosts[2].slower_ms = 0;
+    EXPECT(w, world_until_ready(w, "013", HANG_MS) && world_publish_all(w, 0, "second"));
+}
+
+bool sim_hung_majority(bool trace)
+{
+    return world_tell(hung_majority, 4, trace);
+}

@@ -26,6 +26,8 @@ bool sim_source_killed(bool trace);
 bool sim_one_slow_disk(bool trace);
 bool sim_all_disks_slow(bool trace);
 bool sim_slow_disk_and_dead_voter(bool trace);
+bool sim_change_beside_hung_disk(bool trace);
+bool sim_hung_majority(bool trace);
 bool sim_old_tool_undoes(bool trace);
 bool sim_list_undoes(bool trace);
 bool sim_cancel_undone(bool trace);
