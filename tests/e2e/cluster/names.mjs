@@ -53,15 +53,15 @@ const ready = (...names) =>
   );
 
 /** dunlin on machine @client; resolves to its output when it ends well. */
-async function tool(client, args, input = '') {
+async function tool(client, args, input) {
   const [program, ...words] = net.words(client, dunlin, ...args.map(String));
-  const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'pipe'] });
+  const child = spawn(program, words, { stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'] });
   const said = { stdout: '', stderr: '' };
   for (const name of Object.keys(said))
     child[name].on('data', (part) => {
       said[name] += part;
     });
-  child.stdin.end(input);
+  child.stdin?.end(input);
   const ended = new Promise((resolve) => child.once('close', resolve));
   const status = await within(`dunlin ${args[0]} ends`, 60_000, ended);
   assert.equal(status, 0, said.stderr);
