@@ -62,13 +62,26 @@ static uint32_t seats_left(const struct sim *s, const struct roster *r, uint32_t
     return n;
 }
 
+/* The members of a new era have only voted for it, until they get its log from a peer that has it. */
+static bool era_is_held(const struct sim *s, uint32_t group, uint64_t era, uint32_t without)
+{
+    for (uint32_t i = 0; i < s->o.voters; i++) {
+        const struct sim_peer *p = &s->peers[i];
+        if (i != without && sim_config_counts_on(p) && p->had[group].log_era == era) return true;
+    }
+    return false;
+}
+
 bool sim_config_survives(const struct sim *s, uint32_t without)
 {
     for (uint32_t group = 0; group < s->o.groups; group++) {
         const struct sim_group *g = &s->groups[group];
         for (uint32_t i = g->config_count; i > 0 && !is_over(g, &g->configs[i - 1]); i--) {
-            const struct roster *r = &g->configs[i - 1].roster;
-            if (seats_left(s, r, without) < r->quorum) return false;
+            const struct sim_config *c = &g->configs[i - 1];
+            bool begins_era = i > 1 && c[-1].era != c->era && !is_settled(c);
+            if (seats_left(s, &c->roster, without) < c->roster.quorum ||
+                (begins_era && !era_is_held(s, group, c->era, without)))
+                return false;
         }
     }
     return true;
