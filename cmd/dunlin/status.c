@@ -308,11 +308,19 @@ static const struct ask *best_of(const struct ask *asks, uint32_t count)
     return best;
 }
 
+static bool reports_hung_disk(const struct ask *a)
+{
+    struct peers it = peers_of(a);
+    for (struct dun_slice peer; next_peer(&it, &peer);)
+        if (dun_slice_is(field_text(field(peer, "report"), "code"), "disk_hung")) return true;
+    return false;
+}
+
 /* A server that is ready and misses nobody may still hold reports from before a voter's start. */
 static bool awaits_reports(const struct ask *a)
 {
     return a != NULL && a->answered && is_working(a) && !says_whole(a) &&
-           dun_slice_is(field(dun_buf_view(&a->readyz), "missing"), "[]");
+           dun_slice_is(field(dun_buf_view(&a->readyz), "missing"), "[]") && !reports_hung_disk(a);
 }
 
 /* @servers NULL: the peers of the quickstart. */

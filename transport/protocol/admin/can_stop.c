@@ -27,7 +27,7 @@ struct remaining {
     uint32_t count, working;
     uint32_t connected; /* the most working ones that a ready one is in contact with, and itself */
     bool no_spare, kafka_ok, take_clients;
-    const struct stop_peer *absent, *filling, *reserved;
+    const struct stop_peer *filling, *reserved;
 };
 
 static uint32_t count_contacts(const struct stop_facts *f, uint32_t of)
@@ -48,10 +48,7 @@ static struct remaining survey_voters(const struct stop_facts *f)
         const struct stop_peer *p = &f->peers[i];
         if (!p->voter) continue;
         r.count++;
-        if (!p->replicates) {
-            r.absent = p;
-            continue;
-        }
+        if (!p->replicates) continue;
         r.working++;
         r.take_clients |= p->ready && !p->drained;
         if (p->reserved_s != 0) r.reserved = p;
@@ -71,6 +68,22 @@ static const char *describe_absence(const struct stop_peer *p)
     return p->down ? "is down" : "does not reply";
 }
 
+static struct stop_verdict name_absent_voters(const struct stop_facts *f, const struct remaining *r)
+{
+    char list[sizeof((struct stop_verdict *)0)->reason] = "";
+    for (const struct stop_peer *p = f->peers + 1; p < f->peers + f->count; p++) {
+        size_t len = strlen(list);
+        if (p->voter && !p->replicates)
+            (void)snprintf(list + len, sizeof list - len, "%s%s %s", len > 0 ? " and " : "",
+                           p->name, describe_absence(p));
+    }
+    return make_verdict(NOT_YET, "needed_for_majority",
+                        "%s, so only %u of %u voters would remain; %s first", list, r->working,
+                        r->count + 1,
+                        r->count - r->working == 1 ? "bring it back or replace it"
+                                                   : "bring one of them back or replace it");
+}
+
 static struct stop_verdict judge_voter(const struct stop_facts *f, const struct remaining *r)
 {
     const struct stop_peer *self = &f->peers[0];
@@ -85,11 +98,7 @@ static struct stop_verdict judge_voter(const struct stop_facts *f, const struct 
                             "copy of a message; bring back the voters that dunlin status names, or "
                             "ask another peer",
                             self->name);
-    if (r->working < quorum && r->absent != NULL)
-        return make_verdict(
-            NOT_YET, "needed_for_majority",
-            "%s %s, so only %u of %u voters would remain; bring it back or replace it first",
-            r->absent->name, describe_absence(r->absent), r->working, voters);
+    if (r->working < quorum) return name_absent_voters(f, r);
     if (r->connected < quorum)
         return make_verdict(NOT_YET, "needed_for_majority",
                             "the other voters are not ready, or not in contact with each other; "

@@ -43,7 +43,7 @@ struct stop_verdict {
     bool can_stop;
     bool may_pass;    /* of a refusal: waiting for it to end makes sense */
     const char *code; /* static; docs/operations.md lists them */
-    char reason[320];
+    char reason[384];
 };
 
 struct stop_verdict can_stop(const struct stop_facts *f);

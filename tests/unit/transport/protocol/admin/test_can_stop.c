@@ -91,9 +91,20 @@ static void waiting_helps_with_a_change_but_not_with_a_wrong_name(void **state)
     assert_false(can_stop(&f).may_pass);
 }
 
+static void a_refusal_names_every_absent_voter(void **state)
+{
+    (void)state;
+    struct stop_facts f = facts_of("RRURD");
+    f.peers[2].disk_hung = true;
+    assert_string_equal(can_stop(&f).reason,
+                        "n3 has a disk that hangs and n5 is down, so only 2 of 5 voters would "
+                        "remain; bring one of them back or replace it first");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_refusal_names_every_absent_voter),
         cmocka_unit_test(the_first_peer_may_stop_if_the_others_can_do_its_work),
         cmocka_unit_test(the_remaining_voters_must_reach_each_other),
         cmocka_unit_test(waiting_helps_with_a_change_but_not_with_a_wrong_name),
