@@ -297,7 +297,7 @@ struct node_status {
     struct identity_status identity;
     struct credentials_status credentials;
     bool contact;   /* we hear a majority and it hears us */
-    bool disk_lags; /* publishes would wait for our disk, but a majority has much faster ones */
+    bool disk_lags; /* publishes would wait for our disk, but a majority has quick ones */
     uint64_t boot;
     uint32_t voters, voters_heard;
     uint32_t groups, groups_normal, groups_primary;

@@ -26,6 +26,15 @@ static uint64_t count_groups(const struct node *n, struct node_status *s)
     return since_ms;
 }
 
+/* Replication falls silent before the gossip confirms a death. That is no closed port. */
+static const char *refine_absence(const struct node *n, const char *name, const char *absence)
+{
+    struct swim_member m;
+    if (absence == NULL) return "not_found";
+    bool suspect = swim_find(n->peers.swim, name, &m) && m.state == SWIM_SUSPECT;
+    return suspect && strcmp(absence, "no_replication") == 0 ? "dead" : absence;
+}
+
 static void list_missing(const struct node *n, struct node_status *s)
 {
     uint64_t waits = groups_missing(&n->groups);
@@ -38,7 +47,7 @@ static void list_missing(const struct node *n, struct node_status *s)
         if (s->missing_count == DUN_VOTERS_MAX) continue;
         struct node_missing *m = &s->missing[s->missing_count++];
         memcpy(m->name, n->groups.shared.replicas.names[i], sizeof m->name);
-        m->cause = in_contact ? "starting" : p->absence != NULL ? p->absence : "not_found";
+        m->cause = in_contact ? "starting" : refine_absence(n, m->name, p->absence);
     }
     if (s->missing_count == 0 && n->peers.unupgraded[0] != '\0') {
         s->missing[s->missing_count++].cause = "other_version";
@@ -256,7 +265,7 @@ void node_status_of_groups(const struct node *n, struct node_status *s)
     const struct vsr_shared *shared = &n->groups.shared;
     *s = (struct node_status){.voter = replica_in(n->groups.voter_slots, shared->replicas.self),
                               .contact = n->peers.hears_majority,
-                              .disk_lags = replica_in(shared->slow_disks, shared->replicas.self),
+                              .disk_lags = disks_work_without_ours(&n->peers),
                               .boot = n->local.config.boot,
                               .voters = n->groups.voters.count != 0 ? n->groups.voters.count
                                                                     : n->local.file_voters.count,
@@ -317,7 +326,7 @@ static const char *absence_at_edge(const struct node *n, const struct node_statu
     if (strcmp(name, s->edge.voter) == 0 || strcmp(name, n->local.name) == 0) return NULL;
     if (!gossip_find_live(&n->peers, name, &meta)) return gossip_absence(&n->peers, name);
     if (s->contact) return NULL;
-    return meta.state.serves_edges ? "no_replication" : "starting";
+    return meta.state.serves_edges ? refine_absence(n, name, "no_replication") : "starting";
 }
 
 /* @voters is empty until a voter has reported them. */

@@ -32,6 +32,7 @@
     X(SEAL_AFTER_CANCEL, seal_after_cancel, "a change is made while its cancel is in the log")     \
     X(OVERTAKEN_GOES_ON, overtaken_goes_on, "a command undoes the change that came first")         \
     X(HUNG_DISK_VOTES, hung_disk_votes, "a voter whose disk hangs counts towards a majority")      \
+    X(DISK_UNTRIED, disk_untried, "a change does not wait for a write at the next voters")         \
     X(ALIVE_IS_HEALTHY, alive_is_healthy, "a candidate that copies nothing is waited for")         \
     X(READY_BEFORE_SEAT, ready_before_seat, "a new candidate is ready while a seat is open")       \
     X(STORAGE_WEAKENS, storage_weakens, "a peer without a directory replaces one that has one")    \
@@ -471,6 +472,13 @@ static inline bool rules_overtaken_ends(bool may_follow)
 static inline bool rules_hung_disk_is_absent(void)
 {
     return !DUN_MUTATE(MUTATION_HUNG_DISK_VOTES);
+}
+
+/* A disk shows that it works only by a write. So before the SEAL, the next voters must have stored
+ * the record of their change, which is in the log by @record_op. */
+static inline uint64_t rules_next_voters_hold(uint64_t record_op)
+{
+    return DUN_MUTATE(MUTATION_DISK_UNTRIED) ? 0 : record_op;
 }
 
 /* A candidate that makes no progress gives way to the next one. */

@@ -74,11 +74,21 @@ void disks_compare(struct peers *peers)
     }
     if (own_ms < SLOW_MS || faster <= peers->groups->voters.count / 2) return;
     shared->slow_disks |= self;
-    if (was_slow || !dun_log_due(&peers->slow_disk_log, shared->now_ms, CONTACT_WARN_MS)) return;
+    /* A write that hangs has a line of its own, and other disks may have begun to hang with it. */
+    if (was_slow || own_ms >= JOURNAL_HUNG_MS ||
+        !dun_log_due(&peers->slow_disk_log, shared->now_ms, CONTACT_WARN_MS))
+        return;
     dun_log(shared->log, DUN_LOG_WARN,
             "disk_lags name=%s ms=%llu why=\"the disks of a majority are much faster, so they take "
             "over this peer's groups\" remedy=\"check the disk, and what else uses it\"",
             peers->local->name, (unsigned long long)own_ms);
+}
+
+bool disks_work_without_ours(const struct peers *peers)
+{
+    const struct vsr_shared *shared = peers->shared;
+    return replica_in(shared->slow_disks, shared->replicas.self) &&
+           shared->quorum_disk_ms < SLOW_MS;
 }
 
 bool disks_hang_at(const struct peers *peers, const char *name)

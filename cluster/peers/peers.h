@@ -178,6 +178,8 @@ void contact_check(const struct peers *peers);
 uint64_t disks_flags(const struct peers *peers); /* what our headers say about our disk */
 void disks_note_header(struct contact *p, const struct wire_header *h);
 void disks_compare(struct peers *peers); /* sets shared->slow_disks, hung_disks, quorum_disk_ms */
+/* Our disk lags, and those of a majority are quick. A slow one may have just begun to hang too. */
+bool disks_work_without_ours(const struct peers *peers);
 bool disks_hang_at(const struct peers *peers, const char *name);
 /* Returns true if a majority of the voters is in contact, but too many of their disks hang. */
 bool disks_cost_majority(const struct peers *peers);

@@ -55,11 +55,13 @@ void pending_refresh(struct voters *voters)
     const struct intent *in = &voters->intent;
     struct pending_change *w = &voters->change;
     (void)intent_read(store_group_intent(voters->local->config.store, 0), &voters->intent);
+    uint64_t op = w->id == in->id ? w->op : vsr_commit(voters->groups->at[0]);
     if (w->id != 0) *w = (struct pending_change){0};
     if (in->id != 0 && in->era == vsr_log_view(voters->groups->at[0]).era &&
         in->from == present_hash(voters) && w->type != WIRE_WISH_FORCE) {
         *w = (struct pending_change){
             .cause = in->cause, .names = in->to, .from = in->from, .until_ms = NEVER, .id = in->id};
+        w->op = op;
         memcpy(w->by, in->by, sizeof w->by);
     }
     if (voters->request.ours && is_request_over(voters, &voters->request))

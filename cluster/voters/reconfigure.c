@@ -37,6 +37,7 @@ static bool may_change_names(const struct voters *voters)
         w->from != roster_hash(now, voters->groups->count) ||
         groups_with_names(voters->groups, now) != voters->groups->count)
         return false;
+    uint32_t storing = 0;
     for (uint32_t k = 0; k < w->names.count; k++) {
         uint32_t slot = replicas_find(&voters->shared->replicas, w->names.names[k]);
         uint32_t seat = roster_find(now, w->names.names[k]);
@@ -46,10 +47,13 @@ static bool may_change_names(const struct voters *voters)
         /* A replacement need not wait for the voters that stay: it swaps only one name, so
          * the old and the new quorums overlap. */
         bool excused =
-            seat == now->count || dun_id_is_none(now->ids[seat]) || w->cause == CAUSE_REPLACE;
-        if (!excused && !vsr_peer_keeps_up(voters->groups->at[0], slot)) return false;
+            seat < now->count && (dun_id_is_none(now->ids[seat]) || w->cause == CAUSE_REPLACE);
+        bool stores = vsr_peer_holds(voters->groups->at[0], slot, rules_next_voters_hold(w->op));
+        if (!excused && !stores) return false;
+        storing += stores;
     }
-    return rules_change_may_seal(vsr_has_unapplied(voters->groups->at[0], STORE_OP_INTENT));
+    return storing >= w->names.quorum &&
+           rules_change_may_seal(vsr_has_unapplied(voters->groups->at[0], STORE_OP_INTENT));
 }
 
 /* Returns NULL if @group is to keep its members' names. */

@@ -23,6 +23,7 @@ struct pending_change {
     uint64_t from;             /* a hash of the voters' names before the change */
     uint64_t until_ms;         /* when the change expires */
     uint64_t id;               /* 0 for a change that is not recorded */
+    uint64_t op;               /* the log of group 0 has its record by this operation */
     bool ours;                 /* this peer has to repeat it to the others */
     char by[DUN_NAME_MAX + 1]; /* the peer at which it began */
 };

@@ -238,6 +238,8 @@ uint32_t vsr_members_usable(const struct vsr *v); /* that could vote now, oursel
 bool vsr_peer_has_state(const struct vsr *v, uint32_t slot);
 /* Primary: is @slot in our view, and less than one pipeline behind? */
 bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot);
+/* Primary: does @slot keep up, and has it stored the log up to @op? */
+bool vsr_peer_holds(const struct vsr *v, uint32_t slot, uint64_t op);
 /* A quorum of the members has entered our configuration, and no peer in contact has an older one. */
 bool vsr_known_to_all(const struct vsr *v);
 /* The slot of a peer whose files the group cannot use until the operator makes it a voter by force

@@ -82,6 +82,12 @@ bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot)
            vsr_view_cmp(p->view, v->view) == 0 && v->log.head - p->ack < v->shared->max_inflight;
 }
 
+bool vsr_peer_holds(const struct vsr *v, uint32_t slot, uint64_t op)
+{
+    return vsr_peer_keeps_up(v, slot) &&
+           (slot == v->shared->replicas.self ? vsr_held(v) : v->peers[slot].ack) >= op;
+}
+
 /* ---- the operation ---- */
 
 /* Is @op a SEAL of the configuration that we are in? One from before it, or from before the era that

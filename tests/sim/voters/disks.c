@@ -139,6 +139,27 @@ bool sim_change_beside_hung_disk(bool trace)
     return world_tell(change_beside_hung_disk, 4, trace);
 }
 
+/* The cluster is idle, so the change is the first write to meet the hung disk. */
+static void change_before_hang_shows(struct world *w)
+{
+    start_four(w);
+    uint32_t hung = (uint32_t)(w->seed % 3 == 2 ? 3 : w->seed % 3);
+    struct change c = replace("3", hung == 3 ? "4" : "");
+    w->hosts[hung].slower_ms = HANG_MS / 3;
+    EXPECT(w, !is_done_within(w, 2, c, NOTICED_MS));
+    struct change_status s = world_status(w, 2).change;
+    EXPECT(w, s.names.count == 3 && voter_names_has(&s.names, "n3"));
+    EXPECT(w, strcmp(s.progress.waits_for, w->hosts[hung].file.name) == 0);
+    EXPECT(w, publishes_at_once(w, 2, "first"));
+    w->hosts[hung].slower_ms = 0;
+    EXPECT(w, is_done_within(w, 2, c, HANG_MS) && publishes_at_once(w, 0, "second"));
+}
+
+bool sim_change_before_hang_shows(bool trace)
+{
+    return world_tell(change_before_hang_shows, 6, trace);
+}
+
 /* The first voter to hang has given its groups away, so none of them lags at the healthy one. */
 static void hung_majority(struct world *w)
 {
@@ -168,4 +189,22 @@ static void hung_majority(struct world *w)
 bool sim_hung_majority(bool trace)
 {
     return world_tell(hung_majority, 4, trace);
+}
+
+/* A peer whose disk hangs exits only while `disk_lags` says that the others work without it. */
+static void second_disk_stalls(struct world *w)
+{
+    start_three(w);
+    w->hosts[1].slower_ms = HANG_MS;
+    EXPECT(w, publishes_at_once(w, 0, "first"));
+    world_run(w, 2 * NOTICED_MS);
+    EXPECT(w, world_status(w, 1).disk_lags);
+    w->hosts[2].slower_ms = 2000;
+    EXPECT(w, world_publish(w, 0, 0, "slow"));
+    EXPECT(w, !world_status(w, 1).disk_lags && world_status(w, 1).groups_primary == 0);
+}
+
+bool sim_second_disk_stalls(bool trace)
+{
+    return world_tell(second_disk_stalls, 2, trace);
 }

@@ -1,4 +1,4 @@
-/* tests/unit/cluster/test_node_status.c: an edge has the diagnoses that a voter has. */
+/* tests/unit/cluster/test_node_status.c: why a voter or an edge misses a voter. */
 #include "tests/unit/cluster/cluster_net.h"
 
 #include <setjmp.h>
@@ -77,6 +77,21 @@ static void an_edge_names_voters_whose_replication_port_is_closed(void **state)
     net_destroy(t);
 }
 
+static void a_voter_that_dies_is_never_taken_for_a_closed_port(void **state)
+{
+    (void)state;
+    struct net *t = start_all();
+    struct node_status s;
+    net_down(t, 2);
+    for (int ms = 0; ms < 5000; ms += 20) {
+        net_run(t, 20);
+        node_status(t->node[0], &s);
+        if (s.missing_count != 0) assert_string_equal(s.missing[0].cause, "dead");
+    }
+    assert_int_equal(s.missing_count, 1);
+    net_destroy(t);
+}
+
 static void an_edge_compares_its_clock_with_its_voters(void **state)
 {
     (void)state;
@@ -94,6 +109,7 @@ static void an_edge_compares_its_clock_with_its_voters(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_voter_that_dies_is_never_taken_for_a_closed_port),
         cmocka_unit_test(an_edge_compares_its_clock_with_its_voters),
         cmocka_unit_test(an_edge_names_dead_voters_and_unreadable_ones),
         cmocka_unit_test(an_edge_names_voters_whose_replication_port_is_closed),
