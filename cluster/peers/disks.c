@@ -68,8 +68,9 @@ void disks_compare(struct peers *peers)
         const struct contact *p = &peers->contacts[i];
         if (p->hung_disk && (shared->fresh[i] || contact_is_mutual(peers, i)))
             shared->hung_disks |= replica_bit(i);
+        /* A peer that group 0 has replaced may still lead other groups. */
+        if (p->slow_disk && shared->usable[i]) shared->slow_disks |= replica_bit(i);
         if (!is_other_voter(peers, i)) continue;
-        if (p->slow_disk) shared->slow_disks |= replica_bit(i);
         faster += !p->hung_disk && p->disk_ms * SLOW_FACTOR <= own_ms;
     }
     if (own_ms < SLOW_MS || faster <= peers->groups->voters.count / 2) return;

@@ -58,8 +58,10 @@ void progress_describe(const struct voters *voters, struct change_progress *out)
     out->stalled_ms = progress_stalled_ms(voters);
     for (uint32_t k = 0; k < to->count; k++) {
         uint32_t slot = replicas_find(&voters->shared->replicas, to->names[k]);
-        if (!contact_is_mutual(voters->peers, slot) || disks_hang_at(voters->peers, to->names[k]) ||
+        bool hangs = disks_hang_at(voters->peers, to->names[k]);
+        if (hangs || !contact_is_mutual(voters->peers, slot) ||
             survey_groups_held(voters, to->names[k]) != voters->groups->count)
             memcpy(out->waits_for, to->names[k], sizeof out->waits_for);
+        if (hangs) return; /* the command names the same peer */
     }
 }

@@ -144,6 +144,10 @@ static int follow(struct run *r)
             (void)snprintf(r->why, sizeof r->why, "%" PRIu64 " of %" PRIu64 " groups done",
                            field_u64(r->result, "groups_done"), field_u64(r->result, "groups"));
         if (is_refused_for_good(r)) return args_fail(EXIT_REFUSED, "%s: %s", r->command, r->why);
+        struct dun_slice obstacle = field_text(field(r->http.body, "error"), "detail");
+        if (obstacle.len > 0 && r->id != 0)
+            (void)snprintf(r->why, sizeof r->why, "the change waits: %.*s", (int)obstacle.len,
+                           (const char *)obstacle.data);
         now = dun_clock_mono_ms();
         if (r->s->json || r->request->cancel || strcmp(said, r->why) == 0) continue;
         if (!is_done(r) && now - said_ms < PROGRESS_MS) continue;

@@ -195,8 +195,9 @@ static void note_progress(struct dun_slice change, struct findings *all)
     dun_buf_printf(&found->reason, ", without progress for %llu s",
                    (unsigned long long)(stalled_ms / 1000));
     if (!field_is_true(change, "can_cancel"))
-        dun_buf_str(&found->remedy, "start the peer that it waits for, or a new one with that "
-                                    "name; it is too late to cancel");
+        dun_buf_str(&found->remedy,
+                    "start or repair the peer that it waits for, or start a new one with that "
+                    "name; it is too late to cancel");
 }
 
 /* Returns true during a change. */

@@ -178,6 +178,19 @@ if (!short)
     await Promise.all([oneHangs(), allHang(), isNeeded()]);
   });
 
+if (!short)
+  story('a voter that is removed just as its disk hangs holds up no group', async () => {
+    const [n1, , n3] = (await (await diskCluster()).start()).peers;
+    await until('n3 leads groups', 20_000, async () => (await gauge([n3], 'dunlin_groups_primary'))[0] > 10);
+    n3.expectExit = true;
+    setFault(n3, 'slow 600000');
+    const removal = run(dunlin, ['voters', 'remove', 'n3', '--server', n1.admin]).exited;
+    await n1.logged(/voters names=n1,n2$/m);
+    await Promise.all(Array.from({ length: 200 }, (_, i) => publish(n1, i, `c${i}`)));
+    assert.equal((await removal).status, 0);
+    await n3.kill();
+  });
+
 story('--check finds what a start would refuse, also beside a running peer', async () => {
   const [n1, cluster] = await singlePeer();
   await cluster.start();
