@@ -10,12 +10,12 @@ import { table } from './table.mjs';
 const medianAndMax = ({ p50, max }) => (max === null ? '-' : `${p50}/${max}`);
 
 const COLUMNS = [
-  ['fault', (r) => r.fault],
-  ['rounds', (r) => r.rounds],
-  ['publishing gap', (r) => medianAndMax(r.publish_gap_ms)],
-  ['client resume', (r) => medianAndMax(r.resume_ms)],
-  ['stall', (r) => medianAndMax(r.stall_ms)],
-  ['ready again', (r) => medianAndMax(r.ready_ms)],
+  ['kind of fault', (r) => r.fault],
+  ['times injected', (r) => r.rounds],
+  ['pause in publishing, ms (median/max)', (r) => medianAndMax(r.publish_gap_ms)],
+  ['time until a client resumed, ms (median/max)', (r) => medianAndMax(r.resume_ms)],
+  ['longest silence of a subscription, ms (median/max)', (r) => medianAndMax(r.stall_ms)],
+  ['time until all peers were ready again, ms (median/max)', (r) => medianAndMax(r.ready_ms)],
 ];
 
 function command({ peers, minutes, seed, rate, slackMs, only, kafka, uneven, edges, links, store, 'except-open': exceptOpen }) {
@@ -37,7 +37,7 @@ function coverageLines(options, records) {
   return [
     ...(open.length > 0 ? [`- Left out, because they are known to fail: ${open.join(', ')}.`] : []),
     ...(untested.length > 0 ? [`- Not tested: ${untested.join(', ')}.`] : []),
-    ...(imitated.length > 0 ? [`- Imitated: ${imitated.join('; ')}.`] : []),
+    ...(imitated.length > 0 ? [`- Faults that the harness imitated, because the kernel could not inject them: ${imitated.join('; ')}.`] : []),
   ];
 }
 
@@ -54,7 +54,7 @@ const lossLine = (sum) =>
   `${sum.again_told} repeated, and clients were told.`;
 
 const kafkaLine = (sum) =>
-  `- **Through Kafka, lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reasons: ` +
+  `- **Through Kafka, lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reports: ` +
   `${sum.misled}.** Publishes acknowledged: ${sum.acked}; publishing gap: ${medianAndMax(sum.publish_gap_ms)} ms`;
 
 function recordOf(run) {
@@ -69,16 +69,16 @@ function recordOf(run) {
     `- Binary: \`${version}\``,
     `- Machine: ${cpus().length} x ${cpus()[0].model.trim()}, ${gib} GiB, Linux ${release()}`,
     `- Faults: ${sum.faults}; messages acknowledged: ${sum.acked}; deliveries: ${sum.delivered}`,
-    `- **Lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reasons: ${sum.misled}.** Other promises broken: ${sum.broken}.`,
+    `- **Lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reports: ${sum.misled}.** Other promises broken: ${sum.broken}.`,
     ...(run.kafka === undefined ? [] : [kafkaLine(run.kafka.sum())]),
     ...[...broken, ...checker.problems].map((line) => `- **Broken:** ${line}`),
     `- Changes of voters: ${sum.changes}; power cuts: ${sum.power_cuts}, which discarded ${sum.discarded_bytes} unsynced bytes.`,
     ...(sum.majority_losses === 0 ? [] : [lossLine(sum)]),
     ...cutOffLines(records),
-    `- Connections that ended at unharmed peers, also by the client's own timeout: ${sentAway}.`,
+    `- Client connections that ended at peers without a fault, including timeouts of the client itself: ${sentAway}.`,
     ...coverageLines(options, records),
     '',
-    `Times in ms, as median/maximum. The harness itself paused for up to ${lagMs.toFixed(0)} ms.`,
+    `The test harness itself paused for up to ${lagMs.toFixed(0)} ms. A dash means that no client had to resume.`,
     '',
     table(COLUMNS, records),
   ].join('\n');

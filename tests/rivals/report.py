@@ -35,8 +35,9 @@ def provenance(setup: dict[str, str], runs: int) -> str:
         "`scripts/rivals` measured commit {commit} beside NATS {nats}, Centrifugo {centrifugo}, Redis {redis} and "
         "Bun {bun}, on {cores} cores ({processor}) and {file_system}. "
     ).format(**setup)
-    text += "There was only one run. " if runs == 1 else f"Each ratio is from the median of {runs} runs. "
-    text += "The mode is Dunlin's `store.sync`, or memory without a data directory; the packages use `always`."
+    text += "There was only one run. " if runs == 1 else f"Each row is the median of {runs} runs, by its ratio. "
+    text += ("The storage mode is Dunlin's `store.sync` setting, or memory if Dunlin had no data directory. "
+             "The packages use `always`.")
     if setup["quick_look"]:
         text += f" **This was only a quick look,** with `{setup['quick_look']}`."
     return text
@@ -50,14 +51,15 @@ def write_manual(docs: Path, setup: dict[str, str], runs: list[Run]) -> None:
         lacking.add("W8")
     if lacking:
         sys.exit(f"scripts/rivals: wrote nothing, because rows of {', '.join(sorted(lacking))} failed or are missing")
-    method = " [The method](../tests/rivals/README.md) describes each work."
+    method = " [The method](../tests/rivals/README.md) describes each workload."
     parts = [
         "![Dunlin relative to the best setup of each rival](rivals.svg)",
         textwrap.fill(provenance(setup, len(runs)) + method, 120, break_on_hyphens=False, break_long_words=False),
         comparison_table(targets),
-        "These have no target:",
+        "The project has set no target for the following comparisons:",
         comparison_table(others),
-        "When a server dies, the pause is that of the client that waited longest. Counts of clients are medians too.",
+        "The next table shows what clients see when a server is killed. The pause of one kill is the longest time\n"
+        "that any client went without a message. The numbers of clients are medians over all kills.",
         outage_table(runs),
     ]
     before, after = around_marks(docs)

@@ -47,15 +47,14 @@ def result_cells(result: Result) -> list[str]:
 
 
 def comparison_table(results: list[Result]) -> str:
-    head = ["work", "mode", "load", "Dunlin", "the rival", "its best setup", "ratio"]
+    head = ["workload", "Dunlin's storage mode", "load", "Dunlin's result", "rival's result",
+            "rival, in its best setup", "Dunlin ÷ rival"]
     if any(result.comparison.target is not None for result in results):
         head.append("target")
-    rows, previous = [], ""
+    rows = []
     for result in results:
         c = result.comparison
-        title = f"{c.title} ({c.work})"
-        rows.append([title if title != previous else "", c.mode, c.load, *result_cells(result)])
-        previous = title
+        rows.append([f"{c.title} ({c.work})", c.mode, c.load, *result_cells(result)])
     return markdown(head, rows)
 
 
@@ -74,6 +73,7 @@ def outage_table(runs: list[Run]) -> str:
         longest = max(row["longest_pause_ms"] for row in rows)
         sums = [f"{sum(row[key] for row in rows):,}" for key in ("rounds", "lost_in_all", "repeated_in_all")]
         table.append([system_name(system), kills, *map(figure, (medians[0], longest, *medians[1:])), *sums])
-    head = ["100 clients (W8)", "`kill -9` of", "pause, ms", "longest", "disconnected", "told of a gap", "kills",
-            "deliveries lost in all", "repeated"]
+    head = ["system, with 100 clients (W8)", "process that gets `kill -9`", "median pause in delivery, ms",
+            "longest pause, ms", "clients disconnected", "clients told of a gap", "number of kills",
+            "deliveries lost in all kills", "deliveries repeated in all kills"]
     return markdown(head, table) if table else ""
