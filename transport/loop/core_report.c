@@ -2,6 +2,7 @@
 #include "transport/loop/core_report.h"
 
 #include "base/addr.h"
+#include "base/assert.h"
 #include "base/clock.h"
 #include "transport/loop/disk.h"
 #include "transport/loop/loop_impl.h"
@@ -13,6 +14,8 @@ enum {
     STATUS_MS = 180,          /* below the 200 ms between the ticks of a peer at rest */
     UNREADY_AGAIN_MS = 30000, /* while it lasts, the log says it again this often */
     UNREADY_CHANGE_MS = 1000, /* and another reason not sooner than this */
+    START_GRACE_MS = 5000,    /* a healthy start finds the other peers within this time */
+    ARRIVAL_GRACE_MS = 3000,  /* and a voter that has just started is in contact within this */
     SHORT_OVER_MS = 10000,    /* history counts as whole after this time without an eviction */
     SHORT_AGAIN_MS = 600000,
     SKEW_MS = 1000, /* clocks further apart than this are reported */
@@ -229,11 +232,29 @@ static void missing_text(const struct node_status *n, char out[CORE_MISSING_TEXT
                                 i == 0 ? " causes=" : ",", n->missing[i].cause);
 }
 
+/* Whether every missing voter looks as one does in the first moments after its start. */
+static bool missing_may_be_arriving(const struct node_status *n)
+{
+    for (uint32_t i = 0; i < n->missing_count; i++) {
+        const char *cause = n->missing[i].cause;
+        if (strcmp(cause, "not_found") != 0 && strcmp(cause, "no_replication") != 0 &&
+            strcmp(cause, "starting") != 0)
+            return false;
+    }
+    return true;
+}
+
 static void tell_missing(struct core_report *r, const struct node_status *n)
 {
     char text[CORE_MISSING_TEXT_MAX];
     uint64_t now = dun_clock_mono_ms();
-    if (n->missing_count == 0 || !dun_log_due(&r->missing_log, now, UNREADY_AGAIN_MS)) return;
+    if (n->missing_count == 0) {
+        r->missing_since_ms = 0;
+        return;
+    }
+    if (r->missing_since_ms == 0) r->missing_since_ms = now;
+    if (missing_may_be_arriving(n) && now - r->missing_since_ms < ARRIVAL_GRACE_MS) return;
+    if (!dun_log_due(&r->missing_log, now, UNREADY_AGAIN_MS)) return;
     missing_text(n, text);
     dun_log(r->l->config.log, DUN_LOG_WARN,
             "voters_missing name=%s %s why=\"this peer serves, but the cluster survives fewer "
@@ -261,18 +282,34 @@ static void tell_secrets(struct core_report *r)
     r->bad_tokens = tokens;
 }
 
+/* Every start passes through these states, so they are no cause for a warning until they last. */
+static bool is_ordinary_start(struct core_report *r, const struct node_status *n, uint64_t now)
+{
+    static const char *const codes[] = {"no_majority", "waiting_for_voters", "no_voters",
+                                        "not_a_voter", "recovering",         "behind"};
+    if (r->start_grace_end_ms == 0) r->start_grace_end_ms = now + START_GRACE_MS;
+    if (r->has_been_ready || now >= r->start_grace_end_ms) return false;
+    for (size_t i = 0; i < DUN_COUNT(codes); i++)
+        if (strcmp(n->code, codes[i]) == 0) return true;
+    return false;
+}
+
 /* At once, when the reason changes, and again and again while it lasts. */
 static void tell_unready(struct core_report *r, const struct node_status *n)
 {
     char text[CORE_MISSING_TEXT_MAX];
     uint64_t now = dun_clock_mono_ms();
     missing_text(n, text);
-    bool other = strcmp(r->unready_code, n->code) != 0 || strcmp(r->unready_missing, text) != 0;
+    bool starting = is_ordinary_start(r, n, now);
+    bool other = strcmp(r->unready_code, n->code) != 0 || strcmp(r->unready_missing, text) != 0 ||
+                 starting != r->unready_starting;
     if (!dun_log_due(&r->unready_log, now, other ? UNREADY_CHANGE_MS : UNREADY_AGAIN_MS)) return;
     r->unready_code = n->code;
+    r->unready_starting = starting;
     strcpy(r->unready_missing, text);
-    dun_log(r->l->config.log, DUN_LOG_WARN, "unready name=%s code=%s%s%s why=\"%s\"", r->nc->name,
-            n->code, text[0] == '\0' ? "" : " ", text, n->reason);
+    dun_log(r->l->config.log, starting ? DUN_LOG_INFO : DUN_LOG_WARN,
+            "unready name=%s code=%s%s%s why=\"%s\"", r->nc->name, n->code,
+            text[0] == '\0' ? "" : " ", text, starting ? "this peer has just started" : n->reason);
 }
 
 static void tell_skew(struct core_report *r, const struct node_status *n)
@@ -303,6 +340,7 @@ static void log_status(struct core_report *r, struct node_status *n, bool was_re
         return;
     }
     if (!was_ready) dun_log(r->l->config.log, DUN_LOG_INFO, "ready name=%s", r->nc->name);
+    r->has_been_ready = true;
     r->unready_log = (struct dun_log_throttle){0};
     tell_missing(r, n);
 }

@@ -38,6 +38,10 @@ struct core_report {
     struct dun_log_throttle unready_log, missing_log, skew_log, secrets_log, tls_log, short_log;
     const char *unready_code; /* the reason in the last line about being unready */
     char unready_missing[CORE_MISSING_TEXT_MAX];
+    bool unready_starting; /* that line was no warning, because the peer had just started */
+    bool has_been_ready;
+    uint64_t start_grace_end_ms; /* 0 until the first report, which follows reading the disk */
+    uint64_t missing_since_ms;   /* since when a voter has been missing; 0: none is */
     uint64_t bad_keys, bad_tokens, tls_failed; /* the counts at the last line about them */
     uint64_t evicted;                          /* evicted messages at the last check */
     uint64_t evicted_ms; /* time of the last eviction; 0: history is not short */
