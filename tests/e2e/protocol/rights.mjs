@@ -1,5 +1,5 @@
-// Runs every row of the table "What each client gets" in docs/auth.md on every transport, with and
-// without client.insecure. The expected results are read from that page, so the two cannot differ.
+// Runs every row of the tables under "What each client gets" in docs/auth.md on every transport, with
+// and without client.insecure. The expected results are read from that page, so the two cannot differ.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { Centrifuge } from 'centrifuge';
@@ -258,7 +258,7 @@ const backendSubs = (terms) => (c) => c.byBackend(() => ({ subs: { [c.channel('c
 
 /** The scenarios for each row, by the text of its first cell. */
 const ROWS = {
-  'connects with a valid token': [
+  'The client connects with a valid token.': [
     connectWith({}),
     connectWith({ exp: FUTURE }),
     connectWith({ exp: FUTURE, expire_at: 0 }),
@@ -266,63 +266,63 @@ const ROWS = {
     from({ 'Sec-Fetch-Site': 'same-origin' }),
     from({ 'Sec-Fetch-Site': 'none' }),
   ],
-  'connects from a foreign page': [
+  'A web page connects from an origin that is not allowed.': [
     from({ Origin: 'https://other.example' }),
     from({ Origin: 'null' }),
     from({ 'Sec-Fetch-Site': 'cross-site' }),
     from({ 'Sec-Fetch-Site': 'same-site' }),
   ],
-  'connects without a token': [(c) => c.enter({ token: '' })],
-  'connects with a forged token': [(c) => c.enter({ token: jwt(`not ${SECRET}`, { sub: c.user }) })],
-  'connects after `exp`': [connectWith({ exp: PAST }), connectWith({ exp: PAST, expire_at: FUTURE })],
-  'connects after `expire_at`': [connectWith({ expire_at: PAST }), connectWith({ exp: FUTURE, expire_at: 1 })],
-  'is admitted by the backend': [(c) => c.byBackend(() => ({}))],
-  'is admitted by the backend, with an ended grant': [
+  'The client connects without a token.': [(c) => c.enter({ token: '' })],
+  'The client connects with a wrongly signed token.': [(c) => c.enter({ token: jwt(`not ${SECRET}`, { sub: c.user }) })],
+  'The client connects with a token whose `exp` has passed.': [connectWith({ exp: PAST }), connectWith({ exp: PAST, expire_at: FUTURE })],
+  'The client connects with a token whose `expire_at` has passed.': [connectWith({ expire_at: PAST }), connectWith({ exp: FUTURE, expire_at: 1 })],
+  'Your backend admits a client that has no token.': [(c) => c.byBackend(() => ({}))],
+  'Your backend admits a client, but with an `expire_at` in the past.': [
     (c) => c.byBackend(() => ({ expire_at: PAST })),
     (c) => c.byBackend(() => ({ expired: true })),
     (c) => (c.transport.kind === 'stream' ? undefined : backendSubs({ expire_at: PAST })(c)),
   ],
-  'subscribes where an option allows it': [
+  'A namespace option allows the client to subscribe.': [
     (c) => c.subscribe('open'),
     (c) => c.subscribe('anonymous', { sub: '' }),
     (c) => c.enter({ channel: `limited:a#other,${c.user}` }),
   ],
-  'subscribes where none does': [
+  'No token and no namespace option allows the client to subscribe.': [
     (c) => c.subscribe('closed'),
     (c) => c.subscribe('open', { sub: '' }),
     (c) => c.subscribe('limited#'),
     (c) => c.enter({ channel: `open:a#${c.user}` }),
   ],
-  'subscribes to a `$` channel': [(c) => c.subscribe('$open'), (c) => c.subscribe('$asks')],
-  'has the channel in `channels` or `subs`': [
+  'The client subscribes to a `$` channel without a token for it.': [(c) => c.subscribe('$open'), (c) => c.subscribe('$asks')],
+  'The connection token names the channel in `channels` or `subs`.': [
     (c) => c.subscribe('$closed', { channels: [c.channel('$closed')] }),
     (c) => c.withSubs('$closed', { expire_at: FUTURE }),
     (c) => (c.transport.kind === 'stream' ? undefined : backendSubs({})(c)),
   ],
-  'has an ended entry in `subs`': ['closed', 'open'].map((namespace) => (c) => c.withSubs(namespace, { expire_at: PAST })),
-  'has a subscription token': [(c) => c.withToken('$closed', { exp: FUTURE }), (c) => c.withToken('asks')],
-  'has one for another channel or connection': [
+  'The connection token names the channel in `subs`, with an `expire_at` in the past.': ['closed', 'open'].map((namespace) => (c) => c.withSubs(namespace, { expire_at: PAST })),
+  'The client has a valid subscription token.': [(c) => c.withToken('$closed', { exp: FUTURE }), (c) => c.withToken('asks')],
+  'The subscription token is for another channel or connection.': [
     (c) => c.withToken('open', { channel: 'open:other' }),
     (c) => c.withToken('open', { client: 'other' }),
   ],
-  'has one after `exp`': [(c) => c.withToken('open', { exp: PAST })],
-  'has one after `expire_at`': [(c) => c.withToken('open', { expire_at: PAST })],
-  'subscribes through the backend': [subscribeByBackend({}), subscribeByBackend({ expire_at: FUTURE })],
-  'subscribes through the backend, with an ended grant': [
+  "The subscription token's `exp` has passed.": [(c) => c.withToken('open', { exp: PAST })],
+  "The subscription token's `expire_at` has passed.": [(c) => c.withToken('open', { expire_at: PAST })],
+  'The namespace has `subscribe_proxy_enabled`, and your backend would allow the subscription.': [subscribeByBackend({}), subscribeByBackend({ expire_at: FUTURE })],
+  'Your backend allows a subscription, but with an `expire_at` in the past.': [
     subscribeByBackend({ expire_at: PAST }),
     subscribeByBackend({ expired: true }),
   ],
-  'is subscribed by the API': [apiSubscribe({}), apiSubscribe({ expire_at: FUTURE })],
-  'is subscribed by the API, with an ended grant': [apiSubscribe({ expire_at: PAST })],
-  'resumes with `force_recovery` or `allow_recovery`': [
+  "The HTTP API's `subscribe` is called for the client.": [apiSubscribe({}), apiSubscribe({ expire_at: FUTURE })],
+  "The HTTP API's `subscribe` is called with an `expire_at` in the past.": [apiSubscribe({ expire_at: PAST })],
+  'The client resumes in a namespace with `force_recovery` or `allow_recovery`.': [
     resume('forced'),
     resume('recovery'),
     ...Object.values(overrideRecovery('open', true)),
   ],
-  'resumes with only the right to history': [resume('clients'), resume('subscribers')],
-  'resumes with neither': [resume('open'), overrideRecovery('forced', false).byToken],
-  'resumes a channel of `subs` whose `override` forbids it': [overrideRecovery('forced', false).bySubs],
-  'publishes, or reads history or presence, where allowed': [
+  'The client resumes in a namespace without recovery options, but may read its history.': [resume('clients'), resume('subscribers')],
+  'The client resumes in a namespace without recovery options, and may not read its history.': [resume('open'), overrideRecovery('forced', false).byToken],
+  "The client resumes a channel for which its token's `subs` turns `force_recovery` off.": [overrideRecovery('forced', false).bySubs],
+  'The client publishes, or reads history or presence, and a namespace option allows that.': [
     ...commands('clients'),
     ...commands('anonymous', { sub: '' }),
     ...commands('subscribers', { subscribed: true }),
@@ -330,7 +330,7 @@ const ROWS = {
     ...commands('proxied', PUBLISH),
     ...commands('$proxied', { ...PUBLISH, subscribed: true }),
   ],
-  'does so elsewhere, or in a `#` channel without subscribing': [
+  'The client publishes, or reads history or presence, without permission or in a `#` channel to which it is not subscribed.': [
     ...commands('open', { subscribed: true }),
     ...commands('subscribers'),
     ...commands('clients', { sub: '' }),
@@ -338,39 +338,64 @@ const ROWS = {
     ...commands('clients#'),
     ...commands('proxied#', PUBLISH),
   ],
-  'does so in a `$` channel without subscribing': [...commands('$clients'), ...commands('$proxied', PUBLISH)],
-  'sends `publish`, `rpc` or `send` in a GET': ['publish', 'rpc', 'send'].map(inGet),
-  'asks for `join_leave` with the right to presence, or is forced to': ['clients', 'subscribers', 'pushed'].map(joins),
-  'asks for `join_leave` without it': [joins('open')],
-  'refreshes with a valid token': [refresh({ exp: FUTURE }), subRefresh({ exp: FUTURE })],
-  'refreshes with an ended grant': [refresh({ expire_at: PAST }), subRefresh({ expire_at: PAST }), refreshWithEndedSubs],
-  'refreshes with a token for somebody else': [
+  'The client publishes, or reads history or presence, in a `$` channel to which it is not subscribed.': [...commands('$clients'), ...commands('$proxied', PUBLISH)],
+  'The client puts a `publish`, `rpc` or `send` command into the URL of a GET request.': ['publish', 'rpc', 'send'].map(inGet),
+  'The client asks for join and leave events and may read presence, or the namespace has `force_push_join_leave`.': ['clients', 'subscribers', 'pushed'].map(joins),
+  'The client asks for join and leave events, but may not read presence.': [joins('open')],
+  'The client sends a valid new token.': [refresh({ exp: FUTURE }), subRefresh({ exp: FUTURE })],
+  'The client sends a new token whose `expire_at` has passed.': [refresh({ expire_at: PAST }), subRefresh({ expire_at: PAST }), refreshWithEndedSubs],
+  'The client sends a new token that is for another user, connection or channel.': [
     refresh({ sub: 'other' }),
     subRefresh({ sub: 'other' }),
     subRefresh({ client: 'other' }),
     subRefresh({ channel: 'closed:other' }),
   ],
-  'refreshes its connection after `exp`': [refresh({ exp: PAST })],
-  'refreshes a subscription after `exp`': [subRefresh({ exp: PAST })],
-  'gets a future `expire_at` from the refresh backend': [backendRefresh(() => ({ expire_at: inSeconds(SOON_S) }))],
-  'gets any other `result` from it': [{}, { expire_at: 0 }, { expire_at: PAST }, { expired: true, expire_at: FUTURE }].map(
+  'The client sends a new connection token whose `exp` has passed.': [refresh({ exp: PAST })],
+  'The client sends a new subscription token whose `exp` has passed.': [subRefresh({ exp: PAST })],
+  '`backend.refresh_url` returns an `expire_at` in the future.': [backendRefresh(() => ({ expire_at: inSeconds(SOON_S) }))],
+  '`backend.refresh_url` returns a `result` without an `expire_at` in the future.': [{}, { expire_at: 0 }, { expire_at: PAST }, { expired: true, expire_at: FUTURE }].map(
     (reply) => backendRefresh(() => reply),
   ),
-  'is refreshed by the API': [{ expire_at: FUTURE }, { expire_at: 0 }, { info: 1 }].map(apiRefresh),
-  'is refreshed by the API, with an ended grant': [{ expire_at: PAST }, { expired: true }].map(apiRefresh),
+  "The HTTP API's `refresh` extends the client's connection.": [{ expire_at: FUTURE }, { expire_at: 0 }, { info: 1 }].map(apiRefresh),
+  "The HTTP API's `refresh` is called with `expired: true`, or an `expire_at` in the past.": [{ expire_at: PAST }, { expired: true }].map(apiRefresh),
 };
 
 // ---- the table ----
 
+/** What a scenario returns for each outcome that the page gives in words. '–' is a case that does not exist. */
+const OUTCOMES = {
+  works: 'yes',
+  'not possible': '–',
+  'stays connected without the channel': 'skipped',
+  'is told of a gap': 'gap',
+  'gets no such events': 'ignored',
+};
+
+/** For each text of the last column, the outcomes with client.insecure by KINDS; a missing one does not change. */
+const INSECURE = {
+  'no difference': [],
+  works: ['yes', 'yes', 'yes'],
+  'works, except for one-way clients': ['yes', undefined, 'yes'],
+  'works only for streams and polls': [undefined, undefined, 'yes'],
+  'connections never expire': ['–', '–', '–'],
+};
+
+function outcomeOf(cell) {
+  const outcome = /^(?:error (?=1\d\d$)|HTTP (?=4\d\d$)|close code (?=3\d{3}$))(\d+)/.exec(cell)?.[1] ?? OUTCOMES[cell];
+  assert.ok(outcome, `docs/auth.md has the unknown outcome "${cell}"`);
+  return outcome;
+}
+
 /** [{ row, secure, insecure }], each of the last two with a cell for each of KINDS. */
 function readTable() {
   const page = readFileSync(new URL('../../../docs/auth.md', import.meta.url), 'utf8');
-  const lines = page.split('## What each client gets')[1].split('\n## ')[0].match(/^\|.*/gm);
-  return lines.slice(2).map((line) => {
+  const lines = page.split('## What each client gets')[1].split('\n## ')[0].match(/^\| (?!situation ).*/gm);
+  return lines.map((line) => {
     const [row, ...cells] = line.split('|').slice(1, -1).map((cell) => cell.trim());
-    const secure = cells.slice(0, 3);
-    const changed = cells[3] === '' ? secure : cells[3].split(', ');
-    return { row, secure, insecure: secure.map((cell, i) => (cell === '–' ? cell : (changed[i] ?? changed[0]))) };
+    const secure = cells.slice(0, 3).map(outcomeOf);
+    const changed = INSECURE[cells[3]];
+    assert.ok(changed, `docs/auth.md has the unknown outcome "${cells[3]}"`);
+    return { row, secure, insecure: secure.map((cell, i) => (cell === '–' ? cell : (changed[i] ?? cell))) };
   });
 }
 
