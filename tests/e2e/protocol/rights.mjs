@@ -312,8 +312,8 @@ const ROWS = {
     subscribeByBackend({ expire_at: PAST }),
     subscribeByBackend({ expired: true }),
   ],
-  "The HTTP API's `subscribe` is called for the client.": [apiSubscribe({}), apiSubscribe({ expire_at: FUTURE })],
-  "The HTTP API's `subscribe` is called with an `expire_at` in the past.": [apiSubscribe({ expire_at: PAST })],
+  'Your backend subscribes the client through the HTTP API.': [apiSubscribe({}), apiSubscribe({ expire_at: FUTURE })],
+  "Your backend calls the HTTP API's `subscribe` with an `expire_at` in the past; the error goes to your backend.": [apiSubscribe({ expire_at: PAST })],
   'The client resumes in a namespace with `force_recovery` or `allow_recovery`.': [
     resume('forced'),
     resume('recovery'),
@@ -342,16 +342,16 @@ const ROWS = {
   'The client puts a `publish`, `rpc` or `send` command into the URL of a GET request.': ['publish', 'rpc', 'send'].map(inGet),
   'The client asks for join and leave events and may read presence, or the namespace has `force_push_join_leave`.': ['clients', 'subscribers', 'pushed'].map(joins),
   'The client asks for join and leave events, but may not read presence.': [joins('open')],
-  'The client sends a valid new token.': [refresh({ exp: FUTURE }), subRefresh({ exp: FUTURE })],
-  'The client sends a new token whose `expire_at` has passed.': [refresh({ expire_at: PAST }), subRefresh({ expire_at: PAST }), refreshWithEndedSubs],
-  'The client sends a new token that is for another user, connection or channel.': [
+  'The client renews its connection or subscription with a valid token.': [refresh({ exp: FUTURE }), subRefresh({ exp: FUTURE })],
+  'The client renews with a token whose `expire_at` has passed.': [refresh({ expire_at: PAST }), subRefresh({ expire_at: PAST }), refreshWithEndedSubs],
+  'The client renews with a token for another user, connection or channel.': [
     refresh({ sub: 'other' }),
     subRefresh({ sub: 'other' }),
     subRefresh({ client: 'other' }),
     subRefresh({ channel: 'closed:other' }),
   ],
-  'The client sends a new connection token whose `exp` has passed.': [refresh({ exp: PAST })],
-  'The client sends a new subscription token whose `exp` has passed.': [subRefresh({ exp: PAST })],
+  'The client renews its connection with a token whose `exp` has passed.': [refresh({ exp: PAST })],
+  'The client renews a subscription with a token whose `exp` has passed.': [subRefresh({ exp: PAST })],
   '`backend.refresh_url` returns an `expire_at` in the future.': [backendRefresh(() => ({ expire_at: inSeconds(SOON_S) }))],
   '`backend.refresh_url` returns a `result` without an `expire_at` in the future.': [{}, { expire_at: 0 }, { expire_at: PAST }, { expired: true, expire_at: FUTURE }].map(
     (reply) => backendRefresh(() => reply),
