@@ -6,11 +6,9 @@
 #include "cmd/dunlin/import_map.h"
 #include "cmd/dunlin/sibling.h"
 #include "transport/codec/json.h"
-#include "transport/codec/utf8.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -32,54 +30,37 @@ static bool read_all(int fd, struct dun_buf *out)
     return out->len <= FILE_MAX;
 }
 
-/* Does the first line that is no comment begin with a [table] or have a key before `=`? */
-static bool looks_like_toml(struct dun_slice text)
-{
-    while (text.len > 0) {
-        struct dun_slice line = json_trim(dun_slice_take(&text, '\n'));
-        if (line.len == 0 || line.data[0] == '#') continue;
-        struct dun_slice before_colon = dun_slice_take(&line, ':');
-        return before_colon.len > 0 && (before_colon.data[0] == '[' ||
-                                        memchr(before_colon.data, '=', before_colon.len) != NULL);
-    }
-    return false;
-}
-
-static struct tree_node *parse(struct tree *t, const char *path, struct dun_slice text)
-{
-    text = json_trim(text).len == 0 ? dun_slice("", 0) : utf8_skip_bom(text);
-    bool yaml = fnmatch("*.y?(a)ml", path, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
-    struct dun_slice trimmed = json_trim(text);
-    if (!yaml && trimmed.len > 0 &&
-        (trimmed.data[0] == '{' || fnmatch("*.json", path, FNM_CASEFOLD) == 0))
-        return tree_read_json(t, NULL, dun_slice("", 0), text);
-    if (!yaml && (fnmatch("*.toml", path, FNM_CASEFOLD) == 0 || looks_like_toml(text)))
-        return tree_read_toml(t, text);
-    return tree_read_yaml(t, text);
-}
-
-static int load(struct source *s, const char *path, int version)
+static int read_file(struct import_file *f)
 {
     struct dun_buf text = {0};
-    int fd =
-        path == NULL || strcmp(path, "-") == 0 ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-    int error = path == NULL || (fd >= 0 && read_all(fd, &text)) ? 0 : errno;
+    int fd = strcmp(f->path, "-") == 0 ? STDIN_FILENO : open(f->path, O_RDONLY | O_CLOEXEC);
+    const char *why = fd < 0 || !read_all(fd, &text)               ? strerror(errno)
+                      : !import_file_parse(f, dun_buf_view(&text)) ? f->why
+                                                                   : NULL;
     if (fd > STDIN_FILENO) close(fd);
-    const struct tree_node *root =
-        error != 0 ? NULL : parse(&s->tree, path != NULL ? path : "", dun_buf_view(&text));
     dun_buf_deinit(&text);
-    if (root == NULL || root->kind != TREE_MAP)
-        return args_fail(EXIT_USAGE, "import-centrifugo: %s: %s", path,
-                         error != 0     ? strerror(error)
-                         : root == NULL ? s->tree.why
-                                        : "it has no keys in JSON, YAML or TOML");
-    if (!source_init(s, root, environ, version))
-        return args_fail(EXIT_USAGE, "import-centrifugo: %s", s->tree.why);
-    if (root->first == NULL && s->variables->first == NULL)
-        return args_fail(
-            EXIT_USAGE,
-            "import-centrifugo: nothing to import; name a file, or set CENTRIFUGO_ variables");
+    return why == NULL ? EXIT_FINE
+                       : args_fail(EXIT_USAGE, "import-centrifugo: %s: %s", f->path, why);
+}
+
+static int read_accepts(struct source *s, const char *list)
+{
+    for (struct dun_slice rest = dun_slice_str(list); rest.len > 0;) {
+        struct dun_slice name = json_trim(dun_slice_take(&rest, ','));
+        if (s->accept_count == SOURCE_ACCEPTS_MAX)
+            return args_fail(EXIT_USAGE, "import-centrifugo: --accept takes up to %d names",
+                             SOURCE_ACCEPTS_MAX);
+        if (name.len > 0) s->accepts[s->accept_count++] = name;
+    }
     return EXIT_FINE;
+}
+
+static void note_unused_accepts(struct source *s)
+{
+    for (uint32_t i = 0; i < s->accept_count; i++)
+        if ((s->accepts_used & 1ULL << i) == 0)
+            source_note(s, NOTE_UNNEEDED, "--accept", "%.*s names nothing that can be accepted",
+                        (int)s->accepts[i].len, (const char *)s->accepts[i].data);
 }
 
 /* ---- asking dunlind, which alone knows all that it refuses ---- */
@@ -126,7 +107,7 @@ static void check_result(struct source *s, struct dun_slice yaml)
         if (strstr(line, "has under 16 bytes") != NULL) continue; /* noted under its old name */
         line += 9;
         if (strncmp(line, "/dev/stdin", 10) == 0) line += strcspn(line, " ") + 1;
-        source_note(s, NOTE_FIX, "dunlind refuses", "%s", line);
+        source_note(s, NOTE_REFUSED, "dunlind refuses", "%s", line);
     }
     dun_buf_deinit(&said);
 }
@@ -152,25 +133,23 @@ static void print_wrapped(FILE *to, const char *lead, struct dun_slice note)
 
 static void print_notes(const struct source *s, FILE *to, const char *lead)
 {
-    static const char *const titles[NOTE_KINDS] = {"Change before you start", "Different here",
-                                                   "No counterpart", "Not needed"};
+    static const char *const titles[NOTE_KINDS] = {
+        "Change before you start", "Change before you start", "Accepted",
+        "Different here",          "No counterpart",          "Not needed"};
     for (int kind = 0; kind < NOTE_KINDS; kind++) {
         struct dun_slice rest = dun_buf_view(&s->notes[kind]);
-        if (rest.len > 0) (void)fprintf(to, "%s%s:\n", lead, titles[kind]);
+        if (rest.len > 0 && (kind != NOTE_FIX || s->notes[NOTE_REFUSED].len == 0))
+            (void)fprintf(to, "%s%s:\n", lead, titles[kind]);
         while (rest.len > 0)
             print_wrapped(to, lead, dun_slice_take(&rest, '\n'));
     }
 }
 
-static int convert(struct import *im)
+static int print_result(struct import *im)
 {
     struct source *s = &im->source;
     struct dun_buf yaml = {0};
-    import_server(im);
-    import_channels(im);
-    import_rest(s);
-    if (im->result.overflow)
-        return args_fail(EXIT_USAGE, "import-centrifugo: the result: %s", im->result.tree.why);
+    note_unused_accepts(s);
     result_print(&im->result, &yaml);
     dun_buf_byte(&yaml, '\0');
     if (result_is_template((const char *)yaml.data))
@@ -184,32 +163,57 @@ static int convert(struct import *im)
     (void)fflush(stdout);
     if (!isatty(STDOUT_FILENO)) print_notes(s, stderr, "");
     dun_buf_deinit(&yaml);
-    return s->notes[NOTE_FIX].len > 0 ? EXIT_REFUSED : EXIT_FINE;
+    if (s->notes[NOTE_REFUSED].len == 0 && s->notes[NOTE_FIX].len == 0) return EXIT_FINE;
+    return args_fail(
+        EXIT_REFUSED,
+        "import-centrifugo: the result is not ready; see \"Change before you start\".%s",
+        s->notes[NOTE_FIX].len == 0
+            ? ""
+            : "\nTo go on without a setting, name it or its section in --accept NAME,...");
 }
 
 int dunlin_import(int argc, char **argv)
 {
     uint64_t version = 0;
+    const char *accepts = "";
     const struct args_opt opts[] = {{"from", OPT_NUMBER, "VERSION",
-                                     "of Centrifugo, 5 or 6 (told from the keys)", &version, 5, 6}};
+                                     "of Centrifugo, 5 or 6 (told from the keys)", &version, 5, 6},
+                                    {"accept", OPT_TEXT, "NAME,...",
+                                     "go on although these settings or sections are lost", &accepts,
+                                     0, 0}};
     const struct args args = {
-        .usage = "import-centrifugo [OPTION]... [FILE]",
-        .summary = "Prints a dunlin.yaml for a configuration of Centrifugo: FILE in JSON, YAML or "
-                   "TOML (- is\n"
-                   "standard input), and the CENTRIFUGO_ variables, which override it.",
-        .more =
-            "Each key that is not carried over as it is gets a note, on standard error and as a "
-            "comment.\n"
-            "Exit status 1 means that the result needs a change first, such as a longer secret.\n",
+        .usage = "import-centrifugo [OPTION]... [FILE]...",
+        .summary = "Prints a dunlin.yaml for the settings of Centrifugo 5 or 6. A FILE is its "
+                   "configuration in\n"
+                   "JSON, YAML or TOML, an environment file, the values of its Helm chart, or a "
+                   "Secret or\n"
+                   "ConfigMap that those name; - is standard input. CENTRIFUGO_ variables override "
+                   "the files.",
+        .more = "Each key that is not carried over as it is gets a note, on standard error and as "
+                "a comment.\n"
+                "Exit status 1: the result needs a change first, such as a longer secret, or lacks "
+                "a setting\n"
+                "that messages depend on. 64: a file was not understood, and nothing is printed.\n",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
-        .words_max = 1};
+        .words_max = ARGS_WORDS_MAX};
     struct args_parsed p;
     struct import im = {0};
+    struct import_file files[ARGS_WORDS_MAX] = {0};
     int status;
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
-    status = load(&im.source, p.word_count > 0 ? p.words[0] : NULL, (int)version);
-    if (status == EXIT_FINE) status = convert(&im);
+    im.source.version = (int)version;
+    status = read_accepts(&im.source, accepts);
+    for (uint32_t i = 0; i < p.word_count && status == EXIT_FINE; i++) {
+        files[i].path = p.words[i];
+        status = read_file(&files[i]);
+    }
+    if (status == EXIT_FINE)
+        status = import_run(&im, files, p.word_count, environ)
+                     ? print_result(&im)
+                     : args_fail(EXIT_USAGE, "import-centrifugo: %s", im.why);
+    for (uint32_t i = 0; i < p.word_count; i++)
+        import_tree_deinit(&files[i].tree);
     source_deinit(&im.source);
     import_tree_deinit(&im.result.tree);
     return status;

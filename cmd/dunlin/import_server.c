@@ -179,7 +179,19 @@ static const char *pem_in(const char *text, struct dun_buf *room)
     return strstr(text, "-----BEGIN") != NULL ? text : NULL;
 }
 
-static void import_tls(struct import *im)
+/* Publishers would reach the internal port with the wrong scheme. */
+static void check_internal_tls(struct import *im, bool tls, bool internal_port)
+{
+    const struct tree_node *outside = find_top(im, "http_server.tls_external", "tls_external");
+    const struct tree_node *inside = find_top(im, "http_server.internal_tls.enabled", NULL);
+    bool only_outside = source_bool(&im->source, outside), own = source_bool(&im->source, inside);
+    if (internal_port && (own || (tls && only_outside)))
+        note_at(im, NOTE_FIX, own ? inside : outside,
+                "client.tls holds for both ports; check the scheme and the certificate that your "
+                "publishers expect");
+}
+
+static void import_tls(struct import *im, bool internal_port)
 {
     struct dun_buf room = {0};
     const struct tree_node *enabled = find_top(im, "http_server.tls.enabled", "tls");
@@ -187,6 +199,7 @@ static void import_tls(struct import *im)
     const struct tree_node *key = find_top(im, "http_server.tls.key_pem", "tls_key");
     if (cert == NULL) cert = find_top(im, NULL, "tls_cert_pem");
     if (key == NULL) key = find_top(im, NULL, "tls_key_pem");
+    check_internal_tls(im, source_bool(&im->source, enabled), internal_port);
     if (!source_bool(&im->source, enabled)) {
         if (cert != NULL) note_at(im, NOTE_UNNEEDED, cert, "TLS is off");
         if (key != NULL) note_at(im, NOTE_UNNEEDED, key, "TLS is off");
@@ -242,14 +255,25 @@ static void import_origins(struct import *im)
 
 /* ---- secrets ---- */
 
+/* Those of SOPS, dotenvx, vals, Vault and 1Password. */
+static bool is_reference(const char *secret)
+{
+    static const char *const starts[] = {"ENC[", "encrypted:", "ref+", "vault:", "op://"};
+    for (size_t i = 0; i < DUN_COUNT(starts); i++)
+        if (dun_slice_starts(dun_slice_str(secret), starts[i])) return true;
+    return false;
+}
+
 /* A short one is written as it is, so that dunlind refuses it too. */
 static void import_secret(struct import *im, const struct tree_node *n, const char *key)
 {
     const char *secret = source_text(&im->source, n);
     if (secret == NULL) return;
     result_text(&im->result, key, secret);
+    if (is_reference(secret))
+        note_at(im, NOTE_FIX, n, "this only stands for a secret; import the decrypted file");
     if (strlen(secret) < SECRET_MIN && !result_is_template(secret))
-        source_note(&im->source, NOTE_FIX, source_name(&im->source, n),
+        source_note(&im->source, NOTE_REFUSED, source_name(&im->source, n),
                     "this secret is too short: %s needs %d bytes; make one with `dunlin keygen "
                     "--secret`, and give it to your backend too",
                     key, SECRET_MIN);
@@ -324,7 +348,7 @@ void import_server(struct import *im)
 {
     bool internal_port = import_listeners(im);
     import_path_prefix(im);
-    import_tls(im);
+    import_tls(im, internal_port);
     import_origins(im);
     import_tokens(im);
     import_renamed(im);

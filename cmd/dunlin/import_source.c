@@ -13,7 +13,19 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define PREFIX "CENTRIFUGO_"
+bool source_accepts(struct source *s, const char *name)
+{
+    bool accepted = false;
+    for (uint32_t i = 0; i < s->accept_count; i++) {
+        struct dun_slice a = s->accepts[i];
+        if (strncasecmp(name, (const char *)a.data, a.len) != 0 ||
+            (name[a.len] != '\0' && name[a.len] != '.' && name[a.len] != '_'))
+            continue;
+        s->accepts_used |= 1ULL << i;
+        accepted = true;
+    }
+    return accepted;
+}
 
 void source_note(struct source *s, enum note_kind kind, const char *name, const char *fmt, ...)
 {
@@ -23,6 +35,7 @@ void source_note(struct source *s, enum note_kind kind, const char *name, const 
     /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it misses the va_start */
     (void)vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
+    if (kind == NOTE_FIX && source_accepts(s, name)) kind = NOTE_ACCEPTED;
     struct dun_buf line = {0}, *notes = &s->notes[kind];
     dun_buf_printf(&line, "%s: %s", name, text);
     for (size_t i = 0; i < line.len; i++) /* a note is also a comment in the result */
@@ -35,10 +48,39 @@ void source_note(struct source *s, enum note_kind kind, const char *name, const 
 
 const char *source_name(const struct source *s, const struct tree_node *n)
 {
-    return s->settings[n->number].name;
+    const struct setting *at = &s->settings[n->number];
+    return at->variable != NULL && at->variable->label != NULL ? at->variable->label : at->name;
 }
 
 /* ---- loading ---- */
+
+bool source_is_variable(const char *name)
+{
+    return strncmp(name, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0;
+}
+
+/* Kubernetes sets these in every pod for a Service whose name begins with centrifugo. */
+static bool is_service_link(const struct variable *v)
+{
+    return fnmatch("*_@(SERVICE_HOST|SERVICE_PORT?(_*)|PORT_+([0-9])_@(TCP|UDP)*)", v->name,
+                   FNM_EXTMATCH) == 0 ||
+           (fnmatch("*_PORT", v->name, 0) == 0 && strncmp(v->value, "tcp://", 6) == 0);
+}
+
+static const char *copy_text(const char *text)
+{
+    return text != NULL ? dun_strdup(text) : NULL;
+}
+
+void source_add_variable(struct source *s, const struct variable *v)
+{
+    if (!source_is_variable(v->name) || is_service_link(v)) return;
+    if (s->given == NULL) s->given = dun_calloc(SOURCE_VARIABLES_MAX, sizeof *s->given);
+    if (s->given_count++ >= SOURCE_VARIABLES_MAX) return;
+    s->given[s->given_count - 1] =
+        (struct variable){copy_text(v->name),  copy_text(v->value), copy_text(v->name_v5),
+                          copy_text(v->label), copy_text(v->doubt), v->origin};
+}
 
 /* Static headers are JSON. A list of named entries is JSON too, or just their names. */
 static bool add_variable(struct tree *t, struct tree_node *variables, const char *name,
@@ -62,20 +104,39 @@ static bool add_variable(struct tree *t, struct tree_node *variables, const char
     return list != NULL;
 }
 
-static bool add_variables(struct source *s, char *const *environment)
+static const char *variable_name(const struct source *s, const struct variable *v)
+{
+    return s->version == 5 && v->name_v5 != NULL ? v->name_v5 : v->name;
+}
+
+static bool is_replaced(const struct source *s, uint32_t i)
+{
+    const char *name = variable_name(s, &s->given[i]);
+    while (++i < s->given_count)
+        if (strcmp(name, variable_name(s, &s->given[i])) == 0) return true;
+    return false;
+}
+
+/* The mark of a variable's node is its place in s->given. */
+static bool add_variables(struct source *s)
 {
     const struct dun_slice none = dun_slice("", 0);
     struct tree_node *variables = tree_add(&s->tree, NULL, none, TREE_MAP, none);
     s->variables = variables;
-    for (char *const *e = environment; variables != NULL && *e != NULL; e++) {
-        char name[TREE_KEY_MAX + 1], why[TREE_WHY_MAX];
-        const char *equals = strchr(*e, '=');
-        if (strncmp(*e, PREFIX, strlen(PREFIX)) != 0 || equals == NULL) continue;
-        (void)snprintf(name, sizeof name, "%.*s", (int)(equals - *e), *e);
-        if (add_variable(&s->tree, variables, name, equals + 1)) continue;
-        memcpy(why, s->tree.why, sizeof why);
-        (void)snprintf(s->tree.why, sizeof s->tree.why, "%.90s: %.100s", name, why);
-        return false;
+    for (uint32_t i = 0; variables != NULL && i < s->given_count; i++) {
+        const struct variable *v = &s->given[i];
+        const char *name = variable_name(s, v);
+        char why[TREE_WHY_MAX];
+        if (is_replaced(s, i)) {
+            source_note(s, NOTE_UNNEEDED, v->label != NULL ? v->label : name,
+                        "set again later, and the last value counts");
+        } else if (add_variable(&s->tree, variables, name, v->value)) {
+            variables->last->mark = (int)i;
+        } else {
+            memcpy(why, s->tree.why, sizeof why);
+            (void)snprintf(s->tree.why, sizeof s->tree.why, "%.90s: %.100s", name, why);
+            return false;
+        }
     }
     return variables != NULL;
 }
@@ -101,51 +162,59 @@ static void name_settings(struct source *s)
     for (uint32_t i = 0; i < s->tree.count; i++) {
         const struct tree_node *n = s->tree.nodes[i];
         const struct setting *above = n->parent == NULL ? NULL : &s->settings[n->parent->number];
-        if (above == NULL)
-            s->settings[i] = (struct setting){n, dun_strdup(""), dun_strdup(""), SETTING_UNREAD};
-        else if (n->parent->kind == TREE_LIST)
-            s->settings[i] =
-                (struct setting){n, dun_strdup(""),
-                                 entry_name(n)[0] == '\0' ? dun_strdup(above->name)
-                                                          : joined(above->name, entry_name(n)),
-                                 SETTING_UNREAD};
-        else
-            s->settings[i] = (struct setting){above->scope, joined(above->path, n->key),
-                                              joined(above->name, n->key), SETTING_UNREAD};
+        struct setting *at = &s->settings[i];
+        at->scope = above == NULL || n->parent->kind == TREE_LIST ? n : above->scope;
+        at->path = at->scope == n ? dun_strdup("") : joined(above->path, n->key);
+        if (above == NULL) {
+            at->name = dun_strdup("");
+            continue;
+        }
+        const char *own = at->scope == n ? entry_name(n) : n->key;
+        at->name =
+            at->scope == n && own[0] == '\0' ? dun_strdup(above->name) : joined(above->name, own);
+        at->variable = n->parent == s->variables ? &s->given[n->mark] : above->variable;
     }
 }
 
-/* Version 6 has sections, and version 5 has flat keys. Variables count only without a file, because
- * applications set others of that prefix for themselves. */
+/* Version 6 has sections, and version 5 has flat keys. Variables count only if the file has neither,
+ * because applications set others of that prefix for themselves. */
 static int guess_version(const struct source *s)
 {
-    static const char sections[] =
-        "@(client|channel|http_api|http_server|engine|admin|log|websocket|rpc|node|health|"
-        "prometheus|broker|sse|http_stream|uni_sse|uni_websocket|grpc_api).*";
-    static const char variables[] =
-        PREFIX "@(CLIENT_TOKEN_|CLIENT_PROXY_|CLIENT_ALLOW|HTTP_API_|HTTP_SERVER_|ENGINE_|"
-               "CHANNEL_NAMESPACES|CHANNEL_WITHOUT_|CHANNEL_PROXY_|ADMIN_ENABLED)*";
+    static const char variables[] = SOURCE_PREFIX
+        "@(CLIENT_@(TOKEN_|PROXY_|?(DIS)ALLOW|SUBSCRI|PING_|PONG_)|HTTP_API_|HTTP_SERVER_|ENGINE_|"
+        "BROKER_|CHANNEL_@(NAMESPACES|WITHOUT_|PROXY_|HISTORY_)|RPC_@(WITHOUT_|PROXY_ENDPOINT)|"
+        "@(ADMIN|HEALTH|PROMETHEUS|GRPC_API|UNI_*|SSE|HTTP_STREAM|WEBTRANSPORT)_ENABLED)*";
     bool flat = false, new_variables = false;
-    for (uint32_t i = 0; i < s->tree.count; i++) {
-        const struct setting *at = &s->settings[i];
-        if (at->scope == s->top.node &&
-            fnmatch(sections, at->path, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
+    for (const struct tree_node *n = s->top.node->first; n != NULL; n = n->next) {
+        if ((n->kind == TREE_MAP && n->first != NULL &&
+             fnmatch(SOURCE_SECTIONS, n->key, FNM_EXTMATCH | FNM_CASEFOLD) == 0) ||
+            fnmatch(SOURCE_SECTIONS ".*", n->key, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
             return 6;
-        flat |= s->tree.nodes[i]->parent == s->top.node && s->tree.nodes[i]->kind != TREE_MAP &&
-                fnmatch("@(proxies|consumers|$schema)", at->path, FNM_EXTMATCH) != 0; /* of both */
-        new_variables |=
-            at->scope == s->variables && fnmatch(variables, at->path, FNM_EXTMATCH) == 0;
+        flat |= n->kind != TREE_MAP && !tree_is_empty(n) &&
+                fnmatch("@(proxies|consumers|$schema)", n->key, FNM_EXTMATCH) != 0; /* of both */
     }
+    for (uint32_t i = 0; i < s->given_count; i++)
+        new_variables |=
+            s->given[i].name_v5 == NULL && fnmatch(variables, s->given[i].name, FNM_EXTMATCH) == 0;
     return new_variables && !flat ? 6 : 5;
 }
 
-bool source_init(struct source *s, const struct tree_node *root, char *const *environment,
-                 int version)
+bool source_init(struct source *s, const struct tree_node *config)
 {
-    s->top = (struct scope){.node = root, .variable = PREFIX, .name = ""};
-    if (!add_variables(s, environment)) return false;
+    const struct dun_slice none = dun_slice("", 0);
+    if (s->given_count > SOURCE_VARIABLES_MAX) {
+        (void)snprintf(s->tree.why, sizeof s->tree.why, "there are over %d variables",
+                       SOURCE_VARIABLES_MAX);
+        return false;
+    }
+    const struct tree_node *root = config != NULL ? tree_copy(&s->tree, config)
+                                                  : tree_add(&s->tree, NULL, none, TREE_MAP, none);
+    if (root == NULL) return false;
+    s->top = (struct scope){.node = root, .variable = SOURCE_PREFIX, .name = ""};
+    s->guessed = s->version == 0;
+    if (s->guessed) s->version = guess_version(s);
+    if (!add_variables(s)) return false;
     name_settings(s);
-    s->version = version != 0 ? version : guess_version(s);
     return true;
 }
 
@@ -156,17 +225,19 @@ void source_deinit(struct source *s)
         dun_free(s->settings[i].name);
     }
     dun_free(s->settings);
+    for (uint32_t i = 0; i < s->given_count && i < SOURCE_VARIABLES_MAX; i++) {
+        const struct variable *v = &s->given[i];
+        const char *const texts[] = {v->name, v->value, v->name_v5, v->label, v->doubt};
+        for (size_t k = 0; k < DUN_COUNT(texts); k++)
+            dun_free((void *)(uintptr_t)texts[k]);
+    }
+    dun_free(s->given);
     for (int i = 0; i < NOTE_KINDS; i++)
         dun_buf_deinit(&s->notes[i]);
     import_tree_deinit(&s->tree);
 }
 
 /* ---- looking up ---- */
-
-static bool is_empty(const struct tree_node *n)
-{
-    return n->first == NULL && n->text[0] == '\0';
-}
 
 static void variable_of(const char *prefix, const char *path, char out[SOURCE_NAME_MAX])
 {
@@ -188,8 +259,12 @@ static const struct tree_node *find_path(struct source *s, const struct scope *i
         if (n->parent == s->variables ? strcmp(n->key, variable) != 0
                                       : at->scope != in->node || strcasecmp(at->path, path) != 0)
             continue;
+        /* Keys of version 5 such as `engine` are sections in version 6. */
+        if (state != SETTING_READ && n->kind == TREE_MAP &&
+            fnmatch(SOURCE_SECTIONS, path, FNM_EXTMATCH) == 0)
+            continue;
         if (state == SETTING_READ || at->state == SETTING_UNREAD) at->state = state;
-        if (is_empty(n) || state != SETTING_READ) continue;
+        if (tree_is_empty(n) || state != SETTING_READ) continue;
         if (found != NULL && found->parent == s->variables) { /* @n is within a variable's JSON */
             at->state = SETTING_OVERRIDDEN;
             continue;
@@ -204,8 +279,10 @@ const struct tree_node *source_find(struct source *s, const struct scope *in, co
                                     const char *v5)
 {
     const char *path = s->version == 6 ? v6 : v5, *other = s->version == 6 ? v5 : v6;
-    if (other != NULL) (void)find_path(s, in, other, SETTING_OTHER_VERSION);
-    return path == NULL ? NULL : find_path(s, in, path, SETTING_READ);
+    const struct tree_node *found = path == NULL ? NULL : find_path(s, in, path, SETTING_READ);
+    if (other != NULL)
+        (void)find_path(s, in, other, found != NULL ? SETTING_OTHER_VERSION : SETTING_STRANDED);
+    return found;
 }
 
 static void note_wrong(struct source *s, const struct tree_node *n, const char *wanted)
@@ -292,7 +369,7 @@ struct scope *source_entries(struct source *s, const char *v6, const char *v5, u
         struct scope *entry = &entries[(*count)++];
         *entry = (struct scope){.node = n, .name = entry_name(n)};
         (void)snprintf(path, sizeof path, "%s.%.200s.", s->version == 6 ? v6 : v5, entry->name);
-        variable_of(PREFIX, path, entry->variable);
+        variable_of(SOURCE_PREFIX, path, entry->variable);
         (void)source_find(s, entry, "name", "name");
     }
     return entries;

@@ -9,10 +9,28 @@
 #include "base/buf.h"
 #include "cmd/dunlin/import_tree.h"
 
-enum { SOURCE_NAME_MAX = 512, SOURCE_LIST_MAX = 256 };
+enum {
+    SOURCE_NAME_MAX = 512,
+    SOURCE_LIST_MAX = 256,
+    SOURCE_VARIABLES_MAX = 2000,
+    SOURCE_ACCEPTS_MAX = 64
+};
+
+#define SOURCE_PREFIX "CENTRIFUGO_"
+/* A pattern for the sections at the top of a file of version 6. */
+#define SOURCE_SECTIONS                                                                            \
+    "@(client|channel|rpc|http_api|http_server|grpc_api|engine|broker|presence_manager|map_"       \
+    "broker|"                                                                                      \
+    "controller|shared_poll|admin|log|node|health|prometheus|websocket|sse|http_stream|emulation|" \
+    "webtransport|uni_@(sse|websocket|http_stream|grpc)|swagger|debug|init|opentelemetry|"         \
+    "graphite|"                                                                                    \
+    "usage_stats|shutdown)"
+#define SOURCE_NO_GRPC_API "there is no gRPC API; publishers that call it must use the HTTP API"
 
 enum note_kind {
-    NOTE_FIX,      /* the result does not start, or does not serve the application, until then */
+    NOTE_REFUSED,  /* the result does not start */
+    NOTE_FIX,      /* the result may not serve the application; the user can accept that */
+    NOTE_ACCEPTED, /* a NOTE_FIX that the user has accepted */
     NOTE_DIFFERS,  /* imported, with another meaning */
     NOTE_MISSING,  /* no counterpart */
     NOTE_UNNEEDED, /* nothing to do */
@@ -22,8 +40,23 @@ enum note_kind {
 enum setting_state {
     SETTING_UNREAD,
     SETTING_READ,
-    SETTING_OVERRIDDEN,   /* by a variable, or by the same key further down */
-    SETTING_OTHER_VERSION /* we know it, but this version of Centrifugo does not */
+    SETTING_OVERRIDDEN,    /* by a variable, or by the same key further down */
+    SETTING_OTHER_VERSION, /* we know it, but this version of Centrifugo does not */
+    SETTING_STRANDED       /* the same, and the name that this version has for it is not set */
+};
+
+enum variable_origin {
+    FROM_INPUT,     /* a file, or the environment if that is all there is to import */
+    FROM_SHELL,     /* the environment beside a file; it may belong to another program */
+    FROM_CHART_FLAG /* the chart sets it for everybody */
+};
+
+struct variable {
+    const char *name, *value;
+    const char *name_v5; /* NULL: @name in both versions */
+    const char *label;   /* what notes call it; NULL: its name */
+    const char *doubt;   /* why Centrifugo may see another value; NULL: it sees this one */
+    enum variable_origin origin;
 };
 
 /* What is known of a node of the tree, by its number. */
@@ -32,6 +65,7 @@ struct setting {
     char *path;                    /* below the scope, with dots */
     char *name;                    /* for notes: the whole path, or the variable */
     enum setting_state state;
+    const struct variable *variable; /* the one that it is, or is within; NULL: of the file */
 };
 
 /* Where keys are looked up: the top, or an entry of a list such as the namespaces. */
@@ -41,21 +75,32 @@ struct scope {
     const char *name;
 };
 
+/* Zero-initialise, and set the version and the accepted names if there are any. */
 struct source {
     struct tree tree;
+    struct variable *given; /* in the order in which they override each other */
+    uint32_t given_count;   /* beyond SOURCE_VARIABLES_MAX they are only counted */
+    bool chart;             /* the settings are the values of the Helm chart */
+    struct dun_slice accepts[SOURCE_ACCEPTS_MAX];
+    uint32_t accept_count;
+    uint64_t accepts_used; /* a bit for each */
     const struct tree_node *variables;
     struct setting *settings;
     struct scope top;
-    int version;                      /* 5 or 6 */
+    int version; /* 5 or 6; 0: source_init() guesses it */
+    bool guessed;
     struct dun_buf notes[NOTE_KINDS]; /* lines */
 };
 
-/* Takes s->tree, whose map @root is the file, and the CENTRIFUGO_ variables of @environment.
- * @version 0: it is told from the keys. false: s->tree.why. */
-bool source_init(struct source *s, const struct tree_node *root, char *const *environment,
-                 int version);
+bool source_is_variable(const char *name);
+/* Copies @v, unless its name lacks the prefix. Call it before source_init(). */
+void source_add_variable(struct source *s, const struct variable *v);
+/* Copies the map @config, which may be NULL. false: s->tree.why. */
+bool source_init(struct source *s, const struct tree_node *config);
 void source_deinit(struct source *s);
 
+/* Has the user accepted @name, or a section that it is in? */
+bool source_accepts(struct source *s, const char *name);
 void source_note(struct source *s, enum note_kind kind, const char *name, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 const char *source_name(const struct source *s, const struct tree_node *n);
@@ -79,8 +124,5 @@ struct words {
 void source_words(struct source *s, const struct tree_node *n, struct words *out);
 /* The entries of a list of named maps, as the namespaces are. Free the result with dun_free(). */
 struct scope *source_entries(struct source *s, const char *v6, const char *v5, uint32_t *count);
-
-/* import_rest.c: makes notes for all that has not been looked up. */
-void import_rest(struct source *s);
 
 #endif

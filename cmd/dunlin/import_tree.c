@@ -58,10 +58,43 @@ struct tree_node *tree_add(struct tree *t, struct tree_node *parent, struct dun_
 
 struct tree_node *tree_child(const struct tree_node *map, struct dun_slice key)
 {
-    struct tree_node *n = map->first;
+    struct tree_node *n = map != NULL ? map->first : NULL;
     while (n != NULL && !dun_slice_is(key, n->key))
         n = n->next;
     return n;
+}
+
+const struct tree_node *tree_at(const struct tree_node *map, const char *path)
+{
+    for (struct dun_slice rest = dun_slice_str(path); rest.len > 0;)
+        map = tree_child(map, dun_slice_take(&rest, '.'));
+    return map;
+}
+
+bool tree_is_empty(const struct tree_node *n)
+{
+    return n->first == NULL && n->text[0] == '\0';
+}
+
+struct tree_node *tree_copy(struct tree *t, const struct tree_node *from)
+{
+    struct tree_node *parent = NULL;
+    for (const struct tree_node *n = from;;) {
+        struct tree_node *copy =
+            tree_add(t, parent, dun_slice_str(n->key), n->kind, dun_slice_str(n->text));
+        if (copy == NULL) return NULL;
+        copy->anchor = n->anchor;
+        if (n->first != NULL) {
+            parent = copy;
+            n = n->first;
+            continue;
+        }
+        for (; copy->parent != NULL && n->next == NULL; n = n->parent)
+            copy = copy->parent;
+        if (copy->parent == NULL) return copy;
+        parent = copy->parent;
+        n = n->next;
+    }
 }
 
 /* ---- JSON ---- */
@@ -151,14 +184,15 @@ static struct tree_node *add_document(struct tree *t, yaml_document_t *doc)
     const struct dun_slice none = dun_slice("", 0);
     size_t line = 0;
     if (yaml_document_get_root_node(doc) == NULL) return tree_add(t, NULL, none, TREE_MAP, none);
+    bool *used = yaml_anchors_used(doc);
     const char *why = yaml_anchors_merge(doc, &line);
-    if (why != NULL) {
-        (void)snprintf(t->why, sizeof t->why, "line %zu: %s", line + 1, why);
-        return NULL;
+    if (why != NULL) (void)snprintf(t->why, sizeof t->why, "line %zu: %s", line + 1, why);
+    struct tree_node *root = why == NULL ? add_yaml(t, NULL, none, doc, 1) : NULL;
+    for (uint32_t i = root == NULL ? t->count : root->number; root != NULL && i < t->count; i++) {
+        t->nodes[i]->anchor = used[t->nodes[i]->mark];
+        if (!add_yaml_children(t, t->nodes[i], doc)) root = NULL;
     }
-    struct tree_node *root = add_yaml(t, NULL, none, doc, 1);
-    for (uint32_t i = root == NULL ? t->count : root->number; i < t->count; i++)
-        if (!add_yaml_children(t, t->nodes[i], doc)) return NULL;
+    dun_free(used);
     return root;
 }
 

@@ -19,6 +19,7 @@ struct tree_node {
     uint32_t depth;
     uint32_t number; /* its place in `nodes` */
     int mark;        /* for the parser */
+    bool anchor;     /* in YAML, an alias refers to it or to something within it */
 };
 
 /* Zero-initialise to start. It may have several roots. */
@@ -33,8 +34,13 @@ void import_tree_deinit(struct tree *t);
 /* Adds a last child, or with @parent NULL a root. NULL: over a limit, or a text has a NUL. */
 struct tree_node *tree_add(struct tree *t, struct tree_node *parent, struct dun_slice key,
                            enum tree_kind kind, struct dun_slice text);
-/* The first child with exactly this key, or NULL. */
+/* The first child with exactly this key, or NULL. @map may be NULL. */
 struct tree_node *tree_child(const struct tree_node *map, struct dun_slice key);
+/* The same for several levels, with dots between their keys. */
+const struct tree_node *tree_at(const struct tree_node *map, const char *path);
+bool tree_is_empty(const struct tree_node *n);
+/* Adds a copy of @from, which is part of another tree, as a root. NULL: over a limit. */
+struct tree_node *tree_copy(struct tree *t, const struct tree_node *from);
 
 /* Each adds the document @text and returns its root. NULL: t->why says what is wrong, and where. */
 struct tree_node *tree_read_json(struct tree *t, struct tree_node *parent, struct dun_slice key,

@@ -1,6 +1,8 @@
-/* tests/fuzz/fuzz_import.c: configurations of Centrifugo in JSON, YAML and TOML.
+/* tests/fuzz/fuzz_import.c: configurations of Centrifugo in JSON, YAML and TOML, environment files,
+ * and Helm values with their Secrets.
  * Claims: a text is read, or refused with a reason; the result is YAML with as many nodes as were
- * written; a note is one line of ASCII. Mode byte: modulo 3 the format. */
+ * written; a note is one line of ASCII. Mode byte: the name of the first file, and
+ * whether a loss is accepted. A NUL in a file that is not UTF-16 begins the next file. */
 #include "tests/fuzz/fuzz.h"
 
 #include "cmd/dunlin/import_map.h"
@@ -26,21 +28,27 @@ static void check_result(const struct import *im)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    static const char *const paths[] = {"a.json", "a.yaml", "a.toml", "a.env", "-", "-"};
     struct fuzz_in in = {data, size};
     struct import im = {0};
-    struct tree *t = &im.source.tree;
-    int format = fuzz_u8(&in) % 3;
-    struct dun_slice text = fuzz_rest(&in);
-    const struct tree_node *root = format == 0   ? tree_read_json(t, NULL, dun_slice("", 0), text)
-                                   : format == 1 ? tree_read_yaml(t, text)
-                                                 : tree_read_toml(t, text);
-    DUN_ASSERT(root != NULL || t->why[0] != '\0');
-    if (root != NULL && root->kind == TREE_MAP && source_init(&im.source, root, variables, 0)) {
-        import_server(&im);
-        import_channels(&im);
-        import_rest(&im.source);
-        if (!im.result.overflow) check_result(&im);
+    struct import_file files[3] = {0};
+    uint8_t mode = fuzz_u8(&in);
+    struct dun_slice rest = fuzz_rest(&in);
+    uint32_t count = 0;
+    bool parsed = true;
+    if (mode >= 128) im.source.accepts[im.source.accept_count++] = dun_slice_str("consumers");
+    for (; parsed && count < DUN_COUNT(files) && rest.len > 0; count++) {
+        struct import_file *f = &files[count];
+        f->path = count == 0 ? paths[mode % DUN_COUNT(paths)] : "-";
+        parsed = import_file_parse(f, rest.data[0] >= 0xfe ? rest : dun_slice_take(&rest, '\0'));
+        DUN_ASSERT(parsed ? f->root->kind == TREE_MAP : f->why[0] != '\0');
     }
+    if (parsed && import_run(&im, files, count, variables))
+        check_result(&im);
+    else
+        DUN_ASSERT(!parsed || im.why[0] != '\0');
+    for (uint32_t i = 0; i < count; i++)
+        import_tree_deinit(&files[i].tree);
     source_deinit(&im.source);
     import_tree_deinit(&im.result.tree);
     return 0;

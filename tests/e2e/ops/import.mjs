@@ -107,9 +107,19 @@ const SAMPLES = {
       /^No counterpart: api_key: version 6 ignores/m,
       /^No counterpart: CENTRIFUGO_URL: unknown/m,
       /^Not needed: client.token.hmac_secret_key: overridden/m,
+      /^Not needed: engine.redis.address: there is no engine/m,
     ],
   },
   'v6.toml': { notes: [/^Different here: history_ttl: /m] },
+  'v6.env': { notes: [/^Different here: CENTRIFUGO_ADMIN_PASSWORD: /m, /^Not needed: variables without CENTRIFUGO_/m] },
+  'values-v5.yaml': {
+    notes: [
+      /^Different here: replicaCount, service, ingress: /m,
+      /^Different here: admin, secrets.adminPassword: /m,
+      /^Different here: the chart's gRPC port: /m,
+      /^Not needed: CENTRIFUGO_REDIS_PASSWORD: /m,
+    ],
+  },
 };
 
 for (const [name, { env, notes }] of Object.entries(SAMPLES))
@@ -117,7 +127,7 @@ for (const [name, { env, notes }] of Object.entries(SAMPLES))
     const original = file(name, sample(name).replaceAll('backend.test', `127.0.0.1:${backend.address().port}`));
     const refusal = await run(dunlind, ['--config', original]).exited;
     assert.equal(refusal.status, 78);
-    assert.match(refusal.stderr.split('\n')[0], /dunlin import-centrifugo /);
+    assert.match(refusal.stderr.split('\n')[0], /dunlin import-centrifugo [^>]*$/);
 
     const it = await imported([original], { env });
     assert.equal(it.status, 0, it.stderr);
@@ -126,6 +136,8 @@ for (const [name, { env, notes }] of Object.entries(SAMPLES))
     assert.match(it.yaml, /history_ttl: 90m\n/);
     const windows = `\ufeff${readFileSync(original, 'utf8').replaceAll('\n', '\r\n')}`;
     assert.equal((await imported(['-'], { env, input: windows })).stdout, it.stdout);
+    const powershell = Buffer.from(windows, 'utf16le');
+    assert.equal((await imported([file(`utf16-${name}`, powershell)], { env })).stdout, it.stdout);
     const check = await run(dunlind, ['--check', '--config', file('dunlin.yaml', it.stdout)]).exited;
     assert.equal(check.status, 0, check.stderr);
     await useShop((await startCluster({ peers: 1, config: it.stdout })).peers[0]);
@@ -177,7 +189,6 @@ story('what needs a change gives status 1, and is named', async () => {
     [{ api_insecure: true }, /api_insecure: the API needs a key/],
     [{ client: { proxy: { connect: { http: { status_to_code_transforms: [{ status_code: 401 }] } } } } }, /status_code: any status but 200/],
     [{ proxies: [{ name: 'a', http: { tls: { cert_pem: 'a.pem' } } }], client: { insecure: false } }, /cert_pem: a peer shows the backend no/],
-    [{ config: { client: { allowed_origins: ['*'] } } }, /values of a Helm chart/],
     [{ history_size: 'many' }, /history_size: is left out, because it is not a whole number/],
     [{ websocket_handler_prefix: '/ws' }, /websocket_handler_prefix: only one prefix/],
     [{ tls: true, tls_cert_pem: '-----BEGIN CERTIFICATE-----' }, /tls_cert_pem: save the certificate/],
@@ -213,5 +224,202 @@ story('a file that cannot be read is refused with the place', async () => {
     const it = await imported([file(name, content)]);
     assert.deepEqual([it.status, it.stdout], [64, '']);
     assert.match(it.stderr, message);
+  }
+});
+
+story('an environment file is read as dotenv, systemd and Docker read it', async () => {
+  const secretOf = async (lines, env) => {
+    const it = await imported(['-'], { input: `CENTRIFUGO_API_KEY=${KEY}\n${lines}`, env });
+    assert.equal(it.status, 0, `${lines}\n${it.stderr}`);
+    const text = /hmac_secret: (.*)/.exec(it.yaml)[1];
+    return text.startsWith('"') ? JSON.parse(text) : text;
+  };
+  const NAME = 'CENTRIFUGO_TOKEN_HMAC_SECRET_KEY';
+  for (const [lines, secret, env] of [
+    [`${NAME}=${SECRET}#x==`, `${SECRET}#x==`],
+    [`; systemd\n\t${NAME}=${SECRET} \t\n`, SECRET],
+    [`${NAME}=${SECRET}\\\n-more\n`, `${SECRET}-more`],
+    [`set -a\nexport ${NAME}='${SECRET} # $x \\n "'  # why\nset +a\n`, `${SECRET} # $x \\n "`],
+    [`${NAME}="${SECRET}\\n\\"\\\\\\$x"\r`, `${SECRET}\n"\\$x`],
+    [`declare -x ${NAME}="${SECRET}"`, SECRET],
+    [`${NAME}: ${SECRET}`, SECRET],
+    [`${NAME}=first\n${NAME}=${SECRET}\nexport ${NAME}`, SECRET],
+    [`${NAME}\n`, SECRET, { [NAME]: SECRET }],
+    [`${NAME}=\${UNSET}\n`, SECRET, { [NAME]: SECRET }],
+    [`CENTRIFUGO_PORT=tcp://10.0.0.1:8000\nCENTRIFUGO_SERVICE_PORT_GRPC=10000\n${NAME}=${SECRET}`, SECRET],
+  ])
+    assert.equal(await secretOf(lines, env), secret);
+
+  for (const [value, status, message] of [
+    [`=${SECRET}$word`, 1, /KEY: has a \$/],
+    [`="\${SECRET:-${SECRET}}"`, 1, /KEY: has a \$/],
+    ['=$(cat /run/secrets/token)', 1, /KEY: has a \$/],
+    [`=${SECRET}\\x`, 1, /KEY: has a backslash/],
+    [`=\u201c${SECRET}\u201d`, 1, /KEY: begins with a typographic quote/],
+    [`=ENC[AES256_GCM,data:${SECRET}]`, 1, /KEY: this only stands for a secret/],
+    ['', 1, /KEY: has no value/],
+    [`="${SECRET}`, 64, /line 2 .*never closed/],
+    [`="${SECRET}"x"`, 64, /line 2 .*follows the closing quote/],
+    [`=${SECRET} CENTRIFUGO_PORT=1`, 64, /line 2 .*second variable/],
+    [`=${SECRET}\nclient:\n  insecure: true`, 64, /line 3 .*neither NAME=VALUE/],
+    [` ${SECRET}`, 64, /line 2 .*neither NAME=VALUE/],
+  ]) {
+    const it = await imported([file('production', `CENTRIFUGO_API_KEY=${KEY}\r\n${NAME}${value}\r\n`)]);
+    assert.equal(it.status, status, value);
+    assert.match(it.stderr, message);
+    assert.doesNotMatch(it.stderr, /5f0c7a52/);
+  }
+
+  const both = await imported([file('a.env', 'CENTRIFUGO_HTTP_SERVER_PORT=8001'), file('both.json', '{"http_server": {"port": 8002, "address": "::1"}}')]);
+  assert.match(both.yaml, /"\[::1\]:8001"/);
+});
+
+story('Helm values take the Secrets that they name from other files', async () => {
+  const json = (name, value) => file(name, JSON.stringify(value));
+  const object = (kind, name, data) => {
+    const encode = (text) => (kind === 'Secret' ? Buffer.from(text).toString('base64') : text);
+    return { apiVersion: 'v1', kind, metadata: { name }, data: Object.fromEntries(Object.entries(data).map(([k, v]) => [k, encode(v)])) };
+  };
+  const config = { client: { allowed_origins: ['*'] }, http_api: { key: 'overridden by the variable' } };
+  const token = { name: 'CENTRIFUGO_CLIENT_TOKEN_HMAC_SECRET_KEY', secretKeyRef: { name: 'rt', key: 'client.token' } };
+  for (const [values, missing, objects] of [
+    [{ existingSecret: 'rt', secrets: { apiKey: 'the chart ignores this' } }, 'existingSecret', object('Secret', 'rt', { apiKey: KEY, tokenHmacSecretKey: SECRET })],
+    [{ existingSecret: 'rt' }, 'existingSecret', object('Secret', 'rt', { CENTRIFUGO_HTTP_API_KEY: KEY, [token.name]: SECRET })],
+    [{ envSecret: [token], env: { CENTRIFUGO_HTTP_API_KEY: KEY } }, token.name, object('Secret', 'rt', { 'client.token': SECRET })],
+    [
+      { envFrom: [{ secretRef: { name: 'rt' } }, { prefix: 'CENTRIFUGO_', configMapRef: { name: 'rt' } }] },
+      'envFrom',
+      { apiVersion: 'v1', kind: 'List', items: [object('ConfigMap', 'rt', { HTTP_API_KEY: KEY }), object('Secret', 'rt', { [token.name]: SECRET })] },
+    ],
+  ]) {
+    const path = json('values.json', { config, ...values });
+    const alone = await imported([path]);
+    assert.equal(alone.status, 1);
+    assert.match(alone.notes, new RegExp(`^Change before you start: ${missing}: .*kubectl get secret rt -o yaml`, 'm'));
+    assert.equal((await imported([path, '--accept', missing])).status, 0);
+    const it = await imported([path, json('objects.json', objects)]);
+    assert.equal(it.status, 0, it.stderr);
+    assert.match(it.yaml, new RegExp(`hmac_secret: "${SECRET}"\napi:\n {2}key: ${KEY}\n`));
+    const other = await imported([path, json('other.json', object('Secret', 'other', {}))]);
+    assert.deepEqual([other.status, /name no Secret/.test(other.stderr)], [64, true]);
+  }
+
+  for (const [values, result] of [
+    [`USER-SUPPLIED VALUES:\nsecrets:\n  apiKey: ${KEY}\n`, new RegExp(`":8000"\n.*":9000"\napi:\n {2}key: ${KEY}`)],
+    [`postgresql: {}\ncentrifugo:\n  image: {tag: v6.2.0}\n  secrets: {apiKey: ${KEY}}\n`, /Centrifugo 6[^]*key: c1b7/],
+    ['service: {port: 81}\ninternalService: {port: 82}\nconfig: {port: 83}', /":81"\n.*":82"\n/],
+    ['service: {port: 443}\nservers: {internal: {port: 82}}\nconfig: {log: {level: debug}}', /":8000"\n.*":82"\n/],
+  ]) {
+    const it = await imported(['-'], { input: values });
+    assert.equal(it.status, 0, it.stderr);
+    assert.match(it.stdout, result);
+  }
+});
+
+story('a setting whose loss stops messages gives status 1 until it is accepted', async () => {
+  const v6 = (more) => ({ http_api: { key: KEY }, ...more });
+  const v5 = (more) => ({ api_key: KEY, ...more });
+  const feed = (options) => v6({ channel: { namespaces: [{ name: 'feed', ...options }] } });
+  const accepts = async ([config, name]) => {
+    const input = typeof config === 'string' ? `CENTRIFUGO_HTTP_API_KEY=${KEY}\n${config}` : JSON.stringify(config);
+    const it = await imported(['-'], { input });
+    assert.equal(it.status, 1, input);
+    assert.match(it.notes, new RegExp(`^Change before you start: ${name}[:._]`, 'm'));
+    assert.match(it.stderr, /--accept/);
+    const accepted = await imported(['-', '--accept', `unrelated,${name}`], { input });
+    assert.deepEqual([accepted.status, accepted.yaml], [0, it.yaml], input);
+    assert.match(accepted.notes, new RegExp(`^Accepted: ${name}[:._]`, 'm'));
+  };
+  for (const row of [
+    [v6({ consumers: [{ name: 'jobs', enabled: true, type: 'redis_stream', redis_stream: { streams: ['a'] } }] }), 'consumers'],
+    [v5({ consumers: [{ name: 'orders', type: 'kafka' }] }), 'consumers.orders'],
+    ['CENTRIFUGO_CONSUMERS=box\nCENTRIFUGO_CONSUMERS_BOX_ENABLED=true', 'consumers.box'],
+    [v6({ grpc_api: { enabled: true } }), 'grpc_api'],
+    [v5({ grpc_api_key: KEY }), 'grpc_api_key'],
+    [{ secrets: { apiKey: KEY, grpcApiKey: KEY } }, 'secrets.grpcApiKey'],
+    [{ config: v6(), serviceGrpc: { useSeparate: true } }, 'serviceGrpc'],
+    [{ config: v6(), extraArgs: ['--uni_grpc.enabled'] }, 'extraArgs'],
+    [{ config: v5(), image: { tag: 'v3.2.2' } }, 'image.tag'],
+    [{ config: v5(), env: { CENTRIFUGO_PROXY_RPC_ENDPOINT: 'http://127.0.0.1/$(PATH)' } }, 'CENTRIFUGO_PROXY_RPC_ENDPOINT'],
+    ['CENTRIFUGO_OPTS="--grpc_api.enabled"', 'CENTRIFUGO_OPTS'],
+    ['CENTRIFUGO_UNI_GRPC_ENABLED=true', 'CENTRIFUGO_UNI_GRPC'],
+    [v5({ sockjs: true }), 'sockjs'],
+    [v6({ webtransport: { enabled: true } }), 'webtransport'],
+    [v5({ redis_api: true }), 'redis_api'],
+    [v5({ engine: 'tarantool' }), 'engine'],
+    [v6({ broker: { enabled: true, type: 'postgres' } }), 'broker'],
+    [v6({ broker: { enabled: true, type: 'nats', nats: { raw_mode: { enabled: true } } } }), 'broker.nats'],
+    [feed({ subscribe_stream_proxy_enabled: true }), 'channel.namespaces.feed'],
+    [feed({ sub_refresh_proxy_enabled: true }), 'channel.namespaces.feed'],
+    [feed({ subscription_type: 'map' }), 'channel.namespaces.feed'],
+    [v5({ namespaces: [{ name: 'feed', proxy_subscribe_stream: true }] }), 'namespaces.feed'],
+    [v6({ websocket: { message_size_limit: 500000 } }), 'websocket.message_size_limit'],
+    [v6({ http_server: { internal_port: 9000, internal_tls: { enabled: true } } }), 'http_server.internal_tls'],
+    // What was not understood.
+    [v6({ token_hmac_secret_key: SECRET }), 'token_hmac_secret_key'],
+    [v5({ namespaces: [{ name: 'old', publish: true }] }), 'namespaces.old.publish'],
+    [v6({ push_notifications: { enabled: true } }), 'push_notifications'],
+    [v6({ license: 'x', channel: { patterns: true } }), 'channel.patterns'],
+    ['CENTRIFUGO_TOKEN_SECRET=x', 'CENTRIFUGO_TOKEN_SECRET'],
+    ['CENTRIFUGO_CHANNEL_NAMESPACES_CHAT_PRESENCE=true', 'CENTRIFUGO_CHANNEL_NAMESPACES_CHAT_PRESENCE'],
+    [{ name: 'shop', version: '1.0.0' }, 'version'],
+  ])
+    await accepts(row);
+
+  for (const config of [
+    v6({ consumers: [{ name: 'jobs', type: 'kafka', kafka: { topics: ['a'] } }] }),
+    v5({ consumers: [{ name: 'jobs', type: 'kafka', disabled: true }] }),
+    v6({ grpc_api: { enabled: false, key: KEY, port: 10000 }, uni_grpc: { port: 11000 }, broker: { type: 'postgres' } }),
+    v6({ websocket: { message_size_limit: 1024 }, swagger: { enabled: true }, shutdown: { timeout: '5s' } }),
+    feed({ subscription_type: 'stream', sub_refresh_proxy_name: 'default' }),
+  ])
+    assert.equal((await importedJson(config)).status, 0, JSON.stringify(config));
+  assert.equal((await imported(['-'], { input: 'x-on: &on {presence: true}\nchannel: {without_namespace: {<<: *on}}' })).status, 0);
+  assert.equal((await imported(['-', '--from', '6'], { input: JSON.stringify(v6({ token_hmac_secret_key: SECRET })) })).status, 0);
+  assert.equal((await imported(['-', '--from', '5'], { input: JSON.stringify(v6()) })).status, 1);
+  assert.equal((await imported(['-', '--accept', 'api_key,dunlind refuses'], { input: '{"api_key": "short"}' })).status, 1);
+});
+
+story('a file of another kind is named, and nothing is printed', async () => {
+  const configMap = 'apiVersion: v1\nkind: ConfigMap\ndata:\n  .env: |\n    CENTRIFUGO_PORT=1\n';
+  for (const [content, message] of [
+    [configMap, /ConfigMap or Secret/],
+    [`${configMap}---\n${configMap}`, /several objects of Kubernetes/],
+    ['apiVersion: apps/v1\nkind: Deployment\n', /object of Kubernetes/],
+    ['services:\n  rt:\n    environment:\n      - CENTRIFUGO_PORT=1\n', /Compose file/],
+    ['[Service]\nEnvironment=CENTRIFUGO_PORT=1\n', /unit of systemd/],
+    ['api_key: ENC[x]\nsops: {mac: x}\n', /encrypted/],
+    [(await importedJson({ api_key: KEY })).stdout, /for Dunlin already/],
+    ['replicaCount: 3\nconfig:\n  token: {hmac_secret: x}\n', /for Dunlin already/],
+    ['replicaCount: 3\nimage: {repository: nginx}\n', /Helm values, but/],
+    ['scrape_configs:\n  - job_name: a\nredis: {host: a}\n', /none of its keys/],
+    ['export DATABASE_URL=x\n', /no variable that begins with CENTRIFUGO_/],
+    ['CENTRIFUGO_URL=x\nCENTRIFUGO_API_KEY=\n', /none of its variables/],
+    ['# only a comment\n', /is empty/],
+    ['{}', /is empty/],
+    ['some words\n', /neither keys/],
+  ]) {
+    const it = await imported(['-'], { input: content, env: { CENTRIFUGO_URL: 'for the application' } });
+    assert.deepEqual([it.status, it.stdout], [64, ''], content);
+    assert.match(it.stderr, message);
+  }
+  const one = file('one.json', '{"port": 1}');
+  assert.match((await imported([one, one])).stderr, /second configuration/);
+  assert.match((await imported([one, file('empty.env', '')])).stderr, /empty.env: is empty/);
+});
+
+story('the environment file of the manual is imported', async () => {
+  const page = readFileSync(new URL('../../../docs/centrifugo.md', import.meta.url), 'utf8');
+  const it = await imported(['-'], { input: /### Environment files[^]*?```sh\n([^]*?)```/.exec(page)[1] });
+  assert.equal(it.status, 0, it.stderr);
+  assert.match(it.yaml, /connect_url: "http:\/\/app:3000\/connect"[^]*name: chat\n {4}presence: true/);
+});
+
+story('dunlind takes no file of its own for one of Centrifugo', async () => {
+  for (const content of [(await importedJson({ api_key: 'short', engine: 'redis' })).stdout, '# was api_key: x\napi: {key: short} # engine: none\n']) {
+    const check = await run(dunlind, ['--check', '--config', file('dunlin.yaml', content)]).exited;
+    assert.equal(check.status, 78);
+    assert.match(check.stderr, /under 16 bytes/);
+    assert.doesNotMatch(check.stderr, /Centrifugo/);
   }
 });
