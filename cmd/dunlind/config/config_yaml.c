@@ -497,6 +497,20 @@ static void take_document(struct file *f)
     dun_free(f->aliased);
 }
 
+/* The comments of an imported file name the keys that it came from. */
+static bool is_in_comment(const char *text, const char *p)
+{
+    bool quoted = false;
+    const char *line = p;
+    while (line > text && line[-1] != '\n' && p - line < 1000)
+        line--;
+    for (const char *c = line; c < p; c++) {
+        quoted ^= *c == '"';
+        if (*c == '#' && !quoted && (c == line || c[-1] == ' ' || c[-1] == '\t')) return true;
+    }
+    return false;
+}
+
 /* Does @name stand in @text as a key of JSON, YAML or TOML? */
 static bool mentions_key(const char *text, const char *name)
 {
@@ -504,12 +518,14 @@ static bool mentions_key(const char *text, const char *name)
         const char *after = p + strlen(name);
         after += strspn(after, "\"' \t");
         bool begins = p == text || (!isalnum((unsigned char)p[-1]) && p[-1] != '_');
-        if (begins && *after != '\0' && strchr(":=].", *after) != NULL) return true;
+        if (begins && *after != '\0' && strchr(":=].", *after) != NULL && !is_in_comment(text, p))
+            return true;
     }
     return false;
 }
 
-/* Puts a line before the faults of the file, which begin at @from, as these would only mislead. */
+/* Puts a line before the faults of the file, which begin at @from, as these would only mislead.
+ * The advice has no redirection, because any name that we choose may be that of a file in use. */
 static void suggest_import(struct config *c, const char *path, const char *text, size_t from)
 {
     static const char *const theirs[] = {"token_hmac_secret_key",
@@ -528,16 +544,21 @@ static void suggest_import(struct config *c, const char *path, const char *text,
                                          "proxy_connect_endpoint",
                                          "redis_address",
                                          "engine",
-                                         "api_key"};
+                                         "api_key",
+                                         "CENTRIFUGO_HTTP_API_KEY",
+                                         "CENTRIFUGO_API_KEY",
+                                         "CENTRIFUGO_CLIENT_TOKEN_HMAC_SECRET_KEY",
+                                         "CENTRIFUGO_TOKEN_HMAC_SECRET_KEY"};
     struct dun_buf faults = {0};
     size_t i = 0;
     while (i < DUN_COUNT(theirs) && !mentions_key(text, theirs[i]))
         i++;
-    if (i == DUN_COUNT(theirs)) return;
+    /* A file that the import wrote has client.listen, which Centrifugo lacks. */
+    if (i == DUN_COUNT(theirs) || mentions_key(text, "listen")) return;
     dun_buf_add(&faults, c->faults.data, from);
     dun_buf_printf(&faults,
-                   "%s: %s is a key of Centrifugo; convert such a file with `dunlin "
-                   "import-centrifugo %s > dunlin.yaml`\n",
+                   "%s: %s is a key of Centrifugo; `dunlin import-centrifugo %s` prints "
+                   "such a file converted; save that under a new name\n",
                    path, theirs[i], path);
     dun_buf_add(&faults, c->faults.data + from, c->faults.len - from);
     dun_buf_deinit(&c->faults);
