@@ -75,7 +75,8 @@ struct hub_status {
     bool serves_cluster, serves_feeds; /* their channels; if it is not ready, one of the two */
     bool serves_own_clients; /* one of the three above holds, or would but for a stop's drain */
     char reason[160];
-    bool loading; /* the peer is still reading its data directory, and knows no other peer */
+    bool loading;      /* the peer is still reading its data directory, and knows no other peer */
+    uint64_t stall_ms; /* since the core last reported; 0 while the peer is loading */
     struct node_status node;
     bool leads[DUN_GROUPS_MAX]; /* this peer is the group's primary */
     struct store_stats store;

@@ -97,7 +97,8 @@ uint64_t loop_status(struct loop *l, struct hub_status *out)
     out->restart_needed = atomic_load(&l->restart_needed);
     out->renewal_failed = atomic_load(&l->renewal_failed);
     out->stop_reserved_s = count_reserved_seconds(l);
-    if (loading_ms == 0) return dun_clock_mono_ms() - then;
+    out->stall_ms = loading_ms == 0 ? dun_clock_mono_ms() - then : 0;
+    if (loading_ms == 0) return out->stall_ms;
     out->loading = true;
     snprintf(out->reason, sizeof out->reason, "reading the data directory");
     uint64_t idle_ms = dun_clock_mono_ms() - loading_ms;

@@ -292,6 +292,7 @@ kafkaStory('a peer without a majority serves Kafka, refuses the rest, and guesse
     const res = await readyz(n3);
     assert.deepEqual([res.status, res.json().code, res.json().serves], [503, 'no_majority', 'kafka']);
     assert.equal((await readyz(n3, '?for=kafka')).status, 200);
+    assert.equal((await readyz(n3, '?for=any')).status, 200);
 
     const late = KINDS.map((kind) => kind([n3], `/${alone}/k`));
     const both = bySdk([n3], 'orders:2');

@@ -13,6 +13,7 @@ import { until, within } from '../lib/wait.mjs';
 const publish = (peer, data, channel = 'a') => call(peer, 'publish', { channel, data });
 const dataOf = async (peer) => [...(await historyOf(peer, 'a')).messages.values()];
 const statusOf = async (peer, ...args) => (await run(dunlin, ['status', '--server', peer.admin, ...args]).exited).stdout;
+const liveness = async (peer) => (await request(`${peer.admin}/healthz?max_stall=3`)).status;
 const LARGE = 'x'.repeat(50_000);
 
 async function singlePeer(options) {
@@ -124,6 +125,7 @@ if (!short)
     setFault(n1, 'slow 9000');
     n1.start();
     await until('it says why', 20_000, async () => (await n1.readyz()).json().code === 'disk_hung');
+    assert.equal(await liveness(n1), 200);
     setFault(n1, undefined);
     assert.match(await statusOf(n1), /has not read its data directory yet; check the disk/);
     await until('so does its log', 20_000, () => /unready code=disk_hung dir=/.test(n1.process.stderr));
@@ -164,6 +166,7 @@ if (!short)
       for (const peer of cluster.peers) setFault(peer, 'slow 600000');
       await publish(n1, 1);
       await until('they have hung for long', 90_000, async () => /has not ended for (3[5-9]|[4-9]\d) s/.test(await statusOf(n1)));
+      for (const peer of cluster.peers) assert.equal(await liveness(peer), 200);
       await publish(n1, 2);
       for (const peer of cluster.peers) assert.deepEqual(await dataOf(peer), [1, 2]);
       await Promise.all(cluster.peers.map((peer) => peer.kill()));

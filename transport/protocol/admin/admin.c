@@ -83,12 +83,14 @@ static void write_ready(const struct hub *h, const struct hub_status *st, struct
     dun_buf_byte(b, '\n');
 }
 
-/* A balancer whose clients use one kind of channels asks with ?for=, and the word of "serves". */
+/* A balancer whose clients use one kind of channels asks with ?for=, and the word of "serves".
+ * With ?for=any, Kafka's channels are enough unless clients would be better off at another peer. */
 static bool is_ready_for(struct hub *h, const struct hub_status *st, struct dun_slice query)
 {
     struct dun_slice kind;
     if (st->ready || http_query(query, "for", session_buffer_empty(&h->scratch), &kind) != DUN_OK)
         return st->ready;
+    if (dun_slice_is(kind, "any")) return st->serves_feeds && st->node.service != NODE_SHEDS;
     if (st->serves_feeds) return dun_slice_is(kind, h->ops.feeds->name);
     return st->serves_cluster && dun_slice_is(kind, "cluster");
 }
@@ -114,6 +116,30 @@ static int unready_status(struct hub *h, const struct hub_status *st, struct dun
         http_query(query, "draining", session_buffer_empty(&h->scratch), &wanted) == DUN_OK &&
         dun_slice_is(wanted, "404");
     return soft ? 404 : 503;
+}
+
+/* With ?max_stall=SECONDS, this is a liveness probe. A restart cures only a core that hangs. The core
+ * goes on reporting while it waits for other peers or for a write, so those waits do not count. */
+static int write_alive(struct hub *h, struct dun_slice query, struct dun_buf *b)
+{
+    struct dun_slice text;
+    uint32_t limit_s = 0;
+    dun_err e = http_query(query, "max_stall", session_buffer_empty(&h->scratch), &text);
+    if (e == DUN_OK && (json_get_u32(text, &limit_s) != DUN_OK || limit_s == 0)) {
+        dun_buf_str(b, "{\"error\":\"max_stall takes a number of seconds, from 1\"}\n");
+        return 400;
+    }
+    if (e == DUN_OK) {
+        struct hub_status st;
+        h->ops.status(h->ops.ctx, &st);
+        if (st.stall_ms > (uint64_t)limit_s * 1000) {
+            dun_buf_printf(b, "{\"code\":\"stalled\",\"stall_ms\":%llu}\n",
+                           (unsigned long long)st.stall_ms);
+            return 503;
+        }
+    }
+    dun_buf_str(b, "{}\n");
+    return 200;
 }
 
 static bool is_alive(struct dun_slice path)
@@ -142,7 +168,7 @@ void proto_admin_request(struct session *s, const struct http_request *req)
     const char *type = "application/json", *extra = "Cache-Control: no-store\r\n";
     int status = 200;
     if (is_alive(req->path)) {
-        dun_buf_str(b, "{}\n");
+        status = write_alive(h, req->query, b);
     } else if (dun_slice_is(req->path, "/readyz")) {
         h->ops.status(h->ops.ctx, &st);
         show_drain(&st);

@@ -741,6 +741,10 @@ static void a_peer_whose_core_hangs_is_not_ready(void **state)
         request(p->port, "GET /readyz HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n", &b);
     } while (!has(&b, "HTTP/1.1 503"));
     assert_true(has(&b, "\"code\":\"stalled\""));
+    b.len = 0;
+    request(p->admin, "GET /healthz?max_stall=1 HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n",
+            &b);
+    assert_true(has(&b, "HTTP/1.1 503"));
 
     /* The report that it then finishes describes the time before. It is newer than the one that has
      * just expired, so it must first get over a second old too. */
