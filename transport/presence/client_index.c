@@ -160,6 +160,21 @@ struct session *client_index_find(const struct hub *h, struct dun_slice id)
     return NULL;
 }
 
+uint32_t client_index_size(const struct hub *h)
+{
+    return presence_of(h)->clients.count;
+}
+
+struct session *client_index_after(const struct hub *h, uint32_t *entry)
+{
+    const struct client_index *index = &presence_of(h)->clients;
+    do {
+        ++*entry;
+        DUN_ASSERT(*entry <= index->last_used);
+    } while (index->sessions[*entry] == NULL);
+    return index->sessions[*entry];
+}
+
 struct client_walk client_index_walk(const struct hub *h, struct dun_slice user)
 {
     struct client_walk walk = {&presence_of(h)->clients, user, hash_user(h, user), 0};

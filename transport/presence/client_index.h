@@ -28,6 +28,11 @@ void client_index_deinit(struct client_index *index);
 /* NULL: this worker has no such client. */
 struct session *client_index_find(const struct hub *h, struct dun_slice id);
 
+uint32_t client_index_size(const struct hub *h);
+/* Returns the client of the first entry after *entry, and moves *entry there. Begin with 0, and call
+ * it at most client_index_size() times. */
+struct session *client_index_after(const struct hub *h, uint32_t *entry);
+
 /* A walk over the clients of one user. No client may be added or removed meanwhile. */
 struct client_walk {
     const struct client_index *index;

@@ -27,6 +27,7 @@ void delegate_encode(const struct query_answer *a, struct dun_buf *out)
         mp_write_uint(out, n->subs);
         mp_write_uint(out, n->uptime_s);
     }
+    if (query_is_sample(a->kind)) mp_write_uint(out, a->omitted);
 }
 
 static bool read_node(struct mp_reader *r, struct query_node *n)
@@ -64,6 +65,7 @@ bool delegate_recode(struct dun_slice result, enum query_kind kind, query_encode
     while (a.node_count < count && read_node(&r, &nodes[a.node_count]))
         a.node_count++;
     a.nodes = nodes;
+    if (query_is_sample(kind)) a.omitted = mp_read_uint(&r);
     bool valid = a.node_count == count && mp_at_end(&r) && rows_ok(a.rows);
     if (valid) encode(&a, out);
     dun_free(nodes);

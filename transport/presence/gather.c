@@ -221,6 +221,10 @@ static void merge_channels(struct gather *g)
 
 static void add_rows(struct gather *g, const struct query_part *part)
 {
+    if (query_is_sample(g->kind) && g->rows.len + part->rows.len > QUERY_SAMPLE_MAX) {
+        g->omitted += part->client_count;
+        return;
+    }
     gather_append(g, part->rows);
     g->rows_size += part->rows.len + g->row_overhead * part->client_count;
     if (g->kind == QUERY_CHANNELS && g->rows_size > QUERY_LIST_MAX) {
@@ -263,6 +267,7 @@ void gather_take(struct gather *g, const char *from, uint8_t attempt, uint32_t w
     (void)snprintf(o->version, sizeof o->version, "%.*s", (int)part->version.len,
                    part->version.len == 0 ? "" : (const char *)part->version.data);
     g->clients += part->client_count;
+    g->omitted += part->omitted;
     g->tellers += part->parts > 0;
     if (has_finished(o) && !o->gone) --*open_count(g, o);
     if (!g->over) add_users(g, o, part->users);
@@ -301,6 +306,7 @@ bool gather_encode(struct gather *g, query_encode_fn encode, struct dun_buf *out
     struct query_answer a = {.kind = g->kind,
                              .partial = lacks_a_peer(g),
                              .clients = g->clients,
+                             .omitted = g->omitted,
                              .rows = dun_buf_view(&g->rows)};
     if (g->kind == QUERY_STATS) a.users = distinct_count(&g->users);
     if (g->kind == QUERY_INFO) {

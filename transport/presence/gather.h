@@ -33,6 +33,7 @@ struct gather {
     size_t users_bytes;    /* of the sources */
     struct distinct users; /* for STATS */
     uint64_t clients;
+    uint64_t omitted; /* see query_answer */
     uint32_t tellers; /* workers that have finished */
     uint32_t edge_count, open_edges, open_replicas;
     struct dun_map by_name;

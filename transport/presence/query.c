@@ -167,8 +167,9 @@ static void answer_caller(struct query_caller *c, enum query_kind kind, struct d
 
 static struct query_subject subject_of(const struct hub *h, const struct question *q)
 {
-    return (struct query_subject){q->kind, dun_slice(q->channel, q->channel_len),
-                                  dun_slice(h->hash_key, QUERY_KEY_BYTES)};
+    return (struct query_subject){.kind = q->kind,
+                                  .text = dun_slice(q->channel, q->channel_len),
+                                  .key = dun_slice(h->hash_key, QUERY_KEY_BYTES)};
 }
 
 static void free_caller(struct query_table *p, struct query_caller *c)
@@ -468,6 +469,7 @@ static void begin(struct hub *h, struct question *q, const struct hub_status *st
     if (!q->delegated) {
         struct here here = {h, q};
         gather_expect_replicas(q->now, st, h->options->name);
+        ask.gathers = true;
         query_local_run(h, &ask, take_own, &here);
         if (gather_whole(q->now)) {
             finish(h, q, true);
@@ -773,13 +775,13 @@ static bool read_question(struct mp_reader *r, struct query_subject *q)
     uint64_t kind = mp_read_uint(r);
     q->text = mp_read_bytes(r, CONTROL_MAX);
     q->kind = (enum query_kind)kind;
-    return mp_ok(r) && kind <= QUERY_CONNECTIONS &&
+    return mp_ok(r) && kind <= QUERY_KIND_MAX &&
            (kind == QUERY_CONTROL || kind == QUERY_CONNECTIONS || q->text.len <= DUN_CHANNEL_MAX);
 }
 
 void query_on_ask(struct hub *h, const char *from_name, struct mp_reader *r)
 {
-    struct query_subject q;
+    struct query_subject q = {0};
     uint64_t worker = mp_read_uint(r), number = mp_read_uint(r);
     if (!read_question(r, &q)) return;
     q.key = mp_read_bytes(r, QUERY_KEY_BYTES);

@@ -8,19 +8,32 @@
 /* What is asked, about which subject, and the type of the rows (row.h). The numbers are on the
  * wire. */
 enum query_kind {
-    QUERY_PRESENCE = 0,   /* a channel: a struct hub_client for each of its clients */
-    QUERY_STATS = 1,      /* a channel: the number of its clients and users */
-    QUERY_INFO = 2,       /* no subject: a struct query_node for each peer */
-    QUERY_CONTROL = 3,    /* what control_write() wrote: the number of clients that it affected */
-    QUERY_CHANNELS = 4,   /* a pattern with *, or none for all: struct row_channel */
-    QUERY_CONNECTIONS = 5 /* what query_write_connections() wrote: struct row_connection */
+    QUERY_PRESENCE = 0,    /* a channel: a struct hub_client for each of its clients */
+    QUERY_STATS = 1,       /* a channel: the number of its clients and users */
+    QUERY_INFO = 2,        /* no subject: a struct query_node for each peer */
+    QUERY_CONTROL = 3,     /* what control_write() wrote: the number of clients that it affected */
+    QUERY_CHANNELS = 4,    /* a pattern with *, or none for all: struct row_channel */
+    QUERY_CONNECTIONS = 5, /* what query_write_connections() wrote: struct row_connection */
+    QUERY_SOME_CHANNELS =
+        6,                  /* no subject: struct row_channel, also of channels with only history */
+    QUERY_SOME_CLIENTS = 7, /* no subject: struct row_connection */
+    QUERY_KIND_MAX = QUERY_SOME_CLIENTS
 };
+
+/* A sample is a list whose work and length do not grow with the number of channels or clients. It
+ * counts the rows that it leaves out. Release 0.2.0 ignores these queries, so they end as partial. */
+static inline bool query_is_sample(enum query_kind kind)
+{
+    return kind == QUERY_SOME_CHANNELS || kind == QUERY_SOME_CLIENTS;
+}
 
 /* Appends the subject of QUERY_CONNECTIONS. An empty @channel or @user matches all. */
 void query_write_connections(struct dun_buf *out, struct dun_slice channel, struct dun_slice user);
 
 enum {
-    QUERY_LIST_MAX = 4 << 20, /* bytes of a list of clients; longer ones are refused */
+    QUERY_LIST_MAX = 4 << 20,     /* bytes of a list of clients; longer ones are refused */
+    QUERY_SAMPLE_ROWS = 300,      /* shared evenly among all workers, but each may list one */
+    QUERY_SAMPLE_MAX = 512 << 10, /* bytes of a sample's rows, with however many workers */
     QUERY_VERSION_MAX = 63
 };
 
@@ -31,9 +44,10 @@ struct query_node {
 
 struct query_answer {
     enum query_kind kind;
-    bool partial;                   /* it lacks a peer that may have clients */
-    uint64_t clients, users;        /* for STATS; for CONTROL, the clients affected */
-    struct dun_slice rows;          /* of the type that the kind has */
+    bool partial;            /* it lacks a peer that may have clients */
+    uint64_t clients, users; /* for STATS; for CONTROL, the clients affected */
+    struct dun_slice rows;   /* of the type that the kind has */
+    uint64_t omitted; /* rows that a sample leaves out; for channels, only whether it is 0 counts */
     const struct query_node *nodes; /* for INFO */
     uint32_t node_count;
 };

@@ -2,6 +2,7 @@
  * Messages are msgpack. Those from peers are untrusted until they are parsed. */
 #include "transport/presence/query_local.h"
 
+#include "store/recent.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 #include "transport/hub/options.h"
@@ -15,6 +16,7 @@
 
 enum {
     TELL_SOFT_MAX = 8 * 1024, /* plus one more client, a part must fit into a packet */
+    SAMPLE_NAMES_MAX = 8,     /* channels that a sample names for each client */
     STATS_CHEAPER = 5         /* counting a client takes a fifth of the time of listing it */
 };
 _Static_assert(TELL_SOFT_MAX + 3 * DUN_TOKEN_MAX + 2048 <= DUN_PACKET_SOFT_MAX, "a part fits");
@@ -36,13 +38,17 @@ struct list {
     uint32_t row_count, part_count;
     size_t row_overhead;
     size_t bytes; /* that the parts before take in a reply, at least */
+    uint64_t omitted;
 };
 
 static void list_send(struct list *l, bool last)
 {
     struct query_part part = {.rows = dun_buf_view(&l->rows), .client_count = l->row_count};
     l->part_count++;
-    if (last) part.parts = l->part_count;
+    if (last) {
+        part.parts = l->part_count;
+        part.omitted = l->omitted;
+    }
     l->emit(l->ctx, &part);
     l->bytes += part.rows.len + l->row_overhead * l->row_count;
     l->row_count = 0;
@@ -112,12 +118,14 @@ static void list_channels(const struct hub *h, struct dun_slice pattern, struct 
         struct dun_slice name = hub_channel_name(c);
         if (!matches(pattern, name) && (unescaped.len == pattern.len || !matches(unescaped, name)))
             continue;
-        row_write_channel(&l->rows, &(struct row_channel){name, c->sub_count});
+        row_write_channel(&l->rows,
+                          &(struct row_channel){.name = name, .subscribers = c->sub_count});
         if (!list_added(l)) return;
     }
 }
 
-static bool list_connection(const struct session *s, struct list *l)
+/* Names at most @names_max of the channels of @s. Returns as list_added(). */
+static bool list_client(const struct session *s, uint32_t names_max, struct list *l)
 {
     enum {
         NAMES_MAX = DUN_TOKEN_MAX - 8 * DUN_CHANNEL_MAX /* one more name, escaped, still fits */
@@ -132,14 +140,20 @@ static bool list_connection(const struct session *s, struct list *l)
     json_obj_str(&state, "node", s->hub->options->name);
     json_obj_u64_always(&state, "num_channels", s->sub_count);
     struct json_arr channels = json_obj_array(&state, "channels");
-    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (b.len < NAMES_MAX) json_arr_text(&channels, hub_channel_name(sub->channel));
+    for (const struct sub *sub = sub_first(s); sub != NULL && b.len < NAMES_MAX && names_max > 0;
+         sub = sub_next(sub), names_max--)
+        json_arr_text(&channels, hub_channel_name(sub->channel));
     json_arr_end(&channels);
     json_obj_end(&state);
     row_write_connection(
         &l->rows, &(struct row_connection){who.user, who.id, who.conn_info, dun_buf_view(&b)});
     dun_buf_deinit(&b);
     return list_added(l);
+}
+
+static bool list_connection(const struct session *s, struct list *l)
+{
+    return list_client(s, UINT32_MAX, l);
 }
 
 static void list_user(const struct hub *h, struct dun_slice user, struct dun_slice channel,
@@ -175,6 +189,75 @@ static uint32_t count_connections(const struct hub *h, struct dun_slice subject)
     if (channel.len == 0) return h->session_count;
     const struct hub_channel *c = hub_find(h, channel);
     return c == NULL ? 0 : c->sub_count;
+}
+
+/* ---- samples ---- */
+
+/* This worker's share of QUERY_SAMPLE_ROWS. */
+static uint32_t sample_rows(const struct hub *h)
+{
+    struct hub_status st;
+    h->ops.status(h->ops.ctx, &st);
+    uint32_t peers = st.tree.replicas + st.tree.edges;
+    uint32_t workers =
+        (peers > 0 ? peers : 1) * (h->options->worker_count > 0 ? h->options->worker_count : 1);
+    return workers < QUERY_SAMPLE_ROWS ? QUERY_SAMPLE_ROWS / workers : 1;
+}
+
+static void sample_history(const struct hub *h, struct list *l)
+{
+    struct store_recent *recent = dun_calloc(1, sizeof *recent);
+    struct dun_buf b = {0};
+    for (uint32_t group = 0; group < store_recent_groups(h->store); group++) {
+        h->ops.log_lock(h->ops.ctx, group);
+        if (h->ops.readable(h->ops.ctx))
+            store_recent_add(h->store, group, recent);
+        else
+            recent->cut = true;
+        h->ops.log_unlock(h->ops.ctx, group);
+    }
+    for (const struct store_recent_row *r = recent->rows; r < recent->rows + recent->count; r++) {
+        struct dun_slice name = dun_slice(r->name, r->name_len);
+        if (!utf8_valid(name)) { /* a Kafka key may be any bytes */
+            l->omitted++;
+            continue;
+        }
+        b.len = 0;
+        struct json_obj history = json_obj_begin(&b);
+        json_obj_u64_always(&history, "messages", r->messages);
+        json_obj_u64_always(&history, "time", r->time_ms);
+        json_obj_end(&history);
+        row_write_channel(&l->rows,
+                          &(struct row_channel){.name = name, .history = dun_buf_view(&b)});
+        (void)list_added(l);
+    }
+    l->omitted += recent->cut;
+    dun_buf_deinit(&b);
+    dun_free(recent);
+}
+
+static void sample_channels(const struct hub *h, bool with_history, struct list *l)
+{
+    const struct hub_channel *c = NULL;
+    size_t rows = sample_rows(h);
+    if (rows > h->channels.count) rows = h->channels.count;
+    if (with_history) sample_history(h, l);
+    l->omitted += h->channels.count - rows;
+    for (; rows > 0; rows--) {
+        c = hub_next(h, c);
+        row_write_channel(&l->rows, &(struct row_channel){.name = hub_channel_name(c),
+                                                          .subscribers = c->sub_count});
+        (void)list_added(l);
+    }
+}
+
+static void sample_clients(const struct hub *h, struct list *l)
+{
+    uint32_t rows = sample_rows(h), count = client_index_size(h), entry = 0;
+    if (rows > count) rows = count;
+    l->omitted = count - rows;
+    for (; rows > 0; rows--)
+        (void)list_client(client_index_after(h, &entry), SAMPLE_NAMES_MAX, l);
 }
 
 /* ---- numbers ---- */
@@ -232,6 +315,8 @@ void query_local_run(struct hub *h, const struct query_subject *q, query_local_e
     case QUERY_PRESENCE: list_presence(hub_find(h, q->text), &l); break;
     case QUERY_CHANNELS: list_channels(h, q->text, &l); break;
     case QUERY_CONNECTIONS: list_connections(h, q->text, &l); break;
+    case QUERY_SOME_CHANNELS: sample_channels(h, q->gathers, &l); break;
+    case QUERY_SOME_CLIENTS: sample_clients(h, &l); break;
     case QUERY_STATS: tell_stats(hub_find(h, q->text), q->key, emit, ctx); return;
     case QUERY_INFO: tell_info(h, q->key, emit, ctx); return;
     case QUERY_CONTROL:
@@ -247,7 +332,7 @@ uint32_t query_local_cost(const struct hub *h, const struct query_subject *q)
     if (q->kind == QUERY_CONTROL) return control_cost(h, q->text) / STATS_CHEAPER;
     if (q->kind == QUERY_CONNECTIONS) return count_connections(h, q->text) / STATS_CHEAPER;
     const struct hub_channel *c = hub_find(h, q->text);
-    if (c == NULL) return 0; /* also for INFO, which only operators ask for */
+    if (c == NULL) return 0; /* also for INFO and samples, which only operators ask for */
     return q->kind == QUERY_STATS ? c->sub_count / STATS_CHEAPER : c->sub_count;
 }
 
@@ -261,6 +346,7 @@ void query_part_write(struct dun_buf *b, const struct query_part *p)
     mp_write_uint(b, p->uptime_s);
     mp_write_bytes(b, p->version);
     mp_write_uint(b, p->parts);
+    if (p->omitted > 0) mp_write_uint(b, p->omitted);
 }
 
 bool query_part_read(struct mp_reader *r, struct query_part *p)
@@ -274,6 +360,7 @@ bool query_part_read(struct mp_reader *r, struct query_part *p)
     p->version = mp_read_bytes(r, QUERY_VERSION_MAX);
     uint64_t parts = mp_read_uint(r);
     p->parts = (uint32_t)parts;
+    p->omitted = mp_at_end(r) ? 0 : mp_read_uint(r);
     return mp_at_end(r) && parts <= QUERY_LIST_MAX && p->users.len % 8 == 0 &&
            utf8_valid(p->version) && (p->rows.len == 0 || row_list_ok(p->rows, p->client_count));
 }

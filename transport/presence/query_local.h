@@ -10,6 +10,7 @@ struct query_subject {
     enum query_kind kind;
     struct dun_slice text; /* see enum query_kind */
     struct dun_slice key;  /* all workers hash user names with it */
+    bool gathers; /* this worker collects the result, so it adds what all voters know alike */
 };
 
 /* One part of a worker's answer. */
@@ -18,7 +19,8 @@ struct query_part {
     struct dun_slice users; /* for STATS and INFO: see distinct_hashes() */
     uint64_t client_count, sub_count, channel_count, uptime_s;
     struct dun_slice version;
-    uint32_t parts; /* in the last part the number of all parts, else 0 */
+    uint64_t omitted; /* in the last part of a sample; on the wire only if it is not 0 */
+    uint32_t parts;   /* in the last part the number of all parts, else 0 */
 };
 
 typedef void (*query_local_emit)(void *ctx, const struct query_part *part);

@@ -63,13 +63,16 @@ void row_write_channel(struct dun_buf *b, const struct row_channel *row)
 {
     char count[U64_TEXT_MAX];
     (void)snprintf(count, sizeof count, "%" PRIu64, row->subscribers);
-    row_write_client(b, &(struct hub_client){.user = row->name, .chan_info = dun_slice_str(count)});
+    row_write_client(b, &(struct hub_client){.user = row->name,
+                                             .conn_info = row->history,
+                                             .chan_info = dun_slice_str(count)});
 }
 
 bool row_next_channel(struct dun_slice *rows, struct row_channel *out)
 {
     for (struct hub_client wire; row_next_client(rows, &wire);) {
         out->name = wire.user;
+        out->history = wire.conn_info;
         if (json_get_u64(wire.chan_info, &out->subscribers) == DUN_OK) return true;
     }
     return false;
@@ -96,6 +99,7 @@ uint32_t row_merge_channels(struct dun_buf *rows)
     for (size_t i = 0; i < count; i++) {
         if (i + 1 < count && dun_slice_eq(at[i].name, at[i + 1].name)) {
             at[i + 1].subscribers += at[i].subscribers;
+            if (at[i].history.len > 0) at[i + 1].history = at[i].history;
             continue;
         }
         row_write_channel(&merged, &at[i]);

@@ -13,6 +13,7 @@
 struct row_channel {
     struct dun_slice name;
     uint64_t subscribers;
+    struct dun_slice history; /* a JSON object, only in QUERY_SOME_CHANNELS; may be empty */
 };
 
 /* A row of QUERY_CONNECTIONS. */

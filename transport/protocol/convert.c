@@ -123,6 +123,7 @@ static void write_channels(struct json_obj *result, struct dun_slice list)
         json_obj_key_text(&channels, row.name);
         struct json_obj o = json_obj_begin(channels.b);
         json_obj_u64_always(&o, "num_clients", row.subscribers);
+        json_obj_raw(&o, "history", row.history);
         json_obj_end(&o);
     }
     json_obj_end(&channels);
@@ -160,6 +161,14 @@ void convert_query_json(const struct query_answer *a, struct dun_buf *out)
     case QUERY_INFO: write_nodes(&o, a); break;
     case QUERY_CHANNELS: write_channels(&o, a->rows); break;
     case QUERY_CONNECTIONS: write_connections(&o, a->rows); break;
+    case QUERY_SOME_CHANNELS:
+        write_channels(&o, a->rows);
+        json_obj_bool(&o, "cut", a->omitted > 0);
+        break;
+    case QUERY_SOME_CLIENTS:
+        write_connections(&o, a->rows);
+        json_obj_u64(&o, "omitted", a->omitted);
+        break;
     case QUERY_CONTROL: json_obj_u64_always(&o, "num_clients", a->clients); break;
     }
     json_obj_bool(&o, "partial", a->partial);

@@ -5,6 +5,7 @@
 #include "transport/centrifuge/api.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"
+#include "transport/protocol/admin/lists.h"
 #include "transport/protocol/admin/tail.h"
 #include "transport/protocol/api/api.h"
 #include "transport/protocol/api/api_method.h"
@@ -133,12 +134,16 @@ static void route_at_worker(struct session *s, const struct http_request *req)
 {
     struct dun_slice method = dun_slice(req->path.data + 1, req->path.len - 1);
     struct dun_slice channel;
-    if (!dun_slice_is(method, "tail")) {
+    if (dun_slice_is(method, "some_channels")) {
+        lists_send(s, QUERY_SOME_CHANNELS);
+    } else if (dun_slice_is(method, "some_clients")) {
+        lists_send(s, QUERY_SOME_CLIENTS);
+    } else if (dun_slice_is(method, "tail")) {
+        const struct hub_namespace *ns = read_channel(s, req, &channel);
+        if (ns != NULL) tail_begin(s, channel, ns);
+    } else {
         proto_api_request(s, req, method);
-        return;
     }
-    const struct hub_namespace *ns = read_channel(s, req, &channel);
-    if (ns != NULL) tail_begin(s, channel, ns);
 }
 
 static size_t input_at_worker(struct session *s, uint8_t *data, size_t len)
@@ -160,14 +165,11 @@ const struct protocol protocol_console = {.half_open = true,
 static const struct call {
     const char *name, *scope;
     proto_http_handler run;
-} calls[] = {{"busiest", "channels", send_busiest},
-             {"options", "channels", send_options},
-             {"tail", "history", hand_over},
-             {"history", "history", hand_over},
-             {"presence", "presence", hand_over},
-             {"publish", "publish", hand_over},
-             {"connections", "connections", hand_over},
-             {"disconnect", "disconnect", hand_over}};
+} calls[] = {{"busiest", "channels", send_busiest},      {"options", "channels", send_options},
+             {"some_channels", "channels", hand_over},   {"tail", "history", hand_over},
+             {"history", "history", hand_over},          {"presence", "presence", hand_over},
+             {"publish", "publish", hand_over},          {"connections", "connections", hand_over},
+             {"some_clients", "connections", hand_over}, {"disconnect", "disconnect", hand_over}};
 
 static bool may_call(uint32_t scopes, const struct call *call)
 {
