@@ -1,7 +1,7 @@
 // A page in the Browser, used as a person uses it: by keys, by clicks and by what is visible.
 import { until } from './wait.mjs';
 
-const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27 };
+const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, ArrowDown: 40 };
 const WATCH = `window.faults = [];
   addEventListener('error', (e) => faults.push(String(e.message)));
   addEventListener('unhandledrejection', (e) => faults.push(String(e.reason?.stack ?? e.reason)));

@@ -70,8 +70,46 @@ story('a key shows what its scopes allow', async () => {
   await page.shows('#key-note', 'refuses this key');
   await enterKey(SUPPORT_KEY);
   await page.shows('#busiest', 'scope “channels”');
+  await page.shows('#channel-list', 'scope “channels”');
   await page.click('#forget-key');
   await enterKey(KEY);
+});
+
+story('the tabs list channels and clients without being given a name', async () => {
+  await page.shows('#channel-list', 'No channel has history or subscribers.');
+  await call(n2, 'publish', { channel: 'news', data: 1 }, { headers });
+  const guest = await connected(n3, { token: jwt(SECRET, { sub: '' }) });
+  const reader = await connected(n2, { token: jwt(SECRET, { sub: 'bob' }) });
+  await reader.ask({ subscribe: { channel: 'quiet' } });
+  await until('both channels are listed', 10_000, async () => {
+    await page.click('#channel-list button');
+    return /news[^]*1 message\s+quiet\s+1 subscriber$/.test(await page.text('#channel-list'));
+  }, { every: 300 });
+  await page.tabTo('#channel-list a');
+  await page.press('ArrowDown');
+  assert.equal(await page.value('document.activeElement.hash'), '#channels/quiet');
+  await picture('channel-list');
+
+  await page.click('nav a[href="#clients"]');
+  await page.shows('#clients-note', /^2 connections\. To find/);
+  await page.shows('#connections', /bob\s+n2[^]*quiet/);
+  await page.shows('#connections', /anonymous\s+n3/);
+  await picture('client-list');
+  await page.click(`button[value="${guest.result.client}"]`);
+  await page.click('#confirm .danger');
+  assert.equal((await guest.end()).code, 3503);
+
+  const crowd = [];
+  while (crowd.length < 120) crowd.push(await connected(n2, { token: jwt(SECRET, { sub: 'bob' }) }));
+  await call(n2, 'broadcast', { channels: crowd.map((_, i) => `c${i}`), data: 1 }, { headers });
+  await until('the list of clients is cut', 10_000, async () => {
+    await page.click('#user-form button');
+    return /^121 connections\. The list is cut to 100 of them/.test(await page.shows('#clients-note', 'connection'));
+  }, { every: 300 });
+  await call(n2, 'disconnect', { user: 'bob' }, { headers });
+  await page.click('nav a[href="#channels"]');
+  await page.shows('#channel-list', 'This list is cut');
+  await picture('channel-list-cut');
 });
 
 story('by keyboard: a channel and a user with markup in their names stay text', async () => {
@@ -174,6 +212,35 @@ story('a hundred edges stay readable, and those in trouble stand out', async () 
   await page.tabTo('#edges button');
   await page.press('Enter');
   await page.shows('#edges tbody', /dunlin-edge-100\s+ready\s+edge[^]*n2, 2 ms behind/);
+});
+
+story('no column is cut off with seven voters, the long names of the chart, and disks', async () => {
+  // The peer's responses are rewritten in the page: the seventh voter is dead, and the others have lost it.
+  const rewrite = (prefix) => (data) => {
+    const { report } = data.peers[0];
+    const disk = { bytes: 3e8, free_bytes: 9e10, sync_ms: 1.4 };
+    const alive = { state: 'alive', report: { ...report, clients: 54_321, disk, missing: { [`${prefix}-6`]: 'no_answer' } } };
+    const voter = (i) => ({ name: `${prefix}-${i}`, role: 'voter', zone: 'northamerica-northeast1-a', ...(i < 6 ? alive : { state: 'dead' }) });
+    const edge = { ...report, ready: false, code: 'starting', edge: { voter: `${prefix}-0`, behind_ms: 12 } };
+    data.peers = Array.from({ length: 7 }, (_, i) => voter(i));
+    data.peers.push({ ...voter(0), name: `${prefix}-edge-7d9c5b6f48-x2v7q`, role: 'edge', report: edge });
+    return data;
+  };
+  const overflowing = `[document.documentElement, ...document.querySelectorAll('#cluster .table, #cluster td')]
+    .filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.innerText.slice(0, 40))`;
+  await page.send('Page.reload');
+  await page.shows('#peers', '3 voters');
+  await page.value('window.realFetch = fetch');
+  for (const prefix of ['prod-dunlin', 'a-release-with-the-longest-name-0123abcd']) {
+    await page.value(`window.fetch = async (...a) => Response.json((${rewrite})('${prefix}')(await (await realFetch(...a)).json()))`);
+    await page.shows('#peers', new RegExp(`${prefix}-0\\s+ready[^]*5 of 6\\s+lost \\S*6`));
+    await page.shows('#edges .tiles', '…x2v7q');
+    for (const width of [1440, 1280, 1100, 1024, 800, 375]) {
+      await page.screen({ width });
+      await picture(`${prefix}-${width}`);
+      assert.deepEqual(await page.value(overflowing), [], `at ${width} px`);
+    }
+  }
 });
 
 story('a page of another origin can neither frame it nor call it', async () => {

@@ -1,8 +1,8 @@
-// The busiest channels, and one channel: its options, its presence, and a form to publish.
+// The list of channels, the busiest ones, and one channel: its options, its presence, and a form to publish.
 import { ApiError, call, may, messageOf, post, resultOf, scopeNote } from './api.js';
 import { bar, byId, el, heading, inputOf, onButton, onSubmit, table, update } from './dom.js';
 import { sleep, untilVisible } from './feed.js';
-import { count, duration, number } from './format.js';
+import { count, duration, number, time } from './format.js';
 import { initMessages, showHistory, showMessages } from './messages.js';
 
 const BUSIEST_MS = 1000;
@@ -14,12 +14,53 @@ let watching = new AbortController();
 /** @type {{ body: string, key: string } | undefined} a publish that may have taken effect */
 let unconfirmed;
 
+/**
+ * @param {string} name
+ * @param {Element[]} details
+ */
+function channelItem(name, ...details) {
+  const attributes = { href: `#channels/${encodeURIComponent(name)}`, 'aria-current': name === channel && 'true' };
+  return el('li', {}, el('a', attributes, el('bdi', {}, name), ...details));
+}
+
+/** @param {{ channels?: Record<string, { num_clients: number, history?: { messages: number, time: number } }>, cut?: boolean, partial?: boolean }} result */
+function listBody({ channels = {}, cut, partial }) {
+  const rows = Object.entries(channels).sort(([, a], [, b]) => (b.history?.time ?? 0) - (a.history?.time ?? 0) || b.num_clients - a.num_clients);
+  const items = rows.map(([name, { num_clients: subscribers, history }]) => {
+    const facts = [subscribers > 0 && `${cut ? 'at least ' : ''}${count(subscribers, 'subscriber')}`, history && count(history.messages, 'message')];
+    return channelItem(name, el('time', {}, history && time(history.time)), el('small.muted', {}, facts.filter(Boolean).join(', ')));
+  });
+  // The Tab key passes the list in one step; the arrow keys move within it.
+  for (const item of items.slice(1)) item.firstElementChild?.setAttribute('tabindex', '-1');
+  const cutText = 'This list is cut. It has the channels that were published to last, and some with subscribers. Open any other by its name.';
+  return [
+    cut && el('p.muted.note', {}, cutText),
+    partial && el('p.down.note', {}, 'A peer did not answer, so its subscribers are missing.'),
+    items.length > 0 ? el('ol', {}, ...items) : !cut && !partial && el('p.empty', {}, 'No channel has history or subscribers.'),
+  ];
+}
+
+/** @param {KeyboardEvent} event */
+function moveInList(event) {
+  const item = /** @type {Element} */ (event.target).closest('li');
+  const next = { ArrowDown: item?.nextElementSibling, ArrowUp: item?.previousElementSibling }[event.key];
+  if (!next) return;
+  event.preventDefault();
+  next.querySelector('a')?.focus();
+}
+
+/** The list is loaded only on demand, because every peer has to answer. */
+async function showList() {
+  const { signal } = watching;
+  const draw = (/** @type {import('./dom.js').Child[]} */ body) =>
+    signal.aborted || update(byId('channel-list'), heading('With history or subscribers', may('some_channels') && el('button', {}, 'Refresh')), ...body);
+  if (!may('some_channels')) draw([scopeNote('channels')]);
+  else draw(await call('some_channels').then(listBody, (error) => [el('p.empty', {}, messageOf(error))]));
+}
+
 /** @param {{ span_ms: number, rate: number, channels: { channel: string, rate: number }[], only_here?: boolean }} result */
 function drawBusiest({ span_ms: span, rate, channels, only_here: onlyHere }) {
-  const items = channels.map((row) => {
-    const attributes = { href: `#channels/${encodeURIComponent(row.channel)}`, 'aria-current': row.channel === channel && 'true' };
-    return el('li', {}, el('a', attributes, el('bdi', {}, row.channel), el('b', {}, number(row.rate)), bar(row.rate / channels[0].rate)));
-  });
+  const items = channels.map((row) => channelItem(row.channel, el('b', {}, number(row.rate)), bar(row.rate / channels[0].rate)));
   const why = span === 0 ? 'Counting…' : rate < 0.1 ? 'No messages in the last seconds.' : 'No channel stands out: the messages are spread over many.';
   update(
     byId('busiest'),
@@ -118,6 +159,7 @@ export function showChannels(name) {
   channel = name ?? '';
   showMessages(channel);
   if (name === undefined) return;
+  showList();
   watchBusiest(watching.signal);
   inputOf('channel-input').value = name;
   byId('channel').hidden = name === '';
@@ -132,6 +174,8 @@ export function showChannels(name) {
 
 export function initChannels() {
   initMessages();
+  onButton('channel-list', showList);
+  byId('channel-list').addEventListener('keydown', moveInList);
   onButton('presence', showPresence);
   onSubmit('publish-form', publish);
   onSubmit('channel-form', () => {

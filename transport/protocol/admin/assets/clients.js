@@ -1,11 +1,11 @@
-// The connections of one user, and disconnecting one of them.
+// The connections of the cluster or of one user, and disconnecting one of them.
 import { call, may, messageOf, scopeNote } from './api.js';
 import { byId, el, inputOf, onButton, onSubmit, table, update } from './dom.js';
-import { count } from './format.js';
+import { count, number } from './format.js';
 
-/** @typedef {{ state?: { node?: string, address?: string, num_channels?: number, channels?: string[] } }} Connection */
+/** @typedef {{ user?: string, state?: { node?: string, address?: string, num_channels?: number, channels?: string[] } }} Connection */
 
-const ROWS_MAX = 200;
+const ROWS_MAX = 300;
 const CHANNELS_MAX = 8;
 
 let user = '';
@@ -22,35 +22,39 @@ function note(level, text) {
 }
 
 function draw() {
-  const rows = [...connections].slice(0, ROWS_MAX).map(([client, { state = {} }]) => {
+  const rows = [...connections].slice(0, ROWS_MAX).map(([client, { user: owner, state = {} }]) => {
     const names = (state.channels ?? []).slice(0, CHANNELS_MAX);
     const more = (state.num_channels ?? 0) - names.length;
     const links = names.map((name) => el('li', {}, el('a', { href: `#channels/${encodeURIComponent(name)}` }, el('bdi', {}, name))));
     return [
       el('code', {}, client),
+      owner ? el('a', { href: `#clients/${encodeURIComponent(owner)}` }, el('bdi', {}, owner)) : el('span.muted', {}, 'anonymous'),
       state.node,
       state.address,
       el('ul.chips', {}, ...links, more > 0 && el('li.muted', {}, `${more} more`)),
       may('disconnect') && el('button.danger', { value: client, 'aria-label': `Disconnect ${client}` }, 'Disconnect'),
     ];
   });
-  update(byId('connections'), rows.length > 0 && table(['Client', 'Peer', 'Address', 'Channels', ''], rows));
+  update(byId('connections'), rows.length > 0 && table(['Client', 'User', 'Peer', 'Address', 'Channels', ''], rows));
 }
 
-/** @param {string} name "": none */
+/** @param {string} name "": any user, or none */
 export async function showClients(name) {
   user = inputOf('user-input').value = name;
   connections = new Map();
   draw();
-  note('muted', name === '' ? 'A user is the “sub” of a connection token.' : 'Asking all peers…');
+  note('muted', 'Asking all peers…');
   if (!may('connections')) update(byId('clients-note'), scopeNote('connections'));
-  if (name === '' || !may('connections')) return;
+  if (!may('connections')) return;
   try {
-    const result = await call('connections', { user });
+    const result = await (name === '' ? call('some_clients') : call('connections', { user }));
     if (name !== user) return;
     connections = new Map(Object.entries(result.connections ?? {}));
-    const shown = connections.size > ROWS_MAX ? `; the first ${ROWS_MAX} are shown` : '';
-    note('muted', `${count(connections.size, 'connection')}${shown}${result.partial ? ', but a peer did not answer' : ''}.`);
+    const total = connections.size + (result.omitted ?? 0);
+    const shown = Math.min(connections.size, ROWS_MAX);
+    const cut = shown < total ? ` The list is cut to ${number(shown)} of them.` : '';
+    const hint = name === '' ? ' To find those of one user, enter the “sub” of that user’s token.' : '';
+    note('muted', `${count(total, 'connection')}${result.partial ? ', but a peer did not answer' : ''}.${cut}${hint}`);
     draw();
   } catch (error) {
     if (name === user) note('down', messageOf(error));
@@ -60,7 +64,7 @@ export async function showClients(name) {
 /** @param {string} client */
 async function disconnect(client) {
   try {
-    const { num_clients: ended = 0, partial } = await call('disconnect', { user, client });
+    const { num_clients: ended = 0, partial } = await call('disconnect', { client });
     if (ended === 0 && partial) {
       note('down', 'A peer did not answer, so the client may still be connected. Try again.');
       return;
@@ -83,7 +87,9 @@ export function initClients() {
   });
   onButton('connections', (client) => {
     chosen = client;
-    update(byId('confirm-text'), el('code', {}, client), ' of ', el('bdi', {}, user), ' is told not to reconnect. Its token stays valid.');
+    const owner = connections.get(client)?.user;
+    const whose = owner ? [' of ', el('bdi', {}, owner)] : [];
+    update(byId('confirm-text'), el('code', {}, client), ...whose, ' is told not to reconnect.', owner && ' Its token stays valid.');
     dialog.returnValue = '';
     dialog.showModal();
   });

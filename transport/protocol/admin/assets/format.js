@@ -59,5 +59,8 @@ export function shorten(names, max) {
   if (names.every((name) => name.length <= max)) return names;
   let shared = 0;
   while (names.every((name) => name.length > shared + 1 && name[shared] === names[0][shared])) shared++;
+  // The last part of a pod's name stays whole if it fits.
+  const part = names[0].lastIndexOf('-', shared) + 1;
+  if (part > 0 && part < shared && names.every((name) => name.length - part <= max)) shared = part;
   return names.map((name) => name.slice(shared).slice(-max));
 }

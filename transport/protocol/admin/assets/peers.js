@@ -6,7 +6,9 @@ import { bytes, compact, count, duration, number, shorten, words } from './forma
 /** @typedef {import('./feed.js').Cluster} Cluster */
 
 const COLOURS = 7;
+const LOST_NAME_MAX = 16;
 const TROUBLED_EDGES_MAX = 10;
+const SHORT_LABEL_MAX = 10; // characters of a peer's name and zone, with which its row fits beside the groups
 let listAllEdges = false;
 
 /** @param {Cluster} cluster */
@@ -83,7 +85,10 @@ function linksCell(cluster, { name, role, report }) {
   if (others.length === 0) return '–';
   const title = lost.map(([voter, cause]) => `${voter}: ${words(cause)}`).join(', ');
   const text = `${others.length - lost.length} of ${others.length}`;
-  return lost.length === 0 ? text : el('span.down', { title }, `${text}, lost ${lost.map(([voter]) => voter).join(', ')}`);
+  if (lost.length === 0) return el('span.links', {}, text);
+  const labels = shorten([...lost.map(([voter]) => voter), name], LOST_NAME_MAX).slice(0, -1);
+  const names = labels.map((label, i) => (label === lost[i][0] ? label : `…${label}`));
+  return el('span.down', { title }, el('span.links', {}, text), el('span.lost', {}, `lost ${names.join(', ')}`));
 }
 
 /**
@@ -181,6 +186,8 @@ export function showPeers(cluster) {
   const voters = votersOf(cluster);
   const edges = cluster.peers.length - voters.length - others.length;
   const summary = [count(voters.length, 'voter'), edges > 0 && count(edges, 'edge'), others.length > 0 && count(others.length, 'other')];
+  const isLong = (/** @type {Peer} */ { name, zone = '', report }) => name.length + zone.length > SHORT_LABEL_MAX || report?.disk !== undefined;
+  byId('cluster').classList.toggle('long-rows', [...voters, ...others].some(isLong));
   update(byId('peers'), heading('Peers', summary.filter(Boolean).join(', ')), peerTable(cluster, [...voters, ...others]));
   showGroups(cluster);
   showEdges(cluster);
