@@ -1,4 +1,4 @@
-# Three peers on one host, with clients on ports 8000, 8001 and 8002.
+# Three peers on one host, with clients on ports 8000, 8001 and 8002, and the dashboard at http://127.0.0.1:7948/.
 # The secrets come from a file named .env beside this one; docs/containers.md shows how to make it.
 
 x-peer: &peer
@@ -30,24 +30,25 @@ x-peer: &peer
     timeout: 3s
     start_period: 10s
 
-# A peer's name is its host name. Remove "127.0.0.1:" to admit clients from other hosts.
+# A peer's name is its host name. To admit clients from other hosts, remove "127.0.0.1:" from the first port.
+# Keep it on the second: that is the admin port, which has no TLS and shows its figures without a password.
 services:
   n1:
     <<: *peer
     build: . # once, for all three
     hostname: n1
     volumes: ["n1:/var/lib/dunlin"]
-    ports: ["127.0.0.1:8000:8000"]
+    ports: ["127.0.0.1:8000:8000", "127.0.0.1:7948:7948"]
   n2:
     <<: *peer
     hostname: n2
     volumes: ["n2:/var/lib/dunlin"]
-    ports: ["127.0.0.1:8001:8000"]
+    ports: ["127.0.0.1:8001:8000", "127.0.0.1:7958:7948"]
   n3:
     <<: *peer
     hostname: n3
     volumes: ["n3:/var/lib/dunlin"]
-    ports: ["127.0.0.1:8002:8000"]
+    ports: ["127.0.0.1:8002:8000", "127.0.0.1:7968:7948"]
 
 # The history. `docker compose down --volumes` deletes it.
 volumes:

@@ -149,6 +149,31 @@ def check_confinement(peer):
     assert os.statvfs(proc / "root").f_flag & os.ST_RDONLY, "the root can be written"
 
 
+def published_ports(service):
+    """Maps each published port of a container to its address on the host. Compose 2 prints objects, Compose 1 texts."""
+    ports = service["ports"]
+    texts = [p if isinstance(p, str) else f"{p.get('host_ip', '')}:{p['published']}:{p['target']}" for p in ports]
+    return {int(target): host for host, target in (text.removesuffix("/tcp").rsplit(":", 1) for text in texts)}
+
+
+def check_dashboard(peer):
+    """Opens it in the host's browser. socat publishes the port, as an engine's proxy does."""
+    host, port = published_ports(peer.service)[7948].split(":")
+    assert host == "127.0.0.1", "the admin port has no password"
+    proxy = subprocess.Popen(["socat", f"TCP-LISTEN:{port},bind={host},fork", f"TCP:{peer.address}:7948"])
+    flags = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server"]
+    show = ["chromium", *flags, f"--user-data-dir={WORK / 'chromium'}", "--virtual-time-budget=900", "--dump-dom"]
+    try:
+        until("the dashboard opens", lambda: f"Live from {peer.name}" in attempt(*show, f"http://{host}:{port}/").stdout)
+        headers = {"Origin": f"http://{host}:{port}", "X-API-Key": peer.service["environment"]["DUNLIN_API_KEY"]}
+        request = urllib.request.Request(f"http://{host}:{port}/dashboard/api/some_channels", b"{}", headers)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=DEADLINE_S) as response:
+            assert "news" in json.load(response)["result"]["channels"]
+    finally:
+        proxy.kill()
+    print(f"the dashboard of {peer.name} opens at http://{host}:{port}/")
+
+
 def check_cluster(n1, n2, n3):
     n1.start()
     until("n1 is alive", n1.is_alive)
@@ -162,6 +187,10 @@ def check_cluster(n1, n2, n3):
     print(n1.exec("dunlin", "status"), end="")
 
     epoch = json.loads(n1.exec("dunlin", "pub", "news", '"before"', "--json"))["epoch"]
+    assert len({published_ports(peer.service)[7948] for peer in (n1, n2, n3)}) == 3
+    for peer in (n1, n2, n3):
+        assert all(host.startswith("127.0.0.1:") for host in published_ports(peer.service).values())
+    check_dashboard(n2)
     assert n1.stop("KILL") != 0
     n2.exec("dunlin", "pub", "news", '"after"', "--timeout", "50000")
     for peer in (n2, n3):
