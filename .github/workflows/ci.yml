@@ -1,0 +1,108 @@
+# Runs the gate. On a tag such as v1.2.3 it also builds the files of scripts/release for amd64 and arm64, and
+# publishes them as a GitHub release. This workflow has never run: only tests/release/workflow checks it.
+name: ci
+
+on:
+  push:
+    branches: [main]
+    tags: ["v[0-9]*"]
+  pull_request:
+
+permissions: {}
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    permissions:
+      contents: read
+    container:
+      image: debian:12
+      # The tests make namespaces, mounts and cgroups.
+      options: --privileged --init
+    steps:
+      # Without git, the next step would download the files without their history, which the tests need.
+      - &install-git
+        name: Install git
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git
+          git config --system --add safe.directory '*'
+      - &checkout
+        uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: .ci/run
+      - if: failure()
+        uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
+        with:
+          name: test-results
+          path: build/results
+
+  files:
+    if: github.ref_type == 'tag'
+    strategy:
+      matrix:
+        include:
+          - {architecture: amd64, runner: ubuntu-24.04}
+          - {architecture: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    permissions:
+      contents: read
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - *install-git
+      - *checkout
+      # The libraries that the base image already has are bundled too, so they need their security updates.
+      - run: DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
+      - run: scripts/release --tag "$GITHUB_REF_NAME"
+      - name: Test the files
+        run: |
+          . scripts/lib/packages.sh
+          packages_ensure "${packages_image[@]}" procps
+          tests/release/files build/dist
+      - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
+        with:
+          name: files-${{ matrix.architecture }}
+          path: build/dist
+          if-no-files-found: error
+
+  # The only job that may write. It runs none of the repository's programs.
+  publish:
+    needs: [gate, files]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@37930b1c2abaa49bbe596cd826c3c89aef350131 # v7.0.0
+        with:
+          pattern: files-*
+      # Both architectures make the chart and the npm package. The check fails unless they made the same bytes.
+      - name: Merge the architectures
+        run: |
+          mkdir dist
+          cp files-amd64/* dist/
+          cp files-arm64/* dist/
+          sort -k 2 files-*/SHA256SUMS | uniq >dist/SHA256SUMS
+          cd dist
+          sha256sum --check --strict SHA256SUMS
+      - name: Publish
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          gh release create "$GITHUB_REF_NAME" dist/* --verify-tag --title "Dunlin ${GITHUB_REF_NAME#v}" \
+            --notes "CHANGELOG.md lists the changes, and docs/install.md explains how to install each file."
