@@ -319,7 +319,8 @@ static void on_other_line(struct crowd_conn *c, struct dun_slice line)
         if (c->state == CROWD_LIVE && w->o.answer != NULL) {
             w->o.answer(w->o.ctx, c, r.id, r.error.code);
         } else {
-            wrong(c, "refused", line);
+            bool unknown = r.error.code == CMD_ERR_UNKNOWN_CHANNEL;
+            wrong(c, unknown ? "refused; is the channel's namespace configured?" : "refused", line);
         }
     } else if (r.type == CMD_REPLY_UNSUBSCRIBE) {
         struct dun_buf again = {0};

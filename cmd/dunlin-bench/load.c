@@ -37,8 +37,9 @@ static void on_answer(void *ctx, const struct client_answer *a)
     bool again = a->temporary || a->code == CMD_ERR_OUTCOME_UNKNOWN;
     if (a->e != DUN_OK && !again) {
         char text[200];
-        (void)snprintf(text, sizeof text, "a publish failed: %u %.*s", a->code,
-                       (int)(a->text.len < 150 ? a->text.len : 150), (const char *)a->text.data);
+        (void)snprintf(text, sizeof text, "a publish failed: %u %.*s%s", a->code,
+                       (int)(a->text.len < 100 ? a->text.len : 100), (const char *)a->text.data,
+                       a->code == CMD_ERR_UNKNOWN_CHANNEL ? "; is its namespace configured?" : "");
         load_fail(l, text);
         return;
     }

@@ -565,10 +565,11 @@ void api_responses_item(struct dun_buf *b, struct api_responses *w, uint64_t off
     api_write_publish(b, offset, epoch);
 }
 
-void api_responses_error(struct dun_buf *b, struct api_responses *w, enum cmd_error code)
+void api_responses_error(struct dun_buf *b, struct api_responses *w, enum cmd_error code,
+                         const char *detail)
 {
     json_arr_next(&w->items);
-    api_write_error(b, code, NULL, false);
+    api_write_error(b, code, detail, false);
 }
 
 void api_responses_end(struct dun_buf *b, struct api_responses *w)

@@ -110,7 +110,8 @@ struct api_responses {
 void api_responses_begin(struct dun_buf *b, struct api_responses *w);
 void api_responses_item(struct dun_buf *b, struct api_responses *w, uint64_t offset,
                         struct dun_slice epoch);
-void api_responses_error(struct dun_buf *b, struct api_responses *w, enum cmd_error code);
+void api_responses_error(struct dun_buf *b, struct api_responses *w, enum cmd_error code,
+                         const char *detail);
 void api_responses_end(struct dun_buf *b, struct api_responses *w);
 
 void api_write_history(struct dun_buf *b, const struct cmd_history_result *r);

@@ -22,6 +22,14 @@ static const struct hub_namespace *ns_of(const struct hub *h, struct dun_slice n
     return NULL;
 }
 
+struct dun_slice hub_ns_name(const struct hub *h, struct dun_slice channel, bool *configured)
+{
+    const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));
+    struct dun_slice name = store_namespace_of(channel, slash != NULL);
+    *configured = ns_of(h, name) != NULL;
+    return name;
+}
+
 const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel)
 {
     const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));

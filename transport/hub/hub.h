@@ -288,6 +288,8 @@ uint64_t hub_hash(const struct hub *h, struct dun_slice bytes);
 
 /* The configured namespace of @channel; NULL: there is none, or its source has no such channel. */
 const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel);
+/* The part of @channel that names its namespace, for error messages. */
+struct dun_slice hub_ns_name(const struct hub *h, struct dun_slice channel, bool *configured);
 
 struct hub_channel {
     struct dun_map_node node;

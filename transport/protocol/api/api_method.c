@@ -18,6 +18,7 @@
 #include "transport/protocol/api/api_drain.h"
 #include "transport/protocol/api/api_voters.h"
 #include "transport/protocol/convert.h"
+#include "transport/protocol/explain.h"
 
 #include <stdio.h>
 
@@ -47,22 +48,16 @@ static void done(struct session *s, uint32_t tag, const struct node_reply *r)
 /* ---- publish, broadcast ---- */
 
 /* Says whether it may be published, as that decides how to go on. */
-static void not_published(struct session *s, dun_err e)
+static void not_published(struct session *s, dun_err e, const char *why)
 {
-    char detail[160];
+    char detail[EXPLAIN_SIZE + 32];
     if (e == DUN_E_UNREADY) {
         api_call_unready(s);
-    } else if (e == DUN_E_CONFIG) {
-        api_call_error(s, convert_error(e),
-                       "skip_history needs a channel that is not in Kafka; not published");
-    } else if (e == DUN_E_TIMEOUT) {
-        api_call_error(s, convert_error(e),
-                       "it may be published, or yet be; repeat it with the same idempotency_key");
-    } else {
-        snprintf(detail, sizeof detail, "refused, not published: %s",
-                 e == DUN_E_MALFORMED ? PROTO_NO_JSON_TEXT : dun_err_text(e));
-        api_call_error(s, convert_error(e), detail);
+        return;
     }
+    snprintf(detail, sizeof detail, "%s%s",
+             e == DUN_E_TIMEOUT ? "" : "refused, not published: ", why);
+    api_call_error(s, convert_error(e), detail);
 }
 
 static dun_err check_size(const struct hub_options *o, const struct api_publish *q,
@@ -83,7 +78,7 @@ static void published(struct session *s, uint32_t tag, const struct node_reply *
     char epoch[SUB_EPOCH_MAX];
     (void)tag;
     if (r->err != DUN_OK) {
-        not_published(s, r->err);
+        not_published(s, r->err, explain_publish_error(r->err));
         return;
     }
     sub_epoch_text(r->epoch, epoch);
@@ -100,7 +95,11 @@ static dun_err publish(struct session *s, struct dun_slice body, struct api_refu
     struct hub_publish p = convert_publish(s->hub, &q);
     api_call(s)->http.replied = published;
     e = publish_submit(s->hub, &(struct publish_request){.message = p, .session = s});
-    if (e != DUN_OK) not_published(s, e);
+    char text[EXPLAIN_SIZE];
+    if (e == DUN_E_UNKNOWN && hub_ns(s->hub, q.channel) == NULL)
+        not_published(s, e, explain_unknown_channel(s->hub, q.channel, text));
+    else if (e != DUN_OK)
+        not_published(s, e, explain_publish_error(e));
     return DUN_OK;
 }
 
@@ -163,7 +162,7 @@ static void published_one(struct session *s, uint32_t tag, const struct node_rep
         if (o->err == DUN_OK) {
             api_responses_item(b, &w, o->seq, dun_slice_str(epoch));
         } else {
-            api_responses_error(b, &w, convert_error(o->err));
+            api_responses_error(b, &w, convert_error(o->err), explain_publish_error(o->err));
         }
     }
     api_responses_end(b, &w);
@@ -182,7 +181,7 @@ static dun_err broadcast(struct session *s, struct dun_slice body, struct api_re
     call->count = call->outstanding = q.channel_count;
     call->outcomes = dun_realloc(call->outcomes, call->count * sizeof *call->outcomes);
     e = broadcast_begin(s, &p, q.channels, q.channel_count);
-    if (e != DUN_OK) not_published(s, e);
+    if (e != DUN_OK) not_published(s, e, explain_publish_error(e));
     return DUN_OK;
 }
 
@@ -191,13 +190,18 @@ static dun_err broadcast(struct session *s, struct dun_slice body, struct api_re
 /* Libraries expect the whole history in one reply. It is written at once, while clients wait. */
 enum { HISTORY_BYTES_MAX = 8 << 20 };
 
-static dun_err check_channel(const struct session *s, struct dun_slice channel,
-                             enum rights_right right, struct api_refusal *why)
+/* Returns false after it has replied with the error. */
+static bool check_channel(struct session *s, struct dun_slice channel, enum rights_right right)
 {
     struct access_request q = {.right = right, .basis = ACCESS_BY_SERVER, .channel = channel};
     struct access_grant grant;
+    char text[EXPLAIN_SIZE];
+    const char *detail = NULL;
     dun_err e = access_decide(s->hub, &q, &grant);
-    return e == DUN_OK ? DUN_OK : refuse(why, convert_error(e), NULL);
+    if (e == DUN_E_UNKNOWN) detail = explain_unknown_channel(s->hub, channel, text);
+    if (e == DUN_E_CONFIG) detail = explain_missing_feature(s->hub, channel, right, text);
+    if (e != DUN_OK) api_call_error(s, convert_error(e), detail);
+    return e == DUN_OK;
 }
 
 static void history_done(struct session *s, uint32_t id, dun_err e, const struct history *got)
@@ -213,7 +217,7 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
     } else if (e != DUN_OK && cmd_error_of(e) == CMD_ERR_INTERNAL) {
         api_call_unready(s);
     } else if (e != DUN_OK) {
-        api_call_error(s, cmd_error_of(e), NULL);
+        api_call_error(s, cmd_error_of(e), explain_history_error(e));
     } else {
         char epoch[SUB_EPOCH_MAX];
         struct cmd_publication *pubs = convert_publications(got->msgs, got->count);
@@ -230,8 +234,7 @@ static dun_err history(struct session *s, struct dun_slice body, struct api_refu
 {
     struct cmd_history q;
     dun_err e = api_decode_history(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = check_channel(s, q.channel, RIGHTS_HISTORY, why);
-    if (e != DUN_OK) return e;
+    if (e != DUN_OK || !check_channel(s, q.channel, RIGHTS_HISTORY)) return e;
     struct history_query query = convert_history(&q);
     query.barrier_min = api_call(s)->barrier_min;
     /* The replies of a batch share 4 MiB. */
@@ -244,8 +247,7 @@ static dun_err history_remove(struct session *s, struct dun_slice body, struct a
 {
     struct cmd_channel q;
     dun_err e = api_decode_channel(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = check_channel(s, q.channel, RIGHTS_HISTORY, why);
-    if (e != DUN_OK) return e;
+    if (e != DUN_OK || !check_channel(s, q.channel, RIGHTS_HISTORY)) return e;
     if (hub_ns(s->hub, q.channel)->source != HUB_SOURCE_CLUSTER)
         return refuse(why, CMD_ERR_NOT_AVAILABLE, "the history of this channel is in Kafka");
     api_call(s)->http.replied = done;
@@ -260,7 +262,8 @@ static void gathered(struct session *s, uint32_t id, enum query_kind kind, dun_e
     (void)id;
     if (e != DUN_OK) {
         api_call_error(s, cmd_error_of(e),
-                       kind == QUERY_PRESENCE ? NULL : "the list is over 4 MiB; ask for less");
+                       kind == QUERY_PRESENCE ? "the list is over 4 MiB; presence_stats only counts"
+                                              : "the list is over 4 MiB; ask for less");
     } else {
         struct json_obj reply = json_obj_begin(api_call_body(s));
         json_obj_key(&reply, "result");
@@ -281,8 +284,8 @@ static dun_err ask_channel(struct session *s, enum query_kind kind, struct dun_s
 {
     struct cmd_channel q;
     dun_err e = api_decode_channel(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = check_channel(s, q.channel, RIGHTS_PRESENCE, why);
-    return e == DUN_OK ? ask(s, kind, q.channel, why) : e;
+    if (e != DUN_OK || !check_channel(s, q.channel, RIGHTS_PRESENCE)) return e;
+    return ask(s, kind, q.channel, why);
 }
 
 static dun_err presence(struct session *s, struct dun_slice body, struct api_refusal *why)
@@ -378,8 +381,8 @@ static dun_err subscribe(struct session *s, struct dun_slice body, struct api_re
 {
     struct api_order q;
     dun_err e = api_decode_subscribe(body, &s->hub->scratch, &q, why);
-    if (e == DUN_OK) e = check_channel(s, q.channel, RIGHTS_SUBSCRIBE, why);
-    if (e == DUN_OK) e = check_terms(s->hub, q.terms, why);
+    if (e != DUN_OK || !check_channel(s, q.channel, RIGHTS_SUBSCRIBE)) return e;
+    e = check_terms(s->hub, q.terms, why);
     return e == DUN_OK ? give(s, CONTROL_SUBSCRIBE, &q, why) : e;
 }
 

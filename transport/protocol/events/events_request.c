@@ -6,10 +6,13 @@
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/events/events.h"
+#include "transport/protocol/explain.h"
 #include "transport/protocol/http.h"
 #include "transport/protocol/ping.h"
 #include "transport/protocol/resume.h"
 #include "transport/protocol/token.h"
+
+#include <stdio.h>
 
 enum { WAIT_S_DEFAULT = 25, WAIT_S_MAX = 30 /* deploy/nginx.conf waits for 35 */ };
 
@@ -31,12 +34,20 @@ static bool has_position(struct dun_slice id, struct dun_slice channel)
     return r.recover && sub_epoch_parse(r.epoch, &epoch);
 }
 
+static bool refuse_unknown_channel(struct session *s, struct dun_slice channel)
+{
+    char why[EXPLAIN_SIZE], text[EXPLAIN_SIZE + 32];
+    (void)snprintf(text, sizeof text, "unknown channel: %s\n",
+                   explain_unknown_channel(s->hub, channel, why));
+    return refuse(s, 404, text);
+}
+
 static bool add_channel(struct session *s, struct dun_slice channel, struct events_wanted *w)
 {
     if (!access_name_ok(channel))
         return refuse(s, 400, "the channel's name must have 1 to 255 bytes\n");
     const struct hub_namespace *ns = hub_ns(s->hub, channel);
-    if (ns == NULL) return refuse(s, 404, "unknown channel: its namespace is not configured\n");
+    if (ns == NULL) return refuse_unknown_channel(s, channel);
     if (w->form == EVENTS_POLL && !hub_log_has_history(s->hub, ns, channel) &&
         !has_position(w->id, channel))
         return refuse(s, 400,

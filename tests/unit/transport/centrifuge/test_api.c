@@ -171,7 +171,7 @@ static void answers_have_the_protocol_s_shape(void **state)
     b.len = 0;
     api_responses_begin(&b, &w);
     api_responses_item(&b, &w, 1, S("e"));
-    api_responses_error(&b, &w, CMD_ERR_UNKNOWN_CHANNEL);
+    api_responses_error(&b, &w, CMD_ERR_UNKNOWN_CHANNEL, NULL);
     api_responses_end(&b, &w);
     ASSERT_SLICE(dun_buf_view(&b), "{\"result\":{\"responses\":[{\"result\":{\"offset\":1,"
                                    "\"epoch\":\"e\"}},{\"error\":{\"code\":102,"

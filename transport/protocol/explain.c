@@ -1,0 +1,78 @@
+/* transport/protocol/explain.c: see the header. */
+#include "transport/protocol/explain.h"
+
+#include "transport/protocol/convert.h"
+
+#include <stdio.h>
+
+enum { NAME_SHOWN_MAX = 64, LABEL_SIZE = NAME_SHOWN_MAX + 32 };
+
+/* A client chooses the name, so only a short and plain one is repeated. */
+static bool is_fit_to_show(struct dun_slice name)
+{
+    for (size_t i = 0; i < name.len; i++)
+        if (name.data[i] < ' ' || name.data[i] > '~' || strchr("\"'\\<>&", name.data[i]) != NULL)
+            return false;
+    return name.len <= NAME_SHOWN_MAX;
+}
+
+static const char *namespace_label(struct dun_slice name, char out[LABEL_SIZE])
+{
+    if (name.len == 0) return "the default namespace";
+    if (!is_fit_to_show(name)) return "the channel's namespace";
+    (void)snprintf(out, LABEL_SIZE, "the namespace '%.*s'", (int)name.len, (const char *)name.data);
+    return out;
+}
+
+const char *explain_unknown_channel(const struct hub *h, struct dun_slice channel,
+                                    char out[EXPLAIN_SIZE])
+{
+    char label[LABEL_SIZE];
+    bool configured;
+    struct dun_slice name = hub_ns_name(h, channel, &configured);
+    const char *why =
+        configured      ? "reads from Kafka, and no topic of the configuration gives this channel"
+        : name.len == 0 ? "is not configured; add one with an empty name to `namespaces`, or begin "
+                          "the channel's name with another namespace and ':'"
+                        : "is not configured; the part of a channel's name before ':' is its "
+                          "namespace, so add that to `namespaces`, or use a name without ':'";
+    (void)snprintf(out, EXPLAIN_SIZE, "%s %s", namespace_label(name, label), why);
+    return out;
+}
+
+const char *explain_missing_feature(const struct hub *h, struct dun_slice channel,
+                                    enum rights_right right, char out[EXPLAIN_SIZE])
+{
+    char label[LABEL_SIZE];
+    bool configured;
+    (void)snprintf(
+        out, EXPLAIN_SIZE, "%s %s", namespace_label(hub_ns_name(h, channel, &configured), label),
+        right == RIGHTS_HISTORY ? "keeps no history; give it history_size and history_ttl"
+                                : "has no presence; give it presence: true");
+    return out;
+}
+
+const char *explain_publish_error(dun_err e)
+{
+    if (e == DUN_E_UNKNOWN)
+        return "the channel's namespace, the part of its name before ':', is not configured, or "
+               "its Kafka topic does not exist";
+    if (e == DUN_E_DENIED)
+        return "the channel's namespace has kafka_direction: in, or the brokers deny the write";
+    if (e == DUN_E_FULL)
+        return "the cluster holds as many channels or idempotency keys as it can; use fewer, or "
+               "wait until some expire";
+    if (e == DUN_E_TOO_BIG) return "the message is over a size limit of the server or of Kafka";
+    if (e == DUN_E_MALFORMED) return PROTO_NO_JSON_TEXT;
+    if (e == DUN_E_CONFIG) return "skip_history needs a channel that is not in Kafka";
+    if (e == DUN_E_TIMEOUT)
+        return "it may be published, or yet be; repeat it with the same idempotency_key";
+    return dun_err_text(e);
+}
+
+const char *explain_history_error(dun_err e)
+{
+    if (e == DUN_E_GONE) return "the position in since is from another epoch of the channel";
+    if (e == DUN_E_MALFORMED) return "with reverse, since needs an offset above 0";
+    return dun_err_text(e);
+}
