@@ -7,9 +7,10 @@
 #include "cmd/dunlin/ask.h"
 #include "cmd/dunlin/table.h"
 #include "cmd/dunlin/top_screen.h"
+#include "cmd/dunlin/top_terminal.h"
+#include "transport/client/client.h"
 #include "transport/codec/json_obj.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
@@ -17,6 +18,8 @@
 
 enum {
     ANSWER_MS = 4000,
+    FRAME_MS = 1000,
+    KEY_CHECK_MS = 50,
     ROWS_DEFAULT = 24,
     ROWS_FIXED = 24, /* about what the picture takes besides its three lists */
     LIST_ROWS_MIN = 3
@@ -32,14 +35,6 @@ struct top {
     char why[2 * CLIENT_WHY_MAX]; /* there is no data */
     int failure;                  /* the exit status for that */
 };
-
-static volatile sig_atomic_t stopped;
-
-static void on_signal(int number)
-{
-    (void)number;
-    stopped = 1;
-}
 
 static void add_admin(struct top *t, const char *url)
 {
@@ -59,21 +54,58 @@ static void find_admins(struct top *t, const struct client_servers *given)
     ask_free(asks, given->count);
 }
 
+struct exchange {
+    struct top *t;
+    struct client_http *http;
+    uv_timer_t key_check;
+    struct dun_buf *body;
+    int status;
+};
+
+static void on_response(void *ctx, const struct client_http_result *r)
+{
+    struct exchange *x = ctx;
+    uv_close((uv_handle_t *)&x->key_check, NULL);
+    if (r->e != DUN_OK) {
+        (void)snprintf(x->t->why, sizeof x->t->why, "no server answered; %s", r->why);
+        return;
+    }
+    x->status = r->status;
+    if (json_check_type(r->body, JSON_OBJECT) == DUN_OK) dun_buf_slice(x->body, r->body);
+}
+
+/* A peer that hangs must not keep the user from leaving. */
+static void on_key_check(uv_timer_t *timer)
+{
+    struct exchange *x = timer->data;
+    if (!top_terminal_wait(0)) return;
+    client_http_cancel(x->http);
+    uv_close((uv_handle_t *)timer, NULL);
+}
+
 /* The HTTP status; 0: no response. @body is empty unless it is a JSON object. */
 static int request(struct top *t, struct client_http_options o, struct dun_buf *body)
 {
     struct client_servers one = {.count = 1};
-    struct client_http_result r;
-    struct client_http_text text;
+    struct exchange x = {.t = t, .body = body};
+    struct dun_prng prng;
+    uv_loop_t loop;
     one.list[0] = t->admins.list[t->at];
     one.list[0].weight = 1;
     o.servers = &one;
     o.answer_ms = ANSWER_MS;
     body->len = 0;
-    client_http_run(&o, &r, body, &text);
-    if (r.e != DUN_OK) (void)snprintf(t->why, sizeof t->why, "no server answered; %s", r.why);
-    if (r.e != DUN_OK || json_check_type(dun_buf_view(body), JSON_OBJECT) != DUN_OK) body->len = 0;
-    return r.e == DUN_OK ? r.status : 0;
+    client_seed(&prng);
+    int rc = uv_loop_init(&loop);
+    DUN_ASSERT(rc == 0);
+    (void)uv_timer_init(&loop, &x.key_check);
+    x.key_check.data = &x;
+    x.http = client_http_start(&loop, &o, &prng, on_response, &x);
+    uv_timer_start(&x.key_check, on_key_check, KEY_CHECK_MS, KEY_CHECK_MS);
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    rc = uv_loop_close(&loop);
+    DUN_ASSERT(rc == 0);
+    return x.status;
 }
 
 /* A request without the key would count as a wrong key, so it first asks what it may call. */
@@ -102,7 +134,7 @@ static void load_busiest(struct top *t)
 static bool load(struct top *t)
 {
     t->failure = EXIT_UNAVAILABLE;
-    for (uint32_t tried = 0; tried < t->admins.count && !stopped; tried++) {
+    for (uint32_t tried = 0; tried < t->admins.count && !top_terminal_wait(0); tried++) {
         int status = request(
             t, (struct client_http_options){.method = "GET", .path = "/dashboard/data"}, &t->data);
         if (field(dun_buf_view(&t->data), "health").len > 0) {
@@ -172,6 +204,7 @@ static void redraw(struct top *t, bool loaded)
         write_text(t, rows, &text);
     else
         dun_buf_printf(&text, "No data; trying again.\n%s\n", t->why);
+    dun_buf_str(&text, "\nPress q to leave.\n");
     dun_terminal_send("\033[H\033[?7l");
     if (loaded && getenv("NO_COLOR") == NULL)
         dun_terminal_send(top_screen_colour(dun_buf_view(&t->data)));
@@ -198,10 +231,9 @@ static void print_frame(const struct top *t, bool first)
     dun_buf_deinit(&out);
 }
 
-/* @count 0: redraws the terminal until a signal comes. */
+/* @count 0: redraws the terminal until the user leaves. */
 static int run(struct top *t, uint64_t count)
 {
-    struct sigaction action = {.sa_handler = on_signal};
     bool loaded = load(t);
     /* The peer counts channels only from the first request on. */
     if (loaded && count > 0 && t->busiest.len > 0 && field_number(busiest_of(t), "span_ms") == 0) {
@@ -209,20 +241,19 @@ static int run(struct top *t, uint64_t count)
         loaded = load(t);
     }
     if (!loaded) return args_fail(t->failure, "top: %s", t->why);
-    (void)sigaction(SIGINT, &action, NULL);
-    (void)sigaction(SIGTERM, &action, NULL);
-    if (count == 0) dun_terminal_send("\033[?1049h");
-    for (uint64_t frame = 1; !stopped && (loaded || count == 0); frame++) {
+    bool left = false;
+    top_terminal_open(count == 0, count != 1 && isatty(STDOUT_FILENO));
+    for (uint64_t frame = 1; !left && (loaded || count == 0); frame++) {
         if (count == 0)
             redraw(t, loaded);
         else
             print_frame(t, frame == 1);
         if (fflush(stdout) != 0 || frame == count) break;
-        sleep(1); /* a signal ends it */
-        loaded = load(t);
+        if (!top_terminal_wait(FRAME_MS)) loaded = load(t);
+        left = top_terminal_wait(0);
     }
-    if (count == 0) dun_terminal_send("\033[?1049l");
-    return loaded || stopped ? EXIT_FINE : args_fail(t->failure, "top: %s", t->why);
+    top_terminal_close();
+    return loaded || left ? EXIT_FINE : args_fail(t->failure, "top: %s", t->why);
 }
 
 int dunlin_top(int argc, char **argv)
@@ -238,9 +269,9 @@ int dunlin_top(int argc, char **argv)
         .usage = "top [OPTION]...",
         .summary =
             "Shows how many more voters the cluster can lose, its load, peers and events, and\n"
-            "with an API key its busiest channels. A terminal is redrawn each second until\n"
-            "Ctrl-C. Other output, and --json, get one picture. It reads a peer's admin port;\n"
-            "--server may name that or the client port.",
+            "with an API key its busiest channels. A terminal is redrawn each second until you\n"
+            "press q or Ctrl-C. Other output, and --json, get one picture. It reads a peer's\n"
+            "admin port; --server may name that or the client port.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts)};
     struct args_parsed p;
