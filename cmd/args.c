@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
+#include "cmd/units.h"
 #include "transport/tls/tls_client.h"
 
 #include <errno.h>
@@ -15,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SECRET_MAX = 16 * 1024 /* a token with large claims */ };
+enum { SECRET_MAX = 16 * 1024 /* a token with large claims */, TIME_TEXT_SIZE = 24 };
 
 /* The secrets of all commands. Those that dunlind takes too have the same variable there. */
 static struct secret {
@@ -60,6 +61,18 @@ static void print_secret_help(const struct args_opt *o)
     printf("  %-28s or from the variable %s or %s_FILE\n", "", variable, variable);
 }
 
+static bool is_time(const struct args_opt *o)
+{
+    return o->kind == OPT_MS || o->kind == OPT_MS_BARE_S || o->kind == OPT_WHOLE_SECONDS;
+}
+
+static const char *time_syntax(const struct args_opt *o)
+{
+    if (o->kind == OPT_MS) return "such as 500ms, 2s or 1h; a bare number is milliseconds";
+    if (o->kind == OPT_MS_BARE_S) return "such as 1500ms, 2s or 1h; a bare number is seconds";
+    return "in whole seconds, such as 2s, 5m or 1h; a bare number is seconds";
+}
+
 static void print_help(const struct args *a)
 {
     printf("Usage: %s %s\n\n%s\n\n", program, a->usage, a->summary);
@@ -70,6 +83,7 @@ static void print_help(const struct args *a)
                        o->value_name != NULL ? o->value_name : "");
         printf("  %-28s %s\n", left, o->help);
         if (o->kind == OPT_SECRET) print_secret_help(o);
+        if (is_time(o)) printf("  %-28s a time %s\n", "", time_syntax(o));
     }
     printf("  %-28s %s\n", "-h, --help", "this text");
     if (a->more != NULL) printf("\n%s\n", a->more);
@@ -211,6 +225,37 @@ static bool take_number(const struct args_opt *o, const char *value)
     return true;
 }
 
+/* Writes @ms in the largest unit that holds it exactly. */
+static const char *time_text(uint64_t ms, char out[TIME_TEXT_SIZE])
+{
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"d", 86400000}, {"h", 3600000}, {"m", 60000}, {"s", 1000}, {"ms", 1}};
+    size_t i = 0;
+    while (ms % units[i].ms != 0)
+        i++;
+    (void)snprintf(out, TIME_TEXT_SIZE, "%llu%s", (unsigned long long)(ms / units[i].ms),
+                   ms == 0 ? "" : units[i].name);
+    return out;
+}
+
+static int take_time(const struct args *a, const struct args_opt *o, const char *value)
+{
+    char with_unit[64], min[TIME_TEXT_SIZE], max[TIME_TEXT_SIZE];
+    uint64_t ms = 0, unit_ms = o->kind == OPT_WHOLE_SECONDS ? 1000 : 1;
+    const char *bare_unit = o->kind == OPT_MS ? "ms" : "s";
+    int len = snprintf(with_unit, sizeof with_unit, "%s%s", value,
+                       value[strspn(value, "0123456789.")] == '\0' ? bare_unit : "");
+    if (len >= (int)sizeof with_unit || !units_parse_duration(with_unit, &ms) || ms % unit_ms != 0)
+        return complain(a, "option --%s: \"%s\" is not a time %s", o->name, value, time_syntax(o));
+    if (ms / unit_ms < o->min || ms / unit_ms > o->max)
+        return complain(a, "option --%s: \"%s\" is not from %s to %s", o->name, value,
+                        time_text(o->min * unit_ms, min), time_text(o->max * unit_ms, max));
+    *(uint64_t *)o->out = ms / unit_ms;
+    return EXIT_FINE;
+}
+
 /* Takes argv[*at] and, if it needs one, its value. */
 static bool take_option(const struct args *a, int argc, char **argv, int *at, int *status)
 {
@@ -254,6 +299,10 @@ static bool take_option(const struct args *a, int argc, char **argv, int *at, in
     if (o->kind == OPT_TEXT) {
         *(const char **)o->out = value;
         return true;
+    }
+    if (is_time(o)) {
+        *status = take_time(a, o, value);
+        return *status == EXIT_FINE;
     }
     if (take_number(o, value)) return true;
     *status = complain(a, "option --%s: \"%s\" is not a number from %llu to %llu", o->name, value,

@@ -42,6 +42,11 @@ enum args_kind {
     OPT_FLAG,
     OPT_TEXT,
     OPT_NUMBER,
+    /* Times take a unit, as in 2s. The kinds differ in the unit of `out`, min and max, and in what a
+     * number without a unit means. */
+    OPT_MS,            /* milliseconds, and so is a bare number */
+    OPT_MS_BARE_S,     /* milliseconds, but a bare number is seconds */
+    OPT_WHOLE_SECONDS, /* seconds, and so is a bare number; a fraction is refused */
     OPT_SECRET,
     OPT_UNUSED, /* a secret that is hidden from ps and dropped; `out` is not used */
     OPT_TRUST   /* a file of certificates, trusted from then on; `out` is not used */
@@ -53,7 +58,7 @@ struct args_opt {
     const char *value_name; /* in --help; NULL for a flag */
     const char *help;
     void *out;         /* bool *, const char ** or uint64_t * */
-    uint64_t min, max; /* OPT_NUMBER: inclusive */
+    uint64_t min, max; /* of a number or a time: inclusive */
 };
 
 struct args {

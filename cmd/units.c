@@ -72,7 +72,9 @@ bool units_parse_duration(const char *text, uint64_t *ms)
     for (const char *rest = is_zero(text) ? "" : text; *rest != '\0';) {
         struct term t;
         if (!take_term(&rest, &t) || unit_ns(&t) == 0) return false;
-        ns += (wide)t.digits * unit_ns(&t) / t.scale;
+        wide term_ns = (wide)t.digits * unit_ns(&t) / t.scale;
+        if (term_ns == 0 && t.digits != 0) return false; /* it would be rounded to 0 */
+        ns += term_ns;
         if (ns / MS_NS > INT64_MAX) return false;
     }
     if (ns % MS_NS != 0) return false;

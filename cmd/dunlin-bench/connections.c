@@ -14,7 +14,7 @@
 
 enum {
     SETTLE_MS = 1000,
-    TLS_REST_S = 3,      /* until the server has freed the buffers of idle connections */
+    TLS_REST_MS = 3000,  /* until the server has freed the buffers of idle connections */
     CONNECTING_MAX = 128 /* what a listen queue holds for certain */
 };
 
@@ -24,7 +24,7 @@ static bool is_broken(const void *ctx)
 }
 
 static int measure(struct crowd *crowd, const struct crowd_options *o, uint64_t pid,
-                   uint64_t hold_s, bool json)
+                   uint64_t hold_ms, bool json)
 {
     uint64_t before = bench_memory(pid), after = 0;
     if (before == 0)
@@ -36,7 +36,7 @@ static int measure(struct crowd *crowd, const struct crowd_options *o, uint64_t 
     int rc = uv_loop_init(&loop);
     DUN_ASSERT(rc == 0);
     bool ok = crowd_init(crowd, &loop, o) && crowd_up(crowd) &&
-              !bench_run(&loop, SETTLE_MS + hold_s * 1000, is_broken, crowd);
+              !bench_run(&loop, SETTLE_MS + hold_ms, is_broken, crowd);
     if (ok) after = bench_memory(pid);
     crowd_drop(crowd);
     bench_loop_close(&loop);
@@ -62,7 +62,7 @@ static int measure(struct crowd *crowd, const struct crowd_options *o, uint64_t 
 int bench_connections(int argc, char **argv)
 {
     struct args_server s = ARGS_SERVER_DEFAULT;
-    uint64_t count = 10000, pid = 0, hold_s = 0;
+    uint64_t count = 10000, pid = 0, hold_ms = 0;
     const char *channel = "bench";
     bool own = false, tls = false;
     const struct args_opt opts[] = {
@@ -74,8 +74,8 @@ int bench_connections(int argc, char **argv)
         {"channel", OPT_TEXT, "NAME", "what they subscribe to (bench)", &channel, 0, 0},
         {"own-channels", OPT_FLAG, NULL, "each its own channel: NAME0, NAME1, ...", &own, 0, 0},
         {"tls", OPT_FLAG, NULL, "use TLS, as for https:// in --server", &tls, 0, 0},
-        {"hold", OPT_NUMBER, "S", "keep them idle that long before measuring (0)", &hold_s, 0,
-         3600},
+        {"hold", OPT_MS_BARE_S, "TIME", "keep them idle that long before measuring (0)", &hold_ms,
+         0, 3600000},
     };
     const struct args args = {
         .usage = "connections --pid PID [OPTION]...",
@@ -100,7 +100,7 @@ int bench_connections(int argc, char **argv)
         return args_fail(EXIT_USAGE, "connections: --channel is too long");
     for (uint32_t i = 0; i < servers.count && tls; i++)
         servers.list[i].tls = true;
-    if (servers.list[0].tls) hold_s += TLS_REST_S;
+    if (servers.list[0].tls) hold_ms += TLS_REST_MS;
     struct crowd *crowd = dun_calloc(1, sizeof *crowd);
     const struct crowd_options o = {.servers = &servers,
                                     .channel = channel,
@@ -109,7 +109,7 @@ int bench_connections(int argc, char **argv)
                                     .channels = own ? (uint32_t)count : 0,
                                     .connecting_max = CONNECTING_MAX,
                                     .count_only = true};
-    status = measure(crowd, &o, pid, hold_s, s.json);
+    status = measure(crowd, &o, pid, hold_ms, s.json);
     dun_free(crowd);
     return status;
 }

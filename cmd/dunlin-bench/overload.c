@@ -206,7 +206,7 @@ static uint64_t number(const struct watch *w, const char *name)
 
 static bool run_slow(struct watch *w)
 {
-    uint64_t ms = w->o->seconds * 1000;
+    uint64_t ms = w->o->measure_ms;
     while (figures_round(&w->figures)) {
         pass(w, FIGURES_CALM, ms);
         if (!command(w, FIGURES_NONE, "open", 0) || !command(w, FIGURES_NONE, "stop", 0))
@@ -237,10 +237,10 @@ static bool run_storm(struct watch *w)
 static bool run_crowd(struct watch *w)
 {
     while (figures_round(&w->figures)) {
-        pass(w, FIGURES_CALM, w->o->seconds * 1000);
+        pass(w, FIGURES_CALM, w->o->measure_ms);
         if (!command(w, FIGURES_AFTER, "open", 0)) return false;
         if (!command(w, FIGURES_AFTER, "publish", 1)) return false;
-        pass(w, FIGURES_LOADED, w->o->seconds * 1000);
+        pass(w, FIGURES_LOADED, w->o->measure_ms);
         if (!command(w, FIGURES_NONE, "drop", 0)) return false;
         pass(w, FIGURES_NONE, WATCH_SETTLE_MS);
     }
@@ -255,7 +255,7 @@ static bool run_reconnect(struct watch *w)
         if (!command(w, FIGURES_NONE, "drop", 0)) return false;
         if (!command(w, FIGURES_NONE, "publish", w->o->behind)) return false;
         pass(w, FIGURES_NONE, WATCH_SETTLE_MS);
-        pass(w, FIGURES_CALM, w->o->seconds * 1000);
+        pass(w, FIGURES_CALM, w->o->measure_ms);
         if (!command(w, FIGURES_LOADED, "open", 0)) return false;
     }
     return true;
@@ -463,7 +463,7 @@ int bench_overload(int argc, char **argv)
                                  .channels = 4,
                                  .size = 200,
                                  .load = 100,
-                                 .seconds = 3,
+                                 .measure_ms = 3000,
                                  .rounds = 3,
                                  .behind = 100,
                                  .factor = 300,
@@ -482,7 +482,8 @@ int bench_overload(int argc, char **argv)
         {"rate", OPT_NUMBER, "N", "messages a second to them (100)", &o.rate, 1, 1000},
         {"size", OPT_NUMBER, "BYTES", "of a message (200)", &o.size, 64, 60000},
         {"load", OPT_NUMBER, "N", "connections of the load (100)", &o.load, 1, CROWD_MAX},
-        {"seconds", OPT_NUMBER, "S", "of one measurement (3)", &o.seconds, 1, 600},
+        {"seconds", OPT_MS_BARE_S, "TIME", "length of one measurement (3s)", &o.measure_ms, 100,
+         600000},
         {"rounds", OPT_NUMBER, "N", "measurements without and with load, in turns (3)", &o.rounds,
          1, FIGURES_ROUNDS_MAX},
         {"repeats", OPT_NUMBER, "N", "repeat at most N rounds that a hypervisor disturbed (0)",

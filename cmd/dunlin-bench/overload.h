@@ -21,7 +21,7 @@ struct overload_options {
     const char *channel; /* the watched clients' are this and a number */
     uint64_t watched, rate, channels, size;
     uint64_t load;        /* connections of the load */
-    uint64_t seconds;     /* of one measurement */
+    uint64_t measure_ms;  /* length of one measurement */
     uint64_t rounds;      /* each: without load, with load */
     uint64_t repeats;     /* of rounds that a hypervisor disturbed */
     uint64_t behind;      /* messages each client misses */

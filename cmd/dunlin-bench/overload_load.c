@@ -201,7 +201,7 @@ static bool publish_over(struct load *l, uint64_t now)
     }
     if (is(l, "capacity") && now < l->end_ns) return false;
     if (is(l, "capacity") && l->target != 0) {
-        l->capacity = (l->acked - l->base_acked) / l->o->seconds;
+        l->capacity = (l->acked - l->base_acked) * 1000 / l->o->measure_ms;
         l->target = 0;
     }
     /* What a listener was told it missed does not come any more. */
@@ -242,7 +242,7 @@ static void begin(struct load *l)
 {
     const struct overload_options *o = l->o;
     l->begun_ns = dun_clock_mono_ns();
-    l->end_ns = l->begun_ns + o->seconds * 1000000000u;
+    l->end_ns = l->begun_ns + o->measure_ms * 1000000u;
     l->base_acked = l->acked;
     l->base_sent = l->sent;
     l->target = 0;

@@ -363,8 +363,8 @@ int bench_recover(int argc, char **argv)
         ARGS_TOKEN_OPT(r->s),
         {"pid", OPT_NUMBER, "PID", "the peer to kill with SIGKILL; required", &r->pid, 2, 1u << 30},
         {"clients", OPT_NUMBER, "N", "subscribers (300)", &r->count, 1, RECOVER_CLIENTS_MAX},
-        {"after", OPT_NUMBER, "MS", "go on publishing that long after the kill (5000)",
-         &r->after_ms, 100, 600 * 1000},
+        {"after", OPT_MS, "TIME", "go on publishing that long after the kill (5s)", &r->after_ms,
+         100, 600 * 1000},
         {"channel", OPT_TEXT, "NAME", "where to: NAME0, NAME1, ... (bench)", &r->channel, 0, 0},
     };
     const struct args args = {

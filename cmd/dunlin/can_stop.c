@@ -122,8 +122,8 @@ int can_stop_run(const struct can_stop_options *o, const struct args_server *s,
     const struct question q = {o->reserve_s != 0 ? "POST" : "GET", (const char *)path.data};
     struct dun_prng prng;
     client_seed(&prng);
-    uv_sleep((unsigned)o->delay_s * 1000);
-    uint64_t until_ms = dun_clock_mono_ms() + o->wait_s * 1000;
+    uv_sleep((unsigned)o->delay_ms);
+    uint64_t until_ms = dun_clock_mono_ms() + o->wait_ms;
     struct response r = {0};
     /* Two peers that reserve at once can both get a no, so they must not ask again in step. */
     for (;; uv_sleep((unsigned)dun_prng_range(&prng, REPEAT_MS / 2, REPEAT_MS))) {

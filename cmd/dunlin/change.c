@@ -130,14 +130,14 @@ static bool is_refused_for_good(const struct run *r)
 
 static int follow(struct run *r)
 {
-    uint64_t now = dun_clock_mono_ms(), end = now + r->request->timeout_s * 1000, said_ms = now;
+    uint64_t now = dun_clock_mono_ms(), end = now + r->request->timeout_ms, said_ms = now;
     char said[sizeof r->why] = "";
     while (!is_done(r)) {
         if (now >= end)
             return args_fail(EXIT_UNKNOWN,
-                             "%s: not done after %" PRIu64 " s (%s). The change may still go on: "
+                             "%s: not done after %g s (%s). The change may still go on: "
                              "see dunlin status, and repeat this command",
-                             r->command, r->request->timeout_s, r->why);
+                             r->command, (double)r->request->timeout_ms / 1000, r->why);
         (void)usleep((r->result.len > 0 ? POLL_MS : RETRY_MS) * 1000);
         uint64_t left_ms = end - now > RETRY_MS ? end - now : RETRY_MS;
         if (send_request(r, left_ms < ANSWER_MS ? (uint32_t)left_ms : ANSWER_MS) == EXIT_FINE)

@@ -4,13 +4,13 @@
 
 #include "cmd/args.h"
 
-enum { CHANGE_TIMEOUT_S = 120 };
+enum { CHANGE_TIMEOUT_MS = 120 * 1000 };
 
 struct change_request {
     bool upgrade, cancel;
     const char *set, *add, *remove; /* valid names with commas between them; NULL: none */
     bool force, dry_run, keep_storage;
-    uint64_t timeout_s;
+    uint64_t timeout_ms;
 };
 
 /* clang-format off */
@@ -19,8 +19,8 @@ struct change_request {
      &(s).servers, 0, 0},                                                                        \
     {"dry-run", OPT_FLAG, NULL, "say what would happen, and change nothing",                     \
      &(request).dry_run, 0, 0},                                                                  \
-    {"timeout", OPT_NUMBER, "S", "seconds to wait for all groups (120)",                         \
-     &(request).timeout_s, 1, 86400},                                                            \
+    {"timeout", OPT_MS_BARE_S, "TIME", "how long to wait for all groups (2m)",                   \
+     &(request).timeout_ms, 1, 86400000},                                                        \
     {"json", OPT_FLAG, NULL, "print JSON", &(s).json, 0, 0},                                     \
     ARGS_API_KEY_OPT(s)
 /* clang-format on */

@@ -9,7 +9,7 @@
 int dunlin_cluster(int argc, char **argv)
 {
     struct args_server s = {.servers = args_local_admins};
-    struct change_request request = {.upgrade = true, .timeout_s = CHANGE_TIMEOUT_S};
+    struct change_request request = {.upgrade = true, .timeout_ms = CHANGE_TIMEOUT_MS};
     const struct args_opt opts[] = {CHANGE_OPTS(s, request)};
     const struct args args = {
         .usage = "cluster upgrade [OPTION]...",

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
+#include "transport/centrifuge/cmd_codes.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json_obj.h"
@@ -67,6 +68,15 @@ static void print_attempts(struct json_obj *o, const struct client_http_result *
     print_json_line(o);
 }
 
+/* Whether every server would refuse it alike, so that trying others is no advice. @error: JSON. */
+static bool is_about_the_message(struct dun_slice error)
+{
+    if (json_check_type(error, JSON_OBJECT) != DUN_OK) return false;
+    uint64_t code = field_u64(error, "code");
+    return code == CMD_ERR_UNKNOWN_CHANNEL || code == CMD_ERR_PERMISSION_DENIED ||
+           code == CMD_ERR_BAD_REQUEST || code == CMD_ERR_NOT_AVAILABLE;
+}
+
 /* No server confirmed the publish: reports whether it may have taken effect. @error: JSON. */
 static int not_confirmed(const struct client_http_result *r, const struct args_server *s,
                          const char *key, int refused_status, struct dun_slice error)
@@ -86,6 +96,16 @@ static int not_confirmed(const struct client_http_result *r, const struct args_s
             "word was\n        %.*s\n"
             "        To repeat it without publishing it twice: --key %s",
             (int)error.len, (const char *)error.data, key);
+    if (is_about_the_message(error)) {
+        struct dun_slice message = field_text(error, "message");
+        struct dun_slice detail = field_text(error, "detail");
+        static const char said[] = "refused, not published: ";
+        if (dun_slice_starts(detail, said))
+            detail = dun_slice(detail.data + strlen(said), detail.len - strlen(said));
+        return args_fail(refused_status, "pub: not published: %.*s%s%.*s", (int)message.len,
+                         (const char *)message.data, detail.len > 0 ? ": " : "", (int)detail.len,
+                         (const char *)detail.data);
+    }
     bool reached = r->address[0] != '\0'; /* else the error names all that were tried */
     return args_fail(refused_status,
                      "pub: not published: %.*s\n        %s%s%sHow are the servers? "
@@ -250,7 +270,7 @@ int dunlin_pub(int argc, char **argv)
         {"from-line", OPT_NUMBER, "N", "with --lines: go on at line N", &t.from_line, 1,
          UINT64_MAX / 2},
         {"key", OPT_TEXT, "KEY", "idempotency key (a random one)", &t.key, 0, 0},
-        {"timeout", OPT_NUMBER, "MS", "give up after that long (10000)", &t.max_ms, 1, 3600 * 1000},
+        {"timeout", OPT_MS, "TIME", "give up after that long (10s)", &t.max_ms, 1, 3600 * 1000},
     };
     const struct args args = {
         .usage = "pub CHANNEL DATA|-|--lines [OPTION]...",

@@ -127,7 +127,8 @@ static void on_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,
     const char *hint = "";
     (void)sub;
     if (code == CMD_ERR_UNKNOWN_CHANNEL)
-        hint = "; is the part before ':' a namespace in the server's configuration?";
+        hint = "; the channel's namespace, the part of its name before ':', must be among the "
+               "server's `namespaces`";
     if (code == CMD_ERR_PERMISSION_DENIED)
         hint = "; the channel may need a --token or a --sub-token";
     t->status =
@@ -200,8 +201,8 @@ int dunlin_sub(int argc, char **argv)
          &t.sub_token, 0, 0},
         {"since", OPT_TEXT, "EPOCH:SEQ", "first the messages after that one", &since_text, 0, 0},
         {"count", OPT_NUMBER, "N", "stop after N messages", &t.count_max, 1, UINT64_MAX / 2},
-        {"ping-interval", OPT_NUMBER, "SECONDS",
-         "how often the server is to show that it lives (1)", &ping_s, 1, DUN_PING_S_MAX},
+        {"ping-interval", OPT_WHOLE_SECONDS, "TIME",
+         "how often the server is to show that it lives (1s)", &ping_s, 1, DUN_PING_S_MAX},
         {"quiet", OPT_FLAG, NULL, "no notices about the connection", &t.quiet, 0, 0},
     };
     const struct args args = {

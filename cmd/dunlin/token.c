@@ -19,7 +19,7 @@ int dunlin_token(int argc, char **argv)
         {"secret", OPT_SECRET, "TEXT", "the server's token.hmac_secret; required", &secret, 0, 0},
         {"user", OPT_TEXT, "ID", "user id; empty = anonymous", &user, 0, 0},
         {"channel", OPT_TEXT, "NAME", "make a subscription token for this channel", &channel, 0, 0},
-        {"exp", OPT_NUMBER, "SECONDS", "valid that long (3600); 0 = for ever", &exp_s, 0,
+        {"exp", OPT_WHOLE_SECONDS, "TIME", "valid that long (1h); 0 = for ever", &exp_s, 0,
          100ull * 366 * 86400},
         {"json", OPT_FLAG, NULL, "print JSON", &json, 0, 0},
     };

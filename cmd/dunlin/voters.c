@@ -138,7 +138,8 @@ static int check_words(enum verb verb, const struct args_parsed *p, const struct
     for (uint32_t i = 1; i < p->word_count; i++)
         if (!are_names(p->words[i], verb != FORGET))
             return args_fail(EXIT_USAGE,
-                             "voters: that is no peer's name; dunlin status shows them");
+                             "voters: \"%.80s\" is no peer's name; dunlin status shows them",
+                             p->words[i]);
     if ((verb == LIST || verb == FORGET) && (q->dry_run || q->force))
         return args_fail(EXIT_USAGE, "voters: %s takes neither --dry-run nor --force",
                          verbs[verb].name);
@@ -169,7 +170,7 @@ int dunlin_voters(int argc, char **argv)
 {
     /* Peers that wait for a voter refuse clients. */
     struct args_server s = {.servers = args_local_admins};
-    struct change_request q = {.timeout_s = CHANGE_TIMEOUT_S};
+    struct change_request q = {.timeout_ms = CHANGE_TIMEOUT_MS};
     const struct args_opt opts[] = {
         {"force", OPT_FLAG, NULL, "without a majority, give up the absent voters", &q.force, 0, 0},
         {"keep-storage", OPT_FLAG, NULL, "refuse voters that keep less on disk", &q.keep_storage, 0,
