@@ -47,8 +47,8 @@ const char *explain_missing_feature(const struct hub *h, struct dun_slice channe
     bool configured;
     (void)snprintf(
         out, EXPLAIN_SIZE, "%s %s", namespace_label(hub_ns_name(h, channel, &configured), label),
-        right == RIGHTS_HISTORY ? "keeps no history; give it history_size and history_ttl"
-                                : "has no presence; give it presence: true");
+        right == RIGHTS_HISTORY ? "keeps no history; it needs history_size and history_ttl"
+                                : "has no presence; it needs presence: true");
     return out;
 }
 

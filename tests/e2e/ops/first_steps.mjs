@@ -41,7 +41,7 @@ story('an unknown namespace is named on every path, under the fixed code and mes
     [named, 'history', 'chat:1'],
     [named, 'presence', 'chat:1'],
     [/unknown channel; the channel's namespace/, 'sub', 'chat:1'],
-    [/namespace 'bare' keeps no history; give it history_size/, 'history', 'bare:1'],
+    [/namespace 'bare' keeps no history; it needs history_size/, 'history', 'bare:1'],
     [/namespace 'bare' has no presence/, 'presence', 'bare:1'],
     [/another epoch.*leave out --since/, 'history', 'log:1', '--since', 'abc:1'],
   ]) {
