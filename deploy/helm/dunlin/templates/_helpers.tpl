@@ -1,6 +1,13 @@
+{{/*
+`helm upgrade --reuse-values` keeps the defaults of the chart that was installed. So a value that is newer than
+release 0.2.0 may be absent, and the templates repeat its default unless that is empty.
+*/}}
+
 {{/* Short enough that every pod's name is also a peer's name, of at most 63 bytes. */}}
 {{- define "dunlin.name" -}}
-{{- $name := contains "dunlin" .Release.Name | ternary .Release.Name (printf "%s-dunlin" .Release.Name) -}}
+{{- $app := .Values.nameOverride | default "dunlin" -}}
+{{- $name := contains $app .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $app) -}}
+{{- $name = .Values.fullnameOverride | default $name -}}
 {{- if gt (len $name) 40 -}}
 {{- $name = printf "%s-%s" (trunc 31 $name | trimSuffix "-") (sha256sum $name | trunc 8) -}}
 {{- end -}}
@@ -8,7 +15,7 @@
 {{- end }}
 
 {{- define "dunlin.selector" -}}
-app.kubernetes.io/name: dunlin
+app.kubernetes.io/name: {{ .Values.nameOverride | default "dunlin" | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
@@ -16,6 +23,9 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{ include "dunlin.selector" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
 {{/* These take a list: the root, and "voter" or "edge". */}}
@@ -32,11 +42,34 @@ labels:
   app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
+{{/* It takes a list: the root, and the object's own labels if it has any. */}}
 {{- define "dunlin.metadata" -}}
-name: {{ include "dunlin.name" . }}
-namespace: {{ .Release.Namespace | quote }}
+{{- $root := first . -}}
+{{- $labels := include "dunlin.labels" $root | fromYaml -}}
+{{- range rest . -}}
+{{- $labels = mergeOverwrite $labels (. | default dict) -}}
+{{- end -}}
+name: {{ include "dunlin.name" $root }}
+namespace: {{ $root.Release.Namespace | quote }}
 labels:
-  {{- include "dunlin.labels" . | nindent 2 }}
+  {{- toYaml $labels | nindent 2 }}
+{{- end }}
+
+{{/* Empty for the namespace's default account. */}}
+{{- define "dunlin.serviceAccount" -}}
+{{- with .Values.serviceAccount -}}
+{{- .name | default (.create | default false | ternary (include "dunlin.name" $) "") -}}
+{{- end -}}
+{{- end }}
+
+{{/* The number of bytes in a quantity such as 2Gi, 1.5G or 1e9. */}}
+{{- define "dunlin.bytes" -}}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
+{{- if not (hasKey $units $unit) -}}
+{{- fail (printf "%v is no amount of memory; write one like 2Gi" .) -}}
+{{- end -}}
+{{- mulf (toString . | trimSuffix $unit | float64) (get $units $unit) | int64 -}}
 {{- end }}
 
 {{- define "dunlin.voters" -}}
@@ -51,4 +84,28 @@ labels:
 {{- define "dunlin.clusterName" -}}
 {{- $name := dig "cluster" "name" (printf "%s.%s" .Release.Namespace .Release.Name) .Values.config | toString -}}
 {{- gt (len $name) 63 | ternary (printf "%s-%s" (trunc 54 $name) (sha256sum $name | trunc 8)) $name -}}
+{{- end }}
+
+{{/*
+The edges' `replicas`, or nothing if the autoscaler alone sets them. When the field leaves the manifest, Kubernetes
+resets it to 1. So it stays, at the present number, unless server-side apply knows that the autoscaler has taken it over.
+*/}}
+{{- define "dunlin.edgeReplicas" -}}
+{{- $name := printf "%s-edge" (include "dunlin.name" .) -}}
+{{- if not .Values.edges.autoscaling.enabled -}}
+{{- .Values.edges.count -}}
+{{- else -}}
+{{- with $found := lookup "apps/v1" "Deployment" .Release.Namespace $name -}}
+{{- $wasSet := or (dig "metadata" "annotations" "dunlin/sets-replicas" "" $found) (not (lookup "autoscaling/v2" "HorizontalPodAutoscaler" $.Release.Namespace $name)) -}}
+{{- $applied := false -}}
+{{- $scaled := false -}}
+{{- range $found.metadata.managedFields -}}
+{{- $applied = or $applied (and (eq .operation "Apply") (hasKey (dig "fieldsV1" "f:spec" dict .) "f:selector")) -}}
+{{- $scaled = or $scaled (eq (get . "subresource") "scale") -}}
+{{- end -}}
+{{- if and $wasSet (not (and $applied $scaled)) -}}
+{{- max $found.spec.replicas $.Values.edges.count -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- end }}

@@ -3,7 +3,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "dunlin.metadata" . | nindent 2 }}
+  {{- include "dunlin.metadata" (list .) | nindent 2 }}
 data:
   dunlin.yaml: |
     {{- toYaml (mergeOverwrite $listeners .Values.config) | nindent 4 }}

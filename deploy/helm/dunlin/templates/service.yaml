@@ -1,24 +1,44 @@
+{{- $service := .Values.service -}}
+{{- range list "loadBalancerSourceRanges" "loadBalancerClass" -}}
+{{- if and (get $service .) (ne $service.type "LoadBalancer") -}}
+{{- fail (printf "service.%s has no effect unless service.type is LoadBalancer" .) -}}
+{{- end -}}
+{{- end -}}
+{{- if and $service.nodePort (eq $service.type "ClusterIP") -}}
+{{- fail "service.nodePort needs service.type NodePort or LoadBalancer" -}}
+{{- end -}}
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "dunlin.metadata" . | nindent 2 }}
-  {{- with .Values.service.annotations }}
+  {{- include "dunlin.metadata" (list . $service.labels) | nindent 2 }}
+  {{- with $service.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  type: {{ .Values.service.type }}
-  {{- if ne .Values.service.type "ClusterIP" }}
+  type: {{ $service.type }}
+  {{- if ne $service.type "ClusterIP" }}
   # The limits per address need the client's own.
   externalTrafficPolicy: Local
   {{- end }}
-  {{- with .Values.service.ipFamilyPolicy }}
+  {{- with $service.ipFamilyPolicy }}
   ipFamilyPolicy: {{ . }}
   {{- end }}
-  {{- with .Values.service.ipFamilies }}
+  {{- with $service.ipFamilies }}
   ipFamilies: {{ toJson . }}
+  {{- end }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  {{- with $service.loadBalancerClass }}
+  loadBalancerClass: {{ quote . }}
   {{- end }}
   selector:
     {{- include "dunlin.roleSelector" (list . (.Values.edges.enabled | ternary "edge" "voter")) | nindent 4 }}
   ports:
-    - {name: client, port: {{ .Values.service.port }}, targetPort: client}
+    - name: client
+      port: {{ $service.port }}
+      targetPort: client
+      {{- with $service.nodePort }}
+      nodePort: {{ . }}
+      {{- end }}

@@ -7,7 +7,8 @@ The StatefulSet's own pods cannot do that: it would turn them back into voters o
 {{- fail "voters.stopped needs voters.persistence: these voters have no volumes, and would lose their history." -}}
 {{- end -}}
 {{- $name := include "dunlin.name" . -}}
-{{- $values := list .Values .Values.voters -}}
+{{- $own := include "dunlin.podValues" (list . "voter") | fromYaml -}}
+{{- $values := list . $own -}}
 {{- range until (int .Values.voters.count) }}
 ---
 apiVersion: v1
@@ -16,9 +17,9 @@ metadata:
   name: {{ $name }}-volume-{{ . }}
   namespace: {{ $.Release.Namespace | quote }}
   labels:
-    {{- include "dunlin.labels" $ | nindent 4 }}
+    {{- mergeOverwrite (include "dunlin.labels" $ | fromYaml) $own.podLabels | toYaml | nindent 4 }}
     app.kubernetes.io/component: volume
-  {{- with $.Values.voters.podAnnotations }}
+  {{- with $own.podAnnotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

@@ -3,15 +3,31 @@
 {{- $found := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $running := max (dig "spec" "replicas" 0 $found) (dig "metadata" "annotations" "dunlin/stopped-voters" 0 $found) | int -}}
 {{- $count := int .Values.voters.count -}}
-{{- if and (lt $count $running) (ne $count (int .Values.voters.shrunkTo)) -}}
-{{- fail (printf "voters.count falls from %d to %d, which can cost the majority. First run: kubectl -n %s exec %s-0 -- dunlin voters set %s. Then repeat this with --set voters.shrunkTo=%d." $running $count .Release.Namespace $name (include "dunlin.voters" .) $count) -}}
+{{- $shrunkTo := int .Values.voters.shrunkTo -}}
+{{- /* Values outlive an upgrade, so a confirmation counts only in the upgrade that brings it. */ -}}
+{{- $stale := eq $count (dig "metadata" "annotations" "dunlin/shrunk-to" 0 $found | int) -}}
+{{- if and (lt $count $running) (or $stale (ne $count $shrunkTo)) -}}
+{{- $clear := $stale | ternary (printf " The release still has voters.shrunkTo=%d from before, so clear that in an upgrade of its own: --set voters.count=%d,voters.shrunkTo=0." $count $running) "" -}}
+{{- fail (printf "voters.count falls from %d to %d, which can cost the majority. First run: kubectl -n %s exec %s-0 -- dunlin voters set %s.%s Then repeat this with --set voters.shrunkTo=%d." $running $count .Release.Namespace $name (include "dunlin.voters" .) $clear $count) -}}
+{{- end -}}
+{{- if and .Release.IsUpgrade (not $found) -}}
+{{- $labels := printf "%s/%s/voter" .Release.Name .Chart.Name -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
+{{- $has := .metadata.labels | default dict -}}
+{{- $chart := regexReplaceAll "-[0-9]+[.].*" (get $has "helm.sh/chart") "" -}}
+{{- if eq $labels (printf "%s/%s/%s" (get $has "app.kubernetes.io/instance") $chart (get $has "app.kubernetes.io/component")) -}}
+{{- fail (printf "this would replace the voters %s by %s, which have empty volumes. Keep nameOverride and fullnameOverride as they were." .metadata.name $name) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "dunlin.roleMetadata" $role | nindent 2 }}
+  annotations:
+    dunlin/shrunk-to: {{ quote $shrunkTo }}
   {{- if .Values.voters.stopped }}
-  annotations: {dunlin/stopped-voters: {{ quote $count }}}
+    dunlin/stopped-voters: {{ quote $count }}
   {{- end }}
 spec:
   replicas: {{ if .Values.voters.stopped }}0{{ else }}{{ $count }}{{ end }}
