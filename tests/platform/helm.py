@@ -1,6 +1,7 @@
 """Installs the chart, and does to it what docs/kubernetes.md describes. tests/platform/helm starts this."""
 
 import contextlib
+import ctypes
 import json
 import os
 import re
@@ -10,21 +11,17 @@ import subprocess
 import threading
 import time
 import urllib.request
+from pathlib import Path
 
-import yaml
-from containers import REPOSITORY, ROOT, WORK, attempt, host_of, run, start_network, unpack_image, until
+from containers import REPOSITORY, ROOT, RUNC, WORK, attempt, host_of, run, start_network, unpack_image, until
 from control_plane import api, create, get, start_control_plane
+from helm_common import CHART, HELM, NAMESPACE, REQUIRED, create_namespace, helm, previous_chart
 from kubelet import ZONE, Kubelet
 
-CHART = REPOSITORY / "deploy/helm/dunlin"
-NAMESPACE = "push"
 SECRETS = {}
-REQUIRED = ["--set=image.repository=localhost/dunlin,image.tag=test,existingSecret=dunlin"]
-HELM = ["helm", "--namespace", NAMESPACE]
+SHORT_STOPS = "--set=clientDrainSeconds=1,stopWaitSeconds=2"
 OPTIONAL = {
     "drainSeconds": 1,
-    "clientDrainSeconds": 1,
-    "stopWaitSeconds": 2,
     "voters": {"persistence": {"enabled": False}, "nodeSelector": {"a": "b"}, "tolerations": [{"operator": "Exists"}]},
     "edges": {"env": [{"name": "DUNLIN_LOG_LEVEL", "value": "info"}], "podAnnotations": {"a": "b"}},
     "image": {"pullSecrets": ["registry"]},
@@ -37,71 +34,14 @@ OPTIONAL = {
 }
 
 
-def check_drain_time():
-    def stops(*values):
-        parts = yaml.safe_load_all(run("helm", "template", CHART, *REQUIRED, *values))
-        pods = {p["kind"]: p["spec"]["template"]["spec"] for p in parts if p["kind"] in ("Deployment", "StatefulSet")}
-        drains = "--set=client.drain_time=30s"
-        return {k: (drains in p["containers"][0]["args"], p["terminationGracePeriodSeconds"]) for k, p in pods.items()}
-
-    assert stops() == {"Deployment": (True, 60), "StatefulSet": (False, 60)}
-    assert stops("--set=edges.enabled=false") == {"StatefulSet": (True, 90)}
-    in_config = attempt("helm", "template", CHART, *REQUIRED, "--set=config.client.drain_time=5m")
-    assert "set clientDrainSeconds" in in_config.stderr
-
-
-def check_values():
-    run("helm", "lint", "--strict", CHART, *REQUIRED)
-    documented = re.search(r"```yaml\n(.*?)```", (REPOSITORY / "docs/kubernetes.md").read_text(), re.S)[1]
-    assert "kind: Ingress" in run("helm", "template", CHART, "--values=-", input=documented)
-    assert "existingSecret" in attempt("helm", "template", CHART).stderr
-    for wrong in ("voters.count=2", "voters.cuont=3", "config.voters=3", "config.store.dir=/a", "ingress.enabled=true"):
-        refused = attempt("helm", "template", CHART, *REQUIRED, f"--set={wrong}")
-        assert "schema" in refused.stderr, f"{wrong} was accepted"
-    no_volumes = "--set=voters.stopped=true,voters.persistence.enabled=false"
-    assert "would lose their history" in attempt("helm", "template", CHART, *REQUIRED, no_volumes).stderr
-    check_drain_time()
-    parts = yaml.safe_load_all(run("helm", "template", "r" * 53, CHART, *REQUIRED))
-    assert max(len(part["metadata"]["name"]) for part in parts) <= 46, "an edge's name would be cut"
-    print("the schema refuses wrong values")
-
-
-def check_names_and_families():
-    chosen = "--set=clusterDomain=corp.test.,service.ipFamilyPolicy=PreferDualStack,config.client.listen=0.0.0.0:8000"
-    for more, domain, client in (([], "cluster.local", ":8000"), ([chosen], "corp.test", "0.0.0.0:8000")):
-        text = run("helm", "template", CHART, *REQUIRED, *more)
-        assert text.count(f".svc.{domain}.:7946\n") == 2, "a search domain could capture the join name"
-        assert ("ipFamilyPolicy: PreferDualStack" in text) == bool(more)
-        (files,) = (part["data"] for part in yaml.safe_load_all(text) if part["kind"] == "ConfigMap")
-        config = yaml.safe_load(files["dunlin.yaml"])
-        assert (config["admin"]["listen"], config["client"]["listen"]) == (":7948", client)
-    print("the join name is absolute, and the listeners serve both families")
-
-
 def prepare_namespace():
-    """It admits only pods that meet the restricted Pod Security Standard."""
-    labels = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ("enforce", "warn")}
-    create("/api/v1/namespaces", {"metadata": {"name": NAMESPACE, "labels": labels}})
+    create_namespace()
     keygen = ["chroot", ROOT, "/usr/bin/dunlin", "keygen"]
     SECRETS["DUNLIN_CLUSTER_KEY"] = run(*keygen).strip()
     SECRETS["DUNLIN_API_KEY"] = run(*keygen, "--secret").strip()
     SECRETS["DUNLIN_TOKEN_HMAC_SECRET"] = run(*keygen, "--secret").strip()
     lines = "".join(f"{name}={value}\n" for name, value in SECRETS.items())
     run("kubectl", "-n", NAMESPACE, "create", "secret", "generic", "dunlin", "--from-env-file=/dev/stdin", input=lines)
-    # Only the kind: the operator's own schema is not here.
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    spec = {"group": "monitoring.coreos.com", "scope": "Namespaced"}
-    spec["names"] = {"kind": "ServiceMonitor", "plural": "servicemonitors"}
-    spec["versions"] = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
-    definition = {"metadata": {"name": "servicemonitors.monitoring.coreos.com"}, "spec": spec}
-    create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
-    until("ServiceMonitor is known", lambda: api("/apis/monitoring.coreos.com/v1/servicemonitors")[0] == 200)
-
-
-def helm(*words):
-    result = attempt(*HELM, *words)
-    assert result.returncode == 0 and "warning" not in result.stderr.lower(), result.stderr
-    return result.stdout
 
 
 def is_settled(release, voters, edges):
@@ -172,8 +112,11 @@ def nothing_is_lost(channel):
 
 def check_install():
     (WORK / "values.json").write_text(json.dumps(OPTIONAL))
-    helm("install", "dunlin", CHART, *REQUIRED, "--values", WORK / "values.json")
+    helm("install", "dunlin", previous_chart(), *REQUIRED, "--values", WORK / "values.json")
     settle(3, 2)  # the second edge comes from the autoscaler
+    with nothing_is_lost("new_chart"):
+        helm("upgrade", "dunlin", CHART, "--reuse-values", SHORT_STOPS)
+        settle(3, 2)
     voters, edges = kubelet.running("voter"), kubelet.running("edge")
     until("the edges are edges", lambda: all(status_of(pod)["role"] == "edge" for pod in edges))
     assert status_of(edges[0])["cluster"]["names"] == [pod.name for pod in voters]
@@ -182,6 +125,74 @@ def check_install():
         wanted = {(service, pod.address) for pod in pods}
         until(f"{service} has its pods", lambda s=service, w=wanted: {e for e in kubelet.endpoints() if e[0] == s} == w)
     print(voters[0].exec("dunlin", "status"), end="")
+
+
+def start_visitor(name, label):
+    """An idle pod of another application. It borrows the voters' image and security contexts."""
+    voter = kubelet.running("voter")[0]
+    container = {key: voter.container[key] for key in ("name", "image", "securityContext")}
+    spec = {"containers": [container | {"command": ["sleep", "infinity"]}], "terminationGracePeriodSeconds": 1}
+    spec |= {"securityContext": voter.spec["securityContext"], "automountServiceAccountToken": False}
+    metadata = {"name": f"a-{name}-pod", "labels": {"app.kubernetes.io/name": label}}
+    create(kubelet.path, {"metadata": metadata, "spec": spec})
+    until(f"the pod of {label} runs", lambda: any(pod.ready for pod in kubelet.running(name)))
+    return kubelet.running(name)[0]
+
+
+def open_ports(source, target):
+    """The names of the target's ports to which the source can connect."""
+    connect = "import socket, sys; socket.create_connection((sys.argv[1], int(sys.argv[2])), 10)"
+    words = ["ip", "netns", "exec", source.link, "python3", "-c", connect, target.address]
+    return {p["name"] for p in target.container["ports"] if attempt(*words, str(p["containerPort"])).returncode == 0}
+
+
+def check_network_policy():
+    """All other checks run under the policy too, which shows that probes, hooks and peers get through."""
+    shop, prometheus = start_visitor("shop", "shop"), start_visitor("metrics", "prometheus")
+    voter, edge = kubelet.running("voter")[0], kubelet.running("edge")[0]
+    for target in (voter, edge):
+        assert open_ports(shop, target) == {"client"}
+        assert open_ports(prometheus, target) == {"client", "admin"}
+    assert open_ports(edge, voter) == {"client", "admin", "gossip", "replication"}
+    assert "dunlin_ready 1" in prometheus.exec("wget", "-q", "-O", "-", edge.url("admin", "/metrics"))
+    voter.exec("dunlin", "rebalance")
+    for pod in (shop, prometheus):
+        api(f"{kubelet.path}/{pod.name}", "DELETE")
+    print("other pods reach only the client port, and Prometheus also the admin port")
+
+
+def check_hung_core():
+    """Halts the core thread alone, as a debugger would. The admin thread goes on."""
+    pod = kubelet.running("voter")[1]
+    process = json.loads(run(*RUNC, "state", pod.id))["pid"]
+    (core,) = (int(t.name) for t in Path(f"/proc/{process}/task").iterdir() if "core" in (t / "comm").read_text())
+    kubelet.hung = {pod}
+    seize, interrupt, all_threads = 0x4206, 0x4207, 0x40000000
+    for request in (seize, interrupt):
+        assert ctypes.CDLL(None).ptrace(request, core, None, None) == 0
+    # A killed thread stays until its tracer has seen it end.
+    until("the liveness probe has ended the pod", lambda: has_ended(os.waitpid(core, os.WNOHANG | all_threads)))
+    until("the pod is gone", lambda: pod not in kubelet.running("voter"))
+    settle(3, 2)
+    print("a voter whose core hangs is restarted")
+
+
+def has_ended(waited):
+    return waited[0] != 0 and os.WIFSIGNALED(waited[1])
+
+
+def check_lost_majority():
+    """The stand-in for the kubelet fails the test at the first liveness probe that fails."""
+    survivor, *others = kubelet.running("voter")
+    stay = [survivor, *kubelet.running("edge")]
+    kubelet.held = {pod.name for pod in others}
+    kubelet.cut_power(others)
+    until("without Kafka, no pod stays in the Service", lambda: "dunlin" not in dict(kubelet.endpoints()))
+    time.sleep(12)  # longer than the probe's max_stall; nothing may happen
+    kubelet.held = set()
+    settle(3, 2)
+    assert set(stay) <= set(kubelet.pods.values())
+    print("peers without a majority are not restarted")
 
 
 def evict(name):
@@ -290,7 +301,7 @@ def expect_history(data):
 
 
 def install_with_volumes():
-    values = ["--values", WORK / "values.json", "--set=voters.persistence.enabled=true"]
+    values = ["--values", WORK / "values.json", SHORT_STOPS, "--set=voters.persistence.enabled=true"]
     helm("install", "dunlin", CHART, *REQUIRED, *values)
     settle(3, 2)
 
@@ -358,8 +369,6 @@ def check_backup_and_restore():
 
 
 os.umask(0o022)
-check_values()
-check_names_and_families()
 image = unpack_image()
 start_network()
 start_control_plane()
@@ -367,6 +376,10 @@ prepare_namespace()
 kubelet = Kubelet(NAMESPACE, image)
 try:
     check_install()
+    check_network_policy()
+    with nothing_is_lost("hang"):
+        check_hung_core()
+    check_lost_majority()
     with nothing_is_lost("eviction"):
         check_eviction()
     with nothing_is_lost("update"):

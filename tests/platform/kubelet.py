@@ -2,7 +2,8 @@
 
 It runs each pod with runc, exactly as the API server describes it, under an address that no pod had before. It
 asks the pod's probes and reports the result, so the real controllers decide what happens next. It ignores
-resources and the seccomp profile. A volume claim is a folder, which any number of pods can mount.
+resources and the seccomp profile, and replaces a pod where a kubelet would restart its container.
+A volume claim is a folder, which any number of pods can mount.
 """
 
 import base64
@@ -19,6 +20,7 @@ from pathlib import Path
 from containers import GATEWAY, NETWORK, ROOT, RUNC, WORK, attempt, host_of, on_network, run
 from control_plane import api, create, get
 from kubelet_exec import serve_exec
+from kubelet_policy import firewall_of
 
 NODE = "node"
 ZONE = "zone-a"
@@ -36,6 +38,7 @@ class Pod:
         self.process = self.ready = self.stop_at = None
         self.started = self.signalled = False
         self.hook, self.hook_output = None, ""
+        self.firewall = None
 
     def read(self, kind, name):
         found = get(f"/api/v1/namespaces/{self.namespace}/{kind}/{name}")["data"]
@@ -106,7 +109,8 @@ class Pod:
         search = f"{self.namespace}.svc.cluster.local svc.cluster.local cluster.local"
         resolver.write_text(f"search {search}\nnameserver {GATEWAY}\noptions ndots:5\n")
         mounts = [("/etc/resolv.conf", resolver, True)]
-        mounts += [(m["mountPath"], self.volume(m["name"]), m.get("readOnly")) for m in self.container["volumeMounts"]]
+        wanted = self.container.get("volumeMounts", [])
+        mounts += [(m["mountPath"], self.volume(m["name"]), m.get("readOnly")) for m in wanted]
         for target, source, read_only in mounts:
             options = ["bind", "ro" if read_only else "rw"]
             spec["mounts"].append({"destination": target, "source": str(source), "options": options})
@@ -127,6 +131,11 @@ class Pod:
         with (self.bundle / "log").open("w") as log:
             words = [*RUNC, "run", "--bundle", self.bundle, self.id]
             self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def set_firewall(self, rules):
+        if rules != self.firewall:
+            run("ip", "netns", "exec", self.link, "nft", "-f", "-", input=rules)
+            self.firewall = rules
 
     def is_running(self):
         return '"running"' in attempt(*RUNC, "state", self.id).stdout
@@ -186,6 +195,7 @@ class Kubelet:
         self.names = ""
         self.held = set()  # names of pods that cannot start, as if their image did not arrive
         self.before_stop = lambda _pod: None
+        self.hung = set()  # pods whose liveness probe may fail; for any other, that fails the test
         self.error = None
         self.lock = threading.Lock()
         status = {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]}
@@ -226,9 +236,18 @@ class Kubelet:
                 self.probe(self.pods[uid])
             elif name not in self.held:
                 self.all.append(Pod(pod, 10 + len(self.all), self.image))
+                self.update_firewalls([*self.pods.values(), self.all[-1]])
                 self.all[-1].start()
                 self.pods[uid] = self.all[-1]
+        self.update_firewalls(list(self.pods.values()))
         self.publish_names()
+
+    def update_firewalls(self, pods):
+        policies = get(f"/apis/networking.k8s.io/v1/namespaces/{self.namespace}/networkpolicies")["items"]
+        namespace = get(f"/api/v1/namespaces/{self.namespace}")
+        for pod in pods:
+            if pod.process:
+                pod.set_firewall(firewall_of(pod, pods, policies, namespace))
 
     def schedule(self, name):
         if name.endswith("-0"):  # some clusters copy the node's zone to the pod, and some do not
@@ -245,7 +264,10 @@ class Kubelet:
     def probe(self, pod):
         assert pod.process.poll() is None, f"{pod.name} ended with {pod.process.returncode}"
         pod.started = pod.started or pod.passes("startupProbe")
-        assert not pod.started or pod.passes("livenessProbe"), f"{pod.name} failed its liveness probe"
+        if pod.started and not pod.passes("livenessProbe"):
+            assert pod in self.hung, f"{pod.name} failed its liveness probe"
+            self.replace([pod])
+            return
         ready = pod.started and pod.passes("readinessProbe")
         if ready == pod.ready:
             return
@@ -273,10 +295,13 @@ class Kubelet:
             os.kill(int(Path("/run/dnsmasq.pid").read_text()), signal.SIGHUP)  # so that it forgets old ones
 
     def cut_power(self, pods):
-        """Kills the pods at once. Their controllers make new ones."""
         with self.lock:
-            for pod in pods:
-                run(*RUNC, "kill", pod.id, "KILL")
-            for pod in pods:
-                self.pods.pop(pod.described["metadata"]["uid"]).remove()
-                api(f"{self.path}/{pod.name}", "DELETE", {"gracePeriodSeconds": 0})
+            self.replace(pods)
+
+    def replace(self, pods):
+        """Kills the pods at once. Their controllers make new ones."""
+        for pod in pods:
+            run(*RUNC, "kill", pod.id, "KILL")
+        for pod in pods:
+            self.pods.pop(pod.described["metadata"]["uid"]).remove()
+            api(f"{self.path}/{pod.name}", "DELETE", {"gracePeriodSeconds": 0})
