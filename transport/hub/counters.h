@@ -11,65 +11,94 @@
 /* id, metric name without "dunlin_", help, shape. A single number whose name does not end in
  * "_total" is a gauge, which the worker sets once a turn. */
 #define COUNTER_MAP(X)                                                                             \
-    X(CLIENTS, "clients", "Connected clients.", SINGLE)                                            \
-    X(SUBSCRIPTIONS, "subscriptions", "Subscriptions of local clients.", SINGLE)                   \
-    X(CHANNELS, "channels_subscribed", "Channels with a local subscriber, by worker.", SINGLE)     \
-    X(ACCEPTED, "connections_accepted_total", "Connections accepted.", SINGLE)                     \
-    X(ARRIVING, "connections_arriving", "New connections waiting for their next read.", SINGLE)    \
-    X(REFUSED, "connections_refused_total",                                                        \
-      "Connections refused: too many, too many from one address or a second, or no PROXY header.", \
+    X(CLIENTS, "clients", "Clients connected to this peer.", SINGLE)                               \
+    X(SUBSCRIPTIONS, "subscriptions", "Subscriptions of this peer's clients.", SINGLE)             \
+    X(CHANNELS, "channels_subscribed",                                                             \
+      "Channels with a subscriber at this peer, counted once for each worker thread that has "     \
+      "one.",                                                                                      \
       SINGLE)                                                                                      \
-    X(PUBLISHED, "published_total", "Publishes of local clients committed.", SINGLE)               \
-    X(PUBLISH_ERRORS, "publish_errors_total", "Publishes of local clients that failed.", SINGLE)   \
+    X(ACCEPTED, "connections_accepted_total", "Client connections that this peer has accepted.",   \
+      SINGLE)                                                                                      \
+    X(ARRIVING, "connections_arriving",                                                            \
+      "New connections that wait for a busy worker thread to read from them.", SINGLE)             \
+    X(REFUSED, "connections_refused_total",                                                        \
+      "Connections refused because of a limit on their number or rate, or because a PROXY header " \
+      "was missing.",                                                                              \
+      SINGLE)                                                                                      \
+    X(PUBLISHED, "published_total", "Publishes through this peer that were committed.", SINGLE)    \
+    X(PUBLISH_ERRORS, "publish_errors_total", "Publishes through this peer that failed.", SINGLE)  \
     X(OPTIONS_IGNORED, "publish_options_ignored_total",                                            \
-      "Publishes with an option that is invalid, or does not apply to the channel.", SINGLE)       \
-    X(DELIVERED, "delivered_total", "Messages handed to subscribers.", SINGLE)                     \
+      "Publishes in which an option was ignored, because it was invalid or did not apply to the "  \
+      "channel.",                                                                                  \
+      SINGLE)                                                                                      \
+    X(DELIVERED, "delivered_total",                                                                \
+      "Messages sent to subscribers, counted once for each subscriber.", SINGLE)                   \
     X(CHANNELS_REFUSED, "channels_refused_total",                                                  \
       "Publishes refused because a client or namespace created too many channels.", SINGLE)        \
-    X(QUERIES, "presence_gathers_total", "Presence queries sent to all peers.", SINGLE)            \
+    X(QUERIES, "presence_gathers_total",                                                           \
+      "Presence queries that this peer has sent to all other peers.", SINGLE)                      \
     X(BUS_DROPPED, "bus_dropped_total",                                                            \
-      "Queries, replies, joins and the like that were dropped because a peer was slow or absent.", \
+      "Queries, replies, joins and leaves that were dropped because the receiving peer was slow "  \
+      "or absent.",                                                                                \
       SINGLE)                                                                                      \
     X(PACED, "publishers_held_total",                                                              \
-      "Times reading from a client was paused by publish flow control.", SINGLE)                   \
-    X(UNREAD_BYTES, "unread_bytes", "Output that clients with full sockets have not read.",        \
+      "Times that this peer paused reading from a client, because too many publishes were in "     \
+      "flight.",                                                                                   \
       SINGLE)                                                                                      \
+    X(UNREAD_BYTES, "unread_bytes",                                                                \
+      "Output that this peer buffers for clients that read too slowly.", SINGLE)                   \
     X(SHED, "clients_shed_total", "Clients disconnected for leaving too much output unread.",      \
       SINGLE)                                                                                      \
-    X(BAD_KEYS, "api_keys_refused_total", "API requests with a wrong key or none.", SINGLE)        \
+    X(BAD_KEYS, "api_keys_refused_total",                                                          \
+      "API requests refused because their API key was wrong or missing.", SINGLE)                  \
     X(BAD_TOKENS, "tokens_refused_total", "Invalid client tokens, not counting expired ones.",     \
       SINGLE)                                                                                      \
     X(EVENTS_DROPPED, "backend_events_dropped_total",                                              \
-      "Events for the backend dropped because too many were waiting.", SINGLE)                     \
-    X(UNTRACKED, "presence_untracked_total",                                                       \
-      "Clients and channels left without leaves or events, for want of memory.", SINGLE)           \
-    X(USER_FULL, "user_connections_refused_total", "Clients refused by client.max_per_user.",      \
+      "Events for your backend that were dropped because too many were waiting to be sent.",       \
       SINGLE)                                                                                      \
-    X(USER_HASTY, "user_connects_refused_total", "Clients refused by client.connects_per_user.",   \
+    X(UNTRACKED, "presence_untracked_total",                                                       \
+      "Presence entries not tracked because of a memory limit. If their peer dies, no leave "      \
+      "message or backend event is sent for them.",                                                \
+      SINGLE)                                                                                      \
+    X(USER_FULL, "user_connections_refused_total",                                                 \
+      "Clients refused because their user had as many connections as client.max_per_user allows.", \
+      SINGLE)                                                                                      \
+    X(USER_HASTY, "user_connects_refused_total",                                                   \
+      "Clients refused because their user connected more often than client.connects_per_user "     \
+      "allows.",                                                                                   \
       SINGLE)                                                                                      \
     X(TOO_SLOW, "requests_timed_out_total",                                                        \
       "HTTP requests that did not arrive completely in time.", SINGLE)                             \
-    X(FOREIGN, "origins_refused_total", "Requests of web pages outside client.allowed_origins.",   \
-      SINGLE)                                                                                      \
+    X(FOREIGN, "origins_refused_total",                                                            \
+      "Browser requests refused because their origin is not in client.allowed_origins.", SINGLE)   \
     X(CACHE_HITS, "edge_cache_hits_total",                                                         \
-      "Reads of old messages that an edge answered from its cache.", SINGLE)                       \
-    X(CACHE_MISSES, "edge_cache_misses_total", "Those for which it asked its voter.", SINGLE)      \
+      "Reads of older messages that this edge served from its cache.", SINGLE)                     \
+    X(CACHE_MISSES, "edge_cache_misses_total",                                                     \
+      "Reads of older messages that this edge had to fetch from its voter.", SINGLE)               \
     X(BUDGET_REFUSED, "edge_subscriptions_refused_total",                                          \
-      "Subscriptions refused or ended because of the edge's budget of channels.", SINGLE)          \
+      "Subscriptions refused or ended because this edge's memory budget for channels was full.",   \
+      SINGLE)                                                                                      \
     X(RESUMED, "recoveries_total",                                                                 \
-      "Subscribes with a position, by result: recovered, or the reason of the gap.", BY_RESULT)    \
+      "Attempts of clients to recover missed messages. The label result is recovered, or the "     \
+      "reason why recovery failed.",                                                               \
+      BY_RESULT)                                                                                   \
     X(LOST, "subscriptions_cut_total",                                                             \
-      "Subscriptions of connected clients ended by a gap, by its reason.", BY_GAP)                 \
+      "Subscriptions that were ended because a connected client had missed messages, by reason.",  \
+      BY_GAP)                                                                                      \
     X(CLOSED, "disconnects_total",                                                                 \
-      "Connections that this peer ended, by close code; event streams have the same.", BY_CLOSE)   \
-    X(ERROR, "command_errors_total",                                                               \
-      "Commands of clients that were answered with an error, by its code.", BY_ERROR)              \
-    X(ASKED, "backend_requests_total", "Requests for the backend.", BY_BACKEND)                    \
-    X(UNANSWERED, "backend_failures_total", "Those without a usable answer in time.", BY_BACKEND)  \
-    X(COMMIT, "publish_commit_seconds",                                                            \
-      "From taking a publish from its client until it is committed.", HISTOGRAM)                   \
+      "Client connections that this peer closed, including event streams, by close code.",         \
+      BY_CLOSE)                                                                                    \
+    X(ERROR, "command_errors_total", "Client commands that failed, by error code.", BY_ERROR)      \
+    X(ASKED, "backend_requests_total", "Requests from this peer to your backend, by kind.",        \
+      BY_BACKEND)                                                                                  \
+    X(UNANSWERED, "backend_failures_total",                                                        \
+      "Requests to your backend that got no usable response in time, by kind.", BY_BACKEND)        \
+    X(COMMIT, "publish_commit_seconds", "Time from reading a publish until it is committed.",      \
+      HISTOGRAM)                                                                                   \
     X(DELIVER, "publish_deliver_seconds",                                                          \
-      "The same until it is written to subscribers at the same worker.", HISTOGRAM)
+      "Time from reading a publish until it is written to the subscribers at the same worker "     \
+      "thread.",                                                                                   \
+      HISTOGRAM)
 
 /* A row with labels has several slots. Add the label's index to the counter's id. */
 enum counter_shape {

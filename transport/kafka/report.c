@@ -12,39 +12,58 @@
 #define AT(member) PROM_AT(struct kafka_status, member)
 
 static const struct prom_row metrics[] = {
-    {"kafka_brokers", "Brokers of the Kafka cluster.", AT(brokers), PROM_ONE},
+    {"kafka_brokers", "Number of brokers in the Kafka cluster.", AT(brokers), PROM_ONE},
     {"kafka_brokers_up",
-     "Brokers with a connection; only those that have something to read need one.", AT(brokers_up),
-     PROM_ONE},
-    {"kafka_requests_total", "Requests to brokers, except publishes.", AT(requests), PROM_ONE},
-    {"kafka_reconnects_total", "Connections to brokers made again.", AT(reconnects), PROM_ONE},
+     "Kafka brokers to which this peer is connected. It needs a connection only to brokers from "
+     "which it reads.",
+     AT(brokers_up), PROM_ONE},
+    {"kafka_requests_total", "Requests sent to Kafka brokers, not counting publishes.",
+     AT(requests), PROM_ONE},
+    {"kafka_reconnects_total", "Times that this peer reconnected to a Kafka broker.",
+     AT(reconnects), PROM_ONE},
     {"kafka_round_trip_seconds",
-     "Fastest answer of a broker in the last second, averaged over them.", AT(round_trip_us),
-     PROM_US},
-    {"kafka_throttle_seconds", "How long brokers make this peer wait, by their quotas.",
-     AT(throttled_ms), PROM_MS},
-    {"kafka_history_messages", "Messages of the topics that this peer keeps.", AT(store.messages),
-     PROM_ONE},
-    {"kafka_history_bytes", "Bytes of these.", AT(store.bytes), PROM_ONE},
-    {"kafka_history_bytes_max", "At this size the oldest are dropped: kafka.history_memory.",
+     "Round trip to the Kafka brokers: each broker's fastest response in the last second, averaged "
+     "over the brokers.",
+     AT(round_trip_us), PROM_US},
+    {"kafka_throttle_seconds",
+     "How long Kafka brokers make this peer wait because of their quotas.", AT(throttled_ms),
+     PROM_MS},
+    {"kafka_history_messages", "Messages from Kafka that this peer keeps in memory.",
+     AT(store.messages), PROM_ONE},
+    {"kafka_history_bytes", "Memory used by the messages from Kafka that this peer keeps.",
+     AT(store.bytes), PROM_ONE},
+    {"kafka_history_bytes_max",
+     "The value of kafka.history_memory. At this size, the oldest messages from Kafka are dropped.",
      AT(store_max), PROM_ONE},
-    {"kafka_history_evicted_total", "Messages dropped for memory.", AT(store.evicted), PROM_ONE},
+    {"kafka_history_evicted_total",
+     "Messages from Kafka that were dropped because kafka.history_memory was full.",
+     AT(store.evicted), PROM_ONE},
     {"kafka_latest_evicted_total",
-     "Of these, newest records of keys that kafka_latest was to keep.", AT(store.evicted_last),
-     PROM_ONE},
-    {"kafka_topics_ignored", "Topics that a pattern matches, but for which there is no room.",
+     "Newest records of keys that kafka_latest should have kept, but that were dropped for lack of "
+     "memory.",
+     AT(store.evicted_last), PROM_ONE},
+    {"kafka_topics_ignored",
+     "Kafka topics that match a configured pattern, but are not read because this peer already "
+     "reads 256 topics.",
      AT(topics_ignored), PROM_ONE},
-    {"kafka_patterns_unmatched", "Patterns that match no topic.", AT(patterns_unmatched), PROM_ONE},
-    {"kafka_refills_total", "Steps of backfills, for clients that are behind the history.",
+    {"kafka_patterns_unmatched", "Configured topic patterns that match no Kafka topic.",
+     AT(patterns_unmatched), PROM_ONE},
+    {"kafka_refills_total",
+     "Backfill reads from Kafka, for clients that need older records than this peer has in memory.",
      AT(refills), PROM_ONE},
-    {"kafka_refills_refused_total", "The same, but put off; the client waits.", AT(refills_over),
-     PROM_ONE},
+    {"kafka_refills_refused_total",
+     "Backfill reads from Kafka that were postponed, so that a client had to wait.",
+     AT(refills_over), PROM_ONE},
     {"kafka_sent_total", "Publishes that Kafka has acknowledged.", AT(out_sent), PROM_ONE},
-    {"kafka_send_errors_total", "Publishes that did not get into Kafka.", AT(out_failed), PROM_ONE},
-    {"kafka_send_unknown_total", "Publishes that Kafka may have or not, as no answer came.",
-     AT(out_unknown), PROM_ONE},
-    {"kafka_sending", "Publishes on their way to Kafka.", AT(out_queue), PROM_ONE},
-    {"kafka_sending_bytes", "Memory of the publishes on their way to Kafka.", AT(out_bytes),
+    {"kafka_send_errors_total", "Publishes that could not be written to Kafka.", AT(out_failed),
+     PROM_ONE},
+    {"kafka_send_unknown_total",
+     "Publishes to Kafka whose outcome is unknown, because no response arrived.", AT(out_unknown),
+     PROM_ONE},
+    {"kafka_sending", "Publishes that wait for an acknowledgement from Kafka.", AT(out_queue),
+     PROM_ONE},
+    {"kafka_sending_bytes",
+     "Memory used by the publishes that wait for an acknowledgement from Kafka.", AT(out_bytes),
      PROM_ONE},
 };
 
@@ -52,27 +71,36 @@ static const struct prom_row metrics[] = {
 #define AT(member) PROM_AT(struct kafka_topic_status, member)
 
 static const struct prom_row topic_metrics[] = {
-    {"kafka_lag_records", "Offsets of the topic that this peer has yet to read.", AT(lag),
-     PROM_ONE},
-    {"kafka_position", "Offsets that this peer has passed, added up over the partitions.",
+    {"kafka_lag_records", "Number of offsets in the Kafka topic that this peer has not read yet.",
+     AT(lag), PROM_ONE},
+    {"kafka_position",
+     "Offset up to which this peer has read the Kafka topic, summed over its partitions.",
      AT(position), PROM_ONE},
-    {"kafka_covered_records", "Offsets before the position that it has read without a gap.",
+    {"kafka_covered_records",
+     "Number of consecutive offsets in the Kafka topic that this peer has read, up to its present "
+     "position.",
      AT(covered), PROM_ONE},
-    {"kafka_filled", "1 once the history that was there at the start has been read.", AT(filled),
-     PROM_ONE},
-    {"kafka_partitions", "Partitions of the topic.", AT(partitions), PROM_ONE},
+    {"kafka_filled",
+     "1 once this peer has read the history that the Kafka topic had when the peer started.",
+     AT(filled), PROM_ONE},
+    {"kafka_partitions", "Number of partitions of the Kafka topic.", AT(partitions), PROM_ONE},
     {"kafka_generation",
-     "Changes when the topic's log was replaced; the same number on every peer.", AT(generation),
-     PROM_ONE},
-    {"kafka_epoch_changes_total", "Times that the topic was read anew, as its log was another one.",
+     "A number that changes when the log of the Kafka topic is replaced. It is the same at every "
+     "peer.",
+     AT(generation), PROM_ONE},
+    {"kafka_epoch_changes_total",
+     "Times that this peer read the Kafka topic afresh, because the topic's log had been replaced.",
      AT(epoch_changes), PROM_ONE},
-    {"kafka_records_total", "Records read.", AT(records), PROM_ONE},
-    {"kafka_record_bytes_total", "Bytes of the values read.", AT(bytes), PROM_ONE},
+    {"kafka_records_total", "Records read from the Kafka topic.", AT(records), PROM_ONE},
+    {"kafka_record_bytes_total", "Size of the values of the records read from the Kafka topic.",
+     AT(bytes), PROM_ONE},
     {"kafka_silent_subscriptions_total",
-     "Subscriptions to a wildcard, or to the whole of a topic whose records have keys.",
+     "Subscriptions that probably miss their records, because they name a wildcard, or a whole "
+     "Kafka topic whose records have keys.",
      AT(silent_subscriptions), PROM_ONE},
     {"kafka_unrecoverable_subscriptions_total",
-     "Subscriptions with force_recovery to a channel that has no positions.",
+     "Subscriptions that cannot recover in spite of force_recovery, because their Kafka channel "
+     "has no positions.",
      AT(unrecoverable_subscriptions), PROM_ONE},
 };
 
@@ -91,7 +119,8 @@ const char *kafka_drop_text(enum kafka_drop drop)
 
 static void write_dropped(struct prom *p, const struct kafka_status *s)
 {
-    prom_family(p, "kafka_dropped_total", "Records that became no message, by reason.");
+    prom_family(p, "kafka_dropped_total",
+                "Kafka records that were dropped instead of being delivered, by reason.");
     for (uint32_t i = 0; i < s->topic_count; i++) {
         for (uint32_t drop = 0; drop < KAFKA_DROPS; drop++) {
             prom_label(p, "topic", s->topics[i].name);
@@ -103,7 +132,8 @@ static void write_dropped(struct prom *p, const struct kafka_status *s)
 
 static void write_unread(struct prom *p, const struct kafka_status *s)
 {
-    prom_family(p, "kafka_unread_partitions", "Partitions that are not being read, by reason.");
+    prom_family(p, "kafka_unread_partitions",
+                "Kafka partitions that this peer is not reading, by reason.");
     for (uint32_t i = 0; i < s->topic_count; i++) {
         for (uint32_t reason = 0; reason < KAFKA_UNREADS; reason++) {
             prom_label(p, "topic", s->topics[i].name);
@@ -116,8 +146,9 @@ static void write_unread(struct prom *p, const struct kafka_status *s)
 void report_metrics(const struct kafka_status *s, struct dun_buf *out)
 {
     struct prom p = {.b = out, .prefix = "dunlin_"};
-    prom_family(&p, "kafka_failing",
-                "1 while something is wrong; the log and the status page say it.");
+    prom_family(
+        &p, "kafka_failing",
+        "1 while this peer has a problem with Kafka. The log and dunlin status give the cause.");
     prom_value(&p, strcmp(report_state(s), "failing") == 0, PROM_ONE);
     prom_rows(&p, metrics, DUN_COUNT(metrics), s);
     for (size_t k = 0; k < DUN_COUNT(topic_metrics); k++) {

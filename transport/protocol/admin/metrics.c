@@ -14,146 +14,212 @@
 #define AT(member) PROM_AT(struct hub_status, member)
 
 static const struct prom_row metrics[] = {
-    {"ready", "1 when this peer may serve clients.", AT(ready), PROM_ONE},
+    {"ready", "1 when this peer is ready to serve clients.", AT(ready), PROM_ONE},
     {"drained", "1 when dunlin drain has taken this peer out of service for clients.",
      AT(drain.drained), PROM_ONE},
-    {"clients_moved_total", "Clients disconnected by a drain or a rebalance.", AT(drain.moved),
-     PROM_ONE},
-    {"uptime_seconds", "Seconds since the start.", AT(uptime_s), PROM_ONE},
-    {"clients_max", "Clients this peer can have at once, as open files allow.", AT(limits.clients),
-     PROM_ONE},
+    {"clients_moved_total",
+     "Clients that a drain or a rebalance has disconnected, so that they move to another peer.",
+     AT(drain.moved), PROM_ONE},
+    {"uptime_seconds", "Seconds since this peer started.", AT(uptime_s), PROM_ONE},
+    {"clients_max", "The most clients that this peer accepts, as derived from its open-file limit.",
+     AT(limits.clients), PROM_ONE},
     {"unread_bytes_max",
-     "At this much unread output, clients with the most are disconnected. A shared large "
+     "Limit of unread output, at which the slowest clients are disconnected. A shared large "
      "message counts once here, but once per client in dunlin_unread_bytes.",
      AT(limits.unread_bytes), PROM_ONE},
-    {"tls_handshakes_total", "TLS connections begun by clients.", AT(tls.handshakes), PROM_ONE},
-    {"tls_resumed_total", "Those with a ticket, of this peer or another.", AT(tls.resumed),
+    {"tls_handshakes_total", "TLS handshakes that clients have completed.", AT(tls.handshakes),
      PROM_ONE},
-    {"tls_kernel_total", "Those handed to the kernel: client.tls.ktls.", AT(tls.handed_over),
+    {"tls_resumed_total",
+     "TLS handshakes that resumed a session with a ticket from this peer or another.",
+     AT(tls.resumed), PROM_ONE},
+    {"tls_kernel_total",
+     "TLS connections whose encryption was handed to the kernel, as client.tls.ktls allows.",
+     AT(tls.handed_over), PROM_ONE},
+    {"tls_failed_total", "TLS connections of clients whose handshake failed.", AT(tls.failed),
      PROM_ONE},
-    {"tls_failed_total", "TLS connections that ended before they had begun.", AT(tls.failed),
-     PROM_ONE},
-    {"tls_certificate_expiry_seconds", "When the first certificate expires, since 1970; 0: no TLS.",
+    {"tls_certificate_expiry_seconds",
+     "Unix time at which the first of this peer's TLS certificates expires, or 0 without TLS.",
      AT(tls.expires_s), PROM_ONE},
-    {"voters", "Voters of the cluster.", AT(node.voters), PROM_ONE},
+    {"voters", "Number of voters in the cluster.", AT(node.voters), PROM_ONE},
     {"voters_heard", "Voters in contact with this peer, itself included.", AT(node.voters_heard),
      PROM_ONE},
     {"voter", "1 when this peer is a voter.", AT(node.voter), PROM_ONE},
-    {"voters_changing", "1 during a change of voters, or an upgrade.", AT(node.change.changing),
-     PROM_ONE},
-    {"voters_file_differs", "1 when the configuration names other voters than the cluster has.",
+    {"voters_changing", "1 while a change of voters or a cluster upgrade is under way.",
+     AT(node.change.changing), PROM_ONE},
+    {"voters_file_differs",
+     "1 when the voters in this peer's configuration differ from the cluster's present voters.",
      AT(node.change.file_differs), PROM_ONE},
-    {"cluster_upgraded", "1 when this peer has all groups in the newest formats.",
+    {"cluster_upgraded",
+     "1 when the cluster is upgraded, and this peer holds all replication groups in the newest "
+     "formats.",
      AT(node.change.upgraded), PROM_ONE},
     {"seals_total",
-     "New sets of members that groups entered, after restarts and changes of voters.",
+     "Times that a replication group changed its members, after a restart of a voter or a change "
+     "of voters.",
      AT(node.change.seals), PROM_ONE},
     {"edge", "1 when this peer is an edge.", AT(node.edge.cached), PROM_ONE},
-    {"edge_behind_seconds", "The edge has all that its voter had so long ago.",
-     AT(node.edge.behind_ms), PROM_MS},
-    {"edge_moves_total", "Times that the edge subscribed anew, usually at another voter.",
+    {"edge_behind_seconds", "How far this edge lags behind its voter.", AT(node.edge.behind_ms),
+     PROM_MS},
+    {"edge_moves_total",
+     "Times that this edge began a new session with a voter, usually because it moved to another "
+     "one.",
      AT(node.edge.moves), PROM_ONE},
-    {"edge_channels", "Channels that the edge gets from its voter.", AT(node.edge.channels),
+    {"edge_channels", "Channels that this edge receives from its voter.", AT(node.edge.channels),
      PROM_ONE},
-    {"edge_channel_bytes", "What the edge's channels are charged at its voter.",
+    {"edge_channel_bytes", "Memory that this edge's open channels take at its voter.",
      AT(node.edge.channel_bytes), PROM_ONE},
-    {"edge_channel_bytes_max", "The budget that its voter grants the edge for channels.",
+    {"edge_channel_bytes_max", "Memory that this edge's open channels may take at its voter.",
      AT(node.edge.channel_bytes_max), PROM_ONE},
-    {"edge_channels_lagging", "Channels in which the edge is behind its voter.",
+    {"edge_channels_lagging", "Channels in which this edge is more than 10 s behind its voter.",
      AT(node.edge.channels_lagging), PROM_ONE},
-    {"edge_cache_bytes", "Memory of the edge's cache.", AT(node.edge.cache_bytes), PROM_ONE},
-    {"edges", "Edges that this voter serves.", AT(node.edge.edges), PROM_ONE},
-    {"edges_cursors", "Their channels, counted once for each edge.", AT(node.edge.cursors),
+    {"edge_cache_bytes", "Memory used by this edge's cache of messages.", AT(node.edge.cache_bytes),
      PROM_ONE},
-    {"edges_cursor_bytes", "Memory of those.", AT(node.edge.cursor_bytes), PROM_ONE},
-    {"edges_recent_bytes", "Messages that this voter keeps only for edges that change voters.",
+    {"edges", "Edges that this voter serves.", AT(node.edge.edges), PROM_ONE},
+    {"edges_cursors", "Channels that this voter sends to its edges, counted once for each edge.",
+     AT(node.edge.cursors), PROM_ONE},
+    {"edges_cursor_bytes", "Memory that this voter uses for the open channels of its edges.",
+     AT(node.edge.cursor_bytes), PROM_ONE},
+    {"edges_recent_bytes",
+     "Memory of the recent messages that this voter keeps only so that an edge can change voters "
+     "without a gap.",
      AT(node.edge.recent_bytes), PROM_ONE},
-    {"edges_dropped_total", "Joins, leaves and queries that a slow edge had no room for.",
+    {"edges_dropped_total",
+     "Joins, leaves and queries that were dropped because the queue for a slow edge was full.",
      AT(node.edge.casts_dropped), PROM_ONE},
-    {"groups", "Replication groups.", AT(node.groups), PROM_ONE},
-    {"groups_normal", "Groups in normal operation here.", AT(node.groups_normal), PROM_ONE},
-    {"groups_behind", "Groups whose log here is not current; their channels are delayed.",
+    {"groups", "Number of replication groups, among which the channels are divided.",
+     AT(node.groups), PROM_ONE},
+    {"groups_normal",
+     "Replication groups that work normally at this peer, and are not choosing a primary or "
+     "recovering.",
+     AT(node.groups_normal), PROM_ONE},
+    {"groups_behind",
+     "Replication groups whose log at this peer is not up to date, which delays their channels.",
      AT(node.groups_behind), PROM_ONE},
-    {"groups_primary", "Groups this peer is primary of.", AT(node.groups_primary), PROM_ONE},
-    {"publishes_pending", "Publishes waiting for commit.", AT(node.pending), PROM_ONE},
-    {"publishes_pending_max", "With so many waiting in all groups, further ones are refused.",
+    {"groups_primary", "Replication groups of which this peer is the primary.",
+     AT(node.groups_primary), PROM_ONE},
+    {"publishes_pending", "Publishes that this peer has accepted, and that are not committed yet.",
+     AT(node.pending), PROM_ONE},
+    {"publishes_pending_max",
+     "Limit of uncommitted publishes at this peer, beyond which new publishes are refused.",
      AT(limits.pending), PROM_ONE},
     {"publishes_pending_group_max",
-     "With so many waiting in one group, further ones are refused: replication.max_inflight.",
+     "Limit of uncommitted publishes in one replication group, set by replication.max_inflight.",
      AT(limits.pending_group), PROM_ONE},
-    {"ops_committed_total", "Operations committed.", AT(node.ops_committed), PROM_ONE},
-    {"view_changes_total", "View changes.", AT(node.view_changes), PROM_ONE},
-    {"transfers_total", "State transfers.", AT(node.transfers), PROM_ONE},
-    {"snapshots_in_total", "Snapshots received.", AT(node.snapshots_in), PROM_ONE},
-    {"snapshots_out_total", "Snapshots sent.", AT(node.snapshots_out), PROM_ONE},
-    {"reforms_total", "Groups formed anew under another epoch.", AT(node.reforms), PROM_ONE},
+    {"ops_committed_total",
+     "Replicated operations, such as publishes, that this peer has committed.",
+     AT(node.ops_committed), PROM_ONE},
+    {"view_changes_total", "View changes, in which a replication group chooses its primary anew.",
+     AT(node.view_changes), PROM_ONE},
+    {"transfers_total",
+     "State transfers, in which this peer fetches the missing part of a replication group from "
+     "another peer.",
+     AT(node.transfers), PROM_ONE},
+    {"snapshots_in_total",
+     "Snapshots of replication groups that this peer has received from other peers.",
+     AT(node.snapshots_in), PROM_ONE},
+    {"snapshots_out_total",
+     "Snapshots of replication groups that this peer has sent to other peers.",
+     AT(node.snapshots_out), PROM_ONE},
+    {"reforms_total",
+     "Times that this peer restarted a replication group under a new epoch, because messages may "
+     "have been lost.",
+     AT(node.reforms), PROM_ONE},
     {"era_start_time_seconds",
-     "When the cluster's history began, since 1970; it changes after a loss. 0: not known yet.",
+     "Unix time at which the cluster's present history began, or 0 if not known yet. It changes "
+     "when a majority of the voters loses its state.",
      AT(node.era_ms), PROM_MS},
-    {"link_sent_packets_total", "Packets sent to peers.", AT(links.sent_packets), PROM_ONE},
-    {"link_sent_bytes_total", "Bytes sent to peers.", AT(links.sent_bytes), PROM_ONE},
-    {"link_received_packets_total", "Packets taken from peers.", AT(links.received_packets),
+    {"link_sent_packets_total", "Packets sent to other peers.", AT(links.sent_packets), PROM_ONE},
+    {"link_sent_bytes_total", "Bytes sent to other peers.", AT(links.sent_bytes), PROM_ONE},
+    {"link_received_packets_total", "Packets received from other peers.",
+     AT(links.received_packets), PROM_ONE},
+    {"link_received_bytes_total", "Bytes received from other peers.", AT(links.received_bytes),
      PROM_ONE},
-    {"link_received_bytes_total", "Bytes taken from peers.", AT(links.received_bytes), PROM_ONE},
-    {"link_dropped_packets_total", "Packets dropped because a queue was full.", AT(links.dropped),
+    {"link_dropped_packets_total",
+     "Packets between peers that were dropped because a queue was full.", AT(links.dropped),
      PROM_ONE},
-    {"link_refused_packets_total", "Packets with a wrong seal, name or form, or replayed.",
+    {"link_refused_packets_total",
+     "Packets on the peer ports that were refused as malformed, replayed, or having the wrong "
+     "cluster key or peer name.",
      AT(links.refused), PROM_ONE},
-    {"store_channels", "Channels in the store.", AT(store.channels), PROM_ONE},
-    {"store_messages", "Messages retained.", AT(store.messages), PROM_ONE},
-    {"store_bytes", "Bytes accounted for by the store.", AT(store.bytes), PROM_ONE},
-    {"store_bytes_max", "At this size the oldest messages are dropped: store.max_memory.",
+    {"store_channels", "Channels that this peer holds in memory.", AT(store.channels), PROM_ONE},
+    {"store_messages", "Messages that this peer keeps as history.", AT(store.messages), PROM_ONE},
+    {"store_bytes", "Memory used by the message store, which counts towards store.max_memory.",
+     AT(store.bytes), PROM_ONE},
+    {"store_bytes_max",
+     "The value of store.max_memory. When the store reaches this size, it drops the oldest "
+     "messages.",
      AT(limits.store_bytes), PROM_ONE},
-    {"store_keys", "Idempotency keys remembered.", AT(store.keys), PROM_ONE},
-    {"store_key_bytes", "Memory of the idempotency keys.", AT(store.key_bytes), PROM_ONE},
-    {"store_key_window_seconds", "For how long a key is remembered now.", AT(store.key_window_ms),
-     PROM_MS},
-    {"store_history_short", "1 while lack of memory shortens the history.", AT(history_short),
-     PROM_ONE},
-    {"store_history_kept_seconds", "Age of the last message dropped for lack of memory.",
+    {"store_keys", "Idempotency keys that this peer remembers.", AT(store.keys), PROM_ONE},
+    {"store_key_bytes", "Memory used by idempotency keys.", AT(store.key_bytes), PROM_ONE},
+    {"store_key_window_seconds",
+     "How long an idempotency key is remembered at present. The time shrinks when memory is short.",
+     AT(store.key_window_ms), PROM_MS},
+    {"store_history_short",
+     "1 while this peer drops messages before they expire, because its store is full.",
+     AT(history_short), PROM_ONE},
+    {"store_history_kept_seconds",
+     "Age of the last message that was dropped because the store was full.",
      AT(store.evicted_age_ms), PROM_MS},
     {"store_over_bytes",
-     "Excess of channels and keys alone over the memory; above 0 no history is kept.",
+     "Bytes by which channels and idempotency keys alone exceed store.max_memory. While this is "
+     "above 0, no history is kept.",
      AT(store.over_bytes), PROM_ONE},
-    {"store_evicted_total", "Messages dropped for memory.", AT(store.evicted), PROM_ONE},
-    {"store_expired_total", "Messages dropped for age.", AT(store.expired), PROM_ONE},
-    {"disk_in_use", "1 while history is written to store.dir.", AT(disk.in_use), PROM_ONE},
-    {"disk_bytes", "Size of the files in store.dir.", AT(disk.bytes), PROM_ONE},
-    {"disk_free_bytes", "Free space on its file system.", AT(disk.free_bytes), PROM_ONE},
-    {"disk_aside_sets", "Sets of files that were set aside and not removed.", AT(disk.aside_count),
+    {"store_evicted_total", "Messages that were dropped because the store was full.",
+     AT(store.evicted), PROM_ONE},
+    {"store_expired_total", "Messages that were dropped because they were older than history_ttl.",
+     AT(store.expired), PROM_ONE},
+    {"disk_in_use", "1 while this peer writes its history to a data directory.", AT(disk.in_use),
      PROM_ONE},
-    {"disk_aside_bytes", "Size of those files.", AT(disk.aside_bytes), PROM_ONE},
-    {"disk_backlog_bytes", "Operations that wait to be written.", AT(disk.backlog_bytes), PROM_ONE},
-    {"disk_written_bytes_total", "Bytes written.", AT(disk.written_bytes), PROM_ONE},
-    {"disk_snapshots_total", "Snapshots of groups written.", AT(disk.snapshots), PROM_ONE},
-    {"disk_syncs_total", "Batches written and synced.", AT(disk.syncs), PROM_ONE},
-    {"disk_sync_seconds_total", "Time that these took.", AT(disk.sync_us), PROM_US},
+    {"disk_bytes", "Size of the files in the data directory.", AT(disk.bytes), PROM_ONE},
+    {"disk_free_bytes", "Free space on the file system of the data directory.", AT(disk.free_bytes),
+     PROM_ONE},
+    {"disk_aside_sets",
+     "Sets of old data files that this peer has set aside, and that no operator has removed yet.",
+     AT(disk.aside_count), PROM_ONE},
+    {"disk_aside_bytes", "Size of the old data files that this peer has set aside.",
+     AT(disk.aside_bytes), PROM_ONE},
+    {"disk_backlog_bytes", "Size of the operations that wait to be written to the data directory.",
+     AT(disk.backlog_bytes), PROM_ONE},
+    {"disk_written_bytes_total", "Bytes written to the data directory.", AT(disk.written_bytes),
+     PROM_ONE},
+    {"disk_snapshots_total", "Snapshots of replication groups written to the data directory.",
+     AT(disk.snapshots), PROM_ONE},
+    {"disk_syncs_total", "Batches of writes that were synced to the data directory.",
+     AT(disk.syncs), PROM_ONE},
+    {"disk_sync_seconds_total", "Time spent writing and syncing batches to the data directory.",
+     AT(disk.sync_us), PROM_US},
 };
 
 /* These have the names that all programs give them. */
 static const struct prom_row process_metrics[] = {
-    {"process_cpu_seconds_total", "User and system CPU time.", AT(process.cpu_ms), PROM_MS},
-    {"process_resident_memory_bytes", "Resident memory.", AT(process.resident_bytes), PROM_ONE},
-    {"process_open_fds", "Open files, sockets included.", AT(process.open_fds), PROM_ONE},
-    {"process_max_fds", "Open files that the system allows: LimitNOFILE.", AT(process.max_fds),
-     PROM_ONE},
-    {"process_start_time_seconds", "Start of the process, since 1970.", AT(process.started_ms),
+    {"process_cpu_seconds_total", "User and system CPU time of the process.", AT(process.cpu_ms),
      PROM_MS},
+    {"process_resident_memory_bytes", "Resident memory of the process.", AT(process.resident_bytes),
+     PROM_ONE},
+    {"process_open_fds", "Open file descriptors of the process, including sockets.",
+     AT(process.open_fds), PROM_ONE},
+    {"process_max_fds", "Limit of open file descriptors, which systemd sets as LimitNOFILE.",
+     AT(process.max_fds), PROM_ONE},
+    {"process_start_time_seconds", "Unix time at which the process started.",
+     AT(process.started_ms), PROM_MS},
 };
 
 static void write_skew(struct prom *p, const struct node_status *n)
 {
     prom_family(p, "clock_skew_seconds",
-                "How far the wall clock of the voter that differs most is from ours, either way.");
+                "Largest difference between this peer's wall clock and that of a voter, in either "
+                "direction.");
     prom_value(p, (uint64_t)llabs(n->skew_ms), PROM_MS);
 }
 
 static void write_voters(struct prom *p, const struct node_status *n)
 {
     const struct change_status *c = &n->change;
-    prom_family(p, "voters_spare", "Further voters that can fail without an outage.");
+    prom_family(p, "voters_spare",
+                "Number of additional voters that can fail without causing an outage.");
     prom_value(p, c->spare > 0 ? (uint64_t)c->spare : 0, PROM_ONE);
-    prom_family(p, "two_clusters", "1 while this peer hears one with an unrelated history.");
+    prom_family(p, "two_clusters",
+                "1 while this peer is in contact with a peer that has an unrelated history.");
     prom_value(p, c->other_cluster[0] != '\0', PROM_ONE);
     prom_family(p, "other_cluster", "1 while this peer refuses the packets of another cluster.");
     prom_value(p, n->identity.other.peer[0] != '\0', PROM_ONE);
@@ -161,7 +227,8 @@ static void write_voters(struct prom *p, const struct node_status *n)
 
 static void write_edge_voter(struct prom *p, const struct edge_status *e)
 {
-    prom_family(p, "edge_voter", "1 at an edge; the label names its voter.");
+    prom_family(p, "edge_voter",
+                "1 when this peer is an edge that a voter serves. The label names that voter.");
     bool has_voter = e->cached && e->voter[0] != '\0';
     if (has_voter) prom_label(p, "voter", e->voter);
     prom_value(p, has_voter, PROM_ONE);
@@ -169,7 +236,8 @@ static void write_edge_voter(struct prom *p, const struct edge_status *e)
 
 static void write_build(struct prom *p, const char *commit)
 {
-    prom_family(p, "build_info", "1; the labels say which build this is.");
+    prom_family(p, "build_info",
+                "Always 1. The labels give the version and the commit of this build.");
     prom_label(p, "version", DUN_VERSION);
     prom_label(p, "commit", commit == NULL ? "unknown" : commit);
     prom_value(p, 1, PROM_ONE);
@@ -180,7 +248,8 @@ static void write_build(struct prom *p, const char *commit)
 static void write_contact(struct prom *p, const struct hub_status *st)
 {
     prom_family(p, "peer_in_contact",
-                "1 while this voter and the peer hear each other; 0 with the cause if not.");
+                "1 while this peer and the peer in the label are in contact in both directions. "
+                "Otherwise 0, with a label for the cause.");
     for (uint32_t i = 0; i < st->peer_count; i++) {
         const char *cause = st->peers[i].missing;
         prom_label(p, "peer", st->peers[i].name);
@@ -195,9 +264,12 @@ static void write_traffic(struct prom *p, const struct hub_status *st, enum traf
 {
     static const struct {
         const char *name, *help;
-    } families[] = {[SILENT] = {"peer_silent_seconds", "Time since the last packet from the peer."},
-                    [SENT] = {"peer_sent_bytes_total", "Bytes for the peer, before sealing."},
-                    [RECEIVED] = {"peer_received_bytes_total", "Bytes from the peer, unsealed."}};
+    } families[] = {[SILENT] = {"peer_silent_seconds",
+                                "Time since the last packet arrived from the peer in the label."},
+                    [SENT] = {"peer_sent_bytes_total",
+                              "Bytes sent to the peer in the label, before encryption."},
+                    [RECEIVED] = {"peer_received_bytes_total",
+                                  "Bytes received from the peer in the label, after decryption."}};
     static const char *const planes[] = {
         [NODE_GOSSIP] = "gossip", [NODE_REPLICATION] = "replication"};
     prom_family(p, families[which].name, families[which].help);
@@ -217,12 +289,12 @@ static void write_traffic(struct prom *p, const struct hub_status *st, enum traf
 
 static void write_workers(struct prom *p, const struct hub_status *st)
 {
-    prom_family(p, "worker_clients", "Connected clients of each worker.");
+    prom_family(p, "worker_clients", "Clients connected to each worker thread.");
     for (uint32_t i = 0; i < st->worker_count; i++) {
         prom_label_u64(p, "worker", i);
         prom_value(p, st->workers[i].clients, PROM_ONE);
     }
-    prom_family(p, "worker_subscriptions", "Subscriptions at each worker.");
+    prom_family(p, "worker_subscriptions", "Subscriptions of the clients of each worker thread.");
     for (uint32_t i = 0; i < st->worker_count; i++) {
         prom_label_u64(p, "worker", i);
         prom_value(p, st->workers[i].subscriptions, PROM_ONE);
@@ -349,12 +421,13 @@ void proto_metrics_write_verdict(const struct hub *h, const struct hub_status *s
     struct prom p = {.b = b, .prefix = "dunlin_"};
     struct verdict v;
     status_judge(h, st, &v);
-    prom_family(&p, "health",
-                "The level of the worst finding: 0 none, 1 notice, 2 warning, 3 down.");
+    prom_family(
+        &p, "health",
+        "Level of the worst health finding: 0 for none, 1 for notice, 2 for warning, 3 for down.");
     prom_value(&p, verdict_level(&v), PROM_ONE);
     prom_family(&p, "finding",
-                "1 for each finding about the cluster, by code, level and the peer concerned; 0 "
-                "for other codes.");
+                "1 for each present health finding, labelled with its code, level and peer. Codes "
+                "without a finding have the value 0.");
     for (enum finding_code code = 0; code < FINDING_CODES; code++) {
         const struct finding_list *list = &v.findings.of[code];
         if (list->count == 0) write_finding(&p, code, "", false);
