@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/tls/tls_context.h"
 
 #include <arpa/inet.h>
 #include <openssl/err.h>
@@ -32,9 +33,7 @@ static SSL_CTX *tool_context; /* see tls_client_trust(); NULL: the host's */
 
 static SSL_CTX *make_context(void)
 {
-    SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
-    DUN_ASSERT(ctx != NULL);
-    SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
+    SSL_CTX *ctx = tls_context_create(TLS_client_method());
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
     return ctx;

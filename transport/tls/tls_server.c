@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "transport/tls/tls_context.h"
 #include "transport/tls/tls_kernel.h"
 
 #include <openssl/core_names.h>
@@ -245,9 +246,7 @@ static uint64_t end_of(const SSL_CTX *ctx)
 
 static SSL_CTX *context(struct pairs *p)
 {
-    SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());
-    DUN_ASSERT(ctx != NULL);
-    SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
+    SSL_CTX *ctx = tls_context_create(TLS_server_method());
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                  SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA |
                                  SSL_OP_IGNORE_UNEXPECTED_EOF);

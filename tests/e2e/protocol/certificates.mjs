@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import https from 'node:https';
 import { join } from 'node:path';
 import { SignJWT } from 'jose';
-import { dunlind } from '../lib/env.mjs';
+import { dunlin, dunlind } from '../lib/env.mjs';
 import { api } from '../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { Raw } from '../lib/raw.mjs';
@@ -87,6 +87,19 @@ story('expiry is reported by --check, at the start and at a reload', async () =>
   await peer.logged(/ config_warning .* expires on /);
   await reload(peer, configOf('expired'), / certificates_refused .*expired.pem has expired/);
   assert.equal(await statusWith(peer, 'caller'), 200); // which verifies the peer's certificate
+});
+
+story('an openssl.cnf that allows no TLS is an error of the configuration, at a peer and in the tool', async () => {
+  writeFileSync(join(dir, 'legacy.cnf'), 'openssl_conf=init\n[init]\nproviders=all\n[all]\nlegacy=old\n[old]\nactivate=1\n');
+  writeFileSync(join(dir, 'check.yaml'), configOf('server'));
+  for (const [program, ...words] of [
+    [dunlind, '--check', '--config', join(dir, 'check.yaml')],
+    [dunlin, 'pub', '--server', 'https://127.0.0.1:1', 'news', '1'],
+  ]) {
+    const { status, stderr } = await run(program, words, { env: { OPENSSL_CONF: join(dir, 'legacy.cnf') } }).exited;
+    assert.equal(status, 78, stderr);
+    assert.match(stderr, /OpenSSL cannot set up TLS .* openssl.cnf/);
+  }
 });
 
 story('of a chain in token.public_keys, the authorities sign no tokens', async () => {
