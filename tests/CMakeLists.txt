@@ -141,6 +141,9 @@ dun_test(package/deb package 600 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/pack
 dun_test(package/completion package 100 COMMAND ${here}/package/completion ${CMAKE_BINARY_DIR})
 dun_test(package/build-number package 100 COMMAND ${here}/package/build-number)
 dun_test(release/surface release 300 LOAD 2 COMMAND ${NODE} ${here}/release/surface.mjs)
+dun_test(release/tarball release 300 LOAD 2 COMMAND ${here}/release/tarball)
+dun_test(release/workflow release 300 ONLINE COMMAND ${here}/release/workflow)
+dun_test(release/files release 1800 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/release/files)
 dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/production/production)
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)
