@@ -7,11 +7,6 @@
 
 #include <string.h>
 
-uint32_t store_recent_groups(const struct store *s)
-{
-    return s->group_count;
-}
-
 /* Returns false if @list is full of newer channels. */
 static bool insert_channel(struct store_recent *list, const struct store_channel *c)
 {

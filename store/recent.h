@@ -23,8 +23,6 @@ struct store_recent {
     } rows[STORE_RECENT_MAX]; /* the newest first */
 };
 
-/* The number of all groups, including those of feeds. It never changes. */
-uint32_t store_recent_groups(const struct store *s);
 /* Reader. Merges the channels of @group into @list, except the peers' own. */
 void store_recent_add(const struct store *s, uint32_t group, struct store_recent *list);
 

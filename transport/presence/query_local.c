@@ -204,11 +204,11 @@ static uint32_t sample_rows(const struct hub *h)
     return workers < QUERY_SAMPLE_ROWS ? QUERY_SAMPLE_ROWS / workers : 1;
 }
 
-static void sample_history(const struct hub *h, struct list *l)
+/* Kafka's channels are in a store of their own. */
+static void find_recent(const struct hub *h, struct store_recent *recent)
 {
-    struct store_recent *recent = dun_calloc(1, sizeof *recent);
-    struct dun_buf b = {0};
-    for (uint32_t group = 0; group < store_recent_groups(h->store); group++) {
+    const struct hub_feeds *feeds = h->ops.feeds;
+    for (uint32_t group = 0; group < h->options->group_count; group++) {
         h->ops.log_lock(h->ops.ctx, group);
         if (h->ops.readable(h->ops.ctx))
             store_recent_add(h->store, group, recent);
@@ -216,6 +216,18 @@ static void sample_history(const struct hub *h, struct list *l)
             recent->cut = true;
         h->ops.log_unlock(h->ops.ctx, group);
     }
+    for (uint32_t i = 0; feeds != NULL && feeds->store != NULL && i < feeds->group_count; i++) {
+        h->ops.log_lock(h->ops.ctx, feeds->first_group + i);
+        store_recent_add(feeds->store, feeds->first_group + i, recent);
+        h->ops.log_unlock(h->ops.ctx, feeds->first_group + i);
+    }
+}
+
+static void sample_history(const struct hub *h, struct list *l)
+{
+    struct store_recent *recent = dun_calloc(1, sizeof *recent);
+    struct dun_buf b = {0};
+    find_recent(h, recent);
     for (const struct store_recent_row *r = recent->rows; r < recent->rows + recent->count; r++) {
         struct dun_slice name = dun_slice(r->name, r->name_len);
         if (!utf8_valid(name)) { /* a Kafka key may be any bytes */

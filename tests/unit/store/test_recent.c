@@ -9,7 +9,7 @@ static struct store_recent list;
 static void list_all(const struct store *s)
 {
     list = (struct store_recent){0};
-    for (uint32_t group = 0; group < store_recent_groups(s); group++)
+    for (uint32_t group = 0; group < fx_config().group_count; group++)
         store_recent_add(s, group, &list);
 }
 

@@ -7,7 +7,7 @@ import { Centrifuge as Binary } from 'centrifuge/build/protobuf';
 import WebSocket from 'ws';
 import { disconnectAll, sdkClient } from '../../lib/client.mjs';
 import { dunlind } from '../../lib/env.mjs';
-import { call, eventStream } from '../../lib/http.mjs';
+import { call, eventStream, request } from '../../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../../lib/peers.mjs';
 import { until } from '../../lib/wait.mjs';
 import { SOON, becomes, brokerProxy, listen, metric, reaches, startPeer } from './helpers.mjs';
@@ -35,6 +35,10 @@ kafka: {brokers: [${kafka.bootstrap}], topics: [noise], history_memory: 1MiB}
 namespaces: [{name: state, kafka_topic: state, kafka_latest: true}]`);
   const early = listen(peer, 'state:a');
   await early.gets(1);
+  await until('the dashboard lists a Kafka channel without subscribers', SOON, async () => {
+    const res = await request(`${peer.admin}/dashboard/api/some_channels`, { method: 'POST', body: '{}' });
+    return res.json().result.channels['state:b']?.history.messages === 1;
+  });
 
   // Other topics fill the memory, and the oldest records stay all the same.
   await kafka.generate('noise', { count: 3000, keys: 100, size: 1000 });
