@@ -92,9 +92,10 @@ story('expiry is reported by --check, at the start and at a reload', async () =>
 story('an openssl.cnf that allows no TLS is an error of the configuration, at a peer and in the tool', async () => {
   writeFileSync(join(dir, 'legacy.cnf'), 'openssl_conf=init\n[init]\nproviders=all\n[all]\nlegacy=old\n[old]\nactivate=1\n');
   writeFileSync(join(dir, 'check.yaml'), configOf('server'));
+  const peer = await startPeer(configOf('server'));
   for (const [program, ...words] of [
     [dunlind, '--check', '--config', join(dir, 'check.yaml')],
-    [dunlin, 'pub', '--server', 'https://127.0.0.1:1', 'news', '1'],
+    [dunlin, 'pub', '--server', peer.url, 'news', '1'],
   ]) {
     const { status, stderr } = await run(program, words, { env: { OPENSSL_CONF: join(dir, 'legacy.cnf') } }).exited;
     assert.equal(status, 78, stderr);
