@@ -58,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     tree_deinit(&t);
 
     struct dun_buf out = {0};
-    enum query_kind kind = (enum query_kind)(data[0] % (QUERY_CONNECTIONS + 1));
+    enum query_kind kind = (enum query_kind)(data[0] % (QUERY_KIND_MAX + 1));
     DUN_ASSERT(delegate_recode(bytes, kind, convert_query_json, &out) == (out.len > 0));
     dun_buf_deinit(&out);
     fuzz_copy_free(bytes);
