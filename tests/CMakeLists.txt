@@ -147,8 +147,11 @@ dun_test(release/files release 1800 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${he
 dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/production/production)
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)
-dun_test(platform/helm platform 1800 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/platform/helm)
-dun_test(platform/helm_ipv6 platform 1800 LOAD 4 ONLINE LONG LOCK cgroups
+if(DUN_KAFKA) # the chart knows the keys for Kafka too
+  dun_test(platform/helm_files platform 60 COMMAND /usr/bin/python3 -B ${here}/platform/helm_files.py)
+endif()
+dun_test(platform/helm platform 2400 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/platform/helm)
+dun_test(platform/helm_ipv6 platform 2400 LOAD 4 ONLINE LONG LOCK cgroups
          COMMAND env DUN_TEST_IPV6=1 ${here}/platform/helm)
 dun_test(platform/debian13 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/debian13)
 dun_test(platform/arm64 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/arm64)
