@@ -23,7 +23,7 @@ _dunlin() {
     local -a command=("$program")
     COMPREPLY=()
     case $previous in
-    --ca | --config | --dir | --out | --*-file)
+    --ca | --config | --data-dir | --dir | --out | --*-file)
         compopt -o default
         return
         ;;
@@ -48,7 +48,8 @@ _dunlin() {
     [[ ${COMP_WORDS[1]} != import-centrifugo ]] || compopt -o default
     if [[ $COMP_CWORD -eq 2 && $current != -* ]]; then
         [[ $previous != store ]] || words='backup restore accept check list salvage remove'
-        [[ $previous != voters ]] || words='list set add remove replace forget'
+        [[ $previous != voters ]] || words='list set add remove replace cancel forget'
+        [[ $previous != dev ]] || words='kill start restart'
         [[ $previous != cluster ]] || words=upgrade
         COMPREPLY=($(compgen -W "$words" -- "$current"))
     fi

@@ -7,7 +7,7 @@ local at=2
 command=($words[1])
 
 case $words[CURRENT-1] in
---ca | --config | --dir | --out | --*-file)
+--ca | --config | --data-dir | --dir | --out | --*-file)
     _files
     return
     ;;
@@ -29,7 +29,8 @@ if [[ $words[2] == import-centrifugo && $PREFIX != -* ]]; then
     return
 fi
 if ((CURRENT == 3)) && [[ $PREFIX != -* ]]; then
-    [[ $words[2] != voters ]] || compadd list set add remove replace forget
+    [[ $words[2] != dev ]] || compadd kill start restart
+    [[ $words[2] != voters ]] || compadd list set add remove replace cancel forget
     [[ $words[2] != cluster ]] || compadd upgrade
     return
 fi
