@@ -14,9 +14,7 @@
     X(CLIENTS, "clients", "Clients connected to this peer.", SINGLE)                               \
     X(SUBSCRIPTIONS, "subscriptions", "Subscriptions of this peer's clients.", SINGLE)             \
     X(CHANNELS, "channels_subscribed",                                                             \
-      "Channels with a subscriber at this peer, counted once for each worker thread that has "     \
-      "one.",                                                                                      \
-      SINGLE)                                                                                      \
+      "Channels with a subscriber at this peer, summed over the worker threads.", SINGLE)          \
     X(ACCEPTED, "connections_accepted_total", "Client connections that this peer has accepted.",   \
       SINGLE)                                                                                      \
     X(ARRIVING, "connections_arriving",                                                            \
@@ -36,10 +34,10 @@
     X(CHANNELS_REFUSED, "channels_refused_total",                                                  \
       "Publishes refused because a client or namespace created too many channels.", SINGLE)        \
     X(QUERIES, "presence_gathers_total",                                                           \
-      "Presence queries that this peer has sent to all other peers.", SINGLE)                      \
+      "Requests for presence that this peer has sent to all other peers.", SINGLE)                 \
     X(BUS_DROPPED, "bus_dropped_total",                                                            \
-      "Queries, replies, joins and leaves that were dropped because the receiving peer was slow "  \
-      "or absent.",                                                                                \
+      "Presence messages and relayed API calls that were dropped because the receiving peer was "  \
+      "slow or absent.",                                                                           \
       SINGLE)                                                                                      \
     X(PACED, "publishers_held_total",                                                              \
       "Times that this peer paused reading from a client, because too many publishes were in "     \
@@ -57,8 +55,8 @@
       "Events for your backend that were dropped because too many were waiting to be sent.",       \
       SINGLE)                                                                                      \
     X(UNTRACKED, "presence_untracked_total",                                                       \
-      "Presence entries not tracked because of a memory limit. If their peer dies, no leave "      \
-      "message or backend event is sent for them.",                                                \
+      "Subscribers not tracked because of a memory limit. If their peer dies, neither other "      \
+      "clients nor your backend learn that they left.",                                            \
       SINGLE)                                                                                      \
     X(USER_FULL, "user_connections_refused_total",                                                 \
       "Clients refused because their user had as many connections as client.max_per_user allows.", \
@@ -79,8 +77,8 @@
       "Subscriptions refused or ended because this edge's memory budget for channels was full.",   \
       SINGLE)                                                                                      \
     X(RESUMED, "recoveries_total",                                                                 \
-      "Attempts of clients to recover missed messages. The label result is recovered, or the "     \
-      "reason why recovery failed.",                                                               \
+      "Attempts of clients to recover missed messages, by result: either recovered, or the "       \
+      "reason for the failure.",                                                                   \
       BY_RESULT)                                                                                   \
     X(LOST, "subscriptions_cut_total",                                                             \
       "Subscriptions that were ended because a connected client had missed messages, by reason.",  \

@@ -39,8 +39,8 @@ static const struct prom_row metrics[] = {
      "Messages from Kafka that were dropped because kafka.history_memory was full.",
      AT(store.evicted), PROM_ONE},
     {"kafka_latest_evicted_total",
-     "Newest records of keys that kafka_latest should have kept, but that were dropped for lack of "
-     "memory.",
+     "Records dropped for lack of memory, although the setting kafka_latest asks to keep the "
+     "newest record of each key.",
      AT(store.evicted_last), PROM_ONE},
     {"kafka_topics_ignored",
      "Kafka topics that match a configured pattern, but are not read because this peer already "
@@ -49,10 +49,10 @@ static const struct prom_row metrics[] = {
     {"kafka_patterns_unmatched", "Configured topic patterns that match no Kafka topic.",
      AT(patterns_unmatched), PROM_ONE},
     {"kafka_refills_total",
-     "Backfill reads from Kafka, for clients that need older records than this peer has in memory.",
+     "Reads from Kafka for clients that need older records than this peer has in memory.",
      AT(refills), PROM_ONE},
     {"kafka_refills_refused_total",
-     "Backfill reads from Kafka that were postponed, so that a client had to wait.",
+     "Reads of older Kafka records that were postponed, so that a client had to wait.",
      AT(refills_over), PROM_ONE},
     {"kafka_sent_total", "Publishes that Kafka has acknowledged.", AT(out_sent), PROM_ONE},
     {"kafka_send_errors_total", "Publishes that could not be written to Kafka.", AT(out_failed),
@@ -77,16 +77,15 @@ static const struct prom_row topic_metrics[] = {
      "Offset up to which this peer has read the Kafka topic, summed over its partitions.",
      AT(position), PROM_ONE},
     {"kafka_covered_records",
-     "Number of consecutive offsets in the Kafka topic that this peer has read, up to its present "
-     "position.",
+     "Length of the latest unbroken range of offsets that this peer has read from the Kafka topic.",
      AT(covered), PROM_ONE},
     {"kafka_filled",
      "1 once this peer has read the history that the Kafka topic had when the peer started.",
      AT(filled), PROM_ONE},
     {"kafka_partitions", "Number of partitions of the Kafka topic.", AT(partitions), PROM_ONE},
     {"kafka_generation",
-     "A number that changes when the log of the Kafka topic is replaced. It is the same at every "
-     "peer.",
+     "A number that changes when the Kafka topic's log is replaced, as when the topic is "
+     "recreated. It is the same at every peer.",
      AT(generation), PROM_ONE},
     {"kafka_epoch_changes_total",
      "Times that this peer read the Kafka topic afresh, because the topic's log had been replaced.",
@@ -95,12 +94,12 @@ static const struct prom_row topic_metrics[] = {
     {"kafka_record_bytes_total", "Size of the values of the records read from the Kafka topic.",
      AT(bytes), PROM_ONE},
     {"kafka_silent_subscriptions_total",
-     "Subscriptions that probably miss their records, because they name a wildcard, or a whole "
-     "Kafka topic whose records have keys.",
+     "Subscriptions that probably get no records: they name a wildcard, or a Kafka topic's own "
+     "channel, which gets only records without a key.",
      AT(silent_subscriptions), PROM_ONE},
     {"kafka_unrecoverable_subscriptions_total",
-     "Subscriptions that cannot recover in spite of force_recovery, because their Kafka channel "
-     "has no positions.",
+     "Subscriptions that cannot recover missed messages, although force_recovery is set, because "
+     "their Kafka channel has no positions.",
      AT(unrecoverable_subscriptions), PROM_ONE},
 };
 

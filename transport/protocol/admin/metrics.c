@@ -15,7 +15,7 @@
 
 static const struct prom_row metrics[] = {
     {"ready", "1 when this peer is ready to serve clients.", AT(ready), PROM_ONE},
-    {"drained", "1 when dunlin drain has taken this peer out of service for clients.",
+    {"drained", "1 when an operator has drained this peer, so that it takes no clients.",
      AT(drain.drained), PROM_ONE},
     {"clients_moved_total",
      "Clients that a drain or a rebalance has disconnected, so that they move to another peer.",
@@ -24,8 +24,8 @@ static const struct prom_row metrics[] = {
     {"clients_max", "The most clients that this peer accepts, as derived from its open-file limit.",
      AT(limits.clients), PROM_ONE},
     {"unread_bytes_max",
-     "Limit of unread output, at which the slowest clients are disconnected. A shared large "
-     "message counts once here, but once per client in dunlin_unread_bytes.",
+     "Limit of buffered output, at which the slowest clients are disconnected. Unlike in "
+     "dunlin_unread_bytes, a large message for many clients counts only once.",
      AT(limits.unread_bytes), PROM_ONE},
     {"tls_handshakes_total", "TLS handshakes that clients have completed.", AT(tls.handshakes),
      PROM_ONE},
@@ -50,8 +50,7 @@ static const struct prom_row metrics[] = {
      "1 when the voters in this peer's configuration differ from the cluster's present voters.",
      AT(node.change.file_differs), PROM_ONE},
     {"cluster_upgraded",
-     "1 when the cluster is upgraded, and this peer holds all replication groups in the newest "
-     "formats.",
+     "1 when the cluster is upgraded, and this peer holds all its data in the newest formats.",
      AT(node.change.upgraded), PROM_ONE},
     {"seals_total",
      "Times that a replication group changed its members, after a restart of a voter or a change "
@@ -61,8 +60,7 @@ static const struct prom_row metrics[] = {
     {"edge_behind_seconds", "How far this edge lags behind its voter.", AT(node.edge.behind_ms),
      PROM_MS},
     {"edge_moves_total",
-     "Times that this edge began a new session with a voter, usually because it moved to another "
-     "one.",
+     "Times that this edge began a new session with a voter, usually because it changed voters.",
      AT(node.edge.moves), PROM_ONE},
     {"edge_channels", "Channels that this edge receives from its voter.", AT(node.edge.channels),
      PROM_ONE},
@@ -80,11 +78,12 @@ static const struct prom_row metrics[] = {
     {"edges_cursor_bytes", "Memory that this voter uses for the open channels of its edges.",
      AT(node.edge.cursor_bytes), PROM_ONE},
     {"edges_recent_bytes",
-     "Memory of the recent messages that this voter keeps only so that an edge can change voters "
-     "without a gap.",
+     "Memory for recent messages, which this voter keeps so that an edge can change voters without "
+     "missing any.",
      AT(node.edge.recent_bytes), PROM_ONE},
     {"edges_dropped_total",
-     "Joins, leaves and queries that were dropped because the queue for a slow edge was full.",
+     "Presence messages and relayed API calls that were dropped because the queue for a slow edge "
+     "was full.",
      AT(node.edge.casts_dropped), PROM_ONE},
     {"groups", "Number of replication groups, among which the channels are divided.",
      AT(node.groups), PROM_ONE},
@@ -108,11 +107,10 @@ static const struct prom_row metrics[] = {
     {"ops_committed_total",
      "Replicated operations, such as publishes, that this peer has committed.",
      AT(node.ops_committed), PROM_ONE},
-    {"view_changes_total", "View changes, in which a replication group chooses its primary anew.",
+    {"view_changes_total", "Times that a replication group elected a primary.",
      AT(node.view_changes), PROM_ONE},
     {"transfers_total",
-     "State transfers, in which this peer fetches the missing part of a replication group from "
-     "another peer.",
+     "Times that this peer fetched a missing part of a replication group's log from another peer.",
      AT(node.transfers), PROM_ONE},
     {"snapshots_in_total",
      "Snapshots of replication groups that this peer has received from other peers.",
@@ -138,12 +136,12 @@ static const struct prom_row metrics[] = {
      "Packets between peers that were dropped because a queue was full.", AT(links.dropped),
      PROM_ONE},
     {"link_refused_packets_total",
-     "Packets on the peer ports that were refused as malformed, replayed, or having the wrong "
-     "cluster key or peer name.",
+     "Gossip and replication packets refused because they were malformed or replayed, or had the "
+     "wrong cluster key or peer name.",
      AT(links.refused), PROM_ONE},
     {"store_channels", "Channels that this peer holds in memory.", AT(store.channels), PROM_ONE},
     {"store_messages", "Messages that this peer keeps as history.", AT(store.messages), PROM_ONE},
-    {"store_bytes", "Memory used by the message store, which counts towards store.max_memory.",
+    {"store_bytes", "Memory used by the message store. Its limit is store.max_memory.",
      AT(store.bytes), PROM_ONE},
     {"store_bytes_max",
      "The value of store.max_memory. When the store reaches this size, it drops the oldest "
@@ -161,7 +159,7 @@ static const struct prom_row metrics[] = {
      "Age of the last message that was dropped because the store was full.",
      AT(store.evicted_age_ms), PROM_MS},
     {"store_over_bytes",
-     "Bytes by which channels and idempotency keys alone exceed store.max_memory. While this is "
+     "Bytes by which the store exceeds store.max_memory even without any messages. While this is "
      "above 0, no history is kept.",
      AT(store.over_bytes), PROM_ONE},
     {"store_evicted_total", "Messages that were dropped because the store was full.",
@@ -178,7 +176,7 @@ static const struct prom_row metrics[] = {
      AT(disk.aside_count), PROM_ONE},
     {"disk_aside_bytes", "Size of the old data files that this peer has set aside.",
      AT(disk.aside_bytes), PROM_ONE},
-    {"disk_backlog_bytes", "Size of the operations that wait to be written to the data directory.",
+    {"disk_backlog_bytes", "Bytes that wait to be written to the data directory.",
      AT(disk.backlog_bytes), PROM_ONE},
     {"disk_written_bytes_total", "Bytes written to the data directory.", AT(disk.written_bytes),
      PROM_ONE},
@@ -218,8 +216,9 @@ static void write_voters(struct prom *p, const struct node_status *n)
     prom_family(p, "voters_spare",
                 "Number of additional voters that can fail without causing an outage.");
     prom_value(p, c->spare > 0 ? (uint64_t)c->spare : 0, PROM_ONE);
-    prom_family(p, "two_clusters",
-                "1 while this peer is in contact with a peer that has an unrelated history.");
+    prom_family(
+        p, "two_clusters",
+        "1 while this peer is in contact with a peer whose history comes from a second cluster.");
     prom_value(p, c->other_cluster[0] != '\0', PROM_ONE);
     prom_family(p, "other_cluster", "1 while this peer refuses the packets of another cluster.");
     prom_value(p, n->identity.other.peer[0] != '\0', PROM_ONE);
