@@ -319,9 +319,9 @@ const ROWS = {
     resume('recovery'),
     ...Object.values(overrideRecovery('open', true)),
   ],
-  'The client resumes in a namespace without recovery options, but may read its history.': [resume('clients'), resume('subscribers')],
-  'The client resumes in a namespace without recovery options, and may not read its history.': [resume('open'), overrideRecovery('forced', false).byToken],
-  "The client resumes a channel for which its token's `subs` turns `force_recovery` off.": [overrideRecovery('forced', false).bySubs],
+  "The client resumes in a namespace without recovery, but may read the channel's history.": [resume('clients'), resume('subscribers')],
+  "The client resumes in a namespace without recovery, and may not read the channel's history.": [resume('open'), overrideRecovery('forced', false).byToken],
+  "The client resumes a channel, but its token's `subs` claim turns `force_recovery` off there.": [overrideRecovery('forced', false).bySubs],
   'The client publishes, or reads history or presence, and a namespace option allows that.': [
     ...commands('clients'),
     ...commands('anonymous', { sub: '' }),
@@ -330,7 +330,7 @@ const ROWS = {
     ...commands('proxied', PUBLISH),
     ...commands('$proxied', { ...PUBLISH, subscribed: true }),
   ],
-  'The client publishes, or reads history or presence, without permission or in a `#` channel to which it is not subscribed.': [
+  'The client publishes, or reads history or presence, without permission. In a `#` channel, only subscribers have permission.': [
     ...commands('open', { subscribed: true }),
     ...commands('subscribers'),
     ...commands('clients', { sub: '' }),
@@ -373,9 +373,9 @@ const OUTCOMES = {
 
 /** For each text of the last column, the outcomes with client.insecure by KINDS; a missing one does not change. */
 const INSECURE = {
-  'no difference': [],
+  'same outcomes': [],
   works: ['yes', 'yes', 'yes'],
-  'works, except for one-way clients': ['yes', undefined, 'yes'],
+  'works, except for receive-only clients': ['yes', undefined, 'yes'],
   'works only for streams and polls': [undefined, undefined, 'yes'],
   'connections never expire': ['–', '–', '–'],
 };
