@@ -375,7 +375,7 @@ const OUTCOMES = {
 const INSECURE = {
   'same outcomes': [],
   works: ['yes', 'yes', 'yes'],
-  'works, except for receive-only clients': ['yes', undefined, 'yes'],
+  'works, except for one-way clients': ['yes', undefined, 'yes'],
   'works only for streams and polls': [undefined, undefined, 'yes'],
   'connections never expire': ['–', '–', '–'],
 };
