@@ -35,7 +35,7 @@ def provenance(setup: dict[str, str], runs: int) -> str:
         "`scripts/rivals` measured commit {commit} beside NATS {nats}, Centrifugo {centrifugo}, Redis {redis} and "
         "Bun {bun}, on {cores} cores ({processor}) and {file_system}. "
     ).format(**setup)
-    text += "There was only one run. " if runs == 1 else f"Each row is the median of {runs} runs, by its ratio. "
+    text += "There was only one run. " if runs == 1 else f"Each row shows the median ratio of {runs} runs. "
     text += ("The storage mode is Dunlin's `store.sync` setting, or memory if Dunlin had no data directory. "
              "The packages use `always`.")
     if setup["quick_look"]:
