@@ -3,6 +3,7 @@
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
+#include "cmd/dunlin/import_chart.h"
 #include "cmd/dunlin/import_map.h"
 #include "cmd/dunlin/sibling.h"
 #include "transport/codec/json.h"
@@ -16,6 +17,7 @@
 #include <unistd.h>
 
 enum { FILE_MAX = 1 << 20, COLUMNS = 100 };
+enum output { OUTPUT_CONFIG, OUTPUT_VALUES, OUTPUT_SECRET, OUTPUTS };
 
 /* Reads up to one byte more than FILE_MAX. false: errno. */
 static bool read_all(int fd, struct dun_buf *out)
@@ -53,6 +55,17 @@ static int read_accepts(struct source *s, const char *list)
         if (name.len > 0) s->accepts[s->accept_count++] = name;
     }
     return EXIT_FINE;
+}
+
+static int read_output(const char *word, enum output *out)
+{
+    static const char *const words[OUTPUTS] = {"config", "values", "secret"};
+    for (enum output output = 0; output < OUTPUTS; output++) {
+        if (strcmp(word, words[output]) != 0) continue;
+        *out = output;
+        return EXIT_FINE;
+    }
+    return args_fail(EXIT_USAGE, "import-centrifugo: --output takes config, values or secret");
 }
 
 static void note_unused_accepts(struct source *s)
@@ -145,24 +158,45 @@ static void print_notes(const struct source *s, FILE *to, const char *lead)
     }
 }
 
-static int print_result(struct import *im)
+/* Fills in the YAML of @output, and makes the last notes. */
+static void finish_result(struct import *im, enum output output, struct dun_buf texts[OUTPUTS])
 {
     struct source *s = &im->source;
-    struct dun_buf yaml = {0};
-    note_unused_accepts(s);
-    result_print(&im->result, &yaml);
-    dun_buf_byte(&yaml, '\0');
-    if (result_is_template((const char *)yaml.data))
+    struct dun_buf *yaml = &texts[OUTPUT_CONFIG];
+    result_print(&im->result, yaml);
+    dun_buf_byte(yaml, '\0');
+    yaml->len--;
+    if (result_is_template((const char *)yaml->data))
         source_note(s, NOTE_DIFFERS, "${NAME}", "stays in the result; give dunlind that variable");
-    check_result(s, dun_slice(yaml.data, yaml.len - 1));
-    printf("# Imported from Centrifugo %d, for one peer; docs/production.md makes it a cluster.\n"
-           "# It may hold secrets, so let only the service read it.\n",
-           s->version);
+    check_result(s, dun_buf_view(yaml));
+    if (output != OUTPUT_CONFIG)
+        import_chart_split(im, &texts[OUTPUT_VALUES], &texts[OUTPUT_SECRET]);
+    else if (s->chart)
+        source_note(s, NOTE_DIFFERS, "Dunlin's Helm chart",
+                    "import with --output values and with --output secret, which keep secrets out "
+                    "of its ConfigMap");
+    note_unused_accepts(s);
+}
+
+static int print_result(struct import *im, enum output output)
+{
+    static const char *const headings[OUTPUTS] = {
+        "for one peer; docs/production.md makes it a cluster.\n"
+        "# It may hold secrets, so let only the service read it.",
+        "as values for Dunlin's Helm chart.\n"
+        "# They need the Secret that --output secret prints.",
+        "as the Secret for Dunlin's Helm chart.\n"
+        "# Each import makes a new cluster key, so never replace the Secret of running peers."};
+    struct source *s = &im->source;
+    struct dun_buf texts[OUTPUTS] = {0};
+    finish_result(im, output, texts);
+    printf("# Imported from Centrifugo %d, %s\n", s->version, headings[output]);
     print_notes(s, stdout, "# ");
-    printf("\n%s", (const char *)yaml.data);
+    printf("\n%.*s", (int)texts[output].len, (const char *)texts[output].data);
     (void)fflush(stdout);
     if (!isatty(STDOUT_FILENO)) print_notes(s, stderr, "");
-    dun_buf_deinit(&yaml);
+    for (int i = 0; i < OUTPUTS; i++)
+        dun_buf_deinit(&texts[i]);
     if (s->notes[NOTE_REFUSED].len == 0 && s->notes[NOTE_FIX].len == 0) return EXIT_FINE;
     return args_fail(
         EXIT_REFUSED,
@@ -175,12 +209,15 @@ static int print_result(struct import *im)
 int dunlin_import(int argc, char **argv)
 {
     uint64_t version = 0;
-    const char *accepts = "";
-    const struct args_opt opts[] = {{"from", OPT_NUMBER, "VERSION",
-                                     "of Centrifugo, 5 or 6 (told from the keys)", &version, 5, 6},
-                                    {"accept", OPT_TEXT, "NAME,...",
-                                     "go on although these settings or sections are lost", &accepts,
-                                     0, 0}};
+    const char *accepts = "", *output_word = "config";
+    enum output output = OUTPUT_CONFIG;
+    const struct args_opt opts[] = {
+        {"from", OPT_NUMBER, "VERSION", "of Centrifugo, 5 or 6 (told from the keys)", &version, 5,
+         6},
+        {"accept", OPT_TEXT, "NAME,...", "go on although these settings or sections are lost",
+         &accepts, 0, 0},
+        {"output", OPT_TEXT, "KIND", "config, or values or secret for Dunlin's Helm chart (config)",
+         &output_word, 0, 0}};
     const struct args args = {
         .usage = "import-centrifugo [OPTION]... [FILE]...",
         .summary = "Prints a dunlin.yaml for the settings of Centrifugo 5 or 6. A FILE is its "
@@ -204,13 +241,14 @@ int dunlin_import(int argc, char **argv)
     if (!args_parse(&args, argc, argv, &p, &status)) return status;
     im.source.version = (int)version;
     status = read_accepts(&im.source, accepts);
+    if (status == EXIT_FINE) status = read_output(output_word, &output);
     for (uint32_t i = 0; i < p.word_count && status == EXIT_FINE; i++) {
         files[i].path = p.words[i];
         status = read_file(&files[i]);
     }
     if (status == EXIT_FINE)
         status = import_run(&im, files, p.word_count, environ)
-                     ? print_result(&im)
+                     ? print_result(&im, output)
                      : args_fail(EXIT_USAGE, "import-centrifugo: %s", im.why);
     for (uint32_t i = 0; i < p.word_count; i++)
         import_tree_deinit(&files[i].tree);

@@ -106,13 +106,15 @@ static const char *entry_value(struct helm *h, const struct tree_node *entry, st
     return NULL;
 }
 
-static void describe_missing(char out[SOURCE_NAME_MAX], const char *kind, const char *name)
+static void describe_missing(char out[SOURCE_NAME_MAX], const char *owner, const char *kind,
+                             const char *name)
 {
     bool plain = name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-")] == '\0';
     (void)snprintf(out, SOURCE_NAME_MAX,
                    "needs the %s %.150s; save the output of `kubectl get %s %.150s -o yaml`, and "
-                   "name that file after the values",
-                   kind, name, kind[0] == 'S' ? "secret" : "configmap", plain ? name : "NAME");
+                   "name that file after the values; --accept %s goes on without it",
+                   kind, name, kind[0] == 'S' ? "secret" : "configmap", plain ? name : "NAME",
+                   owner);
 }
 
 /* Adds every entry of an object. @owner: the value that names it. */
@@ -124,7 +126,7 @@ static void add_object(struct helm *h, const char *owner, const char *kind, cons
     struct dun_buf room = {0};
     char text[SOURCE_NAME_MAX];
     if (object == NULL) {
-        describe_missing(text, kind, name);
+        describe_missing(text, owner, kind, name);
         source_note(h->s, NOTE_FIX, owner, "%s", text);
         return;
     }
@@ -199,12 +201,13 @@ static void add_env_secret(struct helm *h)
         const struct tree_node *entry = tree_child(tree_at(object, "stringData"), key);
         if (entry == NULL) entry = tree_child(tree_at(object, "data"), key);
         const char *value = entry != NULL ? entry_value(h, entry, &room) : NULL;
-        describe_missing(doubt, "Secret", name);
+        describe_missing(doubt, "envSecret", "Secret", name);
         if (object != NULL)
             (void)snprintf(doubt, sizeof doubt, "the Secret %.150s has no value for its key", name);
         source_add_variable(h->s, &(struct variable){.name = text_at(n, "name"),
                                                      .value = value != NULL ? value : "",
-                                                     .doubt = value != NULL ? NULL : doubt});
+                                                     .doubt = value != NULL ? NULL : doubt,
+                                                     .owner = "envSecret"});
     }
     dun_buf_deinit(&room);
 }

@@ -147,6 +147,13 @@ static void count_imported(struct rest *r, const struct tree_node *n, const stru
         r->typical += !matches("@(NAME|PORT|ADDRESS|TLS|TLS_CERT|TLS_KEY|LOG_LEVEL)", name);
 }
 
+static void note_doubt(struct source *s, const char *name, const struct variable *v)
+{
+    bool accepted = source_accepts(s, name);
+    if (v->owner != NULL && source_accepts(s, v->owner)) accepted = true;
+    source_note(s, accepted ? NOTE_ACCEPTED : NOTE_FIX, name, "%s", v->doubt);
+}
+
 static void assign_groups(struct rest *r)
 {
     struct source *s = r->s;
@@ -158,7 +165,7 @@ static void assign_groups(struct rest *r)
         if (n->parent == NULL) continue;
         if (n->parent == s->variables && is_doubted(at) &&
             (at->state == SETTING_READ || n->kind != TREE_TEXT))
-            source_note(s, NOTE_FIX, source_name(s, n), "%s", at->variable->doubt);
+            note_doubt(s, source_name(s, n), at->variable);
         covered[i] = true;
         if (covered[n->parent->number]) continue;
         if (at->state == SETTING_READ)

@@ -4,6 +4,7 @@
 #include "transport/codec/utf8.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>
@@ -34,9 +35,11 @@ static void write_scalar(struct dun_buf *b, struct dun_slice text)
     dun_buf_slice(&copy, text);
     dun_buf_byte(&copy, '\0');
     const char *all = (const char *)copy.data;
+    /* Helm and kubectl read YAML 1.1, in which these words are no texts. */
     bool quotes =
-        !isalpha(copy.data[0]) || strspn(all, plain) != text.len || strcasecmp(all, "null") == 0;
-    dun_buf_str(b, needs_literal(all) ? "!literal \"" : quotes ? "\"" : "");
+        !isalpha(copy.data[0]) || strspn(all, plain) != text.len ||
+        fnmatch("@(null|true|false|y|yes|n|no|on|off)", all, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+    dun_buf_str(b, needs_literal(all) ? RESULT_LITERAL "\"" : quotes ? "\"" : "");
     for (size_t i = 0, n; i<text.len; i += n> 0 ? n : 1) {
         n = utf8_char(text.data + i, text.len - i);
         uint32_t c = n < 2 ? text.data[i] : text.data[i] & (0x7fU >> n);

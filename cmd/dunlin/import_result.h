@@ -5,6 +5,9 @@
 #include "base/buf.h"
 #include "cmd/dunlin/import_tree.h"
 
+/* Begins the YAML of a text that dunlind must not take for a template. */
+#define RESULT_LITERAL "!literal "
+
 /* Zero-initialise to start. */
 struct result {
     struct tree tree;            /* its texts are YAML already */

@@ -77,9 +77,13 @@ void source_add_variable(struct source *s, const struct variable *v)
     if (!source_is_variable(v->name) || is_service_link(v)) return;
     if (s->given == NULL) s->given = dun_calloc(SOURCE_VARIABLES_MAX, sizeof *s->given);
     if (s->given_count++ >= SOURCE_VARIABLES_MAX) return;
-    s->given[s->given_count - 1] =
-        (struct variable){copy_text(v->name),  copy_text(v->value), copy_text(v->name_v5),
-                          copy_text(v->label), copy_text(v->doubt), v->origin};
+    s->given[s->given_count - 1] = (struct variable){copy_text(v->name),
+                                                     copy_text(v->value),
+                                                     copy_text(v->name_v5),
+                                                     copy_text(v->label),
+                                                     copy_text(v->doubt),
+                                                     v->origin,
+                                                     v->owner};
 }
 
 /* Static headers are JSON. A list of named entries is JSON too, or just their names. */

@@ -57,6 +57,7 @@ struct variable {
     const char *label;   /* what notes call it; NULL: its name */
     const char *doubt;   /* why Centrifugo may see another value; NULL: it sees this one */
     enum variable_origin origin;
+    const char *owner; /* a constant by which --accept also takes the doubt; NULL: there is none */
 };
 
 /* What is known of a node of the tree, by its number. */

@@ -1,11 +1,12 @@
 /* tests/fuzz/fuzz_import.c: configurations of Centrifugo in JSON, YAML and TOML, environment files,
  * and Helm values with their Secrets.
  * Claims: a text is read, or refused with a reason; the result is YAML with as many nodes as were
- * written; a note is one line of ASCII. Mode byte: the name of the first file, and
- * whether a loss is accepted. A NUL in a file that is not UTF-16 begins the next file. */
+ * written; a note is one line of ASCII; the chart's values and Secret are YAML. Mode byte: the
+ * name of the first file, and whether a loss is accepted. A NUL in a file that is not UTF-16 begins
+ * the next file. */
 #include "tests/fuzz/fuzz.h"
 
-#include "cmd/dunlin/import_map.h"
+#include "cmd/dunlin/import_chart.h"
 
 static char *const variables[] = {(char[]){"CENTRIFUGO_CHANNEL_NAMESPACES_CHAT_PRESENCE=true"},
                                   (char[]){"CENTRIFUGO_LOG_LEVEL=warn"}, NULL};
@@ -26,6 +27,19 @@ static void check_result(const struct import *im)
     dun_buf_deinit(&yaml);
 }
 
+static void check_chart(struct import *im)
+{
+    struct dun_buf texts[2] = {0};
+    import_chart_split(im, &texts[0], &texts[1]);
+    for (size_t i = 0; i < DUN_COUNT(texts); i++) {
+        struct tree again = {0};
+        DUN_ASSERT(tree_read_yaml(&again, dun_buf_view(&texts[i])) != NULL ||
+                   again.count == TREE_NODES_MAX);
+        import_tree_deinit(&again);
+        dun_buf_deinit(&texts[i]);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char *const paths[] = {"a.json", "a.yaml", "a.toml", "a.env", "-", "-"};
@@ -43,10 +57,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         parsed = import_file_parse(f, rest.data[0] >= 0xfe ? rest : dun_slice_take(&rest, '\0'));
         DUN_ASSERT(parsed ? f->root->kind == TREE_MAP : f->why[0] != '\0');
     }
-    if (parsed && import_run(&im, files, count, variables))
+    if (parsed && import_run(&im, files, count, variables)) {
         check_result(&im);
-    else
+        check_chart(&im);
+    } else {
         DUN_ASSERT(!parsed || im.why[0] != '\0');
+    }
     for (uint32_t i = 0; i < count; i++)
         import_tree_deinit(&files[i].tree);
     source_deinit(&im.source);

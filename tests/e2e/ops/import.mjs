@@ -296,7 +296,13 @@ story('Helm values take the Secrets that they name from other files', async () =
     const alone = await imported([path]);
     assert.equal(alone.status, 1);
     assert.match(alone.notes, new RegExp(`^Change before you start: ${missing}: .*kubectl get secret rt -o yaml`, 'm'));
-    assert.equal((await imported([path, '--accept', missing])).status, 0);
+    const [owner] = Object.keys(values);
+    assert.match(alone.notes, new RegExp(`--accept ${owner} goes on`));
+    for (const names of new Set([missing, owner, `${missing},${owner}`])) {
+      const accepted = await imported([path, '--accept', names]);
+      assert.equal(accepted.status, 0, names);
+      assert.doesNotMatch(accepted.notes, /names nothing/);
+    }
     const it = await imported([path, json('objects.json', objects)]);
     assert.equal(it.status, 0, it.stderr);
     assert.match(it.yaml, new RegExp(`hmac_secret: "${SECRET}"\napi:\n {2}key: ${KEY}\n`));
@@ -314,6 +320,36 @@ story('Helm values take the Secrets that they name from other files', async () =
     assert.equal(it.status, 0, it.stderr);
     assert.match(it.stdout, result);
   }
+});
+
+story("for Dunlin's chart, every secret goes into the Secret and none into the values", async () => {
+  const connect = { enabled: true, endpoint: 'http://app/connect', http: { static_headers: { X_Auth: 'Bearer hidden', 'X-Own': '${CENTRIFUGO_VAR_OWN}' } } };
+  const config = {
+    client: { token: { hmac_secret_key: `${SECRET}\n`, hmac_previous_secret_key: `{%x%}!${SECRET}` }, proxy: { connect } },
+    http_api: { key: KEY },
+    channel: { namespaces: [{ name: 'no' }] },
+  };
+  const output = (kind, from = config) => imported(['-', '--output', kind], { input: JSON.stringify(from), env: { CENTRIFUGO_VAR_OWN: 'own' } });
+  const [values, secret] = [await output('values'), await output('secret')];
+  assert.doesNotMatch(values.stdout + values.stderr + secret.stderr, /5f0c7a52|c1b7e3d0|hidden/);
+  assert.doesNotMatch(values.yaml, /listen|api:|token:|client:/);
+  assert.match(values.yaml, /^\nexistingSecret: dunlin\nconfig:\n[^]*X_Auth: "\$\{BACKEND_HEADER_1\}"\n.*X-Own: "\$\{CENTRIFUGO_VAR_OWN\}"[^]*name: "no"/);
+  assert.doesNotMatch(values.notes, /literal/);
+  const entries = [...secret.yaml.matchAll(/^ {2}([A-Z_\d]+): (.*)/gm)].map(([, name, text]) => [name, text[0] === '"' ? JSON.parse(text) : text]);
+  const { DUNLIN_CLUSTER_KEY, ...moved } = Object.fromEntries(entries);
+  assert.match(DUNLIN_CLUSTER_KEY, /^[0-9a-f]{64}$/);
+  assert.deepEqual(moved, {
+    DUNLIN_API_KEY: KEY,
+    DUNLIN_TOKEN_HMAC_SECRET: `${SECRET}\n`,
+    DUNLIN_TOKEN_HMAC_SECRET_PREVIOUS: `{%x%}!${SECRET}`,
+    BACKEND_HEADER_1: 'Bearer hidden',
+  });
+  const tls = { http_server: { tls: { enabled: true, cert_pem: 'cert.pem', key_pem: '-----BEGIN PRIVATE KEY-----\nhidden\n' } } };
+  assert.doesNotMatch((await output('values', tls)).stdout, /hidden/);
+  assert.match((await output('secret', tls)).yaml, /DUNLIN_CLIENT_TLS_KEY_PEM: ".*\\nhidden\\n"/);
+  const literal = await output('values', { client: { token: { issuer: 'a{{b}}' } } });
+  assert.deepEqual([literal.status, /Helm drops the tag/.test(literal.notes)], [1, true]);
+  assert.equal((await output('chart')).status, 64);
 });
 
 story('a setting whose loss stops messages gives status 1 until it is accepted', async () => {
