@@ -8,6 +8,7 @@ import yaml
 from containers import IPV6, REPOSITORY, WORK, attempt, run, until
 from control_plane import api, create, get, start_control_plane
 from helm_common import CHART, HELM, NAMESPACE, REQUIRED, create_namespace, helm, previous_chart
+from helm_config import check_fields_of_kubernetes, check_import, check_values_of_config, check_warnings
 from helm_files import EVERY_VALUE, changed_by, value_at
 
 APPS = f"/apis/apps/v1/namespaces/{NAMESPACE}"
@@ -289,6 +290,10 @@ check_autoscaler()
 check_alerts()
 start_control_plane()
 create_namespace()
+check_values_of_config()
+check_fields_of_kubernetes()
+check_warnings()
+check_import()
 check_every_value()
 check_documented_examples()
 for name, apply_mode in {"server": "--server-side=true", "client": "--server-side=false"}.items():

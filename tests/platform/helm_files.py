@@ -10,6 +10,7 @@ import yaml
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 CHART = REPOSITORY / "deploy/helm/dunlin"
+BIN = Path(os.environ.get("DUN_BIN", REPOSITORY / "build/release")).resolve()
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 DEFAULTS = yaml.safe_load((CHART / "values.yaml").read_text())
 EVERY_VALUE = list(yaml.safe_load_all((REPOSITORY / "tests/platform/helm_every_value.yaml").read_text()))
@@ -61,15 +62,14 @@ def check_every_value_is_documented():
 def keys_in(schema):
     for key, inner in schema.get("items", schema)["properties"].items():
         yield key
-        if "$ref" not in inner:
+        if "properties" in inner.get("items", inner):
             yield from (f"{key}.{rest}" for rest in keys_in(inner))
 
 
 def check_config_keys():
     """The generator reads dunlind's source. This compares its result with the program itself."""
-    dunlind = Path(os.environ.get("DUN_BIN", REPOSITORY / "build/release")) / "dunlind"
     with_feed = ["--set=kafka.brokers=127.0.0.1:9092", "--set=namespaces.feed.kafka_topic=feed"]
-    text = subprocess.check_output([dunlind, "--dev", "--print-config", *with_feed], text=True)
+    text = subprocess.check_output([BIN / "dunlind", "--dev", "--print-config", *with_feed], text=True)
     printed, path = set(), []
     text = re.sub(r"(?m)^( *)# ", r"\1", text).replace("  - ", "    ")  # an unset key is printed as a comment
     for indent, key in re.findall(r"^( *)(\w+):", text, re.M):

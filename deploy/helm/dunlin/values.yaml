@@ -28,6 +28,7 @@ serviceAccount:
   automountToken: false
 
 # The configuration file of all peers: docs/configuration.md. The chart sets name, voters, join and store.dir.
+# It becomes a ConfigMap, so put secrets into existingSecret.
 config:
   # `auto` would count all processors of the node, and each worker needs memory.
   workers: 2
@@ -86,7 +87,7 @@ edges:
   count: 2
   autoscaling:
     enabled: true
-    # If `count` is higher, that is the maximum too.
+    # If `count` is higher, that is the maximum too, and the chart warns that the edges cannot scale.
     max: 10
     # Of the CPU request. The rest is room for the clients of an edge that fails.
     cpuPercent: 60

@@ -14,6 +14,9 @@ metadata:
   {{- include "dunlin.roleMetadata" (list . "edge") | nindent 2 }}
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: {{ include "dunlin.name" . }}-edge}
+  {{- with include "dunlin.scalingWarning" . }}
+  {{- include "dunlin.comment" . | nindent 2 }}
+  {{- end }}
   minReplicas: {{ .Values.edges.count }}
   maxReplicas: {{ max .Values.edges.count $scaling.max }}
   # Only dunlind's container counts: another one may have no requests, which would stop all scaling.

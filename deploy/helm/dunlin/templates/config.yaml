@@ -6,4 +6,7 @@ metadata:
   {{- include "dunlin.metadata" (list .) | nindent 2 }}
 data:
   dunlin.yaml: |
+    {{- with include "dunlin.secretsWarning" . }}
+    {{- include "dunlin.comment" . | nindent 4 }}
+    {{- end }}
     {{- toYaml (mergeOverwrite $listeners .Values.config) | nindent 4 }}

@@ -1,0 +1,10 @@
+# Written by deploy/helm/generate: dunlind's secret keys. For a map, a pattern selects the secret entries.
+cluster.key: ''
+client.tls.key_pem: ''
+api.key: ''
+api.keys: ''
+token.hmac_secret: ''
+token.hmac_secret_previous: ''
+backend.key: ''
+backend.static_headers: ''
+kafka.librdkafka: 'password|passphrase|secret|key\.pem|sasl\.oauthbearer\.config'

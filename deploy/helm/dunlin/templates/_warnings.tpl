@@ -1,0 +1,49 @@
+{{/*
+Each warning is a text, or empty. NOTES.txt prints it. `helm template` prints no notes, so the object that it is about
+has it too, as a comment.
+*/}}
+
+{{/* An entry that names a file, and a value that refers to a ${VARIABLE}, hold no secret. */}}
+{{- define "dunlin.secretsWarning" -}}
+{{- $found := list -}}
+{{- range $key, $entries := .Files.Get "files/secret-keys.yaml" | fromYaml -}}
+{{- $value := $.Values.config -}}
+{{- range splitList "." $key -}}
+{{- $value = get ($value | default dict) . -}}
+{{- end -}}
+{{- $texts := dict $key $value -}}
+{{- if kindIs "map" $value -}}
+{{- $texts = dict -}}
+{{- range $name, $text := $value -}}
+{{- if and (regexMatch $entries $name) (not (regexMatch ".[._]file$" $name)) -}}
+{{- $_ := set $texts (printf "%s.%s" $key $name) $text -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- range $name, $text := $texts -}}
+{{- if and $text (not (regexMatch `(^|[^$])\$\{[A-Za-z_]\w*\}` (toString $text))) -}}
+{{- $found = append $found (print "config." $name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- with $found -}}
+WARNING: these secrets are in plain text in the ConfigMap {{ include "dunlin.name" $ }}:
+{{- range . }}
+  {{ . }}
+{{- end }}
+Move each into the Secret {{ $.Values.existingSecret }}, under a NAME of your choice, and write "${NAME}" in its place.
+{{- end -}}
+{{- end }}
+
+{{- define "dunlin.scalingWarning" -}}
+{{- with .Values.edges -}}
+{{- if and .enabled .autoscaling.enabled (ge (int .count) (int .autoscaling.max)) -}}
+WARNING: the edges cannot scale, and there are always {{ .count }}: edges.count is not below edges.autoscaling.max ({{ .autoscaling.max }}).
+Raise the maximum, lower the count, or set edges.autoscaling.enabled to false.
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "dunlin.comment" -}}
+# {{ replace "\n" "\n# " . }}
+{{- end }}
