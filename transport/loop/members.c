@@ -55,6 +55,14 @@ static void note_lingering(struct loop_members *table, const struct loop_members
             hub_member_lingers(m, find_in(last, m->name), self != NULL && self->ready, until_ms);
 }
 
+static void note_restarts(struct loop_members *table, const struct loop_members *last)
+{
+    for (struct hub_member *m = table->at; m < table->at + table->count; m++) {
+        const struct hub_member *before = find_in(last, m->name);
+        m->restarted = before != NULL && (before->restarted || before->boot != m->boot);
+    }
+}
+
 struct loop_members *loop_members_update(const struct loop_members *last,
                                          const struct node_config *nc, const struct node *node,
                                          const struct voter_names *voters)
@@ -76,6 +84,7 @@ struct loop_members *loop_members_update(const struct loop_members *last,
     }
     qsort(m->at, count, sizeof m->at[0], by_name);
     note_lingering(m, last, nc);
+    note_restarts(m, last);
     m->tree = hub_member_tree(m->at, count);
     return m;
 }

@@ -125,9 +125,14 @@ static void add_peer_event(struct timeline *t, const char *type, const struct ov
 }
 
 /* NULL: nothing has happened to it. */
-static const char *event_of(const struct overview_peer *before, const struct overview_peer *p)
+static const char *event_of(const struct timeline *t, const struct overview_peer *p)
 {
-    if (before == NULL || before->boot == 0) return p->live ? "joined" : NULL;
+    const struct overview_peer *before = overview_find(&t->now, p->name);
+    if (before == NULL || before->boot == 0) {
+        if (!p->live) return NULL;
+        if (!t->settled) return p->restarted ? "restarted" : NULL; /* between two samples */
+        return "joined";
+    }
     if (p->live && before->boot != p->boot) return "restarted";
     if (p->live) return before->live ? NULL : "returned";
     if (!before->live) return NULL;
@@ -147,8 +152,8 @@ static void add_events(struct timeline *t, const struct overview *now, const str
     bool majority = has_ready_voter(now);
     if (t->sample_count == 1) add_event(t, "started");
     for (const struct overview_peer *p = now->peers; p < now->peers + now->count; p++) {
-        const char *type = event_of(overview_find(&t->now, p->name), p);
-        if (type != NULL && (t->settled || !p->live)) add_peer_event(t, type, p);
+        const char *type = event_of(t, p);
+        if (type != NULL) add_peer_event(t, type, p);
         if (p->voter) append_name(voters, p->name);
     }
     if (t->settled && strcmp(voters, t->voters) != 0)

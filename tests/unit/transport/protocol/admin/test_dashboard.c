@@ -175,6 +175,21 @@ static void each_change_is_one_event(void **state)
     fx_has(tick(), "\"type\":\"era\"}]");
 }
 
+static void restarts_in_the_first_seconds_are_events(void **state)
+{
+    (void)state;
+    view_deinit(&dashboard.view);
+    memset(&dashboard, 0, sizeof dashboard);
+    f->members[0].restarted = f->members[1].restarted = true;
+    fx_has(tick(), "\"started\"},{\"age_ms\":0,\"type\":\"restarted\",\"names\":\"n2\",");
+    f->members[2].boot++;
+    f->members[3] = (struct hub_member){.name = "n4", .edge = true, .state = SWIM_ALIVE, .boot = 1};
+    f->member_count = 4;
+    fx_has(tick(),
+           "[{\"age_ms\":0,\"type\":\"restarted\",\"names\":\"n3\",\"count\":1,\"voter\":true}]");
+    fx_has(tick(), "\"events\":[]");
+}
+
 static void the_rings_keep_the_newest(void **state)
 {
     (void)state;
@@ -279,6 +294,7 @@ int main(void)
         TEST(rates_go_by_the_clock_of_each_report),
         TEST(kafka_lag_and_sync_time_are_those_of_the_worst_peer),
         TEST(each_change_is_one_event),
+        TEST(restarts_in_the_first_seconds_are_events),
         TEST(the_rings_keep_the_newest),
         TEST(an_edge_passes_on_a_long_view_or_else_gives_its_own),
         TEST(the_admin_port_opens_no_more_than_the_client_port),
