@@ -58,6 +58,15 @@ struct hub_publish {
 struct budget;
 struct hub_change;
 
+/* Why the request of a web page is refused. */
+enum hub_page_refusal {
+    HUB_PAGE_ORIGIN,    /* its origin is not allowed */
+    HUB_PAGE_NO_ORIGIN, /* the browser does not name its origin */
+    HUB_PAGE_OPERATOR,  /* it has another origin, and asks for what only operators may see */
+    HUB_PAGE_HOST,      /* the browser has an unknown name for this peer */
+    HUB_PAGE_REFUSALS
+};
+
 struct hub_ops {
     void *ctx;
     void (*log_lock)(void *ctx, uint32_t group);
@@ -87,6 +96,9 @@ struct hub_ops {
     void (*user_give)(void *ctx, void *share);
     /* May @ip name the clients whose requests it relays? NULL: nobody may. */
     bool (*is_proxy)(void *ctx, const struct dun_ip *ip);
+    /* Reports a refused request with its headers Origin and Host, if any. May be NULL. */
+    void (*page_refused)(void *ctx, enum hub_page_refusal cause, struct dun_slice origin,
+                         struct dun_slice host);
     /* Counts @s, a proxy's connection, as one of the address in s->ip, until address_give() or its
      * end. @connects: also as a new one. NULL: addresses have no limits. Errors: as user_take. */
     dun_err (*address_take)(void *ctx, struct session *s, bool connects);

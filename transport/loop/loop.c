@@ -191,6 +191,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     if (e != DUN_OK) goto fail_fds;
     locks_init(l);
     pthread_mutex_init(&l->status_lock, NULL);
+    page_log_init(&l->page_log);
     pthread_mutex_init(&l->mail.overflow_lock, NULL);
     l->mail.workers = c->workers;
     reports_init(&l->reports);
@@ -331,6 +332,7 @@ void loop_destroy(struct loop *l)
     store_destroy(l->store);
     for (uint32_t i = 0; i < DUN_GROUPS_MAX; i++)
         pthread_rwlock_destroy(&l->locks[i]);
+    page_log_deinit(&l->page_log);
     pthread_mutex_destroy(&l->status_lock);
     pthread_mutex_destroy(&l->mail.overflow_lock);
     loop_members_unref(l->members);

@@ -11,6 +11,7 @@
 #include "transport/loop/loop.h"
 #include "transport/loop/mail.h"
 #include "transport/loop/members.h"
+#include "transport/loop/page_log.h"
 #include "transport/loop/process.h"
 #include "transport/loop/reports.h"
 #include "transport/loop/sampler.h"
@@ -36,6 +37,7 @@ struct loop {
     struct admin_loop *admin; /* NULL: no such listener */
     /* Of all threads, the admin listener included; see worker_ops_count_bad(). */
     atomic_ullong bad_keys, bad_tokens;
+    struct page_log page_log;
     atomic_ullong bus_dropped; /* messages that the core could not pass on */
     char client_addr[DUN_ADDR_MAX + 1], admin_addr[DUN_ADDR_MAX + 1];
     uint64_t clients_max; /* of all workers */

@@ -165,6 +165,13 @@ static bool ops_is_proxy(void *ctx, const struct dun_ip *ip)
     return addr_quota_is_proxy(&((struct worker_ops *)ctx)->l->addrs, ip);
 }
 
+static void ops_page_refused(void *ctx, enum hub_page_refusal cause, struct dun_slice origin,
+                             struct dun_slice host)
+{
+    struct loop *l = ((struct worker_ops *)ctx)->l;
+    page_log_refusal(&l->page_log, l->config.log, cause, origin, host);
+}
+
 struct hub_ops worker_ops(struct worker_ops *o)
 {
     bool limited = o->l->config.max_per_user != 0 || o->l->config.connects_per_user != 0;
@@ -185,6 +192,7 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .user_take = limited ? ops_user_take : NULL,
                             .user_give = ops_user_give,
                             .is_proxy = ops_is_proxy,
+                            .page_refused = ops_page_refused,
                             .cast = ops_cast};
 }
 

@@ -204,16 +204,36 @@ void proto_http_text(struct session *s, int status, const char *text, const char
     proto_http_answer(s, status, "text/plain; charset=utf-8", dun_slice_str(text), extra_headers);
 }
 
-static void refuse_origin(struct session *s)
+void proto_http_refuse_page(struct session *s, const struct http_request *req,
+                            enum hub_page_refusal cause)
 {
-    counter_add(&s->hub->counters, COUNTER_FOREIGN, 1);
-    proto_http_text(s, 403, "origin not allowed; see client.allowed_origins\n", NULL);
+    struct hub *h = s->hub;
+    struct dun_slice origin = {0};
+    struct dun_slice host = {0};
+    const char *text = "origin not allowed; see client.allowed_origins\n";
+    if (cause == HUB_PAGE_OPERATOR) text = "pages of other origins may not read this\n";
+    if (cause == HUB_PAGE_HOST)
+        text = "a browser may not use this host name; use the peer's IP address, "
+               "or add this page's origin to client.allowed_origins\n";
+    (void)http_find(&req->headers, "Origin", &origin);
+    (void)http_find(&req->headers, "Host", &host);
+    counter_add(&h->counters, COUNTER_FOREIGN, 1);
+    if (h->ops.page_refused != NULL) h->ops.page_refused(h->ops.ctx, cause, origin, host);
+    proto_http_text(s, 403, text, NULL);
 }
 
-bool proto_http_origin_ok(struct session *s)
+static void refuse_origin(struct session *s, const struct http_request *req)
+{
+    struct dun_slice origin;
+    bool named = http_find(&req->headers, "Origin", &origin) && origin.len > 0 &&
+                 !dun_slice_is(origin, "null");
+    proto_http_refuse_page(s, req, named ? HUB_PAGE_ORIGIN : HUB_PAGE_NO_ORIGIN);
+}
+
+bool proto_http_origin_ok(struct session *s, const struct http_request *req)
 {
     if (!http_of(s)->foreign) return true;
-    refuse_origin(s);
+    refuse_origin(s, req);
     return false;
 }
 
@@ -302,7 +322,7 @@ static bool preflight(struct session *s, const struct http_request *req)
         !http_find(&req->headers, "Access-Control-Request-Method", &v))
         return false;
     if (http_of(s)->cors.len == 0) {
-        refuse_origin(s);
+        refuse_origin(s, req);
         return true;
     }
     dun_buf_printf(&b, "Access-Control-Allow-Methods: GET, POST\r\nAccess-Control-Max-Age: %d\r\n",

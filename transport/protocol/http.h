@@ -48,7 +48,10 @@ void proto_http_limit_chunks(struct session *s, uint32_t max);
 void proto_http_wait(struct session *s, struct proto_http_call *call);
 struct proto_http_call *proto_http_call(struct session *s); /* what it waits for */
 /* Did the request come from no web page, or from one of an allowed origin? false: answered. */
-bool proto_http_origin_ok(struct session *s);
+bool proto_http_origin_ok(struct session *s, const struct http_request *req);
+/* Answers the request of a web page with 403, and counts and reports it. */
+void proto_http_refuse_page(struct session *s, const struct http_request *req,
+                            enum hub_page_refusal cause);
 /* Does the request come from a program on this host, and not through a proxy there? */
 bool proto_http_is_local(const struct session *s, const struct http_request *req);
 /* Counts a request that a proxy relays as a connection of its client, until it is answered.

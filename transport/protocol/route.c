@@ -29,19 +29,13 @@ static void route_api(struct session *s, const struct http_request *req, struct 
     }
 }
 
-/* @refusal: see browser.h. false: the request is refused, and answered. */
-static bool admit_page(struct session *s, const char *refusal)
-{
-    if (refusal == NULL) return true;
-    counter_add(&s->hub->counters, COUNTER_FOREIGN, 1);
-    proto_http_text(s, 403, refusal, NULL);
-    return false;
-}
-
-/* For what only operators may see. */
+/* For what only operators may see. false: the request is refused, and answered. */
 static bool admit_operator(struct session *s, const struct http_request *req)
 {
-    return admit_page(s, browser_refusal(s->hub->options, req));
+    enum hub_page_refusal cause;
+    if (!browser_is_refused(s->hub->options, req, &cause)) return true;
+    proto_http_refuse_page(s, req, cause);
+    return false;
 }
 
 /* Callers send these one after another on a kept connection, which has no limit on their rate. */
@@ -56,8 +50,10 @@ static bool admit_client(struct session *s, const struct http_request *req)
 {
     if (!proto_http_cors(s, req) || !proto_http_address_ok(s, req, !is_call(req->path)))
         return false;
-    return proto_admin_is_health(req->path) ||
-           admit_page(s, browser_client_refusal(s->hub->options, req));
+    if (proto_admin_is_health(req->path) || browser_client_host_ok(s->hub->options, req))
+        return true;
+    proto_http_refuse_page(s, req, HUB_PAGE_HOST);
+    return false;
 }
 
 static void route_plain(struct session *s, const struct http_request *req)

@@ -371,7 +371,7 @@ bool proto_ws_accept(struct session *s, const struct http_request *req, const ch
         proto_http_text(s, 400, "malformed WebSocket handshake\n", NULL);
         return false;
     }
-    if (!proto_http_origin_ok(s)) return false;
+    if (!proto_http_origin_ok(s, req)) return false;
     struct dun_buf b = {0};
     ws_write_accept(&b, key, protocol, extension);
     session_out_move(s, &b);

@@ -94,17 +94,14 @@ static bool is_known_host(const struct hub_options *o, struct dun_slice host)
     return false;
 }
 
-static const char unknown_host[] =
-    "a browser may not use this host name; use the peer's IP address, "
-    "or add this page's origin to client.allowed_origins\n";
-
-const char *browser_refusal(const struct hub_options *o, const struct http_request *req)
+bool browser_is_refused(const struct hub_options *o, const struct http_request *req,
+                        enum hub_page_refusal *cause)
 {
     struct dun_slice origin = {0}, host = {0};
     (void)http_find(&req->headers, "Host", &host);
-    if (http_find(&req->headers, "Origin", &origin) && !is_origin_of(origin, host))
-        return "pages of other origins may not read this\n";
-    return is_browser(req) && !is_known_host(o, host) ? unknown_host : NULL;
+    bool foreign = http_find(&req->headers, "Origin", &origin) && !is_origin_of(origin, host);
+    *cause = foreign ? HUB_PAGE_OPERATOR : HUB_PAGE_HOST;
+    return foreign || (is_browser(req) && !is_known_host(o, host));
 }
 
 /* A proxy may have ended TLS, so the page can have either scheme. */
@@ -123,7 +120,7 @@ static bool allows_pages_of(const struct hub_options *o, struct dun_slice host)
     return allowed;
 }
 
-const char *browser_client_refusal(const struct hub_options *o, const struct http_request *req)
+bool browser_client_host_ok(const struct hub_options *o, const struct http_request *req)
 {
     struct dun_slice origin = {0}, host = dun_slice("", 0);
     (void)http_find(&req->headers, "Origin", &origin);
@@ -131,6 +128,6 @@ const char *browser_client_refusal(const struct hub_options *o, const struct htt
     /* A browser sends Origin with every other request, and that header is judged in its place. */
     bool hides_page =
         origin.len == 0 && !req->upgrade && (dun_slice_is(req->method, "GET") || req->head_only);
-    if (!o->insecure || !hides_page || !is_browser(req)) return NULL;
-    return is_known_host(o, host) || allows_pages_of(o, host) ? NULL : unknown_host;
+    if (!o->insecure || !hides_page || !is_browser(req)) return true;
+    return is_known_host(o, host) || allows_pages_of(o, host);
 }

@@ -7,12 +7,14 @@
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_BROWSER_H
 
 #include "transport/codec/http.h"
+#include "transport/hub/hub.h"
 #include "transport/hub/options.h"
 
-/* Why @req must be refused, as a line for the response; NULL: it may be served. */
-const char *browser_refusal(const struct hub_options *o, const struct http_request *req);
-/* The same for what clients request. It refuses only at an insecure peer, and only requests without
- * Origin; proto_http_origin_ok() judges the others. */
-const char *browser_client_refusal(const struct hub_options *o, const struct http_request *req);
+/* Whether @req, which asks for what only operators may see, must be refused for *cause. */
+bool browser_is_refused(const struct hub_options *o, const struct http_request *req,
+                        enum hub_page_refusal *cause);
+/* Checks the Host of a client's request. It fails only at an insecure peer, and only for requests
+ * without Origin; proto_http_origin_ok() judges the others. */
+bool browser_client_host_ok(const struct hub_options *o, const struct http_request *req);
 
 #endif

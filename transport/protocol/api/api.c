@@ -158,7 +158,7 @@ void proto_api_request(struct session *s, const struct http_request *req, struct
         return;
     }
     /* Without a key, any web page that somebody opens could publish through the browser. */
-    if (!proto_api_has_keys(s->hub->options) && !proto_http_origin_ok(s)) return;
+    if (!proto_api_has_keys(s->hub->options) && !proto_http_origin_ok(s, req)) return;
     if (!batch && api_method_scope(method) == 0) {
         proto_http_text(s, 404, "unknown API method\n", NULL);
         return;

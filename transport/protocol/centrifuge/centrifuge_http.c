@@ -119,7 +119,7 @@ static void open_stream(struct session *s, const struct http_request *req,
     struct dun_slice commands = dun_slice("", 0);
     bool sse = carrier == CENTRIFUGE_SSE;
     dun_err e = DUN_OK;
-    if (!proto_http_origin_ok(s)) return;
+    if (!proto_http_origin_ok(s, req)) return;
     if (sse && dun_slice_is(req->method, "GET") && !req->has_body) {
         e = connect_of_url(s, req, &commands);
     } else if (has_body(s, req, hub_connect_max(s->hub->options))) {
@@ -267,7 +267,7 @@ static void take_long_pb(struct session *s, struct dun_slice bytes, bool last)
 void centrifuge_http_emulation(struct session *s, const struct http_request *req)
 {
     bool binary = is_binary(req);
-    if (!proto_http_origin_ok(s)) return;
+    if (!proto_http_origin_ok(s, req)) return;
     if (dun_slice_is(req->method, "POST") && !req->whole && req->content_length > POST_MAX) {
         proto_http_stream_body(s, req, binary ? take_long_pb : take_long_json);
     } else if (has_body(s, req, POST_MAX)) {

@@ -220,7 +220,7 @@ void events_request(struct session *s, const struct http_request *req, struct du
         return;
     }
     dun_buf_reserve(scratch, 2 * req->target.len + 1); /* so that no decoded text moves */
-    if (!proto_http_origin_ok(s)) return;
+    if (!proto_http_origin_ok(s, req)) return;
     w.id = resume_of_request(req, scratch);
     if (rest.len > 0 ? !read_path(s, rest, scratch, &w) : !read_query(s, req->query, scratch, &w))
         return;
