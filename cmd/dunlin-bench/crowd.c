@@ -6,6 +6,7 @@
 #include "cmd/dunlin-bench/bench.h"
 #include "transport/centrifuge/cmd_client.h"
 #include "transport/centrifuge/cmd_json.h"
+#include "transport/client/client_session.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/ws.h"
 #include "transport/tls/tls_client.h"
@@ -109,7 +110,13 @@ static void ended(struct crowd_conn *c, uint32_t code, struct dun_slice why)
 {
     struct crowd *w = c->crowd;
     if (c->closing) return;
-    if (!w->o.come_back) set_error(c, "lost its connection", why);
+    if (!w->o.come_back) {
+        char text[sizeof w->error];
+        bool has_token = w->o.token != NULL && w->o.token[0] != '\0';
+        (void)snprintf(text, sizeof text, "%.*s%s", (int)why.len, (const char *)why.data,
+                       c->state != CROWD_LIVE ? client_connect_hint(code, has_token) : "");
+        set_error(c, "lost its connection", dun_slice_str(text));
+    }
     crowd_codes_add(&w->closes, code);
     if (c->state != CROWD_LIVE) w->refused++;
     close_conn(c, w->o.come_back);

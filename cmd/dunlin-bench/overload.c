@@ -153,6 +153,16 @@ static bool is_up(const void *ctx)
     return w->fast.live == w->fast.o.count && w->publisher.live == w->publisher.o.count;
 }
 
+static const char *first_error(const struct watch *w)
+{
+    return w->fast.error[0] != '\0' ? w->fast.error : w->publisher.error;
+}
+
+static bool is_up_or_failed(const void *ctx)
+{
+    return is_up(ctx) || first_error(ctx)[0] != '\0';
+}
+
 static bool all_answered(const void *ctx)
 {
     const struct watch *w = ctx;
@@ -372,7 +382,7 @@ static bool start_watch(struct watch *w)
     if (!crowd_init(&w->publisher, &w->loop, &c)) return false;
     crowd_open(&w->fast);
     crowd_open(&w->publisher);
-    return bench_run(&w->loop, WATCH_SETUP_MS, is_up, w);
+    return bench_run(&w->loop, WATCH_SETUP_MS, is_up_or_failed, w) && is_up(w);
 }
 
 static void stop(struct watch *w)
@@ -424,7 +434,7 @@ static int run(struct watch *w)
         status = ok ? EXIT_FINE : EXIT_REFUSED;
     } else {
         status = args_fail(EXIT_UNAVAILABLE, "overload: the watched clients are not up; %s",
-                           w->fast.error[0] != '\0' ? w->fast.error : "is the server ready?");
+                           first_error(w)[0] != '\0' ? first_error(w) : "is the server ready?");
     }
     stop(w);
     if (w->awake_fd >= 0) (void)close(w->awake_fd);

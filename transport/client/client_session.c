@@ -313,6 +313,24 @@ static size_t recv_upgrade(struct client_session *s)
     return 0;
 }
 
+const char *client_connect_hint(uint32_t code, bool has_token)
+{
+    if (code == CMD_CLOSE_BAD_REQUEST && !has_token)
+        return "; the server needs a --token, which dunlin token makes";
+    if (code == CMD_CLOSE_INVALID_TOKEN)
+        return "; check that --token is a connection token, signed with the server's secret";
+    return "";
+}
+
+void client_session_closed(struct client_session *s, uint32_t code, struct dun_slice reason)
+{
+    bool has_token = s->token != NULL && s->token[0] != '\0';
+    client_session_end(s, cmd_close_terminal((int)code), (int)code,
+                       "the server closed it with %u \"%.*s\"%s", code, (int)reason.len,
+                       (const char *)reason.data,
+                       s->state == CLIENT_CONNECTING ? client_connect_hint(code, has_token) : "");
+}
+
 static void recv_close(struct client_session *s, struct dun_slice payload)
 {
     uint16_t code = WS_CLOSE_NONE;
@@ -323,8 +341,7 @@ static void recv_close(struct client_session *s, struct dun_slice payload)
         for (uint32_t i = 0; i < s->sub_count; i++) /* matches no stream: a sure "not recovered" */
             (void)snprintf(s->subs[i]->at.epoch, sizeof s->subs[i]->at.epoch, "_");
     }
-    client_session_end(s, cmd_close_terminal(code), code, "the server closed it with %u \"%.*s\"",
-                       code, (int)reason.len, (const char *)reason.data);
+    client_session_closed(s, code, reason);
 }
 
 static void recv_text(struct client_session *s, const struct ws_frame *f)

@@ -206,10 +206,14 @@ dun_err client_session_publish(struct client_session *s, uint64_t now_ms, struct
  */
 uint32_t client_retry_after_ms(const struct http_response *res);
 
+/* Advice to append to the message about a connect that the server has closed with @code; or "". */
+const char *client_connect_hint(uint32_t code, bool has_token);
+
 /* ---- between client_session.c and client_session_reply.c ---- */
 void client_session_message(struct client_session *s, struct dun_slice text);
 void client_session_end(struct client_session *s, bool terminal, int code, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+void client_session_closed(struct client_session *s, uint32_t code, struct dun_slice reason);
 void client_session_ask(struct client_session *s, struct client_sub *sub);
 /* The request with that id, taken out of the table into *out. */
 bool client_session_take(struct client_session *s, uint32_t id, struct client_request *out);

@@ -233,9 +233,7 @@ static void on_push(struct client_session *s, const struct cmd_reply *reply)
 {
     struct client_sub *sub = find_sub(s, reply->channel);
     if (reply->type == CMD_REPLY_DISCONNECT) {
-        client_session_end(s, cmd_close_terminal((int)reply->error.code), (int)reply->error.code,
-                           "the server closed it with %u \"%.*s\"", reply->error.code,
-                           (int)reply->error.message.len, (const char *)reply->error.message.data);
+        client_session_closed(s, reply->error.code, reply->error.message);
     } else if (sub != NULL && reply->type == CMD_REPLY_PUB) {
         if (sub->state == CLIENT_SUB_LIVE) deliver(s, sub, &reply->publication, false);
     } else if (sub != NULL && reply->type == CMD_REPLY_UNSUBSCRIBE) {
