@@ -105,6 +105,12 @@ static int complain(const struct args *a, const char *fmt, ...)
     return EXIT_USAGE;
 }
 
+static int complain_unknown(const struct args *a, const char *word, size_t len)
+{
+    return complain(a, "unknown option \"%.*s\"%s", (int)len, word,
+                    a->unknown_hint != NULL ? a->unknown_hint : "");
+}
+
 /* @file: it was --NAME-file. */
 static const struct args_opt *find(const struct args *a, const char *name, size_t len, bool *file)
 {
@@ -264,7 +270,7 @@ static bool take_option(const struct args *a, int argc, char **argv, int *at, in
     bool file = false;
     const struct args_opt *o = find(a, word + 2, len - 2, &file);
     if (o == NULL) {
-        *status = complain(a, "unknown option \"%.*s\"", (int)len, word);
+        *status = complain_unknown(a, word, len);
         return false;
     }
     if (o->kind == OPT_FLAG) {
@@ -333,7 +339,7 @@ bool args_parse(const struct args *a, int argc, char **argv, struct args_parsed 
             if (!take_option(a, argc, argv, &i, status)) return false;
         } else if (!only_words && word[0] == '-' && word[1] != '\0' &&
                    (word[1] < '0' || word[1] > '9')) {
-            *status = complain(a, "unknown option \"%s\"", word);
+            *status = complain_unknown(a, word, strlen(word));
             return false;
         } else if (out->word_count == a->words_max) {
             *status = complain(a, "one argument too many: \"%s\"", word);

@@ -69,6 +69,7 @@ struct args {
     uint32_t opt_count;
     uint32_t words_min, words_max; /* positional arguments */
     bool takes_rest;               /* "--" and what follows is the caller's */
+    const char *unknown_hint;      /* follows the complaint about an unknown option; may be NULL */
 };
 
 enum { ARGS_WORDS_MAX = 4 };

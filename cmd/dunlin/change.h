@@ -25,6 +25,10 @@ struct change_request {
     ARGS_API_KEY_OPT(s)
 /* clang-format on */
 
+#define CHANGE_EXIT_HELP                                                                     \
+    "Exit status: 0 success; 1 refused; 69 no server answered; 75 the outcome is unknown,\n" \
+    "and the change may still go on: see dunlin status, and repeat the command."
+
 /* Prints the progress and the result. Returns the exit status. */
 int change_run(const struct change_request *request, const struct args_server *s);
 

@@ -15,6 +15,10 @@ enum { CLOSE_CODE_MIN = 3000, CLOSE_CODE_MAX = 4999 };
 #define API_OPTS(s) ARGS_SERVER_OPTS(s), ARGS_API_KEY_OPT(s), ARGS_UNUSED_TOKEN_OPT
 #define JSON_NOTE "With --json it prints the result of the HTTP API."
 
+static const char exit_help[] =
+    "Exit status: 0 success; 1 refused; 69 no server answered; 75 a peer did not reply, so\n"
+    "the result may be incomplete.";
+
 typedef void (*format_fn)(struct dun_slice result, struct dun_buf *out);
 
 /* Ends and frees the @request, and prints the result. */
@@ -69,6 +73,7 @@ int dunlin_channels(int argc, char **argv)
         .summary =
             "Lists the channels that have subscribers at any peer. In PATTERN, * matches any\n"
             "text. " JSON_NOTE,
+        .more = exit_help,
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_max = 1};
@@ -116,6 +121,7 @@ int dunlin_presence(int argc, char **argv)
     const struct args args = {
         .usage = "presence CHANNEL [OPTION]...",
         .summary = "Lists the clients in a channel whose namespace has presence.\n" JSON_NOTE,
+        .more = exit_help,
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_min = 1,
@@ -175,6 +181,7 @@ int dunlin_connections(int argc, char **argv)
         {"channel", OPT_TEXT, "CHANNEL", "only its subscribers", &channel, 0, 0}};
     const struct args args = {.usage = "connections [OPTION]...",
                               .summary = "Lists the connected clients of all peers.\n" JSON_NOTE,
+                              .more = exit_help,
                               .opts = opts,
                               .opt_count = DUN_COUNT(opts)};
     struct args_parsed p;
@@ -219,6 +226,7 @@ int dunlin_disconnect(int argc, char **argv)
             "Ends connections, at whichever peer they are. SDKs reconnect by themselves only\n"
             "after the codes 3000 to 3499 and 4000 to 4499. A valid token still lets a client\n"
             "in again. " JSON_NOTE,
+        .more = exit_help,
         .opts = opts,
         .opt_count = DUN_COUNT(opts)};
     struct args_parsed p;

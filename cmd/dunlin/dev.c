@@ -96,10 +96,15 @@ int dunlin_dev(int argc, char **argv)
     const struct args args = {
         .usage = "dev [kill|start|restart NAME] [OPTION]... [-- OPTION for dunlind]...",
         .summary = summary,
+        .more =
+            "Exit status: 0 success; 1 refused, or a peer could not start; 69 no cluster runs at\n"
+            "that --port; 71 a port is taken, or a directory cannot be used; 75 the peer has\n"
+            "started but is not ready, or the cluster did not reply.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_max = 2,
         .takes_rest = true,
+        .unknown_hint = "; options for dunlind go after --, as in dunlin dev -- --config FILE",
     };
     struct args_parsed p;
     int status;

@@ -41,6 +41,9 @@ struct dev_plan {
     char port_option[24];   /* " --port N" for the commands that we suggest, or "" */
 };
 
+/* As mkdir -p. @dir is shorter than PATH_MAX. false: errno says why. */
+bool dev_make_directories(const char *dir);
+
 /* Functions that return an int return an exit status, and have reported any error. */
 
 /* Assigns names and ports, checks that the ports are free, and finds dunlind. */

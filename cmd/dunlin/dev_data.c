@@ -25,8 +25,7 @@ static int fail_on(const char *dir, const char *name)
                      name[0] != '\0' ? "/" : "", name, strerror(errno));
 }
 
-/* As mkdir -p. @dir is shorter than PATH_MAX. */
-static bool make_directories(const char *dir)
+bool dev_make_directories(const char *dir)
 {
     char path[PATH_MAX];
     for (size_t end = 1; end <= strlen(dir); end++) {
@@ -69,7 +68,7 @@ int dev_data_open(struct dev_plan *plan, int *lock_fd)
     if (dir[0] == '\0' || strlen(dir) >= PATH_MAX - DEV_NAME_SIZE)
         return args_fail(EXIT_USAGE, "dev: the path in --data-dir is %s",
                          dir[0] == '\0' ? "empty" : "too long");
-    *lock_fd = make_directories(dir) ? open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    *lock_fd = dev_make_directories(dir) ? open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (*lock_fd < 0) return fail_on(dir, "");
     if (flock(*lock_fd, LOCK_EX | LOCK_NB) == 0) return adopt_voter_count(plan, *lock_fd);
     if (errno != EWOULDBLOCK) return fail_on(dir, "");

@@ -139,12 +139,15 @@ void dev_log_detach(struct dev_log *log, bool failed)
 int dev_log_open(struct dev_log *log)
 {
     char path[PATH_MAX];
-    if (log->plan->log_dir == NULL) return EXIT_FINE;
-    (void)snprintf(path, sizeof path, "%s/%s.log", log->plan->log_dir, log->name);
-    log->file = fopen(path, "ae");
+    const char *dir = log->plan->log_dir;
+    if (dir == NULL) return EXIT_FINE;
+    if (dir[0] == '\0' ||
+        snprintf(path, sizeof path, "%s/%s.log", dir, log->name) >= (int)sizeof path)
+        return args_fail(EXIT_USAGE, "dev: the path in --dir is %s",
+                         dir[0] == '\0' ? "empty" : "too long");
+    if (dev_make_directories(dir)) log->file = fopen(path, "ae");
     if (log->file != NULL) return EXIT_FINE;
-    return args_fail(EXIT_SYSTEM, "dev: cannot write %s: %s; does --dir exist?", path,
-                     strerror(errno));
+    return args_fail(EXIT_SYSTEM, "dev: --dir: cannot write %s: %s", path, strerror(errno));
 }
 
 void dev_log_close(struct dev_log *log)

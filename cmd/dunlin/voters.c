@@ -178,6 +178,7 @@ int dunlin_voters(int argc, char **argv)
         CHANGE_OPTS(s, q)};
     const struct args args = {.usage = "voters COMMAND [NAME,...] [OPTION]...",
                               .summary = summary,
+                              .more = CHANGE_EXIT_HELP,
                               .opts = opts,
                               .opt_count = DUN_COUNT(opts),
                               .words_min = 1,

@@ -38,12 +38,16 @@ async function startDev(...args) {
 }
 
 story('a healthy start shows five lines, and peers are killed and started on request', async () => {
-  const logs = mkdtempSync(join(scratchDir(), 'logs-'));
+  const logs = join(scratchDir(), 'no such', 'logs');
   const dev = await startDev('--dir', logs);
   const [dashboard] = await until('the dashboard is named', 5000, () => /http:\S+/.exec(dev.it.stderr));
   assert.equal(dev.it.lines.length, 5, dev.it.lines.join('\n'));
   assert.match((await request(dashboard)).text, /<html/);
   assert.match(readFileSync(join(logs, 'n1.log'), 'utf8'), / info listening /);
+
+  const view = async () => (await request(`${dashboard}dashboard/data`)).json();
+  await until('the second sample', 5000, async () => (await view()).sample >= 2);
+  assert.deepEqual((await view()).events.map(({ type }) => type), ['started']);
 
   await dev.ask('kill', 'n9', 1, /no peer "n9"; this cluster has n1, n2, n3/);
   await dev.ask('start', 'n3', 1, /n3 is already running/);
@@ -75,6 +79,19 @@ story('a healthy start shows five lines, and peers are killed and started on req
   await dev.ask('kill', 'n1', 69, new RegExp(`no dunlin dev runs .* port ${dev.port}`));
 });
 
+story('the events list restarts that follow at once on a start, and a refused origin is shown', async () => {
+  const dev = await startDev('--data-dir', join(scratchDir(), 'rolled'));
+  const events = async () => (await request(`http://127.0.0.1:${dev.port - 52}/dashboard/data`)).json().events;
+  const restarted = async () => (await events()).flatMap(({ type, names }) => (type === 'restarted' ? names.split(', ') : []));
+  for (const name of ['n1', 'n2', 'n3']) await dev.ask('restart', name, 0, /is ready/);
+  await until('n1 lists both restarts', 5000, async () => (await restarted()).length >= 2);
+  assert.deepEqual(await restarted(), ['n2', 'n3']);
+
+  await request(`http://127.0.0.1:${dev.port}/events/news`, { headers: { Origin: 'https://app.example' } });
+  await until('dev shows it', 5000, () => /^n1 \S+ warning origin_refused origin="https:..app.example"/m.test(dev.it.stderr));
+  await dev.stop('SIGKILL');
+});
+
 story('--data-dir keeps the history, for one cluster of one size', async () => {
   const dir = join(scratchDir(), 'not yet', 'data');
   let dev = await startDev('--data-dir', dir, '--peers', '2');
@@ -101,6 +118,10 @@ story('a start that cannot succeed ends, and says why', async () => {
   await expectExit(1, /another process is using it[^]*could not start/, ...dev, '--', '--config', file);
   await expectExit(1, /n\d dunlind: .*wrokers/, ...dev, '--restart', '--', '--set', 'wrokers=1');
   await expectExit(71, /cannot use .*shared\.yaml/, ...dev, '--data-dir', file);
+  await expectExit(71, /--dir: cannot write .*shared\.yaml/, ...dev, '--dir', file);
+  await expectExit(64, /--dir is empty/, ...dev, '--dir', '');
+  for (const option of ['--config', '--set=workers=1', '-c'])
+    await expectExit(64, /unknown option .*options for dunlind go after --/, ...dev, option, file);
   await expectExit(64, /write kill, start or restart/, ...dev, 'stop', 'n1');
   await expectExit(64, /name is missing/, ...dev, 'kill');
   await expectExit(64, /no option but --port/, ...dev, 'start', 'n1', '--peers', 5);

@@ -1,5 +1,7 @@
-// What a newcomer meets first: a namespace that is not configured, times with units, and leaving `top`.
+// What a newcomer meets first: a namespace that is not configured, a wrong origin, a missing token,
+// times with units, exit statuses, and leaving `top`.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dunlin, dunlinBench } from '../lib/env.mjs';
@@ -49,6 +51,50 @@ story('an unknown namespace is named on every path, under the fixed code and mes
     assert.equal(it.status, 1, it.stderr);
     assert.match(it.stderr, pattern);
   }
+});
+
+story('a refused web page is logged, once for each cause, with its headers made harmless', async () => {
+  const config = 'client: {allowed_origins: ["http://localhost:3000"]}\n';
+  const [peer] = (await startCluster({ peers: 1, dev: true, config })).peers;
+  const refused = async (url, headers) => assert.equal((await request(url, { headers })).status, 403);
+  const upgrade = { Connection: 'Upgrade', Upgrade: 'websocket', 'Sec-WebSocket-Version': '13', 'Sec-WebSocket-Key': `${'A'.repeat(22)}==` };
+  await refused(`${peer.url}/connection/websocket`, { ...upgrade, Origin: 'http://app.example:3000' });
+  await peer.logged(/ warning origin_refused origin="http:..app.example:3000" .*remedy=".*client\.allowed_origins/);
+  for (let i = 0; i < 20; i++) await refused(`${peer.url}/events/news`, { Origin: `http://app${i}.example` });
+  await refused(`${peer.url}/events/news`, { 'Sec-Fetch-Site': 'cross-site' });
+  await peer.logged(/ origin_refused origin="" .*did not name its origin/);
+  await refused(`${peer.admin}/metrics`, { Origin: `http://a" b="\t\x9b\\${'x'.repeat(900)}` });
+  await peer.logged(/ origin_refused origin="http:..a' b='\?{3}x{184}" host=.*may not read the status.* remedy="[^"]+"$/);
+  await refused(`${peer.admin}/metrics`, { Host: 'other.example', 'Sec-Fetch-Site': 'same-origin' });
+  await peer.logged(/ origin_refused origin="" host="other.example" .*unknown host name/);
+  assert.equal(peer.log.filter((line) => line.includes('origin_refused')).length, 4);
+});
+
+story('sub and the benchmarks name --token if it is missing or wrong', async () => {
+  const config = `client: {insecure: false}\ntoken: {hmac_secret: "${randomUUID()}"}\n`;
+  const [peer] = (await startCluster({ peers: 1, dev: true, config })).peers;
+  const wrong = (await finish(dunlin, 'token', '--secret', 'x'.repeat(32))).stdout.trim();
+  for (const command of [
+    [dunlin, 'sub', 'news'],
+    [dunlinBench, 'publish'],
+    [dunlinBench, 'fanout', '--subscribers', 2],
+    [dunlinBench, 'connections', '--connections', 2, '--pid', peer.process.pid],
+    [dunlinBench, 'recover', '--clients', 2, '--pid', peer.process.pid],
+    [dunlinBench, 'overload', 'slow', '--watched', 4, '--load', 2],
+  ]) {
+    for (const [pattern, ...token] of [[/needs a --token/], [/invalid token.*check that --token/, '--token', wrong]]) {
+      const begun = performance.now();
+      const it = await finish(...command, '--server', `${peer.url},${peer.url}`, ...token);
+      assert.ok(performance.now() - begun < 15_000, `${command[1]} fails at once`);
+      assert.notEqual(it.status, 0);
+      assert.match(it.stderr, pattern, `${command[1]}: ${it.stderr}`);
+    }
+  }
+});
+
+story('every command that can exit with 75 says so in its help', async () => {
+  for (const command of 'dev pub channels presence connections disconnect drain rebalance voters cluster'.split(' '))
+    assert.match((await finish(dunlin, command, '--help')).stdout, /Exit status[^]*\b75\b/, command);
 });
 
 story('every flag that takes a time takes units, and refuses what it cannot represent', async () => {
