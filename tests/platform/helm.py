@@ -188,7 +188,8 @@ def check_lost_majority():
     kubelet.held = {pod.name for pod in others}
     kubelet.cut_power(others)
     until("without Kafka, no pod stays in the Service", lambda: "dunlin" not in dict(kubelet.endpoints()))
-    time.sleep(12)  # longer than the probe's max_stall; nothing may happen
+    late = time.monotonic() + 12  # beyond the probe's max_stall
+    until("each pod has passed a late liveness probe", lambda: all(pod.alive_at > late for pod in stay))
     kubelet.held = set()
     settle(3, 2)
     assert set(stay) <= set(kubelet.pods.values())

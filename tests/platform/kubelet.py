@@ -37,6 +37,7 @@ class Pod:
         self.bundle = WORK / self.link
         self.process = self.ready = self.stop_at = None
         self.started = self.signalled = False
+        self.alive_at = 0.0  # when the last liveness probe that passed began
         self.hook, self.hook_output = None, ""
         self.firewall = None
 
@@ -264,10 +265,13 @@ class Kubelet:
     def probe(self, pod):
         assert pod.process.poll() is None, f"{pod.name} ended with {pod.process.returncode}"
         pod.started = pod.started or pod.passes("startupProbe")
+        began = time.monotonic()
         if pod.started and not pod.passes("livenessProbe"):
             assert pod in self.hung, f"{pod.name} failed its liveness probe"
             self.replace([pod])
             return
+        if pod.started:
+            pod.alive_at = began
         ready = pod.started and pod.passes("readinessProbe")
         if ready == pod.ready:
             return
