@@ -37,7 +37,7 @@ function coverageLines(options, records) {
   return [
     ...(open.length > 0 ? [`- Left out, because they are known to fail: ${open.join(', ')}.`] : []),
     ...(untested.length > 0 ? [`- Not tested: ${untested.join(', ')}.`] : []),
-    ...(imitated.length > 0 ? [`- Faults that the harness imitated, because the kernel lacks the network emulator netem: ${imitated.join('; ')}.`] : []),
+    ...(imitated.length > 0 ? [`- The kernel lacks the network emulator netem, so these faults were injected by other means: ${imitated.join('; ')}.`] : []),
   ];
 }
 
@@ -46,7 +46,7 @@ function cutOffLines(records) {
   const [refused, unready] = [longest('refusal_ms'), longest('unready_ms')];
   if (refused < 0) return [];
   const ending = unready < 0 ? '' : `, and its \`/readyz\` returned 503 within ${unready} ms`;
-  return [`- A peer that was cut off refused publishes within ${refused} ms${ending}.`];
+  return [`- A peer that was cut off from the majority refused publishes within ${refused} ms${ending}.`];
 }
 
 const lossLine = (sum) =>
@@ -68,17 +68,17 @@ function recordOf(run) {
     `- Command: \`${command(options)}\``,
     `- Binary: \`${version}\``,
     `- Machine: ${cpus().length} x ${cpus()[0].model.trim()}, ${gib} GiB, Linux ${release()}`,
-    `- Faults: ${sum.faults}; messages acknowledged: ${sum.acked}; deliveries: ${sum.delivered}`,
+    `- Faults injected: ${sum.faults}; messages acknowledged: ${sum.acked}; deliveries: ${sum.delivered}`,
     `- **Lost: ${sum.lost}. Duplicated: ${sum.duplicated}. Reordered: ${sum.reordered}. False reports: ${sum.misled}.** Violations of the other requirements: ${sum.broken}.`,
     ...(run.kafka === undefined ? [] : [kafkaLine(run.kafka.sum())]),
     ...[...broken, ...checker.problems].map((line) => `- **Broken:** ${line}`),
-    `- Changes of voters: ${sum.changes}; power cuts: ${sum.power_cuts}, which discarded ${sum.discarded_bytes} unsynced bytes.`,
+    `- The run changed the voters ${sum.changes} times and cut the power ${sum.power_cuts} times. The cuts discarded ${sum.discarded_bytes} unsynced bytes.`,
     ...(sum.majority_losses === 0 ? [] : [lossLine(sum)]),
     ...cutOffLines(records),
-    `- Client connections that ended although their peer had no fault (including those that the client timed out): ${sentAway}.`,
+    `- Client connections that ended although no fault was injected at their peer (client timeouts included): ${sentAway}.`,
     ...coverageLines(options, records),
     '',
-    `The test harness itself paused for up to ${lagMs.toFixed(0)} ms.`,
+    `The test harness (\`scripts/chaos\`) itself stalled for up to ${lagMs.toFixed(0)} ms, which can lengthen the times below.`,
     '',
     table(COLUMNS, records),
   ].join('\n');

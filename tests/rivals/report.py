@@ -36,8 +36,8 @@ def provenance(setup: dict[str, str], runs: int) -> str:
         "Bun {bun}, on {cores} cores ({processor}) and {file_system}. "
     ).format(**setup)
     text += "There was only one run. " if runs == 1 else f"Each row shows the median ratio of {runs} runs. "
-    text += ("The storage mode is Dunlin's `store.sync` setting, or memory if Dunlin had no data directory. "
-             "Dunlin's packages set `store.sync: always`.")
+    text += ("The storage mode is the value of Dunlin's `store.sync` setting, or \"memory\" if Dunlin had no data "
+             "directory. Dunlin's packages set `store.sync: always`.")
     if setup["quick_look"]:
         text += f" **This was only a quick look,** with `{setup['quick_look']}`."
     return text
@@ -58,8 +58,9 @@ def write_manual(docs: Path, setup: dict[str, str], runs: list[Run]) -> None:
         comparison_table(targets),
         "The project has set no target for the following comparisons:",
         comparison_table(others),
-        "The next table shows what clients see when a server is killed. For each kill, the pause is the longest time\n"
-        "that any client went without a message. The two columns that count clients are medians over all kills.",
+        textwrap.fill("The next table shows what clients see when a server is killed. For each kill, the pause is the "
+                      "longest time that any client went without a message. The numbers of clients disconnected and "
+                      "told of a gap are medians over all kills.", 120),
         outage_table(runs),
     ]
     before, after = around_marks(docs)

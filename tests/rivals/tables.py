@@ -21,12 +21,27 @@ NAMES = [
     (r"dunlin\S+", "Dunlin, memory"),
 ]
 
+# The short names of the rivals' setups, and how the manual spells them out.
+SETUPS = {
+    ", concurrent": " with `client.concurrency: 64`",
+    ", parallel": " and the batch option `parallel`",
+    ", buffer pool": " with `use_write_buffer_pool`",
+    ", nats.go": ", nats.go as its client",
+}
+
 
 def system_name(system: str) -> str:
     for pattern, name in NAMES:
         if found := re.match(pattern, system):
             return name + system[found.end():]
     return system
+
+
+def rival_with_setup(system: str) -> str:
+    name = system_name(system)
+    for short, spelled_out in SETUPS.items():
+        name = name.replace(short, spelled_out)
+    return name
 
 
 def markdown(head: list[str], rows: list[list[str]]) -> str:
@@ -39,10 +54,10 @@ def result_cells(result: Result) -> list[str]:
     c = result.comparison
     cells = [f"{figure(result.ours)} {c.unit}".strip(), "", "", ""]
     if result.theirs is not None:
-        rival = f"Dunlin, {c.rival_where['channels']} channels" if c.rival_where else system_name(result.rival)
+        rival = f"Dunlin, {c.rival_where['channels']} channels" if c.rival_where else rival_with_setup(result.rival)
         cells[1:] = [f"{figure(result.theirs)} {c.unit}".strip(), rival, f"**{result.ratio:.2f}**"]
     if c.target is not None:
-        cells.append(f"{'≤' if c.lower_is_better else '≥'} {c.target:g}{'' if result.meets_target else ', missed'}")
+        cells.append(f"{'≤' if c.lower_is_better else '≥'} {c.target:g}, {'met' if result.meets_target else 'missed'}")
     return cells
 
 
