@@ -46,7 +46,7 @@ function cutOffLines(records) {
   const [refused, unready] = [longest('refusal_ms'), longest('unready_ms')];
   if (refused < 0) return [];
   const ending = unready < 0 ? '' : `, and its \`/readyz\` returned 503 within ${unready} ms`;
-  return [`- A peer that was cut off from the majority refused publishes within ${refused} ms${ending}.`];
+  return [`- A peer cut off from the majority refused publishes within ${refused} ms${ending}.`];
 }
 
 const lossLine = (sum) =>
