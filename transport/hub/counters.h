@@ -14,105 +14,124 @@
     X(CLIENTS, "clients", "Clients connected to this peer.", SINGLE)                               \
     X(SUBSCRIPTIONS, "subscriptions", "Subscriptions of this peer's clients.", SINGLE)             \
     X(CHANNELS, "channels_subscribed",                                                             \
-      "Channels with a subscriber at this peer, summed over the worker threads.", SINGLE)          \
+      "Number of channels with a subscriber at this peer. A channel counts once for each worker "  \
+      "thread that serves one of its subscribers.",                                                \
+      SINGLE)                                                                                      \
     X(ACCEPTED, "connections_accepted_total", "Client connections that this peer has accepted.",   \
       SINGLE)                                                                                      \
     X(ARRIVING, "connections_arriving",                                                            \
-      "New connections that wait for a busy worker thread to read from them.", SINGLE)             \
+      "New connections that this peer has not begun to read, because their worker thread is "      \
+      "busy.",                                                                                     \
+      SINGLE)                                                                                      \
     X(REFUSED, "connections_refused_total",                                                        \
-      "Connections refused because of a limit on their number or rate, or because a PROXY header " \
-      "was missing.",                                                                              \
+      "Client connections refused because there were too many, they arrived too fast, or they "    \
+      "lacked a required PROXY protocol header.",                                                  \
       SINGLE)                                                                                      \
     X(PUBLISHED, "published_total",                                                                \
-      "Publishes through this peer that succeeded, including repeats of an idempotency key.",      \
+      "Successful publishes that were sent to this peer. A retry with the same idempotency key "   \
+      "counts again.",                                                                             \
       SINGLE)                                                                                      \
     X(PUBLISH_ERRORS, "publish_errors_total",                                                      \
       "Publishes that failed after this peer had accepted them. Publishes that it refuses at "     \
       "once are not counted.",                                                                     \
       SINGLE)                                                                                      \
     X(OPTIONS_IGNORED, "publish_options_ignored_total",                                            \
-      "Publishes in which an option was ignored, because it was invalid or did not apply to the "  \
-      "channel.",                                                                                  \
+      "Publishes in which this peer ignored an option, such as version or skip_history, because "  \
+      "it was invalid or did not apply to the channel.",                                           \
       SINGLE)                                                                                      \
     X(DELIVERED, "delivered_total",                                                                \
-      "Messages sent to subscribers, counted once for each subscriber. Recovered messages in "     \
-      "the reply to a subscribe are not counted.",                                                 \
+      "Messages sent to subscribers, counted once for each subscriber. Missed messages that a "    \
+      "client recovers in the reply to its subscribe command do not count.",                       \
       SINGLE)                                                                                      \
     X(CONFLATED, "conflated_total",                                                                \
-      "Times that conflation let a subscriber skip to the newest message of its channel.", SINGLE) \
+      "Times that a subscriber was sent only the newest message of a channel, and skipped older "  \
+      "ones (conflation).",                                                                        \
+      SINGLE)                                                                                      \
     X(CHANNELS_REFUSED, "channels_refused_total",                                                  \
-      "Publishes refused because they would exceed the limit of new channels per minute, for one " \
-      "client or for one namespace.",                                                              \
+      "Publishes refused because clients created new channels too fast. Each client and each "     \
+      "namespace has a limit, new_channels_per_minute.",                                           \
       SINGLE)                                                                                      \
     X(QUERIES, "presence_gathers_total",                                                           \
-      "Queries that this peer has sent to the whole cluster, for presence and for API calls "      \
-      "such as channels, info and disconnect.",                                                    \
+      "Queries that this peer has sent to all other peers, to collect presence lists or to carry " \
+      "out API calls such as channels, info and disconnect.",                                      \
       SINGLE)                                                                                      \
     X(BUS_DROPPED, "bus_dropped_total",                                                            \
-      "Presence messages and forwarded API calls that were dropped because the receiving peer "    \
-      "was slow or absent.",                                                                       \
+      "Presence updates and forwarded API calls for other peers that were dropped, because the "   \
+      "receiving peer was slow or unreachable.",                                                   \
       SINGLE)                                                                                      \
     X(PACED, "publishers_held_total",                                                              \
-      "Times that this peer paused reading from a client, because too many publishes were in "     \
-      "flight.",                                                                                   \
+      "Times that this peer paused reading from a publisher's connection, because too many "       \
+      "publishes were still in progress.",                                                         \
       SINGLE)                                                                                      \
     X(UNREAD_BYTES, "unread_bytes",                                                                \
-      "Output that this peer buffers for clients that read too slowly.", SINGLE)                   \
-    X(SHED, "clients_shed_total", "Clients disconnected for leaving too much output unread.",      \
+      "Bytes that this peer buffers for clients that read their messages too slowly.", SINGLE)     \
+    X(SHED, "clients_shed_total",                                                                  \
+      "Clients that this peer disconnected because they read too slowly, so that too much output " \
+      "was buffered for them.",                                                                    \
       SINGLE)                                                                                      \
     X(BAD_KEYS, "api_keys_refused_total",                                                          \
-      "API requests refused for a wrong or missing API key, a key that lacks the needed scope, "   \
-      "or a missing client certificate.",                                                          \
+      "API requests refused because the API key was wrong, missing or not allowed to make the "    \
+      "call, or because a client certificate was missing.",                                        \
       SINGLE)                                                                                      \
-    X(BAD_TOKENS, "tokens_refused_total", "Invalid client tokens, not counting expired ones.",     \
-      SINGLE)                                                                                      \
+    X(BAD_TOKENS, "tokens_refused_total",                                                          \
+      "Client tokens that this peer refused as invalid. Expired tokens are not counted.", SINGLE)  \
     X(EVENTS_DROPPED, "backend_events_dropped_total",                                              \
-      "Events for your backend that were dropped because too many were waiting to be sent.",       \
+      "Notifications for your backend, such as of a client's disconnect, that were dropped "       \
+      "because too many were waiting to be sent.",                                                 \
       SINGLE)                                                                                      \
     X(UNTRACKED, "presence_untracked_total",                                                       \
-      "Subscribers at other peers that this peer lacked the memory to track. If their peer "       \
-      "dies, neither other clients nor your backend learn that they left.",                        \
+      "Clients of other peers whose presence this peer had no memory to track. If their peer "     \
+      "dies, other clients and your backend are not told that they left.",                         \
       SINGLE)                                                                                      \
     X(USER_FULL, "user_connections_refused_total",                                                 \
-      "Clients refused because their user had as many connections as client.max_per_user allows.", \
+      "Connections refused because the same user already had the maximum number of connections, "  \
+      "client.max_per_user.",                                                                      \
       SINGLE)                                                                                      \
     X(USER_HASTY, "user_connects_refused_total",                                                   \
       "Clients refused because their user connected more often than client.connects_per_user "     \
       "allows.",                                                                                   \
       SINGLE)                                                                                      \
     X(TOO_SLOW, "requests_timed_out_total",                                                        \
-      "HTTP requests that did not arrive completely in time.", SINGLE)                             \
+      "HTTP requests that timed out because the client took too long to send them.", SINGLE)       \
     X(FOREIGN, "origins_refused_total",                                                            \
-      "Browser requests refused because of their origin or host name, as when the origin is "      \
-      "not in client.allowed_origins.",                                                            \
+      "Browser requests refused because their Origin or Host header is not allowed, for example "  \
+      "an origin that is not in client.allowed_origins.",                                          \
       SINGLE)                                                                                      \
     X(CACHE_HITS, "edge_cache_hits_total",                                                         \
-      "Reads of older messages that this edge served from its cache.", SINGLE)                     \
+      "Reads of a channel's history that this edge served from its cache.", SINGLE)                \
     X(CACHE_MISSES, "edge_cache_misses_total",                                                     \
-      "Reads of older messages that this edge had to fetch from its voter.", SINGLE)               \
+      "Reads of a channel's history that this edge could not serve from its cache, and passed on " \
+      "to its voter.",                                                                             \
+      SINGLE)                                                                                      \
     X(BUDGET_REFUSED, "edge_subscriptions_refused_total",                                          \
-      "Subscriptions refused or ended because this edge's memory budget for channels was full.",   \
+      "Subscriptions that this edge refused or ended, because its open channels took too much "    \
+      "memory at its voter (see dunlin_edge_channel_bytes_max).",                                  \
       SINGLE)                                                                                      \
     X(RESUMED, "recoveries_total",                                                                 \
-      "Attempts of clients to recover missed messages, by result: either recovered, or the "       \
-      "reason for the failure.",                                                                   \
+      "Attempts of reconnecting clients to recover missed messages. The label result is "          \
+      "recovered for a success, and otherwise gives the reason for the failure.",                  \
       BY_RESULT)                                                                                   \
     X(LOST, "subscriptions_cut_total",                                                             \
-      "Subscriptions that were ended because a connected client had missed messages, by reason.",  \
+      "Times that a subscriber lost messages while it was connected, by reason. The peer then "    \
+      "told the client of the gap, or ended the subscription.",                                    \
       BY_GAP)                                                                                      \
     X(CLOSED, "disconnects_total",                                                                 \
       "Client connections that this peer closed, including event streams, by close code.",         \
       BY_CLOSE)                                                                                    \
     X(ERROR, "command_errors_total", "Client commands that failed, by error code.", BY_ERROR)      \
-    X(ASKED, "backend_requests_total", "Requests from this peer to your backend, by kind.",        \
+    X(ASKED, "backend_requests_total",                                                             \
+      "HTTP requests from this peer to your backend. The label kind gives their purpose, such as " \
+      "connect or subscribe.",                                                                     \
       BY_BACKEND)                                                                                  \
     X(UNANSWERED, "backend_failures_total",                                                        \
-      "Requests to your backend that got no usable response in time, by kind.", BY_BACKEND)        \
+      "HTTP requests to your backend that got no usable response in time. The label kind gives "   \
+      "their purpose, such as connect or subscribe.",                                              \
+      BY_BACKEND)                                                                                  \
     X(COMMIT, "publish_commit_seconds",                                                            \
       "Time from a publish's arrival at this peer until it is committed.", HISTOGRAM)              \
     X(DELIVER, "publish_deliver_seconds",                                                          \
-      "Time from a publish's arrival at a worker thread until that thread has written it to its "  \
-      "own subscribers.",                                                                          \
+      "Time from a publish's arrival at this peer until the message is sent to subscribers. Only " \
+      "subscribers on the publisher's worker thread are measured.",                                \
       HISTOGRAM)
 
 /* A row with labels has several slots. Add the label's index to the counter's id. */

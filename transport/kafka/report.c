@@ -17,13 +17,14 @@ static const struct prom_row metrics[] = {
      "Kafka brokers to which this peer is connected. It needs a connection only to brokers from "
      "which it reads.",
      AT(brokers_up), PROM_ONE},
-    {"kafka_requests_total", "Requests sent to Kafka brokers, not counting publishes.",
+    {"kafka_requests_total",
+     "Requests that this peer has sent to Kafka brokers, except those that publish messages.",
      AT(requests), PROM_ONE},
     {"kafka_reconnects_total", "Times that this peer reconnected to a Kafka broker.",
      AT(reconnects), PROM_ONE},
     {"kafka_round_trip_seconds",
-     "Round trip to the Kafka brokers: each broker's fastest response in the last second, averaged "
-     "over the brokers.",
+     "Round-trip time to the Kafka brokers. The peer takes each broker's fastest response in the "
+     "last second, and reports the average of those times.",
      AT(round_trip_us), PROM_US},
     {"kafka_throttle_seconds",
      "How long Kafka brokers make this peer wait because of their quotas.", AT(throttled_ms),
@@ -39,20 +40,22 @@ static const struct prom_row metrics[] = {
      "Messages from Kafka that were dropped because kafka.history_memory was full.",
      AT(store.evicted), PROM_ONE},
     {"kafka_latest_evicted_total",
-     "Records dropped for lack of memory, although the setting kafka_latest asks to keep the "
-     "newest record of each key.",
+     "Kafka records dropped for lack of memory in namespaces with kafka_latest, which should keep "
+     "each key's newest record. Raise kafka.history_memory.",
      AT(store.evicted_last), PROM_ONE},
     {"kafka_topics_ignored",
-     "Kafka topics that match a configured pattern, but are not read because this peer already "
-     "reads 256 topics.",
+     "Number of Kafka topics that match a configured pattern but are not read, because this peer "
+     "has reached its limit of 256 topics.",
      AT(topics_ignored), PROM_ONE},
     {"kafka_patterns_unmatched", "Configured topic patterns that match no Kafka topic.",
      AT(patterns_unmatched), PROM_ONE},
     {"kafka_refills_total",
-     "Reads from Kafka for clients that need older records than this peer has in memory.",
+     "Times that this peer went back to Kafka for older records, because a client needed records "
+     "that the peer did not have in memory.",
      AT(refills), PROM_ONE},
     {"kafka_refills_refused_total",
-     "Reads of older Kafka records that were postponed, so that a client had to wait.",
+     "Times that a client had to wait for older records, because this peer could not fetch them "
+     "from Kafka right away.",
      AT(refills_over), PROM_ONE},
     {"kafka_sent_total", "Publishes that Kafka has acknowledged.", AT(out_sent), PROM_ONE},
     {"kafka_send_errors_total", "Publishes that could not be written to Kafka.", AT(out_failed),
@@ -71,17 +74,20 @@ static const struct prom_row metrics[] = {
 #define AT(member) PROM_AT(struct kafka_topic_status, member)
 
 static const struct prom_row topic_metrics[] = {
-    {"kafka_lag_records", "Number of offsets in the Kafka topic that this peer has not read yet.",
-     AT(lag), PROM_ONE},
+    {"kafka_lag_records",
+     "How far this peer is behind the end of the Kafka topic, counted in offsets.", AT(lag),
+     PROM_ONE},
     {"kafka_position",
-     "Offset up to which this peer has read the Kafka topic, summed over its partitions.",
+     "Sum of the offsets that this peer has reached in the partitions of the Kafka topic. It rises "
+     "as the peer reads.",
      AT(position), PROM_ONE},
     {"kafka_covered_records",
-     "Number of consecutive offsets that this peer has read, counted back from the last one read, "
-     "and summed over the Kafka topic's partitions.",
+     "Size of the range of offsets that this peer has read without a gap, up to its current "
+     "position. The sizes for the Kafka topic's partitions are added up.",
      AT(covered), PROM_ONE},
     {"kafka_filled",
-     "1 once this peer has read the history that the Kafka topic had when the peer started.",
+     "1 once this peer has finished its initial read of the Kafka topic, which loads the history "
+     "that existed when the peer started.",
      AT(filled), PROM_ONE},
     {"kafka_partitions", "Number of partitions of the Kafka topic.", AT(partitions), PROM_ONE},
     {"kafka_generation",
@@ -89,18 +95,19 @@ static const struct prom_row topic_metrics[] = {
      "recreated. It is the same at every peer.",
      AT(generation), PROM_ONE},
     {"kafka_epoch_changes_total",
-     "Times that this peer read the Kafka topic afresh, because the topic's log had been replaced.",
+     "Times that this peer started over with the Kafka topic because its log had been replaced, as "
+     "when the topic is deleted and created again.",
      AT(epoch_changes), PROM_ONE},
     {"kafka_records_total", "Records read from the Kafka topic.", AT(records), PROM_ONE},
-    {"kafka_record_bytes_total", "Size of the values of the records read from the Kafka topic.",
-     AT(bytes), PROM_ONE},
+    {"kafka_record_bytes_total",
+     "Bytes of record values that this peer has read from the Kafka topic.", AT(bytes), PROM_ONE},
     {"kafka_silent_subscriptions_total",
-     "Subscriptions that probably get no Kafka records, because the channel's name has a "
-     "wildcard, or names no key although all records so far had one.",
+     "Subscriptions to Kafka channels that will probably stay empty. The channel's name has an "
+     "unsupported wildcard, or lacks a key although all records have one.",
      AT(silent_subscriptions), PROM_ONE},
     {"kafka_unrecoverable_subscriptions_total",
-     "Subscriptions that cannot recover missed messages, although force_recovery is set, because "
-     "their Kafka channel has no positions.",
+     "Subscriptions that get no recovery despite force_recovery, because their channel mixes "
+     "records from several Kafka partitions and so has no positions.",
      AT(unrecoverable_subscriptions), PROM_ONE},
 };
 

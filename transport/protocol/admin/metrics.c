@@ -15,125 +15,147 @@
 
 static const struct prom_row metrics[] = {
     {"ready", "1 when this peer is ready to serve clients.", AT(ready), PROM_ONE},
-    {"drained", "1 when an operator has drained this peer, so that it takes no clients.",
+    {"drained",
+     "1 when an operator has run dunlin drain on this peer, so that it takes no clients.",
      AT(drain.drained), PROM_ONE},
     {"clients_moved_total",
-     "Clients that a drain or a rebalance has disconnected, so that they move to another peer.",
+     "Clients that this peer disconnected for dunlin drain or dunlin rebalance, so that they "
+     "reconnect to another peer.",
      AT(drain.moved), PROM_ONE},
     {"uptime_seconds", "Seconds since this peer started.", AT(uptime_s), PROM_ONE},
     {"clients_max",
-     "The most clients that this peer accepts: what its open-file limit allows, or "
-     "client.connection_limit if that is lower.",
+     "Maximum number of clients that this peer accepts. It follows from the limit of open files, "
+     "or is client.connection_limit if that is lower.",
      AT(limits.clients), PROM_ONE},
     {"unread_bytes_max",
-     "Limit of buffered output, at which the slowest clients are disconnected. A large "
-     "shared message counts only once, so dunlin_unread_bytes can be higher.",
+     "Limit of buffered output, at which the slowest clients are disconnected. dunlin_unread_bytes "
+     "can exceed it, by counting a large message once per client.",
      AT(limits.unread_bytes), PROM_ONE},
     {"tls_handshakes_total", "TLS handshakes that clients have completed.", AT(tls.handshakes),
      PROM_ONE},
     {"tls_resumed_total",
-     "TLS handshakes that resumed a session with a ticket from this peer or another.",
+     "TLS handshakes in which a client resumed an earlier session, with a session ticket that any "
+     "peer had issued.",
      AT(tls.resumed), PROM_ONE},
     {"tls_kernel_total",
-     "TLS connections whose encryption was handed to the kernel, as client.tls.ktls allows.",
+     "TLS connections that the kernel encrypts instead of this peer (kernel TLS). The setting "
+     "client.tls.ktls enables this.",
      AT(tls.handed_over), PROM_ONE},
-    {"tls_failed_total", "TLS connections of clients whose handshake failed.", AT(tls.failed),
+    {"tls_failed_total", "Client connections whose TLS handshake failed.", AT(tls.failed),
      PROM_ONE},
     {"tls_certificate_expiry_seconds",
-     "Unix time at which the first of this peer's TLS certificates expires, or 0 without TLS.",
+     "Earliest expiry time among this peer's TLS certificates, as Unix time. The value is 0 if the "
+     "peer does not use TLS.",
      AT(tls.expires_s), PROM_ONE},
     {"voters", "Number of voters in the cluster.", AT(node.voters), PROM_ONE},
     {"voters_heard",
-     "Voters in contact with this peer, itself included. An edge reports how many are in contact "
-     "with its voter.",
+     "Number of voters in contact with this peer. A voter counts itself too. An edge reports how "
+     "many voters its own voter is in contact with.",
      AT(node.voters_heard), PROM_ONE},
     {"voter", "1 when this peer is a voter.", AT(node.voter), PROM_ONE},
-    {"voters_changing", "1 while a change of voters or a cluster upgrade is under way.",
+    {"voters_changing",
+     "1 while the cluster is changing its set of voters, or is carrying out the command dunlin "
+     "cluster upgrade.",
      AT(node.change.changing), PROM_ONE},
     {"voters_file_differs",
-     "1 when the voters in this peer's configuration differ from the cluster's present voters.",
+     "1 when the voters setting in this peer's configuration does not match the voters that the "
+     "cluster has now.",
      AT(node.change.file_differs), PROM_ONE},
     {"cluster_upgraded",
-     "1 when the cluster uses the newest data formats, and this peer holds all its data in them.",
+     "1 when the cluster has switched to the newest data formats (see dunlin cluster upgrade), and "
+     "this peer holds all its data in those formats.",
      AT(node.change.upgraded), PROM_ONE},
     {"seals_total",
-     "Times that a replication group updated its members, because the voters were changed, or a "
-     "restarted voter rejoined as a new member.",
+     "Times that a replication group changed its list of voters. This happens when you change the "
+     "voters, or a restarted voter rejoins as a new member.",
      AT(node.change.seals), PROM_ONE},
     {"edge", "1 when this peer is an edge.", AT(node.edge.cached), PROM_ONE},
-    {"edge_behind_seconds", "How far this edge lags behind its voter.", AT(node.edge.behind_ms),
-     PROM_MS},
+    {"edge_behind_seconds",
+     "Time by which this edge lags behind the voter from which it gets its messages.",
+     AT(node.edge.behind_ms), PROM_MS},
     {"edge_moves_total",
-     "Times that this edge attached itself to a voter again, usually because it moved to another "
-     "voter.",
+     "Times that this edge reconnected to a voter, usually to a different one than before.",
      AT(node.edge.moves), PROM_ONE},
-    {"edge_channels", "Channels that this edge receives from its voter.", AT(node.edge.channels),
-     PROM_ONE},
+    {"edge_channels", "Number of channels whose messages this edge receives from its voter.",
+     AT(node.edge.channels), PROM_ONE},
     {"edge_channel_bytes",
-     "Memory that this edge's voter uses for the channels that it sends to this edge.",
+     "Memory that this edge's open channels take at the voter that serves the edge. Its limit is "
+     "dunlin_edge_channel_bytes_max.",
      AT(node.edge.channel_bytes), PROM_ONE},
     {"edge_channel_bytes_max",
-     "Memory that this edge's voter may use for the channels that it sends to this edge.",
+     "Memory that this edge's open channels may take at the voter that serves the edge. Near this "
+     "limit, the edge refuses to open more channels.",
      AT(node.edge.channel_bytes_max), PROM_ONE},
     {"edge_channels_lagging", "Channels in which this edge is more than 10 s behind its voter.",
      AT(node.edge.channels_lagging), PROM_ONE},
     {"edge_cache_bytes", "Memory used by this edge's cache of messages.", AT(node.edge.cache_bytes),
      PROM_ONE},
-    {"edges", "Edges that this voter serves.", AT(node.edge.edges), PROM_ONE},
-    {"edges_cursors", "Channels that this voter sends to its edges, counted once for each edge.",
+    {"edges", "Number of edges that get their messages from this voter.", AT(node.edge.edges),
+     PROM_ONE},
+    {"edges_cursors",
+     "Number of channels whose messages this voter sends to edges. A channel that goes to three "
+     "edges counts three times.",
      AT(node.edge.cursors), PROM_ONE},
     {"edges_cursor_bytes",
-     "Memory that this voter uses for the channels that it sends to its edges.",
+     "Memory that this voter uses to keep track of the channels that are open at its edges.",
      AT(node.edge.cursor_bytes), PROM_ONE},
     {"edges_recent_bytes",
-     "Memory for recent messages, which this voter keeps so that an edge misses none when it moves "
-     "from one voter to another.",
+     "Memory in which this voter keeps recent messages only for edges, so that an edge misses none "
+     "when it switches voters.",
      AT(node.edge.recent_bytes), PROM_ONE},
     {"edges_dropped_total",
-     "Presence messages and forwarded API calls that were dropped between an edge and its voter, "
-     "because their link was slow or was lost.",
+     "Presence updates and forwarded API calls that were dropped between an edge and its voter, "
+     "because the connection between them was slow or broken.",
      AT(node.edge.casts_dropped), PROM_ONE},
-    {"groups", "Number of replication groups, among which the channels are divided.",
+    {"groups",
+     "Number of replication groups. Each channel belongs to one group, and each group has its own "
+     "replicated log.",
      AT(node.groups), PROM_ONE},
     {"groups_normal",
-     "Replication groups that work normally at this peer, and are not choosing a primary or "
-     "recovering.",
+     "Number of replication groups that work normally at this peer. The other groups are electing "
+     "a primary or recovering.",
      AT(node.groups_normal), PROM_ONE},
     {"groups_behind",
-     "Replication groups whose log at this peer is not up to date, which delays their channels.",
+     "Number of replication groups in which this peer has not caught up with the log. Messages in "
+     "their channels are delayed.",
      AT(node.groups_behind), PROM_ONE},
     {"groups_primary", "Replication groups of which this peer is the primary.",
      AT(node.groups_primary), PROM_ONE},
     {"publishes_pending", "Publishes that this peer has accepted, and that are not committed yet.",
      AT(node.pending), PROM_ONE},
     {"publishes_pending_max",
-     "Limit of uncommitted publishes at this peer, beyond which new publishes are refused.",
+     "Maximum number of publishes that may wait at this peer to be committed. At this limit, the "
+     "peer refuses new publishes.",
      AT(limits.pending), PROM_ONE},
     {"publishes_pending_group_max",
-     "Limit of uncommitted publishes in one replication group, set by replication.max_inflight.",
+     "Maximum number of publishes that may wait to be committed in one replication group. The "
+     "setting is replication.max_inflight.",
      AT(limits.pending_group), PROM_ONE},
     {"ops_committed_total",
-     "Replicated operations, such as publishes, that this peer has committed.",
+     "Entries of the replicated logs, such as publishes, that this peer has committed.",
      AT(node.ops_committed), PROM_ONE},
     {"view_changes_total",
-     "Times that this peer began or joined the election of a replication group's primary.",
+     "Times that this peer took part in electing a new primary for a replication group, for "
+     "example after a voter failed.",
      AT(node.view_changes), PROM_ONE},
     {"transfers_total",
      "Times that this peer fetched a missing part of a replication group's log from another peer.",
      AT(node.transfers), PROM_ONE},
     {"snapshots_in_total",
-     "Snapshots of replication groups that this peer has received from other peers.",
+     "Snapshots that this peer has received from other peers in order to catch up. A snapshot is a "
+     "full copy of one replication group's data.",
      AT(node.snapshots_in), PROM_ONE},
     {"snapshots_out_total",
-     "Snapshots of replication groups that this peer has sent to other peers.",
+     "Snapshots that this peer has sent to help other peers catch up. A snapshot is a full copy of "
+     "one replication group's data.",
      AT(node.snapshots_out), PROM_ONE},
     {"reforms_total",
-     "Times that this peer began a new era in a replication group, because messages may have been "
-     "lost.",
+     "Times that this peer began a new era in a replication group, because committed messages may "
+     "have been lost. The group's channels then get new epochs.",
      AT(node.reforms), PROM_ONE},
     {"era_start_time_seconds",
-     "Unix time at which the cluster's present era began, or 0 if not known yet. A new era begins "
-     "when a majority of the voters loses its state.",
+     "Unix time at which the cluster's current era began, or 0 if not known yet. A change means "
+     "that messages may be lost, as when most voters lose their data.",
      AT(node.era_ms), PROM_MS},
     {"link_sent_packets_total", "Packets sent to other peers.", AT(links.sent_packets), PROM_ONE},
     {"link_sent_bytes_total", "Bytes sent to other peers.", AT(links.sent_bytes), PROM_ONE},
@@ -145,66 +167,84 @@ static const struct prom_row metrics[] = {
      "Packets between peers that were dropped because a queue was full.", AT(links.dropped),
      PROM_ONE},
     {"link_refused_packets_total",
-     "Gossip and replication packets refused because they were malformed or replayed, or had the "
-     "wrong cluster key or peer name.",
+     "Packets from other peers that this peer refused, because they were malformed or replayed, or "
+     "had the wrong cluster key or peer name.",
      AT(links.refused), PROM_ONE},
     {"store_channels", "Channels that this peer holds in memory.", AT(store.channels), PROM_ONE},
     {"store_messages", "Messages that this peer keeps as history.", AT(store.messages), PROM_ONE},
-    {"store_bytes", "Memory used by the message store. Its limit is store.max_memory.",
+    {"store_bytes",
+     "Memory that this peer uses to store channels and their messages. Its limit is "
+     "store.max_memory.",
      AT(store.bytes), PROM_ONE},
     {"store_bytes_max",
-     "The value of store.max_memory. When the store reaches this size, it drops the oldest "
+     "The value of store.max_memory. When dunlin_store_bytes reaches it, the peer drops the oldest "
      "messages.",
      AT(limits.store_bytes), PROM_ONE},
     {"store_keys", "Idempotency keys that this peer remembers.", AT(store.keys), PROM_ONE},
     {"store_key_bytes", "Memory used by idempotency keys.", AT(store.key_bytes), PROM_ONE},
     {"store_key_window_seconds",
-     "How long an idempotency key is remembered at present. The time shrinks when memory is short.",
+     "How long this peer currently remembers an idempotency key, and so recognises a retried "
+     "publish. The time shrinks when memory is short.",
      AT(store.key_window_ms), PROM_MS},
-    {"store_values", "Last values that this peer holds.", AT(store.values), PROM_ONE},
-    {"store_state_bytes", "Memory used by last values. Its limit is store.state_memory.",
+    {"store_values",
+     "Number of last values that this peer holds. A last value is a channel's newest message, kept "
+     "for new subscribers.",
+     AT(store.values), PROM_ONE},
+    {"store_state_bytes",
+     "Memory used by last values, the newest messages that channels keep for new subscribers. Its "
+     "limit is store.state_memory.",
      AT(store.state_bytes), PROM_ONE},
     {"store_state_bytes_max",
-     "The value of store.state_memory. At this size, publishes that would add or enlarge a last "
-     "value are refused.",
+     "The value of store.state_memory. When the channels' last values take this much memory, "
+     "publishes that would add or enlarge one are refused.",
      AT(store.state_bytes_max), PROM_ONE},
     {"store_history_short",
-     "1 while this peer drops messages before they expire, because its store is full.",
+     "1 while this peer drops messages from history before they expire, because it has reached "
+     "store.max_memory.",
      AT(history_short), PROM_ONE},
     {"store_history_kept_seconds",
-     "Age that the most recently evicted message had when the full store dropped it.",
+     "Age of the last message that this peer dropped for lack of memory. It shows how far back "
+     "history reaches while store.max_memory is full.",
      AT(store.evicted_age_ms), PROM_MS},
     {"store_over_bytes",
-     "Bytes by which the store exceeds store.max_memory with its channels, keys and last values "
-     "alone. While this is above 0, no history is kept.",
+     "Bytes by which channels, idempotency keys and last values exceed store.max_memory. While "
+     "this is above 0, the peer has no room for any history.",
      AT(store.over_bytes), PROM_ONE},
-    {"store_evicted_total", "Messages that were dropped because the store was full.",
+    {"store_evicted_total",
+     "Messages dropped from history early, because this peer had reached store.max_memory.",
      AT(store.evicted), PROM_ONE},
-    {"store_expired_total", "Messages that were dropped because they were older than history_ttl.",
+    {"store_expired_total",
+     "Messages dropped from history because they were older than their namespace's history_ttl.",
      AT(store.expired), PROM_ONE},
     {"disk_in_use", "1 while this peer writes its history to a data directory.", AT(disk.in_use),
      PROM_ONE},
     {"disk_bytes",
-     "Size of the log and the snapshots in the data directory, without files that were set "
-     "aside.",
+     "Size of the data files that this peer uses in its data directory. Old files that it has set "
+     "aside are not counted.",
      AT(disk.bytes), PROM_ONE},
     {"disk_free_bytes", "Free space on the file system of the data directory.", AT(disk.free_bytes),
      PROM_ONE},
     {"disk_aside_sets",
-     "Sets of old data files that this peer has set aside, and that no operator has removed yet.",
+     "Number of subdirectories with old data files that this peer has set aside instead of "
+     "overwriting them. They stay until an operator removes them.",
      AT(disk.aside_count), PROM_ONE},
-    {"disk_aside_bytes", "Size of the old data files that this peer has set aside.",
+    {"disk_aside_bytes",
+     "Size of the old data files that this peer has set aside instead of overwriting them.",
      AT(disk.aside_bytes), PROM_ONE},
     {"disk_backlog_bytes", "Bytes that wait to be written to the data directory.",
      AT(disk.backlog_bytes), PROM_ONE},
     {"disk_written_bytes_total", "Bytes written to the data directory.", AT(disk.written_bytes),
      PROM_ONE},
-    {"disk_snapshots_total", "Snapshots of replication groups written to the data directory.",
+    {"disk_snapshots_total",
+     "Snapshots written to the data directory. A snapshot is a full copy of one replication "
+     "group's data.",
      AT(disk.snapshots), PROM_ONE},
-    {"disk_syncs_total", "Batches of writes that were synced to the data directory.",
+    {"disk_syncs_total",
+     "Times that this peer flushed a batch of writes to the disk of its data directory.",
      AT(disk.syncs), PROM_ONE},
-    {"disk_sync_seconds_total", "Time spent writing and syncing batches to the data directory.",
-     AT(disk.sync_us), PROM_US},
+    {"disk_sync_seconds_total",
+     "Time spent writing to the data directory and flushing the writes to disk.", AT(disk.sync_us),
+     PROM_US},
 };
 
 /* These have the names that all programs give them. */
@@ -223,9 +263,9 @@ static const struct prom_row process_metrics[] = {
 
 static void write_skew(struct prom *p, const struct node_status *n)
 {
-    prom_family(p, "clock_skew_seconds",
-                "Largest difference between this peer's wall clock and that of a voter, in either "
-                "direction.");
+    prom_family(
+        p, "clock_skew_seconds",
+        "Largest absolute difference between this peer's wall clock and the clock of any voter.");
     prom_value(p, (uint64_t)llabs(n->skew_ms), PROM_MS);
 }
 
@@ -236,17 +276,20 @@ static void write_voters(struct prom *p, const struct node_status *n)
                 "Number of additional voters that can fail without causing an outage.");
     prom_value(p, c->spare > 0 ? (uint64_t)c->spare : 0, PROM_ONE);
     prom_family(p, "two_clusters",
-                "1 while this peer is in contact with a peer that should be in its cluster, but "
-                "holds another cluster's data.");
+                "1 while this peer sees that the cluster has split in two: another peer that "
+                "should belong to it holds the data of a separate cluster.");
     prom_value(p, c->other_cluster[0] != '\0', PROM_ONE);
-    prom_family(p, "other_cluster", "1 while this peer refuses the packets of another cluster.");
+    prom_family(p, "other_cluster",
+                "1 while this peer receives packets from a peer of a different Dunlin cluster, and "
+                "refuses them.");
     prom_value(p, n->identity.other.peer[0] != '\0', PROM_ONE);
 }
 
 static void write_edge_voter(struct prom *p, const struct edge_status *e)
 {
     prom_family(p, "edge_voter",
-                "1 when this peer is an edge that a voter serves. The label names that voter.");
+                "1 when this peer is an edge and is connected to a voter. The label voter has that "
+                "voter's name.");
     bool has_voter = e->cached && e->voter[0] != '\0';
     if (has_voter) prom_label(p, "voter", e->voter);
     prom_value(p, has_voter, PROM_ONE);
@@ -266,8 +309,8 @@ static void write_build(struct prom *p, const char *commit)
 static void write_contact(struct prom *p, const struct hub_status *st)
 {
     prom_family(p, "peer_in_contact",
-                "1 while this peer and the peer in the label are in contact in both directions. "
-                "Otherwise 0, with a label for the cause.");
+                "1 while this peer and the peer named in the label can reach each other. Otherwise "
+                "the value is 0, and the label cause says why.");
     for (uint32_t i = 0; i < st->peer_count; i++) {
         const char *cause = st->peers[i].missing;
         prom_label(p, "peer", st->peers[i].name);
@@ -312,7 +355,8 @@ static void write_workers(struct prom *p, const struct hub_status *st)
         prom_label_u64(p, "worker", i);
         prom_value(p, st->workers[i].clients, PROM_ONE);
     }
-    prom_family(p, "worker_subscriptions", "Subscriptions of the clients of each worker thread.");
+    prom_family(p, "worker_subscriptions",
+                "Number of client subscriptions that each worker thread serves.");
     for (uint32_t i = 0; i < st->worker_count; i++) {
         prom_label_u64(p, "worker", i);
         prom_value(p, st->workers[i].subscriptions, PROM_ONE);
@@ -444,8 +488,8 @@ void proto_metrics_write_verdict(const struct hub *h, const struct hub_status *s
         "Level of the worst health finding: 0 for none, 1 for notice, 2 for warning, 3 for down.");
     prom_value(&p, verdict_level(&v), PROM_ONE);
     prom_family(&p, "finding",
-                "1 for each present health finding, labelled with its code, level and peer. A code "
-                "that is not reported at present has the value 0.");
+                "1 for each problem that the cluster currently detects, labelled with the "
+                "finding's code, level and peer. All other codes have the value 0.");
     for (enum finding_code code = 0; code < FINDING_CODES; code++) {
         const struct finding_list *list = &v.findings.of[code];
         if (list->count == 0) write_finding(&p, code, "", false);
