@@ -11,6 +11,7 @@
     X(DUN_E_MORE, -1, "need more bytes")                                  \
     X(DUN_E_FULL, -2, "a bounded queue or table is full")                 \
     X(DUN_E_STATE_FULL, -3, "no memory is left for last values")          \
+    X(DUN_E_NAME, -4, "the name breaks the rules of its tree")            \
     X(DUN_E_MALFORMED, -100, "malformed input")                           \
     X(DUN_E_TOO_BIG, -101, "over a size limit")                           \
     X(DUN_E_UNKNOWN, -102, "unknown name")                                \

@@ -178,6 +178,7 @@ struct node_reply {
     dun_err err;
     bool
         duplicate; /* a known idempotency key: position of the first publish; an outdated version: the newest one */
+    bool created;        /* it is the first message of its channel */
     uint64_t seq, epoch; /* seq 0: committed, position unknown or none */
 };
 
@@ -238,7 +239,7 @@ void node_destroy(struct node *n);
 /* Errors, all without effect:
  * SUBMIT: DUN_E_UNREADY (no majority in contact, recovering, after LEAVE), DUN_E_OVERLOADED (too many
  * waiting), DUN_E_TOO_BIG / DUN_E_MALFORMED (operation does not encode within limits), DUN_E_VERSION (a
- * last value, and the cluster is not upgraded).
+ * last value or a tree, and the cluster is not upgraded).
  * PACKET: DUN_E_MALFORMED, DUN_E_STALE (also of another cluster), DUN_E_VERSION, DUN_E_CONFLICT
  * (other voters list).
  * NAMESPACES: as store_set_namespaces().

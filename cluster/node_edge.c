@@ -143,6 +143,7 @@ static void host_outcome(struct edge_host *h, const struct edge_frame *f)
     uint32_t group = (uint32_t)f->group;
     struct node_reply r = {.err = (dun_err) - (int)f->err, .seq = f->seq, .epoch = f->epoch};
     r.duplicate = (f->flags & EDGE_FLAG_DUPLICATE) != 0;
+    r.created = (f->flags & EDGE_FLAG_CREATED) != 0;
     DUN_ASSERT(group < n->groups.count);
     if (!role_reads_cache(&n->role)) return;
     if (f->type == EDGE_F_VIEW) submit_resend(&n->submits, group);

@@ -28,8 +28,11 @@ static void report_operation(struct node *n, const struct vsr_applied *a)
     if (r->msg != NULL) effects_commit(&n->effects, a->group, a->op, r->msg);
     if (r->resync) effects_resync(&n->effects, a->group);
     if (r->origin != STORE_ORIGIN_BY_ID || r->origin_boot != n->local.origin_id) return;
-    struct node_reply reply = {
-        .err = r->err, .duplicate = r->duplicate, .seq = r->seq, .epoch = r->epoch};
+    struct node_reply reply = {.err = r->err,
+                               .duplicate = r->duplicate,
+                               .created = r->created,
+                               .seq = r->seq,
+                               .epoch = r->epoch};
     submit_result(&n->submits, a->group, r->request, reply);
 }
 

@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/origins.h"
+#include "store/pattern.h"
 #include "store/retention.h"
 #include "store/rules.h"
 
@@ -46,6 +47,11 @@ void store_cache_show(struct store *s, bool shown)
         s->shown[g] = shown ? s->cache : NULL;
         leave(s, g);
     }
+}
+
+bool store_shows_cache(const struct store *s, uint32_t group)
+{
+    return s->shown[group] != NULL;
 }
 
 void store_cache_destroy(struct store *s)
@@ -93,7 +99,7 @@ static const struct store_namespace *history_of(const struct store *s, struct st
 struct store_cached *store_cache_open(struct store *s, struct dun_slice channel)
 {
     struct store_cached *c = dun_calloc(1, sizeof *c);
-    c->log = store_channel_create(channel, STORE_NS_NONE);
+    c->log = store_channel_create(channel, STORE_NS_NONE, false);
     c->group = store_group_of(channel, s->replicated_count);
     enter(s, c->group);
     dun_map_insert(&s->cache->channels[c->group], &c->node, store_name_hash(s, channel));
@@ -244,13 +250,26 @@ void store_cache_gone(struct store *s, struct store_cached *c, uint64_t seq, boo
     leave(s, c->group);
 }
 
+/* How many of the oldest messages of @c exceed @size. In a tree these are at most @max, and none is
+ * young (STORE_YOUNG_MS). */
+static uint32_t over_size(const struct store_cached *c, uint32_t size, uint64_t now_ms,
+                          uint32_t max)
+{
+    uint32_t count = c->log->count, over = count > size ? count - size : 0, n = 0;
+    if (over == 0 || !pattern_in_tree(store_channel_name(c->log))) return over;
+    while (n < over && n < max && !store_is_young(store_channel_at(c->log, n)->time_ms, now_ms))
+        n++;
+    return n == 0 && count == DUN_HISTORY_SIZE_MAX ? 1 : n;
+}
+
 void store_cache_append(struct store *s, struct store_cached *c, struct store_msg *m)
 {
     DUN_ASSERT(m->epoch == c->log->epoch && m->prev_seq == c->log->seq && m->seq > m->prev_seq);
     enter(s, c->group);
     const struct store_namespace *ns = history_of(s, c);
-    uint32_t keep = ns == NULL ? 0 : ns->history_size - 1, count = c->log->count;
-    drop_oldest(s->cache, c, count > keep ? count - keep : 0);
+    uint32_t count = c->log->count;
+    drop_oldest(s->cache, c,
+                ns == NULL ? count : over_size(c, ns->history_size - 1, m->time_ms, EVICT_MAX));
     c->log->seq = m->seq;
     c->had_message = true;
     if (ns == NULL) {
@@ -285,7 +304,7 @@ static uint32_t surplus(const struct store *s, const struct store_cached *c, uin
 {
     uint32_t size = store_history_size(s, c->log), count = c->log->count;
     uint64_t ttl_ms = s->namespaces[c->log->ns].history_ttl_ms;
-    uint32_t n = count > size ? count - size : 0;
+    uint32_t n = over_size(c, size, clock_ms, max);
     while (n < count && n < max && store_channel_at(c->log, n)->time_ms + ttl_ms <= clock_ms)
         n++;
     return n < max ? n : max;

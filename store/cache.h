@@ -38,6 +38,7 @@ struct store_cached {
 void store_cache_create(struct store *s, uint64_t bytes_max);
 void store_cache_destroy(struct store *s); /* all channels must be closed */
 void store_cache_show(struct store *s, bool shown);
+bool store_shows_cache(const struct store *s, uint32_t group); /* reader */
 
 struct store_cached *store_cache_find(const struct store *s, struct dun_slice channel);
 struct store_cached *store_cache_open(struct store *s, struct dun_slice channel);

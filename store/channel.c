@@ -14,13 +14,15 @@ enum {
 _Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "name_len is a byte");
 _Static_assert(sizeof(struct store_channel) <= 88, "idle channels are many");
 
-struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns)
+struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bool in_tree)
 {
     DUN_ASSERT(name.len != 0);
     DUN_ASSERT(name.len <= DUN_CHANNEL_MAX);
     size_t size = offsetof(struct store_channel, name) + name.len + 1;
     if (size < sizeof(struct store_channel)) size = sizeof(struct store_channel);
-    struct store_channel *c = dun_calloc(1, size);
+    size_t before = in_tree ? STORE_TREE_ENTRY_SIZE : 0;
+    struct store_channel *c = (void *)((char *)dun_calloc(1, before + size) + before);
+    c->in_tree = in_tree;
     c->ns = ns;
     c->name_len = (uint8_t)name.len;
     memcpy(c->name, name.data, name.len);
@@ -31,12 +33,13 @@ void store_channel_destroy(struct store_channel *c)
 {
     DUN_ASSERT(c->count == 0);
     dun_free(c->ring);
-    dun_free(c);
+    dun_free((char *)c - (c->in_tree ? STORE_TREE_ENTRY_SIZE : 0));
 }
 
 size_t store_channel_cost(const struct store_channel *c)
 {
     size_t cost = sizeof *c + c->name_len + 1u + CHANNEL_HEAP_OVERHEAD;
+    if (c->in_tree) cost += STORE_TREE_ENTRY_SIZE;
     if (c->ring_cap != 0) cost += c->ring_cap * sizeof(struct store_msg *) + RING_HEAP_OVERHEAD;
     return cost;
 }

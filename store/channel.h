@@ -14,7 +14,8 @@
 #include "base/map.h"
 #include "store/msg.h"
 
-enum { STORE_NS_NONE = 0xff }; /* a namespace this peer does not know: no history */
+enum { STORE_NS_NONE = 0xff };       /* a namespace this peer does not know: no history */
+enum { STORE_TREE_ENTRY_SIZE = 72 }; /* see tree_index.h */
 
 struct store_channel {
     struct dun_map_node node;   /* in the group's table */
@@ -29,6 +30,7 @@ struct store_channel {
     bool evicted;       /* the newest missing message went by memory pressure */
     bool versioned : 1; /* see version.h */
     bool valued : 1;    /* see values.h */
+    bool in_tree : 1;   /* it has an entry in the index; see tree_index.h */
     char name[];        /* NUL-terminated */
 };
 
@@ -37,7 +39,7 @@ static inline struct store_channel *store_channel_of(struct dun_list_node *order
     return DUN_ITEM(order, struct store_channel, order);
 }
 
-struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns);
+struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bool in_tree);
 void store_channel_destroy(struct store_channel *c); /* must hold no message */
 size_t store_channel_cost(const struct store_channel *c);
 

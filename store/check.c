@@ -41,7 +41,7 @@ static uint64_t check_channel(const struct store *s, const struct store_group *g
     DUN_ASSERT(c->seq != 0);
     DUN_ASSERT(c->count <= c->seq);
     DUN_ASSERT(c->count <= c->ring_cap);
-    DUN_ASSERT(c->count <= store_history_size(s, c) || store_group_shrinks(s, g));
+    DUN_ASSERT(c->count <= store_history_size(s, c) || store_group_shrinks(s, g) || c->in_tree);
     DUN_ASSERT((c->count == 0) == (c->ring == NULL));
     DUN_ASSERT(store_group_channel_epoch(g, c) <= g->epoch);
     DUN_ASSERT(
@@ -52,7 +52,7 @@ static uint64_t check_channel(const struct store *s, const struct store_group *g
         const struct store_msg *m = store_channel_at(c, i);
         DUN_ASSERT(m->owner == c);
         DUN_ASSERT(m->prev_seq < m->seq);
-        if (replicated) DUN_ASSERT(m->prev_seq == m->seq - 1);
+        if (replicated && !c->in_tree) DUN_ASSERT(m->prev_seq == m->seq - 1);
         if (i != 0) DUN_ASSERT(m->prev_seq == store_channel_at(c, i - 1)->seq);
         DUN_ASSERT(dun_slice_eq(dun_slice(m->channel, m->channel_len), store_channel_name(c)));
         bytes += store_msg_cost(m);
@@ -64,7 +64,7 @@ void store_check(const struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
-    uint64_t bytes = 0, channels = 0, versions = 0, values = 0;
+    uint64_t bytes = 0, channels = 0, versions = 0, values = 0, in_trees = 0;
     const struct store_channel *prev = NULL;
     DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
         DUN_ASSERT(store_channel_of(dun_list_prev(&g->order, &c->order)) == prev);
@@ -74,6 +74,7 @@ void store_check(const struct store *s, uint32_t group)
         channels++;
         versions += store_version_get(&g->versions, c).number != 0;
         values += c->valued;
+        in_trees += c->in_tree;
         prev = c;
     }
     DUN_ASSERT(store_channel_of(dun_list_last(&g->order)) == prev);
@@ -82,6 +83,7 @@ void store_check(const struct store *s, uint32_t group)
     DUN_ASSERT(bytes == g->bytes);
     DUN_ASSERT(versions == g->versions.map.count);
     DUN_ASSERT(values == g->values.map.count);
+    DUN_ASSERT(in_trees == tree_index_check(&g->tree));
     store_values_check(&g->values);
     check_parked(g);
     check_keys(g);

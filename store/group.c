@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/pattern.h"
 #include "store/retention.h"
 
 #include <sodium.h>
@@ -30,6 +31,7 @@ void store_group_deinit(struct store_group *g)
     DUN_ASSERT(g->messages == 0);
     DUN_ASSERT(g->bytes == 0);
     dun_map_deinit(&g->channels);
+    dun_map_deinit(&g->blocks.map);
     store_versions_clear(&g->versions);
     store_values_deinit(&g->values);
     store_parked_deinit(&g->parked);
@@ -60,7 +62,8 @@ struct store_use store_group_use(const struct store_group *g)
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
     return (struct store_use){.bytes = g->bytes + g->parked.bytes + move_bytes + key_bytes +
-                                       store_versions_bytes(&g->versions) + g->values.bytes,
+                                       store_versions_bytes(&g->versions) + g->values.bytes +
+                                       tree_blocks_bytes(&g->blocks),
                               .messages = g->messages,
                               .channels = g->channels.count,
                               .keys = g->keys.map.count,
@@ -128,8 +131,11 @@ static uint8_t namespace_of(const struct store *s, struct dun_slice channel)
 struct store_channel *store_group_add(const struct store *s, struct store_group *g, uint64_t hash,
                                       struct dun_slice name)
 {
-    struct store_channel *c = store_channel_create(name, namespace_of(s, name));
+    bool replicated = g->aside || g < s->groups + s->replicated_count;
+    struct store_channel *c =
+        store_channel_create(name, namespace_of(s, name), replicated && pattern_in_tree(name));
     dun_map_insert(&g->channels, &c->node, hash);
+    if (c->in_tree) tree_index_insert(&g->tree, c);
     dun_list_append(&g->order, &c->order);
     g->bytes += store_channel_cost(c);
     return c;
@@ -142,6 +148,7 @@ void store_group_remove(struct store_group *g, struct store_channel *c)
     store_value_remove(&g->values, c);
     g->bytes -= store_channel_cost(c);
     order_unlink(g, c);
+    if (c->in_tree) tree_index_remove(&g->tree, c);
     dun_map_remove(&g->channels, &c->node);
     store_channel_destroy(c);
 }
@@ -162,11 +169,21 @@ bool store_group_park(const struct store *s, struct store_group *g, struct store
     return old.seq != 0;
 }
 
-static void order_touch(struct store_group *g, struct store_channel *c)
+void store_group_advance(struct store_group *g, struct store_channel *c, uint64_t seq)
 {
+    c->seq = seq;
+    c->active_ms = g->clock_ms;
     if (dun_list_last(&g->order) == &c->order) return;
     order_unlink(g, c);
     dun_list_append(&g->order, &c->order);
+}
+
+static bool must_make_room(const struct store_group *g, const struct store_channel *c,
+                           uint32_t history_size)
+{
+    if (history_size == 0 || c->count < history_size) return false;
+    return !c->in_tree || c->count == DUN_HISTORY_SIZE_MAX ||
+           !store_is_young(store_channel_at(c, 0)->time_ms, store_group_now(g));
 }
 
 void store_group_append(struct store *s, struct store_group *g, struct store_channel *c,
@@ -174,16 +191,14 @@ void store_group_append(struct store *s, struct store_group *g, struct store_cha
 {
     DUN_ASSERT(m->seq > c->seq);
     DUN_ASSERT(c->count == 0 || m->prev_seq == c->seq);
-    c->seq = m->seq;
-    c->active_ms = g->clock_ms;
-    order_touch(g, c);
+    store_group_advance(g, c, m->seq);
     /* A reload may have added its namespace since. */
     if (c->ns == STORE_NS_NONE) c->ns = namespace_of(s, store_channel_name(c));
     if (store_group_shrinks(s, g)) store_retention_shrink(s, g, c, SHRINK_PER_PUBLISH);
     uint32_t history_size = store_history_size(s, c);
     /* While a history that was turned off still drains, it must end with the newest message. */
     if (history_size == 0 && c->count == 0) return;
-    if (history_size != 0 && c->count >= history_size) store_retention_pop(g, c);
+    if (must_make_room(g, c, history_size)) store_retention_pop(g, c);
     store_retention_add(g, c, store_msg_ref(m));
     if (!g->aside) store_retention_note(s, (uint32_t)(g - s->groups), c->ns);
 }
@@ -196,6 +211,7 @@ void store_group_replace(struct store *s, uint32_t group, struct store_group *fr
     struct store_use before = store_group_enter(s, group);
     store_group_move(&old, &s->groups[group]);
     store_group_move(&s->groups[group], fresh);
+    s->groups[group].generation = old.generation + 1;
     store_group_leave(s, group, before);
     store_retention_replaced(s, group);
     store_group_discard(s, &old);

@@ -15,6 +15,8 @@
 #include "store/request.h"
 #include "store/store.h"
 #include "store/tombstones.h"
+#include "store/tree_blocks.h"
+#include "store/tree_index.h"
 #include "store/values.h"
 #include "store/version.h"
 
@@ -33,6 +35,7 @@ struct store_use {
 /* Retained messages of one namespace in a group, in order of publish and so of age. */
 struct store_fifo {
     struct dun_list msgs;
+    uint64_t aged_seq; /* in a tree: history_size has been applied to the messages up to this one */
 };
 
 /* The oldest message, or NULL. */
@@ -62,7 +65,10 @@ struct store_group {
     struct store_idempotency keys;
     struct store_versions versions;
     struct store_values values;
-    struct dun_buf intent;                          /* of the last INTENT */
+    struct tree_index tree;    /* the channels of trees, which are in `channels` too */
+    struct tree_blocks blocks; /* their messages */
+    uint64_t generation;       /* how often another group has taken this place */
+    struct dun_buf intent;     /* of the last INTENT */
     struct store_request *requests[DUN_VOTERS_MAX]; /* by voter index; NULL until heard of */
     struct store_origins *origins;                  /* requests by id */
     struct store_fifo *fifos;                       /* by namespace */
@@ -146,6 +152,8 @@ void store_group_remove(struct store_group *g, struct store_channel *c);
  * and that channel will begin with @next_epoch. That is 0 in a feed, whose source gives epochs. */
 bool store_group_park(const struct store *s, struct store_group *g, struct store_channel *c,
                       uint64_t next_epoch);
+/* Gives @c this @seq, and makes it the channel published to last. */
+void store_group_advance(struct store_group *g, struct store_channel *c, uint64_t seq);
 /* Makes @m the newest message of @c and @c the channel published to last. @s keeps the message,
  * with a reference of its own, if the namespace has history here. */
 void store_group_append(struct store *s, struct store_group *g, struct store_channel *c,
@@ -183,6 +191,15 @@ static inline struct store_place store_group_last_move(const struct store_group 
 static inline bool store_group_shrinks(const struct store *s, const struct store_group *g)
 {
     return g->sweep.done != s->shrinks;
+}
+
+/* In a tree, history_size spares the messages of this age. A pattern's reader that lags for a moment, as
+ * after a burst or while its edge changes voters, would otherwise lose those of the busiest channel. */
+enum { STORE_YOUNG_MS = 10000 };
+
+static inline bool store_is_young(uint64_t time_ms, uint64_t now_ms)
+{
+    return time_ms + STORE_YOUNG_MS > now_ms;
 }
 
 /* How many messages of @c this peer keeps. */

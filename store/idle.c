@@ -5,6 +5,7 @@
 #include "store/group.h"
 #include "store/internal_channels.h"
 #include "store/rules.h"
+#include "store/tree.h"
 
 enum {
     IDLE_SCAN_MAX = 1024,  /* channels looked at in one call */
@@ -33,7 +34,8 @@ static void propose(struct store_op *out, const struct store_channel *c)
 {
     struct dun_slice name = store_channel_name(c);
     DUN_ASSERT(out->drop.count < STORE_DROP_MAX);
-    if (dun_slice_starts(name, STORE_GENERATION_PREFIX) || rules_value_keeps_channel(c->valued))
+    if (dun_slice_starts(name, STORE_GENERATION_PREFIX) || rules_value_keeps_channel(c->valued) ||
+        tree_is_root_mark(c))
         return;
     out->drop.channels[out->drop.count++] = name;
     if (out->drop.until_ms < c->active_ms) out->drop.until_ms = c->active_ms;
@@ -51,7 +53,9 @@ static uint64_t empty_ttl_ms(const struct store *s)
 static bool may_drop(const struct store *s, const struct store_channel *c, uint64_t empty_ms,
                      uint64_t now_ms)
 {
-    if (c->count == 0 && idle_for(c, empty_ms, now_ms)) return true;
+    /* A tree forgets the names of its dropped channels, and its readers may then be told of a gap. */
+    bool may_hurry = !c->in_tree || empty_ms == IDLE_OVER_MS;
+    if (may_hurry && c->count == 0 && idle_for(c, empty_ms, now_ms)) return true;
     uint64_t ttl_ms =
         c->ns == STORE_NS_NONE ? STORE_META_TTL_MS : meta_ttl_ms(&s->namespaces[c->ns]);
     return idle_for(c, ttl_ms, now_ms);

@@ -35,6 +35,25 @@ struct store_msg *store_msg_create(struct dun_slice channel, struct dun_blob *bo
     return m;
 }
 
+struct store_msg *store_msg_alias(const struct store_msg *m, struct dun_slice name)
+{
+    struct dun_slice origin = store_msg_origin(m);
+    DUN_ASSERT(origin.len <= UINT8_MAX);
+    struct store_msg *alias = init(dun_malloc(size_of(name.len) + 1 + origin.len), name);
+    alias->is_alias = !dun_slice_eq(origin, name);
+    alias->channel[name.len + 1] = (char)origin.len;
+    memcpy(alias->channel + name.len + 2, origin.data, origin.len);
+    alias->seq = m->seq;
+    alias->prev_seq = m->prev_seq;
+    alias->epoch = m->epoch;
+    alias->time_ms = m->time_ms;
+    alias->data = m->data;
+    alias->tags = m->tags;
+    alias->info = m->info;
+    alias->body = dun_blob_ref(m->body);
+    return alias;
+}
+
 void store_msg_begin(struct dun_buf *b, struct dun_slice channel, size_t expected)
 {
     dun_blob_begin(b, size_of(channel.len) + expected);
@@ -80,5 +99,6 @@ void store_msg_unref(struct store_msg *m)
 size_t store_msg_cost(const struct store_msg *m)
 {
     size_t body = sizeof *m->body + m->body->len + HEAP_OVERHEAD;
-    return is_in_body(m) ? body : body + size_of(m->channel_len) + HEAP_OVERHEAD;
+    size_t origin = m->is_alias ? store_msg_origin(m).len : 0;
+    return is_in_body(m) ? body : body + size_of(m->channel_len) + origin + HEAP_OVERHEAD;
 }

@@ -20,7 +20,9 @@ struct store_msg {
     atomic_uint refs;
     uint16_t channel_len;
     /* The store had forgotten the channel, or never known it, so prev_seq may be too high. */
-    bool prev_guessed;
+    bool prev_guessed : 1;
+    bool is_alias : 1; /* `channel` is a pattern; see store_msg_alias() */
+    bool retained : 1; /* a copy that hands a last value of a tree to a new subscriber */
     uint8_t kind;      /* enum store_msg_kind */
     uint64_t seq;      /* rises within a channel; may leave holes. 0: it is in no log */
     uint64_t prev_seq; /* of the message before it in the channel; 0 = it is the first */
@@ -42,10 +44,20 @@ struct store_msg *store_msg_create(struct dun_slice channel, struct dun_blob *bo
  * reference, and its data is all that was appended. */
 void store_msg_begin(struct dun_buf *b, struct dun_slice channel, size_t expected);
 struct store_msg *store_msg_take(struct dun_buf *b);
+/* A message like @m, with which it shares the payload, but in the log of @name. That is a pattern which
+ * matches store_msg_origin(@m), or that channel itself. It has one reference. */
+struct store_msg *store_msg_alias(const struct store_msg *m, struct dun_slice name);
 struct store_msg *store_msg_ref(struct store_msg *m);
 void store_msg_unref(struct store_msg *m); /* NULL is fine; any thread */
 /* Bytes it accounts for in the memory budget. */
 size_t store_msg_cost(const struct store_msg *m);
+
+/* The channel that @m was published to. An alias has it after its own name: a length, and the bytes. */
+static inline struct dun_slice store_msg_origin(const struct store_msg *m)
+{
+    const uint8_t *origin = (const uint8_t *)m->channel + m->channel_len + 1;
+    return m->is_alias ? dun_slice(origin + 1, origin[0]) : dun_slice(m->channel, m->channel_len);
+}
 
 static inline bool store_msg_is_notice(const struct store_msg *m)
 {

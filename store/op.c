@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mp.h"
 #include "base/name.h"
+#include "store/pattern.h"
 
 #include <sodium.h>
 
@@ -156,6 +157,7 @@ static dun_err decode_publish(struct mp_reader *r, uint32_t elements, struct sto
     out->publish.data = take(r, 1, DUN_PAYLOAD_MAX, &e);
     out->publish.tags = take(r, 0, DUN_TAGS_MAX, &e);
     out->publish.info = take(r, 0, DUN_INFO_MAX, &e);
+    if (e == DUN_OK && pattern_kind_of(out->publish.channel) != PATTERN_NONE) e = DUN_E_MALFORMED;
     struct store_publish_options *o = &out->publish.options;
     *o = (struct store_publish_options){0};
     if (elements <= plain_publish_elements(out)) return e;
@@ -169,8 +171,9 @@ static dun_err decode_publish(struct mp_reader *r, uint32_t elements, struct sto
         o->value_ttl_ms = mp_read_uint(r);
     }
     bool unversioned = (o->version | o->version_epoch) == 0;
-    bool valid = skip == 0 ? o->version != 0 || (o->keep && unversioned)
-                           : skip == 1 && unversioned && !o->keep;
+    bool valid =
+        skip == 0 ? o->version != 0 || (o->keep && unversioned)
+                  : skip == 1 && unversioned && !o->keep && !pattern_in_tree(out->publish.channel);
     return valid ? e : DUN_E_MALFORMED;
 }
 

@@ -29,8 +29,8 @@ enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
 
 struct store_publish_options {
     bool skip_history; /* it goes to subscribers, but gets no position and is not retained */
-    /* The message becomes the channel's last value; see values.h. Any other message with a position
-     * ends that value. Not with skip_history. Release 0.2.0 cannot read this option. */
+    /* The message becomes the channel's last value; see values.h. Outside trees, any other message with
+     * a position ends that value. Not with skip_history. Release 0.2.0 cannot read this option. */
     bool keep;
     bool
         state_full; /* with `keep`: refuse the message if the values would grow; its origin decides */
@@ -68,7 +68,7 @@ struct store_op {
     uint64_t born_ms;    /* the group's clock as the origin knew it; the same in each copy */
     union {
         struct {
-            struct dun_slice channel; /* 1..DUN_CHANNEL_MAX */
+            struct dun_slice channel; /* 1..DUN_CHANNEL_MAX; no pattern, see pattern.h */
             struct dun_slice key;     /* idempotency key or empty, <= DUN_KEY_MAX */
             struct dun_slice data;    /* a payload, <= DUN_PAYLOAD_MAX */
             struct dun_slice tags;    /* JSON object or empty, <= DUN_TAGS_MAX */

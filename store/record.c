@@ -2,11 +2,14 @@
 #include "store/record.h"
 
 #include "base/alloc.h"
+#include "store/pattern.h"
+#include "store/tree.h"
 
 enum {
     SLOT_ELEMENTS = 3,
     PLACE_ELEMENTS = 4, /* of each position (parked.h) in the list of its slot */
     VALUE_ELEMENTS = 6,
+    TREE_VALUE_ELEMENTS = 8,
     BITS_SIZE = DUN_REQUEST_WINDOW / 8,
 };
 
@@ -195,6 +198,18 @@ struct store_msg *store_copy_message(struct dun_slice channel, struct dun_slice 
     return m;
 }
 
+/* A name in a tree is that of a channel, or that of a mark. */
+static bool is_valid_in_tree(const struct store_group *g, struct dun_slice name, uint64_t epoch,
+                             uint64_t seq)
+{
+    size_t root_len = pattern_root_len(name);
+    if (root_len == 0) return true;
+    if (epoch != g->epoch_floor || seq <= TREE_FIRST_SEQ) return false;
+    if (name.len == root_len + 1 && name.data[root_len] == '#') return true;
+    if (name.len >= root_len + 2 && memcmp(name.data + name.len - 2, "/#", 2) == 0) name.len--;
+    return pattern_kind_of(name) == PATTERN_NONE;
+}
+
 dun_err store_read_channel(struct mp_reader *r, const struct store *s, struct store_group *g)
 {
     enum { WITH_VERSION = STORE_CHANNEL_ELEMENTS + STORE_VERSION_ELEMENTS };
@@ -208,6 +223,7 @@ dun_err store_read_channel(struct mp_reader *r, const struct store *s, struct st
     if (!mp_ok(r) || name.len == 0 || seq == 0 || seq > STORE_SEQ_MAX || epoch > g->epoch ||
         active_ms > g->clock_ms || active_ms < after_ms)
         return DUN_E_MALFORMED;
+    if (!is_valid_in_tree(g, name, epoch, seq)) return DUN_E_MALFORMED;
     uint64_t hash = store_name_hash(s, name);
     if (store_group_find(g, hash, name) != NULL) return DUN_E_MALFORMED;
     struct store_channel *c = store_group_add(s, g, hash, name);
@@ -215,6 +231,7 @@ dun_err store_read_channel(struct mp_reader *r, const struct store *s, struct st
     c->seq = seq;
     c->active_ms = active_ms;
     c->evicted = evicted;
+    tree_index_update(c);
     if (count != WITH_VERSION) return DUN_OK;
     struct store_version v = {.number = mp_read_uint(r)};
     v.epoch = mp_read_uint(r);
@@ -225,18 +242,22 @@ dun_err store_read_channel(struct mp_reader *r, const struct store *s, struct st
 
 void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t ttl_ms)
 {
-    mp_write_array(b, VALUE_ELEMENTS);
+    bool in_tree = pattern_in_tree(store_msg_origin(m));
+    mp_write_array(b, in_tree ? TREE_VALUE_ELEMENTS : VALUE_ELEMENTS);
     mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
     mp_write_uint(b, m->epoch);
     mp_write_uint(b, ttl_ms);
     mp_write_bytes(b, m->data);
     mp_write_bytes(b, m->tags);
     mp_write_bytes(b, m->info);
+    if (!in_tree) return;
+    mp_write_uint(b, m->seq);
+    mp_write_uint(b, m->time_ms);
 }
 
 dun_err store_read_value(struct mp_reader *r, const struct store *s, struct store_group *g)
 {
-    if (mp_read_array(r, VALUE_ELEMENTS) != VALUE_ELEMENTS) return DUN_E_MALFORMED;
+    uint32_t count = mp_read_array(r, TREE_VALUE_ELEMENTS);
     struct dun_slice name = mp_read_bytes(r, DUN_CHANNEL_MAX);
     uint64_t epoch = mp_read_uint(r), ttl_ms = mp_read_uint(r);
     struct dun_slice data = mp_read_bytes(r, DUN_PAYLOAD_MAX);
@@ -244,14 +265,19 @@ dun_err store_read_value(struct mp_reader *r, const struct store *s, struct stor
     struct dun_slice info = mp_read_bytes(r, DUN_INFO_MAX);
     if (!mp_ok(r) || name.len == 0 || data.len == 0) return DUN_E_MALFORMED;
     struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
-    if (c == NULL || c->valued || epoch > c->epoch ||
-        !store_values_admit(&g->values, ttl_ms, c->active_ms))
+    if (c == NULL || c->valued || epoch > c->epoch || tree_is_mark(c) ||
+        count != (c->in_tree ? TREE_VALUE_ELEMENTS : VALUE_ELEMENTS))
+        return DUN_E_MALFORMED;
+    uint64_t seq = c->in_tree ? mp_read_uint(r) : c->seq;
+    uint64_t time_ms = c->in_tree ? mp_read_uint(r) : c->active_ms;
+    if (!mp_ok(r) || seq == 0 || seq > c->seq || time_ms > c->active_ms ||
+        !store_values_admit(&g->values, ttl_ms, time_ms))
         return DUN_E_MALFORMED;
     struct store_msg *m = store_copy_message(name, data, tags, info);
-    m->seq = c->seq;
-    m->prev_seq = c->seq - 1;
+    m->seq = seq;
+    m->prev_seq = seq - 1;
     m->epoch = epoch;
-    m->time_ms = c->active_ms;
+    m->time_ms = time_ms;
     store_value_set(&g->values, c, m, ttl_ms);
     store_msg_unref(m);
     return DUN_OK;

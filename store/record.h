@@ -13,6 +13,7 @@ enum {
     STORE_KEY_ELEMENTS = 4,
     STORE_CHANNEL_ELEMENTS = 5,
     STORE_MESSAGE_ELEMENTS = 7,
+    STORE_TREE_MESSAGE_ELEMENTS = 8,
     STORE_VERSION_ELEMENTS = 2, /* that a channel with a version has more */
     STORE_CHECKSUM_SIZE = 8,
     STORE_CHECKSUM_ENCODED_SIZE = 2 + STORE_CHECKSUM_SIZE, /* bin 8: tag, length, bytes */

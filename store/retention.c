@@ -14,6 +14,7 @@ enum {
     EVICT_BATCH = 16,            /* messages from one list per hold of a guard */
     TRIM_BATCH = 1000,           /* likewise, so a reader waits for microseconds only */
     SWEEP_MAX = 8192,            /* channels and messages that one store_trim() spends on a sweep */
+    AGE_BATCHES_MAX = 256,       /* in one store_trim(); more than a second of publishes */
     EVICT_SLACK_SHARE = 1024,    /* evict this part of the budget more than needed, ... */
     EVICT_SLACK_MAX = 64 * 1024, /* ... at most this, so not every publish evicts */
 };
@@ -28,13 +29,14 @@ void store_retention_add(struct store_group *g, struct store_channel *c, struct 
     g->messages++;
     m->owner = c;
     dun_list_append(&g->fifos[c->ns].msgs, &m->fifo);
+    if (c->in_tree) tree_blocks_add(&g->blocks, m);
 }
 
 bool store_retention_fits_before(const struct store_group *g, const struct store_channel *c,
-                                 uint64_t time_ms)
+                                 uint64_t seq, uint64_t time_ms)
 {
     const struct store_msg *head = store_fifo_head(&g->fifos[c->ns]);
-    return head == NULL || time_ms <= head->time_ms;
+    return head == NULL || (time_ms <= head->time_ms && (!c->in_tree || seq < head->seq));
 }
 
 void store_retention_add_oldest(struct store_group *g, struct store_channel *c, struct store_msg *m)
@@ -47,6 +49,8 @@ void store_retention_add_oldest(struct store_group *g, struct store_channel *c, 
     g->messages++;
     m->owner = c;
     dun_list_prepend(&g->fifos[c->ns].msgs, &m->fifo);
+    if (c->in_tree) tree_blocks_add(&g->blocks, m);
+    tree_index_update(c);
 }
 
 static struct store_msg *older(const struct store_group *g, uint32_t ns, const struct store_msg *m)
@@ -84,6 +88,8 @@ void store_retention_pop(struct store_group *g, struct store_channel *c)
     DUN_ASSERT(m->owner == c);
     DUN_LIST_EACH (w, &g->walks, struct store_walk, link)
         if (w->next[c->ns] == m) w->next[c->ns] = older(g, c->ns, m);
+    if (c->in_tree) tree_blocks_remove(&g->blocks, &g->fifos[c->ns].msgs, m);
+    tree_index_set(c, TREE_LOST, m->seq);
     dun_list_remove(&m->fifo);
     m->owner = NULL;
     g->bytes -= store_msg_cost(m);
@@ -323,8 +329,10 @@ static bool has_surplus(const struct store *s, const struct store_group *g,
                         const struct store_channel *c)
 {
     if (c->count == 0) return false;
-    return c->count > store_history_size(s, c) ||
-           too_old(store_channel_at(c, 0), s->namespaces[c->ns].history_ttl_ms, store_group_now(g));
+    const struct store_msg *first = store_channel_at(c, 0);
+    bool spared = c->in_tree && store_is_young(first->time_ms, store_group_now(g));
+    return (c->count > store_history_size(s, c) && !spared) ||
+           too_old(first, s->namespaces[c->ns].history_ttl_ms, store_group_now(g));
 }
 
 uint32_t store_retention_shrink(const struct store *s, struct store_group *g,
@@ -373,6 +381,40 @@ static void expire(struct store *s, uint32_t group, uint32_t ns, uint64_t max)
     }
 }
 
+/* Applies history_size to some messages of the tree @ns that are no longer young. Returns true if more
+ * may be left. */
+static bool age_some(const struct store *s, struct store_group *g, uint8_t ns)
+{
+    struct store_fifo *f = &g->fifos[ns];
+    struct store_msg *m = NULL;
+    for (int n = 0; n < TRIM_BATCH; n++) {
+        const struct store_msg *last = DUN_ITEM(dun_list_last(&f->msgs), struct store_msg, fifo);
+        if (last == NULL || f->aged_seq >= last->seq) return false;
+        if (f->aged_seq < store_fifo_head(f)->seq) f->aged_seq = store_fifo_head(f)->seq - 1;
+        if (m == NULL) m = tree_blocks_find(&g->blocks, ns, &f->aged_seq);
+        if (m == NULL) continue;
+        if (store_is_young(m->time_ms, store_group_now(g))) return false;
+        struct store_msg *next =
+            DUN_ITEM(dun_list_next(&f->msgs, &m->fifo), struct store_msg, fifo);
+        if (m->seq > f->aged_seq) {
+            f->aged_seq = m->seq;
+            store_retention_shrink(s, g, m->owner, 1);
+        }
+        m = next;
+    }
+    return true;
+}
+
+static void age_tree(struct store *s, uint32_t group, uint8_t ns)
+{
+    bool more = store_fifo_head(&s->groups[group].fifos[ns]) != NULL;
+    for (int n = 0; more && n < AGE_BATCHES_MAX; n++) {
+        struct store_use before = store_group_enter(s, group);
+        more = age_some(s, &s->groups[group], ns);
+        store_group_leave(s, group, before);
+    }
+}
+
 void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
 {
     DUN_ASSERT(group < s->group_count);
@@ -384,6 +426,8 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
     for (uint32_t ns = 0; ns < s->namespace_count; ns++)
         expire(s, group, ns, shrinks ? SWEEP_MAX : UINT64_MAX);
     if (shrinks) sweep(s, group);
+    for (uint32_t ns = 0; ns < s->namespace_count && group < s->replicated_count; ns++)
+        if (s->namespaces[ns].name[0] == '@') age_tree(s, group, (uint8_t)ns);
     if (group < s->replicated_count) return;
     store_idle_drop(s, group, now_ms);
     expire_tombstones(s, now_ms);
@@ -402,6 +446,13 @@ void store_retention_check(const struct store *s, uint32_t group)
             DUN_ASSERT(DUN_ITEM(dun_list_prev(&f->msgs, &m->fifo), struct store_msg, fifo) == prev);
             DUN_ASSERT(m->owner->ns == ns);
             DUN_ASSERT(prev == NULL || prev->time_ms <= m->time_ms);
+            uint64_t at = m->seq - 1;
+            if (m->owner->in_tree) {
+                DUN_ASSERT(prev == NULL || prev->seq < m->seq);
+                DUN_ASSERT((tree_blocks_find(&g->blocks, (uint8_t)ns, &at) == m) ==
+                           (prev == NULL ||
+                            prev->seq / TREE_BLOCK_OFFSETS != m->seq / TREE_BLOCK_OFFSETS));
+            }
             messages++;
             prev = m;
         }

@@ -15,9 +15,9 @@ void store_retention_clear(struct store_group *g, struct store_channel *c);
 uint32_t store_retention_shrink(const struct store *s, struct store_group *g,
                                 struct store_channel *c, uint32_t max);
 
-/* For a group that is aside. May a message of @c from @time_ms go before all of its namespace? */
+/* For a group that is aside. May the message @seq of @c go before all of its namespace? */
 bool store_retention_fits_before(const struct store_group *g, const struct store_channel *c,
-                                 uint64_t time_ms);
+                                 uint64_t seq, uint64_t time_ms);
 /* Keeps @m there, as the oldest of @c; takes over the caller's reference. */
 void store_retention_add_oldest(struct store_group *g, struct store_channel *c,
                                 struct store_msg *m);

@@ -37,7 +37,7 @@ uint32_t log_read(const struct log_source *s, const struct log_query *q,
 {
     uint32_t count = 0;
     /* A feed's channel keeps its old log until it has a message in the new epoch. */
-    if (s->sparse && store_position(s->store, q->group, q->channel).epoch != range->epoch) return 0;
+    if (s->fed && store_position(s->store, q->group, q->channel).epoch != range->epoch) return 0;
     if (range->newest)
         return store_read_until(s->store, q->group, q->channel, range->last, out, range->count_max);
     if (store_read(s->store, q->group, q->channel, range->after, out, range->count_max, &count) !=

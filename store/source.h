@@ -15,6 +15,16 @@
 #include "store/feed_rules.h"
 #include "store/store.h"
 
+/* A round has one message of each channel that a name in a tree matches, in the order of their names.
+ * It comes in pages, and position.partial says that another one follows. */
+enum log_round {
+    LOG_NO_ROUND,
+    LOG_ROUND_VALUES, /* the last values with after < seq <= last */
+    /* The newest messages with after < seq. The upstream must have reached `last`, but they may be
+     * newer. The page has a loss if one of them is gone, and with count_max 0 it says only that. */
+    LOG_ROUND_NEWEST
+};
+
 /* Asks for the messages of a channel with after < seq <= last. */
 struct log_range {
     uint64_t epoch;       /* 0 for any; if the log has another epoch, no message is returned */
@@ -28,7 +38,9 @@ struct log_range {
      * then complete up to its position.seq, which may be below `last`. A page with epoch 0 means
      * "ask again". Do not combine this with `newest`. */
     bool from_source;
-    bool sparse; /* the channel belongs to a feed; the source sets this in fetch() */
+    bool sparse;                 /* as log_source.sparse; the source sets this in fetch() */
+    enum log_round round;        /* only with `from_source` */
+    struct dun_slice after_name; /* the round goes on after this channel; borrowed */
 };
 
 /* The response to a fetch, or to an open. */
@@ -142,7 +154,9 @@ struct log_source {
     struct log_host *host;
     const struct store *store;         /* holds the messages that are in memory */
     uint32_t first_group, group_count; /* the groups of that store over which channels are spread */
-    bool sparse;     /* a feed's log: seqs may skip, and messages may be empty placeholders */
+    /* Seqs may skip, and a channel's position moves on without a message: a feed, or a tree. */
+    bool sparse;
+    bool fed;        /* a feed's log, whose messages may be empty placeholders */
     bool standalone; /* this peer reads the feed itself, so reading needs no majority */
     /* In place of sync(), a reader fetches an empty page with log_range.current. That waits for its
      * own channel only. */
@@ -171,6 +185,7 @@ struct log_source_ops {
      * must first wait for a page with the cookie @id. The new messages follow that page's
      * position. */
     bool (*open)(struct log_source *s, struct dun_slice channel, uint64_t id);
+    /* Undoes open(). @id is 0 if that has returned false, or if the upstream has forgotten it. */
     void (*close)(struct log_source *s, struct dun_slice channel, uint64_t id);
 };
 

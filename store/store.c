@@ -5,8 +5,10 @@
 #include "base/assert.h"
 #include "store/cache.h"
 #include "store/internal_channels.h"
+#include "store/pattern.h"
 #include "store/retention.h"
 #include "store/rules.h"
+#include "store/tree.h"
 
 enum {
     /* Expired keys, and as many values, that each operation removes: more than it can add. */
@@ -82,6 +84,8 @@ void store_destroy(struct store *s)
 uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
 {
     DUN_ASSERT(group_count != 0);
+    size_t root_len = pattern_root_len(channel);
+    if (root_len != 0) channel.len = root_len;
     return (uint32_t)(store_fixed_hash(channel) % group_count);
 }
 
@@ -138,15 +142,20 @@ static void append(struct store *s, struct store_group *g, struct store_channel 
 {
     struct store_msg *m = create_message(s, g, op, body);
     m->prev_seq = c->seq;
-    m->seq = c->seq + 1;
+    m->seq = (c->in_tree ? tree_head(g) : c->seq) + 1;
+    if (c->in_tree && c->seq == 0) {
+        m->prev_seq = tree_forgotten(s, g, op->publish.channel);
+        m->prev_guessed = true;
+    }
     m->epoch = store_group_channel_epoch(g, c);
     store_group_append(s, g, c, m);
+    tree_index_update(c);
     const struct store_publish_options *o = &op->publish.options;
     if (o->version != 0)
         store_version_set(&g->versions, c, (struct store_version){o->version, o->version_epoch});
     if (o->keep)
         store_value_set(&g->values, c, m, o->value_ttl_ms);
-    else
+    else if (!c->in_tree)
         store_value_remove(&g->values, c);
 }
 
@@ -170,7 +179,7 @@ static void remove_history(const struct store *s, struct store_group *g, const s
     struct dun_slice name = op->publish.data;
     if (!dun_slice_starts(op->publish.channel, STORE_REMOVE_PREFIX)) return;
     struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
-    if (c == NULL) return;
+    if (c == NULL || tree_is_mark(c)) return;
     store_retention_clear(g, c);
     store_value_remove(&g->values, c);
 }
@@ -193,7 +202,9 @@ static void publish_to_log(struct store *s, struct store_group *g, const struct 
             return;
         }
         c = store_group_add(s, g, hash, name);
-        struct store_place place = store_parked_take(&g->parked, name);
+        struct store_place place =
+            c->in_tree ? (struct store_place){0} : store_parked_take(&g->parked, name);
+        out->created = place.seq == 0;
         c->epoch = place.epoch;
         c->seq = place.seq;
         c->evicted = place.evicted;
@@ -239,7 +250,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
         store_idempotency_add(&g->keys, s->hash_key, &id, out->seq, out->epoch, g->clock_ms);
 }
 
-static void apply_drop(const struct store *s, struct store_group *g, const struct store_op *op,
+static void apply_drop(struct store *s, struct store_group *g, const struct store_op *op,
                        struct store_result *out)
 {
     for (uint32_t i = 0; i < op->drop.count; i++) {
@@ -247,7 +258,10 @@ static void apply_drop(const struct store *s, struct store_group *g, const struc
         struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
         if (c == NULL || c->active_ms > op->drop.until_ms || rules_value_keeps_channel(c->valued))
             continue;
-        out->resync |= store_group_park(s, g, c, g->epoch + 1);
+        if (c->in_tree)
+            tree_drop(s, g, c);
+        else
+            out->resync |= store_group_park(s, g, c, g->epoch + 1);
     }
     if (out->resync) g->epoch++;
     out->epoch = g->epoch;
@@ -357,10 +371,12 @@ void store_group_apply(struct store *s, struct store_group *g, uint64_t time_ms,
     apply(s, g, time_ms, op, &result);
 }
 
-/* The last value of @c if the history no longer has that message; else NULL. */
+/* The last value of @c if the history no longer has that message; else NULL. The values of a tree are
+ * read only by walks (tree_walk.h). */
 static struct store_msg *lone_value(const struct store_group *g, const struct store_channel *c)
 {
-    return c->count == 0 && rules_value_outlives_history() ? store_value_of(&g->values, c) : NULL;
+    bool alone = c->count == 0 && !c->in_tree && rules_value_outlives_history();
+    return alone ? store_value_of(&g->values, c) : NULL;
 }
 
 struct store_position store_log_position(const struct store *s, uint32_t group,
@@ -368,6 +384,9 @@ struct store_position store_log_position(const struct store *s, uint32_t group,
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
+    if (group < s->replicated_count && pattern_in_tree(channel) &&
+        pattern_kind_of(channel) == PATTERN_NONE)
+        return tree_position(s, g, channel);
     const struct store_channel *c = store_group_find(g, store_name_hash(s, channel), channel);
     struct store_place move = store_group_last_move(g, channel);
     uint64_t moved_seq = move.evicted ? 0 : move.seq, stray_seq = move.evicted ? move.seq : 0;
@@ -398,7 +417,8 @@ dun_err store_log_read(const struct store *s, uint32_t group, struct dun_slice c
     const struct store_channel *c = store_group_find(g, store_name_hash(s, channel), channel);
     *count = 0;
     if (c == NULL)
-        return after_seq < store_parked_place(&g->parked, channel).seq ? DUN_E_GONE : DUN_OK;
+        return after_seq + 1 < store_log_position(s, group, channel).first_seq ? DUN_E_GONE
+                                                                               : DUN_OK;
     struct store_msg *value = lone_value(g, c);
     if (value == NULL || after_seq != value->prev_seq)
         return store_channel_read(c, after_seq, out, max, count);
@@ -503,7 +523,7 @@ void store_each_message(const struct store *s, uint32_t group,
         DUN_LIST_EACH (m, &g->fifos[ns].msgs, const struct store_msg, fifo)
             each(arg, m);
     for (const struct store_value *v = NULL; (v = store_values_next(&g->values, v)) != NULL;)
-        if (v->channel->count == 0) each(arg, v->msg);
+        if (v->msg->seq <= store_channel_floor(v->channel)) each(arg, v->msg);
 }
 
 void store_reset(struct store *s, uint32_t group)

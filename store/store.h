@@ -9,7 +9,8 @@
  * (1) The logical state of a replicated group (channels with epoch and seq, live and parked,
  *     last values, idempotency table, request tables, group epoch, clock) depends only on the
  *     operations applied, in order; store_digest() hashes exactly that.
- * (2) seq rises within a channel. Operations number messages 1, 2, 3, ...; a feed leaves holes.
+ * (2) seq rises within a channel. Operations number messages 1, 2, 3, ...; a feed leaves holes, and so
+ *     does a tree (tree.h).
  * (3) A channel retains its newest messages, each linked by prev_seq to the one before it. So a
  *     message is the next one for a cursor if and only if prev_seq <= cursor < seq.
  * (4) Trimming by count, age or memory removes the oldest messages first and changes no logical
@@ -55,8 +56,8 @@ struct store;
 dun_err store_create(struct store **out, const struct store_config *c) DUN_MUST_USE;
 void store_destroy(struct store *s);
 
-/* Replicated group of a channel: the same on every peer (fixed hash). The group of a feed's
- * channel: group_count + store_group_of(channel, feed_count). */
+/* Replicated group of a channel: the same on every peer (fixed hash), and for a whole tree. The group
+ * of a feed's channel: group_count + store_group_of(channel, feed_count). */
 uint32_t store_group_of(struct dun_slice channel, uint32_t group_count);
 uint64_t store_name_hash(const struct store *s, struct dun_slice name); /* keyed; differs by peer */
 const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel);
@@ -76,6 +77,7 @@ struct store_result {
                   * DUN_E_STALE: repeat of a request that was published;
                   * DUN_E_TIMEOUT: a request by id, not applied now, whose outcome is unknown */
     bool duplicate; /* the idempotency key was known: seq and epoch of the first publish */
+    bool created;   /* it is the first message of its channel, as far as the group remembers */
     uint32_t origin;
     uint64_t origin_boot, request;
     bool resync; /* epochs of channels may have changed: all subscribers must check */
@@ -172,7 +174,10 @@ struct store_position {
     uint64_t end_seq;
     bool
         cached; /* it is that of an edge's cache; epoch 0: the channel is not open, or not loaded */
-    bool partial; /* the edge's voter may have messages below first_seq */
+    bool partial; /* the edge's voter may have messages below first_seq; a round has more pages */
+    bool absent;  /* a tree has no such channel */
+    /* In a page of a tree: what is missing was in a dropped channel, which may not have matched. */
+    bool forgotten;
 };
 
 /* Reader. The position of a channel, even if it was dropped. */

@@ -19,10 +19,11 @@
  *   BORN_MIN [time]     only if an origin was removed; see origins.h
  *   BY_ID    as in origins.h, longest idle first
  *   INTENT   [bytes]    only if the group has applied one
- *   VALUE    [channel, epoch, lifetime, data, tags, info]                      as in values.h
+ *   VALUE    [channel, epoch, lifetime, data, tags, info, (seq, time)]         as in values.h
  *   OP       [time, operation]                                                 in any mix, after
- *   MESSAGE  [channel, seq, epoch, time, data, tags, info]                     the tables
+ *   MESSAGE  [channel, seq, epoch, time, data, tags, info, (previous seq)]     the tables
  *   END      []                                                                last
+ * VALUE and MESSAGE have their last fields only in a tree, whose marks are CHANNEL records (tree.h).
  * All calls belong to the store's writer. */
 #ifndef DUN_STORE_STREAM_H
 #define DUN_STORE_STREAM_H

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "store/record.h"
 #include "store/retention.h"
+#include "store/tree.h"
 
 enum { HEAD_ELEMENTS = 6 };
 
@@ -78,32 +79,44 @@ static dun_err read_op(struct store_stream_in *in, struct mp_reader *r)
     return DUN_OK;
 }
 
+static bool wants_message(const struct store_stream_in *in, const struct store_channel *c,
+                          uint64_t time_ms)
+{
+    uint32_t size = store_history_size(in->store, c);
+    bool spared = c->in_tree && size != 0 && store_is_young(time_ms, in->group.clock_ms);
+    return c->count < (spared ? DUN_HISTORY_SIZE_MAX : size);
+}
+
 static dun_err read_message(struct store_stream_in *in, struct mp_reader *r)
 {
     struct store_group *g = &in->group;
-    if (mp_read_array(r, STORE_MESSAGE_ELEMENTS) != STORE_MESSAGE_ELEMENTS) return DUN_E_MALFORMED;
+    uint32_t count = mp_read_array(r, STORE_TREE_MESSAGE_ELEMENTS);
+    bool in_tree = count == STORE_TREE_MESSAGE_ELEMENTS;
+    if (!in_tree && count != STORE_MESSAGE_ELEMENTS) return DUN_E_MALFORMED;
     struct dun_slice name = mp_read_bytes(r, DUN_CHANNEL_MAX);
     uint64_t seq = mp_read_uint(r), epoch = mp_read_uint(r), time_ms = mp_read_uint(r);
     struct dun_slice data = mp_read_bytes(r, DUN_PAYLOAD_MAX);
     struct dun_slice tags = mp_read_bytes(r, DUN_TAGS_MAX);
     struct dun_slice info = mp_read_bytes(r, DUN_INFO_MAX);
-    if (!mp_ok(r) || name.len == 0 || seq == 0 || data.len == 0) return DUN_E_MALFORMED;
+    uint64_t prev_seq = in_tree ? mp_read_uint(r) : seq - 1;
+    if (!mp_ok(r) || name.len == 0 || prev_seq >= seq || data.len == 0) return DUN_E_MALFORMED;
     struct store_channel *c = store_group_find(g, store_name_hash(in->store, name), name);
-    if (c == NULL || seq > c->seq) return DUN_E_MALFORMED;
+    if (c == NULL || seq > c->seq || c->in_tree != in_tree || tree_is_mark(c))
+        return DUN_E_MALFORMED;
     /* Once a message was left out, no older one of its channel can follow. */
     if (seq != store_channel_floor(c)) return DUN_OK;
     const struct store_msg *newer = c->count != 0 ? store_channel_at(c, 0) : NULL;
     if (time_ms > (newer != NULL ? newer->time_ms : c->active_ms) ||
         epoch > (newer != NULL ? newer->epoch : c->epoch))
         return DUN_E_MALFORMED;
-    bool wanted = c->count < store_history_size(in->store, c);
-    if (!wanted || over_budget(in) || !store_retention_fits_before(g, c, time_ms)) {
+    bool wanted = wants_message(in, c, time_ms);
+    if (!wanted || over_budget(in) || !store_retention_fits_before(g, c, seq, time_ms)) {
         c->evicted = wanted;
         return DUN_OK;
     }
     struct store_msg *m = store_copy_message(name, data, tags, info);
     m->seq = seq;
-    m->prev_seq = seq - 1;
+    m->prev_seq = prev_seq;
     m->epoch = epoch;
     m->time_ms = time_ms;
     store_retention_add_oldest(g, c, m);
@@ -208,6 +221,8 @@ static bool contradicts(const struct store *s, const struct store_group *later,
         theirs != NULL
             ? (struct store_place){.epoch = theirs->epoch, .seq = theirs->seq & STORE_SEQ_MAX}
             : store_parked_place(&later->parked, name);
+    if (theirs == NULL && c->in_tree)
+        place = (struct store_place){.seq = tree_forgotten(s, later, name) & STORE_SEQ_MAX};
     if (store_group_epoch_now(later, place.epoch) != store_group_channel_epoch(g, c)) return false;
     if (place.seq < c->seq) return true;
     if (theirs == NULL || c->count == 0) return false;

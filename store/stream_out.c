@@ -158,7 +158,7 @@ void store_stream_out_destroy(struct store_stream_out *o)
 static void write_message(struct dun_buf *b, const struct store_msg *m, bool for_disk)
 {
     bool blank = for_disk && !store_may_persist(dun_slice(m->channel, m->channel_len));
-    mp_write_array(b, STORE_MESSAGE_ELEMENTS);
+    mp_write_array(b, m->owner->in_tree ? STORE_TREE_MESSAGE_ELEMENTS : STORE_MESSAGE_ELEMENTS);
     mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
     mp_write_uint(b, m->seq);
     mp_write_uint(b, m->epoch);
@@ -166,6 +166,7 @@ static void write_message(struct dun_buf *b, const struct store_msg *m, bool for
     mp_write_bytes(b, blank ? dun_slice_str(STORE_BLANK_DATA) : m->data);
     mp_write_bytes(b, m->tags);
     mp_write_bytes(b, m->info);
+    if (m->owner->in_tree) mp_write_uint(b, m->prev_seq);
 }
 
 /* Operations go before old messages, because the caller must keep them until they are written. */

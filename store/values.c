@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/tree_index.h"
 
 enum {
     VALUE_OVERHEAD =
@@ -106,7 +107,7 @@ static void release_message(struct store_values *t, struct store_value *v)
 void store_value_set(struct store_values *t, struct store_channel *c, struct store_msg *m,
                      uint64_t ttl_ms)
 {
-    DUN_ASSERT(m->seq == c->seq);
+    DUN_ASSERT(m->seq == c->seq || (c->in_tree && m->seq < c->seq));
     struct store_value *v = find_value(t, c);
     if (v == NULL) {
         v = dun_calloc(1, sizeof *v);
@@ -117,6 +118,7 @@ void store_value_set(struct store_values *t, struct store_channel *c, struct sto
         release_message(t, v);
     }
     v->msg = store_msg_ref(m);
+    tree_index_set(c, TREE_VALUE, m->seq);
     t->bytes += cost_of_value(v);
     join_lane(t, v, ttl_ms);
 }
@@ -127,6 +129,7 @@ void store_value_remove(struct store_values *t, struct store_channel *c)
     if (v == NULL) return;
     release_message(t, v);
     c->valued = false;
+    tree_index_set(c, TREE_VALUE, 0);
     dun_map_remove(&t->map, &v->node);
     dun_free(v);
 }
@@ -167,7 +170,10 @@ void store_values_check(const struct store_values *t)
     const struct store_value *before = NULL;
     for (const struct store_value *v; (v = store_values_next(t, before)) != NULL; before = v) {
         DUN_ASSERT(find_value(t, v->channel) == v);
-        DUN_ASSERT(v->msg->seq == v->channel->seq && v->msg->time_ms == v->channel->active_ms);
+        if (v->channel->in_tree)
+            DUN_ASSERT(v->msg->seq <= v->channel->seq && v->msg->time_ms <= v->channel->active_ms);
+        else
+            DUN_ASSERT(v->msg->seq == v->channel->seq && v->msg->time_ms == v->channel->active_ms);
         if (before != NULL && before->lane == v->lane)
             DUN_ASSERT(before->msg->time_ms <= v->msg->time_ms);
         else if (before != NULL)

@@ -1,7 +1,8 @@
 /* store/values.h: the last values of a group's channels.
  * Why: history is local, and goes by age and memory. A value is logical state, so every peer has the
  * same one until an operation replaces or removes it.
- * (1) A channel has an entry if, and only if, it is `valued`. The value is its newest message.
+ * (1) A channel has an entry if, and only if, it is `valued`. The value is its newest message, or
+ *     in a tree the newest that was published to be kept.
  * (2) Values with one lifetime form a lane, oldest first, and lanes are in the order of their
  *     lifetimes. So all peers expire the same values, and none has to search for them.
  * store_values_check() asserts both. */

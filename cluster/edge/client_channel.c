@@ -233,7 +233,8 @@ void edge_channels_resume(struct edge_client *c)
 struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge_frame *f)
 {
     struct dun_buf b = {0};
-    store_msg_begin(&b, channel, f->data.len + f->tags.len + f->info.len);
+    store_msg_begin(&b, f->channel.len != 0 ? f->channel : channel,
+                    f->data.len + f->tags.len + f->info.len);
     dun_buf_slice(&b, f->data);
     dun_buf_slice(&b, f->tags);
     dun_buf_slice(&b, f->info);
@@ -245,7 +246,10 @@ struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge
     m->seq = f->seq;
     m->prev_seq = f->after;
     m->time_ms = f->time_ms;
-    return m;
+    if (f->channel.len == 0) return m;
+    struct store_msg *alias = store_msg_alias(m, channel);
+    store_msg_unref(m);
+    return alias;
 }
 
 static dun_err take_position(struct edge_client *c, struct edge_channel *ch,

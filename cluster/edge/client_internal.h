@@ -46,7 +46,7 @@ struct edge_question {
     struct log_page page; /* what has been received */
     uint64_t page_bytes;
     uint8_t name_len;
-    char name[];
+    char name[]; /* followed by range.after_name */
 };
 
 struct edge_client {

@@ -28,32 +28,40 @@ static bool is_same(const struct dun_map_node *node, const void *key)
     return dun_slice_eq(edge_question_name(q), k->name) && a->epoch == b->epoch &&
            a->after == b->after && a->last == b->last && a->count_max == b->count_max &&
            a->bytes_max == b->bytes_max && a->newest == b->newest && a->current == b->current &&
-           a->from_source == b->from_source;
+           a->from_source == b->from_source && a->round == b->round &&
+           dun_slice_eq(a->after_name, b->after_name);
 }
 
 static uint64_t hash_of(const struct edge_client *c, const struct key *k)
 {
-    const uint64_t parts[] = {store_name_hash(c->host->store, k->name), k->range->epoch,
-                              k->range->after, k->range->last, k->range->count_max};
+    const uint64_t parts[] = {store_name_hash(c->host->store, k->name),
+                              k->range->epoch,
+                              k->range->after,
+                              k->range->last,
+                              k->range->count_max,
+                              store_name_hash(c->host->store, k->range->after_name)};
     return store_name_hash(c->host->store, dun_slice(parts, sizeof parts));
 }
 
 /* A read without messages is a sync. Syncs and pages queue apart, so neither starves the other. */
 static bool is_sync(const struct edge_question *q)
 {
-    return q->range.count_max == 0;
+    return q->range.count_max == 0 && q->range.round == LOG_NO_ROUND;
 }
 
 static struct edge_question *create_question(struct edge_client *c, struct dun_slice channel,
                                              const struct log_range *range)
 {
-    struct edge_question *q = dun_calloc(1, sizeof *q + channel.len);
+    struct edge_question *q = dun_calloc(1, sizeof *q + channel.len + range->after_name.len);
     q->request = ++c->last_id;
     q->since_ms = c->host->now_ms;
     q->fill_after = UINT64_MAX;
     q->range = *range;
     q->name_len = (uint8_t)channel.len;
     memcpy(q->name, channel.data, channel.len);
+    q->range.after_name.data = (const uint8_t *)q->name + channel.len;
+    if (range->after_name.len != 0)
+        memcpy(q->name + channel.len, range->after_name.data, range->after_name.len);
     return q;
 }
 
@@ -147,10 +155,14 @@ static void ask_voter(struct edge_client *c, struct edge_question *q, struct edg
                            .last = q->range.last,
                            .count = q->range.count_max,
                            .bytes = q->range.bytes_max,
-                           .flags = (q->range.newest ? EDGE_FLAG_NEWEST : 0U) |
-                                    (q->range.current ? EDGE_FLAG_CURRENT : 0U) |
-                                    (q->range.from_source ? EDGE_FLAG_SOURCE : 0U),
-                           .channel = edge_question_name(q)};
+                           .flags =
+                               (q->range.newest ? EDGE_FLAG_NEWEST : 0U) |
+                               (q->range.current ? EDGE_FLAG_CURRENT : 0U) |
+                               (q->range.from_source ? EDGE_FLAG_SOURCE : 0U) |
+                               (q->range.round == LOG_ROUND_VALUES ? EDGE_FLAG_ROUND_VALUES : 0U) |
+                               (q->range.round == LOG_ROUND_NEWEST ? EDGE_FLAG_ROUND_NEWEST : 0U),
+                           .channel = edge_question_name(q),
+                           .data = q->range.after_name};
     if (q->range.current) close_to_others(c, q);
     dun_list_append(&c->asked, &q->link);
     dun_map_insert(&c->requests, &q->by_request, q->request);
@@ -321,9 +333,10 @@ static dun_err take_item(struct edge_client *c, struct edge_question *q, const s
 {
     DUN_ASSERT(q->page.count <= q->range.count_max);
     struct log_page *p = &q->page;
+    bool chained = p->count != 0 && q->range.round == LOG_NO_ROUND;
     q->page_bytes += f->data.len + f->tags.len + f->info.len;
     if (p->count == q->range.count_max || q->page_bytes > q->range.bytes_max + PAGE_SLACK ||
-        f->after >= f->seq || (p->count != 0 && f->after != p->msgs[p->count - 1]->seq))
+        f->after >= f->seq || (chained && f->after != p->msgs[p->count - 1]->seq))
         return DUN_E_MALFORMED;
     if (p->count == 0 && c->pages_begun == PAGES_BEGUN_MAX) return DUN_E_MALFORMED;
     c->pages_begun += p->count == 0;
@@ -336,10 +349,10 @@ static dun_err take_item(struct edge_client *c, struct edge_question *q, const s
 
 static void take_page(struct edge_client *c, struct edge_question *q, const struct edge_frame *f)
 {
-    const struct edge_channel *ch = edge_channel_find(c, f->id);
+    const struct edge_channel *ch =
+        q->range.round == LOG_NO_ROUND ? edge_channel_find(c, f->id) : NULL;
     bool evicted = (f->flags & EDGE_FLAG_EVICTED) != 0;
-    q->page.position = (struct store_position){
-        .epoch = f->epoch, .seq = f->seq, .first_seq = f->floor + 1, .evicted = evicted};
+    q->page.position = edge_page_position(f);
     if ((f->flags & EDGE_FLAG_MOVED) != 0) q->page.position.moved_seq = q->range.after + 1;
     if (ch != NULL && ch->cached->log->epoch == f->epoch) {
         store_cache_moved(c->host->store, ch->cached, q->page.position.moved_seq);

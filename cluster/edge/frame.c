@@ -8,7 +8,7 @@
 enum {
     NUMBERS_MAX = 9,
     NUMBER_BYTES_MAX = 9,
-    TEXTS_MAX = 3,
+    TEXTS_MAX = 4,
 };
 
 /* Offsets in struct edge_frame, each list up to its first 0. */
@@ -22,7 +22,7 @@ struct layout {
 
 #define F(field) offsetof(struct edge_frame, field)
 
-static const struct layout layouts[EDGE_F_TYPES] = {
+static const struct layout layouts[EDGE_WIRE_TYPES] = {
     [EDGE_F_OPEN] = {.numbers = {F(id), F(epoch), F(seq), F(op)},
                      .texts = {{F(channel), DUN_CHANNEL_MAX}}},
     [EDGE_F_CLOSE] = {.numbers = {F(id)}},
@@ -58,6 +58,19 @@ static const struct layout layouts[EDGE_F_TYPES] = {
     [EDGE_F_PART] = {.numbers = {F(id), F(flags)}, .texts = {{F(data), DUN_PACKET_SOFT_MAX}}},
     [EDGE_F_MISSED] = {.numbers = {F(id), F(op)}},
     [EDGE_F_LOAD] = {.numbers = {F(count), F(bytes), F(time_ms)}},
+    [EDGE_WIRE_ALIAS] = {.numbers = {F(id), F(epoch), F(seq), F(after), F(op), F(time_ms)},
+                         .texts = {{F(channel), DUN_CHANNEL_MAX},
+                                   {F(data), DUN_OP_MAX},
+                                   {F(tags), DUN_OP_MAX},
+                                   {F(info), DUN_INFO_MAX}}},
+    [EDGE_WIRE_ALIAS_ITEM] = {.numbers = {F(request), F(epoch), F(seq), F(after), F(time_ms)},
+                              .texts = {{F(channel), DUN_CHANNEL_MAX},
+                                        {F(data), DUN_OP_MAX},
+                                        {F(tags), DUN_OP_MAX},
+                                        {F(info), DUN_INFO_MAX}}},
+    [EDGE_WIRE_ROUND] = {.numbers = {F(request), F(id), F(epoch), F(after), F(last), F(count),
+                                     F(bytes), F(flags)},
+                         .texts = {{F(channel), DUN_CHANNEL_MAX}, {F(data), DUN_CHANNEL_MAX}}},
 };
 
 _Static_assert(sizeof(struct edge_frame) <= UINT8_MAX, "a layout holds each offset in a byte");
@@ -93,13 +106,27 @@ dun_err edge_read_header(struct mp_reader *r, struct edge_header *out)
     return has_addr || out->kind >= EDGE_DOWN ? DUN_OK : DUN_E_MALFORMED;
 }
 
+static uint64_t wire_type_of(const struct edge_frame *f)
+{
+    if (f->type == EDGE_F_MESSAGE && f->channel.len != 0) return EDGE_WIRE_ALIAS;
+    if (f->type == EDGE_F_ITEM && f->channel.len != 0) return EDGE_WIRE_ALIAS_ITEM;
+    return f->type == EDGE_F_READ && f->data.len != 0 ? EDGE_WIRE_ROUND : f->type;
+}
+
+static enum edge_frame_type frame_type_of(uint64_t wire_type)
+{
+    if (wire_type == EDGE_WIRE_ALIAS) return EDGE_F_MESSAGE;
+    if (wire_type == EDGE_WIRE_ALIAS_ITEM) return EDGE_F_ITEM;
+    return wire_type == EDGE_WIRE_ROUND ? EDGE_F_READ : (enum edge_frame_type)wire_type;
+}
+
 void edge_write_frame(struct dun_buf *b, const struct edge_frame *f)
 {
     DUN_ASSERT(f->type < EDGE_F_TYPES);
     DUN_ASSERT(f->channel.len <= DUN_CHANNEL_MAX);
-    const struct layout *l = &layouts[f->type];
+    const struct layout *l = &layouts[wire_type_of(f)];
     const char *base = (const char *)f;
-    mp_write_uint(b, f->type);
+    mp_write_uint(b, wire_type_of(f));
     for (size_t i = 0; l->numbers[i] != 0; i++)
         mp_write_uint(b, *(const uint64_t *)(const void *)(base + l->numbers[i]));
     for (size_t i = 0; l->texts[i].at != 0; i++)
@@ -110,16 +137,33 @@ dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out)
 {
     if (mp_at_end(r)) return DUN_E_MORE;
     uint64_t type = mp_read_uint(r);
-    if (type >= EDGE_F_TYPES) return DUN_E_MALFORMED;
+    if (type >= EDGE_WIRE_TYPES) return DUN_E_MALFORMED;
     const struct layout *l = &layouts[type];
     char *base = (char *)out;
-    *out = (struct edge_frame){.type = (enum edge_frame_type)type};
+    *out = (struct edge_frame){.type = frame_type_of(type)};
     for (size_t i = 0; l->numbers[i] != 0; i++)
         *(uint64_t *)(void *)(base + l->numbers[i]) = mp_read_uint(r);
     for (size_t i = 0; l->texts[i].at != 0; i++)
         *(struct dun_slice *)(void *)(base + l->texts[i].at) = mp_read_bytes(r, l->texts[i].max);
     bool named = l->texts[0].at != F(channel) || out->channel.len != 0;
     return mp_ok(r) && named && out->err <= INT16_MAX ? DUN_OK : DUN_E_MALFORMED;
+}
+
+uint64_t edge_position_flags(const struct store_position *pos)
+{
+    return (pos->evicted ? EDGE_FLAG_EVICTED : 0U) | (pos->partial ? EDGE_FLAG_PARTIAL : 0U) |
+           (pos->absent ? EDGE_FLAG_ABSENT : 0U) | (pos->forgotten ? EDGE_FLAG_FORGOTTEN : 0U);
+}
+
+struct store_position edge_page_position(const struct edge_frame *page)
+{
+    return (struct store_position){.epoch = page->epoch,
+                                   .seq = page->seq,
+                                   .first_seq = page->floor + 1,
+                                   .evicted = (page->flags & EDGE_FLAG_EVICTED) != 0,
+                                   .partial = (page->flags & EDGE_FLAG_PARTIAL) != 0,
+                                   .absent = (page->flags & EDGE_FLAG_ABSENT) != 0,
+                                   .forgotten = (page->flags & EDGE_FLAG_FORGOTTEN) != 0};
 }
 
 bool edge_read_names(struct dun_slice text, struct voter_names *out)

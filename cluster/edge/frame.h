@@ -90,6 +90,10 @@ enum edge_frame_type {
     EDGE_F_TYPES
 };
 
+/* In a tree, three frames have one more text, and then another type on the wire. A MESSAGE and an ITEM of
+ * a pattern have the real `channel`, and a READ of a round has log_range.after_name as its `data`. */
+enum { EDGE_WIRE_ALIAS = EDGE_F_TYPES, EDGE_WIRE_ALIAS_ITEM, EDGE_WIRE_ROUND, EDGE_WIRE_TYPES };
+
 enum edge_flag {
     EDGE_FLAG_NEWEST = 1,
     EDGE_FLAG_CURRENT = 2,
@@ -107,7 +111,15 @@ enum edge_flag {
     EDGE_FLAG_FAILED = 8192, /* in a PAGE: the voter has given the read up */
     /* A CHANGE or VERDICT has its whole struct (cluster/change.h). Release 0.2.0 cannot read that. */
     EDGE_FLAG_WHOLE = 16384,
-    EDGE_FLAG_STATE_FULL = 32768
+    EDGE_FLAG_STATE_FULL = 32768,
+    EDGE_FLAG_CREATED = 1 << 16, /* in a RESULT */
+    /* In a READ, enum log_round. */
+    EDGE_FLAG_ROUND_VALUES = 1 << 17,
+    EDGE_FLAG_ROUND_NEWEST = 1 << 18,
+    /* In a PAGE of a tree, as in struct store_position. */
+    EDGE_FLAG_PARTIAL = 1 << 19,
+    EDGE_FLAG_ABSENT = 1 << 20,
+    EDGE_FLAG_FORGOTTEN = 1 << 21
 };
 
 struct edge_frame {
@@ -135,6 +147,10 @@ dun_err edge_read_header(struct mp_reader *r, struct edge_header *out) DUN_MUST_
 dun_err edge_read_frame(struct mp_reader *r, struct edge_frame *out) DUN_MUST_USE;
 void edge_write_header(struct dun_buf *b, const struct edge_header *h);
 void edge_write_frame(struct dun_buf *b, const struct edge_frame *f);
+/* What the flags of a PAGE say of its position, and the reverse. */
+uint64_t edge_position_flags(const struct store_position *pos);
+struct store_position edge_page_position(const struct edge_frame *page);
+
 /* Names as the text of a frame. */
 bool edge_read_names(struct dun_slice text, struct voter_names *out); /* valid and distinct? */
 /* Returns the channel that the publish @op changes, or an empty name for a read barrier. */

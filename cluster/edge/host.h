@@ -24,6 +24,7 @@ struct edge_host {
     uint32_t group_count;
     uint64_t cache_bytes;
     struct log_source *feeds;
+    struct log_source *trees; /* the edge server sets it */
     const struct dun_log *log;
 
     uint64_t origin; /* the random id that marks this node's publishes */

@@ -26,6 +26,7 @@ struct edge_server *edge_server_create(struct edge_host *host)
 {
     struct edge_server *s = dun_calloc(1, sizeof *s);
     s->host = host;
+    edge_trees_init(s);
     return s;
 }
 
@@ -142,6 +143,7 @@ void edge_server_destroy(struct edge_server *s)
     edge_recent_trim(s, true);
     charge_store(s);
     DUN_ASSERT(s->cursor_count == 0 && s->topics.count == 0 && s->refills.count == 0);
+    tree_reader_deinit(&s->trees);
     dun_map_deinit(&s->by_name);
     dun_map_deinit(&s->by_origin);
     dun_map_deinit(&s->topics);
@@ -265,6 +267,7 @@ void edge_server_flush(struct edge_server *s)
     continue_resync(s);
     free_ended(s);
     continue_proven(s);
+    s->host->work += tree_reader_work(&s->trees, EDGE_STEP_WORK);
     edge_sessions_serve(s);
     edge_recent_trim(s, false);
     charge_store(s);
@@ -274,12 +277,13 @@ bool edge_server_has_work(const struct edge_server *s)
 {
     return !dun_list_empty(&s->active) || !dun_list_empty(&s->ended) ||
            !dun_list_empty(&s->resyncing) || !dun_list_empty(&s->proven) ||
-           edge_recent_has_expired(s);
+           edge_recent_has_expired(s) || tree_reader_has_work(&s->trees);
 }
 
 void edge_server_tick(struct edge_server *s)
 {
     s->barrier_wanted |= !dun_list_empty(&s->sessions);
+    pattern_logs_trim(s->trees.patterns, s->host->now_ms);
     /* Nothing says when a feed has been read far enough to place a cursor. */
     for (uint32_t n = 0; n < PLACES_MAX && !dun_list_empty(&s->unplaced); n++)
         edge_cursor_place(DUN_ITEM(dun_list_pop(&s->unplaced), struct edge_cursor, job.link));
@@ -305,7 +309,10 @@ void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
             edge_recent_skip(s, group, op, r->msg);
         return;
     }
-    if (r->msg != NULL) edge_recent_add(s, op, r->msg);
+    if (r->msg != NULL) {
+        edge_recent_add(s, op, r->msg);
+        edge_trees_applied(s, op, r->msg);
+    }
     if (r->request == 0 || r->origin != STORE_ORIGIN_BY_ID) return;
     struct edge_barrier *b = &s->barriers[group];
     if (r->origin_boot == s->host->origin && b->request != 0 && r->request >= b->request)
@@ -322,6 +329,7 @@ void edge_server_fed(struct edge_server *s, struct store_msg *m)
 void edge_server_resync(struct edge_server *s, uint32_t group)
 {
     DUN_ASSERT(group < s->host->group_count);
+    tree_reader_resync(&s->trees, group);
     s->resyncs[group]++;
     dun_list_splice(&s->resyncing, &s->watched[group]);
 }

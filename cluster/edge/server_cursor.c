@@ -51,7 +51,10 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
                               .seq = f->seq,
                               .op = f->op};
     dun_map_insert(&e->cursors, &c->node, f->id);
-    if (dun_list_empty(&t->cursors)) dun_list_append(&s->watched[t->group], &t->in_group);
+    if (dun_list_empty(&t->cursors)) {
+        dun_list_append(&s->watched[t->group], &t->in_group);
+        (void)s->trees.log.ops->open(&s->trees.log, f->channel, 0);
+    }
     dun_list_append(&t->cursors, &c->in_topic);
     e->cursor_bytes += cost;
     s->cursor_bytes += cost;
@@ -81,6 +84,8 @@ void edge_cursor_close(struct edge_cursor *c)
     dun_list_remove(&c->job.link);
     dun_map_remove(&e->cursors, &c->node);
     dun_list_remove(&c->in_topic);
+    if (dun_list_empty(&c->topic->cursors))
+        e->server->trees.log.ops->close(&e->server->trees.log, edge_topic_name(c->topic), 0);
     edge_topic_release(e->server, c->topic);
     dun_free(c);
     e->cursor_bytes -= cost;
@@ -235,7 +240,7 @@ static bool close_in(struct turn *t)
     }
     if (last <= c->seq) return false;
     if (send_logged(t, &l, last)) return true;
-    if (floor <= c->seq && r == NULL) return false; /* a feed was read past other channels */
+    if (floor <= c->seq && r == NULL) return false; /* a sparse log has passed other channels */
     jump(c, &l, epoch, floor > c->seq ? floor : last);
     return true;
 }

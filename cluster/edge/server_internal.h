@@ -5,6 +5,7 @@
 
 #include "base/rate.h"
 #include "cluster/edge/server.h"
+#include "store/tree_reader.h"
 
 enum {
     EDGE_RESULTS_MAX = 2 * DUN_PENDING_MAX, /* in one session; an edge repeats what is dropped */
@@ -80,12 +81,12 @@ struct edge_read {
     struct dun_map_node in_refills; /* while `refilling` */
     bool refilling;
     bool loaded;             /* the fields below hold the page */
-    bool from_source;        /* the page has come from a feed's source */
+    bool from_source;        /* the page has come from a feed's source, or a walk */
     struct edge_frame end;   /* the PAGE that follows the items */
     struct store_msg **msgs; /* with a reference to each */
     uint32_t count, sent;
     uint8_t name_len;
-    char name[];
+    char name[]; /* followed by range.after_name */
 };
 
 /* A result exists from the arrival of its publish on, because only that names the channel. */
@@ -94,7 +95,7 @@ struct edge_result {
     struct dun_map_node node;
     uint64_t epoch, seq;
     dun_err err;
-    bool duplicate;
+    bool duplicate, created;
     uint8_t name_len; /* 0 for a read barrier, which waits for all channels of its group */
     char name[];
 };
@@ -154,7 +155,10 @@ struct edge_server {
     struct dun_list ended; /* sessions whose cursors are being freed */
     struct dun_map by_name, by_origin;
     struct dun_map topics;
-    struct dun_map refills;                  /* reads that wait for a feed's source */
+    struct log_host tree_host;
+    struct tree_reader trees;                /* has the patterns open whose topics have cursors */
+    uint64_t applied_op;                     /* of the commit whose aliases `trees` hands on */
+    struct dun_map refills;                  /* reads that wait for a feed's source, or a walk */
     struct dun_list unplaced;                /* cursors that wait until a feed's log is known */
     struct dun_list watched[DUN_GROUPS_MAX]; /* topics with cursors */
     struct dun_list resyncing;               /* such topics, until they have heard of a resync */
@@ -226,6 +230,8 @@ void edge_recent_pass(struct edge_cursor *c); /* moves c->next on by one */
 /* Moves c->next back by one, or ends the seeking if the edge has that message. */
 void edge_recent_seek(struct edge_server *s, struct edge_cursor *c);
 void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m);
+/* The log of @channel has dropped messages before their time, so its edges must drop them too. */
+void edge_recent_tell_removal(struct edge_server *s, struct dun_slice channel);
 /* Leaves only a tombstone for @m, which has no seq. */
 void edge_recent_skip(struct edge_server *s, uint32_t group, uint64_t op,
                       const struct store_msg *m);
@@ -260,6 +266,10 @@ void edge_result_applied(struct edge_session *e, uint32_t group,
 void edge_results_send(struct edge_session *e);
 /* Drops some of the results that the edge has given up, which after the session's end are all. */
 void edge_results_expire(struct edge_session *e);
+
+/* server_tree.c */
+void edge_trees_init(struct edge_server *s);
+void edge_trees_applied(struct edge_server *s, uint64_t op, struct store_msg *m);
 
 /* server_send.c */
 void edge_session_send_packet(struct edge_stream *stream);

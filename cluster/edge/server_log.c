@@ -5,9 +5,8 @@
 
 struct log_query edge_log_query(const struct edge_log *l, uint64_t epoch)
 {
-    const struct log_source *feeds = l->host->feeds;
     return (struct log_query){.channel = l->name,
-                              .group = log_group_of(feeds, l->name),
+                              .group = log_group_of(l->source, l->name),
                               .epoch = epoch,
                               .trust = LOG_PLACED};
 }
@@ -15,21 +14,24 @@ struct log_query edge_log_query(const struct edge_log *l, uint64_t epoch)
 enum log_verdict edge_log_locate(const struct edge_log *l, const struct log_query *q,
                                  struct log_span *span)
 {
-    const struct log_source *feeds = l->host->feeds;
-    feeds->host->lock(feeds->host->ctx, q->group);
-    enum log_verdict verdict = feeds->ops->locate(feeds, q, span);
-    feeds->host->unlock(feeds->host->ctx, q->group);
+    const struct log_source *s = l->source;
+    s->host->lock(s->host->ctx, q->group);
+    enum log_verdict verdict = s->ops->locate(s, q, span);
+    s->host->unlock(s->host->ctx, q->group);
     return verdict;
 }
 
 struct edge_log edge_log_of(const struct edge_host *host, uint32_t group, struct dun_slice name,
                             uint64_t epoch)
 {
-    const struct log_source *feeds = host->feeds;
+    struct edge_log l = {.host = host, .name = name, .group = group};
     bool positions;
-    struct edge_log l = {
-        host, name, group, feeds != NULL && feeds->ops->exists(feeds, name, &positions), {0}};
-    if (l.fed) {
+    if (host->trees->ops->exists(host->trees, name, &positions))
+        l.source = host->trees;
+    else if (host->feeds != NULL && host->feeds->ops->exists(host->feeds, name, &positions))
+        l.source = host->feeds;
+    if (l.source != NULL) {
+        l.fed = l.source->fed;
         struct log_query q = edge_log_query(&l, epoch);
         struct log_span span;
         (void)edge_log_locate(&l, &q, &span);
@@ -40,18 +42,19 @@ struct edge_log edge_log_of(const struct edge_host *host, uint32_t group, struct
     return l;
 }
 
-/* Another thread writes the feed's log, so its epoch and its beginning are checked again. */
-static uint32_t read_feed(const struct edge_log *l, struct log_range range, struct store_msg **out)
+/* Another thread writes a feed's log, so its epoch and its beginning are checked again. */
+static uint32_t read_source(const struct edge_log *l, struct log_range range,
+                            struct store_msg **out)
 {
-    const struct log_source *feeds = l->host->feeds;
+    const struct log_source *s = l->source;
     struct log_query q = edge_log_query(l, range.epoch = l->pos.epoch);
     struct log_span span;
-    feeds->host->lock(feeds->host->ctx, q.group);
-    (void)feeds->ops->locate(feeds, &q, &span);
+    s->host->lock(s->host->ctx, q.group);
+    (void)s->ops->locate(s, &q, &span);
     bool held =
         range.newest || (span.pos.epoch == range.epoch && range.after + 1 >= span.pos.first_seq);
-    uint32_t count = held ? feeds->ops->read(feeds, &q, &range, out) : 0;
-    feeds->host->unlock(feeds->host->ctx, q.group);
+    uint32_t count = held ? s->ops->read(s, &q, &range, out) : 0;
+    s->host->unlock(s->host->ctx, q.group);
     return count;
 }
 
@@ -59,9 +62,9 @@ uint32_t edge_log_after(const struct edge_log *l, uint64_t seq, struct store_msg
                         uint32_t max)
 {
     uint32_t count = 0;
-    if (l->fed)
-        return read_feed(l, (struct log_range){.after = seq, .last = UINT64_MAX, .count_max = max},
-                         out);
+    if (l->source != NULL)
+        return read_source(
+            l, (struct log_range){.after = seq, .last = UINT64_MAX, .count_max = max}, out);
     return store_log_read(l->host->store, l->group, l->name, seq, out, max, &count) == DUN_OK
                ? count
                : 0;
@@ -70,8 +73,9 @@ uint32_t edge_log_after(const struct edge_log *l, uint64_t seq, struct store_msg
 uint32_t edge_log_until(const struct edge_log *l, uint64_t seq, struct store_msg **out,
                         uint32_t max)
 {
-    if (l->fed)
-        return read_feed(l, (struct log_range){.last = seq, .count_max = max, .newest = true}, out);
+    if (l->source != NULL)
+        return read_source(l, (struct log_range){.last = seq, .count_max = max, .newest = true},
+                           out);
     return store_log_read_until(l->host->store, l->group, l->name, seq, out, max);
 }
 
@@ -82,7 +86,7 @@ uint64_t edge_log_floor(const struct edge_log *l)
 
 uint64_t edge_log_flags(const struct edge_log *l)
 {
-    return l->pos.evicted ? EDGE_FLAG_EVICTED : 0;
+    return edge_position_flags(&l->pos);
 }
 
 struct edge_frame edge_frame_of(enum edge_frame_type type, const struct store_msg *m)
@@ -92,6 +96,7 @@ struct edge_frame edge_frame_of(enum edge_frame_type type, const struct store_ms
                                .seq = m->seq,
                                .after = m->prev_seq,
                                .time_ms = m->time_ms,
+                               .channel = m->is_alias ? store_msg_origin(m) : dun_slice("", 0),
                                .data = m->data,
                                .tags = m->tags,
                                .info = m->info};

@@ -1,7 +1,7 @@
 /* cluster/edge/server_read.c: the pages that a voter sends to an edge.
  * A page is read from the log in one step, so it is consistent. A small one is sent in one turn.
  * Large ones queue in a lane of their own, where only the first holds messages of the log. Pages
- * from a feed's source hold theirs while they queue, up to SOURCE_BYTES_MAX. */
+ * from a feed's source or a tree's walk hold theirs while they queue, up to SOURCE_BYTES_MAX. */
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
@@ -27,10 +27,16 @@ static struct edge_cursor *cursor_of_read(const struct edge_read *r)
     return edge_cursor_find(r->reply.job.session, r->cursor);
 }
 
+static enum log_round round_of(const struct edge_frame *f)
+{
+    if ((f->flags & EDGE_FLAG_ROUND_VALUES) != 0) return LOG_ROUND_VALUES;
+    return (f->flags & EDGE_FLAG_ROUND_NEWEST) != 0 ? LOG_ROUND_NEWEST : LOG_NO_ROUND;
+}
+
 static struct edge_read *create_read(struct edge_session *e, const struct edge_frame *f)
 {
     const struct edge_host *host = e->server->host;
-    struct edge_read *r = dun_calloc(1, sizeof *r + f->channel.len);
+    struct edge_read *r = dun_calloc(1, sizeof *r + f->channel.len + f->data.len);
     r->reply.job = (struct edge_job){.session = e,
                                      .group = store_group_of(f->channel, host->group_count),
                                      .type = EDGE_JOB_READ};
@@ -44,7 +50,10 @@ static struct edge_read *create_read(struct edge_session *e, const struct edge_f
                            .count_max = f->count < ITEMS_MAX ? (uint32_t)f->count : ITEMS_MAX,
                            .bytes_max = (uint32_t)f->bytes,
                            .newest = (f->flags & EDGE_FLAG_NEWEST) != 0,
-                           .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0};
+                           .from_source = (f->flags & EDGE_FLAG_SOURCE) != 0,
+                           .round = round_of(f),
+                           .after_name = dun_slice(r->name + f->channel.len, f->data.len)};
+    if (f->data.len != 0) memcpy(r->name + f->channel.len, f->data.data, f->data.len);
     r->name_len = (uint8_t)f->channel.len;
     memcpy(r->name, f->channel.data, f->channel.len);
     dun_list_append(&e->held_reads, &r->reply.by_age);
@@ -91,7 +100,10 @@ void edge_read_destroy(struct edge_read *r)
 {
     struct edge_session *e = r->reply.job.session;
     DUN_ASSERT(e->read_count != 0);
-    if (r->refilling) dun_map_remove(&e->server->refills, &r->in_refills);
+    if (r->refilling) {
+        e->server->trees.log.ops->cancel(&e->server->trees.log, r->in_refills.hash);
+        dun_map_remove(&e->server->refills, &r->in_refills);
+    }
     unload_page(r);
     if (r->refilling || r->from_source) e->source_bytes -= r->range.bytes_max;
     e->read_count--;
@@ -178,13 +190,13 @@ static uint64_t load_items(struct edge_read *r, const struct edge_log *l, uint64
     return cut || trimmed ? at : last;
 }
 
-/* What the cursor has not brought yet is for the cursor to bring. A feed's position also moves
- * without a message, and no cursor brings that. */
+/* What the cursor has not brought yet is for the cursor to bring. A sparse log's position also
+ * moves without a message, and no cursor brings that. */
 static uint64_t end_of_page(const struct edge_read *r, const struct edge_log *l)
 {
     const struct edge_session *e = r->reply.job.session;
     const struct edge_cursor *c = cursor_of_read(r);
-    if (l->fed || c == NULL || c->epoch != l->pos.epoch) return l->pos.seq;
+    if (l->source != NULL || c == NULL || c->epoch != l->pos.epoch) return l->pos.seq;
     bool in_parts =
         e->split_cursor == r->cursor && edge_stream_is_splitting(&e->stream, EDGE_LANE_LARGE);
     uint64_t seq = in_parts ? e->split_seq : c->seq;
@@ -210,28 +222,33 @@ static void load_page(struct edge_read *r, const struct edge_log *l)
         r->end.flags |= EDGE_FLAG_MOVED;
 }
 
-/* ---- pages from a feed's source ---- */
+/* ---- pages from a feed's source, or from a walk through a tree ---- */
+
+static bool log_lacks(const struct edge_log *l, const struct log_range *range)
+{
+    if (range->after >= edge_log_floor(l) || range->after >= range->last) return false;
+    struct log_query q = edge_log_query(l, range->epoch);
+    struct log_span span;
+    q.has_position = true;
+    q.seq = range->after;
+    return edge_log_locate(l, &q, &span) == LOG_FETCH_FIRST;
+}
 
 /* false: the log has all that there is. */
 static bool ask_source(struct edge_server *s, struct edge_read *r, const struct edge_log *l)
 {
-    struct log_source *feeds = s->host->feeds;
     struct log_range range = r->range;
-    if (!l->fed || !range.from_source || range.epoch != l->pos.epoch ||
-        range.after >= edge_log_floor(l) || range.after >= range.last)
-        return false;
-    struct log_query q = edge_log_query(l, range.epoch);
-    struct log_span span;
-    q.has_position = true;
-    q.seq = range.after;
-    if (edge_log_locate(l, &q, &span) != LOG_FETCH_FIRST) return false;
-    if (range.last > edge_log_floor(l)) range.last = edge_log_floor(l);
+    if (l->source == NULL || !range.from_source || range.epoch != l->pos.epoch) return false;
+    if (range.round == LOG_NO_ROUND || l->fed) {
+        if (!log_lacks(l, &range)) return false;
+        if (range.last > edge_log_floor(l)) range.last = edge_log_floor(l);
+    }
     uint64_t id = (uint64_t)EDGE_FETCH_OWNER << 56 | dun_prng_next(s->host->prng) >> 8;
     struct edge_session *session = r->reply.job.session;
     session->source_bytes += range.bytes_max;
     dun_err e = session->source_bytes > SOURCE_BYTES_MAX
                     ? DUN_E_OVERLOADED
-                    : feeds->ops->fetch(feeds, l->name, &range, id);
+                    : l->source->ops->fetch(l->source, l->name, &range, id);
     dun_list_remove(&r->reply.job.link);
     dun_map_insert(&s->refills, &r->in_refills, id);
     r->refilling = true;
@@ -256,6 +273,7 @@ void edge_server_refilled(struct edge_server *s, const struct log_page *reply)
     while (r->count < reply->count && r->count < r->range.count_max)
         add_item(r, reply->msgs[r->count]);
     r->end.epoch = pos->epoch;
+    r->end.flags = edge_position_flags(pos);
     r->end.seq = r->count < reply->count ? reply->msgs[r->count]->seq - 1 : pos->seq;
     r->end.floor = pos->first_seq > r->range.after ? pos->first_seq - 1 : r->range.after;
 }
@@ -277,7 +295,10 @@ static void send_item(struct edge_read *r, enum edge_lane lane)
     struct edge_frame f = edge_frame_of(EDGE_F_ITEM, r->msgs[r->sent]);
     f.request = r->reply.request;
     f.epoch = r->end.epoch;
-    if (r->from_source) f.after = r->sent == 0 ? r->range.after : r->msgs[r->sent - 1]->seq;
+    if (r->range.round != LOG_NO_ROUND)
+        f.after = f.seq - 1;
+    else if (r->from_source)
+        f.after = r->sent == 0 ? r->range.after : r->msgs[r->sent - 1]->seq;
     r->sent++;
     edge_stream_write_in(&r->reply.job.session->stream, lane, &f);
 }

@@ -118,7 +118,7 @@ void edge_recent_seek(struct edge_server *s, struct edge_cursor *c)
         note_missed(s, c, stone->op);
 }
 
-static void tell_removal(struct edge_server *s, struct dun_slice channel)
+void edge_recent_tell_removal(struct edge_server *s, struct dun_slice channel)
 {
     struct edge_topic *t = edge_topic_find(s, channel);
     if (t == NULL) return;
@@ -135,7 +135,7 @@ void edge_recent_add(struct edge_server *s, uint64_t op, struct store_msg *m)
         const struct store_internal_channel *internal = store_internal_channel(name);
         if (internal != NULL && !internal->may_forward) return;
         if (internal != NULL && strcmp(internal->prefix, STORE_REMOVE_PREFIX) == 0) {
-            tell_removal(s, m->data);
+            edge_recent_tell_removal(s, m->data);
             return;
         }
     }

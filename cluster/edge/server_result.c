@@ -91,6 +91,7 @@ void edge_result_applied(struct edge_session *e, uint32_t group, const struct st
     r->seq = applied->seq;
     r->err = applied->err;
     r->duplicate = applied->duplicate;
+    r->created = applied->created;
     e->server->work_credit++;
     if (r->name_len == 0)
         edge_reply_after_group(&r->reply);
@@ -109,7 +110,8 @@ void edge_results_send(struct edge_session *e)
                                .err = (uint64_t)-r->err,
                                .epoch = r->epoch,
                                .seq = r->seq,
-                               .flags = r->duplicate ? EDGE_FLAG_DUPLICATE : 0};
+                               .flags = (r->duplicate ? EDGE_FLAG_DUPLICATE : 0U) |
+                                        (r->created ? EDGE_FLAG_CREATED : 0U)};
         edge_session_write(e, &f);
         destroy_result(e, r);
     }

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/pattern.h"
 
 enum {
     RETRY_MS = 300,  /* a submit that has no result after so long is sent again */
@@ -138,12 +139,17 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
                           const struct route_state *route)
 {
     if (ev->submit.channel.len == 0 || ev->submit.data.len == 0) return DUN_E_MALFORMED;
+    bool in_tree = pattern_in_tree(ev->submit.channel);
+    if (in_tree &&
+        (pattern_kind_of(ev->submit.channel) != PATTERN_NONE || ev->submit.options.skip_history))
+        return DUN_E_MALFORMED;
     if (ev->submit.channel.len > DUN_CHANNEL_MAX || ev->submit.key.len > DUN_KEY_MAX ||
         ev->submit.data.len > DUN_PAYLOAD_MAX || ev->submit.tags.len > DUN_TAGS_MAX ||
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
     if (!route->accepts || submits->closed) return DUN_E_UNREADY;
-    if (ev->submit.options.keep && dun_id_is_none(submits->shared->cluster)) return DUN_E_VERSION;
+    if ((ev->submit.options.keep || in_tree) && dun_id_is_none(submits->shared->cluster))
+        return DUN_E_VERSION;
     if (submits->count >= DUN_PENDING_MAX || submits->bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;

@@ -17,7 +17,7 @@ struct body { /* every member that some method knows */
     struct dun_slice channel, data, b64data, tags, key, channels, since, since_epoch, name;
     struct dun_slice user, client, session, whitelist, disconnect, reason;
     struct dun_slice pattern, method, params, commands;
-    struct dun_slice version, version_epoch; /* raw */
+    struct dun_slice version, version_epoch, retain; /* raw */
     uint64_t since_offset, code;
     int32_t limit;
     bool skip_history, reverse, expired, pipeline;
@@ -36,6 +36,7 @@ static const struct json_field fields[] = {
     {"skip_history", JSON_FIELD_BOOL, AT(skip_history)},
     {"version", JSON_FIELD_RAW, AT(version)},
     {"version_epoch", JSON_FIELD_RAW, AT(version_epoch)},
+    {"retain", JSON_FIELD_RAW, AT(retain)},
     {"limit", JSON_FIELD_I32, AT(limit)},
     {"reverse", JSON_FIELD_BOOL, AT(reverse)},
     {"since", JSON_FIELD_OBJECT, AT(since)},
@@ -160,6 +161,14 @@ static void read_version(const struct body *body, struct dun_buf *scratch, struc
         out->version_epoch = body->version_epoch;
 }
 
+/* Older releases ignored this member, so a bad one must not fail the publish. */
+static void read_retain(const struct body *body, struct api_publish *out)
+{
+    if (body->retain.len == 0 || dun_slice_is(body->retain, "null")) return;
+    out->has_retain = json_get_bool(body->retain, &out->retain) == DUN_OK;
+    out->bad_option |= !out->has_retain;
+}
+
 /* What publish and broadcast share, all but the channel. */
 static dun_err decode_publish(struct dun_slice text, struct dun_buf *scratch, struct body *body,
                               struct api_publish *out, struct api_refusal *why)
@@ -178,6 +187,7 @@ static dun_err decode_publish(struct dun_slice text, struct dun_buf *scratch, st
                                 .skip_history = body->skip_history,
                                 .reads_as_json = body->reads_as_json};
     read_version(body, scratch, out);
+    read_retain(body, out);
     return DUN_OK;
 }
 
@@ -201,6 +211,7 @@ void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
     static const struct json_field options[] = {
         {"version", JSON_FIELD_RAW, AT(version)},
         {"version_epoch", JSON_FIELD_RAW, AT(version_epoch)},
+        {"retain", JSON_FIELD_RAW, AT(retain)},
         {"tags", JSON_FIELD_OBJECT, AT(tags)},
         {"idempotency_key", JSON_FIELD_TEXT, AT(key)},
         {"skip_history", JSON_FIELD_BOOL, AT(skip_history)},
@@ -215,6 +226,7 @@ void api_read_publish_options(struct dun_slice result, struct dun_buf *scratch,
     out->bad_option |= out->tags.len != b.tags.len || out->idempotency_key.len != b.key.len;
     out->skip_history = b.skip_history;
     read_version(&b, scratch, out);
+    read_retain(&b, out);
 }
 
 /* Appends the name behind its length. The room is reserved: a name in JSON has two quotes more. */

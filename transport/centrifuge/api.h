@@ -14,6 +14,7 @@ struct api_publish {
     struct dun_slice tags;            /* raw JSON object of strings; empty = none */
     struct dun_slice idempotency_key; /* up to DUN_KEY_MAX bytes; empty = none */
     bool skip_history;
+    bool has_retain, retain;
     bool bad_option;  /* one was left out, because its value is not valid */
     uint64_t version; /* 0 = none */
     struct dun_slice version_epoch;

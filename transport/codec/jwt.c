@@ -107,7 +107,7 @@ static dun_err check_header(struct dun_slice raw, struct dun_buf *scratch, struc
 /* The claims as JSON text; empty if absent. */
 struct raw_claims {
     struct dun_slice sub, channel, client, exp, nbf, expire_at, info, b64info, data, b64data,
-        channels, subs, override, meta, iss, aud;
+        channels, subs, override, meta, iss, aud, acl;
 };
 
 #define RAW(name)                                                \
@@ -117,7 +117,7 @@ struct raw_claims {
 static const struct json_field fields[] = {
     RAW(sub),      RAW(channel), RAW(client), RAW(exp),     RAW(nbf),      RAW(expire_at),
     RAW(info),     RAW(b64info), RAW(data),   RAW(b64data), RAW(channels), RAW(subs),
-    RAW(override), RAW(meta),    RAW(iss),    RAW(aud)};
+    RAW(override), RAW(meta),    RAW(iss),    RAW(aud),     RAW(acl)};
 #undef RAW
 
 /* Libraries write null for a claim that was not set. */
@@ -183,6 +183,28 @@ static bool read_channels(struct dun_slice value, struct dun_slice *out)
     return true;
 }
 
+static bool is_acl_list(struct dun_slice acl, const char *name)
+{
+    struct json_member list, m;
+    struct json_iter it;
+    struct dun_slice checked = {0};
+    uint32_t count = 0;
+    if (!json_find(acl, name, &list)) return true;
+    if (!read_channels(list.value, &checked)) return false;
+    if (checked.len == 0 || json_array(checked, &it) != DUN_OK) return true;
+    while (json_next_item(&it, &m))
+        count++;
+    return count <= JWT_ACL_MAX;
+}
+
+/* Other servers have claims of this name in other forms, which are not meant for us. */
+static bool read_acl(struct dun_slice value, struct dun_slice *out)
+{
+    if (value.len == 0 || json_type_of(value) != JSON_OBJECT) return true;
+    *out = value;
+    return is_acl_list(value, "subscribe") && is_acl_list(value, "publish");
+}
+
 static bool read_object(struct dun_slice value, struct dun_slice *out)
 {
     if (value.len == 0 || json_type_of(value) != JSON_OBJECT) return is_empty(value);
@@ -245,6 +267,9 @@ static dun_err read_claims(const struct raw_claims *raw, struct dun_buf *scratch
         return wrong_type(r, "subs", "it must be an object of objects");
     if (!read_object(raw->override, &c->override))
         return wrong_type(r, "override", "it must be an object");
+    if (!read_acl(raw->acl, &c->acl))
+        return wrong_type(r, "acl",
+                          "its subscribe and publish must be arrays of at most 64 strings");
     /* It has no meaning in a connection token, where providers use the name for their own ends. */
     if (c->channel.len > 0 && !read_text(raw->client, scratch, &c->client))
         return wrong_type(r, "client", text);
@@ -267,7 +292,8 @@ dun_err jwt_read_claims(struct dun_slice json, struct dun_buf *scratch, struct j
     dun_err e = find_claims(json, scratch, &raw);
     if (e == DUN_OK) e = read_claims(&raw, scratch, &c, &(struct jwt_refusal){0});
     if (e != DUN_OK) return e;
-    if (c.info.len > DUN_TOKEN_MAX || c.meta.len > DUN_TOKEN_MAX) return DUN_E_MALFORMED;
+    if (c.info.len > DUN_TOKEN_MAX || c.meta.len > DUN_TOKEN_MAX || c.acl.len > DUN_TOKEN_MAX)
+        return DUN_E_MALFORMED;
     *out = c;
     return DUN_OK;
 }

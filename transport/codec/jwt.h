@@ -11,6 +11,7 @@
 enum jwt_kind { JWT_CONNECTION, JWT_SUBSCRIPTION, JWT_EITHER /* `channel` tells which */ };
 
 enum {
+    JWT_ACL_MAX = 64, /* entries in each list of the claim `acl` */
     JWT_TRIES_MAX = 8 /* public keys that a token is compared with, as each costs a ms or so */
 };
 
@@ -27,6 +28,7 @@ struct jwt_claims {
     struct dun_slice channels; /* raw array of strings, checked; in a token, subs replaces it */
     struct dun_slice subs;     /* raw object of objects, checked */
     struct dun_slice override; /* raw object */
+    struct dun_slice acl;      /* raw object, whose `subscribe` and `publish` are checked */
     struct dun_slice meta;     /* raw; never shown to clients */
     struct dun_slice iss;      /* text */
     struct dun_slice aud;      /* raw string or array */
@@ -64,7 +66,7 @@ DUN_MUST_USE dun_err jwt_verify(struct dun_slice token, const struct jwt_policy 
 
 /* Reads claims that came from a trusted source without a token. *out borrows from @json and from
  * @scratch, where jwt_claims_room() bytes are reserved first. Errors: DUN_E_MALFORMED; also if
- * `info` or `meta` is longer than a token can be. */
+ * `info`, `meta` or `acl` is longer than a token can be. */
 DUN_MUST_USE dun_err jwt_read_claims(struct dun_slice json, struct dun_buf *scratch,
                                      struct jwt_claims *out);
 static inline size_t jwt_claims_room(struct dun_slice json)

@@ -2,9 +2,12 @@
 #include "transport/hub/access.h"
 
 #include "base/assert.h"
+#include "store/pattern.h"
 #include "transport/codec/json.h"
+#include "transport/hub/acl.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
+#include "transport/hub/quota.h"
 
 /* ---- expiry ---- */
 
@@ -45,6 +48,26 @@ static bool namespace_allows(const struct hub *h, const struct access_request *q
     return rights_may(&user, right, ns, q->channel, subscribed);
 }
 
+static bool is_listed(const struct access_request *q, const struct hub_namespace *ns)
+{
+    if (q->right != RIGHTS_SUBSCRIBE && q->right != RIGHTS_PUBLISH) return false;
+    return acl_grants(q->acl, q->right, q->channel) ||
+           acl_namespace_grants(ns, q->right, q->user, q->channel);
+}
+
+static dun_err check_name(const struct hub *h, const struct access_request *q,
+                          const struct hub_namespace *ns)
+{
+    if (!hub_namespace_is_tree(ns)) return DUN_OK;
+    enum pattern_kind kind = pattern_kind_of(q->channel);
+    if (kind > PATTERN_VALID || (kind == PATTERN_VALID && q->right != RIGHTS_SUBSCRIBE))
+        return DUN_E_NAME;
+    if (kind == PATTERN_VALID && !ns->allow_wildcards) return DUN_E_CONFIG;
+    /* A peer that is starting does not know yet, and refuses for that reason. */
+    bool upgraded = h->ops.upgraded == NULL || h->ops.upgraded(h->ops.ctx);
+    return upgraded || !h->serving ? DUN_OK : DUN_E_VERSION;
+}
+
 static dun_err check_subscribe(const struct hub *h, const struct access_request *q,
                                const struct hub_namespace *ns)
 {
@@ -78,17 +101,23 @@ static dun_err check_namespace(const struct hub *h, const struct access_request 
 {
     bool subscribed = is_subscribed(q);
     if (q->right == RIGHTS_PUBLISH && ns->publish_proxy_enabled)
-        return subscribed || !rights_is_closed(ns, q->channel, h->options->insecure) ? DUN_E_MORE
-                                                                                     : DUN_E_DENIED;
-    if (namespace_allows(h, q, ns, q->right, subscribed)) return DUN_OK;
+        return subscribed || is_listed(q, ns) ||
+                       !rights_is_closed(ns, q->channel, h->options->insecure)
+                   ? DUN_E_MORE
+                   : DUN_E_DENIED;
+    if (namespace_allows(h, q, ns, q->right, subscribed) || is_listed(q, ns)) return DUN_OK;
     return q->right == RIGHTS_SUBSCRIBE && rights_backend_decides(h->options, ns, q->channel)
                ? DUN_E_MORE
                : DUN_E_DENIED;
 }
 
+/* A token or a backend that names a pattern does not open it. An application that builds such names from
+ * its users' input would hand out wildcards. */
 static dun_err check_basis(const struct hub *h, const struct access_request *q,
                            const struct hub_namespace *ns)
 {
+    if (pattern_is(q->channel) && !namespace_allows(h, q, ns, q->right, false) && !is_listed(q, ns))
+        return DUN_E_DENIED;
     switch (q->basis) {
     case ACCESS_BY_NAMESPACE: return check_namespace(h, q, ns);
     case ACCESS_BY_TOKEN:
@@ -136,13 +165,14 @@ static struct sub_options subscription_options(const struct hub *h, const struct
     }
     o.positioned = o.recoverable || overridden(terms, "force_positioning", ns->force_positioning) ||
                    (q->wishes.positioned && (ns->allow_positioning || reads));
+    o.data = terms->data;
+    if (pattern_is(q->channel)) return o; /* its subscribers are in no channel's presence */
     o.joins = overridden(terms, "force_push_join_leave", ns->force_push_join_leave) ||
               (ns->join_leave && q->wishes.join_leave &&
                namespace_allows(h, q, ns, RIGHTS_PRESENCE, true));
     o.listed = overridden(terms, "presence", true);
     o.announced = overridden(terms, "join_leave", ns->join_leave || ns->force_push_join_leave);
     o.chan_info = terms->info;
-    o.data = terms->data;
     return o;
 }
 
@@ -160,10 +190,15 @@ dun_err access_decide(const struct hub *h, const struct access_request *q, struc
     const struct hub_namespace *ns = namespace_of(h, q);
     bool subscribe = q->right == RIGHTS_SUBSCRIBE;
     if (ns == NULL) return DUN_E_UNKNOWN;
-    dun_err e = subscribe && q->basis != ACCESS_BY_RENEWAL ? check_subscribe(h, q, ns) : DUN_OK;
+    bool begins = subscribe && q->basis != ACCESS_BY_RENEWAL;
+    dun_err e = check_name(h, q, ns);
+    if (e == DUN_OK && begins) e = check_subscribe(h, q, ns);
     if (e == DUN_OK) e = check_basis(h, q, ns);
     if (e != DUN_OK) return e;
     if (q->terms != NULL && access_has_ended(h, q->terms)) return DUN_E_EXPIRED;
+    if (begins && q->session != NULL && pattern_is(q->channel) &&
+        !quota_admits_pattern(q->session, ns, q->channel, q->resumes))
+        return DUN_E_OVERLOADED;
     if (!has_feature(ns, q->right)) return DUN_E_CONFIG;
     *out = (struct access_grant){.ns = ns};
     if (subscribe) out->sub = subscription_options(h, q, ns);

@@ -31,12 +31,14 @@ struct access_request {
     const struct session *session; /* holds the client's subscriptions; NULL for the server API */
     struct dun_slice user;         /* "" = anonymous */
     struct dun_slice client;       /* the connection's id; "" if it has none yet */
+    struct dun_slice acl;          /* the claim of the connection's token; see acl.h */
     /* ---- of a subscribe ---- */
     /* The claims of the verified token, or what the server grants. NULL: none, or not verified yet.
      */
     const struct jwt_claims *terms;
     struct access_wishes wishes;
-    bool stream; /* an event stream or a poll, which cannot send wishes or commands */
+    bool stream;  /* an event stream or a poll, which cannot send wishes or commands */
+    bool resumes; /* the client has a position */
 };
 
 struct access_grant {
@@ -51,6 +53,9 @@ static inline bool access_name_ok(struct dun_slice channel)
 
 /* Errors, in the order of the checks:
  *   DUN_E_UNKNOWN    no namespace has the channel
+ *   DUN_E_NAME       it is no valid name in its tree, or a pattern where only a channel will do
+ *   DUN_E_CONFIG     it is a pattern, and the namespace allows no wildcards
+ *   DUN_E_VERSION    it is in a tree, and the cluster is not upgraded
  *   DUN_E_MALFORMED  the namespace allows no filter
  *   DUN_E_CONFLICT   the client is subscribed already
  *   DUN_E_FULL       it has all the subscriptions that it may have
@@ -58,6 +63,7 @@ static inline bool access_name_ok(struct dun_slice channel)
  *   DUN_E_FORGED     the token is for another channel, user or connection
  *   DUN_E_DENIED     not permitted
  *   DUN_E_EXPIRED    the terms have ended
+ *   DUN_E_OVERLOADED the pattern is over the quota of new channels
  *   DUN_E_CONFIG     the namespace has no history, or no presence */
 dun_err access_decide(const struct hub *h, const struct access_request *q,
                       struct access_grant *out) DUN_MUST_USE;

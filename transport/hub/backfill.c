@@ -85,6 +85,7 @@ struct backfill *backfill_create(struct hub *h, struct sub *sub)
 {
     struct backfill *b = dun_calloc(1, sizeof *b);
     b->sub = sub;
+    b->reason = HUB_GAP_EXPIRED;
     h->backfills.count++;
     return b;
 }
@@ -141,7 +142,7 @@ static bool take_page(struct hub *h, struct backfill *b, const struct log_page *
         return false;
     if (pos->first_seq > b->after + 1) {
         b->gone = pos->first_seq - 1 < b->last ? pos->first_seq - 1 : b->last;
-        b->evicted = pos->evicted;
+        b->reason = sub_gap_reason(pos);
         return true;
     }
     uint64_t newest = page->count > 0 ? page->msgs[page->count - 1]->seq : 0;

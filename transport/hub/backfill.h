@@ -1,7 +1,7 @@
 /* transport/hub/backfill.h: messages that a feed's log has dropped, read from the source again.
  * Why: a burst or a long absence leaves a cursor before the start of the log, but the source still
  * has the messages. The cursor gets them from there in steps, until the log reaches back to it.
- * For an edge's cache, the source is its voter.
+ * For an edge's cache, the source is its voter, and for a pattern its tree.
  * (1) A backfill holds every message of its channel with from < seq <= to, except those that its
  *     cursor has passed.
  * (2) It has at most one request in flight. After a failure, the next tick lets it ask again.
@@ -10,6 +10,7 @@
 #ifndef DUN_TRANSPORT_HUB_BACKFILL_H
 #define DUN_TRANSPORT_HUB_BACKFILL_H
 
+#include "transport/hub/gap.h"
 #include "transport/hub/wait.h"
 
 enum {
@@ -23,9 +24,9 @@ struct backfill {
     struct sub *sub;
     struct dun_list_node in_holders; /* while it holds messages */
     struct dun_list_node in_retries; /* after a failure */
-    bool evicted; /* the upstream has dropped the messages up to `gone` for want of memory */
-    uint64_t epoch, after, last; /* the last request */
-    uint64_t gone;               /* the source has deleted the messages up to this seq */
+    enum hub_gap reason;             /* why the messages up to `gone` are missing */
+    uint64_t epoch, after, last;     /* the last request */
+    uint64_t gone;                   /* the source has deleted the messages up to this seq */
     uint64_t from, to;
     size_t bytes;
     uint32_t at, count, cap; /* messages before @at are not held any more */

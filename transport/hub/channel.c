@@ -2,6 +2,7 @@
  * The declarations are in hub.h. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/cache.h"
 #include "transport/hub/budget.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
@@ -34,6 +35,7 @@ const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel
 {
     const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));
     const struct hub_namespace *ns = ns_of(h, store_namespace_of(channel, slash != NULL));
+    if (ns != NULL && hub_namespace_is_tree(ns) && channel.data[0] == '$') return NULL;
     if (ns == NULL || ns->source == HUB_SOURCE_CLUSTER) return ns;
     const struct log_source *source = hub_log_of(h, ns, channel).source;
     bool positions;
@@ -236,8 +238,9 @@ static void open_log(struct hub *h, struct hub_channel *c)
 static void close_log(struct hub *h, struct hub_channel *c)
 {
     if (c->opening) end_opening(h, opening_of(h, c));
-    if (c->open_id != 0)
-        c->log.source->ops->close(c->log.source, hub_channel_name(c), open_id_of(h, c));
+    if (c->log.source->ops->close != NULL)
+        c->log.source->ops->close(c->log.source, hub_channel_name(c),
+                                  c->open_id != 0 ? open_id_of(h, c) : 0);
 }
 
 /* A channel that is in use already may be paid for by any of its subscribers. */
@@ -248,6 +251,13 @@ static bool charge_any_subscriber(struct hub_channel *c)
     return false;
 }
 
+/* What is committed while a channel moves between two sources is offered by neither. */
+static void compare_all(const struct hub_channel *c)
+{
+    for (struct sub *sub = sub_first_in(c); sub != NULL; sub = sub_next_in_channel(sub))
+        if (sub->started) sub_fall_behind(sub);
+}
+
 /* Binds the channels of @old to their present source. If @old is NULL, binds all, which the node has
  * closed because the turn has changed. */
 static void bind_channels_again(struct hub *h, const struct log_source *old)
@@ -256,8 +266,9 @@ static void bind_channels_again(struct hub *h, const struct log_source *old)
     for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c)) {
         if (old != NULL && c->log.source != old) continue;
         struct hub_log log = hub_log_of(h, c->ns, hub_channel_name(c));
-        if (old != NULL) close_log(h, c);
-        if (c->opening) end_opening(h, opening_of(h, c));
+        if (c->opening && old == NULL) end_opening(h, opening_of(h, c));
+        if (old == NULL) c->open_id = 0;
+        close_log(h, c);
         if (log.group != c->log.group && h->ops.listen != NULL) {
             h->ops.listen(h->ops.ctx, log.group, true);
             h->ops.listen(h->ops.ctx, c->log.group, false);
@@ -269,16 +280,37 @@ static void bind_channels_again(struct hub *h, const struct log_source *old)
             open_log(h, c);
         else
             note_name(&refused, c);
+        if (hub_namespace_is_tree(c->ns)) compare_all(c);
         wake_cursors(c);
     }
     for (const struct hub_channel *c; (c = pop_noted(h, &refused)) != NULL;)
         refuse_channel(h, c);
 }
 
+/* The store switches its groups in order, so the last one stands for all. */
+static bool shows_cache(const struct hub *h)
+{
+    uint32_t group = h->options->group_count - 1;
+    h->ops.log_lock(h->ops.ctx, group);
+    bool shows = store_shows_cache(h->store, group);
+    h->ops.log_unlock(h->ops.ctx, group);
+    return shows;
+}
+
 void hub_set_turn(struct hub *h, uint64_t turn)
 {
-    h->sources.cache.turn = h->sources.feed_cache.turn = turn;
+    struct hub_sources *s = &h->sources;
+    s->cache.turn = s->feed_cache.turn = s->tree_cache.turn = turn;
+    s->relays_trees = turn != 0 && shows_cache(h);
     bind_channels_again(h, NULL);
+}
+
+void hub_follow_store(struct hub *h)
+{
+    struct hub_sources *s = &h->sources;
+    if (s->cache.turn == 0 || s->relays_trees || !shows_cache(h)) return;
+    s->relays_trees = true;
+    bind_channels_again(h, &s->trees.log);
 }
 
 void hub_read_feeds(struct hub *h)
@@ -337,6 +369,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     release_charge(h, c);
     if (h->hooks.channel_closed != NULL) h->hooks.channel_closed(h, c);
     coalesce_forget(&h->coalesce, c);
+    batch_unref(h, collector_finish(h, conflate_collector(&h->conflation, c)));
     conflate_forget(&h->conflation, c);
     drop_last(h, c);
     dun_free(c);
@@ -362,7 +395,9 @@ void hub_encoded_deinit(struct hub_encoded *e)
 {
     for (size_t i = 0; i < HUB_ENCODED_MAX; i++)
         dun_blob_unref(e->at[i].blob);
-    if (e->has_tags) filter_tags_deinit(&e->tags);
+    if (!e->has_tags) return;
+    filter_tags_deinit(&e->tags);
+    dun_buf_deinit(&e->tags_text);
 }
 
 void hub_channel_keep_last(struct hub *h, struct hub_channel *c, struct store_msg *m)

@@ -12,6 +12,7 @@ struct window {
     struct hub_channel *channel;
     uint64_t interval_us, end_us;
     bool held; /* a message has come since it began */
+    struct collector *collector;
 };
 
 /* Multiplying by an odd number spreads the addresses, and keeps them distinct. */
@@ -74,6 +75,12 @@ struct hub_channel *conflate_next_due(struct conflation *all, uint64_t now_us)
         }
     }
     return NULL;
+}
+
+struct collector **conflate_collector(const struct conflation *all, const struct hub_channel *c)
+{
+    struct window *w = window_of(all, c);
+    return w == NULL ? NULL : &w->collector;
 }
 
 uint64_t conflate_wait_us(const struct conflation *all, uint64_t now_us)

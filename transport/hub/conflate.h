@@ -3,6 +3,7 @@
  * How: the log has the newest message, so nothing is queued here. A cursor that is behind skips to that
  * message. With an interval, a message opens a window for its channel. Later messages only mark the
  * window, and at its end the newest one is read from the log and encoded once for all subscribers.
+ * A pattern has many channels, so in a tree the window collects the newest of each (batch.h, round.h).
  * (1) A channel has at most one window, which ends with the channel.
  * (2) The windows of a namespace are in the order of their ends. */
 #ifndef DUN_TRANSPORT_HUB_CONFLATE_H
@@ -11,6 +12,7 @@
 #include "store/source.h"
 
 struct hub_channel;
+struct collector;
 
 enum {
     /* Unsent bytes of a conflated client, in the hub and again in its socket. What waits there cannot
@@ -31,6 +33,8 @@ bool conflate_holds(struct conflation *all, struct hub_channel *c, uint32_t ns,
 /* Ends the windows that are over, until it finds one that has held a message. Returns that channel,
  * whose next window has begun, or NULL. */
 struct hub_channel *conflate_next_due(struct conflation *all, uint64_t now_us);
+/* Where the window of @c keeps the messages that it holds, in a tree. NULL: @c has no window. */
+struct collector **conflate_collector(const struct conflation *all, const struct hub_channel *c);
 /* The microseconds until the next window ends, at least 1. 0: there is none. */
 uint64_t conflate_wait_us(const struct conflation *all, uint64_t now_us);
 void conflate_forget(struct conflation *all,

@@ -43,6 +43,27 @@
       "Messages sent to subscribers, counted once for each subscriber. Missed messages that a "    \
       "client recovers in the reply to its subscribe command do not count.",                       \
       SINGLE)                                                                                      \
+    X(PATTERNS, "patterns_subscribed",                                                             \
+      "Number of wildcard patterns with a subscriber at this voter. A pattern counts once for "    \
+      "each worker "                                                                               \
+      "thread that serves one of its subscribers.",                                                \
+      SINGLE)                                                                                      \
+    X(PATTERN_BYTES, "pattern_log_bytes",                                                          \
+      "Memory in which this voter keeps the last seconds of messages for subscribers of wildcard " \
+      "patterns.",                                                                                 \
+      SINGLE)                                                                                      \
+    X(PATTERN_MATCHES, "pattern_matches_total",                                                    \
+      "Times that a new message matched a wildcard pattern to which a client of this voter is "    \
+      "subscribed.",                                                                               \
+      SINGLE)                                                                                      \
+    X(WALKS, "tree_walks_total",                                                                   \
+      "Searches of a tree that this voter made for its own clients, to find their missed "         \
+      "messages or last values.",                                                                  \
+      SINGLE)                                                                                      \
+    X(ROUNDS, "value_rounds_total",                                                                \
+      "Times that a new subscriber in a tree was sent the last values of all channels that it "    \
+      "matches.",                                                                                  \
+      SINGLE)                                                                                      \
     X(CONFLATED, "conflated_total",                                                                \
       "Times that a subscriber was sent only the newest message of a channel, and skipped older "  \
       "ones (conflation).",                                                                        \

@@ -22,13 +22,19 @@ struct sub_gap sub_gap_at(const struct store_msg *first, const struct store_msg 
     return (struct sub_gap){HUB_GAP_UNREADABLE, first->seq, last->seq, last->epoch};
 }
 
+enum hub_gap sub_gap_reason(const struct store_position *pos)
+{
+    if (pos->forgotten) return HUB_GAP_EPOCH_CHANGED;
+    return pos->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED;
+}
+
 struct sub_gap sub_gap_of(const struct log_span *span)
 {
     const struct store_position *pos = &span->pos;
     DUN_ASSERT(span->loss != LOG_NO_LOSS);
     if (span->loss == LOG_TRIMMED)
-        return (struct sub_gap){pos->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, span->next + 1,
-                                pos->first_seq - 1, pos->epoch};
+        return (struct sub_gap){sub_gap_reason(pos), span->next + 1, pos->first_seq - 1,
+                                pos->epoch};
     return (struct sub_gap){span->loss == LOG_OTHER_EPOCH ? HUB_GAP_EPOCH_CHANGED
                                                           : HUB_GAP_UNKNOWN_POSITION,
                             1, log_end(pos), pos->epoch};

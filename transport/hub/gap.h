@@ -43,6 +43,8 @@ struct sub_gap {
 /* The messages from @first to @last are holes: the source has them, but they cannot be delivered.
  */
 struct sub_gap sub_gap_at(const struct store_msg *first, const struct store_msg *last);
+/* Why the messages below pos->first_seq are missing. */
+enum hub_gap sub_gap_reason(const struct store_position *pos);
 /* The gap for span->loss, which is not LOG_NO_LOSS. */
 struct sub_gap sub_gap_of(const struct log_span *span);
 

@@ -147,7 +147,7 @@ static struct log_range next_range(const struct reading *r, uint32_t count_max)
         range.after = q->reverse ? 0 : r->at;
         range.last = q->reverse ? r->at : r->got.top;
     } else {
-        range.current = !r->log.source->sparse;
+        range.current = !r->log.source->fed;
         if (q->has_since && q->reverse) range.last = q->since_seq - 1;
         if (q->has_since && !q->reverse) range.after = q->since_seq;
     }
@@ -171,7 +171,7 @@ static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdic
         *e = DUN_OK;
     if (*e != DUN_OK) return LOG_RETRY;
     /* Other peers may have read more of a feed, so even a sync cannot rule out a later position. */
-    bool unknown = epoch != pos->epoch ? !synced : ahead(q, pos) && (sparse || !synced);
+    bool unknown = epoch != pos->epoch ? !synced : ahead(q, pos) && (r->log.source->fed || !synced);
     if (verdict == LOG_SYNC_FIRST || unknown) return LOG_SYNC_FIRST;
     *e = epoch != pos->epoch ? DUN_E_GONE : DUN_OK;
     if (*e == DUN_OK) begin(r, pos);

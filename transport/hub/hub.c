@@ -12,6 +12,7 @@
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
 #include "transport/hub/relay.h"
+#include "transport/hub/round.h"
 #include "transport/hub/sub.h"
 
 #include <sodium.h>
@@ -20,6 +21,7 @@ enum {
     /* Messages and HUB_PUMP_UNITs of bytes that one call of hub_pump() encodes from the logs, and
      * once more as many inside answers to subscribes. It is a fraction of a millisecond. */
     PUMP_BUDGET = 128,
+    WALK_BUDGET = 2048, /* likewise, the work of walks through trees */
     /* Messages that follow each other in a channel are encoded into one piece, and cost each
      * subscriber as much as one. */
     RUN_MAX = 64,
@@ -55,6 +57,7 @@ void hub_deinit(struct hub *h)
     dun_map_deinit(&h->relays);
     dun_map_deinit(&h->conflation.windows);
     wait_forget(h, NULL);
+    tree_reader_deinit(&h->sources.trees);
     dun_map_deinit(&h->requests);
     dun_map_deinit(&h->lookups);
     large_trim(&h->large);
@@ -93,6 +96,8 @@ void hub_tick(struct hub *h)
     wait_tick(h);
     for (const struct backfill *b; (b = backfill_next_retry(h)) != NULL;)
         hub_lag(b->sub->owner);
+    round_tick(h);
+    pattern_logs_trim(h->sources.trees.patterns, h->now_ms);
     flow_tick(h);
     session_tick(h);
     hub_channel_tick(h);
@@ -119,6 +124,7 @@ static bool send_barriers(struct hub *h)
 
 bool hub_barriers(struct hub *h)
 {
+    hub_follow_store(h);
     bool feature_waits = h->hooks.flush != NULL && h->hooks.flush(h);
     bool polls = feed_source_poll(&h->sources.feed, h->now_ms);
     bool more = wait_complete_synced(h);
@@ -242,8 +248,11 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
     uint64_t interval_ms = c->ns->conflation_ms;
     bool timed = interval_ms > HUB_CONFLATION_SLOW && c->history && moves_cursor(msgs[0]);
     if (timed && conflate_holds(&h->conflation, c, (uint32_t)(c->ns - h->options->namespaces),
-                                interval_ms, h->now_us))
+                                interval_ms, h->now_us)) {
+        if (hub_namespace_is_tree(c->ns))
+            collector_add(h, conflate_collector(&h->conflation, c), msgs[0]);
         return 1;
+    }
     uint32_t n = timed || c->sub_count < RUN_SUBSCRIBERS_MIN ? 1 : run_length(msgs, count);
     offer_to_all(h, c, msgs, n);
     return n;
@@ -254,6 +263,8 @@ void hub_deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
     if (h->channels.count == 0) return;
     for (uint32_t i = 0; i < count;)
         i += deliver(h, msgs + i, count - i);
+    /* This comes back here with the aliases, which match no further pattern. */
+    if (count != 0 && !msgs[0]->is_alias) tree_reader_commits(&h->sources.trees, msgs, count);
 }
 
 /* Lets the cursors of @c catch up unless they are at the end of the log. With @offered_all, they have
@@ -268,14 +279,19 @@ static void compare_cursors(struct hub *h, struct hub_channel *c, bool offered_a
         bool at_end = sub->seq == span.pos.seq && sub->seq >= span.pos.moved_seq;
         bool level = offered_all ? sub->seq >= span.read_from : at_end;
         if (sub->extra->parked != NULL || (sub->epoch == span.pos.epoch && level)) continue;
-        sub->behind = true;
-        hub_lag(sub->owner);
+        sub_fall_behind(sub);
     }
 }
 
 uint64_t hub_conflate(struct hub *h)
 {
     for (struct hub_channel *c; (c = conflate_next_due(&h->conflation, h->now_us)) != NULL;) {
+        struct batch *b = collector_finish(h, conflate_collector(&h->conflation, c));
+        if (b != NULL) {
+            round_offer_batch(c, b);
+            batch_unref(h, b);
+            continue;
+        }
         struct log_query q = hub_log_query(&c->log, hub_channel_name(c));
         h->ops.log_lock(h->ops.ctx, q.group);
         struct store_msg *m =
@@ -292,6 +308,8 @@ uint64_t hub_conflate(struct hub *h)
 
 void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX])
 {
+    for (uint32_t g = 0; g < h->options->group_count; g++)
+        if (groups[g]) tree_reader_resync(&h->sources.trees, g);
     for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c))
         if (groups[c->log.group]) compare_cursors(h, c, false);
 }
@@ -307,12 +325,12 @@ void hub_feeds_changed(struct hub *h)
 static bool can_catch_up(const struct sub *sub)
 {
     return sub->behind && !sub->channel->opening && !backfill_waits(sub->extra->backfill) &&
-           !flow_holds(sub);
+           !round_waits(sub) && !flow_holds(sub);
 }
 
 /* A slow link may have room for only some of a client's conflated channels before the same ones are
- * behind again. So each gets one message in a round, and the next round begins when none waits. */
-static void begin_round_if_due(struct session *s)
+ * behind again. So each gets one turn in a rotation, and the next begins when none waits. */
+static void begin_rotation_if_due(struct session *s)
 {
     bool any = false;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
@@ -331,7 +349,7 @@ static uint32_t serve(struct session *s, uint32_t budget)
     bool behind = false;
     uint32_t index = 0, first = flow == NULL || flow->full ? 0 : flow->turn;
     if (first > 0) flow->turn = 0;
-    begin_round_if_due(s);
+    begin_rotation_if_due(s);
     for (struct sub *sub = sub_first(s), *next; sub != NULL; sub = next, index++) {
         next = sub_next(sub);
         if (index < first || sub->had_turn || !can_catch_up(sub)) continue;
@@ -356,6 +374,7 @@ bool hub_pump(struct hub *h)
 {
     uint32_t budget = PUMP_BUDGET;
     h->inline_left = PUMP_BUDGET;
+    (void)tree_reader_work(&h->sources.trees, WALK_BUDGET);
     /* Each at most once a call, so that output is flushed between. */
     const struct dun_slist_node *last = dun_slist_last(&h->lagging);
     while (!dun_slist_empty(&h->lagging) && budget > 0) {
@@ -363,7 +382,7 @@ bool hub_pump(struct hub *h)
         budget = serve(DUN_CONTAINER(n, struct session, in_lagging), budget);
         if (n == last) break;
     }
-    return !dun_slist_empty(&h->lagging);
+    return hub_pump_due(h);
 }
 
 /* ---- all sessions ---- */

@@ -22,8 +22,10 @@
 #include "base/map.h"
 #include "base/prng.h"
 #include "base/rate.h"
+#include "store/tree_reader.h"
 #include "transport/codec/filter.h"
 #include "transport/hub/backend.h"
+#include "transport/hub/batch.h"
 #include "transport/hub/bus.h"
 #include "transport/hub/coalesce.h"
 #include "transport/hub/conflate.h"
@@ -53,6 +55,7 @@ struct hub_publish {
     bool from_client;               /* a client that may create only so many channels */
     /* @data came as bytes and has the mark (payload.h), but it would do as JSON. */
     bool reads_as_json;
+    enum hub_retain { HUB_RETAIN_USUAL, HUB_RETAIN_YES, HUB_RETAIN_NO } retain; /* in a tree */
     struct store_publish_options options;
 };
 
@@ -86,6 +89,8 @@ struct hub_ops {
     bool (*readable)(void *ctx);
     /* May the log of a replicated group lack what was committed a moment ago? NULL: never. */
     bool (*lags)(void *ctx, uint32_t group);
+    /* Has the cluster been upgraded, so that all its peers know trees? NULL: it has. */
+    bool (*upgraded)(void *ctx);
     /* Begins a change of voters, and fills in its result at once.
      * Errors: DUN_E_UNREADY; DUN_E_TIMEOUT if an edge's voter has not responded. */
     dun_err (*change_voters)(void *ctx, struct hub_change *c);
@@ -133,7 +138,10 @@ struct hub_sources {
     struct feed_source feed;
     struct cache_source cache;      /* takes the place of `replicated` while the peer is an edge */
     struct cache_source feed_cache; /* takes the place of `feed` while relays_feeds is set */
+    struct tree_reader trees;
+    struct cache_source tree_cache; /* takes the place of `trees` while relays_trees is set */
     bool relays_feeds;              /* this edge gets the feeds' channels from its voter */
+    bool relays_trees;              /* the store shows its cache; see hub_follow_store() */
 };
 
 /* See backfill.h. */
@@ -218,6 +226,9 @@ struct hub {
     size_t lookup_bytes;     /* the size of those publishes */
 
     struct hub_backfills backfills;
+    struct batches batches;
+    struct dun_list round_retries; /* see round.h */
+    uint32_t round_count;
     struct conflation conflation;
     struct large large;
     struct hub_moves moves;
@@ -272,6 +283,9 @@ void hub_replied(struct hub *h, const struct node_reply *r);
 void hub_completed(struct hub *h, const struct log_page *page);
 /* edge_status.turn has changed. Unless it is 0, opens all channels; their clients go on. */
 void hub_set_turn(struct hub *h, uint64_t turn);
+/* Moves the channels of trees to the cache once the store shows that. Their cursors can always resume,
+ * so unlike other channels they need not be open on both sides while the peer changes its role. */
+void hub_follow_store(struct hub *h);
 /* The peer has begun to read the sources itself; see hub_feeds.begin_reading. */
 void hub_read_feeds(struct hub *h);
 /* Answers all publishes in flight; their outcome is unknown. */
@@ -286,6 +300,10 @@ bool hub_drain(struct hub *h, uint32_t max);
 void hub_tick(struct hub *h);
 /* Lets cursors that are behind catch up, by a bounded number of messages. true: call again soon. */
 bool hub_pump(struct hub *h);
+static inline bool hub_pump_due(const struct hub *h)
+{
+    return !dun_slist_empty(&h->lagging) || tree_reader_has_work(&h->sources.trees);
+}
 /* Call this after all input was processed. Calls the flush hook, and starts the read barriers that
  * clients wait for. true: some work must wait; call again soon. */
 bool hub_barriers(struct hub *h);
@@ -362,7 +380,8 @@ struct hub_encoded {
         bool numbered;
     } at[HUB_ENCODED_MAX];
     struct filter_tags tags;
-    bool has_tags; /* they are read */
+    struct dun_buf tags_text; /* which they may point into */
+    bool has_tags;            /* they are read */
 };
 /* Where the bytes in this encoding belong, with the message's position if @numbered. NULL is there
  * until the caller has made them. */

@@ -1,6 +1,8 @@
 /* transport/hub/log.c: see the header. */
 #include "transport/hub/log.h"
 
+#include "store/cache.h"
+#include "store/pattern.h"
 #include "transport/hub/options.h"
 
 static void host_lock(void *hub, uint32_t group)
@@ -38,6 +40,36 @@ static dun_err request_of_node(void *hub, const struct edge_request *r)
     return h->ops.edge(h->ops.ctx, r);
 }
 
+static void take_page(void *hub, const struct log_page *page)
+{
+    hub_completed(hub, page);
+}
+
+static void take_aliases(void *hub, struct store_msg *const *msgs, uint32_t count)
+{
+    hub_deliver(hub, msgs, count);
+}
+
+static void sync_tree(struct log_source *s, struct log_waiter *w, uint64_t now_us)
+{
+    struct log_source *groups = &((struct hub *)s->host->ctx)->sources.replicated.log;
+    groups->ops->sync(groups, w, now_us);
+}
+
+static void init_trees(struct hub *h)
+{
+    enum { PATTERN_LOGS_SHARE = 8 /* of the store's memory, for all workers */ };
+    static const struct tree_reader_ops ops = {
+        .page = take_page, .aliases = take_aliases, .admit = replicated_admit, .sync = sync_tree};
+    struct hub_sources *s = &h->sources;
+    uint32_t workers = h->options->worker_count != 0 ? h->options->worker_count : 1;
+    tree_reader_init(&s->trees, &s->host, h->store, h->options->group_count, &ops,
+                     store_max_memory(h->store) / PATTERN_LOGS_SHARE / workers);
+    s->trees.log.sync_ms = s->replicated.log.sync_ms;
+    cache_source_init(&s->tree_cache, &s->replicated, NULL, request_of_node);
+    s->tree_cache.log.sparse = true;
+}
+
 void hub_log_init(struct hub *h, const struct hub_feeds *feeds)
 {
     struct hub_sources *s = &h->sources;
@@ -49,6 +81,7 @@ void hub_log_init(struct hub *h, const struct hub_feeds *feeds)
     if (feeds != NULL) feed_source_init(&s->feed, &s->host, feeds);
     cache_source_init(&s->cache, &s->replicated, NULL, request_of_node);
     cache_source_init(&s->feed_cache, &s->replicated, &s->feed.log, request_of_node);
+    init_trees(h);
 }
 
 struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
@@ -59,6 +92,7 @@ struct hub_log hub_log_of(const struct hub *h, const struct hub_namespace *ns,
     struct log_source *source = s->cache.turn != 0 ? &s->cache.log : &s->replicated.log;
     if (ns != NULL && hub_source_feeds(ns->source) && h->ops.feeds != NULL)
         source = s->relays_feeds ? &s->feed_cache.log : &s->feed.log;
+    if (pattern_in_tree(channel)) source = s->relays_trees ? &s->tree_cache.log : &s->trees.log;
     return (struct hub_log){source, log_group_of(source, channel)};
 }
 
@@ -84,7 +118,8 @@ dun_err hub_log_fetch(struct hub *h, struct session *s, struct waiter *w, const 
                       struct dun_slice channel, const struct log_range *range)
 {
     dun_err e = wait_for_page(h, s, w, log->source, channel, range);
-    if (e == DUN_OK && !log->source->standalone) counter_add(&h->counters, COUNTER_CACHE_MISSES, 1);
+    if (e == DUN_OK && !log->source->standalone && log->source != &h->sources.trees.log)
+        counter_add(&h->counters, COUNTER_CACHE_MISSES, 1);
     return e;
 }
 
@@ -100,7 +135,7 @@ bool hub_log_takes_subscribers(const struct hub *h, const struct hub_log *log)
 
 bool hub_log_fetches_history(const struct hub *h, const struct hub_log *log)
 {
-    return h->serving || (h->feeds_only && log->source->sparse);
+    return h->serving || (h->feeds_only && log->source->fed);
 }
 
 bool hub_log_shows_history(const struct hub *h, const struct hub_log *log)

@@ -9,6 +9,16 @@
 /* Values of conflation_ms. With SLOW there is no interval: only a client that is behind skips messages. */
 enum { HUB_CONFLATION_SLOW = 1, HUB_CONFLATION_MS_MIN = 10, HUB_CONFLATION_MS_MAX = 60000 };
 
+enum { HUB_PATTERNS_MAX = 64 };
+
+#define HUB_USER_MARK "{user}"
+
+/* Names and patterns in a tree, without its root, and with HUB_USER_MARK for the user's id. */
+struct hub_patterns {
+    uint32_t count;
+    const char *at[HUB_PATTERNS_MAX]; /* borrowed */
+};
+
 struct hub_namespace {
     struct store_namespace store;     /* its name, and what the store keeps */
     uint64_t last_value_ttl_ms;       /* 0: for ever */
@@ -21,7 +31,9 @@ struct hub_namespace {
     bool force_recovery, allow_recovery;
     bool force_positioning, allow_positioning;
     bool allow_tags_filter;
-    bool occupancy_events;                               /* see webhook.h */
+    bool allow_wildcards;
+    struct hub_patterns subscribe_patterns, publish_patterns; /* see acl.h */
+    bool occupancy_events;                                    /* see webhook.h */
     bool subscribe_proxy_enabled, publish_proxy_enabled; /* the backend decides, not allow_... */
     bool presence, join_leave, force_push_join_leave;
     bool allow_subscribe_for_client, allow_subscribe_for_anonymous;
@@ -37,6 +49,12 @@ struct hub_namespace {
 static inline bool hub_namespace_has_history(const struct hub_namespace *ns)
 {
     return store_namespace_has_history(&ns->store);
+}
+
+/* See store/pattern.h. */
+static inline bool hub_namespace_is_tree(const struct hub_namespace *ns)
+{
+    return ns->store.name[0] == '@';
 }
 
 /* Are the newest messages of its channels replicated state? */

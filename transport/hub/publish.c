@@ -27,9 +27,9 @@ static dun_err check_client_limits(struct session *s, const struct hub_publish *
 /* Brings the payload into the form that the namespace stores. */
 static dun_err choose_data(const struct hub *h, struct hub_publish *pub)
 {
-    bool binary = pub->ns->publication_data_format != 0;
-    if (pub->reads_as_json && !binary) pub->data = payload_bytes(pub->data);
-    if (payload_is_binary(pub->data) && !binary) return DUN_E_MALFORMED;
+    bool tree = hub_namespace_is_tree(pub->ns), binary = pub->ns->publication_data_format != 0;
+    if (pub->reads_as_json && (tree || !binary)) pub->data = payload_bytes(pub->data);
+    if (payload_is_binary(pub->data) && !binary && !tree) return DUN_E_MALFORMED;
     return pub->data.len > hub_max_message_size(h->options) ? DUN_E_TOO_BIG : DUN_OK;
 }
 
@@ -38,15 +38,21 @@ static dun_err choose_data(const struct hub *h, struct hub_publish *pub)
 static dun_err choose_options(struct hub *h, struct hub_publish *pub)
 {
     struct store_publish_options *o = &pub->options;
+    bool tree = hub_namespace_is_tree(pub->ns);
     bool replicated = pub->ns->source == HUB_SOURCE_CLUSTER;
     bool stored = replicated && hub_namespace_has_history(pub->ns);
-    if (o->skip_history && !replicated && !pub->from_client) return DUN_E_CONFIG;
+    bool cannot_skip = o->skip_history && (tree || !replicated);
+    bool cannot_retain = pub->retain != HUB_RETAIN_USUAL && !tree;
+    if (cannot_skip && !pub->from_client) return DUN_E_CONFIG;
+    if (cannot_skip) o->skip_history = false;
     bool loses_version = o->version != 0 && (!stored || o->skip_history);
-    if (loses_version || (o->skip_history && !replicated))
+    if (loses_version || cannot_skip || cannot_retain)
         counter_add(&h->counters, COUNTER_OPTIONS_IGNORED, 1);
     if (loses_version || o->version == 0) o->version = o->version_epoch = 0;
     o->skip_history = o->skip_history && stored;
-    o->keep = hub_namespace_has_values(pub->ns) && !o->skip_history;
+    o->keep = tree && pub->retain != HUB_RETAIN_USUAL
+                  ? pub->retain == HUB_RETAIN_YES
+                  : hub_namespace_has_values(pub->ns) && !o->skip_history;
     o->value_ttl_ms = o->keep ? pub->ns->last_value_ttl_ms : 0;
     return DUN_OK;
 }
@@ -61,7 +67,8 @@ dun_err publish_submit(struct hub *h, const struct publish_request *q)
                                                                             : ACCESS_BY_SERVER,
                                      .channel = p.channel,
                                      .session = q->session,
-                                     .user = q->user};
+                                     .user = q->user,
+                                     .acl = q->acl};
     dun_err access = access_decide(h, &request, &grant);
     if (access != DUN_OK && access != DUN_E_MORE) return access;
     p.ns = access == DUN_OK ? grant.ns : hub_ns(h, p.channel);

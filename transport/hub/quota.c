@@ -1,13 +1,14 @@
 /* transport/hub/quota.c: limits how many channels clients create a minute.
  * Why: a channel takes memory at every peer, and a new name costs its client nothing. One client
  * created 60,000 in half a second, and their messages pushed out the history of all other channels.
- * How: the first message of a channel has seq 1, so the answer to a publish shows whether it
- * created one. Only when a limit is reached do we look up whether the channel exists; if it does,
+ * How: the answer to a publish says whether it created one; from a voter of release 0.2.0, its
+ * seq 1 says so. Only when a limit is reached do we look up whether the channel exists; if it does,
  * the client may still publish to it. Publishes in flight count as new channels, so a client cannot
  * exceed its limit with one burst. The server API is not limited: it is for the operator.
  * An edge may not know whether the channel exists. Then the publish waits for its voter's word. */
 #include "transport/hub/quota.h"
 
+#include "store/pattern.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/pending.h"
@@ -34,15 +35,25 @@ static uint32_t begun_in(const struct hub *h, const struct hub_namespace *ns)
     return begun(h, (uint32_t)(v >> 32), (uint32_t)v);
 }
 
+static uint32_t client_max(const struct hub *h)
+{
+    return h->options->new_channels != 0 ? h->options->new_channels
+                                         : DUN_CLIENT_NEW_CHANNELS_DEFAULT;
+}
+
 static bool has_room(const struct session *s, const struct hub_namespace *ns)
 {
     const struct hub *h = s->hub;
-    uint32_t max = h->options->new_channels, ns_max = ns->new_channels;
-    if (max == 0) max = DUN_CLIENT_NEW_CHANNELS_DEFAULT;
+    uint32_t max = client_max(h), ns_max = ns->new_channels;
     if (ns_max == 0) ns_max = DUN_NAMESPACE_NEW_CHANNELS_DEFAULT;
     uint64_t mine =
         (uint64_t)begun(h, s->extra->begun.window, s->extra->begun.used) + s->pending_count;
     return mine < max && begun_in(h, ns) < ns_max;
+}
+
+static bool exists(const struct store_position *pos)
+{
+    return pos->seq != 0 && !pos->absent;
 }
 
 /* A fetch of a channel's position, which all publishes to that channel share. */
@@ -68,7 +79,8 @@ enum quota_verdict quota_check(struct session *s, const struct hub_namespace *ns
     struct log_query q = hub_log_query(&log, channel);
     struct log_span span;
     if (hub_log_locate(h, &log, &q, &span) == LOG_RETRY) return QUOTA_HOLD;
-    if (span.pos.seq != 0) return QUOTA_ALLOW;
+    if (span.pos.cached && pattern_in_tree(channel)) return QUOTA_HOLD;
+    if (exists(&span.pos)) return QUOTA_ALLOW;
     counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
     return QUOTA_REFUSE;
 }
@@ -131,7 +143,7 @@ static void on_position(struct waiter *w, bool came, const struct log_page *page
     if (s->phase == SESSION_OPEN) {
         struct node_reply r = {.err = came ? DUN_OK : DUN_E_OVERLOADED};
         p->ns = hub_ns(h, p->channel); /* a reload may have moved it */
-        if (came && page->position.seq == 0 && !has_room(s, p->ns)) {
+        if (came && !exists(&page->position) && !has_room(s, p->ns)) {
             counter_add(&h->counters, COUNTER_CHANNELS_REFUSED, 1);
             r.err = DUN_E_FULL;
         }
@@ -184,4 +196,21 @@ void quota_begun(struct hub *h, struct session *s, uint8_t ns)
     do
         next = (uint64_t)minute << 32 | (begun(h, (uint32_t)(old >> 32), (uint32_t)old) + 1u);
     while (!atomic_compare_exchange_weak(all, &old, next));
+}
+
+bool quota_admits_pattern(const struct session *s, const struct hub_namespace *ns,
+                          struct dun_slice pattern, bool resumes)
+{
+    const struct hub *h = s->hub;
+    uint32_t mine = begun(h, s->extra->begun.window, s->extra->begun.used);
+    if (hub_find(h, pattern) != NULL) return true;
+    return resumes ? mine < client_max(h) || mine < hub_channel_limit(h->options) : has_room(s, ns);
+}
+
+void quota_pattern_opened(struct session *s, const struct hub_namespace *ns, bool resumes)
+{
+    if (resumes)
+        dun_rate_window_take(&session_extra(s)->begun, minute_of(s->hub), 1, UINT32_MAX);
+    else
+        quota_begun(s->hub, s, (uint8_t)(ns - s->hub->options->namespaces));
 }

@@ -20,4 +20,10 @@ bool quota_remembers(const struct session *s);
 /* Counts a new channel in namespace @ns. @s: the client; NULL: it has disconnected. */
 void quota_begun(struct hub *h, struct session *s, uint8_t ns);
 
+/* A pattern that is new to its worker counts as a new channel. If its client @resumes, it counts only for
+ * that client, since all clients of a dead peer come at once. */
+bool quota_admits_pattern(const struct session *s, const struct hub_namespace *ns,
+                          struct dun_slice pattern, bool resumes);
+void quota_pattern_opened(struct session *s, const struct hub_namespace *ns, bool resumes);
+
 #endif

@@ -17,6 +17,7 @@
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
 #include "transport/hub/resume_reply.h"
+#include "transport/hub/resume_tree.h"
 
 enum {
     /* In a channel with at least this many subscribers, pages begin at a multiple of PAGE_ALIGN.
@@ -306,13 +307,12 @@ static dun_err wait_for_step(const struct attempt *a, enum step step)
     return e == DUN_OK || e == DUN_E_UNREADY ? e : DUN_E_IO;
 }
 
-static void send_reply(const struct subscribe *sb, struct sub_start *st)
+void sub_reply(struct sub *sub, bool recover, struct sub_start *st)
 {
-    struct sub *sub = sb->sub;
     struct session *s = sub->owner;
     if (st->err == DUN_OK) {
-        if (sb->recover) counter_add(&s->hub->counters, COUNTER_RESUMED + st->gap.reason, 1);
-        sub_unpark(sub); /* may free @sb */
+        if (recover) counter_add(&s->hub->counters, COUNTER_RESUMED + st->gap.reason, 1);
+        sub_unpark(sub); /* may free the subscribe */
         DUN_ASSERT(!sub->started);
         sub->started = true;
         hub_log_subscribed(s->hub, sub->channel);
@@ -351,7 +351,7 @@ static void try_subscribe(struct subscribe *sb, const struct log_page *page)
         a.st.err = DUN_E_IO;
         sub->owner->unserved = true;
     }
-    send_reply(sb, &a.st);
+    sub_reply(sb->sub, sb->recover, &a.st);
 }
 
 static void on_waited(struct waiter *w, bool ok, const struct log_page *page)
@@ -363,12 +363,16 @@ static void on_waited(struct waiter *w, bool ok, const struct log_page *page)
     if (ok || syncs)
         try_subscribe(sb, page);
     else
-        send_reply(sb, &(struct sub_start){.err = DUN_E_IO});
+        sub_reply(sb->sub, sb->recover, &(struct sub_start){.err = DUN_E_IO});
 }
 
 void sub_start(struct sub *sub, const struct sub_resume *r)
 {
     DUN_ASSERT(sub->extra->parked == NULL && sub->owner->encoding != NULL);
+    if (hub_namespace_is_tree(sub->channel->ns)) {
+        resume_tree(sub, r);
+        return;
+    }
     const struct log_source *source = sub->channel->log.source;
     struct subscribe sb = {.waiter.done = on_waited,
                            .sub = sub,

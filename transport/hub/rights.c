@@ -13,7 +13,7 @@ enum { ORIGIN_MAX = 300 /* scheme, host name and port; bounds the work for a pat
 /* Channels that need a subscription token. Only their subscribers may publish or read there. */
 static bool is_private(const struct hub_namespace *ns, struct dun_slice channel)
 {
-    if (channel.len == 0) return false;
+    if (channel.len == 0 || hub_namespace_is_tree(ns)) return false;
     /* '$' needs a token; '#' limits it to users, if an option allows these to come without one. */
     return channel.data[0] == '$' ||
            (!ns->plain_hash && memchr(channel.data, '#', channel.len) != NULL);

@@ -19,6 +19,8 @@
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
+#include "transport/hub/round.h"
+#include "transport/hub/shown.h"
 
 enum {
     FILTER_UNIT = 128,        /* bytes of filter and tags that cost as much as encoding a message */
@@ -34,7 +36,7 @@ struct sub_extra *sub_extra(struct sub *sub)
     return sub->own_extra;
 }
 
-static void sub_trim(struct sub *sub)
+void sub_trim_extra(struct sub *sub)
 {
     if (sub->extra == &no_extra || memcmp(sub->extra, &no_extra, sizeof no_extra) != 0) return;
     dun_free(sub->own_extra);
@@ -47,7 +49,7 @@ void sub_unpark(struct sub *sub)
     wait_leave(sub->extra->parked);
     dun_free(sub->extra->parked);
     sub_extra(sub)->parked = NULL;
-    sub_trim(sub);
+    sub_trim_extra(sub);
 }
 
 void sub_end_backfill(struct sub *sub)
@@ -55,7 +57,7 @@ void sub_end_backfill(struct sub *sub)
     if (sub->extra->backfill == NULL) return;
     backfill_destroy(sub->owner->hub, sub->extra->backfill);
     sub_extra(sub)->backfill = NULL;
-    sub_trim(sub);
+    sub_trim_extra(sub);
 }
 
 void sub_set_delivery(struct sub *sub, struct dun_slice filter, const struct hub_encoding *encoding)
@@ -70,14 +72,14 @@ void sub_renew(struct sub *sub, const struct sub_options *o)
     if (sub->extra == &no_extra && o->expires_s == 0 && o->chan_info.len == 0) return;
     sub_extra(sub)->expires_s = o->expires_s;
     dun_blob_set(&sub_extra(sub)->chan_info, o->chan_info);
-    sub_trim(sub);
+    sub_trim_extra(sub);
 }
 
 void sub_drop_data(struct sub *sub)
 {
     if (sub->extra->data == NULL) return;
     dun_blob_set(&sub_extra(sub)->data, dun_slice("", 0));
-    sub_trim(sub);
+    sub_trim_extra(sub);
 }
 
 struct sub *sub_find(const struct session *s, struct dun_slice channel)
@@ -90,14 +92,14 @@ struct sub *sub_find(const struct session *s, struct dun_slice channel)
 bool sub_any_in(const struct session *s, bool feed)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->channel->log.source->sparse == feed) return true;
+        if (sub->channel->log.source->fed == feed) return true;
     return false;
 }
 
 bool sub_is_beside_feeds(const struct sub *sub)
 {
     const struct session *s = sub->owner;
-    return s->hub->feeds_only && !sub->channel->log.source->sparse && sub_any_in(s, true);
+    return s->hub->feeds_only && !sub->channel->log.source->fed && sub_any_in(s, true);
 }
 
 bool sub_state_fits(const struct session *s, size_t filter, size_t info, const struct sub *renewed)
@@ -155,9 +157,10 @@ void sub_destroy(struct sub *sub)
     dun_list_remove(&sub->in_channel);
     sub->channel->sub_count--;
     s->hub->sub_count--;
-    hub_release(s->hub, sub->channel);
     sub_unpark(sub);
     sub_end_backfill(sub);
+    round_end(sub);
+    hub_release(s->hub, sub->channel);
     dun_blob_unref(sub->extra->filter);
     dun_blob_unref(sub->extra->chan_info);
     dun_blob_unref(sub->extra->data);
@@ -180,8 +183,7 @@ void sub_reply_holds(struct sub *sub, const struct sub_start *st, bool holds)
     hub_lag(sub->owner);
 }
 
-/* Moves the cursor to @seq in @epoch, past messages that the client does not get. */
-static void skip_to(struct sub *sub, uint64_t epoch, uint64_t seq)
+void sub_skip_to(struct sub *sub, uint64_t epoch, uint64_t seq)
 {
     sub->epoch = epoch;
     sub->seq = seq;
@@ -190,7 +192,7 @@ static void skip_to(struct sub *sub, uint64_t epoch, uint64_t seq)
 
 void sub_skip_gap(struct sub *sub, const struct sub_gap *gap)
 {
-    skip_to(sub, gap->epoch, gap->to);
+    sub_skip_to(sub, gap->epoch, gap->to);
 }
 
 /* The unsent bytes above which the cursor of @sub waits in its log. */
@@ -244,7 +246,7 @@ static bool send(struct sub *sub, struct store_msg *m, uint64_t epoch,
     return true;
 }
 
-static const struct hub_encoding *encoding_of(const struct sub *sub)
+const struct hub_encoding *sub_encoding(const struct sub *sub)
 {
     return sub->extra->encoding != NULL ? sub->extra->encoding : sub->owner->encoding;
 }
@@ -254,7 +256,7 @@ static bool passes_filter(const struct sub *sub, const struct store_msg *m,
                           struct hub_encoded *about)
 {
     if (sub->extra->filter == NULL) return true;
-    if (!about->has_tags) filter_tags_init(&about->tags, m->tags);
+    if (!about->has_tags) filter_tags_init(&about->tags, shown_tags(m, &about->tags_text));
     about->has_tags = true;
     return filter_passes(dun_blob_slice(sub->extra->filter), &about->tags);
 }
@@ -270,10 +272,10 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m)
 /* Sends a message as it is committed, to many at once. This may end the subscription. */
 static void send_live(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded)
 {
-    const struct hub_encoding *by = encoding_of(sub);
+    const struct hub_encoding *by = sub_encoding(sub);
     const struct store_msg *last = sub->channel->last;
     if (!passes_filter(sub, m, encoded)) {
-        skip_to(sub, m->epoch, m->seq);
+        sub_skip_to(sub, m->epoch, m->seq);
         return;
     }
     if (by->changes != NULL && sub->based && last != NULL && last->seq == m->prev_seq &&
@@ -302,7 +304,7 @@ static uint32_t room_without_history(const struct session *s)
 static void offer_unlogged(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
-    const struct hub_encoding *by = encoding_of(sub);
+    const struct hub_encoding *by = sub_encoding(sub);
     if (s->quiet || !passes_filter(sub, m, encoded)) return;
     if (s->blocked && s->out_bytes > room_without_history(s)) {
         too_slow(s);
@@ -316,7 +318,7 @@ static bool takes_run(const struct sub *sub, const struct store_msg *first)
 {
     const struct session *s = sub->owner;
     const struct sub_extra *x = sub->extra;
-    const struct hub_encoding *by = encoding_of(sub);
+    const struct hub_encoding *by = sub_encoding(sub);
     if (x->parked != NULL || x->backfill != NULL || x->filter != NULL || sub->conflated)
         return false;
     if (by->precede != NULL || by->changes != NULL || s->quiet || s->blocked) return false;
@@ -328,7 +330,7 @@ static bool takes_run(const struct sub *sub, const struct store_msg *first)
 static struct dun_blob *encode_run(const struct sub *sub, struct store_msg *const *run,
                                    uint32_t count)
 {
-    const struct hub_encoding *by = encoding_of(sub);
+    const struct hub_encoding *by = sub_encoding(sub);
     struct dun_buf b = {0};
     dun_blob_begin(&b, count * (run[0]->channel_len + run[0]->data.len + AROUND));
     size_t empty = b.len;
@@ -347,7 +349,7 @@ static bool send_run(struct sub *sub, struct store_msg *const *run, uint32_t cou
                      struct hub_encoded *encoded)
 {
     struct session *s = sub->owner;
-    struct dun_blob **blob = hub_encoded(encoded, encoding_of(sub), sub->numbered);
+    struct dun_blob **blob = hub_encoded(encoded, sub_encoding(sub), sub->numbered);
     if (*blob == NULL) *blob = encode_run(sub, run, count);
     uint32_t len = (*blob)->len;
     if (len == 0 || s->out_bytes + len > session_out_room(s, OUT_SOFT_MAX)) return false;
@@ -368,8 +370,9 @@ bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t
     return all;
 }
 
-static void fall_behind(struct sub *sub)
+void sub_fall_behind(struct sub *sub)
 {
+    round_note_news(sub);
     sub->behind = true;
     hub_lag(sub->owner);
 }
@@ -384,9 +387,9 @@ static void offer_plain(struct sub *sub, struct store_msg *m, struct hub_encoded
 {
     struct session *s = sub->owner;
     if (log_is_hole(m) || s->quiet) {
-        skip_to(sub, m->epoch, m->seq);
+        sub_skip_to(sub, m->epoch, m->seq);
     } else if (m->prev_seq > sub->seq && !sub->channel->log.source->sparse) {
-        fall_behind(sub); /* the messages that follow a snapshot come before its hub_resync() */
+        sub_fall_behind(sub); /* the messages that follow a snapshot come before its hub_resync() */
     } else if (s->blocked && s->out_bytes > room_without_history(s)) {
         too_slow(s);
     } else {
@@ -415,6 +418,7 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
         return;
     }
     if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
+    if (sub->extra->round != NULL) round_note_news(sub);
     /* A client that gets no gaps knows of no epochs, so only the seqs have to adjoin. No log keeps @m
      * for a plain cursor, so that takes it even if it has yet to compare with the log. */
     bool follows =
@@ -427,7 +431,7 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
     }
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
     bool adjoins = m->prev_seq <= sub->seq || m->prev_guessed;
-    adjoins |= sub->conflated && !log_is_hole(m);
+    adjoins |= sub->conflated && !log_is_hole(m) && !m->is_alias; /* a pattern has other channels */
     bool next = (follows || (m->epoch == sub->epoch && adjoins)) && !log_is_hole(m);
     uint32_t max = sub->channel->history ? room_with_history(sub) : room_without_history(s);
     bool room = !s->quiet && s->out_bytes < max && (!s->blocked || !sub->channel->history);
@@ -438,12 +442,11 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
     if (next && room && send_conflated(sub, m, encoded)) return;
     /* If the log drops @m too, the backfill begins there, and not at an old idle position. */
     if (sub->channel->log.source->sparse && m->epoch == sub->epoch && adjoins)
-        skip_to(sub, sub->epoch, m->seq - 1);
-    fall_behind(sub);
+        sub_skip_to(sub, sub->epoch, m->seq - 1);
+    sub_fall_behind(sub);
 }
 
-/* Ends @sub; see (4). The client keeps its other subscriptions if its protocol allows that. */
-static void interrupt(struct sub *sub, enum hub_gap reason)
+void sub_interrupt(struct sub *sub, enum hub_gap reason)
 {
     struct session *s = sub->owner;
     if (s->phase != SESSION_OPEN) return;
@@ -458,22 +461,23 @@ void sub_take_notice(struct sub *sub, const struct store_msg *notice)
 {
     DUN_ASSERT(sub->started && store_msg_is_notice(notice));
     if (notice->kind == STORE_MSG_MISSED) {
-        if (!sub->owner->quiet) interrupt(sub, HUB_GAP_EXPIRED);
+        if (!sub->owner->quiet) sub_interrupt(sub, HUB_GAP_EXPIRED);
         return;
     }
     bool sparse = sub->channel->log.source->sparse;
     bool same_epoch = notice->epoch == sub->epoch, skips = notice->prev_seq > sub->seq;
     /* The log may be ahead of this worker, so a cursor that has lost nothing must not read it: without
      * history it would find a gap. But only the log shows whether a feed's key has been elsewhere. */
-    bool may_have_moved = sparse && !is_plain(sub) && !DUN_MUTATE(MUTATION_RETURN_IGNORED);
+    bool may_have_moved =
+        sub->channel->log.source->fed && !is_plain(sub) && !DUN_MUTATE(MUTATION_RETURN_IGNORED);
     if (same_epoch && !skips && !may_have_moved) return;
     if (!same_epoch && is_plain(sub) && !sub->behind && (sparse || !skips))
-        skip_to(sub, notice->epoch, notice->prev_seq);
+        sub_skip_to(sub, notice->epoch, notice->prev_seq);
     else
-        fall_behind(sub);
+        sub_fall_behind(sub);
 }
 
-static struct log_query query_of(const struct sub *sub)
+struct log_query sub_query(const struct sub *sub)
 {
     struct log_query q = hub_log_query(&sub->channel->log, hub_channel_name(sub->channel));
     q.has_position = true;
@@ -488,16 +492,17 @@ bool sub_advance_idle(struct session *s)
     bool any = false;
     for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
         const struct hub_channel *c = sub->channel;
-        if (!c->log.source->standalone || !sub->numbered || !sub->started) continue;
+        bool walked = c->log.source == &h->sources.trees.log;
+        if (!(c->log.source->standalone || walked) || !sub->numbered || !sub->started) continue;
         any = true;
         if (sub->behind) continue;
-        struct log_query q = query_of(sub);
+        struct log_query q = sub_query(sub);
         struct log_span span;
         bool held = hub_log_locate(h, &c->log, &q, &span) == LOG_HELD;
-        if (held && span.next > sub->seq) skip_to(sub, sub->epoch, span.next);
+        if (held && span.next > sub->seq) sub_skip_to(sub, sub->epoch, span.next);
         if (DUN_MUTATE(MUTATION_IDLE_SKIPS) && span.pos.epoch == sub->epoch &&
             span.pos.seq > sub->seq)
-            skip_to(sub, sub->epoch, span.pos.seq);
+            sub_skip_to(sub, sub->epoch, span.pos.seq);
     }
     return any;
 }
@@ -514,13 +519,16 @@ static void lose(struct sub *sub, struct sub_gap gap)
 {
     bool new_epoch = gap.reason == HUB_GAP_EPOCH_CHANGED;
     sub_end_backfill(sub);
-    if (sub_gets_gaps(sub)) {
+    if (hub_namespace_is_tree(sub->channel->ns)) {
+        sub_interrupt(sub,
+                      gap.reason); /* its next subscribe tells the gap, and gives it the values */
+    } else if (sub_gets_gaps(sub)) {
         tell_lost(sub, &gap);
     } else if (new_epoch && (sub->channel->log.source->sparse || gap.to <= sub->seq)) {
         sub_skip_gap(sub, &gap); /* the seqs show no loss, and the client knows of no epochs */
         sub->behind = sub->conflated || sub->channel->ns->last_value; /* see sub_after_gap() */
     } else if (new_epoch || is_plain(sub)) {
-        interrupt(sub, gap.reason);
+        sub_interrupt(sub, gap.reason);
     } else {
         too_slow(sub->owner);
     }
@@ -530,8 +538,16 @@ static void lose(struct sub *sub, struct sub_gap gap)
 static void step_over(struct sub *sub, const struct store_msg *hole)
 {
     struct sub_gap gap = sub_gap_at(hole, hole);
-    skip_to(sub, sub->epoch, hole->seq);
+    sub_skip_to(sub, sub->epoch, hole->seq);
     if (sub_gets_gaps(sub)) tell_lost(sub, &gap);
+}
+
+uint32_t sub_send(struct sub *sub, struct store_msg *m, uint64_t epoch, struct dun_blob **blob)
+{
+    bool sent = send(sub, m, epoch, sub_encoding(sub), blob);
+    sub->had_turn = sub->conflated;
+    flow_sent(sub->owner, (*blob)->len);
+    return sent ? 1 + (uint32_t)(m->data.len / HUB_PUMP_UNIT) : 0;
 }
 
 /* Sends a message that others have had. Returns the work done; 0: see send(). */
@@ -542,19 +558,15 @@ static uint32_t catch_up_by(struct sub *sub, struct store_msg *m, uint64_t epoch
     uint32_t filtering = filter == NULL ? 0 : (uint32_t)((filter->len + m->tags.len) / FILTER_UNIT);
     struct dun_blob *blob = NULL;
     if (!sub_wants(sub, m)) {
-        skip_to(sub, epoch, m->seq);
+        sub_skip_to(sub, epoch, m->seq);
         return 1 + filtering;
     }
-    bool sent = send(sub, m, epoch, encoding_of(sub), &blob);
-    uint32_t spent = sent ? 1 + filtering + (uint32_t)(m->data.len / HUB_PUMP_UNIT) : 0;
-    sub->had_turn = sub->conflated;
-    flow_sent(sub->owner, blob->len);
+    uint32_t spent = sub_send(sub, m, epoch, &blob);
     dun_blob_unref(blob);
-    return spent;
+    return spent == 0 ? 0 : spent + filtering;
 }
 
-/* Whether the client has room for @m, which its cursor has read from a log. */
-static bool has_room_for(const struct sub *sub, const struct store_msg *m)
+bool sub_has_room(const struct sub *sub, const struct store_msg *m)
 {
     return sub->owner->out_bytes < room_with_history(sub) && flow_admits(sub, m);
 }
@@ -564,7 +576,7 @@ static bool has_room_for(const struct sub *sub, const struct store_msg *m)
 /* With conflation or in cache mode, a later message makes up for this one. */
 static bool is_superseded(const struct sub *sub, const struct backfill *b)
 {
-    return sub->channel->log.source->sparse && sub_needs_only_newest(sub) && b->at + 1 < b->count &&
+    return sub->channel->log.source->fed && sub_needs_only_newest(sub) && b->at + 1 < b->count &&
            !log_is_hole(b->msgs[b->at + 1]);
 }
 
@@ -574,7 +586,7 @@ static uint32_t send_backfill(struct sub *sub, uint32_t max)
     struct session *s = sub->owner;
     struct backfill *b = sub->extra->backfill;
     uint32_t spent = 1;
-    while (b->at < b->count && spent <= max && has_room_for(sub, b->msgs[b->at])) {
+    while (b->at < b->count && spent <= max && sub_has_room(sub, b->msgs[b->at])) {
         struct store_msg *m = b->msgs[b->at];
         if (log_is_hole(m)) {
             store_msg_ref(m);
@@ -585,7 +597,7 @@ static uint32_t send_backfill(struct sub *sub, uint32_t max)
         }
         uint32_t more = 1;
         if (is_superseded(sub, b))
-            skip_to(sub, sub->epoch, m->seq);
+            sub_skip_to(sub, sub->epoch, m->seq);
         else
             more = catch_up_by(sub, m, sub->epoch);
         if (more == 0) {
@@ -596,7 +608,7 @@ static uint32_t send_backfill(struct sub *sub, uint32_t max)
         backfill_pop(s->hub, b);
     }
     if (b->at < b->count) return spent;
-    if (sub->seq < b->to) skip_to(sub, sub->epoch, b->to);
+    if (sub->seq < b->to) sub_skip_to(sub, sub->epoch, b->to);
     sub_end_backfill(sub);
     return spent;
 }
@@ -609,8 +621,7 @@ static uint32_t catch_up_from_source(struct sub *sub, uint32_t max)
     struct backfill *b = sub->extra->backfill;
     if (backfill_covers(b, sub->seq)) return send_backfill(sub, max);
     if (b->gone > sub->seq)
-        lose(sub, (struct sub_gap){b->evicted ? HUB_GAP_EVICTED : HUB_GAP_EXPIRED, sub->seq + 1,
-                                   b->gone, sub->epoch});
+        lose(sub, (struct sub_gap){b->reason, sub->seq + 1, b->gone, sub->epoch});
     else
         (void)backfill_ask(h, b, sub->channel, sub->epoch, sub->seq); /* or at the next tick */
     return 1;
@@ -626,7 +637,7 @@ static void follow_move(struct sub *sub, const struct log_span *span)
         s->proto->restart(s, sub);
         return;
     }
-    skip_to(sub, span->pos.epoch, span->next);
+    sub_skip_to(sub, span->pos.epoch, span->next);
 }
 
 /* ---- catching up ---- */
@@ -639,8 +650,8 @@ static uint32_t send_logged(struct sub *sub, const struct store_position *pos,
     struct session *s = sub->owner;
     uint32_t hole = log_count_while(msgs, count, false), i = 0, more = 1, spent = 1;
     /* A feed may have been read further without a message for this channel. */
-    if (count == 0 && sub->seq < pos->seq) skip_to(sub, sub->epoch, pos->seq);
-    for (; i < hole && more > 0 && has_room_for(sub, msgs[i]); i++) {
+    if (count == 0 && sub->seq < pos->seq) sub_skip_to(sub, sub->epoch, pos->seq);
+    for (; i < hole && more > 0 && sub_has_room(sub, msgs[i]); i++) {
         more = catch_up_by(sub, msgs[i], pos->epoch);
         spent += more;
     }
@@ -664,10 +675,11 @@ static struct sub_gap gap_before_newest(const struct sub *sub, const struct log_
 
 uint32_t sub_catch_up(struct sub *sub, uint32_t max)
 {
+    if (round_serves(sub)) return round_catch_up(sub, max);
     struct hub *h = sub->owner->hub;
     const struct log_source *source = sub->channel->log.source;
     struct store_msg *msgs[HUB_PUMP_MAX];
-    struct log_query q = query_of(sub);
+    struct log_query q = sub_query(sub);
     struct log_span span = {0};
     q.newest_only = sub_needs_only_newest(sub);
     if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
@@ -684,7 +696,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     if (q.seq > sub->seq) counter_add(&h->counters, COUNTER_CONFLATED, 1);
     if (verdict != LOG_MOVED && span.next > sub->seq) {
         sub_end_backfill(sub);
-        skip_to(sub, sub->epoch, span.next);
+        sub_skip_to(sub, sub->epoch, span.next);
     }
     if (verdict == LOG_FETCH_FIRST && DUN_MUTATE(MUTATION_NO_LIVE_BACKFILL)) verdict = LOG_GAP;
     switch (verdict) {

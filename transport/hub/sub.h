@@ -40,6 +40,7 @@ struct sub_options {
 };
 
 struct backfill;
+struct round;
 
 /* The state that a plain subscription does not need. It is allocated while any of it is set. */
 struct sub_extra {
@@ -47,6 +48,7 @@ struct sub_extra {
     const struct hub_encoding *encoding; /* of its messages; NULL: that of the session */
     struct waiter *parked;               /* sub_start() has not answered yet */
     struct backfill *backfill;           /* what the cursor gets before it goes on in the log */
+    struct round *round;                 /* likewise, in a tree; see round.h */
     struct dun_blob *filter;             /* of messages, see filter.h; NULL: it gets all */
     struct dun_blob *chan_info;          /* JSON of its token; NULL = none */
     struct dun_blob *data;               /* JSON for the answer to its subscribe; likewise */
@@ -73,7 +75,7 @@ struct sub {
     bool listed : 1,
         announced : 1;  /* others see it in presence; they are told of its join and leave */
     bool conflated : 1; /* it is owed only the newest message; see conflate.h */
-    bool had_turn : 1;  /* conflated, and it has caught up in the present round; see hub.c */
+    bool had_turn : 1;  /* conflated, and it has caught up in the present rotation; see hub.c */
     bool joins : 1;     /* it gets joins and leaves of others; fixed by sub_create() */
 };
 
@@ -168,8 +170,8 @@ static inline uint64_t sub_after_gap(const struct sub *sub, const struct store_p
     bool is_state = (c->ns->last_value || sub->conflated) && !c->log.source->sparse;
     return is_state && (pos->first_seq <= pos->seq || pos->partial) ? pos->seq - 1 : log_end(pos);
 }
-/* Moves the cursors of @s that have all messages of a feed's channel to where the feed was read.
- * false: it has no cursor in a feed whose position a client could be told. */
+/* Moves the cursors of @s that have all messages of a sparse log to where that was read.
+ * false: it has no cursor in such a log whose position a client could be told. */
 bool sub_advance_idle(struct session *s);
 /* A message that may be the cursor's next. */
 void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded);
@@ -184,10 +186,29 @@ bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t
  * subscription may be gone afterwards. */
 uint32_t sub_catch_up(struct sub *sub, uint32_t max);
 
-/* ---- for resume.c ---- */
+/* The log may have more for @sub than it was offered. */
+void sub_fall_behind(struct sub *sub);
+
+/* ---- for resume*.c and round.c ---- */
 
 struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
 void sub_unpark(struct sub *sub);             /* frees sub->extra->parked, if it is set */
 void sub_end_backfill(struct sub *sub);
+void sub_trim_extra(struct sub *sub); /* frees sub->extra, if none of it is set */
+/* Hands the answer to the protocol. Unless it is an error, the subscription has started then.
+ * @recover: the client came with a position. */
+void sub_reply(struct sub *sub, bool recover, struct sub_start *st);
+struct log_query sub_query(const struct sub *sub); /* with the position of the cursor */
+/* Moves the cursor to @seq in @epoch, past messages that the client does not get. */
+void sub_skip_to(struct sub *sub, uint64_t epoch, uint64_t seq);
+const struct hub_encoding *sub_encoding(const struct sub *sub);
+/* Whether the client has room for @m, which its cursor has read from a log. */
+bool sub_has_room(const struct sub *sub, const struct store_msg *m);
+/* Sends @m, in the bytes at @blob if there are any; else it leaves them there. Returns the work done.
+ * 0: the encoding cannot carry @m, which never happens in a tree. */
+uint32_t sub_send(struct sub *sub, struct store_msg *m, uint64_t epoch, struct dun_blob **blob);
+/* Ends @sub, which has missed messages. The client keeps its other subscriptions if its protocol allows
+ * that. */
+void sub_interrupt(struct sub *sub, enum hub_gap reason);
 
 #endif

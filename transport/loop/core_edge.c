@@ -36,11 +36,15 @@ void core_edge_init(struct core_edge *e, const struct dun_log *log)
 
 static dun_err push_request(struct loop *l, const struct edge_request *r, bool own)
 {
-    struct loop_edge *e = dun_malloc(sizeof *e + r->channel.len);
+    struct dun_slice after = r->range.after_name;
+    size_t size = sizeof(struct loop_edge) + r->channel.len + after.len;
+    struct loop_edge *e = dun_malloc(size);
     *e = (struct loop_edge){.request = *r, .own = own};
     if (r->channel.len > 0) memcpy(e->channel, r->channel.data, r->channel.len);
     e->request.channel = dun_slice(e->channel, r->channel.len);
-    struct inbox_item item = {.type = CORE_EDGE, .ptr = e, .bytes = sizeof *e + r->channel.len};
+    if (after.len > 0) memcpy(e->channel + r->channel.len, after.data, after.len);
+    e->request.range.after_name = dun_slice(e->channel + r->channel.len, after.len);
+    struct inbox_item item = {.type = CORE_EDGE, .ptr = e, .bytes = size};
     if (r->type == EDGE_READ) return mail_push_core(&l->mail, item) ? DUN_OK : DUN_E_OVERLOADED;
     mail_force_core(&l->mail, item);
     return DUN_OK;

@@ -66,7 +66,7 @@ struct loop_packet {
 };
 
 struct loop_edge {
-    struct edge_request request; /* request.channel points to `channel` below */
+    struct edge_request request; /* its channel and range.after_name lie in `channel` below */
     bool own;                    /* keep an internal channel open; see loop_keep_open() */
     char channel[];
 };

@@ -20,6 +20,18 @@ static void copy_secrets(struct hub_options *to, const struct hub_options *from)
         to->token_keys[i] = jwt_key_copy(&from->token_keys[i]);
 }
 
+static void copy_patterns(struct hub_patterns *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        list->at[i] = dun_strdup(list->at[i]);
+}
+
+static void free_patterns(const struct hub_patterns *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        dun_free((char *)(uintptr_t)list->at[i]);
+}
+
 bool settings_need_census(const struct hub_options *o)
 {
     for (uint32_t i = 0; i < o->namespace_count; i++)
@@ -48,6 +60,10 @@ struct loop_settings *settings_create(const struct hub_options *running,
         DUN_ASSERT(strcmp(running->namespaces[i].store.name, wanted->namespaces[i].store.name) ==
                    0);
     memcpy(s->namespaces, wanted->namespaces, wanted->namespace_count * sizeof s->namespaces[0]);
+    for (uint32_t i = 0; i < wanted->namespace_count; i++) {
+        copy_patterns(&s->namespaces[i].subscribe_patterns);
+        copy_patterns(&s->namespaces[i].publish_patterns);
+    }
     s->options.namespaces = s->namespaces;
     s->options.namespace_count = wanted->namespace_count;
     s->options.census = settings_need_census(&s->options);
@@ -78,6 +94,10 @@ void settings_unref(struct loop_settings *s)
         jwt_key_free(&o->token_keys[i]);
     for (uint32_t i = 0; i < o->origin_count; i++)
         dun_free((char *)(uintptr_t)o->origins[i]);
+    for (uint32_t i = 0; i < o->namespace_count; i++) {
+        free_patterns(&o->namespaces[i].subscribe_patterns);
+        free_patterns(&o->namespaces[i].publish_patterns);
+    }
     dun_free((char *)(uintptr_t)o->issuer);
     dun_free((char *)(uintptr_t)o->audience);
     dun_free(s);

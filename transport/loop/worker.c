@@ -80,6 +80,11 @@ static void count(struct worker *w)
     counter_set(c, COUNTER_CLIENTS, h->client_count);
     counter_set(c, COUNTER_SUBSCRIPTIONS, h->sub_count);
     counter_set(c, COUNTER_CHANNELS, h->channels.count);
+    struct pattern_logs_stats patterns = pattern_logs_stats(h->sources.trees.patterns);
+    counter_set(c, COUNTER_PATTERNS, patterns.open);
+    counter_set(c, COUNTER_PATTERN_BYTES, patterns.bytes);
+    counter_set(c, COUNTER_PATTERN_MATCHES, patterns.matches);
+    counter_set(c, COUNTER_WALKS, h->sources.trees.walks);
     counter_set(c, COUNTER_UNREAD_BYTES, h->unread_bytes);
     counter_set(c, COUNTER_ACCEPTED, w->conns.opened);
     counter_set(c, COUNTER_ARRIVING, w->conns.waiting_count);
@@ -152,7 +157,7 @@ static bool use_spare_time(struct worker *w)
     uint64_t end_ns = dun_clock_mono_ns() + (uint64_t)SPARE_US * 1000;
     bool any = false, more;
     do {
-        more = !dun_slist_empty(&w->hub.lagging);
+        more = hub_pump_due(&w->hub);
         hub_pump(&w->hub);
         if (conns_read_next(&w->conns) || accept_next(&w->accept)) more = true;
         conns_write(&w->conns);
@@ -162,7 +167,7 @@ static bool use_spare_time(struct worker *w)
     submit(w); /* what the new ones asked for */
     conns_write(&w->conns);
     count(w); /* the next turn may be a second away, and a drain goes by these gauges */
-    return more || !dun_list_empty(&w->conns.waiting);
+    return more || hub_pump_due(&w->hub) || !dun_list_empty(&w->conns.waiting);
 }
 
 static void on_prepare(uv_prepare_t *p)

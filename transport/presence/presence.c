@@ -2,6 +2,7 @@
 #include "transport/presence/presence.h"
 
 #include "base/alloc.h"
+#include "store/pattern.h"
 #include "transport/hub/options.h"
 #include "transport/presence/census.h"
 #include "transport/presence/control.h"
@@ -56,7 +57,7 @@ static void on_unsubscribed(struct sub *sub)
 
 static void on_channel_opened(struct hub *h, const struct hub_channel *c)
 {
-    if (c->ns->occupancy_events)
+    if (c->ns->occupancy_events && !pattern_is(hub_channel_name(c)))
         keep_fact(h, c,
                   census_add(h, CENSUS_OCCUPIED, hub_channel_name(c), &(struct hub_client){0}));
 }

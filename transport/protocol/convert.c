@@ -63,6 +63,9 @@ struct hub_publish convert_publish(struct hub *h, const struct api_publish *q)
         .data = q->data,
         .reads_as_json = q->reads_as_json,
         .tags = q->tags,
+        .retain = !q->has_retain ? HUB_RETAIN_USUAL
+                  : q->retain    ? HUB_RETAIN_YES
+                                 : HUB_RETAIN_NO,
         .options = {.skip_history = q->skip_history,
                     .version = q->version,
                     .version_epoch = store_version_epoch(q->version_epoch)}};

@@ -1,6 +1,7 @@
 /* transport/protocol/explain.c: see the header. */
 #include "transport/protocol/explain.h"
 
+#include "store/pattern.h"
 #include "transport/protocol/convert.h"
 
 #include <stdio.h>
@@ -31,7 +32,9 @@ const char *explain_unknown_channel(const struct hub *h, struct dun_slice channe
     bool configured;
     struct dun_slice name = hub_ns_name(h, channel, &configured);
     const char *why =
-        configured      ? "reads from Kafka, and no topic of the configuration gives this channel"
+        configured && name.len != 0 && name.data[0] == '@'
+            ? "is a tree, which has no private channels; remove the '$'"
+        : configured    ? "reads from Kafka, and no topic of the configuration gives this channel"
         : name.len == 0 ? "is not configured; add one with an empty name to `namespaces`, or begin "
                           "the channel's name with another namespace and ':'"
                         : "is not configured; the part of a channel's name before ':' is its "
@@ -52,6 +55,25 @@ const char *explain_missing_feature(const struct hub *h, struct dun_slice channe
     return out;
 }
 
+const char *explain_tree_refusal(struct dun_slice channel, enum rights_right right, dun_err e)
+{
+    enum pattern_kind kind = pattern_kind_of(channel);
+    if (e == DUN_E_NAME && kind > PATTERN_VALID) return pattern_mistake_text(kind);
+    if (e == DUN_E_NAME)
+        return right == RIGHTS_PUBLISH ? "a publish needs the name of one channel, without + or #"
+                                       : "a pattern has no history or presence; name one channel";
+    if (e == DUN_E_VERSION) return "trees need an upgraded cluster; run dunlin cluster upgrade";
+    if (kind != PATTERN_VALID) return NULL;
+    if (e == DUN_E_CONFIG) return "the pattern's namespace has allow_wildcards: false";
+    if (e == DUN_E_DENIED)
+        return "a pattern must lie within one entry of the namespace's subscribe_patterns or of "
+               "the "
+               "token's acl, unless the namespace is open to the client";
+    if (e == DUN_E_OVERLOADED)
+        return "too many new patterns in this minute; wait, or raise new_channels_per_minute";
+    return NULL;
+}
+
 const char *explain_publish_error(dun_err e)
 {
     if (e == DUN_E_UNKNOWN)
@@ -66,10 +88,11 @@ const char *explain_publish_error(dun_err e)
         return "the last values fill store.state_memory; raise it, or delete "
                "values with history_remove";
     if (e == DUN_E_VERSION)
-        return "last_value needs an upgraded cluster; run dunlin cluster upgrade";
+        return "last_value and trees need an upgraded cluster; run dunlin cluster upgrade";
+    if (e == DUN_E_NAME) return "a publish in a tree needs the name of one channel, without + or #";
     if (e == DUN_E_TOO_BIG) return "the message is over a size limit of the server or of Kafka";
     if (e == DUN_E_MALFORMED) return PROTO_NO_JSON_TEXT;
-    if (e == DUN_E_CONFIG) return "skip_history needs a channel that is not in Kafka";
+    if (e == DUN_E_CONFIG) return "skip_history needs a channel that is not in Kafka or in a tree";
     if (e == DUN_E_TIMEOUT)
         return "it may be published, or yet be; repeat it with the same idempotency_key";
     return dun_err_text(e);

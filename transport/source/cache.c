@@ -22,7 +22,8 @@ static bool cache_exists(const struct log_source *s, struct dun_slice channel, b
     return feed == NULL || feed->ops->exists(feed, channel, positions);
 }
 
-/* Returns true if the cache can serve q->range. A feed's history is always read from the voter. */
+/* Returns true if the cache can serve q->range. The history of a sparse log is always read from
+ * the voter. */
 static bool holds_range(const struct log_source *s, const struct log_query *q,
                         const struct store_position *pos)
 {
@@ -38,7 +39,7 @@ static bool holds_range(const struct log_source *s, const struct log_query *q,
 static bool doubts_epoch(const struct log_source *s, const struct log_query *q,
                          const struct store_position *pos)
 {
-    return s->sparse && !q->newest_only && q->epoch != 0 && q->epoch != pos->epoch;
+    return s->fed && !q->newest_only && q->epoch != 0 && q->epoch != pos->epoch;
 }
 
 /* Extends @pos back to the start of the voter's log, which q->page reports. Returns false if the
@@ -61,7 +62,7 @@ static bool extend_by_page(const struct log_source *s, const struct log_query *q
 /* A sync needs a majority. Without one, the voter still passes on what it reads from a feed. */
 static bool cannot_sync(const struct log_source *s, const struct log_query *q)
 {
-    return s->sparse && s->host->health(s->host->ctx, q->group).feeds_only;
+    return s->fed && s->host->health(s->host->ctx, q->group).feeds_only;
 }
 
 static enum log_verdict cache_locate(const struct log_source *s, const struct log_query *q,
@@ -69,13 +70,13 @@ static enum log_verdict cache_locate(const struct log_source *s, const struct lo
 {
     struct store_position *pos = &out->pos;
     *out = (struct log_span){
-        .pos = store_cache_position_in(s->store, q->group, q->channel, s->sparse ? q->epoch : 0)};
+        .pos = store_cache_position_in(s->store, q->group, q->channel, s->fed ? q->epoch : 0)};
     /* Once this edge has become a voter, the store reads from the replicated groups instead of the
-     * cache. A feed's channels are not in those groups, so treat this one as not loaded. */
+     * cache. Those have no feeds and no logs of patterns, so treat this channel as not loaded. */
     if (s->sparse && !pos->cached) *pos = (struct store_position){.cached = true};
     if (q->range != NULL && pos->cached && !holds_range(s, q, pos)) return LOG_FETCH_FIRST;
     if (log_is_unloaded(pos) || (q->page != NULL && !extend_by_page(s, q, pos))) return LOG_RETRY;
-    if (replicated_must_sync(s, q, !s->sparse) && !cannot_sync(s, q)) return LOG_SYNC_FIRST;
+    if (replicated_must_sync(s, q, !s->fed) && !cannot_sync(s, q)) return LOG_SYNC_FIRST;
     struct log_query from = *q;
     bool judged = q->has_position && q->trust != LOG_PLACED;
     /* For a feed, the cached position is that of the channel's last message. A reader's position
@@ -113,7 +114,7 @@ static uint32_t cache_read(const struct log_source *s, const struct log_query *q
 
 static void cache_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
 {
-    replicated_wait(cache_of(s)->replicated, w, !s->sparse, now_us);
+    replicated_wait(cache_of(s)->replicated, w, !s->fed, now_us);
 }
 
 static dun_err cache_fetch(struct log_source *s, struct dun_slice channel,
@@ -149,7 +150,7 @@ static bool cache_open(struct log_source *s, struct dun_slice channel, uint64_t 
 
 static void cache_close(struct log_source *s, struct dun_slice channel, uint64_t id)
 {
-    send_for_channel(s, EDGE_CLOSE, channel, id);
+    if (id != 0) send_for_channel(s, EDGE_CLOSE, channel, id);
 }
 
 void cache_source_init(struct cache_source *c, struct replicated_source *replicated,
@@ -168,6 +169,7 @@ void cache_source_init(struct cache_source *c, struct replicated_source *replica
                                  .store = replicated->log.store,
                                  .group_count = replicated->log.group_count,
                                  .sparse = feed != NULL,
+                                 .fed = feed != NULL,
                                  .sync_ms = EDGE_READ_MS,
                                  .syncs_by_fetch = feed == NULL};
     c->replicated = replicated;

@@ -188,6 +188,7 @@ void feed_source_init(struct feed_source *f, struct log_host *host, const struct
                                  .first_group = feeds->first_group,
                                  .group_count = feeds->group_count,
                                  .sparse = true,
+                                 .fed = true,
                                  .standalone = true,
                                  .sync_ms = BARRIER_MS};
     f->feeds = feeds;

@@ -2,6 +2,7 @@
 #include "transport/source/replicated.h"
 
 #include "base/assert.h"
+#include "store/cache.h"
 
 enum { BARRIER_DELAY_MS = 20 };
 
@@ -26,13 +27,19 @@ static bool is_shared(const struct log_source *s, const struct log_query *q)
     return q->needs_current && s->host->health(s->host->ctx, q->group).shared;
 }
 
+enum log_verdict replicated_admit(const struct log_source *s, const struct log_query *q)
+{
+    /* This peer has become an edge, but the worker has not been told. */
+    if (store_shows_cache(s->store, q->group)) return LOG_RETRY;
+    return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : LOG_HELD;
+}
+
 static enum log_verdict replicated_locate(const struct log_source *s, const struct log_query *q,
                                           struct log_span *out)
 {
     *out = (struct log_span){.pos = store_position(s->store, q->group, q->channel)};
-    if (out->pos.cached)
-        return LOG_RETRY; /* this peer has become an edge, but the worker has not been told */
-    return replicated_must_sync(s, q, is_shared(s, q)) ? LOG_SYNC_FIRST : log_compare(q, out);
+    enum log_verdict verdict = replicated_admit(s, q);
+    return verdict == LOG_HELD ? log_compare(q, out) : verdict;
 }
 
 void replicated_wait(struct replicated_source *r, struct log_waiter *w, bool shared,

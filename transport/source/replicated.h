@@ -45,6 +45,9 @@ static inline bool replicated_is_delayed(const struct replicated_source *r, uint
     return !r->barriers[group].in_flight && !dun_list_empty(&r->barriers[group].later);
 }
 
+/* For struct tree_reader_ops, whose source reads the same groups. */
+enum log_verdict replicated_admit(const struct log_source *s, const struct log_query *q);
+
 /* ---- shared with cache.c ---- */
 
 /* Returns true if @q needs a sync whatever its position. @shared says that other peers acknowledge

@@ -72,6 +72,7 @@ const void *config_option_at(const struct config *c, uint32_t place, const struc
 {
     const void *base = &c->namespaces[place];
     if (config_is_kafka(k)) base = &c->kafka.feeds[place];
+    if ((k->flags & KEY_TREE) != 0) base = &c->trees[place];
     return (const char *)base + k->offset;
 }
 
@@ -645,7 +646,8 @@ static bool ns_name_ok(const char *name)
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
     if (strcmp(name, STORE_NAMESPACE_SLASH) == 0) return true;
-    return strlen(name) <= DUN_NAME_MAX && strspn(name, allowed) == strlen(name);
+    size_t sign = name[0] == '@' && name[1] != '\0'; /* of a tree */
+    return strlen(name) <= DUN_NAME_MAX && sign + strspn(name + sign, allowed) == strlen(name);
 }
 
 uint32_t config_namespace_place(const struct config *c, const char *name)
@@ -663,7 +665,7 @@ struct hub_namespace *config_namespace(struct config *c, const char *name, struc
     if (!ns_name_ok(name)) {
         config_fault(c, &at,
                      "namespaces: \"%.80s\" is not a name; write up to %d letters, digits, '-', "
-                     "'_' and '.'",
+                     "'_' and '.', and begin a tree's name with '@'",
                      name, DUN_NAME_MAX);
         return NULL;
     }

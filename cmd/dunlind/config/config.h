@@ -146,6 +146,9 @@ struct config {
     char *store_dir;     /* NULL: history is in memory only */
     uint32_t store_sync; /* 0: always */
     struct hub_namespace namespaces[DUN_NAMESPACES_MAX];
+    struct config_tree {
+        struct config_list subscribe, publish;
+    } trees[DUN_NAMESPACES_MAX]; /* the lists of patterns, which the namespaces borrow */
     uint32_t namespace_count;
     uint64_t edge_cache_memory; /* 0: max_memory */
     uint64_t state_memory;      /* 0: a quarter of max_memory */

@@ -8,6 +8,7 @@
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_newest.h"
+#include "cmd/dunlind/config/config_trees.h"
 #include "cmd/dunlind/config/config_voters.h"
 
 #include <sodium.h>
@@ -147,6 +148,9 @@ static void check_personal(struct config *c)
         config_fault(c, config_source_of(c, single),
                      "%s: works only with `enabled: true` beside it; add that", single);
     }
+    if (c->personal_channels && name[0] == '@')
+        config_fault(c, config_source_of(c, key),
+                     "%s: a tree has no names with #; name another namespace", key);
     if (c->personal_channels && config_namespace_place(c, name) == c->namespace_count)
         config_fault(c, config_source_of(c, key),
                      "%s: there is no namespace \"%s\"; add it to namespaces", key, name);
@@ -175,7 +179,8 @@ static void check_history(struct config *c, uint32_t index)
     const char *only = ns->store.history_size != 0 ? "history_size" : "history_ttl";
     bool none = ns->store.history_size == 0 && ns->store.history_ttl_ms == 0;
     if (hub_namespace_has_history(ns) || ns->source == HUB_SOURCE_OUT) return;
-    if (ns->last_value || ns->conflation_ms != 0) return; /* config_finish_newest() has said so */
+    if (hub_namespace_is_tree(ns)) return;                /* config_finish_trees() has said so, */
+    if (ns->last_value || ns->conflation_ms != 0) return; /* or config_finish_newest() */
     for (size_t i = 0; i < config_options.count; i++) {
         const struct key *k = &config_options.at[i];
         if (at[i].refused) return;
@@ -227,6 +232,7 @@ void config_finish(struct config *c)
     fill_networks(c);
     if (c->cluster_key != NULL) parse_cluster_key(c);
     (void)config_namespace(c, "", (struct config_source){0});
+    config_finish_trees(c);
     config_finish_kafka(c);
     config_finish_newest(c);
     check_personal(c);

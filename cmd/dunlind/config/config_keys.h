@@ -25,6 +25,7 @@ enum key_flag {
     KEY_SIGNS = 1024,      /* a secret that keeps its final line ends; see config_token.c */
     KEY_SLOW = 2048,       /* a DURATION that may be "slow", which is HUB_CONFLATION_SLOW */
     KEY_PATH = 4096,       /* names files, as a KEY_FILE does, but these hold no secret */
+    KEY_TREE = 1 << 17,    /* an option in struct config_tree */
     KEY_HISTORY = 1 << 16, /* an option that a reload applies, unless the namespace is Kafka's */
     KEY_HEADERS = 1 << 14, /* a MAP of HTTP headers: names have any case, and values any length */
 };
@@ -73,7 +74,7 @@ void config_free_pair(struct config_pair p);
 void config_unset(struct config *c, uint32_t index);
 
 /* Is it a key or an option for Kafka? These options of a namespace are in its struct config_feed,
- * all others in struct hub_namespace. */
+ * all others in struct hub_namespace, except for KEY_TREE. */
 bool config_is_kafka(const struct key *k);
 /* The value of the option @k in the namespace at @place. */
 const void *config_option_at(const struct config *c, uint32_t place, const struct key *k);

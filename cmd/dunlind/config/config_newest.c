@@ -20,7 +20,8 @@ static void set_history_defaults(struct config *c, uint32_t n)
 static void check_lifetime(struct config *c, uint32_t n)
 {
     const struct hub_namespace *ns = &c->namespaces[n];
-    if (ns->last_value_ttl_ms == 0) return;
+    /* In a tree any publish may ask to be kept, and values are not read from the history. */
+    if (ns->last_value_ttl_ms == 0 || hub_namespace_is_tree(ns)) return;
     if (ns->source != HUB_SOURCE_CLUSTER)
         option_refuse(c, n, "last_value_ttl",
                       "keeps a value for as long as Kafka has its record; remove this");
@@ -41,9 +42,11 @@ static void finish_namespace(struct config *c, uint32_t n)
             option_refuse(c, n, option, "only writes to Kafka; write kafka_direction: both");
         return;
     }
-    if (ns->last_value) ns->latest = true;
-    set_history_defaults(c, n);
-    if (!hub_namespace_has_history(ns) && !option_source(c, n, "history_size")->refused &&
+    bool tree =
+        hub_namespace_is_tree(ns); /* it has its own defaults, and hands out values in rounds */
+    if (ns->last_value && !tree) ns->latest = true;
+    if (!tree) set_history_defaults(c, n);
+    if (!tree && !hub_namespace_has_history(ns) && !option_source(c, n, "history_size")->refused &&
         !option_source(c, n, "history_ttl")->refused)
         option_refuse(c, n, option,
                       "keeps no history; remove the 0 of history_size or history_ttl");

@@ -28,7 +28,7 @@ static void pop(struct store_channel *c, uint64_t want_seq)
 static void an_idle_channel_is_small_and_has_no_ring(void **state)
 {
     (void)state;
-    struct store_channel *c = store_channel_create(dun_slice_str("c"), 0);
+    struct store_channel *c = store_channel_create(dun_slice_str("c"), 0, false);
     assert_true(store_channel_cost(c) <= 120);
     size_t idle = store_channel_cost(c);
     for (int i = 0; i < 100; i++)
@@ -46,7 +46,7 @@ static void an_idle_channel_is_small_and_has_no_ring(void **state)
 static void the_ring_is_a_power_of_two_that_follows_its_use(void **state)
 {
     (void)state;
-    struct store_channel *c = store_channel_create(dun_slice_str("c"), 0);
+    struct store_channel *c = store_channel_create(dun_slice_str("c"), 0, false);
     for (uint32_t n = 1; n <= 5000; n++) {
         push(c);
         assert_int_equal(c->ring_cap & (c->ring_cap - 1), 0);
@@ -63,7 +63,7 @@ static void the_ring_is_a_power_of_two_that_follows_its_use(void **state)
 static void a_sliding_window_keeps_its_order_and_its_ring(void **state)
 {
     (void)state;
-    struct store_channel *c = store_channel_create(dun_slice_str("c"), 0);
+    struct store_channel *c = store_channel_create(dun_slice_str("c"), 0, false);
     for (int i = 0; i < 6; i++)
         push(c);
     struct store_msg **ring = c->ring;
@@ -85,7 +85,7 @@ static void a_message_is_found_behind_any_hole(void **state)
     struct dun_prng prng;
     dun_prng_seed(&prng, 1);
     for (uint32_t count = 0; count < 40; count++) {
-        struct store_channel *c = store_channel_create(dun_slice_str("c"), 0);
+        struct store_channel *c = store_channel_create(dun_slice_str("c"), 0, false);
         c->seq = dun_prng_range(&prng, 0, 5);
         for (uint32_t i = 0; i < count; i++) { /* every other channel has long runs without holes */
             uint64_t step = dun_prng_chance(&prng, count % 2 ? 500000 : 50000) ? 9 : 1;

@@ -2,6 +2,7 @@
  * Source: the Centrifuge client protocol, version 2. */
 #include "transport/protocol/centrifuge/centrifuge.h"
 
+#include "store/pattern.h"
 #include "transport/hub/flow.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
@@ -94,10 +95,21 @@ static struct dun_slice channel_of(const struct cmd *c)
     return dun_slice("", 0);
 }
 
-/* At an edge, a subscribe often waits for the voter. No command for its channel passes it. */
+static bool awaits_tree(const struct session *s)
+{
+    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
+        if (sub->extra->parked != NULL && hub_namespace_is_tree(sub->channel->ns)) return true;
+    return false;
+}
+
+/* At an edge, a subscribe often waits for the voter, and in a tree for a barrier. No command for its
+ * channel passes it, and no publish that a pattern may match. */
 static bool follows_subscribe(const struct session *s, const struct cmd *c)
 {
-    if (s->waiting == 0 || s->hub->sources.cache.turn == 0 || c->bad_value) return false;
+    if (s->waiting == 0 || c->bad_value) return false;
+    bool in_tree = pattern_in_tree(channel_of(c));
+    if (in_tree && c->type == CMD_PUBLISH) return awaits_tree(s);
+    if (!in_tree && s->hub->sources.cache.turn == 0) return false;
     const struct sub *sub = sub_find(s, channel_of(c));
     return sub != NULL && sub->extra->parked != NULL;
 }

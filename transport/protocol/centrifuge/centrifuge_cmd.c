@@ -6,11 +6,13 @@
 #include "transport/protocol/centrifuge/centrifuge_cmd.h"
 
 #include "base/alloc.h"
+#include "store/pattern.h"
 #include "transport/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
 #include "transport/hub/flow.h"
 #include "transport/hub/options.h"
 #include "transport/hub/publish.h"
+#include "transport/hub/shown.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_login.h"
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
@@ -59,8 +61,12 @@ static bool authorize(struct session *s, const struct cmd *c, struct access_gran
                                             .join_leave = q->join_leave,
                                             .filter = q->tf.len > 0};
     if (q->token.len > 0) request.basis = ACCESS_BY_TOKEN;
+    request.resumes = q->recover;
     dun_err e = access_decide(s->hub, &request, grant);
-    if (q->type != 0 && e != DUN_E_MALFORMED) e = DUN_E_CONFIG;
+    if (q->type != 0 && e != DUN_E_MALFORMED) {
+        centrifuge_conn_fail(s, c->id, CMD_ERR_NOT_AVAILABLE);
+        return false;
+    }
     if (e == DUN_E_MORE && q->token.len > 0) {
         struct hub_client self;
         if (!verify_sub_token(s, c, &claims)) return false;
@@ -77,8 +83,7 @@ static bool authorize(struct session *s, const struct cmd *c, struct access_gran
     if (e == DUN_E_FORGED) {
         centrifuge_conn_close(s, CMD_CLOSE_INVALID_TOKEN);
     } else if (e != DUN_OK) {
-        centrifuge_conn_fail(s, c->id,
-                             e == DUN_E_CONFLICT ? CMD_ERR_ALREADY_SUBSCRIBED : convert_error(e));
+        centrifuge_conn_refuse(s, c->id, q->channel, RIGHTS_SUBSCRIBE, e);
     }
     return e == DUN_OK;
 }
@@ -266,6 +271,7 @@ static bool backend_allows(struct session *s, const struct cmd *c, struct hub_pu
     p->key = added.key;
     p->tags = added.tags;
     p->options = added.options;
+    p->retain = added.retain;
     if (v->payload.len == 0) return true;
     p->data = v->payload;
     p->reads_as_json = payload_is_binary(p->data) && json_check(payload_bytes(p->data)) == DUN_OK;
@@ -303,7 +309,8 @@ static void on_publish(struct session *s, const struct cmd *c)
                                             .from_client = true},
                                 .session = s,
                                 .tag = c->id,
-                                .user = dun_blob_text(centrifuge_conn(s)->who.user)};
+                                .user = dun_blob_text(centrifuge_conn(s)->who.user),
+                                .acl = dun_blob_text(centrifuge_conn(s)->extra->acl)};
     dun_err e = publish_submit(s->hub, &p);
     if (e == DUN_E_MORE) {
         p.approved = backend_allows(s, c, &p.message);
@@ -321,6 +328,8 @@ static void on_publish(struct session *s, const struct cmd *c)
     } else if (e == DUN_E_UNKNOWN && hub_ns(s->hub, q->channel) != NULL) {
         /* The channel is known, but its Kafka topic is missing. */
         centrifuge_conn_fail(s, c->id, CMD_ERR_NOT_AVAILABLE);
+    } else if (e == DUN_E_NAME || e == DUN_E_VERSION) {
+        centrifuge_conn_refuse(s, c->id, q->channel, RIGHTS_PUBLISH, e);
     } else if (e != DUN_OK) {
         centrifuge_conn_fail(s, c->id, convert_error(e));
     }
@@ -341,20 +350,58 @@ void centrifuge_cmd_replied(struct session *s, uint32_t id, const struct node_re
     flush(s);
 }
 
-/* What reading a channel needs. 0: go on. */
-static enum cmd_error check_read(struct session *s, struct dun_slice channel,
-                                 enum rights_right right)
+/* 0: this peer can read a channel of @ns now. */
+static enum cmd_error check_state(struct session *s, const struct hub_namespace *ns,
+                                  enum rights_right right)
 {
-    struct access_request q = centrifuge_conn_request(s, right, channel);
-    struct access_grant grant;
-    if (!access_name_ok(channel)) return CMD_ERR_BAD_REQUEST;
-    dun_err e = access_decide(s->hub, &q, &grant);
-    if (e != DUN_OK) return convert_error(e);
-    bool local = right == RIGHTS_HISTORY && hub_source_feeds(grant.ns->source);
+    bool local = right == RIGHTS_HISTORY && hub_source_feeds(ns->source);
     if (s->hub->feeds_only && !local) s->unserved = true;
     if ((s->hub->stale && !local) || !s->hub->ops.readable(s->hub->ops.ctx))
         return CMD_ERR_INTERNAL;
     return session_unread(s) ? CMD_ERR_TOO_MANY_REQUESTS : 0;
+}
+
+/* What reading a channel needs. false: the command @id was refused. */
+static bool may_read(struct session *s, uint32_t id, struct dun_slice channel,
+                     enum rights_right right)
+{
+    struct access_request q = centrifuge_conn_request(s, right, channel);
+    struct access_grant grant;
+    dun_err e = access_name_ok(channel) ? access_decide(s->hub, &q, &grant) : DUN_E_MALFORMED;
+    if (e != DUN_OK) {
+        centrifuge_conn_refuse(s, id, channel, right, e);
+        return false;
+    }
+    enum cmd_error code = check_state(s, grant.ns, right);
+    if (code != 0) centrifuge_conn_fail(s, id, code);
+    return code == 0;
+}
+
+static void write_history(struct session *s, uint32_t id, const struct history *got)
+{
+    bool json = !centrifuge_conn(s)->framing->codec->binary, suited = true;
+    const struct store_msg **shown = dun_malloc((got->count + 1) * sizeof(struct store_msg *));
+    struct cmd_publication *pubs = dun_malloc((got->count + 1) * sizeof *pubs);
+    char epoch[SUB_EPOCH_MAX];
+    for (uint32_t i = 0; i < got->count; i++) {
+        shown[i] = shown_message(got->msgs[i], json);
+        pubs[i] = convert_publication(shown[i], true);
+        suited = suited && !(json && payload_is_binary(shown[i]->data));
+    }
+    sub_epoch_text(got->epoch, epoch);
+    struct cmd_history_result r = {.publications = pubs,
+                                   .publication_count = got->count,
+                                   .epoch = dun_slice_str(epoch),
+                                   .offset = got->top,
+                                   .more = got->more};
+    if (suited)
+        centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .type = CMD_HISTORY, .history = r});
+    else
+        centrifuge_conn_close(s, CMD_CLOSE_INAPPROPRIATE_PROTOCOL);
+    for (uint32_t i = 0; i < got->count; i++)
+        shown_release(got->msgs[i], shown[i]);
+    dun_free(shown);
+    dun_free(pubs);
 }
 
 static void history_done(struct session *s, uint32_t id, dun_err e, const struct history *got)
@@ -363,30 +410,19 @@ static void history_done(struct session *s, uint32_t id, dun_err e, const struct
     if (e == DUN_OK && session_unread(s)) e = DUN_E_OVERLOADED;
     if (e != DUN_OK) {
         centrifuge_conn_fail(s, id, cmd_error_of(e));
-    } else if (suits(s, got->msgs, got->count)) {
-        char epoch[SUB_EPOCH_MAX];
-        struct cmd_publication *pubs = convert_publications(got->msgs, got->count);
-        sub_epoch_text(got->epoch, epoch);
-        struct cmd_history_result r = {.publications = pubs,
-                                       .publication_count = got->count,
-                                       .epoch = dun_slice_str(epoch),
-                                       .offset = got->top,
-                                       .more = got->more};
-        centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .type = CMD_HISTORY, .history = r});
-        dun_free(pubs);
+    } else {
+        write_history(s, id, got);
     }
     flush(s);
 }
 
 static void on_history(struct session *s, const struct cmd *c)
 {
-    enum cmd_error code = check_read(s, c->history.channel, RIGHTS_HISTORY);
-    if (code != 0) {
-        centrifuge_conn_fail(s, c->id, code);
-    } else {
-        struct history_query q = convert_history(&c->history);
-        history_ask(s, c->id, &q, DUN_CLIENT_HISTORY_MAX, history_done);
-    }
+    if (!may_read(s, c->id, c->history.channel, RIGHTS_HISTORY)) return;
+    struct history_query q = convert_history(&c->history);
+    /* As a JSON string, the data of a tree may be twice as long. */
+    if (pattern_in_tree(q.channel)) q.bytes_max = DUN_CLIENT_REPLY_MAX / 2;
+    history_ask(s, c->id, &q, DUN_CLIENT_HISTORY_MAX, history_done);
 }
 
 enum { PRESENCE_MAX = DUN_CLIENT_REPLY_MAX - 64 /* without the reply's head */ };
@@ -418,14 +454,11 @@ static void gathered(struct session *s, uint32_t id, enum query_kind kind, dun_e
 static void on_presence(struct session *s, const struct cmd *c, bool stats)
 {
     struct dun_slice channel = stats ? c->presence_stats.channel : c->presence.channel;
-    enum cmd_error code = check_read(s, channel, RIGHTS_PRESENCE);
-    if (code == 0) {
-        bool binary = centrifuge_conn(s)->framing->codec->binary;
-        dun_err e = query_ask(s, c->id, stats ? QUERY_STATS : QUERY_PRESENCE, channel,
-                              binary ? convert_query_pb : convert_query_json, gathered);
-        if (e != DUN_OK) code = cmd_error_of(e);
-    }
-    if (code != 0) centrifuge_conn_fail(s, c->id, code);
+    if (!may_read(s, c->id, channel, RIGHTS_PRESENCE)) return;
+    bool binary = centrifuge_conn(s)->framing->codec->binary;
+    dun_err e = query_ask(s, c->id, stats ? QUERY_STATS : QUERY_PRESENCE, channel,
+                          binary ? convert_query_pb : convert_query_json, gathered);
+    if (e != DUN_OK) centrifuge_conn_fail(s, c->id, cmd_error_of(e));
 }
 
 static void on_rpc(struct session *s, const struct cmd *c)

@@ -6,8 +6,12 @@
 #include "transport/hub/sub.h"
 #include "transport/presence/control.h"
 #include "transport/protocol/admin/metrics.h"
+#include "transport/protocol/convert.h"
+#include "transport/protocol/explain.h"
 #include "transport/protocol/http.h"
 #include "transport/protocol/ping.h"
+
+#include <stdio.h>
 
 enum {
     TOKEN_LATE_S = 5,        /* an SDK has brought its new token by then */
@@ -34,6 +38,7 @@ void centrifuge_conn_destroy(struct centrifuge_conn *c)
     dun_blob_unref(x->resume);
     dun_blob_unref(x->data);
     dun_blob_unref(x->meta);
+    dun_blob_unref(x->acl);
     dun_blob_unref(x->headers);
     if (x != &no_extra) dun_free(c->own_extra);
     dun_free(c);
@@ -64,7 +69,8 @@ struct access_request centrifuge_conn_request(const struct session *s, enum righ
     return (struct access_request){.right = right,
                                    .channel = channel,
                                    .session = s,
-                                   .user = dun_blob_text(centrifuge_conn(s)->who.user)};
+                                   .user = dun_blob_text(centrifuge_conn(s)->who.user),
+                                   .acl = dun_blob_text(centrifuge_conn(s)->extra->acl)};
 }
 
 uint32_t centrifuge_conn_refresh_in_s(const struct session *s)
@@ -173,6 +179,23 @@ void centrifuge_conn_reply(struct session *s, const struct cmd_result *r)
 void centrifuge_conn_fail(struct session *s, uint32_t id, enum cmd_error code)
 {
     centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .error = code});
+}
+
+void centrifuge_conn_refuse(struct session *s, uint32_t id, struct dun_slice channel,
+                            enum rights_right right, dun_err e)
+{
+    char text[EXPLAIN_SIZE];
+    const char *why = explain_tree_refusal(channel, right, e);
+    struct cmd_result r = {.id = id, .error = convert_error(e)};
+    if (e == DUN_E_CONFLICT) r.error = CMD_ERR_ALREADY_SUBSCRIBED;
+    if (why != NULL) {
+        /* The quota is a limit, but the next minute lifts it. */
+        r.temporary = e == DUN_E_OVERLOADED;
+        if (r.temporary) r.error = CMD_ERR_LIMIT_EXCEEDED;
+        (void)snprintf(text, sizeof text, "%s: %s", cmd_error_text(r.error), why);
+        r.error_text = text;
+    }
+    centrifuge_conn_reply(s, &r);
 }
 
 void centrifuge_conn_push(struct session *s, const struct cmd_push *p)

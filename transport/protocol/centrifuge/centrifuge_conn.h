@@ -16,6 +16,7 @@ struct centrifuge_extra {
     struct relay *relay;     /* its `session`; NULL: it sends commands by its own connection */
     struct dun_blob *resume; /* the token of its request, until it is connected; see resume.h */
     struct dun_blob *data;   /* JSON for the answer to its connect; NULL = none */
+    struct dun_blob *acl;    /* the claim; see hub/acl.h */
     struct dun_blob *meta, *headers; /* JSON, and lines of HTTP, for the backend; likewise */
     const struct verdict *verdict;   /* on the backlog's first command; see centrifuge_backend.h */
     uint64_t granted; /* the channels of its token, as a sum; see centrifuge_subs.c */
@@ -85,6 +86,9 @@ enum { CENTRIFUGE_CONN_SHORT_MAX = 4 * 1024 /* a longer reply gets a message of 
  */
 void centrifuge_conn_reply(struct session *s, const struct cmd_result *r);
 void centrifuge_conn_fail(struct session *s, uint32_t id, enum cmd_error code);
+/* Fails a command with the error @e of access_decide(). */
+void centrifuge_conn_refuse(struct session *s, uint32_t id, struct dun_slice channel,
+                            enum rights_right right, dun_err e);
 void centrifuge_conn_flush(struct session *s);
 /* Sends it at once, after the replies. */
 void centrifuge_conn_push(struct session *s, const struct cmd_push *p);

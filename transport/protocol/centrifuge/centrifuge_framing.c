@@ -7,6 +7,7 @@
 #include "transport/codec/fossil.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/sse.h"
+#include "transport/hub/shown.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/resume.h"
 #include "transport/protocol/ws.h"
@@ -52,25 +53,27 @@ static void write_joined(const struct hub_encoding *by, struct dun_slice channel
 }
 
 /* The client knows the epoch from the answer to its subscribe. */
-static void write_message(const struct hub_encoding *by, const struct store_msg *m,
+static void write_message(const struct hub_encoding *by, const struct store_msg *stored,
                           const struct store_msg *before, uint64_t epoch, bool history,
                           struct dun_buf *out)
 {
     const struct centrifuge_encoding *e = DUN_CONTAINER(by, const struct centrifuge_encoding, hub);
+    const struct store_msg *m = shown_message(stored, !e->framing->codec->binary);
     struct cmd_push p = {.type = CMD_PUSH_PUBLICATION,
                          .channel = dun_slice(m->channel, m->channel_len),
                          .publication = convert_publication(m, history)};
     struct dun_buf delta = {0};
     (void)epoch;
-    if (!e->framing->codec->binary && payload_is_binary(m->data)) return;
+    bool suits = e->framing->codec->binary || !payload_is_binary(m->data);
     p.publication.as_text = e->style != CENTRIFUGE_WHOLE;
-    if (e->style == CENTRIFUGE_CHANGES &&
+    if (suits && e->style == CENTRIFUGE_CHANGES &&
         fossil_write(payload_bytes(before->data), payload_bytes(m->data), &delta)) {
         p.publication.delta = true;
         p.publication.data = dun_buf_view(&delta);
     }
-    encode_push(e, &p, out);
+    if (suits) encode_push(e, &p, out);
     dun_buf_deinit(&delta);
+    shown_release(stored, m);
 }
 
 /* Each encoding needs an address of its own, by which sessions share the bytes of a message. */

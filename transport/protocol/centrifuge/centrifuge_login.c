@@ -1,6 +1,7 @@
 /* transport/protocol/centrifuge/centrifuge_login.c: see the header. */
 #include "transport/protocol/centrifuge/centrifuge_login.h"
 
+#include "transport/hub/acl.h"
 #include "transport/hub/options.h"
 #include "transport/hub/sub.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
@@ -95,6 +96,7 @@ void centrifuge_login_connect(struct session *s, const struct cmd *c)
     dun_blob_set(&conn->who.info, claims.info);
     dun_blob_set(&centrifuge_extra(conn)->meta, claims.meta);
     dun_blob_set(&centrifuge_extra(conn)->data, claims.data);
+    dun_blob_set(&centrifuge_extra(conn)->acl, claims.acl);
     conn->renews = c->connect.token.len > 0 && centrifuge_backend_leaves_renewal(s);
     if (hub_full(h)) { /* since the handshake */
         h->refused++;
@@ -156,7 +158,9 @@ void centrifuge_login_refresh(struct session *s, const struct cmd *c)
         centrifuge_conn_close(s, CMD_CLOSE_INVALID_TOKEN);
         return;
     }
-    if (!centrifuge_subs_same(s, &claims)) { /* it comes back and gets those of the new token */
+    /* It comes back, and gets the subscriptions that the new token names and grants. */
+    if (!centrifuge_subs_same(s, &claims) ||
+        !acl_keeps(claims.acl, dun_blob_text(conn->extra->acl))) {
         centrifuge_conn_close(s, CMD_CLOSE_INSUFFICIENT_STATE);
         return;
     }
@@ -167,6 +171,7 @@ void centrifuge_login_refresh(struct session *s, const struct cmd *c)
     }
     dun_blob_set(&conn->who.info, claims.info);
     dun_blob_set(&centrifuge_extra(conn)->meta, claims.meta);
+    dun_blob_set(&centrifuge_extra(conn)->acl, claims.acl);
     centrifuge_backend_plan_refresh(s, before_s);
     centrifuge_conn_arm(s);
     reply_refreshed(s, c, conn->who.expires_s, before_s);

@@ -5,6 +5,7 @@
 #include "transport/centrifuge/api.h"
 #include "transport/hub/budget.h"
 #include "transport/hub/options.h"
+#include "transport/protocol/convert.h"
 #include "transport/protocol/resume.h"
 
 /* ---- which channels ---- */
@@ -151,6 +152,7 @@ static dun_err create_one(struct session *s, struct dun_slice channel, struct du
     struct dun_buf scratch = {0};
     q.basis = ACCESS_BY_SERVER;
     q.terms = &claims;
+    q.resumes = true; /* the application has chosen it, so it does not wait for a quota */
     /* The client cannot ask for recovery, so it gets it where the namespace allows it. */
     q.wishes.recoverable = hub_ns(s->hub, channel)->allow_recovery;
     dun_err e = terms.len == 0 ? DUN_OK : jwt_read_claims(terms, &scratch, &claims);
@@ -198,6 +200,7 @@ static enum cmd_error create(struct session *s, const struct grants *g)
         while (sub_first(s) != NULL)
             sub_destroy(sub_first(s));
         if (e == DUN_E_OVERLOADED) return CMD_ERR_TOO_MANY_REQUESTS;
+        if (e == DUN_E_DENIED || e == DUN_E_CONFIG || e == DUN_E_VERSION) return convert_error(e);
         return e == DUN_E_EXPIRED ? CMD_ERR_EXPIRED : CMD_ERR_BAD_REQUEST;
     }
     return 0;
@@ -219,6 +222,7 @@ static enum cmd_error grant_wishes(const struct session *s, const struct wishes 
         struct dun_slice channel = w->at[i].channel;
         struct access_request q = centrifuge_conn_request(s, RIGHTS_SUBSCRIBE, channel);
         struct access_grant granted;
+        q.resumes = true;
         if (access_decide(s->hub, &q, &granted) == DUN_OK) e = grant(g, channel, dun_slice("", 0));
     }
     return e;

@@ -12,6 +12,8 @@
 #include "transport/codec/payload.h"
 #include "transport/codec/sse.h"
 #include "transport/hub/budget.h"
+#include "transport/hub/round.h"
+#include "transport/hub/shown.h"
 #include "transport/protocol/admin/metrics.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/http.h"
@@ -100,16 +102,12 @@ static void write_gap(struct dun_buf *out, enum events_form form, struct dun_sli
 static const struct hub_encoding encodings[EVENTS_POLL + 1];
 
 /* An event is text, so a payload that is not JSON is told as a gap, and the stream goes on. */
-static void write_message(const struct hub_encoding *by, const struct store_msg *m,
-                          const struct store_msg *before, uint64_t epoch, bool history,
-                          struct dun_buf *out)
+static void write_shown(enum events_form form, struct dun_slice channel, const struct store_msg *m,
+                        uint64_t epoch, bool history, struct dun_buf *out)
 {
-    enum events_form form = (enum events_form)(by - encodings);
     char text[ID_MAX];
     struct dun_slice id = history ? write_id(text, epoch, m->seq) : none;
-    struct dun_slice channel = dun_slice(m->channel, m->channel_len);
     struct dun_buf data = {0};
-    (void)before;
     if (payload_is_binary(m->data)) {
         write_gap(out, form, id, channel,
                   &(struct sub_gap){HUB_GAP_UNREADABLE, m->seq, m->seq, epoch});
@@ -126,6 +124,17 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
         json_obj_end(&o);
     }
     write_event(out, form, id, "", &data);
+}
+
+static void write_message(const struct hub_encoding *by, const struct store_msg *m,
+                          const struct store_msg *before, uint64_t epoch, bool history,
+                          struct dun_buf *out)
+{
+    const struct store_msg *shown = shown_message(m, true);
+    (void)before;
+    write_shown((enum events_form)(by - encodings), store_msg_origin(m), shown, epoch, history,
+                out);
+    shown_release(m, shown);
 }
 
 /* Before each event that has a position. */
@@ -277,6 +286,15 @@ static void lost(struct session *s, struct sub *sub, const struct sub_gap *gap)
 
 /* ---- life ---- */
 
+/* The next poll could not go on in the middle of a round, so a poll lasts until its client has read all
+ * of one. */
+static bool is_in_round(const struct session *s)
+{
+    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
+        if (round_is_unfinished(sub)) return true;
+    return false;
+}
+
 /* A client sends only its request, so anything after it is ignored. A poll is woken by its events,
  * and ends once the logs have no more for it. */
 static size_t input(struct session *s, uint8_t *data, size_t len)
@@ -284,7 +302,7 @@ static size_t input(struct session *s, uint8_t *data, size_t len)
     const struct events *e = s->state;
     (void)data;
     if (e->count == 0 || s->quiet) return len;
-    if (dun_slist_linked(&s->in_lagging) && e->count < POLL_EVENTS) {
+    if (is_in_round(s) || (dun_slist_linked(&s->in_lagging) && e->count < POLL_EVENTS)) {
         session_arm(s, session_now_s(s->hub) + 1);
     } else {
         end_poll(s, none);
@@ -325,7 +343,10 @@ static void timer(struct session *s)
         return;
     }
     if (e->form == EVENTS_POLL) {
-        end_poll(s, none);
+        if (is_in_round(s) && !s->quiet && !(s->blocked && session_stalled(s)))
+            arm(s, 1);
+        else
+            end_poll(s, none);
         return;
     }
     if (session_now_s(s->hub) >= e->heartbeat_at_s) {
@@ -356,7 +377,7 @@ static void all_begun(struct session *s)
     if (e->form != EVENTS_POLL) return;
     arm(s, e->wait_s);
     /* A new client needs a position before all else: without it, it could not repeat a poll. */
-    if (is_new && awaits_value(s))
+    if (is_in_round(s) || (is_new && awaits_value(s)))
         arm(s, 1); /* the value ends the poll sooner */
     else if (is_new || e->count > 0)
         end_poll(s, none);

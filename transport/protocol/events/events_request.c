@@ -2,6 +2,7 @@
  * the request. */
 #include "transport/protocol/events/events_request.h"
 
+#include "store/pattern.h"
 #include "transport/codec/json.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
@@ -69,6 +70,8 @@ static bool read_path(struct session *s, struct dun_slice rest, struct dun_buf *
     if (!http_next_segment(&rest, &segment) || rest.len > 0 ||
         http_decode_segment(segment, scratch, &channel) != DUN_OK)
         return refuse(s, 404, "use /events/{channel}, percent-encoded\n");
+    if (w->form == EVENTS_ONE && pattern_is(channel))
+        w->form = EVENTS_MANY; /* to name each channel */
     return add_channel(s, channel, w);
 }
 
@@ -142,13 +145,15 @@ static bool names(struct dun_slice list, struct dun_slice channel, struct dun_sl
 /* A subscription token grants its channel. A connection token grants the channels that it names, on
  * its terms, and else those that its user may have. */
 static dun_err decide(const struct session *s, const struct jwt_claims *c, struct dun_slice channel,
-                      struct access_grant *grant)
+                      bool resumes, struct access_grant *grant)
 {
     struct access_request q = {.right = RIGHTS_SUBSCRIBE,
                                .channel = channel,
                                .session = s,
                                .user = c->sub,
-                               .stream = true};
+                               .acl = c->channel.len == 0 ? c->acl : dun_slice("", 0),
+                               .stream = true,
+                               .resumes = resumes};
     struct dun_slice terms = dun_slice("", 0);
     struct dun_buf scratch = {0};
     struct jwt_claims named = {0};
@@ -166,17 +171,30 @@ static dun_err decide(const struct session *s, const struct jwt_claims *c, struc
 }
 
 /* The whole stream ends with the first of its grants. */
-static bool grants(const struct session *s, const struct jwt_claims *c, struct events_wanted *w,
-                   uint32_t i)
+static dun_err grant_channel(const struct session *s, const struct jwt_claims *c,
+                             struct events_wanted *w, uint32_t i)
 {
     struct access_grant *grant = &w->grants[i];
-    dun_err e = decide(s, c, w->channels[i], grant);
-    if (e != DUN_OK) return false;
+    dun_err e = decide(s, c, w->channels[i], w->id.len > 0, grant);
+    if (e != DUN_OK) return e;
     uint64_t end_s = grant->sub.expires_s;
     if (end_s != 0 && (w->channels_end_s == 0 || end_s < w->channels_end_s))
         w->channels_end_s = end_s;
     grant->sub.expires_s = 0;
-    return true;
+    return DUN_OK;
+}
+
+static bool refuse_channel(struct session *s, const struct http_request *req,
+                           struct dun_slice channel, dun_err e)
+{
+    char text[EXPLAIN_SIZE];
+    const char *why = explain_tree_refusal(channel, RIGHTS_SUBSCRIBE, e);
+    if (why == NULL) return refuse(s, 403, "permission denied\n");
+    (void)snprintf(text, sizeof text, "%s%s\n", e == DUN_E_DENIED ? "permission denied: " : "",
+                   why);
+    if (e != DUN_E_OVERLOADED) return refuse(s, e == DUN_E_DENIED ? 403 : 400, text);
+    proto_http_later(s, req, text);
+    return false;
 }
 
 static bool check_rights(struct session *s, const struct http_request *req, struct dun_buf *scratch,
@@ -195,7 +213,9 @@ static bool check_rights(struct session *s, const struct http_request *req, stru
     }
     uint32_t granted = 0;
     if (e == DUN_OK) e = access_connection(s->hub, ACCESS_LOGIN, &claims, &w->expires_s);
-    while (e == DUN_OK && granted < w->count && grants(s, &claims, w, granted))
+    dun_err refusal = DUN_OK;
+    while (e == DUN_OK && granted < w->count &&
+           (refusal = grant_channel(s, &claims, w, granted)) == DUN_OK)
         granted++;
     if (granted == w->count) {
         w->user = claims.sub;
@@ -203,7 +223,7 @@ static bool check_rights(struct session *s, const struct http_request *req, stru
         return true;
     }
     proto_http_last(s); /* each try takes long; see token.c */
-    if (e == DUN_OK) return refuse(s, 403, "permission denied\n");
+    if (e == DUN_OK) return refuse_channel(s, req, w->channels[granted], refusal);
     if (e != DUN_E_UNREADY)
         return refuse(s, 401, "a valid token is needed: ?token=... or Authorization: Bearer ...\n");
     proto_http_later(s, req, "this peer has no key for the token yet; try again\n");

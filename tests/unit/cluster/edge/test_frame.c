@@ -65,8 +65,10 @@ static void each_frame_has_its_fields_in_the_released_order(void **state)
                            .info = BYTES("i")};
     for (f.type = 0; f.type < EDGE_F_TYPES; f.type++) {
         struct dun_buf b = {0}, text = {0}, again = {0};
-        struct edge_frame back;
-        edge_write_frame(&b, &f);
+        struct edge_frame back, plain = f;
+        if (f.type == EDGE_F_READ) plain.data.len = 0;
+        if (f.type == EDGE_F_MESSAGE || f.type == EDGE_F_ITEM) plain.channel.len = 0;
+        edge_write_frame(&b, &plain);
         for (size_t i = 0; i < b.len; i++) {
             bool is_text = b.data[i] == 0xc4; /* bin 8, then the length 1 */
             i += is_text ? 2 : 0;
@@ -82,6 +84,22 @@ static void each_frame_has_its_fields_in_the_released_order(void **state)
         dun_buf_deinit(&b);
         dun_buf_deinit(&text);
         dun_buf_deinit(&again);
+    }
+}
+
+static void frames_of_a_tree_carry_one_more_name(void **state)
+{
+    (void)state;
+    static const enum edge_frame_type types[] = {EDGE_F_MESSAGE, EDGE_F_ITEM, EDGE_F_READ};
+    for (size_t i = 0; i < DUN_COUNT(types); i++) {
+        struct edge_frame back, f = {.type = types[i], .channel = BYTES("c"), .data = BYTES("d")};
+        struct dun_buf b = {0};
+        edge_write_frame(&b, &f);
+        assert_int_equal(b.data[0], EDGE_WIRE_ALIAS + i);
+        assert_int_equal(read_frame(dun_buf_view(&b), &back), DUN_OK);
+        assert_int_equal(back.type, f.type);
+        assert_true(dun_slice_is(back.channel, "c") && dun_slice_is(back.data, "d"));
+        dun_buf_deinit(&b);
     }
 }
 
@@ -101,7 +119,7 @@ static void a_frame_beyond_its_limits_is_malformed(void **state)
         assert_int_equal(read_frame(dun_buf_view(&b), &f), DUN_E_MALFORMED);
         dun_buf_deinit(&b);
     }
-    assert_int_equal(read_frame(dun_slice(&(uint8_t){EDGE_F_TYPES}, 1), &f), DUN_E_MALFORMED);
+    assert_int_equal(read_frame(dun_slice(&(uint8_t){EDGE_WIRE_TYPES}, 1), &f), DUN_E_MALFORMED);
     assert_int_equal(read_frame(BYTES(""), &f), DUN_E_MORE);
 }
 
@@ -156,6 +174,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_frame_has_its_fields_in_the_released_order),
+        cmocka_unit_test(frames_of_a_tree_carry_one_more_name),
         cmocka_unit_test(a_frame_beyond_its_limits_is_malformed),
         cmocka_unit_test(a_header_has_the_magic_a_known_kind_and_upwards_an_address),
         cmocka_unit_test(names_must_be_valid_and_distinct),

@@ -1,0 +1,92 @@
+/* cmd/dunlind/config/config_trees.c: see the header. */
+#include "cmd/dunlind/config/config_trees.h"
+
+#include "cmd/dunlind/config/config_option.h"
+#include "store/pattern.h"
+
+enum { HISTORY_SIZE = 1000, DAY_MS = 24 * 3600 * 1000 };
+
+#define ONLY_IN_TREES "is no tree; a tree's name begins with '@', as in \"@devices\""
+
+static void set_defaults(struct config *c, uint32_t n)
+{
+    struct hub_namespace *ns = &c->namespaces[n];
+    if (!option_is_given(c, n, "history_size")) ns->store.history_size = HISTORY_SIZE;
+    if (!option_is_given(c, n, "history_ttl")) ns->store.history_ttl_ms = 7ULL * DAY_MS;
+    if (ns->store.history_meta_ttl_ms == 0) ns->store.history_meta_ttl_ms = 30ULL * DAY_MS;
+    if (!option_is_given(c, n, "force_recovery")) ns->force_recovery = true;
+    if (!option_is_given(c, n, "allow_wildcards")) ns->allow_wildcards = true;
+}
+
+static void refuse_what_trees_lack(struct config *c, uint32_t n)
+{
+    const struct hub_namespace *ns = &c->namespaces[n];
+    const char *zero = ns->store.history_size == 0 ? "history_size" : "history_ttl";
+    if (!hub_namespace_has_history(ns) && !option_source(c, n, zero)->refused)
+        option_refuse(c, n, zero, "is a tree, whose patterns read its history; write more than 0");
+    if (ns->force_recovery_mode != 0)
+        option_refuse(c, n, "force_recovery_mode", "is a tree; write conflation: slow instead");
+    if (ns->allowed_delta_types != 0)
+        option_refuse(c, n, "allowed_delta_types", "is a tree, which has no deltas; remove this");
+    if (ns->allow_user_limited_channels)
+        option_refuse(c, n, "allow_user_limited_channels",
+                      "is a tree, where # is a wildcard; write subscribe_patterns with {user}");
+    for (size_t i = 0; i < config_options.count; i++) {
+        const struct key *k = &config_options.at[i];
+        if (config_is_kafka(k) && option_is_given(c, n, k->name))
+            option_refuse(c, n, k->name, "is a tree, which cannot use Kafka; remove the '@'");
+    }
+}
+
+/* NULL if @entry is a name or a pattern in the tree @ns. */
+static const char *mistake_in(const struct hub_namespace *ns, const char *entry)
+{
+    struct dun_buf name = {0};
+    dun_buf_printf(&name, "%s:%s", ns->store.name, entry);
+    enum pattern_kind kind = pattern_kind_of(dun_buf_view(&name));
+    size_t len = name.len;
+    dun_buf_deinit(&name);
+    if (kind > PATTERN_VALID) return pattern_mistake_text(kind);
+    if (len > DUN_CHANNEL_MAX) return "with its namespace, a name may have at most 255 bytes";
+    if (pattern_in_tree(dun_slice_str(entry))) return "leave out the namespace and its ':'";
+    for (const char *at = entry; (at = strchr(at, '{')) != NULL; at++)
+        if (strncmp(at, HUB_USER_MARK, strlen(HUB_USER_MARK)) != 0)
+            return "the only placeholder is " HUB_USER_MARK;
+    return NULL;
+}
+
+static struct hub_patterns take_patterns(struct config *c, uint32_t n, const char *option,
+                                         const struct config_list *list)
+{
+    const struct hub_namespace *ns = &c->namespaces[n];
+    struct hub_patterns patterns = {0};
+    _Static_assert((int)CONFIG_LIST_MAX <= (int)HUB_PATTERNS_MAX, "each entry has a place");
+    if (list->count != 0 && !hub_namespace_is_tree(ns)) {
+        option_refuse(c, n, option, ONLY_IN_TREES);
+        return patterns;
+    }
+    for (uint32_t i = 0; i < list->count; i++) {
+        const char *mistake = mistake_in(ns, list->at[i]);
+        patterns.at[patterns.count++] = list->at[i];
+        if (mistake != NULL)
+            config_fault(c, option_source(c, n, option), "%s: \"%.80s\" in namespace \"%s\": %s",
+                         option, list->at[i], ns->store.name, mistake);
+    }
+    return patterns;
+}
+
+void config_finish_trees(struct config *c)
+{
+    for (uint32_t n = 0; n < c->namespace_count; n++) {
+        struct hub_namespace *ns = &c->namespaces[n];
+        const struct config_tree *lists = &c->trees[n];
+        ns->subscribe_patterns = take_patterns(c, n, "subscribe_patterns", &lists->subscribe);
+        ns->publish_patterns = take_patterns(c, n, "publish_patterns", &lists->publish);
+        if (hub_namespace_is_tree(ns)) {
+            set_defaults(c, n);
+            refuse_what_trees_lack(c, n);
+        } else if (ns->allow_wildcards) {
+            option_refuse(c, n, "allow_wildcards", ONLY_IN_TREES);
+        }
+    }
+}

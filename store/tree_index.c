@@ -1,0 +1,182 @@
+/* store/tree_index.c: see the header. */
+#include "store/tree_index.h"
+
+#include "base/assert.h"
+#include "store/pattern.h"
+
+enum { LEFT, RIGHT };
+
+static struct tree_entry *entry_of(const struct store_channel *c)
+{
+    DUN_ASSERT(c->in_tree);
+    return (struct tree_entry *)(uintptr_t)c - 1;
+}
+
+static const struct store_channel *channel_of(const struct tree_entry *e)
+{
+    return e == NULL ? NULL : (const void *)(e + 1);
+}
+
+static struct dun_slice name_of(const struct tree_entry *e)
+{
+    return store_channel_name(channel_of(e));
+}
+
+static uint64_t priority_of(const struct tree_entry *e)
+{
+    return channel_of(e)->node.hash;
+}
+
+static uint64_t highest_of(const struct tree_entry *e, size_t measure)
+{
+    uint64_t highest = e->own[measure];
+    for (size_t side = LEFT; side <= RIGHT; side++)
+        if (e->child[side] != NULL && e->child[side]->highest[measure] > highest)
+            highest = e->child[side]->highest[measure];
+    return highest;
+}
+
+static struct tree_entry **link_to(struct tree_index *index, const struct tree_entry *e)
+{
+    return e->parent == NULL ? &index->root : &e->parent->child[e->parent->child[RIGHT] == e];
+}
+
+/* Makes @e the parent of its parent. */
+static void rotate_up(struct tree_index *index, struct tree_entry *e)
+{
+    struct tree_entry *parent = e->parent;
+    bool side = parent->child[RIGHT] == e;
+    *link_to(index, parent) = e;
+    e->parent = parent->parent;
+    parent->child[side] = e->child[!side];
+    if (parent->child[side] != NULL) parent->child[side]->parent = parent;
+    e->child[!side] = parent;
+    parent->parent = e;
+    for (size_t measure = 0; measure < TREE_MEASURES; measure++) {
+        e->highest[measure] = parent->highest[measure];
+        parent->highest[measure] = highest_of(parent, measure);
+    }
+}
+
+void tree_index_insert(struct tree_index *index, struct store_channel *c)
+{
+    struct tree_entry *e = entry_of(c), **link = &index->root;
+    *e = (struct tree_entry){0};
+    while (*link != NULL) {
+        e->parent = *link;
+        link = &e->parent->child[pattern_compare(name_of(e), name_of(e->parent)) > 0];
+    }
+    *link = e;
+    while (e->parent != NULL && priority_of(e) > priority_of(e->parent))
+        rotate_up(index, e);
+}
+
+void tree_index_remove(struct tree_index *index, struct store_channel *c)
+{
+    struct tree_entry *e = entry_of(c);
+    for (enum tree_measure measure = TREE_NEWEST; measure < TREE_MEASURES; measure++)
+        tree_index_set(c, measure, 0);
+    while (e->child[LEFT] != NULL && e->child[RIGHT] != NULL)
+        rotate_up(index, e->child[priority_of(e->child[RIGHT]) > priority_of(e->child[LEFT])]);
+    struct tree_entry *only = e->child[e->child[LEFT] == NULL];
+    *link_to(index, e) = only;
+    if (only != NULL) only->parent = e->parent;
+}
+
+void tree_index_set(struct store_channel *c, enum tree_measure measure, uint64_t seq)
+{
+    if (!c->in_tree) return;
+    struct tree_entry *e = entry_of(c);
+    uint64_t before = e->own[measure];
+    e->own[measure] = seq;
+    if (seq >= before) { /* the usual case, which need not look at siblings */
+        for (; e != NULL && e->highest[measure] < seq; e = e->parent)
+            e->highest[measure] = seq;
+        return;
+    }
+    for (; e != NULL && e->highest[measure] == before; e = e->parent)
+        e->highest[measure] = highest_of(e, measure);
+}
+
+void tree_index_update(struct store_channel *c)
+{
+    if (!c->in_tree) return;
+    tree_index_set(c, TREE_NEWEST, c->seq);
+    tree_index_set(c, TREE_LOST, store_channel_floor(c));
+}
+
+uint64_t tree_index_highest(const struct tree_index *index, enum tree_measure measure)
+{
+    return index->root == NULL ? 0 : index->root->highest[measure];
+}
+
+static bool has_selected(const struct tree_entry *e, struct tree_filter filter)
+{
+    return e != NULL && e->highest[filter.measure] > filter.seq;
+}
+
+static bool is_selected(const struct tree_entry *e, struct tree_filter filter)
+{
+    return e->own[filter.measure] > filter.seq;
+}
+
+/* Among @e and those below it, of which one is selected. */
+static const struct tree_entry *first_selected(const struct tree_entry *e,
+                                               struct tree_filter filter)
+{
+    while (has_selected(e->child[LEFT], filter) || !is_selected(e, filter))
+        e = e->child[!has_selected(e->child[LEFT], filter)];
+    return e;
+}
+
+static const struct tree_entry *next_selected(const struct tree_entry *e, struct tree_filter filter)
+{
+    while (!has_selected(e->child[RIGHT], filter)) {
+        while (e->parent != NULL && e->parent->child[RIGHT] == e)
+            e = e->parent;
+        e = e->parent;
+        if (e == NULL || is_selected(e, filter)) return e;
+    }
+    return first_selected(e->child[RIGHT], filter);
+}
+
+const struct store_channel *tree_index_next(const struct store_channel *c,
+                                            struct tree_filter filter)
+{
+    return channel_of(next_selected(entry_of(c), filter));
+}
+
+const struct store_channel *tree_index_seek(const struct tree_index *index, struct dun_slice name,
+                                            bool inclusive, struct tree_filter filter)
+{
+    const struct tree_entry *after = NULL; /* none between @name and this one is selected */
+    for (const struct tree_entry *e = index->root; has_selected(e, filter);) {
+        bool is_after = pattern_compare(name_of(e), name) >= (inclusive ? 0 : 1);
+        if (is_after) after = e;
+        e = e->child[!is_after];
+    }
+    if (after == NULL || is_selected(after, filter)) return channel_of(after);
+    return channel_of(next_selected(after, filter));
+}
+
+uint64_t tree_index_check(const struct tree_index *index)
+{
+    const struct tree_filter all = {TREE_NEWEST, 0};
+    const struct tree_entry *before = NULL;
+    uint64_t count = 0;
+    if (index->root == NULL) return 0;
+    DUN_ASSERT(index->root->parent == NULL);
+    for (const struct tree_entry *e = first_selected(index->root, all); e != NULL;
+         before = e, e = next_selected(e, all), count++) {
+        DUN_ASSERT(before == NULL || pattern_compare(name_of(before), name_of(e)) < 0);
+        DUN_ASSERT(e->parent == NULL || priority_of(e) <= priority_of(e->parent));
+        for (size_t side = LEFT; side <= RIGHT; side++)
+            DUN_ASSERT(e->child[side] == NULL || e->child[side]->parent == e);
+        for (size_t measure = 0; measure < TREE_MEASURES; measure++)
+            DUN_ASSERT(e->highest[measure] == highest_of(e, measure));
+        DUN_ASSERT(e->own[TREE_NEWEST] == channel_of(e)->seq);
+        DUN_ASSERT(e->own[TREE_LOST] == store_channel_floor(channel_of(e)));
+        DUN_ASSERT((e->own[TREE_VALUE] != 0) == channel_of(e)->valued);
+    }
+    return count;
+}

@@ -1,0 +1,59 @@
+/* store/tree_index.h: the channels of a group's trees, in the order of their names.
+ * Why: a pattern's reader must skip the channels that do not match, and also those that have nothing for
+ * it. So each entry has a few offsets, and knows the highest of each among the entries below it.
+ * How: a treap (Seidel and Aragon, 1996), whose priorities are the keyed hashes of the names.
+ * (1) Entries are in the order of pattern_compare(), and no entry has a higher priority than its parent.
+ * (2) `highest` is the maximum of `own` over the entry and all below it.
+ * tree_index_check() asserts both. Only the files of store/ may include this. */
+#ifndef DUN_STORE_TREE_INDEX_H
+#define DUN_STORE_TREE_INDEX_H
+
+#include "store/channel.h"
+
+enum tree_measure {
+    TREE_NEWEST, /* the seq of the channel's newest message */
+    TREE_LOST,   /* of the newest message that this peer does not retain */
+    TREE_VALUE,  /* of its last value; 0: it has none */
+    TREE_MEASURES
+};
+
+/* It lies just before its channel, in one allocation. */
+struct tree_entry {
+    struct tree_entry *parent, *child[2];
+    uint64_t own[TREE_MEASURES], highest[TREE_MEASURES];
+};
+
+_Static_assert(sizeof(struct tree_entry) == STORE_TREE_ENTRY_SIZE, "the channel makes room for it");
+
+/* Zero-initialise to start. */
+struct tree_index {
+    struct tree_entry *root;
+};
+
+/* @c is `in_tree`, and already in its group's table, which gives it its hash. */
+void tree_index_insert(struct tree_index *index, struct store_channel *c);
+void tree_index_remove(struct tree_index *index, struct store_channel *c);
+/* Has no effect unless @c is `in_tree`. */
+void tree_index_set(struct store_channel *c, enum tree_measure measure, uint64_t seq);
+/* Sets TREE_NEWEST and TREE_LOST from the channel, if it is `in_tree`. */
+void tree_index_update(struct store_channel *c);
+
+uint64_t tree_index_highest(const struct tree_index *index, enum tree_measure measure);
+
+/* Selects the channels whose @measure is above @seq. */
+struct tree_filter {
+    enum tree_measure measure;
+    uint64_t seq;
+};
+
+/* The first selected channel whose name is after @name, or is that name if @inclusive. NULL: none. */
+const struct store_channel *tree_index_seek(const struct tree_index *index, struct dun_slice name,
+                                            bool inclusive, struct tree_filter filter);
+/* The first selected channel after @c. */
+const struct store_channel *tree_index_next(const struct store_channel *c,
+                                            struct tree_filter filter);
+
+/* Returns the number of entries. */
+uint64_t tree_index_check(const struct tree_index *index);
+
+#endif

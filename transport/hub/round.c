@@ -1,0 +1,387 @@
+/* transport/hub/round.c: see the header. */
+#include "transport/hub/round.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "transport/hub/flow.h"
+#include "transport/hub/log.h"
+#include "transport/hub/wait.h"
+
+enum {
+    /* Payload in one page. Newest messages grow stale while they wait for a slow link. */
+    VALUES_PAGE_MAX = 256 << 10,
+    NEWEST_PAGE_MAX = 16 << 10,
+    PAGE_MIN = 4 << 10,
+    PAYLOAD_SHARE = 8,  /* of what a small message costs in a batch */
+    STRETCH_MAX = 4096, /* messages of a log that one cursor reads for a batch */
+    READS_PER_UNIT = 8  /* of these, that take as long as sending one */
+};
+
+struct round {
+    struct waiter waiter; /* pending while a page is on its way */
+    struct sub *sub;
+    struct dun_list_node in_retries;
+    enum log_round kind; /* LOG_NO_ROUND: the batch, if any, is a collector's */
+    uint64_t epoch, after, top;
+    uint64_t floor; /* the highest seq that the client may have had */
+    struct batch *batch;
+    uint32_t at;               /* its next message */
+    struct store_msg *visited; /* the next page begins after the channel of this message */
+    struct store_msg *held;    /* the next one to send; it waits to learn whether it is the last */
+    bool more;                 /* another page follows */
+    bool news;                 /* see round_note_news() */
+    enum hub_gap loss;
+};
+
+static struct round *round_of(struct sub *sub)
+{
+    if (sub->extra->round != NULL) return sub->extra->round;
+    struct round *r = sub_extra(sub)->round = dun_calloc(1, sizeof *r);
+    r->sub = sub;
+    sub->owner->hub->round_count++;
+    return r;
+}
+
+static void drop_batch(struct round *r)
+{
+    batch_unref(r->sub->owner->hub, r->batch);
+    r->batch = NULL;
+    r->at = 0;
+}
+
+static void replace(struct store_msg **slot, struct store_msg *m)
+{
+    store_msg_unref(*slot);
+    *slot = m == NULL ? NULL : store_msg_ref(m);
+}
+
+void round_end(struct sub *sub)
+{
+    struct round *r = sub->extra->round;
+    if (r == NULL) return;
+    wait_leave(&r->waiter);
+    dun_list_remove(&r->in_retries);
+    drop_batch(r);
+    replace(&r->visited, NULL);
+    replace(&r->held, NULL);
+    dun_free(r);
+    sub->owner->hub->round_count--;
+    sub_extra(sub)->round = NULL;
+    sub_trim_extra(sub);
+}
+
+/* ---- pages ---- */
+
+static uint32_t page_bytes(const struct round *r)
+{
+    uint32_t max = r->kind == LOG_ROUND_VALUES ? VALUES_PAGE_MAX : NEWEST_PAGE_MAX;
+    uint32_t share = BATCHES_BYTES_MAX / PAYLOAD_SHARE / r->sub->owner->hub->round_count;
+    return share < PAGE_MIN ? PAGE_MIN : share > max ? max : share;
+}
+
+static void on_page(struct waiter *w, bool ok, const struct log_page *page);
+
+/* Returns false if the page cannot be asked for now. */
+static bool ask_page(struct round *r)
+{
+    const struct hub_channel *c = r->sub->channel;
+    struct log_range range = {.epoch = r->epoch,
+                              .after = r->after,
+                              .last = r->top > r->floor ? r->top : r->floor,
+                              .bytes_max = page_bytes(r),
+                              .from_source = true,
+                              .round = r->kind,
+                              .after_name = r->visited == NULL ? dun_slice("", 0)
+                                                               : store_msg_origin(r->visited)};
+    range.count_max = range.bytes_max / 32; /* tiny payloads must not make a page large */
+    drop_batch(r);
+    r->waiter.done = on_page;
+    return hub_log_fetch(r->sub->owner->hub, NULL, &r->waiter, &c->log, hub_channel_name(c),
+                         &range) == DUN_OK;
+}
+
+static void retry_later(struct round *r)
+{
+    dun_list_append(&r->sub->owner->hub->round_retries, &r->in_retries);
+}
+
+/* Returns the next message of the page that the client wants, which stays the next. NULL: none is left. */
+static struct store_msg *peek(struct round *r)
+{
+    if (r->batch != NULL && r->batch->emptied) {
+        drop_batch(r);
+        r->more = true;
+    }
+    for (; r->batch != NULL && r->at < r->batch->count; r->at++) {
+        struct store_msg *m = r->batch->msgs[r->at];
+        if (sub_wants(r->sub, m)) return m;
+        replace(&r->visited, m);
+    }
+    return NULL;
+}
+
+static void hold(struct round *r, struct store_msg *m)
+{
+    replace(&r->held, m);
+    replace(&r->visited, m);
+    if (m->seq > r->floor) r->floor = m->seq;
+    r->at++;
+}
+
+/* Returns false if @page is of no use. */
+static bool take_page(struct round *r, const struct log_page *page)
+{
+    const struct store_position *pos = &page->position;
+    if (pos->epoch == 0) return false;
+    if (pos->epoch != r->epoch)
+        r->loss = HUB_GAP_EPOCH_CHANGED;
+    else if (pos->first_seq > r->after + 1)
+        r->loss = sub_gap_reason(pos);
+    r->batch = batch_create(r->sub->owner->hub, page->msgs, page->count);
+    r->more = pos->partial;
+    return true;
+}
+
+static void on_page(struct waiter *w, bool ok, const struct log_page *page)
+{
+    struct round *r = DUN_CONTAINER(w, struct round, waiter);
+    struct waiter *subscribe = r->sub->extra->parked;
+    bool taken = ok && take_page(r, page);
+    if (subscribe == NULL) {
+        if (taken)
+            hub_lag(r->sub->owner);
+        else
+            retry_later(r);
+        return;
+    }
+    struct store_msg *first = taken ? peek(r) : NULL;
+    if (first != NULL) hold(r, first);
+    if (taken && first == NULL && r->more && r->loss == HUB_GAP_NONE && ask_page(r)) return;
+    subscribe->done(subscribe, true, NULL);
+}
+
+static struct round *begin_round(struct sub *sub, enum log_round kind, uint64_t epoch,
+                                 uint64_t after, uint64_t top)
+{
+    struct round *r = round_of(sub);
+    DUN_ASSERT(r->kind == LOG_NO_ROUND && r->batch == NULL && r->held == NULL);
+    r->kind = kind;
+    r->epoch = epoch;
+    r->after = after;
+    r->top = top;
+    r->more = true;
+    return r;
+}
+
+bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top)
+{
+    return ask_page(begin_round(sub, LOG_ROUND_VALUES, epoch, 0, top));
+}
+
+enum round_start round_start_of(const struct sub *sub)
+{
+    const struct round *r = sub->extra->round;
+    if (r->loss != HUB_GAP_NONE) return ROUND_FAILED;
+    return r->held != NULL ? ROUND_HAS_VALUES : r->more ? ROUND_FAILED : ROUND_EMPTY;
+}
+
+/* ---- sending a round ---- */
+
+/* Sends r->held with the offset @seq, or with none. Returns as sub_send(). */
+static uint32_t send_held(struct round *r, uint64_t seq)
+{
+    struct sub *sub = r->sub;
+    struct store_msg *copy = store_msg_alias(r->held, hub_channel_name(sub->channel));
+    struct dun_blob *blob = NULL;
+    copy->seq = seq;
+    copy->retained = r->kind == LOG_ROUND_VALUES;
+    uint32_t spent = sub_send(sub, copy, r->epoch, &blob);
+    dun_blob_unref(blob);
+    store_msg_unref(copy);
+    return spent;
+}
+
+static void finish_round(struct round *r)
+{
+    struct sub *sub = r->sub;
+    if (r->kind == LOG_ROUND_VALUES) counter_add(&sub->owner->hub->counters, COUNTER_ROUNDS, 1);
+    sub_skip_to(sub, r->epoch, r->top);
+    drop_batch(r);
+    replace(&r->visited, NULL);
+    replace(&r->held, NULL);
+    r->kind = LOG_NO_ROUND;
+    if (!sub->conflated) round_end(sub);
+}
+
+static uint32_t send_round(struct round *r, uint32_t max)
+{
+    uint32_t spent = 1;
+    while (spent <= max) {
+        struct store_msg *next = peek(r);
+        if (next == NULL && r->more) {
+            if (!ask_page(r)) retry_later(r);
+            break;
+        }
+        if (r->held != NULL && !sub_has_room(r->sub, r->held)) break;
+        if (r->held != NULL) spent += send_held(r, next == NULL ? r->top : 0);
+        if (next == NULL) {
+            finish_round(r);
+            break;
+        }
+        hold(r, next);
+    }
+    return spent;
+}
+
+/* ---- batches ---- */
+
+static void take_batch(struct round *r, struct batch *b)
+{
+    uint32_t low = 0, high = b->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (b->msgs[middle]->seq > r->sub->seq)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    r->batch = b;
+    r->at = low;
+    r->news = false;
+}
+
+static uint32_t send_batch(struct round *r, uint32_t max)
+{
+    struct sub *sub = r->sub;
+    struct batch *b = r->batch;
+    uint32_t spent = 1;
+    for (; r->at < b->count && spent <= max && sub_has_room(sub, b->msgs[r->at]); r->at++) {
+        if (b->msgs[r->at]->prev_seq > sub->seq)
+            counter_add(&sub->owner->hub->counters, COUNTER_CONFLATED, 1);
+        spent +=
+            sub_send(sub, b->msgs[r->at], b->epoch, batch_encoded(b, sub_encoding(sub), r->at));
+    }
+    if (r->at < b->count) return spent;
+    if (!b->emptied) sub_skip_to(sub, b->epoch, b->to);
+    sub->behind = b->emptied || r->news;
+    round_end(sub);
+    return spent;
+}
+
+/* Reads the log from q->seq to its end, or a little beyond STRETCH_MAX messages. Returns their
+ * number. The caller holds the group's lock. */
+static uint32_t collect_stretch(struct sub *sub, const struct log_query *q,
+                                struct collector **collector)
+{
+    const struct log_source *source = sub->channel->log.source;
+    struct store_msg *msgs[HUB_PUMP_MAX];
+    struct log_range next = {
+        .epoch = q->epoch, .after = q->seq, .last = UINT64_MAX, .count_max = HUB_PUMP_MAX};
+    uint32_t total = 0, count = HUB_PUMP_MAX;
+    for (; count == HUB_PUMP_MAX && total <= STRETCH_MAX; total += count) {
+        count = source->ops->read(source, q, &next, msgs);
+        for (uint32_t i = 0; i < count; store_msg_unref(msgs[i++])) {
+            collector_add(sub->owner->hub, collector, msgs[i]);
+            next.after = msgs[i]->seq;
+        }
+    }
+    return total;
+}
+
+/* Decides how a conflated cursor that is behind goes on. Returns the work done. */
+static uint32_t plan(struct sub *sub)
+{
+    struct hub *h = sub->owner->hub;
+    const struct log_source *source = sub->channel->log.source;
+    struct round *r = round_of(sub);
+    struct log_query q = sub_query(sub);
+    struct log_span span = {0};
+    struct collector *collector = NULL;
+    h->ops.log_lock(h->ops.ctx, q.group);
+    enum log_verdict verdict =
+        h->ops.readable(h->ops.ctx) ? source->ops->locate(source, &q, &span) : LOG_RETRY;
+    bool held = verdict == LOG_HELD && (span.pos.seq >= r->floor || sub->seq >= r->floor);
+    uint32_t read = held ? collect_stretch(sub, &q, &collector) : 0;
+    h->ops.log_unlock(h->ops.ctx, q.group);
+    struct batch *b = collector_finish(h, &collector);
+    if (held && read <= STRETCH_MAX && b != NULL && b->from <= sub->seq) {
+        take_batch(r, b);
+        b->epoch = sub->epoch;
+        return 1 + read / READS_PER_UNIT;
+    }
+    batch_unref(h, b);
+    if (verdict == LOG_GAP) {
+        sub_interrupt(sub, sub_gap_of(&span).reason);
+    } else if (verdict == LOG_RETRY) {
+        retry_later(r);
+    } else if (held && read == 0) {
+        sub->behind = false;
+        round_end(sub);
+    } else {
+        uint64_t end = log_end(&span.pos) > r->floor ? log_end(&span.pos) : r->floor;
+        counter_add(&h->counters, COUNTER_CONFLATED, 1);
+        (void)begin_round(sub, LOG_ROUND_NEWEST, sub->epoch, sub->seq,
+                          end > sub->seq ? end : sub->seq);
+    }
+    return 1 + read / READS_PER_UNIT;
+}
+
+/* ---- for the cursor ---- */
+
+void round_set_floor(struct sub *sub, uint64_t seq)
+{
+    round_of(sub)->floor = seq;
+}
+
+bool round_serves(const struct sub *sub)
+{
+    return sub->extra->round != NULL || (sub->conflated && hub_namespace_is_tree(sub->channel->ns));
+}
+
+bool round_is_unfinished(const struct sub *sub)
+{
+    return sub->extra->round != NULL && sub->extra->round->kind != LOG_NO_ROUND;
+}
+
+bool round_waits(const struct sub *sub)
+{
+    const struct round *r = sub->extra->round;
+    return r != NULL && (wait_is_pending(&r->waiter) || dun_list_linked(&r->in_retries));
+}
+
+uint32_t round_catch_up(struct sub *sub, uint32_t max)
+{
+    struct round *r = sub->extra->round;
+    if (r == NULL || (r->kind == LOG_NO_ROUND && r->batch == NULL)) return plan(sub);
+    if (r->loss != HUB_GAP_NONE) {
+        sub_interrupt(sub, r->loss);
+        return 1;
+    }
+    if (sub->owner->extra->flow == NULL) flow_begin(sub->owner, 0);
+    return r->kind == LOG_NO_ROUND ? send_batch(r, max) : send_round(r, max);
+}
+
+void round_note_news(struct sub *sub)
+{
+    if (sub->extra->round != NULL) sub->extra->round->news = true;
+}
+
+void round_offer_batch(struct hub_channel *c, struct batch *b)
+{
+    DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
+        bool in_epoch = sub->epoch == b->epoch;
+        if (sub->extra->parked != NULL || (in_epoch && sub->seq >= b->to)) continue;
+        bool takes = !sub->behind && in_epoch && b->from <= sub->seq;
+        sub_fall_behind(sub);
+        if (!takes) continue;
+        b->refs++;
+        take_batch(round_of(sub), b);
+    }
+}
+
+void round_tick(struct hub *h)
+{
+    for (const struct round *r;
+         (r = DUN_ITEM(dun_list_pop(&h->round_retries), struct round, in_retries)) != NULL;)
+        hub_lag(r->sub->owner);
+}
