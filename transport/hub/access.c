@@ -112,12 +112,19 @@ static dun_err check_namespace(const struct hub *h, const struct access_request 
 }
 
 /* A token or a backend that names a pattern does not open it. An application that builds such names from
- * its users' input would hand out wildcards. */
+ * its users' input would hand out wildcards. A call of the server API is judged later, for each client. */
+static bool is_closed_pattern(const struct hub *h, const struct access_request *q,
+                              const struct hub_namespace *ns)
+{
+    bool has_client = q->session != NULL || q->basis != ACCESS_BY_SERVER;
+    return has_client && pattern_is(q->channel) && !namespace_allows(h, q, ns, q->right, false) &&
+           !is_listed(q, ns);
+}
+
 static dun_err check_basis(const struct hub *h, const struct access_request *q,
                            const struct hub_namespace *ns)
 {
-    if (pattern_is(q->channel) && !namespace_allows(h, q, ns, q->right, false) && !is_listed(q, ns))
-        return DUN_E_DENIED;
+    if (is_closed_pattern(h, q, ns)) return DUN_E_DENIED;
     switch (q->basis) {
     case ACCESS_BY_NAMESPACE: return check_namespace(h, q, ns);
     case ACCESS_BY_TOKEN:

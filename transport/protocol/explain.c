@@ -67,8 +67,7 @@ const char *explain_tree_refusal(struct dun_slice channel, enum rights_right rig
     if (e == DUN_E_CONFIG) return "the pattern's namespace has allow_wildcards: false";
     if (e == DUN_E_DENIED)
         return "a pattern must lie within one entry of the namespace's subscribe_patterns or of "
-               "the "
-               "token's acl, unless the namespace is open to the client";
+               "the token's acl, unless the namespace is open to the client";
     if (e == DUN_E_OVERLOADED)
         return "too many new patterns in this minute; wait, or raise new_channels_per_minute";
     return NULL;

@@ -196,11 +196,11 @@ static bool check_channel(struct session *s, struct dun_slice channel, enum righ
     struct access_request q = {.right = right, .basis = ACCESS_BY_SERVER, .channel = channel};
     struct access_grant grant;
     char text[EXPLAIN_SIZE];
-    const char *detail = NULL;
     dun_err e = access_decide(s->hub, &q, &grant);
+    const char *detail = explain_tree_refusal(channel, right, e);
     if (e == DUN_E_UNKNOWN) detail = explain_unknown_channel(s->hub, channel, text);
-    if (e == DUN_E_CONFIG) detail = explain_missing_feature(s->hub, channel, right, text);
-    if (e == DUN_E_NAME || e == DUN_E_VERSION) detail = explain_tree_refusal(channel, right, e);
+    if (e == DUN_E_CONFIG && detail == NULL)
+        detail = explain_missing_feature(s->hub, channel, right, text);
     if (e != DUN_OK) api_call_error(s, convert_error(e), detail);
     return e == DUN_OK;
 }
