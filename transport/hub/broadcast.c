@@ -52,6 +52,7 @@ dun_err broadcast_begin(struct session *s, const struct hub_publish *p, struct d
     b->publish.data = keep(&at, p->data);
     b->publish.reads_as_json = p->reads_as_json;
     b->publish.options = p->options;
+    b->publish.retain = p->retain;
     b->publish.tags = keep(&at, p->tags);
     b->channels = keep(&at, channels);
     h->broadcast_bytes += size;
