@@ -105,6 +105,24 @@ static void retry_later(struct round *r)
     dun_list_append(&r->sub->owner->hub->round_retries, &r->in_retries);
 }
 
+/* Returns @m as the client of the round gets it, with one reference. */
+static struct store_msg *copy_for_client(const struct round *r, const struct store_msg *m)
+{
+    struct store_msg *copy = store_msg_alias(m, hub_channel_name(r->sub->channel));
+    copy->retained = r->kind == LOG_ROUND_VALUES;
+    return copy;
+}
+
+/* A filter sees the tags that its client would see, and `retained` is one of them. */
+static bool is_wanted(const struct round *r, const struct store_msg *m)
+{
+    if (r->sub->extra->filter == NULL) return true;
+    struct store_msg *copy = copy_for_client(r, m);
+    bool wanted = sub_wants(r->sub, copy);
+    store_msg_unref(copy);
+    return wanted;
+}
+
 /* Returns the next message of the page that the client wants, which stays the next. NULL: none is left. */
 static struct store_msg *peek(struct round *r)
 {
@@ -114,7 +132,7 @@ static struct store_msg *peek(struct round *r)
     }
     for (; r->batch != NULL && r->at < r->batch->count; r->at++) {
         struct store_msg *m = r->batch->msgs[r->at];
-        if (sub_wants(r->sub, m)) return m;
+        if (is_wanted(r, m)) return m;
         replace(&r->visited, m);
     }
     return NULL;
@@ -191,10 +209,9 @@ enum round_start round_start_of(const struct sub *sub)
 static uint32_t send_held(struct round *r, uint64_t seq)
 {
     struct sub *sub = r->sub;
-    struct store_msg *copy = store_msg_alias(r->held, hub_channel_name(sub->channel));
+    struct store_msg *copy = copy_for_client(r, r->held);
     struct dun_blob *blob = NULL;
     copy->seq = seq;
-    copy->retained = r->kind == LOG_ROUND_VALUES;
     uint32_t spent = sub_send(sub, copy, r->epoch, &blob);
     dun_blob_unref(blob);
     store_msg_unref(copy);
