@@ -49,8 +49,9 @@ static bool add_channel(struct session *s, struct dun_slice channel, struct even
         return refuse(s, 400, "the channel's name must have 1 to 255 bytes\n");
     const struct hub_namespace *ns = hub_ns(s->hub, channel);
     if (ns == NULL) return refuse_unknown_channel(s, channel);
-    if (w->form == EVENTS_POLL && !hub_log_has_history(s->hub, ns, channel) &&
-        !has_position(w->id, channel))
+    /* A tree has history, and the check of rights explains a mistake in one of its names. */
+    bool history = hub_namespace_is_tree(ns) || hub_log_has_history(s->hub, ns, channel);
+    if (w->form == EVENTS_POLL && !history && !has_position(w->id, channel))
         return refuse(s, 400,
                       "this channel has no history, so messages would be lost between two polls; "
                       "use /events\n");
