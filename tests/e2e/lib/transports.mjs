@@ -59,7 +59,8 @@ export class Connection {
     const { route, many } = this.transport;
     const name = encodeURIComponent(channel);
     const query = new URLSearchParams({ ...(many && { channel }), ...(token && { token }) });
-    const prefix = many || route === 'poll' ? `${name}:` : '';
+    const isPattern = /^@.*[+#]/.test(channel);
+    const prefix = many || route === 'poll' || isPattern ? `${name}:` : '';
     if (since) query.set('last_event_id', `${prefix}${since.epoch}:${since.offset}`);
     this.#openHttp(`/${route}${many ? '' : `/${name}`}?${query}`);
     return until('the response begins', 10_000, () => this.status);

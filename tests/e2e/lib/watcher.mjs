@@ -23,11 +23,11 @@ export class Watcher {
   }
 }
 
-/** Publishes [channel, data] pairs in order, in batches. */
-export async function publishAll(peer, messages, more = {}) {
+/** Publishes [channel, data] pairs in order, in batches. @options: of the HTTP request. */
+export async function publishAll(peer, messages, more = {}, options = {}) {
   for (let at = 0; at < messages.length; at += 1000) {
     const commands = messages.slice(at, at + 1000).map(([channel, data]) => ({ publish: { channel, data, ...more } }));
-    const { replies } = (await api(peer, 'batch', { commands, pipeline: true })).json();
+    const { replies } = (await api(peer, 'batch', { commands, pipeline: true }, options)).json();
     assert.deepEqual(replies.filter((reply) => reply.error !== undefined), []);
   }
 }
