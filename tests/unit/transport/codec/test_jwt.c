@@ -101,6 +101,10 @@ static void claims_decide(void **state)
         {"{\"channels\":[\"a\",1]}", JWT_CONNECTION, DUN_E_MALFORMED},
         {"{\"channels\":[\"a\",\"b\"]}", JWT_CONNECTION, DUN_OK},
         {"{\"subs\":{\"a\":1}}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"acl\":{\"subscribe\":[\"@a:#\"],\"publish\":[]}}", JWT_CONNECTION, DUN_OK},
+        {"{\"acl\":{\"subscribe\":null,\"publish\":{},\"paths\":1}}", JWT_CONNECTION, DUN_OK},
+        {"{\"acl\":{\"subscribe\":\"@a:#\"}}", JWT_CONNECTION, DUN_E_MALFORMED},
+        {"{\"acl\":{\"publish\":[\"a\",1]}}", JWT_CONNECTION, DUN_E_MALFORMED},
         {"{\"b64info\":\"e30=\"}", JWT_CONNECTION, DUN_OK},
         {"{\"b64info\":\"e30\"}", JWT_CONNECTION, DUN_E_MALFORMED},
         {"{\"b64info\":\"Ag==\"}", JWT_CONNECTION, DUN_E_MALFORMED}, /* not JSON */
@@ -113,6 +117,37 @@ static void claims_decide(void **state)
         ROW(i, refusal.claim == NULL || t[i].kind == JWT_SUBSCRIPTION ||
                    strstr(t[i].claims, refusal.claim) != NULL);
     }
+    dun_buf_deinit(&s);
+}
+
+static void an_acl_of_another_form_is_ignored(void **state)
+{
+    (void)state;
+    struct dun_buf s = {0};
+    struct jwt_claims c;
+    assert_int_equal(verify("{\"acl\":[{\"topic\":\"#\"}]}", JWT_CONNECTION, &s, &c), DUN_OK);
+    assert_int_equal(c.acl.len, 0);
+    assert_int_equal(verify("{\"acl\":{\"publish\":[\"a\"]}}", JWT_CONNECTION, &s, &c), DUN_OK);
+    ASSERT_SLICE(c.acl, "{\"publish\":[\"a\"]}");
+    dun_buf_deinit(&s);
+}
+
+static void each_list_of_an_acl_has_at_most_64_entries(void **state)
+{
+    (void)state;
+    static const char *const lists[] = {"subscribe", "publish"};
+    struct dun_buf json = {0}, s = {0};
+    struct jwt_claims c;
+    for (size_t i = 0; i < DUN_COUNT(lists); i++)
+        for (uint32_t count = 64; count <= 65; count++, json.len = s.len = 0) {
+            dun_buf_printf(&json, "{\"acl\":{\"%s\":[\"a\"", lists[i]);
+            for (uint32_t n = 1; n < count; n++)
+                dun_buf_str(&json, ",\"a\"");
+            dun_buf_str(&json, "]}}");
+            ROW(i, jwt_read_claims(dun_buf_view(&json), &s, &c) ==
+                       (count == 64 ? DUN_OK : DUN_E_MALFORMED));
+        }
+    dun_buf_deinit(&json);
     dun_buf_deinit(&s);
 }
 
@@ -274,6 +309,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_well_known_example_verifies),
         cmocka_unit_test(claims_decide),
+        cmocka_unit_test(an_acl_of_another_form_is_ignored),
+        cmocka_unit_test(each_list_of_an_acl_has_at_most_64_entries),
         cmocka_unit_test(claims_come_out),
         cmocka_unit_test(the_leeway_is_for_the_start_only),
         cmocka_unit_test(every_key_of_a_rotation_and_only_its_algorithm_counts),
