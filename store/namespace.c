@@ -4,7 +4,8 @@
 struct dun_slice store_namespace_of(struct dun_slice channel, bool slash)
 {
     if (slash && channel.len != 0 && channel.data[0] == '/') return dun_slice(channel.data, 1);
-    size_t from = channel.len != 0 && channel.data[0] == '$' ? 1 : 0;
+    /* A tree has no private channels, and the store relies on its namespace holding nothing else. */
+    size_t from = dun_slice_starts(channel, "$") && !dun_slice_starts(channel, "$@") ? 1 : 0;
     for (size_t i = from; i < channel.len; i++)
         if (channel.data[i] == ':') return dun_slice(channel.data + from, i - from);
     return dun_slice("", 0);

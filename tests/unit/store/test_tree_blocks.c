@@ -44,10 +44,24 @@ static void a_block_leads_to_its_first_retained_message(void **state)
     store_destroy(s);
 }
 
+static void a_private_name_is_not_in_the_namespace_of_a_tree(void **state)
+{
+    struct store *s = fx_tree_store();
+    (void)state;
+    publish_until(s, "@t:a", 70);
+    fx_publish(s, 0, 1000, "$@t:a", "1");
+    publish_until(s, "@t:a", 71);
+    store_trim(s, 0, 1000 + FX_TREE_TTL_MS);
+    assert_null(store_ns(s, dun_slice_str("$@t:a")));
+    store_check(s, 0);
+    store_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_block_leads_to_its_first_retained_message),
+        cmocka_unit_test(a_private_name_is_not_in_the_namespace_of_a_tree),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
