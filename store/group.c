@@ -122,13 +122,29 @@ static void order_unlink(struct store_group *g, struct store_channel *c)
     dun_list_remove(&c->order);
 }
 
-static uint8_t namespace_of(const struct store *s, struct dun_slice channel)
+/* Namespaces cannot share a list of messages: a stream has them one after the other, and a tree's list
+ * must be in the order of its offsets. Only if the table is full does a plain channel use that of "". */
+static const struct store_namespace *add_namespace(struct store *s, struct dun_slice channel)
+{
+    struct dun_slice name = store_namespace_of(channel, true);
+    const struct store_namespace *model = store_ns(s, dun_slice("", 0));
+    if (s->namespace_count == STORE_NAMESPACES_MAX || name.len > DUN_NAME_MAX)
+        return pattern_in_tree(channel) ? NULL : model;
+    struct store_namespace *ns = &s->namespaces[s->namespace_count++];
+    *ns = *model;
+    memcpy(ns->name, name.data, name.len);
+    ns->name[name.len] = '\0';
+    return ns;
+}
+
+static uint8_t namespace_of(struct store *s, struct dun_slice channel)
 {
     const struct store_namespace *ns = store_ns(s, channel);
+    if (ns == NULL && s->adds_namespaces) ns = add_namespace(s, channel);
     return ns == NULL ? STORE_NS_NONE : (uint8_t)(ns - s->namespaces);
 }
 
-struct store_channel *store_group_add(const struct store *s, struct store_group *g, uint64_t hash,
+struct store_channel *store_group_add(struct store *s, struct store_group *g, uint64_t hash,
                                       struct dun_slice name)
 {
     bool replicated = g->aside || g < s->groups + s->replicated_count;

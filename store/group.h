@@ -89,7 +89,7 @@ struct store {
     uint32_t group_count, replicated_count; /* all groups; the first ones are replicated */
     uint32_t namespace_count;
     struct store_namespace *namespaces; /* each keeps its index */
-    bool one_namespace;                 /* see store_config */
+    bool adds_namespaces;               /* see store_config */
     uint64_t shrinks;                   /* times that the history of one was shortened */
     uint64_t max_memory, state_memory;
     uint32_t keys_max, channels_max, origins_max; /* of a group */
@@ -145,7 +145,7 @@ void store_group_leave(struct store *s, uint32_t group, struct store_use before)
 struct store_channel *store_group_find(const struct store_group *g, uint64_t hash,
                                        struct dun_slice name);
 /* Adds a channel, the last one in the order of publish. It must not exist. */
-struct store_channel *store_group_add(const struct store *s, struct store_group *g, uint64_t hash,
+struct store_channel *store_group_add(struct store *s, struct store_group *g, uint64_t hash,
                                       struct dun_slice name);
 void store_group_remove(struct store_group *g, struct store_channel *c);
 /* Removes @c and keeps its position. true: the position of another channel was forgotten for it,

@@ -17,7 +17,7 @@ static struct store_place place_of(const struct store_group *g, const struct sto
 }
 
 /* Adds a channel at its last position. A full table drops the channel that is idle for longest. */
-static struct store_channel *add(const struct store *s, struct store_group *g, uint64_t hash,
+static struct store_channel *add(struct store *s, struct store_group *g, uint64_t hash,
                                  struct dun_slice name)
 {
     struct store_place place = store_parked_take(&g->parked, name);

@@ -210,7 +210,7 @@ static bool is_valid_in_tree(const struct store_group *g, struct dun_slice name,
     return pattern_kind_of(name) == PATTERN_NONE;
 }
 
-dun_err store_read_channel(struct mp_reader *r, const struct store *s, struct store_group *g)
+dun_err store_read_channel(struct mp_reader *r, struct store *s, struct store_group *g)
 {
     enum { WITH_VERSION = STORE_CHANNEL_ELEMENTS + STORE_VERSION_ELEMENTS };
     uint32_t count = mp_read_array(r, WITH_VERSION);

@@ -40,7 +40,7 @@ dun_err store_read_slot(struct mp_reader *r, struct store_group *g, uint32_t *ne
 dun_err store_read_origin(struct mp_reader *r, struct store_group *g) DUN_MUST_USE;
 dun_err store_read_key(struct mp_reader *r, const struct store *s,
                        struct store_group *g) DUN_MUST_USE;
-dun_err store_read_channel(struct mp_reader *r, const struct store *s,
+dun_err store_read_channel(struct mp_reader *r, struct store *s,
                            struct store_group *g) DUN_MUST_USE;
 dun_err store_read_value(struct mp_reader *r, const struct store *s,
                          struct store_group *g) DUN_MUST_USE;

@@ -44,7 +44,7 @@ dun_err store_create(struct store **out, const struct store_config *c)
     dun_err e = check_namespaces(c->namespaces, c->namespace_count);
     if (e != DUN_OK) return e;
     struct store *s = dun_calloc(1, sizeof *s);
-    s->one_namespace = c->one_namespace;
+    s->adds_namespaces = c->adds_namespaces;
     s->replicated_count = c->group_count;
     s->group_count = c->group_count + c->feed_count;
     s->namespace_count = c->namespace_count;
@@ -91,7 +91,6 @@ uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
 
 const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel)
 {
-    if (s->one_namespace) channel.len = 0;
     return store_namespace_find(s->namespaces, s->namespace_count, channel);
 }
 

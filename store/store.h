@@ -43,7 +43,7 @@ struct store_config {
     uint32_t namespace_count;
     uint64_t max_memory;   /* bytes of retained messages, channels, keys and last values */
     uint64_t state_memory; /* the part of that for last values; 0: a quarter */
-    bool one_namespace;    /* all channels belong to the entry "", whatever their names say */
+    bool adds_namespaces;  /* an unknown namespace is added, with the options of the entry "" */
     uint8_t hash_key[16];  /* keys the tables against flooding; any value */
     /* Entries of a group's tables, the same on every peer; 0: the most. Lower in the
      * simulator, whose short runs must fill them. */

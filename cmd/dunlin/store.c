@@ -105,7 +105,7 @@ static int read_directory(const char *path, bool salvages, bool json)
     struct store_config c = {.group_count = DUN_GROUPS_DEFAULT,
                              .namespaces = &all,
                              .namespace_count = 1,
-                             .one_namespace = true,
+                             .adds_namespaces = true,
                              .max_memory = UINT64_MAX / 2};
     if (sodium_init() < 0) return args_fail(EXIT_SYSTEM, "the system gives no random bytes");
     if (directory_open(&d, path, false, why, sizeof why) != DUN_OK)

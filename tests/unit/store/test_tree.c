@@ -320,6 +320,29 @@ static void a_drop_contradicts_nothing_but_a_lost_message_does(void **state)
     store_destroy(later);
 }
 
+/* This is the store of `dunlin store salvage`. */
+static void a_store_without_the_configuration_keeps_every_namespace(void **state)
+{
+    static const char *const names[] = {"plain", "@t:a", "@u:a"};
+    struct store_config c = fx_tree_config();
+    c.namespaces = &(struct store_namespace){.history_size = 1000, .history_ttl_ms = 60000};
+    c.namespace_count = 1;
+    c.adds_namespaces = true;
+    struct store *s = fx_tree_store(), *salvage = fx_tree_create(&c);
+    (void)state;
+    for (uint32_t i = 0; i < 30; i++)
+        fx_publish(s, 0, 1000 + i, names[i % 3], "1");
+    fx_copy_group(s, salvage);
+    assert_int_equal(fx_stats(salvage).messages, 30);
+    for (uint32_t i = 0; i < 300; i++)
+        fx_publish(salvage, 0, 2000, names[i % 3], "1");
+    fx_drop(salvage, 0, 2000, "@t:a");
+    assert_int_equal(fx_stats(salvage).messages, 220);
+    store_check(salvage, 0);
+    store_destroy(s);
+    store_destroy(salvage);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,6 +357,7 @@ int main(void)
         cmocka_unit_test(the_digest_tells_marks_and_values_apart),
         cmocka_unit_test(a_malformed_stream_of_a_tree_is_refused),
         cmocka_unit_test(a_drop_contradicts_nothing_but_a_lost_message_does),
+        cmocka_unit_test(a_store_without_the_configuration_keeps_every_namespace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
