@@ -221,8 +221,10 @@ static bool contradicts(const struct store *s, const struct store_group *later,
         theirs != NULL
             ? (struct store_place){.epoch = theirs->epoch, .seq = theirs->seq & STORE_SEQ_MAX}
             : store_parked_place(&later->parked, name);
-    if (theirs == NULL && c->in_tree)
-        place = (struct store_place){.seq = tree_forgotten(s, later, name) & STORE_SEQ_MAX};
+    if (theirs == NULL && c->in_tree) place = (struct store_place){0};
+    /* A mark may have moved up, and an older channel may then have left a lower one in its place. */
+    if (c->in_tree && place.seq < c->seq && (theirs == NULL || tree_is_mark(c)))
+        place.seq = tree_forgotten(s, later, name) & STORE_SEQ_MAX;
     if (store_group_epoch_now(later, place.epoch) != store_group_channel_epoch(g, c)) return false;
     if (place.seq < c->seq) return true;
     if (theirs == NULL || c->count == 0) return false;

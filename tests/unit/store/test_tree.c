@@ -343,6 +343,22 @@ static void a_store_without_the_configuration_keeps_every_namespace(void **state
     store_destroy(salvage);
 }
 
+static void a_lower_mark_in_the_place_of_one_that_moved_up_contradicts_nothing(void **state)
+{
+    struct store *s = fx_tree_store(), *later = fx_tree_store();
+    (void)state;
+    fx_publish(s, 0, 1000, "@t:a/old", "1"); /* a value may keep it for longer */
+    fx_publish(s, 0, 1000, "@t:a/new", "1");
+    fx_drop(s, 0, 2000, "@t:a/new");
+    fx_copy_group(s, later);
+    fx_drop(later, 0, 3000, "@t:a/#");
+    fx_drop(later, 0, 4000, "@t:a/old");
+    assert_true(seq_of(later, "@t:a/#") < seq_of(s, "@t:a/#"));
+    assert_false(contradicts(later, s));
+    store_destroy(s);
+    store_destroy(later);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -358,6 +374,7 @@ int main(void)
         cmocka_unit_test(a_malformed_stream_of_a_tree_is_refused),
         cmocka_unit_test(a_drop_contradicts_nothing_but_a_lost_message_does),
         cmocka_unit_test(a_store_without_the_configuration_keeps_every_namespace),
+        cmocka_unit_test(a_lower_mark_in_the_place_of_one_that_moved_up_contradicts_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
