@@ -173,7 +173,9 @@ struct search {
 static const struct store_channel *next_match(struct search *s, struct tree_filter filter)
 {
     struct tree_walk *w = s->walk;
-    while (s->work < STEP_WORK) {
+    /* The search for one channel visits a few entries for each level, and is done in one step. Otherwise
+     * the channel could return between two steps, and concerns_reader() would hide its mark. */
+    while (s->work < STEP_WORK || !w->is_pattern) {
         const struct store_channel *c =
             s->at != NULL ? tree_index_next(s->at, filter)
                           : tree_index_seek(&s->group->tree, dun_slice(w->key.text, w->key.len),

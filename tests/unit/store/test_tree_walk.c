@@ -246,6 +246,35 @@ static void a_walk_notices_another_epoch_a_lag_and_a_snapshot(void **state)
     store_destroy(donor);
 }
 
+static void a_dropped_channel_that_returns_during_a_walk_still_has_its_loss(void **state)
+{
+    enum { LEVELS = 100 };
+    char name[DUN_CHANNEL_MAX] = "@t:", other[DUN_CHANNEL_MAX];
+    struct log_range range = fx_range(1);
+    (void)state;
+    for (size_t i = 0; i < LEVELS; i++)
+        memcpy(name + 3 + 2 * i, i + 1 < LEVELS ? "a/" : "a\0", 3);
+    for (uint32_t steps = 1, done = 0; !done; steps++) {
+        struct store *s = fx_tree_store();
+        fx_publish(s, 0, 1000, name, "1");
+        fx_drop(s, 0, 1000, name);
+        for (int len = 3 + 2 * (LEVELS - 1); len > 3; len -= 2) {
+            (void)snprintf(other, sizeof other, "%.*s#", len, name);
+            fx_drop(s, 0, 1000, other);
+            other[len] = 'b'; /* a loss on each level, which the search has to skip */
+            fx_publish(s, 0, 1000, other, "1");
+        }
+        store_trim(s, 0, 1000 + FX_TREE_TTL_MS);
+        struct tree_walk *w = tree_walk_create(dun_slice_str(name), &range);
+        for (uint32_t i = 0; i < steps; i++)
+            done = fx_step(w, s);
+        fx_publish(s, 0, 1000 + FX_TREE_TTL_MS, name, "1");
+        assert_int_equal(fx_finish(w, s).position.first_seq, 3);
+        tree_walk_destroy(w);
+        store_destroy(s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +282,7 @@ int main(void)
         cmocka_unit_test(a_mark_is_a_loss_only_where_it_may_hide_a_match),
         cmocka_unit_test(a_round_of_the_newest_has_a_loss_only_if_one_of_those_is_gone),
         cmocka_unit_test(a_walk_notices_another_epoch_a_lag_and_a_snapshot),
+        cmocka_unit_test(a_dropped_channel_that_returns_during_a_walk_still_has_its_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
