@@ -162,6 +162,12 @@ void store_group_append(struct store *s, struct store_group *g, struct store_cha
 /* Drops idle channels of a feed's group, which no operation does. */
 void store_idle_drop(struct store *s, uint32_t group, uint64_t now_ms);
 
+/* A group with more channels than this drops those that have been idle for longest. */
+static inline uint32_t store_crowded(uint32_t channels_max)
+{
+    return channels_max - channels_max / 8;
+}
+
 /* The latest time of the group's clock that this peer knows. */
 static inline uint64_t store_group_now(const struct store_group *g)
 {

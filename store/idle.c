@@ -16,8 +16,6 @@ enum {
     KEY_AGES = DUN_IDEMPOTENCY_TTL_MS / 1000,
 };
 
-static const size_t CROWDED = DUN_CHANNELS_PER_GROUP_MAX - DUN_CHANNELS_PER_GROUP_MAX / 8;
-
 /* A channel is kept for at least as long as its history. */
 static uint64_t meta_ttl_ms(const struct store_namespace *ns)
 {
@@ -91,8 +89,9 @@ bool store_idle(struct store *s, uint32_t group, uint64_t now_ms, struct store_o
     out->origin_boot = out->request = 0;
     out->drop.until_ms = out->drop.keys_before_ms = 0;
     out->drop.count = 0;
-    if (g->channels.count > CROWDED) {
-        size_t excess = g->channels.count - CROWDED;
+    size_t crowded = store_crowded(DUN_CHANNELS_PER_GROUP_MAX);
+    if (g->channels.count > crowded) {
+        size_t excess = g->channels.count - crowded;
         struct store_channel *c =
             g->idle_cursor != NULL ? g->idle_cursor : store_channel_of(dun_list_first(&g->order));
         if (excess > STORE_DROP_MAX) excess = STORE_DROP_MAX;

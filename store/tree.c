@@ -64,6 +64,12 @@ void tree_drop(struct store *s, struct store_group *g, struct store_channel *c)
     store_group_remove(g, c);
     if (!marks) return;
     struct store_channel *mark = find(s, g, name);
+    /* A new mark would take the room that the drop has made, and the next channel would be dropped. */
+    bool crowded = g->channels.count >= store_crowded(s->channels_max);
+    while (mark == NULL && crowded && name.len > pattern_root_len(name) + 1) {
+        name = mark_above(text, name.len);
+        mark = find(s, g, name);
+    }
     if (mark == NULL) mark = store_group_add(s, g, store_name_hash(s, name), name);
     store_group_advance(g, mark, seq > mark->seq ? seq : mark->seq);
     tree_index_update(mark);

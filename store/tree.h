@@ -3,7 +3,8 @@
  *     offset. The counter begins at TREE_FIRST_SEQ, and all channels have the epoch of the last EPOCH.
  * (2) A dropped channel is not parked, because a pattern must find it by name. It leaves its seq in a
  *     mark: an empty channel "PARENT/#", which no publisher can name. An idle mark moves up in the same
- *     way, and that of the root stays. So the counter is the highest seq in the index.
+ *     way, and that of the root stays. So the counter is the highest seq in the index. A crowded group
+ *     uses the nearest mark that exists, or that of the root.
  * (3) A new channel may have lost every message up to the highest mark above it.
  * Only the files of store/ may include this. */
 #ifndef DUN_STORE_TREE_H

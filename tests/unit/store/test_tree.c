@@ -359,6 +359,27 @@ static void a_lower_mark_in_the_place_of_one_that_moved_up_contradicts_nothing(v
     store_destroy(later);
 }
 
+static void a_drop_makes_room_in_a_crowded_group(void **state)
+{
+    struct store_config c = fx_tree_config();
+    c.channels_max = 16;
+    struct store *s = fx_tree_create(&c);
+    char names[16][32];
+    (void)state;
+    for (uint32_t i = 0; i < 16; i++) {
+        (void)snprintf(names[i], sizeof names[i], "@t:devices/%u/temp", i);
+        fx_publish(s, 0, 1000, names[i], "1");
+    }
+    assert_int_equal(fx_publish(s, 0, 1000, "@t:new", "1").err, DUN_E_FULL);
+    for (uint32_t i = 0; i < 4; i++)
+        fx_drop(s, 0, 2000, names[i]);
+    assert_int_equal(fx_publish(s, 0, 2000, "@t:new", "1").err, DUN_OK);
+    assert_int_equal(seq_of(s, "@t:#"), 4);
+    assert_int_equal(seq_of(s, "@t:devices/3/#"), 5); /* the group was no longer crowded */
+    store_check(s, 0);
+    store_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -375,6 +396,7 @@ int main(void)
         cmocka_unit_test(a_drop_contradicts_nothing_but_a_lost_message_does),
         cmocka_unit_test(a_store_without_the_configuration_keeps_every_namespace),
         cmocka_unit_test(a_lower_mark_in_the_place_of_one_that_moved_up_contradicts_nothing),
+        cmocka_unit_test(a_drop_makes_room_in_a_crowded_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
