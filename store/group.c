@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "store/pattern.h"
 #include "store/retention.h"
+#include "store/tree.h"
 
 #include <sodium.h>
 
@@ -65,7 +66,7 @@ struct store_use store_group_use(const struct store_group *g)
                                        store_versions_bytes(&g->versions) + g->values.bytes +
                                        tree_blocks_bytes(&g->blocks),
                               .messages = g->messages,
-                              .channels = g->channels.count,
+                              .channels = g->channels.count - g->marks,
                               .keys = g->keys.map.count,
                               .key_bytes = key_bytes,
                               .values = g->values.map.count,
@@ -152,6 +153,7 @@ struct store_channel *store_group_add(struct store *s, struct store_group *g, ui
         store_channel_create(name, namespace_of(s, name), replicated && pattern_in_tree(name));
     dun_map_insert(&g->channels, &c->node, hash);
     if (c->in_tree) tree_index_insert(&g->tree, c);
+    g->marks += tree_is_mark(c);
     dun_list_append(&g->order, &c->order);
     g->bytes += store_channel_cost(c);
     return c;
@@ -165,6 +167,7 @@ void store_group_remove(struct store_group *g, struct store_channel *c)
     g->bytes -= store_channel_cost(c);
     order_unlink(g, c);
     if (c->in_tree) tree_index_remove(&g->tree, c);
+    g->marks -= tree_is_mark(c);
     dun_map_remove(&g->channels, &c->node);
     store_channel_destroy(c);
 }

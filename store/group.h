@@ -67,6 +67,7 @@ struct store_group {
     struct store_values values;
     struct tree_index tree;    /* the channels of trees, which are in `channels` too */
     struct tree_blocks blocks; /* their messages */
+    uint32_t marks;            /* the part of `channels` that are marks (tree.h) */
     uint64_t generation;       /* how often another group has taken this place */
     struct dun_buf intent;     /* of the last INTENT */
     struct store_request *requests[DUN_VOTERS_MAX]; /* by voter index; NULL until heard of */

@@ -380,6 +380,26 @@ static void a_drop_makes_room_in_a_crowded_group(void **state)
     store_destroy(s);
 }
 
+static void an_operator_sees_no_marks(void **state)
+{
+    static struct store_recent listed;
+    struct store *s = fx_tree_store(), *copy = fx_tree_store();
+    (void)state;
+    fx_publish(s, 0, 1000, "@t:stays", "1");
+    fx_publish(s, 0, 1000, "@t:a/b", "1");
+    fx_drop(s, 0, 2000, "@t:a/b");
+    fx_copy_group(s, copy);
+    store_recent_add(copy, 0, &listed);
+    assert_true(listed.count == 1 && !listed.cut);
+    assert_int_equal(fx_stats(copy).channels, 1);
+    fx_drop(s, 0, 2000, "@t:stays");
+    fx_drop(s, 0, 2000, "@t:a/#");
+    assert_int_equal(fx_stats(s).channels, 0);
+    assert_false(store_has_messages(s, 0));
+    store_destroy(s);
+    store_destroy(copy);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -397,6 +417,7 @@ int main(void)
         cmocka_unit_test(a_store_without_the_configuration_keeps_every_namespace),
         cmocka_unit_test(a_lower_mark_in_the_place_of_one_that_moved_up_contradicts_nothing),
         cmocka_unit_test(a_drop_makes_room_in_a_crowded_group),
+        cmocka_unit_test(an_operator_sees_no_marks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
