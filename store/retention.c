@@ -330,8 +330,9 @@ static bool has_surplus(const struct store *s, const struct store_group *g,
 {
     if (c->count == 0) return false;
     const struct store_msg *first = store_channel_at(c, 0);
-    bool spared = c->in_tree && store_is_young(first->time_ms, store_group_now(g));
-    return (c->count > store_history_size(s, c) && !spared) ||
+    uint32_t size = store_history_size(s, c);
+    bool spared = c->in_tree && size != 0 && store_is_young(first->time_ms, store_group_now(g));
+    return (c->count > size && !spared) ||
            too_old(first, s->namespaces[c->ns].history_ttl_ms, store_group_now(g));
 }
 

@@ -400,6 +400,20 @@ static void an_operator_sees_no_marks(void **state)
     store_destroy(copy);
 }
 
+static void a_history_that_is_turned_off_spares_nothing(void **state)
+{
+    const struct store_namespace off[] = {{.name = ""}, {.name = "@t", .history_ttl_ms = 60000}};
+    struct store *s = fx_tree_store();
+    (void)state;
+    fx_publish(s, 0, 1000, "@t:a", "1");
+    assert_int_equal(store_set_namespaces(s, off, DUN_COUNT(off)), DUN_OK);
+    store_trim(s, 0, 1000);
+    fx_publish(s, 0, 1000, "@t:a", "1");
+    assert_int_equal(fx_stats(s).messages, 0);
+    store_check(s, 0);
+    store_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -418,6 +432,7 @@ int main(void)
         cmocka_unit_test(a_lower_mark_in_the_place_of_one_that_moved_up_contradicts_nothing),
         cmocka_unit_test(a_drop_makes_room_in_a_crowded_group),
         cmocka_unit_test(an_operator_sees_no_marks),
+        cmocka_unit_test(a_history_that_is_turned_off_spares_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
