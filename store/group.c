@@ -138,6 +138,11 @@ static const struct store_namespace *add_namespace(struct store *s, struct dun_s
     return ns;
 }
 
+const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel)
+{
+    return store_namespace_find(s->namespaces, s->namespace_count, channel);
+}
+
 static uint8_t namespace_of(struct store *s, struct dun_slice channel)
 {
     const struct store_namespace *ns = store_ns(s, channel);

@@ -89,11 +89,6 @@ uint32_t store_group_of(struct dun_slice channel, uint32_t group_count)
     return (uint32_t)(store_fixed_hash(channel) % group_count);
 }
 
-const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel)
-{
-    return store_namespace_find(s->namespaces, s->namespace_count, channel);
-}
-
 /* s->namespace_count if there is none. */
 static uint32_t namespace_index(const struct store *s, const char *name)
 {

@@ -11,11 +11,6 @@ uint64_t tree_head(const struct store_group *g)
     return seq > TREE_FIRST_SEQ ? seq : TREE_FIRST_SEQ;
 }
 
-bool tree_is_root_mark(const struct store_channel *c)
-{
-    return tree_is_mark(c) && pattern_root_len(store_channel_name(c)) + 1 == c->name_len;
-}
-
 /* Replaces the name in @text, which is no root mark, by that of the nearest mark above it. */
 static struct dun_slice mark_above(uint8_t text[DUN_CHANNEL_MAX], size_t len)
 {

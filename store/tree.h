@@ -11,6 +11,7 @@
 #define DUN_STORE_TREE_H
 
 #include "store/group.h"
+#include "store/pattern.h"
 
 enum { TREE_FIRST_SEQ = 1 /* an empty tree is here, since offset 0 means "no position" */ };
 
@@ -22,7 +23,10 @@ static inline bool tree_is_mark(const struct store_channel *c)
     return c->in_tree && c->name[c->name_len - 1] == '#';
 }
 
-bool tree_is_root_mark(const struct store_channel *c);
+static inline bool tree_is_root_mark(const struct store_channel *c)
+{
+    return tree_is_mark(c) && pattern_root_len(store_channel_name(c)) + 1 == c->name_len;
+}
 /* The highest seq of the marks above @name, and at least TREE_FIRST_SEQ. */
 uint64_t tree_forgotten(const struct store *s, const struct store_group *g, struct dun_slice name);
 /* Removes @c, which may be a mark, and leaves its seq in the mark above it. */

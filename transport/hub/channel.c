@@ -8,8 +8,6 @@
 #include "transport/hub/options.h"
 #include "transport/hub/sub.h"
 
-#include <sodium.h>
-
 enum {
     LAST_BYTES_MAX = 32 << 20,  /* of messages kept as the base of a delta */
     RECLAIM_BUCKETS_MAX = 16384 /* of the table, searched in one tick */
@@ -40,13 +38,6 @@ const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel
     const struct log_source *source = hub_log_of(h, ns, channel).source;
     bool positions;
     return source->ops->exists(source, channel, &positions) ? ns : NULL;
-}
-
-uint64_t hub_hash(const struct hub *h, struct dun_slice bytes)
-{
-    uint64_t hash;
-    crypto_shorthash((uint8_t *)&hash, bytes.data, bytes.len, h->hash_key);
-    return hash;
 }
 
 static bool channel_eq(const struct dun_map_node *node, const void *key)

@@ -37,6 +37,7 @@ void hub_init(struct hub *h, const struct hub_options *options, const struct sto
                       .store = store,
                       .ops = *ops,
                       .worker = worker,
+                      .sources.deliver = hub_deliver,
                       .client_max = UINT32_MAX,
                       .inline_left = PUMP_BUDGET};
     hub_log_init(h, ops->feeds);
@@ -359,7 +360,8 @@ static uint32_t serve(struct session *s, uint32_t budget)
         }
         bool was_full = flow != NULL && flow->full;
         uint64_t sent = flow == NULL ? 0 : flow->sent;
-        uint32_t spent = sub_catch_up(sub, budget);
+        uint32_t spent =
+            round_serves(sub) ? round_catch_up(sub, budget) : sub_catch_up(sub, budget);
         budget -= spent < budget ? spent : budget;
         if (s->phase != SESSION_OPEN) return budget; /* its end has freed @next too */
         if (flow != NULL && flow->full && !was_full) flow->turn = index + (flow->sent > sent);

@@ -139,6 +139,8 @@ struct hub_sources {
     struct cache_source cache;      /* takes the place of `replicated` while the peer is an edge */
     struct cache_source feed_cache; /* takes the place of `feed` while relays_feeds is set */
     struct tree_reader trees;
+    /* Takes the aliases that `trees` makes for the worker's patterns. */
+    void (*deliver)(struct hub *h, struct store_msg *const *msgs, uint32_t count);
     struct cache_source tree_cache; /* takes the place of `trees` while relays_trees is set */
     bool relays_feeds;              /* this edge gets the feeds' channels from its voter */
     bool relays_trees;              /* the store shows its cache; see hub_follow_store() */

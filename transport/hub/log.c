@@ -47,7 +47,8 @@ static void take_page(void *hub, const struct log_page *page)
 
 static void take_aliases(void *hub, struct store_msg *const *msgs, uint32_t count)
 {
-    hub_deliver(hub, msgs, count);
+    struct hub *h = hub;
+    h->sources.deliver(h, msgs, count);
 }
 
 static void sync_tree(struct log_source *s, struct log_waiter *w, uint64_t now_us)

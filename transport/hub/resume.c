@@ -307,22 +307,6 @@ static dun_err wait_for_step(const struct attempt *a, enum step step)
     return e == DUN_OK || e == DUN_E_UNREADY ? e : DUN_E_IO;
 }
 
-void sub_reply(struct sub *sub, bool recover, struct sub_start *st)
-{
-    struct session *s = sub->owner;
-    if (st->err == DUN_OK) {
-        if (recover) counter_add(&s->hub->counters, COUNTER_RESUMED + st->gap.reason, 1);
-        sub_unpark(sub); /* may free the subscribe */
-        DUN_ASSERT(!sub->started);
-        sub->started = true;
-        hub_log_subscribed(s->hub, sub->channel);
-        if (s->hub->hooks.subscribed != NULL) s->hub->hooks.subscribed(sub);
-    }
-    s->proto->started(s, sub, st);
-    reply_keep_first(st, 0);
-    dun_free(st->msgs);
-}
-
 /* @page is the response that @sb has waited for, or NULL. */
 static void try_subscribe(struct subscribe *sb, const struct log_page *page)
 {

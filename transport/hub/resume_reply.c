@@ -2,7 +2,9 @@
 #include "transport/hub/resume_reply.h"
 
 #include "base/alloc.h"
+#include "base/assert.h"
 #include "transport/hub/flow.h"
+#include "transport/hub/log.h"
 
 void reply_keep_first(struct sub_start *st, uint32_t keep)
 {
@@ -105,4 +107,20 @@ uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
     while (count > 0)
         store_msg_unref(msgs[--count]);
     return seq == 0 && q->page != NULL ? newest_of(sub, pos, q->page->msgs, q->page->count) : seq;
+}
+
+void sub_reply(struct sub *sub, bool recover, struct sub_start *st)
+{
+    struct session *s = sub->owner;
+    if (st->err == DUN_OK) {
+        if (recover) counter_add(&s->hub->counters, COUNTER_RESUMED + st->gap.reason, 1);
+        sub_unpark(sub); /* may free the subscribe */
+        DUN_ASSERT(!sub->started);
+        sub->started = true;
+        hub_log_subscribed(s->hub, sub->channel);
+        if (s->hub->hooks.subscribed != NULL) s->hub->hooks.subscribed(sub);
+    }
+    s->proto->started(s, sub, st);
+    reply_keep_first(st, 0);
+    dun_free(st->msgs);
 }

@@ -24,5 +24,8 @@ uint32_t reply_newest_depth(const struct sub *sub);
  * last reply_newest_depth() messages. */
 uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
                       const struct store_position *pos);
+/* Hands the answer to the protocol. Unless it is an error, the subscription has started then.
+ * @recover: the client came with a position. */
+void sub_reply(struct sub *sub, bool recover, struct sub_start *st);
 
 #endif

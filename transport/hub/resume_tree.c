@@ -11,6 +11,7 @@
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
 #include "transport/hub/quota.h"
+#include "transport/hub/resume_reply.h"
 #include "transport/hub/round.h"
 #include "transport/hub/wait.h"
 
@@ -34,12 +35,12 @@ static void fail(struct subscribe *sb, dun_err e)
     if (e != DUN_E_UNREADY || sub_is_beside_feeds(sub)) e = DUN_E_IO;
     if (sub_is_beside_feeds(sub)) sub->owner->unserved = true;
     sub_end_backfill(sub);
-    round_end(sub);
+    sub_end_round(sub);
     sub_reply(sub, sb->recover, &(struct sub_start){.err = e});
 }
 
 /* The client goes on after @seq, which is 0 during a round. */
-static void accept(struct subscribe *sb, uint64_t seq)
+static void begin_after(struct subscribe *sb, uint64_t seq)
 {
     struct sub *sub = sb->sub;
     bool recovered = sb->recover && sb->gap.reason == HUB_GAP_NONE;
@@ -69,16 +70,16 @@ static void after_values(struct subscribe *sb, const struct log_page *page)
         fail(sb, DUN_E_IO);
         return;
     }
-    if (start == ROUND_EMPTY) round_end(sb->sub);
+    if (start == ROUND_EMPTY) sub_end_round(sb->sub);
     /* A pattern goes on right after its gap, with all that the tree still has. But that would be lost
      * too while the client reads the values. */
     bool keeps_rest =
         start == ROUND_EMPTY && sb->gap.reason != HUB_GAP_NONE && pattern_is(sb->query.channel);
     if (!keeps_rest && sb->gap.reason != HUB_GAP_NONE) sb->gap.to = sb->head;
     if (start == ROUND_HAS_VALUES && rules_values_precede_position())
-        accept(sb, 0);
+        begin_after(sb, 0);
     else
-        accept(sb, keeps_rest ? sb->gap.to : sb->head);
+        begin_after(sb, keeps_rest ? sb->gap.to : sb->head);
 }
 
 static void begin_values(struct subscribe *sb)
@@ -110,7 +111,7 @@ static void go_on(struct subscribe *sb, bool missed)
         round_set_floor(sub,
                         sb->floor); /* it may have left another peer in the middle of a round */
     }
-    accept(sb, sb->query.seq);
+    begin_after(sb, sb->query.seq);
 }
 
 static void after_backfill(struct subscribe *sb, const struct log_page *page)

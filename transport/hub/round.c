@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
+#include "transport/hub/round_state.h"
 #include "transport/hub/wait.h"
 
 enum {
@@ -15,22 +16,6 @@ enum {
     PAYLOAD_SHARE = 8,  /* of what a small message costs in a batch */
     STRETCH_MAX = 4096, /* messages of a log that one cursor reads for a batch */
     READS_PER_UNIT = 8  /* of these, that take as long as sending one */
-};
-
-struct round {
-    struct waiter waiter; /* pending while a page is on its way */
-    struct sub *sub;
-    struct dun_list_node in_retries;
-    enum log_round kind; /* LOG_NO_ROUND: the batch, if any, is a collector's */
-    uint64_t epoch, after, top;
-    uint64_t floor; /* the highest seq that the client may have had */
-    struct batch *batch;
-    uint32_t at;               /* its next message */
-    struct store_msg *visited; /* the next page begins after the channel of this message */
-    struct store_msg *held;    /* the next one to send; it waits to learn whether it is the last */
-    bool more;                 /* another page follows */
-    bool news;                 /* see round_note_news() */
-    enum hub_gap loss;
 };
 
 static struct round *round_of(struct sub *sub)
@@ -53,21 +38,6 @@ static void replace(struct store_msg **slot, struct store_msg *m)
 {
     store_msg_unref(*slot);
     *slot = m == NULL ? NULL : store_msg_ref(m);
-}
-
-void round_end(struct sub *sub)
-{
-    struct round *r = sub->extra->round;
-    if (r == NULL) return;
-    wait_leave(&r->waiter);
-    dun_list_remove(&r->in_retries);
-    drop_batch(r);
-    replace(&r->visited, NULL);
-    replace(&r->held, NULL);
-    dun_free(r);
-    sub->owner->hub->round_count--;
-    sub_extra(sub)->round = NULL;
-    sub_trim_extra(sub);
 }
 
 /* ---- pages ---- */
@@ -227,7 +197,7 @@ static void finish_round(struct round *r)
     replace(&r->visited, NULL);
     replace(&r->held, NULL);
     r->kind = LOG_NO_ROUND;
-    if (!sub->conflated) round_end(sub);
+    if (!sub->conflated) sub_end_round(sub);
 }
 
 static uint32_t send_round(struct round *r, uint32_t max)
@@ -281,7 +251,7 @@ static uint32_t send_batch(struct round *r, uint32_t max)
     if (r->at < b->count) return spent;
     if (!b->emptied) sub_skip_to(sub, b->epoch, b->to);
     sub->behind = b->emptied || r->news;
-    round_end(sub);
+    sub_end_round(sub);
     return spent;
 }
 
@@ -333,7 +303,7 @@ static uint32_t plan(struct sub *sub)
         retry_later(r);
     } else if (held && read == 0) {
         sub->behind = false;
-        round_end(sub);
+        sub_end_round(sub);
     } else {
         uint64_t end = log_end(&span.pos) > r->floor ? log_end(&span.pos) : r->floor;
         counter_add(&h->counters, COUNTER_CONFLATED, 1);
@@ -376,11 +346,6 @@ uint32_t round_catch_up(struct sub *sub, uint32_t max)
     }
     if (sub->owner->extra->flow == NULL) flow_begin(sub->owner, 0);
     return r->kind == LOG_NO_ROUND ? send_batch(r, max) : send_round(r, max);
-}
-
-void round_note_news(struct sub *sub)
-{
-    if (sub->extra->round != NULL) sub->extra->round->news = true;
 }
 
 void round_offer_batch(struct hub_channel *c, struct batch *b)

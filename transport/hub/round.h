@@ -27,8 +27,6 @@ enum round_start { ROUND_FAILED, ROUND_EMPTY, ROUND_HAS_VALUES };
 enum round_start round_start_of(const struct sub *sub);
 /* The client of the conflated @sub may have had messages up to @seq, although its cursor is lower. */
 void round_set_floor(struct sub *sub, uint64_t seq);
-void round_end(struct sub *sub); /* if it has one */
-
 /* Whether a round or a batch, and not the log, has the next messages of @sub. */
 bool round_serves(const struct sub *sub);
 /* Whether its client is in the middle of a round, and so has no position that it could keep. */
@@ -36,8 +34,6 @@ bool round_is_unfinished(const struct sub *sub);
 bool round_waits(const struct sub *sub); /* for its source */
 /* As sub_catch_up(), for a subscription that round_serves(). */
 uint32_t round_catch_up(struct sub *sub, uint32_t max);
-/* @sub is behind, and its log has got more since its batch was made. */
-void round_note_news(struct sub *sub);
 /* Gives the subscribers of @c the batch @b, at the end of an interval of conflation. */
 void round_offer_batch(struct hub_channel *c, struct batch *b);
 void round_tick(struct hub *h);

@@ -19,7 +19,7 @@
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
-#include "transport/hub/round.h"
+#include "transport/hub/round_state.h"
 #include "transport/hub/shown.h"
 
 enum {
@@ -57,6 +57,14 @@ void sub_end_backfill(struct sub *sub)
     if (sub->extra->backfill == NULL) return;
     backfill_destroy(sub->owner->hub, sub->extra->backfill);
     sub_extra(sub)->backfill = NULL;
+    sub_trim_extra(sub);
+}
+
+void sub_end_round(struct sub *sub)
+{
+    if (sub->extra->round == NULL) return;
+    round_destroy(sub->owner->hub, sub->extra->round);
+    sub_extra(sub)->round = NULL;
     sub_trim_extra(sub);
 }
 
@@ -159,7 +167,7 @@ void sub_destroy(struct sub *sub)
     s->hub->sub_count--;
     sub_unpark(sub);
     sub_end_backfill(sub);
-    round_end(sub);
+    sub_end_round(sub);
     hub_release(s->hub, sub->channel);
     dun_blob_unref(sub->extra->filter);
     dun_blob_unref(sub->extra->chan_info);
@@ -372,7 +380,7 @@ bool sub_offer_run(struct hub_channel *c, struct store_msg *const *run, uint32_t
 
 void sub_fall_behind(struct sub *sub)
 {
-    round_note_news(sub);
+    if (sub->extra->round != NULL) sub->extra->round->news = true;
     sub->behind = true;
     hub_lag(sub->owner);
 }
@@ -418,7 +426,7 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
         return;
     }
     if (sub->extra->backfill != NULL) backfill_offer(s->hub, sub->extra->backfill, m);
-    if (sub->extra->round != NULL) round_note_news(sub);
+    if (sub->extra->round != NULL) sub->extra->round->news = true;
     /* A client that gets no gaps knows of no epochs, so only the seqs have to adjoin. No log keeps @m
      * for a plain cursor, so that takes it even if it has yet to compare with the log. */
     bool follows =
@@ -675,7 +683,6 @@ static struct sub_gap gap_before_newest(const struct sub *sub, const struct log_
 
 uint32_t sub_catch_up(struct sub *sub, uint32_t max)
 {
-    if (round_serves(sub)) return round_catch_up(sub, max);
     struct hub *h = sub->owner->hub;
     const struct log_source *source = sub->channel->log.source;
     struct store_msg *msgs[HUB_PUMP_MAX];

@@ -194,10 +194,8 @@ void sub_fall_behind(struct sub *sub);
 struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
 void sub_unpark(struct sub *sub);             /* frees sub->extra->parked, if it is set */
 void sub_end_backfill(struct sub *sub);
-void sub_trim_extra(struct sub *sub); /* frees sub->extra, if none of it is set */
-/* Hands the answer to the protocol. Unless it is an error, the subscription has started then.
- * @recover: the client came with a position. */
-void sub_reply(struct sub *sub, bool recover, struct sub_start *st);
+void sub_end_round(struct sub *sub);
+void sub_trim_extra(struct sub *sub);              /* frees sub->extra, if none of it is set */
 struct log_query sub_query(const struct sub *sub); /* with the position of the cursor */
 /* Moves the cursor to @seq in @epoch, past messages that the client does not get. */
 void sub_skip_to(struct sub *sub, uint64_t epoch, uint64_t seq);
