@@ -80,7 +80,7 @@ static void check_page(const struct edge_question *q)
     for (uint32_t i = 0; i < p->count; i++) {
         const struct store_msg *m = p->msgs[i];
         DUN_ASSERT(m->prev_seq < m->seq);
-        DUN_ASSERT(i == 0 || m->prev_seq == p->msgs[i - 1]->seq);
+        DUN_ASSERT(i == 0 || q->range.round != LOG_NO_ROUND || m->prev_seq == p->msgs[i - 1]->seq);
         bytes += m->data.len + m->tags.len + m->info.len;
     }
     DUN_ASSERT(q->page_bytes == bytes);
@@ -100,7 +100,7 @@ static void check_read(const struct edge_question *q, bool sent, struct read_sum
     sums->count++;
     sums->joinable += q->joinable;
     sums->waiters += q->waiters.count;
-    sums->syncs += q->range.count_max == 0;
+    sums->syncs += q->range.count_max == 0 && q->range.round == LOG_NO_ROUND;
     sums->pages += q->page.count != 0;
 }
 
