@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "store/pattern.h"
-#include "store/rules.h"
+#include "store/tree_rules.h"
 
 uint64_t tree_head(const struct store_group *g)
 {

@@ -6,8 +6,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/pattern.h"
-#include "store/rules.h"
 #include "store/tree.h"
+#include "store/tree_rules.h"
 
 enum {
     STEP_WORK = 256,

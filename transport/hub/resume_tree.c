@@ -5,7 +5,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/pattern.h"
-#include "store/rules.h"
+#include "store/tree_rules.h"
 #include "transport/hub/backfill.h"
 #include "transport/hub/epoch.h"
 #include "transport/hub/flow.h"
