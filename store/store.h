@@ -223,6 +223,8 @@ bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, u
                        uint64_t request);
 /* Reader. Newest time_ms applied; 0 = none. */
 uint64_t store_group_clock(const struct store *s, uint32_t group);
+/* Reader. Changes whenever a snapshot or a reset takes the place of the group. */
+uint64_t store_group_generation(const struct store *s, uint32_t group);
 uint64_t store_digest(const struct store *s, uint32_t group);
 
 struct store_stats {

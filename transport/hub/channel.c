@@ -293,6 +293,8 @@ void hub_set_turn(struct hub *h, uint64_t turn)
     struct hub_sources *s = &h->sources;
     s->cache.turn = s->feed_cache.turn = s->tree_cache.turn = turn;
     s->relays_trees = turn != 0 && shows_cache(h);
+    for (uint32_t group = 0; group < h->options->group_count; group++)
+        hub_log_resync(h, group); /* the cursors of trees are compared below */
     bind_channels_again(h, NULL);
 }
 

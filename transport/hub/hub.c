@@ -310,7 +310,7 @@ uint64_t hub_conflate(struct hub *h)
 void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX])
 {
     for (uint32_t g = 0; g < h->options->group_count; g++)
-        if (groups[g]) tree_reader_resync(&h->sources.trees, g);
+        if (groups[g]) hub_log_resync(h, g);
     for (struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c))
         if (groups[c->log.group]) compare_cursors(h, c, false);
 }

@@ -144,6 +144,8 @@ struct hub_sources {
     struct cache_source tree_cache; /* takes the place of `trees` while relays_trees is set */
     bool relays_feeds;              /* this edge gets the feeds' channels from its voter */
     bool relays_trees;              /* the store shows its cache; see hub_follow_store() */
+    /* The generations of the store's groups, at their last hub_resync(). */
+    uint64_t generations[DUN_GROUPS_MAX];
 };
 
 /* See backfill.h. */

@@ -150,6 +150,26 @@ bool hub_log_is_late(const struct hub *h, const struct hub_log *log)
     return !log->source->standalone && (h->sources.cache.turn != 0 || lags(h, log->group));
 }
 
+static uint64_t generation_of(const struct hub *h, uint32_t group)
+{
+    h->ops.log_lock(h->ops.ctx, group);
+    uint64_t generation = store_group_generation(h->store, group);
+    h->ops.log_unlock(h->ops.ctx, group);
+    return generation;
+}
+
+void hub_log_resync(struct hub *h, uint32_t group)
+{
+    h->sources.generations[group] = generation_of(h, group);
+    tree_reader_resync(&h->sources.trees, group);
+}
+
+bool hub_log_has_skipped(const struct hub *h, const struct hub_log *log)
+{
+    return log->source == &h->sources.trees.log &&
+           generation_of(h, log->group) != h->sources.generations[log->group];
+}
+
 /* Always false for an edge's cache: a read barrier does not cover a channel that was opened after
  * it. */
 bool hub_log_synced_since(const struct hub *h, const struct hub_log *log, uint64_t number)

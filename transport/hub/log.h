@@ -38,6 +38,11 @@ bool hub_log_fetches_history(const struct hub *h, const struct hub_log *log);
 /* Returns true if @log lags or is an edge's cache. If a sync then fails, the client should retry
  * the channel and stay connected. Always false for a feed that this peer reads itself. */
 bool hub_log_is_late(const struct hub *h, const struct hub_log *log);
+/* For hub_resync(): @group may have changed by other means than commits. */
+void hub_log_resync(struct hub *h, uint32_t group);
+/* Returns true if @log is a tree's, and a snapshot has skipped commits since the last hub_resync(). The
+ * commits that follow a snapshot may reach the worker before that call. */
+bool hub_log_has_skipped(const struct hub *h, const struct hub_log *log);
 /* Returns true if the read barrier with this @number, or a later one, has synced @log. */
 bool hub_log_synced_since(const struct hub *h, const struct hub_log *log, uint64_t number);
 uint64_t hub_log_next_sync(const struct hub *h); /* the number of the next read barrier; never 0 */

@@ -237,6 +237,14 @@ static void on_waited(struct waiter *w, bool ok, const struct log_page *page)
                                                                               : DUN_E_UNREADY);
 }
 
+/* No hub_resync() follows a snapshot that the peer has read from its disk at its start. */
+static void resync_group(struct hub *h, uint32_t group)
+{
+    bool groups[DUN_GROUPS_MAX] = {0};
+    groups[group] = true;
+    hub_resync(h, groups);
+}
+
 void resume_tree(struct sub *sub, const struct sub_resume *r)
 {
     const struct hub_channel *c = sub->channel;
@@ -255,6 +263,7 @@ void resume_tree(struct sub *sub, const struct sub_resume *r)
         .recover = r->recover};
     sub_extra(sub)->parked = &sb->waiter;
     sub->resumed = has_epoch;
+    if (hub_log_has_skipped(sub->owner->hub, &c->log)) resync_group(sub->owner->hub, c->log.group);
     if (c->sub_count == 1 && pattern_is(hub_channel_name(c)))
         quota_pattern_opened(sub->owner, c->ns, r->recover);
     after_open(sb, NULL);

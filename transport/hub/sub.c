@@ -438,7 +438,8 @@ void sub_offer(struct sub *sub, struct store_msg *m, struct hub_encoded *encoded
         return;
     }
     /* A cursor that is not behind was offered every message, so it knows better than a guess. */
-    bool adjoins = m->prev_seq <= sub->seq || m->prev_guessed;
+    bool adjoins = m->prev_seq <= sub->seq ||
+                   (m->prev_guessed && !hub_log_has_skipped(s->hub, &sub->channel->log));
     adjoins |= sub->conflated && !log_is_hole(m) && !m->is_alias; /* a pattern has other channels */
     bool next = (follows || (m->epoch == sub->epoch && adjoins)) && !log_is_hole(m);
     uint32_t max = sub->channel->history ? room_with_history(sub) : room_without_history(s);
