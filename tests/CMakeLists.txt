@@ -120,6 +120,7 @@ endif()
 if(NOT DUN_SANITIZE MATCHES "thread") # these have none
   add_subdirectory(sim)
   add_subdirectory(feed)
+  add_subdirectory(tree)
   add_subdirectory(fuzz)
 endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/CMakeLists.txt)

@@ -8,8 +8,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000, QUIET_STEPS = 10 };
 
@@ -165,39 +163,13 @@ static void run_seeds(uint64_t first, uint64_t last)
         run_seed(seed);
 }
 
-/* In a process of its own, which the oracle must end. A crash does not show that the oracle would
- * notice the fault. */
-static bool is_found(int mutation, const char *name, uint64_t first, uint64_t last)
-{
-    int status = 0;
-    printf("%s: ", name);
-    fflush(stdout);
-    pid_t child = fork();
-    DUN_ASSERT(child >= 0);
-    if (child == 0) {
-        dun_mutation = mutation;
-        run_seeds(first, last);
-        _exit(0);
-    }
-    pid_t ended = waitpid(child, &status, 0);
-    DUN_ASSERT(ended == child);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == ORACLE_STATUS) return true;
-    if (status == 0)
-        puts("NOT found");
-    else if (WIFSIGNALED(status))
-        printf("NOT found: the run crashed with signal %d\n", WTERMSIG(status));
-    else
-        printf("NOT found: the run failed with status %d\n", WEXITSTATUS(status));
-    return false;
-}
-
 static bool find_mutations(const char *which, uint64_t first, uint64_t last)
 {
     bool known = false, found = true;
-#define X(constant, name, text)                                     \
-    if (strcmp(which, "all") == 0 || strcmp(which, #name) == 0) {   \
-        known = true;                                               \
-        found &= is_found(MUTATION_##constant, #name, first, last); \
+#define X(constant, name, text)                                                         \
+    if (strcmp(which, "all") == 0 || strcmp(which, #name) == 0) {                       \
+        known = true;                                                                   \
+        found &= mutation_is_found(MUTATION_##constant, #name, run_seeds, first, last); \
     }
     FEED_MUTATION_MAP(X)
     with_edge = true;

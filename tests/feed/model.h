@@ -7,6 +7,7 @@
 #ifndef DUN_TESTS_FEED_MODEL_H
 #define DUN_TESTS_FEED_MODEL_H
 
+#include "tests/lib/mutation.h"
 #include "transport/hub/session.h"
 
 enum {
@@ -177,8 +178,6 @@ void client_disconnect(struct client *c);
 const char *client_transport(const struct client *c);
 
 /* ---- oracle.c; each ends the process with ORACLE_STATUS if the rule is broken ---- */
-
-enum { ORACLE_STATUS = 3 }; /* a sanitizer that finds an error exits with 1 */
 
 void oracle_gap(struct model *m, const struct client *c, struct cursor *at, struct told_gap gap);
 void oracle_position(struct model *m, const struct client *c, struct cursor *at, uint32_t partition,

@@ -1,0 +1,18 @@
+# The model test of trees. The files that have the seeded faults of store/tree_rules.h are compiled
+# a second time, and take the place of those in the libraries.
+file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
+foreach(file store/pattern.c store/pattern_logs.c store/tree.c store/tree_walk.c transport/hub/resume_tree.c)
+  list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
+endforeach()
+add_executable(tree_model ${sources})
+target_compile_definitions(tree_model PRIVATE DUN_SIM_MUTATIONS)
+target_link_libraries(tree_model dun_test_edge_host dun_protocol)
+
+set(model $<TARGET_FILE:tree_model>)
+if(DUN_SANITIZE)
+  dun_test(tree/model sim 600 COMPUTE COMMAND ${model} 1 6)
+else()
+  dun_test(tree/model sim 600 COMPUTE COMMAND ${model} 1 24)
+  dun_test(tree/model_long sim 3600 COMPUTE LONG COMMAND ${model} 25 600)
+  dun_test(tree/mutations sim 600 COMPUTE COMMAND ${model} 1 500 all)
+endif()

@@ -1,0 +1,381 @@
+/* tests/tree/client.c: a client on each transport. It knows only what it reads from its socket, and
+ * resumes as the SDKs and an EventSource do. */
+#include "tests/tree/model.h"
+#include "transport/centrifuge/cmd_codes.h"
+#include "transport/codec/http.h"
+#include "transport/codec/json.h"
+#include "transport/codec/ws.h"
+#include "transport/hub/epoch.h"
+#include "transport/protocol/route.h"
+
+enum { FIRST_SUBSCRIBE_ID = 2 };
+
+/* An event does not say which pattern it matches, so those of one client have no channel in common. */
+static void choose_patterns(struct model *m, struct client *c)
+{
+    bool may_be_refused = !m->calm && one_in(m, 2);
+    c->cursor_count = c->transport == EVENTS_OF_ONE ? 1 : 1 + below(m, CURSORS);
+    for (uint32_t i = 0; i < c->cursor_count; i++) {
+        struct cursor *at = &c->cursors[i];
+        *at = (struct cursor){.conflated = m->mix.conflation_ms != 0};
+        at->filtered = c->transport == WEBSOCKET && !at->conflated && one_in(m, 3);
+        do
+            at->pattern =
+                c->transport == EVENTS_OF_ONE ? name_random_channel(m) : name_random_pattern(m);
+        while (!may_be_refused && !oracle_grants(m, at));
+        name_write(&at->pattern, at->text);
+        if (i > 0 && names_overlap(m, &c->cursors[0].pattern, &at->pattern)) c->cursor_count = i;
+    }
+}
+
+/* ---- writing ---- */
+
+static void send_bytes(struct client *c, struct dun_buf *b)
+{
+    session_receive(&c->session, b->data, b->len);
+    dun_buf_deinit(b);
+}
+
+static void send_frame(struct client *c, const char *text)
+{
+    static const uint8_t mask[4] = {1, 2, 3, 4};
+    struct dun_buf frame = {0};
+    ws_write(&frame, WS_TEXT, dun_slice_str(text), mask);
+    send_bytes(c, &frame);
+}
+
+static void send_subscribe(const struct model *m, struct client *c, uint32_t i)
+{
+    struct cursor *at = &c->cursors[i];
+    char text[256], position[96] = "";
+    if (at->placed)
+        snprintf(position, sizeof position, ",\"recover\":true,\"epoch\":\"%x\",\"offset\":%u",
+                 FIRST_EPOCH + at->era, at->seq);
+    snprintf(text, sizeof text, "{\"id\":%u,\"subscribe\":{\"channel\":\"%s\"%s%s}}",
+             FIRST_SUBSCRIBE_ID + i, at->text, position,
+             at->filtered ? ",\"tf\":{\"key\":\"k\",\"cmp\":\"ex\"}" : "");
+    oracle_ask(m, at);
+    send_frame(c, text);
+}
+
+static void open_websocket(const struct model *m, struct client *c)
+{
+    struct dun_buf b = {0};
+    dun_buf_str(&b, "GET /connection/websocket HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\n"
+                    "Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+                    "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n");
+    send_bytes(c, &b);
+    send_frame(c, "{\"id\":1,\"connect\":{}}");
+    for (uint32_t i = 0; i < c->cursor_count; i++)
+        send_subscribe(m, c, i);
+}
+
+static void open_request(const struct model *m, struct client *c)
+{
+    static const char *const paths[] = {
+        [EVENTS_OF_ONE] = "/events/", [EVENTS_OF_MANY] = "/events?", [POLL] = "/poll?timeout=2&"};
+    bool one = c->transport == EVENTS_OF_ONE;
+    struct dun_buf b = {0};
+    dun_buf_printf(&b, "GET %s", paths[c->transport]);
+    for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
+        if (!one) dun_buf_str(&b, at == c->cursors ? "channel=" : "&channel=");
+        http_encode(&b, dun_slice_str(at->text));
+        oracle_ask(m, at);
+    }
+    dun_buf_str(&b, " HTTP/1.1\r\nHost: h\r\nLast-Event-ID: ");
+    for (const struct cursor *at = c->cursors; at < c->cursors + c->cursor_count && at->placed;
+         at++) {
+        if (at > c->cursors) dun_buf_byte(&b, ',');
+        if (!one) http_encode(&b, dun_slice_str(at->text));
+        dun_buf_printf(&b, "%s%x:%u", one ? "" : ":", FIRST_EPOCH + at->era, at->seq);
+    }
+    dun_buf_str(&b, "\r\n\r\n");
+    send_bytes(c, &b);
+}
+
+static void connect_to_any(struct model *m, struct client *c)
+{
+    c->hub = m->edge != NULL && !one_in(m, 3) ? edge_hub(m) : peer_hub(m->peers[below(m, PEERS)]);
+    c->has_head = false;
+    memset(c->begun, 0, sizeof c->begun);
+    memset(c->gaps, 0, sizeof c->gaps);
+    session_init(&c->session, c->hub, &protocol_http);
+    if (c->transport == WEBSOCKET)
+        open_websocket(m, c);
+    else
+        open_request(m, c);
+}
+
+void client_disconnect(struct client *c)
+{
+    if (c->hub != NULL) session_deinit(&c->session);
+    c->hub = NULL;
+    dun_buf_deinit(&c->input);
+}
+
+/* ---- what it is told ---- */
+
+/* Empty if there is none; a string without its quotes. */
+static struct dun_slice member(struct dun_slice object, const char *name)
+{
+    struct json_member m;
+    if (object.len == 0 || !json_find(object, name, &m)) return dun_slice("", 0);
+    return m.type == JSON_STRING ? dun_slice(m.value.data + 1, m.value.len - 2) : m.value;
+}
+
+static uint64_t number(struct dun_slice text)
+{
+    uint64_t n = 0;
+    dun_err e = text.len == 0 ? DUN_OK : json_get_u64(text, &n);
+    DUN_ASSERT(e == DUN_OK);
+    return n;
+}
+
+static uint32_t era_of(struct dun_slice epoch_text)
+{
+    uint64_t epoch = 0;
+    bool ok = sub_epoch_parse(epoch_text, &epoch);
+    DUN_ASSERT(ok);
+    return (uint32_t)(epoch - FIRST_EPOCH);
+}
+
+static uint32_t index_of(const struct client *c, struct dun_slice subscription)
+{
+    return c->cursor_count > 1 && dun_slice_is(subscription, c->cursors[1].text);
+}
+
+static struct told_gap gap_of(struct dun_slice gap)
+{
+    struct told_gap told = {.from = number(member(gap, "from")), .to = number(member(gap, "to"))};
+    struct dun_slice reason = member(gap, "reason");
+    snprintf(told.reason, sizeof told.reason, "%.*s", (int)reason.len, (const char *)reason.data);
+    return told;
+}
+
+static struct told_message message_of(struct dun_slice item, struct dun_slice channel)
+{
+    return (struct told_message){.op = (uint32_t)number(member(member(item, "data"), "op")),
+                                 .offset = number(member(item, "offset")),
+                                 .has_details = true,
+                                 .retained = member(member(item, "tags"), "retained").len != 0,
+                                 .channel = channel};
+}
+
+static bool take_refusal(struct model *m, struct client *c)
+{
+    oracle_refused(m, c);
+    client_disconnect(c);
+    choose_patterns(m, c);
+    return false;
+}
+
+/* A reply or push of the Centrifuge protocol. false: the client connects again. */
+static bool take_reply(struct model *m, struct client *c, struct dun_slice reply)
+{
+    struct dun_slice push = member(reply, "push"), pub = member(push, "pub");
+    struct dun_slice channel = member(push, "channel");
+    uint32_t i = index_of(c, channel);
+    if (pub.len != 0) {
+        struct dun_slice origin = member(member(pub, "tags"), "channel");
+        struct told_message told = message_of(pub, origin.len != 0 ? origin : channel);
+        oracle_message(m, c, &c->cursors[i], &told);
+        return true;
+    }
+    struct dun_slice result = member(reply, "subscribe"), error = member(reply, "error");
+    if (member(push, "unsubscribe").len != 0) send_subscribe(m, c, i);
+    if (dun_slice_is(reply, "{}")) send_frame(c, "{}");
+    if (number(member(error, "code")) == CMD_ERR_PERMISSION_DENIED) return take_refusal(m, c);
+    if (result.len == 0) return error.len == 0;
+    struct cursor *at = &c->cursors[number(member(reply, "id")) - FIRST_SUBSCRIBE_ID];
+    struct told_gap gap = gap_of(member(result, "gap"));
+    DUN_ASSERT(member(result, "publications").len == 0);
+    DUN_ASSERT((member(result, "recovered").len != 0) == (at->placed && gap.reason[0] == '\0'));
+    oracle_begin(m, c, at, era_of(member(result, "epoch")), number(member(result, "offset")), &gap);
+    return true;
+}
+
+struct position {
+    uint32_t era;
+    uint64_t seq;
+};
+
+static void read_id(const struct client *c, struct dun_slice id, struct position out[CURSORS])
+{
+    struct dun_buf scratch = {0};
+    for (; id.len > 0; scratch.len = 0) {
+        struct dun_slice entry = dun_slice_take(&id, ','), name = dun_slice("", 0);
+        dun_err e = c->transport == EVENTS_OF_ONE
+                        ? DUN_OK
+                        : http_decode_segment(dun_slice_take(&entry, ':'), &scratch, &name);
+        DUN_ASSERT(e == DUN_OK);
+        struct position *p = &out[index_of(c, name)];
+        p->era = era_of(dun_slice_take(&entry, ':'));
+        p->seq = number(entry);
+    }
+    dun_buf_deinit(&scratch);
+}
+
+static void take_id(struct model *m, struct client *c, struct dun_slice id)
+{
+    struct position at[CURSORS] = {0};
+    read_id(c, id, at);
+    for (uint32_t i = 0; i < c->cursor_count; i++) {
+        struct cursor *cursor = &c->cursors[i];
+        bool resumes = c->transport == POLL && cursor->placed && c->gaps[i].reason[0] == '\0';
+        /* A poll tells no position at its start, and its cursor may move on without a message. */
+        uint64_t first = resumes ? cursor->seq : at[i].seq;
+        if (c->transport == POLL && c->gaps[i].reason[0] != '\0') first = c->gaps[i].to;
+        if (!c->begun[i]) oracle_begin(m, c, cursor, at[i].era, first, &c->gaps[i]);
+        c->begun[i] = true;
+        oracle_position(m, c, cursor, at[i].era, at[i].seq);
+    }
+}
+
+/* The index of the subscription that an event of a stream with several, or of a poll, belongs to. */
+static uint32_t owner_of(const struct model *m, const struct client *c, struct dun_slice item)
+{
+    if (member(item, "gap").len != 0) return index_of(c, member(item, "channel"));
+    uint64_t op = number(member(member(item, "data"), "op"));
+    DUN_ASSERT(op < m->op_count && m->ops[op].channel < m->channel_count);
+    return c->cursor_count > 1 &&
+           name_matches(&c->cursors[1].pattern, &m->channels[m->ops[op].channel]);
+}
+
+static void take_event(struct model *m, struct client *c, struct dun_slice event)
+{
+    struct dun_slice id = {0}, data = dun_slice("", 0), type = dun_slice("", 0);
+    while (event.len > 0) {
+        struct dun_slice line = dun_slice_take(&event, '\n'), field = dun_slice_take(&line, ' ');
+        if (dun_slice_is(field, "id:")) id = line;
+        if (dun_slice_is(field, "data:")) data = line;
+        if (dun_slice_is(field, "event:")) type = line;
+    }
+    bool one = c->transport == EVENTS_OF_ONE, is_message = type.len == 0 && data.len != 0;
+    if (dun_slice_is(type, "gap")) c->gaps[owner_of(m, c, data)] = gap_of(member(data, "gap"));
+    if (is_message && one) {
+        struct position at[CURSORS] = {0};
+        read_id(c, id, at);
+        struct told_message told = {.op = (uint32_t)number(member(data, "op")), .offset = at->seq};
+        oracle_message(m, c, c->cursors, &told);
+    } else if (is_message) {
+        struct told_message told = message_of(data, member(data, "channel"));
+        oracle_message(m, c, &c->cursors[owner_of(m, c, data)], &told);
+    }
+    /* While a stream with several subscriptions begins, it repeats the client's own id. */
+    if (id.len != 0 && (one || c->begun[0] || dun_slice_is(type, "position"))) take_id(m, c, id);
+}
+
+static void take_poll(struct model *m, struct client *c, struct dun_slice body)
+{
+    struct position end[CURSORS] = {0};
+    struct json_iter it;
+    struct json_member item;
+    dun_err e = json_array(member(body, "events"), &it);
+    DUN_ASSERT(e == DUN_OK);
+    read_id(c, member(body, "id"), end);
+    /* A poll that ends before all its subscriptions have begun repeats the client's own id. */
+    bool moved = false;
+    for (uint32_t i = 0; i < c->cursor_count; i++)
+        moved |= end[i].era != c->cursors[i].era || end[i].seq != c->cursors[i].seq;
+    while (json_next_item(&it, &item)) {
+        uint32_t i = owner_of(m, c, item.value);
+        struct cursor *at = &c->cursors[i];
+        if (member(item.value, "gap").len != 0) {
+            c->gaps[i] = gap_of(member(item.value, "gap"));
+            continue;
+        }
+        struct told_message told = message_of(item.value, member(item.value, "channel"));
+        uint64_t first = c->gaps[i].reason[0] != '\0' ? c->gaps[i].to : at->seq;
+        if (!c->begun[i]) at->loose = !at->placed && !told.retained;
+        if (!c->begun[i])
+            oracle_begin(m, c, at, end[i].era, told.retained ? 0 : first, &c->gaps[i]);
+        c->begun[i] = moved = true;
+        oracle_message(m, c, at, &told);
+    }
+    for (uint32_t i = 0; i < c->cursor_count; i++)
+        if (end[i].seq == 0 && !c->begun[i]) c->gaps[i].to = 0;
+    if (moved) take_id(m, c, member(body, "id"));
+}
+
+/* ---- reading ---- */
+
+/* Takes the text before @end off *rest. false: it is not complete. */
+static bool take_until(struct dun_slice *rest, const char *end, struct dun_slice *out)
+{
+    const uint8_t *at = rest->len == 0 ? NULL : memmem(rest->data, rest->len, end, strlen(end));
+    if (at == NULL) return false;
+    *out = dun_slice(rest->data, (size_t)(at - rest->data));
+    *rest = dun_slice(at + strlen(end), rest->len - out->len - strlen(end));
+    return true;
+}
+
+static bool take_frames(struct model *m, struct client *c, struct dun_slice *rest)
+{
+    struct ws_frame frame;
+    size_t used;
+    while (ws_decode(c->input.data + c->input.len - rest->len, rest->len, WS_CLIENT, 1 << 24,
+                     &frame, &used) == DUN_OK) {
+        *rest = dun_slice(rest->data + used, rest->len - used);
+        while (frame.opcode == WS_TEXT && frame.payload.len > 0)
+            if (!take_reply(m, c, dun_slice_take(&frame.payload, '\n'))) return false;
+    }
+    return true;
+}
+
+/* false: the client connects again. */
+static bool take_input(struct model *m, struct client *c)
+{
+    struct dun_slice rest = dun_buf_view(&c->input), piece;
+    if (!c->has_head) {
+        if (!take_until(&rest, "\r\n\r\n", &piece)) return true;
+        if (dun_slice_starts(piece, "HTTP/1.1 403") || dun_slice_starts(piece, "HTTP/1.1 401"))
+            return take_refusal(m, c);
+        DUN_ASSERT(dun_slice_starts(piece, "HTTP/1.1 200") || c->transport == WEBSOCKET);
+        c->has_head = true;
+    }
+    if (c->transport == WEBSOCKET && !take_frames(m, c, &rest)) return false;
+    if (c->transport == POLL && take_until(&rest, "\n", &piece)) take_poll(m, c, piece);
+    while (c->transport != WEBSOCKET && take_until(&rest, "\n\n", &piece))
+        take_event(m, c, piece);
+    dun_buf_drop_front(&c->input, c->input.len - rest.len);
+    return true;
+}
+
+static void read_socket(struct client *c, size_t room)
+{
+    struct session *s = &c->session;
+    struct dun_slice piece;
+    while (room > 0 && session_out_peek(s, &piece, 1) > 0) {
+        size_t len = piece.len < room ? piece.len : room;
+        dun_buf_add(&c->input, piece.data, len);
+        session_out_consume(s, len);
+        room -= len;
+    }
+    session_set_blocked(s, s->out_bytes > 0);
+    if ((s->held || s->yielded) && !s->blocked) session_resume(s);
+}
+
+/* ---- life ---- */
+
+void client_init(struct model *m, struct client *c, uint32_t index)
+{
+    *c = (struct client){.transport = index % 2 == 0 ? WEBSOCKET : 1 + index / 2 % (TRANSPORTS - 1),
+                         .speed = one_in(m, 2) ? 200 + below(m, 2000) : 1 << 20};
+    choose_patterns(m, c);
+}
+
+void client_step(struct model *m, struct client *c)
+{
+    if (!m->calm && one_in(m, 200)) c->wake_step = m->step + below(m, 200);
+    if (!m->calm && one_in(m, c->cursors->in_round ? 20 : 80)) client_disconnect(c);
+    bool sleeps = !m->calm && m->step < c->wake_step;
+    if (c->hub == NULL && sleeps) return;
+    if (c->hub == NULL && !m->calm && one_in(m, c->transport == POLL ? 30 : 6))
+        choose_patterns(m, c);
+    if (c->hub == NULL) connect_to_any(m, c);
+    read_socket(c, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
+    const struct session *s = &c->session;
+    bool stays = sleeps || take_input(m, c);
+    if (!stays || s->phase == SESSION_ABORTED || (s->phase != SESSION_OPEN && s->out_bytes == 0))
+        client_disconnect(c);
+}

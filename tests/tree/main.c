@@ -1,0 +1,148 @@
+/* tests/tree/main.c: runs the model; see model.h.
+ * Usage: tree_model FIRST_SEED LAST_SEED [MUTATION | all]
+ * With a mutation (store/tree_rules.h), it succeeds if one of the seeds finds that fault. */
+#include "base/alloc.h"
+#include "store/tree_rules.h"
+#include "tests/tree/model.h"
+
+#include <stdlib.h>
+
+enum { FAULT_STEPS = 700, CALM_STEPS_MAX = 2000 };
+
+int dun_mutation;
+struct tally tally;
+
+/* Half of the seeds have no such events. */
+static uint32_t maybe(struct model *m, uint32_t mean_steps)
+{
+    return one_in(m, 2) ? 0 : mean_steps / 2 + below(m, mean_steps);
+}
+
+static void choose_mix(struct model *m)
+{
+    static const uint64_t conflations[] = {0, 0, HUB_CONFLATION_SLOW, 300};
+    static const uint32_t kept[] = {0, 5, 50, 100};
+    struct mix *mix = &m->mix;
+    mix->conflation_ms = conflations[m->seed % DUN_COUNT(conflations)];
+    mix->kept_percent = kept[below(m, DUN_COUNT(kept))];
+    mix->padding = one_in(m, 2) ? 20 : 600;
+    mix->drop = maybe(m, 30);
+    mix->drop_in_walk = maybe(m, 15);
+    mix->removal = maybe(m, 40);
+    mix->era = maybe(m, 400);
+    mix->snapshot = maybe(m, 40);
+    mix->overflow = maybe(m, 100);
+    mix->burst = maybe(m, 60);
+    mix->has_grants = one_in(m, 4);
+    m->width = one_in(m, 2) ? 3 + (int)below(m, 3) : WIDTH_MAX;
+}
+
+static void choose_grants(struct model *m)
+{
+    m->grants[0] = (struct name){2, {PLUS, PLUS}};
+    for (size_t i = 0; i < DUN_COUNT(m->grants); i++) {
+        if (i > 0) m->grants[i] = name_random_pattern(m);
+        name_write(&m->grants[i], m->grant_texts[i]);
+    }
+}
+
+static uint32_t some_channel(struct model *m)
+{
+    return one_in(m, 3) ? 3 * below(m, FAVOURITES / 3) : below(m, m->channel_count);
+}
+
+static void disturb(struct model *m)
+{
+    for (uint32_t n = one_in(m, m->mix.burst) ? below(m, 300) : below(m, 5); n > 0; n--)
+        log_publish(m, one_in(m, 10) ? NO_CHANNEL : some_channel(m));
+    if (one_in(m, m->mix.drop)) log_drop(m, 1 + below(m, m->channel_count / 2));
+    if (one_in(m, m->mix.removal)) log_remove_history(m, some_channel(m));
+    if (one_in(m, m->mix.era)) peer_begin_era(m->peers[below(m, PEERS)]);
+}
+
+static void step(struct model *m)
+{
+    m->step++;
+    m->now_ms += STEP_MS;
+    m->wall_ms += STEP_MS;
+    if (!m->calm) disturb(m);
+    for (uint32_t i = 0; i < PEERS; i++)
+        peer_step(m->peers[i]);
+    if (m->edge != NULL) edge_step(m);
+    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
+        client_step(m, c);
+}
+
+static void run_seed(uint64_t seed)
+{
+    struct model *m = dun_calloc(1, sizeof *m);
+    m->seed = seed;
+    m->now_ms = 5000000;
+    m->wall_ms = 1700000000000;
+    dun_prng_seed(&m->prng, seed);
+    choose_mix(m);
+    names_init(m);
+    choose_grants(m);
+    log_init(m);
+    for (uint32_t i = 0; i < PEERS; i++)
+        m->peers[i] = peer_create(m, i);
+    if (seed % 3 == 0) edge_create(m);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        client_init(m, &m->clients[i], i);
+    while (m->step < FAULT_STEPS)
+        step(m);
+    m->calm = true;
+    while (!oracle_complete(m, m->step == FAULT_STEPS + CALM_STEPS_MAX))
+        step(m);
+    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
+        client_disconnect(c);
+    if (m->edge != NULL) edge_destroy(m);
+    for (uint32_t i = 0; i < PEERS; i++)
+        peer_destroy(m->peers[i]);
+    log_deinit(m);
+    dun_free(m);
+}
+
+static void run_seeds(uint64_t first, uint64_t last)
+{
+    for (uint64_t seed = first; seed <= last; seed++)
+        run_seed(seed);
+}
+
+static bool find_mutations(const char *which, uint64_t first, uint64_t last)
+{
+    bool known = false, found = true;
+#define X(constant, name, text)                                                         \
+    if (strcmp(which, "all") == 0 || strcmp(which, #name) == 0) {                       \
+        known = true;                                                                   \
+        found &= mutation_is_found(MUTATION_##constant, #name, run_seeds, first, last); \
+    }
+    TREE_MUTATION_MAP(X)
+#undef X
+    if (!known) printf("there is no mutation %s\n", which);
+    return known && found;
+}
+
+/* A run in which one of the cases never came up has not shown what it claims. */
+static bool report_tally(void)
+{
+    bool all = true;
+#define X(name)                                                 \
+    printf("%s %llu\n", #name, (unsigned long long)tally.name); \
+    all &= tally.name > 0;
+    TALLY_MAP(X)
+#undef X
+    return all;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc < 3 || argc > 4) {
+        fputs("usage: tree_model FIRST_SEED LAST_SEED [MUTATION | all]\n", stderr);
+        return 64;
+    }
+    uint64_t first = strtoull(argv[1], NULL, 10), last = strtoull(argv[2], NULL, 10);
+    if (argc == 4) return find_mutations(argv[3], first, last) ? 0 : 1;
+    run_seeds(first, last);
+    return report_tally() || first == last ? 0 : 1;
+}

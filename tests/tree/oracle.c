@@ -1,0 +1,285 @@
+/* tests/tree/oracle.c: judges what a client is told, by the plain list of all messages.
+ * (1) A subscription gets exactly the matching messages after its position, in order, or a gap.
+ * (2) A gap means that a peer has lost a matching message, that a mark may hide one, that the era has
+ *     changed, or that the client has left in the middle of a round.
+ * (3) A new subscription, and one after a gap, begins after all that was committed when it asked. It has
+ *     each last value up to its position before it has that position.
+ * (4) A conflated subscription may skip a message that has a successor, and may repeat one. No channel
+ *     goes backwards.
+ * (5) A subscription is granted if, and only if, one grant matches every channel that it matches.
+ * (6) When the faults have ended, every client gets all that is left. */
+#include "tests/tree/model.h"
+
+#include <stdlib.h>
+
+struct scene {
+    struct model *model;
+    const struct client *client;
+    struct cursor *at;
+};
+
+static void require(const struct scene *s, bool holds, const char *what, uint64_t number)
+{
+    static const char *const transports[] = {"WebSocket", "one stream", "many streams", "poll"};
+    const struct model *m = s->model;
+    const struct client *c = s->client;
+    if (holds) return;
+    printf("seed %llu, step %llu, client %d (%s%s%s%s), %s at %u:%u: %s %llu\n",
+           (unsigned long long)m->seed, (unsigned long long)m->step, (int)(c - m->clients),
+           transports[c->transport], c->hub != NULL && c->hub == edge_hub(m) ? ", at the edge" : "",
+           s->at->conflated ? ", conflated" : "", s->at->filtered ? ", filtered" : "", s->at->text,
+           s->at->era, s->at->seq, what, (unsigned long long)number);
+    fflush(stdout);
+    _Exit(ORACLE_STATUS);
+}
+
+static bool matches(const struct scene *s, const struct message *x)
+{
+    return x->channel != NO_CHANNEL &&
+           name_matches(&s->at->pattern, &s->model->channels[x->channel]);
+}
+
+static bool is_wanted(const struct scene *s, const struct message *x)
+{
+    return matches(s, x) && (x->tagged || !s->at->filtered);
+}
+
+static const struct era *era_of(const struct scene *s)
+{
+    return &s->model->eras[s->at->era];
+}
+
+/* ---- (5) ---- */
+
+bool oracle_grants(const struct model *m, const struct cursor *at)
+{
+    for (size_t i = 0; i < DUN_COUNT(m->grants); i++)
+        if (name_contains(m, &m->grants[i], &at->pattern)) return true;
+    return !m->mix.has_grants;
+}
+
+void oracle_refused(struct model *m, const struct client *c)
+{
+    struct cursor first = c->cursors[0];
+    bool all = true;
+    for (uint32_t i = 0; i < c->cursor_count; i++)
+        all = all && oracle_grants(m, &c->cursors[i]);
+    require(&(struct scene){m, c, &first}, !all, "is refused; subscriptions:", c->cursor_count);
+    tally.refusals++;
+}
+
+/* ---- (3) ---- */
+
+void oracle_ask(const struct model *m, struct cursor *at)
+{
+    at->asked.era = m->era;
+    at->asked.head = m->eras[m->era].head;
+    at->asked.ops = m->op_count;
+}
+
+static void check_current(const struct scene *s, uint64_t seq)
+{
+    const struct cursor *at = s->at;
+    require(s, at->era > at->asked.era || seq >= at->asked.head, "begins in the past, at", seq);
+}
+
+/* The seq of the next message that is kept as the value of the same channel; 0: there is none. */
+static uint32_t next_value(const struct era *e, uint32_t seq)
+{
+    do
+        seq = e->messages[seq].next;
+    while (seq != 0 && !e->messages[seq].kept);
+    return seq;
+}
+
+/* The client has its position @top, so it must have the values. A newer one comes through its cursor. */
+static void check_values(const struct scene *s, uint64_t top)
+{
+    const struct era *e = era_of(s);
+    const struct cursor *at = s->at;
+    for (uint32_t channel = 0; channel < s->model->channel_count; channel++) {
+        uint32_t value = e->value[channel], shown = at->shown[channel];
+        if (value != 0 && value <= top && is_wanted(s, &e->messages[value]))
+            require(s,
+                    shown >= value || (at->loose && at->conflated && e->messages[value].next != 0),
+                    "has its position without the value", value);
+        if (shown == 0 || at->loose) continue;
+        require(s, shown <= top, "got a value beyond its position:", shown);
+        require(s, next_value(e, shown) == 0 || next_value(e, shown) > top,
+                "got the outdated value", shown);
+    }
+}
+
+/* ---- (2) ---- */
+
+static bool is_lost(const struct scene *s, const struct message *x)
+{
+    bool lost = false;
+    for (uint32_t i = 0; i < PEERS; i++)
+        if (s->client->hub == edge_hub(s->model) || s->client->hub == peer_hub(s->model->peers[i]))
+            lost |= x->lost_at[i];
+    if (!s->at->conflated) return lost;
+    bool may_be_newest = x->next == 0 || x->next > s->at->asked.head;
+    return lost && may_be_newest && !(x->kept && x->removed_op == 0);
+}
+
+static bool has_loss(const struct scene *s)
+{
+    const struct era *e = era_of(s);
+    for (uint32_t i = 0; i < PEERS; i++)
+        peer_note_losses(s->model->peers[i]);
+    for (uint32_t seq = s->at->seq + 1; seq <= e->head; seq++)
+        if (matches(s, &e->messages[seq]) && is_lost(s, &e->messages[seq])) return true;
+    return false;
+}
+
+static bool is_below_mark(const struct scene *s)
+{
+    const struct model *m = s->model;
+    for (const struct mark *mark = m->marks; mark < m->marks + m->mark_count; mark++)
+        if (mark->seq > s->at->seq && name_may_hide(&mark->name, &s->at->pattern)) return true;
+    return false;
+}
+
+static void check_gap(const struct scene *s, uint32_t era, const struct told_gap *gap)
+{
+    const struct cursor *at = s->at;
+    bool of_epoch = strcmp(gap->reason, "epoch_changed") == 0;
+    require(s, at->placed, "is new, but has a gap up to", gap->to);
+    if (era != at->era) {
+        require(s, of_epoch, "is not told of the era", era);
+        tally.gaps_by_era++;
+    } else if (at->seq == 0) {
+        require(s, strcmp(gap->reason, "unknown_position") == 0, "has the wrong gap up to",
+                gap->to);
+        tally.rounds_broken_off++;
+    } else if (!of_epoch && has_loss(s)) {
+        require(s, gap->from == at->seq + 1, "has a gap that begins at", gap->from);
+        tally.gaps_by_loss++;
+    } else {
+        require(s, is_below_mark(s), "has lost nothing, but has a gap up to", gap->to);
+        tally.gaps_by_mark++;
+    }
+}
+
+void oracle_begin(struct model *m, const struct client *c, struct cursor *at, uint32_t era,
+                  uint64_t seq, const struct told_gap *gap)
+{
+    const struct scene *s = &(struct scene){m, c, at};
+    bool has_gap = gap->reason[0] != '\0';
+    require(s, oracle_grants(m, at), "is granted, and begins at", seq);
+    require(s, era >= at->asked.era && era <= m->era, "begins in the wrong era", era);
+    require(s, seq <= m->eras[era].head, "begins in the future, at", seq);
+    if (at->placed && !has_gap) {
+        require(s, at->seq != 0 && era == at->era && seq == at->seq, "silently goes on at", seq);
+        tally.recoveries++;
+        return;
+    }
+    if (has_gap) check_gap(s, era, gap);
+    /* Without values, a pattern goes on right after what it has lost. */
+    bool keeps_rest = has_gap && at->seq != 0 && era == at->era;
+    require(s, seq == 0 || !has_gap || seq == gap->to, "goes on beyond its gap, at", seq);
+    memset(at->shown, 0, sizeof at->shown);
+    at->placed = true;
+    at->era = era;
+    at->seq = (uint32_t)seq;
+    at->in_round = seq == 0;
+    if (at->in_round) return;
+    if (!keeps_rest) check_current(s, seq);
+    check_values(s, seq);
+}
+
+/* ---- (1) and (4) ---- */
+
+/* The seq of the first message up to @last that the client is still owed; 0: there is none. */
+static uint32_t first_owed(const struct scene *s, uint64_t last)
+{
+    const struct era *e = era_of(s);
+    for (uint32_t seq = s->at->seq + 1; seq <= last; seq++) {
+        const struct message *x = &e->messages[seq];
+        if (!is_wanted(s, x) || s->at->shown[x->channel] == seq) continue;
+        if (!s->at->conflated || x->next == 0) return seq;
+        tally.conflated_skips++;
+    }
+    return 0;
+}
+
+void oracle_position(struct model *m, const struct client *c, struct cursor *at, uint32_t era,
+                     uint64_t seq)
+{
+    const struct scene *s = &(struct scene){m, c, at};
+    require(s, era == at->era, "silently changes to the era", era);
+    require(s, seq >= at->seq && seq <= era_of(s)->head, "is given the position", seq);
+    if (seq == 0) return;
+    if (at->in_round) {
+        check_current(s, seq);
+        check_values(s, seq);
+        tally.rounds += !at->loose;
+    } else {
+        uint32_t owed = first_owed(s, seq);
+        require(s, owed == 0, "silently misses", owed);
+    }
+    at->in_round = at->loose = false;
+    at->seq = (uint32_t)seq;
+}
+
+static uint32_t seq_of(const struct era *e, uint32_t op)
+{
+    uint32_t low = 1, high = e->head;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (e->messages[middle].op < op)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+void oracle_message(struct model *m, const struct client *c, struct cursor *at,
+                    const struct told_message *told)
+{
+    const struct scene *s = &(struct scene){m, c, at};
+    uint32_t seq = seq_of(era_of(s), told->op);
+    const struct message *x = &era_of(s)->messages[seq];
+    char name[NAME_SIZE];
+    require(s, at->placed && x->op == told->op, "gets from another era the operation", told->op);
+    require(s, is_wanted(s, x), "has not asked for", seq);
+    name_write(&m->channels[x->channel], name);
+    bool is_value = at->in_round && !at->loose;
+    if (told->has_details) {
+        require(s, dun_slice_is(told->channel, name), "is told the wrong channel of", seq);
+        require(s, told->retained == is_value, "has the wrong tag `retained` on", seq);
+    }
+    if (is_value) {
+        require(s, x->kept && at->shown[x->channel] == 0, "gets as a value", seq);
+        require(s, x->removed_op == 0 || x->removed_op >= at->asked.ops, "gets the removed", seq);
+    } else if (at->conflated) {
+        require(s, seq > at->seq && seq >= at->shown[x->channel], "goes backwards to", seq);
+        tally.newest_rounds += told->offset == 0;
+    } else {
+        require(s, seq > at->seq && told->offset == seq, "repeats, or misnumbers,", seq);
+    }
+    at->shown[x->channel] = seq;
+    tally.values += is_value;
+    tally.messages++;
+    tally.edge_messages += c->hub == edge_hub(m);
+    if (told->offset != 0 && !at->loose) oracle_position(m, c, at, at->era, told->offset);
+}
+
+/* ---- (6) ---- */
+
+bool oracle_complete(struct model *m, bool must)
+{
+    for (struct client *c = m->clients; c < m->clients + CLIENTS; c++) {
+        for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
+            const struct scene *s = &(struct scene){m, c, at};
+            bool placed = at->placed && at->era == m->era && !at->in_round;
+            uint32_t owed = placed ? first_owed(s, era_of(s)->head) : 0;
+            require(s, placed || !must, "never gets a position in the era", m->era);
+            require(s, owed == 0 || !must, "never gets", owed);
+            if (!placed || owed != 0) return false;
+        }
+    }
+    return true;
+}
