@@ -53,7 +53,7 @@ static void ask(struct net *t, enum edge_request_type type)
     DUN_ASSERT(e == DUN_OK);
 }
 
-/* The edge has cursor 1, and waits for read 2 and for publish 1. */
+/* The edge has cursor 1, and waits for read 2 and for publish 1. The voter has a tree. */
 static struct net *start(void)
 {
     struct net *t = net_create(2, 1, 0);
@@ -69,6 +69,7 @@ static struct net *start(void)
     ask(t, EDGE_OPEN);
     net_run(t, 5);
     ask(t, EDGE_READ);
+    if (e == DUN_OK) e = net_publish(t, VOTER, 3, "@t:a/b", "", "3");
     if (e == DUN_OK) e = net_publish(t, EDGE, 2, "a", "", "2");
     DUN_ASSERT(e == DUN_OK);
     net_run(t, 1);

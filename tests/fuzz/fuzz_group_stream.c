@@ -12,6 +12,7 @@ static struct store *create(uint64_t max_memory)
     static const struct store_namespace spaces[] = {
         {.name = "", .history_size = 8, .history_ttl_ms = 60000},
         {.name = "one", .history_size = 1, .history_ttl_ms = 60000},
+        {.name = "@t", .history_size = 2, .history_ttl_ms = 60000},
         {.name = "none"}};
     struct store *s = NULL;
     struct store_config c = {.group_count = 1,

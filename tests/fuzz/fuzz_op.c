@@ -5,7 +5,8 @@
 #include "tests/fuzz/fuzz.h"
 
 static const struct store_namespace spaces[] = {
-    {.name = "", .history_size = 4, .history_ttl_ms = 60000}};
+    {.name = "", .history_size = 4, .history_ttl_ms = 60000},
+    {.name = "@t", .history_size = 1, .history_ttl_ms = 60000}};
 
 static void check_same(const struct store_op *a, const struct store_op *b)
 {
@@ -48,7 +49,7 @@ static void check_same(const struct store_op *a, const struct store_op *b)
 static void apply(struct dun_slice bytes)
 {
     struct store_config c = {
-        .group_count = 1, .namespaces = spaces, .namespace_count = 1, .max_memory = 1 << 20};
+        .group_count = 1, .namespaces = spaces, .namespace_count = 2, .max_memory = 1 << 20};
     struct store *s;
     struct store_result r;
     struct dun_blob *blob = dun_blob_copy(bytes.data, bytes.len);
