@@ -10,6 +10,7 @@
 #include <sodium.h>
 
 enum { SHRINK_PER_PUBLISH = 4 /* more than a publish adds, so a busy channel shrinks too */ };
+enum { EARLY_DROP_SHARE = 32 /* more than cluster/vsr/vsr_clock.c takes off an idle time */ };
 enum { FREE_ITEMS = 8192, FREE_BYTES = 16 << 20 };
 
 struct discarded {
@@ -184,9 +185,12 @@ bool store_group_park(const struct store *s, struct store_group *g, struct store
     struct store_place place = {
         .epoch = store_group_channel_epoch(g, c), .seq = c->seq & INT64_MAX, .evicted = c->evicted};
     /* Its messages go with it: they have expired, or the primary that proposed to drop the channel
-     * has less memory and evicted them. */
-    if (c->count != 0)
-        place.evicted = g->clock_ms - c->active_ms < s->namespaces[c->ns].history_ttl_ms;
+     * has less memory and evicted them. A primary's clock may be slowed down as it stamps the operation,
+     * so a message that is a little too young has expired too. */
+    if (c->count != 0) {
+        uint64_t ttl_ms = s->namespaces[c->ns].history_ttl_ms;
+        place.evicted = g->clock_ms - c->active_ms < ttl_ms - ttl_ms / EARLY_DROP_SHARE;
+    }
     struct store_place old = store_parked_add(&g->parked, store_channel_name(c), place, next_epoch);
     if (old.seq != 0 && next_epoch == 0) store_forgotten_add(&g->forgotten, old.epoch, old.seq);
     store_group_remove(g, c);

@@ -158,6 +158,19 @@ static void a_channel_that_moves_away_does_not_take_the_scan_along(void **state)
     }
 }
 
+static void a_drop_that_is_stamped_a_little_early_is_no_eviction(void **state)
+{
+    struct store *s = fx_store();
+    (void)state;
+    fx_publish(s, 0, 1000, "short:early", "1");
+    fx_publish(s, 0, 1000, "short:due", "1");
+    fx_drop(s, 0, 1500, "short:early");
+    fx_drop(s, 0, 1990, "short:due");
+    assert_true(fx_position(s, 0, "short:early").evicted);
+    assert_false(fx_position(s, 0, "short:due").evicted);
+    store_destroy(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +181,7 @@ int main(void)
         cmocka_unit_test(the_scan_goes_on_where_it_left_off_and_reaches_all),
         cmocka_unit_test(empty_channels_make_room_when_memory_is_short),
         cmocka_unit_test(a_channel_that_moves_away_does_not_take_the_scan_along),
+        cmocka_unit_test(a_drop_that_is_stamped_a_little_early_is_no_eviction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
