@@ -82,11 +82,26 @@ int64_t sim_check_at(const struct sim *s, uint32_t channel, uint64_t epoch, uint
     return -1;
 }
 
+bool sim_check_follows(const struct sim *s, uint32_t channel, uint64_t epoch, uint64_t after,
+                       uint64_t seq)
+{
+    while (sim_in_tree(s, channel) && after + 1 < seq &&
+           sim_check_at(s, channel, epoch, after + 1) < 0)
+        after++;
+    return seq == after + 1;
+}
+
+bool sim_check_is_end(const struct sim *s, uint32_t channel, uint64_t after,
+                      const struct store_position *pos)
+{
+    return after >= pos->seq || sim_check_follows(s, channel, pos->epoch, after, pos->seq + 1);
+}
+
 int64_t sim_check_identify(struct sim *s, struct sim_peer *p, const struct store_msg *m,
                            uint32_t *channel)
 {
     uint32_t c = 0;
-    while (c < s->o.channels && strcmp(s->channels[c].name, m->channel) != 0)
+    while (c < s->o.channels && !dun_slice_is(store_msg_origin(m), s->channels[c].name))
         c++;
     char text[32] = "";
     memcpy(text, m->data.data, m->data.len < sizeof text ? m->data.len : sizeof text - 1);
@@ -189,7 +204,7 @@ static void cursor_check(struct sim *s, struct sim_peer *p, const struct sim_ent
 {
     struct sim_cursor *c = &p->cursor[e->channel];
     bool next = c->epoch == e->epoch && e->seq == c->seq + 1;
-    bool first = (c->seq == 0 || c->epoch != e->epoch) && e->seq == 1;
+    bool first = (c->seq == 0 || c->epoch != e->epoch) && e->seq == 1U + sim_in_tree(s, e->channel);
     bool carried = sim_loss_possible(s) && e->seq == c->seq + 1;
     if (!next && !first && !carried)
         sim_fail(s,
@@ -261,7 +276,10 @@ static void check_commit(struct sim *s, struct sim_peer *p, const struct node_co
         p->range_era[c->group] = index;
         p->range_last[c->group] = c->op;
     }
-    p->cursor[channel] = (struct sim_cursor){true, now.epoch, now.seq};
+    /* All channels of the tree are at its head, so cursor_check() finds a hole in its offsets. */
+    for (uint32_t i = 0; i < s->o.channels; i++)
+        if (i == channel || (sim_in_tree(s, i) && sim_in_tree(s, channel)))
+            p->cursor[i] = (struct sim_cursor){true, now.epoch, now.seq};
 }
 
 /* The log moved by itself: what it holds must be what was delivered. */
@@ -272,7 +290,7 @@ static void adopt_channel(struct sim *s, struct sim_peer *p, uint32_t channel)
     struct store_position pos = store_log_position(p->store, c->group, name);
     p->cursor[channel] = (struct sim_cursor){true, pos.epoch, pos.seq};
     uint64_t after = pos.first_seq == 0 ? 0 : pos.first_seq - 1;
-    while (!s->failed && after < pos.seq) {
+    while (!s->failed && !sim_check_is_end(s, channel, after, &pos)) {
         struct store_msg *m[READ_MAX];
         uint32_t count = 0;
         if (store_log_read(p->store, c->group, name, after, m, READ_MAX, &count) != DUN_OK ||
@@ -290,7 +308,7 @@ static void adopt_channel(struct sim *s, struct sim_peer *p, uint32_t channel)
                          "%s holds attempt %" PRId64 " at %s epoch %" PRIu64 " seq %" PRIu64
                          ", delivered there: %" PRId64,
                          p->name, attempt, c->name, m[i]->epoch, m[i]->seq, at);
-            if (m[i]->seq != after + 1)
+            if (!sim_check_follows(s, channel, m[i]->epoch, after, m[i]->seq))
                 sim_fail(s, "%s: the log of %s jumps from seq %" PRIu64 " to %" PRIu64, p->name,
                          c->name, after, m[i]->seq);
             after = m[i]->seq;

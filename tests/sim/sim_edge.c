@@ -110,6 +110,7 @@ void sim_edge_start(struct sim *s)
         struct sim_subscriber *u = &e->readers[i].u;
         u->number = SIM_SUBSCRIBERS_MAX + i;
         u->channel = pick(s, s->o.channels);
+        if (sim_in_tree(s, u->channel)) u->channel = 0; /* sim_tree.c has its own readers */
         u->slow = chance(s, 250000);
     }
 }
@@ -362,6 +363,7 @@ void sim_edge_check_step(struct sim *s, struct sim_peer *p)
             check_notice(s, p, c->msg);
             continue;
         }
+        if (c->msg->is_alias) continue; /* the readers of sim_tree.c check these */
         uint32_t channel = 0;
         int64_t attempt = sim_check_identify(s, p, c->msg, &channel);
         if (attempt < 0) return;

@@ -66,6 +66,7 @@ bool sim_converged(struct sim *s, char *why, size_t size)
     if (!sim_change_converged(s, voter, why, size)) return false;
     if (!sim_role_converged(s, voter->had[0].roster, why, size)) return false;
     if (s->edges != NULL && !sim_edge_converged(s, voter, why, size)) return false;
+    if (s->trees != NULL && !sim_tree_converged(s, voter, why, size)) return false;
     if (s->pending == 0 && sim_client_unanswered(s) == 0) return true;
     snprintf(why, size, "%u publishes are not settled, %u tries not answered", s->pending,
              sim_client_unanswered(s));
@@ -131,11 +132,11 @@ static void check_log(struct sim *s, const struct sim_peer *p, uint32_t channel)
                  "%s reported %s up to epoch %" PRIu64 " seq %" PRIu64 ", its store says epoch"
                  " %" PRIu64 " seq %" PRIu64,
                  p->name, c->name, cur->epoch, cur->seq, pos.epoch, pos.seq);
-    if (((s->o.valued & ~s->o.expiring) >> channel & 1) != 0 && pos.seq != 0 &&
+    if (((s->o.valued & ~s->o.expiring & ~s->o.tree) >> channel & 1) != 0 && pos.seq != 0 &&
         pos.first_seq > pos.seq)
         sim_fail(s, "%s has lost the last value of %s, seq %" PRIu64, p->name, c->name, pos.seq);
     uint64_t after = pos.first_seq == 0 ? 0 : pos.first_seq - 1;
-    while (after < pos.seq && !s->failed) {
+    while (!sim_check_is_end(s, channel, after, &pos) && !s->failed) {
         struct store_msg *m = NULL;
         uint32_t count = 0;
         if (store_read(p->store, c->group, name, after, &m, 1, &count) != DUN_OK || count != 1) {
@@ -145,7 +146,8 @@ static void check_log(struct sim *s, const struct sim_peer *p, uint32_t channel)
         int64_t at = sim_check_at(s, channel, m->epoch, m->seq);
         struct dun_buf want = {0};
         if (at >= 0) sim_attempt_data(s, (uint32_t)at, &want);
-        if (m->seq != after + 1 || at < 0 || !dun_slice_eq(dun_buf_view(&want), m->data))
+        if (!sim_check_follows(s, channel, m->epoch, after, m->seq) || at < 0 ||
+            !dun_slice_eq(dun_buf_view(&want), m->data))
             sim_fail(s, "%s holds another message at %s epoch %" PRIu64 " seq %" PRIu64, p->name,
                      c->name, m->epoch, m->seq);
         dun_buf_deinit(&want);
@@ -169,6 +171,7 @@ static void check_peer(struct sim *s, struct sim_peer *p)
     }
     for (uint32_t c = 0; c < s->o.channels && !s->failed; c++)
         check_epoch_whole(s, p, c);
+    if (s->trees != NULL && !s->failed) sim_tree_check_values(s, p);
     node_check(p->node);
 }
 

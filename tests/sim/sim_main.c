@@ -42,13 +42,13 @@ struct settings {
 
 static const char usage_text[] =
     "usage: dunlin-sim [--seeds N | --minutes M] [--seed S] [--voters 3..7|any]\n"
-    "                  [--profile default|loss|any] [--swarm 1..8] [--jobs N]\n"
+    "                  [--profile default|loss|any] [--swarm 1..9] [--jobs N]\n"
     "                  [--members fixed|changes|candidates|any] [--edges 1..100|some|none|any]\n"
-    "                  [--directories some|none|any] [--open FILE] [--json FILE]\n"
-    "                  [--verbose] [--events] [--replay]\n"
+    "                  [--directories some|none|any] [--trees some|none|any]\n"
+    "                  [--open FILE] [--json FILE] [--verbose] [--events] [--replay]\n"
     "                  [--mutate NAME] [--find] [--list-mutations]\n"
     "                  [--schedule NAME|all] [--list-schedules]\n"
-    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..7:\n"
+    "Runs N seeds from S on; a failing one is printed with what it violated. --swarm 1..8:\n"
     "what a seed meant before later swarms added dimensions (sim_options.c).\n"
     "--open: a fault that FILE lists is reported, and fails no seed (tests/sim/open.txt).\n"
     "--json: write the totals and each fault, with the command that replays it, to FILE.\n"
@@ -352,6 +352,7 @@ static bool option(struct settings *set, const char *arg, const char *value)
     if (strcmp(arg, "--open") == 0) return sim_open_load(value);
     if (strcmp(arg, "--json") == 0) return (set->json = value) != NULL;
     if (strcmp(arg, "--directories") == 0) return wanted(value, &set->choice.directories);
+    if (strcmp(arg, "--trees") == 0) return wanted(value, &set->choice.trees);
     if (strcmp(arg, "--swarm") == 0 && number(value, 1, SIM_SWARMS, &v))
         return (set->choice.swarm = (uint32_t)v) != 0;
     if (strcmp(arg, "--voters") == 0 && strcmp(value, "any") == 0) return true;

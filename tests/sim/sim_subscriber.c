@@ -286,6 +286,7 @@ void sim_subscriber_start(struct sim *s)
         struct sim_subscriber *u = &s->subscribers[i];
         u->number = i;
         u->channel = (uint32_t)dun_prng_range(&s->prng, 0, s->o.channels - 1);
+        if (sim_in_tree(s, u->channel)) u->channel = 0; /* sim_tree.c has its own readers */
         u->peer = (uint32_t)dun_prng_range(&s->prng, 0, s->o.voters - 1);
         u->slow = dun_prng_chance(&s->prng, 250000);
         later(s, u);

@@ -1,10 +1,28 @@
 /* tests/sim/disk/check.c: the claims of world.h. */
 #include "world.h"
 
+#include "store/tree_walk.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
-const char *const channel_names[CHANNELS] = {"a", "b", "c", "d"};
+bool world_in_tree(const struct world *w, uint32_t channel)
+{
+    return world_has_trees(w) && channel != 0;
+}
+
+bool world_keeps(const struct world *w, uint32_t message)
+{
+    return message != UINT32_MAX && world_in_tree(w, message % CHANNELS) && message % 3 == 0;
+}
+
+/* The last letter of a name gives its number. */
+struct dun_slice world_channel(const struct world *w, uint32_t channel)
+{
+    static const char *const names[2][CHANNELS] = {{"a", "b", "c", "d"},
+                                                   {"a", "@t:b", "@t:x/c", "@t:x/d"}};
+    return dun_slice_str(names[world_has_trees(w)][channel]);
+}
 
 void world_fail(struct world *w, const char *fmt, ...)
 {
@@ -59,8 +77,8 @@ static uint32_t number_of(const struct store_msg *m)
 
 void check_message(struct world *w, const struct store_msg *m)
 {
-    uint32_t channel = (uint32_t)(m->channel[0] - 'a');
-    if (m->seq != 0) /* a delivery binds as an acknowledgement does */
+    uint32_t channel = (uint32_t)(m->channel[m->channel_len - 1] - 'a');
+    if (number_of(m) != UINT32_MAX) /* a delivery binds as an acknowledgement does */
         check_position(w, (struct position){m->epoch, m->seq, channel, number_of(m), false});
 }
 
@@ -104,11 +122,12 @@ void check_report(struct world *w, const struct peer *p, const struct journal_re
 struct store *world_create_store(const struct world *w)
 {
     struct store *store = NULL;
-    struct store_namespace ns = {
-        .history_size = 100000, .history_ttl_ms = 1 << 30, .history_meta_ttl_ms = 1 << 30};
+    static const struct store_namespace spaces[] = {{"", 100000, 1 << 30, 1 << 30, false},
+                                                    {"@t", 100000, 1 << 30, 1 << 30, false},
+                                                    {"@brief", 2, 500, 500, false}};
     struct store_config c = {.group_count = w->group_count,
-                             .namespaces = &ns,
-                             .namespace_count = 1,
+                             .namespaces = spaces,
+                             .namespace_count = DUN_COUNT(spaces),
                              .max_memory = 1 << 30};
     dun_err e = store_create(&store, &c);
     DUN_ASSERT(e == DUN_OK);
@@ -117,6 +136,7 @@ struct store *world_create_store(const struct world *w)
 
 static void note_message(void *by_message, const struct store_msg *m)
 {
+    if (number_of(m) == UINT32_MAX) return; /* padding */
     DUN_ASSERT(number_of(m) <= MESSAGES_MAX);
     ((bool *)by_message)[number_of(m)] = true;
 }
@@ -172,9 +192,25 @@ bool check_converged(const struct world *w)
     return true;
 }
 
+/* Returns the offset of the last value of a channel in a tree, or 0. */
+static uint64_t value_of(const struct store *s, uint32_t group, struct dun_slice name)
+{
+    struct log_range range = {.epoch = store_group_first_epoch(s, group),
+                              .last = UINT64_MAX,
+                              .count_max = 1,
+                              .round = LOG_ROUND_VALUES};
+    struct tree_walk *walk = tree_walk_create(name, &range);
+    for (uint64_t work = 0; !tree_walk_step(walk, s, group, &work);)
+        continue;
+    struct log_page page = tree_walk_page(walk);
+    uint64_t seq = page.count == 0 ? 0 : page.msgs[0]->seq;
+    tree_walk_destroy(walk);
+    return seq;
+}
+
 static void check_kept(struct world *w, const struct peer *p, const struct position *at)
 {
-    struct dun_slice name = dun_slice_str(channel_names[at->channel]);
+    struct dun_slice name = world_channel(w, at->channel);
     uint32_t group = store_group_of(name, w->group_count), count = 0;
     struct store_msg *m = NULL;
     if (!w->lossless && store_position(p->store, group, name).epoch != at->epoch) return;
@@ -183,6 +219,8 @@ static void check_kept(struct world *w, const struct peer *p, const struct posit
         world_fail(w, "%s has lost message %u, offset %" PRIu64 " of channel %u, in the same epoch",
                    p->name, at->message, at->seq, at->channel);
     store_msg_unref(m);
+    if (world_keeps(w, at->message) && value_of(p->store, group, name) < at->seq)
+        world_fail(w, "%s has lost the last value of channel %u", p->name, at->channel);
 }
 
 void check_stores(struct world *w)
@@ -192,6 +230,8 @@ void check_stores(struct world *w)
         for (uint32_t g = 0; g < w->group_count; g++)
             if (store_digest(p->store, g) != store_digest(w->peers[0].store, g))
                 world_fail(w, "%s has another state of group %u", p->name, g);
+        for (uint32_t g = 0; g < w->group_count && world_has_trees(w); g++)
+            store_check(p->store, g);
         for (uint32_t k = 0; k < w->position_count; k++)
             check_kept(w, p, &w->positions[k]);
         check_only_copies(w, p);

@@ -181,17 +181,22 @@ void peer_change(struct peer *p, const struct change *asked)
 /* The data is the message's number, then padding. Padding alone makes the log outgrow the store. */
 void peer_publish(struct peer *p, uint32_t message, uint32_t data_bytes)
 {
+    static const char *const brief[] = {"@brief:a", "@brief:x/b", "@brief:x/y/c"};
     static char data[1 << 14];
     if (p->node == NULL || p->phase != PEER_RUNNING) return;
     DUN_ASSERT(data_bytes + 16 < sizeof data);
     int len = snprintf(data, sizeof data, "%u ", message);
     struct node_event ev = {.type = NODE_EV_SUBMIT};
     ev.submit.cookie = message == UINT32_MAX ? NODE_COOKIE_NONE : message;
-    ev.submit.channel =
-        dun_slice_str(channel_names[(message + data_bytes * (message == UINT32_MAX)) % CHANNELS]);
+    uint32_t channel = (message + data_bytes * (message == UINT32_MAX)) % CHANNELS;
+    ev.submit.channel = world_channel(p->world, channel);
     ev.submit.key = dun_slice(data, message == UINT32_MAX ? 0 : (size_t)len);
     ev.submit.data = dun_slice(data, (size_t)len + data_bytes);
-    ev.submit.options.skip_history = message == UINT32_MAX;
+    ev.submit.options.keep = world_keeps(p->world, message);
+    if (message == UINT32_MAX && world_in_tree(p->world, channel))
+        ev.submit.channel = dun_slice_str(brief[data_bytes % DUN_COUNT(brief)]);
+    else
+        ev.submit.options.skip_history = message == UINT32_MAX;
     (void)step(p, ev);
 }
 

@@ -206,11 +206,11 @@ static void last_power_cut(struct world *w)
     converge(w, "before the last power cut");
     for (int round = 0; round < 2 && !world_failed(w); round++) {
         for (uint32_t c = 0; c < CHANNELS; c++) {
-            struct dun_slice name = dun_slice_str(channel_names[c]);
+            struct dun_slice name = world_channel(w, c);
             struct store_position at =
                 store_position(w->peers[0].store, store_group_of(name, w->group_count), name);
             if (round == 0) before[c] = at;
-            if (round == 1 && (at.seq != before[c].seq || at.first_seq != 1))
+            if (round == 1 && (at.seq != before[c].seq || at.first_seq != 1U + world_in_tree(w, c)))
                 world_fail(w, "channel %u has lost what was on all disks", c);
             if (round == 1 && (at.epoch == before[c].epoch) != w->journal.always)
                 world_fail(w, "channel %u has the wrong epoch after a power cut", c);

@@ -11,7 +11,9 @@
  * (6) After a quiet moment, a power cut of all peers loses nothing in either mode.
  * (7) A message that a peer has read from its files is there at the end, or in files that were set
  *     aside, unless a fault has harmed that peer's files since.
- * (8) Files that are deleted under a running peer cost nothing, once it has written them again. */
+ * (8) Files that are deleted under a running peer cost nothing, once it has written them again.
+ * (9) In some seeds, most channels are in a tree. Its last values are there at the end too. A second
+ *     tree loses its messages and channels quickly, so the files also have marks. */
 #ifndef DUN_TESTS_SIM_DISK_WORLD_H
 #define DUN_TESTS_SIM_DISK_WORLD_H
 
@@ -133,7 +135,15 @@ void peer_change(struct peer *p, const struct change *asked);
 bool peer_ready(const struct peer *p);
 
 /* check.c */
-extern const char *const channel_names[CHANNELS];
+/* Seeds that mutations.txt records are no multiples of five. */
+static inline bool world_has_trees(const struct world *w)
+{
+    return w->seed % 5 == 0;
+}
+
+bool world_in_tree(const struct world *w, uint32_t channel);
+bool world_keeps(const struct world *w, uint32_t message); /* as a last value */
+struct dun_slice world_channel(const struct world *w, uint32_t channel);
 void world_fail(struct world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void world_trace(const struct world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void check_message(struct world *w, const struct store_msg *m);
