@@ -418,6 +418,16 @@ static bool has_bare_ipv6(const char *line, size_t len)
            (open == line || (open[-1] != '"' && open[-1] != '\''));
 }
 
+/* Returns true if @line has the placeholder of patterns outside quotes, where YAML reads a mapping. */
+static bool has_bare_user(const char *line, size_t len)
+{
+    const char *mark = memmem(line, len, HUB_USER_MARK, strlen(HUB_USER_MARK));
+    bool quoted = false;
+    for (const char *at = line; mark != NULL && at < mark; at++)
+        quoted ^= *at == '"' || *at == '\'';
+    return mark != NULL && !quoted;
+}
+
 /* Explains an error of libyaml to readers who do not write parsers. */
 static void explain(const struct file *f, const yaml_parser_t *p, const char *text, size_t len)
 {
@@ -447,6 +457,13 @@ static void explain(const struct file *f, const yaml_parser_t *p, const char *te
         config_fault(
             f->c, &at,
             "this line is not YAML; write an IPv6 address in quotes, as in \"[::1]:8000\"");
+    else if (p->problem_mark.column < end - start && text[start + p->problem_mark.column] == '@')
+        config_fault(f->c, &at,
+                     "this line is not YAML; write a tree's name in quotes, as in \"@iot\"");
+    else if (has_bare_user(text + start, end - start))
+        config_fault(
+            f->c, &at,
+            "this line is not YAML; write a pattern in quotes, as in \"devices/{user}/#\"");
     else if (strstr(context, "flow") != NULL && memmem(text + start, end - start, "${", 2) != NULL)
         config_fault(
             f->c, &at,
