@@ -20,8 +20,8 @@ function file(content, extension = 'txt') {
 
 const print = (yaml, env = {}, ...args) => finish(dunlind, ['--config', file(yaml), '--print-config', ...args], env);
 
-async function printed(yaml, env) {
-  const { status, stdout, stderr } = await print(yaml, env);
+async function printed(yaml, env, ...args) {
+  const { status, stdout, stderr } = await print(yaml, env, ...args);
   assert.equal(status, 0, stderr);
   return stdout;
 }
@@ -47,6 +47,15 @@ story('variables are expanded in values, lists and namespaces', async () => {
   await refused(/only \$\{NAME\} is expanded/, 'name: ${N:-n1}\n', { N: 'n1' });
   await refused(/in quotes/, 'token: {hmac_secret: ${N}}\n');
   await refused(/more than 64 KiB/, 'name: ${BIG}${BIG}\n', { BIG: 'x'.repeat(40_000) });
+});
+
+story('a tree and its lists can be set on the command line, and are printed so that they read the same', async () => {
+  const yaml = 'namespaces: [{name: "@a", subscribe_patterns: ["#", "{user}/a,b"]}]\n';
+  const text = await printed(yaml, {}, '--set', 'namespaces.@b.publish_patterns=a/#,+/{user}');
+  for (const part of ['name: "@a"\n', 'subscribe_patterns: ["#", "{user}/a,b"] ', 'publish_patterns: ["a/#", "+/{user}"] '])
+    assert.ok(text.includes(part), part);
+  const values = (print) => print.replace(/ +# .*/g, '');
+  assert.equal(values(await printed(text)), values(text));
 });
 
 story('booleans have the spellings of YAML', async () => {
