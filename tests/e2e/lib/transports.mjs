@@ -69,9 +69,7 @@ export class Connection {
   /** Sends a command on a two-way transport. Returns its reply, or { refused: code }. */
   async ask(command) {
     const id = this.#nextId++;
-    const data = this.#encode([{ id, ...command }]);
-    if (this.#socket === undefined) await this.#emulate(data);
-    else this.#socket.send(data);
+    await this.#send({ id, ...command });
     return this.#answer((message) => message.id === id);
   }
 
@@ -87,6 +85,18 @@ export class Connection {
   close() {
     this.#socket?.terminate();
     this.#request?.destroy();
+  }
+
+  async #send(command) {
+    const data = this.#encode([command]);
+    if (this.#socket === undefined) await this.#emulate(data);
+    else this.#socket.send(data);
+  }
+
+  /** The peer sends a long backlog only as fast as pongs confirm it. A pong may fail because the connection has ended. */
+  #take(message) {
+    this.messages.push(message);
+    if (this.transport.kind === 'two-way' && Object.keys(message).length === 0) this.#send({}).catch(() => {});
   }
 
   async #answer(matches) {
@@ -146,7 +156,7 @@ export class Connection {
   #takeLine() {
     const used = this.#rest.indexOf('\n') + 1;
     const line = this.#rest.toString('utf8', 0, used).replace(/^data: ?/, '');
-    if (line.startsWith('{')) this.messages.push(JSON.parse(line));
+    if (line.startsWith('{')) this.#take(JSON.parse(line));
     return used;
   }
 
@@ -155,7 +165,7 @@ export class Connection {
     const reader = protobuf.Reader.create(this.#rest);
     const length = reader.uint32();
     if (reader.pos + length > reader.len) return 0;
-    this.messages.push(types.Reply.toObject(types.Reply.decode(reader, length), { longs: Number }));
+    this.#take(types.Reply.toObject(types.Reply.decode(reader, length), { longs: Number }));
     return reader.pos;
   }
 }

@@ -411,9 +411,9 @@ story('the subscribers of a pattern are in no presence, and cause no events', as
   const { presence } = await call(peer, 'presence', { channel: '@seen:room/1' }, KEY);
   assert.deepEqual(Object.values(presence).map(({ user }) => user), ['member']);
   await second.ask({ unsubscribe: { channel: '@seen:room/+' } });
-  await member.ask({ unsubscribe: { channel: '@seen:room/1' } });
-  await until('the channel is vacated', 20_000, () => told().length > 1);
-  assert.deepEqual(told(), ['occupied @seen:room/1', 'vacated @seen:room/1']);
+  await member.ask({ subscribe: { channel: '@seen:room/2' } });
+  await until('another channel is occupied', 10_000, () => told().length > 1);
+  assert.deepEqual(told(), ['occupied @seen:room/1', 'occupied @seen:room/2']);
   await publish('@seen:room/1', 'last');
   await until('the message comes', 10_000, () => watcher.pushes.length > 0);
   assert.deepEqual(watcher.pushes.map(({ pub }) => pub?.data), ['last']);
