@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { expectAll, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
-import { api, call, eventStream } from '../lib/http.mjs';
+import { api, call, eventStream, request } from '../lib/http.mjs';
 import { Cluster, run, story } from '../lib/peers.mjs';
 import { release } from '../lib/previous.mjs';
 import { connected, jwt } from '../lib/raw.mjs';
@@ -70,7 +70,7 @@ story('an upgrade under load, with edges and directories, and the way back, lose
   }
 });
 
-story('last values wait for cluster upgrade, so the way back stays open until then', async () => {
+story('last values and trees wait for cluster upgrade, so the way back stays open until then', async () => {
   const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
   const { all, peers: voters } = cluster;
   for (const peer of all) peer.program = previous.dunlind;
@@ -79,15 +79,29 @@ story('last values wait for cluster upgrade, so the way back stays open until th
   const load = await startLoad(all);
   for (const peer of all) {
     peer.extra = [...peer.extra, '--set', 'namespaces.state.last_value=true', '--set', 'namespaces.state.history_ttl=1s'];
+    peer.extra.push('--set', 'namespaces.@iot.last_value=true');
     await step(all, load, peer, dunlind);
   }
   const value = { channel: 'state:door', data: 'open' };
+  const inTree = { channel: '@iot:door', data: 'open' };
   for (const peer of all) {
-    const { error } = (await api(peer, 'publish', value)).json();
-    assert.equal(error.code, 108);
-    assert.match(error.detail, /dunlin cluster upgrade/);
+    const raw = await connected(peer);
+    for (const reply of [
+      ...(await Promise.all([['publish', value], ['publish', inTree], ['history', inTree]].map(async (args) => (await api(peer, ...args)).json()))),
+      await raw.ask({ subscribe: { channel: '@iot:#' } }),
+      await raw.ask({ publish: inTree }),
+    ]) {
+      assert.equal(reply.error.code, 108);
+      assert.match(reply.error.detail ?? reply.error.message, /dunlin cluster upgrade/);
+    }
+    raw.close();
+    assert.match((await request(`${peer.url}/poll/@iot:door`)).text, /dunlin cluster upgrade/);
   }
   await succeeds(voters, 'cluster', 'upgrade');
+  await until('the edge takes a message of a tree', 10_000, () => call(cluster.edges[0], 'publish', inTree));
+  const stream = await eventStream(`${cluster.edges[0].url}/events/@iot:%23`).opened;
+  await until('a pattern gets it', 10_000, () => stream.events.length === 1);
+  stream.close();
   await until('the edge takes a value', 10_000, () => call(cluster.edges[0], 'publish', value));
   await load.finish();
   await cluster.killAll();

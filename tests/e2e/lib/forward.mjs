@@ -2,7 +2,7 @@
 // know one address only. It looks at no byte, so TLS passes too.
 import net from 'node:net';
 
-/** @ports: of the peers. Returns { port, close }. */
+/** @ports: of the peers. Returns { port, cut, close }; cut() ends all present connections. */
 export async function forward(ports) {
   const sockets = new Set();
   let turn = 0;
@@ -40,11 +40,13 @@ export async function forward(ports) {
   await new Promise((resolve) => {
     server.listen(0, '127.0.0.1', resolve);
   });
+  const cut = () => sockets.forEach((socket) => socket.destroy());
   return {
     port: server.address().port,
+    cut,
     close() {
       server.close();
-      for (const socket of sockets) socket.destroy();
+      cut();
     },
   };
 }

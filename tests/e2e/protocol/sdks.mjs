@@ -7,6 +7,7 @@
 // The file has a channel, a space and an optional token on each line, and their pub also has the channel.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { join } from 'node:path';
 import { pick } from '../lib/env.mjs';
@@ -36,7 +37,7 @@ const JAVA_TRUST = [`-Djavax.net.ssl.trustStore=${store}`, `-Djavax.net.ssl.trus
 const PROGRAMS = sdkPrograms(JAVA_TRUST);
 
 class Client {
-  constructor(language, framing, address) {
+  constructor(language, framing, address, channel = CHANNEL) {
     this.name = `${language}, ${framing}`;
     this.got = []; // [offset, "by n"]
     this.faults = [];
@@ -45,7 +46,7 @@ class Client {
     this.subscribed = false;
     const [program, ...args] = PROGRAMS[language];
     const stdio = ['pipe', 'pipe', 'pipe'];
-    this.child = spawn(program, [...args, address, CHANNEL, framing], { env, stdio });
+    this.child = spawn(program, [...args, address, channel, framing], { env, stdio });
     this.child.stdin.on('error', () => {});
     this.child.once('exit', (code, signal) => {
       this.ended = code ?? signal;
@@ -84,7 +85,7 @@ class Client {
   }
 }
 
-const cluster = await startCluster({ tls: files });
+const cluster = await startCluster({ tls: files, extra: ['--set', 'namespaces.@state.last_value=true'] });
 const { peers } = cluster;
 const balancer = await forward(peers.map((peer) => peer.ports.client));
 const address = `wss://localhost:${balancer.port}/connection/websocket`;
@@ -128,4 +129,29 @@ story('every SDK gets everything once and in order while peers are killed', asyn
   assert.ok(resumes >= KILLS);
   for (const { child } of clients) child.stdin.end();
   balancer.close();
+});
+
+story('every SDK gets a round of last values, and resumes its pattern from the end of the round', async () => {
+  const [pattern, file] = ['@state:d/+', join(scratchDir(), 'pattern')];
+  writeFileSync(file, `${pattern} \n`);
+  const publish = async (n) => {
+    const body = { channel: `@state:d/${n}`, data: { by: 'api', n }, idempotency_key: `k${n}` };
+    return (await until('a publish succeeds', TERMINAL_MS, () => call(peers[1], 'publish', body))).offset;
+  };
+  await publish(2);
+  const top = await publish(1);
+  const front = await forward(peers.map((peer) => peer.ports.client));
+  const at = `wss://localhost:${front.port}/connection/websocket`;
+  const clients = Object.keys(PROGRAMS).map((one) => new Client(one, FRAMINGS[one].at(-1), at, one === 'js' ? pattern : `@${file}`));
+  process.on('exit', () => clients.forEach(({ child }) => child.kill('SIGKILL')));
+  await until('all have the values', TERMINAL_MS, () => clients.every(({ got }) => got.length === 2));
+  front.cut();
+  const missed = await publish(3);
+  await until('all have resumed', TERMINAL_MS, () => clients.every(({ got, resumes }) => resumes > 0 && got.length >= 3));
+  for (const { name, got, faults, child } of clients) {
+    assert.deepEqual(got.map(([offset, text]) => [Number(offset ?? 0), text]), [[0, 'api 1'], [top, 'api 2'], [missed, 'api 3']], name);
+    assert.deepEqual(faults, [], name);
+    child.stdin.end();
+  }
+  front.close();
 });
