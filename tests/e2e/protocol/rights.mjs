@@ -35,6 +35,14 @@ const NAMESPACES = {
   subscribers: [OPEN, ...allow('subscriber')],
   pushed: [OPEN, 'force_push_join_leave'],
 };
+const LISTS = { subscribe_patterns: ['{user}/#', 'all/+'], publish_patterns: ['{user}/+'] };
+const TREES = [
+  { name: '@closed' },
+  { name: '@open', [OPEN]: true },
+  { name: '@listed', ...LISTS },
+  { name: '@anonymous', ...LISTS, allow_subscribe_for_anonymous: true },
+  { name: '@asks', [OPEN]: true, subscribe_proxy_enabled: true, subscribe_patterns: ['all/+'] },
+];
 
 // What the backend replies, by user and kind of request. Without a plan it grants the request.
 const plans = new Map();
@@ -55,7 +63,7 @@ function startPeer(insecure, asksBackend) {
     token: { hmac_secret: SECRET },
     api: { key: KEY.headers['X-API-Key'] },
     backend: { timeout: '20s', ...Object.fromEntries(kinds.map((kind) => [`${kind}_url`, `${backend.url}/${kind}`])) },
-    namespaces,
+    namespaces: [...namespaces, ...TREES],
   });
   return startCluster({ peers: 1, config }).then(({ peers }) => peers[0]);
 }
@@ -75,6 +83,11 @@ class Case {
   /** A channel that no other case uses; "$open" and "open#" give the private ones. */
   channel(namespace) {
     return namespace.endsWith('#') ? `${namespace.slice(0, -1)}:${this.user}#other` : `${namespace}:${this.user}`;
+  }
+
+  /** A pattern that no other case uses. */
+  pattern(tree) {
+    return `${tree}:${this.user}/+`;
   }
 
   token(claims = {}) {
@@ -240,9 +253,9 @@ const apiRefresh = (terms) => async (c) => {
   return c.receives('"live"');
 };
 
-const apiSubscribe = (terms) => async (c) => {
+const apiSubscribe = (terms, tree) => async (c) => {
   await c.stay();
-  const channel = c.channel('$closed');
+  const channel = tree ? c.pattern(tree) : c.channel('$closed');
   const reply = (await api(c.peer, 'subscribe', { user: c.user, channel, ...terms }, KEY)).json();
   return reply.error?.code ?? (reply.result.num_clients === 1 ? c.receives(channel) : 'skipped');
 };
@@ -255,6 +268,32 @@ const subscribeByBackend = (granted) => (c) => {
 const from = (headers) => (c) => c.enter({ headers });
 const connectWith = (claims) => (c) => c.enter({ token: c.token(claims) });
 const backendSubs = (terms) => (c) => c.byBackend(() => ({ subs: { [c.channel('closed')]: terms } }), c.channel('closed'));
+
+/** In the scenarios below, ME stands for the user's id in names and claims. */
+const fill = (c, value) => JSON.parse(JSON.stringify(value).replaceAll('ME', c.user));
+const acl = (...subscribe) => ({ acl: { subscribe } });
+const subscribeTo = (name, claims = {}) => (c) => c.enter({ channel: fill(c, name), token: c.token(fill(c, claims)) });
+const backendGrants = (name, result) => (c) => c.byBackend(() => fill(c, result), fill(c, name));
+const patternToken = (tree) => (c) => c.enter({ channel: c.pattern(tree), subToken: c.token({ channel: c.pattern(tree) }) });
+const namedInToken = (name) => [subscribeTo(name, { channels: [name] }), subscribeTo(name, { subs: { [name]: {} } })];
+
+/** Connects with @claims, renews the token with @renewed if that is given, and sends the command @name. */
+const command = (name, channel, claims = {}, renewed = undefined) => async (c) => {
+  assert.equal(await c.enter({ token: c.token({ exp: FUTURE, ...fill(c, claims) }) }), 'yes');
+  if (renewed) assert.equal(result(await c.connection.ask({ refresh: { token: c.token(fill(c, renewed)) } })), 'yes');
+  return result(await c.connection.ask({ [name]: { channel: fill(c, channel), ...(name === 'publish' && { data: 1 }) } }));
+};
+
+const renewAcl = (renewed) => async (c) => {
+  assert.equal(await subscribeTo('@closed:a/+', { exp: FUTURE, ...acl('@closed:a/#') })(c), 'yes');
+  return result(await c.connection.ask({ refresh: { token: c.token(renewed) } }));
+};
+
+async function patternBesideBackend(c) {
+  const outcome = await subscribeTo('@asks:ME/+')(c);
+  assert.ok(!backend.requests.some(({ body }) => body.channel === c.pattern('@asks')));
+  return outcome;
+}
 
 /** The scenarios for each row, by the text of its first cell. */
 const ROWS = {
@@ -307,7 +346,7 @@ const ROWS = {
   ],
   "The subscription token's `exp` has passed.": [(c) => c.withToken('open', { exp: PAST })],
   "The subscription token's `expire_at` has passed.": [(c) => c.withToken('open', { expire_at: PAST })],
-  'The namespace has `subscribe_proxy_enabled`, and your backend agrees. The peer asks it only about SDK clients.': [subscribeByBackend({}), subscribeByBackend({ expire_at: FUTURE })],
+  'The client subscribes in a namespace with `subscribe_proxy_enabled`, and your backend would allow the subscription.': [subscribeByBackend({}), subscribeByBackend({ expire_at: FUTURE })],
   'Your backend allows a subscription, but with an `expire_at` in the past.': [
     subscribeByBackend({ expire_at: PAST }),
     subscribeByBackend({ expired: true }),
@@ -358,6 +397,48 @@ const ROWS = {
   ),
   "The HTTP API's `refresh` extends the client's connection.": [{ expire_at: FUTURE }, { expire_at: 0 }, { info: 1 }].map(apiRefresh),
   "The HTTP API's `refresh` is called with `expired: true`, or an `expire_at` in the past.": [{ expire_at: PAST }, { expired: true }].map(apiRefresh),
+  'The client subscribes to a pattern in a tree whose options let it subscribe to every channel.': [subscribeTo('@open:#'), subscribeTo('@open:ME/+')],
+  "An entry of `subscribe_patterns`, or of the token's `acl`, covers the pattern or channel that the client subscribes to.": [
+    subscribeTo('@listed:ME/+/a'),
+    subscribeTo('@listed:ME'),
+    subscribeTo('@anonymous:all/+', { sub: '' }),
+    subscribeTo('@asks:all/+'),
+    subscribeTo('@closed:ME/+', acl('@closed:other', '@closed:+/#')),
+    subscribeTo('@closed:ME/a', { sub: '', ...acl('@closed:ME/+') }),
+    ...['$closed:ME', 'open:ME#other', 'asks:ME'].map((name) => subscribeTo(name, acl(name))),
+  ],
+  'Your backend admits a client with an `acl` that covers the pattern or channel.': [backendGrants('@closed:ME/+', acl('@closed:#')), backendGrants('$closed:ME', acl('$closed:ME'))],
+  'No namespace option and no single entry grants the pattern or channel.': [
+    subscribeTo('@listed:other/a'),
+    subscribeTo('@listed:all/#'),
+    subscribeTo('@listed:+/a', { sub: '+' }),
+    subscribeTo('@listed:all/+', { sub: '' }),
+    subscribeTo('@open:#', { sub: '' }),
+    subscribeTo('@closed:ME/#', acl('@closed:ME', '@closed:ME/+/#')),
+    subscribeTo('@closed:ME/+', { acl: { publish: ['@closed:#'] } }),
+  ],
+  'The tree has `subscribe_proxy_enabled`, and no entry covers the pattern. Your backend is not asked.': [patternBesideBackend],
+  'A token names a pattern in `channel`, `channels` or `subs`, and an entry of `subscribe_patterns` covers it.': [...namedInToken('@listed:ME/+'), patternToken('@listed')],
+  'A subscription token names a pattern that the client is not otherwise granted.': [patternToken('@closed')],
+  '`channels` or `subs` names a pattern that the client is not otherwise granted. The whole `connect` fails.': [
+    ...namedInToken('@closed:ME/+'),
+    (c) => (c.transport.kind === 'stream' ? undefined : backendGrants('@closed:ME/+', { channels: ['@closed:ME/+'] })(c)),
+  ],
+  'The HTTP API subscribes the client to a pattern that the client is granted.': [apiSubscribe({}, '@listed')],
+  'The HTTP API subscribes the client to a pattern that the client is not granted.': [apiSubscribe({}, '@closed')],
+  "The client publishes to a channel that an entry of `publish_patterns`, or of the token's `acl`, covers.": [
+    command('publish', '@listed:ME/a'),
+    command('publish', '@closed:ME/a', { acl: { publish: ['@closed:+/a'] } }),
+    command('publish', '$closed:ME', { acl: { publish: ['$closed:ME'] } }),
+  ],
+  'The client publishes to a channel that no option or entry grants, or reads history with only an entry as its permission.': [
+    command('publish', '@listed:ME/a/b'),
+    command('publish', '@closed:ME', acl('@closed:#')),
+    command('publish', '@closed:ME', { acl: { publish: ['@closed:#'] } }, {}),
+    command('history', '@listed:ME/a'),
+  ],
+  'The client renews with a token whose `acl` grants at least the same subscriptions.': [renewAcl(acl('@closed:a/#')), command('subscribe', '@closed:b/+', acl('@closed:a/+'), acl('@closed:#'))],
+  'The client renews with a token whose `acl` grants fewer subscriptions.': [renewAcl(acl('@closed:a/+')), renewAcl({})],
 };
 
 // ---- the table ----
@@ -365,7 +446,7 @@ const ROWS = {
 /** What a scenario returns for each outcome that the page gives in words. '–' is a case that does not exist. */
 const OUTCOMES = {
   works: 'yes',
-  'cannot happen': '–',
+  'not possible on this transport': '–',
   'stays connected without the channel': 'skipped',
   'is told of a gap': 'gap',
   'gets no such events': 'ignored',
@@ -374,9 +455,10 @@ const OUTCOMES = {
 /** For each text of the last column, the outcomes with client.insecure by KINDS; a missing one does not change. */
 const INSECURE = {
   'no effect': [],
-  'makes it work': ['yes', 'yes', 'yes'],
-  'makes it work, except for one-way clients': ['yes', undefined, 'yes'],
-  'makes it work only for event streams and long polls': [undefined, undefined, 'yes'],
+  'the peer allows it': ['yes', 'yes', 'yes'],
+  'the peer allows it, except for one-way clients': ['yes', undefined, 'yes'],
+  'the peer allows it, except for event streams and long polls': ['yes', 'yes', undefined],
+  'the peer allows it only for event streams and long polls': [undefined, undefined, 'yes'],
   'connections never expire': ['–', '–', '–'],
 };
 
