@@ -33,7 +33,6 @@ const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel
 {
     const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));
     const struct hub_namespace *ns = ns_of(h, store_namespace_of(channel, slash != NULL));
-    if (ns != NULL && hub_namespace_is_tree(ns) && channel.data[0] == '$') return NULL;
     if (ns == NULL || ns->source == HUB_SOURCE_CLUSTER) return ns;
     const struct log_source *source = hub_log_of(h, ns, channel).source;
     bool positions;

@@ -32,8 +32,8 @@ const char *explain_unknown_channel(const struct hub *h, struct dun_slice channe
     bool configured;
     struct dun_slice name = hub_ns_name(h, channel, &configured);
     const char *why =
-        configured && name.len != 0 && name.data[0] == '@'
-            ? "is a tree, which has no private channels; remove the '$'"
+        dun_slice_starts(name, "$@")
+            ? "cannot exist, because a tree has no private channels; remove the '$'"
         : configured    ? "reads from Kafka, and no topic of the configuration gives this channel"
         : name.len == 0 ? "is not configured; add one with an empty name to `namespaces`, or begin "
                           "the channel's name with another namespace and ':'"
