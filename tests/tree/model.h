@@ -173,12 +173,19 @@ struct model {
 };
 
 /* How often each case came up, over all seeds. */
-#define TALLY_MAP(X)                                                                         \
-    X(messages)                                                                              \
-    X(values)                                                                                \
-    X(rounds) X(rounds_broken_off) X(conflated_skips) X(newest_rounds) X(recoveries)         \
-        X(gaps_by_loss) X(gaps_by_mark) X(gaps_by_era) X(refusals) X(snapshots) X(overflows) \
-            X(drops_in_walks) X(edge_messages) X(edge_pages) X(edge_links_lost)
+#define TALLY_MAP(X)     \
+    X(messages)          \
+    X(values)            \
+    X(rounds)            \
+    X(rounds_broken_off) \
+    X(conflated_skips)   \
+    X(newest_rounds)     \
+    X(recoveries)        \
+    X(gaps_by_loss)      \
+    X(gaps_by_mark)      \
+    X(gaps_by_era)       \
+    X(refusals)          \
+    X(snapshots) X(overflows) X(drops_in_walks) X(edge_messages) X(edge_pages) X(edge_links_lost)
 struct tally {
 #define X(name) uint64_t name;
     TALLY_MAP(X)

@@ -53,13 +53,13 @@ void worker_init(struct model *m, struct fx *f, struct hub_namespace *namespaces
     namespaces[0] = namespaces[2] = fx_namespaces[0];
     snprintf(namespaces[2].store.name, sizeof namespaces[2].store.name, "%.*s",
              (int)strcspn(m->other_tree, ":"), m->other_tree);
-    *tree = (struct hub_namespace){
-        .store = {"@t", choose(m, 1, 10, 1000), choose(m, 4000, 15000, 600000)},
-        .conflation_ms = m->mix.conflation_ms,
-        .force_recovery = true,
-        .allow_wildcards = true,
-        .allow_tags_filter = m->mix.conflation_ms == 0,
-        .allow_subscribe_for_anonymous = true};
+    *tree = (struct hub_namespace){.store = {.name = "@t", .history_size = choose(m, 1, 10, 1000)},
+                                   .conflation_ms = m->mix.conflation_ms,
+                                   .force_recovery = true,
+                                   .allow_wildcards = true,
+                                   .allow_tags_filter = m->mix.conflation_ms == 0,
+                                   .allow_subscribe_for_anonymous = true};
+    tree->store.history_ttl_ms = choose(m, 4000, 15000, 600000);
     for (size_t i = 0; m->mix.has_grants && i < DUN_COUNT(m->grants); i++)
         tree->subscribe_patterns.at[tree->subscribe_patterns.count++] =
             m->grant_texts[i] + strlen("@t:");
