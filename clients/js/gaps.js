@@ -98,7 +98,8 @@ export class Gaps {
         .map(([channel, { gap, offset }]) => ({
           channel,
           from: gap.from ?? 0,
-          to: offset ?? gap.to ?? 0, // a subscription that is not recoverable has no offset
+          // There is no offset if the subscription is not recoverable, or if last values come first.
+          to: offset ?? gap.to ?? 0,
           reason: gap.reason,
         }));
     });

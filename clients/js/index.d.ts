@@ -40,12 +40,26 @@ export function createClient<C extends SdkClass>(
   options?: ConstructorParameters<C>[1] & ClientOptions,
 ): InstanceType<C>;
 
-/** A message; `epoch` and `offset` are missing in channels without history. */
+/** A message; `epoch` and `offset` are missing in channels without history, and in most last values of a tree. */
 export interface Message<T = any> {
   data: T;
   epoch?: string;
   offset?: number;
+  /** In a tree: the channel that it was published to, also if the subscription is to a pattern. */
+  channel?: string;
+  /** In a tree: whether it is a last value, which was published before the subscription began. */
+  retained?: boolean;
+  /** In a tree: the payload is not JSON, so `data` is a string in this encoding. */
+  encoding?: 'text' | 'base64';
 }
+
+/** Reads the SDK's event `publication`, whose own `channel` is the pattern if the subscription is to one. */
+export function messageOf<T = any>(publication: {
+  channel: string;
+  data: T;
+  offset?: number;
+  tags?: Record<string, string>;
+}): Omit<Message<T>, 'epoch'> & { channel: string; retained: boolean };
 
 /** The messages `from` to `to` cannot be had any more. */
 export interface Gap {
@@ -80,7 +94,7 @@ export interface EventStream {
   close(): void;
 }
 
-/** Subscribes to @channel by Server-Sent Events. */
+/** Subscribes to @channel, which may be a pattern, by Server-Sent Events. */
 export function events<T = any>(
   servers: ServerList,
   channel: string,

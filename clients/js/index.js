@@ -7,6 +7,7 @@ import { SLOW_SILENCE_MS, wantedPing } from './silence.js';
 import { socketClass } from './socket.js';
 
 export { events } from './events.js';
+export { messageOf } from './trees.js';
 
 const RECONNECT_MS_MIN = 50; // the SDK waits this long at least, and twice as long at most
 const TIMEOUT_MS = 5000; // the SDK's own default

@@ -12,11 +12,11 @@ afterEach(() => {
 });
 
 /** A stream whose handlers note what they are told. */
-async function open(options, list = servers) {
+async function open(options, list = servers, channel = 'a b/ü') {
   const told = [];
   const note = (kind) => (what) => told.push([kind, what]);
   const handlers = { message: note('message'), gap: note('gap'), error: note('error') };
-  stream = events(list, 'a b/ü', handlers, { eventsource: Wire, ...options });
+  stream = events(list, channel, handlers, { eventsource: Wire, ...options });
   await settle();
   return told;
 }
@@ -144,6 +144,51 @@ test('a stream goes home beside the present one, and tells each message once', a
   assert.equal(told.filter(([kind]) => kind === 'gap').length, 0);
   await pass(40_000); // silence is noticed there too
   assert.ok(third.closed);
+});
+
+const treeId = (offset) => `%40t%3A%23:e:${offset}`;
+
+test('a pattern hands on values without offsets, and offsets that skip, each with its channel', async () => {
+  const told = await open({}, servers, '@t:#');
+  const wire = Wire.last;
+  assert.equal(wire.url.pathname, '/events');
+  assert.equal(wire.url.searchParams.get('channel'), '@t:#');
+  wire.event('position', {}, treeId(0));
+  wire.event('message', { channel: '@t:a', data: 1, tags: { retained: 'true' } }, treeId(0));
+  wire.event('message', { channel: '@t:b', offset: 7, data: 2, tags: { retained: 'true' } }, treeId(7));
+  wire.event('message', { channel: '@t:a', offset: 90, data: 'AA==', tags: { encoding: 'base64' } }, treeId(90));
+  // A conflated client that is behind gets the newest messages without offsets, and keeps its position.
+  wire.event('message', { channel: '@t:b', data: 4 }, treeId(90));
+  assert.deepEqual(told, [
+    ['message', { channel: '@t:a', data: 1, retained: true }],
+    ['message', { channel: '@t:b', data: 2, retained: true, offset: 7, epoch: 'e' }],
+    ['message', { channel: '@t:a', data: 'AA==', retained: false, offset: 90, epoch: 'e', encoding: 'base64' }],
+    ['message', { channel: '@t:b', data: 4, retained: false }],
+  ]);
+  assert.equal(stream.lastEventId, treeId(90));
+});
+
+test('a pattern goes home with one stream at a time', async () => {
+  const told = await open({}, servers, '@t:#');
+  const first = Wire.last;
+  first.event('position', {}, treeId(4));
+  first.onerror({});
+  await pass(100);
+  const second = Wire.last;
+  while (Wire.last === second) {
+    second.event('ping', {}, treeId(4));
+    await pass(1000);
+  }
+  const visit = Wire.last;
+  second.event('message', { channel: '@t:a', offset: 9, data: 'newer' }, treeId(9));
+  visit.event('position', {}, treeId(4));
+  visit.event('message', { channel: '@t:a', data: 'older' }, treeId(4));
+  await settle();
+  assert.ok(second.closed && visit.closed);
+  assert.equal(Wire.last.url.host, first.url.host);
+  assert.equal(Wire.last.url.searchParams.get('last_event_id'), treeId(9));
+  Wire.last.event('message', { channel: '@t:a', offset: 12, data: 'newest' }, treeId(12));
+  assert.deepEqual(told.slice(1).map(([, { data }]) => data), ['newer', 'newest']);
 });
 
 test('a closed stream stays closed', async () => {

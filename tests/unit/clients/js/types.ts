@@ -1,9 +1,10 @@
 // Compiled, not run: the types of dunlin-client as an application meets them.
 import { Centrifuge } from 'centrifuge';
-import { createClient, events } from 'dunlin-client';
+import { createClient, events, messageOf } from 'dunlin-client';
 
 const client: Centrifuge = createClient(Centrifuge, ['wss://a.example'], { token: 'x' });
 client.newSubscription('news').on('publication', (ctx) => ctx.offset);
+client.newSubscription('@iot:#').on('publication', (ctx) => messageOf(ctx).retained && messageOf(ctx).channel.length);
 createClient(Centrifuge, async () => [{ url: 'wss://a.example', weight: 0 }, 'wss://b.example']);
 createClient(Centrifuge, ['wss://a.example'], { returnWithin: false, pingInterval: 5000, timeout: 1000 });
 // @ts-expect-error: not an option of the SDK
@@ -17,5 +18,6 @@ const stream = events<{ price: number }>('wss://a.example', 'news', {
   // @ts-expect-error: no such event
   massage: () => {},
 });
+events('wss://a.example', '@iot:#', { message: ({ channel, retained, encoding }) => retained && encoding === 'text' && channel });
 const last: string = stream.lastEventId;
 events('wss://a.example', 'news', {}, { lastEventId: last, token: async () => 'x', returnWithin: 1000 });

@@ -1,0 +1,18 @@
+// Which tags messageOf() believes.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { messageOf } from '../../../../clients/js/trees.js';
+
+const tags = { channel: '@t:a/b', retained: 'true', encoding: 'text' };
+
+test('a pattern names the real channel, and a channel of a tree keeps its own name', () => {
+  const wanted = { channel: '@t:a/b', data: 1, retained: true, encoding: 'text' };
+  for (const channel of ['@t:#', '@t:+/b', '@t:a/+', '@t:a\n/#']) assert.deepEqual(messageOf({ channel, data: 1, tags }), wanted);
+  assert.deepEqual(messageOf({ channel: '@t:c', data: 1, offset: 5, tags }), { ...wanted, channel: '@t:c', offset: 5 });
+  assert.deepEqual(messageOf({ channel: '@t:c', data: 1, offset: 0 }), { channel: '@t:c', data: 1, retained: false });
+});
+
+test('outside a tree, the tags are those of the publisher, and mean nothing', () => {
+  for (const channel of ['news', 'a:+/b', '@a/#', 'a@t:#'])
+    assert.deepEqual(messageOf({ channel, data: 1, tags }), { channel, data: 1, retained: false });
+});
