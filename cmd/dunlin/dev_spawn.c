@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { WORDS_MAX = DEV_REST_MAX + 21 };
+enum { WORDS_MAX = DEV_REST_MAX + 23 };
 
 struct peer_argv {
     char *words[WORDS_MAX + 1];
@@ -65,6 +65,7 @@ static void build_argv(const struct dev_plan *plan, const struct dev_peer_plan *
     add_address(a, "--gossip", p->gossip_port);
     add_address(a, "--replication", p->replication_port);
     add_address(a, "--admin", p->admin_port);
+    add_option(a, "--set", "namespaces.@dev.last_value=true"); /* a tree, for trying patterns */
     if (p->voter && plan->data_dir != NULL) {
         char setting[PATH_MAX + 32];
         (void)snprintf(setting, sizeof setting, "store.dir=%s/%s", plan->data_dir, p->name);

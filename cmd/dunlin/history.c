@@ -6,6 +6,7 @@
 #include "cmd/dunlin/position.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
+#include "store/pattern.h"
 #include "transport/codec/json_obj.h"
 
 #include <inttypes.h>
@@ -58,9 +59,11 @@ static void print_lines(struct history_tool *t)
     t->lines.len = 0;
 }
 
-/* Positions of a Kafka channel have holes, so this is only a notice. */
+/* Positions of a Kafka channel have holes, so this is only a notice. In a tree, the holes are the
+ * messages of other channels, and say nothing. */
 static void note_skipped(const struct history_tool *t, uint64_t next)
 {
+    if (pattern_in_tree(dun_slice_str(t->channel))) return;
     if (t->newest || !t->has_position || next <= t->at.seq + 1) return;
     (void)args_fail(EXIT_FINE, "history: it has none of the positions %" PRIu64 " to %" PRIu64,
                     t->at.seq + 1, next - 1);

@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
+#include "store/pattern.h"
 #include "transport/centrifuge/cmd_codes.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
@@ -27,6 +28,7 @@ struct pub_tool {
     struct client_places places; /* with --lines: what earlier lines learned */
     const char *channel;
     const char *key;
+    const char *retain; /* "true" or "false"; NULL: the namespace decides */
     bool text, lines;
     uint64_t from_line, max_ms;
 };
@@ -159,6 +161,10 @@ static int publish(struct pub_tool *t, struct dun_slice raw, const char *key)
     int status = take_data(raw, t->text, &data);
     if (status == EXIT_FINE) {
         client_publish_body(&body, dun_slice_str(t->channel), dun_buf_view(&data), key);
+        if (t->retain != NULL) {
+            body.len--; /* reopens the object */
+            dun_buf_printf(&body, ",\"retain\":%s}", t->retain);
+        }
         const struct client_http_options o = {.servers = &t->servers,
                                               .places = &t->places,
                                               .method = "POST",
@@ -246,6 +252,10 @@ static int check_options(const struct pub_tool *t, const struct args_parsed *p)
                                            "standard input, or --lines");
     if (t->from_line != 0 && !t->lines)
         return args_fail(EXIT_USAGE, "pub: --from-line needs --lines");
+    if (t->retain != NULL && strcmp(t->retain, "true") != 0 && strcmp(t->retain, "false") != 0)
+        return args_fail(EXIT_USAGE, "pub: --retain \"%.60s\" must be true or false", t->retain);
+    if (t->retain != NULL && !pattern_in_tree(dun_slice_str(t->channel)))
+        return args_fail(EXIT_USAGE, "pub: --retain needs a channel in a tree, as in @NAME:a/b");
     if (t->channel[0] == '\0' || strlen(t->channel) > DUN_CHANNEL_MAX ||
         !utf8_valid(dun_slice_str(t->channel)))
         return args_fail(EXIT_USAGE, "pub: the channel \"%.60s\" must have 1 to %d bytes of UTF-8",
@@ -269,6 +279,8 @@ int dunlin_pub(int argc, char **argv)
         {"lines", OPT_FLAG, NULL, "publish each line of standard input", &t.lines, 0, 0},
         {"from-line", OPT_NUMBER, "N", "with --lines: go on at line N", &t.from_line, 1,
          UINT64_MAX / 2},
+        {"retain", OPT_TEXT, "BOOL", "true or false: keep it as the last value (in a tree)",
+         &t.retain, 0, 0},
         {"key", OPT_TEXT, "KEY", "idempotency key (a random one)", &t.key, 0, 0},
         {"timeout", OPT_MS, "TIME", "give up after that long (10s)", &t.max_ms, 1, 3600 * 1000},
     };

@@ -6,7 +6,9 @@
 #include "base/assert.h"
 #include "cmd/dunlin/position.h"
 #include "cmd/dunlin/table.h"
+#include "store/pattern.h"
 #include "transport/client/client.h"
+#include "transport/codec/field.h"
 #include "transport/codec/json_obj.h"
 
 #include <inttypes.h>
@@ -17,6 +19,7 @@ struct sub_tool {
     struct client *client;
     struct client_sub *sub;
     const char *channel, *sub_token;
+    bool in_tree, is_pattern;
     bool json, quiet, destroyed, hinted;
     uint64_t count_max, count; /* count_max 0 = no end */
     uint32_t postponed_code;   /* the last temporary error, so that its repeats are not printed */
@@ -41,27 +44,58 @@ static void on_signal(uv_signal_t *s, int number)
     stop(s->data, EXIT_FINE);
 }
 
+/* The tag @name as JSON. Only in a tree does the server set tags; any others are the publisher's. */
+static struct dun_slice server_tag(const struct sub_tool *t, const struct client_message *m,
+                                   const char *name)
+{
+    return t->in_tree ? field(m->tags, name) : dun_slice("", 0);
+}
+
+static void write_json(struct sub_tool *t, const struct client_sub *sub,
+                       const struct client_message *m)
+{
+    struct json_obj o = json_obj_begin(&t->line);
+    if (t->is_pattern) json_obj_raw(&o, "channel", server_tag(t, m, "channel"));
+    json_obj_str(&o, t->is_pattern ? "pattern" : "channel", t->channel);
+    json_obj_str(&o, "epoch", sub->at.epoch);
+    json_obj_u64_always(&o, "seq", m->seq);
+    json_obj_u64_always(&o, "time", m->time_ms);
+    json_obj_bool(&o, "recovered", m->recovered);
+    json_obj_bool(&o, "retained", server_tag(t, m, "retained").len > 0);
+    json_obj_raw(&o, "tags", m->tags);
+    json_obj_key(&o, "data");
+    json_strip_newlines(&t->line, m->data);
+    json_obj_end(&o);
+}
+
+/* The channel's name keeps its JSON escapes, so that no name can begin another line. */
+static void write_text(struct sub_tool *t, const struct client_message *m)
+{
+    struct dun_buf *b = &t->line;
+    dun_buf_printf(b, "%" PRIu64 " ", m->seq);
+    if (t->is_pattern) {
+        table_safe_text(b, field_string(m->tags, "channel"));
+        dun_buf_byte(b, ' ');
+    }
+    if (dun_slice_is(server_tag(t, m, "encoding"), "\"base64\"") &&
+        json_type_of(m->data) == JSON_STRING) {
+        dun_buf_str(b, "base64:"); /* as dunlin history prints it */
+        dun_buf_add(b, m->data.data + 1, m->data.len - 2);
+    } else {
+        json_strip_newlines(b, m->data);
+    }
+}
+
 static void on_message(void *ctx, struct client_sub *sub, const struct client_message *m)
 {
     struct sub_tool *t = ctx;
     struct dun_buf *b = &t->line;
     if (t->destroyed) return;
     b->len = 0;
-    if (t->json) {
-        struct json_obj o = json_obj_begin(b);
-        json_obj_str(&o, "channel", t->channel);
-        json_obj_str(&o, "epoch", sub->at.epoch);
-        json_obj_u64_always(&o, "seq", m->seq);
-        json_obj_u64_always(&o, "time", m->time_ms);
-        json_obj_bool(&o, "recovered", m->recovered);
-        json_obj_raw(&o, "tags", m->tags);
-        json_obj_key(&o, "data");
-        json_strip_newlines(b, m->data);
-        json_obj_end(&o);
-    } else {
-        dun_buf_printf(b, "%" PRIu64 " ", m->seq);
-        json_strip_newlines(b, m->data);
-    }
+    if (t->json)
+        write_json(t, sub, m);
+    else
+        write_text(t, m);
     dun_buf_byte(b, '\n');
     size_t n = fwrite(b->data, 1, b->len, stdout);
     if (n != b->len || fflush(stdout) != 0) {
@@ -71,12 +105,23 @@ static void on_message(void *ctx, struct client_sub *sub, const struct client_me
     if (++t->count == t->count_max) stop(t, EXIT_FINE);
 }
 
+/* In a tree, the position is 0 until the last values have come. */
+static bool awaits_values(const struct sub_tool *t, const struct client_sub *sub)
+{
+    return t->in_tree && sub->has_position && sub->at.seq == 0;
+}
+
 static void on_subscribed(void *ctx, struct client_sub *sub, const struct client_subscribed *how)
 {
     struct sub_tool *t = ctx;
     t->postponed_code = 0;
     if (t->quiet) return;
-    if (how->recovered) {
+    if (awaits_values(t, sub)) {
+        fprintf(stderr, "subscribed on %s; the last values come first\n", client_url(t->client));
+    } else if (how->recovered && t->in_tree) { /* the reply does not hold the missed messages */
+        fprintf(stderr, "recovered at %s:%" PRIu64 " on %s\n", sub->at.epoch, sub->at.seq,
+                client_url(t->client));
+    } else if (how->recovered) {
         fprintf(stderr, "recovered %" PRIu64 " messages after %s:%" PRIu64 " from %s\n",
                 how->recovered_count, sub->at.epoch, sub->at.seq, client_url(t->client));
     } else {
@@ -100,7 +145,10 @@ static void on_gap(void *ctx, struct client_sub *sub, const struct client_gap *g
         fputs("an unknown number of messages", stderr);
     }
     fprintf(stderr, ", reason %.*s", (int)g->reason.len, (const char *)g->reason.data);
-    if (sub->has_position) fprintf(stderr, "; now at %s:%" PRIu64, sub->at.epoch, sub->at.seq);
+    if (awaits_values(t, sub))
+        fputs("; the last values follow", stderr);
+    else if (sub->has_position)
+        fprintf(stderr, "; now at %s:%" PRIu64, sub->at.epoch, sub->at.seq);
     fputc('\n', stderr);
 }
 
@@ -129,7 +177,8 @@ static void on_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,
     if (code == CMD_ERR_UNKNOWN_CHANNEL)
         hint = "; the channel's namespace, the part of its name before ':', must be among the "
                "server's `namespaces`";
-    if (code == CMD_ERR_PERMISSION_DENIED)
+    if (code == CMD_ERR_PERMISSION_DENIED &&
+        !t->is_pattern) /* the server explains the other case */
         hint = "; the channel needs a --sub-token, or allow_subscribe_for_client in its namespace "
                "and a --token that names a user";
     t->status =
@@ -207,11 +256,12 @@ int dunlin_sub(int argc, char **argv)
         {"quiet", OPT_FLAG, NULL, "no notices about the connection", &t.quiet, 0, 0},
     };
     const struct args args = {
-        .usage = "sub CHANNEL [OPTION]...",
+        .usage = "sub CHANNEL|PATTERN [OPTION]...",
         .summary =
             "Prints one line per message, \"SEQ DATA\", until Ctrl-C. When the server dies it\n"
             "goes on with another one where it stopped. Notices about the connection and about\n"
             "lost messages go to standard error.\n\n"
+            "With a PATTERN, such as '@dev:devices/+/temp', a line is \"SEQ CHANNEL DATA\".\n\n"
             "Exit status: 0 after Ctrl-C or --count messages, 1 the server refused for good.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
@@ -226,6 +276,8 @@ int dunlin_sub(int argc, char **argv)
         return args_fail(EXIT_USAGE, "sub: --since \"%s\" must be EPOCH:SEQ, as --json prints them",
                          since_text);
     t.channel = p.words[0];
+    t.in_tree = pattern_in_tree(dun_slice_str(t.channel));
+    t.is_pattern = pattern_is(dun_slice_str(t.channel));
     t.json = s.json;
     const struct client_options o = {.servers = s.servers,
                                      .token = s.token,

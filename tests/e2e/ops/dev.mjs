@@ -49,6 +49,9 @@ story('a healthy start shows five lines, and peers are killed and started on req
   await until('the second sample', 5000, async () => (await view()).sample >= 2);
   assert.deepEqual((await view()).events.map(({ type }) => type), ['started']);
 
+  await expectExit(0, /^seq=2 /, 'pub', '@dev:devices/7/temp', 21.5, ...dev.server(0));
+  await expectExit(0, /^2 @dev:devices\/7\/temp 21\.5\n$/, 'sub', '@dev:devices/+/temp', '--count', 1, ...dev.server(1));
+
   await dev.ask('kill', 'n9', 1, /no peer "n9"; this cluster has n1, n2, n3/);
   await dev.ask('start', 'n3', 1, /n3 is already running/);
   const first = dev.pid('n3');
