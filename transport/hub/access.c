@@ -55,7 +55,7 @@ static bool is_listed(const struct access_request *q, const struct hub_namespace
            acl_namespace_grants(ns, q->right, q->user, q->channel);
 }
 
-static dun_err check_name(const struct hub *h, const struct access_request *q,
+dun_err access_check_name(const struct hub *h, const struct access_request *q,
                           const struct hub_namespace *ns)
 {
     if (!hub_namespace_is_tree(ns)) return DUN_OK;
@@ -198,7 +198,7 @@ dun_err access_decide(const struct hub *h, const struct access_request *q, struc
     bool subscribe = q->right == RIGHTS_SUBSCRIBE;
     if (ns == NULL) return DUN_E_UNKNOWN;
     bool begins = subscribe && q->basis != ACCESS_BY_RENEWAL;
-    dun_err e = check_name(h, q, ns);
+    dun_err e = access_check_name(h, q, ns);
     if (e == DUN_OK && begins) e = check_subscribe(h, q, ns);
     if (e == DUN_OK) e = check_basis(h, q, ns);
     if (e != DUN_OK) return e;

@@ -68,6 +68,11 @@ static inline bool access_name_ok(struct dun_slice channel)
 dun_err access_decide(const struct hub *h, const struct access_request *q,
                       struct access_grant *out) DUN_MUST_USE;
 
+/* Only the checks of the name, for a reader that needs no rights. @ns is the channel's namespace.
+ * Errors: DUN_E_NAME, DUN_E_CONFIG and DUN_E_VERSION, as above. */
+dun_err access_check_name(const struct hub *h, const struct access_request *q,
+                          const struct hub_namespace *ns) DUN_MUST_USE;
+
 /* Where the terms of a connection come from. This decides what it means if they name no end. */
 enum access_term_source {
     ACCESS_LOGIN,           /* a token, or the backend's reply to a connect: it never expires */

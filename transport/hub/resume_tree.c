@@ -19,7 +19,7 @@ struct subscribe {
     struct waiter waiter;
     struct sub *sub;
     struct log_query query; /* with the client's position, if it is well-formed */
-    bool recover;
+    bool recover, skips_values;
     void (*next)(struct subscribe *sb, const struct log_page *page); /* after the wait */
     uint64_t epoch, head; /* of the tree, after the sync */
     uint64_t floor;       /* the client can have had no later message */
@@ -193,7 +193,9 @@ static void after_sync(struct subscribe *sb, const struct log_page *page)
     /* Without a sync, another worker may have been ahead of this one. */
     sb->floor = sb->next == after_sync ? span.pos.seq : sb->head;
     if (page != NULL && page->position.seq > sb->head) sb->head = page->position.seq;
-    if (!sb->recover)
+    if (!sb->recover && sb->skips_values)
+        begin_after(sb, sb->head);
+    else if (!sb->recover)
         begin_values(sb);
     else if (q->has_position && span.loss == LOG_OTHER_EPOCH)
         tell_gap(sb, HUB_GAP_EPOCH_CHANGED, 1, sb->head);
@@ -260,7 +262,8 @@ void resume_tree(struct sub *sub, const struct sub_resume *r)
                   .epoch = has_epoch && epoch == 0 ? UINT64_MAX : epoch, /* 0 would match any */
                   .seq = r->seq,
                   .needs_current = rules_round_needs_barrier()},
-        .recover = r->recover};
+        .recover = r->recover,
+        .skips_values = r->skips_values};
     sub_extra(sub)->parked = &sb->waiter;
     sub->resumed = has_epoch;
     if (hub_log_has_skipped(sub->owner->hub, &c->log)) resync_group(sub->owner->hub, c->log.group);

@@ -16,6 +16,7 @@ struct sub_resume {
     struct dun_slice epoch; /* as sub_epoch_text() gave it out; empty: any */
     uint64_t seq;
     bool wants_messages; /* with the answer, as far as they fit; else the cursor sends them all */
+    bool skips_values;   /* in a tree, without `recover`: it wants only new messages */
 };
 
 /* The answer to sub_start(). */

@@ -20,7 +20,8 @@ const cluster = await startCluster({
 api: {key: ${KEY}, keys: {support: ${SUPPORT_KEY}}, scopes: {support: connections}}
 token: {hmac_secret: "${SECRET}"}
 workers: 1
-namespaces: [{name: "", history_size: 50, history_ttl: 300s, presence: true, force_recovery: true, allow_subscribe_for_client: true}]
+namespaces: [{name: "", history_size: 50, history_ttl: 300s, presence: true, force_recovery: true, allow_subscribe_for_client: true},
+  {name: "@iot", last_value: true, allow_subscribe_for_client: true}]
 `,
 });
 const [n1, n2, n3] = cluster.peers;
@@ -157,6 +158,33 @@ story('by keyboard: a channel and a user with markup in their names stay text', 
   assert.equal(await page.count('main img, main script, main bdi *'), 0);
   assert.equal(await page.value('window.ran'), undefined);
   await picture('clients');
+});
+
+story('a subscribed pattern is listed as one, and its tail names the channel of each message', async () => {
+  const reader = await connected(n2, { token: jwt(SECRET, { sub: 'bob' }) });
+  await reader.ask({ subscribe: { channel: '@iot:devices/+/temp' } });
+  await page.click('nav a[href="#channels"]');
+  await until('the pattern is listed', 10_000, async () => {
+    await page.click('#channel-list button');
+    return /@iot:devices\/\+\/temp\s+pattern\s+(at least )?1 subscriber/.test(await page.text('#channel-list'));
+  }, { every: 300 });
+  await page.click('#channel-list a:has(.tag)');
+  await page.shows('#options h2', 'pattern');
+  await page.shows('#tail .pill', 'live');
+  for (const [name, data] of [['7/temp', 21.5], ['7/load', 3], [`${CHANNEL}/temp`, 19]])
+    await call(n3, 'publish', { channel: `@iot:devices/${name}`, data }, { headers });
+  const tail = await page.shows('#tail', `@iot:devices/${CHANNEL}/temp`);
+  assert.match(tail, /@iot:devices\/7\/temp[^]*21\.5/);
+  assert.doesNotMatch(tail, /load/);
+  for (const card of ['#history', '#publish-form', '#presence']) assert.equal(await page.text(card), '');
+  assert.equal(await page.count('main img'), 0);
+  await picture('pattern');
+  await checkOnPhone('pattern');
+  await page.click('#tail li:last-child a');
+  await page.shows('#history', '21.5');
+  await page.go(`${n1.admin}/#channels/${encodeURIComponent('@iot:a+')}`);
+  await page.shows('#tail', 'bad request: ');
+  reader.close();
 });
 
 story('it follows a kill, a restart, the loss of the majority, and the death of its own peer', async () => {

@@ -2,6 +2,7 @@
 #include "transport/protocol/admin/console.h"
 
 #include "base/assert.h"
+#include "store/pattern.h"
 #include "transport/centrifuge/api.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"
@@ -9,6 +10,7 @@
 #include "transport/protocol/admin/tail.h"
 #include "transport/protocol/api/api.h"
 #include "transport/protocol/api/api_method.h"
+#include "transport/protocol/explain.h"
 #include "transport/protocol/http.h"
 
 static struct json_obj begin_result(struct session *s, struct json_obj *reply)
@@ -65,6 +67,7 @@ static void write_flags(struct json_obj *o, const struct hub_namespace *ns)
     FLAG(force_positioning);
     FLAG(allow_positioning);
     FLAG(allow_tags_filter);
+    FLAG(allow_wildcards);
     FLAG(presence);
     FLAG(join_leave);
     FLAG(force_push_join_leave);
@@ -136,17 +139,33 @@ static void hand_over(struct session *s, const struct http_request *req)
     dun_buf_deinit(&b);
 }
 
+/* A pattern shows the names of channels, which the scope "history" alone does not. */
+static void begin_tail(struct session *s, const struct http_request *req)
+{
+    struct access_request q = {.right = RIGHTS_SUBSCRIBE};
+    bool may_list = (proto_api_scopes(s, req) & api_method_scope(dun_slice_str("channels"))) != 0;
+    const struct hub_namespace *ns = read_channel(s, req, &q.channel);
+    if (ns == NULL) return;
+    dun_err e = access_check_name(s->hub, &q, ns);
+    if (e != DUN_OK)
+        send_error(s, e == DUN_E_NAME ? CMD_ERR_BAD_REQUEST : CMD_ERR_NOT_AVAILABLE,
+                   explain_tree_refusal(q.channel, q.right, e));
+    else if (pattern_is(q.channel) && !may_list)
+        send_error(s, CMD_ERR_PERMISSION_DENIED,
+                   "a pattern needs a key with the scopes history and channels");
+    else
+        tail_begin(s, q.channel, ns);
+}
+
 static void route_at_worker(struct session *s, const struct http_request *req)
 {
     struct dun_slice method = dun_slice(req->path.data + 1, req->path.len - 1);
-    struct dun_slice channel;
     if (dun_slice_is(method, "some_channels")) {
         lists_send(s, QUERY_SOME_CHANNELS);
     } else if (dun_slice_is(method, "some_clients")) {
         lists_send(s, QUERY_SOME_CLIENTS);
     } else if (dun_slice_is(method, "tail")) {
-        const struct hub_namespace *ns = read_channel(s, req, &channel);
-        if (ns != NULL) tail_begin(s, channel, ns);
+        begin_tail(s, req);
     } else {
         proto_api_request(s, req, method);
     }

@@ -1,6 +1,7 @@
 /* transport/protocol/admin/tail.c: see the header. */
 #include "transport/protocol/admin/tail.h"
 
+#include "store/pattern.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
 #include "transport/hub/log.h"
@@ -40,6 +41,8 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
     while (text.len > 0 && text.len < m->data.len && (text.data[text.len] & 0xc0) == 0x80)
         text.len--;
     struct json_obj o = json_obj_begin(out);
+    if (pattern_is(dun_slice(m->channel, m->channel_len)))
+        json_obj_text(&o, "channel", store_msg_origin(m));
     json_obj_u64(&o, "offset", history ? m->seq : 0);
     json_obj_u64(&o, "time", m->time_ms);
     json_obj_u64_always(&o, "bytes", payload_bytes(m->data).len);
@@ -122,7 +125,7 @@ void tail_begin(struct session *s, struct dun_slice channel, const struct hub_na
     session_arm(s, session_now_s(s->hub) + LIFETIME_S);
     struct sub *sub = sub_create(s, channel, ns, &options);
     if (sub != NULL)
-        sub_start(sub, &(struct sub_resume){0});
+        sub_start(sub, &(struct sub_resume){.skips_values = true});
     else
         end_tail(s, "unavailable");
 }

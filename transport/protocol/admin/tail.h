@@ -1,7 +1,8 @@
-/* transport/protocol/admin/tail.h: a channel's new messages for the dashboard, as lines of JSON.
+/* transport/protocol/admin/tail.h: the new messages of a channel or a pattern for the dashboard, as lines of JSON.
  * It is a subscriber but not a client, so presence and the backend never hear of it.
  * (1) It ends when the channel is faster than a person can read, so it costs a peer little.
- * (2) It ends after a minute, so that a revoked key does not go on reading. */
+ * (2) It ends after a minute, so that a revoked key does not go on reading.
+ * (3) It gets no last values of a tree. More than a few would end it by (1), each time that it begins. */
 #ifndef DUN_TRANSPORT_PROTOCOL_ADMIN_TAIL_H
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_TAIL_H
 

@@ -2,7 +2,7 @@
 import { ApiError, call, may, messageOf, post, resultOf, scopeNote } from './api.js';
 import { bar, byId, el, heading, inputOf, onButton, onSubmit, table, update } from './dom.js';
 import { sleep, untilVisible } from './feed.js';
-import { count, duration, number, time } from './format.js';
+import { count, duration, isPattern, number, time } from './format.js';
 import { initMessages, showHistory, showMessages } from './messages.js';
 
 const BUSIEST_MS = 1000;
@@ -28,7 +28,8 @@ function listBody({ channels = {}, cut, partial }) {
   const rows = Object.entries(channels).sort(([, a], [, b]) => (b.history?.time ?? 0) - (a.history?.time ?? 0) || b.num_clients - a.num_clients);
   const items = rows.map(([name, { num_clients: subscribers, history }]) => {
     const facts = [subscribers > 0 && `${cut ? 'at least ' : ''}${count(subscribers, 'subscriber')}`, history && count(history.messages, 'message')];
-    return channelItem(name, el('time', {}, history && time(history.time)), el('small.muted', {}, facts.filter(Boolean).join(', ')));
+    const kind = isPattern(name) ? el('span.tag', {}, 'pattern') : el('time', {}, history && time(history.time));
+    return channelItem(name, kind, el('small.muted', {}, facts.filter(Boolean).join(', ')));
   });
   // The Tab key passes the list in one step; the arrow keys move within it.
   for (const item of items.slice(1)) item.firstElementChild?.setAttribute('tabindex', '-1');
@@ -91,7 +92,7 @@ function optionText(name, value) {
 
 async function showOptions() {
   const asked = channel;
-  const title = () => el('h2.channel', {}, el('bdi', {}, asked));
+  const title = () => el('h2.channel', {}, el('bdi', {}, asked), isPattern(asked) && el('span.tag', {}, 'pattern'));
   update(byId('options'), title(), !may('options') && scopeNote('channels'));
   if (!may('options')) return;
   try {
@@ -165,10 +166,13 @@ export function showChannels(name) {
   byId('channel').hidden = name === '';
   byId('no-channel').hidden = name !== '';
   if (name === '') return;
+  showOptions();
+  // A pattern has no history, presence or publish.
+  byId('channel').classList.toggle('pattern', isPattern(name));
+  if (isPattern(name)) return;
   inputOf('publish-button').disabled = !may('publish');
   update(byId('publish-note'), !may('publish') && el('span.muted', {}, 'This needs a key with the scope “publish”.'));
   update(byId('presence'), heading('Presence'));
-  showOptions();
   showPresence();
 }
 

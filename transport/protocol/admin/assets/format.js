@@ -64,3 +64,11 @@ export function shorten(names, max) {
   if (part > 0 && part < shared && names.every((name) => name.length - part <= max)) shared = part;
   return names.map((name) => name.slice(shared).slice(-max));
 }
+
+/**
+ * Whether a name is in a tree, and has a level that is a wildcard.
+ * @param {string} name
+ */
+export function isPattern(name) {
+  return /^@[^:]*:([^]*\/)?[+#](\/|$)/.test(name);
+}

@@ -1,10 +1,10 @@
-// The messages of one channel: its history, and its live tail.
+// The messages of one channel: its history, and its live tail. A pattern has only the tail.
 import { ApiError, call, may, messageOf, post, resultOf, scopeNote } from './api.js';
 import { byId, el, heading, onButton, update } from './dom.js';
 import { sleep, untilVisible } from './feed.js';
-import { bytes, time } from './format.js';
+import { bytes, isPattern, time } from './format.js';
 
-/** @typedef {{ offset?: number, time?: number, text?: string, bytes?: number, cut?: boolean, note?: string }} Message */
+/** @typedef {{ channel?: string, offset?: number, time?: number, text?: string, bytes?: number, cut?: boolean, note?: string }} Message */
 
 const PAGE = 20;
 const TAIL_MAX = 100;
@@ -34,9 +34,10 @@ let older;
  * @param {string} label
  */
 function messageList(messages, label) {
-  const items = messages.map(({ offset, time: at, text, bytes: size = 0, cut, note }) => {
+  const items = messages.map(({ channel: origin, offset, time: at, text, bytes: size = 0, cut, note }) => {
     if (note !== undefined) return el('li.muted', {}, note);
-    const about = el('div.about', {}, el('span', {}, offset ? `#${offset}` : ''), el('time', {}, at ? time(at) : ''));
+    const link = origin !== undefined && el('a', { href: `#channels/${encodeURIComponent(origin)}`, tabindex: -1 }, el('bdi', {}, origin));
+    const about = el('div.about', {}, el('span', {}, link, offset ? `#${offset}` : ''), el('time', {}, at ? time(at) : ''));
     const body = text === undefined ? el('span.muted', {}, `binary data, ${bytes(size)}`) : el('code', {}, text);
     return el('li', {}, about, body, text !== undefined && cut && el('span.muted', {}, ` … ${bytes(size)} in all`));
   });
@@ -148,7 +149,7 @@ export function showMessages(name) {
   update(byId('history'), heading('History'));
   if (name === '') return;
   restartTail();
-  showHistory();
+  if (!isPattern(name)) showHistory();
 }
 
 export function initMessages() {
