@@ -482,6 +482,17 @@ uint64_t store_group_generation(const struct store *s, uint32_t group)
     return s->groups[group].generation;
 }
 
+static void find_fullest_tree(const struct store *s, struct store_stats *out)
+{
+    for (const struct store_group *g = s->groups; g < s->groups + s->replicated_count; g++) {
+        const struct store_channel *c = tree_index_any(&g->tree);
+        if (c == NULL || g->channels.count <= out->tree_channels) continue;
+        out->tree_channels = g->channels.count;
+        memset(out->tree, 0, sizeof out->tree);
+        if (c->ns != STORE_NS_NONE) memcpy(out->tree, s->namespaces[c->ns].name, sizeof out->tree);
+    }
+}
+
 void store_stats(const struct store *s, struct store_stats *out)
 {
     *out = (struct store_stats){.channels = s->total.channels,
@@ -499,6 +510,7 @@ void store_stats(const struct store *s, struct store_stats *out)
                                 .expired = s->expired};
     uint64_t counted = store_counted(s);
     if (counted > s->max_memory) out->over_bytes = counted - s->max_memory;
+    find_fullest_tree(s, out);
 }
 
 bool store_state_full(const struct store *s)

@@ -236,6 +236,8 @@ struct store_stats {
     uint64_t evicted_age_ms; /* age of the last message dropped for lack of memory */
     uint64_t
         over_bytes; /* the logical state alone exceeds max_memory by this; no history is kept */
+    uint64_t tree_channels;      /* all channels of the fullest group that has a tree */
+    char tree[DUN_NAME_MAX + 1]; /* the namespace of a tree in that group */
 };
 void store_stats(const struct store *s, struct store_stats *out);
 void store_check(const struct store *s, uint32_t group);

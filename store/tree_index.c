@@ -105,6 +105,11 @@ void tree_index_update(struct store_channel *c)
     tree_index_set(c, TREE_LOST, store_channel_floor(c));
 }
 
+const struct store_channel *tree_index_any(const struct tree_index *index)
+{
+    return channel_of(index->root);
+}
+
 uint64_t tree_index_highest(const struct tree_index *index, enum tree_measure measure)
 {
     return index->root == NULL ? 0 : index->root->highest[measure];

@@ -40,6 +40,9 @@ void tree_index_update(struct store_channel *c);
 
 uint64_t tree_index_highest(const struct tree_index *index, enum tree_measure measure);
 
+/* A channel that is chosen by its hash, and so most likely of the largest tree. NULL: there is none. */
+const struct store_channel *tree_index_any(const struct tree_index *index);
+
 /* Selects the channels whose @measure is above @seq. */
 struct tree_filter {
     enum tree_measure measure;

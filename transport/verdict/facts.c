@@ -49,6 +49,8 @@ static const struct row report_rows[] = {VALUE(ready),
                                          STRING(skew_peer),
                                          VALUE(history_kept_s),
                                          VALUE(state_percent),
+                                         STRING(tree),
+                                         VALUE(tree_channels),
                                          VALUE(certificate_left_s)};
 
 struct document {

@@ -9,6 +9,8 @@ enum {
     BEHIND_MS = 2000,
     SLOW_SYNC_MS = 500,
     STATE_FULL_PERCENT = 90,
+    TREE_FULL_CHANNELS = DUN_CHANNELS_PER_GROUP_MAX / 4 * 3,
+    TREE_CROWDED_CHANNELS = DUN_CHANNELS_PER_GROUP_MAX / 8 * 7, /* as store_crowded() */
     HOUR_S = 3600,
     EXPIRING_S = 7 * 24 * HOUR_S,
     UNSERVED_S = 10, /* the first edge may take so long to start, and the last one to stop */
@@ -174,6 +176,20 @@ static void judge_sources(const struct peer_facts *p, struct findings *all)
                    (long long)facts_number(p->history_kept_s));
 }
 
+static void judge_tree(const struct peer_facts *p, struct findings *all)
+{
+    int64_t channels = facts_number(p->tree_channels);
+    if (channels < TREE_FULL_CHANNELS) return;
+    const char *effect = channels >= DUN_CHANNELS_PER_GROUP_MAX ? "so new ones are refused"
+                         : channels >= TREE_CROWDED_CHANNELS
+                             ? "so idle ones are dropped, and returning clients may be told of gaps"
+                             : "and above 7/8 of that it drops idle ones";
+    facts_note(all, FINDING_TREE_FULL, p,
+               "at %.*s, the group of the tree '%.*s' has %lld of at most %d channels, %s",
+               TEXT(p->name), TEXT(p->tree), (long long)channels, DUN_CHANNELS_PER_GROUP_MAX,
+               effect);
+}
+
 static void judge_certificate(const struct peer_facts *p, struct findings *all)
 {
     int64_t left_s = facts_number(p->certificate_left_s);
@@ -311,6 +327,7 @@ void judge_peers(const struct facts *f, struct verdict *v)
         judge_identity(f, p, &v->findings);
         judge_disk(p, &v->findings);
         judge_sources(p, &v->findings);
+        judge_tree(p, &v->findings);
         judge_certificate(p, &v->findings);
         judge_clock(p, &v->findings);
         judge_edge_load(p, &v->findings);

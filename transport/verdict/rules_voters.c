@@ -215,6 +215,20 @@ static bool judge_change(const struct facts *f, struct findings *all)
     return true;
 }
 
+/* All peers should have the same namespaces, so the first one that reports such a namespace is enough. */
+static void note_namespace_awaiting_upgrade(const struct facts *f, struct findings *all)
+{
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        if (field(p->report, "awaits_upgrade").len == 0) continue;
+        struct dun_slice name = field_string(p->report, "awaits_upgrade");
+        facts_note(all, FINDING_UPGRADE_NEEDED, p,
+                   "the namespace '%.*s' at %.*s is a tree or has last_value, so it refuses "
+                   "publishes until the cluster is upgraded",
+                   TEXT(name), TEXT(p->name));
+        return;
+    }
+}
+
 static void judge_upgrade(const struct facts *f, struct findings *all)
 {
     if (waits_for_first_upgrade(f)) {
@@ -226,6 +240,7 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
     } else if (dun_slice_is(field(f->cluster, "id"), "\"\"")) {
         facts_note(all, FINDING_NOT_UPGRADED, NULL,
                    "the cluster has no id yet, so it cannot tell another one from its own");
+        note_namespace_awaiting_upgrade(f, all);
     }
 }
 

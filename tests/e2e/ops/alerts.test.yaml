@@ -115,6 +115,7 @@ tests:
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="1"}', values: '0+100x60'}
       - {series: 'dunlin_publish_commit_seconds_bucket{instance="a",le="+Inf"}', values: '0+100x60'}
       - {series: 'dunlin_finding{code="values_full",instance="a"}', values: '1x60'}
+      - {series: 'dunlin_finding{code="tree_full",instance="a"}', values: '1x60'}
       - {series: 'dunlin_finding{code="history_short",instance="a"}', values: '1x60'}
       - {series: 'dunlin_finding{code="disk_low",instance="a"}', values: '1x60'}
       - {series: 'dunlin_finding{code="files_set_aside",instance="a"}', values: '1x60'}
@@ -128,6 +129,7 @@ tests:
           - {labels: '{alertname="DunlinPublishesFail"}', value: 1}
           - {labels: '{alertname="DunlinPublishesSlow"}', value: 1}
           - {labels: '{alertname="DunlinValuesFull"}', value: 1}
+          - {labels: '{alertname="DunlinTreeFull"}', value: 1}
           - {labels: '{alertname="DunlinHistoryShort"}', value: 1}
           - {labels: '{alertname="DunlinDiskNearlyFull"}', value: 1}
           - {labels: '{alertname="DunlinFilesSetAside"}', value: 1}

@@ -124,6 +124,13 @@ provokes(['values_full'], async (sees) => {
   await sees('values_full', cluster.peers[0], cluster.edges[0]);
 });
 
+provokesInFull(['tree_full'], async (sees) => {
+  const { all: [n1, e1] } = await startCluster({ peers: 1, edges: 1, extra: set('namespaces.@iot.history_size=1', 'store.max_memory=1GiB') });
+  for (let first = 0; first < 786_432; first += 1000)
+    await call(n1, 'broadcast', { channels: Array.from({ length: 1000 }, (_, i) => `@iot:d/${first + i}`), data: 1 });
+  assert.match((await sees('tree_full', n1, e1)).reason, /'@iot' has 787\d{3} of at most 1048576 channels/);
+});
+
 provokes(['secrets_differ', 'key_rotation', 'reload_refused', 'restart_needed'], async (sees) => {
   const secret = () => randomBytes(32).toString('hex');
   const [key, tokens] = [secret(), secret()];
@@ -256,7 +263,7 @@ provokesInFull(['drained', 'all_drained'], async (sees) => {
   await allIsWell([n1, e1]);
 });
 
-provokesInFull(['not_upgraded'], async (sees) => {
+provokesInFull(['not_upgraded', 'upgrade_needed'], async (sees) => {
   const cluster = await new Cluster({ edges: 1, extra: set('store.max_memory=16MiB') }).plan();
   const [n1, n2, n3] = cluster.peers;
   for (const peer of cluster.all) peer.program = release().dunlind;
@@ -274,6 +281,10 @@ provokesInFull(['not_upgraded'], async (sees) => {
   await Object.assign(n1, { program: dunlind }).start().ready();
   await onlyFinding(n1, ['not_upgraded']);
   await sees('not_upgraded', n1);
+  await n1.terminate();
+  n1.extra.push(...set('namespaces.@iot.history_size=1'));
+  await n1.start().ready();
+  assert.match((await sees('upgrade_needed', n1)).reason, /'@iot' at n1/);
 });
 
 story('each code of the peer is in the manual, and has a provocation', async () => {

@@ -171,6 +171,10 @@ static const struct prom_row metrics[] = {
      "had the wrong cluster key or peer name.",
      AT(links.refused), PROM_ONE},
     {"store_channels", "Channels that this peer holds in memory.", AT(store.channels), PROM_ONE},
+    {"store_tree_channels",
+     "Number of channels in the fullest replication group that holds a tree. A group has room for "
+     "1,048,576, and drops idle ones when it has more than 917,504.",
+     AT(store.tree_channels), PROM_ONE},
     {"store_messages", "Messages that this peer keeps as history.", AT(store.messages), PROM_ONE},
     {"store_bytes",
      "Memory that this peer uses to store channels and their messages. Its limit is "

@@ -93,7 +93,7 @@ groups:
       - alert: DunlinDegraded
         expr: >-
           max by (code, peer) (
-          dunlin_finding{code=~"edges_dead|reload_refused|renewal_failed|change_stuck|other_cluster|disk_slow|edge_channels_full|clock_skew|certificate_expiring"}) == 1
+          dunlin_finding{code=~"edges_dead|reload_refused|renewal_failed|change_stuck|other_cluster|disk_slow|edge_channels_full|upgrade_needed|clock_skew|certificate_expiring"}) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -184,6 +184,17 @@ groups:
           description: >-
             At 100 %, a publish that adds a value fails. Raise store.state_memory, or delete values.
           runbook: docs/troubleshooting.md#publishers-get-errors
+
+      - alert: DunlinTreeFull
+        expr: max by (code) (dunlin_finding{code="tree_full"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A tree has over three quarters of the channels that it can hold."
+          description: >-
+            Above seven eighths, idle channels are dropped, and returning clients may be told of gaps.
+            `dunlin status` names the tree. Move some of its channels to another tree.
+          runbook: docs/troubleshooting.md#the-cluster-has-a-finding
 
       - alert: DunlinHistoryShort
         expr: max by (code, peer) (dunlin_finding{code="history_short"}) == 1

@@ -139,6 +139,9 @@ static void voters_and_their_changes(void **state)
         {"changing", .cluster = "'change':{'to':['n1'],'stalled_ms':19999}"},
         {"change_stuck", .cluster = "'change':{'to':['n1'],'stalled_ms':20000}"},
         {"not_upgraded", .cluster = "'id':''"},
+        {"upgrade_needed not_upgraded", .cluster = "'id':''", .n3 = ",'awaits_upgrade':'@iot'"},
+        {"upgrade_needed not_upgraded", .cluster = "'id':''", .all = ",'awaits_upgrade':''"},
+        {"", .cluster = "'id':'a'", .n3 = ",'awaits_upgrade':'@iot'"}, /* n3 lags, or is starting */
         {"not_upgraded", .cluster = "'upgraded':false"},
         {"", .cluster = "'upgraded':true"},
     };
@@ -195,6 +198,9 @@ static void what_a_peer_reports_of_itself(void **state)
         {"renewal_failed", .others = EDGE("'renewal_failed':true")},
         {"restart_needed", .others = EDGE("'restart_needed':true")},
         {"values_full", .n3 = ",'state_percent':90"},
+        {"", .n3 = ",'tree':'@iot','tree_channels':786431"},
+        {"tree_full", .n3 = ",'tree':'@iot','tree_channels':786432"},
+        {"tree_full", .all = ",'tree':'@iot','tree_channels':1048576"},
         {"history_short", .n3 = ",'history_kept_s':0"},
         {"certificate_expiring", .n3 = ",'certificate_left_s':604799"},
         {"certificate_expired", .n3 = ",'certificate_left_s':-5"},
