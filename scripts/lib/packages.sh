@@ -46,7 +46,7 @@ packages_test=(
 )
 
 # Of those, what would run as a service from now on. We want the programs only.
-packages_services=(haproxy nginx redis-server ssh)
+packages_services=(haproxy mosquitto nginx redis-server ssh)
 
 packages_die() {
     printf '%s\n' "$*" >&2

@@ -32,9 +32,9 @@ def measured(comparisons: list[Comparison], runs: list[Run]) -> list[Result]:
 
 def provenance(setup: dict[str, str], runs: int) -> str:
     text = (
-        "`scripts/rivals` measured commit {commit} beside NATS {nats}, Centrifugo {centrifugo}, Redis {redis} and "
-        "Bun {bun}, on {cores} cores ({processor}) and {file_system}. "
-    ).format(**setup)
+        "`scripts/rivals` measured commit {commit} beside NATS {nats}, Centrifugo {centrifugo}, Redis {redis}{others} "
+        "and Bun {bun}, on {cores} cores ({processor}) and {file_system}. "
+    ).format(**setup, others=f", Mosquitto {setup['mosquitto']}" if "mosquitto" in setup else "")
     text += "There was only one run. " if runs == 1 else f"Each row shows the median ratio of {runs} runs. "
     text += ("The storage mode is the value of Dunlin's `store.sync` setting, or \"memory\" if Dunlin had no data "
              "directory. Dunlin's packages set `store.sync: always`.")

@@ -15,6 +15,7 @@ type Dunlin struct {
 	voters int
 	edges  int // if there are any, clients connect only to them
 	tls    bool
+	trees  bool   // it has the namespaces liveTree and valueTree
 	key    bool   // the links between peers are encrypted, as in production
 	sync   string // store.sync of a data directory; empty: in memory
 }
@@ -38,6 +39,13 @@ func (d Dunlin) settings(s *System) string {
 		"api":    map[string]any{"key": apiKey},
 		"namespaces": []any{map[string]any{"name": "", "history_size": historySize, "history_ttl": historyTTL,
 			"force_recovery": true, "new_channels_per_minute": noLimit}},
+	}
+	if d.trees {
+		for _, name := range []string{liveTree, valueTree} {
+			settings["namespaces"] = append(settings["namespaces"].([]any), map[string]any{"name": name,
+				"history_size": historySize, "history_ttl": historyTTL, "last_value": name == valueTree,
+				"new_channels_per_minute": noLimit})
+		}
 	}
 	if d.key {
 		key, err := exec.Command(filepath.Join(options.dunlin, "dunlin"), "keygen").Output()

@@ -15,6 +15,8 @@ NAMES = [
     (r"centrifugo\d\+redis", "Centrifugo with Redis"),
     (r"centrifugo1 ", "Centrifugo, "),
     (r"centrifugo1", "Centrifugo"),
+    (r"nats1", "core NATS"),
+    (r"mosquitto", "Mosquitto"),
     (r"bun ", "Bun, "),
     (r"bun", "Bun"),
     (r"dunlin\S+ always", "Dunlin, `always`"),

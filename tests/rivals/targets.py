@@ -4,6 +4,7 @@ from comparison import Comparison
 
 MEMORY, ALWAYS = "memory", "`always`"
 BUN, CENTRIFUGO, WITH_REDIS = ("bun",), ("centrifugo",), ("centrifugo2+redis",)
+NATS = ("nats1",)
 Goals = dict[int, float | None]  # the target for each load
 
 
@@ -43,6 +44,11 @@ def handshakes(title: str, metric: str) -> list[Comparison]:
     return [Comparison("W3t", title, MEMORY, "10,000 clients", metric, "dunlin1", rival) for rival in (BUN, CENTRIFUGO)]
 
 
+def last_values(title: str, metric: str) -> Comparison:
+    return Comparison("W10", title, MEMORY, "100,000 values", metric, "dunlin1", ("mosquitto",), lower_is_better=True,
+                      unit="ms")
+
+
 def failover(statistic: str, metric: str) -> Comparison:
     return Comparison("W5", f"{statistic} pause of publishing after a voter is killed", MEMORY, "three voters", metric,
                       "dunlin3", (), lower_is_better=True, unit="ms")
@@ -50,6 +56,7 @@ def failover(statistic: str, metric: str) -> Comparison:
 
 PER_CPU = "Replicated publishes per CPU-second"
 FANOUT = "Deliveries per CPU-second, to 1,000 subscribers"
+WILDCARD = "Deliveries per CPU-second, to 1,000 subscribers of a pattern"
 FANOUT_TLS = "Deliveries over TLS per CPU-second"
 
 TARGETS = [
@@ -62,6 +69,7 @@ TARGETS = [
                rival_where={"channels": 100, "inflight": "256"}),
     *fanout("W1", FANOUT, BUN, {1: 0.95, 16: 1, 64: 2}),
     *fanout("W1c", "Deliveries per CPU-second, in 100 channels of 10 subscribers", BUN, {1: 0.9, 16: 0.9, 128: 0.9}),
+    *fanout("W1w", WILDCARD, NATS, {16: 3}),
     *to_users(MEMORY, "dunlin3+2edges+key", 4),
     *fanout("W1t", FANOUT_TLS, BUN + CENTRIFUGO, {1: 1, 16: 1, 64: 1}),
     idle_tls(BUN + CENTRIFUGO, 1),
@@ -74,6 +82,9 @@ OTHERS = [
     *to_users(ALWAYS, "dunlin3+2edges+key always", None),
     *fanout("W1", FANOUT, CENTRIFUGO, dict.fromkeys((1, 16, 64))),
     *fanout("W1t", FANOUT_TLS, CENTRIFUGO, dict.fromkeys((1, 16, 64))),
+    *fanout("W1w", WILDCARD, NATS, dict.fromkeys((1, 64))),
+    last_values("Time to give a new subscriber all last values", "all_ms"),
+    last_values("CPU time to give a new subscriber all last values", "cpu_ms"),
     idle_tls(CENTRIFUGO, None),
     *handshakes("TLS handshakes a second", "conns_s"),
     *handshakes("TLS handshakes per CPU-second", "conns_cpu_s"),

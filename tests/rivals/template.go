@@ -44,6 +44,8 @@ func template(proto Proto, publisher int, channel string, data []byte, ack bool)
 		b = append(append(b, data...), '}', '}')
 		t.b = frame(nil, b)
 		t.idAt = bytes.Index(t.b, []byte("100000000"))
+	case MQTT:
+		t.b, t.idAt = retainedPublish(channel, data), -1
 	default:
 		reply := ""
 		if ack {
@@ -69,6 +71,39 @@ func templates(s *System, publisher int, prefix string, n, size int, timed, ack 
 	out := make([]Template, n)
 	for i := range out {
 		out[i] = template(s.proto, publisher, fmt.Sprintf("%s.%d", prefix, i), data, ack)
+	}
+	return out
+}
+
+// Dunlin's trees. Only the second keeps last values.
+const liveTree, valueTree = "@live", "@state"
+
+// deviceChannel names a channel with three levels in the system's own syntax.
+func deviceChannel(s *System, tree, device string) string {
+	switch s.proto {
+	case Centrifuge:
+		return tree + ":devices/" + device + "/state"
+	case MQTT:
+		return "devices/" + device + "/state"
+	default:
+		return "devices." + device + ".state"
+	}
+}
+
+// devicePattern matches the deviceChannel of every device.
+func devicePattern(s *System, tree string) string {
+	if s.proto == Centrifuge || s.proto == MQTT {
+		return deviceChannel(s, tree, "+")
+	}
+	return deviceChannel(s, tree, "*")
+}
+
+// deviceTemplates encodes a publish for each of n devices.
+func deviceTemplates(s *System, tree string, n int) []Template {
+	data := payload(messageBytes, false)
+	out := make([]Template, n)
+	for i := range out {
+		out[i] = template(s.proto, firstPublisher, deviceChannel(s, tree, fmt.Sprint(i)), data, false)
 	}
 	return out
 }
