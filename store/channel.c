@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/limits.h"
+#include "store/pattern.h"
 
 enum {
     RING_CAP_MIN = 4,
@@ -14,15 +15,16 @@ enum {
 _Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "name_len is a byte");
 _Static_assert(sizeof(struct store_channel) <= 88, "idle channels are many");
 
-struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bool in_tree)
+struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bool indexed)
 {
     DUN_ASSERT(name.len != 0);
     DUN_ASSERT(name.len <= DUN_CHANNEL_MAX);
     size_t size = offsetof(struct store_channel, name) + name.len + 1;
     if (size < sizeof(struct store_channel)) size = sizeof(struct store_channel);
-    size_t before = in_tree ? STORE_TREE_ENTRY_SIZE : 0;
+    size_t before = indexed ? STORE_TREE_ENTRY_SIZE : 0;
     struct store_channel *c = (void *)((char *)dun_calloc(1, before + size) + before);
-    c->in_tree = in_tree;
+    c->indexed = indexed;
+    c->in_tree = indexed && pattern_in_tree(name);
     c->ns = ns;
     c->name_len = (uint8_t)name.len;
     memcpy(c->name, name.data, name.len);
@@ -33,13 +35,13 @@ void store_channel_destroy(struct store_channel *c)
 {
     DUN_ASSERT(c->count == 0);
     dun_free(c->ring);
-    dun_free((char *)c - (c->in_tree ? STORE_TREE_ENTRY_SIZE : 0));
+    dun_free((char *)c - (c->indexed ? STORE_TREE_ENTRY_SIZE : 0));
 }
 
 size_t store_channel_cost(const struct store_channel *c)
 {
     size_t cost = sizeof *c + c->name_len + 1u + CHANNEL_HEAP_OVERHEAD;
-    if (c->in_tree) cost += STORE_TREE_ENTRY_SIZE;
+    if (c->indexed) cost += STORE_TREE_ENTRY_SIZE;
     if (c->ring_cap != 0) cost += c->ring_cap * sizeof(struct store_msg *) + RING_HEAP_OVERHEAD;
     return cost;
 }

@@ -30,7 +30,8 @@ struct store_channel {
     bool evicted;       /* the newest missing message went by memory pressure */
     bool versioned : 1; /* see version.h */
     bool valued : 1;    /* see values.h */
-    bool in_tree : 1;   /* it has an entry in the index; see tree_index.h */
+    bool indexed : 1;   /* it has an entry in the index; see tree_index.h */
+    bool in_tree : 1;   /* see tree.h; then it is indexed too */
     char name[];        /* NUL-terminated */
 };
 
@@ -39,7 +40,7 @@ static inline struct store_channel *store_channel_of(struct dun_list_node *order
     return DUN_ITEM(order, struct store_channel, order);
 }
 
-struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bool in_tree);
+struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bool indexed);
 void store_channel_destroy(struct store_channel *c); /* must hold no message */
 size_t store_channel_cost(const struct store_channel *c);
 

@@ -65,7 +65,7 @@ void store_check(const struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);
     const struct store_group *g = &s->groups[group];
-    uint64_t bytes = 0, channels = 0, versions = 0, values = 0, in_trees = 0, marks = 0;
+    uint64_t bytes = 0, channels = 0, versions = 0, values = 0, indexed = 0, marks = 0;
     const struct store_channel *prev = NULL;
     DUN_LIST_EACH (c, &g->order, const struct store_channel, order) {
         DUN_ASSERT(store_channel_of(dun_list_prev(&g->order, &c->order)) == prev);
@@ -75,7 +75,7 @@ void store_check(const struct store *s, uint32_t group)
         channels++;
         versions += store_version_get(&g->versions, c).number != 0;
         values += c->valued;
-        in_trees += c->in_tree;
+        indexed += c->indexed;
         marks += tree_is_mark(c);
         prev = c;
     }
@@ -85,7 +85,7 @@ void store_check(const struct store *s, uint32_t group)
     DUN_ASSERT(bytes == g->bytes);
     DUN_ASSERT(versions == g->versions.map.count);
     DUN_ASSERT(values == g->values.map.count);
-    DUN_ASSERT(in_trees == tree_index_check(&g->tree));
+    DUN_ASSERT(indexed == tree_index_check(&g->tree));
     DUN_ASSERT(marks == g->marks);
     store_values_check(&g->values);
     check_parked(g);

@@ -23,7 +23,9 @@
     X(PLACE_EARLY, place_early, "a client is placed before all partitions' history is read")     \
     X(READ_ORDER, read_order, "a key is in the partition whose history was read last")           \
     X(LATE_JOIN, late_join, "a backfill joins a read that has passed its position")              \
-    X(SHARED_REPEATS, shared_repeats, "a shared read gives a client what it has already")
+    X(SHARED_REPEATS, shared_repeats, "a shared read gives a client what it has already")        \
+    X(SUM_NOT_CHECKED, sum_not_checked,                                                          \
+      "a pattern resumes at an epoch that its client kept too long")
 
 /* The model needs an edge to find these. */
 #define FEED_EDGE_MUTATION_MAP(X)                                                           \

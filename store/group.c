@@ -155,10 +155,12 @@ struct store_channel *store_group_add(struct store *s, struct store_group *g, ui
                                       struct dun_slice name)
 {
     bool replicated = g->aside || g < s->groups + s->replicated_count;
-    struct store_channel *c =
-        store_channel_create(name, namespace_of(s, name), replicated && pattern_in_tree(name));
+    uint8_t ns = namespace_of(s, name);
+    bool indexed =
+        replicated ? pattern_in_tree(name) : ns != STORE_NS_NONE && s->namespaces[ns].indexed;
+    struct store_channel *c = store_channel_create(name, ns, indexed);
     dun_map_insert(&g->channels, &c->node, hash);
-    if (c->in_tree) tree_index_insert(&g->tree, c);
+    if (c->indexed) tree_index_insert(&g->tree, c);
     g->marks += tree_is_mark(c);
     dun_list_append(&g->order, &c->order);
     g->bytes += store_channel_cost(c);
@@ -172,7 +174,7 @@ void store_group_remove(struct store_group *g, struct store_channel *c)
     store_value_remove(&g->values, c);
     g->bytes -= store_channel_cost(c);
     order_unlink(g, c);
-    if (c->in_tree) tree_index_remove(&g->tree, c);
+    if (c->indexed) tree_index_remove(&g->tree, c);
     g->marks -= tree_is_mark(c);
     dun_map_remove(&g->channels, &c->node);
     store_channel_destroy(c);

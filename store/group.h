@@ -24,9 +24,6 @@
  * position has room for as many again. */
 #define STORE_SEQ_MAX ((uint64_t)INT64_MAX / 2)
 
-/* Those of the configuration, and the peer's own. Tables have room for all, as a reload adds some. */
-enum { STORE_NAMESPACES_MAX = DUN_NAMESPACES_MAX + 1 };
-
 struct store_use {
     uint64_t bytes; /* all, including key_bytes and value_bytes */
     uint64_t messages, channels, keys, key_bytes, values, value_bytes;

@@ -16,6 +16,15 @@ static struct store_place place_of(const struct store_group *g, const struct sto
     return (struct store_place){.epoch = c->epoch, .seq = c->seq & STORE_SEQ_MAX};
 }
 
+/* The index is in the order of the epochs. */
+static void set_epoch(struct store_group *g, struct store_channel *c, uint64_t epoch)
+{
+    bool moves = c->indexed && c->epoch != epoch;
+    if (moves) tree_index_remove(&g->tree, c);
+    c->epoch = epoch;
+    if (moves) tree_index_insert(&g->tree, c);
+}
+
 /* Adds a channel at its last position. A full table drops the channel that is idle for longest. */
 static struct store_channel *add(struct store *s, struct store_group *g, uint64_t hash,
                                  struct dun_slice name)
@@ -24,7 +33,7 @@ static struct store_channel *add(struct store *s, struct store_group *g, uint64_
     if (g->channels.count >= s->channels_max)
         store_group_park(s, g, store_channel_of(dun_list_first(&g->order)), 0);
     struct store_channel *c = store_group_add(s, g, hash, name);
-    c->epoch = place.epoch;
+    set_epoch(g, c, place.epoch);
     c->seq = place.seq;
     c->evicted = place.evicted;
     return c;
@@ -128,7 +137,7 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     if (c == NULL) c = add(s, g, hash, name);
     if (!same_epoch || m->prev_seq != c->seq) begin_anew(g, c);
     if (m->prev_guessed) c->evicted = true;
-    c->epoch = m->epoch;
+    set_epoch(g, c, m->epoch);
     store_group_append(s, g, c, m);
     store_group_leave(s, group, before);
     if (source != NULL && source->deletes) store_tombstones_push(&s->tombstones, group, c, m);

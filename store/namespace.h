@@ -7,12 +7,16 @@
 #include "base/limits.h"
 #include "base/slice.h"
 
+/* Those of the configuration, and the peer's own. Tables have room for all, as a reload adds some. */
+enum { STORE_NAMESPACES_MAX = DUN_NAMESPACES_MAX + 2 };
+
 struct store_namespace {
     char name[DUN_NAME_MAX + 1];  /* "" is the default namespace */
     uint32_t history_size;        /* messages kept per channel; 0 = none */
     uint64_t history_ttl_ms;      /* 0 = none kept */
     uint64_t history_meta_ttl_ms; /* an idle channel is dropped after it; 0 = STORE_META_TTL_MS */
     bool evicted_last; /* when memory is short, the messages of other namespaces go first */
+    bool indexed;      /* in a feed, its channels can be found by a pattern; see part_values.h */
 };
 
 /* Channels that begin with it are in the namespace of this name if there is one; see

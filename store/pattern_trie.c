@@ -44,7 +44,7 @@ static struct node *child_of(const struct pattern_trie *t, const struct node *pa
 
 static struct node *root_of(const struct pattern_trie *t, struct dun_slice name)
 {
-    return child_of(t, NULL, dun_slice(name.data, pattern_root_len(name)));
+    return child_of(t, NULL, dun_slice(name.data, pattern_levels_of(name).at));
 }
 
 /* Tells the parent of @n that @n has come, or gone. */
@@ -133,11 +133,13 @@ void pattern_trie_match(const struct pattern_trie *t, struct dun_slice channel,
         struct branch b = stack[--depth];
         struct dun_slice level = dun_slice("", 0);
         bool has_level = pattern_next_level(&b.rest, &level);
-        bool open = pattern_wildcard_takes(level, b.node->parent == NULL);
+        bool open = pattern_wildcard_takes(level, b.node->parent == NULL && channel.data[0] == '@');
         if (b.node->hash != NULL && open) each(arg, b.node->hash->item);
         if (!has_level && b.node->item != NULL) each(arg, b.node->item);
         if (!has_level) continue;
-        const struct node *named = b.node->named == 0 ? NULL : child_of(t, b.node, level);
+        /* A feed's channel may have a level "+" or "#", which must not find a wildcard's node. */
+        bool may_be_named = b.node->named != 0 && !pattern_level_is_wildcard(level);
+        const struct node *named = may_be_named ? child_of(t, b.node, level) : NULL;
         if (b.node->plus != NULL && open) stack[depth++] = (struct branch){b.node->plus, b.rest};
         if (named != NULL) stack[depth++] = (struct branch){named, b.rest};
     }

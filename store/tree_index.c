@@ -8,7 +8,7 @@ enum { LEFT, RIGHT };
 
 static struct tree_entry *entry_of(const struct store_channel *c)
 {
-    DUN_ASSERT(c->in_tree);
+    DUN_ASSERT(c->indexed);
     return (struct tree_entry *)(uintptr_t)c - 1;
 }
 
@@ -20,6 +20,18 @@ static const struct store_channel *channel_of(const struct tree_entry *e)
 static struct dun_slice name_of(const struct tree_entry *e)
 {
     return store_channel_name(channel_of(e));
+}
+
+static uint64_t epoch_key_of(const struct tree_entry *e)
+{
+    return channel_of(e)->in_tree ? 0 : channel_of(e)->epoch;
+}
+
+/* Compares @e with a place in the index, and returns as memcmp(). */
+static int compare(const struct tree_entry *e, uint64_t epoch, struct dun_slice name)
+{
+    if (epoch_key_of(e) != epoch) return epoch_key_of(e) < epoch ? -1 : 1;
+    return pattern_compare(name_of(e), name);
 }
 
 static uint64_t priority_of(const struct tree_entry *e)
@@ -58,35 +70,8 @@ static void rotate_up(struct tree_index *index, struct tree_entry *e)
     }
 }
 
-void tree_index_insert(struct tree_index *index, struct store_channel *c)
+static void set_measure(struct tree_entry *e, enum tree_measure measure, uint64_t seq)
 {
-    struct tree_entry *e = entry_of(c), **link = &index->root;
-    *e = (struct tree_entry){0};
-    while (*link != NULL) {
-        e->parent = *link;
-        link = &e->parent->child[pattern_compare(name_of(e), name_of(e->parent)) > 0];
-    }
-    *link = e;
-    while (e->parent != NULL && priority_of(e) > priority_of(e->parent))
-        rotate_up(index, e);
-}
-
-void tree_index_remove(struct tree_index *index, struct store_channel *c)
-{
-    struct tree_entry *e = entry_of(c);
-    for (enum tree_measure measure = TREE_NEWEST; measure < TREE_MEASURES; measure++)
-        tree_index_set(c, measure, 0);
-    while (e->child[LEFT] != NULL && e->child[RIGHT] != NULL)
-        rotate_up(index, e->child[priority_of(e->child[RIGHT]) > priority_of(e->child[LEFT])]);
-    struct tree_entry *only = e->child[e->child[LEFT] == NULL];
-    *link_to(index, e) = only;
-    if (only != NULL) only->parent = e->parent;
-}
-
-void tree_index_set(struct store_channel *c, enum tree_measure measure, uint64_t seq)
-{
-    if (!c->in_tree) return;
-    struct tree_entry *e = entry_of(c);
     uint64_t before = e->own[measure];
     e->own[measure] = seq;
     if (seq >= before) { /* the usual case, which need not look at siblings */
@@ -96,6 +81,37 @@ void tree_index_set(struct store_channel *c, enum tree_measure measure, uint64_t
     }
     for (; e != NULL && e->highest[measure] == before; e = e->parent)
         e->highest[measure] = highest_of(e, measure);
+}
+
+void tree_index_insert(struct tree_index *index, struct store_channel *c)
+{
+    struct tree_entry *e = entry_of(c), **link = &index->root;
+    *e = (struct tree_entry){0};
+    while (*link != NULL) {
+        e->parent = *link;
+        link = &e->parent->child[compare(e->parent, epoch_key_of(e), name_of(e)) < 0];
+    }
+    *link = e;
+    while (e->parent != NULL && priority_of(e) > priority_of(e->parent))
+        rotate_up(index, e);
+    if (!c->in_tree) set_measure(e, TREE_FED_FILTER.measure, 1);
+}
+
+void tree_index_remove(struct tree_index *index, struct store_channel *c)
+{
+    struct tree_entry *e = entry_of(c);
+    for (enum tree_measure measure = TREE_NEWEST; measure < TREE_MEASURES; measure++)
+        set_measure(e, measure, 0);
+    while (e->child[LEFT] != NULL && e->child[RIGHT] != NULL)
+        rotate_up(index, e->child[priority_of(e->child[RIGHT]) > priority_of(e->child[LEFT])]);
+    struct tree_entry *only = e->child[e->child[LEFT] == NULL];
+    *link_to(index, e) = only;
+    if (only != NULL) only->parent = e->parent;
+}
+
+void tree_index_set(struct store_channel *c, enum tree_measure measure, uint64_t seq)
+{
+    if (c->in_tree) set_measure(entry_of(c), measure, seq);
 }
 
 void tree_index_update(struct store_channel *c)
@@ -151,17 +167,30 @@ const struct store_channel *tree_index_next(const struct store_channel *c,
     return channel_of(next_selected(entry_of(c), filter));
 }
 
-const struct store_channel *tree_index_seek(const struct tree_index *index, struct dun_slice name,
-                                            bool inclusive, struct tree_filter filter)
+static const struct store_channel *seek(const struct tree_index *index, uint64_t epoch,
+                                        struct dun_slice name, bool inclusive,
+                                        struct tree_filter filter)
 {
     const struct tree_entry *after = NULL; /* none between @name and this one is selected */
     for (const struct tree_entry *e = index->root; has_selected(e, filter);) {
-        bool is_after = pattern_compare(name_of(e), name) >= (inclusive ? 0 : 1);
+        bool is_after = compare(e, epoch, name) >= (inclusive ? 0 : 1);
         if (is_after) after = e;
         e = e->child[!is_after];
     }
     if (after == NULL || is_selected(after, filter)) return channel_of(after);
     return channel_of(next_selected(after, filter));
+}
+
+const struct store_channel *tree_index_seek(const struct tree_index *index, struct dun_slice name,
+                                            bool inclusive, struct tree_filter filter)
+{
+    return seek(index, 0, name, inclusive, filter);
+}
+
+const struct store_channel *tree_index_seek_in(const struct tree_index *index, uint64_t epoch,
+                                               struct dun_slice name, bool inclusive)
+{
+    return seek(index, epoch, name, inclusive, TREE_FED_FILTER);
 }
 
 uint64_t tree_index_check(const struct tree_index *index)
@@ -173,12 +202,13 @@ uint64_t tree_index_check(const struct tree_index *index)
     DUN_ASSERT(index->root->parent == NULL);
     for (const struct tree_entry *e = first_selected(index->root, all); e != NULL;
          before = e, e = next_selected(e, all), count++) {
-        DUN_ASSERT(before == NULL || pattern_compare(name_of(before), name_of(e)) < 0);
+        DUN_ASSERT(before == NULL || compare(before, epoch_key_of(e), name_of(e)) < 0);
         DUN_ASSERT(e->parent == NULL || priority_of(e) <= priority_of(e->parent));
         for (size_t side = LEFT; side <= RIGHT; side++)
             DUN_ASSERT(e->child[side] == NULL || e->child[side]->parent == e);
         for (size_t measure = 0; measure < TREE_MEASURES; measure++)
             DUN_ASSERT(e->highest[measure] == highest_of(e, measure));
+        if (!channel_of(e)->in_tree) continue;
         DUN_ASSERT(e->own[TREE_NEWEST] == channel_of(e)->seq);
         DUN_ASSERT(e->own[TREE_LOST] == store_channel_floor(channel_of(e)));
         DUN_ASSERT((e->own[TREE_VALUE] != 0) == channel_of(e)->valued);

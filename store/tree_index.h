@@ -1,6 +1,8 @@
 /* store/tree_index.h: the channels of a group's trees, in the order of their names.
  * Why: a pattern's reader must skip the channels that do not match, and also those that have nothing for
  * it. So each entry has a few offsets, and knows the highest of each among the entries below it.
+ * A feed's group indexes some channels too (part_values.h). They are ordered by their epochs first, and
+ * have no offsets.
  * How: a treap (Seidel and Aragon, 1996), whose priorities are the keyed hashes of the names.
  * (1) Entries are in the order of pattern_compare(), and no entry has a higher priority than its parent.
  * (2) `highest` is the maximum of `own` over the entry and all below it.
@@ -30,7 +32,7 @@ struct tree_index {
     struct tree_entry *root;
 };
 
-/* @c is `in_tree`, and already in its group's table, which gives it its hash. */
+/* @c is `indexed`, and already in its group's table, which gives it its hash. */
 void tree_index_insert(struct tree_index *index, struct store_channel *c);
 void tree_index_remove(struct tree_index *index, struct store_channel *c);
 /* Has no effect unless @c is `in_tree`. */
@@ -52,6 +54,11 @@ struct tree_filter {
 /* The first selected channel whose name is after @name, or is that name if @inclusive. NULL: none. */
 const struct store_channel *tree_index_seek(const struct tree_index *index, struct dun_slice name,
                                             bool inclusive, struct tree_filter filter);
+/* Selects all channels of a feed. */
+#define TREE_FED_FILTER ((struct tree_filter){TREE_NEWEST, 0})
+/* As tree_index_seek(), in a feed's group. The result may have a later epoch than @epoch. */
+const struct store_channel *tree_index_seek_in(const struct tree_index *index, uint64_t epoch,
+                                               struct dun_slice name, bool inclusive);
 /* The first selected channel after @c. */
 const struct store_channel *tree_index_next(const struct store_channel *c,
                                             struct tree_filter filter);

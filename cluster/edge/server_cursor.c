@@ -34,6 +34,17 @@ void edge_cursor_place(struct edge_cursor *c)
     edge_job_queue(&c->job, EDGE_LANE_FRESH);
 }
 
+/* The log of a pattern gets messages only while it is open. */
+static void open_log(struct log_source *source, struct dun_slice name)
+{
+    if (source != NULL && source->ops->open != NULL) (void)source->ops->open(source, name, 0);
+}
+
+static void close_log(struct log_source *source, struct dun_slice name)
+{
+    if (source != NULL && source->ops->close != NULL) source->ops->close(source, name, 0);
+}
+
 dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
 {
     struct edge_server *s = e->server;
@@ -53,7 +64,8 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
     dun_map_insert(&e->cursors, &c->node, f->id);
     if (dun_list_empty(&t->cursors)) {
         dun_list_append(&s->watched[t->group], &t->in_group);
-        (void)s->trees.log.ops->open(&s->trees.log, f->channel, 0);
+        open_log(&s->trees.log, f->channel);
+        open_log(s->host->feeds, f->channel);
     }
     dun_list_append(&t->cursors, &c->in_topic);
     e->cursor_bytes += cost;
@@ -84,8 +96,10 @@ void edge_cursor_close(struct edge_cursor *c)
     dun_list_remove(&c->job.link);
     dun_map_remove(&e->cursors, &c->node);
     dun_list_remove(&c->in_topic);
-    if (dun_list_empty(&c->topic->cursors))
-        e->server->trees.log.ops->close(&e->server->trees.log, edge_topic_name(c->topic), 0);
+    if (dun_list_empty(&c->topic->cursors)) {
+        close_log(&e->server->trees.log, edge_topic_name(c->topic));
+        close_log(e->server->host->feeds, edge_topic_name(c->topic));
+    }
     edge_topic_release(e->server, c->topic);
     dun_free(c);
     e->cursor_bytes -= cost;

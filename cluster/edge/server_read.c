@@ -239,7 +239,7 @@ static bool ask_source(struct edge_server *s, struct edge_read *r, const struct 
 {
     struct log_range range = r->range;
     if (l->source == NULL || !range.from_source || range.epoch != l->pos.epoch) return false;
-    if (range.round == LOG_NO_ROUND || l->fed) {
+    if (range.round == LOG_NO_ROUND) {
         if (!log_lacks(l, &range)) return false;
         if (range.last > edge_log_floor(l)) range.last = edge_log_floor(l);
     }

@@ -51,18 +51,20 @@ static bool namespace_allows(const struct hub *h, const struct access_request *q
 static bool is_listed(const struct access_request *q, const struct hub_namespace *ns)
 {
     if (q->right != RIGHTS_SUBSCRIBE && q->right != RIGHTS_PUBLISH) return false;
-    return acl_grants(q->acl, q->right, q->channel) ||
+    return acl_grants_in(ns, q->acl, q->right, q->channel) ||
            acl_namespace_grants(ns, q->right, q->user, q->channel);
 }
 
 dun_err access_check_name(const struct hub *h, const struct access_request *q,
                           const struct hub_namespace *ns)
 {
-    if (!hub_namespace_is_tree(ns)) return DUN_OK;
-    enum pattern_kind kind = pattern_kind_of(q->channel);
+    enum pattern_kind kind = hub_pattern_kind(ns, q->channel);
     if (kind > PATTERN_VALID || (kind == PATTERN_VALID && q->right != RIGHTS_SUBSCRIBE))
         return DUN_E_NAME;
     if (kind == PATTERN_VALID && !ns->allow_wildcards) return DUN_E_CONFIG;
+    if (!hub_namespace_is_tree(ns))
+        return kind == PATTERN_VALID ? h->ops.feeds->layout(h->ops.feeds->ctx, q->channel, NULL)
+                                     : DUN_OK;
     /* A peer that is starting does not know yet, and refuses for that reason. */
     bool upgraded = h->ops.upgraded == NULL || h->ops.upgraded(h->ops.ctx);
     return upgraded || !h->serving ? DUN_OK : DUN_E_VERSION;
@@ -117,8 +119,8 @@ static bool is_closed_pattern(const struct hub *h, const struct access_request *
                               const struct hub_namespace *ns)
 {
     bool has_client = q->session != NULL || q->basis != ACCESS_BY_SERVER;
-    return has_client && pattern_is(q->channel) && !namespace_allows(h, q, ns, q->right, false) &&
-           !is_listed(q, ns);
+    return has_client && hub_is_pattern(ns, q->channel) &&
+           !namespace_allows(h, q, ns, q->right, false) && !is_listed(q, ns);
 }
 
 static dun_err check_basis(const struct hub *h, const struct access_request *q,
@@ -173,7 +175,7 @@ static struct sub_options subscription_options(const struct hub *h, const struct
     o.positioned = o.recoverable || overridden(terms, "force_positioning", ns->force_positioning) ||
                    (q->wishes.positioned && (ns->allow_positioning || reads));
     o.data = terms->data;
-    if (pattern_is(q->channel)) return o; /* its subscribers are in no channel's presence */
+    if (hub_is_pattern(ns, q->channel)) return o; /* its subscribers are in no channel's presence */
     o.joins = overridden(terms, "force_push_join_leave", ns->force_push_join_leave) ||
               (ns->join_leave && q->wishes.join_leave &&
                namespace_allows(h, q, ns, RIGHTS_PRESENCE, true));
@@ -203,7 +205,7 @@ dun_err access_decide(const struct hub *h, const struct access_request *q, struc
     if (e == DUN_OK) e = check_basis(h, q, ns);
     if (e != DUN_OK) return e;
     if (q->terms != NULL && access_has_ended(h, q->terms)) return DUN_E_EXPIRED;
-    if (begins && q->session != NULL && pattern_is(q->channel) &&
+    if (begins && q->session != NULL && hub_is_pattern(ns, q->channel) &&
         !quota_admits_pattern(q->session, ns, q->channel, q->resumes))
         return DUN_E_OVERLOADED;
     if (!has_feature(ns, q->right)) return DUN_E_CONFIG;

@@ -20,14 +20,30 @@ static bool next_entry(struct json_iter *it, struct dun_buf *scratch, struct dun
     return json_next_item(it, &m) && json_get_string(m.value, scratch, entry) == DUN_OK;
 }
 
+/* In a feed, no pattern matches a private channel. @ns NULL: it is not known to be a feed's. */
+static bool contains(const struct hub_namespace *ns, struct dun_slice entry,
+                     struct dun_slice channel)
+{
+    if (ns == NULL || hub_namespace_is_tree(ns) || !ns->allow_wildcards)
+        return pattern_kind_of(entry) <= PATTERN_VALID && pattern_contains(entry, channel);
+    return rights_is_private(ns, channel) ? dun_slice_eq(entry, channel)
+                                          : pattern_contains_in_feed(entry, channel);
+}
+
 bool acl_grants(struct dun_slice acl, enum rights_right right, struct dun_slice channel)
+{
+    return acl_grants_in(NULL, acl, right, channel);
+}
+
+bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum rights_right right,
+                   struct dun_slice channel)
 {
     struct dun_buf scratch = {0};
     struct json_iter it;
     bool grants = false;
     if (!open_list(acl, right, &it)) return false;
     for (struct dun_slice entry; !grants && next_entry(&it, &scratch, &entry);)
-        grants = pattern_kind_of(entry) <= PATTERN_VALID && pattern_contains(entry, channel);
+        grants = contains(ns, entry, channel);
     dun_buf_deinit(&scratch);
     return grants;
 }
@@ -75,9 +91,9 @@ bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right righ
         !(publish ? ns->allow_publish_for_anonymous : ns->allow_subscribe_for_anonymous))
         return false;
     for (uint32_t i = 0; i < list->count && !grants; i++, pattern.len = 0) {
-        dun_buf_slice(&pattern, dun_slice(channel.data, pattern_root_len(channel)));
-        grants = expand(list->at[i], user, &pattern) &&
-                 pattern_contains(dun_buf_view(&pattern), channel);
+        dun_buf_slice(&pattern, dun_slice(channel.data, pattern_levels_of(channel).at));
+        grants =
+            expand(list->at[i], user, &pattern) && contains(ns, dun_buf_view(&pattern), channel);
     }
     dun_buf_deinit(&pattern);
     return grants;

@@ -8,6 +8,9 @@
 
 /* @acl is the claim, as jwt.h has checked it, or empty. @right is RIGHTS_SUBSCRIBE or RIGHTS_PUBLISH. */
 bool acl_grants(struct dun_slice acl, enum rights_right right, struct dun_slice channel);
+/* The same for a @channel of @ns, which may be a Kafka namespace with patterns. */
+bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum rights_right right,
+                   struct dun_slice channel);
 /* Returns true if the claim @acl grants every subscription that the claim @before does. */
 bool acl_keeps(struct dun_slice acl, struct dun_slice before);
 /* Returns true if a list of @ns, with @user in place of "{user}", grants @channel. */

@@ -55,13 +55,17 @@ static void prepend(struct hub *h, struct backfill *b, struct store_msg *const *
     b->count += count;
 }
 
-void backfill_pop(struct hub *h, struct backfill *b)
+static void release(struct hub *h, struct backfill *b, struct store_msg *m)
 {
-    DUN_ASSERT(b->at < b->count);
-    struct store_msg *m = b->msgs[b->at++];
     b->bytes -= store_msg_cost(m);
     h->backfills.bytes -= store_msg_cost(m);
     store_msg_unref(m);
+}
+
+void backfill_pop(struct hub *h, struct backfill *b)
+{
+    DUN_ASSERT(b->at < b->count);
+    release(h, b, b->msgs[b->at++]);
     if (b->at == b->count) dun_list_remove(&b->in_holders);
 }
 
@@ -133,6 +137,51 @@ static void fail(struct hub *h, struct backfill *b)
     dun_list_append(&h->backfills.retries, &b->in_retries);
 }
 
+struct kept {
+    struct dun_map_node node;
+    const struct store_msg *msg;
+};
+
+/* A conflated pattern skips within each step; a channel skips as it sends (sub.c). */
+static bool conflates(const struct backfill *b)
+{
+    return b->sub->conflated && b->sub->channel->is_part;
+}
+
+static bool is_of_channel(const struct dun_map_node *node, const void *channel)
+{
+    const struct kept *k = DUN_CONTAINER(node, const struct kept, node);
+    return dun_slice_eq(store_msg_origin(k->msg), *(const struct dun_slice *)channel);
+}
+
+/* Keeps only the newest message of each channel. None gives way to one after a hole, because the cursor
+ * stops at the hole, and its client must have a position right before it. */
+static void conflate_held(struct hub *h, struct backfill *b)
+{
+    struct kept *all = dun_calloc(b->count - b->at + 1, sizeof *all), *next = all;
+    struct dun_map newest = {0};
+    uint32_t first = b->count;
+    for (uint32_t i = b->count; i-- > b->at;) {
+        struct store_msg *m = b->msgs[i];
+        struct dun_slice channel = store_msg_origin(m);
+        uint64_t hash = hub_hash(h, channel);
+        if (log_is_hole(m)) {
+            dun_map_deinit(&newest);
+        } else if (dun_map_find(&newest, hash, is_of_channel, &channel) != NULL) {
+            release(h, b, m);
+            continue;
+        } else {
+            next->msg = m;
+            dun_map_insert(&newest, &next++->node, hash);
+        }
+        b->msgs[--first] = m;
+    }
+    if (first != b->at) counter_add(&h->counters, COUNTER_CONFLATED, 1);
+    b->at = first;
+    dun_map_deinit(&newest);
+    dun_free(all);
+}
+
 /* Returns false if @page is of no use. After another epoch or a move, the cursor then finds that in
  * the log when it tries again. */
 static bool take_page(struct hub *h, struct backfill *b, const struct log_page *page)
@@ -157,6 +206,7 @@ static bool take_page(struct hub *h, struct backfill *b, const struct log_page *
     }
     b->from = b->after;
     prepend(h, b, page->msgs, page->count);
+    if (conflates(b)) conflate_held(h, b);
     return true;
 }
 
@@ -196,7 +246,7 @@ bool backfill_ask(struct hub *h, struct backfill *b, const struct hub_channel *c
 void backfill_offer(struct hub *h, struct backfill *b, struct store_msg *m)
 {
     bool follows = m->prev_seq <= b->to || DUN_MUTATE(MUTATION_TAIL_SKIPS);
-    if (b->to == 0 || m->epoch != b->epoch || !follows || m->seq <= b->to) return;
+    if (b->to == 0 || conflates(b) || m->epoch != b->epoch || !follows || m->seq <= b->to) return;
     if (b->bytes < 2 * step_bytes(h) && h->backfills.bytes < BACKFILL_BYTES_MAX) append(h, b, m);
 }
 

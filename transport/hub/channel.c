@@ -6,6 +6,7 @@
 #include "transport/hub/budget.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
+#include "transport/hub/parts.h"
 #include "transport/hub/sub.h"
 
 enum {
@@ -34,6 +35,12 @@ const struct hub_namespace *hub_ns(const struct hub *h, struct dun_slice channel
     const struct hub_namespace *slash = ns_of(h, dun_slice_str(STORE_NAMESPACE_SLASH));
     const struct hub_namespace *ns = ns_of(h, store_namespace_of(channel, slash != NULL));
     if (ns == NULL || ns->source == HUB_SOURCE_CLUSTER) return ns;
+    if (hub_pattern_kind(ns, channel) != PATTERN_NONE && h->ops.feeds != NULL) {
+        const struct hub_feeds *f = h->ops.feeds; /* access_decide() explains other mistakes */
+        bool unknown =
+            hub_is_pattern(ns, channel) && f->layout(f->ctx, channel, NULL) == DUN_E_UNKNOWN;
+        return unknown ? NULL : ns;
+    }
     const struct log_source *source = hub_log_of(h, ns, channel).source;
     bool positions;
     return source->ops->exists(source, channel, &positions) ? ns : NULL;
@@ -99,8 +106,11 @@ static void refuse_channel(struct hub *h, const struct hub_channel *c)
     memcpy(text, c->name, c->name_len);
     struct dun_slice name = dun_slice(text, c->name_len);
     while ((c = hub_find(h, name)) != NULL) {
-        struct sub *sub = sub_first_in(c);
+        struct sub *sub = parts_whole_of(sub_first_in(c));
         struct session *s = sub->owner;
+        char own_text[DUN_CHANNEL_MAX];
+        struct dun_slice own_name = dun_slice(
+            memcpy(own_text, sub->channel->name, sub->channel->name_len), sub->channel->name_len);
         counter_add(&h->counters, COUNTER_BUDGET_REFUSED, 1);
         if (s->phase == SESSION_OPEN && !sub->started)
             s->proto->started(s, sub, &(struct sub_start){.err = DUN_E_FULL});
@@ -108,7 +118,7 @@ static void refuse_channel(struct hub *h, const struct hub_channel *c)
             s->proto->restart(s, sub);
         else
             session_close(s, HUB_CLOSE_UNREADY);
-        struct sub *left = sub_find(s, name);
+        struct sub *left = sub_find(s, own_name);
         if (left != NULL) sub_destroy(left);
     }
 }
@@ -215,7 +225,7 @@ static void on_opened(struct waiter *w, bool ok, const struct log_page *page)
 static void open_log(struct hub *h, struct hub_channel *c)
 {
     struct log_source *source = c->log.source;
-    if (source->ops->open == NULL) return;
+    if (source->ops->open == NULL || c->has_parts) return;
     uint64_t id = wait_next_id(h);
     if (!source->ops->open(source, hub_channel_name(c), id)) return;
     struct opening *o = dun_malloc(sizeof *o);
@@ -270,7 +280,7 @@ static void bind_channels_again(struct hub *h, const struct log_source *old)
             open_log(h, c);
         else
             note_name(&refused, c);
-        if (hub_namespace_is_tree(c->ns)) compare_all(c);
+        if (hub_namespace_is_tree(c->ns) || c->is_part) compare_all(c);
         wake_cursors(c);
     }
     for (const struct hub_channel *c; (c = pop_noted(h, &refused)) != NULL;)
@@ -324,7 +334,10 @@ struct hub_channel *hub_channel(const struct session *s, struct dun_slice channe
     *c = (struct hub_channel){.ns = ns,
                               .log = hub_log_of(h, ns, channel),
                               .name_len = (uint32_t)channel.len,
-                              .history = hub_log_has_history(h, ns, channel)};
+                              .history = hub_log_has_history(h, ns, channel),
+                              .has_parts = !hub_namespace_is_tree(ns) &&
+                                           hub_is_pattern(ns, channel) && !part_is_name(channel),
+                              .is_part = part_is_name(channel)};
     memcpy(c->name, channel.data, channel.len);
     if (!charge_channel(s, c)) {
         counter_add(&h->counters, COUNTER_BUDGET_REFUSED, 1);
@@ -332,6 +345,7 @@ struct hub_channel *hub_channel(const struct session *s, struct dun_slice channe
         return NULL;
     }
     dun_map_insert(&h->channels, &c->node, hash);
+    h->part_count += c->is_part;
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, true);
     open_log(h, c);
     if (h->hooks.channel_opened != NULL) h->hooks.channel_opened(h, c);
@@ -356,6 +370,7 @@ void hub_release(struct hub *h, struct hub_channel *c)
     if (!dun_list_empty(&c->subs)) return;
     DUN_ASSERT(c->sub_count == 0);
     dun_map_remove(&h->channels, &c->node);
+    h->part_count -= c->is_part;
     if (h->ops.listen != NULL) h->ops.listen(h->ops.ctx, c->log.group, false);
     close_log(h, c);
     release_charge(h, c);
@@ -413,7 +428,7 @@ void hub_channel_check(const struct hub *h)
             count++;
         }
         DUN_ASSERT(count > 0 && count == c->sub_count);
-        subs += count;
+        subs += c->is_part ? 0 : count;
         last += c->last == NULL ? 0 : bytes_of(c->last);
     }
     DUN_ASSERT(subs == h->sub_count && last == h->last_bytes);

@@ -1,5 +1,6 @@
 /* transport/hub/flow.c: see the header. */
 #include "transport/hub/flow.h"
+#include "transport/hub/parts.h"
 
 enum {
     GROWTH_MAX = 4, /* a link may pass a short burst much faster than it passes more */
@@ -136,7 +137,7 @@ void flow_confirm(struct session *s)
 static bool is_behind(const struct session *s)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->behind) return true;
+        if (parts_are_behind(sub)) return true;
     return false;
 }
 

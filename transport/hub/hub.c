@@ -10,6 +10,7 @@
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
+#include "transport/hub/parts.h"
 #include "transport/hub/pending.h"
 #include "transport/hub/relay.h"
 #include "transport/hub/round.h"
@@ -62,6 +63,7 @@ void hub_deinit(struct hub *h)
     dun_map_deinit(&h->requests);
     dun_map_deinit(&h->lookups);
     large_trim(&h->large);
+    dun_blob_unref(h->parts_encoded.blob);
     dun_free(h->pending);
     dun_buf_deinit(&h->replies);
     dun_buf_deinit(&h->scratch);
@@ -230,7 +232,7 @@ static void offer_to_all(struct hub *h, struct hub_channel *c, struct store_msg 
             offer_to_each(c, msgs[i]);
             c = hub_find(h, channel_of(msgs[i])); /* it ends with its subscriptions */
         }
-        if (c != NULL && c->ns->allowed_delta_types != 0 && msgs[i]->seq != 0)
+        if (c != NULL && c->ns->allowed_delta_types != 0 && !c->is_part && msgs[i]->seq != 0)
             hub_channel_keep_last(h, c, msgs[i]);
     }
     h->coalesce.holding = false;
@@ -240,7 +242,7 @@ static void offer_to_all(struct hub *h, struct hub_channel *c, struct store_msg 
 static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t count)
 {
     struct hub_channel *c = hub_find(h, channel_of(msgs[0]));
-    if (c == NULL) return 1;
+    if (c == NULL || c->has_parts) return 1; /* a key may look like a wildcard */
     if (store_msg_is_notice(msgs[0])) {
         DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
             if (sub->started) sub_take_notice(sub, msgs[0]);
@@ -250,7 +252,7 @@ static uint32_t deliver(struct hub *h, struct store_msg *const *msgs, uint32_t c
     bool timed = interval_ms > HUB_CONFLATION_SLOW && c->history && moves_cursor(msgs[0]);
     if (timed && conflate_holds(&h->conflation, c, (uint32_t)(c->ns - h->options->namespaces),
                                 interval_ms, h->now_us)) {
-        if (hub_namespace_is_tree(c->ns))
+        if (hub_namespace_is_tree(c->ns) || c->is_part)
             collector_add(h, conflate_collector(&h->conflation, c), msgs[0]);
         return 1;
     }
@@ -323,10 +325,37 @@ void hub_feeds_changed(struct hub *h)
 
 /* ---- catching up ---- */
 
-static bool can_catch_up(const struct sub *sub)
+static bool is_ready(const struct sub *sub)
 {
     return sub->behind && !sub->channel->opening && !backfill_waits(sub->extra->backfill) &&
            !round_waits(sub) && !flow_holds(sub);
+}
+
+/* Returns the cursor by which @sub can catch up now, or NULL. The parts of a pattern take turns. */
+static struct sub *ready_cursor(struct sub *sub, uint32_t *turn)
+{
+    const struct parts *p = sub->extra->parts;
+    if (!sub->channel->has_parts || sub->extra->round != NULL) return is_ready(sub) ? sub : NULL;
+    for (uint32_t i = 0; sub->started && i < p->count; i++) {
+        *turn = (p->turn + i) % p->count;
+        if (is_ready(p->at[*turn])) return p->at[*turn];
+    }
+    return NULL;
+}
+
+static bool can_catch_up(struct sub *sub)
+{
+    uint32_t turn;
+    return ready_cursor(sub, &turn) != NULL;
+}
+
+/* As sub_catch_up(), for a subscription that can. */
+static uint32_t catch_up(struct sub *sub, uint32_t max)
+{
+    uint32_t turn = 0;
+    struct sub *cursor = ready_cursor(sub, &turn);
+    if (cursor != sub) sub->extra->parts->turn = turn + 1;
+    return round_serves(cursor) ? round_catch_up(cursor, max) : sub_catch_up(cursor, max);
 }
 
 /* A slow link may have room for only some of a client's conflated channels before the same ones are
@@ -334,7 +363,7 @@ static bool can_catch_up(const struct sub *sub)
 static void begin_rotation_if_due(struct session *s)
 {
     bool any = false;
-    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
+    for (struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
         if (sub->conflated && !sub->had_turn && can_catch_up(sub)) return;
         any |= sub->had_turn;
     }
@@ -360,8 +389,7 @@ static uint32_t serve(struct session *s, uint32_t budget)
         }
         bool was_full = flow != NULL && flow->full;
         uint64_t sent = flow == NULL ? 0 : flow->sent;
-        uint32_t spent =
-            round_serves(sub) ? round_catch_up(sub, budget) : sub_catch_up(sub, budget);
+        uint32_t spent = catch_up(sub, budget);
         budget -= spent < budget ? spent : budget;
         if (s->phase != SESSION_OPEN) return budget; /* its end has freed @next too */
         if (flow != NULL && flow->full && !was_full) flow->turn = index + (flow->sent > sent);

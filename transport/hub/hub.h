@@ -155,6 +155,12 @@ struct hub_backfills {
     size_t bytes, count;
 };
 
+/* The bytes that were last made for a pattern over a feed, and their position; see parts.c. */
+struct hub_parts_encoded {
+    struct dun_blob *blob;
+    uint64_t seqs[PARTS_MAX];
+};
+
 /* See move.h. */
 struct hub_moves {
     struct dun_list chosen; /* of struct session_extra: clients that wait for their last replies */
@@ -189,6 +195,7 @@ struct hub {
     uint8_t hash_key[16];
 
     struct dun_map channels;
+    size_t part_count;                      /* of these, the parts of patterns */
     size_t reclaim_bucket;                  /* where hub_channel_tick() continues in `channels` */
     struct dun_list wheel[HUB_WHEEL_SLOTS]; /* every session is in one slot */
     uint64_t wheel_s;                       /* slots up to this second are done */
@@ -235,6 +242,7 @@ struct hub {
     uint32_t round_count;
     struct conflation conflation;
     struct large large;
+    struct hub_parts_encoded parts_encoded;
     struct hub_moves moves;
     struct dun_list forwarded; /* API calls that wait for another peer, the oldest first */
 
@@ -339,9 +347,11 @@ struct hub_channel {
     struct hub_log log;
     uint32_t sub_count;
     uint32_t name_len;
-    bool history; /* it keeps one; a reload may change that */
-    bool opening; /* its source has not finished opening it */
-    bool charged; /* this worker holds it in ops.budget */
+    bool history : 1;   /* it keeps one; a reload may change that */
+    bool opening : 1;   /* its source has not finished opening it */
+    bool charged : 1;   /* this worker holds it in ops.budget */
+    bool has_parts : 1; /* it is a pattern over a feed, and has no log of its own; see parts.h */
+    bool is_part : 1;   /* it is a log of such a pattern, which clients and operators do not see */
     /* The id of its open, without the worker; 0 if there was none. */
     uint64_t open_id : CACHE_ID_BITS;
     struct store_msg *last; /* delivered last, where messages may be told as changes */
@@ -357,6 +367,11 @@ static inline struct dun_slice hub_channel_name(const struct hub_channel *c)
 struct hub_channel *hub_find(const struct hub *h, struct dun_slice channel);
 /* Returns the next channel of the table, or the first if @after is NULL; see dun_map_next(). */
 struct hub_channel *hub_next(const struct hub *h, const struct hub_channel *after);
+/* The channels that clients have subscribed to, which leaves out the parts of patterns. */
+static inline size_t hub_channel_count(const struct hub *h)
+{
+    return h->channels.count - h->part_count;
+}
 /* Finds the channel, or adds it for @s. Returns NULL if an edge's budget refuses that (budget.h). */
 struct hub_channel *hub_channel(const struct session *s, struct dun_slice channel,
                                 const struct hub_namespace *ns);

@@ -101,6 +101,7 @@ bool hub_log_has_history(const struct hub *h, const struct hub_namespace *ns,
                          struct dun_slice channel)
 {
     if (!hub_namespace_has_history(ns)) return false;
+    if (hub_pattern_kind(ns, channel) != PATTERN_NONE) return true;
     const struct log_source *source = hub_log_of(h, ns, channel).source;
     bool positions;
     return source->ops->exists(source, channel, &positions) && positions;
@@ -186,6 +187,6 @@ uint64_t hub_log_next_sync(const struct hub *h)
 void hub_log_subscribed(const struct hub *h, const struct hub_channel *c)
 {
     const struct hub_feeds *f = h->ops.feeds;
-    if (c->log.source->standalone && f->subscribed != NULL)
+    if (c->log.source->standalone && f->subscribed != NULL && !c->has_parts)
         f->subscribed(f->ctx, hub_channel_name(c), c->ns->force_recovery);
 }

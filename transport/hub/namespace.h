@@ -4,6 +4,7 @@
 #define DUN_TRANSPORT_HUB_NAMESPACE_H
 
 #include "store/namespace.h"
+#include "store/pattern.h"
 #include "transport/source/feeds.h"
 
 /* Values of conflation_ms. With SLOW there is no interval: only a client that is behind skips messages. */
@@ -13,7 +14,7 @@ enum { HUB_PATTERNS_MAX = 64 };
 
 #define HUB_USER_MARK "{user}"
 
-/* Names and patterns in a tree, without its root, and with HUB_USER_MARK for the user's id. */
+/* Names and patterns without their namespace and its ':', and with HUB_USER_MARK for the user's id. */
 struct hub_patterns {
     uint32_t count;
     const char *at[HUB_PATTERNS_MAX]; /* borrowed */
@@ -55,6 +56,19 @@ static inline bool hub_namespace_has_history(const struct hub_namespace *ns)
 static inline bool hub_namespace_is_tree(const struct hub_namespace *ns)
 {
     return ns->store.name[0] == '@';
+}
+
+/* What @name is, in its namespace @ns. Outside trees, only a Kafka namespace can allow wildcards. */
+static inline enum pattern_kind hub_pattern_kind(const struct hub_namespace *ns,
+                                                 struct dun_slice name)
+{
+    if (hub_namespace_is_tree(ns)) return pattern_kind_of(name);
+    return ns->allow_wildcards ? pattern_kind_in_feed(name) : PATTERN_NONE;
+}
+
+static inline bool hub_is_pattern(const struct hub_namespace *ns, struct dun_slice name)
+{
+    return hub_pattern_kind(ns, name) == PATTERN_VALID;
 }
 
 /* Are the newest messages of its channels replicated state? */

@@ -51,6 +51,10 @@ struct hub_encoding {
     void (*precede)(struct session *s);
     /* For subscriptions that have had the message before; NULL: they get all messages whole. */
     const struct hub_encoding *changes;
+    /* As message(), for a pattern whose epoch changes with each message (parts.h). NULL: precede() gives
+     * the client its position. */
+    void (*message_with_epoch)(const struct hub_encoding *by, const struct store_msg *m,
+                               struct dun_slice epoch, struct dun_buf *out);
 };
 
 struct protocol {

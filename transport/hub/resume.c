@@ -11,14 +11,14 @@
  *     messages after the position. The cursor requests the later steps.
  * In cache mode (force_recovery_mode, or conflation), a client recovers only the newest message. That
  * mode is unrelated to an edge's cache. */
+#include "transport/hub/resume.h"
+
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "transport/hub/backfill.h"
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
 #include "transport/hub/resume_reply.h"
-#include "transport/hub/resume_tree.h"
-
 enum {
     /* In a channel with at least this many subscribers, pages begin at a multiple of PAGE_ALIGN.
      * Then clients that reconnect together ask for the same page. */
@@ -59,7 +59,7 @@ struct attempt {
 
 static bool in_cache_mode(const struct sub *sub)
 {
-    return sub->conflated || sub->channel->ns->force_recovery_mode != 0;
+    return !sub->channel->is_part && (sub->conflated || sub->channel->ns->force_recovery_mode != 0);
 }
 
 static void locate(struct attempt *a)
@@ -164,10 +164,11 @@ static enum step begin_at_end(struct attempt *a, const struct log_page *opened)
 {
     const struct hub_channel *c = a->sb->sub->channel;
     struct store_position *pos = &a->span.pos;
-    if (opened != NULL && opened->position.epoch == pos->epoch && !c->ns->latest)
+    bool latest = c->ns->latest && !c->is_part; /* a pattern gets its values in a round */
+    if (opened != NULL && opened->position.epoch == pos->epoch && !latest)
         pos->seq = opened->position.seq;
     a->st.from = a->st.top = log_end(pos);
-    if (!c->ns->latest || !c->history) return STEP_REPLY;
+    if (!latest || !c->history) return STEP_REPLY;
     uint64_t newest = reply_newest(a->sb->sub, &a->query, pos);
     if (newest != 0) a->st.from = newest - 1;
     return newest == 0 && pos->partial ? STEP_PAGE : STEP_REPLY;
@@ -350,15 +351,10 @@ static void on_waited(struct waiter *w, bool ok, const struct log_page *page)
         sub_reply(sb->sub, sb->recover, &(struct sub_start){.err = DUN_E_IO});
 }
 
-void sub_start(struct sub *sub, const struct sub_resume *r)
+void resume_channel(struct sub *sub, const struct sub_resume *r)
 {
-    DUN_ASSERT(sub->extra->parked == NULL && sub->owner->encoding != NULL);
-    if (hub_namespace_is_tree(sub->channel->ns)) {
-        resume_tree(sub, r);
-        return;
-    }
     const struct log_source *source = sub->channel->log.source;
-    struct subscribe sb = {.waiter.done = on_waited,
+    struct subscribe sb = {.waiter = {.done = on_waited, .uncharged = sub->channel->is_part},
                            .sub = sub,
                            .query = {.channel = hub_channel_name(sub->channel), .seq = r->seq},
                            .wants_messages = r->wants_messages && sub->recoverable,

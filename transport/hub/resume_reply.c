@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
+#include "transport/hub/parts.h"
 
 void reply_keep_first(struct sub_start *st, uint32_t keep)
 {
@@ -69,7 +70,9 @@ void reply_read_first(const struct sub *sub, const struct log_query *q, uint64_t
     st->msgs = dun_malloc(range.count_max * sizeof(struct store_msg *));
     st->count = source->ops->read(source, q, &range, st->msgs);
     bool skipped = source->sparse && reply_skip_first(sub, st->msgs, st->count, st) > 0;
-    reply_keep_first(st, max == 0 || skipped ? 0 : log_count_while(st->msgs, st->count, false));
+    reply_keep_first(st, max == 0 || skipped || sub->channel->is_part
+                             ? 0
+                             : log_count_while(st->msgs, st->count, false));
 }
 
 uint32_t reply_newest_depth(const struct sub *sub)
@@ -109,7 +112,7 @@ uint64_t reply_newest(const struct sub *sub, const struct log_query *q,
     return seq == 0 && q->page != NULL ? newest_of(sub, pos, q->page->msgs, q->page->count) : seq;
 }
 
-void sub_reply(struct sub *sub, bool recover, struct sub_start *st)
+static void tell_protocol(struct sub *sub, bool recover, const struct sub_start *st)
 {
     struct session *s = sub->owner;
     if (st->err == DUN_OK) {
@@ -121,6 +124,17 @@ void sub_reply(struct sub *sub, bool recover, struct sub_start *st)
         if (s->hub->hooks.subscribed != NULL) s->hub->hooks.subscribed(sub);
     }
     s->proto->started(s, sub, st);
+}
+
+void sub_reply(struct sub *sub, bool recover, struct sub_start *st)
+{
+    if (sub->channel->is_part) {
+        sub_unpark(sub);
+        sub->started = st->err == DUN_OK;
+        sub->extra->parts->placed(sub, st);
+    } else {
+        tell_protocol(sub, recover, st);
+    }
     reply_keep_first(st, 0);
     dun_free(st->msgs);
 }

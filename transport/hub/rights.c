@@ -11,9 +11,10 @@
 enum { ORIGIN_MAX = 300 /* scheme, host name and port; bounds the work for a pattern */ };
 
 /* Channels that need a subscription token. Only their subscribers may publish or read there. */
-static bool is_private(const struct hub_namespace *ns, struct dun_slice channel)
+bool rights_is_private(const struct hub_namespace *ns, struct dun_slice channel)
 {
     if (channel.len == 0 || hub_namespace_is_tree(ns)) return false;
+    if (channel.data[channel.len - 1] == '#' && hub_is_pattern(ns, channel)) channel.len--;
     /* '$' needs a token; '#' limits it to users, if an option allows these to come without one. */
     return channel.data[0] == '$' ||
            (!ns->plain_hash && memchr(channel.data, '#', channel.len) != NULL);
@@ -21,7 +22,7 @@ static bool is_private(const struct hub_namespace *ns, struct dun_slice channel)
 
 bool rights_is_closed(const struct hub_namespace *ns, struct dun_slice channel, bool insecure)
 {
-    return is_private(ns, channel) && (!insecure || channel.data[0] == '$');
+    return rights_is_private(ns, channel) && (!insecure || channel.data[0] == '$');
 }
 
 /* Is @user one of those that the channel's name ends with, as 7 and 8 of "chat#7,8"? */
@@ -84,7 +85,7 @@ bool rights_backend_decides(const struct hub_options *o, const struct hub_namesp
                             struct dun_slice channel)
 {
     if (!ns->subscribe_proxy_enabled) return false;
-    if (!is_private(ns, channel)) return true;
+    if (!rights_is_private(ns, channel)) return true;
     return channel.data[0] != '$' && !ns->allow_user_limited_channels && !is_personal(o, channel);
 }
 

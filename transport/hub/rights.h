@@ -14,6 +14,7 @@ enum rights_right { RIGHTS_SUBSCRIBE, RIGHTS_PUBLISH, RIGHTS_HISTORY, RIGHTS_PRE
 /* @subscribed: the client is subscribed to @channel. A token may grant more. */
 bool rights_may(const struct rights_user *u, enum rights_right right,
                 const struct hub_namespace *ns, struct dun_slice channel, bool subscribed);
+bool rights_is_private(const struct hub_namespace *ns, struct dun_slice channel);
 /* Is @channel for its subscribers only, whatever the options say? */
 bool rights_is_closed(const struct hub_namespace *ns, struct dun_slice channel, bool insecure);
 /* Can the backend grant a subscription that rights_may() does not? */

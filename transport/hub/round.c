@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
+#include "transport/hub/parts.h"
 #include "transport/hub/round_state.h"
 #include "transport/hub/wait.h"
 
@@ -13,9 +14,10 @@ enum {
     VALUES_PAGE_MAX = 256 << 10,
     NEWEST_PAGE_MAX = 16 << 10,
     PAGE_MIN = 4 << 10,
-    PAYLOAD_SHARE = 8,  /* of what a small message costs in a batch */
-    STRETCH_MAX = 4096, /* messages of a log that one cursor reads for a batch */
-    READS_PER_UNIT = 8  /* of these, that take as long as sending one */
+    PAYLOAD_SHARE = 8,        /* of what a small message costs in a batch */
+    STRETCH_MAX = 4096,       /* messages of a log that one cursor reads for a batch */
+    PART_STRETCH_MAX = 16384, /* likewise for a part, which has no round to fall back on */
+    READS_PER_UNIT = 8        /* of these, that take as long as sending one */
 };
 
 static struct round *round_of(struct sub *sub)
@@ -51,10 +53,17 @@ static uint32_t page_bytes(const struct round *r)
 
 static void on_page(struct waiter *w, bool ok, const struct log_page *page);
 
+static const struct parts *parts_of(const struct round *r)
+{
+    return r->sub->channel->has_parts ? r->sub->extra->parts : NULL;
+}
+
 /* Returns false if the page cannot be asked for now. */
 static bool ask_page(struct round *r)
 {
-    const struct hub_channel *c = r->sub->channel;
+    const struct sub *part = parts_of(r) != NULL ? parts_of(r)->at[r->part] : NULL;
+    const struct hub_channel *c = part != NULL ? part->channel : r->sub->channel;
+    if (part != NULL) r->epoch = part->epoch;
     struct log_range range = {.epoch = r->epoch,
                               .after = r->after,
                               .last = r->top > r->floor ? r->top : r->floor,
@@ -64,6 +73,7 @@ static bool ask_page(struct round *r)
                               .after_name = r->visited == NULL ? dun_slice("", 0)
                                                                : store_msg_origin(r->visited)};
     range.count_max = range.bytes_max / 32; /* tiny payloads must not make a page large */
+    if (part != NULL) range.last = part->seq;
     drop_batch(r);
     r->waiter.done = on_page;
     return hub_log_fetch(r->sub->owner->hub, NULL, &r->waiter, &c->log, hub_channel_name(c),
@@ -102,8 +112,14 @@ static struct store_msg *peek(struct round *r)
     }
     for (; r->batch != NULL && r->at < r->batch->count; r->at++) {
         struct store_msg *m = r->batch->msgs[r->at];
-        if (is_wanted(r, m)) return m;
+        if (!log_is_hole(m) && is_wanted(r, m)) return m;
         replace(&r->visited, m);
+    }
+    if (!r->more && parts_of(r) != NULL && r->part + 1 < parts_of(r)->count) {
+        r->part++;
+        r->more = true;
+        drop_batch(r);
+        replace(&r->visited, NULL);
     }
     return NULL;
 }
@@ -313,6 +329,53 @@ static uint32_t plan(struct sub *sub)
     return 1 + read / READS_PER_UNIT;
 }
 
+/* Collects the log of a part after its cursor, up to a hole. Returns the number of messages read, and
+ * sets *@rest if the log has more. The thread that reads Kafka waits for the lock, so it is held briefly. */
+static uint32_t collect_part(struct sub *part, struct collector **collector, bool *rest)
+{
+    struct hub *h = part->owner->hub;
+    const struct log_source *source = part->channel->log.source;
+    struct store_msg *msgs[HUB_PUMP_MAX];
+    struct log_query q = sub_query(part);
+    struct log_span span;
+    uint32_t total = 0, count, sound;
+    do {
+        struct log_range next = {
+            .epoch = q.epoch, .after = q.seq, .last = UINT64_MAX, .count_max = HUB_PUMP_MAX};
+        h->ops.log_lock(h->ops.ctx, q.group);
+        bool held =
+            h->ops.readable(h->ops.ctx) && source->ops->locate(source, &q, &span) == LOG_HELD;
+        count = held ? source->ops->read(source, &q, &next, msgs) : 0;
+        h->ops.log_unlock(h->ops.ctx, q.group);
+        sound = log_count_while(msgs, count, false);
+        for (uint32_t i = 0; i < count; store_msg_unref(msgs[i++])) {
+            if (i >= sound) continue;
+            collector_add(h, collector, msgs[i]);
+            q.seq = msgs[i]->seq;
+        }
+        total += sound;
+        *rest = !held || sound < count || count == HUB_PUMP_MAX;
+    } while (sound == HUB_PUMP_MAX && total < PART_STRETCH_MAX);
+    return total;
+}
+
+/* As plan(), for a conflated part. Where its log fails, it goes on like any cursor of a feed. */
+static uint32_t plan_part(struct sub *part, uint32_t max)
+{
+    struct hub *h = part->owner->hub;
+    struct collector *collector = NULL;
+    bool rest = false;
+    uint32_t read = part->extra->backfill == NULL ? collect_part(part, &collector, &rest) : 0;
+    struct batch *b = collector_finish(h, &collector);
+    if (b == NULL || b->from > part->seq) {
+        batch_unref(h, b);
+        return read / READS_PER_UNIT + sub_catch_up(part, part->extra->backfill == NULL ? 1 : max);
+    }
+    take_batch(round_of(part), b);
+    part->extra->round->news = rest;
+    return 1 + read / READS_PER_UNIT;
+}
+
 /* ---- for the cursor ---- */
 
 void round_set_floor(struct sub *sub, uint64_t seq)
@@ -322,7 +385,8 @@ void round_set_floor(struct sub *sub, uint64_t seq)
 
 bool round_serves(const struct sub *sub)
 {
-    return sub->extra->round != NULL || (sub->conflated && hub_namespace_is_tree(sub->channel->ns));
+    return sub->extra->round != NULL ||
+           (sub->conflated && (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part));
 }
 
 bool round_is_unfinished(const struct sub *sub)
@@ -339,6 +403,7 @@ bool round_waits(const struct sub *sub)
 uint32_t round_catch_up(struct sub *sub, uint32_t max)
 {
     struct round *r = sub->extra->round;
+    if (r == NULL && sub->channel->is_part) return plan_part(sub, max);
     if (r == NULL || (r->kind == LOG_NO_ROUND && r->batch == NULL)) return plan(sub);
     if (r->loss != HUB_GAP_NONE) {
         sub_interrupt(sub, r->loss);

@@ -9,6 +9,9 @@
  * newer than the round's top, and are then repeated later. Served by their offsets, the busiest channels
  * would never have their turn.
  *
+ * A pattern over a feed (parts.h) gets its values part by part, each up to where that part's cursor waits.
+ * A conflated part gets batches too, but has no round of newest messages.
+ *
  * (1) Only the last message of a round has an offset, the top. So a client that leaves earlier has its
  *     old position, or offset 0, and gets the whole round again.
  * (2) After a round, a conflated cursor takes no batch that ends before a message that it has sent.

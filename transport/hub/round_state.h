@@ -16,6 +16,7 @@ struct round {
     uint64_t floor; /* the highest seq that the client may have had */
     struct batch *batch;
     uint32_t at;               /* its next message */
+    uint32_t part;             /* of a pattern over a feed, whose values come part by part */
     struct store_msg *visited; /* the next page begins after the channel of this message */
     struct store_msg *held;    /* the next one to send; it waits to learn whether it is the last */
     bool more;                 /* another page follows */

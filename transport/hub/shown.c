@@ -12,10 +12,16 @@ static bool is_in_tree(const struct store_msg *m)
     return pattern_in_tree(dun_slice(m->channel, m->channel_len));
 }
 
+/* Outside trees, only the messages of a pattern get tags from us. */
+static bool may_differ(const struct store_msg *m)
+{
+    return m->is_alias || m->retained || is_in_tree(m);
+}
+
 static bool is_ours(const struct store_msg *m, struct dun_slice key)
 {
     return (m->is_alias && json_key_is(key, "channel")) || json_key_is(key, "retained") ||
-           json_key_is(key, "encoding");
+           (is_in_tree(m) && json_key_is(key, "encoding"));
 }
 
 /* Appends nothing if there are no tags. @encoding may be NULL. */
@@ -44,7 +50,7 @@ static void write_tags(const struct store_msg *m, const char *encoding, struct d
 
 struct dun_slice shown_tags(const struct store_msg *m, struct dun_buf *scratch)
 {
-    if (!is_in_tree(m)) return m->tags;
+    if (!may_differ(m)) return m->tags;
     write_tags(m, NULL, scratch);
     return dun_buf_view(scratch);
 }
@@ -74,7 +80,7 @@ const struct store_msg *shown_message(const struct store_msg *m, bool json)
 {
     enum { OUR_TAGS = 64 };
     bool converts = json && payload_is_binary(m->data);
-    if (!is_in_tree(m) || (!converts && !m->is_alias && !m->retained && m->tags.len == 0)) return m;
+    if (!may_differ(m) || (!converts && !m->is_alias && !m->retained && m->tags.len == 0)) return m;
     struct dun_buf b = {0};
     const char *encoding = NULL;
     store_msg_begin(&b, dun_slice(m->channel, m->channel_len),

@@ -19,12 +19,14 @@
 #include "transport/hub/flow.h"
 #include "transport/hub/log.h"
 #include "transport/hub/options.h"
+#include "transport/hub/parts.h"
 #include "transport/hub/round_state.h"
 #include "transport/hub/shown.h"
 
 enum {
-    FILTER_UNIT = 128,        /* bytes of filter and tags that cost as much as encoding a message */
-    AROUND = 160,             /* what an encoding adds to the texts of a message, usually */
+    FILTER_UNIT = 128,       /* bytes of filter and tags that cost as much as encoding a message */
+    AROUND = 160,            /* what an encoding adds to the texts of a message, usually */
+    PARTS_ADVANCE_MS = 5000, /* between two looks at how far the idle parts of a pattern may move */
     OUT_SOFT_MAX = 256 * 1024 /* unsent bytes above which a cursor waits */
 };
 
@@ -152,8 +154,46 @@ struct sub *sub_create(struct session *s, struct dun_slice channel, const struct
     return sub;
 }
 
+bool sub_add_part(struct sub *whole, struct dun_slice name)
+{
+    struct parts *p = whole->extra->parts;
+    struct hub_channel *c = hub_channel(whole->owner, name, whole->channel->ns);
+    if (c == NULL) return false;
+    struct sub *part = p->at[p->count++] = dun_malloc(sizeof *part);
+    *part = (struct sub){.owner = whole->owner,
+                         .channel = c,
+                         .extra = &no_extra,
+                         .recoverable = whole->recoverable,
+                         .positioned = whole->positioned,
+                         .numbered = true,
+                         .behind = true,
+                         .conflated = whole->conflated};
+    sub_extra(part)->parts = p;
+    if (whole->extra->filter != NULL) sub_extra(part)->filter = dun_blob_ref(whole->extra->filter);
+    dun_list_prepend(&c->subs, &part->in_channel);
+    c->sub_count++;
+    return true;
+}
+
+static void destroy_cursor(struct sub *sub)
+{
+    dun_list_remove(&sub->in_channel);
+    sub->channel->sub_count--;
+    sub_unpark(sub);
+    sub_end_backfill(sub);
+    sub_end_round(sub);
+    hub_release(sub->owner->hub, sub->channel);
+    dun_blob_unref(sub->extra->filter);
+    dun_blob_unref(sub->extra->chan_info);
+    dun_blob_unref(sub->extra->data);
+    if (sub->extra != &no_extra) dun_free(sub->own_extra);
+    dun_free(sub);
+}
+
 void sub_destroy(struct sub *sub)
 {
+    DUN_ASSERT(!sub->channel->is_part);
+    struct parts *parts = sub->extra->parts;
     struct session *s = sub->owner;
     bool holding = s->hub->coalesce.holding;
     s->hub->coalesce.holding = false; /* its leave may go to clients that no batch will write to */
@@ -162,18 +202,11 @@ void sub_destroy(struct sub *sub)
     if (s->out_bytes > 0) session_mark_dirty(s); /* it may be held; see coalesce.c */
     dun_slist_remove(&s->subs, &sub->in_session);
     s->sub_count--;
-    dun_list_remove(&sub->in_channel);
-    sub->channel->sub_count--;
     s->hub->sub_count--;
-    sub_unpark(sub);
-    sub_end_backfill(sub);
-    sub_end_round(sub);
-    hub_release(s->hub, sub->channel);
-    dun_blob_unref(sub->extra->filter);
-    dun_blob_unref(sub->extra->chan_info);
-    dun_blob_unref(sub->extra->data);
-    if (sub->extra != &no_extra) dun_free(sub->own_extra);
-    dun_free(sub);
+    while (parts != NULL && parts->count != 0)
+        destroy_cursor(parts->at[--parts->count]);
+    dun_free(parts);
+    destroy_cursor(sub);
 }
 
 void sub_identify(const struct sub *sub, char id[HUB_CLIENT_ID_MAX], struct hub_client *out)
@@ -209,6 +242,56 @@ static uint32_t room_with_history(const struct sub *sub)
     return session_out_room(sub->owner, sub->conflated ? CONFLATE_UNSENT_MAX : OUT_SOFT_MAX);
 }
 
+struct log_query sub_query(const struct sub *sub)
+{
+    struct log_query q = hub_log_query(&sub->channel->log, hub_channel_name(sub->channel));
+    q.has_position = true;
+    q.epoch = sub->epoch;
+    q.seq = sub->seq;
+    return q;
+}
+
+/* ---- idle cursors ---- */
+
+/* An edge's cache does not see a log move past other channels. */
+static bool can_advance(const struct sub *sub)
+{
+    const struct log_source *source = sub->channel->log.source;
+    return source->standalone || source == &sub->owner->hub->sources.trees.log;
+}
+
+static void advance_cursor(struct sub *sub)
+{
+    if (sub->behind || !can_advance(sub)) return;
+    struct log_query q = sub_query(sub);
+    struct log_span span;
+    bool held = hub_log_locate(sub->owner->hub, &sub->channel->log, &q, &span) == LOG_HELD;
+    if (held && span.next > sub->seq) sub_skip_to(sub, sub->epoch, span.next);
+    if (DUN_MUTATE(MUTATION_IDLE_SKIPS) && span.pos.epoch == sub->epoch && span.pos.seq > sub->seq)
+        sub_skip_to(sub, sub->epoch, span.pos.seq);
+}
+
+static void advance_parts(struct parts *p)
+{
+    p->advanced_ms = p->whole->owner->hub->now_ms;
+    for (uint32_t i = 0; i < p->count; i++)
+        advance_cursor(p->at[i]);
+}
+
+bool sub_advance_idle(struct session *s)
+{
+    bool any = false;
+    for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
+        if (!can_advance(sub) || !sub->numbered || !sub->started) continue;
+        any = true;
+        if (sub->extra->parts != NULL)
+            advance_parts(sub->extra->parts);
+        else
+            advance_cursor(sub);
+    }
+    return any;
+}
+
 /* ---- live ---- */
 
 static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint64_t epoch,
@@ -227,6 +310,17 @@ static struct dun_blob *encode(const struct sub *sub, struct store_msg *m, uint6
     return blob;
 }
 
+/* The bytes hold the position after @m. In it, a partition without matches must not stay far behind, or
+ * the next peer would have to read all that from Kafka. */
+static void encode_for_parts(struct sub *sub, const struct store_msg *m,
+                             const struct hub_encoding *by, struct dun_blob **blob)
+{
+    struct parts *p = sub->extra->parts;
+    if (sub->owner->hub->now_ms - p->advanced_ms >= PARTS_ADVANCE_MS) advance_parts(p);
+    if (m->seq != 0) sub->seq = m->seq;
+    parts_encode(p, m, by, blob);
+}
+
 static void add_messages(struct session *s, struct dun_blob *blob)
 {
     uint32_t strides = s->out_recent / SESSION_STRIDE;
@@ -243,6 +337,7 @@ static bool send(struct sub *sub, struct store_msg *m, uint64_t epoch,
                  const struct hub_encoding *by, struct dun_blob **blob)
 {
     struct session *s = sub->owner;
+    if (sub->extra->parts != NULL) encode_for_parts(sub, m, by, blob);
     if (*blob == NULL) *blob = encode(sub, m, epoch, by);
     if ((*blob)->len == 0) return false;
     if (m->seq != 0) sub->seq = m->seq;
@@ -327,7 +422,8 @@ static bool takes_run(const struct sub *sub, const struct store_msg *first)
     const struct session *s = sub->owner;
     const struct sub_extra *x = sub->extra;
     const struct hub_encoding *by = sub_encoding(sub);
-    if (x->parked != NULL || x->backfill != NULL || x->filter != NULL || sub->conflated)
+    if (x->parked != NULL || x->backfill != NULL || x->filter != NULL || x->parts != NULL ||
+        sub->conflated)
         return false;
     if (by->precede != NULL || by->changes != NULL || s->quiet || s->blocked) return false;
     return !sub->behind && sub->epoch == first->epoch && first->prev_seq <= sub->seq &&
@@ -461,7 +557,7 @@ void sub_interrupt(struct sub *sub, enum hub_gap reason)
     if (s->phase != SESSION_OPEN) return;
     counter_add(&s->hub->counters, COUNTER_LOST + reason, 1);
     if (s->proto->restart != NULL)
-        s->proto->restart(s, sub);
+        s->proto->restart(s, parts_whole_of(sub));
     else
         session_close(s, HUB_CLOSE_MISSED);
 }
@@ -486,36 +582,6 @@ void sub_take_notice(struct sub *sub, const struct store_msg *notice)
         sub_fall_behind(sub);
 }
 
-struct log_query sub_query(const struct sub *sub)
-{
-    struct log_query q = hub_log_query(&sub->channel->log, hub_channel_name(sub->channel));
-    q.has_position = true;
-    q.epoch = sub->epoch;
-    q.seq = sub->seq;
-    return q;
-}
-
-bool sub_advance_idle(struct session *s)
-{
-    const struct hub *h = s->hub;
-    bool any = false;
-    for (struct sub *sub = sub_first(s); sub != NULL && !s->quiet; sub = sub_next(sub)) {
-        const struct hub_channel *c = sub->channel;
-        bool walked = c->log.source == &h->sources.trees.log;
-        if (!(c->log.source->standalone || walked) || !sub->numbered || !sub->started) continue;
-        any = true;
-        if (sub->behind) continue;
-        struct log_query q = sub_query(sub);
-        struct log_span span;
-        bool held = hub_log_locate(h, &c->log, &q, &span) == LOG_HELD;
-        if (held && span.next > sub->seq) sub_skip_to(sub, sub->epoch, span.next);
-        if (DUN_MUTATE(MUTATION_IDLE_SKIPS) && span.pos.epoch == sub->epoch &&
-            span.pos.seq > sub->seq)
-            sub_skip_to(sub, sub->epoch, span.pos.seq);
-    }
-    return any;
-}
-
 static void tell_lost(struct sub *sub, const struct sub_gap *gap)
 {
     struct session *s = sub->owner;
@@ -528,9 +594,9 @@ static void lose(struct sub *sub, struct sub_gap gap)
 {
     bool new_epoch = gap.reason == HUB_GAP_EPOCH_CHANGED;
     sub_end_backfill(sub);
-    if (hub_namespace_is_tree(sub->channel->ns)) {
-        sub_interrupt(sub,
-                      gap.reason); /* its next subscribe tells the gap, and gives it the values */
+    if (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part) {
+        /* Its next subscribe tells the gap, and gives it the values. */
+        sub_interrupt(sub, gap.reason);
     } else if (sub_gets_gaps(sub)) {
         tell_lost(sub, &gap);
     } else if (new_epoch && (sub->channel->log.source->sparse || gap.to <= sub->seq)) {
@@ -547,6 +613,10 @@ static void lose(struct sub *sub, struct sub_gap gap)
 static void step_over(struct sub *sub, const struct store_msg *hole)
 {
     struct sub_gap gap = sub_gap_at(hole, hole);
+    if (sub->channel->is_part && sub_gets_gaps(sub)) {
+        lose(sub, gap);
+        return;
+    }
     sub_skip_to(sub, sub->epoch, hole->seq);
     if (sub_gets_gaps(sub)) tell_lost(sub, &gap);
 }
@@ -693,7 +763,7 @@ uint32_t sub_catch_up(struct sub *sub, uint32_t max)
     if (max > HUB_PUMP_MAX) max = HUB_PUMP_MAX;
     h->ops.log_lock(h->ops.ctx, q.group);
     bool readable = h->ops.readable(h->ops.ctx);
-    if (readable && sub->conflated) q.seq = conflate_skip(source, &q);
+    if (readable && sub->conflated && q.newest_only) q.seq = conflate_skip(source, &q);
     enum log_verdict verdict = readable ? source->ops->locate(source, &q, &span) : LOG_RETRY;
     struct log_range next = {
         .epoch = span.pos.epoch, .after = span.next, .last = UINT64_MAX, .count_max = max};

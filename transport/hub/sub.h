@@ -24,6 +24,8 @@ struct sub_start {
     dun_err err; /* else this peer cannot tell, but another one may: end the subscription. DUN_E_IO:
                   * the channel's source or log is late, so the client tries again here.
                   * DUN_E_FULL: this edge has no room for the channel */
+    /* May explain DUN_E_IO to the client. It does explain DUN_E_CONFIG, which no retry cures. */
+    const char *why;
     uint64_t epoch, top;
     uint64_t from;           /* the client continues after this message */
     bool recovered;          /* nothing after the position it came with is lost */
@@ -41,6 +43,7 @@ struct sub_options {
 };
 
 struct backfill;
+struct parts;
 struct round;
 
 /* The state that a plain subscription does not need. It is allocated while any of it is set. */
@@ -50,9 +53,10 @@ struct sub_extra {
     struct waiter *parked;               /* sub_start() has not answered yet */
     struct backfill *backfill;           /* what the cursor gets before it goes on in the log */
     struct round *round;                 /* likewise, in a tree; see round.h */
-    struct dun_blob *filter;             /* of messages, see filter.h; NULL: it gets all */
-    struct dun_blob *chan_info;          /* JSON of its token; NULL = none */
-    struct dun_blob *data;               /* JSON for the answer to its subscribe; likewise */
+    struct parts *parts;        /* of a pattern over a feed, in the whole and in each part */
+    struct dun_blob *filter;    /* of messages, see filter.h; NULL: it gets all */
+    struct dun_blob *chan_info; /* JSON of its token; NULL = none */
+    struct dun_blob *data;      /* JSON for the answer to its subscribe; likewise */
 };
 
 struct sub {
@@ -160,6 +164,7 @@ bool sub_wants(const struct sub *sub, const struct store_msg *m);
  * Not with a filter, which the newest may not pass. */
 static inline bool sub_needs_only_newest(const struct sub *sub)
 {
+    if (sub->channel->is_part) return false; /* its messages are of many channels */
     return sub->conflated ||
            (sub->channel->ns->force_recovery_mode != 0 && sub->extra->filter == NULL);
 }
@@ -193,7 +198,9 @@ void sub_fall_behind(struct sub *sub);
 /* ---- for resume*.c and round.c ---- */
 
 struct sub_extra *sub_extra(struct sub *sub); /* sub->extra, for writing */
-void sub_unpark(struct sub *sub);             /* frees sub->extra->parked, if it is set */
+/* Gives @whole, whose struct parts has room, a cursor in the log @name. Fails as sub_create(). */
+bool sub_add_part(struct sub *whole, struct dun_slice name);
+void sub_unpark(struct sub *sub); /* frees sub->extra->parked, if it is set */
 void sub_end_backfill(struct sub *sub);
 void sub_end_round(struct sub *sub);
 void sub_trim_extra(struct sub *sub);              /* frees sub->extra, if none of it is set */

@@ -11,6 +11,7 @@ static dun_err begin_wait(struct hub *h, struct session *s, struct waiter *w, ui
 {
     DUN_ASSERT(!wait_is_pending(w) && w->done != NULL);
     if (s != NULL && !h->serving && !h->stale) return DUN_E_UNREADY;
+    if (w->uncharged) s = NULL;
     if (s != NULL &&
         (session_in_flight(s) >= DUN_CLIENT_COMMANDS_MAX || h->waiting >= DUN_PENDING_MAX))
         return DUN_E_OVERLOADED;

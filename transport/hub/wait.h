@@ -21,6 +21,8 @@ struct waiter {
     struct session *s; /* the session whose limits the wait counts against; may be NULL */
     uint64_t until_ms;
     bool asks_node; /* it waits for a page that the node fetches from an edge's voter */
+    bool
+        uncharged; /* it does not count against a session; a pattern's parts have their own limit */
     /* Called when the wait ends. @ok is false after an error or at the deadline. @page is borrowed,
      * and may be NULL. */
     void (*done)(struct waiter *w, bool ok, const struct log_page *page);

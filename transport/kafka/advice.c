@@ -7,8 +7,9 @@ static const char *const lines[ADVICE_KINDS] = {
         "but the records have keys\" remedy=\"subscribe to TOPIC/KEY; or for one "
         "channel with all records, read the topic in a namespace whose "
         "kafka_channel has no {key}\"",
-    [ADVICE_WILDCARD] = "why=\"a client subscribed to a channel with *, which is no wildcard\" "
-                        "remedy=\"subscribe to the channel of each key\"",
+    [ADVICE_WILDCARD] =
+        "why=\"a client subscribed to a channel with *, which is no wildcard\" "
+        "remedy=\"subscribe to the channel of each key, or set allow_wildcards and write + or #\"",
     [ADVICE_NO_POSITIONS] =
         "why=\"force_recovery has no effect on a channel in which partitions "
         "mix, so its clients lose records when they reconnect\" remedy=\"give "

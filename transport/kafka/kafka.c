@@ -5,6 +5,7 @@
 #include "transport/kafka/consume/refill.h"
 #include "transport/kafka/consume/watch.h"
 #include "transport/kafka/login.h"
+#include "transport/kafka/parts.h"
 #include "transport/kafka/produce/producer.h"
 #include "transport/kafka/value.h"
 
@@ -39,7 +40,9 @@ static dun_err create_store(struct kafka *k)
                              .max_memory = k->options.store_memory,
                              .guard = k->ops.guard};
     randombytes_buf(c.hash_key, sizeof c.hash_key);
-    return store_create(&k->store, &c);
+    dun_err e = store_create(&k->store, &c);
+    k->topics.store = k->store;
+    return e;
 }
 
 static dun_err create_reader(struct kafka *k, char *why, size_t size)
@@ -210,7 +213,29 @@ const struct store *kafka_store(const struct kafka *k)
 bool kafka_find(void *kafka, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
     struct kafka *k = kafka;
+    if (part_is_name(channel)) return parts_find(&k->topics, channel, out);
     return topics_find(&k->topics, channel, epoch, out);
+}
+
+dun_err kafka_layout(void *kafka, struct dun_slice pattern, struct part_layout *out)
+{
+    return parts_layout(&((struct kafka *)kafka)->topics, pattern, out);
+}
+
+void kafka_open(void *kafka, struct dun_slice name)
+{
+    parts_open(&((struct kafka *)kafka)->topics, name);
+}
+
+void kafka_close(void *kafka, struct dun_slice name)
+{
+    parts_close(&((struct kafka *)kafka)->topics, name);
+}
+
+void kafka_complete(void *kafka, const struct log_page *page)
+{
+    const struct kafka *k = kafka;
+    k->ops.completed(k->ops.ctx, page);
 }
 
 void kafka_subscribed(void *kafka, struct dun_slice channel, bool force_recovery)

@@ -16,6 +16,7 @@
 #define DUN_TRANSPORT_KAFKA_KAFKA_H
 
 #include "base/log.h"
+#include "store/part.h"
 #include "store/source.h"
 
 enum {
@@ -56,6 +57,7 @@ struct kafka_rule {
     enum kafka_partitioner partitioner;
     struct kafka_key key;
     bool latest;          /* read from the beginning, for the newest record of every key */
+    bool wildcards;       /* clients may subscribe to patterns; see parts.h */
     bool warn_private;    /* nobody has said that a '#' in a key is to make its channel private */
     bool drop_tombstones; /* else published as null, with the tag deleted=true */
     bool encode_keys;     /* a key that cannot be in a channel's name: base64url, else dropped */
@@ -148,6 +150,11 @@ const struct store *kafka_store(const struct kafka *k);
 bool kafka_find(void *kafka, struct dun_slice channel, uint64_t epoch, struct feed_state *out);
 /* A client has subscribed to @channel; see advice.h. @force_recovery: of its namespace. */
 void kafka_subscribed(void *kafka, struct dun_slice channel, bool force_recovery);
+/* For patterns; see struct hub_feeds. */
+dun_err kafka_layout(void *kafka, struct dun_slice pattern, struct part_layout *out);
+void kafka_open(void *kafka, struct dun_slice name);
+void kafka_close(void *kafka, struct dun_slice name);
+void kafka_complete(void *kafka, const struct log_page *page);
 /* Has the partitions of all topics looked up soon; twice a second at most. Returns a rising number.
  * A place's `confirmed` reaches it once Kafka has answered, and the epoch is up to date. */
 uint64_t kafka_confirm(void *kafka);

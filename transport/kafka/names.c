@@ -426,3 +426,28 @@ bool names_read(const struct names *n, struct dun_slice channel, uint8_t room[DU
     return read_form(n, &n->keyed, channel, room, out) ||
            (n->keyless.count > 0 && read_form(n, &n->keyless, channel, room, out));
 }
+
+enum names_reach names_read_stem(const struct names *n, struct dun_slice stem,
+                                 struct dun_slice *topic)
+{
+    const struct names_form *f = &n->keyed;
+    uint32_t i = 0;
+    *topic = n->topic;
+    for (struct dun_slice value; i < f->open; i++) {
+        const struct names_part *part = &f->parts[i];
+        struct dun_slice rest = stem;
+        if (!take(n, part, false, &rest, &value)) {
+            bool ends_inside =
+                part->type != NAMES_TEXT ||
+                (stem.len < part->len && memcmp(stem.data, n->text + part->at, stem.len) == 0);
+            if (!ends_inside) return NAMES_NO_TOPIC;
+            break;
+        }
+        stem = rest;
+        if (part->type != NAMES_TOPIC) continue;
+        if (!is_topic(value)) return NAMES_NO_TOPIC;
+        *topic = value;
+    }
+    if (i == f->count && stem.len != 0) return NAMES_NO_TOPIC;
+    return topic->len != 0 ? NAMES_ONE_TOPIC : NAMES_ANY_TOPIC;
+}

@@ -98,4 +98,11 @@ struct names_source {
 bool names_read(const struct names *n, struct dun_slice channel, uint8_t room[DUN_CHANNEL_MAX],
                 struct names_source *out);
 
+enum names_reach { NAMES_NO_TOPIC, NAMES_ONE_TOPIC, NAMES_ANY_TOPIC };
+
+/* Which topics may have channels whose names begin with @stem. Sets *@topic if that is one; it borrows
+ * from @stem or from the rule. */
+enum names_reach names_read_stem(const struct names *n, struct dun_slice stem,
+                                 struct dun_slice *topic);
+
 #endif

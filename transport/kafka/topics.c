@@ -42,6 +42,7 @@ dun_err topics_init(struct topics *t, const struct kafka_options *o, char *why, 
     /* Workers ask in turns without a pause, and the reader has to get in between. */
     pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     int no = pthread_rwlock_init(&t->lock, &attr);
+    if (no == 0) no = pthread_mutex_init(&t->parts_lock, NULL);
     DUN_ASSERT(no == 0);
     pthread_rwlockattr_destroy(&attr);
     for (uint32_t i = 0; i < o->rule_count; i++) {
@@ -64,6 +65,9 @@ void topics_deinit(struct topics *t)
         dun_free(topic);
     }
     dun_map_deinit(&t->names);
+    for (uint32_t i = 0; i < PARTS_MAX; i++)
+        part_set_deinit(&t->parts[i]);
+    pthread_mutex_destroy(&t->parts_lock);
     pthread_rwlock_destroy(&t->lock);
 }
 
@@ -96,7 +100,7 @@ static bool same_name(const struct dun_map_node *node, const void *key)
                         DUN_CONTAINER(node, struct topic, node)->name);
 }
 
-static struct topic *get(const struct topics *t, struct dun_slice name)
+struct topic *topics_get(const struct topics *t, struct dun_slice name)
 {
     return DUN_ITEM(dun_map_find(&t->names, hash(name), same_name, &name), struct topic, node);
 }
@@ -104,7 +108,7 @@ static struct topic *get(const struct topics *t, struct dun_slice name)
 struct topic *topics_add(struct topics *t, const char *name, uint32_t rule)
 {
     struct dun_slice s = dun_slice_str(name);
-    struct topic *topic = get(t, s);
+    struct topic *topic = topics_get(t, s);
     if (topic != NULL && !topic->removed) return topic;
     if (t->count == KAFKA_TOPICS_MAX || s.len > NAMES_TOPIC_MAX) return NULL;
     pthread_rwlock_wrlock(&t->lock);
@@ -152,6 +156,24 @@ static bool find_source(const struct topics *t, struct dun_slice channel,
     return false;
 }
 
+dun_err topics_of_pattern(const struct topics *t, struct dun_slice pattern, struct dun_slice *topic)
+{
+    struct dun_slice stem = pattern_stem(pattern), found;
+    char name[NAMES_TOPIC_MAX + 1];
+    uint32_t rule = TOPICS_NONE;
+    for (uint32_t i = 0; i < t->rule_count; i++) {
+        if (!t->rules[i].options->in) continue;
+        enum names_reach reach = names_read_stem(&t->rules[i].names, stem, &found);
+        if (reach == NAMES_ANY_TOPIC) return DUN_E_NAME;
+        if (reach == NAMES_NO_TOPIC || !copy_name(name, found) || topics_match(t, name) != i)
+            continue;
+        if (rule != TOPICS_NONE) return DUN_E_NAME;
+        rule = i;
+        *topic = found;
+    }
+    return rule != TOPICS_NONE && t->rules[rule].options->wildcards ? DUN_OK : DUN_E_UNKNOWN;
+}
+
 static uint32_t partition_of(const struct topics *t, const struct topic *topic,
                              const struct names_source *s)
 {
@@ -197,7 +219,7 @@ static bool is_filled(const struct partition *p)
     return !p->waits && cover_filled(&p->cover);
 }
 
-static bool has_unread_history(const struct topic *topic)
+bool topics_has_unread_history(const struct topic *topic)
 {
     for (uint32_t i = 0; i < topic->partition_count; i++)
         if (!is_filled(&topic->partitions[i])) return true;
@@ -207,7 +229,7 @@ static bool has_unread_history(const struct topic *topic)
 void topics_begin_filling(struct topics *t, struct topic *topic, uint64_t now_ms)
 {
     dun_list_remove(&topic->in_filling);
-    topic->unsure = topic->partition_count > 1 && has_unread_history(topic);
+    topic->unsure = topic->partition_count > 1 && topics_has_unread_history(topic);
     topic->reads_history = topic->unsure && t->rules[topic->rule].options->latest;
     topic->filled_ms = now_ms;
     if (topic->unsure) dun_list_append(&t->filling, &topic->in_filling);
@@ -217,7 +239,8 @@ bool topics_end_filling(struct topics *t, uint64_t now_ms)
 {
     bool any = false;
     DUN_LIST_EACH_SAFE (topic, &t->filling, struct topic, in_filling) {
-        if (has_unread_history(topic) && now_ms - topic->filled_ms < TOPICS_STALL_MS) continue;
+        if (topics_has_unread_history(topic) && now_ms - topic->filled_ms < TOPICS_STALL_MS)
+            continue;
         dun_list_remove(&topic->in_filling);
         pthread_rwlock_wrlock(&t->lock);
         topic->unsure = false;
@@ -233,7 +256,7 @@ bool topics_follow_histories(struct topics *t)
     pthread_rwlock_rdlock(&t->lock);
     for (uint32_t i = 0; i < t->count; i++) {
         struct topic *topic = t->list[i];
-        topic->reads_history = topic->reads_history && has_unread_history(topic);
+        topic->reads_history = topic->reads_history && topics_has_unread_history(topic);
         any |= topic->reads_history;
     }
     pthread_rwlock_unlock(&t->lock);
@@ -247,7 +270,7 @@ static bool is_open(const struct topics *t, const struct topic *topic, uint32_t 
 {
     const struct kafka_rule *rule = t->rules[topic->rule].options;
     if (!rule->latest) return !topic->partitions[at].waits;
-    if (rule->key.kind == KAFKA_KEY_JSON) return !has_unread_history(topic);
+    if (rule->key.kind == KAFKA_KEY_JSON) return !topics_has_unread_history(topic);
     return is_filled(&topic->partitions[at]) && is_filled(&topic->partitions[home]);
 }
 
@@ -258,7 +281,7 @@ bool topics_find(struct topics *t, struct dun_slice channel, uint64_t epoch, str
     if (!find_source(t, channel, room, &source)) return false;
     *out = (struct feed_state){.positions = true};
     pthread_rwlock_rdlock(&t->lock);
-    const struct topic *topic = get(t, source.topic);
+    const struct topic *topic = topics_get(t, source.topic);
     if (topic != NULL && topic->partition_count != 0) {
         uint32_t home = partition_of(t, topic, &source), real = partition_with(topic, epoch);
         uint32_t p = home != TOPICS_NONE && real != TOPICS_NONE ? real : home;
@@ -286,7 +309,7 @@ void topics_subscribed(struct topics *t, struct dun_slice channel, bool force_re
     struct names_source source;
     if (!find_source(t, channel, room, &source)) return;
     pthread_rwlock_rdlock(&t->lock);
-    struct topic *topic = get(t, source.topic);
+    struct topic *topic = topics_get(t, source.topic);
     if (topic != NULL && topic->partition_count != 0) {
         const struct topics_rule *rule = &t->rules[topic->rule];
         bool mixed = partition_of(t, topic, &source) == TOPICS_NONE;
@@ -314,7 +337,7 @@ dun_err topics_source(struct topics *t, struct dun_slice channel, uint64_t epoch
     if (!find_source(t, channel, room, &source)) return DUN_E_UNKNOWN;
     dun_err e = DUN_E_STALE;
     pthread_rwlock_rdlock(&t->lock);
-    struct topic *topic = get(t, source.topic);
+    struct topic *topic = topics_get(t, source.topic);
     if (topic != NULL && topic->partition_count != 0) {
         uint32_t p = partition_with(topic, epoch);
         if (partition_of(t, topic, &source) == TOPICS_NONE) {
@@ -340,7 +363,7 @@ uint32_t topics_target(struct topics *t, struct dun_slice channel, uint8_t room[
         if (!r->has_pattern) return i;
         /* Of a pattern, only topics that Kafka has: clients must not invent them. */
         pthread_rwlock_rdlock(&t->lock);
-        const struct topic *topic = get(t, out->topic);
+        const struct topic *topic = topics_get(t, out->topic);
         bool known = topic != NULL && !topic->removed;
         pthread_rwlock_unlock(&t->lock);
         if (known) return i;
@@ -353,7 +376,7 @@ uint64_t topics_epoch(void *topics, const char *topic, int32_t partition)
     struct topics *t = topics;
     uint64_t epoch = 0;
     pthread_rwlock_rdlock(&t->lock);
-    const struct topic *found = get(t, dun_slice_str(topic));
+    const struct topic *found = topics_get(t, dun_slice_str(topic));
     if (found != NULL && partition >= 0 && (uint32_t)partition < found->partition_count)
         epoch = found->partitions[partition].epoch;
     pthread_rwlock_unlock(&t->lock);
@@ -365,7 +388,7 @@ uint64_t topics_position(void *topics, const char *topic, int32_t partition)
     struct topics *t = topics;
     uint64_t position = 0;
     pthread_rwlock_rdlock(&t->lock);
-    const struct topic *found = get(t, dun_slice_str(topic));
+    const struct topic *found = topics_get(t, dun_slice_str(topic));
     if (found != NULL && partition >= 0 && (uint32_t)partition < found->partition_count)
         position = found->partitions[partition].cover.position;
     pthread_rwlock_unlock(&t->lock);

@@ -107,6 +107,10 @@ struct topics {
     uint32_t ignored, unmatched; /* see struct kafka_status */
     _Atomic uint64_t questions;  /* calls of kafka_confirm() */
     struct dun_list filling;     /* the topics that are `unsure`; the reader's own */
+    /* The open parts of patterns, by their partitions; see parts.h. */
+    struct part_set parts[PARTS_MAX];
+    pthread_mutex_t parts_lock;
+    const struct store *store; /* the feeds', whose key the sets hash with */
 };
 
 /* @o must live as long. Errors: DUN_E_CONFIG; @why says what is wrong, and what to do. */
@@ -120,6 +124,15 @@ uint32_t topics_match(const struct topics *t, const char *name);
 struct topic *topics_add(struct topics *t, const char *name, uint32_t rule);
 /* Frees its place in the list. The same thread only. */
 void topics_remove(struct topics *t, struct topic *topic);
+
+/* These two need the lock. */
+struct topic *topics_get(const struct topics *t, struct dun_slice name); /* or NULL */
+bool topics_has_unread_history(const struct topic *topic);
+
+/* The topic that has all channels which @pattern can match. It borrows from @pattern or from the
+ * configuration. Errors: as hub_feeds.layout. */
+dun_err topics_of_pattern(const struct topics *t, struct dun_slice pattern,
+                          struct dun_slice *topic) DUN_MUST_USE;
 
 /* Copies what the lock guards of a partition. false: the topic has no such partition now, or is not
  * being read. */

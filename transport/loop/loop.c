@@ -1,5 +1,6 @@
 /* transport/loop/loop.c: see the header. */
 #include "base/clock.h"
+#include "store/part.h"
 #include "transport/loop/admin_loop.h"
 #include "transport/loop/backends.h"
 #include "transport/loop/core.h"
@@ -70,6 +71,7 @@ static void list_namespaces(const struct loop_config *c, struct loop_namespaces 
     for (out->count = 0; out->count < o->namespace_count; out->count++)
         out->at[out->count] = hub_namespace_store(&o->namespaces[out->count]);
     out->at[out->count++] = tickets_namespace; /* for the other peers, if this one has no TLS */
+    if (c->feeds != NULL) out->at[out->count++] = part_namespace; /* for an edge's cache */
 }
 
 static dun_err create_store(struct loop *l)

@@ -53,7 +53,7 @@ struct loop_namespaces {
     uint64_t hash; /* loop_config.namespaces_hash */
     struct credentials credentials;
     uint32_t count;
-    struct store_namespace at[DUN_NAMESPACES_MAX + 1];
+    struct store_namespace at[STORE_NAMESPACES_MAX];
 };
 
 struct loop_packet {

@@ -20,7 +20,7 @@ void sampler_deinit(struct sampler *s)
 
 static void add_message(struct sampler *s, const struct store_msg *m)
 {
-    if (s->busiest != NULL && m != NULL && m->channel_len > 0)
+    if (s->busiest != NULL && m != NULL && m->channel_len > 0 && !m->is_alias)
         busiest_add(s->busiest, dun_slice(m->channel, m->channel_len));
 }
 

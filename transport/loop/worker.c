@@ -79,7 +79,7 @@ static void count(struct worker *w)
     worker_ops_count_bad(&w->ops, h);
     counter_set(c, COUNTER_CLIENTS, h->client_count);
     counter_set(c, COUNTER_SUBSCRIPTIONS, h->sub_count);
-    counter_set(c, COUNTER_CHANNELS, h->channels.count);
+    counter_set(c, COUNTER_CHANNELS, hub_channel_count(h));
     struct pattern_logs_stats patterns = pattern_logs_stats(h->sources.trees.patterns);
     counter_set(c, COUNTER_PATTERNS, patterns.open);
     counter_set(c, COUNTER_PATTERN_BYTES, patterns.bytes);

@@ -116,6 +116,7 @@ static void list_channels(const struct hub *h, struct dun_slice pattern, struct 
     for (const struct dun_map_node *n = NULL; (n = dun_map_next(&h->channels, n)) != NULL;) {
         const struct hub_channel *c = DUN_CONTAINER(n, const struct hub_channel, node);
         struct dun_slice name = hub_channel_name(c);
+        if (c->is_part) continue;
         if (!matches(pattern, name) && (unescaped.len == pattern.len || !matches(unescaped, name)))
             continue;
         row_write_channel(&l->rows,
@@ -252,11 +253,13 @@ static void sample_channels(const struct hub *h, bool with_history, struct list 
 {
     const struct hub_channel *c = NULL;
     size_t rows = sample_rows(h);
-    if (rows > h->channels.count) rows = h->channels.count;
+    if (rows > hub_channel_count(h)) rows = hub_channel_count(h);
     if (with_history) sample_history(h, l);
-    l->omitted += h->channels.count - rows;
+    l->omitted += hub_channel_count(h) - rows;
     for (; rows > 0; rows--) {
-        c = hub_next(h, c);
+        do
+            c = hub_next(h, c);
+        while (c->is_part);
         row_write_channel(&l->rows, &(struct row_channel){.name = hub_channel_name(c),
                                                           .subscribers = c->sub_count});
         (void)list_added(l);
@@ -311,7 +314,7 @@ static void tell_info(const struct hub *h, struct dun_slice key, query_local_emi
             if (s->settled && s->proto->identify != NULL) add_user(&users, s, key);
     struct query_part part = {.client_count = h->client_count,
                               .sub_count = h->sub_count,
-                              .channel_count = h->channels.count,
+                              .channel_count = hub_channel_count(h),
                               .uptime_s = st.uptime_s,
                               .version = dun_slice_str(h->options->version),
                               .users = distinct_hashes(&users),

@@ -55,9 +55,18 @@ const char *explain_missing_feature(const struct hub *h, struct dun_slice channe
     return out;
 }
 
-const char *explain_tree_refusal(struct dun_slice channel, enum rights_right right, dun_err e)
+const char *explain_pattern_refusal(const struct hub *h, struct dun_slice channel,
+                                    enum rights_right right, dun_err e)
 {
-    enum pattern_kind kind = pattern_kind_of(channel);
+    const struct hub_namespace *ns = e == DUN_OK ? NULL : hub_ns(h, channel);
+    if (ns == NULL) return NULL;
+    enum pattern_kind kind = hub_pattern_kind(ns, channel);
+    bool subscribes = right == RIGHTS_SUBSCRIBE;
+    if (e == DUN_E_DENIED && subscribes && hub_source_feeds(ns->source) && !ns->allow_wildcards &&
+        pattern_kind_in_feed(channel) == PATTERN_VALID)
+        return "+ and # are wildcards only if the namespace has allow_wildcards: true";
+    if (e == DUN_E_NAME && kind == PATTERN_VALID && subscribes)
+        return "a pattern must name one Kafka topic before its first wildcard, as in /TOPIC/#";
     if (e == DUN_E_NAME && kind > PATTERN_VALID) return pattern_mistake_text(kind);
     if (e == DUN_E_NAME)
         return right == RIGHTS_PUBLISH ? "a publish needs the name of one channel, without + or #"

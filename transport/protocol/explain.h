@@ -17,7 +17,8 @@ const char *explain_missing_feature(const struct hub *h, struct dun_slice channe
                                     enum rights_right right, char out[EXPLAIN_SIZE]);
 
 /* For the error @e of access_decide() about @channel. NULL unless it concerns a tree or a pattern. */
-const char *explain_tree_refusal(struct dun_slice channel, enum rights_right right, dun_err e);
+const char *explain_pattern_refusal(const struct hub *h, struct dun_slice channel,
+                                    enum rights_right right, dun_err e);
 /* For the result of a backend's publish, when the channel's name is no longer at hand. */
 const char *explain_publish_error(dun_err e);
 /* For an error of history_ask(). */

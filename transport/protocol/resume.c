@@ -2,6 +2,7 @@
 #include "transport/protocol/resume.h"
 
 #include "transport/codec/json.h"
+#include "transport/hub/parts.h"
 
 static const struct dun_slice unknown = {(const uint8_t *)"?", 1};
 
@@ -14,20 +15,26 @@ size_t resume_size(struct dun_slice channel)
     return size;
 }
 
+bool resume_fits(const struct session *s)
+{
+    size_t size = 0;
+    for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
+        size += resume_size(hub_channel_name(sub->channel)) + parts_text_size(sub);
+    return size <= RESUME_MAX;
+}
+
 void resume_write(const struct session *s, struct dun_buf *out)
 {
     size_t start = out->len;
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub)) {
-        char epoch[SUB_EPOCH_MAX];
         if (!sub_gets_gaps(sub) || !sub->numbered || sub->extra->parked != NULL) continue;
         if (out->len - start > RESUME_MAX) return;
         if (out->len > start) dun_buf_byte(out, ',');
-        sub_epoch_text(sub->epoch, epoch);
         http_encode(out, hub_channel_name(sub->channel));
         dun_buf_byte(out, ':');
-        dun_buf_str(out, epoch);
+        uint64_t offset = parts_write_position(sub, out);
         dun_buf_byte(out, ':');
-        dun_buf_u64(out, sub->seq);
+        dun_buf_u64(out, offset);
     }
 }
 

@@ -12,6 +12,8 @@ enum { RESUME_MAX = 4096 /* bytes; it has to pass the limits of balancers on one
 
 /* What a channel adds to a token, at most. */
 size_t resume_size(struct dun_slice channel);
+/* Whether the token of @s will always fit. That of a Kafka pattern grows with its partitions. */
+bool resume_fits(const struct session *s);
 /* Appends the token for the subscriptions of @s that have a position in a history. */
 void resume_write(const struct session *s, struct dun_buf *out);
 /* Sends it as the id of the Server-Sent Event that follows; an empty id if it is over RESUME_MAX.

@@ -1,6 +1,8 @@
 /* transport/source/feed.c: see the header. */
 #include "transport/source/feed.h"
 
+#include "base/alloc.h"
+#include "store/part_values.h"
 #include "transport/source/replicated.h"
 
 enum { POLL_MS = 20 };
@@ -81,13 +83,39 @@ static uint64_t skip_superseded(const struct hub_feeds *f, const struct log_quer
     return seq > q->seq ? seq : q->seq;
 }
 
+/* Returns false if @name is no layout. */
+static bool read_layout(const struct hub_feeds *f, struct dun_slice name, struct part_layout *out)
+{
+    struct part part;
+    return f->layout != NULL && part_parse(name, &part) && part.is_layout &&
+           f->layout(f->ctx, part.pattern, out) == DUN_OK;
+}
+
+static uint32_t feed_read(const struct log_source *s, const struct log_query *q,
+                          const struct log_range *range, struct store_msg **out)
+{
+    struct part_layout layout;
+    if (!read_layout(feeds_of(s), q->channel, &layout)) return log_read(s, q, range, out);
+    if (layout.count == 0 || layout.epochs[0] != range->epoch || range->after != 0 ||
+        range->last == 0 || range->count_max == 0)
+        return 0;
+    out[0] = part_layout_message(q->channel, &layout);
+    return 1;
+}
+
 static enum log_verdict feed_locate(const struct log_source *s, const struct log_query *q,
                                     struct log_span *out)
 {
     const struct hub_feeds *f = feeds_of(s);
     struct store_position stored = store_position(f->store, q->group, q->channel);
     struct feed_state at;
+    struct part_layout layout;
     *out = (struct log_span){0};
+    if (read_layout(f, q->channel, &layout)) {
+        if (layout.count == 0) return LOG_RETRY;
+        out->pos = (struct store_position){.epoch = layout.epochs[0], .seq = 1, .first_seq = 1};
+        return LOG_HELD;
+    }
     if (!find_log(f, q, &stored, &at)) return LOG_RETRY;
     out->pos = position_in_log(f, q, stored, &at);
     out->pos.end_seq = at.end;
@@ -161,10 +189,37 @@ void feed_source_tick(struct feed_source *f, uint64_t now_ms)
         if (now_ms - w->since_ms >= BARRIER_MS) end_sync(f, w);
 }
 
+/* The values are in memory, so the page is made at once. */
+static dun_err fetch_values(struct log_source *s, struct dun_slice name,
+                            const struct log_range *range, uint64_t id)
+{
+    struct log_query q = {.channel = name, .group = log_group_of(s, name), .trust = LOG_PLACED};
+    struct log_span span;
+    struct part part;
+    if (range->round != LOG_ROUND_VALUES || !part_parse(name, &part) || part.is_layout)
+        return DUN_E_MALFORMED;
+    s->host->lock(s->host->ctx, q.group);
+    enum log_verdict verdict = feed_locate(s, &q, &span);
+    s->host->unlock(s->host->ctx, q.group);
+    /* An edge may come from a voter that had read further, and knew newer values. */
+    if (verdict != LOG_HELD || (span.pos.epoch == range->epoch && span.pos.seq < range->last))
+        return DUN_E_UNREADY;
+    struct store_msg **msgs = dun_malloc(PART_VISITS_MAX * sizeof(struct store_msg *));
+    struct log_page page = {.position = {.epoch = span.pos.epoch}};
+    if (span.pos.epoch == range->epoch) page = part_values(s, name, range, msgs);
+    page.cookie = id;
+    feeds_of(s)->complete(feeds_of(s)->ctx, &page);
+    while (page.count != 0)
+        store_msg_unref(msgs[--page.count]);
+    dun_free(msgs);
+    return DUN_OK;
+}
+
 static dun_err feed_fetch(struct log_source *s, struct dun_slice channel,
                           const struct log_range *range, uint64_t id)
 {
     const struct hub_feeds *f = feeds_of(s);
+    if (range->round != LOG_NO_ROUND) return fetch_values(s, channel, range, id);
     return f->refill(f->ctx, id, channel, range->epoch, range->after, range->last,
                      range->bytes_max);
 }
@@ -174,14 +229,30 @@ static void feed_cancel(struct log_source *s, uint64_t id)
     if (feeds_of(s)->cancel_refill != NULL) feeds_of(s)->cancel_refill(feeds_of(s)->ctx, id);
 }
 
+static bool feed_open(struct log_source *s, struct dun_slice name, uint64_t id)
+{
+    (void)id;
+    if (part_is_name(name) && feeds_of(s)->open != NULL) feeds_of(s)->open(feeds_of(s)->ctx, name);
+    return false;
+}
+
+static void feed_close(struct log_source *s, struct dun_slice name, uint64_t id)
+{
+    (void)id;
+    if (part_is_name(name) && feeds_of(s)->close != NULL)
+        feeds_of(s)->close(feeds_of(s)->ctx, name);
+}
+
 void feed_source_init(struct feed_source *f, struct log_host *host, const struct hub_feeds *feeds)
 {
     static const struct log_source_ops ops = {.exists = feed_exists,
                                               .locate = feed_locate,
-                                              .read = log_read,
+                                              .read = feed_read,
                                               .sync = feed_sync,
                                               .fetch = feed_fetch,
-                                              .cancel = feed_cancel};
+                                              .cancel = feed_cancel,
+                                              .open = feed_open,
+                                              .close = feed_close};
     f->log = (struct log_source){.ops = &ops,
                                  .host = host,
                                  .store = feeds->store,

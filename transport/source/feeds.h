@@ -11,6 +11,7 @@
 #define DUN_TRANSPORT_SOURCE_FEEDS_H
 
 #include "base/buf.h"
+#include "store/part.h"
 #include "store/source.h"
 
 struct hub_publish;
@@ -40,6 +41,17 @@ struct hub_feeds {
                       uint64_t after, uint64_t last, size_t bytes_max);
     /* Nobody waits for the answer to refill() @id any more; it may still come. May be NULL. */
     void (*cancel_refill)(void *ctx, uint64_t id);
+    /* ---- for patterns (store/part.h); all are NULL if the sources have none ---- */
+    /* The partitions of the topic of @pattern. @out may be NULL. Errors: DUN_E_UNKNOWN no topic that
+     * allows patterns has such channels; DUN_E_NAME several topics may have some. */
+    dun_err (*layout)(void *ctx, struct dun_slice pattern, struct part_layout *out);
+    /* The log of the part @name gets messages while it has been opened more often than closed. The
+     * caller holds no lock of a group. */
+    void (*open)(void *ctx, struct dun_slice name);
+    void (*close)(void *ctx, struct dun_slice name);
+    /* Responds to a fetch with @page, in the way of refill(). */
+    void (*complete)(void *ctx, const struct log_page *page);
+    /* ---- for channels and patterns ---- */
     /* A client has subscribed to @channel, so that operators can be warned of one that will not
      * work as expected. @force_recovery: of its namespace. May be NULL. */
     void (*subscribed)(void *ctx, struct dun_slice channel, bool force_recovery);

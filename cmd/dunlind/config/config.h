@@ -83,7 +83,7 @@ struct config_kafka {
     struct config_feed feeds[DUN_NAMESPACES_MAX];
     /* Made by config_finish(), for config_kafka(). */
     char *broker_list;
-    struct store_namespace kept[DUN_NAMESPACES_MAX + 1];
+    struct store_namespace kept[STORE_NAMESPACES_MAX];
     uint32_t kept_count;
 };
 

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_option.h"
 #ifdef DUN_KAFKA
+#include "store/part.h"
 #include "transport/kafka/conf.h"
 #endif
 
@@ -23,16 +24,22 @@ static bool is_root(const struct config *c, uint32_t n)
 }
 
 /* Clients can resume without further configuration, unless it says that there is no history. */
-static void set_root_defaults(struct config *c, uint32_t n)
+static void set_history_defaults(struct config *c, uint32_t n)
 {
     struct hub_namespace *ns = &c->namespaces[n];
     bool size = option_is_given(c, n, "history_size"), ttl = option_is_given(c, n, "history_ttl");
     bool none = (size && ns->store.history_size == 0) || (ttl && ns->store.history_ttl_ms == 0);
-    if (!option_is_given(c, n, "allow_subscribe_for_client")) ns->allow_subscribe_for_client = true;
-    if (none || ns->source == HUB_SOURCE_OUT) return;
+    if (none || ns->latest || ns->source == HUB_SOURCE_OUT) return;
     if (!size) ns->store.history_size = 100;
     if (!ttl) ns->store.history_ttl_ms = 5 * 60 * 1000;
     if (!option_is_given(c, n, "force_recovery")) ns->force_recovery = true;
+}
+
+static void set_root_defaults(struct config *c, uint32_t n)
+{
+    if (!option_is_given(c, n, "allow_subscribe_for_client"))
+        c->namespaces[n].allow_subscribe_for_client = true;
+    set_history_defaults(c, n);
 }
 
 /* Options that are on, though the direction leaves them nothing to do. */
@@ -129,9 +136,26 @@ static void finish_keys(struct config *c, uint32_t n)
             "remove one of the two");
 }
 
+/* A pattern is read with positions, so it needs what its namespace needs for those. */
+static void finish_wildcards(struct config *c, uint32_t n)
+{
+    struct hub_namespace *ns = &c->namespaces[n];
+    if (!ns->allow_wildcards) return;
+    if (ns->source == HUB_SOURCE_OUT) {
+        option_refuse(c, n, "allow_wildcards", "only writes to Kafka; write kafka_direction: both");
+        return;
+    }
+    set_history_defaults(c, n);
+    if (!hub_namespace_has_history(ns))
+        option_refuse(c, n, "allow_wildcards",
+                      "keeps no history; remove the 0 of history_size or history_ttl");
+    ns->store.indexed = ns->latest;
+}
+
 static void finish_records(struct config *c, uint32_t n)
 {
     finish_latest(c, n);
+    finish_wildcards(c, n);
     finish_payload(c, n);
     finish_keys(c, n);
 }
@@ -158,6 +182,7 @@ static struct kafka_rule rule_of(const struct config *c, uint32_t n, const char 
                            .partitioner = partitioner_of(c, n),
                            .key = {(enum kafka_key_kind)f->key, f->key_field},
                            .latest = f->latest,
+                           .wildcards = ns->allow_wildcards,
                            .warn_private = !option_is_given(c, n, "kafka_private_keys") &&
                                            !ns->allow_user_limited_channels,
                            .drop_tombstones = f->drop_tombstones != 0,
@@ -378,6 +403,7 @@ static void fill_kept(struct config *c)
 {
     struct config_kafka *k = &c->kafka;
     k->kept[k->kept_count++] = (struct store_namespace){0};
+    k->kept[k->kept_count++] = part_namespace;
     for (uint32_t n = 0; n < c->namespace_count; n++)
         if (hub_source_feeds(c->namespaces[n].source))
             k->kept[k->kept_count++] = hub_namespace_store(&c->namespaces[n]);

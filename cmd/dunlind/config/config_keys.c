@@ -196,7 +196,7 @@ static const struct key ns_keys[] = {
      NULL},
     {"allow_presence_for_anonymous", BOOL, AT(allow_presence_for_anonymous), 0, 0, NULL, KEY_LIVE,
      NULL},
-    {"allow_wildcards", BOOL, AT(allow_wildcards), 0, 0, NULL, KEY_LIVE, NULL},
+    {"allow_wildcards", BOOL, AT(allow_wildcards), 0, 0, NULL, KEY_HISTORY, NULL},
 #undef AT
 #define AT(member) offsetof(struct config_tree, member)
     {"subscribe_patterns", LIST, AT(subscribe), 0, CONFIG_LIST_MAX, NULL,

@@ -210,7 +210,8 @@ static void print_namespace(const struct config *c, struct dun_buf *out, uint32_
         const struct key *k = &config_options.at[i];
         size_t from = out->len;
         if (config_is_kafka(k) && ns->source == HUB_SOURCE_CLUSTER) continue;
-        if ((k->flags & KEY_TREE) != 0 && !hub_namespace_is_tree(ns)) continue;
+        if ((k->flags & KEY_TREE) != 0 && !hub_namespace_is_tree(ns) && !ns->allow_wildcards)
+            continue;
         dun_buf_str(out, "    ");
         print_named(out, k, k->name, config_option_at(c, index, k), true);
         print_source(out, from, &c->namespace_sources[index][i]);

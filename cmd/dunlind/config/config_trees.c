@@ -8,6 +8,13 @@ enum { HISTORY_SIZE = 1000, DAY_MS = 24 * 3600 * 1000 };
 
 #define ONLY_IN_TREES "is no tree; a tree's name begins with '@', as in \"@devices\""
 
+/* This runs before the keys for Kafka are finished, which set the namespace's source. */
+static bool has_topics(const struct config *c, uint32_t n)
+{
+    return c->kafka.feeds[n].topic != NULL ||
+           strcmp(c->namespaces[n].store.name, STORE_NAMESPACE_SLASH) == 0;
+}
+
 static void set_defaults(struct config *c, uint32_t n)
 {
     struct hub_namespace *ns = &c->namespaces[n];
@@ -38,12 +45,15 @@ static void refuse_what_trees_lack(struct config *c, uint32_t n)
     }
 }
 
-/* NULL if @entry is a name or a pattern in the tree @ns. */
+/* NULL if @entry is a name or a pattern in @ns. */
 static const char *mistake_in(const struct hub_namespace *ns, const char *entry)
 {
     struct dun_buf name = {0};
-    dun_buf_printf(&name, "%s:%s", ns->store.name, entry);
-    enum pattern_kind kind = pattern_kind_of(dun_buf_view(&name));
+    bool slash = strcmp(ns->store.name, STORE_NAMESPACE_SLASH) == 0;
+    if (slash && entry[0] != '/') return "write the whole name, as in /TOPIC/KEY";
+    if (!slash) dun_buf_printf(&name, "%s:", ns->store.name);
+    dun_buf_str(&name, entry);
+    enum pattern_kind kind = hub_pattern_kind(ns, dun_buf_view(&name));
     size_t len = name.len;
     dun_buf_deinit(&name);
     if (kind > PATTERN_VALID) return pattern_mistake_text(kind);
@@ -61,8 +71,11 @@ static struct hub_patterns take_patterns(struct config *c, uint32_t n, const cha
     const struct hub_namespace *ns = &c->namespaces[n];
     struct hub_patterns patterns = {0};
     _Static_assert((int)CONFIG_LIST_MAX <= (int)HUB_PATTERNS_MAX, "each entry has a place");
-    if (list->count != 0 && !hub_namespace_is_tree(ns)) {
-        option_refuse(c, n, option, ONLY_IN_TREES);
+    if (list->count != 0 && !hub_namespace_is_tree(ns) &&
+        !(has_topics(c, n) && ns->allow_wildcards)) {
+        option_refuse(c, n, option,
+                      has_topics(c, n) ? "has no patterns; write allow_wildcards: true"
+                                       : ONLY_IN_TREES);
         return patterns;
     }
     for (uint32_t i = 0; i < list->count; i++) {
@@ -85,7 +98,7 @@ void config_finish_trees(struct config *c)
         if (hub_namespace_is_tree(ns)) {
             set_defaults(c, n);
             refuse_what_trees_lack(c, n);
-        } else if (ns->allow_wildcards) {
+        } else if (ns->allow_wildcards && !has_topics(c, n)) {
             option_refuse(c, n, "allow_wildcards", ONLY_IN_TREES);
         }
     }

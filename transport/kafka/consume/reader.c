@@ -12,6 +12,7 @@
 #include "transport/kafka/consume/spent.h"
 #include "transport/kafka/key.h"
 #include "transport/kafka/partitioner.h"
+#include "transport/kafka/parts.h"
 #include "transport/kafka/produce/producer.h"
 
 #include <sodium.h>
@@ -19,6 +20,7 @@
 enum {
     READER_BATCH = 1024, /* records; a worker writes to its clients only between batches */
     READER_BATCH_BYTES = 1 << 20,
+    READER_ALIASES = 8 * READER_BATCH, /* with more, a batch ends early */
     READER_PART = 128,
     READER_WAIT_MS = 100,
     READER_TRIM_MS = 1000,
@@ -75,6 +77,7 @@ struct reader {
     struct store_msg *msgs[READER_BATCH];
     uint32_t msg_count;
     size_t msg_bytes;
+    struct parts_batch aliases;
 };
 
 /* ---- one record ---- */
@@ -222,10 +225,16 @@ static bool is_superseded(struct reader *r, const struct partition *p,
     return verdict == LATEST_SUPERSEDED;
 }
 
-/* Adds @m to the store. false: it is not to be delivered, for example because it is known already,
- * or its key has left the partition. */
-static bool ingest_message(struct reader *r, struct partition *p, const rd_kafka_message_t *record,
-                           const struct names_channel *channel, struct store_msg *m)
+enum ingested {
+    INGESTED,
+    NOT_FOR_CHANNEL, /* for example, it is known already, or its key has left the partition */
+    SUPERSEDED       /* nor is it for patterns, whose readers would take it for the newest */
+};
+
+/* Adds @m to the store. */
+static enum ingested ingest_message(struct reader *r, struct partition *p,
+                                    const rd_kafka_message_t *record,
+                                    const struct names_channel *channel, struct store_msg *m)
 {
     struct topic *t = p->topic;
     const struct topics_rule *rule = &r->topics->rules[t->rule];
@@ -243,10 +252,10 @@ static bool ingest_message(struct reader *r, struct partition *p, const rd_kafka
         source.runs = &r->runs;
         source.written_ms = record_time_ms(record);
     }
-    if (!place(t, p, record, mixed, m)) return false;
+    if (!place(t, p, record, mixed, m)) return NOT_FOR_CHANNEL;
     struct latest_record newest = {.msg = m, .group = group, .source = &source};
-    if (keyed && latest && is_superseded(r, p, record, &newest)) return false;
-    return store_ingest(r->store, group, m, &source) == DUN_OK;
+    if (keyed && latest && is_superseded(r, p, record, &newest)) return SUPERSEDED;
+    return store_ingest(r->store, group, m, &source) == DUN_OK ? INGESTED : NOT_FOR_CHANNEL;
 }
 
 static void take_record(struct reader *r, struct topic *t, struct partition *p,
@@ -279,7 +288,11 @@ static void take_record(struct reader *r, struct topic *t, struct partition *p,
     if (dropped != KAFKA_DROPS) count_drop(r, t, record, dropped);
     if (m == NULL) return;
     m->time_ms = time_ms;
-    if (!ingest_message(r, p, record, &channel, m)) {
+    enum ingested outcome = ingest_message(r, p, record, &channel, m);
+    if (rule->options->wildcards && outcome != SUPERSEDED)
+        parts_match(r->topics, p, (uint64_t)record->offset + 1, m, r->store,
+                    r->options->first_group, &r->aliases);
+    if (outcome != INGESTED) {
         store_msg_unref(m);
         return;
     }
@@ -401,10 +414,12 @@ static size_t read_part(struct reader *r, size_t max, int wait_ms)
     if (count <= 0) return 0;
     r->wall_ms = dun_clock_wall_ms();
     r->now_ms = r->clock_base_ms + dun_clock_mono_ms();
+    pthread_mutex_lock(&r->topics->parts_lock);
     for (ssize_t i = 0; i < count; i++) {
         take(r, records[i]);
         r->read_bytes += spent_add(&r->spent, records[i]);
     }
+    pthread_mutex_unlock(&r->topics->parts_lock);
     return (size_t)count;
 }
 
@@ -414,7 +429,8 @@ static void read_batch(struct reader *r)
 {
     /* A whole part would wait for its last record, so only the first one is waited for. */
     size_t count = read_part(r, 1, READER_WAIT_MS), more = count;
-    while (more > 0 && count < READER_BATCH && r->read_bytes < READER_BATCH_BYTES) {
+    while (more > 0 && count < READER_BATCH && r->read_bytes < READER_BATCH_BYTES &&
+           r->aliases.count < READER_ALIASES) {
         more = read_part(r, READER_PART - count % READER_PART, 0);
         count += more;
     }
@@ -423,7 +439,10 @@ static void read_batch(struct reader *r)
     fetch_took(r->fetch, r->queue, count, r->read_bytes);
     if (r->nudge != NULL) nudge_read(r->nudge, r->read_bytes);
     if (r->msg_count != 0) r->ops->deliver(r->ops->ctx, r->msgs, r->msg_count, r->msg_bytes);
+    if (r->aliases.count != 0)
+        r->ops->deliver(r->ops->ctx, r->aliases.msgs, r->aliases.count, r->aliases.bytes);
     r->read_bytes = r->msg_bytes = r->msg_count = 0;
+    r->aliases.bytes = r->aliases.count = 0;
     spent_free(&r->spent, count > 0 ? fetch_is_unpacking : NULL);
 }
 
@@ -611,6 +630,7 @@ void reader_destroy(struct reader *r)
         if (plan->what == READER_FORGET) rd_kafka_topic_destroy(plan->handle);
         dun_free(plan);
     }
+    dun_free(r->aliases.msgs);
     seen_destroy(r->seen);
     store_runs_clear(&r->runs);
     latest_clear(&r->latest);

@@ -10,6 +10,7 @@
 #include "transport/kafka/consume/scan.h"
 #include "transport/kafka/consume/seen.h"
 #include "transport/kafka/consume/spent.h"
+#include "transport/kafka/parts.h"
 
 #include <sodium.h>
 #include <time.h>
@@ -69,10 +70,17 @@ struct refill {
     struct trouble trouble; /* with making the client */
 };
 
+static dun_err source_of(struct refill *f, struct dun_slice name, uint64_t epoch,
+                         struct topics_source *out)
+{
+    return part_is_name(name) ? parts_source(f->topics, name, epoch, out)
+                              : topics_source(f->topics, name, epoch, out);
+}
+
 dun_err refill_ask(struct refill *f, const struct kafka_refill *q)
 {
     struct topics_source source;
-    dun_err e = topics_source(f->topics, q->channel, q->epoch, &source);
+    dun_err e = source_of(f, q->channel, q->epoch, &source);
     if (e != DUN_OK) return e;
     struct scan_job *j = scan_job_create(q->channel);
     j->cookie = q->cookie;
@@ -118,8 +126,7 @@ void refill_cancel(struct refill *f, uint64_t cookie)
 static bool find_source(struct refill *f, const struct scan_job *j, struct topics_source *out)
 {
     struct partition p;
-    return topics_source(f->topics, dun_slice(j->channel, j->channel_len), j->epoch, out) ==
-               DUN_OK &&
+    return source_of(f, scan_job_channel(j), j->epoch, out) == DUN_OK &&
            topics_look(f->topics, out->topic, out->partition, &p);
 }
 
@@ -344,7 +351,8 @@ static void queue_job(struct refill *f, struct scan_job *j)
         l = dun_calloc(1, sizeof *l);
         l->source = source;
         l->keys_before = REFILL_KEYS_BEFORE;
-        l->scan = (struct scan){.reply = reply, .overdue = continue_overdue, .ctx = f};
+        l->scan = (struct scan){
+            .reply = reply, .overdue = continue_overdue, .ctx = f, .store = f->topics->store};
         randombytes_buf(l->scan.hash_key, sizeof l->scan.hash_key);
         if (topics_look(f->topics, source.topic, source.partition, &p) && p.low > 0)
             l->low = (uint64_t)p.low;

@@ -13,6 +13,7 @@ _Static_assert(SCAN_HASH_KEY_SIZE == crypto_shorthash_KEYBYTES, "one key");
 struct scan_channel {
     struct dun_map_node node;
     struct dun_list jobs;
+    struct dun_slist_node in_matches; /* of the present record */
 };
 
 static uint64_t hash_of(const struct scan *s, struct dun_slice channel)
@@ -42,6 +43,9 @@ static void join_pass(struct scan *s, struct scan_job *j)
     if (j->joined == NULL) {
         j->joined = dun_calloc(1, sizeof *j->joined);
         dun_map_insert(&s->channels, &j->joined->node, hash_of(s, scan_job_channel(j)));
+        struct part part;
+        if (part_parse(scan_job_channel(j), &part))
+            part_set_add(&s->parts, s->store, &part, j->joined);
     }
     dun_list_append(&j->joined->jobs, &j->in_channel);
     if (j->last < s->review_at) s->review_at = j->last;
@@ -54,6 +58,8 @@ static void leave_pass(struct scan *s, struct scan_job *j)
     j->joined = NULL;
     dun_list_remove(&j->in_channel);
     if (!dun_list_empty(&c->jobs)) return;
+    struct part part;
+    if (part_parse(scan_job_channel(j), &part)) part_set_remove(&s->parts, &part);
     dun_map_remove(&s->channels, &c->node);
     dun_free(c);
 }
@@ -142,20 +148,46 @@ static bool needs(const struct scan_job *j, uint64_t seq)
     return (j->after < seq || DUN_MUTATE(MUTATION_SHARED_REPEATS)) && seq <= j->last;
 }
 
-bool scan_wants(const struct scan *s, struct dun_slice channel, uint64_t offset)
+static bool is_needed(const struct scan_channel *c, uint64_t seq)
 {
-    const struct scan_channel *c = find_channel(s, channel);
-    if (c == NULL || offset < s->position) return false;
     DUN_LIST_EACH (j, &c->jobs, const struct scan_job, in_channel)
-        if (needs(j, offset + 1)) return true;
+        if (needs(j, seq)) return true;
     return false;
 }
 
-void scan_take(struct scan *s, struct store_msg *m)
+struct matches {
+    uint64_t seq;
+    struct dun_slist parts; /* that need the record */
+};
+
+static void note_match(void *matches, void *part)
 {
-    struct scan_channel *c = find_channel(s, dun_slice(m->channel, m->channel_len));
+    struct matches *m = matches;
+    struct scan_channel *c = part;
+    if (is_needed(c, m->seq)) dun_slist_prepend(&m->parts, &c->in_matches);
+}
+
+static struct scan_channel *pop_match(struct matches *m)
+{
+    return DUN_ITEM(dun_slist_pop(&m->parts), struct scan_channel, in_matches);
+}
+
+bool scan_wants(const struct scan *s, struct dun_slice channel, uint64_t offset)
+{
+    const struct scan_channel *c = find_channel(s, channel);
+    struct matches matches = {.seq = offset + 1};
+    if (offset < s->position) return false;
+    bool wants = c != NULL && is_needed(c, offset + 1);
+    if (!wants) part_set_match(&s->parts, channel, note_match, &matches);
+    while (pop_match(&matches) != NULL)
+        wants = true;
+    return wants;
+}
+
+/* This may free @c. */
+static void give(struct scan *s, struct scan_channel *c, struct store_msg *m)
+{
     struct dun_list full = {0};
-    DUN_ASSERT(c != NULL);
     s->bytes += store_msg_cost(m);
     DUN_LIST_EACH (j, &c->jobs, struct scan_job, in_channel) {
         if (!needs(j, m->seq)) continue;
@@ -169,6 +201,21 @@ void scan_take(struct scan *s, struct store_msg *m)
     }
     DUN_LIST_EACH_SAFE (j, &full, struct scan_job, node) /* the last one may free @c */
         finish_job(s, j, DUN_OK, m->seq);
+}
+
+void scan_take(struct scan *s, struct store_msg *m)
+{
+    struct dun_slice channel = dun_slice(m->channel, m->channel_len);
+    struct scan_channel *c = find_channel(s, channel);
+    struct matches matches = {.seq = m->seq};
+    if (c != NULL) give(s, c, m);
+    part_set_match(&s->parts, channel, note_match, &matches);
+    while ((c = pop_match(&matches)) != NULL) {
+        const struct scan_job *j = DUN_ITEM(dun_list_first(&c->jobs), struct scan_job, in_channel);
+        struct store_msg *alias = store_msg_alias(m, scan_job_channel(j));
+        give(s, c, alias);
+        store_msg_unref(alias);
+    }
 }
 
 /* Answers the jobs that are complete. false: those that are left begin too far ahead. */
@@ -231,5 +278,6 @@ void scan_deinit(struct scan *s)
     DUN_LIST_EACH_SAFE (j, &s->jobs, struct scan_job, node)
         finish_job(s, j, DUN_E_UNREADY, 0);
     dun_map_deinit(&s->channels);
+    part_set_deinit(&s->parts);
     s->reads = false;
 }

@@ -14,6 +14,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "store/msg.h"
+#include "store/part.h"
 
 enum {
     SCAN_BYTES_MAX = 8 << 20,
@@ -24,7 +25,7 @@ enum {
     SCAN_HASH_KEY_SIZE = 16
 };
 
-/* Wants the messages of a channel with after < seq <= last. */
+/* Wants the messages of a channel, or of a pattern's part, with after < seq <= last. */
 struct scan_job {
     struct dun_list_node node; /* in the scan; before that, for the caller's use */
     struct dun_list_node in_channel;
@@ -44,7 +45,7 @@ struct scan_job {
     char channel[];
 };
 
-/* Zero-initialise, and set the first four members. */
+/* Zero-initialise, and set the first five members. */
 struct scan {
     /* The arguments are those of log_page_of_feed(). The job is freed afterwards. */
     void (*reply)(void *ctx, struct scan_job *j, dun_err e, uint64_t reached);
@@ -52,7 +53,9 @@ struct scan {
     void (*overdue)(void *ctx, struct scan *s, const struct scan_job *j);
     void *ctx;
     uint8_t hash_key[SCAN_HASH_KEY_SIZE];
+    const struct store *store; /* for part_set_add(); may be NULL if no job is for a part */
 
+    struct part_set parts;   /* those among `channels` */
     struct dun_list jobs;    /* the oldest first */
     struct dun_map channels; /* of the jobs that the pass serves */
     bool reads;              /* a pass is under way */

@@ -149,8 +149,8 @@ static void begin_tail(struct session *s, const struct http_request *req)
     dun_err e = access_check_name(s->hub, &q, ns);
     if (e != DUN_OK)
         send_error(s, e == DUN_E_NAME ? CMD_ERR_BAD_REQUEST : CMD_ERR_NOT_AVAILABLE,
-                   explain_tree_refusal(q.channel, q.right, e));
-    else if (pattern_is(q.channel) && !may_list)
+                   explain_pattern_refusal(s->hub, q.channel, q.right, e));
+    else if (hub_is_pattern(ns, q.channel) && !may_list)
         send_error(s, CMD_ERR_PERMISSION_DENIED,
                    "a pattern needs a key with the scopes history and channels");
     else

@@ -197,7 +197,7 @@ static bool check_channel(struct session *s, struct dun_slice channel, enum righ
     struct access_grant grant;
     char text[EXPLAIN_SIZE];
     dun_err e = access_decide(s->hub, &q, &grant);
-    const char *detail = explain_tree_refusal(channel, right, e);
+    const char *detail = explain_pattern_refusal(s->hub, channel, right, e);
     if (e == DUN_E_UNKNOWN) detail = explain_unknown_channel(s->hub, channel, text);
     if (e == DUN_E_CONFIG && detail == NULL)
         detail = explain_missing_feature(s->hub, channel, right, text);

@@ -11,6 +11,7 @@
 #include "transport/codec/payload.h"
 #include "transport/hub/flow.h"
 #include "transport/hub/options.h"
+#include "transport/hub/parts.h"
 #include "transport/hub/publish.h"
 #include "transport/hub/shown.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
@@ -19,6 +20,8 @@
 #include "transport/protocol/convert.h"
 #include "transport/protocol/explain.h"
 #include "transport/protocol/token.h"
+
+#include <stdio.h>
 
 enum {
     REFUSED_TOKENS_MAX = 8 /* of subscriptions; then the connection is closed */
@@ -114,8 +117,8 @@ static bool fits(const struct session *s, const struct sub_start *st)
 static void write_started(struct session *s, struct sub *sub, const struct sub_start *st)
 {
     if (!suits(s, st->msgs, st->count)) return;
-    char epoch[SUB_EPOCH_MAX];
-    sub_epoch_text(st->epoch, epoch);
+    struct dun_buf epoch = {0};
+    (void)parts_write_position(sub, &epoch);
     struct cmd_subscribe_result r = {.recoverable = sub->recoverable,
                                      .positioned = sub->positioned,
                                      .was_recovering = (sub->tag & CENTRIFUGE_RECOVERING) != 0,
@@ -129,7 +132,7 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     if (r.expires) r.ttl_s = proto_token_ttl(s->hub, sub->extra->expires_s, 0);
     if (st->gap.reason != HUB_GAP_NONE) r.gap = dun_slice_str(hub_gap_text(st->gap.reason));
     if (sub->positioned) {
-        r.epoch = dun_slice_str(epoch);
+        r.epoch = dun_buf_view(&epoch);
         r.offset = st->from;
         r.sparse = sub->channel->log.source->sparse || sub->conflated;
     }
@@ -158,11 +161,20 @@ static void write_started(struct session *s, struct sub *sub, const struct sub_s
     }
     sub_drop_data(sub);
     dun_free(pubs);
+    dun_buf_deinit(&epoch);
 }
 
-/* Fails the subscribe or connect @id. @e is sub_start.err. */
-static void fail_start(struct session *s, uint32_t id, dun_err e)
+/* Fails the subscribe or connect @id. */
+static void fail_start(struct session *s, uint32_t id, const struct sub_start *st)
 {
+    dun_err e = st->err;
+    if (st->why != NULL) {
+        char text[EXPLAIN_SIZE];
+        enum cmd_error code = e == DUN_E_CONFIG ? CMD_ERR_NOT_AVAILABLE : CMD_ERR_INTERNAL;
+        (void)snprintf(text, sizeof text, "%s: %s", cmd_error_text(code), st->why);
+        centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .error = code, .error_text = text});
+        return;
+    }
     if (e == DUN_E_FULL) {
         centrifuge_subs_refuse(s, id);
         return;
@@ -182,10 +194,10 @@ void centrifuge_cmd_started(struct session *s, struct sub *sub, const struct sub
     } else if (st->err != DUN_OK && (sub->tag & CENTRIFUGE_BY_SERVER) != 0) {
         /* A connect is answered with all its subscriptions, or not at all. */
         const struct centrifuge_conn *conn = centrifuge_conn(s);
-        if (!conn->refused) fail_start(s, conn->extra->joining->id, st->err);
+        if (!conn->refused) fail_start(s, conn->extra->joining->id, st);
     } else if (st->err != DUN_OK) {
         sub_destroy(sub);
-        fail_start(s, id, st->err);
+        fail_start(s, id, st);
     } else if (st->gap.reason != HUB_GAP_NONE && sub->recoverable &&
                (sub->tag & CENTRIFUGE_ERROR_UNRECOVERED) != 0) {
         sub_destroy(sub);
@@ -239,7 +251,7 @@ static void on_subscribe(struct session *s, const struct cmd *c)
         centrifuge_subs_refuse(s, c->id);
         return;
     }
-    bool delta = q->delta.len > 0 && grant.ns->allowed_delta_types != 0;
+    bool delta = q->delta.len > 0 && grant.ns->allowed_delta_types != 0 && !sub->channel->has_parts;
     sub_set_delivery(sub, dun_buf_view(&filter.out),
                      delta ? &centrifuge_conn(s)->framing->texts.hub : NULL);
     dun_buf_deinit(&filter.out);

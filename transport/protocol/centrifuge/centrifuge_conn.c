@@ -185,7 +185,7 @@ void centrifuge_conn_refuse(struct session *s, uint32_t id, struct dun_slice cha
                             enum rights_right right, dun_err e)
 {
     char text[EXPLAIN_SIZE];
-    const char *why = explain_tree_refusal(channel, right, e);
+    const char *why = explain_pattern_refusal(s->hub, channel, right, e);
     struct cmd_result r = {.id = id, .error = convert_error(e)};
     if (e == DUN_E_CONFLICT) r.error = CMD_ERR_ALREADY_SUBSCRIBED;
     if (why != NULL) {

@@ -52,10 +52,9 @@ static void write_joined(const struct hub_encoding *by, struct dun_slice channel
     encode_push(DUN_CONTAINER(by, const struct centrifuge_encoding, hub), &p, out);
 }
 
-/* The client knows the epoch from the answer to its subscribe. */
-static void write_message(const struct hub_encoding *by, const struct store_msg *stored,
-                          const struct store_msg *before, uint64_t epoch, bool history,
-                          struct dun_buf *out)
+static void write_publication(const struct hub_encoding *by, const struct store_msg *stored,
+                              const struct store_msg *before, struct dun_slice epoch, bool history,
+                              struct dun_buf *out)
 {
     const struct centrifuge_encoding *e = DUN_CONTAINER(by, const struct centrifuge_encoding, hub);
     const struct store_msg *m = shown_message(stored, !e->framing->codec->binary);
@@ -63,7 +62,7 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
                          .channel = dun_slice(m->channel, m->channel_len),
                          .publication = convert_publication(m, history)};
     struct dun_buf delta = {0};
-    (void)epoch;
+    p.publication.epoch = epoch;
     bool suits = e->framing->codec->binary || !payload_is_binary(m->data);
     p.publication.as_text = e->style != CENTRIFUGE_WHOLE;
     if (suits && e->style == CENTRIFUGE_CHANGES &&
@@ -76,16 +75,33 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
     shown_release(stored, m);
 }
 
+/* The client knows the epoch from the answer to its subscribe. */
+static void write_message(const struct hub_encoding *by, const struct store_msg *m,
+                          const struct store_msg *before, uint64_t epoch, bool history,
+                          struct dun_buf *out)
+{
+    (void)epoch;
+    write_publication(by, m, before, dun_slice("", 0), history, out);
+}
+
+static void write_with_epoch(const struct hub_encoding *by, const struct store_msg *m,
+                             struct dun_slice epoch, struct dun_buf *out)
+{
+    write_publication(by, m, NULL, epoch, true, out);
+}
+
 /* Each encoding needs an address of its own, by which sessions share the bytes of a message. */
-#define FRAMING(i, name, codec, carrier, precede)                                          \
-    [i] = {name,                                                                           \
-           codec,                                                                          \
-           carrier,                                                                        \
-           {{write_message, write_joined, precede, NULL}, &framings[i], CENTRIFUGE_WHOLE}, \
-           {{write_message, NULL, precede, &framings[i].changes.hub},                      \
-            &framings[i],                                                                  \
-            CENTRIFUGE_TEXTS},                                                             \
-           {{write_message, NULL, precede, NULL}, &framings[i], CENTRIFUGE_CHANGES}}
+#define FRAMING(i, name, codec, carrier, precede)                           \
+    [i] = {name,                                                            \
+           codec,                                                           \
+           carrier,                                                         \
+           {{write_message, write_joined, precede, NULL, write_with_epoch}, \
+            &framings[i],                                                   \
+            CENTRIFUGE_WHOLE},                                              \
+           {{write_message, NULL, precede, &framings[i].changes.hub, NULL}, \
+            &framings[i],                                                   \
+            CENTRIFUGE_TEXTS},                                              \
+           {{write_message, NULL, precede, NULL, NULL}, &framings[i], CENTRIFUGE_CHANGES}}
 static const struct centrifuge_framing framings[11] = {
     FRAMING(0, "websocket", &cmd_json, CENTRIFUGE_WS, NULL),
     FRAMING(1, "websocket", &cmd_json, CENTRIFUGE_WS_DEFLATE, NULL),

@@ -361,7 +361,7 @@ static void timer(struct session *s)
 static bool awaits_value(const struct session *s)
 {
     for (const struct sub *sub = sub_first(s); sub != NULL; sub = sub_next(sub))
-        if (sub->behind && sub->channel->ns->latest) return true;
+        if (sub->behind && sub->channel->ns->latest && !sub->channel->has_parts) return true;
     return false;
 }
 
@@ -395,6 +395,18 @@ static void started(struct session *s, struct sub *sub, const struct sub_start *
     char id[ID_MAX];
     if (st->err == DUN_E_FULL) {
         refuse_for_budget(s);
+        return;
+    }
+    if (st->why != NULL) {
+        disconnect(s,
+                   st->err == DUN_E_CONFIG ? CMD_CLOSE_NOT_AVAILABLE : CMD_CLOSE_INSUFFICIENT_STATE,
+                   dun_slice_str(st->why));
+        return;
+    }
+    if (st->err == DUN_OK && sub->channel->has_parts && !resume_fits(s)) {
+        disconnect(
+            s, CMD_CLOSE_NOT_AVAILABLE,
+            dun_slice_str("these patterns have too many partitions for one id; ask for fewer"));
         return;
     }
     if (st->err != DUN_OK) {

@@ -49,9 +49,10 @@ static bool add_channel(struct session *s, struct dun_slice channel, struct even
         return refuse(s, 400, "the channel's name must have 1 to 255 bytes\n");
     const struct hub_namespace *ns = hub_ns(s->hub, channel);
     if (ns == NULL) return refuse_unknown_channel(s, channel);
-    /* A tree has history, and the check of rights explains a mistake in one of its names. */
-    bool history = hub_namespace_is_tree(ns) || hub_log_has_history(s->hub, ns, channel);
-    if (w->form == EVENTS_POLL && !history && !has_position(w->id, channel))
+    if (w->form == EVENTS_ONE && hub_is_pattern(ns, channel))
+        w->form = EVENTS_MANY; /* to name each channel */
+    if (w->form == EVENTS_POLL && !hub_log_has_history(s->hub, ns, channel) &&
+        !has_position(w->id, channel))
         return refuse(s, 400,
                       "this channel has no history, so messages would be lost between two polls; "
                       "use /events\n");
@@ -71,8 +72,6 @@ static bool read_path(struct session *s, struct dun_slice rest, struct dun_buf *
     if (!http_next_segment(&rest, &segment) || rest.len > 0 ||
         http_decode_segment(segment, scratch, &channel) != DUN_OK)
         return refuse(s, 404, "use /events/{channel}, percent-encoded\n");
-    if (w->form == EVENTS_ONE && pattern_is(channel))
-        w->form = EVENTS_MANY; /* to name each channel */
     return add_channel(s, channel, w);
 }
 
@@ -189,7 +188,7 @@ static bool refuse_channel(struct session *s, const struct http_request *req,
                            struct dun_slice channel, dun_err e)
 {
     char text[EXPLAIN_SIZE];
-    const char *why = explain_tree_refusal(channel, RIGHTS_SUBSCRIBE, e);
+    const char *why = explain_pattern_refusal(s->hub, channel, RIGHTS_SUBSCRIBE, e);
     if (why == NULL) return refuse(s, 403, "permission denied\n");
     (void)snprintf(text, sizeof text, "%s%s\n", e == DUN_E_DENIED ? "permission denied: " : "",
                    why);
