@@ -103,7 +103,7 @@ static void finish(struct config *c)
     DUN_ASSERT(c->voters.count + c->join.count >= 1 && c->voters.count <= DUN_VOTERS_MAX);
     struct kafka_options o;
     DUN_ASSERT(!config_kafka(c, &o) || o.brokers[0] != '\0');
-    DUN_ASSERT(o.rule_count <= KAFKA_RULES_MAX && o.namespace_count <= DUN_NAMESPACES_MAX);
+    DUN_ASSERT(o.rule_count <= KAFKA_RULES_MAX && o.namespace_count <= STORE_NAMESPACES_MAX);
     reprint(c);
 }
 

@@ -86,11 +86,12 @@ static void topics_have_channels_that_can_be_resumed(void **state)
         assert_true(r->in && !r->out);
         assert_int_equal(r->history_ttl_ms, 300000);
     }
-    assert_int_equal(o.namespace_count, 2);
+    assert_int_equal(o.namespace_count, 3);
     assert_string_equal(o.namespaces[0].name, "");
     assert_int_equal(o.namespaces[0].history_size, 0);
-    assert_string_equal(o.namespaces[1].name, "/");
-    assert_int_equal(o.namespaces[1].history_size, 100);
+    assert_string_equal(o.namespaces[1].name, "+"); /* for the parts of patterns */
+    assert_string_equal(o.namespaces[2].name, "/");
+    assert_int_equal(o.namespaces[2].history_size, 100);
 
     const struct hub_namespace *root = namespace_of("/");
     assert_int_equal(root->source, HUB_SOURCE_IN);
@@ -228,11 +229,11 @@ static void a_namespace_has_a_topic_of_its_own(void **state)
     assert_int_equal(namespace_of("chat")->source, HUB_SOURCE_CLUSTER);
 
     /* The feeds' store needs a default namespace, and none without messages from Kafka. */
-    assert_int_equal(o.namespace_count, 2);
+    assert_int_equal(o.namespace_count, 3);
     assert_string_equal(o.namespaces[0].name, "");
     assert_int_equal(o.namespaces[0].history_size, 0);
-    assert_string_equal(o.namespaces[1].name, "in");
-    assert_int_equal(o.namespaces[1].history_size, 3);
+    assert_string_equal(o.namespaces[2].name, "in");
+    assert_int_equal(o.namespaces[2].history_size, 3);
 }
 
 static void names_come_before_expressions(void **state)
