@@ -12,6 +12,7 @@
 
 struct subscribe {
     struct waiter waiter;
+    struct dun_list queue; /* has the waiter while parts wait */
     struct sub *whole;
     bool recover;
     bool gets_values; /* unless it resumes */
@@ -95,17 +96,22 @@ static void start_part(struct subscribe *sb, uint32_t i)
     resume_channel(part, &r);
 }
 
-/* Returns true if all parts were placed at once. */
+/* Returns true if all parts were placed at once. Otherwise the whole waits for them, as one command of its
+ * session; a worker sends barriers only while a session waits. */
 static bool start_parts(struct subscribe *sb)
 {
     sb->unplaced = sb->layout.count + 1;
     for (uint32_t i = 0; i < sb->layout.count; i++)
         start_part(sb, i);
-    return --sb->unplaced == 0;
+    if (--sb->unplaced == 0) return true;
+    dun_err e = wait_in_queue(sb->whole->owner, &sb->waiter, &sb->queue, 0);
+    if (e != DUN_OK) fail(sb, e == DUN_E_UNREADY ? e : DUN_E_IO, NULL);
+    return false;
 }
 
 static void all_placed(struct subscribe *sb)
 {
+    wait_leave(&sb->waiter);
     if (sb->err == DUN_OK && sb->gets_values && sb->resumes && sb->gap != HUB_GAP_NONE) {
         sb->resumes = false;
         if (!start_parts(sb)) return;
@@ -225,7 +231,6 @@ static void ask_layout(struct subscribe *sb)
         take_layout(sb);
         return;
     }
-    sb->waiter.done = after_layout;
     dun_err e =
         wait_for_page(s->hub, s, &sb->waiter, c->log.source, part_name(&layout, name), &all);
     if (e != DUN_OK) fail(sb, e == DUN_E_UNREADY ? e : DUN_E_IO, NULL);
@@ -234,6 +239,7 @@ static void ask_layout(struct subscribe *sb)
 void resume_parts(struct sub *whole, const struct sub_resume *r)
 {
     struct subscribe *sb = dun_calloc(1, sizeof *sb);
+    sb->waiter.done = after_layout;
     sb->whole = whole;
     sb->recover = r->recover;
     sb->gets_values = whole->channel->ns->latest && !r->skips_values;
