@@ -215,6 +215,7 @@ if(DUN_KAFKA)
   dun_e2e_test(kafka_topics 900 LOAD 3 FULL asan)
   dun_e2e_test(kafka_edges 600 LOAD 3 FULL asan)
   dun_e2e_test(kafka_patterns 900 LOAD 3 FULL asan)
+  dun_e2e_test(example_prices 400 LOAD 4 LONG)
   dun_e2e_test(prometheus 1200 LOAD 2 LONG) # waits as long as the alerts do
   dun_e2e_test(soak 600 LOAD 2 LONG) # idles for a minute; scripts/soak takes any time
   dun_e2e_test(kafka_leaders 600 LOAD 4)
