@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "store/group.h"
 #include "store/internal_channels.h"
+#include "store/part.h"
 
 #include <string.h>
 
@@ -43,8 +44,9 @@ void store_recent_add(const struct store *s, uint32_t group, struct store_recent
     for (uint32_t visits = 0; n != NULL && unseen > 0 && visits < STORE_RECENT_VISITS_MAX;
          visits++, n = dun_list_prev(&g->order, n)) {
         const struct store_channel *c = store_channel_of(n);
+        struct dun_slice name = store_channel_name(c);
         bool listed =
-            count_messages(c) > 0 && store_internal_channel(store_channel_name(c)) == NULL;
+            count_messages(c) > 0 && store_internal_channel(name) == NULL && !part_is_name(name);
         if (listed && !insert_channel(list, c)) break;
         unseen -= c->count + c->valued;
     }

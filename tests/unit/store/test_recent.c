@@ -2,6 +2,7 @@
 #include "fixture.h"
 
 #include "store/internal_channels.h"
+#include "store/part.h"
 #include "store/recent.h"
 
 static struct store_recent list;
@@ -46,6 +47,25 @@ static void only_channels_of_the_application_with_history_are_listed(void **stat
     store_destroy(s);
 }
 
+static void the_parts_of_a_pattern_are_not_listed(void **state)
+{
+    (void)state;
+    struct store_config c = fx_config();
+    const struct store_namespace namespaces[] = {fx_namespaces[0], part_namespace};
+    c.namespaces = namespaces;
+    c.namespace_count = DUN_COUNT(namespaces);
+    c.feed_count = 1;
+    struct store *s = fx_create(&c);
+    assert_int_equal(fx_ingest(s, c.group_count, "a", 77, 0, 1, 1000), DUN_OK);
+    assert_int_equal(fx_ingest(s, c.group_count, "+:h00k:#", 77, 0, 2, 1000), DUN_OK);
+    list = (struct store_recent){0};
+    store_recent_add(s, c.group_count, &list);
+    assert_int_equal(list.count, 1);
+    assert_true(row_is(0, "a"));
+    assert_false(list.cut);
+    store_destroy(s);
+}
+
 static void a_full_list_keeps_the_newest_of_all_groups(void **state)
 {
     (void)state;
@@ -82,6 +102,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_channels_of_the_application_with_history_are_listed),
+        cmocka_unit_test(the_parts_of_a_pattern_are_not_listed),
         cmocka_unit_test(a_full_list_keeps_the_newest_of_all_groups),
         cmocka_unit_test(the_search_behind_channels_without_history_is_bounded),
     };
