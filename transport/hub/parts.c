@@ -82,6 +82,7 @@ static struct dun_blob *encode(const struct parts *p, const struct store_msg *m,
 {
     struct store_msg *copy = store_msg_alias(m, hub_channel_name(p->whole->channel));
     struct dun_buf b = {0}, epoch = {0};
+    copy->is_alias = true; /* also if a key is spelled like the pattern */
     copy->retained = m->retained;
     if (m->seq != 0) copy->seq = parts_sum(p);
     if (m->seq != 0 && p->count > 1 && by->message_with_epoch != NULL) write_epoch(p, &epoch);
