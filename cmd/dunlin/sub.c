@@ -19,7 +19,8 @@ struct sub_tool {
     struct client *client;
     struct client_sub *sub;
     const char *channel, *sub_token;
-    bool in_tree, is_pattern;
+    bool in_tree;
+    bool is_pattern; /* outside trees: it is one if its namespace allows wildcards */
     bool json, quiet, destroyed, hinted;
     uint64_t count_max, count; /* count_max 0 = no end */
     uint32_t postponed_code;   /* the last temporary error, so that its repeats are not printed */
@@ -44,19 +45,25 @@ static void on_signal(uv_signal_t *s, int number)
     stop(s->data, EXIT_FINE);
 }
 
-/* The tag @name as JSON. Only in a tree does the server set tags; any others are the publisher's. */
+static bool is_of_pattern(const struct sub_tool *t, const struct client_message *m)
+{
+    return t->is_pattern && field(m->tags, "channel").len > 0;
+}
+
+/* The tag @name as JSON. The server sets tags only in a tree and for a pattern; any others are the
+ * publisher's. */
 static struct dun_slice server_tag(const struct sub_tool *t, const struct client_message *m,
                                    const char *name)
 {
-    return t->in_tree ? field(m->tags, name) : dun_slice("", 0);
+    return t->in_tree || is_of_pattern(t, m) ? field(m->tags, name) : dun_slice("", 0);
 }
 
 static void write_json(struct sub_tool *t, const struct client_sub *sub,
                        const struct client_message *m)
 {
     struct json_obj o = json_obj_begin(&t->line);
-    if (t->is_pattern) json_obj_raw(&o, "channel", server_tag(t, m, "channel"));
-    json_obj_str(&o, t->is_pattern ? "pattern" : "channel", t->channel);
+    if (is_of_pattern(t, m)) json_obj_raw(&o, "channel", server_tag(t, m, "channel"));
+    json_obj_str(&o, is_of_pattern(t, m) ? "pattern" : "channel", t->channel);
     json_obj_str(&o, "epoch", sub->at.epoch);
     json_obj_u64_always(&o, "seq", m->seq);
     json_obj_u64_always(&o, "time", m->time_ms);
@@ -73,11 +80,11 @@ static void write_text(struct sub_tool *t, const struct client_message *m)
 {
     struct dun_buf *b = &t->line;
     dun_buf_printf(b, "%" PRIu64 " ", m->seq);
-    if (t->is_pattern) {
+    if (is_of_pattern(t, m)) {
         table_safe_text(b, field_string(m->tags, "channel"));
         dun_buf_byte(b, ' ');
     }
-    if (dun_slice_is(server_tag(t, m, "encoding"), "\"base64\"") &&
+    if (t->in_tree && dun_slice_is(field(m->tags, "encoding"), "\"base64\"") &&
         json_type_of(m->data) == JSON_STRING) {
         dun_buf_str(b, "base64:"); /* as dunlin history prints it */
         dun_buf_add(b, m->data.data + 1, m->data.len - 2);
@@ -105,10 +112,13 @@ static void on_message(void *ctx, struct client_sub *sub, const struct client_me
     if (++t->count == t->count_max) stop(t, EXIT_FINE);
 }
 
-/* In a tree, the position is 0 until the last values have come. */
+/* The seq is 0 until the last values have come. In Kafka it is also 0 if the topic is empty, but then
+ * so are the partitions' offsets, which follow the first '.' of the epoch. */
 static bool awaits_values(const struct sub_tool *t, const struct client_sub *sub)
 {
-    return t->in_tree && sub->has_position && sub->at.seq == 0;
+    const char *offsets = sub->at.epoch + strcspn(sub->at.epoch, ".");
+    bool has_records = t->is_pattern && offsets[strspn(offsets, ".0")] != '\0';
+    return (t->in_tree || has_records) && sub->has_position && sub->at.seq == 0;
 }
 
 static void on_subscribed(void *ctx, struct client_sub *sub, const struct client_subscribed *how)
@@ -118,7 +128,8 @@ static void on_subscribed(void *ctx, struct client_sub *sub, const struct client
     if (t->quiet) return;
     if (awaits_values(t, sub)) {
         fprintf(stderr, "subscribed on %s; the last values come first\n", client_url(t->client));
-    } else if (how->recovered && t->in_tree) { /* the reply does not hold the missed messages */
+    } else if (how->recovered && (t->in_tree || t->is_pattern)) {
+        /* The reply does not hold the missed messages. */
         fprintf(stderr, "recovered at %s:%" PRIu64 " on %s\n", sub->at.epoch, sub->at.seq,
                 client_url(t->client));
     } else if (how->recovered) {
@@ -177,6 +188,8 @@ static void on_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,
     if (code == CMD_ERR_UNKNOWN_CHANNEL)
         hint = "; the channel's namespace, the part of its name before ':', must be among the "
                "server's `namespaces`";
+    if (code == CMD_ERR_UNKNOWN_CHANNEL && t->channel[0] == '/')
+        hint = "; in a name like /TOPIC/KEY, the topic must be among the server's `kafka.topics`";
     if (code == CMD_ERR_PERMISSION_DENIED &&
         !t->is_pattern) /* the server explains the other case */
         hint = "; the channel needs a --sub-token, or allow_subscribe_for_client in its namespace "
@@ -261,7 +274,8 @@ int dunlin_sub(int argc, char **argv)
             "Prints one line per message, \"SEQ DATA\", until Ctrl-C. When the server dies it\n"
             "goes on with another one where it stopped. Notices about the connection and about\n"
             "lost messages go to standard error.\n\n"
-            "With a PATTERN, such as '@dev:devices/+/temp', a line is \"SEQ CHANNEL DATA\".\n\n"
+            "With a PATTERN, such as '@dev:devices/+/temp' in a tree or '/prices/#' in Kafka,\n"
+            "a line is \"SEQ CHANNEL DATA\".\n\n"
             "Exit status: 0 after Ctrl-C or --count messages, 1 the server refused for good.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
@@ -277,7 +291,8 @@ int dunlin_sub(int argc, char **argv)
                          since_text);
     t.channel = p.words[0];
     t.in_tree = pattern_in_tree(dun_slice_str(t.channel));
-    t.is_pattern = pattern_is(dun_slice_str(t.channel));
+    t.is_pattern = t.in_tree ? pattern_is(dun_slice_str(t.channel))
+                             : pattern_kind_in_feed(dun_slice_str(t.channel)) == PATTERN_VALID;
     t.json = s.json;
     const struct client_options o = {.servers = s.servers,
                                      .token = s.token,

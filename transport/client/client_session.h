@@ -8,7 +8,8 @@
  * (1) Subscriptions outlive connections: after each reconnect all of them are
  *     sent again in the same message as connect, with their saved positions.
  * (2) A saved position is (epoch, seq) of the last message handed to the
- *     application; it moves only forward with what was handed over.
+ *     application; it moves only forward with what was handed over. A message
+ *     may bring its own epoch, which is valid only together with its seq.
  * (3) Nothing is deduplicated or sorted: the server promises consecutive
  *     numbers, or rising ones in a sparse channel. What breaks that promise is reported through
  * `gap`, then handed on. (4) Each request gets exactly one answer: reply, error, timeout or closed.
@@ -25,8 +26,8 @@
 #include "transport/codec/ws.h"
 
 enum {
-    CLIENT_EPOCH_MAX = 64,
-    CLIENT_INFLIGHT_MAX = 1024,                /* requests without an answer; a power of two */
+    CLIENT_EPOCH_MAX = 129 * 17, /* a Kafka pattern's has a number for each of 128 partitions */
+    CLIENT_INFLIGHT_MAX = 1024,  /* requests without an answer; a power of two */
     CLIENT_SUBS_MAX = DUN_CLIENT_CHANNELS_MAX, /* the server refuses more */
     CLIENT_BATCH_SOFT_MAX = 32 * 1024, /* commands in one message; the server takes 64 KiB */
     CLIENT_MESSAGE_MAX = 32 << 20,     /* a recovered list: 300 full publications in one reply */

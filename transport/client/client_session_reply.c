@@ -15,6 +15,23 @@ static void report_gap(struct client_session *s, struct client_sub *sub, enum cl
     if (s->handlers.gap != NULL) s->handlers.gap(s->handlers.ctx, sub, &g);
 }
 
+static void bad_server(struct client_session *s, const char *what)
+{
+    client_session_end(s, false, 0, "it sent %s; is it a Dunlin or Centrifugo server?", what);
+}
+
+/* Returns false if it has ended the connection instead. */
+static bool epoch_take(struct client_session *s, struct client_sub *sub, struct dun_slice epoch)
+{
+    if (epoch.len > CLIENT_EPOCH_MAX) {
+        bad_server(s, "an epoch that is too long");
+        return false;
+    }
+    if (epoch.len > 0) memcpy(sub->at.epoch, epoch.data, epoch.len);
+    sub->at.epoch[epoch.len] = '\0';
+    return true;
+}
+
 /* Hands one publication over and moves the position; (2) and (3) of the header. */
 static void deliver(struct client_session *s, struct client_sub *sub,
                     const struct cmd_publication *pub, bool recovered)
@@ -28,7 +45,10 @@ static void deliver(struct client_session *s, struct client_sub *sub,
             report_gap(s, sub, CLIENT_GAP_REPEATED, pub->offset, sub->at.seq,
                        dun_slice_str("the server repeated itself"));
         }
-        if (pub->offset > sub->at.seq) sub->at.seq = pub->offset;
+        if (pub->offset > sub->at.seq) {
+            if (pub->epoch.len > 0 && !epoch_take(s, sub, pub->epoch)) return;
+            sub->at.seq = pub->offset;
+        }
     }
     if (s->state == CLIENT_IDLE) return; /* a handler has destroyed the client */
     struct client_message m = {.data = pub->data,
@@ -47,19 +67,6 @@ static void finish_sub(struct client_session *s, struct client_sub *sub, uint32_
     if (s->handlers.unsubscribed != NULL)
         s->handlers.unsubscribed(s->handlers.ctx, sub, code, reason);
     client_session_drop_sub(s, sub);
-}
-
-static void bad_server(struct client_session *s, const char *what)
-{
-    client_session_end(s, false, 0, "it sent %s; is it a Dunlin or Centrifugo server?", what);
-}
-
-static bool epoch_take(struct client_sub *sub, struct dun_slice epoch)
-{
-    if (epoch.len > CLIENT_EPOCH_MAX) return false;
-    if (epoch.len > 0) memcpy(sub->at.epoch, epoch.data, epoch.len);
-    sub->at.epoch[epoch.len] = '\0';
-    return true;
 }
 
 /* Walks the recovered publications; their number, for the application's notice. */
@@ -118,10 +125,7 @@ static void on_subscribed(struct client_session *s, struct client_sub *sub,
     sub->has_position = r->recoverable || r->positioned;
     sub->sparse = r->sparse;
     if (sub->has_position) {
-        if (!epoch_take(sub, r->epoch)) {
-            bad_server(s, "an epoch over 64 bytes");
-            return;
-        }
+        if (!epoch_take(s, sub, r->epoch)) return;
         sub->at.seq = r->offset;
     }
     struct client_subscribed how = {r->was_recovering, r->recovered, 0};

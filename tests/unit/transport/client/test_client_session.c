@@ -270,6 +270,44 @@ static void in_a_sparse_channel_a_jump_is_no_gap(void **state)
     expect(f, "subscribed a ep:0\na 7 1\ngap a kind=2 7..7 the server repeated itself\na 7 2\n");
 }
 
+static void the_epoch_of_a_message_is_saved_with_its_seq(void **state)
+{
+    struct fixture *f = *state;
+    (void)subscribe(f, "a", NULL);
+    become_ready(f, 1);
+    say(f, "{\"id\":2,\"subscribe\":{\"recoverable\":true,\"sparse\":true,\"epoch\":\"e.1.2\","
+           "\"offset\":3}}");
+    say(f, "{\"push\":{\"channel\":\"a\",\"pub\":{\"data\":1,\"offset\":7,\"epoch\":\"e.5.2\"}}}");
+    say(f, "{\"push\":{\"channel\":\"a\",\"pub\":{\"data\":2}}}");
+    expect(f, "subscribed a e.1.2:3\na 7 1\na 0 2\n");
+    say(f, "{\"push\":{\"channel\":\"a\",\"pub\":{\"data\":3,\"offset\":6,\"epoch\":\"e.4.2\"}}}");
+    say(f, "{\"push\":{\"channel\":\"a\",\"unsubscribe\":{\"code\":2500,\"reason\":\"x\"}}}");
+    sent(f, "{\"id\":3,\"subscribe\":{\"channel\":\"a\",\"recover\":true,\"epoch\":\"e.5.2\","
+            "\"offset\":7,\"recoverable\":true}}");
+}
+
+static void the_epoch_of_128_partitions_fits_and_a_longer_one_ends_the_connection(void **state)
+{
+    enum { LONGEST = 16 + 128 * 17 };
+    struct fixture *f = *state;
+    const struct client_sub *sub = subscribe(f, "a", NULL);
+    char line[CLIENT_EPOCH_MAX + 100];
+    become_ready(f, 1);
+    say(f, "{\"id\":2,\"subscribe\":{\"recoverable\":true,\"epoch\":\"e\"}}");
+    for (int seq = 1; seq <= 2; seq++) {
+        assert_false(f->s.end.ended);
+        (void)snprintf(line, sizeof line,
+                       "{\"push\":{\"channel\":\"a\",\"pub\":{\"data\":1,\"offset\":%d,"
+                       "\"epoch\":\"%0*d\"}}}",
+                       seq, seq == 1 ? LONGEST : CLIENT_EPOCH_MAX + 1, 0);
+        say(f, line);
+        assert_int_equal(strlen(sub->at.epoch), LONGEST);
+        assert_int_equal(sub->at.seq, 1);
+    }
+    expect(f, "subscribed a e:0\na 1 1\n");
+    assert_true(f->s.end.ended);
+}
+
 static void an_unsubscribe_from_2500_on_resubscribes_at_once(void **state)
 {
     struct fixture *f = *state;
@@ -627,6 +665,8 @@ int main(void)
         T(what_the_server_could_not_recover_is_reported),
         T(jumps_and_repeats_of_seq_are_reported_and_handed_on),
         T(in_a_sparse_channel_a_jump_is_no_gap),
+        T(the_epoch_of_a_message_is_saved_with_its_seq),
+        T(the_epoch_of_128_partitions_fits_and_a_longer_one_ends_the_connection),
         T(an_unsubscribe_from_2500_on_resubscribes_at_once),
         T(an_unsubscribe_below_2500_is_final),
         T(a_temporary_subscribe_error_is_tried_again_and_another_is_final),
