@@ -4,12 +4,12 @@
 // (2) The server sends a named event every 15 s, or as often as it is asked to. silence.js judges a silent stream.
 // (3) The stream at its home begins before the other ends, and what both bring is told once.
 // (4) Messages that cannot be had any more are told to `gap`, never skipped in silence.
-// (5) In a tree, offsets cannot show what two streams have in common, since last values have none. So there only
-//     one stream delivers at a time, and no message is dropped.
+// (5) In a tree or a Kafka pattern, offsets cannot show what two streams have in common: last values have none, and
+//     two servers mix partitions differently. So there only one stream delivers at a time, and no message is dropped.
 import { WayHome } from './home.js';
 import { Servers } from './servers.js';
 import { Watchdog, wantedPing } from './silence.js';
-import { isInTree, messageOf } from './trees.js';
+import { hasWildcard, isInTree, messageOf } from './trees.js';
 
 const ANSWER_MS_MAX = 16_000;
 const USUAL_PING_MS = 16_000; // 15 s, which a server sets in whole seconds
@@ -49,9 +49,9 @@ function positionOf(id) {
   return colon < 0 ? {} : { epoch: id.slice(0, colon), offset: Number(id.slice(colon + 1)) };
 }
 
-/** A message of a tree. Its event names the real channel, and has the id `channel:epoch:offset`. */
-function treeMessage(event, id) {
-  const message = messageOf(event);
+/** A message of the tree's channel or pattern @name. Its event names the real channel, and has the id `name:epoch:offset`. */
+function taggedMessage(name, event, id) {
+  const message = { ...messageOf({ ...event, channel: name }), channel: event.channel };
   return message.offset === undefined ? message : { ...message, epoch: id.split(':')[1] };
 }
 
@@ -59,7 +59,7 @@ class Stream {
   #servers;
   #wayHome;
   #channel;
-  #inTree;
+  #tagged; // see (5)
   #handlers;
   #options;
   #EventSource;
@@ -84,7 +84,7 @@ class Stream {
     this.#wayHome = new WayHome(this.#servers, options.returnWithin);
     this.#ping = wantedPing(this.#servers, options.pingInterval);
     this.#channel = channel;
-    this.#inTree = isInTree(channel);
+    this.#tagged = isInTree(channel) || hasWildcard(channel);
     this.#handlers = handlers;
     this.#options = options;
     this.lastEventId = options.lastEventId ?? '';
@@ -115,7 +115,7 @@ class Stream {
     query.last_event_id = this.lastEventId;
     query.ping_interval = this.#ping();
     // Only the form for several channels has the tags, which mark a last value.
-    if (this.#inTree) return address(server, '/events', { channel: this.#channel, ...query });
+    if (this.#tagged) return address(server, '/events', { channel: this.#channel, ...query });
     return address(server, `/events/${encodeURIComponent(this.#channel)}`, query);
   }
 
@@ -162,7 +162,7 @@ class Stream {
         // A message with skip_history has no id, and an EventSource then repeats the one before.
         const position = type === 'message' && id === before ? {} : positionOf(id);
         before = id;
-        if (type !== 'gap' && !this.#inTree && this.#had(position)) return;
+        if (type !== 'gap' && !this.#tagged && this.#had(position)) return;
         this.lastEventId = id || this.lastEventId;
         handle?.(JSON.parse(event.data), position);
       });
@@ -176,7 +176,7 @@ class Stream {
       if (interval) this.#watchdog.expect(interval * 1000, SILENCE_MS);
     });
     onEvent('message', (data, position) =>
-      this.#handlers.message?.(this.#inTree ? treeMessage(data, this.lastEventId) : { data, ...position }),
+      this.#handlers.message?.(this.#tagged ? taggedMessage(this.#channel, data, this.lastEventId) : { data, ...position }),
     );
     onEvent('gap', ({ gap }) => this.#handlers.gap?.(gap));
     on('disconnect', ({ data }) => {
@@ -222,9 +222,9 @@ class Stream {
         clearTimeout(timer);
         this.#endVisit = undefined;
         // At once: messages may follow in the same piece of data.
-        if (serves && !this.#inTree) this.#replace(source, home, dialledAt, id);
+        if (serves && !this.#tagged) this.#replace(source, home, dialledAt, id);
         else source.close();
-        if (serves && this.#inTree) this.#reopenAtHome();
+        if (serves && this.#tagged) this.#reopenAtHome();
         resolve(serves);
       };
       const timer = setTimeout(() => end(false), ANSWER_MS_MAX);
@@ -244,7 +244,7 @@ class Stream {
     this.#handlers.open?.({ server: home.url.href });
   }
 
-  /** See (5). A tree has history, so nothing is missed between the two streams. */
+  /** See (5). Trees and Kafka patterns have history, so nothing is missed between the two streams. */
   #reopenAtHome() {
     this.#leave();
     this.#servers.goHome();

@@ -1,6 +1,7 @@
-// Finds the `gap` in the replies to connects and subscribes, and the `ping` in that to a connect.
+// Finds the `gap` in the replies to connects and subscribes, the `ping` in that to a connect, and a message's `epoch`.
 // Why: the SDK drops members that it does not know, so it says that messages are lost, but not which or why.
 // (1) Replies are parsed only while a connect or subscribe is unanswered, so messages cost nothing more.
+//     Only a client that keeps its positions (resume.js) also looks into messages.
 // The field numbers are those of transport/centrifuge/client.proto.
 
 const text = (bytes) => new TextDecoder().decode(bytes);
@@ -76,6 +77,21 @@ export function pingOf(data) {
   } catch {
     return undefined; // the SDK deals with what is not a reply
   }
+}
+
+function decodePush(message) {
+  const push = field(message, 4);
+  const pub = field(push, 4);
+  const epoch = field(pub, 14);
+  return { push: epoch && { channel: text(field(push, 2)), pub: { offset: field(pub, 6), epoch: text(epoch) } } };
+}
+
+/** The messages in @data that bring their own epoch, as those of a Kafka pattern do. */
+export function epochsOf(data) {
+  if (typeof data === 'string' && !data.includes('"epoch"')) return [];
+  return parse(data, decodePush)
+    .filter(({ push }) => push?.pub?.epoch)
+    .map(({ push: { channel, pub } }) => ({ channel, offset: pub.offset, epoch: pub.epoch }));
 }
 
 /** Watches one connection. */

@@ -40,14 +40,15 @@ export function createClient<C extends SdkClass>(
   options?: ConstructorParameters<C>[1] & ClientOptions,
 ): InstanceType<C>;
 
-/** A message; `epoch` and `offset` are missing in channels without history, and in most last values of a tree. */
+/** A message; `epoch` and `offset` are missing in channels without history, and in most last values. */
 export interface Message<T = any> {
   data: T;
+  /** With a Kafka pattern over several partitions, it differs in each message. That is no gap. */
   epoch?: string;
   offset?: number;
-  /** In a tree: the channel that it was published to, also if the subscription is to a pattern. */
+  /** In a tree, or with a Kafka pattern: the channel that it was published to. */
   channel?: string;
-  /** In a tree: whether it is a last value, which was published before the subscription began. */
+  /** In a tree, or with a Kafka pattern: whether it is a last value, which was published before the subscription began. */
   retained?: boolean;
   /** In a tree: the payload is not JSON, so `data` is a string in this encoding. */
   encoding?: 'text' | 'base64';

@@ -2,6 +2,9 @@
 // Why: the SDK remembers positions only while its page lives.
 // (1) Our listeners come before the application's, so a token taken in a handler includes that message.
 // (2) A position from the token stays until its channel is subscribed and then unsubscribed.
+// (3) Each message of a Kafka pattern has its own epoch, which the SDK does not show. We read it from the socket, and
+//     keep it until the SDK hands over that message.
+import { epochsOf } from './gaps.js';
 
 const TOKEN_MAX = 4096; // what a peer accepts
 
@@ -20,6 +23,7 @@ export class Positions {
   #at;
   #client;
   #connected = false;
+  #epochs = new Map(); // channel -> offset -> epoch; see (3)
 
   constructor(token) {
     this.#at = new Map(parse(token ?? ''));
@@ -44,14 +48,25 @@ export class Positions {
     return token.length > TOKEN_MAX ? '?' : token; // the peer answers a damaged token with gaps
   }
 
+  /** Takes what the socket has received, before the SDK does. */
+  received(data) {
+    for (const { channel, offset, epoch } of epochsOf(data))
+      this.#epochs.set(channel, (this.#epochs.get(channel) ?? new Map()).set(offset, epoch));
+  }
+
   #follow(source) {
     source.on('subscribed', ({ channel, recoverable, streamPosition }) => {
       if (recoverable) this.#at.set(channel, { ...streamPosition });
     });
     source.on('publication', ({ channel, offset }) => {
-      if (offset && this.#at.has(channel)) this.#at.get(channel).offset = offset;
+      const [at, epochs] = [this.#at.get(channel), this.#epochs.get(channel)];
+      if (offset && at) Object.assign(at, { offset, epoch: epochs?.get(offset) ?? at.epoch });
+      epochs?.delete(offset);
     });
-    source.on('unsubscribed', ({ channel }) => this.#at.delete(channel));
+    source.on('unsubscribed', ({ channel }) => {
+      this.#at.delete(channel);
+      this.#epochs.delete(channel);
+    });
     return source;
   }
 }

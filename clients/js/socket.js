@@ -135,6 +135,7 @@ export function socketClass(servers, wayHome, WebSocket, timeoutMs, options = {}
         }
         this.#watchdog?.heard();
         try {
+          positions?.received(event.data);
           for (const gap of this.#gaps?.received(event.data) ?? []) onGap(gap);
         } finally {
           this.onmessage?.(event);

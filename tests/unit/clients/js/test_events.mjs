@@ -168,6 +168,24 @@ test('a pattern hands on values without offsets, and offsets that skip, each wit
   assert.equal(stream.lastEventId, treeId(90));
 });
 
+test('a Kafka pattern hands on the epoch of each message, and resumes with the last', async () => {
+  const told = await open({}, servers, 'k:#');
+  const wire = Wire.last;
+  const message = (channel, more, tags) => ({ channel, data: 1, ...more, tags: { channel, ...tags } });
+  wire.event('position', {}, 'k%3A%23:e.1.2:0');
+  wire.event('message', message('k:a', {}, { retained: 'true' }), 'k%3A%23:e.1.2:0');
+  wire.event('message', message('k:b', { offset: 3 }, { retained: 'true' }), 'k%3A%23:e.1.2:3');
+  wire.event('message', message('k:a', { offset: 7 }, { encoding: 'text' }), 'k%3A%23:e.5.2:7');
+  assert.deepEqual(told, [
+    ['message', { channel: 'k:a', data: 1, retained: true }],
+    ['message', { channel: 'k:b', data: 1, retained: true, offset: 3, epoch: 'e.1.2' }],
+    ['message', { channel: 'k:a', data: 1, retained: false, offset: 7, epoch: 'e.5.2' }],
+  ]);
+  wire.onerror({});
+  await pass(100);
+  assert.equal(Wire.last.url.searchParams.get('last_event_id'), 'k%3A%23:e.5.2:7');
+});
+
 test('a pattern goes home with one stream at a time', async () => {
   const told = await open({}, servers, '@t:#');
   const first = Wire.last;

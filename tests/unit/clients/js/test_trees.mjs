@@ -12,7 +12,15 @@ test('a pattern names the real channel, and a channel of a tree keeps its own na
   assert.deepEqual(messageOf({ channel: '@t:c', data: 1, offset: 0 }), { channel: '@t:c', data: 1, retained: false });
 });
 
-test('outside a tree, the tags are those of the publisher, and mean nothing', () => {
-  for (const channel of ['news', 'a:+/b', '@a/#', 'a@t:#'])
+test('a Kafka pattern names the real channel and its values, and has no encoding', () => {
+  for (const channel of ['k:#', 'k:+/b', 'k:a:b/+', '/topic/+', '/topic/c++/#']) {
+    assert.deepEqual(messageOf({ channel, data: 1, tags }), { channel: tags.channel, data: 1, retained: true });
+    // Without the tag `channel`, it is a plain name in a namespace that has no wildcards.
+    assert.deepEqual(messageOf({ channel, data: 1, tags: { retained: 'true' } }), { channel, data: 1, retained: false });
+  }
+});
+
+test('elsewhere, the tags are those of the publisher, and mean nothing', () => {
+  for (const channel of ['news', '#', '@a/#', 'k:c++', 'k:a#7', 'k:a:+', '/topic/a:#', '$k:#'])
     assert.deepEqual(messageOf({ channel, data: 1, tags }), { channel, data: 1, retained: false });
 });
