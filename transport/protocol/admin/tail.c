@@ -41,7 +41,9 @@ static void write_message(const struct hub_encoding *by, const struct store_msg 
     while (text.len > 0 && text.len < m->data.len && (text.data[text.len] & 0xc0) == 0x80)
         text.len--;
     struct json_obj o = json_obj_begin(out);
-    if (pattern_is(dun_slice(m->channel, m->channel_len)))
+    struct dun_slice name = dun_slice(m->channel, m->channel_len);
+    /* Outside trees, only the messages of a pattern are aliases. */
+    if (pattern_in_tree(name) ? pattern_is(name) : m->is_alias)
         json_obj_text(&o, "channel", store_msg_origin(m));
     json_obj_u64(&o, "offset", history ? m->seq : 0);
     json_obj_u64(&o, "time", m->time_ms);

@@ -2,7 +2,7 @@
  * It is a subscriber but not a client, so presence and the backend never hear of it.
  * (1) It ends when the channel is faster than a person can read, so it costs a peer little.
  * (2) It ends after a minute, so that a revoked key does not go on reading.
- * (3) It gets no last values of a tree. More than a few would end it by (1), each time that it begins. */
+ * (3) It gets no last values of a tree or a pattern. More than a few would end it by (1), each time that it begins. */
 #ifndef DUN_TRANSPORT_PROTOCOL_ADMIN_TAIL_H
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_TAIL_H
 

@@ -2,7 +2,7 @@
 import { ApiError, call, may, messageOf, post, resultOf, scopeNote } from './api.js';
 import { bar, byId, el, heading, inputOf, onButton, onSubmit, table, update } from './dom.js';
 import { sleep, untilVisible } from './feed.js';
-import { count, duration, isPattern, number, time } from './format.js';
+import { count, duration, hasWildcard, isPattern, number, time } from './format.js';
 import { initMessages, showHistory, showMessages } from './messages.js';
 
 const BUSIEST_MS = 1000;
@@ -13,6 +13,8 @@ let channel = '';
 let watching = new AbortController();
 /** @type {{ body: string, key: string } | undefined} a publish that may have taken effect */
 let unconfirmed;
+/** @type {Map<string, Promise<boolean>>} whether a namespace has Kafka patterns; asked once for each view */
+const wildcards = new Map();
 
 /**
  * @param {string} name
@@ -23,12 +25,26 @@ function channelItem(name, ...details) {
   return el('li', {}, el('a', attributes, el('bdi', {}, name), ...details));
 }
 
+/**
+ * Outside trees, only the options of its namespace tell whether a name is a pattern.
+ * @param {string} name
+ * @returns {Promise<boolean>}
+ */
+async function askIsPattern(name) {
+  if (isPattern(name) || !hasWildcard(name) || !may('options')) return isPattern(name);
+  const key = name.startsWith('/') ? '/' : name.slice(0, name.indexOf(':'));
+  const answer = wildcards.get(key) ?? call('options', { channel: name }).then(({ options }) => Boolean(options.kafka && options.allow_wildcards));
+  wildcards.set(key, answer);
+  return answer.catch(() => false);
+}
+
 /** @param {{ channels?: Record<string, { num_clients: number, history?: { messages: number, time: number } }>, cut?: boolean, partial?: boolean }} result */
-function listBody({ channels = {}, cut, partial }) {
+async function listBody({ channels = {}, cut, partial }) {
   const rows = Object.entries(channels).sort(([, a], [, b]) => (b.history?.time ?? 0) - (a.history?.time ?? 0) || b.num_clients - a.num_clients);
-  const items = rows.map(([name, { num_clients: subscribers, history }]) => {
+  const patterns = await Promise.all(rows.map(([name]) => askIsPattern(name)));
+  const items = rows.map(([name, { num_clients: subscribers, history }], i) => {
     const facts = [subscribers > 0 && `${cut ? 'at least ' : ''}${count(subscribers, 'subscriber')}`, history && count(history.messages, 'message')];
-    const kind = isPattern(name) ? el('span.tag', {}, 'pattern') : el('time', {}, history && time(history.time));
+    const kind = patterns[i] ? el('span.tag', {}, 'pattern') : el('time', {}, history && time(history.time));
     return channelItem(name, kind, el('small.muted', {}, facts.filter(Boolean).join(', ')));
   });
   // The Tab key passes the list in one step; the arrow keys move within it.
@@ -90,9 +106,10 @@ function optionText(name, value) {
   return value === true ? name : `${name}: ${value}`;
 }
 
-async function showOptions() {
+/** @param {boolean} pattern */
+async function showOptions(pattern) {
   const asked = channel;
-  const title = () => el('h2.channel', {}, el('bdi', {}, asked), isPattern(asked) && el('span.tag', {}, 'pattern'));
+  const title = () => el('h2.channel', {}, el('bdi', {}, asked), pattern && el('span.tag', {}, 'pattern'));
   update(byId('options'), title(), !may('options') && scopeNote('channels'));
   if (!may('options')) return;
   try {
@@ -154,8 +171,9 @@ async function publish() {
 }
 
 /** @param {string | undefined} name "": no channel is open; undefined: the view is closed */
-export function showChannels(name) {
+export async function showChannels(name) {
   watching.abort();
+  wildcards.clear();
   watching = new AbortController();
   channel = name ?? '';
   showMessages(channel);
@@ -166,10 +184,14 @@ export function showChannels(name) {
   byId('channel').hidden = name === '';
   byId('no-channel').hidden = name !== '';
   if (name === '') return;
-  showOptions();
+  const { signal } = watching;
+  const pattern = hasWildcard(name) && (await askIsPattern(name));
+  if (signal.aborted) return;
+  showOptions(pattern);
   // A pattern has no history, presence or publish.
-  byId('channel').classList.toggle('pattern', isPattern(name));
-  if (isPattern(name)) return;
+  byId('channel').classList.toggle('pattern', pattern);
+  if (pattern) return;
+  showHistory();
   inputOf('publish-button').disabled = !may('publish');
   update(byId('publish-note'), !may('publish') && el('span.muted', {}, 'This needs a key with the scope “publish”.'));
   update(byId('presence'), heading('Presence'));

@@ -70,5 +70,13 @@ export function shorten(names, max) {
  * @param {string} name
  */
 export function isPattern(name) {
-  return /^@[^:]*:([^]*\/)?[+#](\/|$)/.test(name);
+  return name.startsWith('@') && hasWildcard(name);
+}
+
+/**
+ * Whether a name has a level + or #. Outside trees, that is a wildcard only in a Kafka namespace that allows them.
+ * @param {string} name
+ */
+export function hasWildcard(name) {
+  return /^(\/|[^/$][^:]*:)([^]*\/)?[+#](\/|$)/.test(name);
 }

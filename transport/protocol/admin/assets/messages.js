@@ -2,7 +2,7 @@
 import { ApiError, call, may, messageOf, post, resultOf, scopeNote } from './api.js';
 import { byId, el, heading, onButton, update } from './dom.js';
 import { sleep, untilVisible } from './feed.js';
-import { bytes, isPattern, time } from './format.js';
+import { bytes, time } from './format.js';
 
 /** @typedef {{ channel?: string, offset?: number, time?: number, text?: string, bytes?: number, cut?: boolean, note?: string }} Message */
 
@@ -149,7 +149,6 @@ export function showMessages(name) {
   update(byId('history'), heading('History'));
   if (name === '') return;
   restartTail();
-  if (!isPattern(name)) showHistory();
 }
 
 export function initMessages() {
