@@ -23,8 +23,11 @@
     X(PLACE_EARLY, place_early, "a client is placed before all partitions' history is read")     \
     X(READ_ORDER, read_order, "a key is in the partition whose history was read last")           \
     X(LATE_JOIN, late_join, "a backfill joins a read that has passed its position")              \
-    X(SHARED_REPEATS, shared_repeats, "a shared read gives a client what it has already")        \
-    X(SUM_NOT_CHECKED, sum_not_checked,                                                          \
+    X(SHARED_REPEATS, shared_repeats, "a shared read gives a client what it has already")
+
+/* The model needs patterns to find this. */
+#define FEED_PATTERN_MUTATION_MAP(X)    \
+    X(SUM_NOT_CHECKED, sum_not_checked, \
       "a pattern resumes at an epoch that its client kept too long")
 
 /* The model needs an edge to find these. */
@@ -36,7 +39,7 @@
 #define X(constant, name, text) MUTATION_##constant,
 enum feed_mutation {
     FEED_MUTATION_BASE = 1000,
-    FEED_MUTATION_MAP(X) FEED_EDGE_MUTATION_MAP(X) FEED_MUTATION_END
+    FEED_MUTATION_MAP(X) FEED_PATTERN_MUTATION_MAP(X) FEED_EDGE_MUTATION_MAP(X) FEED_MUTATION_END
 };
 #undef X
 

@@ -2,8 +2,8 @@
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 foreach(file cluster/edge/server_cursor.c store/ingest.c store/source.c transport/hub/backfill.c transport/hub/gap.c
-             transport/hub/resume.c transport/hub/sub.c transport/source/cache.c transport/source/feed.c
-             transport/kafka/consume/scan.c)
+             transport/hub/parts.c transport/hub/resume.c transport/hub/sub.c transport/source/cache.c
+             transport/source/feed.c transport/kafka/consume/scan.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()
 # Of the relay, the model uses only the table of feeds. The linker drops the rest, which needs threads.
@@ -17,10 +17,13 @@ set(model $<TARGET_FILE:feed_model>)
 if(DUN_SANITIZE)
   dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 5)
   dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND ${model} --edge 1 5)
+  dun_test(feed/patterns sim 600 COMPUTE COMMAND ${model} --patterns 1 4)
 else()
   dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 40)
   dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND
            sh -c "${model} --edge 1 40 && ${model} --edge 56 56 && ${model} --edge 328 328") # these two once failed
+  dun_test(feed/patterns sim 600 COMPUTE COMMAND ${model} --patterns 1 10)
+  dun_test(feed/patterns_long sim 3600 COMPUTE LONG COMMAND ${model} --patterns 11 400)
   dun_test(feed/model_long sim 3600 COMPUTE LONG COMMAND ${model} 41 1500)
   dun_test(feed/model_at_edge_long sim 3600 COMPUTE LONG COMMAND ${model} --edge 41 500)
   dun_test(feed/mutations sim 600 COMPUTE COMMAND ${model} 1 500 all)

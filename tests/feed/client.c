@@ -2,6 +2,7 @@
  * resumes as the SDKs and an EventSource do. */
 #include "base/assert.h"
 #include "tests/feed/model.h"
+#include "transport/codec/http.h"
 #include "transport/codec/json.h"
 #include "transport/codec/ws.h"
 #include "transport/hub/epoch.h"
@@ -14,6 +15,8 @@ struct transport {
     enum { WEBSOCKET, LINES, EVENTS, BODY } framing;
     enum { COMMANDS, ONE_WAY, ONE_CHANNEL, CHANNELS } form;
 };
+
+enum { SUBSCRIBING_TRANSPORTS = 6 }; /* the first ones, which speak the Centrifuge protocol */
 
 static const struct transport transports[] = {{"/connection/websocket", WEBSOCKET, COMMANDS},
                                               {"/connection/sse", EVENTS, COMMANDS},
@@ -28,6 +31,18 @@ static const struct transport transports[] = {{"/connection/websocket", WEBSOCKE
 const char *client_transport(const struct client *c)
 {
     return c->transport->path;
+}
+
+static bool has_pattern(const struct client *c)
+{
+    return c->view.pattern[0] != '\0';
+}
+
+/* The name that a client with one subscription subscribes to. */
+static const char *name_of(const struct client *c, char out[8])
+{
+    snprintf(out, 8, "k:%u", c->cursors->key);
+    return has_pattern(c) ? c->view.pattern : out;
 }
 
 /* ---- writing ---- */
@@ -47,18 +62,23 @@ static void send_frame(struct client *c, struct dun_buf *text)
     send_bytes(c, &frame);
 }
 
-static void write_position(struct dun_buf *b, const struct cursor *at)
+static void write_position(struct dun_buf *b, const struct client *c)
 {
-    dun_buf_printf(b, "\"channel\":\"k:%u\"", at->key);
+    const struct cursor *at = c->cursors;
+    char name[8];
+    dun_buf_printf(b, "\"channel\":\"%s\"", name_of(c, name));
+    if (c->view.epoch[0] != '\0')
+        dun_buf_printf(b, ",\"recover\":true,\"epoch\":\"%s\",\"offset\":%llu", c->view.epoch,
+                       (unsigned long long)c->view.offset);
     if (at->placed)
         dun_buf_printf(b, ",\"recover\":true,\"epoch\":\"%x\",\"offset\":%llu",
                        FIRST_EPOCH + at->partition, (unsigned long long)at->seq);
 }
 
-static void write_subscribe(struct dun_buf *b, const struct cursor *at)
+static void write_subscribe(struct dun_buf *b, const struct client *c)
 {
     dun_buf_str(b, "{\"id\":2,\"subscribe\":{");
-    write_position(b, at);
+    write_position(b, c);
     dun_buf_str(b, "}}");
 }
 
@@ -66,10 +86,11 @@ static void write_connect(struct dun_buf *b, const struct client *c)
 {
     if (c->transport->form == COMMANDS) {
         dun_buf_str(b, "{\"id\":1,\"connect\":{}}\n");
-        write_subscribe(b, &c->cursors[0]);
+        write_subscribe(b, c);
     } else if (c->transport->form == ONE_WAY) {
-        dun_buf_printf(b, "{\"subs\":{\"k:%u\":{", c->cursors[0].key);
-        write_position(b, &c->cursors[0]);
+        char name[8];
+        dun_buf_printf(b, "{\"subs\":{\"%s\":{", name_of(c, name));
+        write_position(b, c);
         dun_buf_str(b, "}}}");
     }
 }
@@ -83,6 +104,10 @@ static void write_token(struct client *c)
         if (c->transport->form == CHANNELS) dun_buf_printf(&b, "k%%3A%u:", at->key);
         dun_buf_printf(&b, "%x:%llu", FIRST_EPOCH + at->partition, (unsigned long long)at->seq);
     }
+    if (c->view.epoch[0] != '\0') {
+        http_encode(&b, dun_slice_str(c->view.pattern));
+        dun_buf_printf(&b, ":%s:%llu", c->view.epoch, (unsigned long long)c->view.offset);
+    }
     dun_buf_byte(&b, 0);
     snprintf(c->token, sizeof c->token, "%s", (const char *)b.data);
     dun_buf_deinit(&b);
@@ -94,7 +119,7 @@ static void connect_to(struct model *m, struct client *c)
     const struct transport *t = c->transport;
     struct dun_buf b = {0}, body = {0};
     c->hub = m->edge != NULL && !one_in(m, 5) ? edge_hub(m) : peer_hub(p);
-    c->has_head = false;
+    c->has_head = c->view.told_expired = c->view.told_unreadable = false;
     for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
         at->gap_count = 0;
         at->backlog = peer_backlog(p);
@@ -119,6 +144,8 @@ static void connect_to(struct model *m, struct client *c)
         for (uint32_t i = 0; i < c->cursor_count; i++)
             dun_buf_printf(&b, "%s%sk:%u", i > 0 ? "&" : "", t->form == CHANNELS ? "channel=" : "",
                            c->cursors[i].key);
+        if (has_pattern(c) && t->form == CHANNELS) dun_buf_str(&b, "channel=");
+        if (has_pattern(c)) http_encode(&b, dun_slice_str(c->view.pattern));
         write_token(c);
         dun_buf_printf(&b, " HTTP/1.1\r\nHost: h\r\nLast-Event-ID: %s\r\n\r\n", c->token);
     }
@@ -180,9 +207,24 @@ static void take_payload(struct model *m, struct client *c, struct cursor *at,
                    number(member(data, "seq")));
 }
 
-/* An SDK keeps the epoch of the reply, and takes only offsets from publications. */
+/* A publication or an event of a pattern. */
+static void take_match(struct model *m, struct client *c, struct dun_slice channel,
+                       struct dun_slice pub)
+{
+    struct dun_slice data = member(pub, "data");
+    view_message(m, c, channel, (uint32_t)number(member(data, "partition")),
+                 number(member(data, "seq")), member(member(pub, "tags"), "retained").len > 0);
+}
+
+/* For a channel, an SDK keeps the epoch of the reply, and takes only offsets from publications. */
 static void take_publication(struct model *m, struct client *c, struct dun_slice pub)
 {
+    if (has_pattern(c)) {
+        uint64_t offset = number(member(pub, "offset"));
+        take_match(m, c, member(member(pub, "tags"), "channel"), pub);
+        if (offset != 0) view_position(m, c, member(pub, "epoch"), offset);
+        return;
+    }
     oracle_message(m, c, c->cursors, c->cursors->partition, number(member(pub, "offset")));
     DUN_ASSERT(number(member(member(pub, "data"), "partition")) == c->cursors->partition);
 }
@@ -192,7 +234,14 @@ static void take_subscribed(struct model *m, struct client *c, struct dun_slice 
     struct json_iter it;
     struct json_member pub;
     struct dun_slice gap = member(result, "gap"), pubs = member(result, "publications");
-    DUN_ASSERT((member(result, "recovered").len > 0) == (c->cursors->placed && gap.len == 0));
+    bool placed = c->cursors->placed || c->view.epoch[0] != '\0';
+    DUN_ASSERT((member(result, "recovered").len > 0) == (placed && gap.len == 0));
+    if (has_pattern(c)) {
+        DUN_ASSERT(pubs.len == 0);
+        view_subscribed(m, c, member(gap, "reason"), member(result, "epoch"),
+                        number(member(result, "offset")));
+        return;
+    }
     if (gap.len > 0) take_gap(m, c, c->cursors, gap);
     oracle_position(m, c, c->cursors, partition_of(member(result, "epoch")),
                     number(member(result, "offset")));
@@ -206,18 +255,18 @@ static bool take_reply(struct model *m, struct client *c, struct dun_slice reply
 {
     struct dun_buf b = {0};
     char name[8];
-    snprintf(name, sizeof name, "k:%u", c->cursors->key);
     bool talks = c->transport->form == COMMANDS && c->transport->framing == WEBSOCKET;
     struct dun_slice push = c->transport->form == COMMANDS ? member(reply, "push") : reply;
-    struct dun_slice result = c->transport->form == COMMANDS
-                                  ? member(reply, "subscribe")
-                                  : member(member(member(reply, "connect"), "subs"), name);
+    struct dun_slice result =
+        c->transport->form == COMMANDS
+            ? member(reply, "subscribe")
+            : member(member(member(reply, "connect"), "subs"), name_of(c, name));
     if (result.len > 0) take_subscribed(m, c, result);
     if (member(push, "pub").len > 0) take_publication(m, c, member(push, "pub"));
     if (member(reply, "error").len > 0) return false;
     if (member(push, "unsubscribe").len > 0) {
         if (!talks) return false;
-        write_subscribe(&b, c->cursors);
+        write_subscribe(&b, c);
     }
     if (talks && dun_slice_is(reply, "{}")) dun_buf_str(&b, "{}");
     if (b.len > 0) send_frame(c, &b);
@@ -227,7 +276,13 @@ static bool take_reply(struct model *m, struct client *c, struct dun_slice reply
 /* An id of events. While a stream of several channels begins, it repeats the client's own. */
 static void take_id(struct model *m, struct client *c, struct dun_slice id)
 {
-    if (c->transport->form == CHANNELS && dun_slice_is(id, c->token)) return;
+    if ((c->transport->form == CHANNELS || has_pattern(c)) && dun_slice_is(id, c->token)) return;
+    if (has_pattern(c) && id.len > 0) {
+        (void)dun_slice_take(&id, ':');
+        struct dun_slice epoch = dun_slice_take(&id, ':');
+        view_position(m, c, epoch, number(id));
+        return;
+    }
     while (id.len > 0) {
         struct dun_slice entry = dun_slice_take(&id, ',');
         struct cursor *at = c->cursors;
@@ -241,6 +296,11 @@ static void take_id(struct model *m, struct client *c, struct dun_slice id)
 static void take_item(struct model *m, struct client *c, struct dun_slice item)
 {
     struct dun_slice channel = member(item, "channel");
+    if (has_pattern(c)) {
+        if (member(item, "gap").len > 0) view_gap(m, c, member(member(item, "gap"), "reason"));
+        if (member(item, "data").len > 0) take_match(m, c, channel, item);
+        return;
+    }
     struct cursor *at = channel.len > 0 ? cursor_of(c, channel) : c->cursors;
     struct dun_slice data = channel.len > 0 ? member(item, "data") : item;
     if (member(item, "gap").len > 0) take_gap(m, c, at, member(item, "gap"));
@@ -337,6 +397,11 @@ static void read_socket(struct client *c, size_t room)
 
 static void choose_channels(struct model *m, struct client *c)
 {
+    size_t index = (size_t)(c - m->clients), count = DUN_COUNT(transports);
+    if (m->patterns > PATTERNS_PLAIN || (m->patterns == PATTERNS_PLAIN && index < count + 2)) {
+        view_choose(m, c, index >= count && c->transport->form == COMMANDS);
+        return;
+    }
     uint32_t key = one_in(m, 3) ? 0 : below(m, KEYS);
     c->cursor_count = c->transport->form == CHANNELS ? CURSORS : 1;
     for (uint32_t i = 0; i < c->cursor_count; i++, key = (key + 1 + below(m, KEYS - 1)) % KEYS)
@@ -345,7 +410,9 @@ static void choose_channels(struct model *m, struct client *c)
 
 void client_init(struct model *m, struct client *c, uint32_t index)
 {
-    *c = (struct client){.transport = &transports[index % DUN_COUNT(transports)],
+    /* The oracle needs a round's position before its values, as only a reply to a subscribe gives it. */
+    size_t count = m->patterns == PATTERNS_LATEST ? SUBSCRIBING_TRANSPORTS : DUN_COUNT(transports);
+    *c = (struct client){.transport = &transports[index % count],
                          .speed = one_in(m, 2) ? 200 + below(m, 2000) : 1 << 20};
     choose_channels(m, c);
 }

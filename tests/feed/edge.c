@@ -262,6 +262,7 @@ static void worker_step(struct model *m)
         hub_check(&f->hub);
     }
     hub_barriers(&f->hub);
+    (void)hub_conflate(&f->hub);
     hub_pump(&f->hub);
     while (hub_dirty(&f->hub) != NULL) /* the clients look at their sessions themselves */
         ;
@@ -294,21 +295,29 @@ static bool find_topic(void *ctx, struct dun_slice channel, uint64_t epoch, stru
     return true;
 }
 
+static dun_err find_layout(void *ctx, struct dun_slice pattern, struct part_layout *out)
+{
+    (void)ctx, (void)pattern;
+    if (out != NULL) out->count = 0;
+    return DUN_OK;
+}
+
 static void start_edge(struct model *m)
 {
     struct edge *e = m->edge;
     struct fx *f = &e->fx;
     fx_init(f, true, 1 << 20);
     e->namespaces[0] = fx_namespaces[0];
-    e->namespaces[1] = feed_namespace(1 + below(m, 30));
+    e->namespaces[1] = feed_namespace(m, 1 + below(m, 30));
     const struct store_namespace kept[] = {hub_namespace_store(&e->namespaces[0]),
-                                           hub_namespace_store(&e->namespaces[1])};
+                                           hub_namespace_store(&e->namespaces[1]),
+                                           small_part_namespace(m)};
     dun_err err = store_set_namespaces(f->store, kept, DUN_COUNT(kept));
     DUN_ASSERT(err == DUN_OK);
     f->options.namespaces = e->namespaces;
     f->options.namespace_count = DUN_COUNT(e->namespaces);
     f->options.ping_s = 10;
-    e->feeds = (struct hub_feeds){.find = find_topic};
+    e->feeds = (struct hub_feeds){.find = find_topic, .layout = find_layout};
     hub_log_init(&f->hub, &e->feeds);
     f->hub.ops.edge = take_request;
     f->hub.ops.submit = take_submit;
@@ -319,7 +328,7 @@ static void start_edge(struct model *m)
                                                  .cache_bytes = one_in(m, 3) ? 8 << 10 : 0,
                                                  .origin = dun_prng_next(&m->prng),
                                                  .now_ms = f->now_ms});
-    e->core.host.upgraded = e->core.host.origin % 4 != 0;
+    e->core.host.upgraded = e->core.host.origin % 4 != 0 || m->patterns != NO_PATTERNS;
     e->core.boot = ++e->boot;
     e->session = 0;
     memset(e->epochs, 0, sizeof e->epochs);

@@ -1,5 +1,6 @@
 /* tests/feed/main.c: runs the model; see model.h.
- * Usage: feed_model [--edge] FIRST_SEED LAST_SEED [MUTATION | all]
+ * Usage: feed_model [--edge | --patterns] FIRST_SEED LAST_SEED [MUTATION | all]
+ * With --patterns, every second seed has an edge.
  * With a mutation (store/feed_rules.h), it succeeds if one of the seeds finds that fault. */
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -13,7 +14,7 @@ enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000, QUIET_STEPS = 10 };
 
 int dun_mutation;
 struct tally tally;
-static bool with_edge;
+static bool with_edge, with_patterns;
 
 static void write_record(struct model *m, uint32_t key)
 {
@@ -76,7 +77,10 @@ static void move_keys(struct model *m)
 
 static void start_peer(struct model *m, uint32_t i)
 {
-    m->peers[i] = peer_create(m, 1 + below(m, 30), one_in(m, 2) ? 0 : below(m, 400));
+    if (m->patterns == PATTERNS_LATEST)
+        m->peers[i] = peer_create(m, 1, UINT32_MAX);
+    else
+        m->peers[i] = peer_create(m, 1 + below(m, 30), one_in(m, 2) ? 0 : below(m, 400));
     if (with_edge) edge_voter_start(m, i);
 }
 
@@ -100,7 +104,7 @@ static void stop_peer(struct model *m, uint32_t i)
 static void disturb(struct model *m)
 {
     if (one_in(m, m->kafka_down ? 60 : 600)) m->kafka_down = !m->kafka_down;
-    if (!m->separate_topics) move_keys(m);
+    if (!m->separate_topics && m->patterns <= PATTERNS_PLAIN) move_keys(m);
     if (one_in(m, 300)) {
         struct partition *p = &m->partitions[below(m, PARTITIONS)];
         p->low += below(m, p->end - p->low + 1);
@@ -129,12 +133,21 @@ static void step(struct model *m)
         client_step(m, c);
 }
 
+static bool is_complete(struct model *m, bool must)
+{
+    return oracle_complete(m, must) && views_complete(m, must);
+}
+
 static void run_seed(uint64_t seed)
 {
     struct model *m = dun_calloc(1, sizeof *m);
     m->seed = seed;
     dun_prng_seed(&m->prng, seed);
-    m->separate_topics = seed % 5 == 0;
+    m->separate_topics = seed % 5 == 0 && !with_patterns;
+    if (with_patterns) {
+        m->patterns = (enum patterns)(PATTERNS_PLAIN + seed % 3);
+        with_edge = seed % 2 == 0;
+    }
     bool other_partitioner = one_in(m, 2) && !m->separate_topics;
     for (uint32_t key = 0; key < KEYS; key++)
         m->keys[key].partition = other_partitioner ? below(m, PARTITIONS) : key % PARTITIONS;
@@ -147,7 +160,7 @@ static void run_seed(uint64_t seed)
         step(m);
     m->calm = true;
     m->kafka_down = false;
-    while (!oracle_complete(m, m->step == FAULT_STEPS + CALM_STEPS_MAX))
+    while (!is_complete(m, m->step == FAULT_STEPS + CALM_STEPS_MAX))
         step(m);
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
         client_disconnect(c);
@@ -174,6 +187,8 @@ static bool find_mutations(const char *which, uint64_t first, uint64_t last)
     FEED_MUTATION_MAP(X)
     with_edge = true;
     FEED_EDGE_MUTATION_MAP(X)
+    with_patterns = true;
+    FEED_PATTERN_MUTATION_MAP(X)
 #undef X
     if (!known) printf("there is no mutation %s\n", which);
     return known && found;
@@ -186,6 +201,10 @@ static bool report_tally(void)
 #define X(name)                                                 \
     printf("%s %llu\n", #name, (unsigned long long)tally.name); \
     all &= tally.name > 0;
+    if (with_patterns) {
+        PATTERN_TALLY_MAP(X)
+        return all;
+    }
     TALLY_MAP(X)
     if (!with_edge) return all;
     EDGE_TALLY_MAP(X)
@@ -196,10 +215,12 @@ static bool report_tally(void)
 int main(int argc, char **argv)
 {
     with_edge = argc > 1 && strcmp(argv[1], "--edge") == 0;
-    argc -= with_edge;
-    argv += with_edge;
+    with_patterns = argc > 1 && strcmp(argv[1], "--patterns") == 0;
+    argc -= with_edge || with_patterns;
+    argv += with_edge || with_patterns;
     if (argc < 3 || argc > 4) {
-        fputs("usage: feed_model [--edge] FIRST_SEED LAST_SEED [MUTATION | all]\n", stderr);
+        fputs("usage: feed_model [--edge | --patterns] FIRST_SEED LAST_SEED [MUTATION | all]\n",
+              stderr);
         return 64;
     }
     uint64_t first = strtoull(argv[1], NULL, 10), last = strtoull(argv[2], NULL, 10);

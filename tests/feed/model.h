@@ -3,7 +3,8 @@
  * Kafka, the reader and the sockets are the model's. oracle.c judges all that a client is told by
  * one rule: it gets every record of its channels that Kafka still has, once and in order.
  * With an edge, most clients connect there, and the peers are its voters. Both ends of its session
- * and the voters' relay of feeds are the shipping code too. */
+ * and the voters' relay of feeds are the shipping code too.
+ * In a run with patterns, pattern.c judges the clients that subscribe to one. */
 #ifndef DUN_TESTS_FEED_MODEL_H
 #define DUN_TESTS_FEED_MODEL_H
 
@@ -73,6 +74,24 @@ struct cursor {
     uint32_t gap_count;
 };
 
+/* What the namespace of a run promises to patterns. With the last two, all clients have a pattern. */
+enum patterns { NO_PATTERNS, PATTERNS_PLAIN, PATTERNS_CONFLATED, PATTERNS_LATEST };
+
+/* What a client knows of its pattern. */
+struct view {
+    char pattern[8];  /* empty: the client has channels */
+    uint32_t key;     /* the only one that the pattern matches; KEYS: it matches all */
+    bool keeps_epoch; /* of its last subscribe, as the Go SDK does */
+    char epoch[64];   /* with `offset`, what it resumes with; empty: it has no position */
+    uint64_t offset;
+    /* The rest is the oracle's. */
+    bool placed[PARTITIONS];
+    uint64_t seqs[PARTITIONS]; /* it has had all records up to these, or a gap */
+    uint64_t had[KEYS];        /* the seq of each key's last record, since its round began */
+    bool in_round;
+    bool told_expired, told_unreadable; /* since its last position */
+};
+
 struct peer;
 struct edge;
 struct transport;
@@ -80,7 +99,8 @@ struct transport;
 struct client {
     const struct transport *transport;
     struct cursor cursors[CURSORS];
-    uint32_t cursor_count;
+    uint32_t cursor_count; /* 0: it has a pattern */
+    struct view view;
     uint32_t speed;     /* bytes that it reads in a step */
     uint64_t wake_step; /* it neither reads nor connects before */
     struct hub *hub;    /* NULL: it is not connected */
@@ -97,6 +117,7 @@ struct model {
     /* Each partition is a topic of its own, so no key moves, and a peer places clients while it
      * reads its history. */
     bool separate_topics;
+    enum patterns patterns;
     struct partition partitions[PARTITIONS];
     struct key keys[KEYS];
     struct trip trip;
@@ -115,10 +136,17 @@ struct model {
     X(edge_pages)         \
     X(edge_backfills)     \
     X(edge_jumps) X(edge_barriers) X(sessions_lost) X(voter_changes) X(edge_restarts)
+#define PATTERN_TALLY_MAP(X)                                                                \
+    X(pattern_messages)                                                                     \
+    X(pattern_edge_messages)                                                                \
+    X(pattern_resumes)                                                                      \
+    X(pattern_backfills) X(pattern_expired) X(pattern_unreadable) X(stale_epochs) X(values) \
+        X(rounds_left) X(superseded)
 struct tally {
 #define X(name) uint64_t name;
     TALLY_MAP(X)
     EDGE_TALLY_MAP(X)
+    PATTERN_TALLY_MAP(X)
 #undef X
 };
 extern struct tally tally;
@@ -145,7 +173,9 @@ struct item {
 };
 
 void item_free(struct item *it); /* and takes it out of its inbox */
-struct hub_namespace feed_namespace(uint32_t history_size);
+struct hub_namespace feed_namespace(const struct model *m, uint32_t history_size);
+/* As part_namespace, but so small that cursors fall behind it. */
+struct store_namespace small_part_namespace(struct model *m);
 
 /* It begins to read each partition at the records that are at most @window steps old. */
 struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window);
@@ -176,6 +206,20 @@ void client_init(struct model *m, struct client *c, uint32_t index);
 void client_step(struct model *m, struct client *c);
 void client_disconnect(struct client *c);
 const char *client_transport(const struct client *c);
+
+/* ---- pattern.c; it ends the process as oracle.c does ---- */
+
+void view_choose(struct model *m, struct client *c, bool keeps_epoch);
+/* The result of a subscribe. @gap is the reason, or empty. */
+void view_subscribed(struct model *m, struct client *c, struct dun_slice gap,
+                     struct dun_slice epoch, uint64_t offset);
+void view_gap(struct model *m, struct client *c, struct dun_slice reason);
+/* @channel is the one that the client is told. @retained: the message is a value of a round. */
+void view_message(struct model *m, struct client *c, struct dun_slice channel, uint32_t partition,
+                  uint64_t seq, bool retained);
+/* The position that comes with a message, or in an id. */
+void view_position(struct model *m, struct client *c, struct dun_slice epoch, uint64_t offset);
+bool views_complete(struct model *m, bool must); /* as oracle_complete() */
 
 /* ---- oracle.c; each ends the process with ORACLE_STATUS if the rule is broken ---- */
 

@@ -6,11 +6,19 @@
 #include "transport/kafka/consume/scan.h"
 #include "transport/loop/mail.h"
 
-enum { FED = FX_GROUPS - 1, TTL_MS = 10000, REFILL_MS = 3500 };
+enum { FED = FX_GROUPS - 1, TTL_MS = 10000, REFILL_MS = 3500, OPEN_MAX = KEYS + 2 };
+
+/* A part of a pattern that has readers. */
+struct open_part {
+    uint32_t readers; /* 0: the place is free */
+    uint64_t opened_seq;
+    char name[16];
+};
 
 struct reading {
     uint64_t from, position, end;
     struct scan scan;
+    struct open_part parts[OPEN_MAX];
 };
 
 struct peer {
@@ -101,6 +109,91 @@ static bool is_filling(const struct peer *p)
     return false;
 }
 
+/* ---- patterns, as in transport/kafka/parts.c ---- */
+
+static struct part part_of(struct dun_slice name)
+{
+    struct part part;
+    bool parsed = part_parse(name, &part);
+    DUN_ASSERT(parsed && part.index < PARTITIONS);
+    return part;
+}
+
+/* Returns a free place if the part @name is not open. */
+static struct open_part *place_of(struct peer *p, struct dun_slice name)
+{
+    struct open_part *all = p->partitions[part_of(name).index].parts, *unused = NULL;
+    for (struct open_part *o = all; o < all + OPEN_MAX; o++) {
+        if (o->readers == 0) unused = o;
+        if (o->readers != 0 && dun_slice_is(name, o->name)) return o;
+    }
+    DUN_ASSERT(unused != NULL);
+    return unused;
+}
+
+static void open_part(void *ctx, struct dun_slice name)
+{
+    struct peer *p = ctx;
+    if (part_of(name).is_layout) return;
+    struct open_part *o = place_of(p, name);
+    if (o->readers++ != 0) return;
+    snprintf(o->name, sizeof o->name, "%.*s", (int)name.len, (const char *)name.data);
+    o->opened_seq = p->partitions[part_of(name).index].position;
+}
+
+static void close_part(void *ctx, struct dun_slice name)
+{
+    if (part_of(name).is_layout) return;
+    struct open_part *o = place_of(ctx, name);
+    DUN_ASSERT(o->readers != 0);
+    o->readers--;
+}
+
+static uint64_t floor_of(const struct open_part *o, const struct reading *at)
+{
+    return o->readers == 0 ? at->position : o->opened_seq > at->from ? o->opened_seq : at->from;
+}
+
+static struct feed_state state_of_part(struct peer *p, struct dun_slice name)
+{
+    struct part part = part_of(name);
+    const struct reading *at = &p->partitions[part.index];
+    bool latest = p->m->patterns == PATTERNS_LATEST;
+    struct feed_state state = {.confirmed = p->questions, .positions = true};
+    if (latest && is_filling(p)) return state;
+    state.epoch = FIRST_EPOCH + part.index;
+    state.from = part.is_layout ? at->position : floor_of(place_of(p, name), at);
+    state.position = at->position;
+    state.end = latest ? 0 : at->end;
+    return state;
+}
+
+static dun_err layout(void *ctx, struct dun_slice pattern, struct part_layout *out)
+{
+    (void)ctx, (void)pattern;
+    if (out == NULL) return DUN_OK;
+    for (out->count = 0; out->count < PARTITIONS; out->count++)
+        out->epochs[out->count] = FIRST_EPOCH + out->count;
+    return DUN_OK;
+}
+
+static void add_aliases(struct peer *p, const struct reading *at, const struct store_msg *msg,
+                        struct item *aliases)
+{
+    for (const struct open_part *o = at->parts; o < at->parts + OPEN_MAX; o++) {
+        if (o->readers == 0) continue;
+        struct part part = part_of(dun_slice_str(o->name));
+        if (!part_matches(&part, store_msg_origin(msg))) continue;
+        struct store_msg *alias = store_msg_alias(msg, dun_slice_str(o->name));
+        alias->prev_seq = floor_of(o, at);
+        dun_err e = store_ingest(p->store, FED, alias, NULL);
+        DUN_ASSERT(e == DUN_OK);
+        aliases->msgs[aliases->count++] = alias;
+    }
+}
+
+/* ---- the reader ---- */
+
 static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
 {
     const struct partition *log = &p->m->partitions[partition];
@@ -110,8 +203,10 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
         post_changed(p);
     }
     struct item *it = post(&p->inbox, max);
+    struct item *aliases = p->m->patterns != NO_PATTERNS ? post(&p->inbox, max * OPEN_MAX) : NULL;
     for (; at->position < log->end && it->count < max; at->position++) {
         uint32_t key = log->records[at->position].key;
+        if (aliases != NULL && aliases->count > (max - 1) * OPEN_MAX) break;
         if (key == KEYS) continue;
         bool stray = key % PARTITIONS != partition;
         struct store_msg *msg = message_of(p, partition, at->position);
@@ -124,12 +219,14 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
                                                 log->records[at->position].step * STEP_MS};
         dun_err e = store_ingest(p->store, FED, msg, &source);
         DUN_ASSERT(e == DUN_OK || e == DUN_E_GONE);
+        if (aliases != NULL) add_aliases(p, at, msg, aliases);
         if (e == DUN_OK)
             it->msgs[it->count++] = msg;
         else
             store_msg_unref(msg);
     }
     post_to_core(p, it);
+    if (aliases != NULL) post_to_core(p, aliases);
     if (!p->unsure || is_filling(p)) return;
     p->unsure = false;
     post_changed(p);
@@ -139,7 +236,11 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
 
 static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct feed_state *out)
 {
-    const struct peer *p = ctx;
+    struct peer *p = ctx;
+    if (part_is_name(channel)) {
+        *out = state_of_part(p, channel);
+        return true;
+    }
     if (!has_epoch(NULL, epoch))
         epoch = FIRST_EPOCH + (uint64_t)(channel.data[2] - '0') % PARTITIONS;
     const struct reading *at = &p->partitions[epoch - FIRST_EPOCH];
@@ -151,6 +252,18 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct fee
                                .unsure = p->unsure,
                                .positions = true};
     return true;
+}
+
+static void complete(void *ctx, const struct log_page *page)
+{
+    struct peer *p = ctx;
+    struct item *it =
+        post(page->cookie >> 56 == CORE_NOBODY ? &p->core_inbox : &p->inbox, page->count);
+    it->type = REFILLED;
+    it->page = *page;
+    it->page.msgs = it->msgs;
+    for (; it->count < page->count; it->count++)
+        it->msgs[it->count] = store_msg_ref(page->msgs[it->count]);
 }
 
 static uint64_t confirm(void *ctx)
@@ -198,6 +311,7 @@ static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
         it->msgs[it->count] = store_msg_ref(j->msgs[it->count]);
     tally.backfills += e == DUN_OK;
     tally.edge_backfills += e == DUN_OK && for_edge;
+    tally.pattern_backfills += e == DUN_OK && part_is_name(scan_job_channel(j));
     tally.put_off += e == DUN_E_UNREADY;
 }
 
@@ -218,7 +332,8 @@ static void scan_some(struct peer *p, uint32_t partition, uint32_t count)
     bool goes_on = true;
     while (goes_on && count-- > 0 && s->position < log->end) {
         char name[4];
-        if (scan_wants(s, channel_of(log->records[s->position].key, name), s->position)) {
+        uint32_t key = log->records[s->position].key;
+        if (key != KEYS && scan_wants(s, channel_of(key, name), s->position)) {
             struct store_msg *msg = message_of(p, partition, s->position);
             scan_take(s, msg);
             store_msg_unref(msg);
@@ -273,6 +388,7 @@ void peer_step(struct peer *p)
         hub_check(&f->hub);
     }
     hub_barriers(&f->hub);
+    (void)hub_conflate(&f->hub);
     hub_pump(&f->hub);
     while (hub_dirty(&f->hub) != NULL) /* the clients look at their sessions themselves */
         ;
@@ -280,29 +396,50 @@ void peer_step(struct peer *p)
 
 /* ---- life ---- */
 
-struct hub_namespace feed_namespace(uint32_t history_size)
+struct hub_namespace feed_namespace(const struct model *m, uint32_t history_size)
 {
     return (struct hub_namespace){
         .store = {.name = "k", .history_size = history_size, .history_ttl_ms = TTL_MS},
         .source = HUB_SOURCE_IN,
-        .force_recovery = true};
+        .force_recovery = true,
+        .allow_wildcards = m->patterns != NO_PATTERNS,
+        .latest = m->patterns == PATTERNS_LATEST,
+        .conflation_ms = m->patterns != PATTERNS_CONFLATED ? 0
+                         : m->seed % 4 < 2                 ? HUB_CONFLATION_SLOW
+                                                           : 4 * STEP_MS};
+}
+
+struct store_namespace small_part_namespace(struct model *m)
+{
+    struct store_namespace ns = part_namespace;
+    if (m->patterns != NO_PATTERNS) ns.history_size = 1 + below(m, 200);
+    return ns;
 }
 
 struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window)
 {
     struct peer *p = dun_calloc(1, sizeof *p);
-    const struct store_namespace kept = {.history_size = history_size, .history_ttl_ms = TTL_MS};
+    bool latest = m->patterns == PATTERNS_LATEST; /* then no value expires or is evicted */
+    /* In these runs the store keeps no message of a channel, so every cursor that is behind reads Kafka. */
+    bool keeps_none = m->patterns == NO_PATTERNS && m->seed % 8 == 0;
+    const struct store_namespace kept[] = {{.name = ""},
+                                           {.name = "k",
+                                            .history_size = keeps_none ? 0 : history_size,
+                                            .history_ttl_ms = latest ? UINT32_MAX : TTL_MS,
+                                            .indexed = latest},
+                                           small_part_namespace(m)};
     const struct store_config config = {.group_count = FED,
                                         .feed_count = 1,
-                                        .namespaces = &kept,
-                                        .namespace_count = 1,
-                                        .max_memory = one_in(m, 3) ? 16 << 10 : 16 << 20};
+                                        .namespaces = kept,
+                                        .namespace_count = DUN_COUNT(kept),
+                                        .max_memory =
+                                            !latest && one_in(m, 3) ? 16 << 10 : 16 << 20};
     dun_err e = store_create(&p->store, &config);
     DUN_ASSERT(e == DUN_OK);
     p->m = m;
     fx_init(&p->fx, true, 1 << 20);
     p->namespaces[0] = fx_namespaces[0];
-    p->namespaces[1] = feed_namespace(history_size);
+    p->namespaces[1] = feed_namespace(m, history_size);
     p->fx.options.namespaces = p->namespaces;
     p->fx.options.namespace_count = DUN_COUNT(p->namespaces);
     p->fx.options.group_count = FED;
@@ -314,14 +451,21 @@ struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window
                                   .find = find,
                                   .confirm = confirm,
                                   .refill = refill,
-                                  .cancel_refill = cancel_refill};
+                                  .cancel_refill = cancel_refill,
+                                  .layout = layout,
+                                  .open = open_part,
+                                  .close = close_part,
+                                  .complete = complete};
     hub_log_init(&p->fx.hub, &p->feeds);
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         const struct partition *log = &m->partitions[i];
         uint64_t from = log->end;
         while (from > log->low && log->records[from - 1].step + window > m->step)
             from--;
-        p->partitions[i] = (struct reading){from, from, log->end, {.reply = reply, .ctx = p}};
+        p->partitions[i] = (struct reading){.from = from,
+                                            .position = from,
+                                            .end = log->end,
+                                            .scan = {.reply = reply, .ctx = p, .store = p->store}};
     }
     p->unsure = !m->separate_topics && is_filling(p);
     return p;
@@ -335,6 +479,8 @@ void peer_destroy(struct peer *p)
     DUN_LIST_EACH_SAFE (it, &p->core_inbox, struct item, node)
         item_free(it);
     DUN_ASSERT(p->fx.hub.backfills.count == 0 && p->fx.hub.backfills.bytes == 0);
+    for (uint32_t i = 0; i < PARTITIONS * OPEN_MAX; i++)
+        DUN_ASSERT(p->partitions[i / OPEN_MAX].parts[i % OPEN_MAX].readers == 0);
     store_runs_clear(&p->runs);
     fx_deinit(&p->fx);
     store_destroy(p->store);
