@@ -1,13 +1,17 @@
-/* tests/fuzz/fuzz_pattern.c: the names of trees, their channels and their patterns.
+/* tests/fuzz/fuzz_pattern.c: the names of trees, their channels and their patterns, and patterns over feeds.
  * Claims: pattern_contains(), the trie and a walk agree with a plain matcher. A pattern matches every
  * channel that a pattern within it matches. A walk reports the loss of a matching channel that was
  * dropped, wherever its mark has moved.
- * The input is three lines: a pattern, a second pattern, and a channel. */
+ * A part's name, a layout and a position that are accepted are written back as they came.
+ * The input is three lines: a pattern, a second pattern, and a channel. The first is also read as the name
+ * of a part, and the whole input as a layout and as the epoch of a position. */
+#include "store/part.h"
 #include "store/pattern.h"
 #include "store/pattern_trie.h"
 #include "store/tree.h"
 #include "store/tree_walk.h"
 #include "tests/fuzz/fuzz.h"
+#include "transport/hub/parts.h"
 
 static struct dun_slice take_line(struct fuzz_in *in)
 {
@@ -87,7 +91,7 @@ static int walk(const struct store *s, struct dun_slice pattern)
     return page.position.first_seq > all.after + 1 ? -1 : (int)page.count;
 }
 
-static void check_store(struct dun_slice pattern, struct dun_slice channel, bool matches)
+static struct store *create_store(void)
 {
     static const struct store_namespace spaces[] = {
         {.name = ""}, {.name = "@t", .history_size = 4, .history_ttl_ms = 60000}};
@@ -96,6 +100,12 @@ static void check_store(struct dun_slice pattern, struct dun_slice channel, bool
     struct store *s = NULL;
     dun_err e = store_create(&s, &c);
     DUN_ASSERT(e == DUN_OK);
+    return s;
+}
+
+static void check_store(struct dun_slice pattern, struct dun_slice channel, bool matches)
+{
+    struct store *s = create_store();
     check_trie(s, pattern, channel, matches);
     apply(s, &(struct store_op){.type = STORE_OP_PUBLISH,
                                 .publish = {.channel = channel, .data = dun_slice_str("1")}});
@@ -112,6 +122,63 @@ static void check_store(struct dun_slice pattern, struct dun_slice channel, bool
     store_destroy(s);
 }
 
+/* ---- feeds ---- */
+
+static void check_part(struct dun_slice name, struct dun_slice channel)
+{
+    uint8_t room[DUN_CHANNEL_MAX];
+    struct part part;
+    if (!part_parse(name, &part)) return;
+    DUN_ASSERT(dun_slice_eq(part_name(&part, room), name));
+    if (channel.len == 0) return;
+    struct store *s = create_store();
+    struct part_set set = {0};
+    uint32_t count = 0;
+    part_set_add(&set, s, &part, &set);
+    part_set_match(&set, channel, count_match, &count);
+    DUN_ASSERT(count == part_matches(&part, channel));
+    part_set_remove(&set, &part);
+    part_set_deinit(&set);
+    store_destroy(s);
+}
+
+static void check_layout(struct dun_slice data)
+{
+    struct part_layout layout;
+    if (!part_layout_read(&(struct store_msg){.data = data}, &layout)) return;
+    struct store_msg *m = part_layout_message(dun_slice_str("+:l00k:+"), &layout);
+    DUN_ASSERT(dun_slice_eq(m->data, data));
+    store_msg_unref(m);
+}
+
+/* The fuzzer would hardly find the right sum, so this adds up the numbers after the first dot. */
+static uint64_t sum_of(struct dun_slice epoch)
+{
+    uint64_t sum = 0, seq;
+    (void)dun_slice_take(&epoch, '.');
+    while (epoch.len != 0)
+        if (sub_epoch_parse(dun_slice_take(&epoch, '.'), &seq))
+            (void)__builtin_add_overflow(sum, seq, &sum);
+    return sum;
+}
+
+static void check_position(struct dun_slice epoch)
+{
+    struct parts_position at;
+    struct dun_buf text = {0};
+    parts_read_position(epoch, sum_of(epoch), &at);
+    if (at.count == 0) return;
+    bool has_seqs = memchr(epoch.data, '.', epoch.len) != NULL;
+    DUN_ASSERT(at.epoch != 0 && at.count <= (has_seqs ? PARTS_MAX : 1));
+    dun_buf_printf(&text, "%llx", (unsigned long long)at.epoch);
+    for (uint32_t i = 0; i < at.count && has_seqs; i++)
+        dun_buf_printf(&text, ".%llx", (unsigned long long)at.seqs[i]);
+    DUN_ASSERT(dun_slice_eq(dun_buf_view(&text), epoch));
+    dun_buf_deinit(&text);
+    parts_read_position(epoch, sum_of(epoch) ^ 1, &at);
+    DUN_ASSERT(at.count == (has_seqs ? 0 : 1));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_in in = {data, size};
@@ -124,6 +191,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (has_inner && contains && plainly_matches(inner, channel)) DUN_ASSERT(matches);
         check_store(outer, channel, matches);
     }
+    check_part(outer, channel);
+    check_layout(dun_slice(data, size));
+    check_position(dun_slice(data, size));
     fuzz_copy_free(outer);
     fuzz_copy_free(inner);
     fuzz_copy_free(channel);
