@@ -161,6 +161,10 @@ static void options_that_contradict_each_other_are_refused(void **state)
         {"kafka_key_field", "a..b", "kafka_key", "json", "is no field"},
         {"kafka_private_keys", "false", "kafka_channel", "n:#{key}", "private channels"},
         {"kafka_private_keys", "false", "allow_user_limited_channels", "true", "private channels"},
+        {"allow_wildcards", "true", "kafka_direction", "out", "only writes"},
+        {"allow_wildcards", "true", "history_size", "0", "keeps no history"},
+        {"allow_wildcards", "true", "subscribe_patterns", "#/a", "only be the last level"},
+        {"allow_wildcards", "false", "subscribe_patterns", "a/#", "write allow_wildcards: true"},
     };
     const struct config_source at = {.from = dun_slice_str("--set")};
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
@@ -256,6 +260,29 @@ static void names_come_before_expressions(void **state)
         assert_string_equal(o.rules[i].channel, want[i][1]);
     }
 }
+
+static void wildcards_bring_a_history_and_with_latest_an_index(void **state)
+{
+    (void)state;
+    static const char *const t[][2] = {{"kafka.brokers", "k:1"},
+                                       {"kafka.topics", "a"},
+                                       {"namespaces.n.kafka_topic", "n"},
+                                       {"namespaces.n.allow_wildcards", "true"},
+                                       {"namespaces.n.subscribe_patterns", "{user}/#,a+b"},
+                                       {"namespaces.v.kafka_topic", "v"},
+                                       {"namespaces.v.kafka_latest", "true"},
+                                       {"namespaces.v.allow_wildcards", "true"}};
+    assert_true(kafka_of(t, DUN_COUNT(t)));
+    const struct hub_namespace *n = namespace_of("n"), *v = namespace_of("v");
+    assert_true(hub_namespace_has_history(n) && n->force_recovery && !n->store.indexed);
+    assert_true(!n->allow_subscribe_for_client && n->subscribe_patterns.count == 2);
+    assert_int_equal(v->store.history_size, 1);
+    assert_false(namespace_of("/")->allow_wildcards);
+    for (uint32_t i = 0; i < o.rule_count; i++)
+        assert_int_equal(o.rules[i].wildcards, strcmp(o.rules[i].ns, "/") != 0);
+    for (uint32_t i = 0; i < o.namespace_count; i++)
+        assert_int_equal(o.namespaces[i].indexed, strcmp(o.namespaces[i].name, "v") == 0);
+}
 #endif
 
 int main(void)
@@ -272,6 +299,7 @@ int main(void)
         cmocka_unit_test_teardown(a_pattern_without_anchors_gets_a_warning, tear_down),
         cmocka_unit_test_teardown(a_namespace_has_a_topic_of_its_own, tear_down),
         cmocka_unit_test_teardown(names_come_before_expressions, tear_down),
+        cmocka_unit_test_teardown(wildcards_bring_a_history_and_with_latest_an_index, tear_down),
 #endif
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -90,6 +90,8 @@ static void a_mistake_gets_one_error_with_its_remedy(void **state)
          "name another namespace"},
 #ifdef DUN_KAFKA
         {"@t", "kafka.brokers=k:9092 kafka_topic=t", "cannot use Kafka"},
+        {"/", "kafka.brokers=k:9092 kafka.topics=t allow_wildcards=true subscribe_patterns=t/#",
+         "write the whole name"},
 #endif
     };
     (void)state;
@@ -125,6 +127,26 @@ static void a_reload_replaces_the_lists_with_copies(void **state)
     config_deinit(&c);
 }
 
+#ifdef DUN_KAFKA
+/* The reader of Kafka and its store learn of wildcards only when they start. */
+static void a_reload_leaves_the_wildcards_of_a_topic_alone(void **state)
+{
+    static struct config used, merged;
+    (void)state;
+    configure("n", "kafka.brokers=k:9092 kafka_topic=t");
+    used = c;
+    configure("n", "kafka.brokers=k:9092 kafka_topic=t allow_wildcards=true");
+    config_init(&merged);
+    config_merge(&used, &c, true, &merged);
+    config_finish(&merged);
+    assert_int_equal(merged.fault_count, 0);
+    assert_false(merged.namespaces[config_namespace_place(&merged, "n")].allow_wildcards);
+    config_deinit(&used);
+    config_deinit(&merged);
+    config_deinit(&c);
+}
+#endif
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -132,6 +154,9 @@ int main(void)
         cmocka_unit_test(each_default_can_be_overridden),
         cmocka_unit_test(a_mistake_gets_one_error_with_its_remedy),
         cmocka_unit_test(a_reload_replaces_the_lists_with_copies),
+#ifdef DUN_KAFKA
+        cmocka_unit_test(a_reload_leaves_the_wildcards_of_a_topic_alone),
+#endif
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

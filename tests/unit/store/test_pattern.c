@@ -86,6 +86,52 @@ static void a_mark_sorts_after_all_below_its_parent(void **state)
         }
 }
 
+static void in_a_feed_only_a_whole_level_is_a_wildcard(void **state)
+{
+    static const struct {
+        const char *name, *stem;
+        enum pattern_kind want;
+    } t[] = {{"k:a", "k:a", PATTERN_NONE},
+             {"k:a+/b#", "k:a+/b#", PATTERN_NONE},
+             {"#", "", PATTERN_NONE},
+             {"$k:#", "$k:", PATTERN_NONE},
+             {"/t/a:+", "/t/a:+", PATTERN_NONE},
+             {"k:#", "k:", PATTERN_VALID},
+             {"k:a+/+/b#", "k:a+/", PATTERN_VALID},
+             {"/t/+/#", "/t/", PATTERN_VALID},
+             {"k:#/a", "k:", PATTERN_HASH_NOT_LAST},
+             {"k:+/+/+/+/+/+/+/+/+", "k:", PATTERN_TOO_MANY_PLUSES}};
+    char name[PATTERN_IN_FEED_MAX + 1] = "k:+/";
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++)
+        if (pattern_kind_in_feed(dun_slice_str(t[i].name)) != t[i].want ||
+            !dun_slice_is(pattern_stem(dun_slice_str(t[i].name)), t[i].stem))
+            fail_msg("%s", t[i].name);
+    memset(name + 4, 'a', sizeof name - 4);
+    assert_int_equal(pattern_kind_in_feed(dun_slice(name, sizeof name - 1)), PATTERN_VALID);
+    assert_int_equal(pattern_kind_in_feed(dun_slice(name, sizeof name)), PATTERN_TOO_LONG);
+}
+
+static void the_levels_of_a_feeds_channel_are_plain_text(void **state)
+{
+    static const struct {
+        const char *pattern, *name;
+        bool matches, contains;
+    } t[] = {{"k:+", "k:$a", true, true},      {"k:+", "k:#", true, false},
+             {"k:+", "k:+", true, true},       {"k:a/#", "k:a", true, true},
+             {"k:a/+", "k:a", false, false},   {"k:a/+", "k:+/b", false, false},
+             {"k:#", "kk:a", false, false},    {"/t/+", "/t/a:b", true, true},
+             {"/t/+", "/t/a/b", false, false}, {"/t/#", "/tt/a", false, false},
+             {"@t:+", "@t:$a", false, false}};
+    (void)state;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct dun_slice pattern = dun_slice_str(t[i].pattern), name = dun_slice_str(t[i].name);
+        if (pattern_matches(pattern, name) != t[i].matches ||
+            pattern_contains_in_feed(pattern, name) != t[i].contains)
+            fail_msg("%s and %s", t[i].pattern, t[i].name);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -93,6 +139,8 @@ int main(void)
         cmocka_unit_test(wildcards_work_as_in_mqtt),
         cmocka_unit_test(a_contained_pattern_matches_no_other_channels),
         cmocka_unit_test(a_mark_sorts_after_all_below_its_parent),
+        cmocka_unit_test(in_a_feed_only_a_whole_level_is_a_wildcard),
+        cmocka_unit_test(the_levels_of_a_feeds_channel_are_plain_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -276,6 +276,33 @@ static void no_channel_is_found_that_is_never_made(void **state)
     assert_true(found > 10000);
 }
 
+static void a_stem_shows_which_topics_a_pattern_reaches(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *topic, *channel, *stem;
+        enum names_reach reach;
+        const char *found;
+    } t[] = {{"re:.", NAMES_DEFAULT, "/a/", NAMES_ONE_TOPIC, "a"},
+             {"re:.", NAMES_DEFAULT, "/a/b/c/", NAMES_ONE_TOPIC, "a"},
+             {"re:.", NAMES_DEFAULT, "/", NAMES_ANY_TOPIC, ""},
+             {"re:.", NAMES_DEFAULT, "/a b/", NAMES_NO_TOPIC, ""},
+             {"re:.", NAMES_DEFAULT, "n:", NAMES_NO_TOPIC, ""},
+             {"re:.", "n:{topic}/{key}", "n:", NAMES_ANY_TOPIC, ""},
+             {"a", "n:{key}", "n:", NAMES_ONE_TOPIC, "a"},
+             {"a", "n:{key}", "m:", NAMES_NO_TOPIC, ""},
+             {"a", "n:x/y/{key}", "n:x/", NAMES_ONE_TOPIC, "a"},
+             {"a", "n:x/y/{key}", "n:z/", NAMES_NO_TOPIC, ""},
+             {"a", "n:{key}/x", "n:3/", NAMES_ONE_TOPIC, "a"}};
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        struct kafka_rule r = rule_of(t[i].topic, t[i].channel, "n");
+        struct names n = compile(&r);
+        struct dun_slice topic;
+        ROW(i, names_read_stem(&n, S(t[i].stem), &topic) == t[i].reach);
+        ROW(i, t[i].reach != NAMES_ONE_TOPIC || dun_slice_is(topic, t[i].found));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -285,6 +312,7 @@ int main(void)
         cmocka_unit_test(odd_keys_are_dropped_or_encoded),
         cmocka_unit_test(no_two_keys_share_a_channel),
         cmocka_unit_test(no_channel_is_found_that_is_never_made),
+        cmocka_unit_test(a_stem_shows_which_topics_a_pattern_reaches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

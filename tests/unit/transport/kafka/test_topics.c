@@ -216,6 +216,31 @@ static void a_key_has_no_sure_partition_until_all_are_read_or_one_stalls(void **
     destroy(t);
 }
 
+static void a_pattern_names_one_topic_that_allows_it(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *pattern, *topic;
+        dun_err err;
+    } rows[] = {{"o:+", "orders", DUN_OK},       {"/px1/a/#", "px1", DUN_OK},
+                {"/+/a", "", DUN_E_NAME},        {"/#", "", DUN_E_NAME},
+                {"/other/#", "", DUN_E_UNKNOWN}, {"/pxo/#", "", DUN_E_UNKNOWN},
+                {"closed:#", "", DUN_E_UNKNOWN}, {"out:#", "", DUN_E_UNKNOWN}};
+    add_rule("orders", "o:{key}", "o", true, false);
+    add_rule("written", "out:{key}", "out", false, true);
+    add_rule("pxo", "closed:{key}", "closed", true, false);
+    add_rule("re:^px", NAMES_DEFAULT, STORE_NAMESPACE_SLASH, true, false);
+    options.rules[0].wildcards = options.rules[1].wildcards = options.rules[3].wildcards = true;
+    struct topics *t = create();
+    for (size_t i = 0; i < DUN_COUNT(rows); i++) {
+        struct dun_slice topic;
+        dun_err e = topics_of_pattern(t, dun_slice_str(rows[i].pattern), &topic);
+        if (e != rows[i].err || (e == DUN_OK && !dun_slice_is(topic, rows[i].topic)))
+            fail_msg("%s: %d", rows[i].pattern, e);
+    }
+    destroy(t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +252,7 @@ int main(void)
         cmocka_unit_test(publishes_go_to_topics_that_exist),
         cmocka_unit_test(the_status_sums_the_partitions),
         cmocka_unit_test(a_key_has_no_sure_partition_until_all_are_read_or_one_stalls),
+        cmocka_unit_test(a_pattern_names_one_topic_that_allows_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

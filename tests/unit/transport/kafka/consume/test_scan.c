@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "store/store.h"
 #include "transport/kafka/consume/scan.h"
 
 enum { JOBS_MAX = 5000 };
@@ -25,6 +26,8 @@ static void reply(void *ctx, struct scan_job *j, dun_err e, uint64_t reached)
     replies[j->cookie].err = e;
     replies[j->cookie].reached = reached;
     replies[j->cookie].count = j->count;
+    for (uint32_t i = 0; i < j->count; i++)
+        assert_true(dun_slice_is(scan_job_channel(j), j->msgs[i]->channel));
 }
 
 static struct scan create(void)
@@ -35,20 +38,26 @@ static struct scan create(void)
 
 static struct dun_slice name_of(uint64_t number, char out[24])
 {
-    return dun_slice(out, (size_t)snprintf(out, 24, "k%llu", (unsigned long long)number));
+    return dun_slice(out, (size_t)snprintf(out, 24, "k:%llu", (unsigned long long)number));
+}
+
+static struct scan_job *add_named(struct scan *s, uint64_t cookie, struct dun_slice name,
+                                  uint64_t after, uint64_t last)
+{
+    struct scan_job *j = scan_job_create(name);
+    j->cookie = cookie;
+    j->after = after;
+    j->last = last;
+    j->bytes_max = SIZE_MAX;
+    scan_add(s, j);
+    return j;
 }
 
 /* The job of the channel with that number. */
 static struct scan_job *add_job(struct scan *s, uint64_t number, uint64_t after, uint64_t last)
 {
     char name[24];
-    struct scan_job *j = scan_job_create(name_of(number, name));
-    j->cookie = number;
-    j->after = after;
-    j->last = last;
-    j->bytes_max = SIZE_MAX;
-    scan_add(s, j);
-    return j;
+    return add_named(s, number, name_of(number, name), after, last);
 }
 
 /* One pass over a partition whose records of @size bytes go round @keys channels. Returns how many
@@ -148,6 +157,37 @@ static void a_pass_that_serves_all_takes_its_time(void **state)
     scan_deinit(&s);
 }
 
+static void one_pass_serves_channels_and_the_parts_of_patterns(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *name;
+        uint64_t after, last;
+        uint32_t count;
+    } t[] = {{"k:1", 0, 40, 10},       {"+:a00k:+", 0, 40, 40},   {"+:a00k:+", 30, 35, 5},
+             {"+:h00k:+", 10, 40, 30}, {"+:a00k:2/#", 0, 40, 10}, {"+:a00k:+/a", 0, 40, 0},
+             {"+:a00k:#", 0, 40, 1}};
+    static const struct store_namespace plain = {.name = ""};
+    const struct store_config config = {
+        .group_count = 1, .namespaces = &plain, .namespace_count = 1, .max_memory = 1 << 20};
+    struct store *store = NULL;
+    assert_int_equal(store_create(&store, &config), DUN_OK);
+    struct scan s = create();
+    struct scan_job *j = NULL;
+    s.store = store;
+    for (size_t i = 0; i < DUN_COUNT(t); i++)
+        j = add_named(&s, i, dun_slice_str(t[i].name), t[i].after, t[i].last);
+    j->bytes_max = 1; /* so the last one leaves the pass while a record is being handed out */
+    assert_int_equal(run_pass(&s, 4, 2), 40);
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        assert_int_equal(replies[i].count, t[i].count);
+        assert_int_equal(replies[i].reached, i + 1 < DUN_COUNT(t) ? t[i].last : 1);
+    }
+    assert_false(scan_wants(&s, dun_slice_str("k:1"), 40));
+    scan_deinit(&s);
+    store_destroy(store);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +196,7 @@ int main(void)
         cmocka_unit_test(a_job_with_much_to_read_holds_up_another_for_one_pass),
         cmocka_unit_test(jobs_far_apart_all_get_a_turn_in_time),
         cmocka_unit_test(a_pass_that_serves_all_takes_its_time),
+        cmocka_unit_test(one_pass_serves_channels_and_the_parts_of_patterns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
