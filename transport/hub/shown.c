@@ -58,8 +58,10 @@ struct dun_slice shown_tags(const struct store_msg *m, struct dun_buf *scratch)
 /* Other control characters would take six bytes each in a JSON string. */
 static bool is_text(struct dun_slice bytes)
 {
+    static const uint8_t blanks[] = {'\n', '\r', '\t'};
     for (size_t i = 0; i < bytes.len; i++)
-        if (bytes.data[i] < ' ' && memchr("\n\r\t", bytes.data[i], 3) == NULL) return false;
+        if (bytes.data[i] < ' ' && memchr(blanks, bytes.data[i], sizeof blanks) == NULL)
+            return false;
     return utf8_valid(bytes);
 }
 

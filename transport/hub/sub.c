@@ -713,7 +713,7 @@ static void follow_move(struct sub *sub, const struct log_span *span)
     struct session *s = sub->owner;
     sub_end_backfill(sub);
     if (sub->recoverable && s->proto->restart != NULL) {
-        s->proto->restart(s, sub);
+        s->proto->restart(s, parts_whole_of(sub));
         return;
     }
     sub_skip_to(sub, span->pos.epoch, span->next);

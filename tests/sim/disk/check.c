@@ -122,9 +122,9 @@ void check_report(struct world *w, const struct peer *p, const struct journal_re
 struct store *world_create_store(const struct world *w)
 {
     struct store *store = NULL;
-    static const struct store_namespace spaces[] = {{"", 100000, 1 << 30, 1 << 30, false},
-                                                    {"@t", 100000, 1 << 30, 1 << 30, false},
-                                                    {"@brief", 2, 500, 500, false}};
+    static const struct store_namespace spaces[] = {{"", 100000, 1 << 30, 1 << 30, false, false},
+                                                    {"@t", 100000, 1 << 30, 1 << 30, false, false},
+                                                    {"@brief", 2, 500, 500, false, false}};
     struct store_config c = {.group_count = w->group_count,
                              .namespaces = spaces,
                              .namespace_count = DUN_COUNT(spaces),

@@ -8,17 +8,17 @@ enum { INTERVAL_MS = 100, HISTORY_MS = 5000 };
 
 #define VALUES .last_value = true, .latest = true
 static const struct hub_namespace newest_namespaces[] = {
-    {.store = {"", 1000, 300000, 0, false}, .force_recovery = true},
-    {.store = {"value", 3, HISTORY_MS, 0, false}, .force_recovery = true, VALUES},
-    {.store = {"plain", 3, HISTORY_MS, 0, false}, .allow_tags_filter = true, VALUES},
-    {.store = {"slow", 1, HISTORY_MS, 0, false},
+    {.store = {"", 1000, 300000, 0, false, false}, .force_recovery = true},
+    {.store = {"value", 3, HISTORY_MS, 0, false, false}, .force_recovery = true, VALUES},
+    {.store = {"plain", 3, HISTORY_MS, 0, false, false}, .allow_tags_filter = true, VALUES},
+    {.store = {"slow", 1, HISTORY_MS, 0, false, false},
      .force_recovery = true,
      .conflation_ms = HUB_CONFLATION_SLOW},
-    {.store = {"timed", 1, HISTORY_MS, 0, false},
+    {.store = {"timed", 1, HISTORY_MS, 0, false, false},
      .force_recovery = true,
      .conflation_ms = INTERVAL_MS,
      VALUES},
-    {.store = {"both", 2, HISTORY_MS, 0, false},
+    {.store = {"both", 2, HISTORY_MS, 0, false, false},
      .force_recovery = true,
      .conflation_ms = HUB_CONFLATION_SLOW,
      VALUES},

@@ -2,8 +2,8 @@
 #include "../hub_fixture.h"
 
 static const struct hub_namespace namespaces[] = {
-    {.store = {"", 1000, 300000, 0, false}},
-    {.store = {"@t", 1000, 300000, 0, false}, .force_recovery = true}};
+    {.store = {"", 1000, 300000, 0, false, false}},
+    {.store = {"@t", 1000, 300000, 0, false, false}, .force_recovery = true}};
 
 static uint32_t tree_group(void)
 {
