@@ -213,7 +213,9 @@ static void note_loss(struct tree_walk *w, const struct store_channel *c)
 {
     w->result.first_seq = store_channel_floor(c) + 1;
     w->result.evicted = c->evicted;
-    w->result.forgotten = tree_is_mark(c);
+    /* A channel that has all its own messages can only have the loss of a mark above it. */
+    w->result.forgotten =
+        tree_is_mark(c) || (c->count != 0 && store_channel_at(c, 0)->prev_guessed);
     clear_found(&w->page);
 }
 

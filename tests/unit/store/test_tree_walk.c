@@ -195,6 +195,8 @@ static void a_mark_is_a_loss_only_where_it_may_hide_a_match(void **state)
             fail_msg("%s", t[i].name);
         assert_int_equal(position_of(s, t[i].name, fx_range(3), 0).first_seq, 4);
     }
+    fx_publish(s, 0, 1000, "@t:a/b/x", "1");
+    assert_true(position_of(s, "@t:a/b/x", fx_range(2), 0).forgotten);
     store_destroy(s);
 }
 
