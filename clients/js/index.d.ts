@@ -50,7 +50,7 @@ export interface Message<T = any> {
   channel?: string;
   /** In a tree, or with a Kafka pattern: whether it is a last value, which was published before the subscription began. */
   retained?: boolean;
-  /** In a tree: the payload is not JSON, so `data` is a string in this encoding. */
+  /** In a tree, or for a Kafka pattern: the payload is not JSON, so `data` is a string in this encoding. */
   encoding?: 'text' | 'base64';
 }
 

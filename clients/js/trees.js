@@ -1,6 +1,6 @@
 // What the tags of a message in a tree, or of a Kafka pattern, say.
-// Why: the server sets these tags only there, `channel` only for a pattern, and `encoding` only in a tree. Any others
-// are the publisher's, so a page that read them by itself could be told a false channel.
+// Why: the server sets these tags only there, and `channel` only for a pattern. Any others are the publisher's,
+// so a page that read them by itself could be told a false channel.
 
 /** @param {string} name */
 export const isInTree = (name) => /^@[^:]*:/.test(name);
@@ -23,6 +23,6 @@ export function messageOf({ channel, data, offset, tags }) {
     data,
     retained: own.retained === 'true',
     ...(offset && { offset }),
-    ...(isInTree(channel) && own.encoding && { encoding: own.encoding }),
+    ...(own.encoding && { encoding: own.encoding }),
   };
 }

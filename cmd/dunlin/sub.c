@@ -84,7 +84,7 @@ static void write_text(struct sub_tool *t, const struct client_message *m)
         table_safe_text(b, field_string(m->tags, "channel"));
         dun_buf_byte(b, ' ');
     }
-    if (t->in_tree && dun_slice_is(field(m->tags, "encoding"), "\"base64\"") &&
+    if (dun_slice_is(server_tag(t, m, "encoding"), "\"base64\"") &&
         json_type_of(m->data) == JSON_STRING) {
         dun_buf_str(b, "base64:"); /* as dunlin history prints it */
         dun_buf_add(b, m->data.data + 1, m->data.len - 2);

@@ -21,7 +21,7 @@ static bool may_differ(const struct store_msg *m)
 static bool is_ours(const struct store_msg *m, struct dun_slice key)
 {
     return (m->is_alias && json_key_is(key, "channel")) || json_key_is(key, "retained") ||
-           (is_in_tree(m) && json_key_is(key, "encoding"));
+           json_key_is(key, "encoding");
 }
 
 /* Appends nothing if there are no tags. @encoding may be NULL. */

@@ -12,9 +12,9 @@ test('a pattern names the real channel, and a channel of a tree keeps its own na
   assert.deepEqual(messageOf({ channel: '@t:c', data: 1, offset: 0 }), { channel: '@t:c', data: 1, retained: false });
 });
 
-test('a Kafka pattern names the real channel and its values, and has no encoding', () => {
+test('a Kafka pattern names the real channel, its values and their encoding', () => {
   for (const channel of ['k:#', 'k:+/b', 'k:a:b/+', '/topic/+', '/topic/c++/#']) {
-    assert.deepEqual(messageOf({ channel, data: 1, tags }), { channel: tags.channel, data: 1, retained: true });
+    assert.deepEqual(messageOf({ channel, data: 1, tags }), { channel: tags.channel, data: 1, retained: true, encoding: 'text' });
     // Without the tag `channel`, it is a plain name in a namespace that has no wildcards.
     assert.deepEqual(messageOf({ channel, data: 1, tags: { retained: 'true' } }), { channel, data: 1, retained: false });
   }
