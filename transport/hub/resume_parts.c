@@ -187,7 +187,9 @@ _Static_assert(PARTS_MAX == 128 && PARTS_PER_SESSION_MAX == 1024, "as the texts 
 static void take_layout(struct subscribe *sb)
 {
     if (sb->layout.count == 0) {
-        fail(sb, DUN_E_IO, "the pattern's Kafka topic is not being read yet; try again");
+        fail(sb, DUN_E_IO,
+             "the pattern's Kafka topic is missing, or not being read yet; dunlin status says "
+             "which");
     } else if (sb->layout.count > PARTS_MAX) {
         fail(sb, DUN_E_CONFIG,
              "a pattern needs a topic of at most 128 partitions; subscribe to channels by name");

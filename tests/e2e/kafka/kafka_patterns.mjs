@@ -197,3 +197,11 @@ story('12 partitions, a burst and a rolling restart lose nothing', async () => {
     assert.equal(watcher.gaps, 0);
   }
 });
+
+story('a pattern whose topic is not being read gets a temporary error, so that an SDK tries again', async () => {
+  const config = `client: {insecure: true}\nkafka: {brokers: [${kafka.bootstrap}]}\nnamespaces: [{name: late, kafka_topic: late, allow_wildcards: true}]`;
+  const { peers } = await startCluster({ config });
+  const { error } = await (await connected(peers[0])).ask({ subscribe: { channel: 'late:#' } });
+  assert.match(error.message, /topic is missing/);
+  assert.equal(error.temporary, true);
+});

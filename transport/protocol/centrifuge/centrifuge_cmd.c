@@ -172,7 +172,9 @@ static void fail_start(struct session *s, uint32_t id, const struct sub_start *s
         char text[EXPLAIN_SIZE];
         enum cmd_error code = e == DUN_E_CONFIG ? CMD_ERR_NOT_AVAILABLE : CMD_ERR_INTERNAL;
         (void)snprintf(text, sizeof text, "%s: %s", cmd_error_text(code), st->why);
-        centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .error = code, .error_text = text});
+        centrifuge_conn_reply(
+            s, &(struct cmd_result){
+                   .id = id, .error = code, .error_text = text, .temporary = e != DUN_E_CONFIG});
         return;
     }
     if (e == DUN_E_FULL) {
