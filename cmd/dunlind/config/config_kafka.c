@@ -37,8 +37,9 @@ static void set_history_defaults(struct config *c, uint32_t n)
 
 static void set_root_defaults(struct config *c, uint32_t n)
 {
+    /* A list of what users may have would mean nothing in a namespace that is open to all. */
     if (!option_is_given(c, n, "allow_subscribe_for_client"))
-        c->namespaces[n].allow_subscribe_for_client = true;
+        c->namespaces[n].allow_subscribe_for_client = !option_is_given(c, n, "subscribe_patterns");
     set_history_defaults(c, n);
 }
 

@@ -128,6 +128,17 @@ static void a_reload_replaces_the_lists_with_copies(void **state)
 }
 
 #ifdef DUN_KAFKA
+static void a_list_closes_the_namespace_of_kafka_topics(void **state)
+{
+    (void)state;
+    configure(
+        "/",
+        "kafka.brokers=k:9092 kafka.topics=t allow_wildcards=true subscribe_patterns=/t/{user}/#");
+    assert_int_equal(c.fault_count, 0);
+    assert_false(c.namespaces[config_namespace_place(&c, "/")].allow_subscribe_for_client);
+    config_deinit(&c);
+}
+
 /* The reader of Kafka and its store learn of wildcards only when they start. */
 static void a_reload_leaves_the_wildcards_of_a_topic_alone(void **state)
 {
@@ -155,6 +166,7 @@ int main(void)
         cmocka_unit_test(a_mistake_gets_one_error_with_its_remedy),
         cmocka_unit_test(a_reload_replaces_the_lists_with_copies),
 #ifdef DUN_KAFKA
+        cmocka_unit_test(a_list_closes_the_namespace_of_kafka_topics),
         cmocka_unit_test(a_reload_leaves_the_wildcards_of_a_topic_alone),
 #endif
     };
