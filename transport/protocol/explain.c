@@ -97,7 +97,7 @@ const char *explain_publish_error(dun_err e)
                "values with history_remove";
     if (e == DUN_E_VERSION)
         return "last_value and trees need an upgraded cluster; run dunlin cluster upgrade";
-    if (e == DUN_E_NAME) return "a publish in a tree needs the name of one channel, without + or #";
+    if (e == DUN_E_NAME) return "a publish needs the name of one channel, without + or #";
     if (e == DUN_E_TOO_BIG) return "the message is over a size limit of the server or of Kafka";
     if (e == DUN_E_MALFORMED) return PROTO_NO_JSON_TEXT;
     if (e == DUN_E_CONFIG) return "skip_history needs a channel that is not in Kafka or in a tree";

@@ -84,6 +84,11 @@ static struct hub_patterns take_patterns(struct config *c, uint32_t n, const cha
         if (mistake != NULL)
             config_fault(c, option_source(c, n, option), "%s: \"%.80s\" in namespace \"%s\": %s",
                          option, list->at[i], ns->store.name, mistake);
+        else if (strchr(list->at[i], '*') != NULL)
+            config_warn(c, option_source(c, n, option),
+                        "%s: \"%.80s\" has a *, which is no wildcard; write + for one level, or # "
+                        "for any number",
+                        option, list->at[i]);
     }
     return patterns;
 }
