@@ -204,11 +204,25 @@ static uint32_t send_held(struct round *r, uint64_t seq)
     return spent;
 }
 
+/* Otherwise each part would take a turn of the worker to find nothing, and a poll would wait for that. */
+static void release_idle_parts(const struct parts *p)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct sub *part = p->at[i];
+        struct log_query q = sub_query(part);
+        struct log_span span;
+        part->behind =
+            hub_log_locate(part->owner->hub, &part->channel->log, &q, &span) != LOG_HELD ||
+            span.next < span.pos.seq;
+    }
+}
+
 static void finish_round(struct round *r)
 {
     struct sub *sub = r->sub;
     if (r->kind == LOG_ROUND_VALUES) counter_add(&sub->owner->hub->counters, COUNTER_ROUNDS, 1);
     sub_skip_to(sub, r->epoch, r->top);
+    if (parts_of(r) != NULL) release_idle_parts(parts_of(r));
     drop_batch(r);
     replace(&r->visited, NULL);
     replace(&r->held, NULL);
