@@ -179,7 +179,7 @@ test('a Kafka pattern hands on the epoch of each message, and resumes with the l
   assert.deepEqual(told, [
     ['message', { channel: 'k:a', data: 1, retained: true }],
     ['message', { channel: 'k:b', data: 1, retained: true, offset: 3, epoch: 'e.1.2' }],
-    ['message', { channel: 'k:a', data: 1, retained: false, offset: 7, epoch: 'e.5.2' }],
+    ['message', { channel: 'k:a', data: 1, retained: false, offset: 7, encoding: 'text', epoch: 'e.5.2' }],
   ]);
   wire.onerror({});
   await pass(100);
