@@ -69,7 +69,8 @@ def keys_in(schema):
 def check_config_keys():
     """The generator reads dunlind's source. This compares its result with the program itself."""
     with_feed = ["--set=kafka.brokers=127.0.0.1:9092", "--set=namespaces.feed.kafka_topic=feed"]
-    text = subprocess.check_output([BIN / "dunlind", "--dev", "--print-config", *with_feed], text=True)
+    with_tree = ["--set=namespaces.@tree.last_value=true"]
+    text = subprocess.check_output([BIN / "dunlind", "--dev", "--print-config", *with_feed, *with_tree], text=True)
     printed, path = set(), []
     text = re.sub(r"(?m)^( *)# ", r"\1", text).replace("  - ", "    ")  # an unset key is printed as a comment
     for indent, key in re.findall(r"^( *)(\w+):", text, re.M):
