@@ -64,6 +64,7 @@ static void init_trees(struct hub *h)
         .page = take_page, .aliases = take_aliases, .admit = replicated_admit, .sync = sync_tree};
     struct hub_sources *s = &h->sources;
     uint32_t workers = h->options->worker_count != 0 ? h->options->worker_count : 1;
+    if (s->trees.patterns != NULL) tree_reader_deinit(&s->trees); /* the sources are bound anew */
     tree_reader_init(&s->trees, &s->host, h->store, h->options->group_count, &ops,
                      store_max_memory(h->store) / PATTERN_LOGS_SHARE / workers);
     s->trees.log.sync_ms = s->replicated.log.sync_ms;
