@@ -136,12 +136,12 @@ struct model {
     X(edge_pages)         \
     X(edge_backfills)     \
     X(edge_jumps) X(edge_barriers) X(sessions_lost) X(voter_changes) X(edge_restarts)
-#define PATTERN_TALLY_MAP(X)                                                                \
-    X(pattern_messages)                                                                     \
-    X(pattern_edge_messages)                                                                \
-    X(pattern_resumes)                                                                      \
-    X(pattern_backfills) X(pattern_expired) X(pattern_unreadable) X(stale_epochs) X(values) \
-        X(rounds_left) X(superseded)
+#define PATTERN_TALLY_MAP(X) \
+    X(pattern_messages)      \
+    X(pattern_edge_messages) \
+    X(pattern_resumes)       \
+    X(pattern_backfills)     \
+    X(pattern_expired) X(pattern_unreadable) X(stale_epochs) X(values) X(rounds_left) X(superseded)
 struct tally {
 #define X(name) uint64_t name;
     TALLY_MAP(X)
