@@ -1,4 +1,4 @@
-/* transport/hub/shown.h: a message of a tree, as its subscribers see it.
+/* transport/hub/shown.h: a message of a tree or of a Kafka pattern, as its subscribers see it.
  * The peer owns three tags there, and drops those of a publisher:
  *   channel   only in a pattern: the channel that the message was published to
  *   retained  "true" on a last value that a new subscriber gets
