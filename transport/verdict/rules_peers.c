@@ -162,7 +162,11 @@ static void judge_disk(const struct peer_facts *p, struct findings *all)
 static void judge_sources(const struct peer_facts *p, struct findings *all)
 {
     struct dun_slice why = field_string(p->kafka, "why");
-    if (dun_slice_is(field_string(p->kafka, "state"), "failing"))
+    bool failing = dun_slice_is(field_string(p->kafka, "state"), "failing");
+    if (failing && dun_slice_starts(why, "topic ")) /* the peer still reads the other topics */
+        facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot read %.*s", TEXT(p->name),
+                   TEXT(why));
+    else if (failing)
         facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot use Kafka (%.*s)", TEXT(p->name),
                    TEXT(why));
     int64_t percent = facts_number(p->state_percent);
