@@ -80,7 +80,7 @@ story('a topic may come later', async () => {
   const tool = run(dunlin, ['sub', '/later/k', '--count', '1', '--server', n1.url]);
   await until('dunlin sub says why it waits', SOON, () => /cannot serve \/later\/k yet: 100 [^]*Kafka topic/.test(tool.stderr));
   await until('so does the next report', SOON, async () =>
-    /topic later: Kafka has no such topic/.test((await run(dunlin, ['status', '--server', n1.admin]).exited).stdout));
+    /n1 cannot read topic later: Kafka has no such topic/.test((await run(dunlin, ['status', '--server', n1.admin]).exited).stdout));
   await kafka.createTopic('later');
   await kafka.createTopic('live', { partitions: 2 });
   await early.begins();
@@ -174,6 +174,20 @@ story('a topic that was deleted and created again is a new epoch, though its log
     await kafka.createTopic('live', { partitions: 5 });
     await say('live', ...Array(50).fill('filler'));
   }));
+
+story('a topic that comes back with fewer partitions begins one new epoch, not one for each peer', async () => {
+  const atPeers = (sample) => Promise.all(cluster.peers.map((peer) => number(peer, `${sample}{topic="live"}`)));
+  const [before, logged] = [await atPeers('epoch_changes_total'), n1.log.length];
+  await n2.pause(); // so that it learns of the new epoch before it is sure of the new number
+  await kafka.deleteTopic('live');
+  await kafka.createTopic('live', { partitions: 3 });
+  await until('n1 has noticed', SOON, () => n1.log.slice(logged).some((line) => / kafka_(log|topic)_replaced /.test(line)));
+  n2.resume();
+  await until('both read three partitions', SOON, async () => (await atPeers('partitions')).every((count) => count === 3));
+  assert.deepEqual(await atPeers('epoch_changes_total'), before.map((count) => count + 1));
+  await say('live', ++mark);
+  await until('both have read a record', SOON, async () => (await atPeers('position')).every((sum) => sum > 0));
+});
 
 story('a log that has lost its end is a new epoch', () =>
   newEpoch(async () => {

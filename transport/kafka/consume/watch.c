@@ -110,7 +110,8 @@ static void follow_generation(struct watch *w, struct watched *d)
     }
     d->generation = generation;
     if (d->life != 0) watched_end_life(w, d);
-    if (d->partition_count != 0 && (w->ids == NULL || d->id_told)) watched_begin_life(w, d);
+    if (w->metadata_ms != 0 && d->partition_count != 0 && (w->ids == NULL || d->id_told))
+        watched_begin_life(w, d);
 }
 
 /* A topic is up to date once the reader has followed all that the last metadata said. */

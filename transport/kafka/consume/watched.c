@@ -104,6 +104,9 @@ void watched_begin_life(struct watch *w, struct watched *d)
 void watched_end_life(struct watch *w, struct watched *d)
 {
     if (d->begun && d->doubt == NULL) watched_submit(w, d, reader_plan_create(READER_HALT, 0));
+    /* Another log may have fewer partitions. A peer that began it with the old number would take it
+     * for replaced once more, and raise the generation for all. So the next life waits for metadata. */
+    if (d->life != 0) w->metadata_ms = 0;
     dun_free(d->partitions);
     dun_free(d->starting);
     d->partitions = NULL;
