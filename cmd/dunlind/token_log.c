@@ -39,6 +39,13 @@ void token_log_refusal(struct token_log *t, const struct jwt_refusal *refusal,
     if (due) reason->tokens = 0;
     pthread_mutex_unlock(&t->lock);
     if (!due) return;
+    if (refusal->ignored) {
+        dun_log(log, DUN_LOG_WARN,
+                "claim_ignored claim=%s denials=%llu why=\"%s\" remedy=\"if the client should have "
+                "been allowed, correct the claim in the backend\"",
+                refusal->claim, (unsigned long long)tokens, refusal->why);
+        return;
+    }
     /* Clients come back with an expired token all day, and then fetch a new one. */
     bool routine = strcmp(refusal->why, JWT_PASSED) == 0;
     bool shown = refusal->value.len > 0;

@@ -1,5 +1,5 @@
-/* cmd/dunlind/token_log.h: logs why well-signed tokens are refused, each reason once a minute.
- * Why: a client learns only "invalid token", and the mistake is the backend's.
+/* cmd/dunlind/token_log.h: logs why well-signed tokens or their claims are refused, each reason once a minute.
+ * Why: a client learns only "invalid token" or "permission denied", and the mistake is the backend's.
  * Threads: any. */
 #ifndef DUN_CMD_DUNLIND_TOKEN_LOG_H
 #define DUN_CMD_DUNLIND_TOKEN_LOG_H

@@ -197,12 +197,15 @@ static bool is_acl_list(struct dun_slice acl, const char *name)
     return count <= JWT_ACL_MAX;
 }
 
-/* Other servers have claims of this name in other forms, which are not meant for us. */
-static bool read_acl(struct dun_slice value, struct dun_slice *out)
+/* Other servers have claims of this name in other forms, so no form is a reason to refuse a token. */
+static struct dun_slice read_acl(struct dun_slice value)
 {
-    if (value.len == 0 || json_type_of(value) != JSON_OBJECT) return true;
-    *out = value;
-    return is_acl_list(value, "subscribe") && is_acl_list(value, "publish");
+    struct json_member list;
+    if (is_empty(value)) return dun_slice("", 0);
+    bool usable = value.len <= DUN_TOKEN_MAX &&
+                  (json_find(value, "subscribe", &list) || json_find(value, "publish", &list)) &&
+                  is_acl_list(value, "subscribe") && is_acl_list(value, "publish");
+    return usable ? value : dun_slice_str(JWT_ACL_UNUSABLE);
 }
 
 static bool read_object(struct dun_slice value, struct dun_slice *out)
@@ -267,9 +270,7 @@ static dun_err read_claims(const struct raw_claims *raw, struct dun_buf *scratch
         return wrong_type(r, "subs", "it must be an object of objects");
     if (!read_object(raw->override, &c->override))
         return wrong_type(r, "override", "it must be an object");
-    if (!read_acl(raw->acl, &c->acl))
-        return wrong_type(r, "acl",
-                          "its subscribe and publish must be arrays of at most 64 strings");
+    c->acl = read_acl(raw->acl);
     /* It has no meaning in a connection token, where providers use the name for their own ends. */
     if (c->channel.len > 0 && !read_text(raw->client, scratch, &c->client))
         return wrong_type(r, "client", text);
@@ -292,8 +293,7 @@ dun_err jwt_read_claims(struct dun_slice json, struct dun_buf *scratch, struct j
     dun_err e = find_claims(json, scratch, &raw);
     if (e == DUN_OK) e = read_claims(&raw, scratch, &c, &(struct jwt_refusal){0});
     if (e != DUN_OK) return e;
-    if (c.info.len > DUN_TOKEN_MAX || c.meta.len > DUN_TOKEN_MAX || c.acl.len > DUN_TOKEN_MAX)
-        return DUN_E_MALFORMED;
+    if (c.info.len > DUN_TOKEN_MAX || c.meta.len > DUN_TOKEN_MAX) return DUN_E_MALFORMED;
     *out = c;
     return DUN_OK;
 }

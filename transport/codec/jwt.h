@@ -15,6 +15,8 @@ enum {
     JWT_TRIES_MAX = 8 /* public keys that a token is compared with, as each costs a ms or so */
 };
 
+#define JWT_ACL_UNUSABLE "false" /* stands for an `acl` of another form, which grants nothing */
+
 /* Text is decoded, empty when absent; raw is JSON text, empty when absent. */
 struct jwt_claims {
     struct dun_slice sub;
@@ -28,7 +30,7 @@ struct jwt_claims {
     struct dun_slice channels; /* raw array of strings, checked; in a token, subs replaces it */
     struct dun_slice subs;     /* raw object of objects, checked */
     struct dun_slice override; /* raw object */
-    struct dun_slice acl;      /* raw object, whose `subscribe` and `publish` are checked */
+    struct dun_slice acl;      /* raw object, checked; or JWT_ACL_UNUSABLE */
     struct dun_slice meta;     /* raw; never shown to clients */
     struct dun_slice iss;      /* text */
     struct dun_slice aud;      /* raw string or array */
@@ -51,6 +53,7 @@ struct jwt_refusal {
     struct dun_slice value;  /* of the claim, if that helps; borrows as the claims do */
     bool needs_key;          /* a public key that we lack may have signed it */
     bool early;              /* it will be valid later */
+    bool ignored;            /* the token is good, but the claim grants nothing */
 };
 
 /* Verifies @token with any key that its `alg` and `kid` allow, and only then reads the claims. On
@@ -66,7 +69,7 @@ DUN_MUST_USE dun_err jwt_verify(struct dun_slice token, const struct jwt_policy 
 
 /* Reads claims that came from a trusted source without a token. *out borrows from @json and from
  * @scratch, where jwt_claims_room() bytes are reserved first. Errors: DUN_E_MALFORMED; also if
- * `info`, `meta` or `acl` is longer than a token can be. */
+ * `info` or `meta` is longer than a token can be. */
 DUN_MUST_USE dun_err jwt_read_claims(struct dun_slice json, struct dun_buf *scratch,
                                      struct jwt_claims *out);
 static inline size_t jwt_claims_room(struct dun_slice json)

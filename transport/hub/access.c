@@ -136,6 +136,17 @@ static dun_err check_basis(const struct hub *h, const struct access_request *q,
     DUN_UNREACHABLE();
 }
 
+/* Only a denial shows that the claim may be meant for us, and not for another server. */
+static void report_acl_mistake(const struct hub *h, const struct access_request *q)
+{
+    const struct hub_token_ops *ops = &h->options->token_ops;
+    if (ops->refused == NULL || (q->right != RIGHTS_SUBSCRIBE && q->right != RIGHTS_PUBLISH))
+        return;
+    const struct jwt_refusal mistake = {
+        .claim = "acl", .why = acl_mistake(q->acl, q->right), .ignored = true};
+    if (mistake.why != NULL) ops->refused(ops->ctx, &mistake);
+}
+
 static bool has_feature(const struct hub_namespace *ns, enum rights_right right)
 {
     if (right == RIGHTS_HISTORY) return hub_namespace_has_history(ns);
@@ -203,6 +214,7 @@ dun_err access_decide(const struct hub *h, const struct access_request *q, struc
     dun_err e = access_check_name(h, q, ns);
     if (e == DUN_OK && begins) e = check_subscribe(h, q, ns);
     if (e == DUN_OK) e = check_basis(h, q, ns);
+    if (e == DUN_E_DENIED) report_acl_mistake(h, q);
     if (e != DUN_OK) return e;
     if (q->terms != NULL && access_has_ended(h, q->terms)) return DUN_E_EXPIRED;
     if (begins && q->session != NULL && hub_is_pattern(ns, q->channel) &&

@@ -3,6 +3,7 @@
 
 #include "store/pattern.h"
 #include "transport/codec/json_obj.h"
+#include "transport/codec/jwt.h"
 
 /* Begins to read the entries for @right. Returns false if there are none. */
 static bool open_list(struct dun_slice acl, enum rights_right right, struct json_iter *it)
@@ -58,6 +59,20 @@ bool acl_keeps(struct dun_slice acl, struct dun_slice before)
         keeps = pattern_kind_of(entry) > PATTERN_VALID || acl_grants(acl, RIGHTS_SUBSCRIBE, entry);
     dun_buf_deinit(&scratch);
     return keeps;
+}
+
+const char *acl_mistake(struct dun_slice acl, enum rights_right right)
+{
+    struct dun_buf scratch = {0};
+    struct json_iter it;
+    enum pattern_kind kind = PATTERN_NONE;
+    if (dun_slice_is(acl, JWT_ACL_UNUSABLE))
+        return "it must be an object whose subscribe and publish are arrays of at most 64 strings";
+    if (!open_list(acl, right, &it)) return NULL;
+    for (struct dun_slice entry; kind <= PATTERN_VALID && next_entry(&it, &scratch, &entry);)
+        kind = pattern_kind_of(entry);
+    dun_buf_deinit(&scratch);
+    return kind > PATTERN_VALID ? pattern_mistake_text(kind) : NULL;
 }
 
 /* Such a user's id would stand for more than one level, or for a level that wildcards leave out. */

@@ -103,8 +103,6 @@ static void claims_decide(void **state)
         {"{\"subs\":{\"a\":1}}", JWT_CONNECTION, DUN_E_MALFORMED},
         {"{\"acl\":{\"subscribe\":[\"@a:#\"],\"publish\":[]}}", JWT_CONNECTION, DUN_OK},
         {"{\"acl\":{\"subscribe\":null,\"publish\":{},\"paths\":1}}", JWT_CONNECTION, DUN_OK},
-        {"{\"acl\":{\"subscribe\":\"@a:#\"}}", JWT_CONNECTION, DUN_E_MALFORMED},
-        {"{\"acl\":{\"publish\":[\"a\",1]}}", JWT_CONNECTION, DUN_E_MALFORMED},
         {"{\"b64info\":\"e30=\"}", JWT_CONNECTION, DUN_OK},
         {"{\"b64info\":\"e30\"}", JWT_CONNECTION, DUN_E_MALFORMED},
         {"{\"b64info\":\"Ag==\"}", JWT_CONNECTION, DUN_E_MALFORMED}, /* not JSON */
@@ -125,7 +123,14 @@ static void an_acl_of_another_form_is_ignored(void **state)
     (void)state;
     struct dun_buf s = {0};
     struct jwt_claims c;
-    assert_int_equal(verify("{\"acl\":[{\"topic\":\"#\"}]}", JWT_CONNECTION, &s, &c), DUN_OK);
+    static const char *const others[] = {
+        "{\"acl\":[{\"topic\":\"#\"}]}", "{\"acl\":\"@a:#\"}", "{\"acl\":{\"sub\":[\"@a:#\"]}}",
+        "{\"acl\":{\"subscribe\":\"@a:#\"}}", "{\"acl\":{\"publish\":[\"a\",1]}}"};
+    for (size_t i = 0; i < DUN_COUNT(others); i++) {
+        ROW(i, verify(others[i], JWT_CONNECTION, &s, &c) == DUN_OK);
+        ROW(i, dun_slice_is(c.acl, JWT_ACL_UNUSABLE));
+    }
+    assert_int_equal(verify("{\"acl\":[]}", JWT_CONNECTION, &s, &c), DUN_OK);
     assert_int_equal(c.acl.len, 0);
     assert_int_equal(verify("{\"acl\":{\"publish\":[\"a\"]}}", JWT_CONNECTION, &s, &c), DUN_OK);
     ASSERT_SLICE(c.acl, "{\"publish\":[\"a\"]}");
@@ -144,8 +149,8 @@ static void each_list_of_an_acl_has_at_most_64_entries(void **state)
             for (uint32_t n = 1; n < count; n++)
                 dun_buf_str(&json, ",\"a\"");
             dun_buf_str(&json, "]}}");
-            ROW(i, jwt_read_claims(dun_buf_view(&json), &s, &c) ==
-                       (count == 64 ? DUN_OK : DUN_E_MALFORMED));
+            ROW(i, jwt_read_claims(dun_buf_view(&json), &s, &c) == DUN_OK);
+            ROW(i, dun_slice_is(c.acl, JWT_ACL_UNUSABLE) == (count == 65));
         }
     dun_buf_deinit(&json);
     dun_buf_deinit(&s);
