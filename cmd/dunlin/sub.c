@@ -250,6 +250,18 @@ static int run(struct sub_tool *t, const struct client_options *o,
     return t->status;
 }
 
+/* Other servers have these wildcards. Here they name a channel, which probably stays empty. */
+static void warn_of_foreign_wildcard(struct dun_slice channel)
+{
+    struct pattern_levels levels = pattern_levels_of(channel);
+    for (struct dun_slice level; pattern_next_level(&levels, &level);) {
+        if (!pattern_level_is(level, '*') && !pattern_level_is(level, '>')) continue;
+        fprintf(stderr, "%c is no wildcard; write + for one level, or a final # for any number\n",
+                level.data[0]);
+        return;
+    }
+}
+
 int dunlin_sub(int argc, char **argv)
 {
     struct args_server s = ARGS_SERVER_DEFAULT;
@@ -294,6 +306,8 @@ int dunlin_sub(int argc, char **argv)
     t.is_pattern = t.in_tree ? pattern_is(dun_slice_str(t.channel))
                              : pattern_kind_in_feed(dun_slice_str(t.channel)) == PATTERN_VALID;
     t.json = s.json;
+    if (!t.quiet && (t.in_tree || t.channel[0] == '/'))
+        warn_of_foreign_wildcard(dun_slice_str(t.channel));
     const struct client_options o = {.servers = s.servers,
                                      .token = s.token,
                                      .ping_s = (uint32_t)ping_s,

@@ -1,15 +1,18 @@
 /* transport/kafka/advice.c: see the header. */
 #include "transport/kafka/advice.h"
 
+#include "store/pattern.h"
+
 static const char *const lines[ADVICE_KINDS] = {
     [ADVICE_WHOLE_TOPIC] =
         "why=\"a client subscribed to the channel of the records without a key, "
         "but the records have keys\" remedy=\"subscribe to TOPIC/KEY; or for one "
         "channel with all records, read the topic in a namespace whose "
         "kafka_channel has no {key}\"",
-    [ADVICE_WILDCARD] =
-        "why=\"a client subscribed to a channel with *, which is no wildcard\" "
-        "remedy=\"subscribe to the channel of each key, or set allow_wildcards and write + or #\"",
+    [ADVICE_WILDCARD] = "why=\"a client subscribed to a channel with *, + or #, which is no "
+                        "wildcard at this peer\" "
+                        "remedy=\"subscribe to the channel of each key, or set allow_wildcards at "
+                        "all peers and write + or #\"",
     [ADVICE_NO_POSITIONS] =
         "why=\"force_recovery has no effect on a channel in which partitions "
         "mix, so its clients lose records when they reconnect\" remedy=\"give "
@@ -20,10 +23,18 @@ static bool has_byte(struct dun_slice s, int byte)
     return s.data != NULL && memchr(s.data, byte, s.len) != NULL;
 }
 
+static bool looks_like_pattern(struct dun_slice key)
+{
+    if (has_byte(key, '*')) return true;
+    while (key.len != 0)
+        if (pattern_level_is_wildcard(dun_slice_take(&key, '/'))) return true;
+    return false;
+}
+
 void advice_see_key(struct advice *a, struct dun_slice key, bool warn_private)
 {
     unsigned seen = key.data != NULL ? ADVICE_KEYED : ADVICE_KEYLESS;
-    if (has_byte(key, '*')) seen |= ADVICE_STAR;
+    if (looks_like_pattern(key)) seen |= ADVICE_PATTERN_LIKE;
     if (warn_private && has_byte(key, '#')) seen |= ADVICE_HASH;
     if ((seen & ~atomic_load_explicit(&a->seen, memory_order_relaxed)) != 0)
         atomic_fetch_or(&a->seen, seen);
@@ -32,14 +43,14 @@ void advice_see_key(struct advice *a, struct dun_slice key, bool warn_private)
 void advice_subscribed(struct advice *a, struct dun_slice key, bool by_key, bool misses_recovery)
 {
     if (by_key && key.data == NULL) atomic_fetch_add(&a->pending[ADVICE_WHOLE_TOPIC], 1);
-    if (has_byte(key, '*')) atomic_fetch_add(&a->pending[ADVICE_WILDCARD], 1);
+    if (looks_like_pattern(key)) atomic_fetch_add(&a->pending[ADVICE_WILDCARD], 1);
     if (misses_recovery) atomic_fetch_add(&a->pending[ADVICE_NO_POSITIONS], 1);
 }
 
 static bool is_mistake(enum advice_kind kind, unsigned seen)
 {
     if (kind == ADVICE_WHOLE_TOPIC) return (seen & ADVICE_KEYLESS) == 0;
-    return kind != ADVICE_WILDCARD || (seen & ADVICE_STAR) == 0;
+    return kind != ADVICE_WILDCARD || (seen & ADVICE_PATTERN_LIKE) == 0;
 }
 
 void advice_log(struct advice *a, const char *topic, const struct dun_log *log)

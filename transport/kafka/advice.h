@@ -14,8 +14,8 @@
 enum advice_seen {
     ADVICE_KEYED = 1,
     ADVICE_KEYLESS = 2,
-    ADVICE_STAR = 4, /* in a key */
-    ADVICE_HASH = 8  /* in a key, where nobody has said what it means */
+    ADVICE_PATTERN_LIKE = 4, /* a key has a '*', or a level "+" or "#" */
+    ADVICE_HASH = 8          /* in a key, where nobody has said what it means */
 };
 
 /* Subscriptions of a kind. */

@@ -43,6 +43,17 @@ const char *explain_unknown_channel(const struct hub *h, struct dun_slice channe
     return out;
 }
 
+const char *explain_unknown_pattern(const struct hub *h, struct dun_slice channel,
+                                    char out[EXPLAIN_SIZE])
+{
+    bool names_tree = pattern_in_tree(channel) || dun_slice_starts(channel, "$@");
+    bool configured;
+    (void)hub_ns_name(h, channel, &configured);
+    return names_tree || (configured && pattern_kind_in_feed(channel) == PATTERN_VALID)
+               ? explain_unknown_channel(h, channel, out)
+               : NULL;
+}
+
 const char *explain_missing_feature(const struct hub *h, struct dun_slice channel,
                                     enum rights_right right, char out[EXPLAIN_SIZE])
 {

@@ -12,6 +12,9 @@ enum { EXPLAIN_SIZE = 320 };
 /* For a @channel for which hub_ns() returns NULL. Returns @out. */
 const char *explain_unknown_channel(const struct hub *h, struct dun_slice channel,
                                     char out[EXPLAIN_SIZE]);
+/* The same, but NULL unless @channel looks like a name in a tree, or a pattern over Kafka. */
+const char *explain_unknown_pattern(const struct hub *h, struct dun_slice channel,
+                                    char out[EXPLAIN_SIZE]);
 /* For a @channel whose namespace has no history, or no presence, as @right says. Returns @out. */
 const char *explain_missing_feature(const struct hub *h, struct dun_slice channel,
                                     enum rights_right right, char out[EXPLAIN_SIZE]);

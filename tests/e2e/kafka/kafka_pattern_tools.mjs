@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { Centrifuge } from 'centrifuge';
 import { Centrifuge as ProtobufCentrifuge } from 'centrifuge/build/protobuf';
-import { EventSource } from 'eventsource';
 import WebSocket from 'ws';
-import { createClient, events, messageOf } from '../../../clients/js/index.js';
+import { createClient, messageOf } from '../../../clients/js/index.js';
 import { dunlin } from '../lib/env.mjs';
+import { follow } from '../lib/follow_all_ways.mjs';
 import { api, request } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { run, startCluster, story } from '../lib/peers.mjs';
@@ -286,6 +286,7 @@ story('a refusal says what is wrong with the pattern', async () => {
   }
   const channel = 'orders:a/+';
   assert.match((await answer({ publish: { channel, data: 1 } })).error.message, /without \+ or #/);
+  assert.match((await answer({ subscribe: { channel: '/nowhere/#' } })).error.message, /no topic of the configuration/);
   assert.match((await answer({ history: { channel } })).error.message, /a pattern has no history/);
   assert.equal((await api(n1, 'publish', { channel, data: 1 }, { headers })).json().error.code, 107);
   for (const route of ['events', 'poll']) {
@@ -295,10 +296,12 @@ story('a refusal says what is wrong with the pattern', async () => {
   }
 });
 
-story('without allow_wildcards, + is the name of one key', async () => {
+story('without allow_wildcards, + is the name of one key, and the log says so', async () => {
   const sub = start(n1.url, 'sub', 'exact:+', '--count', '1');
   await until('it has subscribed', SOON, () => sub.stderr.includes('subscribed at'));
-  const [, [, data]] = await produce('exact', ['a', '+']);
+  await n1.logged(/ kafka_subscription_silent .*allow_wildcards at all peers/, SOON);
+
+const [, [, data]] = await produce('exact', ['a', '+']);
   assert.match((await within('it has the record', SOON, sub.exited)).stdout, new RegExp(`^\\d+ ${data}\n$`));
 });
 
@@ -326,35 +329,6 @@ story('the dashboard lists a pattern, and its live tail names each channel and l
   assert.deepEqual(sorted(shown.map(({ channel = '', text: data }) => [channel, Number(data)])), sorted(wanted));
 });
 
-/** Subscribes in three ways at the first of @urls. Each follower has `got`, as [channel, data, retained], and `gaps`. */
-function follow(urls, name) {
-  const servers = urls.map((url, i) => ({ url, weight: i === 0 ? 1 : 0 }));
-  const [sdk, stream] = [{ got: [], gaps: [] }, { got: [], gaps: [] }];
-  const fields = ({ channel, data, retained = false }) => [channel, data, retained];
-  const client = createClient(Centrifuge, servers, { websocket: WebSocket, token, onGap: ({ reason }) => sdk.gaps.push(reason) });
-  const subscription = client.newSubscription(name).on('publication', (ctx) => sdk.got.push(fields(messageOf(ctx))));
-  subscription.subscribe();
-  client.connect();
-  const handlers = { message: (message) => stream.got.push(fields(message)), gap: ({ reason }) => stream.gaps.push(reason) };
-  const source = events(servers, name, handlers, { eventsource: EventSource, token });
-  const sub = start(servers.map(({ url, weight }) => `${url}=${weight}`).join(), 'sub', name, '--json');
-  const byTool = {
-    get got() {
-      return linesOf(sub).map((line) => fields(JSON.parse(line)));
-    },
-    get gaps() {
-      return sub.stderr.match(/^gap .*/gm) ?? [];
-    },
-  };
-  const hasBegun = () => subscription.state === 'subscribed' && source.lastEventId !== '' && sub.stderr.includes('subscribed');
-  const stop = () => {
-    client.disconnect();
-    source.close();
-    sub.child.kill();
-  };
-  return { followers: { sdk, stream, byTool }, hasBegun, stop };
-}
-
 story('the tool and dunlin-client go on after a kill, with no gap although the epoch changes', async () => {
   const probe = await connected(n3, { token });
   await probe.ask({ subscribe: { channel: 'state:k/+' } });
@@ -364,15 +338,15 @@ story('the tool and dunlin-client go on after a kill, with no gap although the e
   const groups = ['state', 'wide', 'single', 'prices'].map((name) => ({
     name,
     wanted: name === 'state' ? values.map((value) => [...value, true]) : [],
-    ...follow([n3.url, e1.url], `${prefixOf(name)}k/+`),
+    ...follow([n3.url, e1.url], `${prefixOf(name)}k/+`, token),
   }));
   const send = async () => {
     for (const { name, wanted } of groups) wanted.push(...(await produceUnder(name, 'k')).map((record) => [...record, false]));
   };
   const allHaveCome = async () => {
     for (const { name, followers, wanted } of groups)
-      for (const [way, follower] of Object.entries(followers)) {
-        await expectAll(`${way} of ${name}`, () => follower.got, wanted);
+      for (const [way, follower] of followers.entries()) {
+        await expectAll(`follower ${way} of ${name}`, () => follower.got, wanted);
         assert.deepEqual(follower.gaps, []);
       }
   };

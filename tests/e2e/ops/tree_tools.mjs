@@ -2,11 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import net from 'node:net';
-import { Centrifuge } from 'centrifuge';
-import { EventSource } from 'eventsource';
-import WebSocket from 'ws';
-import { createClient, events, messageOf } from '../../../clients/js/index.js';
 import { dunlin } from '../lib/env.mjs';
+import { follow } from '../lib/follow_all_ways.mjs';
 import { call, request } from '../lib/http.mjs';
 import { run, startCluster, story } from '../lib/peers.mjs';
 import { jwt } from '../lib/raw.mjs';
@@ -86,6 +83,13 @@ story('the tool repeats why the server refuses a name', async () => {
   }
 });
 
+story('the tool warns that * is no wildcard, and takes it for a name', async () => {
+  await publish('@iot:star/*', 1);
+  const { stdout, stderr } = await succeeds(n1, 'sub', '@iot:star/*', '--count', '1');
+  assert.match(stdout, /^\d+ 1\n$/);
+  assert.match(stderr, /^\* is no wildcard; write \+ /);
+});
+
 const tailOptions = (channel, key) => ({ method: 'POST', headers: { 'X-API-Key': key }, body: JSON.stringify({ channel }) });
 
 /** The lines of a live tail so far. */
@@ -127,33 +131,6 @@ story('the live tail refuses bad names, and keys without both scopes', async () 
   }
 });
 
-/** Subscribes in three ways at the first of @urls. Each follower has `got`, as [channel, data, retained], and `gaps`. */
-function follow(urls, name) {
-  const servers = urls.map((url, i) => ({ url, weight: i === 0 ? 1 : 0 }));
-  const [sdk, stream] = [{ got: [], gaps: [] }, { got: [], gaps: [] }];
-  const fields = ({ channel, data, retained = false }) => [channel, data, retained];
-  const client = createClient(Centrifuge, servers, { websocket: WebSocket, token, onGap: ({ reason }) => sdk.gaps.push(reason) });
-  client.newSubscription(name).on('publication', (ctx) => sdk.got.push(fields(messageOf(ctx)))).subscribe();
-  client.connect();
-  const handlers = { message: (message) => stream.got.push(fields(message)), gap: ({ reason }) => stream.gaps.push(reason) };
-  const source = events(servers, name, handlers, { eventsource: EventSource, token });
-  const sub = start(servers.map(({ url, weight }) => `${url}=${weight}`).join(), 'sub', name, '--json');
-  const byTool = {
-    get got() {
-      return linesOf(sub).map((line) => fields(JSON.parse(line)));
-    },
-    get gaps() {
-      return sub.stderr.match(/(?<=^gap .* reason )\w+/gm) ?? [];
-    },
-  };
-  const stop = () => {
-    client.disconnect();
-    source.close();
-    sub.child.kill();
-  };
-  return { followers: [sdk, stream, byTool], stop };
-}
-
 story('a subscriber that is cut off among the values is told so, and gets them all again', async () => {
   const names = Array.from({ length: 1000 }, (_, i) => `@iot:v/${1000 + i}`);
   await call(n1, 'broadcast', { channels: names, data: 0 }, { headers });
@@ -170,7 +147,7 @@ story('a subscriber that is cut off among the values is told so, and gets them a
     for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
   });
   await once(link.listen(0, '127.0.0.1'), 'listening');
-  const { followers, stop } = follow([`http://127.0.0.1:${link.address().port}`, e1.url], '@iot:v/+');
+  const { followers, stop } = follow([`http://127.0.0.1:${link.address().port}`, e1.url], '@iot:v/+', token);
   await until('the values have begun', 10_000, () => followers.every(({ got }) => got.length > 0));
   link.close();
   for (const socket of sockets) socket.destroy();
@@ -184,7 +161,7 @@ story('a subscriber that is cut off among the values is told so, and gets them a
 
 story('a pattern and a channel resume across a kill, with no gap although their offsets skip', async () => {
   for (const level of ['a', 'b', 'c']) await publish(`@iot:k/${level}`, level);
-  const [pattern, single] = ['@iot:k/+', '@iot:k/b'].map((name) => follow([n3.url, e1.url], name));
+  const [pattern, single] = ['@iot:k/+', '@iot:k/b'].map((name) => follow([n3.url, e1.url], name, token));
   const wanted = ['a', 'b', 'c'].map((level) => [`@iot:k/${level}`, level, true]);
   const allHaveCome = async () => {
     for (const [{ followers }, messages] of [[pattern, wanted], [single, wanted.filter(([channel]) => channel === '@iot:k/b')]]) {

@@ -357,8 +357,37 @@ story('each refusal says what is wrong, to SDKs, event streams and the API', asy
   }
   for (const command of ['history', 'presence', 'presence_stats']) await byClient(command, '@seen:a/+', 107, /no history or presence/);
   for (const method of ['history', 'history_remove', 'presence', 'presence_stats']) await byApi(method, '@seen:a/+', 107, /no history or presence/);
-  await byClient('subscribe', '$@iot:a', 102, /unknown channel/);
+  await byClient('subscribe', '$@iot:a', 102, /^unknown channel: .*no private channels/);
+  await byClient('subscribe', '@unknown:#', 102, /^unknown channel: the namespace '@unknown' is not configured/);
+  await byClient('subscribe', 'unknown:a', 102, /^unknown channel$/);
   await byApi('publish', '$@iot:a', 102, /no private channels/);
+});
+
+story('an acl with a mistake refuses no token, and the log names the mistake at a denial', async () => {
+  const mistakes = () => peer.log.filter((line) => line.includes(' claim_ignored claim=acl '));
+  for (const [acl, why] of [
+    [{ subscribe: '@listed:#' }, /arrays of at most 64 strings/],
+    [{ subscribe: ['@listed:other', '@listed:#/a'] }, /only be the last level/],
+  ]) {
+    const before = mistakes().length;
+    const raw = await connected(peer, { token: tokenOf('anna', { acl }) });
+    assert.ok((await raw.ask({ subscribe: { channel: '@iot:a/+' } })).subscribe);
+    assert.equal((await raw.ask({ subscribe: { channel: '@listed:b/a' } })).error.code, 103);
+    const line = await until('the mistake is logged', 5000, () => mistakes()[before]);
+    assert.match(line, / denials=1 /);
+    assert.match(line, why);
+    raw.close();
+  }
+});
+
+story('a query with a + that would be read as a space is refused', async () => {
+  const poll = (channel) => request(`${peer.url}/poll?token=${tokenOf('anna')}&channel=${channel}`);
+  for (const channel of ['@iot:+', '@iot:a/+/b', '%40iot%3Aa%2F+%2F%23']) {
+    const { status, text } = await poll(channel);
+    assert.equal(status, 400, channel);
+    assert.match(text, /%2B/);
+  }
+  for (const channel of ['@iot:a/%2B/b', '@iot:a/%20/b', '@iot:living+room/%2B', 'plain:a/+/b']) assert.equal((await poll(channel)).status, 200, channel);
 });
 
 /** Calls @attempt with new numbers until it is refused, and returns the error. The minute of the quota may end once. */

@@ -184,8 +184,9 @@ void centrifuge_conn_fail(struct session *s, uint32_t id, enum cmd_error code)
 void centrifuge_conn_refuse(struct session *s, uint32_t id, struct dun_slice channel,
                             enum rights_right right, dun_err e)
 {
-    char text[EXPLAIN_SIZE];
-    const char *why = explain_pattern_refusal(s->hub, channel, right, e);
+    char unknown[EXPLAIN_SIZE], text[EXPLAIN_SIZE + 32];
+    const char *why = e == DUN_E_UNKNOWN ? explain_unknown_pattern(s->hub, channel, unknown)
+                                         : explain_pattern_refusal(s->hub, channel, right, e);
     struct cmd_result r = {.id = id, .error = convert_error(e)};
     if (e == DUN_E_CONFLICT) r.error = CMD_ERR_ALREADY_SUBSCRIBED;
     if (why != NULL) {

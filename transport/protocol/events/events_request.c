@@ -75,15 +75,36 @@ static bool read_path(struct session *s, struct dun_slice rest, struct dun_buf *
     return add_channel(s, channel, w);
 }
 
+/* In a query, '+' stands for a space. Returns true if it has made a whole level of @channel, where the
+ * client probably means the wildcard. @parameter is "channel=..." as the client wrote it. */
+static bool has_lost_wildcard(const struct hub *h, struct dun_slice parameter,
+                              struct dun_slice channel)
+{
+    const struct hub_namespace *ns = hub_ns(h, channel);
+    struct pattern_levels levels = pattern_levels_of(channel);
+    struct dun_buf scratch = {0};
+    struct dun_slice written, level;
+    bool lost = false;
+    if (ns == NULL || !ns->allow_wildcards) return false;
+    (void)dun_slice_take(&parameter, '=');
+    if (http_decode_segment(parameter, &scratch, &written) == DUN_OK)
+        while (!lost && pattern_next_level(&levels, &level))
+            lost = pattern_level_is(level, ' ') && written.data[level.data - channel.data] == '+';
+    dun_buf_deinit(&scratch);
+    return lost;
+}
+
 static bool read_query(struct session *s, struct dun_slice query, struct dun_buf *scratch,
                        struct events_wanted *w)
 {
     size_t id_size = 0;
     while (query.len > 0) {
-        struct dun_slice channel;
-        dun_err e = http_query(dun_slice_take(&query, '&'), "channel", scratch, &channel);
+        struct dun_slice parameter = dun_slice_take(&query, '&'), channel;
+        dun_err e = http_query(parameter, "channel", scratch, &channel);
         if (e == DUN_E_UNKNOWN) continue;
         if (e != DUN_OK) return refuse(s, 400, "a channel is not percent-encoded UTF-8\n");
+        if (access_name_ok(channel) && has_lost_wildcard(s->hub, parameter, channel))
+            return refuse(s, 400, "in a query, write the wildcard + as %2B, and a space as %20\n");
         if (!add_channel(s, channel, w)) return false;
     }
     for (uint32_t i = 0; i < w->count; i++)
