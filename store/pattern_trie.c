@@ -9,6 +9,7 @@ struct node {
     struct dun_map_node in_table;
     struct node *parent;      /* NULL: its text is the root of a tree */
     struct node *plus, *hash; /* its children that are wildcards */
+    struct node *youngest;    /* its last added child that is no wildcard; NULL: that has gone */
     void *item;               /* of the pattern that ends here */
     uint32_t patterns;        /* that end here or below */
     uint32_t named;           /* its children that are no wildcards */
@@ -47,6 +48,22 @@ static struct node *root_of(const struct pattern_trie *t, struct dun_slice name)
     return child_of(t, NULL, dun_slice(name.data, pattern_levels_of(name).at));
 }
 
+/* Most nodes have one named child. In a large trie, each step through the table misses the cache. */
+static const struct node *named_child_of(const struct pattern_trie *t, const struct node *parent,
+                                         struct dun_slice text)
+{
+    const struct node *only = parent->named == 1 ? parent->youngest : NULL;
+    if (only != NULL) return dun_slice_eq(dun_slice(only->text, only->len), text) ? only : NULL;
+    /* A feed's channel may have a level "+" or "#", which must not find a wildcard's node. */
+    return parent->named == 0 || pattern_level_is_wildcard(text) ? NULL : child_of(t, parent, text);
+}
+
+static void count_named_child(struct node *parent, struct node *child, bool present)
+{
+    parent->named = present ? parent->named + 1 : parent->named - 1;
+    if (present || parent->youngest == child) parent->youngest = present ? child : NULL;
+}
+
 /* Tells the parent of @n that @n has come, or gone. */
 static void tell_parent(struct node *n, bool present)
 {
@@ -57,7 +74,7 @@ static void tell_parent(struct node *n, bool present)
     else if (pattern_level_is(text, '#'))
         n->parent->hash = present ? n : NULL;
     else
-        n->parent->named = present ? n->parent->named + 1 : n->parent->named - 1;
+        count_named_child(n->parent, n, present);
 }
 
 static struct node *hold_child(struct pattern_trie *t, struct node *parent, struct dun_slice text)
@@ -137,9 +154,7 @@ void pattern_trie_match(const struct pattern_trie *t, struct dun_slice channel,
         if (b.node->hash != NULL && open) each(arg, b.node->hash->item);
         if (!has_level && b.node->item != NULL) each(arg, b.node->item);
         if (!has_level) continue;
-        /* A feed's channel may have a level "+" or "#", which must not find a wildcard's node. */
-        bool may_be_named = b.node->named != 0 && !pattern_level_is_wildcard(level);
-        const struct node *named = may_be_named ? child_of(t, b.node, level) : NULL;
+        const struct node *named = named_child_of(t, b.node, level);
         if (b.node->plus != NULL && open) stack[depth++] = (struct branch){b.node->plus, b.rest};
         if (named != NULL) stack[depth++] = (struct branch){named, b.rest};
     }
