@@ -168,10 +168,10 @@ static void check_position(struct dun_slice epoch)
     struct dun_buf text = {0};
     parts_read_position(epoch, sum_of(epoch), &at);
     if (at.count == 0) return;
-    bool has_seqs = memchr(epoch.data, '.', epoch.len) != NULL;
-    DUN_ASSERT(at.epoch != 0 && at.count <= (has_seqs ? PARTS_MAX : 1));
+    bool has_seqs = at.count > 1;
+    DUN_ASSERT(at.epoch != 0 && at.count <= PARTS_MAX);
     dun_buf_printf(&text, "%llx", (unsigned long long)at.epoch);
-    for (uint32_t i = 0; i < at.count && has_seqs; i++)
+    for (uint32_t i = 0; i < at.count; i++)
         dun_buf_printf(&text, ".%llx", (unsigned long long)at.seqs[i]);
     DUN_ASSERT(dun_slice_eq(dun_buf_view(&text), epoch));
     dun_buf_deinit(&text);

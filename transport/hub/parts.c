@@ -26,9 +26,9 @@ static void write_number(uint64_t number, struct dun_buf *out)
 static void write_epoch(const struct parts *p, struct dun_buf *out)
 {
     write_number(p->epoch, out);
-    for (uint32_t i = 0; i < p->count && p->count > 1; i++) {
+    for (uint32_t i = 0; i < p->count; i++) {
         dun_buf_byte(out, '.');
-        write_number(p->at[i]->seq, out);
+        write_number(p->count == 1 ? 0 : p->at[i]->seq, out);
     }
 }
 
@@ -57,13 +57,14 @@ void parts_read_position(struct dun_slice epoch, uint64_t offset, struct parts_p
     out->count = 0;
     if (!sub_epoch_parse(dun_slice_take(&epoch, '.'), &out->epoch)) out->epoch = 0;
     if (out->epoch == 0 || !ends_well) return;
-    if (epoch.len == 0) sum = out->seqs[count++] = offset;
     for (; epoch.len != 0; count++) {
         if (count == PARTS_MAX ||
             !sub_epoch_parse(dun_slice_take(&epoch, '.'), &out->seqs[count]) ||
             __builtin_add_overflow(sum, out->seqs[count], &sum))
             return;
     }
+    if (count == 1 && sum != 0) return;
+    if (count == 1) sum = out->seqs[0] = offset;
     if (sum == offset || DUN_MUTATE(MUTATION_SUM_NOT_CHECKED)) out->count = count;
 }
 

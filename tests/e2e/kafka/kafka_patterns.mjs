@@ -205,3 +205,16 @@ story('a pattern whose topic is not being read gets a temporary error, so that a
   assert.match(error.message, /topic is missing/);
   assert.equal(error.temporary, true);
 });
+
+story('a peer without allow_wildcards does not take the position of a pattern for that of a key', async () => {
+  const spaces = (wildcards) => ['single', 'orders'].map((name) => ({ name, kafka_topic: topics[name], allow_wildcards: wildcards, force_recovery: true, history_size: 100, history_ttl: '5m' }));
+  const config = (peer) => JSON.stringify({ client: { insecure: true }, kafka: { brokers: [kafka.bootstrap] }, namespaces: spaces(peer.name !== 'n2') });
+  const { peers: [n1, n2] } = await startCluster({ config });
+  for (const channel of ['single:mixed/+', 'orders:mixed/+']) {
+    const [{ epoch, offset }, asKey] = [await subscribe(n1, channel), await subscribe(n2, channel)];
+    const { error } = await (await connected(n2)).ask({ subscribe: { channel, recover: true, epoch, offset } });
+    assert.match(error?.message ?? 'it has resumed', /lacks allow_wildcards/);
+    assert.equal(error.temporary, true);
+    assert.ok(await gapAt(n1, channel, asKey), channel);
+  }
+});
