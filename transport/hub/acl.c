@@ -61,18 +61,32 @@ bool acl_keeps(struct dun_slice acl, struct dun_slice before)
     return keeps;
 }
 
+static const char *mistake_of(struct dun_slice entry)
+{
+    enum pattern_kind kind = pattern_kind_of(entry);
+    struct pattern_levels levels = pattern_levels_of(entry);
+    bool lacks_namespace = levels.at == 0 && !dun_slice_starts(entry, "/");
+    if (kind > PATTERN_VALID) return pattern_mistake_text(kind);
+    for (struct dun_slice level; pattern_next_level(&levels, &level);) {
+        if (pattern_level_is(level, '*')) return "* is no wildcard; write + or #";
+        if (lacks_namespace && pattern_level_is_wildcard(level))
+            return "a pattern must begin with its namespace, as in @iot:devices/#";
+    }
+    return NULL;
+}
+
 const char *acl_mistake(struct dun_slice acl, enum rights_right right)
 {
     struct dun_buf scratch = {0};
     struct json_iter it;
-    enum pattern_kind kind = PATTERN_NONE;
+    const char *why = NULL;
     if (dun_slice_is(acl, JWT_ACL_UNUSABLE))
         return "it must be an object whose subscribe and publish are arrays of at most 64 strings";
     if (!open_list(acl, right, &it)) return NULL;
-    for (struct dun_slice entry; kind <= PATTERN_VALID && next_entry(&it, &scratch, &entry);)
-        kind = pattern_kind_of(entry);
+    for (struct dun_slice entry; why == NULL && next_entry(&it, &scratch, &entry);)
+        why = mistake_of(entry);
     dun_buf_deinit(&scratch);
-    return kind > PATTERN_VALID ? pattern_mistake_text(kind) : NULL;
+    return why;
 }
 
 /* Such a user's id would stand for more than one level, or for a level that wildcards leave out. */

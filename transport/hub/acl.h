@@ -13,7 +13,7 @@ bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum ri
                    struct dun_slice channel);
 /* Returns true if the claim @acl grants every subscription that the claim @before does. */
 bool acl_keeps(struct dun_slice acl, struct dun_slice before);
-/* Returns a static text if @acl, or one of its entries for @right, can grant nothing. Otherwise NULL. */
+/* Returns a static text if @acl, or one of its entries for @right, is probably a mistake. Otherwise NULL. */
 const char *acl_mistake(struct dun_slice acl, enum rights_right right);
 /* Returns true if a list of @ns, with @user in place of "{user}", grants @channel. */
 bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,

@@ -367,6 +367,8 @@ story('an acl with a mistake refuses no token, and the log names the mistake at 
   const mistakes = () => peer.log.filter((line) => line.includes(' claim_ignored claim=acl '));
   for (const [acl, why] of [
     [{ subscribe: '@listed:#' }, /arrays of at most 64 strings/],
+    [{ subscribe: ['b/#'] }, /begin with its namespace/],
+    [{ subscribe: ['@listed:b/*'] }, /no wildcard/],
     [{ subscribe: ['@listed:other', '@listed:#/a'] }, /only be the last level/],
   ]) {
     const before = mistakes().length;
