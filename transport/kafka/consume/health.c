@@ -51,7 +51,11 @@ static void examine_partition(const struct watch *w, const struct watched *d, ui
     int32_t leader = watched_leader(d, i);
     bool patient = !p->started && w->now_ms - d->born_ms < PATIENCE_MS; /* the state is "filling" */
     if (patient) return;
-    if (leader < 0)
+    if (d->fewer_ms != 0 && i >= d->leader_count)
+        add_unread(
+            f, KAFKA_UNREAD_NO_LEADER, 1,
+            "Kafka no longer lists partition %u; if the topic was created again, this passes", i);
+    else if (leader < 0)
         add_unread(f, KAFKA_UNREAD_NO_LEADER, 1,
                    "partition %u has no leader; start a broker that has a replica of it", i);
     else if (!p->started)
