@@ -76,7 +76,8 @@ static bool is_about_the_message(struct dun_slice error)
     if (json_check_type(error, JSON_OBJECT) != DUN_OK) return false;
     uint64_t code = field_u64(error, "code");
     return code == CMD_ERR_UNKNOWN_CHANNEL || code == CMD_ERR_PERMISSION_DENIED ||
-           code == CMD_ERR_BAD_REQUEST || code == CMD_ERR_NOT_AVAILABLE;
+           code == CMD_ERR_BAD_REQUEST || code == CMD_ERR_NOT_AVAILABLE ||
+           code == CMD_ERR_LIMIT_EXCEEDED;
 }
 
 /* No server confirmed the publish: reports whether it may have taken effect. @error: JSON. */

@@ -163,6 +163,12 @@ static void on_gap(void *ctx, struct client_sub *sub, const struct client_gap *g
     fputc('\n', stderr);
 }
 
+/* The server's own explanation follows the error's name. */
+static bool is_explained(struct dun_slice reason)
+{
+    return reason.len != 0 && memchr(reason.data, ':', reason.len) != NULL;
+}
+
 static void on_postponed(void *ctx, struct client_sub *sub, uint32_t code, struct dun_slice reason)
 {
     struct sub_tool *t = ctx;
@@ -173,7 +179,7 @@ static void on_postponed(void *ctx, struct client_sub *sub, uint32_t code, struc
     table_safe_text(&t->line, reason);
     fprintf(stderr, "%s cannot serve %s yet: %u %.*s; trying again\n", client_url(t->client),
             t->channel, code, (int)t->line.len, (const char *)t->line.data);
-    if (code == CMD_ERR_INTERNAL)
+    if (code == CMD_ERR_INTERNAL && !is_explained(reason))
         fputs("The peer may lack a majority, or the channel's Kafka topic may be missing or out of "
               "reach. dunlin status says which.\n",
               stderr);
@@ -190,10 +196,10 @@ static void on_unsubscribed(void *ctx, struct client_sub *sub, uint32_t code,
                "server's `namespaces`";
     if (code == CMD_ERR_UNKNOWN_CHANNEL && t->channel[0] == '/')
         hint = "; in a name like /TOPIC/KEY, the topic must be among the server's `kafka.topics`";
-    if (code == CMD_ERR_PERMISSION_DENIED &&
-        !t->is_pattern) /* the server explains the other case */
+    if (code == CMD_ERR_PERMISSION_DENIED)
         hint = "; the channel needs a --sub-token, or allow_subscribe_for_client in its namespace "
                "and a --token that names a user";
+    if (is_explained(reason)) hint = "";
     t->status =
         args_fail(EXIT_REFUSED, "sub: %s ended the subscription: %u %.*s%s", client_url(t->client),
                   code, (int)reason.len, (const char *)reason.data, hint);

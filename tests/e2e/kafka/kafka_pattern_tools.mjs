@@ -274,7 +274,8 @@ story('a refusal says what is wrong with the pattern', async () => {
   for (const [why, ...args] of [
     [/107 .*must name one Kafka topic/, 'sub', '/+/x'],
     [/107 .*last level/, 'sub', 'orders:#/x'],
-    [/102 .*kafka\.topics/, 'sub', '/nowhere/#'],
+    [/102 .*no topic of the configuration gives this channel\n$/, 'sub', '/nowhere/#'],
+    [/102 .*kafka\.topics/, 'sub', '/nowhere/key'],
     [/103 .*allow_wildcards: true\n$/, 'sub', 'exact:#'],
     [/103 .*subscribe_patterns/, 'sub', 'closed:#'],
     [/not published: .*without \+ or #/, 'pub', 'orders:a/+', '1'],
@@ -286,7 +287,6 @@ story('a refusal says what is wrong with the pattern', async () => {
   }
   const channel = 'orders:a/+';
   assert.match((await answer({ publish: { channel, data: 1 } })).error.message, /without \+ or #/);
-  assert.match((await answer({ subscribe: { channel: '/nowhere/#' } })).error.message, /no topic of the configuration/);
   assert.match((await answer({ history: { channel } })).error.message, /a pattern has no history/);
   assert.equal((await api(n1, 'publish', { channel, data: 1 }, { headers })).json().error.code, 107);
   for (const route of ['events', 'poll']) {
