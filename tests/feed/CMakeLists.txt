@@ -22,6 +22,8 @@ else()
   dun_test(feed/model sim 600 COMPUTE COMMAND ${model} 1 40)
   dun_test(feed/model_at_edge sim 600 COMPUTE COMMAND
            sh -c "${model} --edge 1 40 && ${model} --edge 56 56 && ${model} --edge 328 328") # these two once failed
+  dun_test(feed/open sim 600 COMPUTE COMMAND
+           sh -c "${model} 1457 1457 && DUN_STRICT=1 ${model} 1457 1457 | grep 'a move that it has had'")
   dun_test(feed/patterns sim 600 COMPUTE COMMAND ${model} --patterns 1 10)
   dun_test(feed/patterns_long sim 3600 COMPUTE LONG COMMAND ${model} --patterns 11 400)
   dun_test(feed/model_long sim 3600 COMPUTE LONG COMMAND ${model} 41 1500)

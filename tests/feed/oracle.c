@@ -78,6 +78,18 @@ static bool is_past_move(const struct model *m, const struct client *c, const st
            last_in_backlog(m, at->key, at->partition, &at->backlog) != 0;
 }
 
+/* feed/move_before_history of tests/sim/open.txt: the peer has read none of the key's records up to the
+ * cursor, so to it the key has arrived later. */
+static bool is_open_fault(const struct model *m, const struct cursor *at)
+{
+    const char *strict = getenv("DUN_STRICT");
+    if (last_written(m, at->key, at->partition, at->backlog.from[at->partition], at->seq) != 0 ||
+        (strict != NULL && strcmp(strict, "1") == 0))
+        return false;
+    printf("open fault: feed/move_before_history: seed %llu\n", (unsigned long long)m->seed);
+    return true;
+}
+
 /* Is the cursor still in the partition that was guessed for a key that is written elsewhere? */
 static bool is_guess(const struct model *m, const struct cursor *at)
 {
@@ -119,7 +131,7 @@ void oracle_gap(struct model *m, const struct client *c, struct cursor *at, stru
     bool known = moved || is_reason(&gap, "expired") || is_reason(&gap, "unreadable");
     if (!known || (moved && !at->excused && !may_have_moved(m, at)))
         broken(m, c, at, gap.reason, at->partition, gap.to);
-    if (moved && is_past_move(m, c, at))
+    if (moved && is_past_move(m, c, at) && !is_open_fault(m, at))
         broken(m, c, at, "is told of a move that it has had, at", at->partition, gap.to);
     tally.moves += moved;
     tally.expired += is_reason(&gap, "expired");
