@@ -336,7 +336,6 @@ static void drain(struct app *a, const sigset_t *stop)
 /* The kernel drops a signal that has no handler if this is process 1, as in a container. */
 static void end_at_once(int number)
 {
-    (void)raise(number); /* SA_RESETHAND has restored the default action */
     _exit(128 + number);
 }
 
@@ -358,8 +357,7 @@ static void wait_for_signal(struct app *a)
     }
     drain(a, &stop);
     /* A further one ends it at once. SIGHUP stays blocked. */
-    const struct sigaction end = {.sa_handler = end_at_once,
-                                  .sa_flags = (int)SA_RESETHAND | SA_NODEFER};
+    const struct sigaction end = {.sa_handler = getpid() == 1 ? end_at_once : SIG_DFL};
     (void)sigaction(SIGTERM, &end, NULL);
     (void)sigaction(SIGINT, &end, NULL);
     pthread_sigmask(SIG_UNBLOCK, &stop, NULL);
