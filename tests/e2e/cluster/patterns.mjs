@@ -169,8 +169,9 @@ story('a conflated board on a slow link gets the newest of each channel, and nev
       boards.push({ link, watcher: new Watcher(slow, `${tree}:#`) }, { watcher: new Watcher(stockClient(peer), `${tree}:#`) });
     }
   await until('all are subscribed', 10_000, () => boards.every(({ watcher }) => watcher.starts.length > 0));
+  const tags = { padding: 'x'.repeat(500) }; // so that even a peer under a sanitizer is faster than the link
   for (const tick of range(TICKS))
-    await publishAll(peers[0], ['@board', '@slow'].flatMap((tree) => range(COUNT).map((i) => [`${tree}:p/${i}`, tick])));
+    await publishAll(peers[0], ['@board', '@slow'].flatMap((tree) => range(COUNT).map((i) => [`${tree}:p/${i}`, tick])), { tags });
   for (const { link, watcher } of boards) {
     await until('the board is right', 30_000, () => watcher.latest.size === COUNT && [...watcher.latest.values()].every((tick) => tick === TICKS - 1));
     const before = new Map();
