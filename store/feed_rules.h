@@ -30,6 +30,11 @@
     X(SUM_NOT_CHECKED, sum_not_checked, \
       "a pattern resumes at an epoch that its client kept too long")
 
+/* The model needs patterns over a topic with one partition to find these. */
+#define FEED_ONE_PART_MUTATION_MAP(X)                                      \
+    X(PLAIN_EPOCH, plain_epoch, "a pattern's position looks like a key's") \
+    X(PATTERN_AS_KEY, pattern_as_key, "a peer without allow_wildcards resumes a pattern as a key")
+
 /* The model needs an edge to find these. */
 #define FEED_EDGE_MUTATION_MAP(X)                                                           \
     X(RELAY_OLD_LOG, relay_old_log, "an edge is sent to a partition that the key has left") \
@@ -39,7 +44,8 @@
 #define X(constant, name, text) MUTATION_##constant,
 enum feed_mutation {
     FEED_MUTATION_BASE = 1000,
-    FEED_MUTATION_MAP(X) FEED_PATTERN_MUTATION_MAP(X) FEED_EDGE_MUTATION_MAP(X) FEED_MUTATION_END
+    FEED_MUTATION_MAP(X) FEED_PATTERN_MUTATION_MAP(X) FEED_ONE_PART_MUTATION_MAP(X)
+        FEED_EDGE_MUTATION_MAP(X) FEED_MUTATION_END
 };
 #undef X
 

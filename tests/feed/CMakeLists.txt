@@ -2,8 +2,8 @@
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 foreach(file cluster/edge/server_cursor.c store/ingest.c store/source.c transport/hub/backfill.c transport/hub/gap.c
-             transport/hub/parts.c transport/hub/resume.c transport/hub/sub.c transport/source/cache.c
-             transport/source/feed.c transport/kafka/consume/scan.c)
+             transport/hub/parts.c transport/hub/resume.c transport/hub/start.c transport/hub/sub.c
+             transport/source/cache.c transport/source/feed.c transport/kafka/consume/scan.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()
 # Of the relay, the model uses only the table of feeds. The linker drops the rest, which needs threads.
@@ -25,6 +25,8 @@ else()
   dun_test(feed/open sim 600 COMPUTE COMMAND
            sh -c "${model} 1457 1457 && DUN_STRICT=1 ${model} 1457 1457 | grep 'a move that it has had'")
   dun_test(feed/patterns sim 600 COMPUTE COMMAND ${model} --patterns 1 10)
+  dun_test(feed/one_partition sim 600 COMPUTE COMMAND ${model} --one-partition 1 8)
+  dun_test(feed/one_partition_long sim 3600 COMPUTE LONG COMMAND ${model} --one-partition 9 200)
   dun_test(feed/patterns_long sim 3600 COMPUTE LONG COMMAND ${model} --patterns 11 400)
   dun_test(feed/model_long sim 3600 COMPUTE LONG COMMAND ${model} 41 1500)
   dun_test(feed/model_at_edge_long sim 3600 COMPUTE LONG COMMAND ${model} --edge 41 500)

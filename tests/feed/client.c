@@ -119,6 +119,8 @@ static void connect_to(struct model *m, struct client *c)
     const struct transport *t = c->transport;
     struct dun_buf b = {0}, body = {0};
     c->hub = m->edge != NULL && !one_in(m, 5) ? edge_hub(m) : peer_hub(p);
+    c->at_plain_peer = c->view.epoch[0] != '\0' && !m->calm && one_in(m, 8);
+    if (c->at_plain_peer) c->hub = peer_hub(m->plain_peer);
     c->has_head = c->view.told_expired = c->view.told_unreadable = false;
     for (struct cursor *at = c->cursors; at < c->cursors + c->cursor_count; at++) {
         at->gap_count = 0;
@@ -439,6 +441,8 @@ void client_step(struct model *m, struct client *c)
     read_socket(c, sleeps ? 0 : m->calm ? SIZE_MAX : c->speed);
     const struct session *s = &c->session;
     bool stays = sleeps || take_input(m, c);
-    if (!stays || s->phase == SESSION_ABORTED || (s->phase != SESSION_OPEN && s->out_bytes == 0))
-        client_disconnect(c);
+    if (stays && s->phase != SESSION_ABORTED && (s->phase == SESSION_OPEN || s->out_bytes != 0))
+        return;
+    tally.turned_away += c->at_plain_peer;
+    client_disconnect(c);
 }

@@ -1,6 +1,6 @@
 /* tests/feed/main.c: runs the model; see model.h.
- * Usage: feed_model [--edge | --patterns] FIRST_SEED LAST_SEED [MUTATION | all]
- * With --patterns, every second seed has an edge.
+ * Usage: feed_model [--edge | --patterns | --one-partition] FIRST_SEED LAST_SEED [MUTATION | all]
+ * With --patterns, every second seed has an edge. --one-partition is --patterns over such a topic.
  * With a mutation (store/feed_rules.h), it succeeds if one of the seeds finds that fault. */
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -14,11 +14,11 @@ enum { FAULT_STEPS = 1000, CALM_STEPS_MAX = 4000, QUIET_STEPS = 10 };
 
 int dun_mutation;
 struct tally tally;
-static bool with_edge, with_patterns;
+static bool with_edge, with_patterns, with_one_partition;
 
 static void write_record(struct model *m, uint32_t key)
 {
-    uint32_t partition = key < KEYS ? m->keys[key].partition : below(m, PARTITIONS);
+    uint32_t partition = key < KEYS ? m->keys[key].partition : below(m, m->partition_count);
     struct partition *p = &m->partitions[partition];
     if (p->end == RECORDS_MAX) return;
     if (key < KEYS) m->keys[key].written = true;
@@ -104,9 +104,9 @@ static void stop_peer(struct model *m, uint32_t i)
 static void disturb(struct model *m)
 {
     if (one_in(m, m->kafka_down ? 60 : 600)) m->kafka_down = !m->kafka_down;
-    if (!m->separate_topics && m->patterns <= PATTERNS_PLAIN) move_keys(m);
+    if (!m->separate_topics && !with_one_partition && m->patterns <= PATTERNS_PLAIN) move_keys(m);
     if (one_in(m, 300)) {
-        struct partition *p = &m->partitions[below(m, PARTITIONS)];
+        struct partition *p = &m->partitions[below(m, m->partition_count)];
         p->low += below(m, p->end - p->low + 1);
     }
     if (one_in(m, 400)) {
@@ -128,6 +128,7 @@ static void step(struct model *m)
     if (!m->calm) produce(m);
     for (uint32_t i = 0; i < PEERS; i++)
         peer_step(m->peers[i]);
+    if (with_patterns) peer_step(m->plain_peer);
     if (with_edge) edge_step(m);
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
         client_step(m, c);
@@ -144,16 +145,21 @@ static void run_seed(uint64_t seed)
     m->seed = seed;
     dun_prng_seed(&m->prng, seed);
     m->separate_topics = seed % 5 == 0 && !with_patterns;
+    m->partition_count = with_one_partition ? 1 : PARTITIONS;
     if (with_patterns) {
-        m->patterns = (enum patterns)(PATTERNS_PLAIN + seed % 3);
+        /* The oracle reads a round's position in its epoch, which has none with one partition. */
+        m->patterns =
+            (enum patterns)(PATTERNS_PLAIN + (with_one_partition ? seed / 4 % 2 : seed % 3));
         with_edge = seed % 2 == 0;
     }
     bool other_partitioner = one_in(m, 2) && !m->separate_topics;
     for (uint32_t key = 0; key < KEYS; key++)
-        m->keys[key].partition = other_partitioner ? below(m, PARTITIONS) : key % PARTITIONS;
+        m->keys[key].partition =
+            other_partitioner ? below(m, m->partition_count) : partitioner(m, key);
     if (with_edge) edge_create(m);
     for (uint32_t i = 0; i < PEERS; i++)
         start_peer(m, i);
+    if (with_patterns) m->plain_peer = peer_create_plain(m);
     for (uint32_t i = 0; i < CLIENTS; i++)
         client_init(m, &m->clients[i], i);
     while (m->step < FAULT_STEPS)
@@ -166,6 +172,7 @@ static void run_seed(uint64_t seed)
         client_disconnect(c);
     for (uint32_t i = 0; i < PEERS; i++)
         stop_peer(m, i);
+    if (with_patterns) peer_destroy(m->plain_peer);
     if (with_edge) edge_destroy(m);
     dun_free(m);
 }
@@ -189,6 +196,8 @@ static bool find_mutations(const char *which, uint64_t first, uint64_t last)
     FEED_EDGE_MUTATION_MAP(X)
     with_patterns = true;
     FEED_PATTERN_MUTATION_MAP(X)
+    with_one_partition = true;
+    FEED_ONE_PART_MUTATION_MAP(X)
 #undef X
     if (!known) printf("there is no mutation %s\n", which);
     return known && found;
@@ -203,6 +212,8 @@ static bool report_tally(void)
     all &= tally.name > 0;
     if (with_patterns) {
         PATTERN_TALLY_MAP(X)
+        if (with_one_partition) return all;
+        PARTS_TALLY_MAP(X)
         return all;
     }
     TALLY_MAP(X)
@@ -215,11 +226,13 @@ static bool report_tally(void)
 int main(int argc, char **argv)
 {
     with_edge = argc > 1 && strcmp(argv[1], "--edge") == 0;
-    with_patterns = argc > 1 && strcmp(argv[1], "--patterns") == 0;
+    with_one_partition = argc > 1 && strcmp(argv[1], "--one-partition") == 0;
+    with_patterns = with_one_partition || (argc > 1 && strcmp(argv[1], "--patterns") == 0);
     argc -= with_edge || with_patterns;
     argv += with_edge || with_patterns;
     if (argc < 3 || argc > 4) {
-        fputs("usage: feed_model [--edge | --patterns] FIRST_SEED LAST_SEED [MUTATION | all]\n",
+        fputs("usage: feed_model [--edge | --patterns | --one-partition] FIRST_SEED LAST_SEED "
+              "[MUTATION | all]\n",
               stderr);
         return 64;
     }

@@ -37,7 +37,7 @@ struct partition {
 };
 
 struct key {
-    uint32_t partition; /* where its producer writes; the partitioner says key % PARTITIONS */
+    uint32_t partition; /* where its producer writes, which may differ from partitioner() */
     uint32_t moves;
     bool written;
     bool blurred; /* a peer has restarted since it moved, so the order of its partitions is lost */
@@ -106,7 +106,7 @@ struct client {
     struct hub *hub;    /* NULL: it is not connected */
     struct session session;
     struct dun_buf input;
-    bool has_head;
+    bool has_head, at_plain_peer;
     char token[128]; /* that it came with */
 };
 
@@ -118,10 +118,14 @@ struct model {
      * reads its history. */
     bool separate_topics;
     enum patterns patterns;
+    uint32_t partition_count; /* of the topic; the other places of `partitions` stay empty */
     struct partition partitions[PARTITIONS];
     struct key keys[KEYS];
     struct trip trip;
     struct peer *peers[PEERS];
+    /* In a run with patterns: a peer without allow_wildcards, as during the rolling restart that sets
+     * it. Only clients that resume a pattern come to it. */
+    struct peer *plain_peer;
     struct edge *edge; /* NULL: there is none */
     struct client clients[CLIENTS];
 };
@@ -141,12 +145,16 @@ struct model {
     X(pattern_edge_messages) \
     X(pattern_resumes)       \
     X(pattern_backfills)     \
-    X(pattern_expired) X(pattern_unreadable) X(stale_epochs) X(values) X(rounds_left) X(superseded)
+    X(turned_away)           \
+    X(pattern_expired) X(pattern_unreadable) X(superseded)
+/* Of patterns over several partitions. */
+#define PARTS_TALLY_MAP(X) X(stale_epochs) X(values) X(rounds_left)
 struct tally {
 #define X(name) uint64_t name;
     TALLY_MAP(X)
     EDGE_TALLY_MAP(X)
     PATTERN_TALLY_MAP(X)
+    PARTS_TALLY_MAP(X)
 #undef X
 };
 extern struct tally tally;
@@ -159,6 +167,11 @@ static inline uint32_t below(struct model *m, uint64_t count)
 static inline bool one_in(struct model *m, uint32_t count)
 {
     return below(m, count) == 0;
+}
+
+static inline uint32_t partitioner(const struct model *m, uint32_t key)
+{
+    return key % m->partition_count;
 }
 
 /* ---- peer.c ---- */
@@ -179,7 +192,8 @@ struct store_namespace small_part_namespace(struct model *m);
 
 /* It begins to read each partition at the records that are at most @window steps old. */
 struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window);
-void peer_destroy(struct peer *p); /* its clients must be gone */
+struct peer *peer_create_plain(struct model *m); /* see model.plain_peer */
+void peer_destroy(struct peer *p);               /* its clients must be gone */
 void peer_step(struct peer *p);
 struct hub *peer_hub(struct peer *p);
 bool peer_has_read_all(const struct peer *p);

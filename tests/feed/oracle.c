@@ -93,7 +93,7 @@ static bool is_open_fault(const struct model *m, const struct cursor *at)
 /* Is the cursor still in the partition that was guessed for a key that is written elsewhere? */
 static bool is_guess(const struct model *m, const struct cursor *at)
 {
-    return at->partition == at->key % PARTITIONS && at->partition != m->keys[at->key].partition;
+    return at->partition == partitioner(m, at->key) && at->partition != m->keys[at->key].partition;
 }
 
 /* A peer cannot rule out a move in records that it has not read. */

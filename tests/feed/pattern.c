@@ -2,7 +2,8 @@
  * (1) A client gets exactly the matching records after its position, in the order of each partition, or
  *     a gap first. With conflation it may miss a record whose key has a newer one.
  * (2) It is told unknown_position if and only if its offset is not the sum of its epoch's seqs.
- * (3) With `latest`, it ends up with the newest record of every matching key, and no key goes backwards. */
+ * (3) With `latest`, it ends up with the newest record of every matching key, and no key goes backwards.
+ * (4) A peer without allow_wildcards gives it no position. */
 #include "base/assert.h"
 #include "tests/feed/model.h"
 #include "transport/hub/epoch.h"
@@ -85,13 +86,16 @@ static void move_to(const struct model *m, struct client *c, uint32_t partition,
 
 /* ---- positions ---- */
 
-/* Returns the sum of @seqs. */
-static uint64_t read_epoch(struct dun_slice text, uint64_t seqs[PARTITIONS])
+/* Returns the sum of @seqs. With one partition, the offset is the seq. */
+static uint64_t read_position(const struct model *m, struct dun_slice text, uint64_t offset,
+                              uint64_t seqs[PARTITIONS])
 {
     uint64_t epoch, sum = 0;
     bool ok = sub_epoch_parse(dun_slice_take(&text, '.'), &epoch) && epoch == FIRST_EPOCH;
+    DUN_ASSERT(ok);
+    if (m->partition_count == 1) return seqs[0] = offset;
     for (uint32_t i = 0; i < PARTITIONS; sum += seqs[i++]) {
-        ok = ok && sub_epoch_parse(dun_slice_take(&text, '.'), &seqs[i]);
+        ok = sub_epoch_parse(dun_slice_take(&text, '.'), &seqs[i]);
         DUN_ASSERT(ok);
     }
     DUN_ASSERT(text.len == 0);
@@ -104,10 +108,12 @@ static void keep_epoch(struct view *v, struct dun_slice epoch)
 }
 
 /* Returns the sum of its seqs. */
-static uint64_t take_epoch(const struct model *m, struct client *c, struct dun_slice epoch)
+static uint64_t take_position(const struct model *m, struct client *c, struct dun_slice epoch,
+                              uint64_t offset)
 {
-    uint64_t seqs[PARTITIONS], sum = read_epoch(epoch, seqs);
-    for (uint32_t i = 0; i < PARTITIONS; i++)
+    if (c->at_plain_peer) broken(m, c, "is taken for the client of a key, at", 0, offset);
+    uint64_t seqs[PARTITIONS], sum = read_position(m, epoch, offset, seqs);
+    for (uint32_t i = 0; i < m->partition_count; i++)
         move_to(m, c, i, seqs[i]);
     c->view.told_expired = c->view.told_unreadable = false;
     return sum;
@@ -116,10 +122,12 @@ static uint64_t take_epoch(const struct model *m, struct client *c, struct dun_s
 void view_position(struct model *m, struct client *c, struct dun_slice epoch, uint64_t offset)
 {
     struct view *v = &c->view;
-    uint64_t sum = take_epoch(m, c, epoch);
+    bool is_told = epoch.len != 0 || m->partition_count > 1; /* else the epoch never changes */
+    if (!is_told) epoch = dun_slice_str(v->epoch);
+    uint64_t sum = take_position(m, c, epoch, offset);
     v->in_round = v->in_round && offset == 0; /* only its last value has an offset */
     if (sum != offset && !v->in_round) broken(m, c, "gets a wrong sum:", 0, offset);
-    if (!v->keeps_epoch) keep_epoch(v, epoch);
+    if (!v->keeps_epoch && is_told) keep_epoch(v, epoch);
     v->offset = offset;
 }
 
@@ -155,7 +163,7 @@ void view_subscribed(struct model *m, struct client *c, struct dun_slice gap,
     struct view *v = &c->view;
     uint64_t seqs[PARTITIONS];
     bool resumes = v->epoch[0] != '\0', latest = m->patterns == PATTERNS_LATEST;
-    bool stale = resumes && read_epoch(dun_slice_str(v->epoch), seqs) != v->offset;
+    bool stale = resumes && read_position(m, dun_slice_str(v->epoch), v->offset, seqs) != v->offset;
     if (stale != dun_slice_is(gap, "unknown_position"))
         broken(m, c, stale ? "resumes with a wrong sum, at" : "is refused its position, at", 0,
                offset);
@@ -168,7 +176,7 @@ void view_subscribed(struct model *m, struct client *c, struct dun_slice gap,
         memset(v->placed, 0, sizeof v->placed);
         memset(v->had, 0, sizeof v->had);
     }
-    v->in_round = take_epoch(m, c, epoch) != offset;
+    v->in_round = take_position(m, c, epoch, offset) != offset;
     if (v->in_round && !(latest && anew && offset == 0))
         broken(m, c, "gets a wrong sum:", 0, offset);
     keep_epoch(v, epoch);
@@ -216,7 +224,7 @@ static uint64_t missing_value(const struct model *m, const struct view *v, uint3
 bool views_complete(struct model *m, bool must)
 {
     for (struct client *c = m->clients; c < m->clients + CLIENTS; c++)
-        for (uint32_t i = 0; i < PARTITIONS && c->view.pattern[0] != '\0'; i++) {
+        for (uint32_t i = 0; i < m->partition_count && c->view.pattern[0] != '\0'; i++) {
             uint64_t missed = first_missed(m, &c->view, i, m->partitions[i].end);
             if (missed == 0 && m->patterns == PATTERNS_LATEST)
                 missed = missing_value(m, &c->view, i);

@@ -32,6 +32,7 @@ struct peer {
     uint64_t questions;
     uint64_t stalled_until; /* the step until which its reader gets nothing */
     bool unsure;            /* as in struct topic */
+    bool is_plain;          /* see model.plain_peer; no edge uses it */
     struct store_runs runs;
 };
 
@@ -45,7 +46,7 @@ static struct item *post(struct dun_list *inbox, uint32_t room)
 /* An edge gets what the worker gets. */
 static void post_to_core(struct peer *p, const struct item *it)
 {
-    if (p->m->edge == NULL || (it->type == MESSAGES && it->count == 0)) return;
+    if (p->m->edge == NULL || p->is_plain || (it->type == MESSAGES && it->count == 0)) return;
     struct item *copy = post(&p->core_inbox, it->count);
     copy->type = it->type;
     for (; copy->count < it->count; copy->count++)
@@ -170,9 +171,10 @@ static struct feed_state state_of_part(struct peer *p, struct dun_slice name)
 
 static dun_err layout(void *ctx, struct dun_slice pattern, struct part_layout *out)
 {
-    (void)ctx, (void)pattern;
+    const struct peer *p = ctx;
+    (void)pattern;
     if (out == NULL) return DUN_OK;
-    for (out->count = 0; out->count < PARTITIONS; out->count++)
+    for (out->count = 0; out->count < p->m->partition_count; out->count++)
         out->epochs[out->count] = FIRST_EPOCH + out->count;
     return DUN_OK;
 }
@@ -208,7 +210,7 @@ static void read_batch(struct peer *p, uint32_t partition, uint32_t max)
         uint32_t key = log->records[at->position].key;
         if (aliases != NULL && aliases->count > (max - 1) * OPEN_MAX) break;
         if (key == KEYS) continue;
-        bool stray = key % PARTITIONS != partition;
+        bool stray = partitioner(p->m, key) != partition;
         struct store_msg *msg = message_of(p, partition, at->position);
         msg->prev_seq = at->from;
         const struct store_source source = {.has_epoch = has_epoch,
@@ -242,7 +244,7 @@ static bool find(void *ctx, struct dun_slice channel, uint64_t epoch, struct fee
         return true;
     }
     if (!has_epoch(NULL, epoch))
-        epoch = FIRST_EPOCH + (uint64_t)(channel.data[2] - '0') % PARTITIONS;
+        epoch = FIRST_EPOCH + partitioner(p->m, (uint32_t)(channel.data[2] - '0'));
     const struct reading *at = &p->partitions[epoch - FIRST_EPOCH];
     *out = (struct feed_state){.epoch = epoch,
                                .from = at->from,
@@ -468,6 +470,14 @@ struct peer *peer_create(struct model *m, uint32_t history_size, uint64_t window
                                             .scan = {.reply = reply, .ctx = p, .store = p->store}};
     }
     p->unsure = !m->separate_topics && is_filling(p);
+    return p;
+}
+
+struct peer *peer_create_plain(struct model *m)
+{
+    struct peer *p = peer_create(m, 1, 0);
+    p->namespaces[1].allow_wildcards = false;
+    p->is_plain = true;
     return p;
 }
 

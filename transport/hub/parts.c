@@ -26,6 +26,7 @@ static void write_number(uint64_t number, struct dun_buf *out)
 static void write_epoch(const struct parts *p, struct dun_buf *out)
 {
     write_number(p->epoch, out);
+    if (p->count == 1 && DUN_MUTATE(MUTATION_PLAIN_EPOCH)) return;
     for (uint32_t i = 0; i < p->count; i++) {
         dun_buf_byte(out, '.');
         write_number(p->count == 1 ? 0 : p->at[i]->seq, out);
@@ -63,6 +64,7 @@ void parts_read_position(struct dun_slice epoch, uint64_t offset, struct parts_p
             __builtin_add_overflow(sum, out->seqs[count], &sum))
             return;
     }
+    if (count == 0 && DUN_MUTATE(MUTATION_PLAIN_EPOCH)) count = 1;
     if (count == 1 && sum != 0) return;
     if (count == 1) sum = out->seqs[0] = offset;
     if (sum == offset || DUN_MUTATE(MUTATION_SUM_NOT_CHECKED)) out->count = count;

@@ -1,27 +1,27 @@
-/* transport/hub/start.c: chooses how a subscription begins. The declaration is in sub.h. */
+/* transport/hub/start.c: chooses how a subscription begins. The declarations are in sub.h. */
 #include "base/assert.h"
+#include "store/feed_rules.h"
 #include "transport/hub/resume.h"
 #include "transport/hub/resume_parts.h"
 #include "transport/hub/resume_reply.h"
 #include "transport/hub/resume_tree.h"
 
-/* Returns true if another peer has taken the name for a pattern. Here it would name a key, and stay silent. */
-static bool resumes_foreign_pattern(const struct sub *sub, const struct sub_resume *r)
+bool sub_resumes_pattern(const struct hub_namespace *ns, struct dun_slice channel,
+                         const struct sub_resume *r)
 {
-    return r->recover && hub_source_feeds(sub->channel->ns->source) && r->epoch.len != 0 &&
+    return r->recover && hub_source_feeds(ns->source) && r->epoch.len != 0 &&
            memchr(r->epoch.data, '.', r->epoch.len) != NULL &&
-           pattern_kind_in_feed(hub_channel_name(sub->channel)) == PATTERN_VALID;
+           pattern_kind_in_feed(channel) == PATTERN_VALID && !DUN_MUTATE(MUTATION_PATTERN_AS_KEY);
 }
 
 void sub_start(struct sub *sub, const struct sub_resume *r)
 {
-
     DUN_ASSERT(sub->extra->parked == NULL && sub->owner->encoding != NULL);
     if (hub_namespace_is_tree(sub->channel->ns))
         resume_tree(sub, r);
     else if (sub->channel->has_parts)
         resume_parts(sub, r);
-    else if (resumes_foreign_pattern(sub, r))
+    else if (sub_resumes_pattern(sub->channel->ns, hub_channel_name(sub->channel), r))
         sub_reply(
             sub, r->recover,
             &(struct sub_start){.err = DUN_E_IO,

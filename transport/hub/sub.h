@@ -154,6 +154,10 @@ void sub_identify(const struct sub *sub, char id[HUB_CLIENT_ID_MAX], struct hub_
  * A subscription that is not recoverable gets a gap in place of the messages that it missed. That
  * holds without a history too: the position may be from a peer that keeps one. */
 void sub_start(struct sub *sub, const struct sub_resume *r);
+/* Returns true if a peer has given out @r as the position of the Kafka pattern @channel. If @ns lacks
+ * allow_wildcards, the name would be a silent key here, so sub_start() refuses it. */
+bool sub_resumes_pattern(const struct hub_namespace *ns, struct dun_slice channel,
+                         const struct sub_resume *r);
 /* For started(): the reply holds @st's messages. Else the cursor goes back and sends them later. */
 void sub_reply_holds(struct sub *sub, const struct sub_start *st, bool holds);
 /* For lost(): moves the cursor to the end of @gap. */

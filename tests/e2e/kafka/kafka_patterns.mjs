@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { sdkClient, stockClient } from '../lib/client.mjs';
 import { pick } from '../lib/env.mjs';
-import { call } from '../lib/http.mjs';
+import { call, request } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -207,14 +207,21 @@ story('a pattern whose topic is not being read gets a temporary error, so that a
 });
 
 story('a peer without allow_wildcards does not take the position of a pattern for that of a key', async () => {
-  const spaces = (wildcards) => ['single', 'orders'].map((name) => ({ name, kafka_topic: topics[name], allow_wildcards: wildcards, force_recovery: true, history_size: 100, history_ttl: '5m' }));
+  const history = { single: { force_recovery: true, history_size: 100, history_ttl: '5m' }, orders: {} };
+  const spaces = (wildcards) => ['single', 'orders'].map((name) => ({ name, kafka_topic: topics[name], allow_wildcards: wildcards, ...history[name] }));
   const config = (peer) => JSON.stringify({ client: { insecure: true }, kafka: { brokers: [kafka.bootstrap] }, namespaces: spaces(peer.name !== 'n2') });
   const { peers: [n1, n2] } = await startCluster({ config });
   for (const channel of ['single:mixed/+', 'orders:mixed/+']) {
-    const [{ epoch, offset }, asKey] = [await subscribe(n1, channel), await subscribe(n2, channel)];
+    const { epoch, offset } = await subscribe(n1, channel);
     const { error } = await (await connected(n2)).ask({ subscribe: { channel, recover: true, epoch, offset } });
     assert.match(error?.message ?? 'it has resumed', /lacks allow_wildcards/);
     assert.equal(error.temporary, true);
-    assert.ok(await gapAt(n1, channel, asKey), channel);
+    const name = encodeURIComponent(channel);
+    for (const path of [`/poll?channel=${name}`, `/events?channel=${name}`, `/events/${name}`]) {
+      const answer = await request(n2.url + path, { headers: { 'Last-Event-ID': `${name}:${epoch}:${offset}` } });
+      assert.match(answer.text, /lacks allow_wildcards/, path);
+      assert.equal(answer.status, 200, path);
+    }
   }
+  assert.ok(await gapAt(n1, 'single:mixed/+', await subscribe(n2, 'single:mixed/+')));
 });

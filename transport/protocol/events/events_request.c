@@ -35,6 +35,15 @@ static bool has_position(struct dun_slice id, struct dun_slice channel)
     return r.recover && sub_epoch_parse(r.epoch, &epoch);
 }
 
+/* Then another peer has taken @channel for a pattern, and has given its client an id of that form. */
+static bool has_pattern_position(const struct hub_namespace *ns, struct dun_slice id,
+                                 struct dun_slice channel)
+{
+    struct sub_resume r = {0};
+    resume_find(id, channel, &r);
+    return sub_resumes_pattern(ns, channel, &r);
+}
+
 static bool refuse_unknown_channel(struct session *s, struct dun_slice channel)
 {
     char why[EXPLAIN_SIZE], text[EXPLAIN_SIZE + 32];
@@ -49,15 +58,16 @@ static bool add_channel(struct session *s, struct dun_slice channel, struct even
         return refuse(s, 400, "the channel's name must have 1 to 255 bytes\n");
     const struct hub_namespace *ns = hub_ns(s->hub, channel);
     if (ns == NULL) return refuse_unknown_channel(s, channel);
-    if (w->form == EVENTS_ONE && hub_is_pattern(ns, channel))
+    for (uint32_t i = 0; i < w->count; i++)
+        if (dun_slice_eq(w->channels[i], channel)) return true;
+    bool resumes_pattern = has_pattern_position(ns, w->id, channel);
+    if (w->form == EVENTS_ONE && (resumes_pattern || hub_is_pattern(ns, channel)))
         w->form = EVENTS_MANY; /* to name each channel */
-    if (w->form == EVENTS_POLL && !hub_log_has_history(s->hub, ns, channel) &&
+    if (w->form == EVENTS_POLL && !hub_log_has_history(s->hub, ns, channel) && !resumes_pattern &&
         !has_position(w->id, channel))
         return refuse(s, 400,
                       "this channel has no history, so messages would be lost between two polls; "
                       "use /events\n");
-    for (uint32_t i = 0; i < w->count; i++)
-        if (dun_slice_eq(w->channels[i], channel)) return true;
     if (w->count == EVENTS_CHANNELS_MAX) return refuse(s, 400, "more than 32 channels\n");
     if (w->count == hub_channel_limit(s->hub->options))
         return refuse(s, 400, "more channels than client.channel_limit\n");
