@@ -21,7 +21,7 @@ struct sub_tool {
     const char *channel, *sub_token;
     bool in_tree;
     bool is_pattern; /* outside trees: it is one if its namespace allows wildcards */
-    bool json, quiet, destroyed, hinted;
+    bool json, quiet, destroyed, hinted, warned_of_name;
     uint64_t count_max, count; /* count_max 0 = no end */
     uint32_t postponed_code;   /* the last temporary error, so that its repeats are not printed */
     int status;
@@ -121,11 +121,22 @@ static bool awaits_values(const struct sub_tool *t, const struct client_sub *sub
     return (t->in_tree || has_records) && sub->has_position && sub->at.seq == 0;
 }
 
+/* The epoch of a Kafka pattern has a '.'. Without one, the peer has probably taken the pattern for a name. */
+static void warn_of_plain_name(struct sub_tool *t, const struct client_sub *sub)
+{
+    if (!t->is_pattern || t->in_tree || t->warned_of_name || strchr(sub->at.epoch, '.') != NULL)
+        return;
+    t->warned_of_name = true;
+    fputs("+ and # are wildcards only in a tree, or in a Kafka namespace with allow_wildcards\n",
+          stderr);
+}
+
 static void on_subscribed(void *ctx, struct client_sub *sub, const struct client_subscribed *how)
 {
     struct sub_tool *t = ctx;
     t->postponed_code = 0;
     if (t->quiet) return;
+    warn_of_plain_name(t, sub);
     if (awaits_values(t, sub)) {
         fprintf(stderr, "subscribed on %s; the last values come first\n", client_url(t->client));
     } else if (how->recovered && (t->in_tree || t->is_pattern)) {

@@ -26,6 +26,7 @@ namespaces:
   - {name: "@iot", last_value: true, allow_subscribe_for_client: true}
   - {name: "@board", last_value: true, conflation: 20ms}
   - {name: "@exact", allow_wildcards: false, allow_subscribe_for_client: true}
+  - {name: price, last_value: true, allow_subscribe_for_client: true}
 `,
 });
 
@@ -88,6 +89,15 @@ story('the tool warns that * is no wildcard, and takes it for a name', async () 
   const { stdout, stderr } = await succeeds(n1, 'sub', '@iot:star/*', '--count', '1');
   assert.match(stdout, /^\d+ 1\n$/);
   assert.match(stderr, /^\* is no wildcard; write \+ /);
+});
+
+story('the tool warns that + is no wildcard in an ordinary namespace, and takes it for a name', async () => {
+  for (const channel of ['price:+', 'price:EUR', '@iot:warned/1']) await publish(channel, 1);
+  for (const channel of ['price:+', 'price:EUR', '@iot:warned/+']) {
+    const { stdout, stderr } = await succeeds(n1, 'sub', channel, '--count', '1');
+    assert.match(stdout, / 1\n$/);
+    assert.equal(stderr.includes('wildcards only in a tree'), channel === 'price:+', stderr);
+  }
 });
 
 const tailOptions = (channel, key) => ({ method: 'POST', headers: { 'X-API-Key': key }, body: JSON.stringify({ channel }) });
