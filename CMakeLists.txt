@@ -49,6 +49,9 @@ else()
   add_compile_options(-fstack-protector-strong -fstack-clash-protection ${control_flow}
                       $<$<NOT:$<CONFIG:Debug>>:-D_FORTIFY_SOURCE=3>)
   add_link_options(-Wl,-z,relro,-z,now)
+  # GCC 12 rewrites the addresses in some loops as offsets from null. Without this option it then takes such a
+  # write for unreachable, and may drop the calls of its function. It does so in test_service.c at -O1.
+  add_compile_options(-fno-delete-null-pointer-checks)
 endif()
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 include(CheckPIESupported)
