@@ -78,6 +78,7 @@
     X(UNFENCED_OLD_ERA, unfenced_old_era, "an era goes on after a later one is heard")             \
     X(LOGS_NOT_COMPARED, logs_not_compared, "a log is continued by one that contradicts it")       \
     X(LOSS_KEEPS_EPOCH, loss_keeps_epoch, "a peer gives up its commits under the same epoch")      \
+    X(FOUNDERS_CLOCK, founders_clock, "a deposed first primary's wall clock stays in force")       \
     X(ONE_CLOCK_TRIMS, one_clock_trims, "one wall clock says how long the cluster was down")
 
 #define X(constant, name, text) MUTATION_##constant,
@@ -376,6 +377,12 @@ static inline bool rules_requests_keep_order(void)
 static inline uint64_t rules_entry_ms(uint64_t clock_ms, uint64_t wall_ms)
 {
     return DUN_MUTATE(MUTATION_WALL_CLOCK) && wall_ms > clock_ms ? wall_ms : clock_ms;
+}
+
+/* A log that ends at @head has at most the founding entry, so its clock may be a deposed primary's. */
+static inline bool rules_clock_is_provisional(uint64_t head)
+{
+    return head <= 1 && !DUN_MUTATE(MUTATION_FOUNDERS_CLOCK);
 }
 
 /* ---- edges ---- */

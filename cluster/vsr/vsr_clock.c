@@ -9,12 +9,17 @@
  * (2) It is never before the time of an entry in the log.
  * (3) After a start from files it goes on where it stopped, and the time between is only a guess of
  *     this peer's wall clock. The primary adds what a majority's guesses agree on, unless some peer's
- *     clock has run on (K5). Until then nothing ages by it. */
+ *     clock has run on (K5). Until then nothing ages by it.
+ * (4) The first primary starts it at its wall clock, but may be deposed before the others hear of
+ *     that. So it is provisional until the log has an entry after the founding one. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
 
-enum { CLOCK_SLEW = 64 };
+enum {
+    CLOCK_SLEW = 64,
+    CLOCK_DELAY_MS = 1000, /* an entry may be this old just because it had to travel */
+};
 
 static void set(struct vsr *v, uint64_t time_ms)
 {
@@ -35,6 +40,15 @@ void vsr_clock_entry(struct vsr *v, uint64_t time_ms)
     uint64_t step_ms = time_ms - vsr_clock(v); /* a part of the downtime that we had guessed */
     v->down_ms -= step_ms < v->down_ms ? step_ms : v->down_ms;
     set(v, time_ms);
+}
+
+void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms)
+{
+    if (rules_clock_is_provisional(after_op) && time_ms + CLOCK_DELAY_MS < vsr_clock(v)) {
+        v->entry_ms = time_ms;
+        set(v, time_ms);
+    }
+    vsr_clock_entry(v, time_ms);
 }
 
 void vsr_clock_follow(struct vsr *v, uint64_t time_ms)
@@ -58,6 +72,7 @@ static void be_sure(struct vsr *v)
 void vsr_clock_heard(struct vsr *v, const struct wire_frame *f)
 {
     if (f->clock_unsure || f->clock_ms == 0) return;
+    if (rules_clock_is_provisional(f->head) && !rules_clock_is_provisional(v->log.head)) return;
     vsr_clock_follow(v, f->clock_ms);
     be_sure(v);
 }

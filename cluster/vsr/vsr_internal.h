@@ -354,7 +354,9 @@ void vsr_normal_tick(struct vsr *v);
 dun_err vsr_entries_valid(const struct wire_frame *f) DUN_MUST_USE;
 
 /* vsr_clock.c */
-void vsr_clock_entry(struct vsr *v, uint64_t time_ms);  /* an entry of @time_ms is in our log */
+void vsr_clock_entry(struct vsr *v, uint64_t time_ms); /* an entry of @time_ms is in our log */
+/* Our log up to @after_op has been continued with another peer's entry or snapshot, of @time_ms. */
+void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms);
 void vsr_clock_follow(struct vsr *v, uint64_t time_ms); /* the primary's clock shows @time_ms */
 uint64_t vsr_clock_guess(const struct vsr *v);          /* with the downtime that we believe in */
 void vsr_clock_heard(struct vsr *v, const struct wire_frame *f);       /* a STATE of the primary */

@@ -135,7 +135,7 @@ dun_err vsr_recv_prepare(struct vsr *v, uint32_t from, const struct wire_frame *
         if (v->log.head - vsr_decided(v) >= VSR_UNCOMMITTED_MAX) break; /* it comes again */
         const struct wire_entry *w = &f->entries[i];
         vsr_log_append(&v->log, w->time_ms, dun_blob_copy(w->op.data, w->op.len));
-        vsr_clock_entry(v, w->time_ms);
+        vsr_clock_taken(v, v->log.head - 1, w->time_ms);
     }
     v->ack_due |= vsr_held(v) == v->log.head; /* else after the sync */
     vsr_backup_commit(v, f->commit);

@@ -267,8 +267,8 @@ static void take_snapshot(struct vsr *v)
     vsr_snapshots_drop(v);
     vsr_stream_install(v);
     DUN_ASSERT(t->snap_op >= v->commit);
+    vsr_clock_taken(v, v->commit, store_group_clock(v->shared->store, v->group));
     v->commit = v->decided = t->snap_op;
-    vsr_clock_entry(v, store_group_clock(v->shared->store, v->group));
     vsr_log_reset(&v->log, t->snap_op);
     v->log.before_ms = store_group_clock(v->shared->store, v->group);
     v->shared->snapshots_in++;
@@ -283,7 +283,7 @@ static void take_entries(struct vsr *v)
     for (uint64_t op = v->log.head + 1; op <= t->stage.head; op++) {
         const struct vsr_entry *e = vsr_log_at(&t->stage, op);
         vsr_log_append(&v->log, e->time_ms, dun_blob_ref(e->op));
-        vsr_clock_entry(v, e->time_ms);
+        vsr_clock_taken(v, op - 1, e->time_ms);
     }
 }
 
