@@ -66,6 +66,8 @@
     X(LEARNER_COMMITS, learner_commits, "a learner applies what it and the primary hold")          \
     X(COPY_WITHOUT_VIEW, copy_without_view, "a copied log is taken for one of a later view")       \
     X(ERA_WITHOUT_ALL, era_without_all, "an era starts without peers that it lists")               \
+    X(SEED_AWAITS_VOTES, seed_awaits_votes,                                                        \
+      "a seed waits for members that only voted for its era")                                      \
     X(VOTE_IS_NO_PROMISE, vote_is_no_promise, "a voter for a new era returns to the old one")      \
     X(EPOCH_AFTER_TAIL, epoch_after_tail, "the uncommitted tail keeps the old epoch")              \
     X(LEAVER_STOPS_EARLY, leaver_stops_early, "a member falls silent with its SEAL")               \
@@ -225,6 +227,13 @@ static inline bool rules_era_needs_listed(void)
 static inline bool rules_vote_is_promise(void)
 {
     return !DUN_MUTATE(MUTATION_VOTE_IS_NO_PROMISE);
+}
+
+/* A member cannot enter a configuration that only a seed has, whether it is in that era or has only
+ * voted for it. So the seed counts its seat as empty, and proposes the next era. */
+static inline bool rules_seed_gives_up_seat(bool in_era)
+{
+    return in_era || !DUN_MUTATE(MUTATION_SEED_AWAITS_VOTES);
 }
 
 /* F3. EPOCH goes before the uncommitted tail, whose positions may have gone to other messages. */

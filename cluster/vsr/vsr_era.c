@@ -33,9 +33,10 @@ static bool seat_empty(const struct vsr *v, uint32_t seat)
     if (dun_id_is_none(v->roster.ids[seat]) || replica_in(shared->given_up, slot)) return true;
     if (slot == shared->replicas.self) return !vsr_is_member(v) || vsr_promised(v);
     if (!replica_in(v->members, slot)) return replica_in(shared->answering, slot);
-    /* Nobody copies a seed. So a member that is stuck in an earlier configuration never enters ours. */
-    bool stuck = v->seed && p->would_vote && vsr_peer_has_state(v, slot) &&
-                 p->log_view.era == v->log_view.era && vsr_config_cmp(p->log_view, v->log_view) < 0;
+    /* Nobody copies a seed. So a member that has yet to enter our configuration is stuck outside it. */
+    bool stuck = v->seed && (p->would_vote || p->status == VSR_RECOVERING) &&
+                 vsr_config_cmp(p->log_view, v->log_view) < 0 &&
+                 rules_seed_gives_up_seat(p->log_view.era == v->log_view.era);
     bool void_vote = p->status == VSR_RECOVERING && vsr_vote_is_void(p->view) &&
                      v->log_view.era == shared->cluster.hi;
     return p->valid && ((p->view.era > v->log_view.era && !void_vote) || stuck);
