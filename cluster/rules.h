@@ -25,6 +25,7 @@
     X(DEPOSES_UNMET, deposes_unmet, "a starting peer deposes a primary that it has yet to meet")   \
     X(READY_BEHIND, ready_behind, "a peer says of a lagging log that it is current")               \
     X(SHED_AT_ONCE, shed_at_once, "an unready peer closes its clients, though none is better")     \
+    X(BACKLOG_IS_NEWS, backlog_is_news, "packets that waited out a pause show a better peer")      \
     X(ONE_GROUP_SHEDS_ALL, one_group_sheds_all, "one lagging group makes a peer unready")          \
     X(OWN_PAUSE_BLAMES_OTHERS, own_pause_blames_others, "timeouts run while a peer does not")      \
     X(SLOW_VOTER_LEADS, slow_voter_leads, "a majority waits for a voter that gets ever slower")    \
@@ -368,6 +369,12 @@ static inline bool rules_may_serve(uint32_t groups_behind, uint32_t groups)
 static inline bool rules_sheds(bool better)
 {
     return better || DUN_MUTATE(MUTATION_SHED_AT_ONCE);
+}
+
+/* A packet that is read just @after_pause may be as old as the pause. */
+static inline bool rules_may_be_old(bool after_pause)
+{
+    return after_pause && !DUN_MUTATE(MUTATION_BACKLOG_IS_NEWS);
 }
 
 /* Time in which we did not run counts against no other peer. */
