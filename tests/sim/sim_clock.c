@@ -83,6 +83,16 @@ static uint64_t false_downtime_ms(const struct sim *s, uint32_t count)
     return longest;
 }
 
+void sim_clock_note_start(struct sim *s, struct sim_peer *p, uint64_t false_ms)
+{
+    const struct sim_config *config = sim_config_newest(s, 0);
+    p->clock.false_downtime_ms += false_ms;
+    if (config == NULL || config->roster.count != 1 || !roster_has(&config->roster, p->name))
+        return;
+    s->alone.downtime_ms += false_ms;
+    s->alone.started_us = s->now_us;
+}
+
 static uint64_t less(uint64_t ms, uint64_t by_ms)
 {
     return ms > by_ms ? ms - by_ms : 0;
@@ -94,6 +104,9 @@ bool sim_clock_may_have_aged(struct sim *s, uint64_t since_us, uint64_t ms, cons
     /* The downtime is what a majority's clocks agree on, even if they are all wrong (K5). */
     const struct sim_config *config = sim_config_newest(s, 0);
     uint64_t agreed_ms = config == NULL ? 0 : false_downtime_ms(s, config->roster.quorum);
+    /* A single voter is its own majority, even if other voters have been added since its start. */
+    if (since_us < s->alone.started_us && s->alone.downtime_ms > agreed_ms)
+        agreed_ms = s->alone.downtime_ms;
     if (sim_clock_may_have_passed(s, since_us, less(ms, agreed_ms))) return true;
     if (!sim_clock_may_have_passed(s, since_us, less(ms, false_downtime_ms(s, 1)))) return false;
     sim_fail_named(s, "clock_at_start", "%s has expired by the wall clock of a starting peer",

@@ -40,7 +40,7 @@ dun_err sim_disk_open(struct sim *s, struct sim_peer *p)
         p->disk->skew_ms_min = p->clock.wall_skew_ms;
     }
     note_wall_clock(p);
-    p->clock.false_downtime_ms += (uint64_t)(p->clock.wall_skew_ms - p->disk->skew_ms_min);
+    sim_clock_note_start(s, p, (uint64_t)(p->clock.wall_skew_ms - p->disk->skew_ms_min));
     struct journal_reader reader = memory_disk_reader(&p->disk->files);
     struct journal_report report;
     struct journal_config c = {.store = p->store,

@@ -306,20 +306,38 @@ void sim_edge_new_turn(struct sim *s, const struct sim_peer *p)
 
 /* ---- what an edge reports ---- */
 
+static uint64_t last_heard_us(const struct sim *s, const struct sim_peer *by,
+                              const struct sim_peer *from)
+{
+    return s->links[from->index][by->index].heard_us[NODE_REPLICATION];
+}
+
+/* The voter of the edge @p, or NULL. Of two namesakes, it is the one whose packet @p has read last. */
+static const struct sim_peer *voter_of(const struct sim *s, const struct sim_peer *p)
+{
+    struct node_status now = status_of(p);
+    const struct sim_peer *voter = NULL;
+    for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
+        if (strcmp(q->name, now.edge.voter) == 0 &&
+            (voter == NULL || last_heard_us(s, p, q) > last_heard_us(s, p, voter)))
+            voter = q;
+    return voter;
+}
+
 static void check_jump(struct sim *s, const struct sim_peer *p, uint32_t channel)
 {
     const struct sim_cursor *had = &p->shown[channel];
-    struct node_status now = status_of(p);
+    const struct sim_peer *voter = voter_of(s, p);
     int64_t lost = sim_check_at(s, channel, had->epoch, had->seq + 1);
     SIM_COVER(s, EDGE_JUMPS);
-    for (uint32_t i = 0; i < s->o.voters && lost >= 0 && s->o.max_memory >= PLENTY; i++) {
-        uint64_t at_us = s->attempts[lost].at_us;
-        if (strcmp(s->peers[i].name, now.edge.voter) == 0 && at_us > s->edges->whole_us[i] &&
-            at_us > s->peers[i].runs_since_us + NOTICE_US && /* its files lack recent messages */
-            !sim_clock_may_have_passed(s, at_us, RECENT_MS))
-            sim_fail(s, "%s passes over seq %" PRIu64 " of %s, which %s must still have", p->name,
-                     had->seq + 1, s->channels[channel].name, now.edge.voter);
-    }
+    if (voter == NULL || lost < 0 || s->o.max_memory < PLENTY) return;
+    uint64_t at_us = s->attempts[lost].at_us;
+    SIM_TRACE(s, "%s JUMPS at %s, machine %u", p->name, voter->name, voter->index);
+    if (at_us > s->edges->whole_us[voter->index] &&
+        at_us > voter->runs_since_us + NOTICE_US && /* its files lack recent messages */
+        !sim_clock_may_have_passed(s, at_us, RECENT_MS))
+        sim_fail(s, "%s passes over seq %" PRIu64 " of %s, which %s must still have", p->name,
+                 had->seq + 1, s->channels[channel].name, voter->name);
 }
 
 /* The cache of @p goes on after this position. */
