@@ -136,20 +136,38 @@ static void check_stale_vote(struct sim *s, const struct sim_peer *p, uint32_t g
     s->loss_excused = true;
 }
 
-/* Has @p voted for a new era, while its own has gone on with other voters? */
-static void note_vote(struct sim *s, uint32_t group, const struct node_group *now)
+/* Has that peer voted for a new era, while its own has gone on with other voters? */
+static bool is_stale_vote(const struct node_group *g, const struct sim_config *newest)
 {
-    const struct sim_config *newest = sim_config_newest(s, group);
-    s->stale_vote |= newest != NULL && now->log_era == newest->era && now->era != now->log_era &&
-                     vsr_view_config(log_view_of(now)) < newest->number &&
-                     !roster_same_names(now->roster, &newest->roster);
+    return newest != NULL && g->log_era == newest->era && g->era != g->log_era &&
+           vsr_view_config(log_view_of(g)) < newest->number &&
+           !roster_same_names(g->roster, &newest->roster);
+}
+
+bool sim_config_stalls(struct sim *s)
+{
+    for (uint32_t group = 0; group < s->o.groups; group++) {
+        const struct sim_config *c = sim_config_newest(s, group);
+        uint32_t bound = 0, left = c == NULL ? 0 : seats_left(s, &c->roster, SIM_PEERS_MAX);
+        for (const struct sim_peer *p = s->peers; left != 0 && p < s->peers + s->o.voters; p++)
+            bound += p->up && sim_config_counts_on(p) && is_stale_vote(&p->had[group], c) &&
+                     roster_is_member(&c->roster, p->name, p->id);
+        if (bound == 0 || left < c->roster.quorum || left - bound >= c->roster.quorum) continue;
+        if (sim_loss_barred(s))
+            sim_fail_named(s, "missed_change",
+                           "group %u has no quorum, because a peer had missed a change of voters",
+                           group);
+        s->loss_excused = true;
+        return true;
+    }
+    return false;
 }
 
 static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
-    /* A single voter votes and begins the era in one step, so note_vote() has not seen it. */
+    /* A single voter votes and begins the era in one step, so nobody has seen its vote. */
     const struct node_group *had = &p->had[group];
     s->stale_vote |= now->roster->count == 1 && had->log_era == old->era &&
                      vsr_view_config(log_view_of(had)) < old->number &&
@@ -233,7 +251,7 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     struct sim_group *g = &s->groups[group];
     uint64_t number = vsr_view_config(log_view_of(now));
     const struct sim_config *next = find(g, now->log_era, number + 1);
-    note_vote(s, group, now);
+    s->stale_vote |= is_stale_vote(now, sim_config_newest(s, group));
     if (next != NULL && number != 0 && now->commit >= next->commit_min)
         sim_fail(s, "%s commits op %" PRIu64 " of group %u in a configuration that was sealed",
                  p->name, now->commit, group);
