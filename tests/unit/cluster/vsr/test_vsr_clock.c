@@ -100,6 +100,24 @@ static void it_comes_with_the_log_after_a_quiet_time(void **state)
     one_destroy(o);
 }
 
+/* The first primary's STATE from before the second entry arrives late. */
+static void a_provisional_clock_does_not_move_an_established_one(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    struct vsr_view view = one_backup(o);
+    one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
+    one_entries(o, 1, 2);
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    for (uint64_t head = 1; head <= 2; head++) {
+        one_frame(o, WIRE_STATE, VSR_NORMAL, view)->clock_ms = o->shared.wall_ms + 360000;
+        o->in.head = head;
+        assert_int_equal(one_recv(o, 1), DUN_OK);
+        assert_int_equal(vsr_clock(&o->v), o->shared.wall_ms + (head == 1 ? 0 : 360000));
+    }
+    one_destroy(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -107,6 +125,7 @@ int main(void)
         cmocka_unit_test(it_meets_the_wall_clock_and_stays_with_it),
         cmocka_unit_test(a_backup_follows_the_primarys_clock_but_not_to_before_the_log),
         cmocka_unit_test(it_comes_with_the_log_after_a_quiet_time),
+        cmocka_unit_test(a_provisional_clock_does_not_move_an_established_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
