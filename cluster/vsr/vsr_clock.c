@@ -45,6 +45,9 @@ void vsr_clock_entry(struct vsr *v, uint64_t time_ms)
 void vsr_clock_taken(struct vsr *v, uint64_t after_op, uint64_t time_ms)
 {
     if (rules_clock_is_provisional(after_op) && time_ms + CLOCK_DELAY_MS < vsr_clock(v)) {
+        /* Our clock may also be right, and the entry old. So it remains as a guess, as in (3). */
+        v->down_ms += vsr_clock(v) - time_ms;
+        v->clock_unsure = true;
         v->entry_ms = time_ms;
         set(v, time_ms);
     }
@@ -69,10 +72,15 @@ static void be_sure(struct vsr *v)
     v->down_ms = 0;
 }
 
+/* Is the clock of a peer whose log ends at @head no more than a guess to us? */
+static bool is_guess(const struct vsr *v, bool unsure, uint64_t head)
+{
+    return unsure || (rules_clock_is_provisional(head) && !rules_clock_is_provisional(v->log.head));
+}
+
 void vsr_clock_heard(struct vsr *v, const struct wire_frame *f)
 {
-    if (f->clock_unsure || f->clock_ms == 0) return;
-    if (rules_clock_is_provisional(f->head) && !rules_clock_is_provisional(v->log.head)) return;
+    if (is_guess(v, f->clock_unsure, f->head) || f->clock_ms == 0) return;
     vsr_clock_follow(v, f->clock_ms);
     be_sure(v);
 }
@@ -101,7 +109,7 @@ static uint64_t agreed_ms(const struct vsr *v)
         const struct vsr_peer *p = &v->peers[i];
         if (!p->valid || p->clock_ms == 0) continue;
         uint64_t ms = p->clock_ms + (shared->now_ms - p->state_ms);
-        if (!p->clock_unsure && p->log_view.era == v->log_view.era) return ms;
+        if (!is_guess(v, p->clock_unsure, p->head) && p->log_view.era == v->log_view.era) return ms;
         if (p->status != VSR_RECOVERING && ms > informed_ms) informed_ms = ms;
         uint32_t at = count++;
         for (; at > 0 && guesses[at - 1] < ms; at--)

@@ -118,6 +118,54 @@ static void a_provisional_clock_does_not_move_an_established_one(void **state)
     one_destroy(o);
 }
 
+/* We are a backup that has committed @head entries, and has started from its files. */
+static struct one *restarted_with(uint32_t head)
+{
+    struct one *o = one_create(3);
+    one_frame(o, WIRE_PREPARE, VSR_NORMAL, one_backup(o))->commit = head;
+    one_entries(o, 1, head);
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    o->v.clock_unsure = true;
+    return o;
+}
+
+/* Voter 1, with @head entries of our last view, votes for the next view that we lead. */
+static struct wire_frame *vote(struct one *o, enum wire_type type, uint64_t head, uint64_t clock_ms)
+{
+    struct wire_frame *f = one_frame(o, type, VSR_VIEW_CHANGE, one_view(o, o->v.log_view.num, 0));
+    f->log_view = o->v.log_view;
+    f->head = f->commit = head;
+    f->clock_ms = clock_ms;
+    return f;
+}
+
+static void a_provisional_clock_does_not_tell_the_downtime(void **state)
+{
+    (void)state;
+    struct one *o = restarted_with(3);
+    vote(o, WIRE_STATE, 1, o->shared.wall_ms + 360000);
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    assert_true(vsr_is_primary(&o->v) && !o->v.clock_unsure);
+    assert_int_equal(vsr_clock(&o->v), o->shared.wall_ms);
+    one_destroy(o);
+}
+
+static void a_provisional_clock_that_is_right_outlasts_old_entries(void **state)
+{
+    (void)state;
+    struct one *o = restarted_with(1);
+    o->shared.now_ms += 600000;
+    uint64_t time_ms = vsr_clock(&o->v);
+    vote(o, WIRE_STATE, 3, time_ms)->clock_unsure = true;
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    vote(o, WIRE_NEW_STATE, 3, time_ms)->clock_unsure = true;
+    one_entries(o, 2, 2);
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    assert_true(vsr_is_primary(&o->v) && !o->v.clock_unsure);
+    assert_int_equal(vsr_clock(&o->v), time_ms);
+    one_destroy(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +174,8 @@ int main(void)
         cmocka_unit_test(a_backup_follows_the_primarys_clock_but_not_to_before_the_log),
         cmocka_unit_test(it_comes_with_the_log_after_a_quiet_time),
         cmocka_unit_test(a_provisional_clock_does_not_move_an_established_one),
+        cmocka_unit_test(a_provisional_clock_does_not_tell_the_downtime),
+        cmocka_unit_test(a_provisional_clock_that_is_right_outlasts_old_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
