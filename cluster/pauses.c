@@ -24,3 +24,15 @@ uint64_t pauses_ran_ms(const struct pauses *p, uint64_t since_ms, uint64_t now_m
     }
     return ran_ms;
 }
+
+uint64_t pauses_longest_ms(const struct pauses *p, uint64_t from_ms, uint64_t to_ms)
+{
+    uint64_t longest_ms = 0;
+    for (uint64_t i = p->count; i > 0 && p->count - i < PAUSES_MAX; i--) {
+        uint64_t end_ms = p->at[(i - 1) % PAUSES_MAX].to_ms;
+        uint64_t ms = end_ms - p->at[(i - 1) % PAUSES_MAX].from_ms;
+        if (end_ms < from_ms) break;
+        if (end_ms <= to_ms && ms > longest_ms) longest_ms = ms;
+    }
+    return longest_ms;
+}

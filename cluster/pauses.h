@@ -22,5 +22,7 @@ struct pauses {
 void pauses_add(struct pauses *p, uint64_t from_ms, uint64_t to_ms);
 /* The time from @since_ms to @now_ms in which we ran. No pause ends after @now_ms. */
 uint64_t pauses_ran_ms(const struct pauses *p, uint64_t since_ms, uint64_t now_ms);
+/* The length of the longest pause that ended between @from_ms and @to_ms; 0 if none did. */
+uint64_t pauses_longest_ms(const struct pauses *p, uint64_t from_ms, uint64_t to_ms);
 
 #endif

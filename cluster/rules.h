@@ -371,10 +371,10 @@ static inline bool rules_sheds(bool better)
     return better || DUN_MUTATE(MUTATION_SHED_AT_ONCE);
 }
 
-/* A packet that is read just @after_pause may be as old as the pause. */
-static inline bool rules_may_be_old(bool after_pause)
+/* A packet that is read just after a pause may be as old as the pause. */
+static inline uint64_t rules_backlog_age_ms(uint64_t pause_ms)
 {
-    return after_pause && !DUN_MUTATE(MUTATION_BACKLOG_IS_NEWS);
+    return DUN_MUTATE(MUTATION_BACKLOG_IS_NEWS) ? 0 : pause_ms;
 }
 
 /* Time in which we did not run counts against no other peer. */

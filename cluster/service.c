@@ -15,22 +15,22 @@ enum {
 
 enum elsewhere { ELSEWHERE_UNREADY, ELSEWHERE_UNKNOWN, ELSEWHERE_READY };
 
-/* Was this process paused within BACKLOG_MS before @at_ms? */
-static bool follows_pause(const struct vsr_shared *shared, uint64_t at_ms)
+/* How long a packet that was received at @at_ms counts. Just after a pause, it may be as old as the
+ * pause. It still counts briefly, or a peer that is paused again and again would see no life. */
+static uint64_t speaks_ms(const struct vsr_shared *shared, uint64_t at_ms)
 {
+    _Static_assert(2 * BACKLOG_MS < BETTER_MS, "old packets must not be enough to shed clients");
     uint64_t from_ms = at_ms > BACKLOG_MS ? at_ms - BACKLOG_MS : 0;
-    return vsr_waited_ms(shared, from_ms) - vsr_waited_ms(shared, at_ms) < at_ms - from_ms;
+    uint64_t age_ms = rules_backlog_age_ms(pauses_longest_ms(&shared->pauses, from_ms, at_ms));
+    return age_ms < SPEAKS_MS - BACKLOG_MS ? SPEAKS_MS - age_ms : BACKLOG_MS;
 }
 
 /* Gossip still shows a voter as ready after it has stopped. So a sign of life is needed too: a
- * recent packet, received at @at_ms, after this peer became unready. A packet that may have waited
- * out a pause counts only briefly. Ignoring it would blind a peer that is paused again and again. */
+ * recent packet, received at @at_ms, after this peer became unready. */
 static bool is_sign_of_life(const struct service *service, uint64_t at_ms)
 {
-    _Static_assert(2 * BACKLOG_MS < BETTER_MS, "one backlog must not be enough to shed clients");
-    if (at_ms <= service->news_from_ms) return false;
-    bool may_be_old = rules_may_be_old(follows_pause(service->shared, at_ms));
-    return vsr_waited_ms(service->shared, at_ms) < (may_be_old ? BACKLOG_MS : SPEAKS_MS);
+    return at_ms > service->news_from_ms &&
+           vsr_waited_ms(service->shared, at_ms) < speaks_ms(service->shared, at_ms);
 }
 
 /* An edge moves to a ready voter if there is one. So if its own voter is unready, all are. */

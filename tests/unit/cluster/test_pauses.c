@@ -30,11 +30,26 @@ static void a_timeout_ends_even_if_the_peer_hardly_runs(void **state)
     assert_int_equal(pauses_ran_ms(&p, 0, count * 100), 1000);
 }
 
+static void the_longest_pause_counts_whole_if_it_ended_in_the_span(void **state)
+{
+    (void)state;
+    struct pauses p = {0};
+    assert_int_equal(pauses_longest_ms(&p, 0, 1000), 0);
+    pauses_add(&p, 100, 400);
+    pauses_add(&p, 500, 600);
+    pauses_add(&p, 700, 1700);
+    assert_int_equal(pauses_longest_ms(&p, 400, 700), 300);
+    assert_int_equal(pauses_longest_ms(&p, 401, 600), 100);
+    assert_int_equal(pauses_longest_ms(&p, 601, 700), 0);
+    assert_int_equal(pauses_longest_ms(&p, 0, 1700), 1000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_part_of_a_pause_after_the_start_is_taken_off),
         cmocka_unit_test(a_timeout_ends_even_if_the_peer_hardly_runs),
+        cmocka_unit_test(the_longest_pause_counts_whole_if_it_ended_in_the_span),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
