@@ -144,19 +144,37 @@ static bool is_stale_vote(const struct node_group *g, const struct sim_config *n
            !roster_same_names(g->roster, &newest->roster);
 }
 
+/* The first peer to vote for an era is its proposer. */
+static void note_vote(struct sim *s, const struct sim_peer *p, uint32_t group,
+                      const struct node_group *now)
+{
+    struct sim_group *g = &s->groups[group];
+    if (!is_stale_vote(now, sim_config_newest(s, group))) return;
+    s->stale_vote = true;
+    if (now->era <= g->stale_era) return;
+    g->stale_era = now->era;
+    g->stale_proposer = p->index;
+}
+
+static bool stalls(const struct sim *s, uint32_t group)
+{
+    const struct sim_group *g = &s->groups[group];
+    const struct sim_config *c = sim_config_newest(s, group);
+    if (g->stale_era == 0 || !s->peers[g->stale_proposer].broken) return false;
+    uint32_t bound = 0, left = seats_left(s, &c->roster, SIM_PEERS_MAX);
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
+        bound += p->up && sim_config_counts_on(p) && is_stale_vote(&p->had[group], c) &&
+                 roster_is_member(&c->roster, p->name, p->id);
+    return left >= c->roster.quorum && left - bound < c->roster.quorum;
+}
+
 bool sim_config_stalls(struct sim *s)
 {
     for (uint32_t group = 0; group < s->o.groups; group++) {
-        const struct sim_config *c = sim_config_newest(s, group);
-        uint32_t bound = 0, left = c == NULL ? 0 : seats_left(s, &c->roster, SIM_PEERS_MAX);
-        for (const struct sim_peer *p = s->peers; left != 0 && p < s->peers + s->o.voters; p++)
-            bound += p->up && sim_config_counts_on(p) && is_stale_vote(&p->had[group], c) &&
-                     roster_is_member(&c->roster, p->name, p->id);
-        if (bound == 0 || left < c->roster.quorum || left - bound >= c->roster.quorum) continue;
-        if (sim_loss_barred(s))
-            sim_fail_named(s, "missed_change",
-                           "group %u has no quorum, because a peer had missed a change of voters",
-                           group);
+        if (!stalls(s, group)) continue;
+        sim_fail_named(s, "missed_change",
+                       "group %u has no quorum, because a peer had missed a change of voters",
+                       group);
         s->loss_excused = true;
         return true;
     }
@@ -167,7 +185,7 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
-    /* A single voter votes and begins the era in one step, so nobody has seen its vote. */
+    /* A single voter votes and begins the era in one step, so note_vote() has not seen it. */
     const struct node_group *had = &p->had[group];
     s->stale_vote |= now->roster->count == 1 && had->log_era == old->era &&
                      vsr_view_config(log_view_of(had)) < old->number &&
@@ -251,7 +269,7 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     struct sim_group *g = &s->groups[group];
     uint64_t number = vsr_view_config(log_view_of(now));
     const struct sim_config *next = find(g, now->log_era, number + 1);
-    s->stale_vote |= is_stale_vote(now, sim_config_newest(s, group));
+    note_vote(s, p, group, now);
     if (next != NULL && number != 0 && now->commit >= next->commit_min)
         sim_fail(s, "%s commits op %" PRIu64 " of group %u in a configuration that was sealed",
                  p->name, now->commit, group);
