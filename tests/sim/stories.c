@@ -5,6 +5,9 @@
 #include "tests/sim/wan/stories.h"
 
 static const struct sim_schedule stories[] = {
+    {"learner_saves_history", sim_learner_saves_history},
+    {"files_at_non_voter", sim_files_at_non_voter},
+    {"era_only_in_seed", sim_era_only_in_seed},
     {"sweep_replace", sim_sweep_replace},
     {"sweep_grow", sim_sweep_grow},
     {"sweep_replace_all", sim_sweep_replace_all},
