@@ -40,8 +40,26 @@ void sim_clock_rate(struct sim *s, struct sim_peer *p, uint32_t rate_ppm)
 {
     DUN_ASSERT(rate_ppm >= RATE_PPM_MIN);
     p->clock.local_us = local_us(s, p);
+    p->clock.past_us = s->now_us - p->clock.since_us;
+    p->clock.past_rate_ppm = p->clock.rate_ppm;
     p->clock.since_us = s->now_us;
     p->clock.rate_ppm = rate_ppm;
+}
+
+uint64_t sim_clock_ago_us(const struct sim *s, const struct sim_peer *p, uint64_t us)
+{
+    const struct sim_clock *c = &p->clock;
+    const uint64_t spans_us[] = {s->now_us - c->since_us, c->past_us, UINT32_MAX};
+    const uint64_t rates_ppm[] = {c->rate_ppm, c->past_rate_ppm, sim_clock_rate_usual(s, p)};
+    uint64_t ago_us = 0;
+    for (size_t i = 0; i < DUN_COUNT(spans_us); i++) {
+        uint64_t rate_ppm = rates_ppm[i] < SIM_PPM ? rates_ppm[i] : SIM_PPM;
+        uint64_t shown_us = spans_us[i] * rate_ppm / SIM_PPM;
+        if (shown_us > us) return ago_us + us * SIM_PPM / rate_ppm;
+        ago_us += spans_us[i];
+        us -= shown_us;
+    }
+    DUN_UNREACHABLE();
 }
 
 void sim_clock_set_wall(struct sim *s, struct sim_peer *p)

@@ -119,11 +119,13 @@ static uint32_t members_away(const struct sim *s, const struct roster *r)
     return n;
 }
 
-/* Does a peer, or its directory, still have that era? A founding beside it is a second cluster. */
-static bool holds_era(const struct sim *s, uint32_t group, uint64_t era)
+/* Does a peer, or its directory, have another era than @era? A founding beside it is a second cluster. */
+static bool holds_other_era(const struct sim *s, uint32_t group, uint64_t era)
 {
-    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
-        if ((p->up || p->disk != NULL) && p->had[group].log_era == era) return true;
+    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++) {
+        uint64_t held = p->had[group].log_era;
+        if ((p->up || p->disk != NULL) && held != 0 && held != era) return true;
+    }
     return false;
 }
 
@@ -199,7 +201,7 @@ static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t grou
     bool other_names = !roster_same_names(&old->roster, now->roster);
     if (alive && (gave_up(s) || other_names)) s->forked = true;
     s->forked |= other_names && members_away(s, &old->roster) != 0;
-    s->forked |= vsr_view_config(log_view_of(now)) == 1 && holds_era(s, group, old->era);
+    s->forked |= vsr_view_config(log_view_of(now)) == 1 && holds_other_era(s, group, now->log_era);
     s->era_sleeps |= members_away(s, &old->roster) >= old->roster.quorum;
     for (uint32_t i = 0; i < s->o.voters && !s->forked && !gave_up(s); i++) {
         const struct sim_peer *q = &s->peers[i];

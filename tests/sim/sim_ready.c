@@ -34,7 +34,7 @@ _Static_assert(SIM_HEADS *SAMPLE_US / 1000 > 2 * (PATIENCE_MS + SLACK_MS),
 static uint64_t patience_us(const struct sim_peer *p)
 {
     uint64_t us = ((p->cached && p->far ? SLOW_EDGE_MS : PATIENCE_MS) + SLACK_MS) * 1000;
-    return p->clock.rate_ppm < SIM_PPM ? us * SIM_PPM / p->clock.rate_ppm : us;
+    return sim_clock_ago_us(p->sim, p, us);
 }
 
 /* Did this peer have the time to notice? */
