@@ -151,18 +151,19 @@ static bool shares_a_name(const struct vsr *v, const struct roster *theirs)
     return false;
 }
 
-/* We have proposed an era, but the members have meanwhile sealed the configuration that it was to
- * replace. They will never vote for it, and we cannot take our own vote back. */
-static bool proposed_in_vain(const struct vsr *v, const struct wire_frame *f)
+/* We have voted for an era, but the members had sealed the configuration that it was to replace. They
+ * will never vote for it, and we cannot take our vote back. We hold nothing of that era, even if it
+ * has begun, so this is no meeting of two histories. */
+static bool voted_in_vain(const struct vsr *v, const struct wire_frame *f)
 {
-    return vsr_era_ours(v) && f->log_view.era == v->log_view.era &&
+    return vsr_promised(v) && f->log_view.era == v->log_view.era &&
            vsr_config_cmp(f->log_view, v->log_view) > 0;
 }
 
 static bool was_given_up(const struct vsr *v, const struct wire_frame *f)
 {
     const struct replicas *r = &v->shared->replicas;
-    if (!vsr_is_member(v) || f->type != WIRE_ROSTER || proposed_in_vain(v, f)) return true;
+    if (!vsr_is_member(v) || f->type != WIRE_ROSTER || voted_in_vain(v, f)) return true;
     if (!dun_id_is_none(v->shared->cluster) && f->log_view.era != v->log_view.era)
         return f->log_view.era > v->log_view.era &&
                (!vsr_era_has_quorum(v) || shares_a_name(v, &f->roster));

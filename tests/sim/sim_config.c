@@ -158,6 +158,13 @@ static void note_vote(struct sim *s, const struct sim_peer *p, uint32_t group,
     g->stale_proposer = p->index;
 }
 
+bool sim_config_voted_stale(const struct sim *s, const struct sim_peer *p)
+{
+    for (uint32_t group = 0; group < s->o.groups; group++)
+        if (is_stale_vote(&p->had[group], sim_config_newest(s, group))) return true;
+    return false;
+}
+
 static bool stalls(const struct sim *s, uint32_t group)
 {
     const struct sim_group *g = &s->groups[group];
