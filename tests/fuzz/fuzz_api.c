@@ -56,6 +56,11 @@ static void broadcast(struct dun_slice body)
     dun_buf_deinit(&scratch);
 }
 
+static void check_selects(const struct api_order *order)
+{
+    DUN_ASSERT(order->user.len > 0 || order->client.len > 0 || order->session.len > 0);
+}
+
 static void about_clients(struct dun_slice body)
 {
     struct dun_buf scratch = {0};
@@ -65,10 +70,8 @@ static void about_clients(struct dun_slice body)
     struct cmd_rpc rpc;
     struct api_batch batch;
     if (api_decode_subscribe(body, &scratch, &order, &why) == DUN_OK) check_channel(order.channel);
-    if (api_decode_disconnect(body, &scratch, &order, &why) == DUN_OK)
-        DUN_ASSERT(order.user.len > 0 || order.client.len > 0);
-    if (api_decode_refresh(body, &scratch, &order, &why) == DUN_OK)
-        DUN_ASSERT(order.user.len > 0 || order.client.len > 0);
+    if (api_decode_disconnect(body, &scratch, &order, &why) == DUN_OK) check_selects(&order);
+    if (api_decode_refresh(body, &scratch, &order, &why) == DUN_OK) check_selects(&order);
     if (api_decode_search(body, &scratch, &search, &why) == DUN_OK) fuzz_read(search.user);
     if (api_decode_rpc(body, &scratch, &rpc, &why) == DUN_OK) fuzz_read(rpc.data);
     if (api_decode_batch(body, &scratch, &batch, &why) == DUN_OK)
