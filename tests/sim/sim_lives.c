@@ -65,9 +65,11 @@ static void restarts(struct sim *s, uint32_t subject)
 
 static void hold(struct sim *s, bool on)
 {
-    for (uint32_t from = 0; from < s->o.voters; from++)
+    for (uint32_t from = 0; from < s->o.voters; from++) {
+        sim_ready_links(s, from);
         for (uint32_t to = 0; to < s->o.voters; to++)
             s->links[from][to].hold[NODE_REPLICATION] = on;
+    }
 }
 
 /* For a moment, what the voters say stays in the network. Later lives get it. */

@@ -42,6 +42,7 @@ static void stage(struct sim *s, enum stage at)
             if (cut != w->cut[i][j]) sim_net_cut(s, i, j, plane, cut);
             w->cut[i][j] = cut;
         }
+    sim_ready_links(s, w->second);
     s->links[w->second][w->restarted].hold[NODE_REPLICATION] = at >= SECOND_MUTE && at < LATE;
     if (at == LATE) sim_net_release(s, w->second, w->restarted);
 }
