@@ -1,15 +1,22 @@
 /* tests/sim/schedules_files.c: schedules in which only one peer's files still have the history. */
 #include "stage.h"
 
-/* A peer with a data directory that is no voter still holds all groups. */
-bool sim_learner_saves_history(bool trace)
+enum { LEARNER = 3 };
+
+/* Three voters in memory, and a fourth peer with a data directory. */
+static struct sim *begin_with_learner(bool trace)
 {
-    enum { LEARNER = 3 };
     struct sim_options o = plain(4, true, 0);
     o.founders = 3;
     o.directories = 1U << LEARNER;
     o.sync_us_max = 1000;
-    struct sim *s = begin_with(&o, trace);
+    return begin_with(&o, trace);
+}
+
+/* A peer with a data directory that is no voter still holds all groups. */
+bool sim_learner_saves_history(bool trace)
+{
+    struct sim *s = begin_with_learner(trace);
     if (!formed(s) || !publish(s, LEARNER, 1000)) return end(s, false);
     struct store_position before = position(s, LEARNER);
     for (uint32_t i = 0; i < LEARNER; i++)
@@ -36,12 +43,7 @@ static bool all_report(struct sim *s, const char *code)
  * wait for. The operator goes on without them. */
 bool sim_files_at_non_voter(bool trace)
 {
-    enum { LEARNER = 3 };
-    struct sim_options o = plain(4, true, 0);
-    o.founders = 3;
-    o.directories = 1U << LEARNER;
-    o.sync_us_max = 1000;
-    struct sim *s = begin_with(&o, trace);
+    struct sim *s = begin_with_learner(trace);
     if (!formed(s) || !publish(s, LEARNER, 1000)) return end(s, false);
     sim_run_ms(s, 2000);
     for (uint32_t i = 0; i <= LEARNER; i++)
