@@ -78,6 +78,6 @@ story(`the answers are those of Centrifugo ${VERSION}, or the manual has the dif
   console.log(faults.sort().join('\n'));
   assert.equal(faults.length, 0, 'the lines above give the value of Centrifugo first, and then ours');
   const table = documented();
-  assert.deepEqual(table.toSorted(), Object.keys(KNOWN).sort(), 'the table and known.mjs have the same subjects');
+  assert.deepEqual([...table].sort(), Object.keys(KNOWN).sort(), 'the table and known.mjs have the same subjects');
   console.log(`${cases.length} comparisons, ${table.length} documented differences`);
 });

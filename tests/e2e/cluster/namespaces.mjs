@@ -93,7 +93,7 @@ async function reloadVoters() {
   assert.deepEqual(await offsets(n1, 'chat:a'), [1]);
   assert.equal((await api(n2, 'history', { channel: 'chat:a' })).json().error.code, 102);
 
-  for (const peer of peers.slice(1)) await reload(peer, text(...next.toReversed()), / reloaded /);
+  for (const peer of peers.slice(1)) await reload(peer, text(...[...next].reverse()), / reloaded /);
   await until('all agree, in any order', 10_000, async () => !(await status(n2)).namespaces_differ);
   assert.doesNotMatch((await tool('status')).stdout, /namespaces/);
   for (const data of [2, 3, 4]) for (const channel of ['a', 'chat:a']) await publish(n2, channel, data);

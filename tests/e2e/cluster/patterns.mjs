@@ -120,7 +120,7 @@ story('values come in a round, and outlast a power cut', async () => {
   const cluster = await (await diskCluster({ edges: 1, config: CONFIG })).start();
   const { peers, all } = cluster;
   const names = range(pick(2000, 20_000)).map((i) => `@state:d/${String(i).padStart(6, '0')}`);
-  await publishAll(peers[0], names.toReversed().map((name) => [name, 'value']));
+  await publishAll(peers[0], [...names].reverse().map((name) => [name, 'value']));
   await publish(peers[0], names[0], 'passing', { retain: false });
   await publish(peers[0], '@iot:kept', 'kept', { retain: true });
   const { offset: top } = await publish(peers[0], '@state:other', 'other');

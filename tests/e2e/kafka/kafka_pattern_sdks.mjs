@@ -58,7 +58,7 @@ for (const [name, topic] of Object.entries(topics))
       const { recovering, recovered, got } = await until(`${language} is back`, SOON, () => subs[1]);
       const wanted = recovered ? [6] : [1, 2, 3, 4, 5, 6];
       await until(`${language} has all`, SOON, () => got.length >= wanted.length);
-      assert.deepEqual([recovering, got.toSorted()], [true, wanted], language);
+      assert.deepEqual([recovering, [...got].sort()], [true, wanted], language);
       assert.ok(recovered || (name === 'several' && language !== 'js'), `${language} was told of a gap`);
       console.log(`# ${language}: ${recovered ? 'resumed' : 'told of a gap'}`);
       child.stdin.end();

@@ -50,7 +50,7 @@ for (const peer of cluster.all) await until(`Kafka is ok at ${peer.name}`, 2 * S
 
 const prefixOf = (name) => (name === 'prices' ? `/${topics.prices}/` : `${name}:`);
 /** Partitions have no common order, so tests compare the order within each channel. */
-const sorted = (messages) => messages.toSorted(([a], [b]) => a.localeCompare(b));
+const sorted = (messages) => [...messages].sort(([a], [b]) => a.localeCompare(b));
 let produced = 0;
 
 /** Produces one record for each key. Returns them as [channel, data]. */

@@ -40,7 +40,7 @@ const places = [voters[1], ...edges];
 const range = (count) => Array.from({ length: count }, (_, i) => i);
 const produce = (name, pairs, more) => kafka.produce(topics[name], pairs.map(([key, data]) => ({ key, value: JSON.stringify(data), ...more })));
 const kafkaIsOk = (peer) => until(`Kafka is ok at ${peer.name}`, SOON, async () => (await peer.readyz()).json().kafka === 'ok');
-const sorted = (pairs) => pairs.toSorted(([a], [b]) => (a < b ? -1 : Number(a > b)));
+const sorted = (pairs) => [...pairs].sort(([a], [b]) => (a < b ? -1 : Number(a > b)));
 for (const peer of cluster.all) await kafkaIsOk(peer);
 
 async function subscribe(peer, channel, position) {

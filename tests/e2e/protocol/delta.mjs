@@ -89,9 +89,9 @@ story('messages of every kind follow each other', async () => {
   const one = connect(n3);
   const got = await listen(one, 'mixed');
   const sent = ['', 'a', 'é'.repeat(500), 'é'.repeat(499), 1, null, { a: '"\\\n\u0001' }, [], stateOf(1), stateOf(1), 'x'.repeat(60_000)];
-  for (const data of [...sent, ...sent.toReversed()]) await call(n1, 'publish', { channel: 'mixed', data });
+  for (const data of [...sent, ...[...sent].reverse()]) await call(n1, 'publish', { channel: 'mixed', data });
   await until('all come', 5000, () => got.length === 2 * sent.length);
-  assert.deepEqual(got, [...sent, ...sent.toReversed()]);
+  assert.deepEqual(got, [...sent, ...[...sent].reverse()]);
   one.one.disconnect();
 });
 

@@ -59,7 +59,7 @@ for (const [name, Kind] of [['JSON', Centrifuge], ['Protocol Buffers', Binary]])
     const news = `news-${name.length}`;
     const { client, seen, home: homeOf } = connect(Kind, { subs: { [news]: { info: { a: 1 } }, 'short:é': {}, 'live:1': {} } });
     await until('all have begun', 10_000, () => seen.starts.length === 4);
-    assert.deepEqual(seen.starts.map(([channel]) => channel).toSorted(), ['#anna', 'live:1', news, 'short:é'].toSorted());
+    assert.deepEqual(seen.starts.map(([channel]) => channel).sort(), ['#anna', 'live:1', news, 'short:é'].sort());
     await until('it sees itself join', 5000, () => seen.joins.some(([channel]) => channel === news));
     const { presence } = await call(n2, 'presence', { channel: news }, { headers });
     assert.deepEqual(Object.values(presence).map((info) => [info.user, info.chan_info]), [['anna', { a: 1 }]]);

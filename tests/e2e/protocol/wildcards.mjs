@@ -158,7 +158,7 @@ story('every transport names the channel of each message, and resumes a pattern'
 
 story('every transport gets a whole round, and no position before its end', async () => {
   const names = range(1100).map((i) => `@state:round/${String(i).padStart(4, '0')}`); // a poll usually ends at 1,000
-  await publishAll(peer, names.toReversed().map((name) => [name, 1]), {}, KEY);
+  await publishAll(peer, [...names].reverse().map((name) => [name, 1]), {}, KEY);
   const top = await publish('@state:elsewhere', 1);
   await visit(everyWay('@state:round/#'), undefined, names.length, ({ pubs, gap, position }, { transport, connection }) => {
     assert.deepEqual(pubs.map(({ channel }) => channel), names);
