@@ -108,6 +108,44 @@ def check_ingress():
     print("the Ingress leaves /api out unless asked")
 
 
+def check_cloud_balancers():
+    def parts(*values):
+        text = helm("template", "dunlin", CHART, *REQUIRED, *values)
+        return {(part["kind"], part["metadata"]["name"]): part for part in yaml.load_all(text, yaml.CSafeLoader)}
+
+    plain = parts(INGRESS)
+
+    def annotations(kind, *values):
+        rendered = parts(INGRESS, *values)
+        for pods in (("Deployment", "dunlin-edge"), ("StatefulSet", "dunlin-voter")):
+            assert rendered[pods] == plain[pods], f"{values} changes the pods"
+        return rendered[kind, "dunlin"]["metadata"].get("annotations", {})
+
+    def own(kind, entries):
+        return f"--set-json={kind}.annotations={json.dumps(entries)}"
+
+    on_gke, link = "--api-versions=cloud.google.com/v1/BackendConfig", "cloud.google.com/backend-config"
+    for google in (on_gke, own("ingress", {"kubernetes.io/ingress.class": "gce-internal"})):
+        name = json.loads(annotations("Service", google)[link])["default"]
+        assert parts(INGRESS, google)["BackendConfig", name]["spec"]["healthCheck"] == {"requestPath": "/healthz"}
+    mine = {link: '{"default": "mine"}'}
+    assert annotations("Service", on_gke, own("service", mine)) == mine
+    traefik = "--set=ingress.className=traefik"
+    for other in ([INGRESS], [on_gke], [INGRESS, on_gke, traefik], [INGRESS, on_gke, own("service", mine)]):
+        assert ("BackendConfig", "dunlin") not in parts(*other), other
+
+    azure, aws = "appgw.ingress.kubernetes.io/health-probe-", "alb.ingress.kubernetes.io/"
+    probe = {f"{azure}path": "/healthz", f"{azure}port": "8000"}
+    assert annotations("Ingress", "--set=ingress.className=azure-application-gateway") == probe
+    for mine in ({"kubernetes.io/ingress.class": "azure/application-gateway"}, {f"{azure}interval": "5"}):
+        assert annotations("Ingress", own("ingress", mine)) == mine | probe
+    assert annotations("Ingress", "--set=ingress.className=alb") == {f"{aws}healthcheck-path": "/healthz"}
+    for mine in ({f"{azure}port": "7948"}, {f"{aws}success-codes": "404"}):
+        assert annotations("Ingress", own("ingress", mine)) == mine
+    assert annotations("Ingress", traefik) == annotations("Service", traefik) == {}
+    print("the balancers of Google, Azure and AWS get a health check, unless the user has defined one")
+
+
 def check_probes_and_image():
     def container(kind, *values):
         return render(kind, *values)["spec"]["template"]["spec"]["containers"][0]
@@ -238,7 +276,7 @@ def check_upgrade(release, chart, mode):
         return [get(f"{APPS}/{path}")["metadata"]["uid"] for path in paths]
 
     values = [*REQUIRED, INGRESS, "--set=serviceMonitor.enabled=true"]
-    values.append("--set=config.client.forwarded_header=none")  # release 0.2.0 had another default
+    values.append("--set=config.client.forwarded_header=none")  # the first chart had another default
     helm("install", release, chart, mode, *values)
     before = identities()
     upgrade(release)
@@ -285,6 +323,7 @@ check_values()
 check_names_and_families()
 check_refusals()
 check_ingress()
+check_cloud_balancers()
 check_probes_and_image()
 check_autoscaler()
 check_alerts()

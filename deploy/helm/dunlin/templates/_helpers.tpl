@@ -1,6 +1,6 @@
 {{/*
-`helm upgrade --reuse-values` keeps the defaults of the chart that was installed. So a value that is newer than
-release 0.2.0 may be absent, and the templates repeat its default unless that is empty.
+`helm upgrade --reuse-values` keeps the defaults of the chart that was installed. So a value that the first
+chart did not have may be absent, and the templates repeat its default unless that is empty.
 */}}
 
 {{/* Short enough that every pod's name is also a peer's name, of at most 63 bytes. */}}

@@ -18,7 +18,7 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   {{- include "dunlin.metadata" (list $) | nindent 2 }}
-  {{- with .annotations }}
+  {{- with include "dunlin.ingressAnnotations" $ | fromYaml }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}

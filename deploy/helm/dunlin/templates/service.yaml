@@ -7,11 +7,15 @@
 {{- if and $service.nodePort (eq $service.type "ClusterIP") -}}
 {{- fail "service.nodePort needs service.type NodePort or LoadBalancer" -}}
 {{- end -}}
+{{- $annotations := $service.annotations | default dict | deepCopy -}}
+{{- if include "dunlin.hasBackendConfig" . -}}
+{{- $_ := set $annotations "cloud.google.com/backend-config" (dict "default" (include "dunlin.name" .) | toJson) -}}
+{{- end -}}
 apiVersion: v1
 kind: Service
 metadata:
   {{- include "dunlin.metadata" (list . $service.labels) | nindent 2 }}
-  {{- with $service.annotations }}
+  {{- with $annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
