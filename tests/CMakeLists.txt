@@ -157,12 +157,14 @@ dun_test(platform/helm platform 2400 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${h
 dun_test(platform/helm_ipv6 platform 2400 LOAD 4 ONLINE LONG LOCK cgroups
          COMMAND env DUN_TEST_IPV6=1 ${here}/platform/helm)
 dun_test(platform/debian13 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/debian13)
+dun_test(platform/newcomer platform 3600 ALONE ONLINE LONG COMMAND ${here}/platform/newcomer)
 dun_test(platform/arm64 platform 1800 LOAD 4 ONLINE LONG COMMAND ${here}/platform/arm64)
 
 dun_test(scripts/seeded_mistakes scripts 300 LOAD 4 ONLINE COMMAND ${here}/scripts/seeded_mistakes)
 if(DUN_KAFKA)
   dun_test(scripts/kafka scripts 300 LOAD 2 COMMAND ${here}/scripts/kafka_start)
 endif()
+dun_test(scripts/tiers scripts 300 LOAD 2 COMMAND ${here}/scripts/test_tiers.py)
 dun_test(scripts/hunt scripts 120 COMMAND ${here}/scripts/test_hunt.py)
 dun_test(scripts/test_report scripts 60 COMMAND ${here}/scripts/test_test_report.py)
 

@@ -5,22 +5,61 @@
 #   ALONE      no other test runs beside it, because a starved peer would fail it
 #   COMPUTE    it never waits, so it runs at the lowest priority behind all others
 #   ONLINE     it needs the machine's network, to install packages
-#   LONG       only scripts/test --full runs it
+#   FIRST      it is in the first tier, as are all tests with the label unit; the others are in the second
+#   LONG       it is in neither tier: only scripts/test --full runs it
+#   AREA name  it belongs to this area, besides those that areas.txt gives it
 #   LOCK name  tests with the same lock run one at a time
 # Exit status 77 means "skipped", which tests/skips.toml has to allow.
+
+set(dun_preset release)
+if(DUN_SANITIZE MATCHES thread)
+  set(dun_preset tsan)
+elseif(DUN_SANITIZE)
+  set(dun_preset asan)
+endif()
+
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS areas.txt times.txt)
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/areas.txt dun_areas REGEX "^[a-z]")
+file(READ ${CMAKE_CURRENT_LIST_DIR}/times.txt dun_times)
+
+# The first tier builds only this target. A test adds the programs that its command names.
+add_custom_target(first_tier)
+add_dependencies(first_tier dunlind dunlin dunlin-bench)
+
 function(dun_test name label timeout)
-  cmake_parse_arguments(PARSE_ARGV 3 ARG "ALONE;COMPUTE;ONLINE;LONG" "LOAD;LOCK" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 3 ARG "ALONE;COMPUTE;ONLINE;FIRST;LONG" "AREA;LOAD;LOCK" "COMMAND")
   if(ARG_UNPARSED_ARGUMENTS)
     message(FATAL_ERROR "${name}: unknown options ${ARG_UNPARSED_ARGUMENTS}; see tests/register.cmake")
   endif()
   if(NOT ARG_ONLINE AND NOT ARG_COMPUTE)
     list(PREPEND ARG_COMMAND ${CMAKE_SOURCE_DIR}/tests/isolated)
   endif()
+  if(ARG_LONG)
+    list(APPEND label long)
+  elseif(NOT DUN_SANITIZE AND (ARG_FIRST OR label STREQUAL unit))
+    list(APPEND label first)
+    string(REGEX MATCHALL "TARGET_FILE:[^>]+" programs "${ARG_COMMAND}")
+    list(TRANSFORM programs REPLACE "TARGET_FILE:" "")
+    add_dependencies(first_tier dunlind ${programs})
+  endif()
   if(ARG_COMPUTE)
     list(APPEND label compute)
   endif()
-  if(ARG_LONG)
-    list(APPEND label long)
+  if(ARG_AREA)
+    list(APPEND label area:${ARG_AREA})
+  endif()
+  foreach(line ${dun_areas})
+    string(REGEX MATCHALL "[^ ]+" patterns "${line}")
+    list(POP_FRONT patterns area)
+    list(JOIN patterns "|" pattern)
+    if(name MATCHES "^(${pattern})")
+      list(APPEND label area:${area})
+    endif()
+  endforeach()
+  # The cost makes long tests start first, so that none is left to run by itself at the end.
+  set(cost ${timeout})
+  if(dun_times MATCHES "\n${dun_preset} ${name} ([0-9]+)\n")
+    set(cost ${CMAKE_MATCH_1})
   endif()
   if(NOT ARG_LOAD)
     set(ARG_LOAD 1)
@@ -34,9 +73,8 @@ function(dun_test name label timeout)
     set(timeout 3600)
   endif()
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
-  # The cost makes long tests start first, so that none is left to run by itself at the end.
   set_tests_properties(
-    ${name} PROPERTIES LABELS "${label}" TIMEOUT ${timeout} COST ${timeout} PROCESSORS ${ARG_LOAD}
+    ${name} PROPERTIES LABELS "${label}" TIMEOUT ${timeout} COST ${cost} PROCESSORS ${ARG_LOAD}
                        RUN_SERIAL ${ARG_ALONE} RESOURCE_LOCK "${ARG_LOCK}" SKIP_RETURN_CODE 77
                        ENVIRONMENT DUN_BIN=${CMAKE_BINARY_DIR})
 endfunction()

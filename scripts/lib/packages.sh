@@ -29,16 +29,22 @@ packages_platform=(debootstrap debian-archive-keyring qemu-user)
 # For scripts/test --unit, beyond packages_develop.
 packages_unit=(iproute2 nodejs npm python3 util-linux)
 
-# gcc brings its own sanitizer runtimes; clang's are for fuzzing and a second opinion.
-packages_test=(
+# For the first tier of scripts/test, beyond packages_develop.
+packages_first=(
     "${packages_unit[@]}"
-    clang clang-format clang-tidy libclang-rt-14-dev gcovr shellcheck spin
-    curl dnsmasq-base faketime netcat-openbsd nftables procps
-    haproxy nginx
-    uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
+    clang-format clang-tidy python3-venv shellcheck
+    curl dnsmasq-base faketime haproxy procps
     "${packages_kafka[@]}"
+)
+
+# For the second tier. gcc brings its own sanitizer runtimes; clang's are for fuzzing and a second opinion.
+packages_test=(
+    "${packages_first[@]}"
+    clang libclang-rt-14-dev gcovr spin
+    netcat-openbsd nftables nginx
+    uwsgi-core uwsgi-plugin-python3 python3-django # a backend that closes after each response
     chromium
-    protobuf-compiler python3-venv # for the SDKs, tests/e2e/sdk
+    protobuf-compiler # for the SDKs, tests/e2e/sdk
     php-cli php-curl # for examples/
     ssh socat # for the hosts of docs/production.md
     vagrant # validates the Vagrantfile

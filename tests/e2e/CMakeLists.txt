@@ -6,6 +6,24 @@ if(NOT NODE)
   return()
 endif()
 
+# The first tier has one test for each feature. It installs only packages_first of scripts/lib/packages.sh.
+set(first_tier
+    # replication, and changes of the cluster
+    failover rolling voters join identity
+    # the data directory
+    data_dir backup
+    # edges and Kafka
+    edge_cache protocol_at_edge kafka
+    # channels
+    last_values patterns conflation presence filters delta server_subs
+    # protocols and clients
+    protocol protobuf compression sse transports http_api server_api node_client proxy_protocol
+    # security and limits
+    tls tokens token_keys backend limits
+    # operation
+    quickstart tool reload renewal drain can_stop metrics dashboard_lists import)
+add_dependencies(first_tier false_disk)
+
 # dun_e2e_test(NAME TIMEOUT [OPTION...]) registers FOLDER/NAME.mjs. It takes the options of dun_test, and:
 #   GATE sanitizer...   the gate also runs it under these (asan, tsan): it adds a parser or a thread
 #   FULL sanitizer...   only scripts/test --full runs it under these
@@ -27,13 +45,9 @@ function(dun_e2e_test name timeout)
     endif()
   endforeach()
   if(DUN_SANITIZE)
-    set(sanitizer asan)
-    if(DUN_SANITIZE STREQUAL thread)
-      set(sanitizer tsan)
-    endif()
-    if(sanitizer IN_LIST ARG_FULL)
+    if(dun_preset IN_LIST ARG_FULL)
       list(APPEND options LONG)
-    elseif(NOT sanitizer IN_LIST ARG_GATE)
+    elseif(NOT dun_preset IN_LIST ARG_GATE)
       return()
     endif()
     if(NOT ARG_LOAD)
@@ -50,16 +64,25 @@ function(dun_e2e_test name timeout)
   if(NOT EXISTS "${script}")
     message(FATAL_ERROR "e2e/${name}: exactly one folder of tests/e2e must have ${name}.mjs")
   endif()
-  dun_test(e2e/${name} e2e ${timeout} ${options} COMMAND ${ARG_WITH} ${NODE} ${script})
-  set_tests_properties(e2e/${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  string(REGEX REPLACE ".*/([^/]+)/[^/]+$" "\\1" folder ${script})
+  string(REPLACE centrifugo protocol area ${folder})
+  list(APPEND options AREA ${area})
+  dun_e2e_register(${name} ${timeout} ${options} COMMAND ${ARG_WITH} ${NODE} ${script})
   if(DUN_SANITIZE OR name IN_LIST not_at_edge OR NOT (script MATCHES "/protocol/[^/]*$" OR name IN_LIST also_at_edge))
     return()
   endif()
   if(name IN_LIST long_at_edge)
     list(APPEND options LONG)
   endif()
-  dun_test(e2e/${name}_at_edge e2e ${timeout} ${options} COMMAND ${ARG_WITH} env DUN_AT_EDGE=1 ${NODE} ${script})
-  set_tests_properties(e2e/${name}_at_edge PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+  dun_e2e_register(${name}_at_edge ${timeout} ${options} COMMAND ${ARG_WITH} env DUN_AT_EDGE=1 ${NODE} ${script})
+endfunction()
+
+function(dun_e2e_register name timeout)
+  if(name IN_LIST first_tier)
+    list(PREPEND ARGN FIRST)
+  endif()
+  dun_test(e2e/${name} e2e ${timeout} ${ARGN})
+  set_tests_properties(e2e/${name} PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
 endfunction()
 
 # Faults of peers.
@@ -223,3 +246,9 @@ if(DUN_KAFKA)
   dun_e2e_test(soak 600 LOAD 2 LONG) # idles for a minute; scripts/soak takes any time
   dun_e2e_test(kafka_leaders 600 LOAD 4)
 endif()
+
+foreach(name ${first_tier})
+  if(DUN_KAFKA AND NOT DUN_SANITIZE AND NOT TEST e2e/${name})
+    message(FATAL_ERROR "first_tier names e2e/${name}, which is no test; name another test of that feature")
+  endif()
+endforeach()

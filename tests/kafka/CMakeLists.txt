@@ -13,3 +13,4 @@ dun_test(kafka/reader kafka 600 LOAD 2 LONG
 # For tests/e2e/kafka/kafka.mjs.
 add_executable(kafka_bare bare.c)
 target_link_libraries(kafka_bare PkgConfig::RDKAFKA)
+add_dependencies(first_tier kafka_bare)

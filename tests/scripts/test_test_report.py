@@ -45,5 +45,15 @@ class Report(unittest.TestCase):
     def test_a_missing_program_is_a_failure(self):
         self.assertEqual(report("listed", "/no/such/program"), (1, "0 passed, 1 failed, 0 skipped"))
 
+    def test_times_are_renewed_only_for_tests_that_passed(self):
+        cases = [("quick", "run", 0.0), ("slow", "run", 11.2), ("broken", "fail", 0.1)]
+        xml = "".join(f'<testcase name="{name}" status="{status}" time="{s}"/>' for name, status, s in cases)
+        with tempfile.TemporaryDirectory() as temp:
+            Path(temp, "asan-tests.xml").write_text(f"<testsuite>{xml}</testsuite>")
+            Path(temp, "times").write_text("# Old.\nasan broken 40\nasan slow 99\nrelease slow 5\n")
+            subprocess.run([REPORT, "--times", "times", "asan-tests.xml"], cwd=temp, check=True)
+            lines = [line for line in Path(temp, "times").read_text().splitlines() if not line.startswith("#")]
+        self.assertEqual(lines, ["asan broken 40", "asan quick 1", "asan slow 12", "release slow 5"])
+
 
 unittest.main()
