@@ -45,6 +45,7 @@ class Hunt(unittest.TestCase):
         self.script("build/soak", "exit 0")
         self.script("build/bin/dunlind", "exit 1")
         self.script("build/bin/dunlin-sim-disk", f'exec {DISK} --mutate ack_before_sync "$@"')
+        self.register()
         self.sim([], 0)
         self.chaos([CHAOS], 0)
         commit = "git -c user.name=test -c user.email=test@example.com commit -qm one"
@@ -61,8 +62,8 @@ class Hunt(unittest.TestCase):
     def chaos(self, lines, status):
         self.script("build/chaos", "".join(f"echo '{json.dumps(line)}'\n" for line in lines) + f"exit {status}")
 
-    def hunt(self, *words, status):
-        command = ["scripts/hunt", "0.01", "--seed", "1", "--bin", "build/bin", *words]
+    def hunt(self, *words, status, minutes="0.01"):
+        command = ["scripts/hunt", minutes, "--seed", "1", "--bin", "build/bin", *words]
         done = subprocess.run(command, cwd=self.root, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         return done.stdout + done.stderr
@@ -115,6 +116,32 @@ class Hunt(unittest.TestCase):
         output = self.hunt("--only", "soak", status=1)
         self.assertIn("FAILED: n1 grew from 9 to 900 kib in 30 s", output)
         self.assertIn("replay: scripts/soak 1\n", output)
+
+    def register(self, **tests):
+        """Each test is a script, with the arguments of its pick() and what it does."""
+        lines = []
+        for name, (sizes, text) in tests.items():
+            self.script(f"build/{name}.mjs", f"# pick({sizes})\n{text}")
+            lines.append(f"add_test(e2e/{name} {self.root}/build/{name}.mjs)\n")
+        (self.root / "build/bin/CTestTestfile.cmake").write_text("".join(lines))
+
+    def test_the_tests_with_a_soak_size_run_at_that_size(self):
+        self.register(
+            good=("1, 2, 3, 4", "[[ $DUN_SOAK == 1 ]]"),
+            bad=("1, 2, 3, 4", "echo 'not ok 2 - nothing is lost'; exit 1"),
+            small=("1, 2, 3", "exit 1"),
+        )
+        output = self.hunt("--only", "rounds", status=1, minutes="10")
+        self.assertRegex(output, r"\| many rounds, 2 of 2 tests finished \|.* 1 \| 0 \|")
+        self.assertIn("FAILED: e2e/bad: nothing is lost", output)
+        self.assertIn("replay: env DUN_SOAK=1 ", output)
+
+    def test_a_test_that_outlasts_the_hunt_fails_only_by_what_it_found_before(self):
+        endless = "trap 'echo not ok 2 - interrupted; exit 1' TERM; sleep 1000 & wait"
+        self.register(endless=("1, 2, 3, 4", endless))
+        self.assertIn("many rounds, 0 of 1 tests finished", self.hunt("--only", "rounds", status=0))
+        self.register(endless=("1, 2, 3, 4", f"echo 'not ok 1 - in order'; {endless}"))
+        self.assertIn("FAILED: e2e/endless: in order\n", self.hunt("--only", "rounds", status=1, minutes="0.1"))
 
     def test_uncommitted_changes_are_refused_or_marked(self):
         (self.root / "tests/sim/open.txt").write_text("# changed\n")
