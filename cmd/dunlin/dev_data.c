@@ -6,6 +6,7 @@
 #include "cmd/dunlin/dev.h"
 
 #include "cmd/args.h"
+#include "transport/disk/durable.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,13 +26,21 @@ static int fail_on(const char *dir, const char *name)
                      name[0] != '\0' ? "/" : "", name, strerror(errno));
 }
 
+static bool sync_directory(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool synced = fd >= 0 && durable_sync(fd) == 0;
+    if (fd >= 0) close(fd);
+    return synced;
+}
+
 bool dev_make_directories(const char *dir)
 {
     char path[PATH_MAX];
     for (size_t end = 1; end <= strlen(dir); end++) {
         if (dir[end] != '/' && dir[end] != '\0') continue;
         (void)snprintf(path, sizeof path, "%.*s", (int)end, dir);
-        if (mkdir(path, 0777) != 0 && errno != EEXIST) return false;
+        if (mkdir(path, 0777) == 0 ? !sync_directory(path) : errno != EEXIST) return false;
     }
     return true;
 }
@@ -86,5 +95,5 @@ int dev_data_fill(const struct dev_plan *plan, int lock_fd)
     for (uint32_t i = 0; i < plan->voter_count; i++)
         if (mkdirat(lock_fd, plan->peers[i].name, 0700) != 0 && errno != EEXIST)
             return fail_on(plan->data_dir, plan->peers[i].name);
-    return EXIT_FINE;
+    return durable_sync(lock_fd) == 0 ? EXIT_FINE : fail_on(plan->data_dir, "");
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "cmd/dunlin/import_chart.h"
 #include "cmd/dunlin/import_map.h"
+#include "cmd/dunlin/saved_output.h"
 #include "cmd/dunlin/sibling.h"
 #include "transport/codec/json.h"
 
@@ -193,10 +194,11 @@ static int print_result(struct import *im, enum output output)
     printf("# Imported from Centrifugo %d, %s\n", s->version, headings[output]);
     print_notes(s, stdout, "# ");
     printf("\n%.*s", (int)texts[output].len, (const char *)texts[output].data);
-    (void)fflush(stdout);
+    int saved = saved_output_sync();
     if (!isatty(STDOUT_FILENO)) print_notes(s, stderr, "");
     for (int i = 0; i < OUTPUTS; i++)
         dun_buf_deinit(&texts[i]);
+    if (saved != EXIT_FINE) return saved;
     if (s->notes[NOTE_REFUSED].len == 0 && s->notes[NOTE_FIX].len == 0) return EXIT_FINE;
     return args_fail(
         EXIT_REFUSED,

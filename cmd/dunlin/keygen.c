@@ -4,6 +4,8 @@
 #include "cmd/dunlin/commands.h"
 
 #include "base/assert.h"
+#include "cmd/dunlin/saved_output.h"
+#include "transport/disk/durable.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -39,7 +41,7 @@ static int write_file(const char *path, const char *line)
                          path);
     if (fd < 0) return args_fail(EXIT_SYSTEM, "cannot create %s: %s", path, strerror(errno));
     ssize_t n = write(fd, line, strlen(line));
-    int synced = fsync(fd), closed = close(fd);
+    int synced = durable_sync(fd), closed = close(fd);
     if (n != (ssize_t)strlen(line) || synced != 0 || closed != 0) {
         (void)unlink(path); /* half a key is worse than none */
         return args_fail(EXIT_SYSTEM, "cannot write %s: %s", path, strerror(errno));
@@ -100,6 +102,7 @@ int dunlin_keygen(int argc, char **argv)
         if (status == EXIT_FINE && !json) fprintf(stderr, "wrote %s\n", path);
     } else {
         printf(json ? "{\"key\":\"%s\"}\n" : "%s\n", line);
+        status = saved_output_sync();
     }
     sodium_memzero(line, sizeof line);
     return status;

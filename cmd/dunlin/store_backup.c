@@ -2,11 +2,13 @@
 #include "cmd/dunlin/store_backup.h"
 
 #include "cmd/args.h"
+#include "cmd/dunlin/saved_output.h"
 #include "cmd/dunlin/table.h"
 #include "transport/codec/json_obj.h"
 #include "transport/disk/backup_restore.h"
 #include "transport/disk/backup_scan.h"
 #include "transport/disk/backup_take.h"
+#include "transport/disk/durable.h"
 #include "transport/disk/remedy.h"
 
 #include <errno.h>
@@ -80,10 +82,8 @@ static int back_up_to_file(const char *dir, const char *file, struct journal_rep
     if (status == EXIT_FINE && (fsync(out) != 0 || rename(temporary, file) != 0))
         status = fail_on(file);
     if (out >= 0 && status != EXIT_FINE) (void)unlink(temporary);
+    if (status == EXIT_FINE && durable_sync(out) != 0) status = fail_on(file);
     if (out >= 0) close(out);
-    int folder = open(dirname(temporary), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (status == EXIT_FINE && folder >= 0 && fsync(folder) != 0) status = fail_on(file);
-    if (folder >= 0) close(folder);
     dun_buf_deinit(&name);
     return status;
 }
@@ -101,6 +101,7 @@ int store_backup(const char *dir, const char *file)
         (void)fchmod(STDOUT_FILENO, st.st_mode & S_IRWXU);
     int status =
         piped ? take_backup(dir, STDOUT_FILENO, &report) : back_up_to_file(dir, file, &report);
+    if (status == EXIT_FINE && piped) status = saved_output_sync();
     if (status == EXIT_FINE)
         (void)fprintf(stderr, "backed up %" PRIu64 " bytes of %s, after %" PRIu64 " operations\n",
                       report.log_bytes + report.snapshot_bytes, report.end.name, report.operations);
@@ -166,15 +167,26 @@ int store_check_backup(const char *file, bool json)
     return status;
 }
 
+/* Returns NULL after it has reported an error. */
+static struct directory *open_for_writing(const char *dir)
+{
+    char why[512];
+    struct directory *d = NULL;
+    if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
+        (void)args_fail(EXIT_SYSTEM, "%s", why);
+    else if (why[0] != '\0')
+        (void)args_fail(EXIT_FINE, "warning: %s", why);
+    return d;
+}
+
 int store_restore(const char *dir, const char *file, bool replace)
 {
     char why[512], aside[ASIDE_NAME_SIZE];
-    struct directory *d = NULL;
     struct stat st;
     if (stat(dir, &st) == 0 && !S_ISDIR(st.st_mode))
         return args_fail(EXIT_USAGE, "%s is no directory; use: store restore DIR FILE", dir);
-    if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
-        return args_fail(EXIT_SYSTEM, "%s", why);
+    struct directory *d = open_for_writing(dir);
+    if (d == NULL) return EXIT_SYSTEM;
     int in = open_backup(file);
     int status = in < 0 ? fail_on(file) : EXIT_FINE;
     if (in >= 0) {
@@ -193,11 +205,9 @@ int store_restore(const char *dir, const char *file, bool replace)
 
 int store_accept(const char *dir)
 {
-    char why[512];
-    struct directory *d = NULL;
     int status = EXIT_FINE;
-    if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
-        return args_fail(EXIT_SYSTEM, "%s", why);
+    struct directory *d = open_for_writing(dir);
+    if (d == NULL) return EXIT_SYSTEM;
     if (backup_mark_restored(d) == 0)
         puts("The next start takes a new id, and goes on from what is intact. It sets damaged "
              "files aside.");
@@ -211,11 +221,10 @@ int store_accept(const char *dir)
 
 int store_reset_directory(const char *dir)
 {
-    char why[512], aside[ASIDE_NAME_SIZE];
-    struct directory *d = NULL;
+    char aside[ASIDE_NAME_SIZE];
     int status = EXIT_FINE;
-    if (directory_open(&d, dir, true, why, sizeof why) != DUN_OK)
-        return args_fail(EXIT_SYSTEM, "%s", why);
+    struct directory *d = open_for_writing(dir);
+    if (d == NULL) return EXIT_SYSTEM;
     if (backup_reset(d, aside) == 0)
         printf("The files are now in %s/%s. The peer starts empty.\n", dir, aside);
     else if (errno == ENOENT)

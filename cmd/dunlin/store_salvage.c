@@ -2,6 +2,7 @@
 #include "cmd/dunlin/store_salvage.h"
 
 #include "cmd/args.h"
+#include "cmd/dunlin/saved_output.h"
 #include "store/internal_channels.h"
 #include "transport/codec/base64.h"
 #include "transport/codec/json_obj.h"
@@ -75,6 +76,7 @@ int store_salvage(struct directory *d, const char *path, struct store *store)
         for (uint32_t group = 0; group < DUN_GROUPS_DEFAULT; group++)
             store_each_message(store, group, print_message, &placed);
         print_lines(&left_out);
+        status = saved_output_sync(); /* the operator may remove the set next */
         (void)fprintf(stderr, "%" PRIu64 " messages with their offsets, and %" PRIu64 " without\n",
                       placed.count + left_out.with_offset, left_out.count - left_out.with_offset);
         if (report.verdict == JOURNAL_DAMAGED)

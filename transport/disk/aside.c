@@ -34,26 +34,16 @@ static int is_set(const struct dirent *entry)
 int aside_remove(int dir, const char *name)
 {
     errno = ENOENT;
-    return is_set_name(name) ? files_remove_folder(dir, name) : -1;
+    return is_set_name(name) && files_remove_folder(dir, name) == 0 ? fsync(dir) : -1;
 }
 
 /* ---- creating ---- */
-
-/* Root restores for the peer's user, who must be able to read the copy. Some file systems without
- * links have no owners either, so a refusal is no error. */
-static void copy_owner(int from, int to)
-{
-    struct stat st;
-    if (geteuid() != 0 || fstat(from, &st) != 0) return;
-    int refused = fchown(to, st.st_uid, st.st_gid);
-    (void)refused;
-}
 
 static int copy_file(int dir, const char *name, int folder)
 {
     int from = openat(dir, name, O_RDONLY | O_CLOEXEC);
     int to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (to >= 0) copy_owner(from, to);
+    if (to >= 0) files_copy_owner(from, to);
     ssize_t sent = to < 0 ? -1 : 1;
     while (sent > 0)
         sent = sendfile(to, from, NULL, COPY_BYTES);
@@ -84,6 +74,7 @@ int aside_create(int dir, const char *reason, char name[ASIDE_NAME_SIZE])
     if (files_remove_folder(dir, unfinished) != 0 && errno != ENOENT) return -1;
     int folder = mkdirat(dir, unfinished, 0700) == 0 ? files_open_folder(dir, unfinished) : -1;
     if (folder < 0) return -1;
+    files_copy_owner(dir, folder);
     int result = files_visit_journal(dir, keep_file, &folder);
     if (files_close(folder, result == 0 ? fsync(folder) : -1) != 0) {
         int error = errno;

@@ -2,6 +2,7 @@
 #include "transport/disk/backup_restore.h"
 
 #include "transport/disk/backup_scan.h"
+#include "transport/disk/durable.h"
 #include "transport/disk/files.h"
 #include "transport/disk/remedy.h"
 
@@ -54,16 +55,16 @@ static int move_into_place(int staging, const char *name, void *arg)
 static int mark_restored(const struct restore *r)
 {
     int mark = openat(r->dir, FILES_RESTORED, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (files_close(mark, mark) < 0 || give_to_owner(r, r->dir, FILES_RESTORED) != 0) return -1;
-    return fsync(r->dir);
+    if (mark < 0) return -1;
+    if (files_close(mark, give_to_owner(r, r->dir, FILES_RESTORED) == 0 ? fsync(mark) : -1) != 0)
+        return -1;
+    return durable_sync(r->dir); /* the operator may have just made the directory */
 }
 
 /* From the mark until the folder is gone, a peer refuses to start. */
 static int install(struct restore *r, bool has_files, char aside[ASIDE_NAME_SIZE])
 {
-    if (has_files &&
-        (aside_create(r->dir, "restore", aside) != 0 || give_to_owner(r, r->dir, aside) != 0))
-        return -1;
+    if (has_files && aside_create(r->dir, "restore", aside) != 0) return -1;
     if (mark_restored(r) != 0 || files_remove_journal(r->dir) != 0 ||
         files_visit_journal(r->staging, move_into_place, r) != 0 || fsync(r->dir) != 0)
         return -1;
@@ -93,9 +94,7 @@ int backup_reset(struct directory *d, char aside[ASIDE_NAME_SIZE])
     bool has_files = false;
     if (files_visit_journal(r.dir, note_file, &has_files) != 0) return -1;
     errno = ENOENT;
-    if (!has_files || aside_create(r.dir, "reset", aside) != 0 ||
-        give_to_owner(&r, r.dir, aside) != 0)
-        return -1;
+    if (!has_files || aside_create(r.dir, "reset", aside) != 0) return -1;
     return files_remove_journal(r.dir) == 0 ? fsync(r.dir) : -1;
 }
 

@@ -36,9 +36,28 @@ struct directory *directory_open_unlocked(const char *path, bool writable, char 
     struct directory *d = dun_calloc(1, sizeof *d);
     d->path = path;
     d->fd = fd;
+    d->lock_file.fd = -1;
     pthread_mutex_init(&d->lock, NULL);
     d->mode = writable ? O_RDWR : O_RDONLY;
     return d;
+}
+
+static dun_err refuse_lock(struct directory *d, int error, char *why, size_t why_size)
+{
+    (void)snprintf(why, why_size, "%s: %s", d->path,
+                   error == EWOULDBLOCK
+                       ? "another process is using it; stop that one, or use another directory"
+                       : "it cannot be locked; use a local file system");
+    directory_close(d);
+    return DUN_E_IN_USE;
+}
+
+static const char *remedy_of_lock_file(int error)
+{
+    if (error == ENOLCK || error == EOPNOTSUPP) return "turn on the locks of its file system";
+    if (remedy_is_denied(error) || error == EISDIR || error == ELOOP)
+        return "remove it while no peer uses the directory";
+    return remedy_of(error);
 }
 
 dun_err directory_open(struct directory **out, const char *path, bool writable, char *why,
@@ -46,14 +65,17 @@ dun_err directory_open(struct directory **out, const char *path, bool writable, 
 {
     struct directory *d = directory_open_unlocked(path, writable, why, why_size);
     if (d == NULL) return DUN_E_CONFIG;
-    if (flock(d->fd, (writable ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0) {
-        (void)snprintf(why, why_size, "%s: %s", path,
-                       errno == EWOULDBLOCK
-                           ? "another process is using it; stop that one, or use another directory"
-                           : "it cannot be locked; use a local file system");
-        directory_close(d);
-        return DUN_E_IN_USE;
-    }
+    if (flock(d->fd, (writable ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0)
+        return refuse_lock(d, errno, why, why_size);
+    int error = lock_file_take(&d->lock_file, d->fd, writable);
+    if (error == EWOULDBLOCK) return refuse_lock(d, error, why, why_size);
+    /* The directory's lock is enough on a local disk, so a full one must not prevent a start. */
+    why[0] = '\0';
+    if (error != 0 && writable)
+        (void)snprintf(why, why_size,
+                       "%s/" LOCK_FILE_NAME
+                       ": %s, so the directory is locked on this host only; %s",
+                       path, strerror(error), remedy_of_lock_file(error));
     *out = d;
     return DUN_OK;
 }
@@ -112,6 +134,7 @@ void directory_close(struct directory *d)
     if (d == NULL) return;
     for (enum journal_lane lane = 0; lane < JOURNAL_LANES; lane++)
         directory_close_files(d, lane, "");
+    lock_file_release(&d->lock_file, d->fd);
     close(d->fd);
     pthread_mutex_destroy(&d->lock);
     dun_free(d->names);

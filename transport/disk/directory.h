@@ -1,7 +1,7 @@
 /* transport/disk/directory.h: a data directory on a real file system, for a journal
  * (store/journal.h). Its calls block. Each lane of the journal may have a thread, which performs its
  * batches and asks for news. For all else, one thread at a time may use it.
- * (1) It is locked while it is open, so no two processes use it.
+ * (1) It is locked while it is open, so no two processes use it, on NFS too (lock_file.h).
  * (2) It is not created at a start: where it is missing, its volume may not be mounted.
  * (3) Only the owner can read the files.
  * (4) The file "reserve" holds room back. On a full disk it is given up, so that the peer can write
@@ -16,7 +16,8 @@ enum { DIRECTORY_FILES_MAX = 6 }; /* open at a time, for each lane */
 
 struct directory;
 
-/* @path is borrowed. Errors: DUN_E_CONFIG missing, or no access; DUN_E_IN_USE. @why has the remedy. */
+/* @path is borrowed. Errors: DUN_E_CONFIG missing, or no access; DUN_E_IN_USE. @why has the remedy.
+ * On DUN_OK, @why is empty, or a warning that a writer's lock holds only on this host. */
 dun_err directory_open(struct directory **out, const char *path, bool writable, char *why,
                        size_t why_size) DUN_MUST_USE;
 void directory_close(struct directory *d); /* NULL is fine */
@@ -64,7 +65,7 @@ bool directory_make_reserve(struct directory *d);
 struct directory_news {
     bool lost;  /* files have disappeared, and operations on them were skipped */
     bool full;  /* the reserve was given up */
-    bool moved; /* its path leads elsewhere now */
+    bool moved; /* its path leads elsewhere now, or another process has taken it over */
     uint64_t free_bytes;
 };
 /* @look: also looks for each file, and for the directory. If that was deleted, it is made again. */

@@ -6,6 +6,7 @@
 #define DUN_TRANSPORT_DISK_DIRECTORY_INTERNAL_H
 
 #include "transport/disk/directory.h"
+#include "transport/disk/lock_file.h"
 
 #include <pthread.h>
 
@@ -27,10 +28,12 @@ struct directory {
     int read_error;                         /* errno */
     _Atomic uint64_t *progress_ms;
     _Atomic uint64_t operations;
-    pthread_mutex_t lock;             /* for the rest, while the lanes work */
+    _Atomic bool may_be_new; /* it has got a new head, and its own name may not be synced yet */
+    pthread_mutex_t lock;    /* for the rest, while the lanes work */
     char (*names)[JOURNAL_NAME_SIZE]; /* of the journal's files that should be there */
     uint32_t name_count;
     struct directory_news news;
+    struct lock_file lock_file;
     bool reserve_is_gone; /* it was given up, and not made again */
 };
 

@@ -3,6 +3,7 @@
 #include "transport/disk/directory_internal.h"
 
 #include "base/assert.h"
+#include "transport/disk/durable.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -50,6 +51,7 @@ static int rename_file(struct directory *d, enum journal_lane lane, struct journ
     if (renameat(d->fd, name, d->fd, final) != 0) return -1;
     directory_forget_name(d, final);
     directory_expect_name(d, final);
+    if (file.kind == JOURNAL_HEAD) atomic_store(&d->may_be_new, true);
     return 0;
 }
 
@@ -69,6 +71,12 @@ static int create_file(struct directory *d, enum journal_lane lane, struct journ
         remove_file(d, lane, name) != 0 ? -1 : directory_open_file(d, lane, name, O_CREAT | O_EXCL);
     if (fd >= 0) directory_expect_name(d, name);
     return fd;
+}
+
+/* A power cut must not take a directory that was made just before the peer's first start. */
+static int sync_directory(struct directory *d)
+{
+    return atomic_exchange(&d->may_be_new, false) ? durable_sync(d->fd) : fsync(d->fd);
 }
 
 /* Negative: it failed, see errno. */
@@ -92,7 +100,7 @@ static int perform(struct directory *d, enum journal_lane lane, const struct jou
         return fd < 0 ? -1 : fdatasync(fd);
     case JOURNAL_IO_RENAME: return rename_file(d, lane, io->file, name);
     case JOURNAL_IO_REMOVE: return remove_file(d, lane, name);
-    case JOURNAL_IO_SYNC_DIRECTORY: return fsync(d->fd);
+    case JOURNAL_IO_SYNC_DIRECTORY: return sync_directory(d);
     case JOURNAL_IO_SET_ASIDE: return aside_create(d->fd, io->reason, outcome->aside);
     }
     DUN_UNREACHABLE();
@@ -187,6 +195,14 @@ static bool make_again(struct directory *d)
     return usable;
 }
 
+/* Replaces a lock file that was deleted. false: another process has been quicker. */
+static bool keep_lock(struct directory *d)
+{
+    if (!lock_file_is_lost(&d->lock_file, d->fd)) return true;
+    lock_file_release(&d->lock_file, d->fd);
+    return lock_file_take(&d->lock_file, d->fd, true) != EWOULDBLOCK;
+}
+
 static void look_for_files(struct directory *d)
 {
     struct stat ours, there;
@@ -197,6 +213,7 @@ static void look_for_files(struct directory *d)
         d->news.moved = errno == ENOENT;
     else
         d->news.moved = there.st_dev != ours.st_dev || there.st_ino != ours.st_ino;
+    if (!d->news.moved) d->news.moved = !keep_lock(d);
     for (uint32_t i = d->name_count; i-- > 0;) {
         if (faccessat(d->fd, d->names[i], F_OK, 0) == 0 || errno != ENOENT) continue;
         d->news.lost = true;

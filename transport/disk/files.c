@@ -3,9 +3,11 @@
 
 #include "base/alloc.h"
 #include "store/journal_format.h"
+#include "transport/disk/lock_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 int files_close(int fd, int result)
@@ -58,8 +60,18 @@ int files_remove_journal(int dir)
 int files_remove_folder(int dir, const char *name)
 {
     int folder = files_open_folder(dir, name);
-    if (folder < 0 || files_close(folder, files_remove_journal(folder)) != 0) return -1;
+    if (folder < 0) return -1;
+    (void)unlinkat(folder, LOCK_FILE_NAME, 0); /* a set is a data directory too */
+    if (files_close(folder, files_remove_journal(folder)) != 0) return -1;
     return unlinkat(dir, name, AT_REMOVEDIR);
+}
+
+void files_copy_owner(int from, int to)
+{
+    struct stat st;
+    if (geteuid() != 0 || fstat(from, &st) != 0) return;
+    int refused = fchown(to, st.st_uid, st.st_gid);
+    (void)refused;
 }
 
 int files_write(int fd, struct dun_slice bytes)

@@ -23,6 +23,9 @@ int files_visit(int dir, int (*wanted)(const struct dirent *), files_visit_fn vi
 int files_visit_journal(int dir, files_visit_fn visit, void *arg);
 int files_remove_journal(int dir);
 int files_remove_folder(int dir, const char *name); /* that holds only a journal's files */
+/* Root works for the peer's user, who must be able to use what root creates. Some file systems have
+ * no owners, so a refusal is no error. */
+void files_copy_owner(int from, int to);
 int files_write(int fd, struct dun_slice bytes);
 
 #endif

@@ -173,6 +173,8 @@ dun_err disk_create(struct loop *l, char *why, size_t why_size)
         (void)snprintf(why, why_size, "store.dir: %s", wrong);
         return e;
     }
+    if (wrong[0] != '\0')
+        dun_log(l->config.log, DUN_LOG_WARN, "config_warning why=\"store.dir: %s\"", wrong);
     struct disk *d = dun_calloc(1, sizeof *d);
     *d = (struct disk){.config = &l->config, .directory = directory, .inbox = l->mail.urgent};
     pthread_mutex_init(&d->directory_lock, NULL);
