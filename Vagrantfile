@@ -6,13 +6,23 @@ timeout = ENV.fetch("DUNLIN_TIMEOUT", "300").to_i            # seconds that one 
 sync = ENV.fetch("DUNLIN_SYNC", "rsync")                     # how folders get there; a Windows host may lack rsync
 packages = ENV.fetch("DUNLIN_PACKAGES", "build/package")     # .deb files to install
 
+# Syncs a file of the host, and its name.
+make_durable = lambda do |path|
+  File.open(path, "a", &:fsync)
+  File.open(File.dirname(path), &:fsync)
+rescue Errno::EACCES, Errno::EINVAL, Errno::EISDIR
+  nil # Windows and some shared folders cannot sync a directory.
+end
+
 # One key for all machines, made with the first command, and kept where Vagrant keeps its own things.
 key_file = File.expand_path("cluster.key", File.expand_path(ENV.fetch("VAGRANT_DOTFILE_PATH", ".vagrant"), __dir__))
-unless File.exist?(key_file)
+unless File.size?(key_file)
   require "fileutils"
   require "securerandom"
   FileUtils.mkdir_p(File.dirname(key_file))
+  FileUtils.rm_f(key_file) # a power cut may have left an empty one
   File.write(key_file, SecureRandom.hex(32), perm: 0o600)
+  make_durable.call(key_file)
 end
 
 Vagrant.configure("2") do |config|
@@ -34,6 +44,8 @@ Vagrant.configure("2") do |config|
       machine.vm.hostname = name
       machine.vm.network "private_network", ip: "192.168.56.#{number}", libvirt__dhcp_enabled: false
       machine.vm.provision "shell", path: "deploy/vagrant/provision.sh", env: { "CLUSTER_KEY" => File.read(key_file) }
+      # Vagrant writes the network's configuration again at every start, and does not sync it.
+      machine.vm.provision "shell", inline: "sync", run: "always"
     end
   end
 
@@ -46,6 +58,7 @@ Vagrant.configure("2") do |config|
       machine.communicate.execute("ls /packages/dunlin_*.deb") do |_, path|
         machine.communicate.download(path.strip, folder)
       end
+      Dir.glob("#{folder}/dunlin_*.deb").each(&make_durable)
     end
   end
 end

@@ -72,3 +72,5 @@ balancer() {
 }
 
 if [[ $HOSTNAME == lb ]]; then balancer; else peer; fi
+# People power these machines off to see what happens, and may do so at once.
+sync
