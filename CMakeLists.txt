@@ -158,7 +158,7 @@ foreach(program dunlin dunlin-bench)
   add_executable(${program} ${sources})
   target_link_libraries(${program} dun_args dun_client)
 endforeach()
-target_link_libraries(dunlin dun_disk dun_verdict)
+target_link_libraries(dunlin dun_disk dun_hub dun_verdict)
 
 option(DUN_COVERAGE "count the executed lines of store/ and cluster/ (scripts/coverage)" OFF)
 if(DUN_COVERAGE)

@@ -61,7 +61,7 @@ bool acl_keeps(struct dun_slice acl, struct dun_slice before)
     return keeps;
 }
 
-static const char *mistake_of(struct dun_slice entry)
+const char *acl_entry_mistake(struct dun_slice entry)
 {
     enum pattern_kind kind = pattern_kind_of(entry);
     struct pattern_levels levels = pattern_levels_of(entry);
@@ -84,7 +84,7 @@ const char *acl_mistake(struct dun_slice acl, enum rights_right right)
         return "it must be an object whose subscribe and publish are arrays of at most 64 strings";
     if (!open_list(acl, right, &it)) return NULL;
     for (struct dun_slice entry; why == NULL && next_entry(&it, &scratch, &entry);)
-        why = mistake_of(entry);
+        why = acl_entry_mistake(entry);
     dun_buf_deinit(&scratch);
     return why;
 }

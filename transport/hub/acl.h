@@ -15,6 +15,8 @@ bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum ri
 bool acl_keeps(struct dun_slice acl, struct dun_slice before);
 /* Returns a static text if @acl, or one of its entries for @right, is probably a mistake. Otherwise NULL. */
 const char *acl_mistake(struct dun_slice acl, enum rights_right right);
+/* The same for one entry. */
+const char *acl_entry_mistake(struct dun_slice entry);
 /* Returns true if a list of @ns, with @user in place of "{user}", grants @channel. */
 bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,
                           struct dun_slice user, struct dun_slice channel);
