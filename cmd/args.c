@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
+#include "cmd/secret_text.h"
 #include "cmd/spelling.h"
 #include "cmd/units.h"
 #include "transport/tls/tls_client.h"
@@ -137,59 +138,84 @@ static const struct args_opt *find(const struct args *a, const char *name, size_
 
 /* ---- secrets ---- */
 
-/* Removes what editors and `echo` add, as dunlind does: a byte order mark, and final line ends. */
-static const char *trim_secret(char *text)
+/* Hands @text to the command. @source: the option or variable that gave it, for the warning. */
+static void use_secret(const struct args_opt *o, const char *source, char *text)
 {
-    for (size_t n = strlen(text); n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'); n--)
-        text[n - 1] = '\0';
-    return strncmp(text, "\xef\xbb\xbf", 3) == 0 ? text + 3 : text;
+    /* No blank is part of a token, and HTTP drops those around an API key. */
+    if (strcmp(o->name, "secret") != 0) {
+        text += strspn(text, " \t");
+        for (size_t n = strlen(text); n > 0 && (text[n - 1] == ' ' || text[n - 1] == '\t'); n--)
+            text[n - 1] = '\0';
+    }
+    const char *doubt = secret_text_doubt(text);
+    if (doubt != NULL)
+        (void)args_fail(EXIT_FINE, "warning: %s: the secret %s, and is used as it is", source,
+                        doubt);
+    *(const char **)o->out = text;
 }
 
-/* Reads the first line byte by byte, and leaves the rest of standard input to other readers.
- * Errors: DUN_E_IO, see errno; DUN_E_TOO_BIG. */
-static dun_err read_line(int fd, char *out)
+/* Reads a line byte by byte, and leaves the rest of standard input to other readers.
+ * Errors: DUN_E_IO, see errno; DUN_E_TOO_BIG; DUN_E_MALFORMED it has a zero byte. */
+static dun_err read_line(int fd, char *out, bool *is_last)
 {
     for (size_t n = 0; n <= SECRET_MAX;) {
         ssize_t got = read(fd, &out[n], 1);
         if (got < 0 && errno == EINTR) continue;
         if (got < 0) return DUN_E_IO;
+        *is_last = got == 0;
         if (got == 0 || out[n] == '\n') {
             out[n] = '\0';
             return DUN_OK;
         }
-        n++;
+        if (out[n++] == '\0') return DUN_E_MALFORMED;
     }
     return DUN_E_TOO_BIG;
+}
+
+/* Skips blank lines, except on standard input, where the next line may be a message. Points *@text
+ * at the secret, within @line. Errors: as read_line(). */
+static dun_err read_secret(int fd, char *line, char **text)
+{
+    for (bool is_last = false;;) {
+        dun_err e = read_line(fd, line, &is_last);
+        if (e != DUN_OK) return e;
+        *text = secret_text_trim(line);
+        if (is_last || fd == STDIN_FILENO || (*text)[strspn(*text, " \t")] != '\0') return DUN_OK;
+    }
 }
 
 /* @source: the option or variable that named @path, for error messages. */
 static int read_secret_file(const struct args_opt *o, const char *source, const char *path)
 {
-    struct secret *s = secret_of(o);
+    char *text = NULL;
     bool input = strcmp(path, "-") == 0;
+    const char *name = input ? "standard input" : path;
     int fd = input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-    dun_err e = fd < 0 ? DUN_E_IO : read_line(fd, s->text);
+    dun_err e = fd < 0 ? DUN_E_IO : read_secret(fd, secret_of(o)->text, &text);
     const char *why = e == DUN_E_IO ? strerror(errno) : dun_err_text(e);
     if (fd >= 0 && !input) (void)close(fd);
+    if (e == DUN_E_MALFORMED)
+        return args_fail(EXIT_USAGE, "%s: %s is binary or UTF-16; save the secret as UTF-8 text",
+                         source, name);
     if (e != DUN_OK) return args_fail(EXIT_SYSTEM, "%s: cannot read %s: %s", source, path, why);
-    const char *text = trim_secret(s->text);
-    if (text[0] == '\0')
-        return args_fail(EXIT_USAGE, "%s: the first line of %s is empty", source,
-                         input ? "standard input" : path);
-    *(const char **)o->out = text;
+    if (text[strspn(text, " \t")] == '\0')
+        return args_fail(EXIT_USAGE, "%s: the first line of %s is empty", source, name);
+    use_secret(o, source, text);
     return EXIT_FINE;
 }
 
 /* Copies @value and overwrites it in the command line, which ps shows. */
 static int take_secret(const struct args_opt *o, char *value)
 {
+    char option[64];
     struct secret *s = secret_of(o);
     size_t len = strlen(value);
     if (len > SECRET_MAX)
         return args_fail(EXIT_USAGE, "--%s: at most %d bytes are allowed", o->name, SECRET_MAX);
     memcpy(s->text, value, len + 1);
     memset(value, '*', len);
-    *(const char **)o->out = trim_secret(s->text);
+    (void)snprintf(option, sizeof option, "--%s", o->name);
+    use_secret(o, option, secret_text_trim(s->text));
     return EXIT_FINE;
 }
 
@@ -216,10 +242,12 @@ static void take_variables(const struct args *a)
         const struct args_opt *o = &a->opts[i];
         if (o->kind != OPT_SECRET || *(const char **)o->out != NULL) continue;
         struct secret *s = secret_of(o);
-        const char *value = getenv(s->variable);
-        if (value != NULL && strlen(value) <= SECRET_MAX)
-            value = trim_secret(memcpy(s->text, value, strlen(value) + 1));
-        if (value != NULL && value[0] != '\0')
+        char *value = getenv(s->variable);
+        bool fits = value != NULL && strlen(value) <= SECRET_MAX;
+        if (fits) value = secret_text_trim(memcpy(s->text, value, strlen(value) + 1));
+        if (fits && value[0] != '\0')
+            use_secret(o, s->variable, value);
+        else if (value != NULL && !fits)
             *(const char **)o->out = value;
         else
             take_file_variable(o);

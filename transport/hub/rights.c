@@ -160,11 +160,11 @@ bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, stru
     return host.len > 0 && dun_slice_eq(authority_of(origin), host);
 }
 
-bool rights_equal_secret(struct dun_slice given, const char *want)
+bool rights_equal_secret(struct dun_slice given, struct dun_slice want)
 {
     /* Comparing digests takes the same time whatever the lengths are. */
     uint8_t a[crypto_generichash_BYTES], b[crypto_generichash_BYTES];
     crypto_generichash(a, sizeof a, given.data, given.len, NULL, 0);
-    crypto_generichash(b, sizeof b, (const uint8_t *)want, strlen(want), NULL, 0);
+    crypto_generichash(b, sizeof b, want.data, want.len, NULL, 0);
     return sodium_memcmp(a, b, sizeof a) == 0;
 }

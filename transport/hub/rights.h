@@ -22,6 +22,6 @@ bool rights_backend_decides(const struct hub_options *o, const struct hub_namesp
                             struct dun_slice channel);
 /* May a web page of @origin use this peer? @host: as the browser names this peer. */
 bool rights_origin_ok(const struct hub_options *o, struct dun_slice origin, struct dun_slice host);
-bool rights_equal_secret(struct dun_slice given, const char *want); /* constant time */
+bool rights_equal_secret(struct dun_slice given, struct dun_slice want); /* constant time */
 
 #endif

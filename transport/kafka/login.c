@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "transport/codec/utf8.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -19,7 +20,7 @@ enum {
     WHY_MAX = 400
 };
 
-/* Reads the token into @token, without the white space at its end. */
+/* Reads the token into @token, without a byte order mark and the white space around it. */
 static bool read_token(const char *path, char token[TOKEN_MAX + 1], char *why, size_t why_size)
 {
     if (path == NULL) {
@@ -32,15 +33,20 @@ static bool read_token(const char *path, char token[TOKEN_MAX + 1], char *why, s
     ssize_t len = fd < 0 ? -1 : read(fd, token, TOKEN_MAX + 1);
     const char *fault = len < 0 ? strerror(errno) : len > TOKEN_MAX ? "over 64 KiB" : NULL;
     if (fd >= 0) close(fd);
-    while (fault == NULL && len > 0 && isspace((unsigned char)token[len - 1]))
-        len--;
-    if (fault == NULL && len == 0) fault = "empty";
+    struct dun_slice text = utf8_skip_bom(dun_slice(token, fault == NULL ? (size_t)len : 0));
+    while (text.len > 0 && isspace(text.data[text.len - 1]))
+        text.len--;
+    while (text.len > 0 && isspace(text.data[0]))
+        text = dun_slice(text.data + 1, text.len - 1);
+    if (fault == NULL && text.len == 0) fault = "empty";
+    if (fault == NULL && memchr(text.data, '\0', text.len) != NULL) fault = "binary or UTF-16";
     if (fault != NULL) {
         snprintf(why, why_size, "kafka.oauth_token_file: %.200s: %s; write a token there", path,
                  fault);
         return false;
     }
-    token[len] = '\0';
+    memmove(token, text.data, text.len);
+    token[text.len] = '\0';
     return true;
 }
 

@@ -43,11 +43,23 @@ static bool begins_with_key(const char *text)
     return is_key;
 }
 
-/* Hardly any word of a comment is so long. */
-static bool resembles_key(const char *text)
+/* Is a key, or a large part of one, anywhere in @line before a #? Hardly any word of a comment is
+ * so long. */
+static bool resembles_key(const char *line)
 {
     enum { KEY_CHARS_MIN = 24 };
-    return text[0] != '#' && strcspn(text, " \t\r") >= KEY_CHARS_MIN;
+    for (size_t n; *(line += strspn(line, " \t\r")) != '\0' && *line != '#'; line += n) {
+        n = strcspn(line, " \t\r");
+        if (n >= KEY_CHARS_MIN && memmem(line, n, "://", 3) == NULL) return true;
+    }
+    return false;
+}
+
+/* A terminal or an editor shows what follows a lone carriage return as a line of its own. */
+static bool has_hidden_line(const char *line)
+{
+    const char *rest = strchr(line, '\r');
+    return rest != NULL && rest[strspn(rest, " \t\r")] != '\0';
 }
 
 /* Cuts the key out of a line of the file. What follows a blank is a comment, and so is an indented
@@ -55,6 +67,10 @@ static bool resembles_key(const char *text)
 static char *key_of_line(struct config *c, const struct config_source *at, char *line)
 {
     char *word = line + strspn(line, " \t"), *end = word + strcspn(word, " \t\r");
+    if (has_hidden_line(line))
+        config_warn(c, at,
+                    "a carriage return ends no line, so what follows it is left out; save the file "
+                    "with LF or CRLF");
     if (word[0] == '#' || word == end) return word + strlen(word);
     if (word != line && !begins_with_key(word)) {
         config_warn(c, at, "this line is no key, and is left out; %s",
@@ -62,7 +78,7 @@ static char *key_of_line(struct config *c, const struct config_source *at, char 
                                         : "begin a comment with #");
         return word + strlen(word);
     }
-    if (resembles_key(end + strspn(end, " \t\r")))
+    if (resembles_key(end))
         config_warn(c, at, "the second key of this line is left out; write one key a line");
     *end = '\0';
     return word;

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_keys.h"
+#include "cmd/secret_text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -96,16 +97,17 @@ static ssize_t read_up_to(int fd, char *text, size_t size)
     return (ssize_t)len;
 }
 
-/* Removes what editors and `echo` add: a byte order mark, and line ends after the text. */
-static const char *trim_secret(char *text, size_t len)
+/* @path is NULL if the secret was given directly. */
+static void warn_if_doubtful(struct config *c, const char *key, const char *secret,
+                             const char *path, const struct config_source *at)
 {
-    while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r'))
-        len--;
-    text[len] = '\0';
-    return strncmp(text, "\xef\xbb\xbf", 3) == 0 ? text + 3 : text;
+    const char *doubt = secret == NULL ? NULL : secret_text_doubt(secret);
+    if (doubt == NULL) return;
+    config_warn(c, at, "%s: %.200s %s; unless that belongs to the secret, remove it at all peers",
+                key, path != NULL ? path : "the value", doubt);
 }
 
-/* Reads the file into @text, which has room for CONFIG_SECRET_MAX + 1 bytes. Returns the secret
+/* Reads the file into @text, which holds CONFIG_SECRET_MAX + 1 zeros. Returns the secret
  * within it, or NULL after it has added a fault. */
 static const char *read_secret(struct config *c, const struct secret_file *f, char *text)
 {
@@ -123,7 +125,8 @@ static const char *read_secret(struct config *c, const struct secret_file *f, ch
         file_fault(c, f, "is binary or UTF-16; save the secret as UTF-8 text");
         return NULL;
     }
-    const char *secret = trim_secret(text, (size_t)len);
+    char *secret = secret_text_trim(text);
+    if (!f->multiline) secret = secret_text_trim_blank_lines(secret);
     if (!f->multiline && secret[0] == '\0') {
         file_fault(c, f, "is empty; write the secret into it");
         return NULL;
@@ -132,6 +135,7 @@ static const char *read_secret(struct config *c, const struct secret_file *f, ch
         file_fault(c, f, "has more than one line; write only the secret into it");
         return NULL;
     }
+    if (!f->multiline) warn_if_doubtful(c, f->key, secret, f->path, f->at);
     warn_if_public(c, f->key, f->path, f->at);
     return secret;
 }
@@ -215,6 +219,11 @@ static struct config_pair take_pair(struct config_map *m, struct config_pair *p)
     return taken;
 }
 
+static bool is_pem_key(const char *key)
+{
+    return strstr(key, "key.pem") != NULL;
+}
+
 /* Replaces the entry NAME_file at @p with the entry NAME. */
 static void resolve_pair(struct config *c, const struct key *k, struct config_map *m,
                          struct config_pair *p)
@@ -227,8 +236,7 @@ static void resolve_pair(struct config *c, const struct key *k, struct config_ma
     struct config_pair *value = find_pair(m, name);
     if (value == NULL || file_wins(c, key, &value->source, file_key, &file.source)) {
         if (value != NULL) config_free_pair(take_pair(m, value));
-        const struct secret_file f = {file_key, file.value, &file.source,
-                                      strstr(key, "key.pem") != NULL,
+        const struct secret_file f = {file_key, file.value, &file.source, is_pem_key(key),
                                       "name the file that holds the secret"};
         set_from_file(c, key, &f);
         value = find_pair(m, name);
@@ -273,6 +281,23 @@ static void resolve_map(struct config *c, const struct key *k)
             warn_if_public(c, m->at[i].name, m->at[i].value, &m->at[i].source);
 }
 
+/* Covers the secrets of @k that came from no file. Quotes are usual in the value of a header. */
+static void check_direct_secrets(struct config *c, const struct key *k)
+{
+    const void *value = (const char *)c + k->offset;
+    const struct config_map *m = value;
+    char key[KEY_NAME_MAX];
+    if ((k->flags & (KEY_LINES | KEY_HEADERS)) != 0) return;
+    if (k->kind == TEXT && (k->flags & KEY_SECRET) != 0 &&
+        config_source_of(c, k[1].name)->from.len == 0)
+        warn_if_doubtful(c, k->name, *(char *const *)value, NULL, config_source_of(c, k->name));
+    for (uint32_t i = 0; k->kind == MAP && i < m->count; i++) {
+        (void)snprintf(key, sizeof key, "%s.%s", k->name, m->at[i].name);
+        if (m->at[i].file == NULL && config_is_secret(key) && !is_pem_key(key))
+            warn_if_doubtful(c, key, m->at[i].value, NULL, &m->at[i].source);
+    }
+}
+
 void config_read_secrets(struct config *c)
 {
     for (uint32_t i = 0; i < config_keys.count; i++) {
@@ -281,6 +306,7 @@ void config_read_secrets(struct config *c)
             resolve_map(c, k);
         else if ((k->flags & KEY_SECRET) != 0)
             resolve_key(c, i);
+        check_direct_secrets(c, k);
     }
 }
 

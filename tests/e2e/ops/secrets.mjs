@@ -5,7 +5,7 @@ import { createHmac, randomBytes } from 'node:crypto';
 import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import tls from 'node:tls';
-import { dunlind } from '../lib/env.mjs';
+import { dunlin, dunlind } from '../lib/env.mjs';
 import { api } from '../lib/http.mjs';
 import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -75,6 +75,71 @@ story('each secret has both forms, the same errors, and is never printed', async
     await expect(from(file('...\n')), 78, /placeholder|not a key/);
   }
 });
+
+story('what is hardly meant as a part of a secret gets a warning; blank lines get none', async () => {
+  const value = secret();
+  for (const name of VARIABLES.filter((one) => one !== 'DUNLIN_CLUSTER_KEY')) {
+    const warns = async (env, pattern) => {
+      const it = await check(env, SCOPES);
+      assert.equal(it.status, 0, `${name}: ${it.stderr}`);
+      assert.match(it.stderr, pattern, name);
+      assert.ok(!it.all.includes(value), `${name} is printed`);
+    };
+    await warns({ [`${name}_FILE`]: file(`${value} \r\n`) }, /^[^\n]*warning: .*secret\d+\.txt ends with a blank; [^\n]*\n$/);
+    await warns({ [name]: `"${value}"` }, /^[^\n]*warning: .*the value has quotes around it; [^\n]*\n$/);
+    await warns({ [`${name}_FILE`]: file(`\ufeff\r\n${value}\r\n \t\r\n\r\n`) }, /^$/);
+  }
+});
+
+story('no key in the file of cluster keys is left out without a warning', async () => {
+  const [first, second] = [secret(), secret()];
+  for (const [content, pattern] of [
+    [`${first}\n\t${second.slice(0, 9)}\n`, /:2: this line is no key/],
+    [`${first}  next: ${second.slice(1)}\n`, /:1: the second key of this line is left out/],
+    [`${first}\t${second.slice(0, 9)} ${second.slice(9)}\n`, /:1: the second key of this line is left out/],
+    [`${first}\r# next\r${second}\r`, /:1: a carriage return ends no line/],
+    [`${first} since May, see https://wiki.example/keys # was ${second}\r\n \r\n`, /^$/],
+  ]) {
+    const it = await check({ DUNLIN_CLUSTER_KEY_FILE: file(content) });
+    assert.equal(it.status, 0, it.stderr);
+    assert.match(it.stderr, pattern);
+  }
+});
+
+story('a secret keeps its blanks, and an API key also works without them', async () => {
+  const [key, scoped, hmac] = [secret(), secret(), secret()];
+  const [keyFile, hmacFile] = [file(`${key} \r\n`), file(`\r\n${hmac} \r\n`)];
+  const keys = `{a: "\\t${scoped}", b: "${scoped}", c: "abc${' '.repeat(13)}"}`;
+  const config = `api: {key_file: ${keyFile}, keys: ${keys}, scopes: {a: all, b: info, c: all}}\ntoken: {hmac_secret_file: ${hmacFile}}\n`;
+  const [peer] = (await startCluster({ peers: 1, config })).peers;
+  await peer.logged(/config_warning why=".*hmac_secret_file: \S+ ends with a blank/);
+  assert.equal(await publish(peer, key), 200);
+  assert.equal(await publish(peer, 'abc'), 401, 'without its blanks, this key could be guessed');
+  const call = (path, headers) => api(peer, path, { channel: 'news', data: 1 }, { headers });
+  assert.equal((await call(`publish?api_key=${key}%20`, {})).status, 200);
+  assert.equal((await call('publish', { 'X-API-Key': scoped })).json().error.code, 103, 'the exact key decides');
+
+  const tool = (...args) => run(dunlin, args).exited;
+  const made = await tool('token', '--user', 'ann', '--exp', '0', '--secret-file', hmacFile);
+  assert.match(made.stderr, /warning: --secret-file: the secret ends with a blank/);
+  assert.equal(made.stdout.trim(), token(`${hmac} `));
+  (await connected(peer, { token: made.stdout.trim() })).close();
+  const published = await tool('pub', 'news', '1', '--server', peer.url, '--api-key-file', keyFile);
+  assert.deepEqual([published.status, published.stderr], [0, '']);
+  const wide = await tool('token', '--secret-file', file(Buffer.from(`\ufeff${hmac}\r\n`, 'utf16le')));
+  assert.deepEqual([wide.status, wide.stdout], [64, '']);
+  assert.match(wide.stderr, /is binary or UTF-16/);
+});
+
+if (withKafka)
+  story('a file with a token for Kafka may have a byte order mark, but not be UTF-16', async () => {
+    const login = 'librdkafka: {security.protocol: sasl_ssl, sasl.mechanisms: OAUTHBEARER}';
+    const yaml = (content) => `kafka: {brokers: [127.0.0.1:1], topics: [t], oauth_token_file: ${file(content)}, ${login}}\n`;
+    const checked = (content) => run(dunlind, ['--dev', '--check', '--config', file(yaml(content))]).exited;
+    assert.equal((await checked('\ufeff abc\r\n')).status, 0);
+    assert.match((await checked('\ufeff\r\n')).stderr, /oauth_token_file: \S+ empty/);
+    assert.match((await checked(Buffer.from('\ufeffabc', 'utf16le'))).stderr, /oauth_token_file: \S+ binary or UTF-16/);
+  });
 
 story('a later source overrides either form; one source cannot have both', async () => {
   const path = file(secret());

@@ -113,6 +113,10 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
 
 /* ---- keys ---- */
 
+enum {
+    TRIMMED_KEY_MIN = 16
+}; /* bytes; a key that is mostly blanks could be guessed without them */
+
 bool proto_api_has_keys(const struct hub_options *o)
 {
     return o->api_key[0] != '\0' || o->scoped_key_count > 0;
@@ -135,16 +139,26 @@ static bool key_of(struct session *s, const struct http_request *req, struct dun
     return http_query(req->query, "api_key", session_buffer_empty(&s->hub->scratch), key) == DUN_OK;
 }
 
+/* @trimmed: compares with each of the peer's keys without the blanks around it. */
+static uint32_t scopes_of_key(const struct hub_options *o, struct dun_slice key, bool trimmed)
+{
+    for (uint32_t i = 0; i <= o->scoped_key_count; i++) {
+        struct dun_slice own = dun_slice_str(i == 0 ? o->api_key : o->scoped_keys[i - 1].secret);
+        if (rights_equal_secret(key, trimmed ? json_trim(own) : own))
+            return i == 0 ? UINT32_MAX : o->scoped_keys[i - 1].scopes;
+    }
+    return 0;
+}
+
 uint32_t proto_api_scopes(struct session *s, const struct http_request *req)
 {
     const struct hub_options *o = s->hub->options;
     struct dun_slice key;
     if (!proto_api_has_keys(o)) return o->insecure ? UINT32_MAX : 0;
     if (!key_of(s, req, &key) || key.len == 0) return 0;
-    if (rights_equal_secret(key, o->api_key)) return UINT32_MAX;
-    for (uint32_t i = 0; i < o->scoped_key_count; i++)
-        if (rights_equal_secret(key, o->scoped_keys[i].secret)) return o->scoped_keys[i].scopes;
-    return 0;
+    uint32_t scopes = scopes_of_key(o, key, false);
+    /* HTTP drops the blanks around a header's value, so no header can carry a key that has some. */
+    return scopes != 0 || key.len < TRIMMED_KEY_MIN ? scopes : scopes_of_key(o, key, true);
 }
 
 void proto_api_request(struct session *s, const struct http_request *req, struct dun_slice method)
