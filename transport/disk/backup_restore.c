@@ -79,11 +79,19 @@ static int note_file(int dir, const char *name, void *found)
     return 0;
 }
 
+/* The operator may have just copied the file here. One that cannot be opened counts as damaged. */
+static int sync_file(int dir, const char *name, void *found)
+{
+    int fd = openat(dir, name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    *(bool *)found = true;
+    return fd < 0 ? 0 : files_close(fd, fsync(fd) == 0 || errno == EINVAL ? 0 : -1);
+}
+
 int backup_mark_restored(struct directory *d)
 {
     struct restore r = {.dir = directory_descriptor(d)};
     bool has_files = false;
-    if (files_visit_journal(r.dir, note_file, &has_files) != 0) return -1;
+    if (files_visit_journal(r.dir, sync_file, &has_files) != 0) return -1;
     errno = ENOENT;
     return has_files ? mark_restored(&r) : -1;
 }

@@ -15,7 +15,7 @@ dun_err backup_restore(struct directory *d, const char *path, int in, const char
                        bool replace, char aside[ASIDE_NAME_SIZE], char *why,
                        size_t why_size) DUN_MUST_USE;
 
-/* Marks the files of @d as they are, as a restore does. Fails with -1 and errno. */
+/* Syncs and marks the files of @d as they are, as a restore does. Fails with -1 and errno. */
 int backup_mark_restored(struct directory *d);
 /* Sets the files of @d aside, and leaves it empty. Fails likewise; ENOENT: it has none. */
 int backup_reset(struct directory *d, char aside[ASIDE_NAME_SIZE]);

@@ -73,7 +73,7 @@ story('a new data directory, and each action of dunlin store', async () => {
     'dunlin store backup data a.backup',
     'dunlin store backup data - >b.backup',
     'dunlin store salvage data >messages.jsonl',
-    'dunlin store accept data',
+    'cp -r data copy && dunlin store accept copy',
     `mkdir new && ${chown} && dunlin store restore new a.backup`,
     'dunlin store restore new a.backup --replace',
     'dunlin store remove new/aside-*',
