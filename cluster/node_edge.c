@@ -154,18 +154,7 @@ static void host_outcome(struct edge_host *h, const struct edge_frame *f)
 static void host_verdict(struct edge_host *h, const struct edge_frame *f)
 {
     struct node_edge *e = &node_of(h)->edge;
-    if (f->request != e->asked_number) return;
-    if ((f->flags & EDGE_FLAG_WHOLE) != 0) {
-        e->answered = change_verdict_read(f->tags, &e->verdict);
-        return;
-    }
-    e->answered = true;
-    e->verdict.done = (f->flags & EDGE_FLAG_DONE) != 0;
-    if (e->verdict.done) e->verdict.groups_done = h->group_count;
-    (void)snprintf(e->verdict.code, sizeof e->verdict.code, "%.*s", (int)f->data.len,
-                   (const char *)f->data.data);
-    (void)snprintf(e->verdict.reason, sizeof e->verdict.reason, "%.*s", (int)f->tags.len,
-                   (const char *)f->tags.data);
+    if (f->request == e->asked_number) e->answered = change_verdict_read(f->tags, &e->verdict);
 }
 
 static dun_err host_forward(struct edge_host *h, const struct store_op *op,
@@ -273,7 +262,6 @@ void node_edge_step(struct node *n)
     if (node_now_ms(n) - h->now_ms > PAUSE_MS) h->paused_ms = node_now_ms(n);
     h->now_ms = node_now_ms(n);
     h->wall_ms = n->groups.shared.wall_ms;
-    h->upgraded = !dun_id_is_none(n->groups.shared.cluster);
     h->addr = n->local.config.replication_addr;
 }
 
@@ -288,47 +276,6 @@ void node_edge_tick(struct node *n)
     if (node_now_ms(n) - e->edges_ms >= EDGES_MS || !role_replicates(&n->role)) e->edges_ms = 0;
     edge_server_tick(e->server);
     edge_client_tick(e->client);
-}
-
-static bool find_own_voter(const struct node *n, struct meta *out)
-{
-    struct edge_status s = {0};
-    edge_client_status(n->edge.client, &s);
-    return gossip_find_live(&n->peers, s.voter, out);
-}
-
-/* A voter that the gossip does not show counts as old. */
-static bool has_old_voter(const struct node *n)
-{
-    struct meta meta;
-    return !n->edge.host.upgraded &&
-           !(find_own_voter(n, &meta) && (meta.state.features & WIRE_CLUSTER_ID) != 0);
-}
-
-static bool refuse_new_command(const struct node *n, struct change_verdict *out)
-{
-    struct meta meta;
-    if (!find_own_voter(n, &meta))
-        return change_refuse(out, "voters_unknown", "this edge reaches no voter; ask a voter");
-    return change_refuse(out, "old_voter",
-                         "this edge has no voter of its own release; ask a voter");
-}
-
-/* A voter of release 0.2.0 takes only a whole list, and returns only a code. So this edge fills in
- * c->names, and the rest of the verdict. Returns false after a refusal. */
-static bool resolve_for_old_voter(struct node *n, struct change *c, struct change_verdict *out)
-{
-    struct edge_health h;
-    edge_client_health(n->edge.client, &h);
-    out->present = h.state.names;
-    struct roster present = roster_of_names(&out->present);
-    past_voters_add(&n->voters.seen, &present);
-    if (c->type == CHANGE_CANCEL || c->type == CHANGE_FORGET || c->keep_storage)
-        return refuse_new_command(n, out);
-    if (!change_resolve(c, out) || !change_names_are_known(&n->voters, c, out)) return false;
-    if (voter_names_equal(&out->present, &out->voters)) out->groups_done = h.state.groups_done;
-    c->names = out->voters;
-    return true;
 }
 
 dun_err node_edge_change(struct node *n, const struct change *c, struct change_verdict *out)
@@ -350,16 +297,12 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
     if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->groups.shared.cluster) &&
         edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
         return DUN_OK;
-    struct change sent = *c;
-    bool old = has_old_voter(n);
-    if (old && !resolve_for_old_voter(n, &sent, out)) return DUN_OK;
-    if (!edge_client_change(e->client, ++e->asked_number, &sent, !old)) {
+    if (!edge_client_change(e->client, ++e->asked_number, c)) {
         if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* we are switching voters */
         change_ask(&n->voters, c, out); /* a peer without groups refuses, and says why */
         return DUN_OK;
     }
     e->asked = *c;
-    e->verdict = *out;
     e->asked_ms = groups_stamp(&n->groups);
     e->answered = false;
     return DUN_E_MORE;

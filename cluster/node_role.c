@@ -223,6 +223,8 @@ static void replica_tick(struct node *n, const struct edge_health *h)
 static enum edge_source source_of_cache(const struct node *n)
 {
     enum role role = n->role.role;
+    /* Without an id, this peer cannot tell whether a voter belongs to its cluster. */
+    if (dun_id_is_none(n->groups.shared.cluster)) return EDGE_SOURCE_NONE;
     if (role == ROLE_PROMOTING || role == ROLE_DEMOTING) return EDGE_SOURCE_SELF;
     if (role != ROLE_REPLICA) return EDGE_SOURCE_VOTER;
     bool reads = n->edge.promoted_ms != 0 && node_now_ms(n) - n->edge.promoted_ms < READS_ON_MS;

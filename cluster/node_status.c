@@ -424,7 +424,7 @@ void node_status(const struct node *n, struct node_status *s)
     edge_client_status(e->client, &s->edge);
     s->contact = h.ready || h.contact;
     s->era_ms = h.state.era_ms;
-    if (h.from_other && e->host.upgraded && !role_replicates(&n->role)) {
+    if (h.from_other && !role_replicates(&n->role)) {
         s->skew_ms = h.skew_ms;
         memcpy(s->skew_peer, s->edge.voter, sizeof s->skew_peer);
     }

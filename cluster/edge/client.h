@@ -65,9 +65,8 @@ bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after,
                          struct dun_slice op);
 /* Errors: DUN_E_UNREADY, DUN_E_OVERLOADED. */
 dun_err edge_client_cast(struct edge_client *c, struct dun_slice bytes) DUN_MUST_USE;
-/* Passes an operator's change on to the voter. false: there is none. @whole: see EDGE_FLAG_WHOLE. */
-bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change,
-                        bool whole);
+/* Passes an operator's change on to the voter. false: there is none. */
+bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change);
 
 bool edge_client_is_ready(const struct edge_client *c);
 const struct edge_state *edge_client_state(const struct edge_client *c);

@@ -18,7 +18,6 @@ static void check_session(const struct edge_client *c)
     if (c->connected) {
         DUN_ASSERT(c->session != 0 && c->source != EDGE_SOURCE_NONE);
         DUN_ASSERT(edge_host_is_self(c->host, &c->voter) == (c->source == EDGE_SOURCE_SELF));
-        DUN_ASSERT(c->resumed || c->stream.extended || dun_list_empty(&c->asked));
         DUN_ASSERT(!c->resumed || dun_list_empty(&c->unopened));
         DUN_ASSERT(c->echo_ms <= c->host->now_ms);
     } else {

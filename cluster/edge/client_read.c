@@ -264,9 +264,8 @@ static void note_fetched(const struct edge_client *c, struct edge_question *q)
 /* Returns NULL if no read can be sent now. */
 static struct edge_question *next_unasked(const struct edge_client *c)
 {
-    size_t max = c->stream.extended ? EDGE_READS_MAX : EDGE_READS_BASIC_MAX;
-    if (c->requests.count == max) return NULL;
-    if (c->syncs_asked < max / 2 && !dun_list_empty(&c->unasked_syncs))
+    if (c->requests.count == EDGE_READS_MAX) return NULL;
+    if (c->syncs_asked < EDGE_READS_MAX / 2 && !dun_list_empty(&c->unasked_syncs))
         return DUN_ITEM(dun_list_first(&c->unasked_syncs), struct edge_question, link);
     if (c->requests.count - c->syncs_asked == EDGE_READS_MAX / 2) return NULL;
     return DUN_ITEM(dun_list_first(&c->unasked), struct edge_question, link);
@@ -304,13 +303,13 @@ void edge_reads_rewind(struct edge_client *c)
     dun_list_splice(&c->unasked, &c->asked);
 }
 
-/* While pages arrive, a read only waits for its turn: in an extended session, the voter fails those
- * that are stuck. A read that was sent counts towards the limit until the voter has replied. */
+/* While pages arrive, a read only waits for its turn: the voter fails those that are stuck.
+ * A read that was sent counts towards the limit until the voter has replied. */
 void edge_reads_tick(struct edge_client *c)
 {
     uint64_t now_ms = c->host->now_ms, wait_ms = EDGE_READ_MS + 2 * c->trip_ms;
     uint64_t work_max = c->host->work + EDGE_STEP_WORK;
-    if (c->host->upgraded && now_ms - c->paged_ms < wait_ms) return;
+    if (now_ms - c->paged_ms < wait_ms) return;
     DUN_LIST_EACH_SAFE (q, &c->questions_by_age, struct edge_question, by_age) {
         if (now_ms - q->since_ms < wait_ms || c->host->work++ >= work_max) return;
         answer(c, q, (struct log_page){.err = DUN_E_TIMEOUT});
@@ -369,8 +368,7 @@ dun_err edge_reads_take(struct edge_client *c, const struct edge_frame *f)
 {
     DUN_ASSERT(f->type == EDGE_F_ITEM || f->type == EDGE_F_PAGE);
     struct edge_question *q = find_asked(c, f->request);
-    if (q == NULL || (!c->stream.extended && c->pages_begun != 0 && q->page.count == 0))
-        return DUN_E_MALFORMED;
+    if (q == NULL) return DUN_E_MALFORMED;
     if (f->type == EDGE_F_ITEM) return take_item(c, q, f);
     if ((f->flags & EDGE_FLAG_FAILED) != 0)
         answer(c, q, (struct log_page){.err = DUN_E_TIMEOUT});

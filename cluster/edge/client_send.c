@@ -22,8 +22,7 @@ struct edge_header edge_client_header(const struct edge_client *c)
                             .origin = c->host->origin,
                             .session = c->session,
                             .time_ms = c->host->now_ms,
-                            .features =
-                                EDGE_READS_CLOCKS | (c->stream.extended ? EDGE_EXTENDED : 0U),
+                            .features = EDGE_READS_CLOCKS | EDGE_EXTENDED,
                             .groups = c->host->group_count,
                             .addr = dun_slice_str(c->host->addr)};
     edge_stream_stamp(&c->stream, &h);
@@ -38,10 +37,9 @@ void edge_client_send_packet(struct edge_stream *stream)
     edge_stream_sent(stream, c->host->now_ms);
 }
 
-/* A voter of release 0.2.0 holds all replies until the edge has named its channels. */
 static bool takes_requests(const struct edge_client *c)
 {
-    return c->resumed || (c->stream.extended && rules_edge_busy_first());
+    return c->resumed || rules_edge_busy_first();
 }
 
 /* ---- bulk data ---- */
@@ -84,7 +82,7 @@ static enum bulk next_bulk(const struct edge_client *c)
     for (uint32_t i = 0; i < BULK_KINDS; i++) {
         enum bulk kind = (enum bulk)((c->bulk_turn + i) % BULK_KINDS);
         bool paced =
-            kind == BULK_RESUME && c->stream.extended &&
+            kind == BULK_RESUME &&
             c->resume_end > taken + RESUME_BYTES + c->stream.window.base_ms * RESUME_BYTES_PER_MS;
         if (!paced && is_waiting(c, kind)) return kind;
     }
@@ -121,7 +119,7 @@ bool edge_client_publish(struct edge_client *c, uint32_t group, uint64_t after, 
     struct store_op decoded;
     bool large = edge_stream_must_split(s, op.len);
     if (!c->connected || !takes_requests(c) ||
-        !edge_stream_room(s, s->extended ? PUBLISH_QUANTA * edge_stream_quantum(s) : 0))
+        !edge_stream_room(s, PUBLISH_QUANTA * edge_stream_quantum(s)))
         return false;
     if (edge_stream_is_splitting(s, EDGE_LANE_LARGE) && (large || group == c->split_group))
         return false;
@@ -157,18 +155,14 @@ dun_err edge_client_cast(struct edge_client *c, struct dun_slice bytes)
     return edge_stream_cast(&c->stream, bytes);
 }
 
-bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change,
-                        bool whole)
+bool edge_client_change(struct edge_client *c, uint64_t request, const struct change *change)
 {
     struct dun_buf b = {0};
     if (!c->connected || c->serial == 0) return false;
-    if (whole)
-        change_write(&b, change);
-    else
-        voter_names_write(&b, &change->names);
+    change_write(&b, change);
     struct edge_frame f = {.type = EDGE_F_CHANGE,
                            .request = request,
-                           .flags = (whole ? EDGE_FLAG_WHOLE : 0U) |
+                           .flags = EDGE_FLAG_WHOLE |
                                     (change->type == CHANGE_UPGRADE ? EDGE_FLAG_UPGRADE : 0U) |
                                     (change->force ? EDGE_FLAG_FORCE : 0U) |
                                     (change->dry_run ? EDGE_FLAG_DRY_RUN : 0U),

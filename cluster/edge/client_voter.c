@@ -82,7 +82,6 @@ static void begin_session(struct edge_client *c, const struct edge_peer *voter)
     c->voter = *voter;
     c->connected = true;
     c->stream.send = edge_client_send_packet;
-    c->stream.extended = c->host->upgraded;
     c->resumed = c->voter_ready = false;
     c->serial = c->better_ms = c->lag_ms = c->channels_lagging = 0;
     c->bulk_end = c->resume_end = c->split_end = 0;
@@ -207,12 +206,9 @@ static void probe_others(struct edge_client *c)
 void edge_voter_probed(struct edge_client *c, const char *name, const struct edge_header *h)
 {
     struct edge_candidate voters[DUN_REPLICAS_MAX];
-    for (uint32_t i = list_voters(c, ANY_VOTER, voters); i-- > 0;) {
-        /* A voter of release 0.2.0 shows only that it can be reached. */
-        bool ready = h->kind == EDGE_DOWN || (h->kind == EDGE_DOWN_ENDED && !voters[i].suspect);
+    for (uint32_t i = list_voters(c, ANY_VOTER, voters); i-- > 0;)
         if (strcmp(voters[i].peer.name, name) == 0)
-            edge_choice_probed(&c->choice, name, ready, c->host->now_ms);
-    }
+            edge_choice_probed(&c->choice, name, h->kind == EDGE_DOWN, c->host->now_ms);
     edge_voter_watch(c);
 }
 
@@ -269,8 +265,7 @@ static uint64_t sign_of_life_ms(const struct edge_client *c, const struct edge_h
     /* A packet that has waited through our own pause says nothing about the present. */
     bool stale = h->time_ms < c->host->paused_ms && now_ms - c->host->paused_ms < EDGE_BEAT_MS;
     if (stale || !rules_edge_counts_any_packet()) return h->time_ms;
-    if (c->stream.extended) return h->unheard_ms < now_ms ? now_ms - h->unheard_ms : 0;
-    return c->serial == 0 || h->time_ms > c->echo_ms ? now_ms : 0;
+    return h->unheard_ms < now_ms ? now_ms - h->unheard_ms : 0;
 }
 
 void edge_voter_heard(struct edge_client *c, const struct edge_header *h)
@@ -307,7 +302,6 @@ static uint64_t stays_ready_ms(const struct edge_client *c)
 void edge_voter_tick(struct edge_client *c)
 {
     struct edge_candidate standby;
-    if (c->connected && c->stream.extended != c->host->upgraded) edge_voter_restart(c);
     edge_voter_watch(c);
     if (edge_client_has_contact(c) && c->source == EDGE_SOURCE_VOTER &&
         c->host->now_ms >= c->look_ms) {

@@ -47,7 +47,7 @@ static const struct layout layouts[EDGE_WIRE_TYPES] = {
     [EDGE_F_REFUSE] = {.numbers = {F(group), F(request), F(err)}},
     [EDGE_F_VIEW] = {.numbers = {F(group)}},
     [EDGE_F_CHANGE] = {.numbers = {F(request), F(flags)}, .texts = {{F(info), DUN_INFO_MAX}}},
-    /* data: the code; tags: the reason */
+    /* data is empty; tags: the struct */
     [EDGE_F_VERDICT] = {.numbers = {F(request), F(flags)},
                         .texts = {{F(data), DUN_NAME_MAX}, {F(tags), DUN_TAGS_MAX}}},
     /* count: groups that have these names; data: a bit for each group that lags */

@@ -14,9 +14,7 @@
 enum {
     EDGE_MAGIC = 'E', /* the first byte; a replication packet has its version there */
     EDGE_BEAT_MS = 200,
-    /* Reads in flight in one session, with and without EDGE_EXTENDED. */
-    EDGE_READS_MAX = 4096,
-    EDGE_READS_BASIC_MAX = 256,
+    EDGE_READS_MAX = 4096, /* in flight in one session */
     EDGE_FRAME_MAX = 2 * DUN_OP_MAX,
     /* What an edge's open channels may cost its voter. Each counts this and its name. */
     EDGE_CURSOR_BYTES = 256,
@@ -32,17 +30,13 @@ enum edge_kind {
     EDGE_KINDS
 };
 
-/* What release 0.2.0 would take for malformed. An edge announces these for a whole session. */
+/* Every edge announces both, because a voter of release 0.3.0 tests them. */
 enum edge_feature {
     EDGE_READS_CLOCKS = 1,
-    /* Both ends know the frames from PART on and EDGE_FLAG_FAILED, let a small page pass a large
-     * one, and acknowledge every EDGE_ACK_BYTES. Channels may be named after the first publish.
-     * An edge sets this only in a cluster that has been upgraded. */
-    EDGE_EXTENDED = 2
+    EDGE_EXTENDED = 2 /* a voter ignores an edge without it, which could not read its frames */
 };
 
-/* A packet with this session is a probe, or the reply to one. Its offset is not 0, so a voter of
- * release 0.2.0 begins no session, and replies EDGE_DOWN_ENDED. */
+/* A packet with this session is a probe, or the reply to one. */
 enum { EDGE_PROBE = 0 };
 
 struct edge_header {
@@ -83,7 +77,6 @@ enum edge_frame_type {
     EDGE_F_VERDICT,
     EDGE_F_STATE,
     EDGE_F_CLOCKS, /* follows a STATE if the groups' clocks differ */
-    /* with EDGE_EXTENDED */
     EDGE_F_PART,   /* both ways: the next bytes of a large frame in the lane `id` */
     EDGE_F_MISSED, /* down: messages without a seq are lost to the cursor, up to `op` */
     EDGE_F_LOAD,   /* down: `count` channels lag, all may cost `bytes`; `time_ms`: wall clock */
@@ -102,6 +95,7 @@ enum edge_flag {
     EDGE_FLAG_KEYS_FULL = 16,
     EDGE_FLAG_CHANGING = 32,
     EDGE_FLAG_DONE = 64,
+    /* In a CHANGE, these three repeat what its struct says. */
     EDGE_FLAG_UPGRADE = 128,
     EDGE_FLAG_FORCE = 256,
     EDGE_FLAG_DRY_RUN = 512,
@@ -109,7 +103,7 @@ enum edge_flag {
     EDGE_FLAG_UNREAD = 2048, /* in a POSITION: op is end_seq, since a feed has no operations */
     EDGE_FLAG_MOVED = 4096,  /* in a PAGE: the channel came to this log after the range began */
     EDGE_FLAG_FAILED = 8192, /* in a PAGE: the voter has given the read up */
-    /* A CHANGE or VERDICT has its whole struct (cluster/change.h). Release 0.2.0 cannot read that. */
+    /* Every CHANGE and VERDICT has this flag, and its whole struct (cluster/change.h). */
     EDGE_FLAG_WHOLE = 16384,
     EDGE_FLAG_STATE_FULL = 32768,
     EDGE_FLAG_CREATED = 1 << 16, /* in a RESULT */

@@ -31,7 +31,6 @@ struct edge_host {
     uint64_t now_ms, wall_ms;
     uint64_t paused_ms; /* when this process last resumed after a pause */
     struct dun_prng *prng;
-    bool upgraded; /* the cluster has an id, so no peer runs release 0.2.0 */
     uint64_t work; /* counts the cursors, messages and frames that both ends visit */
 };
 

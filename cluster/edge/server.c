@@ -61,13 +61,11 @@ static struct edge_session *begin(struct edge_server *s, const struct edge_peer 
     e->server = s;
     e->heard_ms = s->host->now_ms;
     e->stream.send = edge_session_send_packet;
-    e->stream.extended = (h->features & EDGE_EXTENDED) != 0;
     e->peer = *peer;
     e->self = edge_host_is_self(s->host, peer);
     e->boot = boot;
     e->origin = h->origin;
     e->number = h->session;
-    e->reads_clocks = (h->features & EDGE_READS_CLOCKS) != 0;
     e->serial = dun_prng_next(s->host->prng) | 1;
     dun_map_insert(&s->by_name, &e->by_name, hash_of(s, peer->name));
     dun_map_insert(&s->by_origin, &e->by_origin, h->origin);
@@ -390,24 +388,17 @@ static dun_err take_publish(struct edge_server *s, struct edge_session *e,
     return DUN_OK;
 }
 
-/* The host brings this server up to date, which ends every session if it may no longer serve.
- * Returns whether the edge is still there to be answered. */
-static bool ask_change(struct edge_server *s, struct edge_session *e, const struct change *c,
-                       struct change_verdict *verdict)
-{
-    s->host->ops->change(s->host, c, verdict);
-    if (!e->ended) edge_session_write_state(e);
-    return !e->ended;
-}
-
-static dun_err take_whole_change(struct edge_server *s, struct edge_session *e,
-                                 const struct edge_frame *f)
+static dun_err take_change(struct edge_server *s, struct edge_session *e,
+                           const struct edge_frame *f)
 {
     struct change c;
     struct change_verdict verdict;
     struct dun_buf b = {0};
-    if (!change_read(f->info, &c)) return DUN_E_MALFORMED;
-    if (!ask_change(s, e, &c, &verdict)) return DUN_OK;
+    if ((f->flags & EDGE_FLAG_WHOLE) == 0 || !change_read(f->info, &c)) return DUN_E_MALFORMED;
+    /* The host brings this server up to date, which ends every session if it may no longer serve. */
+    s->host->ops->change(s->host, &c, &verdict);
+    if (e->ended) return DUN_OK;
+    edge_session_write_state(e);
     change_verdict_write(&b, &verdict);
     struct edge_frame answer = {.type = EDGE_F_VERDICT,
                                 .request = f->request,
@@ -415,27 +406,6 @@ static dun_err take_whole_change(struct edge_server *s, struct edge_session *e,
                                 .tags = dun_buf_view(&b)};
     edge_session_write(e, &answer);
     dun_buf_deinit(&b);
-    return DUN_OK;
-}
-
-static dun_err take_change(struct edge_server *s, struct edge_session *e,
-                           const struct edge_frame *f)
-{
-    if ((f->flags & EDGE_FLAG_WHOLE) != 0) return take_whole_change(s, e, f);
-    bool upgrade = (f->flags & EDGE_FLAG_UPGRADE) != 0;
-    struct change c = {.type = upgrade ? CHANGE_UPGRADE : CHANGE_VOTERS,
-                       .force = (f->flags & EDGE_FLAG_FORCE) != 0,
-                       .dry_run = (f->flags & EDGE_FLAG_DRY_RUN) != 0};
-    struct change_verdict verdict;
-    if (!edge_read_names(f->info, &c.names) || (!upgrade && c.names.count == 0))
-        return DUN_E_MALFORMED;
-    if (!ask_change(s, e, &c, &verdict)) return DUN_OK;
-    struct edge_frame answer = {.type = EDGE_F_VERDICT,
-                                .request = f->request,
-                                .flags = verdict.done ? EDGE_FLAG_DONE : 0,
-                                .data = dun_slice_str(verdict.code),
-                                .tags = dun_slice_str(verdict.reason)};
-    edge_session_write(e, &answer);
     return DUN_OK;
 }
 
@@ -498,6 +468,7 @@ dun_err edge_server_packet(struct edge_server *s, const char *from_name, uint64_
 {
     DUN_ASSERT(h->kind < EDGE_DOWN);
     DUN_ASSERT(h->addr.len <= DUN_ADDR_MAX);
+    if ((h->features & EDGE_EXTENDED) == 0) return DUN_E_STALE;
     struct edge_peer peer = {0};
     (void)snprintf(peer.name, sizeof peer.name, "%s", from_name);
     memcpy(peer.addr, h->addr.data, h->addr.len);

@@ -138,9 +138,8 @@ struct edge_session {
 
     bool publishes[DUN_GROUPS_MAX]; /* since the group's last VIEW */
     bool resumed, self, ended;
-    bool reads_clocks; /* EDGE_READS_CLOCKS */
-    bool fed;          /* it has had a cursor in a feed */
-    bool fences_wait;  /* a fence could not begin yet */
+    bool fed;         /* it has had a cursor in a feed */
+    bool fences_wait; /* a fence could not begin yet */
     struct edge_fence fences[];
 };
 

@@ -116,8 +116,7 @@ void edge_read_destroy(struct edge_read *r)
 void edge_reads_expire(struct edge_session *e)
 {
     DUN_LIST_EACH_SAFE (r, &e->held_reads, struct edge_read, reply.by_age) {
-        if (!e->stream.extended || e->server->host->now_ms - r->reply.since_ms < EDGE_READ_MS)
-            return;
+        if (e->server->host->now_ms - r->reply.since_ms < EDGE_READ_MS) return;
         struct edge_frame f = {
             .type = EDGE_F_PAGE, .request = r->reply.request, .flags = EDGE_FLAG_FAILED};
         edge_session_write(e, &f);
@@ -280,14 +279,13 @@ void edge_server_refilled(struct edge_server *s, const struct log_page *reply)
 
 /* ---- sending ---- */
 
-/* An edge of release 0.2.0 takes no page while it is receiving another. */
 static bool goes_at_once(const struct edge_read *r)
 {
     const struct edge_session *e = r->reply.job.session;
     uint64_t bytes = 0, quantum = edge_stream_quantum(&e->stream);
     for (uint32_t i = 0; i < r->count && bytes <= quantum; i++)
         bytes += ITEM_BYTES + store_msg_payload_bytes(r->msgs[i]);
-    return bytes <= quantum && (e->stream.extended || dun_list_empty(&e->lanes[EDGE_LANE_PAGES]));
+    return bytes <= quantum;
 }
 
 static void send_item(struct edge_read *r, enum edge_lane lane)

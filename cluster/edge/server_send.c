@@ -80,12 +80,11 @@ void edge_session_write_state(struct edge_session *e)
                                     (s->state.changing ? EDGE_FLAG_CHANGING : 0U),
                            .data = dun_slice(s->state.lagging, len)};
     e->state_ms = s->host->now_ms;
-    if (e->reads_clocks && s->clocks.len != 0) {
+    if (s->clocks.len != 0) {
         edge_write_frame(&e->stream.frames, &f); /* no packet may end between the two */
         f = (struct edge_frame){.type = EDGE_F_CLOCKS, .data = dun_buf_view(&s->clocks)};
     }
     edge_session_write(e, &f);
-    if (!e->stream.extended) return;
     f = (struct edge_frame){.type = EDGE_F_LOAD,
                             .count = e->lag_count,
                             .bytes = cursor_budget(e),

@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "cluster/flow.h"
 
 enum {
     WINDOW_QUANTA = 4,
@@ -51,34 +50,26 @@ void edge_stream_check(const struct edge_stream *s)
 
 /* ---- writing ---- */
 
-/* A peer of release 0.2.0 acknowledges only quarters of FLOW_MIN promptly. */
-static uint64_t window_of(const struct edge_stream *s)
-{
-    uint64_t bytes = edge_window_bytes(&s->window);
-    return s->extended || bytes > FLOW_MIN ? bytes : FLOW_MIN;
-}
-
 uint64_t edge_stream_quantum(const struct edge_stream *s)
 {
-    uint64_t bytes = window_of(s) / WINDOW_QUANTA;
+    uint64_t bytes = edge_window_bytes(&s->window) / WINDOW_QUANTA;
     if (bytes < EDGE_WINDOW_MIN / WINDOW_QUANTA) return EDGE_WINDOW_MIN / WINDOW_QUANTA;
     return bytes < DUN_PACKET_SOFT_MAX ? bytes : DUN_PACKET_SOFT_MAX;
 }
 
 bool edge_stream_room(const struct edge_stream *s, uint64_t slack)
 {
-    return edge_stream_written(s) - s->window.taken < window_of(s) + slack;
+    return edge_stream_written(s) - s->window.taken < edge_window_bytes(&s->window) + slack;
 }
 
 bool edge_stream_must_split(const struct edge_stream *s, size_t bytes)
 {
-    return s->extended && bytes > 2 * edge_stream_quantum(s);
+    return bytes > 2 * edge_stream_quantum(s);
 }
 
 /* Packets are small on a narrow link, because only a whole packet is a sign of life. */
 void edge_stream_write(struct edge_stream *s, const struct edge_frame *f)
 {
-    DUN_ASSERT(s->extended || f->type < EDGE_F_PART);
     edge_write_frame(&s->frames, f);
     if (s->frames.len >= edge_stream_quantum(s)) s->send(s);
 }

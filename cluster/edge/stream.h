@@ -24,11 +24,10 @@ enum edge_lane {
     EDGE_LANES
 };
 
-/* Zero-initialise, and set `send` and `extended`. */
+/* Zero-initialise, and set `send`. */
 struct edge_stream {
     /* Sends `frames` as a packet, between edge_stream_stamp() and edge_stream_sent(). */
     void (*send)(struct edge_stream *s);
-    bool extended; /* EDGE_EXTENDED */
     struct edge_window window;
     uint64_t received, reported; /* bytes of frames; of these, acknowledged */
     struct dun_buf frames;       /* not sent yet */

@@ -328,7 +328,6 @@ static void start_edge(struct model *m)
                                                  .cache_bytes = one_in(m, 3) ? 8 << 10 : 0,
                                                  .origin = dun_prng_next(&m->prng),
                                                  .now_ms = f->now_ms});
-    e->core.host.upgraded = e->core.host.origin % 4 != 0 || m->patterns != NO_PATTERNS;
     e->core.boot = ++e->boot;
     e->session = 0;
     memset(e->epochs, 0, sizeof e->epochs);

@@ -94,8 +94,7 @@ void edge_create(struct model *m)
                                                  .group_count = FX_GROUPS,
                                                  .cache_bytes = one_in(m, 3) ? 16 << 10 : 0,
                                                  .origin = dun_prng_next(&m->prng),
-                                                 .now_ms = m->now_ms,
-                                                 .upgraded = true});
+                                                 .now_ms = m->now_ms});
     for (uint32_t i = 0; i < PEERS; i++)
         fake_host_add_voter(&e->core, peer_core(m->peers[i])->self.name);
     store_cache_show(e->fx.store, true);

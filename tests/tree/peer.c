@@ -346,8 +346,7 @@ struct peer *peer_create(struct model *m, uint32_t index)
                                                  .store = p->fx.store,
                                                  .group_count = FX_GROUPS,
                                                  .origin = dun_prng_next(&m->prng),
-                                                 .now_ms = m->now_ms,
-                                                 .upgraded = true});
+                                                 .now_ms = m->now_ms});
     return p;
 }
 

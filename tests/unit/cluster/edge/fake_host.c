@@ -197,7 +197,9 @@ static void host_outcome(struct edge_host *h, const struct edge_frame *f)
 
 static void host_verdict(struct edge_host *h, const struct edge_frame *f)
 {
-    DESCRIBE(add_effect(h), "verdict %" PRIu64 " %.*s", f->request, SHORT(f->data));
+    struct change_verdict verdict;
+    if (change_verdict_read(f->tags, &verdict))
+        DESCRIBE(add_effect(h), "verdict %" PRIu64 " %.32s", f->request, verdict.code);
 }
 
 static dun_err host_forward(struct edge_host *h, const struct store_op *op,

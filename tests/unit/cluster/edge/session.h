@@ -6,7 +6,6 @@
 
 #include "cluster/edge/client_internal.h"
 #include "cluster/edge/server_internal.h"
-#include "cluster/flow.h"
 #include "store/internal_channels.h"
 #include "tests/unit/cluster/edge/fake_host.h"
 #include "tests/unit/store/fixture.h"
@@ -16,18 +15,11 @@ enum { GROUPS = 2, EPOCH = 7, EDGE_ORIGIN = 100, START_MS = 100000 };
 static struct fake_host edge, near, far;
 static struct fake_host *const hosts[] = {&edge, &near, &far};
 static struct dun_buf words;
-static bool upgraded;
 
 #define S(text) dun_slice_str(text)
 #define EXPECT(got, want) assert_string_equal(got, want)
 #define FRAME(name, ...) (&(struct edge_frame){.type = EDGE_F_##name, __VA_ARGS__})
-/* A story in a session with EDGE_EXTENDED; in one that release 0.2.0 understands; and in both. */
-#define EXTENDED_STORY(name) cmocka_unit_test_setup_teardown(name, story_begin_extended, story_end)
-#define BASIC_STORY(name)                                          \
-    {                                                              \
-#name " (basic)", name, story_begin_basic, story_end, NULL \
-    }
-#define STORY(name) EXTENDED_STORY(name), BASIC_STORY(name)
+#define STORY(name) cmocka_unit_test_setup_teardown(name, story_begin, story_end)
 
 static inline uint32_t group_of(const char *channel)
 {
@@ -202,6 +194,7 @@ static inline struct edge_header header_up(void)
                                 .origin = EDGE_ORIGIN,
                                 .session = edge.client->session,
                                 .offset = session() == NULL ? 0 : session()->stream.received,
+                                .features = EDGE_READS_CLOCKS | EDGE_EXTENDED,
                                 .groups = GROUPS,
                                 .addr = S("e")};
 }
@@ -269,10 +262,17 @@ static inline void commit_barrier(struct fake_host *voter, const char *channel)
     commit_request(voter, channel, voter->host.origin, voter->requests[group_of(channel)]);
 }
 
-/* A text of which four fill the window of a basic session. */
+/* A text of which four fill the first window of a session. It goes in one frame. */
+static inline const char *quarter(void)
+{
+    static char text[EDGE_WINDOW_MIN / 4 + 1];
+    return memset(text, 'x', sizeof text - 1);
+}
+
+/* A text that has to go in parts. */
 static inline const char *bulky(void)
 {
-    static char text[FLOW_MIN / 4 + 1];
+    static char text[(64 << 10) + 1];
     return memset(text, 'x', sizeof text - 1);
 }
 
@@ -370,7 +370,6 @@ static inline void start_host(struct fake_host *f, const char *name, uint64_t or
                                           .store = store,
                                           .group_count = GROUPS,
                                           .origin = origin,
-                                          .upgraded = upgraded,
                                           .now_ms = START_MS});
     if (f == &edge) return;
     for (uint32_t g = 0; g < GROUPS; g++)
@@ -402,18 +401,6 @@ static inline int story_begin(void **state)
     (void)state;
     start_hosts(FX_BIG);
     return 0;
-}
-
-static inline int story_begin_extended(void **state)
-{
-    upgraded = true;
-    return story_begin(state);
-}
-
-static inline int story_begin_basic(void **state)
-{
-    upgraded = false;
-    return story_begin(state);
 }
 
 static inline int story_end(void **state)

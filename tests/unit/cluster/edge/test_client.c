@@ -17,9 +17,8 @@ static void a_session_names_its_channels_before_it_reads_or_publishes(void **sta
     load_channel("a");
     lose_near();
     read_range("a", range_after(0), 1);
-    assert_false(publish("a", "p", 1));
-    EXPECT(up(), "OPEN a 7:2, RESUMED, READ a");
     assert_true(publish("a", "p", 1));
+    EXPECT(up(), "OPEN a 7:2, PUBLISH, RESUMED, READ a");
     assert_int_equal(status_of(&edge).moves, 1);
 }
 
@@ -29,22 +28,22 @@ static void a_publish_does_not_overtake_an_earlier_open(void **state)
     (void)state;
     uint64_t request = 1;
     open_channel("a", 1);
-    while (publish("a", bulky(), request))
+    while (publish("a", quarter(), request))
         request++;
-    EXPECT(up(), "OPEN a 0:0, PUBLISH, PUBLISH, PUBLISH, PUBLISH");
+    EXPECT(up(), "OPEN a 0:0, PUBLISH, PUBLISH, PUBLISH, PUBLISH, PUBLISH, PUBLISH");
 }
 
 static void a_publish_waits_for_room_and_is_known_to_have_arrived(void **state)
 {
     (void)state;
-    for (uint64_t request = 1; request <= 4; request++)
-        assert_true(publish("a", bulky(), request));
+    for (uint64_t request = 1; request <= 6; request++) /* the window, and two quanta */
+        assert_true(publish("a", quarter(), request));
     uint64_t written = edge_client_written(edge.client);
-    assert_false(publish("a", "p", 5));
+    assert_false(publish("a", "p", 7));
     assert_false(edge_client_arrived(edge.client, group_of("a"), written));
     (void)round_trip();
     assert_true(edge_client_arrived(edge.client, group_of("a"), written));
-    assert_true(publish("a", "p", 5));
+    assert_true(publish("a", "p", 7));
 }
 
 static void after_a_lost_packet_the_edge_resumes_with_the_same_voter(void **state)
@@ -121,7 +120,7 @@ static void without_any_voter_an_edge_is_unready_within_two_seconds(void **state
     assert_true(edge_client_is_ready(edge.client));
     assert_false(publish("a", "p", 1));
     assert_int_equal(edge_client_cast(edge.client, S("c")), DUN_E_UNREADY);
-    assert_false(edge_client_change(edge.client, 1, &(struct change){0}, true));
+    assert_false(edge_client_change(edge.client, 1, &(struct change){0}));
     tick(1);
     assert_false(edge_client_is_ready(edge.client));
     assert_int_equal(status_of(&edge).behind_ms, 1800);
@@ -242,18 +241,6 @@ static void an_edge_knows_each_groups_clock_while_they_differ(void **state)
     assert_int_equal(edge_client_clock(edge.client, 0), 906000 + EDGE_BEAT_MS);
 }
 
-static void an_edge_that_cannot_read_the_clocks_gets_none(void **state)
-{
-    (void)state;
-    struct edge_header h = header_up();
-    h.session++;
-    h.offset = 0;
-    set_clocks(5000, 905000);
-    assert_int_equal(forge(&near, &edge, &h, NULL), DUN_OK);
-    assert_int_equal(session()->number, h.session);
-    EXPECT(down(), "");
-}
-
 static void a_node_can_be_its_own_voter(void **state)
 {
     (void)state;
@@ -274,9 +261,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         STORY(only_a_tick_makes_an_edge_ready),
-        BASIC_STORY(a_session_names_its_channels_before_it_reads_or_publishes),
-        BASIC_STORY(a_publish_does_not_overtake_an_earlier_open),
-        BASIC_STORY(a_publish_waits_for_room_and_is_known_to_have_arrived),
+        STORY(a_session_names_its_channels_before_it_reads_or_publishes),
+        STORY(a_publish_does_not_overtake_an_earlier_open),
+        STORY(a_publish_waits_for_room_and_is_known_to_have_arrived),
         STORY(after_a_lost_packet_the_edge_resumes_with_the_same_voter),
         STORY(a_packet_of_another_session_or_peer_is_stale),
         STORY(a_copy_of_the_session_at_the_voter_ends_it),
@@ -290,7 +277,6 @@ int main(void)
         STORY(a_frame_that_no_voter_sends_makes_the_edge_leave),
         STORY(the_voters_state_and_clock_reach_the_edge),
         STORY(an_edge_knows_each_groups_clock_while_they_differ),
-        STORY(an_edge_that_cannot_read_the_clocks_gets_none),
         STORY(a_node_can_be_its_own_voter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

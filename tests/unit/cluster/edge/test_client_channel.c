@@ -163,16 +163,15 @@ static void many_channels_are_named_a_window_at_a_time(void **state)
         open_channel(name, EDGE_COOKIE_NONE);
     }
     lose_near();
-    read_range("a", range_after(0), 1);
-    const char *first = up();
-    uint32_t named = occurrences(first, "OPEN");
+    uint32_t named = occurrences(up(), "OPEN");
     assert_in_range(named, 1, COUNT - 1);
-    assert_int_equal(occurrences(first, "RESUMED") + occurrences(first, "READ"), 0);
-    assert_false(publish("a", "p", 1));
-    (void)down();
-    const char *second = up();
-    assert_int_equal(named + occurrences(second, "OPEN"), COUNT);
-    assert_non_null(strstr(second, "RESUMED, READ a"));
+    EXPECT(up(), "");
+    for (uint32_t round = 0; round < COUNT && !edge.client->resumed; round++) {
+        (void)down();
+        named += occurrences(up(), "OPEN");
+    }
+    assert_true(edge.client->resumed);
+    assert_int_equal(named, COUNT);
 }
 
 static void channels_are_charged_to_the_voters_store_and_refused_beyond_half_of_it(void **state)
@@ -223,9 +222,9 @@ int main(void)
         STORY(what_a_voter_tells_of_a_feed_lasts_for_the_epoch),
         STORY(a_channel_without_a_message_may_be_in_the_logs_that_the_voter_accepts),
         STORY(a_message_that_does_not_follow_the_cache_is_malformed),
-        BASIC_STORY(many_channels_are_named_a_window_at_a_time),
-        EXTENDED_STORY(channels_are_charged_to_the_voters_store_and_refused_beyond_half_of_it),
-        EXTENDED_STORY(a_subscribe_passes_a_burst_and_abandoned_channels_are_never_opened),
+        STORY(many_channels_are_named_a_window_at_a_time),
+        STORY(channels_are_charged_to_the_voters_store_and_refused_beyond_half_of_it),
+        STORY(a_subscribe_passes_a_burst_and_abandoned_channels_are_never_opened),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

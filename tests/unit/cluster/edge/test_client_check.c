@@ -4,7 +4,6 @@
 
 /* X(name, damage, part of the assertion that must fail). */
 #define DAMAGES(X)                                                               \
-    X(read_before_resumed, c->resumed = false, "c->resumed ||")                  \
     X(named_without_session, c->connected = false, "dun_list_empty(&c->opened)") \
     X(wrong_source, c->source = EDGE_SOURCE_SELF, "EDGE_SOURCE_SELF")            \
     X(received_unsent, c->stream.window.taken = UINT64_MAX, "window.taken <=")   \
@@ -53,7 +52,7 @@ static void each_damage_fails_its_assertion(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BASIC_STORY(each_damage_fails_its_assertion),
+        STORY(each_damage_fails_its_assertion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

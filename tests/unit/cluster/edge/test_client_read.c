@@ -86,7 +86,8 @@ static void a_late_read_is_answered_once_by_its_deadline(void **state)
     (void)up();
     run(EDGE_READ_MS - 100);
     EXPECT(effects(&edge), "");
-    run(200);
+    pass(200);
+    edge_client_tick(edge.client); /* before the voter gives the read up */
     EXPECT(effects(&edge), "page 1 timed out");
     commit_barrier(&near, "a");
     EXPECT(down(), "PAGE 7:0");
@@ -111,12 +112,17 @@ static void a_read_times_out_without_a_voter_too(void **state)
 static void reads_stay_within_what_the_voter_accepts(void **state)
 {
     (void)state;
-    struct log_range range = {.count_max = UINT32_MAX, .bytes_max = UINT32_MAX};
-    for (range.after = 0; range.after < EDGE_READS_BASIC_MAX + 3; range.after++)
+    struct log_range range = {.count_max = UINT32_MAX, .bytes_max = UINT32_MAX, .current = true};
+    for (range.after = 0; range.after < EDGE_READS_MAX / 2 + 3; range.after++)
         read_range("a", range, range.after);
-    assert_int_equal(occurrences(up(), "READ"), EDGE_READS_BASIC_MAX);
-    assert_int_equal(occurrences(down(), "PAGE"), EDGE_READS_BASIC_MAX);
-    assert_int_equal(occurrences(round_trip(), "PAGE"), 3);
+    run(500);
+    assert_int_equal(session()->read_count, EDGE_READS_MAX / 2);
+    for (int i = 0; i < 20; i++) {
+        commit_barrier(&near, "a");
+        run(100);
+    }
+    assert_int_equal(occurrences(effects(&edge), "page"), EDGE_READS_MAX / 2 + 3);
+    assert_int_equal(edge_client_session(edge.client), 1);
 }
 
 static void waiting_callers_are_bounded(void **state)
@@ -136,12 +142,9 @@ static void a_page_that_is_broken_or_unasked_is_malformed(void **state)
         struct edge_frame second;
     } t[] = {{9, {.type = EDGE_F_ITEM, .request = 1, .after = 2, .seq = 3}},
              {9, {.type = EDGE_F_ITEM, .request = 1, .after = 1, .seq = 1}},
-             {1, {.type = EDGE_F_ITEM, .request = 1, .after = 1, .seq = 2}},
-             {9, {.type = EDGE_F_ITEM, .request = 2, .after = 1, .seq = 2}},
-             {9, {.type = EDGE_F_PAGE, .request = 2}}};
+             {1, {.type = EDGE_F_ITEM, .request = 1, .after = 1, .seq = 2}}};
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         read_range("a", (struct log_range){.count_max = t[i].count_max}, 1);
-        read_range("b", range_after(0), 2);
         (void)up();
         assert_int_equal(forge_down(FRAME(ITEM, .request = 1, .seq = 1)), DUN_OK);
         assert_int_equal(forge_down(&t[i].second), DUN_E_MALFORMED);
@@ -149,6 +152,13 @@ static void a_page_that_is_broken_or_unasked_is_malformed(void **state)
         story_restart();
     }
     assert_int_equal(forge_down(FRAME(PAGE, .request = 1)), DUN_E_MALFORMED);
+    story_restart();
+    for (uint64_t i = 1; i <= 3; i++)
+        read_range("a", range_after(i), i);
+    (void)up();
+    for (uint64_t i = 1; i <= 3; i++) /* one page may pass another, but no third may begin */
+        assert_int_equal(forge_down(FRAME(ITEM, .request = i, .after = i, .seq = i + 1)),
+                         i < 3 ? DUN_OK : DUN_E_MALFORMED);
 }
 
 static struct log_range older_than_cache(uint64_t after, uint32_t count_max)
@@ -230,15 +240,15 @@ int main(void)
         STORY(a_read_of_a_current_log_is_shared_only_until_it_is_sent),
         STORY(a_page_that_reaches_the_cache_extends_it),
         STORY(a_read_starts_again_with_the_next_voter),
-        BASIC_STORY(a_late_read_is_answered_once_by_its_deadline),
+        STORY(a_late_read_is_answered_once_by_its_deadline),
         STORY(a_read_times_out_without_a_voter_too),
-        BASIC_STORY(reads_stay_within_what_the_voter_accepts),
+        STORY(reads_stay_within_what_the_voter_accepts),
         STORY(waiting_callers_are_bounded),
-        BASIC_STORY(a_page_that_is_broken_or_unasked_is_malformed),
-        EXTENDED_STORY(readers_at_different_positions_fetch_a_history_about_once),
-        EXTENDED_STORY(a_lone_reader_gets_its_oldest_messages_first),
-        EXTENDED_STORY(a_read_does_not_time_out_while_pages_arrive),
-        EXTENDED_STORY(the_voter_gives_up_a_read_whose_barrier_never_comes),
+        STORY(a_page_that_is_broken_or_unasked_is_malformed),
+        STORY(readers_at_different_positions_fetch_a_history_about_once),
+        STORY(a_lone_reader_gets_its_oldest_messages_first),
+        STORY(a_read_does_not_time_out_while_pages_arrive),
+        STORY(the_voter_gives_up_a_read_whose_barrier_never_comes),
         STORY(syncs_that_are_stuck_hold_up_neither_a_page_nor_a_promotion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -68,10 +68,10 @@ static void a_removed_channel_and_the_peers_own_are_named_first(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EXTENDED_STORY(after_a_move_a_publish_and_the_busy_channel_go_before_idle_ones),
-        EXTENDED_STORY(a_large_publish_goes_in_parts_and_only_other_groups_pass_it),
-        EXTENDED_STORY(publishes_that_fill_the_window_do_not_starve_a_subscribe),
-        EXTENDED_STORY(a_removed_channel_and_the_peers_own_are_named_first),
+        STORY(after_a_move_a_publish_and_the_busy_channel_go_before_idle_ones),
+        STORY(a_large_publish_goes_in_parts_and_only_other_groups_pass_it),
+        STORY(publishes_that_fill_the_window_do_not_starve_a_subscribe),
+        STORY(a_removed_channel_and_the_peers_own_are_named_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -98,28 +98,15 @@ static void a_voter_that_sends_but_hears_nothing_is_left(void **state)
     assert_int_equal(edge_client_session(edge.client), 2);
 }
 
-static void an_upgrade_of_the_cluster_begins_an_extended_session(void **state)
-{
-    (void)state;
-    load_channel("a");
-    assert_false(session()->stream.extended);
-    edge.host.upgraded = true;
-    commit("a", 1);
-    run(100);
-    assert_true(uses(&near) && session()->stream.extended);
-    EXPECT(effects(&edge), "commit a 1 m");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EXTENDED_STORY(a_stopping_voter_is_left_at_once_whatever_the_other_has_done),
-        EXTENDED_STORY(the_edges_own_outage_earns_no_voter_a_penalty),
-        EXTENDED_STORY(a_far_voter_has_the_time_to_dial_and_the_next_is_kept_connected),
-        EXTENDED_STORY(both_sides_close_the_connections_of_a_needless_probe),
-        EXTENDED_STORY(packets_from_a_long_queue_are_signs_of_life),
-        EXTENDED_STORY(a_voter_that_sends_but_hears_nothing_is_left),
-        BASIC_STORY(an_upgrade_of_the_cluster_begins_an_extended_session),
+        STORY(a_stopping_voter_is_left_at_once_whatever_the_other_has_done),
+        STORY(the_edges_own_outage_earns_no_voter_a_penalty),
+        STORY(a_far_voter_has_the_time_to_dial_and_the_next_is_kept_connected),
+        STORY(both_sides_close_the_connections_of_a_needless_probe),
+        STORY(packets_from_a_long_queue_are_signs_of_life),
+        STORY(a_voter_that_sends_but_hears_nothing_is_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

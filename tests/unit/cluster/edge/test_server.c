@@ -91,7 +91,8 @@ static void a_frame_that_no_edge_sends_ends_the_session(void **state)
         {.type = EDGE_F_OPEN, .id = 1, .channel = S("b")},
         {.type = EDGE_F_READ, .channel = S("a"), .count = EDGE_PAGE_COUNT_MAX + 1},
         {.type = EDGE_F_READ, .channel = S("a"), .bytes = EDGE_PAGE_BYTES_MAX + 1},
-        {.type = EDGE_F_CHANGE, .info = S("\x90")}, /* no names */
+        {.type = EDGE_F_CHANGE, .info = S("\x90")},
+        {.type = EDGE_F_CHANGE, .flags = EDGE_FLAG_WHOLE, .info = S("\x90")},
         {.type = EDGE_F_PUBLISH, .group = group_of("a"), .data = S("no operation")},
         {.type = EDGE_F_PUBLISH, .group = DUN_GROUPS_MAX, .data = dun_blob_slice(ops[0])},
         {.type = EDGE_F_PUBLISH, .group = group_of("a"), .data = dun_blob_slice(ops[1])},
@@ -131,12 +132,12 @@ static void a_result_follows_the_messages_that_were_committed_before_it(void **s
     assert_true(publish("long:a", "p", 2));
     (void)up();
     EXPECT(effects(&near), "forward 2 after 1");
-    commit_at(&near, "long:a", bulky(), 6);
+    commit_at(&near, "long:a", quarter(), 6);
     commit_request(&near, "long:a", EDGE_ORIGIN, 2);
     commit_request(&near, "long:a", EDGE_ORIGIN + 1, 3);
     EXPECT(down(), "MESSAGE 1, MESSAGE 2, MESSAGE 3, MESSAGE 4");
     commit("long:a", 1); /* a busy channel does not hold the result back */
-    commit_at(&near, "long:a", bulky(), 2);
+    commit_at(&near, "long:a", quarter(), 2);
     EXPECT(round_trip(), "MESSAGE 5, MESSAGE 6, RESULT 2, MESSAGE 7, MESSAGE 8, MESSAGE 9");
 }
 
@@ -256,10 +257,25 @@ static void an_operators_change_is_decided_by_the_voter(void **state)
 {
     (void)state;
     struct change c = {.type = CHANGE_VOTERS, .names = {2, {"a", "b"}}, .dry_run = true};
-    assert_true(edge_client_change(edge.client, 5, &c, false));
+    assert_true(edge_client_change(edge.client, 5, &c));
     EXPECT(round_trip(), "VERDICT");
     EXPECT(effects(&near), "change to 2 dry_run");
     EXPECT(effects(&edge), "verdict 5 busy");
+}
+
+static void an_edge_that_could_not_read_the_frames_gets_no_reply(void **state)
+{
+    (void)state;
+    struct edge_header h = header_up();
+    h.offset = 0;
+    h.features = EDGE_READS_CLOCKS;
+    assert_int_equal(forge(&far, &edge, &h, NULL), DUN_E_STALE);
+    edge_server_flush(far.server);
+    assert_null(fake_host_next_packet(&far));
+    assert_int_equal(status_of(&far).edges, 0);
+    h.features |= EDGE_EXTENDED;
+    assert_int_equal(forge(&far, &edge, &h, NULL), DUN_OK);
+    assert_int_equal(status_of(&far).edges, 1);
 }
 
 static void an_edge_that_resumes_may_have_any_channel(void **state)
@@ -300,7 +316,7 @@ int main(void)
         STORY(a_silent_edge_loses_its_session_with_all_that_waits),
         STORY(a_frame_that_no_edge_sends_ends_the_session),
         STORY(unanswered_reads_and_results_are_bounded),
-        BASIC_STORY(a_result_follows_the_messages_that_were_committed_before_it),
+        STORY(a_result_follows_the_messages_that_were_committed_before_it),
         STORY(a_barriers_result_waits_until_the_edge_has_named_its_channels),
         STORY(a_barriers_result_waits_for_a_parked_cursor_of_its_own_group_only),
         STORY(a_barrier_proves_only_what_was_asked_before_it),
@@ -309,6 +325,7 @@ int main(void)
         STORY(a_refusal_goes_back_and_a_new_primary_is_told_to_those_who_published),
         STORY(casts_go_both_ways_and_wait_in_a_bounded_queue),
         STORY(an_operators_change_is_decided_by_the_voter),
+        STORY(an_edge_that_could_not_read_the_frames_gets_no_reply),
         STORY(an_edge_that_resumes_may_have_any_channel),
         STORY(a_publish_of_an_earlier_session_gets_its_result_only_when_it_is_repeated),
     };

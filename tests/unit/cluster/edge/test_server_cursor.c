@@ -92,7 +92,7 @@ static void a_stopped_edge_is_sent_one_window(void **state)
 {
     (void)state;
     load_channel("a");
-    commit_at(&near, "a", bulky(), 6);
+    commit_at(&near, "a", quarter(), 6);
     assert_int_equal(occurrences(down(), "MESSAGE"), 4);
     commit("a", 1);
     EXPECT(down(), "");
@@ -141,11 +141,11 @@ static void a_page_of_an_open_channel_ends_where_its_cursor_is(void **state)
 {
     (void)state;
     load_channel("a");
-    commit_at(&near, "a", bulky(), 5);
+    commit_at(&near, "a", quarter(), 5);
     read_range("a", range_after(4), 1);
     assert_int_equal(occurrences(round_trip(), "MESSAGE"), 4);
-    commit_at(&near, "a", bulky(), 2);
-    EXPECT(round_trip(), "MESSAGE 5, ITEM 5, PAGE 7:5, MESSAGE 6, MESSAGE 7");
+    commit_at(&near, "a", quarter(), 2);
+    EXPECT(round_trip(), "MESSAGE 5, MESSAGE 6, ITEM 5, PAGE 7:6, MESSAGE 7");
 }
 
 int main(void)
@@ -157,10 +157,10 @@ int main(void)
         STORY(a_cursor_ahead_of_the_log_waits_for_a_barrier_and_gets_nothing_twice),
         STORY(a_cursor_of_another_epoch_jumps_only_after_a_barrier),
         STORY(a_resync_brings_what_came_without_a_commit),
-        BASIC_STORY(a_stopped_edge_is_sent_one_window),
+        STORY(a_stopped_edge_is_sent_one_window),
         STORY(a_page_has_what_its_range_allows),
         STORY(a_read_that_the_log_cannot_place_waits_for_a_barrier),
-        BASIC_STORY(a_page_of_an_open_channel_ends_where_its_cursor_is),
+        STORY(a_page_of_an_open_channel_ends_where_its_cursor_is),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,7 +65,7 @@ static void a_slow_cursor_finds_in_the_log_what_is_no_longer_recent(void **state
 {
     (void)state;
     load_channel("a");
-    commit_at(&near, "a", bulky(), 6);
+    commit_at(&near, "a", quarter(), 6);
     (void)down();
     pass(RECENT_MS);
     EXPECT(down(), "");
@@ -146,12 +146,12 @@ int main(void)
         STORY(messages_without_a_position_come_once_and_in_order_after_a_move),
         STORY(recent_messages_end_after_ten_seconds_with_their_topic),
         STORY(recent_messages_take_a_quarter_of_the_memory_at_most),
-        BASIC_STORY(a_slow_cursor_finds_in_the_log_what_is_no_longer_recent),
+        STORY(a_slow_cursor_finds_in_the_log_what_is_no_longer_recent),
         STORY(without_edges_nothing_is_kept),
         STORY(a_removed_history_leaves_the_cache_too),
-        EXTENDED_STORY(an_edge_is_told_once_that_it_missed_a_message_without_a_seq),
-        EXTENDED_STORY(a_slow_cursor_is_told_too),
-        EXTENDED_STORY(an_edge_that_was_taken_for_dead_is_told_too),
+        STORY(an_edge_is_told_once_that_it_missed_a_message_without_a_seq),
+        STORY(a_slow_cursor_is_told_too),
+        STORY(an_edge_that_was_taken_for_dead_is_told_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -145,13 +145,13 @@ static void an_unused_channel_does_not_keep_a_full_link_busy(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EXTENDED_STORY(a_message_a_result_and_a_small_page_pass_every_backlog),
-        EXTENDED_STORY(a_result_does_not_overtake_the_parts_of_its_message),
-        EXTENDED_STORY(a_page_that_a_removal_has_overtaken_stays_out_of_the_cache),
-        EXTENDED_STORY(lag_is_told_and_the_edge_lags_once_most_channels_do),
-        EXTENDED_STORY(a_backlog_takes_linear_work_in_bounded_steps),
-        EXTENDED_STORY(a_message_that_ends_its_turn_is_followed_by_its_result),
-        EXTENDED_STORY(an_unused_channel_does_not_keep_a_full_link_busy),
+        STORY(a_message_a_result_and_a_small_page_pass_every_backlog),
+        STORY(a_result_does_not_overtake_the_parts_of_its_message),
+        STORY(a_page_that_a_removal_has_overtaken_stays_out_of_the_cache),
+        STORY(lag_is_told_and_the_edge_lags_once_most_channels_do),
+        STORY(a_backlog_takes_linear_work_in_bounded_steps),
+        STORY(a_message_that_ends_its_turn_is_followed_by_its_result),
+        STORY(an_unused_channel_does_not_keep_a_full_link_busy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,5 @@
 /* One end of an edge's session: how a loss shows, and frames in parts. */
 #include "cluster/edge/stream.h"
-#include "cluster/flow.h"
 #include "tests/unit/store/fixture.h"
 
 static struct edge_header send_bytes(struct edge_stream *s, size_t len)
@@ -31,7 +30,7 @@ static void bulk_data_waits_for_the_window_and_the_slack_beyond_it(void **state)
 {
     (void)state;
     struct edge_stream s = {0};
-    (void)send_bytes(&s, FLOW_MIN - 1);
+    (void)send_bytes(&s, EDGE_WINDOW_MIN - 1);
     assert_true(edge_stream_room(&s, 0));
     (void)send_bytes(&s, 1);
     assert_false(edge_stream_room(&s, 0));
