@@ -81,6 +81,12 @@ static void on_status(void *ctx, const struct client_http_result *r)
         (void)snprintf(a->why + len, sizeof a->why - len,
                        "%s%.150s: no /status there (HTTP %d); give the admin address of a peer",
                        len > 0 ? "; " : "", r->url, r->status);
+    } else if (field(r->body, "health").len == 0) {
+        a->too_old = true;
+        (void)snprintf(a->why, sizeof a->why,
+                       "%.150s runs a release that is too old for this tool; use the tool of that "
+                       "release, and see docs/upgrading.md",
+                       r->url);
     } else {
         a->answered = true;
         (void)snprintf(a->admin_url, sizeof a->admin_url, "%s", r->url);

@@ -10,7 +10,8 @@ struct ask {
     char url[CLIENT_URL_MAX + 1];       /* as the user gave it */
     char admin_url[CLIENT_URL_MAX + 1]; /* where /status answered */
     bool answered;                      /* /status did */
-    struct dun_buf status;              /* has a list of voters */
+    bool too_old;                       /* /status has no verdict, so it counts as unanswered */
+    struct dun_buf status;              /* has a list of voters, and a verdict */
     struct dun_buf readyz, info;
     int readyz_code, info_code;   /* HTTP status; 0: no response */
     char why[2 * CLIENT_WHY_MAX]; /* /status has not answered */

@@ -36,7 +36,7 @@ static uint64_t count_above(struct balance_peer *peers, uint32_t count, uint64_t
 {
     uint64_t sum = 0;
     for (struct balance_peer *p = peers; p < peers + count; p++) {
-        p->count = !p->fixed && p->clients > level ? p->clients - level : 0;
+        p->count = p->clients > level ? p->clients - level : 0;
         sum += p->count;
     }
     return sum;
@@ -124,8 +124,7 @@ enum balance_verdict balance_plan(struct balance *b, struct balance_peer *peers,
     /* The remainder of the division has to stay somewhere, so it is moved only if nothing else is. */
     uint64_t sum = count_above(peers, count, (total + count - 1) / count);
     if (sum == 0) sum = count_above(peers, count, total / count);
-    if (sum == 0) return BALANCE_FIXED;
-    DUN_ASSERT(excess > 0); /* it is no less than the sum */
+    DUN_ASSERT(sum > 0 && excess >= sum); /* uneven peers cannot all be at or below the mean */
     if (is_stuck(b, excess, count)) return BALANCE_STUCK;
     uint64_t moves = count_moves(b, excess, count) * sum / excess;
     if (moves == 0) moves = 1;

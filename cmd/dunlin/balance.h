@@ -14,7 +14,6 @@
 struct balance_peer {
     char name[DUN_NAME_MAX + 1];
     uint64_t clients;
-    bool fixed;     /* it cannot be told to move clients */
     uint64_t count; /* balance_plan() sets these two: what the round asks of this peer */
     uint32_t rate;
 };
@@ -32,9 +31,8 @@ struct balance {
 
 enum balance_verdict {
     BALANCE_EVEN,
-    BALANCE_MOVE,  /* the peers have their counts and rates */
-    BALANCE_FIXED, /* only fixed peers have too many */
-    BALANCE_STUCK  /* the moved clients do not arrive at the peers that have too few */
+    BALANCE_MOVE, /* the peers have their counts and rates */
+    BALANCE_STUCK /* the moved clients do not arrive at the peers that have too few */
 };
 
 /* Call it before each round, with the present numbers of clients. @count is at least 1. */

@@ -24,7 +24,6 @@ struct response {
 
 static const char *advice_for(int status)
 {
-    if (status == 404 || status == 405) return "ask a peer of a release after 0.2.0";
     if (status == 403) return "--reserve works only on the peer's host, with a loopback address";
     return "try again";
 }

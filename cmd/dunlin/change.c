@@ -79,10 +79,6 @@ static int explain(struct run *r, struct dun_slice error)
         (void)snprintf(r->why, sizeof r->why,
                        "%s answers HTTP 403; with api.client_ca, run this on that peer's host",
                        h->url);
-    else if (dun_slice_starts(detail, "\"the members are"))
-        (void)snprintf(r->why, sizeof r->why,
-                       "%s runs release 0.2.0, which has neither cancel nor --keep-storage",
-                       h->url);
     else if (h->status == 405 || dun_slice_is(field(error, "code"), "104"))
         (void)snprintf(r->why, sizeof r->why,
                        "%s runs a release without this command; upgrade one release at a time, as "

@@ -3,7 +3,6 @@
 #include "cmd/dunlin/cluster_notes.h"
 
 #include "cmd/dunlin/table.h"
-#include "transport/verdict/verdict.h"
 
 #include <stdio.h>
 
@@ -18,19 +17,6 @@ void cluster_names_text(struct dun_slice array, struct dun_buf *out)
         dun_buf_slice(out, dun_slice(m.value.data + 1, m.value.len - 2));
     }
     dun_buf_byte(out, 0);
-}
-
-struct dun_slice cluster_health(struct dun_slice status, struct dun_buf *scratch)
-{
-    struct dun_slice health = field(status, "health");
-    if (health.len > 0) return health;
-    struct verdict v;
-    struct json_obj o = json_obj_begin(scratch);
-    verdict_judge(status, &v);
-    verdict_write(&v, &o);
-    verdict_deinit(&v);
-    json_obj_end(&o);
-    return field(dun_buf_view(scratch), "health");
 }
 
 const char *report_state(struct dun_slice report)

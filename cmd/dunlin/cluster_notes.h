@@ -13,9 +13,7 @@ struct cluster_note {
 
 typedef void (*cluster_note_cb)(void *ctx, const struct cluster_note *note);
 
-/* Returns the member "health" of @status. An earlier release sends none, so then the tool judges,
- * and the result borrows from the empty buffer @scratch. */
-struct dun_slice cluster_health(struct dun_slice status, struct dun_buf *scratch);
+/* @health is that member of a /status. */
 void cluster_notes(struct dun_slice health, cluster_note_cb cb, void *ctx);
 /* Returns "ready", "draining", "drained" or "stopping", or NULL if the peer is unready otherwise. */
 const char *report_state(struct dun_slice report);

@@ -75,9 +75,8 @@ static void check_peers(struct doctor *d, struct dun_slice status)
 {
     struct json_member self, voter, m;
     struct json_iter it = field_items(status, "voters");
-    struct dun_buf scratch = {0};
     if (!json_find(status, "name", &self)) return;
-    struct dun_slice health = cluster_health(status, &scratch);
+    struct dun_slice health = field(status, "health");
     if (!has_finding(health, FINDING_CLOCK_SKEW)) say_small_skew(d, status);
     cluster_notes(health, say_note, d);
     while (json_next_item(&it, &voter)) {
@@ -92,7 +91,6 @@ static void check_peers(struct doctor *d, struct dun_slice status)
         if (!dun_slice_eq(m.value, self.value))
             doctor_peer(d, name, told ? report.value : voter.value);
     }
-    dun_buf_deinit(&scratch);
 }
 
 /* ---- what to ask ---- */

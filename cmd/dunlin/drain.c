@@ -69,7 +69,7 @@ static int confirm_alternative(struct mover *m, const struct drain_request *q)
             return mover_fail(m, status == EXIT_UNKNOWN ? EXIT_UNAVAILABLE : status);
         if (!copy_name(field_string(m->result, "alternative"), other.peer)) return EXIT_FINE;
         (void)send_request(m, &other);
-        if (has_state(m, "serving") || is_refusal(m, "old_release")) return EXIT_FINE;
+        if (has_state(m, "serving")) return EXIT_FINE;
         if (dun_clock_mono_ms() >= until_ms || !mover_sleep(POLL_MS))
             return give_up(
                 m, EXIT_REFUSED, other.peer,

@@ -58,7 +58,7 @@ static int explain_failure(struct mover *m, const struct client_http_result *h)
     else if (h->status == 404 || h->status == 405 ||
              field_u64(m->error, "code") == CMD_ERR_METHOD_NOT_FOUND)
         (void)snprintf(m->why, sizeof m->why,
-                       "%s cannot move clients; name a peer of a release after 0.2.0 in --server",
+                       "%s cannot move clients; name a peer of this tool's release in --server",
                        h->url);
     else if (detail.len > 0)
         (void)snprintf(m->why, sizeof m->why, "%.*s", (int)detail.len, (const char *)detail.data);

@@ -175,9 +175,7 @@ static int choose_peers(struct rebalance *r)
         bool wanted = r->names != NULL ? is_listed(r->names, name) : with_voters || is_edge(peer);
         if (!wanted || !takes_clients(peer)) continue;
         struct balance_peer *p = &r->peers[r->count++];
-        *p = (struct balance_peer){
-            .fixed =
-                dun_slice_starts(field_string(field(peer, "report"), "version"), "dunlin 0.2.")};
+        *p = (struct balance_peer){0};
         memcpy(p->name, name.data, name.len);
     }
     for (struct dun_slice rest = dun_slice_str(r->names != NULL ? r->names : ""); rest.len > 0;) {
@@ -334,10 +332,6 @@ static int run_rounds(struct rebalance *r, uint64_t moved_sum, bool *even)
                                " fewer; check that clients can reach all peers",
                                r->moved, missing);
         if (*even) return EXIT_FINE;
-        if (verdict == BALANCE_FIXED)
-            return set_failure(r, EXIT_REFUSED,
-                               "the peers with too many clients run release 0.2.0, which moves its "
-                               "clients only when it stops; upgrade them");
         if (verdict == BALANCE_STUCK)
             return set_failure(r, EXIT_REFUSED,
                                "moved clients do not reach the peers that have too few; add those "

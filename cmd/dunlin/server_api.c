@@ -11,21 +11,6 @@
 
 enum { ALL_ATTEMPTS_MS = 5000 };
 
-/* @explained: the server gave a detail, as releases before 0.3.0 do not for these errors. */
-static const char *hint_for(const struct server_api_call *call, uint64_t code, bool explained)
-{
-    if (code == CMD_ERR_UNRECOVERABLE_POSITION)
-        return explained ? ", so leave out --since"
-                         : "; the channel has another epoch now, so leave out --since";
-    if (explained) return "";
-    if (code == CMD_ERR_UNKNOWN_CHANNEL)
-        return "; is the part before ':' a namespace in the server's configuration?";
-    if (code != CMD_ERR_NOT_AVAILABLE) return "";
-    return strcmp(call->method, "history") == 0
-               ? "; the channel's namespace needs history_size and history_ttl"
-               : "; the channel's namespace needs presence: true";
-}
-
 /* Returns the exit status. */
 static int explain(const struct server_api_call *call, const struct client_http_result *r,
                    struct dun_slice error, struct dun_buf *why)
@@ -47,7 +32,8 @@ static int explain(const struct server_api_call *call, const struct client_http_
         table_safe_text(why, field_text(error, "message"));
         if (detail.len > 0) dun_buf_str(why, ": ");
         table_safe_text(why, detail);
-        dun_buf_str(why, hint_for(call, (uint64_t)field_number(error, "code"), detail.len > 0));
+        if (field_u64(error, "code") == CMD_ERR_UNRECOVERABLE_POSITION)
+            dun_buf_str(why, ", so leave out --since");
     }
     return r->status == 503 ? EXIT_UNAVAILABLE : EXIT_REFUSED;
 }

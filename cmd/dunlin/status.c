@@ -216,8 +216,7 @@ static void print_details(const struct ask *a)
     for (struct dun_slice peer; next_peer(&it, &peer);) {
         struct dun_slice who = field_text(peer, "name");
         if (strcmp(state_of(peer), "SILENT") == 0)
-            printf("silent: %.*s is alive but has sent no report; it has just started or stopped, "
-                   "or is of an older version\n",
+            printf("silent: %.*s is alive but has sent no report; it has just started or stopped\n",
                    (int)who.len, (const char *)who.data);
         print_missing(peer);
         if (dun_slice_is(field_text(field(field(peer, "report"), "kafka"), "state"), "filling"))
@@ -339,6 +338,8 @@ static struct ask *ask_until_current(const struct client_servers *servers, uint3
 static int report(struct ask *asks, uint32_t count, const struct args_server *s,
                   enum finding_level fail_on)
 {
+    for (const struct ask *a = asks; a < asks + count; a++)
+        if (a->too_old) return args_fail(EXIT_UNAVAILABLE, "status: %s", a->why);
     const struct ask *best = best_of(asks, count);
     bool whole = best != NULL && says_whole(best);
     if (s->json || s->api_key != NULL) ask_info(asks, count, s->api_key);
@@ -349,17 +350,14 @@ static int report(struct ask *asks, uint32_t count, const struct args_server *s,
             (void)args_fail(EXIT_REFUSED, "status: %s refuses this API key for /api/info (HTTP %d)",
                             a->url, a->info_code);
     }
-    struct dun_buf scratch = {0};
     struct dun_slice health = {0};
     enum finding_level worst = LEVEL_OK;
-    if (best != NULL && best->answered)
-        health = cluster_health(dun_buf_view(&best->status), &scratch);
+    if (best != NULL && best->answered) health = field(dun_buf_view(&best->status), "health");
     cluster_notes(health, raise_level, &worst);
     if (s->json)
         print_json(asks, count, whole, health);
     else
         print_text(asks, count, best, health);
-    dun_buf_deinit(&scratch);
     if (best == NULL)
         return args_fail(EXIT_UNAVAILABLE,
                          "status: no server answered. Start one (dunlin dev), or name another: "

@@ -50,10 +50,7 @@ static void write_health(const struct top_screen *s, struct dun_buf *out)
     write_field_line(s->data, "name", out);
     size_t before = out->len;
     cluster_notes(health, write_finding, out);
-    if (out->len == before) { /* all is well, or an earlier release lists no findings */
-        write_field_line(health, "reason", out);
-        write_field_line(health, "remedy", out);
-    }
+    if (out->len == before) write_field_line(health, "reason", out); /* all is well */
     if (field(s->data, "only_here").len > 0)
         dun_buf_str(out, "No voter answers this edge, so the figures lack the other edges.\n");
 }

@@ -66,15 +66,13 @@ static int forget(const struct client_servers *servers, const struct args_server
 static int print_list(const struct ask *a, bool json)
 {
     struct dun_slice status = dun_buf_view(&a->status);
-    struct json_member cluster, voter, name;
+    struct json_member voter, name;
     struct json_iter it = field_items(status, "voters");
-    if (json && json_find(status, "cluster", &cluster)) {
-        printf("%.*s\n", (int)cluster.value.len, (const char *)cluster.value.data);
+    if (json) {
+        struct dun_slice cluster = field(status, "cluster");
+        printf("%.*s\n", (int)cluster.len, (const char *)cluster.data);
         return EXIT_FINE;
     }
-    if (json)
-        return args_fail(EXIT_REFUSED, "voters: %s runs an older version; use dunlin status --json",
-                         a->url);
     bool any = false;
     for (; json_next_item(&it, &voter); any = true)
         if (json_find(voter.value, "name", &name) && name.type == JSON_STRING)

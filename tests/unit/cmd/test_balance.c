@@ -103,25 +103,11 @@ static void moves_that_do_not_help_end(void **state)
     }
 }
 
-static void a_fixed_peer_is_asked_for_nothing(void **state)
-{
-    (void)state;
-    struct balance_peer peers[] = {{.clients = 90, .fixed = true}, {.clients = 60}, {.clients = 0}};
-    struct balance b = {.rate = 100, .tolerance = 5};
-    assert_int_equal(balance_plan(&b, peers, 3), BALANCE_MOVE);
-    assert_int_equal(peers[0].count, 0);
-    assert_int_equal(peers[1].count, 10);
-    peers[1].clients = 50;
-    peers[2].clients = 10;
-    assert_int_equal(balance_plan(&b, peers, 3), BALANCE_FIXED);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_peers_get_their_share),
         cmocka_unit_test(moves_that_do_not_help_end),
-        cmocka_unit_test(a_fixed_peer_is_asked_for_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
