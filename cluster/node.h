@@ -330,7 +330,6 @@ bool node_meta_is_edge(struct dun_slice meta);    /* as its edge_status.cached *
 bool node_meta_is_ready(struct dun_slice meta);   /* as its node_status.ready */
 bool node_meta_is_drained(struct dun_slice meta);
 bool node_meta_is_stopping(struct dun_slice meta);
-bool node_meta_is_new_release(struct dun_slice meta); /* it runs a release after 0.2.0 */
 /* The edges of this voter; if @channel is not empty, those that have it open, and those that
  * may because they are resuming. Returns their number, at most @max. */
 uint32_t node_edges(const struct node *n, struct dun_slice channel, struct edge_attached *out,

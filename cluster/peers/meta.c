@@ -195,9 +195,3 @@ bool node_meta_is_stopping(struct dun_slice meta)
     struct meta m;
     return meta_read(meta, &m) && m.state.stopping;
 }
-
-bool node_meta_is_new_release(struct dun_slice meta)
-{
-    struct meta m;
-    return meta_read(meta, &m) && (m.state.features & WIRE_CLUSTER_ID) != 0;
-}

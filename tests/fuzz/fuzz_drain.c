@@ -29,8 +29,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct dun_buf b = {0};
     struct session s;
     fx_init(f, true, 1 << 20);
-    f->members[0] = (struct hub_member){
-        .name = "n2", .state = SWIM_ALIVE, .voter = true, .ready = true, .new_release = true};
+    f->members[0] =
+        (struct hub_member){.name = "n2", .state = SWIM_ALIVE, .voter = true, .ready = true};
     f->member_count = 1;
     f->hub.ops.drain = check_order;
     f->hub.worker = 0;

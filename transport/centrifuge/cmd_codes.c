@@ -63,7 +63,7 @@ enum cmd_error cmd_error_of(dun_err e)
     if (e == DUN_E_FULL || e == DUN_E_STATE_FULL) return CMD_ERR_LIMIT_EXCEEDED;
     if (e == DUN_E_OVERLOADED) return CMD_ERR_TOO_MANY_REQUESTS;
     if (e == DUN_E_TOO_BIG || e == DUN_E_MALFORMED || e == DUN_E_NAME) return CMD_ERR_BAD_REQUEST;
-    if (e == DUN_E_UNKNOWN || e == DUN_E_VERSION) return CMD_ERR_NOT_AVAILABLE;
+    if (e == DUN_E_UNKNOWN) return CMD_ERR_NOT_AVAILABLE;
     if (e == DUN_E_DENIED) return CMD_ERR_PERMISSION_DENIED;
     if (e == DUN_E_GONE) return CMD_ERR_UNRECOVERABLE_POSITION;
     if (e == DUN_E_TIMEOUT) return CMD_ERR_OUTCOME_UNKNOWN;

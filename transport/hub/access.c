@@ -62,12 +62,8 @@ dun_err access_check_name(const struct hub *h, const struct access_request *q,
     if (kind > PATTERN_VALID || (kind == PATTERN_VALID && q->right != RIGHTS_SUBSCRIBE))
         return DUN_E_NAME;
     if (kind == PATTERN_VALID && !ns->allow_wildcards) return DUN_E_CONFIG;
-    if (!hub_namespace_is_tree(ns))
-        return kind == PATTERN_VALID ? h->ops.feeds->layout(h->ops.feeds->ctx, q->channel, NULL)
-                                     : DUN_OK;
-    /* A peer that is starting does not know yet, and refuses for that reason. */
-    bool upgraded = h->ops.upgraded == NULL || h->ops.upgraded(h->ops.ctx);
-    return upgraded || !h->serving ? DUN_OK : DUN_E_VERSION;
+    if (kind != PATTERN_VALID || hub_namespace_is_tree(ns)) return DUN_OK;
+    return h->ops.feeds->layout(h->ops.feeds->ctx, q->channel, NULL);
 }
 
 static dun_err check_subscribe(const struct hub *h, const struct access_request *q,

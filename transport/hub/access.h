@@ -55,7 +55,6 @@ static inline bool access_name_ok(struct dun_slice channel)
  *   DUN_E_UNKNOWN    no namespace has the channel
  *   DUN_E_NAME       it is no valid name in its tree, or a pattern where only a channel will do
  *   DUN_E_CONFIG     it is a pattern, and the namespace allows no wildcards
- *   DUN_E_VERSION    it is in a tree, and the cluster is not upgraded
  *   DUN_E_MALFORMED  the namespace allows no filter
  *   DUN_E_CONFLICT   the client is subscribed already
  *   DUN_E_FULL       it has all the subscriptions that it may have
@@ -69,7 +68,7 @@ dun_err access_decide(const struct hub *h, const struct access_request *q,
                       struct access_grant *out) DUN_MUST_USE;
 
 /* Only the checks of the name, for a reader that needs no rights. @ns is the channel's namespace.
- * Errors: DUN_E_NAME, DUN_E_CONFIG and DUN_E_VERSION, as above. */
+ * Errors: DUN_E_NAME and DUN_E_CONFIG, as above. */
 dun_err access_check_name(const struct hub *h, const struct access_request *q,
                           const struct hub_namespace *ns) DUN_MUST_USE;
 

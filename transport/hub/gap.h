@@ -14,7 +14,7 @@
  *   unknown_position  no peer gave out this position: it is malformed, or beyond the newest message
  *   unreadable        the source of the channel has a message that cannot be delivered; or its
  *                     payload is not JSON, and the client's protocol carries nothing else
- *   over_limit        only from older peers: reading them from the source would take too much
+ *   over_limit        never given; it stays because it is a label of a metric, and a slot in reports
  *   not_allowed       the subscription is not recoverable, so the client may not have them
  * Only a log that is known to be current gives epoch_changed or unknown_position. */
 #define HUB_GAP_MAP(X)                              \

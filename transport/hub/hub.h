@@ -89,8 +89,6 @@ struct hub_ops {
     bool (*readable)(void *ctx);
     /* May the log of a replicated group lack what was committed a moment ago? NULL: never. */
     bool (*lags)(void *ctx, uint32_t group);
-    /* Has the cluster been upgraded, so that all its peers know trees? NULL: it has. */
-    bool (*upgraded)(void *ctx);
     /* Begins a change of voters, and fills in its result at once.
      * Errors: DUN_E_UNREADY; DUN_E_TIMEOUT if an edge's voter has not responded. */
     dun_err (*change_voters)(void *ctx, struct hub_change *c);

@@ -48,7 +48,6 @@ struct hub_tree hub_member_tree(const struct hub_member *members, uint32_t count
         if (m->lingers_until_ms > tree.lingers_until_ms)
             tree.lingers_until_ms = m->lingers_until_ms;
         if (!hub_member_live(m)) continue;
-        tree.old_peers += !m->new_release;
         if (m->edge) {
             tree.edges++;
             if (m->ready) tree.ready_sum += dun_name_hash(m->name);

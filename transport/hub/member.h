@@ -12,7 +12,6 @@ struct hub_member {
     bool voter, learner, edge; /* at most one; none: it serves no clients of this cluster */
     bool ready;                /* false also if it does not say */
     bool drained, stopping;    /* with either, it wants no clients */
-    bool new_release;          /* it runs a release after 0.2.0 */
     uint32_t restarts;         /* how many earlier boots of it this peer has known */
     /* It has died or become unready, but may keep its clients until this monotonic time; or 0. */
     uint64_t lingers_until_ms;
@@ -25,7 +24,6 @@ struct hub_tree {
     uint32_t replicas;         /* live voters and learners */
     uint32_t edges;            /* live edges */
     uint64_t ready_sum;        /* of dun_name_hash(), over the live edges that are ready */
-    uint32_t old_peers;        /* live peers of release 0.2.0 */
     uint64_t lingers_until_ms; /* the latest of all members */
     uint16_t replica_at[DUN_REPLICAS_MAX]; /* indexes of the replicas among the members */
 };

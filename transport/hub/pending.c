@@ -183,7 +183,7 @@ static void count_publish(struct hub *h, const struct pending *p, const struct n
     counter_time(&h->counters, COUNTER_COMMIT, h->now_us - p->begun_us);
     if (p->heard && !r->duplicate && h->timed_count < HUB_TIMED_MAX)
         h->timed_us[h->timed_count++] = p->begun_us;
-    if (p->from_client && (r->created || r->seq == 1) && !r->duplicate) quota_begun(h, p->s, p->ns);
+    if (p->from_client && r->created && !r->duplicate) quota_begun(h, p->s, p->ns);
 }
 
 static void answer(struct hub *h, uint32_t index, const struct node_reply *reply)

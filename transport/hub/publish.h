@@ -18,7 +18,6 @@ struct publish_request {
 /* Errors, in the order of the checks; there will be no result then:
  *   DUN_E_UNKNOWN     no namespace has the channel
  *   DUN_E_NAME        it is a pattern, or no valid name in its tree
- *   DUN_E_VERSION     it is in a tree, and the cluster is not upgraded
  *   DUN_E_DENIED      not permitted
  *   DUN_E_OVERLOADED  the client has too many commands in flight
  *   DUN_E_UNREADY     this peer does not serve clients

@@ -1,10 +1,10 @@
 /* transport/hub/quota.c: limits how many channels clients create a minute.
  * Why: a channel takes memory at every peer, and a new name costs its client nothing. One client
  * created 60,000 in half a second, and their messages pushed out the history of all other channels.
- * How: the answer to a publish says whether it created one; from a voter of release 0.2.0, its
- * seq 1 says so. Only when a limit is reached do we look up whether the channel exists; if it does,
- * the client may still publish to it. Publishes in flight count as new channels, so a client cannot
- * exceed its limit with one burst. The server API is not limited: it is for the operator.
+ * How: the answer to a publish says whether it created one. Only when a limit is reached do we look
+ * up whether the channel exists; if it does, the client may still publish to it. Publishes in flight
+ * count as new channels, so a client cannot exceed its limit with one burst. The server API is not
+ * limited: it is for the operator.
  * An edge may not know whether the channel exists. Then the publish waits for its voter's word. */
 #include "transport/hub/quota.h"
 

@@ -172,7 +172,7 @@ static void route(struct tree *t, const struct message *m)
     } else if (m->from_edge) {
         wrap_and_send(t, m, t->ops.to_replicas, m->to);
     } else {
-        t->ops.to_replicas(t->ops.ctx, m->to, m->bytes); /* as releases without edges read it */
+        t->ops.to_replicas(t->ops.ctx, m->to, m->bytes); /* the link names the sender */
     }
     if (m->to == NULL) deliver(t, m);
 }

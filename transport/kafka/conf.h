@@ -25,7 +25,7 @@ rd_kafka_conf_t *conf_create(const struct kafka_options *o, char *why, size_t wh
 /* Checks one setting by itself. false: as conf_create(). */
 bool conf_check(const struct kafka_setting *s, char *why, size_t why_size) DUN_MUST_USE;
 /* Why a setting has no effect, and what to do; NULL: it is obeyed. conf_check() accepts such a
- * setting, because files of release 0.2.0 may have it. */
+ * setting, so that an existing file that has it keeps working. */
 const char *conf_ignored_why(const char *name);
 /* Do the two names mean the same setting? */
 bool conf_is_same(const char *a, const char *b);

@@ -401,7 +401,6 @@ void core_report_look(struct core_report *r, const struct node *node, bool stopp
     atomic_store(&l->seeds_wanted,
                  !n.ready || (!n.edge.cached && swim_seeds_wanted(node_swim(node))));
     if (swim_count(node_swim(node)) > 1) atomic_store(&l->joined, true);
-    atomic_store(&l->upgraded, !dun_id_is_none(n.identity.id));
     tell_lagging(l, &n);
     core_edge_look(l, &n);
     if (!stopping) log_status(r, &n, was == NODE_SERVES);

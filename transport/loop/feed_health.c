@@ -21,14 +21,11 @@ static bool find_reading(struct dun_slice feed, struct hub_reading *out)
 /* @report: what another peer says of itself; see status_write_report(). */
 static bool is_better(struct dun_slice report, const char *feeds, struct hub_reading mine)
 {
-    struct json_member ready, feed, m;
+    struct json_member ready, feed;
     struct hub_reading theirs;
     if (report.len == 0 || !json_find(report, "ready", &ready) ||
         !dun_slice_is(ready.value, "true") || !json_find(report, feeds, &feed))
         return false;
-    if (!json_find(feed.value, "reading", &m)) /* an older peer */
-        return mine.logs == 0 && json_find(feed.value, "state", &m) &&
-               dun_slice_is(m.value, "\"ok\"");
     return find_reading(feed.value, &theirs) && theirs.logs > mine.logs &&
            theirs.failing < mine.failing;
 }

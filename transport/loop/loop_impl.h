@@ -47,7 +47,6 @@ struct loop {
     /* While the data directory is being read: when that last made progress. 0 at other times. */
     _Atomic uint64_t loading_ms;
     atomic_bool readable; /* the logs may be shown; changed before anything makes them unfit */
-    atomic_bool upgraded; /* the cluster has an id */
     _Atomic enum node_service service;   /* as the workers were told last */
     atomic_bool joined;                  /* another peer was seen */
     atomic_bool lagging[DUN_GROUPS_MAX]; /* as node_status.lagging, a moment ago */

@@ -30,7 +30,6 @@ static void describe(const struct swim_member *m, const struct voter_names *vote
     out->ready = node_meta_is_ready(m->meta);
     out->drained = node_meta_is_drained(m->meta);
     out->stopping = node_meta_is_stopping(m->meta);
-    out->new_release = node_meta_is_new_release(m->meta);
     out->boot = m->boot;
     out->namespaces = node_meta_namespaces(m->meta);
 }

@@ -31,11 +31,6 @@ static bool ops_readable(void *ctx)
     return atomic_load(&((struct worker_ops *)ctx)->l->readable);
 }
 
-static bool ops_upgraded(void *ctx)
-{
-    return atomic_load(&((struct worker_ops *)ctx)->l->upgraded);
-}
-
 static bool ops_lags(void *ctx, uint32_t group)
 {
     return atomic_load(&((struct worker_ops *)ctx)->l->lagging[group]);
@@ -187,7 +182,6 @@ struct hub_ops worker_ops(struct worker_ops *o)
                             .submit = ops_submit,
                             .readable = ops_readable,
                             .lags = ops_lags,
-                            .upgraded = ops_upgraded,
                             .edge = ops_edge,
                             .budget = &o->l->edge.budget,
                             .feeds = o->l->config.feeds,

@@ -421,7 +421,7 @@ static void open_windows(struct hub *h)
     close_windows(h);
     for (uint32_t i = 0; i < st.tree.replicas; i++) {
         const struct hub_member *m = &st.members[st.tree.replica_at[i]];
-        if (m->new_release && strcmp(m->name, h->options->name) != 0)
+        if (strcmp(m->name, h->options->name) != 0)
             window_open(h, &all->windows[all->window_count++], m->name);
     }
 }

@@ -21,7 +21,7 @@ enum census_kind {
     CENSUS_MEMBER,   /* a client is in a channel with joins and leaves */
     CENSUS_OCCUPIED, /* a channel has subscribers at this worker */
     CENSUS_CLIENT,   /* a client is connected */
-    CENSUS_USER      /* the same for the directory, with other fields; release 0.2.0 skips it */
+    CENSUS_USER      /* the same for the directory, with other fields */
 };
 
 struct census_fact;

@@ -6,10 +6,7 @@
 
 #include <stdio.h>
 
-enum {
-    SOURCES_MIN = 8,      /* that a gather is charged for: peers may join meanwhile */
-    OLD_ROW_OVERHEAD = 64 /* what workers of release 0.2.0 count */
-};
+enum { SOURCES_MIN = 8 /* that a gather is charged for: peers may join meanwhile */ };
 
 struct source { /* one peer */
     struct dun_map_node node;
@@ -40,7 +37,6 @@ struct gather *gather_create(enum query_kind kind, const struct hub_status *st, 
     g->kind = kind;
     g->began_ms = g->asked_ms = now_ms;
     g->reserved = gather_size(st);
-    g->row_overhead = st->tree.old_peers > 0 ? OLD_ROW_OVERHEAD : query_row_overhead(kind);
     return g;
 }
 
@@ -216,7 +212,7 @@ void gather_append(struct gather *g, struct dun_slice rows)
 static void merge_channels(struct gather *g)
 {
     uint32_t count = row_merge_channels(&g->rows);
-    g->merged_size = g->rows_size = g->rows.len + g->row_overhead * count;
+    g->merged_size = g->rows_size = g->rows.len + query_row_overhead(g->kind) * count;
 }
 
 static void add_rows(struct gather *g, const struct query_part *part)
@@ -226,7 +222,7 @@ static void add_rows(struct gather *g, const struct query_part *part)
         return;
     }
     gather_append(g, part->rows);
-    g->rows_size += part->rows.len + g->row_overhead * part->client_count;
+    g->rows_size += part->rows.len + query_row_overhead(g->kind) * part->client_count;
     if (g->kind == QUERY_CHANNELS && g->rows_size > QUERY_LIST_MAX) {
         /* Near the limit, merging after every part would take too long. */
         if (g->rows_size - g->merged_size < QUERY_LIST_MAX / 4) return;

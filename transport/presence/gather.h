@@ -29,7 +29,6 @@ struct gather {
     struct dun_buf rows;   /* at an edge: its voter's result so far */
     size_t rows_size;      /* what they take in a reply, at least */
     size_t merged_size;    /* rows_size after equal channels were last merged */
-    size_t row_overhead;   /* see query_row_overhead() */
     size_t users_bytes;    /* of the sources */
     struct distinct users; /* for STATS */
     uint64_t clients;

@@ -21,7 +21,7 @@ enum query_kind {
 };
 
 /* A sample is a list whose work and length do not grow with the number of channels or clients. It
- * counts the rows that it leaves out. Release 0.2.0 ignores these queries, so they end as partial. */
+ * counts the rows that it leaves out. */
 static inline bool query_is_sample(enum query_kind kind)
 {
     return kind == QUERY_SOME_CHANNELS || kind == QUERY_SOME_CLIENTS;

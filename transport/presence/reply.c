@@ -32,7 +32,6 @@ struct queue {
     struct dun_list_node in_turns;
     struct dun_list unsent, in_flight, turns;
     struct window window;
-    bool echoes; /* false for release 0.2.0, whose window always stays empty */
     size_t bytes;
     uint32_t messages; /* sent so far; wraps */
 };
@@ -85,7 +84,6 @@ static struct queue *queue_for(struct hub *h, const struct hub_member *to)
         DUN_ITEM(dun_map_find(&all->by_peer, hash, is_for_peer, to->name), struct queue, node);
     if (q != NULL) return q;
     q = dun_calloc(1, sizeof *q);
-    q->echoes = to->new_release;
     window_open(h, &q->window, to->name);
     dun_map_insert(&all->by_peer, &q->node, hash);
     dun_list_append(&all->turns, &q->in_turns);
@@ -106,7 +104,7 @@ static size_t send_message(struct hub *h, const char *to, struct dun_slice head,
     return head.len + tail.len;
 }
 
-/* NULL: the reply needs no queue. A voter of release 0.2.0 gets all at once, as it expects. */
+/* NULL: the reply needs no queue. */
 static const struct hub_member *find_receiver(const struct hub *h, const char *name,
                                               struct mp_reader tails)
 {
@@ -114,8 +112,7 @@ static const struct hub_member *find_receiver(const struct hub *h, const char *n
     (void)mp_read_bytes(&tails, DUN_PACKET_SOFT_MAX);
     if (mp_at_end(&tails) || strcmp(name, h->options->name) == 0) return NULL;
     h->ops.status(h->ops.ctx, &st);
-    const struct hub_member *m = hub_member_find(st.members, st.member_count, dun_slice_str(name));
-    return m != NULL && (m->new_release || m->edge) ? m : NULL;
+    return hub_member_find(st.members, st.member_count, dun_slice_str(name));
 }
 
 void reply_send(struct hub *h, const char *to, uint64_t id, struct dun_slice head,
@@ -162,13 +159,13 @@ static bool send_next(struct hub *h, struct queue *q)
     if (r == NULL || !window_has_room(&q->window)) return false;
     size_t bytes = send_message(h, q->window.peer, dun_slice(r->head, r->head_len), &r->rest);
     q->messages++;
-    if (q->echoes) window_add(h, &q->window, bytes);
+    window_add(h, &q->window, bytes);
     dun_list_remove(&r->in_turns);
     if (!mp_at_end(&r->rest)) {
         dun_list_append(&q->turns, &r->in_turns);
         return true;
     }
-    if (q->echoes) window_probe(h, &q->window);
+    window_probe(h, &q->window);
     r->end = q->window.sent;
     dun_list_remove(&r->in_age);
     dun_list_append(&q->in_flight, &r->in_age);

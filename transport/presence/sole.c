@@ -10,7 +10,7 @@ enum {
     /* Clocks that are closer than this are left alone, because the delay of a message would make
      * good ones worse. */
     SKEW_MS = 250,
-    LOOK_MS = 20,           /* between two looks at the releases of the peers */
+    LOOK_MS = 20,           /* between two looks at the membership */
     CONNECTION_LIMIT = 3504 /* the close code */
 };
 
@@ -159,8 +159,8 @@ static bool edges_need_announcements(struct hub *h)
         struct hub_status st;
         h->ops.status(h->ops.ctx, &st);
         all->looked_ms = h->now_ms;
-        all->relays = (st.tree.old_peers > 0 || !h->options->single_connection) &&
-                      st.tree.edges > 0 && !hub_uses_voter(&st.node.edge, h->options->name);
+        all->relays = !h->options->single_connection && st.tree.edges > 0 &&
+                      !hub_uses_voter(&st.node.edge, h->options->name);
     }
     return all->relays || presence_of(h)->directory.incomplete;
 }

@@ -6,8 +6,8 @@
  * (2) The times come from a clock that follows the most advanced wall clock of the cluster. So a
  *     wrong clock can only change the order of connections that begin within a moment.
  * (3) A new connection is also announced to its own peer and to the voters, by BUS_SOLE. A voter
- *     passes that on to all its edges only while the directory cannot know every connection: beside
- *     a peer of release 0.2.0, when only the edges have the option, or when it is full. */
+ *     passes that on to all its edges only while the directory cannot know every connection:
+ *     when only the edges have the option, or when it is full. */
 #ifndef DUN_TRANSPORT_PRESENCE_SOLE_H
 #define DUN_TRANSPORT_PRESENCE_SOLE_H
 

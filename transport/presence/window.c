@@ -10,7 +10,7 @@ enum {
     PROBES = 8,               /* in one window */
     BYTES_MIN = 16 << 10,     /* of a window, and its first size */
     PEER_BYTES_MAX = 8 << 20, /* the windows of all workers: half of the queue before a link */
-    BYTES_MAX = 1 << 20,      /* a voter of release 0.2.0 queues no more for an edge */
+    BYTES_MAX = 1 << 20,      /* of a window, unless the workers' share is less */
     SLACK_MS = 100,           /* for peers that are busy */
     SPAN_MS_MAX = 1000        /* longer than any round trip */
 };

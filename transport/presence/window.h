@@ -5,8 +5,7 @@
  * BUS_ECHO. The bus keeps the order, so everything before that probe has arrived or is lost.
  * (1) What is in flight is about what arrives in two round trips, and at most in a second.
  *     That is enough for a window to grow, and it is all that a command waits for.
- * (2) A lost probe is repeated at the next tick.
- * Release 0.2.0 returns no probes; see hub_member.new_release. */
+ * (2) A lost probe is repeated at the next tick. */
 #ifndef DUN_TRANSPORT_PRESENCE_WINDOW_H
 #define DUN_TRANSPORT_PRESENCE_WINDOW_H
 

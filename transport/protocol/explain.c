@@ -82,7 +82,6 @@ const char *explain_pattern_refusal(const struct hub *h, struct dun_slice channe
     if (e == DUN_E_NAME)
         return right == RIGHTS_PUBLISH ? "a publish needs the name of one channel, without + or #"
                                        : "a pattern has no history or presence; name one channel";
-    if (e == DUN_E_VERSION) return "trees need an upgraded cluster; run dunlin cluster upgrade";
     if (kind != PATTERN_VALID) return NULL;
     if (e == DUN_E_CONFIG) return "the pattern's namespace has allow_wildcards: false";
     if (e == DUN_E_DENIED)
@@ -106,8 +105,6 @@ const char *explain_publish_error(dun_err e)
     if (e == DUN_E_STATE_FULL)
         return "the last values fill store.state_memory; raise it, or delete "
                "values with history_remove";
-    if (e == DUN_E_VERSION)
-        return "last_value and trees need an upgraded cluster; run dunlin cluster upgrade";
     if (e == DUN_E_NAME) return "a publish needs the name of one channel, without + or #";
     if (e == DUN_E_TOO_BIG) return "the message is over a size limit of the server or of Kafka";
     if (e == DUN_E_MALFORMED) return PROTO_NO_JSON_TEXT;

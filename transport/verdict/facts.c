@@ -54,17 +54,13 @@ static const struct row report_rows[] = {VALUE(ready),
                                          VALUE(certificate_left_s)};
 
 struct document {
-    struct dun_slice name, voters, others, cluster, loading, skew_ms, skew_peer, history_kept_s;
+    struct dun_slice name, voters, others, cluster, loading;
 };
 
-static const struct row document_rows[] = {ROW(document, "name", name, true),
-                                           ROW(document, "voters", voters, false),
-                                           ROW(document, "others", others, false),
-                                           ROW(document, "cluster", cluster, false),
-                                           ROW(document, "loading", loading, true),
-                                           ROW(document, "skew_ms", skew_ms, false),
-                                           ROW(document, "skew_peer", skew_peer, true),
-                                           ROW(document, "history_kept_s", history_kept_s, false)};
+static const struct row document_rows[] = {
+    ROW(document, "name", name, true), ROW(document, "voters", voters, false),
+    ROW(document, "others", others, false), ROW(document, "cluster", cluster, false),
+    ROW(document, "loading", loading, true)};
 
 /* Unlike json_obj_read(), this leaves strings escaped, and goes on after a member of the wrong type. */
 static void read_rows(struct dun_slice object, const struct row *rows, size_t count, void *out)
@@ -118,12 +114,7 @@ void facts_init(struct facts *f, struct dun_slice status)
         p->is_voter = i < f->voter_count;
         p->is_other = !p->is_voter && !is_self;
         if (p->is_voter) dun_buf_printf(&f->names, "%s%.*s", i == 0 ? "" : ",", TEXT(p->name));
-        if (!is_self) continue;
-        f->self = p;
-        /* Release 0.2.0 has these only here, and not in its report. */
-        if (p->skew_ms.len == 0) p->skew_ms = d.skew_ms;
-        if (p->skew_peer.len == 0) p->skew_peer = d.skew_peer;
-        if (p->history_kept_s.len == 0) p->history_kept_s = d.history_kept_s;
+        if (is_self) f->self = p;
     }
     if (f->self == NULL || !f->self->is_edge) return;
     const struct peer_facts *voter = facts_voter(f, field_string(f->self->edge, "voter"));

@@ -2,7 +2,6 @@
  * Why: the dashboard, `dunlin status`, `top`, `doctor`, the metrics and the alerts must agree, so
  * they only show this result.
  * (1) The verdict depends on nothing but a /status document: the membership and the peers' reports.
- *     So the tool can judge for a peer of an earlier release, which sends no verdict.
  * (2) What a report does not say is no finding.
  * (3) The work is linear in the document, and the result does not grow with the number of edges. */
 #ifndef DUN_TRANSPORT_VERDICT_VERDICT_H

@@ -210,6 +210,7 @@ static inline void fx_commit(struct fx *f)
         struct node_reply reply = {.cookie = f->cookies[i],
                                    .err = r.err,
                                    .duplicate = r.duplicate,
+                                   .created = r.created,
                                    .seq = r.seq == STORE_SEQ_SKIPPED ? 0 : r.seq,
                                    .epoch = r.epoch};
         hub_replied(&f->hub, &reply);

@@ -9,7 +9,7 @@ enum { FIGURES_BUCKETS = COUNTER_BOUNDS + 1 };
 
 /* Totals count from the start of the peer's process. */
 struct figures {
-    uint64_t at_ms; /* by the peer's monotonic clock; 0: its release sends no figures */
+    uint64_t at_ms; /* by the peer's monotonic clock; 0: there is no report */
     uint64_t published, delivered;
     /* By enum hub_gap. The first is the recoveries without a gap. */
     uint64_t gaps[COUNTER_SLOTS_BY_GAP];

@@ -99,18 +99,6 @@ static void write_symptoms(struct json_obj *o, const struct hub_status *st)
     json_obj_text(o, "tree", dun_slice_str(st->store.tree));
 }
 
-/* Returns a namespace that refuses publishes until the cluster is upgraded, or NULL. */
-static const struct hub_namespace *namespace_awaiting_upgrade(const struct hub *h,
-                                                              const struct node_status *n)
-{
-    const struct hub_options *o = h->options;
-    for (uint32_t i = 0; i < o->namespace_count && dun_id_is_none(n->identity.id); i++) {
-        const struct hub_namespace *ns = &o->namespaces[i];
-        if (hub_namespace_is_tree(ns) || hub_namespace_has_values(ns)) return ns;
-    }
-    return NULL;
-}
-
 static void write_progress(struct json_obj *parent, const struct change_progress *p)
 {
     if (p->to.count == 0) return;
@@ -178,8 +166,6 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     json_obj_bool(&o, "reload_refused", st->reload_refused);
     json_obj_bool(&o, "renewal_failed", st->renewal_failed);
     json_obj_bool(&o, "restart_needed", st->restart_needed);
-    const struct hub_namespace *waiting = namespace_awaiting_upgrade(h, n);
-    if (waiting != NULL) json_obj_str(&o, "awaits_upgrade", waiting->store.name);
     json_obj_u64(&o, "stop_reserved_s", st->stop_reserved_s);
     json_obj_bool(&o, "drained", st->drain.drained);
     json_obj_u64(&o, "clients_moved", st->drain.moved);

@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 enum {
-    REPLY_MS = 1500, /* longer than the time between two periodic reports */
+    REPLY_MS = 1500,
     RESERVE_S_MAX = 3600,
     POLLS_S_MAX = 50 /* the route needs no key, and each poll causes traffic between the peers */
 };
@@ -24,9 +24,6 @@ struct stop_poll {
     uint64_t reserve_ms; /* how long a yes holds; 0: it reserves nothing */
     struct stop_facts facts;
     uint32_t awaited; /* a bit for each index of facts.peers */
-    uint32_t old;     /* likewise, for the peers of release 0.2.0 */
-    /* For each old peer, its last report before the question, if there was one. */
-    struct dun_buf earlier[STOP_PEERS_MAX];
 };
 
 static struct stop_polls *polls_of(const struct hub *h)
@@ -134,8 +131,6 @@ static void destroy_poll(struct proto_http_call *call)
     struct stop_poll *poll = DUN_CONTAINER(call, struct stop_poll, http);
     dun_list_remove(&poll->node);
     if (poll->reserve_ms != 0) show_reservation(poll->session->hub);
-    for (uint32_t i = 0; i < poll->facts.count; i++)
-        dun_buf_deinit(&poll->earlier[i]);
     dun_free(poll);
 }
 
@@ -195,24 +190,11 @@ void stop_poll_listen(struct hub *h)
     bus_listen(h, BUS_STOP_REPLY, on_reply);
 }
 
-static void take_periodic_reports(struct hub *h, struct stop_poll *poll)
-{
-    for (uint32_t i = 0; i < poll->facts.count; i++) {
-        if ((poll->old >> i & 1) == 0) continue;
-        struct dun_buf *now = session_buffer_empty(&h->body);
-        h->ops.report(h->ops.ctx, poll->facts.peers[i].name, now);
-        if (now->len != 0 && !dun_slice_eq(dun_buf_view(now), dun_buf_view(&poll->earlier[i])))
-            take_report(poll, i, dun_buf_view(now));
-    }
-}
-
 void stop_poll_tick(struct hub *h)
 {
     polls_of(h)->begun = 0;
-    DUN_LIST_EACH_SAFE (poll, &polls_of(h)->waiting, struct stop_poll, node) {
-        take_periodic_reports(h, poll);
+    DUN_LIST_EACH_SAFE (poll, &polls_of(h)->waiting, struct stop_poll, node)
         finish_if_due(poll);
-    }
 }
 
 /* ---- the request ---- */
@@ -231,11 +213,6 @@ static void ask_peer(struct stop_poll *poll, const struct hub_status *st, const 
     if (index == 0) poll->facts.known = p->voter || m != NULL;
     if (p->down || strcmp(name, h->options->name) == 0) return;
     poll->awaited |= 1U << index;
-    if (!m->new_release) {
-        poll->old |= 1U << index;
-        h->ops.report(h->ops.ctx, name, &poll->earlier[index]);
-        return;
-    }
     struct dun_buf b = {0};
     bus_begin(&b, BUS_STOP_ASK);
     mp_write_uint(&b, poll->id);

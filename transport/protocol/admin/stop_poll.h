@@ -1,6 +1,5 @@
 /* transport/protocol/admin/stop_poll.h: /can-stop. Asks the peers concerned for a fresh report,
  * and responds with the verdict of can_stop.h.
- * A peer of release 0.2.0 cannot be asked, so its next periodic report counts as its reply.
  * Two peers that ask at the same moment would both get a yes, so a peer can reserve its stop:
  * (1) Its report shows the reservation before it asks the others. So of two that ask at once, at
  *     least one sees the other, and gets a no.

@@ -259,9 +259,6 @@ static const char *forward_call(struct session *s, const struct request *q, stru
         return NULL;
     }
     if (m == NULL) return "unknown_peer: no running peer has this name; dunlin status lists them";
-    if (!m->new_release)
-        return "old_release: that peer runs release 0.2.0, which moves its clients only when it "
-               "stops";
     call->forwarded.id = dun_prng_next(&h->prng);
     call->forwarded.session = s;
     call->forwarded.sent_ms = h->now_ms;

@@ -342,7 +342,7 @@ static void on_publish(struct session *s, const struct cmd *c)
     } else if (e == DUN_E_UNKNOWN && hub_ns(s->hub, q->channel) != NULL) {
         /* The channel is known, but its Kafka topic is missing. */
         centrifuge_conn_fail(s, c->id, CMD_ERR_NOT_AVAILABLE);
-    } else if (e == DUN_E_NAME || e == DUN_E_VERSION) {
+    } else if (e == DUN_E_NAME) {
         centrifuge_conn_refuse(s, c->id, q->channel, RIGHTS_PUBLISH, e);
     } else if (e != DUN_OK) {
         centrifuge_conn_fail(s, c->id, convert_error(e));
@@ -354,7 +354,7 @@ void centrifuge_cmd_replied(struct session *s, uint32_t id, const struct node_re
 {
     if (r->err == DUN_OK) {
         centrifuge_conn_reply(s, &(struct cmd_result){.id = id, .type = CMD_PUBLISH});
-    } else if (r->err == DUN_E_STATE_FULL || r->err == DUN_E_VERSION) {
+    } else if (r->err == DUN_E_STATE_FULL) {
         centrifuge_conn_reply(s, &(struct cmd_result){.id = id,
                                                       .error = cmd_error_of(r->err),
                                                       .error_text = explain_publish_error(r->err)});

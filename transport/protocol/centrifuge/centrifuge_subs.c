@@ -200,7 +200,7 @@ static enum cmd_error create(struct session *s, const struct grants *g)
         while (sub_first(s) != NULL)
             sub_destroy(sub_first(s));
         if (e == DUN_E_OVERLOADED) return CMD_ERR_TOO_MANY_REQUESTS;
-        if (e == DUN_E_DENIED || e == DUN_E_CONFIG || e == DUN_E_VERSION) return convert_error(e);
+        if (e == DUN_E_DENIED || e == DUN_E_CONFIG) return convert_error(e);
         return e == DUN_E_EXPIRED ? CMD_ERR_EXPIRED : CMD_ERR_BAD_REQUEST;
     }
     return 0;

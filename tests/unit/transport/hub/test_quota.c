@@ -30,7 +30,8 @@ static const char *publish(struct fx_client *c, const char *prefix, int i)
     fx_say(c, text);
     if (f->submit_count == submits) return fx_text(c);
     struct store_msg *m = fx_log(f, name, "1");
-    struct node_reply r = {.cookie = f->cookies[submits], .seq = m->seq, .epoch = m->epoch};
+    struct node_reply r = {
+        .cookie = f->cookies[submits], .seq = m->seq, .epoch = m->epoch, .created = m->seq == 1};
     store_msg_unref(m);
     hub_replied(&f->hub, &r);
     return fx_text(c);

@@ -50,8 +50,6 @@ static void only_a_ready_peer_that_reads_more_and_fails_less_is_better(void **st
         {REPORT(true, 12, 1), 8, 1, false}, /* the other one has a topic more */
         {REPORT(true, 8, 0), 8, 1, false},  /* this one has a topic more, which is missing */
         {REPORT(false, 8, 0), 0, 3, false},
-        {"{\"ready\":true,\"kafka\":{\"state\":\"ok\"}}", 0, 3, true},
-        {"{\"ready\":true,\"kafka\":{\"state\":\"failing\"}}", 0, 3, false},
         {"{\"ready\":true}", 0, 3, false},
         {NULL, 0, 3, false},
     };

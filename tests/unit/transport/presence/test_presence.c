@@ -4,6 +4,7 @@
 #include "transport/presence/client_index.h"
 #include "transport/presence/control.h"
 #include "transport/presence/join.h"
+#include "transport/presence/reply.h"
 
 struct pair {
     struct fx *a, *b;
@@ -276,17 +277,37 @@ static void keep_cast(struct fx *f, struct dun_slice bytes)
     dun_buf_slice(&sent, bytes);
 }
 
-/* Everything that @from has cast; without the one at @lost (from 0). */
-static void carry_all(struct fx *from, struct fx *to, size_t lost)
+/* Everything that @from has cast. A countdown @lost_in loses that long message, counted from 1. */
+static void carry_all(struct fx *from, struct fx *to, uint32_t *lost_in)
 {
     struct dun_buf all = sent;
     sent = (struct dun_buf){0};
-    for (size_t at = 0, i = 0, len; at < all.len; at += len, i++) {
+    for (size_t at = 0, len; at < all.len; at += len) {
         memcpy(&len, all.data + at, sizeof len);
         at += sizeof len;
-        if (i != lost) bus_receive(&to->hub, from->options.name, dun_slice(all.data + at, len));
+        if (lost_in != NULL && *lost_in > 0 && len > 1000 && --*lost_in == 0) continue;
+        bus_receive(&to->hub, from->options.name, dun_slice(all.data + at, len));
     }
     dun_buf_deinit(&all);
+}
+
+/* Only the first worker of a peer returns probes. */
+static struct pair pair_with_echoes(void)
+{
+    struct pair p = pair_create();
+    p.a->hub.worker = 0;
+    return p;
+}
+
+/* Carries a question, and a reply that goes out only as fast as its echoes return. */
+static void carry_long_reply(struct pair p, uint32_t lost_in)
+{
+    while (sent.len != 0) {
+        carry_all(p.a, p.b, NULL);
+        (void)reply_flush(&p.b->hub);
+        carry_all(p.b, p.a, &lost_in);
+    }
+    assert_int_equal(lost_in, 0);
 }
 
 static void ask_often(struct fx_client *c, const char *channel)
@@ -302,7 +323,7 @@ static void ask_often(struct fx_client *c, const char *channel)
 static void a_thousand_questions_are_gathered_once_and_answered_within_the_limits(void **state)
 {
     (void)state;
-    struct pair p = pair_create();
+    struct pair p = pair_with_echoes();
     struct session *on_a = crowd(p.a, "seen:x", ON_A), *on_b = crowd(p.b, "seen:x", ON_B);
     struct fx_client *c = fx_ws(p.a, true);
     p.a->on_cast = p.b->on_cast = keep_cast;
@@ -310,8 +331,7 @@ static void a_thousand_questions_are_gathered_once_and_answered_within_the_limit
     assert_int_equal(c->s.deferred, DUN_CLIENT_COMMANDS_MAX);
     assert_int_equal(p.a->cast_count, 1);
     assert_true(c->s.out_bytes < 100 * 1024); /* errors */
-    carry_all(p.a, p.b, SIZE_MAX);
-    carry_all(p.b, p.a, SIZE_MAX);
+    carry_long_reply(p, 0);
     assert_int_equal(c->s.deferred, 0);
     assert_true(c->s.out_bytes <= SESSION_OUT_MAX + DUN_CLIENT_REPLY_MAX);
     assert_int_equal(counter_get(&p.a->hub.counters, COUNTER_QUERIES), 1);
@@ -334,13 +354,12 @@ static void a_thousand_questions_are_gathered_once_and_answered_within_the_limit
 static void a_lost_part_of_an_answer_is_noticed(void **state)
 {
     (void)state;
-    struct pair p = pair_create();
+    struct pair p = pair_with_echoes();
     struct session *on_b = crowd(p.b, "seen:x", 200);
     struct fx_client *c = fx_ws(p.a, true);
     p.a->on_cast = p.b->on_cast = keep_cast;
     fx_say(c, "{\"id\":2,\"presence\":{\"channel\":\"seen:x\"}}");
-    carry_all(p.a, p.b, SIZE_MAX);
-    carry_all(p.b, p.a, 1);
+    carry_long_reply(p, 2);
     assert_string_equal(fx_text(c), "");
     fx_time(p.a, 4000);
     fx_has(fx_text(c), "\"partial\":true");
@@ -437,15 +456,15 @@ static void a_large_channel_can_be_counted_though_not_listed(void **state)
 {
     (void)state;
     enum { MANY = 12000 };
-    struct pair p = pair_create();
+    struct pair p = pair_with_echoes();
     struct session *on_b = crowd(p.b, "seen:x", MANY);
     struct fx_client *c = fx_ws(p.a, true);
     unsigned clients, users;
     p.a->on_cast = p.b->on_cast = keep_cast;
     fx_say(c, "{\"id\":2,\"presence_stats\":{\"channel\":\"seen:x\"}}");
-    carry_all(p.a, p.b, SIZE_MAX);
+    carry_all(p.a, p.b, NULL);
     assert_true(sent.len < DUN_PACKET_SOFT_MAX);
-    carry_all(p.b, p.a, SIZE_MAX);
+    carry_all(p.b, p.a, NULL);
     const char *got = fx_text(c);
     assert_int_equal(sscanf(got,
                             "{\"id\":2,\"presence_stats\":{\"num_clients\":%u,\"num_users\":%u}}",
@@ -454,8 +473,7 @@ static void a_large_channel_can_be_counted_though_not_listed(void **state)
     assert_int_equal(clients, MANY);
     assert_true(users > MANY / 2 * 9 / 10 && users < MANY / 2 * 11 / 10);
     fx_say(c, "{\"id\":3,\"presence\":{\"channel\":\"seen:x\"}}");
-    carry_all(p.a, p.b, SIZE_MAX);
-    carry_all(p.b, p.a, SIZE_MAX);
+    carry_long_reply(p, 0);
     fx_has(fx_text(c), "\"code\":106"); /* longer than SDKs take */
     struct fx_client *backend = fx_client(p.a);
     static const char ask[] = "POST /api/presence HTTP/1.1\r\nHost: h\r\nContent-Length: 20\r\n\r\n"
@@ -480,8 +498,8 @@ static void info_counts_the_clients_of_every_peer(void **state)
     p.a->on_cast = p.b->on_cast = keep_cast;
     fx_feed(c, ask, sizeof ask - 1);
     assert_string_equal(fx_http(c), "");
-    carry_all(p.a, p.b, SIZE_MAX);
-    carry_all(p.b, p.a, SIZE_MAX);
+    carry_all(p.a, p.b, NULL);
+    carry_all(p.b, p.a, NULL);
     const char *got = fx_http(c);
     fx_has(got, "{\"result\":{\"nodes\":[{\"uid\":\"n1\",\"name\":\"n1\",\"version\":\"test\","
                 "\"num_clients\":3,\"num_users\":2,\"num_channels\":1,\"num_subs\":3,");
@@ -860,8 +878,8 @@ static void a_join_during_a_gather_is_pushed_after_the_replies(void **state)
     struct fx_client *newcomer = in_channel(p.a, "who:x");
     assert_string_equal(fx_text(a), "");
     fx_has(fx_text(idle), "\"join\"");
-    carry_all(p.a, p.b, SIZE_MAX);
-    carry_all(p.b, p.a, SIZE_MAX);
+    carry_all(p.a, p.b, NULL);
+    carry_all(p.b, p.a, NULL);
     const char *got = fx_text(a), *join = strstr(got, "\"join\"");
     assert_int_equal(times(got, "{\"id\":"), 4);
     assert_non_null(join);

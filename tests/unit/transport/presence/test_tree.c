@@ -169,15 +169,6 @@ static void declare_dead(uint32_t peer)
     gossip(peer, SWIM_DEAD, true);
 }
 
-/* It then ignores the types that release 0.2.0 does not know. */
-static void make_old(uint32_t peer)
-{
-    for (uint32_t i = 0; i < PEERS; i++)
-        w.peers[i].f->members[peer].new_release = false;
-    for (uint32_t type = BUS_PROBE; type < BUS_TYPE_END; type++)
-        w.peers[peer].f->hub.bus.handlers[type] = NULL;
-}
-
 /* Every peer ticks at each whole second. */
 static void run(uint32_t ms)
 {
@@ -222,8 +213,7 @@ static int setup(void **state)
         f->on_cast = on_cast;
         f->node.edge.cached = i < V0;
         for (uint32_t k = 0; k < PEERS; k++) {
-            f->members[k] = (struct hub_member){
-                .voter = k >= V0, .edge = k < V0, .ready = true, .new_release = true};
+            f->members[k] = (struct hub_member){.voter = k >= V0, .edge = k < V0, .ready = true};
             memcpy(f->members[k].name, w.peers[k].name, sizeof p->name);
         }
         f->member_count = PEERS;
@@ -556,9 +546,6 @@ static void a_list_of_channels_is_refused_only_beyond_its_limit(void **state)
     subscribe_to_many(V0 + 1, 0, MORE);
     assert_int_equal(times(await_reply(api_send(0, "channels", "{}")), "num_clients"), FITTING);
     assert_int_equal(times(await_reply(api_send(V0, "channels", "{}")), "num_clients"), FITTING);
-    /* Release 0.2.0 would have cut this list short, and left the refusal to the one that asks. */
-    w.peers[V0 + 1].f->members[V0].new_release = false;
-    fx_has(await_reply(api_send(V0 + 1, "channels", "{}")), "the list is over 4 MiB");
     subscribe_to_many(V0 + 1, FITTING, MORE);
     run(2000);
     fx_has(await_reply(api_send(V0, "channels", "{}")), "the list is over 4 MiB");
@@ -643,15 +630,6 @@ static void a_list_that_stops_is_partial_and_counted(void **state)
     run(12000);
     assert_non_null(strstr(fx_http(call), "\"partial\":true"));
     assert_int_equal(counter_get(&w.peers[1].f->hub.counters, COUNTER_BUS_DROPPED), 1);
-}
-
-static void peers_of_the_previous_release_get_lists_without_echoes(void **state)
-{
-    (void)state;
-    add_bulky_clients(1);
-    make_old(0);
-    make_old(V0);
-    assert_whole_list(api_send(0, "presence", "{\"channel\":\"seen:0\"}"));
 }
 
 static void a_census_larger_than_the_queues_is_repaired(void **state)
@@ -820,18 +798,6 @@ static void the_option_also_works_if_only_the_edges_have_it(void **state)
     }
 }
 
-static void an_edge_of_the_previous_release_hears_of_all_connections(void **state)
-{
-    (void)state;
-    make_old(0);
-    w.peers[0].f->options.census = false;
-    allow_one_connection();
-    for (uint32_t i = 0; i < 3; i++) {
-        ann_at(i % 2);
-        assert_latest_stays();
-    }
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -853,7 +819,6 @@ int main(void)
         TEST(lists_that_do_not_fit_together_take_turns),
         TEST(an_edge_that_moves_in_the_middle_of_a_result_gets_another),
         TEST(a_list_that_stops_is_partial_and_counted),
-        TEST(peers_of_the_previous_release_get_lists_without_echoes),
         TEST(a_census_larger_than_the_queues_is_repaired),
         TEST(a_result_is_partial_while_a_missing_peer_may_have_clients),
         TEST(a_new_connection_reaches_only_the_edges_of_its_user),
@@ -861,7 +826,6 @@ int main(void)
         TEST(the_later_connection_stays_whatever_the_clocks_say),
         TEST(all_edges_hear_of_connections_that_the_directory_lacks),
         TEST(the_option_also_works_if_only_the_edges_have_it),
-        TEST(an_edge_of_the_previous_release_hears_of_all_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

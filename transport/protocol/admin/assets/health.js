@@ -53,11 +53,11 @@ function showStale(cluster) {
 }
 
 /**
- * Findings in a row share their remedy. A voter of an earlier release sends only one reason and remedy.
+ * Findings in a row share their remedy. Without findings, the reason says that all is well.
  * @param {import('./feed.js').Health} health
  */
 function findingLines({ findings = [], ...health }) {
-  if (findings.length === 0) return [el('p', {}, health.reason), health.remedy && el('p.remedy', {}, health.remedy)];
+  if (findings.length === 0) return [el('p', {}, health.reason)];
   return findings.flatMap(({ level, code, reason, remedy }, i) => [
     el('p', {}, `${reason} `, el(`span.pill.${level === 'notice' ? 'idle' : level}`, {}, code)),
     remedy !== findings[i + 1]?.remedy && el('p.remedy', {}, `${remedy[0].toUpperCase()}${remedy.slice(1)}.`),

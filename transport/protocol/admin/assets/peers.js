@@ -162,9 +162,8 @@ function showGroups(cluster) {
   const voters = votersOf(cluster);
   const primaries = primariesOf(voters);
   const labels = shorten(voters.map(({ name }) => name), 2);
-  // Reports are up to a second apart, so a group that moves can be in none. An earlier release reports no groups.
-  const unsure = voters.some(({ missing, report }) => missing === undefined && report !== undefined && !report.figures);
-  const [vacantKind, vacantText] = cluster.health.level === 'down' ? ['vacant', 'no primary'] : ['no-colour', unsure ? 'not reported' : 'moving'];
+  // Reports are up to a second apart, so a group that moves can be in none.
+  const [vacantKind, vacantText] = cluster.health.level === 'down' ? ['vacant', 'no primary'] : ['no-colour', 'moving'];
   const cells = primaries.map((voter, group) => {
     const title = `Group ${group}: ${voter?.name ?? vacantText}`;
     return el(`i.${voter ? colourOf(cluster, voter.name) : vacantKind}`, { title }, voter && labels[voters.indexOf(voter)]);
