@@ -151,7 +151,7 @@ test('a dead server is left although every timer is late', async () => {
   assert.ok(client.endedAt);
 });
 
-test('an older peer, which ignores the request, is not probed between its pings', async () => {
+test('a peer that grants no faster pings is not probed between its pings', async () => {
   const client = await connect(10, { hello: HELLO.replace('"ping":1', '"ping":25') });
   await pass(26_000);
   assert.deepEqual([Wire.all.length, client.endedAt], [1, undefined]);
