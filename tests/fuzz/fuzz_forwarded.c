@@ -30,6 +30,7 @@ static void check_appended(struct http_headers h, size_t which, struct dun_slice
     struct dun_buf line = {0};
     dun_buf_slice(&line, before);
     dun_buf_printf(&line, "%s%s", before.len > 0 ? ", " : "", entries[which]);
+    if (before.len % 2 == 1) dun_buf_str(&line, ", ,"); /* empty elements change nothing */
     h.at[h.count++] = (struct http_header){dun_slice_str(names[which]), dun_buf_view(&line)};
     DUN_ASSERT(find(&h, which == 0 ? FORWARDED_X : FORWARDED_STANDARD, &ip) == FORWARDED_CLIENT);
     DUN_ASSERT(memcmp(&ip, &want, sizeof ip) == 0);

@@ -62,7 +62,7 @@ static bool parse_node(struct dun_slice node, struct dun_ip *out)
 static enum forwarded_result read_entry(struct dun_slice entry, bool standard, struct dun_ip *out)
 {
     struct dun_slice node = entry;
-    uint32_t nodes = !standard && entry.len > 0;
+    uint32_t nodes = !standard;
     while (standard && entry.len > 0) {
         struct dun_slice value = take_last(&entry, ';');
         if (!http_same(dun_slice_take(&value, '='), "for")) continue;
@@ -73,7 +73,8 @@ static enum forwarded_result read_entry(struct dun_slice entry, bool standard, s
     return nodes == 1 && parse_node(node, out) ? FORWARDED_CLIENT : FORWARDED_HIDDEN;
 }
 
-/* Several lines of one name are one list. */
+/* Several lines of one name are one list, and its empty elements do not count (RFC 9110, 5.6.1.2).
+ * An entry without "for" does count: the text before it may be the client's own. */
 static enum forwarded_result walk_back(const struct http_headers *h, bool standard,
                                        const struct forwarded_trust *trust, struct dun_ip *out)
 {
@@ -83,8 +84,10 @@ static enum forwarded_result walk_back(const struct http_headers *h, bool standa
         if (!http_same(h->at[i].name, standard ? "Forwarded" : "X-Forwarded-For")) continue;
         for (struct dun_slice rest = h->at[i].value; rest.len > 0;) {
             struct dun_ip ip;
+            struct dun_slice text = take_last(&rest, ',');
+            if (text.len == 0) continue;
             if (hops++ == FORWARDED_HOPS_MAX) return so_far;
-            enum forwarded_result entry = read_entry(take_last(&rest, ','), standard, &ip);
+            enum forwarded_result entry = read_entry(text, standard, &ip);
             if (entry != FORWARDED_CLIENT) return entry == FORWARDED_ABSENT ? so_far : entry;
             *out = ip;
             if (!trust->is_proxy(trust->ctx, &ip)) return FORWARDED_CLIENT;

@@ -15,7 +15,7 @@
 struct head { /* what the callbacks collect */
     struct http_headers *headers;
     struct dun_slice url;
-    bool complete, overflow, keep_alive, upgrade;
+    bool complete, overflow;
 };
 
 static uint32_t body_max(const struct http_reader *r)
@@ -107,8 +107,6 @@ static int on_complete(http_parser *p)
 {
     struct head *h = p->data;
     h->complete = true;
-    h->keep_alive = http_should_keep_alive(p) != 0;
-    h->upgrade = p->upgrade != 0;
     return 0;
 }
 
@@ -167,6 +165,13 @@ static bool content_length(const struct http_headers *t, uint64_t *out)
         *out = *out * 10 + (uint64_t)(v.data[i] - '0');
     }
     return true;
+}
+
+/* http_parser overlooks the options that follow an empty element of Connection. */
+static bool keeps_alive(const struct http_headers *t, unsigned minor)
+{
+    return !http_has_token(t, "connection", "close") &&
+           (minor > 0 || http_has_token(t, "connection", "keep-alive"));
 }
 
 /* Run http_parser over the head. */
@@ -231,7 +236,8 @@ static bool split_target(struct http_request *out)
 }
 
 /* Accepts "chunked" as the only coding. We could not read a body with another one. An HTTP/1.0
- * proxy knows no codings, and could see the end of the request elsewhere (request smuggling). */
+ * proxy knows no codings, and could see the end of the request elsewhere (request smuggling). So
+ * could a proxy that reads "chunked," differently, which is why this list may have no empty element. */
 static dun_err check_chunked(struct http_reader *r, const struct http_request *out)
 {
     struct dun_slice coding = {0};
@@ -256,7 +262,8 @@ static dun_err check_body(struct http_reader *r, struct http_request *out)
     if (out->content_length > body_max(r)) {
         return refuse(r, DUN_E_TOO_BIG, HTTP_STATUS_PAYLOAD_TOO_LARGE);
     }
-    if (http_find(&out->headers, "expect", &expect)) {
+    for (struct http_list l = {.headers = &out->headers, .name = "expect"};
+         http_list_next(&l, &expect);) {
         if (!http_same(expect, "100-continue")) {
             return refuse(r, DUN_E_MALFORMED, HTTP_STATUS_EXPECTATION_FAILED);
         }
@@ -279,8 +286,9 @@ static dun_err parse_request(struct http_reader *r, const uint8_t *buf, struct h
     out->target = h.url;
     if (!split_target(out)) return bad(r);
     out->minor = (uint8_t)p.http_minor;
-    out->keep_alive = h.keep_alive;
-    out->upgrade = h.upgrade;
+    out->keep_alive = keeps_alive(&out->headers, p.http_minor);
+    out->upgrade = header_count(&out->headers, "upgrade") > 0 &&
+                   http_has_token(&out->headers, "connection", "upgrade");
     out->head_only = p.method == HTTP_HEAD;
     return check_body(r, out);
 }
@@ -318,8 +326,8 @@ dun_err http_read(struct http_reader *r, uint8_t *buf, size_t len, struct http_r
         e = parse_request(r, buf, out);
         if (e != DUN_OK) return e;
         r->body_len = (uint32_t)out->content_length;
-        r->expect_continue =
-            out->has_body && out->minor > 0 && header_count(&out->headers, "expect") > 0;
+        r->expect_continue = out->has_body && out->minor > 0 &&
+                             http_has_token(&out->headers, "expect", "100-continue");
         r->chunks.kind = HTTP_BODY_CHUNKED;
         r->has_head = true;
         parsed = true;
@@ -370,7 +378,8 @@ dun_err http_read_response(struct http_reader *r, const uint8_t *buf, size_t len
     out->status = (int)p.status_code;
     if (out->status < 100 || out->status > 599) return bad(r);
     out->body_kind = body_kind(out, head_request);
-    out->keep_alive = h.keep_alive && out->body_kind != HTTP_BODY_UNTIL_CLOSE;
+    out->keep_alive =
+        keeps_alive(&out->headers, p.http_minor) && out->body_kind != HTTP_BODY_UNTIL_CLOSE;
     *used = r->head_len;
     *r = (struct http_reader){0};
     return DUN_OK;
@@ -394,19 +403,24 @@ bool http_find(const struct http_headers *h, const char *name, struct dun_slice 
     return false;
 }
 
+bool http_list_next(struct http_list *list, struct dun_slice *element)
+{
+    for (;;) {
+        while (list->rest.len > 0) {
+            *element = trim(dun_slice_take(&list->rest, ','));
+            if (element->len > 0) return true;
+        }
+        if (list->next_line == list->headers->count) return false;
+        const struct http_header *line = &list->headers->at[list->next_line++];
+        if (http_same(line->name, list->name)) list->rest = line->value;
+    }
+}
+
 bool http_has_token(const struct http_headers *h, const char *name, const char *token)
 {
-    for (size_t i = 0; i < h->count; i++) {
-        if (!http_same(h->at[i].name, name)) continue;
-        struct dun_slice rest = h->at[i].value;
-        while (rest.len > 0) {
-            const uint8_t *comma = memchr(rest.data, ',', rest.len);
-            size_t n = comma != NULL ? (size_t)(comma - rest.data) : rest.len;
-            if (http_same(trim(dun_slice(rest.data, n)), token)) return true;
-            if (comma == NULL) break;
-            rest = dun_slice(comma + 1, rest.len - n - 1);
-        }
-    }
+    struct dun_slice element;
+    for (struct http_list l = {.headers = h, .name = name}; http_list_next(&l, &element);)
+        if (http_same(element, token)) return true;
     return false;
 }
 

@@ -89,6 +89,16 @@ DUN_MUST_USE dun_err http_read(struct http_reader *r, uint8_t *buf, size_t len,
 
 /* First header of that name, any case; false if absent. */
 bool http_find(const struct http_headers *h, const char *name, struct dun_slice *value);
+/* The elements of a comma-separated header, through all its lines. Set the first two members, and
+ * zero the rest. */
+struct http_list {
+    const struct http_headers *headers;
+    const char *name;
+    size_t next_line;
+    struct dun_slice rest;
+};
+/* Skips empty elements (RFC 9110, 5.6.1.2), and gives quotes no meaning. Returns false at the end. */
+bool http_list_next(struct http_list *list, struct dun_slice *element);
 /* Does one of the comma-separated lists of that header hold @token (any case)? */
 bool http_has_token(const struct http_headers *h, const char *name, const char *token);
 /* Is @a equal to @b but for ASCII case? */

@@ -143,13 +143,9 @@ static const char *answer_offer(struct dun_slice offer)
 const char *ws_answer_deflate(const struct http_request *req)
 {
     const char *answer = NULL;
-    for (size_t i = 0; i < req->headers.count; i++) {
-        const struct http_header *h = &req->headers.at[i];
-        struct dun_slice rest = h->value;
-        if (!http_same(h->name, "sec-websocket-extensions")) continue;
-        while (rest.len > 0 && answer == NULL)
-            answer = answer_offer(cut(&rest, ','));
-    }
+    struct http_list offers = {.headers = &req->headers, .name = "sec-websocket-extensions"};
+    for (struct dun_slice offer; answer == NULL && http_list_next(&offers, &offer);)
+        answer = answer_offer(offer);
     return answer;
 }
 

@@ -327,11 +327,13 @@ static bool preflight(struct session *s, const struct http_request *req)
     }
     dun_buf_printf(&b, "Access-Control-Allow-Methods: GET, POST\r\nAccess-Control-Max-Age: %d\r\n",
                    PREFLIGHT_AGE_S);
-    if (http_find(&req->headers, "Access-Control-Request-Headers", &v) && v.len > 0) {
-        dun_buf_str(&b, "Access-Control-Allow-Headers: ");
+    struct http_list asked = {.headers = &req->headers, .name = "Access-Control-Request-Headers"};
+    size_t count = 0;
+    while (http_list_next(&asked, &v)) {
+        dun_buf_str(&b, count++ == 0 ? "Access-Control-Allow-Headers: " : ",");
         dun_buf_slice(&b, v);
-        dun_buf_str(&b, "\r\n");
     }
+    if (count > 0) dun_buf_str(&b, "\r\n");
     dun_buf_byte(&b, 0);
     proto_http_answer(s, 204, NULL, dun_slice("", 0), (const char *)b.data);
     dun_buf_deinit(&b);

@@ -56,6 +56,20 @@ static bool admit_client(struct session *s, const struct http_request *req)
     return false;
 }
 
+/* HAProxy's health check uses OPTIONS unless it is told otherwise. A CORS preflight has been answered
+ * or refused before. */
+static bool is_read(const struct http_request *req)
+{
+    return dun_slice_is(req->method, "GET") || req->head_only ||
+           (dun_slice_is(req->method, "OPTIONS") && proto_admin_is_health(req->path));
+}
+
+static void refuse_method(struct session *s, const struct http_request *req)
+{
+    bool health = proto_admin_is_health(req->path);
+    proto_http_text(s, 405, "", health ? "Allow: GET, HEAD, OPTIONS\r\n" : "Allow: GET, HEAD\r\n");
+}
+
 static void route_plain(struct session *s, const struct http_request *req)
 {
     struct dun_slice rest = req->path, first;
@@ -70,8 +84,8 @@ static void route_plain(struct session *s, const struct http_request *req)
         events_request(s, req, rest, dun_slice_is(first, "poll"));
     } else if (dun_slice_is(first, "api")) {
         route_api(s, req, rest);
-    } else if (!dun_slice_is(req->method, "GET") && !req->head_only) {
-        proto_http_text(s, 405, "", "Allow: GET, HEAD\r\n");
+    } else if (!is_read(req)) {
+        refuse_method(s, req);
     } else if (!proto_admin_is_health(req->path) && !proto_admin_is_allowed(s, req)) {
         proto_http_text(s, 404, "not found; metrics and the status page are at admin.listen\n",
                         NULL);
@@ -134,8 +148,8 @@ static void route_admin(struct session *s, const struct http_request *req)
     } else if (s->hub->ops.dashboard != NULL && dun_slice_is(req->path, "/can-stop") &&
                dun_slice_is(req->method, "POST")) {
         stop_poll_reserve(s, req);
-    } else if (!dun_slice_is(req->method, "GET") && !req->head_only) {
-        proto_http_text(s, 405, "", "Allow: GET, HEAD\r\n");
+    } else if (!is_read(req)) {
+        refuse_method(s, req);
     } else if (s->hub->ops.dashboard != NULL && dun_slice_is(req->path, "/can-stop")) {
         stop_poll_request(s, req);
     } else {

@@ -89,6 +89,35 @@ for (const [name, start] of Object.entries(PROXIES))
     await peer.logged(/secrets_refused .*last_from=127\.0\.0\.6 /);
   });
 
+story("HAProxy's default check, OPTIONS without Host, follows readiness on every port", async (t) => {
+  const proxied = await freePort();
+  const peer = await startPeer({ proxy_protocol: `127.0.0.1:${proxied}` });
+  const ports = { client: peer.ports.client, admin: peer.ports.admin, proxied: `${proxied} send-proxy check-send-proxy` };
+  const servers = Object.entries(ports).map(([name, port]) => `  server ${name} 127.0.0.1:${port} check inter 100ms\n`);
+  const backends = ['readyz', 'healthz'].map((path) => `backend ${path}\n  option httpchk /${path}\n${servers.join('')}`);
+  const [file, stats] = [join(scratchDir(), 'checks.conf'), await freePort()];
+  writeFileSync(
+    file,
+    'defaults\n  mode http\n  timeout connect 5s\n  timeout client 5s\n  timeout server 5s\n  timeout check 5s\n' +
+      `listen stats\n  bind 127.0.0.1:${stats}\n  stats uri /\n${backends.join('')}`,
+  );
+  const proxy = run('/usr/sbin/haproxy', ['-db', '-f', file]);
+  t.after(() => proxy.child.kill());
+  const checksGet = (path, result) =>
+    until(`HAProxy's checks of /${path} get ${result}`, 20_000, async () => {
+      const { text } = await request(`http://127.0.0.1:${stats}/;csv`, { agent: false });
+      return text.split('\n').filter((row) => row.startsWith(`${path},`) && row.includes(result)).length === servers.length;
+    });
+  await checksGet('readyz', 'L7OK,200');
+  await call(peer, 'drain', { peer: peer.name, force: true }, { headers: KEY });
+  await checksGet('readyz', 'L7STS,503');
+  await checksGet('healthz', 'L7OK,200');
+
+  const options = async (url, headers) => (await request(url, { method: 'OPTIONS', headers })).status;
+  assert.equal(await options(`${peer.url}/readyz`, { Origin: peer.url, 'Access-Control-Request-Method': 'GET' }), 204);
+  assert.equal(await options(`${peer.admin}/status`), 405);
+});
+
 story('only a proxy is believed, and only in the header that it writes', async () => {
   const peer = await startPeer();
   assert.equal(await addressOf(peer, { localAddress: '127.0.0.2', headers: from('192.0.2.1') }), '127.0.0.2');

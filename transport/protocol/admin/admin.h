@@ -9,7 +9,7 @@
 bool proto_admin_is_allowed(const struct session *s, const struct http_request *req);
 /* Is it a path that clients and balancers may ask too? */
 bool proto_admin_is_health(struct dun_slice path);
-/* A proto_http_handler for GET. */
+/* A proto_http_handler for GET, and for OPTIONS on a health path. */
 void proto_admin_request(struct session *s, const struct http_request *req);
 
 #endif

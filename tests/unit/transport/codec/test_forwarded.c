@@ -84,6 +84,28 @@ static void the_last_entry_that_is_no_proxy_counts(void **state)
     check_rows(rows, DUN_COUNT(rows));
 }
 
+static void empty_elements_are_skipped(void **state)
+{
+    (void)state;
+    static const struct row rows[] = {
+        {X "192.0.2.1,", "192.0.2.1", 0},
+        {X ",192.0.2.1, ,\t, 10.0.0.1,,", "192.0.2.1", 0},
+        {X "192.0.2.1\n" X ",\n" X "\n" X "10.0.0.1", "192.0.2.1", 0},
+        {X "192.0.2.1,,,,,,,,,,,,,,,,,,,,,,,,10.0.0.1", "192.0.2.1", 0},
+        {F "for=192.0.2.1;,, for=10.0.0.1,", "192.0.2.1", 0},
+        {X " , ,", "absent", 0},
+        /* What a client has written before its own entry stays out of reach. */
+        {X "198.51.100.1,, 192.0.2.1,", "192.0.2.1", 0},
+        {X "198.51.100.1, unknown,", "hidden", 0},
+        {X "198.51.100.1, \"\",", "hidden", 0},
+        {F "for=198.51.100.1, for=,", "hidden", 0},
+        {F "for=198.51.100.1, proto=https,", "absent", 0},
+        {F "for=198.51.100.1, ;", "absent", 0},
+        {X "192.0.2.1,\n" F "for=198.51.100.1", "conflict", 0},
+    };
+    check_rows(rows, DUN_COUNT(rows));
+}
+
 static void a_header_that_was_passed_on_names_nobody(void **state)
 {
     (void)state;
@@ -107,6 +129,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_notation_is_read),
         cmocka_unit_test(the_last_entry_that_is_no_proxy_counts),
+        cmocka_unit_test(empty_elements_are_skipped),
         cmocka_unit_test(a_header_that_was_passed_on_names_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

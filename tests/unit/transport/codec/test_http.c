@@ -98,6 +98,34 @@ static void connection_headers_are_understood(void **state)
 
 #define H "Host: h\r\n"
 
+static void lists_have_empty_elements_and_several_lines(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        bool keep_alive, upgrade;
+    } t[] = {
+        {"GET / HTTP/1.1\r\n" H "Connection: , close\r\n\r\n", false, false},
+        {"GET / HTTP/1.1\r\n" H "Connection:\r\nConnection: te,,\tclose,\r\n\r\n", false, false},
+        {"GET / HTTP/1.0\r\nConnection: ,keep-alive\r\n\r\n", true, false},
+        {"GET / HTTP/1.1\r\n" H "Connection: a,,Upgrade\r\nUpgrade: ,websocket\r\n\r\n", true,
+         true},
+        {"GET / HTTP/1.1\r\n" H "Expect:\r\nExpect: ,100-continue,\r\n\r\n", true, false},
+    };
+    struct http_request q;
+    int status;
+    uint8_t *keep;
+    for (size_t i = 0; i < DUN_COUNT(t); i++) {
+        ROW(i, read_at_once(S(t[i].text), &q, &status, &keep) == DUN_OK);
+        ROW(i, q.keep_alive == t[i].keep_alive && q.upgrade == t[i].upgrade);
+        free(keep);
+    }
+    static const char second[] = "GET / HTTP/1.1\r\n" H "Expect: 100-continue\r\nExpect: a\r\n\r\n";
+    assert_int_equal(read_at_once(S(second), &q, &status, &keep), DUN_E_MALFORMED);
+    assert_int_equal(status, 417);
+    free(keep);
+}
+
 static void ambiguous_or_broken_requests_are_refused(void **state)
 {
     (void)state;
@@ -449,6 +477,7 @@ int main(void)
         cmocka_unit_test(a_request_is_read_one_byte_at_a_time),
         cmocka_unit_test(targets_are_split),
         cmocka_unit_test(connection_headers_are_understood),
+        cmocka_unit_test(lists_have_empty_elements_and_several_lines),
         cmocka_unit_test(ambiguous_or_broken_requests_are_refused),
         cmocka_unit_test(limits_tell_head_from_body),
         cmocka_unit_test(chunked_bodies_are_joined_or_refused),

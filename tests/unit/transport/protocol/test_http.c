@@ -440,6 +440,14 @@ static void pages_of_allowed_origins_may_read_every_answer(void **state)
         {"OPTIONS /events/a HTTP/1.1\r\nAccess-Control-Request-Method: GET\r\n"
          "Access-Control-Request-Headers: authorization,last-event-id\r\n",
          NULL, "Access-Control-Allow-Headers: authorization,last-event-id\r\n"},
+        {"OPTIONS /events/a HTTP/1.1\r\nAccess-Control-Request-Method: GET\r\n"
+         "Access-Control-Request-Headers: ,a,\r\nAccess-Control-Request-Headers: b\r\n",
+         NULL, "Access-Control-Allow-Headers: a,b\r\n"},
+        {"OPTIONS /readyz HTTP/1.1\r\n", NULL, "HTTP/1.1 200 "},
+        {"OPTIONS /health HTTP/1.1\r\n", NULL, "HTTP/1.1 200 "},
+        {"OPTIONS /readyz HTTP/1.1\r\nAccess-Control-Request-Method: GET\r\n", NULL,
+         "HTTP/1.1 204 "},
+        {"DELETE /readyz HTTP/1.1\r\n", NULL, "Allow: GET, HEAD, OPTIONS\r\n"},
     };
     struct fx *f = fx_create();
     f->options.insecure = false;
