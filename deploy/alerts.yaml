@@ -37,8 +37,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A certificate of {{ $labels.peer }} has expired."
-          description: "Clients refuse to connect. Renew client.tls.cert."
+          summary: "A certificate of {{ $labels.peer }} has expired, or is not valid yet."
+          description: "Clients or API callers cannot connect. `dunlin status` names the certificate to renew."
           runbook: docs/troubleshooting.md#the-cluster-has-a-finding
 
       - alert: DunlinHistoryLost

@@ -363,6 +363,20 @@ static void wait_for_signal(struct app *a)
     pthread_sigmask(SIG_UNBLOCK, &stop, NULL);
 }
 
+static void choose_record_layer(struct app *a)
+{
+    const char *why = tls_server_try_hand_over(a->tls);
+    if (why != NULL)
+        dun_log(&a->log, DUN_LOG_INFO,
+                "tls_stays_with_openssl openssl=\"%s\" why=\"%s\" remedy=\"clients are served as "
+                "usual, without kernel TLS; plan for 16 KB more memory for each\"",
+                OpenSSL_version(OPENSSL_VERSION_STRING), why);
+    else if (a->config.tls_kernel != 0 && !tls_server_use_kernel(a->tls))
+        dun_log(&a->log, DUN_LOG_INFO,
+                "ktls_missing why=\"the kernel has no TLS, so the peer encrypts by itself\" "
+                "remedy=\"run `modprobe tls`, and restart this peer\"");
+}
+
 static int run(struct app *a)
 {
     char why[CONFIG_WHY_MAX] = "";
@@ -380,10 +394,7 @@ static int run(struct app *a)
         a->tls = tls_server_create();
         e = tls_load(&a->config, a->tls, why, sizeof why);
         if (e != DUN_OK) goto fail_feed;
-        if (a->config.tls_kernel != 0 && !tls_server_use_kernel(a->tls))
-            dun_log(&a->log, DUN_LOG_INFO,
-                    "ktls_missing why=\"the kernel has no TLS, so idle clients stay with OpenSSL\" "
-                    "remedy=\"run `modprobe tls`, and restart this peer\"");
+        choose_record_layer(a);
     }
     loop_config_of(a, &a->config, &lc);
     fingerprint_credentials(&a->config, &lc.session, &lc.credentials);

@@ -7,7 +7,7 @@
 #include "transport/hub/drain.h"
 #include "transport/hub/member.h"
 
-enum { HUB_WORKERS_MAX = 64 };
+enum { HUB_WORKERS_MAX = 64, HUB_CERTIFICATE_PROBLEM_MAX = 304 };
 
 /* Traffic with other peers since the start, gossip and replication together. */
 struct hub_links {
@@ -19,8 +19,12 @@ struct hub_links {
 /* TLS of clients since the start; all 0 without it. */
 struct hub_tls {
     uint64_t handshakes, resumed, failed; /* resumed ones are handshakes too */
-    uint64_t expires_s;                   /* the first certificate to end, since 1970 */
+    uint64_t expires_s;                   /* when the first chain ends, since 1970 */
     uint64_t handed_over;                 /* to the kernel */
+    /* The worst certificate in use. Its state is static: "valid", "expiring", "expired" or
+     * "not_yet_valid". Unless it is valid, its file has the configuration key `setting`. */
+    const char *state, *setting;
+    char problem[HUB_CERTIFICATE_PROBLEM_MAX];
 };
 
 /* The data directory; all 0 without one. A sync is a batch of writes with its syncs. */

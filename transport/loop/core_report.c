@@ -148,13 +148,39 @@ static void warn_of_full_values(struct core_report *r, const struct store_stats 
             r->nc->name, (unsigned long long)st->values);
 }
 
+/* Logs each new problem, since a certificate also ends while nobody reloads it. */
+static void fill_certificate(struct core_report *r, const struct tls_stats *t, struct hub_tls *out)
+{
+    static const char *const states[] = {[TLS_EXPIRED] = "expired",
+                                         [TLS_NOT_YET_VALID] = "not_yet_valid",
+                                         [TLS_EXPIRING] = "expiring",
+                                         [TLS_VALID] = "valid"};
+    _Static_assert(sizeof out->problem == sizeof t->worst.text, "the text is copied whole");
+    out->state = states[t->worst.validity];
+    out->setting = t->worst_is_client_ca ? "api.client_ca" : "client.tls.cert";
+    memcpy(out->problem, t->worst.text, sizeof out->problem);
+    if (strcmp(r->certificate_logged, out->problem) == 0) return;
+    memcpy(r->certificate_logged, out->problem, sizeof out->problem);
+    if (t->worst.validity == TLS_VALID) return;
+    dun_log(r->l->config.log, t->worst.validity == TLS_EXPIRING ? DUN_LOG_WARN : DUN_LOG_ERROR,
+            "certificate_%s name=%s why=\"%s\" remedy=\"%s %s\"", out->state, r->nc->name,
+            out->problem,
+            t->worst.validity == TLS_NOT_YET_VALID ? "check this host's clock, and" : "renew",
+            out->setting);
+}
+
 /* Counts, and now and then a line about those that failed. */
 static void fill_tls(struct core_report *r, struct hub_tls *out)
 {
     struct tls_stats t;
     uint64_t now = dun_clock_mono_ms();
     tls_server_stats(r->l->config.tls, &t);
-    *out = (struct hub_tls){t.handshakes, t.resumed, t.failed, t.expires_s, t.handed_over};
+    *out = (struct hub_tls){.handshakes = t.handshakes,
+                            .resumed = t.resumed,
+                            .failed = t.failed,
+                            .expires_s = t.expires_s,
+                            .handed_over = t.handed_over};
+    fill_certificate(r, &t, out);
     if (t.failed == r->tls_failed || !dun_log_due(&r->tls_log, now, SECRETS_AGAIN_MS)) return;
     dun_log(r->l->config.log, DUN_LOG_INFO,
             "tls_refused name=%s count=%llu last=\"%s\" remedy=\"if clients complain: they need "

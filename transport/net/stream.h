@@ -14,8 +14,11 @@
 
 struct stream {
     const struct stream_ops *ops;
-    void *carrier;  /* the listener's; what the ops share */
-    void *state;    /* the ops' own; NULL at first */
+    void *carrier; /* the listener's; what the ops share */
+    union {
+        void *state;      /* the ops' own; NULL at first */
+        uint64_t records; /* stream_ktls has only this: how many the kernel has sent */
+    };
     int fd;         /* non-blocking */
     bool begun;     /* the handshake of TLS is complete */
     bool partial;   /* the ops' own */

@@ -3,6 +3,8 @@
  * end the connection: an alert means that, and older kernels cannot follow a change of keys. */
 #include "transport/net/stream.h"
 
+#include "transport/tls/tls_records.h"
+
 #include <errno.h>
 #include <linux/tls.h>
 #include <sys/ioctl.h>
@@ -47,6 +49,25 @@ static dun_err ktls_read(struct stream *s, uint8_t *to, size_t max, size_t *len)
     return type == RECORD_DATA ? DUN_OK : DUN_E_IO;
 }
 
+static uint64_t records_for(size_t bytes)
+{
+    return (bytes + TLS_TEXT_MAX - 1) / TLS_TEXT_MAX;
+}
+
+/* Older kernels take no second key, so the connection ends before this one is used up. The client
+ * then resumes. The last number is kept for close_notify. */
+static dun_err ktls_writev(struct stream *s, const struct iovec *pieces, uint32_t count,
+                           size_t *len)
+{
+    size_t all = 0;
+    for (uint32_t i = 0; i < count; i++)
+        all += pieces[i].iov_len;
+    if (s->records + records_for(all) >= TLS_KEY_RECORDS_MAX - 1) return DUN_E_IO;
+    dun_err e = stream_tcp_writev(s, pieces, count, len);
+    if (e == DUN_OK) s->records += records_for(*len);
+    return e;
+}
+
 /* Says close_notify. No shutdown() follows, as that could overtake the last record. */
 static void ktls_shut(struct stream *s)
 {
@@ -65,7 +86,7 @@ static void ktls_shut(struct stream *s)
 
 /* It can be congested: the kernel counts a record as written even if TCP took only a part of it. */
 const struct stream_ops stream_ktls = {.read = ktls_read,
-                                       .writev = stream_tcp_writev,
+                                       .writev = ktls_writev,
                                        .shut = ktls_shut,
                                        .congested = stream_tcp_is_full,
                                        .close = stream_tcp_close};

@@ -132,6 +132,7 @@ static dun_err tls_writev(struct stream *s, const struct iovec *pieces, uint32_t
     if (!s->begun) return DUN_E_IO; /* there is nobody yet who could read it */
     while ((n = stream_gather(pieces, count, *len, record, sizeof record)) > 0) {
         size_t written;
+        tls_keys_update_if_due(ssl_of(s));
         int e = SSL_write_ex(ssl_of(s), record, n, &written);
         if (e != 1) return SSL_get_error(ssl_of(s), e) == SSL_ERROR_WANT_WRITE ? DUN_OK : DUN_E_IO;
         *len += written;
@@ -162,11 +163,12 @@ static void tls_rest(struct stream *s)
         leave_openssl(s);
         return;
     }
-    dun_err e = tls_server_hand_over(ssl_of(s));
+    uint64_t records = 0;
+    dun_err e = tls_server_hand_over(ssl_of(s), &records);
     if (e == DUN_E_DENIED) return;
     if (e != DUN_OK) (void)shutdown(s->fd, SHUT_RDWR); /* nothing may leave unencrypted */
     tls_server_end(ssl_of(s));
-    s->state = NULL;
+    s->records = records;
     s->ops = &stream_ktls;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "transport/tls/tls_chain.h"
 #include "transport/tls/tls_context.h"
 
 #include <arpa/inet.h>
@@ -19,6 +20,7 @@ struct tls_client {
     const char *setting;    /* of its struct tls_trust */
     struct dun_buf waiting; /* to be sent after the handshake */
     char why[WHY_MAX];
+    char refused[TLS_SUBJECT_MAX]; /* the certificate at which the verification failed */
 };
 
 struct tls_trust {
@@ -31,11 +33,20 @@ static SSL_CTX *host_context;
 static pthread_once_t host_once = PTHREAD_ONCE_INIT;
 static SSL_CTX *tool_context; /* see tls_client_trust(); NULL: the host's */
 
+static int on_verified(int valid, X509_STORE_CTX *check)
+{
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct tls_client *t = SSL_get_app_data(ssl);
+    const X509 *cert = X509_STORE_CTX_get_current_cert(check);
+    if (!valid && cert != NULL) tls_certificate_subject(cert, t->refused);
+    return valid;
+}
+
 static SSL_CTX *make_context(void)
 {
     SSL_CTX *ctx = tls_context_create(TLS_client_method());
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
-    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, on_verified);
     return ctx;
 }
 
@@ -101,6 +112,7 @@ struct tls_client *tls_client_create(const struct tls_trust *trust, const char *
     t->ssl = SSL_new(context != NULL ? context : context_of_host());
     DUN_ASSERT(t->ssl != NULL);
     SSL_set_bio(t->ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    SSL_set_app_data(t->ssl, t);
     SSL_set_connect_state(t->ssl);
     if (inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1) {
         X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), host);
@@ -138,6 +150,9 @@ static dun_err fail(struct tls_client *t)
         snprintf(t->why, sizeof t->why,
                  "its certificate is refused: %s; name who signed it with %s",
                  X509_verify_cert_error_string(verified), t->setting);
+    else if (verified == X509_V_ERR_CERT_HAS_EXPIRED || verified == X509_V_ERR_CERT_NOT_YET_VALID)
+        snprintf(t->why, sizeof t->why, "its certificate is refused: %s (%s)",
+                 X509_verify_cert_error_string(verified), t->refused);
     else if (verified != X509_V_OK)
         snprintf(t->why, sizeof t->why, "its certificate is refused: %s",
                  X509_verify_cert_error_string(verified));

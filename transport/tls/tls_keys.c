@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
+#include <openssl/err.h>
 #include <openssl/hmac.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 struct followed {
     struct tls_keys keys;   /* only the secrets and the counts */
     size_t in_len, out_len; /* of the secrets; 0: not known */
-    bool updated;           /* its keys have changed (4.6.3) */
+    bool stays;             /* with OpenSSL, for good */
 };
 
 static const struct {
@@ -27,6 +28,16 @@ static const struct {
 uint8_t tls_key_bytes(enum tls_cipher cipher)
 {
     return ciphers[cipher].key_len;
+}
+
+uint32_t tls_cipher_id(enum tls_cipher cipher)
+{
+    return ciphers[cipher].id;
+}
+
+bool tls_keys_are_due(const struct tls_keys *keys, const struct tls_direction *d)
+{
+    return d->records >= (keys->records_due != 0 ? keys->records_due : TLS_KEY_RECORDS_DUE);
 }
 
 /* ---- following a connection ---- */
@@ -63,10 +74,12 @@ static void on_message(int sent, int version, int type, const void *bytes, size_
     struct followed *f = arg;
     (void)version;
     (void)ssl;
-    /* Each encrypted record has one inner type (5.2). */
-    if (type == SSL3_RT_INNER_CONTENT_TYPE) (sent ? &f->keys.out : &f->keys.in)->records++;
-    if (type == SSL3_RT_HANDSHAKE && len > 0 && *(const uint8_t *)bytes == SSL3_MT_KEY_UPDATE)
-        f->updated = true;
+    if (type != SSL3_RT_INNER_CONTENT_TYPE) return; /* each encrypted record has one (5.2) */
+    (sent ? &f->keys.out : &f->keys.in)->records++;
+    /* The client's secret is known from its Finished on. A later handshake record changes the keys, or
+     * leaves a part of a message in OpenSSL, which reports only whole ones. */
+    if (!sent && f->in_len != 0 && (len != 1 || *(const uint8_t *)bytes == SSL3_RT_HANDSHAKE))
+        f->stays = true;
 }
 
 void tls_keys_prepare(SSL_CTX *ctx)
@@ -76,9 +89,11 @@ void tls_keys_prepare(SSL_CTX *ctx)
     SSL_CTX_set_keylog_callback(ctx, on_secret);
 }
 
-void tls_keys_follow(SSL *ssl)
+void tls_keys_follow(SSL *ssl, struct tls_policy policy)
 {
     struct followed *f = dun_calloc(1, sizeof *f);
+    f->stays = policy.stays;
+    f->keys.records_due = policy.records_due;
     int ok = SSL_set_ex_data(ssl, slot, f);
     DUN_ASSERT(ok == 1);
     SSL_set_msg_callback(ssl, on_message);
@@ -93,6 +108,21 @@ void tls_keys_forget(SSL *ssl)
     SSL_set_ex_data(ssl, slot, NULL);
     OPENSSL_cleanse(f, sizeof *f);
     dun_free(f);
+}
+
+void tls_keys_update_if_due(SSL *ssl)
+{
+    struct followed *f = SSL_get_ex_data(ssl, slot);
+    if (f == NULL) return;
+    bool ask = tls_keys_are_due(&f->keys, &f->keys.in);
+    if (!ask && !tls_keys_are_due(&f->keys, &f->keys.out)) return;
+    if (SSL_key_update(ssl, ask ? SSL_KEY_UPDATE_REQUESTED : SSL_KEY_UPDATE_NOT_REQUESTED) != 1) {
+        ERR_clear_error(); /* a record is half written, so the next one tries again */
+        return;
+    }
+    f->stays = true;
+    f->keys.out.records = 0;
+    if (ask) f->keys.in.records = 0;
 }
 
 /* ---- the keys ---- */
@@ -131,7 +161,7 @@ static enum tls_cipher cipher_of(const SSL *ssl)
 bool tls_keys_known(const SSL *ssl)
 {
     const struct followed *f = SSL_get_ex_data(ssl, slot);
-    if (f == NULL || f->updated || !SSL_is_init_finished(ssl) || SSL_get_shutdown(ssl) != 0)
+    if (f == NULL || f->stays || !SSL_is_init_finished(ssl) || SSL_get_shutdown(ssl) != 0)
         return false;
     uint8_t limit = SSL_SESSION_get_max_fragment_length(SSL_get_session(ssl));
     bool limited =

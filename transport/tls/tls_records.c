@@ -39,8 +39,7 @@ static void free_contexts(void *arg)
 
 static void prepare_ciphers(void)
 {
-    may_use_sodium =
-        crypto_aead_aes256gcm_is_available() && !EVP_default_properties_is_fips_enabled(NULL);
+    may_use_sodium = crypto_aead_aes256gcm_is_available();
     int e = pthread_key_create(&contexts_key, free_contexts);
     DUN_ASSERT(e == 0);
 }
@@ -122,6 +121,7 @@ static void take_key_update(struct tls_records *r, struct dun_slice text)
     r->update_len += (uint8_t)text.len;
     if (r->update_len < TLS_UPDATE_BYTES) return;
     r->update_len = 0;
+    r->asked_update = false;
     if (memcmp(r->update, key_update, HEAD) != 0)
         refuse(r, SSL_AD_UNEXPECTED_MESSAGE);
     else if (r->update[HEAD] > SSL_KEY_UPDATE_REQUESTED)
@@ -201,10 +201,15 @@ static struct dun_slice seal(struct tls_records *r, struct tls_output *out, uint
     uint8_t *record = (uint8_t *)out + UPDATE_RECORD_BYTES, *first = record;
     bool ok = true;
     DUN_ASSERT(len <= TLS_TEXT_MAX);
-    if (r->owes_update) {
+    bool ask = !r->asked_update && tls_keys_are_due(&r->keys, &r->keys.in);
+    if (ask || r->owes_update || tls_keys_are_due(&r->keys, &r->keys.out)) {
+        /* The reply to a request must not be a request (4.6.3), so ours waits for the next record. */
+        ask = ask && !r->owes_update;
+        r->asked_update |= ask;
         r->owes_update = false;
         first = (uint8_t *)out;
         memcpy(first + TLS_HEADER_BYTES, key_update, sizeof key_update);
+        if (ask) first[TLS_HEADER_BYTES + TLS_UPDATE_BYTES - 1] = SSL_KEY_UPDATE_REQUESTED;
         ok = seal_record(r, first, SSL3_RT_HANDSHAKE, sizeof key_update) &&
              tls_keys_update(r->keys.cipher, &r->keys.out);
     }

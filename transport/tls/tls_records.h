@@ -7,6 +7,8 @@
  * (2) No byte of a record is handed out before its tag is verified.
  * (3) The first error ends the input for good.
  * (4) The records that we send have no padding.
+ * (5) A KeyUpdate goes before the next record once a key is due (tls_keys.h). If that is the client's
+ *     key, it asks the client for an update too.
  * Threads: a connection belongs to one thread, whose connections share OpenSSL's state. */
 #ifndef DUN_TRANSPORT_TLS_TLS_RECORDS_H
 #define DUN_TRANSPORT_TLS_TLS_RECORDS_H
@@ -31,6 +33,7 @@ struct tls_records {
     uint8_t alert;                                /* that tells the client why; 0 is close_notify */
     uint8_t update[TLS_UPDATE_BYTES], update_len; /* a KeyUpdate may come in parts */
     bool owes_update;                             /* the client has asked for one */
+    bool asked_update;                            /* we have, and the client's is still to come */
 };
 
 /* A record is sealed where its text lies. A KeyUpdate may go before it. */

@@ -6,7 +6,9 @@
 #include "base/clock.h"
 #include "transport/tls/tls_context.h"
 #include "transport/tls/tls_kernel.h"
+#include "transport/tls/tls_trial.h"
 
+#include <endian.h>
 #include <openssl/core_names.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -23,8 +25,8 @@ struct pairs {
     struct tls_server *server;
     uint32_t count;
     SSL_CTX *at[TLS_PAIRS_MAX];
-    uint64_t expires_s;
-    uint8_t authorities[SHA256_DIGEST_LENGTH]; /* a digest of client_ca; zeros: none */
+    struct tls_chain *chains[TLS_PAIRS_MAX], *client_ca; /* client_ca may be NULL */
+    uint8_t authorities[SHA256_DIGEST_LENGTH];           /* a digest of client_ca; zeros: none */
 };
 
 struct tls_server {
@@ -33,6 +35,7 @@ struct tls_server {
     uint8_t keys[TLS_TICKET_KEYS_MAX][TLS_TICKET_KEY_BYTES];
     uint32_t key_count;
     bool uses_kernel;
+    struct tls_policy policy;
     atomic_ullong handshakes, resumed, failed, handed_over;
     pthread_mutex_t why_lock;
     char why[TLS_WHY_MAX];
@@ -87,6 +90,41 @@ static int on_ticket(SSL *ssl, unsigned char *name, unsigned char *iv, EVP_CIPHE
     return answer;
 }
 
+/* A ticket keeps a client's certificate, but not its issuers. So it notes when the first of them
+ * ends. A resumed session has no chain, and passes its note on. */
+static int on_ticket_made(SSL *ssl, void *arg)
+{
+    const STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
+    int64_t end_s = INT64_MAX;
+    (void)arg;
+    if (sk_X509_num(chain) <= 0 || SSL_get_verify_result(ssl) != X509_V_OK) return 1;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        int64_t one_s = tls_certificate_end_s(sk_X509_value(chain, i));
+        if (one_s < end_s) end_s = one_s;
+    }
+    uint64_t note = htobe64((uint64_t)end_s);
+    return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), &note, sizeof note);
+}
+
+/* After that end, the client has to show its certificates again. */
+static SSL_TICKET_RETURN on_ticket_read(SSL *ssl, SSL_SESSION *session, const unsigned char *name,
+                                        size_t name_len, SSL_TICKET_STATUS status, void *arg)
+{
+    uint64_t note = UINT64_MAX;
+    void *data;
+    size_t len;
+    (void)ssl;
+    (void)name;
+    (void)name_len;
+    (void)arg;
+    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    if (SSL_SESSION_get0_ticket_appdata(session, &data, &len) == 1 && len == sizeof note)
+        memcpy(&note, data, len);
+    return be64toh(note) > dun_clock_wall_s() ? SSL_TICKET_RETURN_USE_RENEW
+                                              : SSL_TICKET_RETURN_IGNORE_RENEW;
+}
+
 void tls_server_set_keys(struct tls_server *t, const uint8_t keys[][TLS_TICKET_KEY_BYTES],
                          uint32_t count)
 {
@@ -103,8 +141,11 @@ void tls_server_set_keys(struct tls_server *t, const uint8_t keys[][TLS_TICKET_K
 static void pairs_unref(struct pairs *p)
 {
     if (p == NULL || atomic_fetch_sub(&p->refs, 1) != 1) return;
-    for (uint32_t i = 0; i < p->count; i++)
+    for (uint32_t i = 0; i < p->count; i++) {
         SSL_CTX_free(p->at[i]);
+        tls_chain_destroy(p->chains[i]);
+    }
+    tls_chain_destroy(p->client_ca);
     dun_free(p);
 }
 
@@ -168,6 +209,25 @@ static bool use_private_key(SSL_CTX *ctx, const struct tls_pair *pair, bool *enc
     return ok;
 }
 
+/* Explains a key that does not fit, if the file begins with the issuer of a later certificate. */
+static void explain_order(const char *path, char *why, size_t why_size)
+{
+    STACK_OF(X509) *all = tls_certificates_read(path);
+    char subject[TLS_SUBJECT_MAX] = "";
+    for (int i = 1; i < sk_X509_num(all); i++) {
+        X509 *first = sk_X509_value(all, 0), *later = sk_X509_value(all, i);
+        if (X509_subject_name_cmp(first, later) != 0 && tls_certificate_has_issued(first, later))
+            tls_certificate_subject(first, subject);
+    }
+    tls_certificates_free(all);
+    ERR_clear_error();
+    if (subject[0] == '\0') return;
+    snprintf(why, why_size,
+             "%s begins with an authority (%s); put the server's own certificate first, and its "
+             "issuers after it",
+             path, subject);
+}
+
 static dun_err use_files(SSL_CTX *ctx, const struct tls_pair *pair, char *why, size_t why_size)
 {
     bool encrypted = false;
@@ -184,12 +244,14 @@ static dun_err use_files(SSL_CTX *ctx, const struct tls_pair *pair, char *why, s
             encrypted
                 ? "is encrypted; decrypt it with `openssl pkey`, and let only this user read it"
                 : "has no key in PEM that can be read, or it is not that of the certificate");
+        if (!encrypted) explain_order(pair->cert, why, why_size);
         return DUN_E_CONFIG;
     }
     SSL_CTX_set_default_passwd_cb_userdata(ctx, NULL);
     /* A key of another type, as EC beside RSA, was taken without the certificate. */
     if (SSL_CTX_check_private_key(ctx) != 1) {
         describe(why, why_size, pair->key, "is not the key of the certificate");
+        explain_order(pair->cert, why, why_size);
         return DUN_E_CONFIG;
     }
     return DUN_OK;
@@ -234,16 +296,6 @@ static dun_err use_client_ca(SSL_CTX *ctx, struct pairs *p, const char *file, ch
     return DUN_E_CONFIG;
 }
 
-static uint64_t end_of(const SSL_CTX *ctx)
-{
-    int days = 0, seconds = 0;
-    ASN1_TIME *epoch = ASN1_TIME_set(NULL, 0);
-    const ASN1_TIME *end = X509_get0_notAfter(SSL_CTX_get0_certificate(ctx));
-    if (ASN1_TIME_diff(&days, &seconds, epoch, end) != 1 || days < 0) days = seconds = 0;
-    ASN1_TIME_free(epoch);
-    return (uint64_t)days * 86400 + (uint64_t)seconds;
-}
-
 static SSL_CTX *context(struct pairs *p)
 {
     SSL_CTX *ctx = tls_context_create(TLS_server_method());
@@ -259,6 +311,7 @@ static SSL_CTX *context(struct pairs *p)
     /* Not the default of two hours: clients stay for longer before they need their ticket. */
     SSL_CTX_set_timeout(ctx, 2 * TLS_TICKET_ROTATE_S);
     SSL_CTX_set_tlsext_ticket_key_evp_cb(ctx, on_ticket);
+    SSL_CTX_set_session_ticket_cb(ctx, on_ticket_made, on_ticket_read, NULL);
     SSL_CTX_set_tlsext_servername_callback(ctx, on_name);
     SSL_CTX_set_tlsext_servername_arg(ctx, p);
     SSL_CTX_set_alpn_select_cb(ctx, on_protocols, NULL);
@@ -266,14 +319,37 @@ static SSL_CTX *context(struct pairs *p)
     return ctx;
 }
 
-/* Would @ctx, if it has expired, replace certificates that are all still valid? */
-static bool is_step_back(struct tls_server *t, const SSL_CTX *ctx)
+static struct tls_judgement worst_chain(const struct pairs *p, struct tls_moment at)
 {
-    uint64_t now_s = dun_clock_wall_s();
+    struct tls_judgement worst = tls_chain_judge(p->chains[0], at);
+    for (uint32_t i = 1; i < p->count; i++) {
+        struct tls_judgement j = tls_chain_judge(p->chains[i], at);
+        if (j.validity != worst.validity ? j.validity < worst.validity : j.end_s < worst.end_s)
+            worst = j;
+    }
+    return worst;
+}
+
+/* An expired chain must not replace chains of which none has expired. */
+static dun_err check_step_back(struct tls_server *t, const struct tls_chain *chain, char *why,
+                               size_t why_size)
+{
+    const struct tls_moment at = {(int64_t)dun_clock_wall_s(), 0};
     pthread_rwlock_rdlock(&t->lock);
-    bool valid = t->pairs != NULL && t->pairs->expires_s > now_s;
+    bool valid = t->pairs != NULL && worst_chain(t->pairs, at).validity != TLS_EXPIRED;
     pthread_rwlock_unlock(&t->lock);
-    return valid && end_of(ctx) <= now_s;
+    struct tls_judgement j = tls_chain_judge(chain, at);
+    if (!valid || j.validity != TLS_EXPIRED) return DUN_OK;
+    snprintf(why, why_size, "%s", j.text);
+    return DUN_E_CONFIG;
+}
+
+/* The context has what clients get, even if the file has changed again. */
+static struct tls_chain *chain_of(SSL_CTX *ctx, const char *path)
+{
+    STACK_OF(X509) *others = NULL;
+    SSL_CTX_get0_chain_certs(ctx, &others);
+    return tls_chain_of_server(path, SSL_CTX_get0_certificate(ctx), others);
 }
 
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
@@ -288,23 +364,31 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
         dun_err e = use_files(p->at[i], &pairs[i], why, why_size);
         if (e == DUN_OK && client_ca != NULL)
             e = use_client_ca(p->at[i], p, client_ca, why, why_size);
-        if (e == DUN_OK && is_step_back(t, p->at[i])) {
-            snprintf(why, why_size, "%s has expired", pairs[i].cert);
-            e = DUN_E_CONFIG;
+        if (e == DUN_OK) {
+            p->chains[i] = chain_of(p->at[i], pairs[i].cert);
+            e = check_step_back(t, p->chains[i], why, why_size);
         }
         if (e != DUN_OK) {
             pairs_unref(p);
             return e;
         }
-        uint64_t end_s = end_of(p->at[i]);
-        if (i == 0 || end_s < p->expires_s) p->expires_s = end_s;
     }
+    if (client_ca != NULL) p->client_ca = tls_chain_of_authorities(client_ca);
     pthread_rwlock_wrlock(&t->lock);
     struct pairs *old = t->pairs;
     t->pairs = p;
     pthread_rwlock_unlock(&t->lock);
     pairs_unref(old);
     return DUN_OK;
+}
+
+struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, struct tls_moment at)
+{
+    pthread_rwlock_rdlock(&t->lock);
+    DUN_ASSERT(index < t->pairs->count);
+    struct tls_judgement j = tls_chain_judge(t->pairs->chains[index], at);
+    pthread_rwlock_unlock(&t->lock);
+    return j;
 }
 
 /* ---- connections ---- */
@@ -321,8 +405,24 @@ SSL *tls_server_accept(struct tls_server *t, int fd)
     DUN_ASSERT(ok == 1);
     SSL_set_app_data(ssl, p);
     SSL_set_accept_state(ssl);
-    tls_keys_follow(ssl);
+    tls_keys_follow(ssl, t->policy);
     return ssl;
+}
+
+const char *tls_server_try_hand_over(struct tls_server *t)
+{
+    /* A ticket takes a record number, so the trial needs one before the cluster has given its keys. */
+    uint32_t key_count = t->key_count;
+    if (key_count == 0 && RAND_bytes(t->keys[0], sizeof t->keys[0]) == 1) t->key_count = 1;
+    const char *why = tls_trial_run(t->pairs->at[0], t->pairs);
+    t->key_count = key_count;
+    t->policy.stays = why != NULL;
+    return why;
+}
+
+void tls_server_set_records_due(struct tls_server *t, uint32_t records)
+{
+    t->policy.records_due = records;
 }
 
 bool tls_server_use_kernel(struct tls_server *t)
@@ -336,11 +436,12 @@ bool tls_server_uses_kernel(const struct tls_server *t)
     return t->uses_kernel;
 }
 
-dun_err tls_server_hand_over(SSL *ssl)
+dun_err tls_server_hand_over(SSL *ssl, uint64_t *records)
 {
-    struct tls_keys keys;
+    struct tls_keys keys = {0};
     dun_err e =
         tls_keys_take(ssl, &keys) ? tls_kernel_hand_over(SSL_get_fd(ssl), &keys) : DUN_E_DENIED;
+    *records = keys.out.records;
     OPENSSL_cleanse(&keys, sizeof keys);
     if (e == DUN_OK)
         atomic_fetch_add_explicit(&server_of(ssl)->handed_over, 1, memory_order_relaxed);
@@ -410,6 +511,18 @@ void tls_server_failed(const SSL *ssl)
     pthread_mutex_unlock(&t->why_lock);
 }
 
+static void judge_files(const struct pairs *p, struct tls_stats *out)
+{
+    const struct tls_moment at = {(int64_t)dun_clock_wall_s(), TLS_EXPIRING_S};
+    int64_t end_s = worst_chain(p, (struct tls_moment){at.now_s, 0}).end_s;
+    out->expires_s = end_s > 0 ? (uint64_t)end_s : 1; /* 0 would mean that there is no TLS */
+    out->worst = worst_chain(p, at);
+    if (p->client_ca == NULL) return;
+    struct tls_judgement j = tls_chain_judge(p->client_ca, at);
+    out->worst_is_client_ca = j.validity < out->worst.validity;
+    if (out->worst_is_client_ca) out->worst = j;
+}
+
 void tls_server_stats(struct tls_server *t, struct tls_stats *out)
 {
     *out = (struct tls_stats){.handshakes = atomic_load(&t->handshakes),
@@ -417,7 +530,7 @@ void tls_server_stats(struct tls_server *t, struct tls_stats *out)
                               .failed = atomic_load(&t->failed),
                               .handed_over = atomic_load(&t->handed_over)};
     pthread_rwlock_rdlock(&t->lock);
-    out->expires_s = t->pairs->expires_s;
+    judge_files(t->pairs, out);
     pthread_rwlock_unlock(&t->lock);
     pthread_mutex_lock(&t->why_lock);
     memcpy(out->why, t->why, sizeof t->why);

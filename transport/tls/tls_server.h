@@ -8,6 +8,8 @@
 #define DUN_TRANSPORT_TLS_SERVER_H
 
 #include "base/err.h"
+#include "transport/tls/tls_chain.h"
+#include "transport/tls/tls_keys.h"
 
 #include <openssl/ssl.h>
 #include <stdbool.h>
@@ -21,6 +23,7 @@ enum {
     TLS_TICKET_KEY_BYTES = TLS_KEY_NAME + 2 * TLS_KEY_SECRET,
     TLS_TICKET_KEYS_MAX = 3,
     TLS_TICKET_ROTATE_S = 12 * 3600,
+    TLS_EXPIRING_S = 7 * 86400, /* the soon_s of tls_stats.worst */
     TLS_WHY_MAX = 200
 };
 
@@ -37,23 +40,32 @@ void tls_server_destroy(struct tls_server *t); /* NULL is fine; no connection is
 
 /* Clients get the first pair whose certificate has the name that they ask for, else the first of
  * all. @client_ca: a file of authorities, whose certificates clients may show; NULL: none.
- * @count 1..TLS_PAIRS_MAX. Errors: DUN_E_CONFIG, also if an expired certificate would replace valid
+ * @count 1..TLS_PAIRS_MAX. Errors: DUN_E_CONFIG, also if an expired chain would replace valid
  * ones; @why names the file and what is wrong. */
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
                         const char *client_ca, char *why, size_t why_size) DUN_MUST_USE;
+
+/* Judges the chain of the pair with this @index, as it was loaded last. */
+struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, struct tls_moment at);
 
 /* The newest key first. Tickets are made with the second, which all peers have by then, or with the
  * only one. */
 void tls_server_set_keys(struct tls_server *t, const uint8_t keys[][TLS_TICKET_KEY_BYTES],
                          uint32_t count);
 
+/* Tries the hand-over of keys (tls_trial.h), after tls_server_load() and before other threads use @t.
+ * Returns NULL, or a static text that says why all connections stay with OpenSSL from now on. */
+const char *tls_server_try_hand_over(struct tls_server *t);
+/* For tests, which cannot wait for millions of records: see struct tls_policy. */
+void tls_server_set_records_due(struct tls_server *t, uint32_t records);
+
 /* Lets later connections be handed over. Call it before other threads use @t. false: the kernel
  * has no TLS. */
 bool tls_server_use_kernel(struct tls_server *t);
 bool tls_server_uses_kernel(const struct tls_server *t);
 /* Gives the keys of @ssl, which holds no part of a record, to the kernel. On success the caller ends
- * @ssl. Errors: as tls_kernel_hand_over(). */
-dun_err tls_server_hand_over(SSL *ssl) DUN_MUST_USE;
+ * @ssl. *@records: how many the key has sealed so far. Errors: as tls_kernel_hand_over(). */
+dun_err tls_server_hand_over(SSL *ssl, uint64_t *records) DUN_MUST_USE;
 
 /* A connection on @fd, which stays the caller's. It has not begun. */
 SSL *tls_server_accept(struct tls_server *t, int fd);
@@ -69,9 +81,11 @@ void tls_server_failed(const SSL *ssl);
 
 struct tls_stats {
     uint64_t handshakes, resumed, failed; /* resumed ones are handshakes too */
-    uint64_t expires_s;                   /* the first certificate to end, in seconds since 1970 */
+    uint64_t expires_s;                   /* when the first chain ends, in seconds since 1970 */
     uint64_t handed_over;                 /* to the kernel */
     char why[TLS_WHY_MAX];                /* of the last failure; "": there was none */
+    struct tls_judgement worst;           /* of the chains and client_ca */
+    bool worst_is_client_ca;
 };
 void tls_server_stats(struct tls_server *t, struct tls_stats *out);
 

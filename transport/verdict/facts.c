@@ -51,6 +51,7 @@ static const struct row report_rows[] = {VALUE(ready),
                                          VALUE(state_percent),
                                          STRING(tree),
                                          VALUE(tree_channels),
+                                         VALUE(certificate),
                                          VALUE(certificate_left_s)};
 
 struct document {

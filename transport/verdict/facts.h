@@ -20,7 +20,7 @@ struct peer_facts {
     struct dun_slice two_clusters, other_cluster, file_differs, file_lacks_voters;
     struct dun_slice skew_ms, skew_peer, history_kept_s, state_percent, certificate_left_s;
     struct dun_slice voters_wanted, edge_required, credentials_differ, reload_refused, drained;
-    struct dun_slice renewal_failed, restart_needed, tree, tree_channels;
+    struct dun_slice renewal_failed, restart_needed, tree, tree_channels, certificate;
 };
 
 struct facts {

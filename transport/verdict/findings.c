@@ -24,7 +24,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_ALL_DRAINED] = {"all_drained", LEVEL_DOWN, "drained", "No peer takes clients",
                              "run dunlin drain PEER --undo"},
     [FINDING_CERTIFICATE_EXPIRED] = {"certificate_expired", LEVEL_DOWN, "certificate",
-                                     "A certificate has expired", "renew client.tls.cert"},
+                                     "A certificate is out of date", "renew client.tls.cert"},
     [FINDING_VOTER_MISSING] =
         {"voter_missing", LEVEL_WARNING, "voters", NULL,
          "stop no other voter until it has caught up; if this lasts, read its log"},

@@ -194,7 +194,8 @@ static void judge_tree(const struct peer_facts *p, struct findings *all)
                effect);
 }
 
-static void judge_certificate(const struct peer_facts *p, struct findings *all)
+/* Peers of 0.3.0 report only the end of their own certificates, and not their lifetimes. */
+static void judge_certificate_end(const struct peer_facts *p, struct findings *all)
 {
     int64_t left_s = facts_number(p->certificate_left_s);
     if (p->certificate_left_s.len == 0 || left_s >= EXPIRING_S) return;
@@ -206,6 +207,25 @@ static void judge_certificate(const struct peer_facts *p, struct findings *all)
         facts_note(all, FINDING_CERTIFICATE_EXPIRING, p,
                    "a certificate of %.*s expires within %d h", TEXT(p->name),
                    (int)(left_s / HOUR_S + 1));
+}
+
+static void judge_certificate(const struct peer_facts *p, struct findings *all)
+{
+    struct dun_slice state = field_string(p->certificate, "state");
+    struct dun_slice setting = field_string(p->certificate, "setting");
+    if (state.len == 0) judge_certificate_end(p, all);
+    bool early = dun_slice_is(state, "not_yet_valid");
+    bool unusable = early || dun_slice_is(state, "expired");
+    if (!unusable && !dun_slice_is(state, "expiring")) return;
+    struct dun_slice problem = field_string(p->certificate, "problem");
+    const char *effect = dun_slice_is(setting, "api.client_ca") ? ", so API callers are refused"
+                                                                : ", so clients refuse to connect";
+    struct finding *found =
+        facts_note(all, unusable ? FINDING_CERTIFICATE_EXPIRED : FINDING_CERTIFICATE_EXPIRING, p,
+                   "at %.*s, %.*s%s", TEXT(p->name), TEXT(problem), unusable ? effect : "");
+    if (found == NULL) return;
+    dun_buf_printf(&found->remedy, "%s that certificate in %.*s",
+                   early ? "check the peer's clock, or replace" : "renew", TEXT(setting));
 }
 
 static void judge_clock(const struct peer_facts *p, struct findings *all)

@@ -2,6 +2,7 @@
 #include "cmd/dunlind/config/config_backend.h"
 
 #include "base/assert.h"
+#include "cmd/dunlind/config/config_tls.h"
 #include "transport/client/client_servers.h"
 #include "transport/tls/tls_client.h"
 
@@ -90,7 +91,10 @@ static void write_static_headers(struct config *c)
 
 void config_backend_check_authority(struct config *c, const char *key, const char *file)
 {
-    if (file != NULL && !tls_trust_is_readable(file))
+    if (file == NULL) return;
+    if (tls_trust_is_readable(file))
+        tls_check_authorities(c, key, file);
+    else
         config_fault(c, config_source_of(c, key),
                      "%s: %.200s has no certificate in PEM that can be read; name the file of the "
                      "authority that signed the server's certificate",

@@ -6,7 +6,8 @@
 
 /* Adds a fault for each value that cannot work. Call it after config_finish(). */
 void config_backend_check(struct config *c);
-/* Adds a fault unless @file, the value of @key, is NULL or holds certificates. */
+/* Adds a fault unless @file, the value of @key, is NULL or holds certificates, and a warning
+ * if their dates are wrong. */
 void config_backend_check_authority(struct config *c, const char *key, const char *file);
 /* Borrows from @c. */
 struct backend_options config_backend(const struct config *c);

@@ -2,10 +2,7 @@
 #include "cmd/dunlind/config/config_tls.h"
 
 #include "base/assert.h"
-
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <time.h>
+#include "base/clock.h"
 
 enum { SOON_DAYS = 14, WARNINGS_MAX = 3 /* for one file, which may be a bundle of hundreds */ };
 
@@ -27,43 +24,55 @@ dun_err tls_load(const struct config *c, struct tls_server *t, char *why, size_t
     return tls_server_load(t, pairs, c->tls_certs.count, c->api_client_ca, why, why_size);
 }
 
-/* Returns whether it has warned. @number counts the certificates of the file. */
-static bool warn_dates(struct config *c, const char *key, const char *path, uint32_t number,
-                       const X509 *cert)
+static struct tls_moment now(void)
 {
-    char date[32] = "", name[64] = "";
-    struct tm tm;
-    time_t soon = time(NULL) + SOON_DAYS * 86400;
-    const ASN1_TIME *start = X509_get0_notBefore(cert), *end = X509_get0_notAfter(cert);
-    bool early = X509_cmp_current_time(start) > 0;
-    if (!early && X509_cmp_time(end, &soon) >= 0) return false;
-    if (ASN1_TIME_to_tm(early ? start : end, &tm) == 1)
-        (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", &tm);
-    (void)X509_NAME_oneline(X509_get_subject_name(cert), name, sizeof name);
-    config_warn(c, config_source_of(c, key), "%s: certificate %u of %.200s (%s) %s %s; %s", key,
-                number, path, name,
-                early                            ? "is not valid before"
-                : X509_cmp_current_time(end) < 0 ? "expired on"
-                                                 : "expires on",
-                date, early ? "check this host's clock" : "renew it");
+    return (struct tls_moment){(int64_t)dun_clock_wall_s(), SOON_DAYS * 86400};
+}
+
+/* Returns whether it has warned. */
+static bool warn_dates(struct config *c, const char *key, const struct tls_judgement *j)
+{
+    if (j->validity == TLS_VALID) return false;
+    config_warn(c, config_source_of(c, key), "%s: %s; %s", key, j->text,
+                j->validity == TLS_NOT_YET_VALID ? "check this host's clock"
+                                                 : "renew it, or remove it if nobody needs it");
     return true;
 }
 
-static void check_dates(struct config *c, const char *key, const char *path)
+/* Each of these authorities may have callers of its own. */
+static void check_client_ca(struct config *c)
 {
-    BIO *file = BIO_new_file(path, "re");
+    struct tls_chain *all = tls_chain_of_authorities(c->api_client_ca);
+    struct tls_judgement j;
     uint32_t warnings = 0;
-    for (uint32_t number = 1; file != NULL && warnings < WARNINGS_MAX; number++) {
-        X509 *cert = PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
-        if (cert == NULL) break;
-        warnings += warn_dates(c, key, path, number, cert);
-        X509_free(cert);
-    }
-    BIO_free(file);
-    ERR_clear_error();
+    for (uint32_t i = 0; warnings < WARNINGS_MAX && tls_chain_judge_authority(all, i, now(), &j);
+         i++)
+        warnings += warn_dates(c, "api.client_ca", &j);
+    tls_chain_destroy(all);
 }
 
-void tls_check(struct config *c)
+void tls_check_authorities(struct config *c, const char *key, const char *path)
+{
+    struct tls_chain *all = tls_chain_of_authorities(path);
+    struct tls_judgement j = tls_chain_judge(all, now());
+    warn_dates(c, key, &j);
+    tls_chain_destroy(all);
+}
+
+static void check_chains(struct config *c, struct tls_server *t, bool renewed)
+{
+    for (uint32_t i = 0; i < c->tls_certs.count; i++) {
+        struct tls_judgement j = tls_server_judge(t, i, now());
+        if (renewed && j.validity == TLS_NOT_YET_VALID)
+            config_fault(c, config_source_of(c, "client.tls.cert"),
+                         "client.tls.cert: %s, so it is not valid yet by this host's clock",
+                         j.text);
+        else
+            warn_dates(c, "client.tls.cert", &j);
+    }
+}
+
+static void check_files(struct config *c, bool renewed)
 {
     char why[TLS_WHY_MAX + 256];
     const struct config_source *cert = config_source_of(c, "client.tls.cert");
@@ -82,30 +91,20 @@ void tls_check(struct config *c)
                      "api.client_ca: clients can show a certificate only with TLS; set client.tls");
     if (c->tls_certs.count == 0) return;
     struct tls_server *t = tls_server_create();
-    if (tls_load(c, t, why, sizeof why) != DUN_OK) config_fault(c, cert, "client.tls: %s", why);
+    if (tls_load(c, t, why, sizeof why) == DUN_OK)
+        check_chains(c, t, renewed);
+    else
+        config_fault(c, cert, "client.tls: %s", why);
     tls_server_destroy(t);
-    for (uint32_t i = 0; i < c->tls_certs.count; i++)
-        check_dates(c, "client.tls.cert", c->tls_certs.at[i]);
-    if (c->api_client_ca != NULL) check_dates(c, "api.client_ca", c->api_client_ca);
+    if (c->api_client_ca != NULL) check_client_ca(c);
 }
 
-static bool is_early(const char *path)
+void tls_check(struct config *c)
 {
-    BIO *file = BIO_new_file(path, "re");
-    X509 *cert = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
-    bool early = cert != NULL && X509_cmp_current_time(X509_get0_notBefore(cert)) > 0;
-    X509_free(cert);
-    BIO_free(file);
-    ERR_clear_error();
-    return early;
+    check_files(c, false);
 }
 
 void tls_check_renewed(struct config *c)
 {
-    tls_check(c);
-    for (uint32_t i = 0; i < c->tls_certs.count; i++)
-        if (is_early(c->tls_certs.at[i]))
-            config_fault(c, config_source_of(c, "client.tls.cert"),
-                         "client.tls.cert: %.200s is not valid yet by this host's clock",
-                         c->tls_certs.at[i]);
+    check_files(c, true);
 }

@@ -6,11 +6,13 @@
 #include "transport/tls/tls_server.h"
 
 /* Adds a fault for files that do not belong together or cannot be used, and a warning for each
- * certificate that is not valid now or expires within two weeks. */
+ * chain that is not valid now or is expiring (tls_chain.h), at the earliest two weeks before its end. */
 void tls_check(struct config *c);
-/* The same for files that nobody has asked to load. A certificate then waits until it is valid. */
+/* The same for files that nobody has asked to load. A chain then waits until it is valid. */
 void tls_check_renewed(struct config *c);
-/* Loads them, which are checked. Errors: DUN_E_CONFIG, since they have changed meanwhile; @why says
+/* Adds such a warning for the file of authorities at @path, the value of @key. */
+void tls_check_authorities(struct config *c, const char *key, const char *path);
+/* Loads the files of client.tls, which are checked. Errors: DUN_E_CONFIG, since they have changed meanwhile; @why says
  * how. */
 dun_err tls_load(const struct config *c, struct tls_server *t, char *why,
                  size_t why_size) DUN_MUST_USE;

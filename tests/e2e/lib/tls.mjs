@@ -14,14 +14,15 @@ tls.createSecureContext = (options) => {
 
 const LOCAL = ['DNS:localhost', 'IP:127.0.0.1'];
 
-/** Files in @dir: { cert, key }. @names: as in a certificate, such as "DNS:one.test". */
-export function makeCertificate(dir, name = 'server', { names = LOCAL, days = 30 } = {}) {
+/** Files in @dir: { cert, key }. @names: as in a certificate, such as "DNS:one.test". Its @days began @ageDays ago. */
+export function makeCertificate(dir, name = 'server', { names = LOCAL, days = 30, ageDays = 0 } = {}) {
   const cert = join(dir, `${name}.pem`);
   const key = join(dir, `${name}.key`);
   const words = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
   words.push('-keyout', key, '-out', cert, '-days', `${days}`, '-subj', '/CN=a test');
   words.push('-addext', `subjectAltName=${names.join(',')}`);
-  execFileSync('openssl', words, { stdio: ['ignore', 'ignore', 'pipe'] });
+  const command = [...(ageDays > 0 ? ['faketime', '-f', `-${ageDays}d`] : []), 'openssl', ...words];
+  execFileSync(command[0], command.slice(1), { stdio: ['ignore', 'ignore', 'pipe'] });
   trusted.push(readFileSync(cert, 'utf8'));
   return { cert, key };
 }

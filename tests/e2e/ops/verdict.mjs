@@ -76,7 +76,7 @@ provokes(['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', '
   const { blocks, bsize } = statfsSync(n2.dir);
   n2.extra.push(...set(`store.max_memory=${Math.ceil((blocks * bsize) / 2 ** 32) + 1}GiB`));
   n3.extra = set(`kafka.brokers=127.0.0.1:${await freePort()}`, 'kafka.topics=prices');
-  e2.extra = withCertificate(makeCertificate(scratchDir(), 'soon', { days: 2 }));
+  e2.extra = withCertificate(makeCertificate(scratchDir(), 'soon', { days: 30, ageDays: 28 }));
   for (const [i, peer] of cluster.all.entries()) peer.extra.push(...set(`zone=${'aabcc'[i]}`));
   await cluster.start();
   for (const code of ['storage_differs', 'disk_low', 'zone_majority', 'namespaces_differ', 'kafka_failing']) await sees(code, n1, e1);

@@ -5,6 +5,7 @@ import { createPrivateKey } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import https from 'node:https';
 import { join } from 'node:path';
+import tls from 'node:tls';
 import { SignJWT } from 'jose';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { api } from '../lib/http.mjs';
@@ -12,6 +13,7 @@ import { run, scratchDir, startCluster, story } from '../lib/peers.mjs';
 import { Raw } from '../lib/raw.mjs';
 import { reload } from '../lib/reload.mjs';
 import { makeCertificate } from '../lib/tls.mjs';
+import { until } from '../lib/wait.mjs';
 
 const dir = scratchDir();
 const openssl = (words) => execFileSync('openssl', words.split(' '), { cwd: dir, stdio: 'pipe' });
@@ -51,8 +53,8 @@ const KEY = 'a key of the API for this test';
 const configOf = (name, ca = 'ours') =>
   `client: {tls: {cert: ${name}.pem, key: ${name}.key}}\napi: {key: ${KEY}, client_ca: ${ca}.pem}\n`;
 
-async function startPeer(config) {
-  const [peer] = (await startCluster({ peers: 1, config })).peers;
+async function startPeer(config, env) {
+  const [peer] = (await startCluster({ peers: 1, config, env })).peers;
   peer.url = peer.url.replace('http:', 'https:');
   return peer;
 }
@@ -78,15 +80,117 @@ story('expiry is reported by --check, at the start and at a reload', async () =>
     [configOf('future'), /future.pem .* is not valid before 20/],
     [configOf('server', 'expired'), /api.client_ca: .* expired on 20/],
   ]) {
-    writeFileSync(join(dir, 'check.yaml'), config);
-    const { status, stderr } = await run(dunlind, ['--check', '--config', join(dir, 'check.yaml')]).exited;
+    const { status, stderr } = await check(config);
     assert.equal(status, 0, stderr);
     assert.match(stderr, warning);
   }
   const peer = await startPeer(configOf('expiring'));
   await peer.logged(/ config_warning .* expires on /);
-  await reload(peer, configOf('expired'), / certificates_refused .*expired.pem has expired/);
+  await reload(peer, configOf('expired'), / certificates_refused .*expired.pem \(\/CN=expired\) expired on /);
   assert.equal(await statusWith(peer, 'caller'), 200); // which verifies the peer's certificate
+});
+
+/** Writes NAME.pem with the chain of @names, and NAME.key with the key of the first. */
+function bundle(name, ...names) {
+  writeFileSync(join(dir, `${name}.key`), read(`${names[0]}.key`));
+  writeFileSync(join(dir, `${name}.pem`), chain(...names));
+  return name;
+}
+
+async function findingsOf(peer) {
+  const { findings } = (await peer.status()).health;
+  return findings.filter(({ code }) => code.startsWith('certificate'));
+}
+
+const finds = (peer, wanted) => until(wanted, 40_000, async () => (await findingsOf(peer)).find(({ code }) => code === wanted));
+
+async function check(config) {
+  writeFileSync(join(dir, 'check.yaml'), config);
+  return run(dunlind, ['--check', '--config', join(dir, 'check.yaml')]).exited;
+}
+
+story('an intermediate that expires is named everywhere, until it is renewed', async () => {
+  issue('ending', 'root', 'authority', [-300, 2]);
+  issue('below', 'ending', 'leaf');
+  issue('ended', 'root', 'authority', [-300, -1]);
+  issue('orphan', 'ended', 'leaf');
+  issue('coming', 'root', 'authority', [1, 300]);
+  issue('early', 'coming', 'leaf');
+  issue('good', 'ours', 'leaf');
+  const config = configOf(bundle('served', 'orphan', 'ended'));
+  const named = /certificate 2 of \S*served.pem \(\/CN=ended\) expired on 20/;
+  assert.match((await check(config)).stderr, named);
+  const peer = await startPeer(config);
+  assert.match((await finds(peer, 'certificate_expired')).reason, named);
+  await peer.logged(/ certificate_expired .*CN=ended/);
+  assert.ok(Number(/^dunlin_tls_certificate_expiry_seconds (\d+)/m.exec(await peer.metrics())[1]) < Date.now() / 1000);
+  const status = await run(dunlin, ['status', '--server', peer.admin, '--fail-on', 'warning']).exited;
+  assert.notEqual(status.status, 0);
+  assert.match(status.stdout, /CN=ended/);
+  const refused = await run(dunlin, ['pub', '--server', peer.url, '--ca', join(dir, 'root.pem'), 'news', '1']).exited;
+  assert.match(refused.stderr, /certificate has expired \(\/CN=ended\)/);
+
+  bundle('served', 'below', 'ending');
+  assert.match((await finds(peer, 'certificate_expiring')).reason, /CN=ending\) expires on /);
+  await reload(peer, configOf(bundle('back', 'orphan', 'ended')), / certificates_refused .*CN=ended/);
+  await reload(peer, configOf(bundle('ahead', 'early', 'coming')), / certificate_not_yet_valid .*CN=coming/);
+  assert.match((await finds(peer, 'certificate_expired')).remedy, /clock/);
+  bundle('ahead', 'good', 'root', 'ended', 'ours');
+  await until('all is well', 40_000, async () => (await findingsOf(peer)).length === 0);
+  assert.equal(await statusWith(peer, 'caller'), 200);
+  assert.doesNotMatch((await check(configOf('ahead'))).stderr, /certificate/);
+});
+
+story('a certificate for one day raises no alarm, and a chain that is upside down is explained', async () => {
+  issue('daily', 'root', 'leaf', [-0.5, 0.5]);
+  const peer = await startPeer(configOf('daily'));
+  assert.deepEqual(await findingsOf(peer), []);
+  assert.ok(!peer.log.some((line) => /certificate/.test(line)));
+  writeFileSync(join(dir, 'turned.pem'), chain('ours', 'caller'));
+  writeFileSync(join(dir, 'turned.key'), read('caller.key'));
+  assert.match((await check(configOf('turned'))).stderr, /turned.pem begins with an authority \(\/CN=ours\)/);
+});
+
+story('a file of authorities gets a warning when its last one has ended', async () => {
+  assert.match((await check('backend: {ca_file: expired.pem}\n')).stderr, /backend.ca_file: .*CN=expired\) expired on/);
+  assert.doesNotMatch((await check(`backend: {ca_file: ${bundle('mixed', 'expired', 'ours')}.pem}\n`)).stderr, /expired on/);
+});
+
+/** Calls the API as @name on a new connection, which resumes @session if it can. */
+async function callAs(peer, name, session) {
+  const socket = tls.connect({ host: '127.0.0.1', port: peer.ports.client, cert: chain(name), key: read(`${name}.key`), session });
+  const agent = Object.assign(new https.Agent(), { createConnection: () => socket });
+  const result = {};
+  socket.on('session', (ticket) => (result.ticket = ticket)).on('secureConnect', () => (result.resumed = socket.isSessionReused()));
+  result.status = (await api(peer, 'info', {}, { agent, headers: { 'X-API-Key': KEY } })).status;
+  return result;
+}
+
+story('the end of api.client_ca is a finding, and no ticket outlives it', async () => {
+  const peer = await startPeer(configOf('server'));
+  await until('tickets are made', 20_000, async () => (await callAs(peer, 'caller')).ticket);
+  let second;
+  // A slow machine needs an authority that lasts longer.
+  for (let seconds = 3; second?.status !== 200; seconds *= 2) {
+    assert.ok(seconds < 30, 'the caller is never admitted');
+    const [authority, caller] = [`brief${seconds}`, `guest${seconds}`];
+    issue(authority, 'root', 'authority', [-1, seconds / 86_400]);
+    issue(caller, authority, 'leaf');
+    await reload(peer, configOf('server', authority), new RegExp(` certificate_expir.*CN=${authority}`));
+    second = { caller, ...(await callAs(peer, caller, (await callAs(peer, caller)).ticket)) };
+  }
+  assert.ok(second.resumed);
+  assert.match((await finds(peer, 'certificate_expired')).reason, /CN=brief.* API callers are refused/);
+  assert.equal((await callAs(peer, second.caller, second.ticket)).status, 403);
+});
+
+story('a peer that cannot take keys over says so once, and serves', async () => {
+  writeFileSync(join(dir, 'old.cnf'), 'openssl_conf=init\n[init]\nssl_conf=ssl\n[ssl]\nsystem_default=all\n[all]\nMaxProtocol=TLSv1.2\n');
+  const lines = (peer) => peer.log.filter((line) => line.includes(' tls_stays_with_openssl ')).length;
+  const peer = await startPeer(configOf('server'), { OPENSSL_CONF: join(dir, 'old.cnf') });
+  assert.equal(await statusWith(peer, 'caller'), 200);
+  assert.equal(lines(peer), 1);
+  assert.equal(lines(await startPeer(configOf('server'))), 0);
 });
 
 story('an openssl.cnf that allows no TLS is an error of the configuration, at a peer and in the tool', async () => {

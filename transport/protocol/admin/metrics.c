@@ -44,7 +44,8 @@ static const struct prom_row metrics[] = {
     {"tls_failed_total", "Client connections whose TLS handshake failed.", AT(tls.failed),
      PROM_ONE},
     {"tls_certificate_expiry_seconds",
-     "Earliest expiry time among this peer's TLS certificates, as Unix time. The value is 0 if the "
+     "Earliest expiry time among this peer's TLS certificates and the issuers that clients need, "
+     "as Unix time. The value is 0 if the "
      "peer does not use TLS.",
      AT(tls.expires_s), PROM_ONE},
     {"voters", "Number of voters in the cluster.", AT(node.voters), PROM_ONE},

@@ -115,6 +115,18 @@ static void write_progress(struct json_obj *parent, const struct change_progress
     json_obj_end(&o);
 }
 
+static void write_certificate(struct json_obj *report, const struct hub_tls *tls, uint64_t now_s)
+{
+    json_obj_i64_always(report, "certificate_left_s", (int64_t)tls->expires_s - (int64_t)now_s);
+    struct json_obj o = json_obj_object(report, "certificate");
+    json_obj_str(&o, "state", tls->state);
+    if (tls->problem[0] != '\0') {
+        json_obj_str(&o, "setting", tls->setting);
+        json_obj_str(&o, "problem", tls->problem);
+    }
+    json_obj_end(&o);
+}
+
 void status_write_edges(const struct edge_watch *w, const struct verdict *v, struct dun_buf *b)
 {
     struct json_obj o = json_obj_begin(b);
@@ -172,9 +184,7 @@ void status_write_report(const struct hub *h, const struct hub_status *st, struc
     json_obj_bool(&o, "spare_candidate", !n->voter && n->change.voters_wanted != 0);
     write_progress(&o, &n->change.progress);
     write_symptoms(&o, st);
-    if (st->tls.expires_s != 0)
-        json_obj_i64_always(&o, "certificate_left_s",
-                            (int64_t)st->tls.expires_s - (int64_t)(h->wall_ms / 1000));
+    if (st->tls.expires_s != 0) write_certificate(&o, &st->tls, h->wall_ms / 1000);
     json_obj_text(&o, "two_clusters", dun_slice_str(n->change.other_cluster));
     if (n->identity.other.peer[0] != '\0') write_other_cluster(&o, n);
     figures_write(&o, st, h->now_ms);

@@ -1,7 +1,9 @@
 /* A stream_tls and what it becomes, with OpenSSL as the client, over a pair of sockets. */
 #include "base/assert.h"
 #include "base/buf.h"
+#include "tests/tls_sender.h"
 #include "transport/net/stream.h"
+#include "transport/tls/tls_records.h"
 #include "transport/tls/tls_server.h"
 
 #include <setjmp.h>
@@ -307,6 +309,187 @@ static void other_connections_stay_with_openssl(void **state)
     }
 }
 
+/* What OpenSSL at the client sees of the keys of both directions. */
+struct key_use {
+    uint64_t records[2], most[2], updates[2]; /* received, sent */
+};
+
+static void note_key_use(int sent, int version, int type, const void *bytes, size_t len, SSL *ssl,
+                         void *arg)
+{
+    struct key_use *u = arg;
+    (void)version;
+    (void)ssl;
+    if (type == SSL3_RT_INNER_CONTENT_TYPE && ++u->records[sent] > u->most[sent])
+        u->most[sent] = u->records[sent];
+    if (type != SSL3_RT_HANDSHAKE || len == 0 || *(const uint8_t *)bytes != SSL3_MT_KEY_UPDATE)
+        return;
+    u->updates[sent]++;
+    u->records[sent] = 0;
+}
+
+/* In each round, the server writes @down records and the client @up. No key may reach @limit. */
+static void exchange(struct pair *p, uint64_t rounds, size_t down, size_t up, uint64_t limit)
+{
+    struct key_use use = {0};
+    SSL_set_msg_callback(p->client, note_key_use);
+    SSL_set_msg_callback_arg(p->client, &use);
+    for (uint64_t round = 0; round < rounds; round++) {
+        p->at_client.len = p->at_server.len = 0;
+        for (size_t at = 0; at < down; at++)
+            assert_int_equal(server_writes(p, at, 1), 1);
+        assert_int_equal(client_reads(p), SSL_ERROR_WANT_READ);
+        for (size_t at = 0; at < up; at++)
+            client_writes(p, at, 1);
+        assert_int_equal(deliver(p, READ_MAX), DUN_E_MORE);
+        expect_text(&p->at_client, down);
+        expect_text(&p->at_server, up);
+    }
+    assert_in_range(use.most[0], 1, limit - 1);
+    assert_in_range(use.most[1], 1, limit - 1);
+    assert_in_range(use.updates[0], 1, 3 * rounds * (down + up) / limit);
+    SSL_set_msg_callback(p->client, NULL);
+}
+
+/* A limit on the size of records keeps a connection with OpenSSL. */
+static struct pair connected_to(const char *suite, bool openssl)
+{
+    if (!openssl) return connected(suite);
+    struct pair p = create_pair(suite);
+    SSL_set_tlsext_max_fragment_length(p.client, TLSEXT_max_fragment_length_4096);
+    client_connects(&p);
+    assert_int_equal(deliver(&p, READ_MAX), DUN_E_MORE);
+    assert_ptr_equal(p.stream.ops, &stream_tls);
+    return p;
+}
+
+static void no_key_is_used_up_in_either_direction(void **state)
+{
+    (void)state;
+    enum { DUE = 40 };
+    tls_server_set_records_due(server, DUE);
+    for (size_t i = 0; i < 4 * DUN_COUNT(suites); i++) {
+        struct pair p = connected_to(suites[i / 4], (i & 1) != 0);
+        exchange(&p, 100, (i & 2) != 0 ? 7 : 1, (i & 2) != 0 ? 1 : 7, 2 * (uint64_t)DUE);
+        destroy_pair(&p);
+    }
+    tls_server_set_records_due(server, 0);
+    for (int openssl = 0; getenv("DUN_SOAK") != NULL && openssl < 2; openssl++) {
+        struct pair p = connected_to(suites[0], openssl);
+        exchange(&p, TLS_KEY_RECORDS_MAX / 64 + 1, 64, 1, TLS_KEY_RECORDS_MAX);
+        destroy_pair(&p);
+    }
+}
+
+static void keys_are_updated_through_a_full_socket(void **state)
+{
+    (void)state;
+    tls_server_set_records_due(server, 3);
+    for (int openssl = 0; openssl < 2; openssl++) {
+        struct pair p = connected_to(suites[0], openssl);
+        int least = 1, updates = 0;
+        SSL_set_msg_callback(p.client, count_update);
+        SSL_set_msg_callback_arg(p.client, &updates);
+        assert_int_equal(setsockopt(p.stream.fd, SOL_SOCKET, SO_SNDBUF, &least, sizeof least), 0);
+        for (size_t at = 0; at < TEXT_BYTES;) {
+            at += server_writes(&p, at, TEXT_BYTES - at);
+            assert_int_equal(server_reads(&p), DUN_E_MORE);
+            assert_int_equal(client_reads(&p), SSL_ERROR_WANT_READ);
+        }
+        expect_text(&p.at_client, TEXT_BYTES);
+        assert_true(updates >= TEXT_BYTES / TLS_TEXT_MAX / 4);
+        destroy_pair(&p);
+    }
+    tls_server_set_records_due(server, 0);
+}
+
+/* The kernel's socket takes plain bytes, so any socket can stand in for it. */
+static void the_kernel_never_uses_its_key_up(void **state)
+{
+    (void)state;
+    struct pair p = create_pair(suites[0]);
+    size_t taken;
+    p.stream.ops = &stream_ktls;
+    p.stream.records = TLS_KEY_RECORDS_MAX - 5;
+    assert_int_equal(server_writes(&p, 0, TLS_TEXT_MAX + 1), TLS_TEXT_MAX + 1);
+    assert_int_equal(server_writes(&p, 0, 1), 1);
+    assert_int_equal(p.stream.ops->writev(&p.stream, &(struct iovec){text, 1}, 1, &taken),
+                     DUN_E_IO);
+    destroy_pair(&p);
+}
+
+static struct tls_keys client_keys;
+
+static void note_client_secret(const SSL *ssl, const char *line)
+{
+    (void)ssl;
+    if (strncmp(line, "CLIENT_TRAFFIC_SECRET_0 ", 24) == 0)
+        OPENSSL_hexstr2buf_ex(client_keys.out.secret, TLS_SECRET_MAX, NULL, strrchr(line, ' ') + 1,
+                              '\0');
+}
+
+/* HKDF-Expand-Label with SHA-256, for at most one block. */
+static void expand_label(const char *label, uint8_t *out, uint8_t len)
+{
+    uint8_t info[32] = {0, len}, block[32];
+    info[2] = (uint8_t)snprintf((char *)info + 3, sizeof info - 4, "tls13 %s", label);
+    info[info[2] + 4] = 1;
+    crypto_auth_hmacsha256(block, info, info[2] + 5U, client_keys.out.secret);
+    memcpy(out, block, len);
+}
+
+static void client_seals(struct pair *p, const char *content, size_t len, uint8_t type)
+{
+    struct dun_buf inner = {0}, wire = {0};
+    dun_buf_add(&inner, content, len);
+    dun_buf_byte(&inner, type);
+    tls_test_send(&client_keys.out, dun_buf_view(&inner), &wire);
+    assert_int_equal(BIO_write(p->sent, wire.data, (int)wire.len), wire.len);
+    assert_int_equal(deliver(p, READ_MAX), DUN_E_MORE);
+    dun_buf_deinit(&inner);
+    dun_buf_deinit(&wire);
+}
+
+static void a_part_of_a_message_behind_finished_stays_with_openssl(void **state)
+{
+    (void)state;
+    static const char update[] = "\x18\0\0\1\0";
+    for (size_t cut = 1; cut < TLS_UPDATE_BYTES; cut++) {
+        struct pair p = create_pair("TLS_CHACHA20_POLY1305_SHA256");
+        SSL_CTX_set_keylog_callback(SSL_get_SSL_CTX(p.client), note_client_secret);
+        client_keys = (struct tls_keys){.cipher = TLS_CHACHA20_POLY1305};
+        client_connects(&p);
+        expand_label("key", client_keys.out.key, TLS_KEY_MAX);
+        expand_label("iv", client_keys.out.iv, TLS_IV_BYTES);
+        client_seals(&p, update, cut, SSL3_RT_HANDSHAKE);
+        p.stream.ops->rest(&p.stream);
+        client_seals(&p, update + cut, TLS_UPDATE_BYTES - cut, SSL3_RT_HANDSHAKE);
+        assert_true(tls_keys_update(client_keys.cipher, &client_keys.out));
+        client_seals(&p, (const char *)text, 10, SSL3_RT_APPLICATION_DATA);
+        expect_text(&p.at_server, 10);
+        assert_ptr_equal(p.stream.ops, &stream_tls);
+        destroy_pair(&p);
+    }
+}
+
+static void under_fips_all_connections_stay_with_openssl(void **state)
+{
+    (void)state;
+    assert_int_equal(EVP_default_properties_enable_fips(NULL, 1), 1);
+    const char *why = tls_server_try_hand_over(server);
+    assert_int_equal(EVP_default_properties_enable_fips(NULL, 0), 1);
+    assert_non_null(strstr(why, "FIPS"));
+    struct pair p = create_pair(suites[0]);
+    client_connects(&p);
+    client_writes(&p, 0, 10);
+    assert_int_equal(deliver(&p, READ_MAX), DUN_E_MORE);
+    expect_text(&p.at_server, 10);
+    p.stream.ops->rest(&p.stream);
+    assert_ptr_equal(p.stream.ops, &stream_tls);
+    destroy_pair(&p);
+    assert_null(tls_server_try_hand_over(server));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +500,11 @@ int main(void)
         cmocka_unit_test(a_client_that_says_goodbye_still_gets_its_answer),
         cmocka_unit_test(a_forged_record_gets_an_alert),
         cmocka_unit_test(other_connections_stay_with_openssl),
+        cmocka_unit_test(no_key_is_used_up_in_either_direction),
+        cmocka_unit_test(keys_are_updated_through_a_full_socket),
+        cmocka_unit_test(the_kernel_never_uses_its_key_up),
+        cmocka_unit_test(a_part_of_a_message_behind_finished_stays_with_openssl),
+        cmocka_unit_test(under_fips_all_connections_stay_with_openssl),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, load_certificate, destroy_server);
 }

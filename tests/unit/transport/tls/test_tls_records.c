@@ -141,11 +141,32 @@ static void a_record_has_at_most_16_kib(void **state)
     }
 }
 
+/* Returns whether a KeyUpdate went before the record. */
+static bool seals_update(struct tls_records *r)
+{
+    static struct tls_output out;
+    return tls_records_seal(r, &out, 1).data == out.before;
+}
+
+static void keys_are_updated_at_half_of_their_limit(void **state)
+{
+    (void)state;
+    struct tls_records r = tls_test_records();
+    r.keys.out.records = r.keys.in.records = (1 << 23) - 1;
+    assert_false(seals_update(&r));
+    assert_true(seals_update(&r));
+    assert_true(r.keys.out.records == 1 && !r.asked_update);
+    r.keys.in.records++;
+    assert_true(seals_update(&r) && r.asked_update);
+    assert_false(seals_update(&r)); /* the client is asked only once */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_type_of_record_has_its_effect),
         cmocka_unit_test(a_key_update_may_come_in_parts),
+        cmocka_unit_test(keys_are_updated_at_half_of_their_limit),
         cmocka_unit_test(a_flood_of_key_updates_ends_the_connection),
         cmocka_unit_test(no_changed_or_repeated_record_is_taken),
         cmocka_unit_test(a_record_has_at_most_16_kib),

@@ -1,0 +1,307 @@
+/* transport/tls/tls_chain.c: see the header. */
+#include "transport/tls/tls_chain.h"
+
+#include "base/alloc.h"
+#include "base/clock.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    LINKS_MAX = 32, /* on the paths of a server's certificate; each has a bit in link.issuers */
+    PATH_SHOWN_MAX = 150,
+    LIFETIME_PARTS = 4,
+    MONTH_S = 30 * 86400 /* more than any soon_s */
+};
+
+struct link {
+    int64_t start_s, end_s;
+    uint32_t number;    /* in the file, from 1 */
+    uint32_t issuers;   /* in a server's chain, the links of which a client needs one; 0: none */
+    bool has_issued;    /* among authorities, it has signed another one of the file */
+    int64_t host_end_s; /* in a server's chain, the end of its issuer at the host; 0: none */
+    char subject[TLS_SUBJECT_MAX];
+};
+
+struct tls_chain {
+    char path[PATH_SHOWN_MAX];
+    bool of_authorities;
+    uint32_t count;
+    struct link links[]; /* a server's own certificate comes first */
+};
+
+/* ---- certificates ---- */
+
+static int64_t seconds_of(const ASN1_TIME *when)
+{
+    struct tm tm;
+    return ASN1_TIME_to_tm(when, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+int64_t tls_certificate_end_s(const X509 *cert)
+{
+    return seconds_of(X509_get0_notAfter(cert));
+}
+
+/* The text goes into JSON and between the quotes of a log line. */
+static void make_printable(char *text)
+{
+    for (unsigned char *c = (unsigned char *)text; *c != '\0'; c++)
+        if (*c < ' ' || *c > '~' || *c == '"' || *c == '\\') *c = '?';
+}
+
+void tls_certificate_subject(const X509 *cert, char out[TLS_SUBJECT_MAX])
+{
+    char *all = X509_NAME_oneline(X509_get_subject_name(cert), NULL, 0);
+    const char *shown = all == NULL || all[0] == '\0' ? "no subject" : all;
+    const char *common = strstr(shown, "/CN=");
+    (void)snprintf(out, TLS_SUBJECT_MAX, "%s", common != NULL ? common : shown);
+    make_printable(out);
+    OPENSSL_free(all);
+}
+
+bool tls_certificate_has_issued(X509 *issuer, X509 *cert)
+{
+    return X509_check_issued(issuer, cert) == X509_V_OK &&
+           X509_verify(cert, X509_get0_pubkey(issuer)) == 1;
+}
+
+static bool is_self_signed(X509 *cert)
+{
+    return X509_self_signed(cert, 1) == 1;
+}
+
+STACK_OF(X509) * tls_certificates_read(const char *path)
+{
+    STACK_OF(X509) *all = sk_X509_new_null();
+    BIO *file = BIO_new_file(path, "re");
+    for (X509 *cert; file != NULL && (cert = PEM_read_bio_X509_AUX(file, NULL, NULL, "")) != NULL;)
+        if (sk_X509_push(all, cert) <= 0) X509_free(cert);
+    BIO_free(file);
+    ERR_clear_error();
+    return all;
+}
+
+void tls_certificates_free(STACK_OF(X509) * all)
+{
+    sk_X509_pop_free(all, X509_free);
+}
+
+/* ---- building ---- */
+
+static struct tls_chain *create_chain(const char *path, size_t links_max)
+{
+    struct tls_chain *c = dun_calloc(1, sizeof *c + links_max * sizeof c->links[0]);
+    size_t len = strlen(path), cut = len < sizeof c->path ? 0 : len - sizeof c->path + sizeof "...";
+    (void)snprintf(c->path, sizeof c->path, "%s%s", cut > 0 ? "..." : "", path + cut);
+    make_printable(c->path);
+    return c;
+}
+
+static struct link *add_link(struct tls_chain *c, const X509 *cert, int number)
+{
+    struct link *l = &c->links[c->count++];
+    l->start_s = seconds_of(X509_get0_notBefore(cert));
+    l->end_s = tls_certificate_end_s(cert);
+    l->number = (uint32_t)number;
+    tls_certificate_subject(cert, l->subject);
+    return l;
+}
+
+/* Nothing but its name tells a cross-signed root from an intermediate certificate. */
+static bool seems_cross_signed_root(X509 *cert)
+{
+    char subject[TLS_SUBJECT_MAX];
+    tls_certificate_subject(cert, subject);
+    *strchrnul(subject + 1, '/') = '\0';
+    return strcasestr(subject, "root") != NULL && strcasestr(subject, "intermediate") == NULL &&
+           X509_get_pathlen(cert) != 0 && !is_self_signed(cert);
+}
+
+/* Adds those of @others that have issued the link @index. @certs has the certificate of each link. */
+static void add_issuers(struct tls_chain *c, uint32_t index, X509 **certs, STACK_OF(X509) * others)
+{
+    if (is_self_signed(certs[index])) return;
+    for (int i = 0; i < sk_X509_num(others); i++) {
+        X509 *other = sk_X509_value(others, i);
+        if (!tls_certificate_has_issued(other, certs[index])) continue;
+        if (index > 0 && seems_cross_signed_root(other)) {
+            c->links[index].issuers = 0;
+            return;
+        }
+        uint32_t k = 0;
+        while (k < c->count && certs[k] != other)
+            k++;
+        if (k == LINKS_MAX) continue;
+        if (k == c->count) add_link(c, certs[k] = other, i + 2);
+        c->links[index].issuers |= 1U << k;
+    }
+}
+
+static bool issuers_may_decide(const struct tls_chain *c)
+{
+    int64_t now_s = (int64_t)dun_clock_wall_s();
+    for (uint32_t i = 1; i < c->count; i++)
+        if (c->links[i].start_s > now_s || c->links[i].end_s < c->links[0].end_s + MONTH_S)
+            return true;
+    return false;
+}
+
+/* A root of the host can replace an issuer of the file. It only ever excuses the file: clients may
+ * have a better copy of a root than the host has. */
+static void consult_host(struct tls_chain *c, X509 **certs)
+{
+    X509_STORE *roots = X509_STORE_new();
+    X509_STORE_CTX *search = X509_STORE_CTX_new();
+    bool ready = roots != NULL && search != NULL && X509_STORE_set_default_paths(roots) == 1 &&
+                 X509_STORE_CTX_init(search, roots, NULL, NULL) == 1;
+    for (uint32_t i = 0; ready && i < c->count; i++) {
+        X509 *root = NULL;
+        if (X509_STORE_CTX_get1_issuer(&root, search, certs[i]) == 1 && is_self_signed(root) &&
+            tls_certificate_has_issued(root, certs[i]))
+            c->links[i].host_end_s = tls_certificate_end_s(root);
+        X509_free(root);
+    }
+    X509_STORE_CTX_free(search);
+    X509_STORE_free(roots);
+}
+
+struct tls_chain *tls_chain_of_server(const char *path, X509 *leaf, STACK_OF(X509) * others)
+{
+    struct tls_chain *c = create_chain(path, LINKS_MAX);
+    X509 *certs[LINKS_MAX] = {leaf};
+    add_link(c, leaf, 1);
+    for (uint32_t i = 0; i < c->count; i++)
+        add_issuers(c, i, certs, others);
+    if (issuers_may_decide(c)) consult_host(c, certs); /* reading the host's roots takes long */
+    ERR_clear_error();
+    return c;
+}
+
+struct tls_chain *tls_chain_of_authorities(const char *path)
+{
+    STACK_OF(X509) *all = tls_certificates_read(path);
+    int count = sk_X509_num(all) < 0 ? 0 : sk_X509_num(all);
+    struct tls_chain *c = create_chain(path, (size_t)count);
+    c->of_authorities = true;
+    for (int i = 0; i < count; i++) {
+        X509 *cert = sk_X509_value(all, i);
+        struct link *l = add_link(c, cert, i + 1);
+        for (int k = 0; k < count && !l->has_issued; k++) {
+            X509 *other = sk_X509_value(all, k);
+            l->has_issued =
+                X509_subject_name_cmp(cert, other) != 0 && tls_certificate_has_issued(cert, other);
+        }
+    }
+    tls_certificates_free(all);
+    ERR_clear_error();
+    return c;
+}
+
+void tls_chain_destroy(struct tls_chain *chain)
+{
+    dun_free(chain);
+}
+
+/* ---- judging ---- */
+
+static enum tls_validity validity_of(const struct link *l, struct tls_moment at)
+{
+    int64_t part_s = (l->end_s - l->start_s) / LIFETIME_PARTS;
+    if (l->end_s <= at.now_s) return TLS_EXPIRED;
+    if (l->start_s > at.now_s) return TLS_NOT_YET_VALID;
+    return l->end_s - at.now_s < (part_s < at.soon_s ? part_s : at.soon_s) ? TLS_EXPIRING
+                                                                           : TLS_VALID;
+}
+
+static bool is_worse(const struct link *a, const struct link *b, struct tls_moment at)
+{
+    enum tls_validity of_a = validity_of(a, at), of_b = validity_of(b, at);
+    return of_a != of_b ? of_a < of_b : a->end_s < b->end_s;
+}
+
+/* @a may be NULL. */
+static const struct link *better(const struct link *a, const struct link *b, struct tls_moment at)
+{
+    return a == NULL || is_worse(a, b, at) ? b : a;
+}
+
+/* Does the host's root for @l do better than the file's path, whose worst link is @above? */
+static bool is_replaced_by_host(const struct link *l, const struct link *above,
+                                struct tls_moment at)
+{
+    return l->host_end_s > at.now_s && (l->host_end_s > above->end_s || above->start_s > at.now_s);
+}
+
+/* Returns the worst link of the best path. Each round follows the paths one link further, so a loop
+ * of certificates that have signed each other does no harm. */
+static const struct link *weakest_link(const struct tls_chain *c, struct tls_moment at)
+{
+    const struct link *weakest[LINKS_MAX] = {c->links};
+    for (uint32_t i = 0; i < c->count; i++)
+        weakest[i] = &c->links[i];
+    for (uint32_t round = 1; round < c->count; round++) {
+        for (uint32_t i = 0; i < c->count; i++) {
+            const struct link *l = &c->links[i], *above = NULL;
+            for (uint32_t k = 0; k < c->count; k++)
+                if ((l->issuers >> k & 1) != 0) above = better(above, weakest[k], at);
+            if (above == NULL || is_replaced_by_host(l, above, at)) continue;
+            if (is_worse(above, weakest[i], at)) weakest[i] = above;
+        }
+    }
+    return weakest[0];
+}
+
+static struct tls_judgement judge_link(const struct tls_chain *c, const struct link *l,
+                                       struct tls_moment at)
+{
+    static const char *const verbs[] = {[TLS_EXPIRED] = "expired on",
+                                        [TLS_NOT_YET_VALID] = "is not valid before",
+                                        [TLS_EXPIRING] = "expires on"};
+    struct tls_judgement j = {.validity = validity_of(l, at), .end_s = l->end_s};
+    if (j.validity == TLS_VALID) return j;
+    char date[24] = "";
+    struct tm tm;
+    time_t when = (time_t)(j.validity == TLS_NOT_YET_VALID ? l->start_s : l->end_s);
+    if (gmtime_r(&when, &tm) != NULL) (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", &tm);
+    (void)snprintf(j.text, sizeof j.text, "certificate %u of %s (%s) %s %s", l->number, c->path,
+                   l->subject, verbs[j.validity], date);
+    return j;
+}
+
+/* A file with a root and its intermediate serves those whom the intermediate has signed. But while the
+ * root is valid, some may come with another intermediate, so that is no certain outage. */
+static struct tls_judgement judge_authorities(const struct tls_chain *c, struct tls_moment at)
+{
+    const struct link *of_all = NULL, *of_lowest = NULL;
+    for (const struct link *l = c->links; l < c->links + c->count; l++) {
+        of_all = better(of_all, l, at);
+        if (!l->has_issued) of_lowest = better(of_lowest, l, at);
+    }
+    if (of_all == NULL) return (struct tls_judgement){.validity = TLS_VALID, .end_s = INT64_MAX};
+    struct tls_judgement j = judge_link(c, of_lowest != NULL ? of_lowest : of_all, at);
+    if (j.validity < TLS_EXPIRING && validity_of(of_all, at) >= TLS_EXPIRING)
+        j.validity = TLS_EXPIRING;
+    return j;
+}
+
+struct tls_judgement tls_chain_judge(const struct tls_chain *chain, struct tls_moment at)
+{
+    if (chain->of_authorities) return judge_authorities(chain, at);
+    return judge_link(chain, weakest_link(chain, at), at);
+}
+
+bool tls_chain_judge_authority(const struct tls_chain *chain, uint32_t index, struct tls_moment at,
+                               struct tls_judgement *out)
+{
+    if (index >= chain->count) return false;
+    const struct link *judged = &chain->links[index];
+    for (const struct link *l = chain->links; l < chain->links + chain->count; l++)
+        if (strcmp(l->subject, judged->subject) == 0 && validity_of(l, at) == TLS_VALID) judged = l;
+    *out = judge_link(chain, judged, at);
+    return true;
+}
