@@ -9,19 +9,23 @@ import { call } from '../e2e/lib/http.mjs';
 import { story } from '../e2e/lib/peers.mjs';
 import { until } from '../e2e/lib/wait.mjs';
 
-const CHANNELS = ['plain', 'keyed', 'versioned', 'tagged', 'removed'];
+const CHANNELS = ['plain', 'keyed', 'versioned', 'tagged', 'removed', 'state:door', '@iot:1/temp', '@iot:2/temp'];
+const NAMESPACES = ['state', '@iot'].flatMap((name) =>
+  ['last_value=true', 'history_size=100', 'history_ttl=260000h'].flatMap((it) => ['--set', `namespaces.${name}.${it}`]),
+);
 
 async function publishEachKind(peer, n) {
   await call(peer, 'publish', { channel: 'plain', data: { n, text: 'grüß' } });
   await call(peer, 'publish', { channel: 'keyed', data: n, idempotency_key: `key-${n}` });
   await call(peer, 'publish', { channel: 'versioned', data: n, version: n, version_epoch: 'e' });
   await call(peer, 'publish', { channel: 'tagged', data: n, tags: { colour: 'red' } });
+  for (const channel of ['state:door', '@iot:1/temp', '@iot:2/temp']) await call(peer, 'publish', { channel, data: n });
   await call(peer, 'publish', { channel: 'removed', data: n });
   await call(peer, 'history_remove', { channel: 'removed' });
 }
 
 story('a directory with each kind of message in a snapshot and in the log, and a change of voters', async () => {
-  const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=8MiB'] })).start();
+  const cluster = await (await diskCluster({ extra: ['--set', 'store.max_memory=8MiB', ...NAMESPACES] })).start();
   const [n1, n2] = cluster.peers;
   await publishEachKind(n1, 1);
   await publishEachKind(n2, 2);
@@ -36,7 +40,7 @@ story('a directory with each kind of message in a snapshot and in the log, and a
   for (const channel of CHANNELS) histories[channel] = await call(n1, 'history', { channel, limit: 100 });
   await n1.terminate();
   const check = await checkStore(n1.dir);
-  writeFileSync(join(n1.dir, 'expected.json'), `${JSON.stringify({ check, histories }, null, 2)}\n`);
+  writeFileSync(join(n1.dir, 'expected.json'), `${JSON.stringify({ extra: NAMESPACES, check, histories }, null, 2)}\n`);
   const [, version] = execFileSync(dunlin, ['--version'], { encoding: 'utf8' }).split(/\s/);
   const sample = fileURLToPath(new URL(`${version}.tar.gz`, import.meta.url));
   execFileSync('tar', ['-C', n1.dir, '--owner=0', '--group=0', '-czf', sample, '.']);

@@ -155,6 +155,7 @@ for (const sample of fs.readdirSync(samples).filter((name) => name.endsWith('.ta
     execFileSync('tar', ['-C', n1.dir, '-xzf', join(samples, sample)]);
     const expected = JSON.parse(fs.readFileSync(join(n1.dir, 'expected.json'), 'utf8'));
     assert.deepEqual(await checkStore(n1.dir), expected.check);
+    n1.extra.push(...(expected.extra ?? []));
     await cluster.start();
     await n1.logged(/disk_read .*state=complete/);
     for (const [channel, history] of Object.entries(expected.histories))
