@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/mp.h"
+#include "cluster/format.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -37,7 +38,7 @@ bool voter_names_read(struct mp_reader *r, struct voter_names *out);
 /* The numbers are on the wire. */
 enum change_type {
     CHANGE_VOTERS,
-    CHANGE_UPGRADE, /* gives the cluster an id, and turns on the newest formats */
+    CHANGE_UPGRADE, /* raises the format level to the newest */
     CHANGE_CANCEL,  /* ends the change of voters that is under way */
     CHANGE_FORGET,  /* declares the state of the one voter in `names` lost for good */
     CHANGE_TYPES
@@ -95,6 +96,7 @@ struct change_progress {
 /* The voters as the running cluster has them, whatever the configuration file says. */
 struct change_status {
     struct voter_names names; /* sorted; empty: not known yet */
+    uint32_t level;           /* the cluster's format level; 0: not known */
     bool upgraded;            /* this peer has the state of every group, in the newest formats */
     bool changing;            /* a change of names is under way */
     uint32_t groups_done;     /* groups that have @names */

@@ -1,21 +1,31 @@
-/* cluster/peers/features.c: decides which formats may be written.
- * Why: during a rolling upgrade, a packet, an operation or a file in a new format would stop the
- * peers of the previous release, or prevent a rollback.
- * The cluster id alone enables the new formats. A cluster without an id writes only what release
- * 0.2.0 reads. */
-#include "cluster/peers/meta.h"
+/* cluster/format.c: see the header. */
+#include "cluster/format.h"
 
-/* Returns 0 if we have neither a cluster id nor any group's state, as others may not read even wire
- * version 6. We gossip the result, and release 0.2.0 would assume that all voters support it. */
-uint64_t features_agreed(const struct groups *groups)
+#include "base/assert.h"
+
+/* Release 0.3.0 draws odd ids. In a later id, the lowest byte is twice the level. */
+enum { LEVEL_BYTE = 0xff };
+
+static const uint8_t first_levels[FORMATS] = {
+    [FORMAT_WIRE_7] = FORMAT_LEVEL_0_4,
+    [FORMAT_DISK_3] = FORMAT_LEVEL_0_4,
+};
+
+bool format_is_allowed(enum format format, uint32_t level)
 {
-    if (!dun_id_is_none(groups->shared.cluster)) return WIRE_FEATURES;
-    return groups->local->state.has_history ? WIRE_FEATURES & ~(uint64_t)WIRE_CLUSTER_ID : 0;
+    DUN_ASSERT(format < FORMATS && first_levels[format] != FORMAT_LEVEL_NONE);
+    return level >= first_levels[format];
 }
 
-/* Every peer computes the same id, so two concurrent upgrade commands cannot conflict. */
-struct dun_id features_upgraded_id(const struct groups *groups)
+struct dun_id format_make_cluster_id(uint64_t era, uint64_t random, uint32_t level)
 {
-    uint64_t era = vsr_log_view(groups->at[0]).era;
-    return (struct dun_id){era, roster_name_hash("cluster", era) | 1};
+    DUN_ASSERT(level != FORMAT_LEVEL_NONE && level <= FORMAT_LEVEL_MAX);
+    if (level == FORMAT_LEVEL_0_3) return (struct dun_id){era, random | 1};
+    return (struct dun_id){era, (random & ~(uint64_t)LEVEL_BYTE) | level << 1};
+}
+
+uint32_t format_level_at_founding(struct dun_id cluster)
+{
+    if (dun_id_is_none(cluster)) return FORMAT_LEVEL_NONE;
+    return cluster.lo % 2 != 0 ? FORMAT_LEVEL_0_3 : (uint32_t)(cluster.lo & LEVEL_BYTE) >> 1;
 }

@@ -55,6 +55,7 @@ void groups_drop(struct groups *groups)
         shared->answering = 0;
     groups->has_all = groups->recovered = shared->contact = shared->has_view = false;
     groups->foreign = REPLICA_NONE;
+    groups->recorded_level = FORMAT_LEVEL_NONE;
     shared->fenced_ms = shared->loss_ms = 0;
 }
 
@@ -94,6 +95,19 @@ uint32_t groups_take_touched(struct groups *groups, uint32_t out[DUN_GROUPS_MAX]
     }
     memcpy(out + count, early, early_count * sizeof *early);
     return count + early_count;
+}
+
+uint32_t groups_own_level(const struct groups *groups)
+{
+    if (!groups_have_history(groups)) return FORMAT_LEVEL_NONE;
+    uint32_t founded = format_level_at_founding(groups->shared.cluster);
+    return groups->recorded_level > founded ? groups->recorded_level : founded;
+}
+
+uint32_t groups_level(const struct groups *groups)
+{
+    uint32_t own = groups_own_level(groups);
+    return groups->gossiped_level > own ? groups->gossiped_level : own;
 }
 
 uint32_t groups_with_state(const struct groups *groups)

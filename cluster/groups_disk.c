@@ -31,6 +31,28 @@ bool groups_cluster_id_is_stored(const struct groups *groups)
            (groups->shared.journal == NULL || journal_cluster_is_synced(groups->shared.journal));
 }
 
+/* Returns the disk format of our history's level. */
+static uint32_t allowed_format(const struct groups *groups)
+{
+    return format_is_allowed(FORMAT_DISK_3, groups_own_level(groups)) ? 3 : JOURNAL_FORMAT_WITH_ID;
+}
+
+uint32_t groups_level_to_announce(const struct groups *groups)
+{
+    const struct journal *journal = groups->shared.journal;
+    if (!groups->local->state.has_history) return FORMAT_LEVEL_NONE;
+    if (journal == NULL || journal_synced_format(journal) >= allowed_format(groups))
+        return groups_own_level(groups);
+    return format_level_at_founding(groups->shared.cluster);
+}
+
+static void describe_cluster_to_journal(struct groups *groups)
+{
+    journal_set_cluster(groups->shared.journal, groups->shared.cluster);
+    bool is_awaited = groups->recorded_level != FORMAT_LEVEL_NONE;
+    journal_allow_format(groups->shared.journal, allowed_format(groups), is_awaited);
+}
+
 static uint64_t batch_age_ms(const struct groups *groups)
 {
     return groups->batch_since_ms == 0 ? 0 : vsr_waited_ms(&groups->shared, groups->batch_since_ms);
@@ -66,7 +88,7 @@ void groups_disk_begin(struct groups *groups)
 void groups_disk_update(struct groups *groups)
 {
     DUN_ASSERT(groups->shared.journal != NULL);
-    journal_set_cluster(groups->shared.journal, groups->shared.cluster);
+    describe_cluster_to_journal(groups);
     for (uint32_t g = 0; g < groups->count; g++)
         vsr_disk_note(groups->at[g]);
 }
@@ -85,7 +107,7 @@ void groups_disk_flush(struct groups *groups, const struct journal_batch *batche
     /* The first client must not see what expired while the peer was down. */
     for (uint32_t g = 0; !groups->local->was_ready && g < groups->count; g++)
         store_trim(shared->store, g, vsr_clock(groups->at[g]));
-    journal_set_cluster(shared->journal, shared->cluster);
+    describe_cluster_to_journal(groups);
     while (journal_due(shared->journal, shared->now_ms, shared->wall_ms)) {
         groups_disk_update(groups);
         const struct journal_batch *b =

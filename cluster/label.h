@@ -3,7 +3,7 @@
  * two, and addresses are reused. Sources: etcd's cluster id, memberlist's label.
  *
  * A peer with a cluster id puts a label before each packet, on both planes. A peer without one sends
- * bare packets, which release 0.2.0 reads. A notice is a label with a description in place of a packet.
+ * bare packets. A notice is a label with a description in place of a packet.
  *   label:  LABEL_MAGIC, kind, standing, id (two numbers), hash of the name
  *   notice: token, gossip address, name, voters, messages, whether it lists the recipient */
 #ifndef DUN_CLUSTER_LABEL_H

@@ -71,7 +71,7 @@ dun_err local_init(struct local *local, const struct node_config *c, char *why, 
     if (e != DUN_OK) return e;
     *local = (struct local){.config = *c,
                             .cluster_name_hash = label_name_hash(c->cluster_name),
-                            .state = {.features = WIRE_FEATURES,
+                            .state = {.level_max = FORMAT_LEVEL_NEWEST,
                                       .namespaces = c->namespaces_hash,
                                       .candidate = c->voters_wanted != 0}};
     local->state.storage = storage_of(c);

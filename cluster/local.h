@@ -2,12 +2,13 @@
 #ifndef DUN_CLUSTER_LOCAL_H
 #define DUN_CLUSTER_LOCAL_H
 
+#include "cluster/format.h"
 #include "cluster/node.h"
 #include "cluster/roster.h"
 
 /* How a peer keeps its state, from weak to strong. The numbers are on the wire. */
 enum storage_mode {
-    STORAGE_UNKNOWN, /* release 0.2.0 does not tell */
+    STORAGE_UNKNOWN, /* the gossip has not shown the peer */
     STORAGE_MEMORY,
     STORAGE_BACKGROUND,
     STORAGE_ALWAYS
@@ -15,14 +16,13 @@ enum storage_mode {
 
 /* What a peer gossips about itself. Call members_announce() after changing local.state. */
 struct peer_state {
-    uint64_t features;   /* the formats that the peer reads: bits of enum wire_feature */
     uint64_t namespaces; /* a hash of its namespaces; 0 if not known */
     uint64_t choice;     /* a hash of the names that it would found a cluster with; 0 if none */
     bool ready;          /* the peer takes clients and publishes */
     bool replicates;     /* the peer holds the groups, or is trying to get them */
     bool has_history;    /* the peer has the state of at least one group */
     bool candidate;      /* the peer may be chosen as a voter */
-    bool upgraded;       /* the peer has a cluster id, which its files (if any) also hold */
+    bool has_id;         /* the peer has a cluster id, which its files (if any) also hold */
     bool edge;           /* the peer's clients read its cache */
     bool serves_edges;   /* the peer is a voter whose logs may be read */
     bool feeds_behind;   /* the peer serves edges, but lags in reading its Kafka feeds */
@@ -31,6 +31,8 @@ struct peer_state {
     bool stop_reserved;  /* the peer was told that it may stop, and probably will */
     bool copying;        /* the peer is to be a voter, and has lately received some of the state */
     enum storage_mode storage;
+    uint32_t level_max;     /* the highest format level that the peer knows */
+    uint32_t level;         /* the level of the peer's history and files; 0 if it has no history */
     uint32_t voters_wanted; /* the number in `voters`; 0 if the peer changes no voters by itself */
 };
 
@@ -43,6 +45,7 @@ struct local {
     uint64_t cluster_name_hash; /* a hash of cluster.name; 0 if that is not set */
     bool listed;                /* file_voters has our name; cleared when we drop the groups */
     bool was_ready;             /* this peer has been ready at some time; service.c sets it */
+    bool kept_out;              /* see peers/releases.c, which sets it */
     struct peer_state state;
     struct dun_buf scratch; /* a temporary buffer that any part of the node may overwrite */
 };

@@ -238,8 +238,7 @@ void node_destroy(struct node *n);
 
 /* Errors, all without effect:
  * SUBMIT: DUN_E_UNREADY (no majority in contact, recovering, after LEAVE), DUN_E_OVERLOADED (too many
- * waiting), DUN_E_TOO_BIG / DUN_E_MALFORMED (operation does not encode within limits), DUN_E_VERSION (a
- * last value or a tree, and the cluster is not upgraded).
+ * waiting), DUN_E_TOO_BIG / DUN_E_MALFORMED (operation does not encode within limits).
  * PACKET: DUN_E_MALFORMED, DUN_E_STALE (also of another cluster), DUN_E_VERSION, DUN_E_CONFLICT
  * (other voters list).
  * NAMESPACES: as store_set_namespaces().

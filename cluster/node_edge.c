@@ -65,7 +65,9 @@ static void host_send(struct edge_host *h, const struct edge_peer *to,
         return;
     }
     if (!swim_joined(n->peers.swim)) return;
-    edge_write_header(local_scratch(&n->local), head);
+    struct edge_header announced = *head;
+    announced.features |= (uint64_t)n->local.state.level_max << EDGE_LEVEL_SHIFT;
+    edge_write_header(local_scratch(&n->local), &announced);
     packets_send(&n->peers, NODE_REPLICATION, to->addr, to->name, dun_buf_view(&n->local.scratch),
                  frames);
 }
@@ -92,6 +94,7 @@ static uint32_t host_voters(struct edge_host *h, struct edge_candidate *out, uin
         struct swim_member m = swim_member_at(swim, i);
         struct meta meta;
         if (!gossip_read_live(&m, &meta) || !meta.state.serves_edges || meta.replication.len == 0 ||
+            releases_fit(&node_of(h)->peers, &meta.state) != RELEASE_FITS ||
             meta.replication.data[0] == 0 || strcmp(m.name, h->name) == 0)
             continue;
         struct edge_candidate *c = &out[count++];
@@ -292,10 +295,9 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
     }
     if (waits) return DUN_E_MORE;
     *out = (struct change_verdict){0};
-    /* Do not forward an upgrade while any peer runs release 0.2.0. A voter of that release would
-     * mistake the request for its own upgrade command, and report success. */
-    if (c->type == CHANGE_UPGRADE && dun_id_is_none(n->groups.shared.cluster) &&
-        edge_client_is_ready(e->client) && !upgrade_all_are_new(&n->peers, out))
+    /* A voter of an older release would take the request for its own level, and report success. */
+    if (c->type == CHANGE_UPGRADE && groups_level(&n->groups) < n->local.state.level_max &&
+        edge_client_is_ready(e->client) && !level_is_known_to_all(&n->peers, out))
         return DUN_OK;
     if (!edge_client_change(e->client, ++e->asked_number, c)) {
         if (edge_client_is_ready(e->client)) return DUN_E_MORE; /* we are switching voters */
@@ -308,6 +310,15 @@ dun_err node_edge_change(struct node *n, const struct change *c, struct change_v
     return DUN_E_MORE;
 }
 
+/* The packet shows this, since the gossip may not know the edge yet. Release 0.3.0 names no level. */
+static bool knows_our_level(const struct node *n, const char *edge, const struct edge_header *h)
+{
+    uint64_t level_max = h->features >> EDGE_LEVEL_SHIFT;
+    if (level_max == FORMAT_LEVEL_NONE) level_max = FORMAT_LEVEL_0_3;
+    return level_max >= groups_level(&n->groups) || strcmp(edge, n->local.name) == 0 ||
+           !rules_level_is_required();
+}
+
 dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_boot,
                          struct dun_slice bytes)
 {
@@ -317,6 +328,7 @@ dun_err node_edge_packet(struct node *n, const char *from_name, uint64_t from_bo
     dun_err err = edge_read_header(&r, &h);
     if (err != DUN_OK) return err;
     if (h.kind < EDGE_DOWN) {
+        if (!knows_our_level(n, from_name, &h)) return DUN_E_STALE;
         if (h.offset == 0 || h.session == EDGE_PROBE) update_server(n);
         return edge_server_packet(e->server, from_name, from_boot, &h, &r);
     }

@@ -117,17 +117,14 @@ static dun_err dispatch_frames(struct node *n, uint32_t from, uint64_t order, st
         if (e == DUN_E_MORE) return DUN_OK;
         if (e != DUN_OK) return e;
         f->order = order;
-        if (unupgraded_by_frame(f)) {
-            contact_set_unupgraded(&n->peers, from, true);
-            if (contact_is_shunned(&n->peers, from)) return DUN_E_STALE;
-        } else if (f->type == WIRE_HELLO) {
+        if (f->type == WIRE_HELLO) {
             groups_touch_all(&n->groups);
             for (uint32_t g = 0; g < n->groups.count; g++)
                 vsr_peer_greeted(n->groups.at[g], from);
         } else if (f->type == WIRE_CAST) {
             effects_cast(&n->effects, n->groups.shared.replicas.names[from], f->bytes,
                          EDGE_HOP_NONE);
-        } else if (f->type == WIRE_WISH || f->type == WIRE_INTENT) {
+        } else if (f->type == WIRE_WISH || f->type == WIRE_INTENT || f->type == WIRE_LEVEL) {
             voters_receive(&n->voters, from, f);
             node_drain(n);
         } else {
@@ -281,6 +278,8 @@ void node_groups_tick(struct node *n)
     groups_log_forming(&n->groups);
     pending_tick(&n->voters, announce);
     forget_tick(&n->voters, announce);
+    node_drain(n);
+    if (announce) level_tick(&n->voters);
     node_drain(n);
     if (announce) bootstrap_tick(&n->voters);
     if (announce) autopilot_tick(&n->voters);

@@ -89,6 +89,7 @@ static void drop_groups(struct node *n)
     n->voters.change = n->voters.request = (struct pending_change){0};
     n->voters.bootstrap = (struct bootstrap){0};
     n->local.listed = n->local.state.has_history = false;
+    n->local.state.level = FORMAT_LEVEL_NONE;
     members_announce(&n->peers);
 }
 

@@ -31,7 +31,9 @@ static const char *refine_absence(const struct node *n, const char *name, const 
 {
     struct swim_member m;
     if (absence == NULL) return "not_found";
-    bool suspect = swim_find(n->peers.swim, name, &m) && m.state == SWIM_SUSPECT;
+    bool known = swim_find(n->peers.swim, name, &m);
+    if (known && m.state == SWIM_ALIVE && !gossip_can_vote(&n->peers, name)) return "other_version";
+    bool suspect = known && m.state == SWIM_SUSPECT;
     return suspect && strcmp(absence, "no_replication") == 0 ? "dead" : absence;
 }
 
@@ -49,9 +51,9 @@ static void list_missing(const struct node *n, struct node_status *s)
         memcpy(m->name, n->groups.shared.replicas.names[i], sizeof m->name);
         m->cause = in_contact ? "starting" : refine_absence(n, m->name, p->absence);
     }
-    if (s->missing_count == 0 && n->peers.unupgraded[0] != '\0') {
+    if (s->missing_count == 0 && n->local.kept_out) {
         s->missing[s->missing_count++].cause = "other_version";
-        memcpy(s->missing[0].name, n->peers.unupgraded, sizeof n->peers.unupgraded);
+        memcpy(s->missing[0].name, n->peers.kept_out.by, sizeof n->peers.kept_out.by);
     }
 }
 
@@ -60,7 +62,9 @@ static void describe_voters(const struct node *n, struct change_status *s)
     const struct roster *names =
         n->groups.voters.count != 0 ? &n->groups.voters : &n->local.file_voters;
     s->names = roster_names(names);
-    s->upgraded = n->groups.has_all && n->local.state.upgraded;
+    s->level = groups_level(&n->groups);
+    s->upgraded =
+        n->groups.has_all && n->local.state.has_id && n->local.state.level == FORMAT_LEVEL_NEWEST;
     s->changing = pending_change(&n->voters) != NULL;
     progress_describe(&n->voters, &s->progress);
     s->file_differs =
@@ -183,8 +187,8 @@ static const char *why_unready(const struct node *n, const struct node_status *s
 {
     uint64_t waits = groups_missing(&n->groups);
     uint32_t behind = s->groups_behind;
-    if (n->peers.unupgraded[0] != '\0') {
-        unupgraded_reason(&n->peers, why, size);
+    if (n->local.kept_out) {
+        releases_explain(&n->peers, why, size);
         return "wire_version";
     }
     const char *code = beside_other_history(n, s, why, size);
@@ -241,6 +245,10 @@ static const char *why_unready(const struct node *n, const struct node_status *s
     if (!n->groups.recovered) {
         snprintf(why, size, "recovering: %u of %u groups are up to date%s", s->groups_normal,
                  s->groups, s->groups_normal == s->groups ? "; it does not vote in all yet" : "");
+        return "recovering";
+    }
+    if (dun_id_is_none(n->groups.shared.cluster)) {
+        snprintf(why, size, "recovering: the history has no cluster id yet, and gets one shortly");
         return "recovering";
     }
     if (lags) {
@@ -301,7 +309,8 @@ static void describe_cluster(const struct node *n, const struct edge_state *stat
     s->missing_count = 0;
     s->change =
         (struct change_status){.names = state->names,
-                               .upgraded = !dun_id_is_none(n->groups.shared.cluster),
+                               .level = groups_level(&n->groups),
+                               .upgraded = groups_level(&n->groups) == FORMAT_LEVEL_NEWEST,
                                .changing = state->changing,
                                .groups_done = state->groups_done,
                                .file_differs = n->local.file_voters.count != 0 &&
@@ -324,7 +333,8 @@ static const char *absence_at_edge(const struct node *n, const struct node_statu
 {
     struct meta meta;
     if (strcmp(name, s->edge.voter) == 0 || strcmp(name, n->local.name) == 0) return NULL;
-    if (!gossip_find_live(&n->peers, name, &meta)) return gossip_absence(&n->peers, name);
+    if (!gossip_find_live(&n->peers, name, &meta) || !gossip_can_vote(&n->peers, name))
+        return gossip_absence(&n->peers, name);
     if (s->contact) return NULL;
     return meta.state.serves_edges ? refine_absence(n, name, "no_replication") : "starting";
 }

@@ -77,6 +77,9 @@
     X(STRAY_DROPS_FILES, stray_drops_files, "a peer with messages joins another cluster")          \
     X(LEAVES_FOR_GOSSIP, leaves_for_gossip, "a peer drops its history for one that none holds")    \
     X(EXISTING_FOUNDS, existing_founds, "cluster.existing does not prevent a founding")            \
+    X(LEVEL_BESIDE_OLD, level_beside_old, "the format level is one that a live peer lacks")        \
+    X(OLD_PEER_JOINS, old_peer_joins, "a peer takes part without knowing the format level")        \
+    X(ID_BESIDE_OLD, id_beside_old, "files get an id beside a cluster that is not upgraded")       \
     X(FOUNDING_VOTE_BINDS, founding_vote_binds, "a vote for a founding that has lost still binds") \
     X(UNFENCED_OLD_ERA, unfenced_old_era, "an era goes on after a later one is heard")             \
     X(LOGS_NOT_COMPARED, logs_not_compared, "a log is continued by one that contradicts it")       \
@@ -289,6 +292,24 @@ static inline bool rules_stray_may_leave(bool holds)
 static inline bool rules_existing_founds_nothing(void)
 {
     return !DUN_MUTATE(MUTATION_EXISTING_FOUNDS);
+}
+
+/* A cluster gets no format level that one of its live peers does not know (format.h). */
+static inline bool rules_level_waits_for_all(void)
+{
+    return !DUN_MUTATE(MUTATION_LEVEL_BESIDE_OLD);
+}
+
+/* A peer that does not know the format level would store or pass on what it misreads. */
+static inline bool rules_level_is_required(void)
+{
+    return !DUN_MUTATE(MUTATION_OLD_PEER_JOINS);
+}
+
+/* An id would spread to the peers of a cluster that is not upgraded, and end their way back. */
+static inline bool rules_keeps_out_of_old_cluster(void)
+{
+    return !DUN_MUTATE(MUTATION_ID_BESIDE_OLD);
 }
 
 /* C5. Among the same ids only one founding can start, so a vote for another one promises nothing. */

@@ -30,6 +30,7 @@ static const uint8_t field_counts[] = {
     [WIRE_PROPOSAL] = 2 + SUMMARY_FIELDS + 3,
     [WIRE_WISH] = 4,
     [WIRE_INTENT] = 4,
+    [WIRE_LEVEL] = 2,
 };
 
 static void write_id(struct dun_buf *b, struct dun_id id)
@@ -49,7 +50,7 @@ static struct dun_id read_id(struct mp_reader *r)
 void wire_write_header(struct dun_buf *b, const struct wire_header *h)
 {
     DUN_ASSERT(h->heard_count <= DUN_REPLICAS_MAX);
-    mp_write_uint(b, WIRE_VERSION);
+    mp_write_uint(b, h->newest ? WIRE_VERSION : WIRE_VERSION_OLDEST);
     mp_write_uint(b, h->group_count);
     mp_write_uint(b, h->flags);
     write_id(b, h->id);
@@ -68,9 +69,8 @@ void wire_write_header(struct dun_buf *b, const struct wire_header *h)
 dun_err wire_read_header(struct mp_reader *r, struct wire_header *out)
 {
     uint64_t version = mp_read_uint(r);
-    if (mp_ok(r) && version != WIRE_VERSION)
-        return version == WIRE_VERSION_RETIRED ? DUN_E_STALE : DUN_E_VERSION;
-    *out = (struct wire_header){.group_count = mp_read_uint(r)};
+    if (mp_ok(r) && version != WIRE_VERSION && version != WIRE_VERSION_OLDEST) return DUN_E_VERSION;
+    *out = (struct wire_header){.newest = version == WIRE_VERSION, .group_count = mp_read_uint(r)};
     out->flags = mp_read_uint(r);
     out->id = read_id(r);
     out->wall_ms = mp_read_uint(r);
@@ -273,6 +273,7 @@ void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_
     case WIRE_ROSTER:
     case WIRE_PROPOSAL:
     case WIRE_INTENT:
+    case WIRE_LEVEL:
     case WIRE_WISH: break;
     }
     DUN_UNREACHABLE();
@@ -313,10 +314,16 @@ void wire_write_intent(struct dun_buf *b, uint64_t id, uint64_t from, const stru
     write_seats(b, names);
 }
 
+void wire_write_level(struct dun_buf *b, uint64_t level)
+{
+    begin(b, WIRE_LEVEL);
+    mp_write_uint(b, level);
+}
+
 static void read_body(struct mp_reader *r, struct wire_frame *f)
 {
     bool in_group = f->type != WIRE_HELLO && f->type != WIRE_CAST && f->type != WIRE_WISH &&
-                    f->type != WIRE_INTENT;
+                    f->type != WIRE_INTENT && f->type != WIRE_LEVEL;
     if (in_group) f->group = (uint32_t)mp_read_uint(r);
     switch (f->type) {
     case WIRE_HELLO: break;
@@ -377,6 +384,7 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
         f->from = mp_read_uint(r);
         read_seats(r, &f->roster);
         break;
+    case WIRE_LEVEL: f->request = mp_read_uint(r); break;
     case WIRE_WISH:
         f->wish = mp_read_uint(r);
         f->from = mp_read_uint(r);

@@ -19,23 +19,9 @@
 enum { WIRE_ENTRIES_MAX = DUN_INFLIGHT_MAX };
 enum { WIRE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512 /* for the envelope of the bus */ };
 
-enum {
-    WIRE_VERSION = 6,
-    /* A starting peer of release 0.2.0 sends this version until it receives WIRE_UPGRADED. */
-    WIRE_VERSION_RETIRED = 5
-};
-
-/* The formats that a peer reads, a bit each, as it gossips them. Version 6 includes the first three,
- * but release 0.2.0 asks for each bit. */
-enum wire_feature {
-    WIRE_LARGE_MESSAGES = 1 << 0,  /* data of over DUN_PAYLOAD_DEFAULT bytes */
-    WIRE_PUBLISH_OPTIONS = 1 << 4, /* struct store_publish_options in an operation */
-    WIRE_ORDERED_FORWARD = 1 << 6, /* a FORWARD names the request that must go before it */
-    WIRE_VERSION_6 = 1 << 1,
-    WIRE_CLUSTER_ID = 1 << 8, /* labels (label.h), and disk format 2 */
-    WIRE_FEATURES = WIRE_ORDERED_FORWARD | WIRE_LARGE_MESSAGES | WIRE_PUBLISH_OPTIONS |
-                    WIRE_VERSION_6 | WIRE_CLUSTER_ID
-};
+/* The versions differ only in their number. It keeps a peer that does not know its cluster's format
+ * level from reading any packet, whatever the gossip has shown so far. */
+enum { WIRE_VERSION_OLDEST = 6, WIRE_VERSION = 7 };
 
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The
  * time may be some years ahead. Ids from WIRE_BOOT_MAX (the year 2527) are invalid, and so are odd
@@ -44,10 +30,9 @@ enum { WIRE_BOOT_CHANCE_BITS = 12 };
 #define WIRE_BOOT_MAX ((uint64_t)1 << (44 + WIRE_BOOT_CHANCE_BITS))
 
 enum wire_header_flag {
-    WIRE_UPGRADED = 1 << 0, /* the sender has no group of a retired version; we always set it */
-    WIRE_CONTACT = 1 << 1,  /* it is in contact with a majority of the voters */
-    WIRE_WANTED = 1 << 2,   /* it knows the recipient as a voter, or as one that is to be */
-    /* Release 0.2.0 ignores the rest. */
+    WIRE_UPGRADED = 1 << 0,  /* always set, because release 0.3.0 expects it */
+    WIRE_CONTACT = 1 << 1,   /* it is in contact with a majority of the voters */
+    WIRE_WANTED = 1 << 2,    /* it knows the recipient as a voter, or as one that is to be */
     WIRE_SLOW_DISK = 1 << 3, /* a majority has much faster disks, so it should lead no group */
     WIRE_HUNG_DISK = 1 << 4, /* its disk hangs, so it can store nothing */
     WIRE_DISK_SHIFT = 8,     /* the bits from here on: how long its disk takes for a batch, */
@@ -58,6 +43,7 @@ enum wire_header_flag {
 enum { WIRE_HEARD_REACHED = 1 /* in contact with the sender, and with a majority */ };
 
 struct wire_header {
+    bool newest; /* its version is WIRE_VERSION; otherwise WIRE_VERSION_OLDEST */
     uint64_t group_count;
     uint64_t flags;
     struct dun_id id;
@@ -93,12 +79,15 @@ enum wire_type {
     WIRE_PROPOSAL, /* a STATE whose view is in a new era that the sender proposes, with its members */
     WIRE_WISH,     /* what the operator has asked the sender for; repeated while it holds */
     /* Asks the primary of group 0 to record the change with the id `request`: these names in place
-     * of those with the hash in `from`. The same names cancel it. Needs a cluster id. */
-    WIRE_INTENT
+     * of those with the hash in `from`. The same names cancel it. */
+    WIRE_INTENT,
+    /* Asks the primary of group 0 to raise the format level to `request`. It is sent only when all
+     * peers know that level. */
+    WIRE_LEVEL
 };
 
 enum wire_wish {
-    WIRE_WISH_VOTERS, /* these names, in place of those with the hash in `from` */
+    WIRE_WISH_VOTERS, /* these names, in place of those with the hash in `from`; never sent */
     WIRE_WISH_FORCE,  /* the same, and the voters that nobody hears are given up */
     WIRE_WISH_FORGET, /* these voters are given up */
     WIRE_WISH_COUNT   /* 3 is retired */
@@ -131,14 +120,14 @@ struct wire_frame {
     bool seed;         /* its log is one (vsr/vsr_seed.c); a bit beside the last */
     bool works;        /* its log is current, so the group has a quorum */
     uint64_t clock_ms; /* the group's clock as the sender has it */
-    /* The next six are further bits beside would_vote. Release 0.2.0 ignores them, and sends 0. */
+    /* The next six are further bits beside would_vote. */
     bool clock_unsure;               /* clock_ms is a guess (vsr/vsr_clock.c) */
     uint32_t commit_mark, head_mark; /* up to WIRE_MARK_MAX (vsr/vsr_loss.c); 0: none */
     bool differs;                    /* the recipient's committed log is no part of the sender's */
     bool found_loss;                 /* the sender's is no part of its cluster's */
     bool loss_told;                  /* the epoch has changed for the recipient's found_loss */
     uint64_t first_op;               /* of entries; wanted, in GET_STATE */
-    /* These two are written only if they are not 0, which needs a cluster id. */
+    /* These two are written only if they are not 0. */
     uint64_t unsynced; /* the primary has not synced so many operations, up to the last entry */
     uint64_t synced;   /* it has synced its log up to here */
     uint64_t stream, chunk; /* their numbers */
@@ -157,7 +146,7 @@ struct wire_frame {
 
 void wire_write_header(struct dun_buf *b, const struct wire_header *h);
 /* Leaves *r at the first frame.
- * Errors: DUN_E_MALFORMED; DUN_E_STALE: WIRE_VERSION_RETIRED; DUN_E_VERSION: any other version. */
+ * Errors: DUN_E_MALFORMED, DUN_E_VERSION. */
 dun_err wire_read_header(struct mp_reader *r, struct wire_header *out) DUN_MUST_USE;
 /* Errors: DUN_E_MALFORMED; DUN_E_MORE at the end of the packet. Slices borrow from the packet. */
 dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out) DUN_MUST_USE;
@@ -179,6 +168,7 @@ void wire_write_cast(struct dun_buf *b, struct dun_slice bytes);
 void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire_frame *f,
                        const struct roster *roster);
 void wire_write_intent(struct dun_buf *b, uint64_t id, uint64_t from, const struct roster *names);
+void wire_write_level(struct dun_buf *b, uint64_t level);
 void wire_write_wish(struct dun_buf *b, enum wire_wish wish, uint64_t from,
                      const struct roster *names);
 

@@ -105,6 +105,10 @@ struct dun_id journal_cluster(const struct journal *j);
 /* It is written with the next batch, and so no later than any group's state of that cluster. */
 void journal_set_cluster(struct journal *j, struct dun_id cluster);
 bool journal_cluster_is_synced(const struct journal *j);
+/* From the next batch on, files with a cluster id have this format. A lower one changes nothing.
+ * With @at_once, a higher one makes a batch due. */
+void journal_allow_format(struct journal *j, uint32_t format, bool at_once);
+uint32_t journal_synced_format(const struct journal *j); /* of the last batch that was synced */
 
 struct journal_entry {
     uint64_t time_ms;

@@ -156,6 +156,7 @@ static void write_log(struct journal *j, uint64_t wall_ms)
                               j->first_segment, j->group_count, "",
                               j->cluster};
     j->logged_cluster = j->cluster;
+    j->logged_format = journal_format(j);
     memcpy(end.name, j->config.name, strlen(j->config.name));
     size_t start = journal_record_begin(&b, JOURNAL_END);
     journal_end_write(&b, &end);
@@ -366,6 +367,7 @@ static void note_logged(struct journal *j, uint64_t now_ms, uint64_t woken[DUN_G
     if (took_ms > j->batch_ms) j->batch_ms = took_ms;
     j->complete = j->complete_in_flight;
     j->synced_cluster = j->logged_cluster;
+    j->synced_format = j->logged_format;
     move_files(&j->removable, &j->garbage_in_flight);
     j->starting = false;
     j->batches++;

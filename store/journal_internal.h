@@ -76,6 +76,8 @@ struct journal {
     uint32_t group_count;
     struct dun_id id;
     struct dun_id cluster, logged_cluster, synced_cluster;
+    uint32_t allowed_format; /* see journal_allow_format() */
+    uint32_t logged_format, synced_format;
     bool seed;
     struct journal_group *groups;
     uint32_t stale_count;
@@ -157,10 +159,12 @@ static inline struct journal_file journal_segment_file(uint64_t number)
     return (struct journal_file){.kind = JOURNAL_SEGMENT, .number = number};
 }
 
-/* Without a cluster id, release 0.2.0 can still read the files. */
+/* Files without a cluster id stay in format 1, so that the release which wrote them still opens
+ * them after a start of this one by mistake. */
 static inline uint32_t journal_format(const struct journal *j)
 {
-    return dun_id_is_none(j->cluster) ? 1 : JOURNAL_FORMAT;
+    if (dun_id_is_none(j->cluster)) return 1;
+    return j->allowed_format > JOURNAL_FORMAT_WITH_ID ? j->allowed_format : JOURNAL_FORMAT_WITH_ID;
 }
 
 static inline uint64_t journal_last_segment(const struct journal *j)

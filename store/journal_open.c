@@ -80,7 +80,9 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
 {
     report->verdict = verdict_of(&j->config, s);
     report->restored = j->config.restored;
-    if (!dun_id_is_none(s->last.end.cluster)) report->format = JOURNAL_FORMAT;
+    if (!dun_id_is_none(s->last.end.cluster) && report->format < JOURNAL_FORMAT_WITH_ID)
+        report->format = JOURNAL_FORMAT_WITH_ID;
+    if (!j->config.discard) j->allowed_format = report->format;
     report->segments = j->segment_count;
     report->log_bytes = j->log_bytes;
     j->repairing = s->damaged;

@@ -88,6 +88,12 @@ static dun_err read_slot(struct journal_cursor *c, uint32_t slot, struct promise
     return DUN_OK;
 }
 
+/* An upgrade may come in the middle of a segment, so the head may have the newer format. */
+static void note_format(struct journal_scan *s)
+{
+    if (s->cursor.header.format > s->report->format) s->report->format = s->cursor.header.format;
+}
+
 static dun_err read_head(struct journal_scan *s, struct pass *p)
 {
     struct promise slots[2] = {0};
@@ -96,6 +102,7 @@ static dun_err read_head(struct journal_scan *s, struct pass *p)
         dun_err e = read_slot(&s->cursor, i, &slots[i]);
         if (e != DUN_OK) return e;
         p->good_slots += slots[i].batch != 0;
+        if (slots[i].batch != 0) note_format(s);
     }
     s->spare_slot = slots[0].batch > slots[1].batch;
     p->promise = slots[s->spare_slot ^ 1];
@@ -152,7 +159,7 @@ static dun_err read_segment(struct journal_scan *s, struct pass *p, uint64_t num
     struct mp_reader r;
     dun_err e = journal_cursor_open(c, journal_segment_file(number), 0);
     if (e != DUN_OK) return e;
-    s->report->format = c->header.format;
+    note_format(s);
     p->chain_broken = number != s->first_segment && c->header.previous != previous;
     if (p->chain_broken)
         return journal_cursor_fail(c, "the segment before it is cut short, or of another log");

@@ -16,7 +16,7 @@ enum store_op_type {
     STORE_OP_DROP = 2,  /* drop idle channels, except for their positions, old keys and values */
     STORE_OP_EPOCH = 3, /* first operation of a new era: every channel gets this epoch */
     STORE_OP_SEAL = 4,  /* last operation of a configuration; the store only validates it */
-    STORE_OP_INTENT = 5 /* replaces store_group_intent(); release 0.2.0 cannot read it */
+    STORE_OP_INTENT = 5 /* replaces store_group_intent() */
 };
 
 enum { STORE_DROP_MAX = 256 /* channels in one DROP */, STORE_INTENT_MAX = 4096 /* bytes */ };
@@ -30,7 +30,7 @@ enum { STORE_ORIGIN_BY_ID = DUN_VOTERS_MAX };
 struct store_publish_options {
     bool skip_history; /* it goes to subscribers, but gets no position and is not retained */
     /* The message becomes the channel's last value; see values.h. Outside trees, any other message with
-     * a position ends that value. Not with skip_history. Release 0.2.0 cannot read this option. */
+     * a position ends that value. Not with skip_history. */
     bool keep;
     bool
         state_full; /* with `keep`: refuse the message if the values would grow; its origin decides */

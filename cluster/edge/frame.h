@@ -39,6 +39,9 @@ enum edge_feature {
 /* A packet with this session is a probe, or the reply to one. */
 enum { EDGE_PROBE = 0 };
 
+/* From this bit on, edge_header.features has the highest format level that the edge knows. */
+enum { EDGE_LEVEL_SHIFT = 2 };
+
 struct edge_header {
     uint64_t kind;
     uint64_t origin;  /* the id under which the edge publishes */

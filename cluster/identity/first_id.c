@@ -1,65 +1,43 @@
-/* cluster/identity/upgrade.c: `dunlin cluster upgrade`, which gives a cluster of release 0.2.0 its
- * id. The peer that gets the command takes the id first, and the others learn it from that peer's
- * packets. */
+/* cluster/identity/first_id.c: gives an id to a cluster that starts from files of disk format 1.
+ * Its peers first restore the groups without an id, and serve nobody. The first peer whose group 0
+ * works takes the id, and the others learn it from that peer's packets. The id follows from the era,
+ * as it does in release 0.3.0, so two peers cannot take different ones. */
 #include "cluster/identity/identity.h"
 
-#include <stdio.h>
+/* How long a peer waits for the gossip to show a missing voter, which may run an older release. */
+enum { LOOK_MS = 1500 };
 
-static bool refuse(struct change_verdict *out, const char *code, const char *name, const char *text)
+static struct dun_id id_of_era(uint64_t era)
 {
-    return change_refuse(out, code, "%s %s", name, text);
+    return format_make_cluster_id(era, roster_name_hash("cluster", era), FORMAT_LEVEL_0_3);
 }
 
-bool upgrade_all_are_new(const struct peers *peers, struct change_verdict *out)
+bool first_id_was_given(struct dun_id cluster)
 {
-    struct meta m;
-    for (uint32_t i = 0; i < swim_count(peers->swim); i++) {
-        const char *name = swim_member_at(peers->swim, i).name;
-        if (gossip_find_live(peers, name, &m) && (m.state.features & WIRE_CLUSTER_ID) == 0)
-            return refuse(out, "old_voter", name, "runs an older release; upgrade all peers first");
-    }
+    return dun_id_equal(cluster, id_of_era(cluster.hi));
+}
+
+/* The others may enter an era for which we have voted before we do. */
+bool first_id_is_ours(const struct cluster_identity *id, struct dun_id cluster)
+{
+    const struct vsr *v = id->groups->at[0];
+    return first_id_was_given(cluster) &&
+           (cluster.hi == vsr_log_view(v).era || cluster.hi == vsr_view(v).era);
+}
+
+static bool sees_all_voters(const struct cluster_identity *id)
+{
+    for (uint32_t k = 0; k < id->groups->voters.count; k++)
+        if (!gossip_can_vote(id->peers, id->groups->voters.names[k])) return false;
     return true;
 }
 
-static bool may_upgrade(const struct cluster_identity *id, struct change_verdict *out)
+bool first_id_is_due(struct cluster_identity *id, struct dun_id *out)
 {
-    struct meta m;
-    if (!upgrade_all_are_new(id->peers, out)) return false;
-    for (uint32_t k = 0; k < id->groups->voters.count; k++)
-        if (!gossip_find_live(id->peers, id->groups->voters.names[k], &m) || !m.state.ready)
-            return refuse(out, "voter_not_ready", id->groups->voters.names[k],
-                          "is not ready; an upgrade needs all voters");
-    if (!id->local->state.ready)
-        return refuse(out, "voter_not_ready", id->local->name, "is not ready; ask a voter");
-    if (id->groups->foreign == REPLICA_NONE) return true;
-    return refuse(out, "voter_not_ready", id->shared->replicas.names[id->groups->foreign],
-                  "has another history; see two_clusters in the troubleshooting guide");
-}
-
-/* A voter that is down does not count: it gets the id when it returns. */
-static bool all_have_id(const struct cluster_identity *id)
-{
-    struct meta m;
-    uint32_t count = 0;
-    for (uint32_t k = 0; k < id->groups->voters.count; k++) {
-        if (!gossip_find_live(id->peers, id->groups->voters.names[k], &m)) continue;
-        if (!m.state.upgraded) return false;
-        count++;
-    }
-    return count >= id->groups->voters.quorum;
-}
-
-void upgrade_cluster(struct cluster_identity *id, bool dry_run, struct change_verdict *out)
-{
-    if (id->peers->unupgraded[0] != '\0') {
-        unupgraded_reason(id->peers, out->reason, sizeof out->reason);
-        (void)snprintf(out->code, sizeof out->code, "old_voter");
-    } else if (!id->groups->has_all) {
-        (void)refuse(out, "voter_not_ready", id->local->name,
-                     "is not a ready voter; ask one that is");
-    } else if (!dun_id_is_none(id->shared->cluster)) {
-        out->done = all_have_id(id);
-    } else if (may_upgrade(id, out) && !dry_run) {
-        identity_take_id(id, features_upgraded_id(id->groups));
-    }
+    const struct groups *groups = id->groups;
+    if (!dun_id_is_none(id->shared->cluster) || !groups->recovered) return false;
+    if (id->recovered_ms == 0) id->recovered_ms = groups_stamp(groups);
+    bool has_looked = sees_all_voters(id) || vsr_waited_ms(id->shared, id->recovered_ms) >= LOOK_MS;
+    *out = id_of_era(vsr_log_view(groups->at[0]).era);
+    return has_looked && !id->peers->survey_due && !id->local->kept_out && vsr_works(groups->at[0]);
 }

@@ -46,6 +46,7 @@ void identity_take_id(struct cluster_identity *id, struct dun_id cluster)
             dun_id_is_none(former) ? "-" : dun_id_text(former, before));
     id->former = former;
     id->changed_ms = id->backed_ms = groups_stamp(id->groups);
+    id->peers->survey_due |= id->local->kept_out;
     id->reports.count = 0;
     id->reports_since_ms = id->claim_ms = id->other_ms = 0;
     schedule_heartbeat_now(id->schedule, id->shared->now_ms);
@@ -75,14 +76,14 @@ static void move_to(struct cluster_identity *id, struct dun_id cluster, bool exi
     ask_seeds(id);
 }
 
-/* Returns true if we should take the cluster id in @l, because the sender has founded or upgraded
- * our cluster. @member says that our gossip knows the sender. */
+/* Returns true if we should take the cluster id in @l, because the sender has founded our cluster
+ * or given it its first id. @member says that our gossip knows the sender. */
 static bool follows_member(const struct cluster_identity *id, const struct label *l, bool member)
 {
     bool has_id = !dun_id_is_none(id->shared->cluster), exists = l->standing != LABEL_ADRIFT;
     if (dun_id_is_none(l->cluster)) return false;
     if (vsr_status(id->groups->at[0]) != VSR_RECOVERING)
-        return !has_id && dun_id_equal(l->cluster, features_upgraded_id(id->groups));
+        return !has_id && first_id_is_ours(id, l->cluster);
     if (!member) return false;
     if (!has_id) return exists || !is_backed(id);
     return !is_backed(id) && (exists || dun_id_less(id->shared->cluster, l->cluster));
@@ -312,11 +313,25 @@ void identity_tick(struct cluster_identity *id)
         id->reports_since_ms = 0;
     if (id->reports_since_ms != 0) choose_cluster(id);
     stray_tick(id);
+    struct dun_id first;
+    if (first_id_is_due(id, &first)) identity_take_id(id, first);
     look_around(id);
     if (id->reports.count == 0 || within(id, id->probed_ms, PROBE_MS)) return;
     id->probed_ms = groups_stamp(id->groups);
     for (uint32_t i = 0; i < id->reports.count; i++)
         send_notice(id, LABEL_QUESTION, id->reports.at[i].addr, "", id->reports.at[i].token);
+}
+
+static void announce_what_is_stored(struct cluster_identity *id)
+{
+    struct peer_state *state = &id->local->state;
+    bool has_id = groups_cluster_id_is_stored(id->groups);
+    uint32_t level = groups_level_to_announce(id->groups);
+    if (has_id == state->has_id && level == state->level) return;
+    id->peers->survey_due |= level > state->level; /* older peers no longer fit */
+    state->has_id = has_id;
+    state->level = level;
+    members_announce(id->peers);
 }
 
 void identity_update_gossip(struct cluster_identity *id)
@@ -333,9 +348,7 @@ void identity_update_gossip(struct cluster_identity *id)
         swim_ask_seeds(id->peers->swim, id->shared->now_ms, &so);
         members_apply(id->peers, so);
     }
-    if (id->local->state.upgraded == groups_cluster_id_is_stored(id->groups)) return;
-    id->local->state.upgraded = !id->local->state.upgraded;
-    members_announce(id->peers);
+    announce_what_is_stored(id);
 }
 
 void identity_check(const struct cluster_identity *id)

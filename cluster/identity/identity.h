@@ -33,11 +33,12 @@ struct cluster_identity {
     struct schedule *schedule;
 
     struct gossip_updates updates;
-    struct dun_id former; /* the id before the present one; it may be none */
-    uint64_t changed_ms;  /* when the id last changed */
-    uint64_t backed_ms;   /* when we last knew that our cluster exists */
-    uint64_t told_ms;     /* when we took the id of a cluster that was reported to exist */
-    uint64_t history_ms;  /* when a peer with our cluster's history last sent us a packet */
+    struct dun_id former;  /* the id before the present one; it may be none */
+    uint64_t changed_ms;   /* when the id last changed */
+    uint64_t backed_ms;    /* when we last knew that our cluster exists */
+    uint64_t told_ms;      /* when we took the id of a cluster that was reported to exist */
+    uint64_t recovered_ms; /* since when we have had all groups, but no id */
+    uint64_t history_ms;   /* when a peer with our cluster's history last sent us a packet */
 
     struct join_reports reports; /* one for each join address at which another cluster answers */
     /* Since when we have had an entry in `reports` or a `claim`; 0 if we have neither. */
@@ -77,12 +78,12 @@ static inline bool identity_hears_history(const struct cluster_identity *id)
     return id->history_ms != 0 && id->shared->now_ms - id->history_ms < CONTACT_FRESH_MS;
 }
 
-/* Returns true if clients may read the logs: this peer has had all groups, and nothing suggests
- * that another history will replace them. */
+/* Returns true if clients may read the logs: this peer has had all groups and has a cluster id, and
+ * nothing suggests that another history will replace them. */
 static inline bool identity_allows_reads(const struct cluster_identity *id)
 {
-    return id->groups->has_all && id->groups->recovered && !id->stray &&
-           !vsr_is_fenced(id->shared) && id->shared->loss_ms == 0;
+    return id->groups->has_all && id->groups->recovered && !dun_id_is_none(id->shared->cluster) &&
+           !id->stray && !vsr_is_fenced(id->shared) && id->shared->loss_ms == 0;
 }
 
 /* ---- stray.c ---- */
@@ -96,10 +97,13 @@ bool stray_by_name(const struct cluster_identity *id);
 void stray_tick(struct cluster_identity *id);
 void stray_status(const struct cluster_identity *id, struct node_status *s);
 
-/* ---- upgrade.c ---- */
+/* ---- first_id.c ---- */
 
-void upgrade_cluster(struct cluster_identity *id, bool dry_run, struct change_verdict *out);
-/* Returns true if all live peers support cluster ids. Otherwise writes the refusal to @out. */
-bool upgrade_all_are_new(const struct peers *peers, struct change_verdict *out);
+/* Call it at each tick. Returns true if our history has no id, and should now get *@out. */
+bool first_id_is_due(struct cluster_identity *id, struct dun_id *out);
+/* Returns true if the cluster with this id began without one. */
+bool first_id_was_given(struct dun_id cluster);
+/* Returns true if @cluster is the id that our history gets. Requires the state of group 0. */
+bool first_id_is_ours(const struct cluster_identity *id, struct dun_id cluster);
 
 #endif

@@ -56,7 +56,7 @@ static void find_consensus(const struct peers *peers, const struct voter_names *
         }
         if (c.count > out->count) *out = c;
     }
-    out->binding = out->count > voters->count / 2 && !dun_id_is_none(peers->shared->cluster);
+    out->binding = out->count > voters->count / 2;
 }
 
 /* A peer passes if it passes against any voter of the consensus. */

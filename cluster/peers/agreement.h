@@ -5,8 +5,7 @@
  * (2) A voter fails only if it has no credentials. One with other values may be the first of a
  *     rolling restart that replaces them.
  * (3) A peer that has been ready fails only after a delay, and while at least half of the peers of
- *     its role pass and are ready.
- * (4) No peer fails in a cluster that is not upgraded. */
+ *     its role pass and are ready. */
 #ifndef DUN_CLUSTER_PEERS_AGREEMENT_H
 #define DUN_CLUSTER_PEERS_AGREEMENT_H
 

@@ -49,28 +49,11 @@ static void reset_peer(struct peers *peers, uint32_t slot)
     reset_groups(peers, slot);
 }
 
-bool contact_is_shunned(const struct peers *peers, uint32_t slot)
-{
-    return peers->contacts[slot].unupgraded && !peers->groups->has_all;
-}
-
-void contact_set_unupgraded(struct peers *peers, uint32_t slot, bool unupgraded)
-{
-    DUN_ASSERT(slot < REPLICA_NONE);
-    struct contact *p = &peers->contacts[slot];
-    if (p->unupgraded == unupgraded) return;
-    p->unupgraded = unupgraded;
-    p->absence = unupgraded ? "other_version" : "no_replication";
-    peers->survey_due = true;
-    if (contact_is_shunned(peers, slot)) reset_peer(peers, slot);
-}
-
 void contact_reset(struct peers *peers, uint32_t slot, uint64_t boot)
 {
     peers->shared->boots[slot] = boot;
     peers->contacts[slot].order = 0;
     peers->shared->replicas.ids[slot] = (struct dun_id){0, 0};
-    contact_set_unupgraded(peers, slot, false);
     reset_peer(peers, slot);
 }
 

@@ -19,7 +19,7 @@ bool gossip_find_live(const struct peers *peers, const char *name, struct meta *
 bool gossip_can_vote(const struct peers *peers, const char *name)
 {
     struct meta meta;
-    return gossip_find_live(peers, name, &meta) && (meta.state.features & WIRE_VERSION_6) != 0;
+    return gossip_find_live(peers, name, &meta) && releases_fit(peers, &meta.state) == RELEASE_FITS;
 }
 
 /* Excludes suspect members, whose metadata may be out of date. */
@@ -38,9 +38,8 @@ bool gossip_holds_history(const struct peers *peers, const char *name)
 const char *gossip_absence(const struct peers *peers, const char *name)
 {
     struct swim_member m;
-    struct meta meta;
     bool known = swim_find(peers->swim, name, &m);
-    if (known && gossip_is_live(&m)) return meta_read(m.meta, &meta) ? NULL : "other_version";
+    if (known && gossip_is_live(&m)) return gossip_can_vote(peers, name) ? NULL : "other_version";
     if (strcmp(peers->unreadable, name) == 0 &&
         peers->shared->now_ms - peers->unreadable_ms < UNREADABLE_MS)
         return "other_version";

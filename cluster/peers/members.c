@@ -27,7 +27,6 @@ static void learn_peer(struct peers *peers, uint32_t i, const struct swim_member
     DUN_ASSERT(meta->replication.len <= DUN_ADDR_MAX);
     struct contact *p = &peers->contacts[i];
     bool moved = p->addr[0] != '\0' && !dun_slice_is(meta->replication, p->addr);
-    bool v6 = (meta->state.features & WIRE_VERSION_6) != 0;
     if (moved) effects_hang_up(peers->effects, p->addr);
     memcpy(p->addr, meta->replication.data, meta->replication.len);
     p->addr[meta->replication.len] = '\0';
@@ -37,11 +36,8 @@ static void learn_peer(struct peers *peers, uint32_t i, const struct swim_member
     p->cluster_hash = meta->cluster_hash;
     p->hello_due = true;
     contact_set_boot(peers, i, m->boot);
-    if (v6 && m->boot == peers->shared->boots[i] && unupgraded_by_meta(meta))
-        contact_set_unupgraded(peers, i, true);
     p->absence = has_other_list(peers, meta) ? "other_voters" : "no_replication";
-    if (!v6 || p->unupgraded) p->absence = "other_version";
-    if (!v6 && peers->shared->has_view) contact_note_other_version(peers, m->name);
+    p->shunned = releases_fit(peers, &meta->state) != RELEASE_FITS;
 }
 
 static bool read_meta(const struct swim_member *m, struct meta *meta)
@@ -145,8 +141,8 @@ static void swim_event(struct peers *peers, enum swim_event_type type, const str
 static void survey_members(struct peers *peers)
 {
     uint32_t same_list = 0, other_list = 0;
+    struct release_survey releases = {0};
     peers->survey_due = peers->sees_history = peers->history_unlinked = peers->sees_edges = false;
-    peers->shared->beside_old_release = false;
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
         peers->contacts[i].linked = false;
     for (uint32_t i = 0; i < swim_count(peers->swim); i++) {
@@ -156,7 +152,7 @@ static void survey_members(struct peers *peers)
         same_list += meta.cluster_hash == peers->local->file_hash;
         other_list += has_other_list(peers, &meta);
         if (strcmp(m.name, peers->local->name) == 0) continue;
-        peers->shared->beside_old_release |= (meta.state.features & WIRE_CLUSTER_ID) == 0;
+        releases_note(peers, &releases, m.name, &meta);
         /* Count a learner as an edge: it may become one at any time, and need recent messages. */
         bool learner = meta.state.has_history && peers->local->state.has_history &&
                        !roster_has(&peers->groups->voters, m.name);
@@ -172,7 +168,10 @@ static void survey_members(struct peers *peers)
     /* `outnumbered` only explains why a majority is missing. It must not stop a peer that has a
      * majority: any newcomer with another voter list could then stop the cluster. */
     peers->outnumbered = other_list != 0 && other_list >= same_list;
-    unupgraded_survey(peers);
+    bool was_kept_out = peers->local->kept_out;
+    releases_conclude(peers, &releases);
+    /* A candidate that is kept out must not be chosen as a voter. */
+    if (peers->local->kept_out != was_kept_out) members_announce(peers);
 }
 
 static void free_slots(struct peers *peers)

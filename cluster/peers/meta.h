@@ -1,4 +1,4 @@
-/* cluster/peers/meta.h: what a peer gossips about itself, and which formats it may write. */
+/* cluster/peers/meta.h: what a peer gossips about itself. */
 #ifndef DUN_CLUSTER_PEERS_META_H
 #define DUN_CLUSTER_PEERS_META_H
 
@@ -22,10 +22,5 @@ struct meta {
 void meta_write(const struct groups *groups, struct dun_buf *out); /* encodes our own metadata */
 /* Returns false if @bytes are malformed or have an unknown format. */
 bool meta_read(struct dun_slice bytes, struct meta *m);
-
-/* Returns the formats (enum wire_feature) that we may write, because every peer reads them. */
-uint64_t features_agreed(const struct groups *groups);
-/* The id that a cluster of release 0.2.0 gets at its upgrade. Requires the state of group 0. */
-struct dun_id features_upgraded_id(const struct groups *groups);
 
 #endif

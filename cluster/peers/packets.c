@@ -20,8 +20,8 @@ void packets_send(struct peers *peers, enum node_plane plane, const char *addr, 
                   struct dun_slice head, struct dun_slice body)
 {
     struct label l = packets_label(peers);
-    bool labelled = (features_agreed(peers->groups) & WIRE_CLUSTER_ID) != 0;
-    effects_packet(peers->effects, plane, addr, to_name, labelled ? &l : NULL, head, body);
+    effects_packet(peers->effects, plane, addr, to_name, dun_id_is_none(l.cluster) ? NULL : &l,
+                   head, body);
 }
 
 static void write_header(struct peers *peers, uint32_t to)
@@ -31,6 +31,9 @@ static void write_header(struct peers *peers, uint32_t to)
     const struct vsr_shared *shared = peers->shared;
     struct flow *flow = &peers->shared->outbox.flows[to];
     struct wire_header h = {
+        /* An older peer that we shun then reports the version, and not a closed port. */
+        .newest = format_is_allowed(FORMAT_WIRE_7, groups_level(peers->groups)) ||
+                  peers->contacts[to].shunned,
         .group_count = peers->groups->count,
         .flags = WIRE_UPGRADED | disks_flags(peers) | (shared->contact ? WIRE_CONTACT : 0u) |
                  (replica_in(peers->groups->wanted_slots, to) ? WIRE_WANTED : 0u),
@@ -62,7 +65,8 @@ static void send_frames(struct peers *peers, uint32_t to, struct dun_slice frame
     const struct contact *p = &peers->contacts[to];
     peers->shared->outbox.flows[to].sent += frames.len;
     if (p->addr[0] == '\0' || !swim_joined(peers->swim)) return;
-    if (lists_differ(peers, p) || contact_is_shunned(peers, to)) return;
+    if (lists_differ(peers, p)) return;
+    if (p->shunned) frames.len = 0;
     write_header(peers, to);
     packets_send(peers, NODE_REPLICATION, p->addr, peers->shared->replicas.names[to],
                  dun_buf_view(&peers->local->scratch), frames);
@@ -118,14 +122,12 @@ static dun_err check_sender(struct peers *peers, uint32_t from, uint64_t from_bo
                     shared->replicas.names[from]);
         return DUN_E_CONFLICT;
     }
+    if (p->shunned) return DUN_E_STALE;
     if (lists_differ(peers, p)) return DUN_E_CONFLICT;
     contact_set_boot(peers, from, from_boot);
     if (from_boot != shared->boots[from] || !contact_set_id(peers, from, h->id, h->order))
         return DUN_E_STALE;
-    if ((h->flags & WIRE_UPGRADED) != 0) contact_set_unupgraded(peers, from, false);
-    if (contact_is_shunned(peers, from)) return DUN_E_STALE;
-    /* Ignore an odd to_boot, because valid boot ids are even. A peer of release 0.2.0 may send an
-     * odd one to a voter that the operator has declared lost. */
+    /* Valid boot ids are even. */
     if (h->to_boot % 2 == 0) contact_set_boot(peers, shared->replicas.self, h->to_boot);
     if ((h->flags & WIRE_WANTED) != 0) peers->wanted_ms = groups_stamp(peers->groups);
     return DUN_OK;
@@ -138,13 +140,8 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
     DUN_ASSERT(replica_in(replicas->used, from));
     DUN_ASSERT(from != replicas->self);
     dun_err e = wire_read_header(r, h);
-    if (e == DUN_E_VERSION) contact_note_other_version(peers, replicas->names[from]);
-    if (e == DUN_E_STALE) {
-        contact_set_boot(peers, from, from_boot);
-        /* The sender uses wire version 5. The WIRE_UPGRADED flag in our HELLO packet makes it
-         * switch to version 6. */
-        peers->contacts[from].hello_due = true;
-    }
+    if (e == DUN_E_VERSION && !peers->contacts[from].shunned)
+        contact_note_other_version(peers, replicas->names[from]);
     if (e == DUN_OK) e = check_sender(peers, from, from_boot, h);
     if (e != DUN_OK) return e;
     if (h->to_boot == peers->shared->boots[replicas->self]) {

@@ -34,6 +34,14 @@ enum {
     CONTACT_WARN_MS = 5000, /* the least time between two logged errors about one replica */
 };
 
+/* Whether we can work with another peer's release; releases.c has the cases. */
+enum release_fit { RELEASE_FITS, RELEASE_TOO_OLD, RELEASE_TOO_NEW, RELEASE_WITHOUT_ID };
+
+struct kept_out {
+    enum release_fit why; /* RELEASE_FITS: we are not kept out */
+    char by[DUN_NAME_MAX + 1];
+};
+
 /* Our contact with the replica in one slot. A timestamp is 0 if its event has never happened. A
  * "since when" timestamp is 0 while its condition does not hold. */
 struct contact {
@@ -45,7 +53,7 @@ struct contact {
     /* Set if the replica is live, holds or wants the groups, and either it or we have a history.
      * We do not free the slot of a linked replica. */
     bool linked;
-    bool unupgraded;     /* the replica is in a cluster that runs on wire version 5 */
+    bool shunned;        /* we cannot work with its release; see releases.c */
     const char *absence; /* the cause to report if it is out of contact; NULL means "not_found" */
 
     /* These come from the replica's packets. */
@@ -110,6 +118,7 @@ struct peers {
     char unreadable[DUN_NAME_MAX + 1];
     uint64_t unreadable_ms;
     struct dun_log_throttle unreadable_warned;
+    struct dun_log_throttle too_old_warned;
     struct dun_log_throttle slow_disk_log;
     uint64_t slots_ms; /* when unused slots are next freed */
 
@@ -121,8 +130,7 @@ struct peers {
     bool sees_edges;       /* a live peer is an edge, or may soon become one */
     /* Set if live peers with a different voter list equal or outnumber those with our list. */
     bool outnumbered;
-    /* The name of a peer in a cluster on wire version 5, which we cannot join; empty if none. */
-    char unupgraded[DUN_NAME_MAX + 1];
+    struct kept_out kept_out;
 };
 
 /* ---- gossip.c: questions about one member ---- */
@@ -135,7 +143,7 @@ static inline bool gossip_is_live(const struct swim_member *m)
 /* Both return false unless the member is live and its metadata has a known format. */
 bool gossip_read_live(const struct swim_member *m, struct meta *meta);
 bool gossip_find_live(const struct peers *peers, const char *name, struct meta *meta);
-/* Returns true if the peer @name is alive or suspect, and supports our wire version. */
+/* Returns true if the peer @name is alive or suspect, and we can work with its release. */
 bool gossip_can_vote(const struct peers *peers, const char *name);
 bool gossip_holds_history(const struct peers *peers, const char *name);
 /* The cause of struct node_missing for the voter @name, as far as the gossip shows one, or NULL. */
@@ -153,7 +161,6 @@ void contact_reset(struct peers *peers, uint32_t slot, uint64_t boot);
 /* Records @id as the id of @slot. @order is the number of the packet that carried @id. Returns
  * false, and keeps the known id, if that packet arrived late and carries an outdated id. */
 bool contact_set_id(struct peers *peers, uint32_t slot, struct dun_id id, uint64_t order);
-void contact_set_unupgraded(struct peers *peers, uint32_t slot, bool unupgraded);
 void contact_note_header(struct peers *peers, uint32_t from, const struct wire_header *h);
 /* Records and logs that the peer @name sends packets in a format that we cannot read. */
 void contact_note_other_version(struct peers *peers, const char *name);
@@ -170,8 +177,6 @@ void contact_refresh(struct peers *peers);
 bool contact_is_mutual(const struct peers *peers, uint32_t slot);
 /* True if @slot has recently sent packets to us, or to a replica whose packets reach us. */
 bool contact_is_heard(const struct peers *peers, uint32_t slot);
-/* Returns true if we refuse to exchange replication packets with @slot; see unupgraded.c. */
-bool contact_is_shunned(const struct peers *peers, uint32_t slot);
 void contact_check(const struct peers *peers);
 
 /* ---- disks.c: which replicas have a slow or hung disk ---- */
@@ -200,15 +205,24 @@ bool packets_want_us(struct dun_slice packet);
 dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_boot,
                             struct mp_reader *r, struct wire_header *h) DUN_MUST_USE;
 
-/* ---- unupgraded.c ---- */
+/* ---- releases.c: which releases we can work with ---- */
 
-bool unupgraded_by_meta(const struct meta *meta);
-bool unupgraded_by_frame(const struct wire_frame *f);
-/* Sets peers->unupgraded; call it after sees_history is set. */
-void unupgraded_survey(struct peers *peers);
-/* Returns true if @name is a live peer of a cluster that we cannot join until it is upgraded. */
-bool unupgraded_keeps_us_out(const struct peers *peers, const char *name);
-void unupgraded_reason(const struct peers *peers, char *why, size_t size);
+enum release_fit releases_fit(const struct peers *peers, const struct peer_state *s);
+
+/* Zero it, note each other live peer, and conclude. */
+struct release_survey {
+    uint32_t level; /* the highest that a peer announces, and that we know */
+    bool has_older; /* a peer knows fewer levels than we do, so its fit depends on the level */
+    struct kept_out kept_out;
+};
+
+void releases_note(struct peers *peers, struct release_survey *survey, const char *name,
+                   const struct meta *meta);
+/* Sets groups->gossiped_level, peers->kept_out and local->kept_out. */
+void releases_conclude(struct peers *peers, const struct release_survey *survey);
+void releases_explain(const struct peers *peers, char *why, size_t size); /* if we are kept out */
+/* Returns true, and writes its @name, if a live peer does not know the format level @level. */
+bool releases_find_older(const struct peers *peers, uint32_t level, char name[DUN_NAME_MAX + 1]);
 
 /* ---- members.c: drives SWIM, and gives slots to replicas ---- */
 

@@ -1,71 +1,104 @@
-/* cluster/peers/unupgraded.c: recognises a cluster that still runs on wire version 5, and keeps
- * this peer out of it.
- * Why: this release cannot read that cluster's history, and must not replace it with an empty one.
- * (1) While the gossip shows only such a cluster, we do not found a new cluster. We tell the
- *     operator how to upgrade.
- * (2) We exchange no replication packets with that cluster's peers of release 0.2.0. They would
- *     count us as a voter that is about to recover, and an upgrade in progress would wait for us.
- * (3) Rule (2) ends once we hold all groups, which proves that the cluster was upgraded. A peer
- *     that is still on version 5 is then a straggler, and may copy the groups from us. */
+/* cluster/peers/releases.c: keeps this peer apart from peers whose release it cannot work with.
+ * Such peers see each other in the gossip, so that both sides can say what is wrong. But we drop
+ * their replication packets, and they cannot read ours. There are three cases:
+ * (1) The other peer does not know our cluster's format level. We go on without it.
+ * (2) We do not know its cluster's format level. We are kept out.
+ * (3) We have no cluster id, and it belongs to a cluster that was never given one. We are kept out,
+ *     because that cluster could neither read what we write nor return to its own formats.
+ * A peer that is kept out is not ready, founds no cluster, and gives its files no id. */
 #include "cluster/peers/peers.h"
+
+#include "base/name.h"
+#include "cluster/rules.h"
 
 #include <stdio.h>
 
 #define UPGRADE_STEPS \
-    "run release 0.2.0 on all peers, then dunlin cluster upgrade, then this release"
+    "run release 0.3.0 on all peers, then dunlin cluster upgrade, then this release"
+#define INSTALL_STEPS "install the same dunlind on all peers"
 
-bool unupgraded_by_meta(const struct meta *meta)
+/* An edge of such a cluster holds nothing, so it does not keep us out. */
+static bool runs_without_id(const struct peer_state *s)
 {
-    const struct peer_state *s = &meta->state;
-    /* A peer of release 0.2.0 that is not upgraded reports no history, even while it is ready. */
-    bool serves_without_history = s->ready && !s->has_history && !s->edge;
-    return meta->cluster_hash != 0 &&
-           ((s->features & WIRE_VERSION_6) == 0 || serves_without_history);
+    if (s->level_max == FORMAT_LEVEL_NONE) return s->replicates || !s->edge;
+    return s->level_max == FORMAT_LEVEL_0_3 && s->has_history && !s->has_id;
 }
 
-/* In a cluster that is not upgraded, a view has an era but no configuration. We need this check
- * because the gossip cannot tell that cluster's peers from new peers until they are ready. */
-bool unupgraded_by_frame(const struct wire_frame *f)
+enum release_fit releases_fit(const struct peers *peers, const struct peer_state *s)
 {
-    return f->view.era != 0 && vsr_view_config(f->view) == 0;
+    if (dun_id_is_none(peers->shared->cluster) && runs_without_id(s))
+        return rules_keeps_out_of_old_cluster() ? RELEASE_WITHOUT_ID : RELEASE_FITS;
+    if (s->level_max == FORMAT_LEVEL_NONE) return RELEASE_TOO_OLD;
+    if (!rules_level_is_required()) return RELEASE_FITS;
+    if (s->level > peers->local->state.level_max) return RELEASE_TOO_NEW;
+    return s->level_max < groups_level(peers->groups) ? RELEASE_TOO_OLD : RELEASE_FITS;
 }
 
-static bool is_unupgraded(const struct peers *peers, const struct swim_member *m)
+static void log_mismatch(struct peers *peers, const char *name, const struct meta *meta,
+                         enum release_fit fit)
 {
-    struct meta meta;
-    if (!gossip_is_live(m)) return false;
-    return peers->contacts[replicas_find(&peers->shared->replicas, m->name)].unupgraded ||
-           (meta_read(m->meta, &meta) && unupgraded_by_meta(&meta));
-}
-
-bool unupgraded_keeps_us_out(const struct peers *peers, const char *name)
-{
-    struct swim_member m;
-    return peers->unupgraded[0] != '\0' && swim_find(peers->swim, name, &m) &&
-           is_unupgraded(peers, &m);
-}
-
-void unupgraded_survey(struct peers *peers)
-{
-    bool known = peers->unupgraded[0] != '\0';
-    peers->unupgraded[0] = '\0';
-    if (peers->sees_history || peers->local->state.has_history) return;
-    for (uint32_t i = 0; i < swim_count(peers->swim) && peers->unupgraded[0] == '\0'; i++) {
-        struct swim_member m = swim_member_at(peers->swim, i);
-        if (is_unupgraded(peers, &m))
-            (void)snprintf(peers->unupgraded, sizeof peers->unupgraded, "%s", m.name);
-    }
-    if (known || peers->unupgraded[0] == '\0') return;
-    struct dun_slice theirs = gossip_version_of(peers, peers->unupgraded);
-    dun_log(peers->shared->log, DUN_LOG_ERROR,
-            "version_mismatch peer=%s ours=%s why=\"its cluster is not upgraded\" "
-            "remedy=\"" UPGRADE_STEPS "\" theirs=%.*s",
-            peers->unupgraded, peers->local->config.version, (int)theirs.len,
+    static const char *const texts[] = {
+        [RELEASE_TOO_OLD] =
+            "why=\"it cannot read the formats of this cluster\" remedy=\"" INSTALL_STEPS "\"",
+        [RELEASE_TOO_NEW] =
+            "why=\"its cluster uses the formats of a later release\" remedy=\"" INSTALL_STEPS "\"",
+        [RELEASE_WITHOUT_ID] = "why=\"its cluster is not upgraded\" remedy=\"" UPGRADE_STEPS "\""};
+    struct dun_slice theirs = dun_name_ok(meta->version) ? meta->version : dun_slice_str("unknown");
+    dun_log(peers->shared->log, DUN_LOG_ERROR, "version_mismatch peer=%s ours=%s %s theirs=%.*s",
+            name, peers->local->config.version, texts[fit], (int)theirs.len,
             (const char *)theirs.data);
 }
 
-void unupgraded_reason(const struct peers *peers, char *why, size_t size)
+void releases_note(struct peers *peers, struct release_survey *survey, const char *name,
+                   const struct meta *meta)
 {
-    (void)snprintf(why, size, "%.40s is in a cluster that is not upgraded: " UPGRADE_STEPS,
-                   peers->unupgraded);
+    const struct peer_state *s = &meta->state;
+    enum release_fit fit = releases_fit(peers, s);
+    peers->contacts[replicas_find(&peers->shared->replicas, name)].shunned = fit != RELEASE_FITS;
+    if (s->level > survey->level && s->level <= peers->local->state.level_max)
+        survey->level = s->level;
+    survey->has_older |= s->level_max < peers->local->state.level_max;
+    if (fit == RELEASE_FITS) return;
+    if (fit == RELEASE_TOO_OLD) {
+        if (peers->groups->has_all &&
+            dun_log_due(&peers->too_old_warned, peers->shared->now_ms, CONTACT_WARN_MS))
+            log_mismatch(peers, name, meta, fit);
+    } else if (survey->kept_out.why == RELEASE_FITS) {
+        survey->kept_out.why = fit;
+        (void)snprintf(survey->kept_out.by, sizeof survey->kept_out.by, "%s", name);
+        if (!peers->local->kept_out) log_mismatch(peers, name, meta, fit);
+    }
+}
+
+void releases_conclude(struct peers *peers, const struct release_survey *survey)
+{
+    uint32_t before = groups_level(peers->groups);
+    peers->groups->gossiped_level = survey->level;
+    peers->survey_due |= survey->has_older && groups_level(peers->groups) != before;
+    peers->kept_out = survey->kept_out;
+    peers->local->kept_out = survey->kept_out.why != RELEASE_FITS;
+}
+
+void releases_explain(const struct peers *peers, char *why, size_t size)
+{
+    const char *by = peers->kept_out.by;
+    if (peers->kept_out.why == RELEASE_WITHOUT_ID)
+        (void)snprintf(why, size, "%.40s is in a cluster that is not upgraded: " UPGRADE_STEPS, by);
+    else
+        (void)snprintf(why, size,
+                       "%.40s is in a cluster with the formats of a later release; " INSTALL_STEPS,
+                       by);
+}
+
+bool releases_find_older(const struct peers *peers, uint32_t level, char name[DUN_NAME_MAX + 1])
+{
+    for (uint32_t i = 0; i < swim_count(peers->swim); i++) {
+        struct swim_member m = swim_member_at(peers->swim, i);
+        struct meta meta;
+        if (!gossip_is_live(&m) || (meta_read(m.meta, &meta) && meta.state.level_max >= level))
+            continue;
+        (void)snprintf(name, DUN_NAME_MAX + 1, "%s", m.name);
+        return true;
+    }
+    return false;
 }

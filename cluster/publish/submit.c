@@ -148,8 +148,6 @@ static dun_err may_accept(const struct submits *submits, const struct node_event
         ev->submit.info.len > DUN_INFO_MAX)
         return DUN_E_TOO_BIG;
     if (!route->accepts || submits->closed) return DUN_E_UNREADY;
-    if ((ev->submit.options.keep || in_tree) && dun_id_is_none(submits->shared->cluster))
-        return DUN_E_VERSION;
     if (submits->count >= DUN_PENDING_MAX || submits->bytes >= DUN_PENDING_BYTES_MAX)
         return DUN_E_OVERLOADED;
     return ev->submit.key.len != 0 && route->keys_full ? DUN_E_OVERLOADED : DUN_OK;

@@ -111,7 +111,7 @@ static struct plan make_plan(struct voters *voters, const struct plan_peer *pres
     struct plan_input in = {.voters = present,
                             .voter_count = count,
                             .wanted = is_new ? wanted : count,
-                            .evens_zones = pending_is_recorded(voters) && !intent->pinned};
+                            .evens_zones = !intent->pinned};
     struct plan_peer *candidates = survey_candidates(voters, &in.candidate_count);
     mark_candidates(voters, candidates, in.candidate_count);
     for (uint32_t k = 0; k < count; k++)
@@ -208,7 +208,7 @@ void autopilot_tick(struct voters *voters)
     struct plan_peer present[DUN_VOTERS_MAX] = {0};
     for (uint32_t k = 0; k < names->count; k++)
         present[k] = describe_voter(voters, names->names[k]);
-    uint32_t wanted = pending_is_recorded(voters) ? survey_wanted_count(voters) : 0;
+    uint32_t wanted = survey_wanted_count(voters);
     if (voters->change.until_ms != 0) {
         progress_tick(voters); /* the change may be younger than the last call */
         watch_change(voters, present);

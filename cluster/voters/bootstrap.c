@@ -71,8 +71,8 @@ static void found_tick(struct voters *voters)
     if (c->agreed && !over && all_alive(voters, &c->choice)) return;
     if (c->agreed || over) c->choice = (struct roster){0};
     c->agreed = false;
-    bool may_found = c->history_ms == 0 && voters->peers->unupgraded[0] == '\0' &&
-                     !voters->local->config.existing;
+    bool may_found =
+        c->history_ms == 0 && !voters->local->kept_out && !voters->local->config.existing;
     if (may_found && voters->groups->voters.count == 0) choose_founders(voters);
     bool settled = c->choice.count == voters->local->config.voters_wanted &&
                    voters->shared->now_ms - c->choice_ms >= CHOICE_SETTLE_MS;

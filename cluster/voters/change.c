@@ -79,9 +79,9 @@ static bool others_are_gone(const struct voters *voters, const struct roster *na
 
 static bool has_state(const struct voters *voters, struct change_verdict *out)
 {
-    if (voters->peers->unupgraded[0] != '\0') {
+    if (voters->local->kept_out) {
         char why[sizeof out->reason];
-        unupgraded_reason(voters->peers, why, sizeof why);
+        releases_explain(voters->peers, why, sizeof why);
         return change_refuse(out, "not_upgraded", "%s", why);
     }
     return voters->local->state.has_history ||
@@ -102,16 +102,36 @@ static bool has_majority(const struct voters *voters, struct change_verdict *out
                "only they hold with --force");
 }
 
-bool change_names_are_known(const struct voters *voters, const struct change *c,
+/* The record lacks the voters from before the cluster had an id, and keeps only the last ones. */
+static bool may_have_forgotten_voters(const struct voters *voters)
+{
+    return first_id_was_given(voters->shared->cluster) ||
+           voters->intent.past.count == PAST_VOTERS_MAX;
+}
+
+static void warn_of_unknown_voter(const char *name, struct change_verdict *out)
+{
+    char text[sizeof out->reason];
+    (void)snprintf(text, sizeof text,
+                   "%s is no voter; either it was replaced long ago, or the name is mistyped",
+                   name);
+    change_warn(out, text);
+}
+
+/* Returns false, after a refusal, if @c removes a peer that has never voted. */
+static bool names_are_known(const struct voters *voters, const struct change *c,
                             struct change_verdict *out)
 {
     bool repeat = voter_names_equal(&out->present, &out->voters);
     for (uint32_t k = 0; k < c->remove.count; k++) {
         const char *name = c->remove.at[k];
-        struct swim_member m;
         bool voted = c->id != 0 || past_voters_has(&voters->intent.past, name) ||
-                     past_voters_has(&voters->seen, name) ||
-                     (!pending_is_recorded(voters) && swim_find(voters->peers->swim, name, &m));
+                     past_voters_has(&voters->seen, name);
+        if (!voted && !voter_names_has(&out->present, name) && repeat && c->add.count != 0 &&
+            may_have_forgotten_voters(voters)) {
+            warn_of_unknown_voter(name, out);
+            continue;
+        }
         /* Replacing a voter that someone else has replaced would only add one. */
         if (!voter_names_has(&out->present, name) && !(voted && (repeat || c->add.count == 0)))
             return change_refuse(out, "unknown_voter",
@@ -200,7 +220,8 @@ static void confirm_voters(struct voters *voters, const struct change *c,
 {
     const struct pending_change *other = pending_change(voters);
     if (other != NULL && !holds_with(c, &other->names)) {
-        /* The present list takes a change back at the peer that took it, as in release 0.2.0. */
+        /* The present list takes a change back at the peer that took it, for tools that have no
+         * cancel command. */
         if (c->names.count == 0 || c->id != 0 || other->cause != CAUSE_OPERATOR ||
             strcmp(other->by, voters->local->name) != 0)
             refuse_as_busy(other, out);
@@ -269,8 +290,7 @@ static void change_voters(struct voters *voters, const struct change *c, struct 
         out->done = survey_is_settled(voters);
         return;
     }
-    if (!change_resolve(c, out) || !has_state(voters, out) ||
-        !change_names_are_known(voters, c, out))
+    if (!change_resolve(c, out) || !has_state(voters, out) || !names_are_known(voters, c, out))
         return;
     struct roster names = roster_of_names(&out->voters);
     warn_of_newcomers(voters, c, out);
@@ -303,9 +323,7 @@ static void cancel_change(struct voters *voters, const struct change *c, struct 
                 "the new voters have taken over; change them back with dunlin voters set");
         out->done = !made && has_majority(voters, out) && survey_is_settled(voters);
     } else if (w->id == 0 && !w->ours) {
-        change_refuse(out, "busy",
-                      "this change is forced, or the cluster is not upgraded; cancel it at %s",
-                      w->by);
+        change_refuse(out, "busy", "this change is forced; cancel it at %s", w->by);
     } else if (w->id == 0 || has_majority(voters, out)) {
         out->id = w->id;
         if (w->cause == CAUSE_REPLACE)
@@ -328,7 +346,7 @@ void change_ask(struct voters *voters, const struct change *c, struct change_ver
         roster_names(present->count != 0 ? present : &voters->local->file_voters);
     switch (c->type) {
     case CHANGE_VOTERS: change_voters(voters, c, out); break;
-    case CHANGE_UPGRADE: upgrade_cluster(voters->identity, c->dry_run, out); break;
+    case CHANGE_UPGRADE: level_ask(voters, c->dry_run, out); break;
     case CHANGE_CANCEL: cancel_change(voters, c, out); break;
     case CHANGE_FORGET: forget_ask(voters, c->names.at[0], out); break;
     case CHANGE_TYPES: DUN_UNREACHABLE();

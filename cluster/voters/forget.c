@@ -17,6 +17,14 @@ static void mark_forgotten(struct voters *voters, uint32_t slot)
     p->forgotten = true;
 }
 
+/* The metadata of an older release may not show its history. */
+static bool is_shunned_voter(const struct voters *voters, uint32_t slot)
+{
+    struct meta meta;
+    return voters->local->kept_out &&
+           gossip_find_live(voters->peers, voters->shared->replicas.names[slot], &meta);
+}
+
 void forget_ask(struct voters *voters, const char *name, struct change_verdict *out)
 {
     uint32_t slot = replicas_find(&voters->shared->replicas, name);
@@ -27,7 +35,7 @@ void forget_ask(struct voters *voters, const char *name, struct change_verdict *
         change_refuse(out, "unknown_voter", "no other voter has this name, says %s",
                       voters->local->name);
     else if (contact_is_heard(voters->peers, slot) || gossip_holds_history(voters->peers, name) ||
-             stray_by_name(voters->identity) || unupgraded_keeps_us_out(voters->peers, name))
+             stray_by_name(voters->identity) || is_shunned_voter(voters, slot))
         change_refuse(out, "voter_alive", "this voter is alive and heard; nothing is forgotten");
     else
         mark_forgotten(voters, slot);

@@ -1,8 +1,7 @@
 /* cluster/voters/founding.c: decides when this peer may found a cluster.
  * (1) A cluster is founded by one vote, in group 0 (vsr_era.c). Each founder that learns the result
  *     starts all groups by itself, so a quorum of the founders is enough from then on.
- * (2) Each group holds its own vote instead if a peer of release 0.2.0 is present, or if any peer
- *     still has the state of a group. Such votes create no cluster id. */
+ * (2) Each group holds its own vote instead if any peer still has the state of a group. */
 #include "cluster/voters/voters.h"
 
 #include "base/addr.h"
@@ -47,14 +46,13 @@ static enum vsr_founding founding_now(const struct voters *voters)
 {
     bool survivors = voters->local->state.has_history || voters->peers->sees_history ||
                      identity_hears_history(voters->identity);
-    if (!has_listened(voters) || voters->peers->history_unlinked ||
-        voters->peers->unupgraded[0] != '\0' || misses_history(voters, false) ||
-        identity_expects_history(voters->identity))
+    if (!has_listened(voters) || voters->peers->history_unlinked || voters->local->kept_out ||
+        misses_history(voters, false) || identity_expects_history(voters->identity))
         return VSR_FOUNDS_NOTHING;
     if (survivors) return VSR_FOUNDS_GROUPS;
     if (voters->local->config.existing && rules_existing_founds_nothing())
         return VSR_FOUNDS_NOTHING;
-    return voters->shared->beside_old_release ? VSR_FOUNDS_GROUPS : VSR_FOUNDS_CLUSTER;
+    return VSR_FOUNDS_CLUSTER;
 }
 
 /* Detects a peer that was first started with the unedited dunlin.yaml of the installed package. It
@@ -96,6 +94,11 @@ void founding_draw_id(struct voters *voters, uint64_t era)
 {
     DUN_ASSERT(era != 0);
     voters->shared->forms += voters->groups->count;
-    identity_take_id(voters->identity,
-                     (struct dun_id){era, dun_prng_next(&voters->shared->prng) | 1});
+    char older[DUN_NAME_MAX + 1];
+    uint32_t level = voters->local->state.level_max;
+    while (level > FORMAT_LEVEL_0_3 && releases_find_older(voters->peers, level, older) &&
+           rules_level_waits_for_all())
+        level--;
+    uint64_t random = dun_prng_next(&voters->shared->prng);
+    identity_take_id(voters->identity, format_make_cluster_id(era, random, level));
 }

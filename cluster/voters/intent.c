@@ -3,6 +3,7 @@
 #include "cluster/voters/intent.h"
 
 #include "base/name.h"
+#include "cluster/format.h"
 #include "cluster/rules.h"
 
 static uint32_t find_past(const struct past_voters *past, uint64_t hash)
@@ -66,6 +67,7 @@ void intent_write(struct dun_buf *b, const struct intent *intent)
     mp_write_array(b, intent->past.count);
     for (uint32_t i = 0; i < intent->past.count; i++)
         mp_write_uint(b, intent->past.at[i]);
+    if (intent->level != 0) mp_write_uint(b, intent->level);
 }
 
 static bool read_change(struct mp_reader *r, struct intent *out)
@@ -101,7 +103,9 @@ static bool read_history(struct mp_reader *r, struct intent *out)
     out->past.count = mp_read_array(r, PAST_VOTERS_MAX);
     for (uint32_t i = 0; i < out->past.count; i++)
         out->past.at[i] = mp_read_uint(r);
-    return mp_ok(r) && count <= DUN_VOTERS_MAX && elements % 2 == 0;
+    uint64_t level = mp_ok(r) && !mp_at_end(r) ? mp_read_uint(r) : 0;
+    out->level = (uint32_t)level;
+    return mp_ok(r) && count <= DUN_VOTERS_MAX && elements % 2 == 0 && level <= FORMAT_LEVEL_MAX;
 }
 
 bool intent_read(struct dun_slice bytes, struct intent *out)

@@ -1,4 +1,4 @@
-/* cluster/voters/intent.h: the record that group 0 keeps about changes of voters.
+/* cluster/voters/intent.h: the record that group 0 keeps about changes of voters, and the format level.
  * The primary of group 0 replaces it as a whole, with the operation INTENT. So all replicas agree
  * on the one change that is under way, and it outlives the peer that took the command. */
 #ifndef DUN_CLUSTER_VOTERS_INTENT_H
@@ -37,6 +37,8 @@ struct intent {
         enum change_outcome outcome;
     } ended[INTENT_ENDED_MAX]; /* newest first */
     struct past_voters past;
+
+    uint32_t level; /* to which `dunlin cluster upgrade` has raised the format level; 0: never */
 };
 
 void past_voters_add(struct past_voters *past, const struct roster *names);

@@ -4,8 +4,8 @@
  * (1) The primary writes only when it has applied all earlier writes, and a request names the
  *     voters that it replaces. So of two requests, the second is dropped.
  * (2) A cancel and the SEAL are in one log, so exactly one of them takes effect.
- * Nothing can be recorded without a majority, or beside release 0.2.0. Such a change is a lease: the
- * peer that took it repeats it with each heartbeat, and it ends if that peer stops. */
+ * Nothing can be recorded without a majority. So a forced change is a lease: the peer that took it
+ * repeats it with each heartbeat, and it ends if that peer stops. */
 #include "cluster/voters/voters.h"
 
 #include "base/assert.h"
@@ -21,11 +21,6 @@ enum {
 };
 
 #define NEVER UINT64_MAX
-
-bool pending_is_recorded(const struct voters *voters)
-{
-    return (features_agreed(voters->groups) & WIRE_CLUSTER_ID) != 0;
-}
 
 static uint64_t present_hash(const struct voters *voters)
 {
@@ -55,6 +50,7 @@ void pending_refresh(struct voters *voters)
     const struct intent *in = &voters->intent;
     struct pending_change *w = &voters->change;
     (void)intent_read(store_group_intent(voters->local->config.store, 0), &voters->intent);
+    voters->groups->recorded_level = in->level;
     uint64_t op = w->id == in->id ? w->op : vsr_commit(voters->groups->at[0]);
     if (w->id != 0) *w = (struct pending_change){0};
     if (in->id != 0 && in->era == vsr_log_view(voters->groups->at[0]).era &&
@@ -81,7 +77,7 @@ const struct pending_change *pending_change(const struct voters *voters)
 static bool open_record(struct voters *voters, struct intent *next)
 {
     const struct vsr *v = voters->groups->at[0];
-    if (!pending_is_recorded(voters) || !vsr_is_primary(v) || vsr_moving(v) ||
+    if (dun_id_is_none(voters->shared->cluster) || !vsr_is_primary(v) || vsr_moving(v) ||
         vsr_has_unapplied(v, STORE_OP_INTENT))
         return false;
     pending_refresh(voters);
@@ -137,14 +133,9 @@ void pending_abandon(struct voters *voters, const char *why)
     char text[ROSTER_TEXT_MAX];
     struct intent next;
     (void)roster_text(&voters->change.names, text);
-    if (voters->change.ours) {
-        voters->change = (struct pending_change){0};
-    } else {
-        if (!open_record(voters, &next) || next.id == 0) return;
-        intent_end(&next, next.id,
-                   next.cause == CAUSE_OPERATOR ? OUTCOME_ABANDONED : OUTCOME_UNKNOWN);
-        if (!write_record(voters, &next)) return;
-    }
+    if (!open_record(voters, &next) || next.id == 0) return;
+    intent_end(&next, next.id, next.cause == CAUSE_OPERATOR ? OUTCOME_ABANDONED : OUTCOME_UNKNOWN);
+    if (!write_record(voters, &next)) return;
     dun_log(voters->shared->log, DUN_LOG_INFO, "change_abandoned voters=%s why=\"%s\"", text, why);
 }
 
@@ -156,6 +147,15 @@ void pending_record_count(struct voters *voters, uint32_t count)
     (void)write_record(voters, &next);
 }
 
+void pending_record_level(struct voters *voters, uint32_t level)
+{
+    struct intent next;
+    if (!open_record(voters, &next) || next.level >= level) return;
+    next.level = level;
+    if (write_record(voters, &next))
+        dun_log(voters->shared->log, DUN_LOG_INFO, "format_level level=%u", level);
+}
+
 /* ---- at the peer that begins a change ---- */
 
 static struct pending_change create_change(struct voters *voters, enum wire_wish type,
@@ -165,12 +165,11 @@ static struct pending_change create_change(struct voters *voters, enum wire_wish
     struct pending_change w = {.type = type,
                                .names = *names,
                                .from = voters_hash(voters, &voters->groups->voters),
-                               .until_ms = NEVER,
                                .ours = true};
     memcpy(w.by, voters->local->name, sizeof w.by);
     if (type == WIRE_WISH_FORCE) {
         w.until_ms = voters->shared->now_ms + FORCE_MS_MAX;
-    } else if (pending_is_recorded(voters)) {
+    } else {
         w.until_ms = voters->shared->now_ms + REQUEST_MS;
         w.id = dun_prng_range(&voters->shared->prng, ID_BASE_MASK + 1, CHANGE_ID_MAX);
         w.id = (w.id & ~(uint64_t)ID_BASE_MASK) | (w.from & ID_BASE_MASK);
@@ -197,9 +196,7 @@ bool pending_begin_automatic(struct voters *voters, const struct plan *plan)
 {
     struct pending_change w = create_change(voters, WIRE_WISH_VOTERS, &plan->names);
     w.cause = plan->cause;
-    if (w.id != 0) return record_request(voters, w);
-    voters->change = w;
-    return true;
+    return record_request(voters, w);
 }
 
 void pending_cancel(struct voters *voters)
@@ -234,9 +231,8 @@ void pending_receive(struct voters *voters, uint32_t from, const struct wire_fra
         (void)record_request(voters, w);
         return;
     }
-    w.type = (enum wire_wish)f->wish;
-    if ((own->ours || own->id != 0) && (w.type != WIRE_WISH_FORCE || own->type == WIRE_WISH_FORCE))
-        return;
+    if (f->wish != WIRE_WISH_FORCE || own->ours) return;
+    w.type = WIRE_WISH_FORCE;
     if (own->until_ms == 0) schedule_tick_now(voters->schedule, voters->shared->now_ms);
     *own = w;
 }
@@ -268,11 +264,9 @@ static void send_request(struct voters *voters)
 static bool is_lease_over(const struct voters *voters)
 {
     const struct pending_change *w = &voters->change;
-    if (voters->shared->now_ms >= w->until_ms) return true;
-    if (w->type == WIRE_WISH_FORCE)
-        return groups_with_names(voters->groups, &w->names) == voters->groups->count &&
-               survey_has_majority(voters);
-    return w->from != voters_hash(voters, &voters->groups->voters);
+    return voters->shared->now_ms >= w->until_ms ||
+           (groups_with_names(voters->groups, &w->names) == voters->groups->count &&
+            survey_has_majority(voters));
 }
 
 static void end_if_over(struct voters *voters)

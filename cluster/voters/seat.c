@@ -56,8 +56,7 @@ static struct seats look_at_seats(const struct voters *voters, const struct node
         bool lives = gossip_find_live(voters->peers, s->change.names.at[k], &meta);
         if (!lives || meta.state.stopping) seats.absent = s->change.names.at[k];
         if (!lives) continue;
-        bool old_release = (meta.state.features & WIRE_CLUSTER_ID) == 0;
-        seats.get_filled &= old_release ? meta.state.candidate : meta.state.voters_wanted != 0;
+        seats.get_filled &= meta.state.voters_wanted != 0;
         seats.need_more &= meta.state.storage > voters->local->state.storage;
     }
     return seats;

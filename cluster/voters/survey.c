@@ -71,7 +71,7 @@ struct plan_peer *survey_candidates(const struct voters *voters, uint32_t *count
         struct swim_member m = swim_member_at(voters->peers->swim, i);
         struct meta meta;
         if (m.state == SWIM_ALIVE && meta_read(m.meta, &meta) && meta.state.candidate &&
-            !meta.state.stopping &&
+            !meta.state.stopping && releases_fit(voters->peers, &meta.state) == RELEASE_FITS &&
             (meta.state.ready || !agreement_is_unfit(voters->peers, m.name)) &&
             !roster_has(&voters->groups->voters, m.name))
             list[(*count)++] =

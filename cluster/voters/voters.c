@@ -36,6 +36,7 @@ static void count_groups(struct voters *voters)
         voters->groups->member_slots |= vsr_seats(voters->groups->at[g]);
     if (with_state != 0 && !voters->local->state.has_history) {
         voters->local->state.has_history = voters->peers->survey_due = true;
+        voters->local->state.level = groups_level_to_announce(voters->groups);
         members_announce(voters->peers);
     }
     if (with_state != voters->groups->count || voters->groups->has_all) return;
@@ -67,6 +68,10 @@ void voters_update(struct voters *voters)
 void voters_receive(struct voters *voters, uint32_t from, const struct wire_frame *f)
 {
     DUN_ASSERT(from != voters->shared->replicas.self);
+    if (f->type == WIRE_LEVEL) {
+        level_receive(voters, f->request);
+        return;
+    }
     if (f->type == WIRE_WISH && f->wish == WIRE_WISH_FORGET) {
         uint32_t slot = replicas_find(&voters->shared->replicas, f->roster.names[0]);
         voters->peers->contacts[slot].forgotten_until_ms = voters->shared->now_ms + VOTERS_LEASE_MS;
@@ -80,7 +85,8 @@ void voters_check(const struct voters *voters)
     const struct pending_change *c = &voters->change;
     const struct bootstrap *b = &voters->bootstrap;
     DUN_ASSERT(c->until_ms != 0 || (!c->ours && c->names.count == 0));
-    DUN_ASSERT(c->ours || c->id != 0 || c->cause == CAUSE_OPERATOR);
+    DUN_ASSERT(c->until_ms == 0 || (c->id == 0) == (c->type == WIRE_WISH_FORCE));
+    DUN_ASSERT(!c->ours || c->id == 0);
     DUN_ASSERT(c->type != WIRE_WISH_FORGET);
     DUN_ASSERT(!replica_in(voters->shared->given_up, voters->shared->replicas.self));
     DUN_ASSERT(b->choice.count <= voters->local->config.voters_wanted);

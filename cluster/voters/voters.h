@@ -22,7 +22,7 @@ struct pending_change {
     struct roster names;       /* the new voters, without ids */
     uint64_t from;             /* a hash of the voters' names before the change */
     uint64_t until_ms;         /* when the change expires */
-    uint64_t id;               /* 0 for a change that is not recorded */
+    uint64_t id;               /* 0 for a forced change, which is not recorded */
     uint64_t op;               /* the log of group 0 has its record by this operation */
     bool ours;                 /* this peer has to repeat it to the others */
     char by[DUN_NAME_MAX + 1]; /* the peer at which it began */
@@ -80,7 +80,8 @@ struct voters {
     struct autopilot autopilot;
     struct seat seat;
     struct bootstrap bootstrap;
-    uint64_t started_ms; /* when this peer first ticked its groups; 0 before that */
+    uint64_t level_until_ms; /* until when this peer asks for the newest format level */
+    uint64_t started_ms;     /* when this peer first ticked its groups; 0 before that */
 };
 
 static inline uint64_t voters_hash(const struct voters *voters, const struct roster *names)
@@ -91,16 +92,13 @@ static inline uint64_t voters_hash(const struct voters *voters, const struct ros
 /* ---- voters.c ---- */
 
 void voters_update(struct voters *voters); /* recomputes groups->voters and the slot masks */
-/* Takes a WIRE_WISH or a WIRE_INTENT. The caller must then call node_drain(). */
+/* Takes a WIRE_WISH, WIRE_INTENT or WIRE_LEVEL. The caller must then call node_drain(). */
 void voters_receive(struct voters *voters, uint32_t from, const struct wire_frame *f);
 void voters_check(const struct voters *voters);
 
 /* ---- change.c: the operator's commands ---- */
 
 void change_ask(struct voters *voters, const struct change *c, struct change_verdict *out);
-/* Returns false, after a refusal, if @c removes a peer that has never voted. */
-bool change_names_are_known(const struct voters *voters, const struct change *c,
-                            struct change_verdict *out);
 
 /* ---- forget.c: voters that are gone for good ---- */
 
@@ -109,8 +107,7 @@ void forget_tick(struct voters *voters, bool heartbeat);
 
 /* ---- pending.c: the change that is under way ---- */
 
-bool pending_is_recorded(const struct voters *voters); /* does this cluster record its changes? */
-void pending_refresh(struct voters *voters);           /* reads the record of group 0 */
+void pending_refresh(struct voters *voters); /* reads the record of group 0 */
 /* The change that is under way, or that this peer has just asked for; NULL if there is none. */
 const struct pending_change *pending_change(const struct voters *voters);
 /* Have the voters changed since the change @id was accepted? */
@@ -128,6 +125,16 @@ void pending_tick(struct voters *voters, bool heartbeat);
 bool pending_begin_automatic(struct voters *voters, const struct plan *plan);
 void pending_abandon(struct voters *voters, const char *why);
 void pending_record_count(struct voters *voters, uint32_t count);
+void pending_record_level(struct voters *voters, uint32_t level);
+
+/* ---- level.c: the format level ---- */
+
+void level_ask(struct voters *voters, bool dry_run, struct change_verdict *out);
+/* Returns true if all live peers know our newest level. Otherwise writes the refusal to @out. */
+bool level_is_known_to_all(const struct peers *peers, struct change_verdict *out);
+/* After these two, the caller must call node_drain(). */
+void level_receive(struct voters *voters, uint64_t level);
+void level_tick(struct voters *voters); /* with each heartbeat */
 
 /* ---- progress.c ---- */
 
@@ -171,7 +178,7 @@ void bootstrap_tick(struct voters *voters);
 /* ---- founding.c ---- */
 
 void founding_tick(struct voters *voters);
-/* Gives the cluster that we have just founded its id, which is @era and a random number. */
+/* Gives the cluster that we have just founded its id, which begins with @era. */
 void founding_draw_id(struct voters *voters, uint64_t era);
 /* Returns true while clients must wait after a start: until the other peers' packets arrive, we
  * cannot know whether they have abandoned the history in our files. */

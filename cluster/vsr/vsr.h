@@ -68,12 +68,11 @@ struct vsr_shared {
     struct roster founders; /* the names that found a group of which nobody has a history */
     struct roster forced;   /* if not empty: the operator's names for a new era */
     enum vsr_founding founding;
-    struct dun_id cluster;   /* see identity.h; none: eras of unrelated histories may meet */
-    bool beside_old_release; /* the gossip shows a peer of release 0.2.0 */
-    uint64_t given_up;       /* slots whose memory the operator has declared lost */
-    uint64_t answering;      /* slots whose present id has lately answered a packet of ours */
-    uint64_t broken;         /* slots whose link broke, and that have not been heard since */
-    uint64_t awaited;        /* slots that others hear, and that we have had no time to meet */
+    struct dun_id cluster; /* see identity.h; none: eras of unrelated histories may meet */
+    uint64_t given_up;     /* slots whose memory the operator has declared lost */
+    uint64_t answering;    /* slots whose present id has lately answered a packet of ours */
+    uint64_t broken;       /* slots whose link broke, and that have not been heard since */
+    uint64_t awaited;      /* slots that others hear, and that we have had no time to meet */
     uint64_t now_ms, wall_ms;
     struct pauses pauses;
     uint64_t boots[REPLICA_SLOTS]; /* newest known of each replica, and our own */

@@ -370,9 +370,7 @@ void vsr_era_answer_loss(struct vsr *v, struct vsr_peer *p)
 bool vsr_holds_loss(const struct vsr *v)
 {
     const struct vsr_shared *shared = v->shared;
-    /* Release 0.2.0 gives no answer. */
-    if (v->loss == VSR_LOSS_TOLD || shared->beside_old_release || !rules_loss_changes_epoch())
-        return false;
+    if (v->loss == VSR_LOSS_TOLD || !rules_loss_changes_epoch()) return false;
     if (v->loss == VSR_LOSS_NONE) /* then it may not have been compared yet */
         return vsr_has_memory(v) && !vsr_era_lost(v) && !vsr_fenced(v) &&
                (!vsr_works(v) || vsr_fetching(v));

@@ -304,16 +304,10 @@ static inline bool vsr_waits_for_disk(const struct vsr *v)
     return v->shared->journal != NULL && journal_binds(v->shared->journal);
 }
 
-/* May we send operations that we have not synced? A backup of release 0.2.0 would commit them. */
-static inline bool vsr_sends_unsynced(const struct vsr *v)
-{
-    return vsr_is_primary(v) && !dun_id_is_none(v->shared->cluster);
-}
-
-/* The last operation that we may send. */
+/* The last operation that we may send. A primary sends an operation while it syncs it. */
 static inline uint64_t vsr_sendable(const struct vsr *v)
 {
-    return vsr_sends_unsynced(v) ? v->log.head : vsr_held(v);
+    return vsr_is_primary(v) ? v->log.head : vsr_held(v);
 }
 
 /* The head that we report. The backups may have committed more than a primary has synced. */

@@ -183,7 +183,7 @@ static void tell_progress(struct vsr *v, uint32_t to)
     if (by_itself && !vsr_waits_for_disk(v)) return;
     uint64_t synced = vsr_held(v) < p->sent ? vsr_held(v) : p->sent;
     bool has_synced =
-        by_itself && vsr_sends_unsynced(v) && synced > p->synced_sent && synced > v->commit;
+        by_itself && vsr_is_primary(v) && synced > p->synced_sent && synced > v->commit;
     bool knows = by_itself && p->ack >= v->commit && p->synced_sent >= v->commit;
     if (!has_synced && (knows || p->commit_sent >= v->commit)) return;
     struct wire_frame f;

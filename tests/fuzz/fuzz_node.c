@@ -241,6 +241,7 @@ static void write_frame(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_INTENT:
         wire_write_intent(b, f->chunk, roster_hash(&story.members, GROUPS), &f->roster);
         return;
+    case WIRE_LEVEL: wire_write_level(b, f->request); return;
     case WIRE_WISH:
         wire_write_wish(b, (enum wire_wish)(f->chunk % WIRE_WISH_COUNT),
                         roster_hash(&story.members, GROUPS), &f->roster);
@@ -257,6 +258,7 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
     struct dun_buf op = {0};
     uint8_t type = fuzz_u8(in); /* the corpus depends on what each value means */
     f->type = type == UINT8_MAX - 1 ? WIRE_INTENT : (enum wire_type)(WIRE_HELLO + type % WIRE_WISH);
+    if (type == UINT8_MAX - 2) f->type = WIRE_LEVEL;
     f->group = fuzz_u8(in) % GROUPS;
     node_group(p->t->node[0], f->group, &g);
     f->status = fuzz_u8(in) % (VSR_STATUS_COUNT + 1);

@@ -21,6 +21,7 @@ static bool write_again(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_ROSTER:
     case WIRE_PROPOSAL: wire_write_roster(b, f->type, f, &f->roster); return true;
     case WIRE_INTENT: wire_write_intent(b, f->request, f->from, &f->roster); return true;
+    case WIRE_LEVEL: wire_write_level(b, f->request); return true;
     case WIRE_WISH: wire_write_wish(b, (enum wire_wish)f->wish, f->from, &f->roster); return true;
     }
     return false;

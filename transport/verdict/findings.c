@@ -62,10 +62,10 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "give store.dir four times store.max_memory and 256 MiB, or lower store.max_memory"},
     [FINDING_DISK_SLOW] = {"disk_slow", LEVEL_WARNING, "disk", "A disk is slow",
                            "check that disk and its other load, or move store.dir to a faster one"},
-    [FINDING_UPGRADE_NEEDED] =
-        {"upgrade_needed", LEVEL_WARNING, "upgrade", "A namespace needs the upgrade",
-         "run dunlin cluster upgrade once all peers have this release, or use no tree and no "
-         "last_value until then"},
+    /* No rule of this release raises it. The code stays, because alerts may name it. */
+    [FINDING_UPGRADE_NEEDED] = {"upgrade_needed", LEVEL_WARNING, "upgrade",
+                                "A namespace needs the upgrade",
+                                "run dunlin cluster upgrade once all peers have this release"},
     [FINDING_VALUES_FULL] = {"values_full", LEVEL_WARNING, "values",
                              "Last values are short of memory",
                              "raise store.state_memory, or delete values with history_remove"},

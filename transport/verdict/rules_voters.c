@@ -31,14 +31,6 @@ static bool is_working(const struct peer_facts *p)
     return p->is_voter && p->is_ready && p->cause.len == 0;
 }
 
-/* Release 0.2.0 reports no id, and means by "upgraded" the upgrade from 0.1.0. */
-static bool waits_for_first_upgrade(const struct facts *f)
-{
-    return field(f->cluster, "id").len == 0 &&
-           dun_slice_is(field(f->cluster, "upgraded"), "false") &&
-           facts_number(field(f->cluster, "spare")) >= 0;
-}
-
 /* A peer that is kept out cannot tell which voters run, so it must blame none. */
 static bool judge_joining(const struct facts *f, struct findings *all)
 {
@@ -109,10 +101,6 @@ static void judge_contact(const struct facts *f, const struct peer_facts *voter,
         facts_note(all, FINDING_VOTER_MISSING, voter, "%.*s %s", TEXT(voter->name), c->text);
     list_witnesses(f, voter, &found->missed_by);
     if (witness != NULL) dun_buf_printf(&found->reason, ", says %.*s", TEXT(witness->name));
-    /* A later release sends such a cluster nothing, which looks like a closed port. */
-    if (waits_for_first_upgrade(f) && dun_slice_is(code, "no_replication"))
-        dun_buf_str(&found->remedy,
-                    "if it runs a later release, put its old package back; otherwise ");
     if (facts_voters_wanted(f) != 0 && (dun_slice_is(code, "left") || dun_slice_is(code, "dead")))
         dun_buf_str(&found->remedy, "start it, or a candidate, which takes its seat within "
                                     "replace_after if a majority works; "
@@ -215,33 +203,13 @@ static bool judge_change(const struct facts *f, struct findings *all)
     return true;
 }
 
-/* All peers should have the same namespaces, so the first one that reports such a namespace is enough. */
-static void note_namespace_awaiting_upgrade(const struct facts *f, struct findings *all)
-{
-    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
-        if (field(p->report, "awaits_upgrade").len == 0) continue;
-        struct dun_slice name = field_string(p->report, "awaits_upgrade");
-        facts_note(all, FINDING_UPGRADE_NEEDED, p,
-                   "the namespace '%.*s' at %.*s is a tree or has last_value, so it refuses "
-                   "publishes until the cluster is upgraded",
-                   TEXT(name), TEXT(p->name));
-        return;
-    }
-}
-
+/* A peer that has just started may not know the level yet. */
 static void judge_upgrade(const struct facts *f, struct findings *all)
 {
-    if (waits_for_first_upgrade(f)) {
-        struct finding *found =
-            facts_note(all, FINDING_NOT_UPGRADED, NULL,
-                       "the cluster is not upgraded, so its voters cannot change");
-        dun_buf_str(&found->remedy, "run release 0.2.0 on all peers, then dunlin cluster upgrade; "
-                                    "a later release cannot join before that");
-    } else if (dun_slice_is(field(f->cluster, "id"), "\"\"")) {
+    double level = field_number(f->cluster, "format_level");
+    if (level > 0 && level < field_number(f->cluster, "format_level_max"))
         facts_note(all, FINDING_NOT_UPGRADED, NULL,
-                   "the cluster has no id yet, so it cannot tell another one from its own");
-        note_namespace_awaiting_upgrade(f, all);
-    }
+                   "the cluster still uses the formats of an earlier release");
 }
 
 void judge_voters(const struct facts *f, struct verdict *v)

@@ -86,10 +86,13 @@ static void open_files(struct host *h, struct node_config *c, bool discard)
     c->id = journal_id(h->journal);
 }
 
-/* No setting does this, and the simulator has no peer of that release. */
-static void announce_old_release(struct node *n)
+/* No setting does this, and the simulator has neither peers nor files of earlier releases. */
+static void imitate_earlier_release(const struct host *h)
 {
-    n->local.state.features &= ~(uint64_t)WIRE_CLUSTER_ID;
+    struct node *n = h->node;
+    if (h->files_lack_id) n->groups.shared.cluster = (struct dun_id){0, 0};
+    if (!h->runs_0_3) return;
+    n->local.state.level_max = FORMAT_LEVEL_0_3;
     members_announce(&n->peers);
 }
 
@@ -132,7 +135,7 @@ static void begin_life(struct host *h, bool discard)
     if (h->file.directory) open_files(h, &c, discard);
     e = node_create(&h->node, &c, why, sizeof why);
     DUN_ASSERT(e == DUN_OK);
-    if (w->announces_old_release) announce_old_release(h->node);
+    imitate_earlier_release(h);
     if (h->journal != NULL) write_all_due(h);
 }
 

@@ -32,6 +32,9 @@ struct host {
     struct dun_log log;
     char gossip[24], replication[24];
     uint64_t boot, wall_ahead_ms;
+    /* These two apply from the next start on. */
+    bool runs_0_3;      /* it knows only the format level of that release */
+    bool files_lack_id; /* it reads them as if they had disk format 1 */
     uint32_t restarts;  /* that the node asked for */
     uint64_t slower_ms; /* that its disk adds to each batch */
     const struct journal_batch *batches[JOURNAL_LANES];
@@ -50,7 +53,6 @@ struct world {
     uint64_t seed, now_ms, delay_ms_max;
     struct dun_prng prng;
     bool trace, failed;
-    bool announces_old_release; /* all peers do, so they found a cluster that is not upgraded */
     struct host hosts[HOSTS];
     bool cut[HOSTS][HOSTS][2]; /* from, to, plane */
     uint64_t last_ms[HOSTS][HOSTS][2];

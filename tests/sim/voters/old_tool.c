@@ -1,6 +1,6 @@
-/* tests/sim/voters/old_release.c: known faults of commands whose repeats carry no id (open.txt).
- * The tool of release 0.2.0 sends none, and a cluster that is not upgraded gives none. A peer then
- * cannot tell a repeat from a new command. Host 0 runs n1, host 1 runs n2, and so on. */
+/* tests/sim/voters/old_tool.c: known faults of commands whose repeats carry no id (open.txt).
+ * A tool from before release 0.3.0 sends none, so a peer cannot tell a repeat from a new command.
+ * Host 0 runs n1, host 1 runs n2, and so on. */
 #include "tests/sim/identity/world.h"
 #include "tests/sim/voters/stories.h"
 
@@ -11,13 +11,11 @@ struct command {
     struct change_verdict verdict;
 };
 
-static void start_five(struct world *w, bool upgraded)
+static void start_five(struct world *w)
 {
-    w->announces_old_release = !upgraded;
     world_start_voters(w, "01234", (struct host_file){.voters = "123", .join = "01234"});
     EXPECT(w, world_until_ready(w, "01234", 10000));
     world_run(w, 1000);
-    EXPECT(w, world_status(w, 0).change.upgraded == upgraded);
 }
 
 static bool has_code(const struct command *c, const char *code)
@@ -66,7 +64,7 @@ static void old_tool_undoes(struct world *w)
     struct command second = {.host = 1,
                              .old_tool = true,
                              .request = {.remove = world_names("2"), .add = world_names("5")}};
-    start_five(w, true);
+    start_five(w);
     EXPECT_NAMED(w, "old_tool_undoes", both_hold(w, first, second));
 }
 
@@ -75,23 +73,10 @@ bool sim_old_tool_undoes(bool trace)
     return world_tell(old_tool_undoes, 4, trace);
 }
 
-static void list_undoes(struct world *w)
-{
-    struct command first = {.host = 0, .request.names = world_names("124")};
-    struct command second = {.host = 1, .request.names = world_names("135")};
-    start_five(w, false);
-    EXPECT_NAMED(w, "list_undoes", both_hold(w, first, second));
-}
-
-bool sim_list_undoes(bool trace)
-{
-    return world_tell(list_undoes, 4, trace);
-}
-
 /* A command waits for n4, and is cancelled. Its next repeat must not begin the change again. */
-static bool cancel_holds(struct world *w, bool old_tool)
+static bool cancel_holds(struct world *w)
 {
-    struct command slow = {.old_tool = old_tool, .request.add = world_names("4")};
+    struct command slow = {.old_tool = true, .request.add = world_names("4")};
     struct command cancel = {.request.type = CHANGE_CANCEL};
     world_close_port(w, 3, true);
     EXPECT(w, send_command(w, &slow));
@@ -103,21 +88,10 @@ static bool cancel_holds(struct world *w, bool old_tool)
     return world_until_voters(w, 0, "123", 3000);
 }
 
-static void cancel_undone(struct world *w)
-{
-    start_five(w, false);
-    EXPECT_NAMED(w, "cancel_undone", cancel_holds(w, false));
-}
-
-bool sim_cancel_undone(bool trace)
-{
-    return world_tell(cancel_undone, 4, trace);
-}
-
 static void old_tool_ignores_cancel(struct world *w)
 {
-    start_five(w, true);
-    EXPECT_NAMED(w, "old_tool_ignores_cancel", cancel_holds(w, true));
+    start_five(w);
+    EXPECT_NAMED(w, "old_tool_ignores_cancel", cancel_holds(w));
 }
 
 bool sim_old_tool_ignores_cancel(bool trace)

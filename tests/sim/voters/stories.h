@@ -31,8 +31,6 @@ bool sim_change_before_hang_shows(bool trace);
 bool sim_hung_majority(bool trace);
 bool sim_second_disk_stalls(bool trace);
 bool sim_old_tool_undoes(bool trace);
-bool sim_list_undoes(bool trace);
-bool sim_cancel_undone(bool trace);
 bool sim_old_tool_ignores_cancel(bool trace);
 
 #endif

@@ -47,7 +47,6 @@ static void write_all(struct dun_buf *b, const struct wire_frame *f)
     wire_write_frame(b, WIRE_CHUNK_OK, f);
 }
 
-/* Release 0.2.0 refuses a frame with one more field. */
 static void what_the_primary_has_synced_is_written_only_if_needed(void **state)
 {
     (void)state;
@@ -140,14 +139,14 @@ static void types_and_lengths_that_do_not_exist_are_malformed(void **state)
 {
     (void)state;
     static const uint8_t frames[][4] = {
-        {0x90, 0},             /* nothing, which type 0 would take */
-        {0x91, 0},             /* type 0 */
-        {0x91, WIRE_WISH + 1}, /* the first one that is not */
-        {0x93, 14, 1, 1},      /* a retired one */
-        {0x92, WIRE_HELLO, 0}, /* a field too many */
-        {0x91, WIRE_CAST},     /* one too few */
-        {0xa1, WIRE_HELLO},    /* no array */
-        {0x91, 0xa1, '1'},     /* no type */
+        {0x90, 0},              /* nothing, which type 0 would take */
+        {0x91, 0},              /* type 0 */
+        {0x91, WIRE_LEVEL + 1}, /* the first one that is not */
+        {0x93, 14, 1, 1},       /* a retired one */
+        {0x92, WIRE_HELLO, 0},  /* a field too many */
+        {0x91, WIRE_CAST},      /* one too few */
+        {0xa1, WIRE_HELLO},     /* no array */
+        {0x91, 0xa1, '1'},      /* no type */
     };
     struct wire_frame *out = calloc(1, sizeof *out);
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
@@ -204,7 +203,8 @@ static void a_header_survives_the_trip_in_its_own_version(void **state)
         r = mp_reader(dun_slice(b.data, len));
         assert_int_equal(wire_read_header(&r, &out), DUN_E_MALFORMED);
     }
-    static const dun_err by_version[] = {[4] = DUN_E_VERSION, DUN_E_STALE, DUN_OK, DUN_E_VERSION};
+    static const dun_err by_version[] = {
+        [4] = DUN_E_VERSION, DUN_E_VERSION, DUN_OK, DUN_OK, DUN_E_VERSION};
     for (b.data[0] = 4; b.data[0] < sizeof by_version / sizeof by_version[0]; b.data[0]++) {
         r = mp_reader(dun_buf_view(&b));
         assert_int_equal(wire_read_header(&r, &out), by_version[b.data[0]]);

@@ -358,6 +358,8 @@ static void write_cluster(const struct hub *h, const struct node_status *n, stru
     for (uint32_t i = 0; i < c->names.count; i++)
         json_arr_text(&names, dun_slice_str(c->names.at[i]));
     json_arr_end(&names);
+    json_obj_u64_always(&o, "format_level", c->level);
+    json_obj_u64_always(&o, "format_level_max", FORMAT_LEVEL_NEWEST);
     json_obj_bool_always(&o, "upgraded", c->upgraded);
     json_obj_bool_always(&o, "changing", c->changing);
     write_change(h, n, &o);

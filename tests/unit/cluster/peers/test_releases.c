@@ -1,6 +1,7 @@
-/* tests/unit/cluster/peers/test_unupgraded.c: a node beside peers of the releases before.
+/* tests/unit/cluster/peers/test_releases.c: a node beside a peer of another release.
  * The old peer, n2, is real in the gossip. Its metadata and its replication packets are written by
  * hand, as those releases write them. */
+#include "cluster/peers/meta.h"
 #include "cluster/wire.h"
 #include "tests/unit/cluster/cluster_net.h"
 
@@ -9,24 +10,28 @@
 
 #include <cmocka.h>
 
-enum { OLD_BOOT = 1000, META_REPLICATES = 1, META_HISTORY = 2 };
+enum { OLD_BOOT = 1000, META_REPLICATES = 1, META_HISTORY = 2, META_EDGE = 8 };
+enum { READS_SECOND = 0x53, READS_THIRD = 0x153, LEVEL_SHIFT = 9 };
 
 enum old_state {
-    OLD_FIRST_RELEASE, /* it has only wire version 5 */
-    OLD_READY,         /* release 0.2.0 from here on; this one serves under version 5 */
-    OLD_UNREADY,       /* it may have just started, or have lost its majority */
-    OLD_UPGRADING      /* some of its groups are upgraded */
+    FIRST_RELEASE,
+    SECOND_STARTING, /* it may be about to found a cluster without an id */
+    SECOND_SERVING,
+    THIRD_WITHOUT_ID,
+    THIRD_STARTING,
+    SECOND_EDGE,
+    LATER_UPGRADED /* its cluster has a level that we do not know */
 };
 
-static const char steps[] = "run release 0.2.0 on all peers, then dunlin cluster upgrade";
+static const char steps[] = "run release 0.3.0 on all peers, then dunlin cluster upgrade";
 
 struct story {
     struct net *t; /* n1 is the node under test */
     struct swim *old;
     struct dun_log log;
     uint32_t steps_logged, other_errors;
-    uint32_t packets;          /* of replication, from n1 to n2 */
-    struct wire_header header; /* of the last one */
+    uint32_t readable, with_frames; /* replication packets from n1 to n2 */
+    struct wire_header header;      /* of the last one */
     uint64_t order;
 };
 
@@ -49,12 +54,16 @@ static void write_meta(struct dun_buf *b, enum old_state state)
     mp_write_bytes(b, dun_slice_str("old"));
     mp_write_uint(b, roster_hash(&voters, 1));
     mp_write_bytes(b, dun_slice_str("n1,n2"));
-    if (state == OLD_FIRST_RELEASE) return;
-    mp_write_uint(b, WIRE_FEATURES & ~WIRE_CLUSTER_ID);
-    mp_write_uint(b, WIRE_FEATURES & ~WIRE_CLUSTER_ID);
-    mp_write_bool(b, state == OLD_READY);
+    if (state == FIRST_RELEASE) return;
+    bool third = state == THIRD_WITHOUT_ID || state == THIRD_STARTING;
+    bool serves = state == SECOND_SERVING || state == THIRD_WITHOUT_ID || state == LATER_UPGRADED;
+    uint64_t later = state == LATER_UPGRADED ? (FORMAT_LEVEL_NEWEST + 1) << LEVEL_SHIFT : 0;
+    mp_write_uint(b, later | (third ? READS_THIRD : READS_SECOND));
+    mp_write_uint(b, later | (serves ? READS_SECOND : 0));
+    mp_write_bool(b, serves);
     mp_write_uint(b, 0);
-    mp_write_uint(b, META_REPLICATES | (state == OLD_UPGRADING ? META_HISTORY : 0));
+    mp_write_uint(b,
+                  state == SECOND_EDGE ? META_EDGE : META_REPLICATES | (serves ? META_HISTORY : 0));
     mp_write_uint(b, 0);
     mp_write_bytes(b, dun_slice_str(""));
 }
@@ -85,9 +94,11 @@ static void run(struct story *s, uint64_t ms)
                 dun_blob_copy(o->packets[k].bytes.data, o->packets[k].bytes.len);
             struct mp_reader r = mp_reader(dun_blob_slice(bytes));
             if (strcmp(o->packets[k].addr, "old:2") == 0) {
-                s->packets++;
                 assert_int_equal(wire_read_header(&r, &s->header), DUN_OK);
-            } else if (strcmp(o->packets[k].addr, "old:1") == 0) {
+                s->readable += !s->header.newest;
+                s->with_frames += !mp_at_end(&r);
+            } else if (strcmp(o->packets[k].addr, "old:1") == 0 &&
+                       !label_is_there(dun_blob_slice(bytes))) {
                 assert_int_equal(
                     swim_recv(s->old, t->now_ms, "n1", t->boot[0], dun_blob_slice(bytes), &so),
                     DUN_OK);
@@ -133,32 +144,23 @@ static void end(struct story *s)
     dun_free(s);
 }
 
-/* A packet of version 6 with the STATE of a group in @view. */
-static dun_err send_state(struct story *s, uint64_t flags, struct vsr_view view)
+/* A packet of version 6 with the STATE of a group that has no view yet. */
+static dun_err send_state(struct story *s)
 {
-    static struct wire_frame f;
+    static const struct wire_frame f = {.status = VSR_RECOVERING};
     struct dun_buf b = {0};
     struct wire_header h = {.group_count = 1,
-                            .flags = flags,
+                            .flags = WIRE_UPGRADED,
                             .id = {1, 2},
                             .echo_ms = s->t->now_ms,
                             .to_boot = s->t->boot[0],
                             .order = ++s->order};
-    f.status = view.era != 0 ? VSR_NORMAL : VSR_RECOVERING;
-    f.view = f.log_view = view;
     wire_write_header(&b, &h);
     wire_write_frame(&b, WIRE_STATE, &f);
     dun_err e = from_old(s, NODE_REPLICATION, dun_buf_view(&b));
     dun_buf_deinit(&b);
     return e;
 }
-
-static dun_err send_version_5(struct story *s)
-{
-    return from_old(s, NODE_REPLICATION, dun_slice_str("\x05\x01\x01\x01"));
-}
-
-static const struct vsr_view no_view = {0, 0}, view_of_version_5 = {1 << 20, 3};
 
 static struct node_status status(const struct story *s)
 {
@@ -194,69 +196,52 @@ static void no_kind_of_peer_founds_a_cluster_beside_an_old_one(void **state)
     /* A voter of that cluster, the only voter of its own list, an edge, and a candidate. */
     static const uint32_t files[][2] = {{2, 0}, {1, 0}, {0, 0}, {1, 1}};
     for (size_t i = 0; i < DUN_COUNT(files); i++) {
-        for (enum old_state old = OLD_FIRST_RELEASE; old <= OLD_READY; old++) {
+        for (enum old_state old = FIRST_RELEASE; old <= THIRD_WITHOUT_ID; old++) {
             struct story *s = begin(old, files[i][0], files[i][1]);
-            assert_int_not_equal(send_version_5(s), DUN_OK);
+            assert_int_not_equal(send_state(s), DUN_OK);
             run(s, 10000);
             assert_stays_out(s);
-            if (old == OLD_READY) assert_int_equal(s->packets, 0);
+            assert_int_equal(s->readable + s->with_frames, 0);
+            struct swim_member us;
+            struct meta meta;
+            assert_true(swim_find(s->old, "n1", &us) && meta_read(us.meta, &meta));
+            assert_false(meta.state.candidate);
             end(s);
         }
     }
 }
 
-static void a_starting_peer_of_the_last_release_is_told_to_use_version_6(void **state)
+static void a_starting_peer_of_the_previous_release_can_read_us(void **state)
 {
     (void)state;
-    struct story *s = begin(OLD_UNREADY, 2, 0);
-    assert_int_equal(send_version_5(s), DUN_E_STALE);
-    s->packets = 0;
+    struct story *s = begin(THIRD_STARTING, 2, 0);
+    assert_int_equal(send_state(s), DUN_OK);
     run(s, 100);
-    assert_true(s->packets > 0 && (s->header.flags & WIRE_UPGRADED) != 0);
-    assert_int_equal(send_state(s, 0, no_view), DUN_OK);
+    assert_true(s->readable > 0 && !s->header.newest && (s->header.flags & WIRE_UPGRADED) != 0);
     assert_true(status(s).contact);
     assert_int_equal(s->steps_logged + s->other_errors, 0);
     end(s);
 }
 
-static void an_unready_peer_is_recognised_by_its_views(void **state)
+static void an_old_edge_keeps_no_voter_from_serving(void **state)
 {
     (void)state;
-    struct story *s = begin(OLD_UNREADY, 2, 0);
-    assert_int_equal(send_state(s, 0, view_of_version_5), DUN_E_STALE);
-    s->packets = 0;
-    assert_int_equal(send_state(s, 0, no_view), DUN_E_STALE);
-    run(s, 5000);
-    assert_stays_out(s);
-    assert_int_equal(s->packets, 0);
-    end(s);
-}
-
-/* Its primaries would wait for a voter that they hear, and that never recovers. */
-static void an_upgrade_that_has_begun_ends_without_us(void **state)
-{
-    (void)state;
-    struct story *s = begin(OLD_UPGRADING, 2, 0);
-    assert_int_equal(send_state(s, 0, view_of_version_5), DUN_E_STALE);
-    s->packets = 0;
-    run(s, 2000);
-    assert_int_equal(s->packets, 0);
-    assert_int_equal(send_state(s, WIRE_UPGRADED, no_view), DUN_OK);
-    run(s, 100);
-    assert_true(s->packets > 0 && status(s).contact);
-    end(s);
-}
-
-static void a_peer_that_missed_the_upgrade_may_copy_from_us(void **state)
-{
-    (void)state;
-    struct story *s = begin(OLD_UNREADY, 1, 0);
+    struct story *s = begin(SECOND_EDGE, 1, 0);
     assert_true(status(s).ready);
-    assert_int_equal(send_state(s, 0, view_of_version_5), DUN_OK);
-    s->packets = 0;
-    run(s, 1000);
-    assert_true(s->packets > 0 && status(s).ready);
     assert_int_equal(s->steps_logged, 0);
+    end(s);
+}
+
+static void a_cluster_of_a_later_level_keeps_us_out(void **state)
+{
+    (void)state;
+    struct story *s = begin(LATER_UPGRADED, 1, 0);
+    assert_int_equal(send_state(s), DUN_E_STALE);
+    struct node_status now = status(s);
+    assert_string_equal(now.code, "wire_version");
+    assert_non_null(strstr(now.reason, "n2 is in a cluster with the formats of a later release"));
+    assert_int_equal(s->other_errors, 1);
+    assert_int_equal(s->with_frames, 0);
     end(s);
 }
 
@@ -264,10 +249,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_kind_of_peer_founds_a_cluster_beside_an_old_one),
-        cmocka_unit_test(a_starting_peer_of_the_last_release_is_told_to_use_version_6),
-        cmocka_unit_test(an_unready_peer_is_recognised_by_its_views),
-        cmocka_unit_test(an_upgrade_that_has_begun_ends_without_us),
-        cmocka_unit_test(a_peer_that_missed_the_upgrade_may_copy_from_us),
+        cmocka_unit_test(a_starting_peer_of_the_previous_release_can_read_us),
+        cmocka_unit_test(an_old_edge_keeps_no_voter_from_serving),
+        cmocka_unit_test(a_cluster_of_a_later_level_keeps_us_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

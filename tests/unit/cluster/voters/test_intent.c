@@ -49,9 +49,14 @@ static void a_full_record_fits_and_is_read_whole_or_not_at_all(void **state)
     assert_true(b.len <= STORE_INTENT_MAX / 2);
     for (size_t len = 0; len < b.len; len++)
         assert_true(!intent_read(dun_slice(b.data, len), &back) && back.id == 0);
+    assert_true(intent_read(dun_buf_view(&b), &back) && back.level == 0);
+    b.len = 0;
+    intent.level = 2;
+    intent_write(&b, &intent);
     mp_write_uint(&b, 1); /* a field of a later release */
     assert_true(intent_read(dun_buf_view(&b), &back) && roster_equal(&back.to, &intent.to));
     assert_string_equal(back.by, intent.by);
+    assert_int_equal(back.level, 2);
     assert_memory_equal(back.past.at, intent.past.at, sizeof back.past.at);
     assert_int_equal(intent_outcome(&back, CHANGES - 1), OUTCOME_CANCELLED);
     dun_buf_deinit(&b);

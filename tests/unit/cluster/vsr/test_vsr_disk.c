@@ -2,12 +2,12 @@
 #include "tests/unit/cluster/vsr/vsr_story.h"
 
 /* a leads, and its disk hangs. */
-static void begin(bool upgraded)
+static void begin(void)
 {
     story->with_disks = true;
     found("abc", "");
     EACH_NAME (p, "abc")
-        peer(*p)->shared.cluster = (struct dun_id){0, upgraded};
+        peer(*p)->shared.cluster = (struct dun_id){0, 1};
     peer('a')->disk_hangs = true;
     publish('a', '2');
 }
@@ -15,7 +15,7 @@ static void begin(bool upgraded)
 static void two_backups_commit_without_the_primary(void **state)
 {
     (void)state;
-    begin(true);
+    begin();
     talk('a', "b");
     talk('a', "b");
     EXPECT_LOG('a', "E1|2");
@@ -37,7 +37,7 @@ static void two_backups_commit_without_the_primary(void **state)
 static void a_backup_commits_when_it_hears_of_the_primarys_sync(void **state)
 {
     (void)state;
-    begin(true);
+    begin();
     (void)say('a', 'b');
     sync_disk(peer('b'));
     EXPECT_LOG('b', "E1|2");
@@ -50,7 +50,7 @@ static void a_backup_commits_when_it_hears_of_the_primarys_sync(void **state)
 static void a_fetch_reaches_what_the_primary_has_not_synced(void **state)
 {
     (void)state;
-    begin(true);
+    begin();
     vsr_flush(at('a'));
     lose_all_frames();
     publish('a', '3');
@@ -59,18 +59,10 @@ static void a_fetch_reaches_what_the_primary_has_not_synced(void **state)
     EXPECT_LOG('b', "E1|23");
 }
 
-static void release_0_2_0_gets_only_what_is_synced(void **state)
-{
-    (void)state;
-    begin(false);
-    talk('a', "bc");
-    EXPECT_LOG('b', "E1");
-}
-
 static void the_others_take_a_group_from_a_slow_disk(void **state)
 {
     (void)state;
-    begin(true);
+    begin();
     EACH_NAME (p, "abc")
         peer(*p)->shared.slow_disks = slots_of("a");
     UNTIL(settled("bc"));
@@ -82,7 +74,7 @@ static void the_others_take_a_group_from_a_slow_disk(void **state)
 static void a_slow_disk_keeps_a_group_that_needs_it(void **state)
 {
     (void)state;
-    begin(true);
+    begin();
     crash("c");
     struct vsr_view view = vsr_view(at('a'));
     EACH_NAME (p, "ab")
@@ -97,7 +89,6 @@ int main(void)
         STORY(two_backups_commit_without_the_primary),
         STORY(a_backup_commits_when_it_hears_of_the_primarys_sync),
         STORY(a_fetch_reaches_what_the_primary_has_not_synced),
-        STORY(release_0_2_0_gets_only_what_is_synced),
         STORY(the_others_take_a_group_from_a_slow_disk),
         STORY(a_slow_disk_keeps_a_group_that_needs_it),
     };

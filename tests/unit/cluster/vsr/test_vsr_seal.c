@@ -291,7 +291,7 @@ static void a_full_pipeline_takes_no_seal(void **state)
 
 /* ---- D1, D2: with files ---- */
 
-static void a_seal_is_synced_before_it_is_sent_or_counted(void **state)
+static void a_seal_is_synced_before_it_is_counted(void **state)
 {
     (void)state;
     story->with_disks = true;
@@ -299,7 +299,7 @@ static void a_seal_is_synced_before_it_is_sent_or_counted(void **state)
     peer('a')->disk_hangs = peer('b')->disk_hangs = true;
     seal('a', "abd");
     talk('a', "b");
-    EXPECT_LOG('b', "E1");
+    EXPECT_LOG('b', "E1|S");
     peer('a')->disk_hangs = false;
     talk('a', "b");
     EXPECT_LOG('b', "E1|S");
@@ -397,7 +397,7 @@ int main(void)
         STORY(only_a_primary_in_contact_seals),
         STORY(a_quorum_of_the_next_members_must_keep_up),
         STORY(a_full_pipeline_takes_no_seal),
-        STORY(a_seal_is_synced_before_it_is_sent_or_counted),
+        STORY(a_seal_is_synced_before_it_is_counted),
         STORY(complete_files_keep_the_seat_but_not_the_lead),
         STORY(any_peer_may_crash_at_any_step_of_a_replacement),
         STORY(any_peer_may_crash_at_any_step_of_a_change_that_drops_the_primary),

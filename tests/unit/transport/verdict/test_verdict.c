@@ -138,12 +138,9 @@ static void voters_and_their_changes(void **state)
         {"changing", .cluster = "'changing':true"},
         {"changing", .cluster = "'change':{'to':['n1'],'stalled_ms':19999}"},
         {"change_stuck", .cluster = "'change':{'to':['n1'],'stalled_ms':20000}"},
-        {"not_upgraded", .cluster = "'id':''"},
-        {"upgrade_needed not_upgraded", .cluster = "'id':''", .n3 = ",'awaits_upgrade':'@iot'"},
-        {"upgrade_needed not_upgraded", .cluster = "'id':''", .all = ",'awaits_upgrade':''"},
-        {"", .cluster = "'id':'a'", .n3 = ",'awaits_upgrade':'@iot'"}, /* n3 lags, or is starting */
-        {"not_upgraded", .cluster = "'upgraded':false"},
-        {"", .cluster = "'upgraded':true"},
+        {"not_upgraded", .cluster = "'format_level':1,'format_level_max':2"},
+        {"", .cluster = "'format_level':0,'format_level_max':2"}, /* the peer is starting */
+        {"", .cluster = "'format_level':2,'format_level_max':2"},
     };
     expect_codes(t, DUN_COUNT(t));
 }

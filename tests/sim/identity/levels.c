@@ -1,0 +1,210 @@
+/* tests/sim/identity/levels.c: the format level, and files from before cluster ids.
+ * Hosts 0 to 2 run the voters n1 to n3, and host 3 runs the edge n4. */
+#include "tests/sim/identity/stories.h"
+#include "tests/sim/identity/world.h"
+
+static const struct host_file voter = {.voters = "123", .join = "012", .directory = true};
+static const struct host_file edge = {.name = "n4", .join = "012"};
+static const struct change upgrade = {.type = CHANGE_UPGRADE};
+static const char *const each[] = {"0", "1", "2", "3"};
+
+static void start_all(struct world *w, struct host_file voters, const char *older)
+{
+    for (const char *p = older; *p != '\0'; p++)
+        w->hosts[*p - '0'].runs_0_3 = true;
+    world_start(w, 3, edge);
+    world_start_voters(w, "012", voters);
+    EXPECT(w, world_until_ready(w, "0123", 15000) && world_publish_all(w, 0, "before"));
+}
+
+static void install(struct world *w, uint32_t host, bool release_0_3)
+{
+    world_kill(w, each[host]);
+    w->hosts[host].runs_0_3 = release_0_3;
+    world_restart(w, each[host]);
+}
+
+static bool have_level(const struct world *w, const char *hosts, uint32_t level)
+{
+    for (const char *p = hosts; *p != '\0'; p++)
+        if (world_status(w, (uint32_t)(*p - '0')).change.level != level) return false;
+    return true;
+}
+
+static bool is_refused(struct world *w, uint32_t host, const char *code)
+{
+    return strcmp(world_ask(w, host, upgrade).code, code) == 0;
+}
+
+/* Repeats the command, as the tool does. */
+static bool until_upgraded(struct world *w, uint32_t host)
+{
+    for (int i = 0; i < 200; i++) {
+        if (world_ask(w, host, upgrade).done) return true;
+        world_run(w, 100);
+    }
+    return false;
+}
+
+static void upgrade_waits_for_all(struct world *w)
+{
+    uint32_t first = world_draw(w, 4);
+    start_all(w, voter, "0123");
+    for (uint32_t i = 0; i < 4; i++) {
+        install(w, (first + i) % 4, false);
+        EXPECT(w, world_until_ready(w, "0123", 15000));
+        world_run(w, 2000);
+        EXPECT(w, i == 3 || is_refused(w, first, "old_voter"));
+        world_run(w, 2000);
+        EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3));
+    }
+    uint32_t down = (first + 1) % 3;
+    world_stop(w, down);
+    world_run(w, 3000);
+    EXPECT(w, is_refused(w, first, "voter_not_ready"));
+    world_restart(w, each[down]);
+    EXPECT(w, world_until_ready(w, "0123", 15000));
+    world_run(w, 2000);
+    struct change dry_run = {.type = CHANGE_UPGRADE, .dry_run = true};
+    EXPECT(w, world_ask(w, first, dry_run).code[0] == '\0');
+    world_run(w, 2000);
+    EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3) && until_upgraded(w, first));
+
+    /* "Done" means that the level is on the disks. */
+    world_crash(w, "0123");
+    world_restart(w, each[down]);
+    EXPECT(w, have_level(w, each[down], FORMAT_LEVEL_NEWEST));
+}
+
+bool sim_upgrade_waits_for_all(bool trace)
+{
+    return world_tell(upgrade_waits_for_all, 8, trace);
+}
+
+/* A voter dies during the upgrade. Later changes of the record and of the era keep the level. */
+static void upgrade_outlives_faults(struct world *w)
+{
+    uint32_t victim = world_draw(w, 3);
+    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "2");
+    install(w, 2, false);
+    EXPECT(w, world_until_ready(w, "0123", 15000));
+    world_run(w, 2000);
+    EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3) && is_refused(w, world_draw(w, 4), ""));
+    world_run(w, world_draw(w, 20));
+    install(w, victim, false);
+    EXPECT(w, until_upgraded(w, 3) && world_until_ready(w, "0123", 15000));
+
+    struct change add = {.add = world_names("4")};
+    EXPECT(w, world_ask(w, 0, add).code[0] == '\0' && world_until_voters(w, 0, "1234", 15000));
+    world_crash(w, "012");
+    world_restart(w, "012");
+    EXPECT(w, world_until_ready(w, "0123", 30000));
+    for (uint32_t i = 0; i < 4; i++)
+        EXPECT(w, world_status(w, i).change.upgraded);
+    EXPECT(w, world_count(w, victim, "before") == WORLD_CHANNELS);
+}
+
+bool sim_upgrade_outlives_faults(bool trace)
+{
+    return world_tell(upgrade_outlives_faults, 8, trace);
+}
+
+static void founded_beside_older(struct world *w)
+{
+    static const char *const older[] = {"", "0", "12", "2"};
+    uint32_t variant = world_draw(w, DUN_COUNT(older));
+    start_all(w, voter, older[variant]);
+    EXPECT(w, have_level(w, "0123", variant == 0 ? FORMAT_LEVEL_NEWEST : FORMAT_LEVEL_0_3));
+}
+
+bool sim_founded_beside_older(bool trace)
+{
+    return world_tell(founded_beside_older, 12, trace);
+}
+
+static void older_peer_stays_out(struct world *w)
+{
+    uint32_t host = 2 + world_draw(w, 2);
+    start_all(w, (struct host_file){.voters = "123", .join = "012"}, "");
+    install(w, host, true);
+    world_run(w, 15000);
+    EXPECT(w, world_until_ready(w, "01", 10) && world_publish_all(w, 0, "after"));
+    EXPECT(w, strcmp(world_status(w, host).code, "wire_version") == 0);
+    EXPECT(w, world_count(w, host, "before") == 0);
+    struct node_status s = world_status(w, 0);
+    EXPECT(w,
+           host == 3 || (s.missing_count == 1 && strcmp(s.missing[0].cause, "other_version") == 0));
+    struct change add = {.add = world_names("4")};
+    EXPECT(w, host == 2 || strcmp(world_ask(w, 0, add).code, "unknown_peer") == 0);
+    install(w, host, false);
+    EXPECT(w, world_until_ready(w, "0123", 15000));
+}
+
+bool sim_older_peer_stays_out(bool trace)
+{
+    return world_tell(older_peer_stays_out, 4, trace);
+}
+
+/* Leaves all hosts stopped, with the directories of a cluster without an id. */
+static void leave_files_without_id(struct world *w)
+{
+    start_all(w, voter, "0123");
+    world_crash(w, "0123");
+    for (uint32_t i = 0; i < 4; i++) {
+        w->hosts[i].runs_0_3 = false;
+        w->hosts[i].files_lack_id = true;
+    }
+}
+
+/* All directories are there, or one voter comes late, or only one directory is left. */
+static void files_without_id(struct world *w)
+{
+    uint32_t variant = world_draw(w, 3);
+    leave_files_without_id(w);
+    for (uint32_t i = 1; variant == 2 && i < 3; i++) {
+        struct memory_disk files = w->hosts[i].disk;
+        w->hosts[i].disk = w->hosts[i + 4].disk;
+        w->hosts[i + 4].disk = files;
+    }
+    world_restart(w, "013");
+    if (variant == 1) EXPECT(w, world_until_ready(w, "013", 15000));
+    world_restart(w, "2");
+    EXPECT(w, world_until_ready(w, "0123", 20000) && world_same_cluster(w, "0123"));
+    for (uint32_t i = 0; i < 3; i++)
+        EXPECT(w, world_count(w, i, "before") == WORLD_CHANNELS);
+    EXPECT(w, have_level(w, "0123", FORMAT_LEVEL_0_3) && world_restarts(w) == 0);
+
+    /* Such a cluster has no record of its earlier voters. */
+    struct change repeat = {.remove = world_names("9"), .add = world_names("3")};
+    EXPECT(w, world_until_voters(w, 0, "123", 5000) && world_ask(w, 3, repeat).done);
+    struct change mistake = {.remove = world_names("9")};
+    EXPECT(w, strcmp(world_ask(w, 0, mistake).code, "unknown_voter") == 0);
+    EXPECT(w, until_upgraded(w, 0));
+}
+
+bool sim_files_without_id(bool trace)
+{
+    return world_tell(files_without_id, 24, trace);
+}
+
+/* The operator has skipped the upgrade, and has restarted a majority with this release. */
+static void beside_cluster_without_id(struct world *w)
+{
+    leave_files_without_id(w);
+    w->hosts[2].runs_0_3 = true;
+    world_restart(w, "2");
+    world_run(w, 1000);
+    world_restart(w, "013");
+    world_run(w, 20000);
+    for (uint32_t i = 0; i < 4; i++) {
+        struct node_status s = world_status(w, i);
+        EXPECT(w, dun_id_is_none(s.identity.id) && (i == 2 || strcmp(s.code, "wire_version") == 0));
+    }
+    install(w, 2, false);
+    EXPECT(w, world_until_ready(w, "0123", 20000) && world_count(w, 2, "before") == WORLD_CHANNELS);
+}
+
+bool sim_beside_cluster_without_id(bool trace)
+{
+    return world_tell(beside_cluster_without_id, 8, trace);
+}
