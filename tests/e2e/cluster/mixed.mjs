@@ -1,15 +1,18 @@
 // Peers of this release and of the one before it form one cluster, so an upgrade is a rolling
 // restart, and so is the way back. Where two releases do not understand each other, both say so.
 import assert from 'node:assert/strict';
-import { expectAll, useDirectory } from '../lib/disk.mjs';
+import { sdkClient } from '../lib/client.mjs';
+import { checkStore, expectAll, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
-import { api, call, eventStream, request } from '../lib/http.mjs';
+import { call, eventStream } from '../lib/http.mjs';
 import { Cluster, run, story } from '../lib/peers.mjs';
 import { release } from '../lib/previous.mjs';
+import { Publisher } from '../lib/publisher.mjs';
 import { connected, jwt } from '../lib/raw.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
 import { CONFIG, followManual, planCluster, settled, startAll, startLoad, succeeds, tool } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
+import { Watcher } from '../lib/watcher.mjs';
 
 const previous = release();
 const versionOf = async (program) => (await run(program, ['--version']).exited).stdout.split(' ')[1];
@@ -30,15 +33,51 @@ async function expectVersions(peers) {
 /** A peer that cannot read its files copies the history from the others, so only its log shows the fault. */
 const readItsFiles = (peer) => peer.logged(/ disk_read .*state=complete/);
 
-story('an upgrade under load, with edges and directories, and the way back, lose nothing', async () => {
+const TREE = ['last_value=true', 'history_size=100000', 'history_ttl=1h'].flatMap((it) => ['--set', `namespaces.@iot.${it}`]);
+
+/** Starts a cluster of the previous release, with directories and a tree. */
+async function startPrevious(edges) {
+  const cluster = await new Cluster({ config: CONFIG, edges, extra: TREE }).plan();
+  for (const peer of cluster.all) peer.program = previous.dunlind;
+  for (const peer of cluster.peers) useDirectory(peer, 'always');
+  return cluster.start(60_000);
+}
+
+/** Publishes to a tree, whose pattern has a subscriber at each of @peers. */
+async function startTreeLoad(peers) {
+  const clients = peers.map((_, i) => sdkClient([...peers.slice(i), ...peers.slice(0, i)]));
+  const watchers = clients.map((client) => new Watcher(client, '@iot:+/temp'));
+  await until('all patterns are subscribed', 30_000, () => watchers.every(({ starts }) => starts.length > 0));
+  const publisher = new Publisher(peers, ['@iot:1/temp', '@iot:2/temp', '@iot:3/temp'], { rate: 20 }).start();
+  const acknowledged = () =>
+    [...publisher.logs].flatMap(([channel, log]) => [...log].map(([offset, id]) => [offset, channel, id])).sort(([a], [b]) => a - b);
+  return {
+    async finish() {
+      await publisher.stop();
+      await until('every pattern has everything', 40_000, () => watchers.every(({ got }) => got.length >= publisher.acked));
+      for (const { got, gaps } of watchers) {
+        assert.deepEqual(got.map(({ offset, channel, data }) => [offset, channel, data.id]), acknowledged());
+        assert.equal(gaps, 0);
+      }
+      for (const client of clients) client.disconnect();
+    },
+    async expectLastValues(peer) {
+      const client = sdkClient([peer]);
+      const { latest } = new Watcher(client, '@iot:#');
+      await until('the last values have come', 20_000, () => latest.size === publisher.channels.length);
+      for (const [channel, { id }] of latest) assert.equal(id, `end-${channel}`);
+      client.disconnect();
+    },
+  };
+}
+
+story('an upgrade under load, with edges, directories and a tree, and the way back, lose nothing', async () => {
   assert.notEqual(OLD, NEW, 'raise the version after a release');
-  const cluster = await new Cluster({ config: CONFIG, edges: 2 }).plan();
+  const cluster = await startPrevious(2);
   const { all, peers: voters } = cluster;
   const [n1, n2, n3, e1, e2] = all;
-  for (const peer of all) peer.program = previous.dunlind;
-  for (const peer of voters) useDirectory(peer, 'always');
-  await cluster.start(60_000);
   const load = await startLoad(all);
+  const tree = await startTreeLoad(all);
   await load.goesOn();
   async function roll(program, order, killed) {
     for (const peer of order) {
@@ -50,8 +89,11 @@ story('an upgrade under load, with edges and directories, and the way back, lose
   }
   // In both directions, one edge is left with voters of the other release only, before and after they change.
   await roll(dunlind, [e1, n1, n2, n3, e2], n2);
+  // A change of voters makes the new release write the record of group 0, which the old one must read.
+  await succeeds(voters, 'voters', 'add', 'e1');
+  await succeeds(voters, 'voters', 'remove', 'e1');
   await roll(previous.dunlind, [e2, n3, n2, n1, e1], n3);
-  await load.finish();
+  await Promise.all([load.finish(), tree.finish()]);
   await expectAll(load.publisher, all);
   console.log(`${load.publisher.acked} messages, ${load.publisher.retries} tried again`);
 
@@ -67,47 +109,8 @@ story('an upgrade under load, with edges and directories, and the way back, lose
     await Promise.all(voters.map(readItsFiles));
     for (const channel of load.publisher.channels) await load.publisher.send(channel, `${program}-${channel}`, 0);
     await expectAll(load.publisher, voters);
+    await tree.expectLastValues(n1);
   }
-});
-
-story('last values and trees wait for cluster upgrade, so the way back stays open until then', async () => {
-  const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
-  const { all, peers: voters } = cluster;
-  for (const peer of all) peer.program = previous.dunlind;
-  for (const peer of voters) useDirectory(peer, 'always');
-  await cluster.start(60_000);
-  const load = await startLoad(all);
-  for (const peer of all) {
-    peer.extra = [...peer.extra, '--set', 'namespaces.state.last_value=true', '--set', 'namespaces.state.history_ttl=1s'];
-    peer.extra.push('--set', 'namespaces.@iot.last_value=true');
-    await step(all, load, peer, dunlind);
-  }
-  const value = { channel: 'state:door', data: 'open' };
-  const inTree = { channel: '@iot:door', data: 'open' };
-  for (const peer of all) {
-    const raw = await connected(peer);
-    for (const reply of [
-      ...(await Promise.all([['publish', value], ['publish', inTree], ['history', inTree]].map(async (args) => (await api(peer, ...args)).json()))),
-      await raw.ask({ subscribe: { channel: '@iot:#' } }),
-      await raw.ask({ publish: inTree }),
-    ]) {
-      assert.equal(reply.error.code, 108);
-      assert.match(reply.error.detail ?? reply.error.message, /dunlin cluster upgrade/);
-    }
-    raw.close();
-    assert.match((await request(`${peer.url}/poll/@iot:door`)).text, /dunlin cluster upgrade/);
-  }
-  await succeeds(voters, 'cluster', 'upgrade');
-  await until('the edge takes a message of a tree', 10_000, () => call(cluster.edges[0], 'publish', inTree));
-  const stream = await eventStream(`${cluster.edges[0].url}/events/@iot:%23`).opened;
-  await until('a pattern gets it', 10_000, () => stream.events.length === 1);
-  stream.close();
-  await until('the edge takes a value', 10_000, () => call(cluster.edges[0], 'publish', value));
-  await load.finish();
-  await cluster.killAll();
-  await startAll(voters);
-  await expectAll(load.publisher, voters);
-  assert.equal((await call(voters[0], 'history', { channel: value.channel, limit: 1 })).publications[0].data, 'open');
 });
 
 story('cluster upgrade at a new edge does not take an old voter\'s word that it is done', async () => {
@@ -118,48 +121,58 @@ story('cluster upgrade at a new edge does not take an old voter\'s word that it 
   assert.match(`${refused.status} ${refused.stderr}`, /^1 .*n\d runs an older release/);
 });
 
-story('cluster upgrade gives an id under load once no old peer is left, and ends the way back', async () => {
-  const cluster = await new Cluster({ config: CONFIG, edges: 1 }).plan();
+story('cluster upgrade raises the format level under load once no old peer is left, and ends the way back', async () => {
+  const cluster = await startPrevious(1);
   const { all, peers: voters, edges: [e1] } = cluster;
-  for (const peer of all) peer.program = previous.dunlind;
-  for (const peer of voters) useDirectory(peer, 'always');
-  await cluster.start(60_000);
+  const [n1, n2] = voters;
   const load = await startLoad(all);
-  for (const peer of voters) {
-    peer.extra.push('--set', 'cluster.name=shop');
-    await step(all, load, peer, dunlind);
-  }
-  const ids = () => Promise.all(all.map(async (peer) => (await peer.status()).cluster.id));
+  const tree = await startTreeLoad(all);
+  const { id } = (await n1.status()).cluster;
+  const expectLevel = (level) =>
+    until(`all show the level ${level}`, 10_000, async () => {
+      for (const peer of all) {
+        const { cluster: shown } = await peer.status();
+        assert.deepEqual([shown.id, shown.format_level, shown.upgraded], [id, level, level === shown.format_level_max]);
+      }
+      return true;
+    });
+  for (const peer of voters) await step(all, load, peer, dunlind);
   const refused = await tool(voters, 'cluster', 'upgrade');
   assert.match(`${refused.status} ${refused.stderr}`, /^1 .*e1 runs an older release/);
   await step(all, load, e1, dunlind);
-  assert.deepEqual(await ids(), ['', '', '', '']);
+  await succeeds(voters, 'cluster', 'upgrade', '--dry-run');
+  await load.goesOn();
+  await expectLevel(1);
   assert.match((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
 
-  await succeeds([e1], 'cluster', 'upgrade');
-  const id = await until('all show one id', 5000, async () => {
-    const [first, ...others] = await ids();
-    return others.every((other) => other === first) && first;
-  });
+  assert.match((await succeeds([e1], 'cluster', 'upgrade')).stdout, /The cluster is upgraded\./);
+  await expectLevel(2);
+  assert.doesNotMatch((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
   await load.goesOn();
-  await load.finish();
+  await Promise.all([load.finish(), tree.finish()]);
   await cluster.killAll();
   for (const { dir } of voters) {
-    assert.match((await run(dunlin, ['store', 'check', dir]).exited).stdout, new RegExp(`format +2\ncluster +${id}`));
-    assert.match((await run(previous.dunlin, ['store', 'check', dir]).exited).stderr, /format 2/);
+    const { format, cluster: stored } = await checkStore(dir);
+    assert.deepEqual([format, stored], [3, id]);
+    assert.match((await run(previous.dunlin, ['store', 'check', dir]).exited).stderr, /format 3/);
   }
   await cluster.start(60_000);
   await expectAll(load.publisher, all);
-  assert.deepEqual(await ids(), [id, id, id, id]);
+  await tree.expectLastValues(e1);
+  await expectLevel(2);
 
-  // Even without its files, a voter that is put back stays out, and is named.
-  const [n1, n2] = voters;
-  n1.extra = [];
+  // A voter that is put back refuses its files. Without them it stays out, as does an edge, and both are named.
   await replace(n1, previous.dunlind);
-  await until('n2 serves, and says what is wrong with n1', 20_000, async () => {
+  assert.equal((await n1.process.exited).status, 78);
+  n1.extra = [];
+  n1.start();
+  await replace(e1, previous.dunlind);
+  await until('n2 serves, and both say what is wrong with n1', 20_000, async () => {
     const { ready, causes } = (await n2.readyz()).json();
-    return ready && causes.n1 === 'other_version';
+    return ready && causes.n1 === 'other_version' && (await n1.readyz()).json().code === 'wire_version';
   });
+  await n2.logged(/ version_mismatch peer=e1 .*cannot read the formats/, 20_000);
+  assert.equal((await e1.readyz()).status, 503);
 });
 
 for (const olds of [1, 2])
@@ -168,6 +181,7 @@ for (const olds of [1, 2])
     const [n1, n2, n3, n4] = peers;
     for (const peer of olds === 1 ? [n1, n4] : [n1, n2]) peer.program = previous.dunlind;
     await startAll(peers);
+    assert.equal((await n3.status()).cluster.format_level, 1);
     const load = await startLoad(peers);
     for (const [i, peer] of [n1, n3].entries()) {
       await call(peer, 'publish', { channel: 'large', data: 'x'.repeat(100_000), version: i + 1 });

@@ -1,17 +1,19 @@
 // A cluster of the first release reaches this one by the steps of docs/upgrading.md, under load, and keeps its
 // epochs and history. A peer that skips a step waits, says what to do, and harms nobody.
 import assert from 'node:assert/strict';
-import { expectAll, useDirectory } from '../lib/disk.mjs';
+import { rmSync } from 'node:fs';
+import { checkStore, expectAll, historyOf, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { Cluster, run, story } from '../lib/peers.mjs';
 import { release } from '../lib/previous.mjs';
 import { replace, step, whole } from '../lib/upgrade.mjs';
-import { CONFIG, settled, startAll, startLoad, statusOf, succeeds } from '../lib/voters.mjs';
+import { CONFIG, planCluster, settled, startAll, startLoad, statusOf, succeeds } from '../lib/voters.mjs';
 import { until } from '../lib/wait.mjs';
 
 const first = release('c58980b3697a17b65d32a551f86aa5fd4ef29399');
 const second = release('0c4b9250e078aeb404910cbbaca1c6b0ce896055');
-const STEPS = 'run release 0.2.0 on all peers, then dunlin cluster upgrade, then this release';
+const third = release('456406fb43cfb3ce9c3e112bf5c16a15f5c08f88');
+const STEPS = 'run release 0.3.0 on all peers, then dunlin cluster upgrade, then this release';
 // At 50 publishes a second, these outlast every timeout after which a peer might act by itself.
 const WATCHED_PUBLISHES = 750;
 
@@ -38,10 +40,15 @@ async function toolLeadsBack(early, edge, old) {
     assert.doesNotMatch(text, /install the same|start the missing|start the others/);
   }
   assert.match(await printed(early, 'voters', 'forget', old.name), /did not forget/);
-  if (old.program === first.dunlind) return assert.match(await printed(old, 'cluster', 'upgrade'), /one release at a time/);
-  const text = await printed(old, 'doctor');
-  assert.match(text, /run release 0\.2\.0 on all peers/);
-  assert.match(text, /put its old package back/);
+  assert.match(await printed(early, 'cluster', 'upgrade'), new RegExp(STEPS));
+}
+
+async function succeedsWith({ dunlin: program }, peer, ...words) {
+  await until(`dunlin ${words.join(' ')} is taken`, 60_000, async () => {
+    const { status, stderr } = await run(program, [...words, '--server', peer.url]).exited;
+    assert.equal(status, 0, stderr);
+    return true;
+  }, { every: 200 });
 }
 
 /** Installs this release on a voter and an edge of a cluster that is not upgraded, and takes it off again. */
@@ -84,11 +91,12 @@ story('the chain of releases keeps epochs and history, and a skipped step harms 
   assert.equal((await statusOf(peers[0])).cluster.upgraded, false);
   await comeTooEarly(cluster, load);
 
-  await until('the second release ends its upgrade', 60_000, async () => {
-    const { status, stderr } = await run(second.dunlin, ['cluster', 'upgrade', '--server', peers[0].url]).exited;
-    assert.equal(status, 0, stderr);
-    return true;
-  }, { every: 200 });
+  await succeedsWith(second, peers[0], 'cluster', 'upgrade');
+  await comeTooEarly(cluster, load);
+
+  for (const peer of peers) await step(peers, load, peer, third.dunlind);
+  await comeTooEarly(cluster, load);
+  await succeedsWith(third, peers[0], 'cluster', 'upgrade');
   for (const peer of peers) await step(peers, load, peer, dunlind);
   await startAll(cluster.edges);
   await whole(all);
@@ -103,6 +111,52 @@ story('the chain of releases keeps epochs and history, and a skipped step harms 
   await cluster.killAll();
   await startAll(peers);
   await expectAll(load.publisher, peers);
+});
+
+/** Returns three stopped voters with directories of the second release, under which n4 has replaced n3. */
+async function leaveFilesWithoutId() {
+  const cluster = await planCluster(3, 4);
+  const [n1, n2, n3, n4] = cluster.peers;
+  for (const peer of cluster.peers) {
+    peer.program = second.dunlind;
+    useDirectory(peer, 'always');
+  }
+  await startAll(cluster.peers);
+  const load = await startLoad(cluster.peers);
+  await succeedsWith(second, n1, 'voters', 'replace', 'n3', 'n4');
+  await load.goesOn();
+  await load.finish();
+  for (const peer of cluster.peers) await peer.terminate();
+  assert.equal((await checkStore(n3.dir)).format, 1);
+  const peers = [n1, n2, n4];
+  for (const peer of peers) Object.assign(peer, { program: dunlind, voters: ['n1', 'n2', 'n4'] });
+  return { peers, publisher: load.publisher };
+}
+
+story('directories without an id open whole, and a replacement from their time may be repeated', async () => {
+  const { peers, publisher } = await leaveFilesWithoutId();
+  await startAll(peers);
+  await expectAll(publisher, peers);
+  await settled(peers, ['n1', 'n2', 'n4']);
+  for (const program of [second, { dunlin }]) await succeedsWith(program, peers[0], 'voters', 'replace', 'n3', 'n4');
+  assert.match(await printed(peers[0], 'voters', 'remove', 'n33'), /unknown_voter/);
+  await succeeds(peers, 'cluster', 'upgrade');
+});
+
+story('a backup without an id is restored whole', async () => {
+  const { peers, publisher } = await leaveFilesWithoutId();
+  const [{ dir }] = peers;
+  const backup = await run(second.dunlin, ['store', 'backup', dir, `${dir}.backup`]).exited;
+  assert.equal(backup.status, 0, backup.stderr);
+  for (const peer of peers) rmSync(peer.dir, { recursive: true });
+  const restore = await run(dunlin, ['store', 'restore', `${dir}.backup`, dir]).exited;
+  assert.equal(restore.status, 0, restore.stderr);
+  await startAll(peers);
+  for (const peer of peers)
+    for (const [channel, acknowledged] of publisher.logs) {
+      const { messages } = await historyOf(peer, channel);
+      assert.deepEqual(new Set([...messages.values()].map(({ id }) => id)), new Set(acknowledged.values()));
+    }
 });
 
 for (const [name, { dunlind: old }] of Object.entries({ first, second }))

@@ -1,5 +1,4 @@
-// Patterns over Kafka topics in a cluster of two releases. An edge that reads no Kafka needs a voter that knows them,
-// but nobody needs `dunlin cluster upgrade`.
+// Patterns over Kafka topics in a cluster of two releases. An edge that reads no Kafka needs a voter that allows them.
 import assert from 'node:assert/strict';
 import { sdkClient } from '../lib/client.mjs';
 import { dunlind } from '../lib/env.mjs';
@@ -16,7 +15,7 @@ const WILDCARDS = ['--set', 'namespaces.orders.allow_wildcards=true'];
 const previous = release();
 const kafka = await startKafka();
 
-story('a pattern at a new edge waits for a new voter, while a channel loses nothing', async () => {
+story('a pattern at a new edge waits for a voter that allows it, while a channel loses nothing', async () => {
   const topic = await kafka.createTopic('orders', { partitions: 3 });
   const config = (peer) => `
 client: {insecure: true}

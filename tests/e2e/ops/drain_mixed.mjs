@@ -1,5 +1,4 @@
-// Where clients cannot be moved, `dunlin drain` and `dunlin rebalance` end and say why: with sticky
-// sessions, and at a peer of the previous release.
+// `dunlin drain` and `dunlin rebalance` work across two releases. With sticky sessions, a rebalance ends and says why.
 import assert from 'node:assert/strict';
 import { Listeners } from '../lib/listeners.mjs';
 import { Cluster, story } from '../lib/peers.mjs';
@@ -19,14 +18,12 @@ function listen(t, peers) {
   return listeners.start(Array.from({ length: 90 }, () => ({ peers, channels: ['news'] })));
 }
 
-story('a peer of the previous release takes clients, and gives up none', async (t) => {
+story('a peer of the previous release takes clients, and gives them up', async (t) => {
   const { peers: [n1, n2, n3] } = await new Cluster({ config: CONFIG }).plan();
   n3.program = release().dunlind;
   await startAll([n3, n1, n2]);
   const sticky = await listen(t, [n1]);
   await refused(n2, /do not reach the peers that have too few/, 'rebalance');
-  await refused(n1, /old_release/, 'drain', 'n3');
-  await refused(n3, /a release after 0\.2\.0/, 'drain', 'n1');
   sticky.stop();
 
   const listeners = await listen(t, [n1, n3]);
@@ -34,6 +31,9 @@ story('a peer of the previous release takes clients, and gives up none', async (
   await listeners.allLive();
   assert.match(await n3.metrics(), /^dunlin_clients 90$/m);
   await until('the old peer finds the cluster whole', 10_000, async () => (await n3.status()).whole);
-  await refused(n2, /run release 0\.2\.0/, 'rebalance');
+  assert.equal((await tool([n3], 'drain', 'n1', '--undo')).status, 0);
+  assert.equal((await tool([n2], 'drain', 'n3')).status, 0);
+  await listeners.allLive();
+  assert.match(await n1.metrics(), /^dunlin_clients 90$/m);
   await listeners.dialNoMore();
 });

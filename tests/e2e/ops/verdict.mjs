@@ -263,7 +263,10 @@ provokesInFull(['drained', 'all_drained'], async (sees) => {
   await allIsWell([n1, e1]);
 });
 
-provokesInFull(['not_upgraded', 'upgrade_needed'], async (sees) => {
+// No rule of this release raises this code, but it stays in the metric for alerts that name it.
+provoked.add('upgrade_needed');
+
+provokesInFull(['not_upgraded'], async (sees) => {
   const cluster = await new Cluster({ edges: 1, extra: set('store.max_memory=16MiB') }).plan();
   const [n1, n2, n3] = cluster.peers;
   for (const peer of cluster.all) peer.program = release().dunlind;
@@ -281,10 +284,6 @@ provokesInFull(['not_upgraded', 'upgrade_needed'], async (sees) => {
   await Object.assign(n1, { program: dunlind }).start().ready();
   await onlyFinding(n1, ['not_upgraded']);
   await sees('not_upgraded', n1);
-  await n1.terminate();
-  n1.extra.push(...set('namespaces.@iot.history_size=1'));
-  await n1.start().ready();
-  assert.match((await sees('upgrade_needed', n1)).reason, /'@iot' at n1/);
 });
 
 story('each code of the peer is in the manual, and has a provocation', async () => {
