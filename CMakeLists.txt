@@ -38,6 +38,7 @@ if(DUN_SANITIZE)
   add_compile_options(-fsanitize=${DUN_SANITIZE} -fno-omit-frame-pointer
                       -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${DUN_SANITIZE})
+  set_property(SOURCE cmd/dunlind/library_threads.c PROPERTY COMPILE_DEFINITIONS DUN_SANITIZED)
 else()
   # Strangers send what this program reads: a fault that is left should end it, not serve them.
   # _FORTIFY_SOURCE needs an optimising build. Control-flow protection has one flag per processor.
@@ -92,7 +93,7 @@ function(dun_library name)
   target_link_libraries(${name} PUBLIC ${ARG_LINK})
 endfunction()
 
-dun_library(dun_base DIRS base LINK Msgpack::C)
+dun_library(dun_base DIRS base LINK Msgpack::C Threads::Threads)
 dun_library(dun_store DIRS store LINK dun_base PkgConfig::SODIUM PkgConfig::XXHASH)
 # Some builds of libxxhash can choose the processor's widest instructions when they run.
 include(CheckSymbolExists)

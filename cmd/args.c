@@ -2,6 +2,7 @@
 #include "cmd/args.h"
 
 #include "base/assert.h"
+#include "base/seccomp.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
 #include "cmd/secret_text.h"
@@ -433,6 +434,7 @@ int args_main(const struct args_program *p, int argc, char **argv)
     program = p->name;
     if (dun_std_fds_open() != DUN_OK) return EXIT_SYSTEM;
     dun_terminal_guard();
+    dun_seccomp_adapt();
     (void)signal(SIGPIPE, SIG_IGN); /* a lost peer or pipe is a return value */
     int status = run_command(p, argc, argv);
     if (dun_stdout_flush() == DUN_OK) return status;

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/rate.h"
+#include "base/thread.h"
 #include "cmd/dunlind/config/config_token.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
@@ -249,8 +250,7 @@ struct jwks *jwks_start(const struct jwks_config *c)
     uv_async_init(&j->loop, &j->stop, on_stop);
     j->timer.data = j->wake.data = j->stop.data = j;
     uv_timer_start(&j->timer, on_timer, 0, 0);
-    e = uv_thread_create(&j->thread, run, j);
-    DUN_ASSERT(e == 0);
+    dun_thread_require(uv_thread_create(&j->thread, run, j), "fetching token keys");
     return j;
 }
 

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/heap.h"
+#include "base/seccomp.h"
 #include "base/std_fds.h"
 #include "base/terminal.h"
 #include "cmd/dunlind/config/config.h"
@@ -18,6 +19,7 @@
 #include "cmd/dunlind/feed.h"
 #include "cmd/dunlind/fingerprint.h"
 #include "cmd/dunlind/keys.h"
+#include "cmd/dunlind/library_threads.h"
 #include "cmd/dunlind/notify.h"
 #include "cmd/dunlind/options.h"
 #include "cmd/dunlind/renewal.h"
@@ -409,6 +411,7 @@ static int run(struct app *a)
     feed_start(&a->feed);
     keys_start(&a->keys, a->loop, a->link, a->tls);
     renewal_follow(&a->renewal, &a->config);
+    library_threads_tolerate();
     wait_for_signal(a);
     renewal_deinit(&a->renewal);
     keys_stop(&a->keys);
@@ -541,6 +544,7 @@ int main(int argc, char **argv)
     dun_heap_keep_small();
     if (dun_std_fds_open() != DUN_OK) return EXIT_BIND;
     dun_terminal_guard();
+    dun_seccomp_adapt();
     int status = run_program(argc, argv);
     if (dun_stdout_flush() == DUN_OK) return status;
     fputs("dunlind: some output could not be written\n", stderr);

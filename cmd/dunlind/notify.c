@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 
 #include <errno.h>
 #include <stddef.h>
@@ -173,8 +174,7 @@ void notify_start(struct notify *n, struct loop *loop, const struct dun_log *log
     pthread_cond_init(&n->wake, NULL);
     pthread_mutex_init(&n->lock, NULL);
     n->loop = loop;
-    int r = pthread_create(&n->thread, NULL, run, n);
-    DUN_ASSERT(r == 0);
+    dun_thread_require(pthread_create(&n->thread, NULL, run, n), "notifying systemd");
 }
 
 void notify_stop(struct notify *n)

@@ -42,9 +42,9 @@ static const char help[] =
     "Later wins: file, environment (DUNLIN_STORE_MAX_MEMORY=...), --set, the options above.\n"
     "A time needs a unit, such as 500ms, 2s or 1h: --set client.drain_time=30s.\n"
     "Each secret can be a value or a file: DUNLIN_API_KEY or DUNLIN_API_KEY_FILE.\n"
-    "Exit status: 0 clean stop, 64 bad usage, 71 an address cannot be bound or output not\n"
-    "written, 74 store.dir cannot be written, 78 bad configuration, or another live peer has\n"
-    "this one's name.\n";
+    "Exit status: 0 clean stop, 64 bad usage, 71 the host refuses an address, a thread or\n"
+    "the output, 74 store.dir cannot be written, 78 bad configuration, or another live peer\n"
+    "has this one's name.\n";
 
 enum {
     OPT_CONFIG = 256,

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/thread.h"
 
 #include <netdb.h>
 #include <pthread.h>
@@ -106,7 +107,7 @@ static bool start_thread(struct client_lookup_request *r)
 {
     pthread_t thread;
     if (atomic_fetch_add(&threads, 1) < CLIENT_LOOKUPS_MAX &&
-        pthread_create(&thread, NULL, run_thread, r) == 0) {
+        dun_thread_started(pthread_create(&thread, NULL, run_thread, r), "resolving a host name")) {
         (void)pthread_detach(thread);
         return true;
     }

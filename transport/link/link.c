@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/name.h"
 #include "base/sock.h"
+#include "base/thread.h"
 #include "transport/link/nng/link_nng.h"
 #include "transport/link/tcp/frame.h"
 #include "transport/link/tcp/tcp_in.h"
@@ -194,8 +195,8 @@ void link_destroy(struct link *l)
     sleep_ms(LINK_QUIET_MS);
 
     pthread_t closer;
-    int rc = pthread_create(&closer, NULL, close_all, l);
-    DUN_ASSERT(rc == 0);
+    if (!dun_thread_started(pthread_create(&closer, NULL, close_all, l), "closing connections"))
+        return;
     if (joins_within(closer, LINK_CLOSE_MS_MAX)) return;
     pthread_detach(closer);
     dun_log(log, DUN_LOG_ERROR,

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "transport/link/link_impl.h"
 
 #include <netdb.h>
@@ -164,8 +165,7 @@ struct link_seeds *link_seeds_start(const struct link_seeds_config *c)
     rc = pthread_cond_init(&s->wake, NULL);
     DUN_ASSERT(rc == 0);
     pthread_t thread;
-    rc = pthread_create(&thread, NULL, run, s);
-    DUN_ASSERT(rc == 0);
+    dun_thread_require(pthread_create(&thread, NULL, run, s), "resolving join addresses");
     pthread_detach(thread);
     return s;
 }

@@ -1,6 +1,7 @@
 /* transport/loop/admin_loop.c: see the header. */
 #include "transport/loop/admin_loop.h"
 
+#include "base/thread.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/worker_ops.h"
 #include "transport/net/accept.h"
@@ -164,8 +165,7 @@ void admin_loop_start(struct admin_loop *a)
     accept_open(&a->accept);
     uv_prepare_start(&a->prepare, on_prepare);
     uv_timer_start(&a->tick, on_tick, TICK_MS, TICK_MS);
-    int e = uv_thread_create(&a->thread, loop_run, &a->uv);
-    DUN_ASSERT(e == 0);
+    dun_thread_require(uv_thread_create(&a->thread, loop_run, &a->uv), "the admin port");
 }
 
 void admin_loop_stop(struct admin_loop *a)

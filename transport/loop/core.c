@@ -14,6 +14,7 @@
 #include "transport/loop/core.h"
 
 #include "base/clock.h"
+#include "base/thread.h"
 #include "transport/loop/core_bus.h"
 #include "transport/loop/core_report.h"
 #include "transport/loop/disk.h"
@@ -611,8 +612,7 @@ dun_err core_start(struct core *c, const struct node_config *node, uint64_t boot
     uv_timer_start(&c->deadline, on_deadline, 0, 0);
     uv_check_start(&c->turn, on_turn);
     c->l->link.attach(c->l->link.ctx, &c->uv);
-    int r = uv_thread_create(&c->thread, run, c);
-    DUN_ASSERT(r == 0);
+    dun_thread_require(uv_thread_create(&c->thread, run, c), "replication");
     (void)pthread_setname_np(c->thread, "dunlin-core"); /* so that `top -H` shows when it is full */
     return DUN_OK;
 }

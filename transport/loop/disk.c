@@ -2,6 +2,7 @@
 #include "transport/loop/disk.h"
 
 #include "base/clock.h"
+#include "base/thread.h"
 #include "transport/disk/directory.h"
 #include "transport/loop/disk_watchdog.h"
 #include "transport/loop/loop_impl.h"
@@ -185,8 +186,8 @@ dun_err disk_create(struct loop *l, char *why, size_t why_size)
     for (enum journal_lane i = 0; i < JOURNAL_LANES; i++) {
         d->lanes[i] = (struct lane){.disk = d, .index = i};
         pthread_cond_init(&d->lanes[i].changed, NULL);
-        int r = pthread_create(&d->lanes[i].thread, NULL, run, &d->lanes[i]);
-        DUN_ASSERT(r == 0);
+        dun_thread_require(pthread_create(&d->lanes[i].thread, NULL, run, &d->lanes[i]),
+                           "writing to store.dir");
     }
     l->disk = d;
     return DUN_OK;

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/thread.h"
 #include "transport/loop/disk.h"
 
 #include <poll.h>
@@ -70,9 +71,11 @@ struct disk_watchdog *disk_watchdog_start(const struct directory *directory,
     w->directory = directory;
     w->config = config;
     w->phase = phase;
-    int r = pthread_create(&w->thread, NULL, watch, w);
-    DUN_ASSERT(r == 0);
-    return w;
+    int result = pthread_create(&w->thread, NULL, watch, w);
+    if (phase == DISK_WATCHDOG_START) dun_thread_require(result, "watching store.dir");
+    if (dun_thread_started(result, "watching store.dir")) return w;
+    dun_free(w); /* A stop must still write its data. */
+    return NULL;
 }
 
 void disk_watchdog_stop(struct disk_watchdog *w)

@@ -14,7 +14,8 @@ enum disk_watchdog_phase {
     DISK_WATCHDOG_STOP   /* ends the process, which would otherwise ignore SIGTERM */
 };
 
-/* Both pointers are borrowed until disk_watchdog_stop(). */
+/* Both pointers are borrowed until disk_watchdog_stop(). At a stop, the result is NULL if no
+ * thread can start. */
 struct disk_watchdog *disk_watchdog_start(const struct directory *directory,
                                           const struct loop_config *config,
                                           enum disk_watchdog_phase phase);

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -102,8 +103,7 @@ void process_deinit(struct process *p)
 void process_start(struct process *p)
 {
     p->stopping = false;
-    int e = pthread_create(&p->thread, NULL, run, p);
-    DUN_ASSERT(e == 0);
+    dun_thread_require(pthread_create(&p->thread, NULL, run, p), "process metrics");
 }
 
 void process_stop(struct process *p)

@@ -11,6 +11,7 @@
 #include "transport/loop/worker.h"
 
 #include "base/clock.h"
+#include "base/thread.h"
 #include "transport/hub/flow.h"
 #include "transport/loop/backends.h"
 #include "transport/loop/loop_impl.h"
@@ -511,8 +512,7 @@ void worker_start(struct worker *w)
 {
     uv_prepare_start(&w->prepare, on_prepare);
     uv_timer_start(&w->tick, on_tick, TICK_MS, TICK_MS);
-    int e = uv_thread_create(&w->thread, loop_run, &w->uv);
-    DUN_ASSERT(e == 0);
+    dun_thread_require(uv_thread_create(&w->thread, loop_run, &w->uv), "a worker");
 }
 
 void worker_join(struct worker *w)

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "store/record.h"
 #include "transport/kafka/trouble.h"
 
@@ -125,8 +126,8 @@ struct checkpoint_file *checkpoint_file_open(const char *dir, const struct dun_l
     load_checkpoints(f, out);
     int no = pthread_mutex_init(&f->lock, NULL);
     if (no == 0) no = pthread_cond_init(&f->wake, NULL);
-    if (no == 0) no = pthread_create(&f->thread, NULL, write_pending, f);
     DUN_ASSERT(no == 0);
+    dun_thread_require(pthread_create(&f->thread, NULL, write_pending, f), "Kafka checkpoints");
     return f;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/thread.h"
 
 #include <pthread.h>
 
@@ -48,8 +49,8 @@ struct nudge *nudge_create(rd_kafka_t *rk, uint64_t bytes)
     n->partitions = rd_kafka_topic_partition_list_new(0);
     int no = pthread_mutex_init(&n->lock, NULL);
     if (no == 0) no = pthread_cond_init(&n->wake, NULL);
-    if (no == 0) no = pthread_create(&n->thread, NULL, run, n);
     DUN_ASSERT(no == 0);
+    dun_thread_require(pthread_create(&n->thread, NULL, run, n), "Kafka fetch wake-ups");
     return n;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/thread.h"
 
 enum {
     BATCH_MAX = 1024, /* librdkafka's work on a list grows with the square of its length */
@@ -23,6 +24,7 @@ struct leader {
     bool running;
     atomic_bool done;
     pthread_t thread;
+    bool threaded; /* false: the host refused a thread, and the caller has run the batch */
     struct dun_list batch;
     uint32_t batch_count;
     rd_kafka_resp_err_t err;
@@ -95,13 +97,14 @@ static void start_batch(struct leader *l)
     atomic_store(&l->done, false);
     l->running = true;
     l->offsets->running++;
-    int no = pthread_create(&l->thread, NULL, ask_batch, l);
-    DUN_ASSERT(no == 0);
+    l->threaded =
+        dun_thread_started(pthread_create(&l->thread, NULL, ask_batch, l), "Kafka offsets");
+    if (!l->threaded) (void)ask_batch(l); /* This only delays the queries to other brokers. */
 }
 
 static void end_batch(struct leader *l, uint64_t now_ms)
 {
-    pthread_join(l->thread, NULL);
+    if (l->threaded) pthread_join(l->thread, NULL);
     l->running = false;
     l->offsets->running--;
     bool failed = l->err != RD_KAFKA_RESP_ERR_NO_ERROR;

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "store/runs.h"
 #include "transport/kafka/consume/latest.h"
 #include "transport/kafka/consume/nudge.h"
@@ -612,8 +613,7 @@ void reader_set_leaders(struct reader *r, const rd_kafka_topic_partition_list_t 
 void reader_start(struct reader *r)
 {
     atomic_store(&r->ends, false);
-    int no = pthread_create(&r->thread, NULL, run, r);
-    DUN_ASSERT(no == 0);
+    dun_thread_require(pthread_create(&r->thread, NULL, run, r), "reading Kafka");
 }
 
 void reader_stop(struct reader *r)

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "transport/kafka/consume/fetch.h"
 #include "transport/kafka/consume/overdue.h"
 #include "transport/kafka/consume/record.h"
@@ -535,8 +536,7 @@ struct refill *refill_create(struct topics *topics, const struct kafka_options *
 
 void refill_start(struct refill *f)
 {
-    int no = pthread_create(&f->thread, NULL, run, f);
-    DUN_ASSERT(no == 0);
+    dun_thread_require(pthread_create(&f->thread, NULL, run, f), "Kafka backfills");
 }
 
 void refill_stop(struct refill *f)

@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "transport/kafka/advice.h"
 #include "transport/kafka/consume/follower.h"
 #include "transport/kafka/consume/health.h"
@@ -241,8 +242,7 @@ struct watch *watch_create(struct kafka_client *asking, struct kafka_client *rea
 
 void watch_start(struct watch *w)
 {
-    int no = pthread_create(&w->thread, NULL, run, w);
-    DUN_ASSERT(no == 0);
+    dun_thread_require(pthread_create(&w->thread, NULL, run, w), "Kafka metadata");
 }
 
 void watch_interrupt(struct watch *w)

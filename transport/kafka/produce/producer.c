@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "store/idempotency.h"
 #include "transport/codec/json.h"
 #include "transport/kafka/client.h"
@@ -659,8 +660,7 @@ static void set_open(struct producer *p, bool open)
 void producer_start(struct producer *p)
 {
     set_open(p, true);
-    int no = pthread_create(&p->thread, NULL, run, p);
-    DUN_ASSERT(no == 0);
+    dun_thread_require(pthread_create(&p->thread, NULL, run, p), "writing to Kafka");
 }
 
 void producer_stop(struct producer *p)

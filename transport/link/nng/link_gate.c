@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "transport/link/link_impl.h"
 
 #include <fcntl.h>
@@ -360,8 +361,9 @@ int link_gate_start(struct link_gate *g, nng_listener listener)
     int rv = nng_listener_get_addr(listener, NNG_OPT_LOCADDR, &g->here);
     if (rv != 0) return rv;
     g->pause_ms = LINK_LOOK_MS;
-    g->started = pthread_create(&g->thread, NULL, run, g) == 0;
-    return g->started ? 0 : NNG_ENOMEM;
+    dun_thread_require(pthread_create(&g->thread, NULL, run, g), "the gossip port");
+    g->started = true;
+    return 0;
 }
 
 void link_gate_stop(struct link_gate *g)

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/thread.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -39,7 +40,8 @@ struct tcp_lookup *tcp_lookup_create(const struct dun_addr *a)
     struct tcp_lookup *k = dun_calloc(1, sizeof *k);
     k->addr = *a;
     atomic_init(&k->refs, 2);
-    if (!resolve(k, AI_NUMERICHOST) && pthread_create(&thread, NULL, run_lookup, k) == 0)
+    if (!resolve(k, AI_NUMERICHOST) &&
+        dun_thread_started(pthread_create(&thread, NULL, run_lookup, k), "resolving a host name"))
         pthread_detach(thread);
     else
         atomic_store(&k->refs, 1);
