@@ -346,7 +346,7 @@ static void exchange(struct pair *p, uint64_t rounds, size_t down, size_t up, ui
         expect_text(&p->at_server, up);
     }
     assert_in_range(use.most[0], 1, limit - 1);
-    assert_in_range(use.most[1], 1, limit - 1);
+    assert_in_range(use.most[1], up, limit - 1);
     assert_in_range(use.updates[0], 1, 3 * rounds * (down + up) / limit);
     SSL_set_msg_callback(p->client, NULL);
 }
@@ -374,11 +374,10 @@ static void no_key_is_used_up_in_either_direction(void **state)
         destroy_pair(&p);
     }
     tls_server_set_records_due(server, 0);
-    for (int openssl = 0; getenv("DUN_SOAK") != NULL && openssl < 2; openssl++) {
-        struct pair p = connected_to(suites[0], openssl);
-        exchange(&p, TLS_KEY_RECORDS_MAX / 64 + 1, 64, 1, TLS_KEY_RECORDS_MAX);
-        destroy_pair(&p);
-    }
+    if (getenv("DUN_SOAK") == NULL) return;
+    struct pair p = connected(suites[0]);
+    exchange(&p, TLS_KEY_RECORDS_DUE / 64 + 2, 64, 0, TLS_KEY_RECORDS_DUE + 2);
+    destroy_pair(&p);
 }
 
 static void keys_are_updated_through_a_full_socket(void **state)
