@@ -54,6 +54,7 @@ static void learn_member(struct peers *peers, const struct swim_member *m)
         contact_note_other_version(peers, m->name);
         return;
     }
+    releases_warn_if_too_old(peers, m->name, &meta);
     static const char remedy[] = "give all peers the same voters list and number of groups";
     if (has_other_list(peers, &meta))
         dun_log(peers->shared->log, DUN_LOG_ERROR,

@@ -118,7 +118,6 @@ struct peers {
     char unreadable[DUN_NAME_MAX + 1];
     uint64_t unreadable_ms;
     struct dun_log_throttle unreadable_warned;
-    struct dun_log_throttle too_old_warned;
     struct dun_log_throttle slow_disk_log;
     uint64_t slots_ms; /* when unused slots are next freed */
 
@@ -208,6 +207,7 @@ dun_err packets_read_header(struct peers *peers, uint32_t from, uint64_t from_bo
 /* ---- releases.c: which releases we can work with ---- */
 
 enum release_fit releases_fit(const struct peers *peers, const struct peer_state *s);
+void releases_warn_if_too_old(struct peers *peers, const char *name, const struct meta *meta);
 
 /* Zero it, note each other live peer, and conclude. */
 struct release_survey {

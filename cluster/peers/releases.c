@@ -49,6 +49,12 @@ static void log_mismatch(struct peers *peers, const char *name, const struct met
             (const char *)theirs.data);
 }
 
+void releases_warn_if_too_old(struct peers *peers, const char *name, const struct meta *meta)
+{
+    if (peers->groups->has_all && releases_fit(peers, &meta->state) == RELEASE_TOO_OLD)
+        log_mismatch(peers, name, meta, RELEASE_TOO_OLD);
+}
+
 void releases_note(struct peers *peers, struct release_survey *survey, const char *name,
                    const struct meta *meta)
 {
@@ -58,16 +64,11 @@ void releases_note(struct peers *peers, struct release_survey *survey, const cha
     if (s->level > survey->level && s->level <= peers->local->state.level_max)
         survey->level = s->level;
     survey->has_older |= s->level_max < peers->local->state.level_max;
-    if (fit == RELEASE_FITS) return;
-    if (fit == RELEASE_TOO_OLD) {
-        if (peers->groups->has_all &&
-            dun_log_due(&peers->too_old_warned, peers->shared->now_ms, CONTACT_WARN_MS))
-            log_mismatch(peers, name, meta, fit);
-    } else if (survey->kept_out.why == RELEASE_FITS) {
-        survey->kept_out.why = fit;
-        (void)snprintf(survey->kept_out.by, sizeof survey->kept_out.by, "%s", name);
-        if (!peers->local->kept_out) log_mismatch(peers, name, meta, fit);
-    }
+    if (fit == RELEASE_FITS || fit == RELEASE_TOO_OLD || survey->kept_out.why != RELEASE_FITS)
+        return;
+    survey->kept_out.why = fit;
+    (void)snprintf(survey->kept_out.by, sizeof survey->kept_out.by, "%s", name);
+    if (!peers->local->kept_out) log_mismatch(peers, name, meta, fit);
 }
 
 void releases_conclude(struct peers *peers, const struct release_survey *survey)
