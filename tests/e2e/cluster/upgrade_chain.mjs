@@ -146,7 +146,7 @@ story('directories without an id open whole, and a replacement from their time m
 story('a backup without an id is restored whole', async () => {
   const { peers, publisher } = await leaveFilesWithoutId();
   const [{ dir }] = peers;
-  const backup = await run(second.dunlin, ['store', 'backup', dir, `${dir}.backup`]).exited;
+  const backup = await run(third.dunlin, ['store', 'backup', dir, `${dir}.backup`]).exited;
   assert.equal(backup.status, 0, backup.stderr);
   for (const peer of peers) rmSync(peer.dir, { recursive: true });
   const restore = await run(dunlin, ['store', 'restore', `${dir}.backup`, dir]).exited;
