@@ -19,7 +19,10 @@ export async function startBackend(answer, tls, { host = '127.0.0.1', port } = {
     if (body !== undefined) res.end(typeof body === 'string' ? body : JSON.stringify(body));
   });
   it.start = () => new Promise((resolve) => server.listen(port, host, resolve).unref());
-  it.stop = () => server.close().closeAllConnections();
+  it.stop = () => {
+    server.close();
+    server.closeAllConnections();
+  };
   await it.start();
   return it;
 }

@@ -11,7 +11,7 @@ globalThis.setTimeout = (fn, ms) => {
   return lastId;
 };
 globalThis.clearTimeout = (id) => timers.delete(id);
-performance.now = () => now;
+Object.defineProperty(performance, 'now', { value: () => now }); // Node 18 refuses an assignment
 
 /** The requests so far, each { url, signal, respond() }. None leaves the process. */
 export const fetches = [];
