@@ -120,7 +120,7 @@ static void a_bad_value_is_named_with_its_line(void **state)
         {"client: {insecure: maybe}\n",
          "c.yaml:1: client.insecure: \"maybe\" is neither true nor false"},
         {"client: {listen: \"8000\"}\n", "c.yaml:1: client.listen: \"8000\" is not an address"},
-        {"client: {listen: \"[::1]:80\"}\n", "configuration ok"},
+        {"client: {listen: \"[::1]:8123\"}\n", "configuration ok"},
         {"client: {listen: \"::1:80\"}\n", "is not an address: an IPv6 address needs brackets"},
         {"join: [\"::1:80\"]\n", "is not an address to connect to: an IPv6 address needs brackets"},
         {"client:\n  listen: [::1]:80\n", "c.yaml:2: this line is not YAML; write an IPv6"},
