@@ -248,7 +248,10 @@ static const char *why_unready(const struct node *n, const struct node_status *s
         return "recovering";
     }
     if (dun_id_is_none(n->groups.shared.cluster)) {
-        snprintf(why, size, "recovering: the history has no cluster id yet, and gets one shortly");
+        snprintf(why, size, "recovering: the history has no cluster id yet%s",
+                 n->identity.saw_old_cluster
+                     ? "; start all voters with this release, or restart this peer if one is lost"
+                     : "");
         return "recovering";
     }
     if (lags) {

@@ -19,8 +19,8 @@
 enum { WIRE_ENTRIES_MAX = DUN_INFLIGHT_MAX };
 enum { WIRE_CAST_MAX = DUN_PACKET_SOFT_MAX + 512 /* for the envelope of the bus */ };
 
-/* The versions differ only in their number. It keeps a peer that does not know its cluster's format
- * level from reading any packet, whatever the gossip has shown so far. */
+/* The versions differ only in their number. With it, a replica that knows the cluster's format
+ * level is unreadable to one that does not, even before the gossip has shown that peer's release. */
 enum { WIRE_VERSION_OLDEST = 6, WIRE_VERSION = 7 };
 
 /* A boot id is a time in milliseconds since 1970, followed by random bits (node_boot_next). The

@@ -162,10 +162,7 @@ bool edge_client_change(struct edge_client *c, uint64_t request, const struct ch
     change_write(&b, change);
     struct edge_frame f = {.type = EDGE_F_CHANGE,
                            .request = request,
-                           .flags = EDGE_FLAG_WHOLE |
-                                    (change->type == CHANGE_UPGRADE ? EDGE_FLAG_UPGRADE : 0U) |
-                                    (change->force ? EDGE_FLAG_FORCE : 0U) |
-                                    (change->dry_run ? EDGE_FLAG_DRY_RUN : 0U),
+                           .flags = EDGE_FLAG_WHOLE,
                            .info = dun_buf_view(&b)};
     edge_client_write(c, &f);
     dun_buf_deinit(&b);

@@ -98,10 +98,7 @@ enum edge_flag {
     EDGE_FLAG_KEYS_FULL = 16,
     EDGE_FLAG_CHANGING = 32,
     EDGE_FLAG_DONE = 64,
-    /* In a CHANGE, these three repeat what its struct says. */
-    EDGE_FLAG_UPGRADE = 128,
-    EDGE_FLAG_FORCE = 256,
-    EDGE_FLAG_DRY_RUN = 512,
+    /* 128, 256 and 512 are retired. */
     EDGE_FLAG_SOURCE = 1024,
     EDGE_FLAG_UNREAD = 2048, /* in a POSITION: op is end_seq, since a feed has no operations */
     EDGE_FLAG_MOVED = 4096,  /* in a PAGE: the channel came to this log after the range began */

@@ -4,7 +4,7 @@
  * as it does in release 0.3.0, so two peers cannot take different ones. */
 #include "cluster/identity/identity.h"
 
-/* How long a peer waits for the gossip to show a missing voter, which may run an older release. */
+/* How long a peer waits for the gossip to show any peer that still runs an older release. */
 enum { LOOK_MS = 1500 };
 
 static struct dun_id id_of_era(uint64_t era)
@@ -17,12 +17,12 @@ bool first_id_was_given(struct dun_id cluster)
     return dun_id_equal(cluster, id_of_era(cluster.hi));
 }
 
-/* The others may enter an era for which we have voted before we do. */
-bool first_id_is_ours(const struct cluster_identity *id, struct dun_id cluster)
+/* The voters may have begun a later era without us, which then replaces our history as usual. */
+bool first_id_is_ours(const struct cluster_identity *id, struct dun_id cluster, const char *from)
 {
-    const struct vsr *v = id->groups->at[0];
+    uint64_t era = vsr_log_view(id->groups->at[0]).era;
     return first_id_was_given(cluster) &&
-           (cluster.hi == vsr_log_view(v).era || cluster.hi == vsr_view(v).era);
+           (cluster.hi == era || (cluster.hi > era && roster_has(&id->groups->voters, from)));
 }
 
 static bool sees_all_voters(const struct cluster_identity *id)
@@ -35,9 +35,13 @@ static bool sees_all_voters(const struct cluster_identity *id)
 bool first_id_is_due(struct cluster_identity *id, struct dun_id *out)
 {
     const struct groups *groups = id->groups;
-    if (!dun_id_is_none(id->shared->cluster) || !groups->recovered) return false;
+    if (!dun_id_is_none(id->shared->cluster)) return false;
+    id->saw_old_cluster |= id->local->kept_out;
+    if (!groups->recovered) return false;
     if (id->recovered_ms == 0) id->recovered_ms = groups_stamp(groups);
-    bool has_looked = sees_all_voters(id) || vsr_waited_ms(id->shared, id->recovered_ms) >= LOOK_MS;
+    /* An old voter that has only gone out of sight may come back. */
+    if (id->saw_old_cluster && (id->local->kept_out || !sees_all_voters(id))) return false;
     *out = id_of_era(vsr_log_view(groups->at[0]).era);
-    return has_looked && !id->peers->survey_due && !id->local->kept_out && vsr_works(groups->at[0]);
+    return vsr_waited_ms(id->shared, id->recovered_ms) >= LOOK_MS && !id->peers->survey_due &&
+           vsr_works(groups->at[0]);
 }

@@ -78,12 +78,13 @@ static void move_to(struct cluster_identity *id, struct dun_id cluster, bool exi
 
 /* Returns true if we should take the cluster id in @l, because the sender has founded our cluster
  * or given it its first id. @member says that our gossip knows the sender. */
-static bool follows_member(const struct cluster_identity *id, const struct label *l, bool member)
+static bool follows_member(const struct cluster_identity *id, const struct label *l,
+                           const char *from, bool member)
 {
     bool has_id = !dun_id_is_none(id->shared->cluster), exists = l->standing != LABEL_ADRIFT;
     if (dun_id_is_none(l->cluster)) return false;
     if (vsr_status(id->groups->at[0]) != VSR_RECOVERING)
-        return !has_id && first_id_is_ours(id, l->cluster);
+        return !has_id && first_id_is_ours(id, l->cluster, from);
     if (!member) return false;
     if (!has_id) return exists || !is_backed(id);
     return !is_backed(id) && (exists || dun_id_less(id->shared->cluster, l->cluster));
@@ -281,7 +282,8 @@ bool identity_admits(struct cluster_identity *id, const struct node_event *ev,
     bool admitted = is_ours(id, &l);
     if (!admitted && !label_names_differ(l.name_hash, id->local->cluster_name_hash)) {
         bool member = is_member(id, ev);
-        if (follows_member(id, &l, member)) adopt_id(id, l.cluster, l.standing != LABEL_ADRIFT);
+        if (follows_member(id, &l, ev->packet.from_name, member))
+            adopt_id(id, l.cluster, l.standing != LABEL_ADRIFT);
         admitted = is_ours(id, &l) || (member && uses_former_id(id, &l));
     }
     if (l.kind != LABEL_PACKET)

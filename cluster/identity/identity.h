@@ -33,12 +33,11 @@ struct cluster_identity {
     struct schedule *schedule;
 
     struct gossip_updates updates;
-    struct dun_id former;  /* the id before the present one; it may be none */
-    uint64_t changed_ms;   /* when the id last changed */
-    uint64_t backed_ms;    /* when we last knew that our cluster exists */
-    uint64_t told_ms;      /* when we took the id of a cluster that was reported to exist */
-    uint64_t recovered_ms; /* since when we have had all groups, but no id */
-    uint64_t history_ms;   /* when a peer with our cluster's history last sent us a packet */
+    struct dun_id former; /* the id before the present one; it may be none */
+    uint64_t changed_ms;  /* when the id last changed */
+    uint64_t backed_ms;   /* when we last knew that our cluster exists */
+    uint64_t told_ms;     /* when we took the id of a cluster that was reported to exist */
+    uint64_t history_ms;  /* when a peer with our cluster's history last sent us a packet */
 
     struct join_reports reports; /* one for each join address at which another cluster answers */
     /* Since when we have had an entry in `reports` or a `claim`; 0 if we have neither. */
@@ -48,6 +47,10 @@ struct cluster_identity {
     /* The label of another cluster that has contacted us and that we might join (note_claim()). */
     struct label claim;
     uint64_t claim_ms; /* when that cluster last contacted us */
+
+    /* first_id.c sets these two while we have no id. */
+    uint64_t recovered_ms; /* when we first had all groups */
+    bool saw_old_cluster;  /* a cluster that is not upgraded has kept us out */
 
     /* stray.c sets the remaining fields. */
     struct other_cluster other;
@@ -103,7 +106,8 @@ void stray_status(const struct cluster_identity *id, struct node_status *s);
 bool first_id_is_due(struct cluster_identity *id, struct dun_id *out);
 /* Returns true if the cluster with this id began without one. */
 bool first_id_was_given(struct dun_id cluster);
-/* Returns true if @cluster is the id that our history gets. Requires the state of group 0. */
-bool first_id_is_ours(const struct cluster_identity *id, struct dun_id cluster);
+/* Returns true if @cluster, the id of the peer @from, is the one that our history gets. Requires the
+ * state of group 0. */
+bool first_id_is_ours(const struct cluster_identity *id, struct dun_id cluster, const char *from);
 
 #endif

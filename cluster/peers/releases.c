@@ -5,7 +5,7 @@
  * (2) We do not know its cluster's format level. We are kept out.
  * (3) We have no cluster id, and it belongs to a cluster that was never given one. We are kept out,
  *     because that cluster could neither read what we write nor return to its own formats.
- * A peer that is kept out is not ready, founds no cluster, and gives its files no id. */
+ * A peer that is kept out does not become ready, founds no cluster, and makes up no id. */
 #include "cluster/peers/peers.h"
 
 #include "base/name.h"
@@ -17,16 +17,17 @@
     "run release 0.3.0 on all peers, then dunlin cluster upgrade, then this release"
 #define INSTALL_STEPS "install the same dunlind on all peers"
 
-/* An edge of such a cluster holds nothing, so it does not keep us out. */
-static bool runs_without_id(const struct peer_state *s)
+/* An edge holds nothing, so it matters only if its cluster may be the one in our files. */
+static bool runs_without_id(const struct peers *peers, const struct peer_state *s)
 {
-    if (s->level_max == FORMAT_LEVEL_NONE) return s->replicates || !s->edge;
+    if (s->level_max == FORMAT_LEVEL_NONE)
+        return s->replicates || !s->edge || peers->local->state.has_history;
     return s->level_max == FORMAT_LEVEL_0_3 && s->has_history && !s->has_id;
 }
 
 enum release_fit releases_fit(const struct peers *peers, const struct peer_state *s)
 {
-    if (dun_id_is_none(peers->shared->cluster) && runs_without_id(s))
+    if (dun_id_is_none(peers->shared->cluster) && runs_without_id(peers, s))
         return rules_keeps_out_of_old_cluster() ? RELEASE_WITHOUT_ID : RELEASE_FITS;
     if (s->level_max == FORMAT_LEVEL_NONE) return RELEASE_TOO_OLD;
     if (!rules_level_is_required()) return RELEASE_FITS;

@@ -199,10 +199,6 @@ void autopilot_tick(struct voters *voters)
     if (voters->local->state.voters_wanted == 0 || vsr_status(first) == VSR_RECOVERING) return;
     note_silence(voters);
     if (!vsr_is_primary(first) || voters->change.until_ms != 0) voters->autopilot.plan_hash = 0;
-    /* Another primary would take our lease for an operator's change, and wait for all voters. */
-    if (voters->change.ours && voters->change.cause != CAUSE_OPERATOR &&
-        vsr_status(first) == VSR_NORMAL && !vsr_is_primary(first))
-        pending_abandon(voters, "another peer leads group 0");
     if (!vsr_is_primary(first) || !vsr_works(first) || !roster_same_names(names, vsr_roster(first)))
         return;
     struct plan_peer present[DUN_VOTERS_MAX] = {0};

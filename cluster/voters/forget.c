@@ -17,11 +17,11 @@ static void mark_forgotten(struct voters *voters, uint32_t slot)
     p->forgotten = true;
 }
 
-/* The metadata of an older release may not show its history. */
+/* Returns true if the voter runs, and we only do not hear it because we drop its packets. */
 static bool is_shunned_voter(const struct voters *voters, uint32_t slot)
 {
     struct meta meta;
-    return voters->local->kept_out &&
+    return voters->local->kept_out && voters->peers->contacts[slot].shunned &&
            gossip_find_live(voters->peers, voters->shared->replicas.names[slot], &meta);
 }
 
@@ -55,7 +55,7 @@ static void forget_missing(struct voters *voters)
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         struct contact *p = &voters->peers->contacts[i];
         bool missed = replica_in(missing, i) && heard >= voters->groups->voters.quorum &&
-                      !contact_is_heard(voters->peers, i);
+                      !contact_is_heard(voters->peers, i) && !is_shunned_voter(voters, i);
         if (!missed || paused || p->missed_ms == 0) p->missed_ms = missed ? shared->now_ms : 0;
         if (p->missed_ms != 0 &&
             shared->now_ms - p->missed_ms >= voters->local->config.loss_timeout_ms)

@@ -23,11 +23,13 @@ static bool may_raise(const struct voters *voters, struct change_verdict *out)
     const struct groups *groups = voters->groups;
     struct meta m;
     if (!level_is_known_to_all(voters->peers, out)) return false;
-    for (uint32_t k = 0; k < groups->voters.count; k++)
-        if (!gossip_find_live(voters->peers, groups->voters.names[k], &m) || !m.state.ready)
+    for (uint32_t k = 0; k < groups->voters.count; k++) {
+        const char *name = groups->voters.names[k];
+        if (!gossip_find_live(voters->peers, name, &m) || !m.state.ready ||
+            !contact_is_mutual(voters->peers, replicas_find(&voters->shared->replicas, name)))
             return change_refuse(out, "voter_not_ready",
-                                 "%s is not ready; an upgrade needs all voters",
-                                 groups->voters.names[k]);
+                                 "%s is not ready; an upgrade needs all voters", name);
+    }
     if (!voters->local->state.ready)
         return change_refuse(out, "voter_not_ready", "%s is not ready; ask a voter",
                              voters->local->name);

@@ -64,6 +64,7 @@ static const struct sim_schedule stories[] = {
     {"founded_beside_older", sim_founded_beside_older},
     {"older_peer_stays_out", sim_older_peer_stays_out},
     {"files_without_id", sim_files_without_id},
+    {"spare_misses_first_id", sim_spare_misses_first_id},
     {"beside_cluster_without_id", sim_beside_cluster_without_id},
     {"wan_flood", sim_wan_flood},
     {"wan_burst", sim_wan_burst},

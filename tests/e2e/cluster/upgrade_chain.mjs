@@ -143,6 +143,18 @@ story('directories without an id open whole, and a replacement from their time m
   await succeeds(peers, 'cluster', 'upgrade');
 });
 
+story('the only voter leaves its files as they are while its edge runs an old release', async () => {
+  const cluster = await new Cluster({ config: CONFIG, peers: 1, edges: 1 }).plan();
+  const [n1] = cluster.peers;
+  for (const peer of cluster.all) peer.program = second.dunlind;
+  useDirectory(n1, 'always');
+  await cluster.start(60_000);
+  await replace(n1, dunlind);
+  await namesTheSteps(n1);
+  await replace(n1, second.dunlind);
+  await whole(cluster.all);
+});
+
 story('a backup without an id is restored whole', async () => {
   const { peers, publisher } = await leaveFilesWithoutId();
   const [{ dir }] = peers;

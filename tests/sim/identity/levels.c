@@ -146,13 +146,21 @@ bool sim_older_peer_stays_out(bool trace)
 }
 
 /* Leaves all hosts stopped, with the directories of a cluster without an id. */
-static void leave_files_without_id(struct world *w)
+static void stop_without_id(struct world *w)
 {
-    start_all(w, voter, "0123");
-    world_crash(w, "0123");
-    for (uint32_t i = 0; i < 4; i++) {
+    world_crash(w, "01236");
+    for (uint32_t i = 0; i < HOSTS; i++) {
         w->hosts[i].runs_0_3 = false;
         w->hosts[i].files_lack_id = true;
+    }
+}
+
+static void replace_two_disks(struct world *w)
+{
+    for (uint32_t i = 1; i < 3; i++) {
+        struct memory_disk files = w->hosts[i].disk;
+        w->hosts[i].disk = w->hosts[i + 3].disk;
+        w->hosts[i + 3].disk = files;
     }
 }
 
@@ -160,12 +168,9 @@ static void leave_files_without_id(struct world *w)
 static void files_without_id(struct world *w)
 {
     uint32_t variant = world_draw(w, 3);
-    leave_files_without_id(w);
-    for (uint32_t i = 1; variant == 2 && i < 3; i++) {
-        struct memory_disk files = w->hosts[i].disk;
-        w->hosts[i].disk = w->hosts[i + 4].disk;
-        w->hosts[i + 4].disk = files;
-    }
+    start_all(w, voter, "0123");
+    stop_without_id(w);
+    if (variant == 2) replace_two_disks(w);
     world_restart(w, "013");
     if (variant == 1) EXPECT(w, world_until_ready(w, "013", 15000));
     world_restart(w, "2");
@@ -187,10 +192,32 @@ bool sim_files_without_id(bool trace)
     return world_tell(files_without_id, 24, trace);
 }
 
+/* Two directories are lost, so a new era begins. A spare peer comes back with the era before. */
+static void spare_misses_first_id(struct world *w)
+{
+    world_start(w, 6, (struct host_file){.name = "n5", .join = "012", .directory = true});
+    start_all(w, voter, "0123");
+    EXPECT(w, world_until_ready(w, "6", 15000));
+    world_run(w, 1000);
+    stop_without_id(w);
+    replace_two_disks(w);
+    world_restart(w, "012");
+    EXPECT(w, world_until_ready(w, "012", 20000));
+    world_restart(w, "6");
+    w->hosts[6].files_lack_id = false;
+    EXPECT(w, world_until_ready(w, "6", 30000) && world_count(w, 6, "before") == WORLD_CHANNELS);
+}
+
+bool sim_spare_misses_first_id(bool trace)
+{
+    return world_tell(spare_misses_first_id, 4, trace);
+}
+
 /* The operator has skipped the upgrade, and has restarted a majority with this release. */
 static void beside_cluster_without_id(struct world *w)
 {
-    leave_files_without_id(w);
+    start_all(w, voter, "0123");
+    stop_without_id(w);
     w->hosts[2].runs_0_3 = true;
     world_restart(w, "2");
     world_run(w, 1000);
@@ -200,6 +227,10 @@ static void beside_cluster_without_id(struct world *w)
         struct node_status s = world_status(w, i);
         EXPECT(w, dun_id_is_none(s.identity.id) && (i == 2 || strcmp(s.code, "wire_version") == 0));
     }
+    /* The way back stays open while the old voter is down. */
+    world_kill(w, "2");
+    world_run(w, 20000);
+    EXPECT(w, dun_id_is_none(world_status(w, 0).identity.id));
     install(w, 2, false);
     EXPECT(w, world_until_ready(w, "0123", 20000) && world_count(w, 2, "before") == WORLD_CHANNELS);
 }

@@ -31,6 +31,7 @@ bool sim_upgrade_outlives_faults(bool trace);
 bool sim_founded_beside_older(bool trace);
 bool sim_older_peer_stays_out(bool trace);
 bool sim_files_without_id(bool trace);
+bool sim_spare_misses_first_id(bool trace);
 bool sim_beside_cluster_without_id(bool trace);
 
 #endif
