@@ -172,6 +172,10 @@ static void print_plan(const struct run *r)
                dry ? "Would upgrade" : "Upgrading", to);
     else
         printf("%s the voters from %s to %s.\n", dry ? "Would change" : "Changing", from, to);
+    if (r->request->upgrade && field(r->result, "format_level").len == 0)
+        printf("%s runs an earlier release than this tool, so this concerns only the upgrade to "
+               "that release. dunlin status shows what each peer runs.\n",
+               r->http.url);
     if (r->request->force && !is_done(r))
         printf("Without a majority, this loses what only the absent voters hold.\n");
     (void)fflush(stdout);

@@ -48,7 +48,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_NOT_READY] = {"not_ready", LEVEL_WARNING, "ready", NULL,
                            "if it lasts, look up that code in troubleshooting.md"},
     [FINDING_EDGE_NOT_READY] = {"edge_not_ready", LEVEL_WARNING, "edges", "An edge is not ready",
-                                "if it lasts, ask its /readyz why, and open the replication port "
+                                "if it lasts, ask its /readyz why, check that it runs the voters' "
+                                "release, and open the replication port "
                                 "(7947) both ways between edges and voters"},
     [FINDING_OTHER_CLUSTER] = {"other_cluster", LEVEL_WARNING, "other_cluster",
                                "Another cluster is in reach", "correct join or cluster.name"},

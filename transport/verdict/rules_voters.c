@@ -5,9 +5,6 @@
 
 enum { STUCK_MS = 20 * 1000 /* a change without progress for so long is stuck */ };
 
-static const char version_remedy[] = "restart no further peer; put the old package back, and "
-                                     "upgrade one release at a time, as docs/upgrading.md says";
-
 /* The causes of node_missing. The last row is for any other. */
 static const struct cause {
     const char *code, *text, *remedy;
@@ -19,7 +16,8 @@ static const struct cause {
      "start it, and check that join and cluster.name match on both hosts"},
     {"no_replication", "does not replicate", "open the replication port (7947) both ways"},
     {"other_key", "has another cluster key", "give both the same cluster.key_file"},
-    {"other_version", "runs an incompatible version", version_remedy},
+    {"other_version", "runs an incompatible version",
+     "install the release of the other peers on it; see docs/upgrading.md"},
     {"other_voters", "has another list of voters", "make voters the same on both"},
     {"other_cluster", "runs, but with another cluster.name or history",
      "correct its cluster.name, or see what dunlin status says there"},
@@ -48,7 +46,9 @@ static bool judge_joining(const struct facts *f, struct findings *all)
         struct finding *found =
             facts_note(all, FINDING_NOT_JOINED, self,
                        "this peer cannot join the others with the release that it runs");
-        dun_buf_str(&found->remedy, version_remedy);
+        dun_buf_str(&found->remedy, "restart no further peer; if this one is newer than the "
+                                    "others, put the old package back, "
+                                    "and upgrade one release at a time, as docs/upgrading.md says");
     } else if (f->loading.len > 0) {
         struct finding *found = facts_note(all, FINDING_NOT_JOINED, self,
                                            "this peer has not read its data directory yet");

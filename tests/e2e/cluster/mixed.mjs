@@ -119,6 +119,7 @@ story('cluster upgrade at a new edge does not take an old voter\'s word that it 
   await cluster.start(60_000);
   const refused = await tool(cluster.edges, 'cluster', 'upgrade');
   assert.match(`${refused.status} ${refused.stderr}`, /^1 .*n\d runs an older release/);
+  assert.match((await succeeds(cluster.peers, 'cluster', 'upgrade')).stdout, /concerns only the upgrade to that release/);
 });
 
 story('cluster upgrade raises the format level under load once no old peer is left, and ends the way back', async () => {
@@ -145,7 +146,7 @@ story('cluster upgrade raises the format level under load once no old peer is le
   await expectLevel(1);
   assert.match((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
 
-  assert.match((await succeeds([e1], 'cluster', 'upgrade')).stdout, /The cluster is upgraded\./);
+  assert.match((await succeeds([e1], 'cluster', 'upgrade')).stdout, /afterwards\.\n(?!.*earlier release)[^]*The cluster is upgraded\./);
   await expectLevel(2);
   assert.doesNotMatch((await succeeds(voters, 'status')).stdout, /run dunlin cluster upgrade/);
   await load.goesOn();
@@ -173,6 +174,7 @@ story('cluster upgrade raises the format level under load once no old peer is le
   });
   await n2.logged(/ version_mismatch peer=e1 .*cannot read the formats/, 20_000);
   assert.equal((await e1.readyz()).status, 503);
+  assert.match((await tool([n2], 'status')).stdout, /n1 runs an incompatible version; install the release of the other/);
 });
 
 for (const olds of [1, 2])

@@ -90,8 +90,9 @@ static void write_names(struct json_obj *o, const char *key, const struct voter_
     json_arr_end(&list);
 }
 
-static void write_result(struct dun_buf *b, const struct change_verdict *v, uint32_t groups)
+static void write_result(struct dun_buf *b, const struct hub_change *c, uint32_t groups)
 {
+    const struct change_verdict *v = &c->verdict;
     struct json_obj reply = json_obj_begin(b);
     struct json_obj o = json_obj_object(&reply, "result");
     write_names(&o, "voters", &v->voters);
@@ -100,6 +101,7 @@ static void write_result(struct dun_buf *b, const struct change_verdict *v, uint
     json_obj_u64_always(&o, "groups_done", v->groups_done);
     json_obj_u64_always(&o, "groups", groups);
     json_obj_u64(&o, "id", v->id);
+    if (c->asked.type == CHANGE_UPGRADE) json_obj_u64(&o, "format_level", FORMAT_LEVEL_NEWEST);
     json_obj_text(&o, "warning", dun_slice_str(v->warning));
     json_obj_end(&o);
     json_obj_end(&reply);
@@ -127,7 +129,7 @@ static void run_change(struct session *s, struct hub_change *c)
         if (forgets)
             api_write_empty(api_call_body(s));
         else
-            write_result(api_call_body(s), &c->verdict, s->hub->options->group_count);
+            write_result(api_call_body(s), c, s->hub->options->group_count);
         api_call_answer(s, 200);
     }
 }
