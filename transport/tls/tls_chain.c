@@ -23,6 +23,7 @@ struct link {
     uint32_t number;    /* in the file, from 1 */
     uint32_t issuers;   /* in a server's chain, the links of which a client needs one; 0: none */
     bool has_issued;    /* among authorities, it has signed another one of the file */
+    bool is_root;       /* in a server's chain, it is a self-signed issuer */
     int64_t host_end_s; /* in a server's chain, the end of its issuer at the host; 0: none */
     char subject[TLS_SUBJECT_MAX];
 };
@@ -125,7 +126,10 @@ static bool seems_cross_signed_root(X509 *cert)
 /* Adds those of @others that have issued the link @index. @certs has the certificate of each link. */
 static void add_issuers(struct tls_chain *c, uint32_t index, X509 **certs, STACK_OF(X509) * others)
 {
-    if (is_self_signed(certs[index])) return;
+    if (is_self_signed(certs[index])) {
+        c->links[index].is_root = index > 0;
+        return;
+    }
     for (int i = 0; i < sk_X509_num(others); i++) {
         X509 *other = sk_X509_value(others, i);
         if (!tls_certificate_has_issued(other, certs[index])) continue;
@@ -239,7 +243,8 @@ static bool is_replaced_by_host(const struct link *l, const struct link *above,
 
 /* Returns the worst link of the best path. Each round follows the paths one link further, so a loop
  * of certificates that have signed each other does no harm. */
-static const struct link *weakest_link(const struct tls_chain *c, struct tls_moment at)
+static const struct link *weakest_link(const struct tls_chain *c, struct tls_moment at,
+                                       bool with_roots)
 {
     const struct link *weakest[LINKS_MAX] = {c->links};
     for (uint32_t i = 0; i < c->count; i++)
@@ -248,7 +253,8 @@ static const struct link *weakest_link(const struct tls_chain *c, struct tls_mom
         for (uint32_t i = 0; i < c->count; i++) {
             const struct link *l = &c->links[i], *above = NULL;
             for (uint32_t k = 0; k < c->count; k++)
-                if ((l->issuers >> k & 1) != 0) above = better(above, weakest[k], at);
+                if ((l->issuers >> k & 1) != 0 && (with_roots || !c->links[k].is_root))
+                    above = better(above, weakest[k], at);
             if (above == NULL || is_replaced_by_host(l, above, at)) continue;
             if (is_worse(above, weakest[i], at)) weakest[i] = above;
         }
@@ -289,10 +295,21 @@ static struct tls_judgement judge_authorities(const struct tls_chain *c, struct 
     return j;
 }
 
+/* Clients use their own copy of a root, which may have been renewed. So unless the host has the same
+ * one, a root in the file is no certain outage. */
+static struct tls_judgement judge_server(const struct tls_chain *c, struct tls_moment at)
+{
+    const struct link *weakest = weakest_link(c, at, true);
+    struct tls_judgement j = judge_link(c, weakest, at);
+    if (!weakest->is_root || weakest->host_end_s != 0 || j.validity >= TLS_EXPIRING) return j;
+    struct tls_judgement below = judge_link(c, weakest_link(c, at, false), at);
+    j.validity = TLS_EXPIRING;
+    return below.validity <= TLS_EXPIRING ? below : j;
+}
+
 struct tls_judgement tls_chain_judge(const struct tls_chain *chain, struct tls_moment at)
 {
-    if (chain->of_authorities) return judge_authorities(chain, at);
-    return judge_link(chain, weakest_link(chain, at), at);
+    return chain->of_authorities ? judge_authorities(chain, at) : judge_server(chain, at);
 }
 
 bool tls_chain_judge_authority(const struct tls_chain *chain, uint32_t index, struct tls_moment at,

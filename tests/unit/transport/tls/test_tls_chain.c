@@ -152,6 +152,11 @@ static void the_worst_issuer_decides_in_any_order(void **state)
          TLS_EXPIRED,
          3,
          ENDED("root", "root")},
+        {{LEAF, GOOD("issuer", "root"), ENDED("root", "root")}, TLS_EXPIRING, 3, {0}},
+        {{LEAF, ENDED("issuer", "root"), {"root", "root", -LONG, -9 * DAY, 0}},
+         TLS_EXPIRED,
+         2,
+         {0}},
         {{LEAF, ENDED("issuer", "root"), {"issuer", "root", -1, LONG, 'z'}}, TLS_EXPIRED, 2, {0}},
         {{LEAF, GOOD("issuer", "policy"), ENDED("policy", "issuer")}, TLS_EXPIRED, 3, {0}},
     };
