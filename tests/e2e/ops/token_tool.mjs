@@ -48,6 +48,7 @@ story('a claim that cannot work is refused, with its place', async () => {
     { args: ['--acl', '{"subscribe": "a"}'], says: /subscribe must be an array/ },
     { args: ['--acl', '{"publish": ["a", 7]}'], says: /entry 2 of publish: write a channel/ },
     { args: ['--acl', '{"subscribe": ["@iot:a/*"]}'], says: /entry 1 of subscribe: \* is no wildcard/ },
+    { args: ['--acl', '{"subscribe": ["@iot:{user}/#"]}'], says: /write the user's id/ },
     { args: ['--acl', JSON.stringify({ publish: Array(65).fill('a') })], says: /more than 64 entries/ },
     { args: ['--acl', '{"publish": ["a"]}', '--channel', 'a'], says: /only in a connection token/ },
   ]) {
