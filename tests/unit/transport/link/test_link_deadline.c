@@ -10,16 +10,29 @@ enum { FDS_MAX = 256, PATIENCE_MS = 60000 };
 
 static struct peer a, b;
 
-/* From now on, all packets vanish that come for an existing connection of this process. */
-static void forget_connections(void)
+static bool drop_packets(int fd)
 {
     struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
     struct sock_fprog program = {1, &drop};
+    return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) == 0;
+}
+
+static bool may_drop_packets(void)
+{
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool may = drop_packets(fd);
+    close(fd);
+    return may;
+}
+
+/* From now on, all packets vanish that come for an existing connection of this process. */
+static void forget_connections(void)
+{
     for (int fd = STDERR_FILENO + 1; fd < FDS_MAX; fd++) {
         struct sockaddr_in far = {0};
         socklen_t len = sizeof far;
         if (getpeername(fd, (struct sockaddr *)&far, &len) == 0 && far.sin_family == AF_INET)
-            setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
+            (void)drop_packets(fd);
     }
 }
 
@@ -36,6 +49,10 @@ static uint32_t count_forgotten(void)
 static void forgotten_connections_are_freed_at_both_ends_and_dialled_again(void **state)
 {
     (void)state;
+    if (geteuid() != 0 && !may_drop_packets()) {
+        print_message("skipped: this kernel lets only root filter a TCP socket\n");
+        return;
+    }
     peer_open(&a, &(struct peer_options){.name = "a", .boot = 2});
     peer_open(&b, &(struct peer_options){.name = "b", .boot = 2});
     for (enum node_plane plane = NODE_GOSSIP; plane <= NODE_REPLICATION; plane++) {
