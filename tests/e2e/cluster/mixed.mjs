@@ -164,6 +164,7 @@ story('cluster upgrade raises the format level under load once no old peer is le
 
   // A voter that is put back refuses its files. Without them it stays out, as does an edge, and both are named.
   await replace(n1, previous.dunlind);
+  n1.expectExit = true;
   assert.equal((await n1.process.exited).status, 78);
   n1.extra = [];
   n1.start();
