@@ -1,7 +1,7 @@
 // A cluster of the first release reaches this one by the steps of docs/upgrading.md, under load, and keeps its
 // epochs and history. A peer that skips a step waits, says what to do, and harms nobody.
 import assert from 'node:assert/strict';
-import { rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { checkStore, expectAll, historyOf, useDirectory } from '../lib/disk.mjs';
 import { dunlin, dunlind } from '../lib/env.mjs';
 import { Cluster, run, story } from '../lib/peers.mjs';
@@ -160,8 +160,11 @@ story('a backup without an id is restored whole', async () => {
   const [{ dir }] = peers;
   const backup = await run(third.dunlin, ['store', 'backup', dir, `${dir}.backup`]).exited;
   assert.equal(backup.status, 0, backup.stderr);
-  for (const peer of peers) rmSync(peer.dir, { recursive: true });
-  const restore = await run(dunlin, ['store', 'restore', `${dir}.backup`, dir]).exited;
+  for (const peer of peers) {
+    rmSync(peer.dir, { recursive: true });
+    mkdirSync(peer.dir);
+  }
+  const restore = await run(dunlin, ['store', 'restore', dir, `${dir}.backup`]).exited;
   assert.equal(restore.status, 0, restore.stderr);
   await startAll(peers);
   for (const peer of peers)

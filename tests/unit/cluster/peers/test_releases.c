@@ -203,7 +203,7 @@ static void no_kind_of_peer_founds_a_cluster_beside_an_old_one(void **state)
             assert_stays_out(s);
             assert_int_equal(s->readable + s->with_frames, 0);
             struct swim_member us;
-            struct meta meta;
+            struct meta meta = {0};
             assert_true(swim_find(s->old, "n1", &us) && meta_read(us.meta, &meta));
             assert_false(meta.state.candidate);
             end(s);
