@@ -113,9 +113,8 @@ static void begin_batch(struct session *s, struct api_call *call, struct dun_sli
 
 /* ---- keys ---- */
 
-enum {
-    TRIMMED_KEY_MIN = 16
-}; /* bytes; a key that is mostly blanks could be guessed without them */
+/* A key that is mostly blanks could be guessed without them, so this many bytes must remain. */
+enum { TRIMMED_KEY_MIN = 16 };
 
 bool proto_api_has_keys(const struct hub_options *o)
 {
