@@ -80,6 +80,11 @@ if(DUN_KAFKA)
   pkg_check_modules(RDKAFKA REQUIRED IMPORTED_TARGET rdkafka)
   add_compile_definitions(DUN_KAFKA=1)
 endif()
+# The tarball and the image turn it off, so that their epochs stay those of Debian 12's librdkafka.
+option(DUN_KAFKA_TOPIC_IDS "the default of the key kafka.topic_ids" ON)
+if(NOT DUN_KAFKA_TOPIC_IDS)
+  set_property(SOURCE cmd/dunlind/config/config_keys.c PROPERTY COMPILE_DEFINITIONS DUN_TOPIC_IDS="false")
+endif()
 
 # One target a folder; what a folder may link is what it may know (scripts/check_deps).
 function(dun_library name)

@@ -80,6 +80,7 @@ struct kafka_options {
     const char *token_file; /* holds an OAUTHBEARER token; NULL: none */
     const char *dir;        /* the data directory, from kafka_start() on; NULL: none */
     bool reads_later;       /* only from kafka_begin_reading() on; publishes go out in any case */
+    bool ignores_ids;       /* epochs leave the topic's id out, as before librdkafka 2.3 */
     bool offline;           /* for kafka_check(): the clients contact nobody */
     uint64_t max_memory; /* bytes of fetched records that wait, and of records on their way out */
     const struct store_namespace *namespaces; /* what the feeds' store keeps; see store_config */

@@ -80,6 +80,7 @@ struct config_kafka {
     uint64_t max_memory, history_memory;
     uint32_t partitioner; /* enum kafka_partitioner */
     bool read;            /* false: as an edge, it takes the channels from its voter */
+    bool topic_ids;
     struct config_feed feeds[DUN_NAMESPACES_MAX];
     /* Made by config_finish(), for config_kafka(). */
     char *broker_list;

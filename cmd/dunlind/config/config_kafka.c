@@ -459,6 +459,7 @@ bool config_kafka(const struct config *c, struct kafka_options *out)
                                   .token_file = k->oauth_token_file,
                                   .dir = c->store_dir,
                                   .reads_later = !k->read,
+                                  .ignores_ids = !k->topic_ids,
                                   .max_memory = k->max_memory,
                                   .namespaces = k->kept,
                                   .namespace_count = k->kept_count,

@@ -5,6 +5,10 @@
 #include "transport/hub/drain.h"
 #include "transport/tls/tls_server.h"
 
+#ifndef DUN_TOPIC_IDS /* See the build option DUN_KAFKA_TOPIC_IDS. */
+#define DUN_TOPIC_IDS "true"
+#endif
+
 #define AT(member) offsetof(struct config, member)
 static const struct key keys[] = {
     {"name", TEXT, AT(name), 1, DUN_NAME_MAX, NULL, 0, NULL},
@@ -139,6 +143,7 @@ static const struct key keys[] = {
     {"kafka.oauth_token_file", TEXT, AT(kafka.oauth_token_file), 1, 4096, NULL,
      KEY_KAFKA | KEY_PATH, NULL},
     {"kafka.read", BOOL, AT(kafka.read), 0, 0, NULL, KEY_KAFKA, "true"},
+    {"kafka.topic_ids", BOOL, AT(kafka.topic_ids), 0, 0, NULL, KEY_KAFKA, DUN_TOPIC_IDS},
     {"kafka.max_memory", SIZE, AT(kafka.max_memory), 16 << 20, 1ull << 50, NULL, KEY_KAFKA,
      "256MiB"},
     {"kafka.history_memory", SIZE, AT(kafka.history_memory), 1 << 20, 1ull << 50, NULL, KEY_KAFKA,

@@ -24,6 +24,12 @@ static void take_id(void *ctx, const char *topic, const uint8_t *id)
     struct watch *w = ctx;
     struct watched *d = watched_by_name(w, dun_slice_str(topic));
     if (d == NULL) return;
+    if (id != NULL && w->asking->options->ignores_ids) {
+        /* Only the records decide, as at peers that cannot ask. A new id says when to compare. */
+        if (d->id_told && memcmp(d->id, id, IDS_SIZE) != 0) w->id_changed = w->probe_all = true;
+        memcpy(d->id, id, IDS_SIZE);
+        id = NULL;
+    }
     bool same = d->id_told && d->topic->has_id == (id != NULL) &&
                 (id == NULL || memcmp(d->id, id, IDS_SIZE) == 0);
     if (same) {
