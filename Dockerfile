@@ -1,7 +1,7 @@
 # An image with dunlind, the tools and the libraries they load. See docs/containers.md.
 
 # Debian 12 or 13: the programs are built there, and the libraries are taken from there.
-ARG BASE=debian:12-slim
+ARG BASE=debian:13-slim
 
 FROM ${BASE} AS tools
 COPY scripts/lib/packages.sh /tmp/packages.sh
@@ -10,10 +10,17 @@ RUN ["bash", "-ec", ". /tmp/packages.sh; packages_ensure ${packages_build[@]} bu
 FROM tools AS build
 WORKDIR /src
 COPY . .
+# The default image has a corrected librdkafka, and the Kafka epochs of the Debian package. With a BASE of your own,
+# it has that system's librdkafka as it is, like a build from source.
+ARG BASE=default
+ENV CCACHE_DIR=/ccache
 # Of .git only the references are copied. With these two folders git can name the commit for --version.
 RUN --mount=type=cache,id=dunlin-ccache,target=/ccache \
     mkdir -p .git/objects .git/refs && \
-    CCACHE_DIR=/ccache scripts/quickstart --build-only && \
+    if [ "$BASE" = default ]; then \
+        deploy/release/librdkafka --replace && cmake --preset release -DDUN_KAFKA_TOPIC_IDS=OFF; \
+    fi && \
+    scripts/quickstart --build-only && \
     deploy/container/collect build/release /rootfs && \
     mkdir /empty && rm -rf build
 

@@ -147,6 +147,7 @@ dun_test(release/surface release 300 LOAD 2 COMMAND ${NODE} ${here}/release/surf
 dun_test(release/tarball release 300 LOAD 2 COMMAND ${here}/release/tarball)
 dun_test(release/workflow release 300 ONLINE COMMAND ${here}/release/workflow)
 dun_test(release/files release 1800 LOAD 4 ONLINE LONG LOCK cgroups COMMAND ${here}/release/files)
+dun_test(release/bundles release 3600 ALONE ONLINE LONG COMMAND ${here}/release/bundles)
 dun_test(production/page package 600 LOAD 2 ONLINE LOCK cgroups COMMAND ${here}/production/production)
 
 dun_test(platform/image platform 1800 LOAD 4 ONLINE LOCK cgroups COMMAND ${here}/platform/image)

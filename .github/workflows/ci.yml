@@ -65,8 +65,6 @@ jobs:
     steps:
       - *install-git
       - *checkout
-      # The libraries that the base image already has are bundled too, so they need their security updates.
-      - run: DEBIAN_FRONTEND=noninteractive apt-get upgrade -y
       - run: scripts/release --tag "$GITHUB_REF_NAME"
       - name: Test the files
         run: |

@@ -27,12 +27,13 @@ bundle_packages() {
     printf '%s\n' ca-certificates "$owners" | grep -v ^diversion | cut -d: -f1 | sort -u
 }
 
-# bundle_licences SHARE PACKAGE...: copies each package's copyright file to SHARE/doc, and the full texts that
-# these files refer to into SHARE/common-licenses.
+# bundle_licences SHARE PACKAGE...: copies each package's copyright file and our patch, if any, to SHARE/doc, and
+# the full texts that these files refer to into SHARE/common-licenses.
 bundle_licences() {
     local share=$1 package
     for package in "${@:2}"; do
         install -D -m 644 -t "$share/doc/$package" "/usr/share/doc/$package/copyright"
+        [[ ! -e /usr/share/doc/$package/dunlin.patch ]] || cp "/usr/share/doc/$package/dunlin.patch" "$share/doc/$package/"
     done
     cp -R /usr/share/common-licenses "$share/"
 }

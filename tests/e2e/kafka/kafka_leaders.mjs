@@ -102,3 +102,18 @@ story('a partition without a leader is named, and holds up no other', async () =
   for (const peer of [running, starting]) await becomes(peer, 'ok');
   disconnectAll();
 });
+
+// The earlier stories have raised the leader epochs of this topic. Those of its successor begin at 0 again.
+story('a topic whose leaders have changed is read after it is created again', async () => {
+  const peer = await startPeer(`kafka: {brokers: [${kafka.bootstrap}], topics: [prices]}`);
+  const listeners = await listenToAll(peer, 'prices');
+  for (const life of [1, 2, 3]) {
+    await kafka.deleteTopic('prices');
+    await kafka.createTopic('prices', { partitions: 6 });
+    await until('every client is told of the gap', SOON, () => listeners.every((it) => it.lost === life));
+    await kafka.generate('prices', { count: KEYS, keys: KEYS });
+    for (const it of listeners) await it.gets(life);
+  }
+  await becomes(peer, 'ok');
+  disconnectAll();
+});

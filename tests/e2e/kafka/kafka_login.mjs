@@ -1,6 +1,7 @@
-// A peer at a guarded Kafka 3.9: TLS, SCRAM, and no rights but READ and DESCRIBE. Its history is so short that
+// A peer at a guarded Kafka: TLS, SCRAM, and no rights but READ and DESCRIBE. Its history is so short that
 // a client's old messages have to come from Kafka again.
 import assert from 'node:assert/strict';
+import { bundle } from '../lib/env.mjs';
 import { eventStream } from '../lib/http.mjs';
 import { startKafka } from '../lib/kafka.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
@@ -8,7 +9,8 @@ import { until } from '../lib/wait.mjs';
 
 const SOON = 30_000;
 
-const kafka = await startKafka({ version: '3.9.2', sasl: true, tls: true, acl: true });
+// Debian 12's librdkafka cannot log in to Kafka 4 with SCRAM.
+const kafka = await startKafka({ version: bundle ? undefined : '3.9.2', sasl: true, tls: true, acl: true });
 if (!kafka.own) {
   console.log('KAFKA_BOOTSTRAP is set: its users are not ours');
   process.exit(77);

@@ -13,9 +13,11 @@ export const full = soak || process.env.DUN_TEST_FULL === '1';
 // Every peer that a test talks to is an edge, of a voter that the test does not see.
 export const atEdge = process.env.DUN_AT_EDGE === '1';
 export const binDir = resolve(process.env.DUN_BIN ?? join(root, 'build/release'));
-export const dunlind = join(binDir, 'dunlind');
-export const dunlin = join(binDir, 'dunlin');
-export const dunlinBench = join(binDir, 'dunlin-bench');
+// The programs of the tarball or the image, if these are under test. The tests' own helpers stay in binDir.
+export const bundle = process.env.DUN_BUNDLE;
+export const dunlind = join(bundle ?? binDir, 'dunlind');
+export const dunlin = join(bundle ?? binDir, 'dunlin');
+export const dunlinBench = join(bundle ?? binDir, 'dunlin-bench');
 
 for (const program of [dunlind, dunlin]) {
   try {
