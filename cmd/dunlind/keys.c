@@ -87,7 +87,7 @@ static void load_certificates(struct keys *k, const struct config *c)
 {
     char why[512];
     if (k->tls == NULL || c->tls_certs.count == 0) return;
-    k->certificates_refused = tls_load(c, k->tls, why, sizeof why) != DUN_OK;
+    k->certificates_refused = tls_load(c, k->tls, false, why, sizeof why) != DUN_OK;
     if (k->certificates_refused)
         dun_log(k->log, DUN_LOG_ERROR,
                 "certificates_refused why=\"%s\" remedy=\"correct the files; "
@@ -156,7 +156,8 @@ bool keys_renew(void *ctx, const struct renew_files *changed, char why[CONFIG_WH
         struct dun_slice faults = dun_buf_view(&c->faults), first = dun_slice_take(&faults, '\n');
         (void)snprintf(why, CONFIG_WHY_MAX, "%.*s", (int)first.len, (const char *)first.data);
     } else if (changed->at[0].kind == RENEW_TLS) {
-        good = tls_load(c, k->tls, why, CONFIG_WHY_MAX) == DUN_OK;
+        /* Nobody has asked for these files, so their chain waits until it is valid. */
+        good = tls_load(c, k->tls, true, why, CONFIG_WHY_MAX) == DUN_OK;
     }
     if (good) {
         reload_log_warnings(c, k->log);

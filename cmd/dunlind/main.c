@@ -394,7 +394,7 @@ static int run(struct app *a)
     if (e != DUN_OK) return fail(e, why);
     if (a->config.tls_certs.count > 0) {
         a->tls = tls_server_create();
-        e = tls_load(&a->config, a->tls, why, sizeof why);
+        e = tls_load(&a->config, a->tls, false, why, sizeof why);
         if (e != DUN_OK) goto fail_feed;
         choose_record_layer(a);
     }

@@ -235,7 +235,10 @@ static dun_err use_files(SSL_CTX *ctx, const struct tls_pair *pair, char *why, s
     SSL_CTX_set_default_passwd_cb_userdata(ctx, &encrypted);
     ERR_clear_error();
     if (SSL_CTX_use_certificate_chain_file(ctx, pair->cert) != 1) {
-        describe(why, why_size, pair->cert, "has no certificate in PEM that can be read");
+        describe(why, why_size, pair->cert,
+                 SSL_CTX_get0_certificate(ctx) == NULL
+                     ? "has no certificate in PEM that can be read"
+                     : "has a certificate after the first that is damaged or cannot be used");
         return DUN_E_CONFIG;
     }
     if (!use_private_key(ctx, pair, &encrypted)) {
@@ -331,14 +334,18 @@ static struct tls_judgement worst_chain(const struct pairs *p, struct tls_moment
 }
 
 /* An expired chain must not replace chains of which none has expired. */
-static dun_err check_step_back(struct tls_server *t, const struct tls_chain *chain, char *why,
-                               size_t why_size)
+static dun_err check_dates(struct tls_server *t, const struct tls_chain *chain, bool waits,
+                           char *why, size_t why_size)
 {
     const struct tls_moment at = {(int64_t)dun_clock_wall_s(), 0};
     pthread_rwlock_rdlock(&t->lock);
     bool valid = t->pairs != NULL && worst_chain(t->pairs, at).validity != TLS_EXPIRED;
     pthread_rwlock_unlock(&t->lock);
     struct tls_judgement j = tls_chain_judge(chain, at);
+    if (waits && j.validity == TLS_NOT_YET_VALID) {
+        snprintf(why, why_size, "%s, so it is not valid yet by this host's clock", j.text);
+        return DUN_E_CONFIG;
+    }
     if (!valid || j.validity != TLS_EXPIRED) return DUN_OK;
     snprintf(why, why_size, "%s", j.text);
     return DUN_E_CONFIG;
@@ -353,7 +360,7 @@ static struct tls_chain *chain_of(SSL_CTX *ctx, const char *path)
 }
 
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        const char *client_ca, char *why, size_t why_size)
+                        const char *client_ca, bool waits, char *why, size_t why_size)
 {
     DUN_ASSERT(count >= 1 && count <= TLS_PAIRS_MAX);
     struct pairs *p = dun_calloc(1, sizeof *p);
@@ -366,7 +373,7 @@ dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint
             e = use_client_ca(p->at[i], p, client_ca, why, why_size);
         if (e == DUN_OK) {
             p->chains[i] = chain_of(p->at[i], pairs[i].cert);
-            e = check_step_back(t, p->chains[i], why, why_size);
+            e = check_dates(t, p->chains[i], waits, why, why_size);
         }
         if (e != DUN_OK) {
             pairs_unref(p);

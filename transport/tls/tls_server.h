@@ -41,9 +41,9 @@ void tls_server_destroy(struct tls_server *t); /* NULL is fine; no connection is
 /* Clients get the first pair whose certificate has the name that they ask for, else the first of
  * all. @client_ca: a file of authorities, whose certificates clients may show; NULL: none.
  * @count 1..TLS_PAIRS_MAX. Errors: DUN_E_CONFIG, also if an expired chain would replace valid
- * ones; @why names the file and what is wrong. */
+ * ones, or with @waits if a chain is not valid yet; @why names the file and what is wrong. */
 dun_err tls_server_load(struct tls_server *t, const struct tls_pair *pairs, uint32_t count,
-                        const char *client_ca, char *why, size_t why_size) DUN_MUST_USE;
+                        const char *client_ca, bool waits, char *why, size_t why_size) DUN_MUST_USE;
 
 /* Judges the chain of the pair with this @index, as it was loaded last. */
 struct tls_judgement tls_server_judge(struct tls_server *t, uint32_t index, struct tls_moment at);

@@ -102,7 +102,7 @@ void config_renew(const struct config *used, const struct renew_files *changed, 
     if (out->fault_count != 0) return;
     config_finish(out);
     config_api_check(out);
-    if (kind == RENEW_TLS) tls_check_renewed(out);
+    if (kind == RENEW_TLS) tls_check(out);
     if (kind == RENEW_TOKEN) token_check(out);
     for (uint32_t i = 0; kind != RENEW_TOKEN && i < used->token_keys.count; i++)
         jwt_keyring_add(&out->token_keys, &used->token_keys.keys[i]);

@@ -13,7 +13,8 @@ static uint32_t key_count(const struct config *c)
     return c->tls_key_pem != NULL ? 1 : c->tls_keys.count;
 }
 
-dun_err tls_load(const struct config *c, struct tls_server *t, char *why, size_t why_size)
+dun_err tls_load(const struct config *c, struct tls_server *t, bool waits, char *why,
+                 size_t why_size)
 {
     struct tls_pair pairs[TLS_PAIRS_MAX];
     DUN_ASSERT(c->tls_certs.count == key_count(c));
@@ -21,7 +22,7 @@ dun_err tls_load(const struct config *c, struct tls_server *t, char *why, size_t
         pairs[i] = (struct tls_pair){
             c->tls_certs.at[i], c->tls_key_pem != NULL ? "client.tls.key_pem" : c->tls_keys.at[i],
             c->tls_key_pem};
-    return tls_server_load(t, pairs, c->tls_certs.count, c->api_client_ca, why, why_size);
+    return tls_server_load(t, pairs, c->tls_certs.count, c->api_client_ca, waits, why, why_size);
 }
 
 static struct tls_moment now(void)
@@ -30,12 +31,12 @@ static struct tls_moment now(void)
 }
 
 /* Returns whether it has warned. */
-static bool warn_dates(struct config *c, const char *key, const struct tls_judgement *j)
+static bool warn_dates(struct config *c, const char *key, const struct tls_judgement *j,
+                       const char *remedy)
 {
     if (j->validity == TLS_VALID) return false;
     config_warn(c, config_source_of(c, key), "%s: %s; %s", key, j->text,
-                j->validity == TLS_NOT_YET_VALID ? "check this host's clock"
-                                                 : "renew it, or remove it if nobody needs it");
+                j->validity == TLS_NOT_YET_VALID ? "check this host's clock" : remedy);
     return true;
 }
 
@@ -47,7 +48,7 @@ static void check_client_ca(struct config *c)
     uint32_t warnings = 0;
     for (uint32_t i = 0; warnings < WARNINGS_MAX && tls_chain_judge_authority(all, i, now(), &j);
          i++)
-        warnings += warn_dates(c, "api.client_ca", &j);
+        warnings += warn_dates(c, "api.client_ca", &j, "renew it, or remove it if nobody needs it");
     tls_chain_destroy(all);
 }
 
@@ -55,24 +56,19 @@ void tls_check_authorities(struct config *c, const char *key, const char *path)
 {
     struct tls_chain *all = tls_chain_of_authorities(path);
     struct tls_judgement j = tls_chain_judge(all, now());
-    warn_dates(c, key, &j);
+    warn_dates(c, key, &j, "renew it");
     tls_chain_destroy(all);
 }
 
-static void check_chains(struct config *c, struct tls_server *t, bool renewed)
+static void check_chains(struct config *c, struct tls_server *t)
 {
     for (uint32_t i = 0; i < c->tls_certs.count; i++) {
         struct tls_judgement j = tls_server_judge(t, i, now());
-        if (renewed && j.validity == TLS_NOT_YET_VALID)
-            config_fault(c, config_source_of(c, "client.tls.cert"),
-                         "client.tls.cert: %s, so it is not valid yet by this host's clock",
-                         j.text);
-        else
-            warn_dates(c, "client.tls.cert", &j);
+        warn_dates(c, "client.tls.cert", &j, "renew it");
     }
 }
 
-static void check_files(struct config *c, bool renewed)
+void tls_check(struct config *c)
 {
     char why[TLS_WHY_MAX + 256];
     const struct config_source *cert = config_source_of(c, "client.tls.cert");
@@ -91,20 +87,10 @@ static void check_files(struct config *c, bool renewed)
                      "api.client_ca: clients can show a certificate only with TLS; set client.tls");
     if (c->tls_certs.count == 0) return;
     struct tls_server *t = tls_server_create();
-    if (tls_load(c, t, why, sizeof why) == DUN_OK)
-        check_chains(c, t, renewed);
+    if (tls_load(c, t, false, why, sizeof why) == DUN_OK)
+        check_chains(c, t);
     else
         config_fault(c, cert, "client.tls: %s", why);
     tls_server_destroy(t);
     if (c->api_client_ca != NULL) check_client_ca(c);
-}
-
-void tls_check(struct config *c)
-{
-    check_files(c, false);
-}
-
-void tls_check_renewed(struct config *c)
-{
-    check_files(c, true);
 }

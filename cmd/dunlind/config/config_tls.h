@@ -8,13 +8,10 @@
 /* Adds a fault for files that do not belong together or cannot be used, and a warning for each
  * chain that is not valid now or is expiring (tls_chain.h), at the earliest two weeks before its end. */
 void tls_check(struct config *c);
-/* The same for files that nobody has asked to load. A chain then waits until it is valid. */
-void tls_check_renewed(struct config *c);
 /* Adds such a warning for the file of authorities at @path, the value of @key. */
 void tls_check_authorities(struct config *c, const char *key, const char *path);
-/* Loads the files of client.tls, which are checked. Errors: DUN_E_CONFIG, since they have changed meanwhile; @why says
- * how. */
-dun_err tls_load(const struct config *c, struct tls_server *t, char *why,
+/* Loads the files of client.tls, as tls_server_load() does. They may have changed since their check. */
+dun_err tls_load(const struct config *c, struct tls_server *t, bool waits, char *why,
                  size_t why_size) DUN_MUST_USE;
 
 #endif

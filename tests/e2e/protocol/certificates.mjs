@@ -151,6 +151,16 @@ story('a certificate for one day raises no alarm, and a chain that is upside dow
   assert.match((await check(configOf('turned'))).stderr, /turned.pem begins with an authority \(\/CN=ours\)/);
 });
 
+story('a renewed chain waits until it is valid, and a chain that is cut off is explained', async () => {
+  const peer = await startPeer(configOf(bundle('waiting', 'good', 'ours')));
+  bundle('waiting', 'early', 'coming');
+  await peer.logged(/ renewal_failed .*CN=coming.* not valid yet/, 60_000);
+  assert.equal(await statusWith(peer, 'caller'), 200);
+  writeFileSync(join(dir, `${bundle('cut', 'good')}.pem`), chain('good', 'ours').slice(0, -100));
+  assert.match((await check(configOf('cut'))).stderr, /cut.pem has a certificate after the first that is damaged/);
+  assert.match((await check(configOf('expired'))).stderr, /expired on .*; renew it$/m);
+});
+
 story('a file of authorities gets a warning when its last one has ended', async () => {
   assert.match((await check('backend: {ca_file: expired.pem}\n')).stderr, /backend.ca_file: .*CN=expired\) expired on/);
   assert.doesNotMatch((await check(`backend: {ca_file: ${bundle('mixed', 'expired', 'ours')}.pem}\n`)).stderr, /expired on/);
