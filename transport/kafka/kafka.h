@@ -239,6 +239,7 @@ struct kafka_topic_status {
     uint64_t position;       /* sum over the partitions */
     uint64_t dropped[KAFKA_DROPS];
     uint64_t epoch_changes;
+    bool has_id; /* the topic's id is part of its epochs */
     bool filled; /* all partitions have reached the end that they had at the start */
     uint32_t unread[KAFKA_UNREADS]; /* partitions; a missing topic counts as one */
     uint64_t silent_subscriptions, unrecoverable_subscriptions; /* see advice.h */

@@ -253,14 +253,18 @@ static void write_state(const struct kafka_status *s, struct json_obj *o)
     char why[REPORT_WHY_MAX];
     uint64_t lag = 0;
     uint32_t filled = 0;
+    bool uses_ids = false;
     for (uint32_t i = 0; i < s->topic_count; i++) {
         lag += s->topics[i].lag;
         if (s->topics[i].filled) filled++;
+        uses_ids |= s->topics[i].has_id;
     }
     json_obj_str(o, "state", report_state(s));
     why_of(s, why, sizeof why);
     if (why[0] != '\0') write_text(o, "why", why);
     json_obj_u64_always(o, "lag", lag);
+    /* A peer knows whether a topic has an id before it reads that topic. */
+    if (s->partitions_read > 0) json_obj_bool_always(o, "topic_ids", uses_ids);
     NUMBERS(o, "topics", {"all", s->topic_count}, {"filled", filled});
     NUMBERS(o, "reading", {"partitions", s->partitions_read}, {"failing", s->topics_failing});
     NUMBERS(o, "brokers", {"all", s->brokers}, {"up", s->brokers_up});

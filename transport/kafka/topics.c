@@ -400,6 +400,7 @@ static void status_of(const struct topic *t, struct kafka_topic_status *s)
     *s = (struct kafka_topic_status){
         .partitions = t->partition_count,
         .generation = t->generation,
+        .has_id = t->has_id,
         .records = t->records,
         .bytes = t->bytes,
         .lag = t->lag,

@@ -75,8 +75,8 @@ struct topic {
 
     struct advice advice;
 
+    atomic_bool has_id; /* Kafka says when the topic is another one; watch.c sets it */
     /* Only for the thread of watch.c. */
-    bool has_id;      /* Kafka says when the topic is another one */
     uint64_t planned; /* number of the last plan */
     /* The reader's own. */
     uint64_t mixed_next, batch_records, batch_bytes;

@@ -26,6 +26,25 @@ static void judge_namespaces(const struct facts *f, struct findings *all)
     dun_buf_deinit(&list);
 }
 
+static void judge_topic_ids(const struct facts *f, struct findings *all)
+{
+    const struct peer_facts *with = NULL, *without = NULL;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        struct dun_slice uses = field(p->kafka, "topic_ids");
+        if (dun_slice_is(uses, "true")) with = p;
+        if (dun_slice_is(uses, "false")) without = p;
+    }
+    if (with == NULL || without == NULL) return;
+    struct finding *found = facts_note(
+        all, FINDING_KAFKA_FAILING, NULL,
+        "%.*s uses Kafka's topic ids and %.*s does not, so clients that change peers get gaps",
+        TEXT(with->name), TEXT(without->name));
+    if (found != NULL)
+        dun_buf_str(
+            &found->remedy,
+            "give all peers the same kafka.topic_ids; only false works with every librdkafka");
+}
+
 static void judge_storage(const struct facts *f, struct findings *all)
 {
     struct dun_slice usual = {0};
@@ -163,6 +182,7 @@ void judge_settings(const struct facts *f, struct verdict *v)
 {
     judge_namespaces(f, &v->findings);
     judge_secrets(f, &v->findings);
+    judge_topic_ids(f, &v->findings);
     judge_storage(f, &v->findings);
     judge_zones(f, &v->findings);
     judge_lists(f, &v->findings);

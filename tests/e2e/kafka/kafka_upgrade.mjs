@@ -57,4 +57,6 @@ story('peers of both releases agree on epochs, also after the topic is created a
   peers[0].extra = [...peers[0].extra, '--set', 'kafka.topic_ids=true'];
   await upgrade(peers[0]);
   assert.notEqual(await epochAt(peers[0]), await epochAt(peers[1]));
+  await until('the difference is a finding', SOON, async () =>
+    (await peers[1].status()).health.findings.some(({ reason }) => reason.includes("n1 uses Kafka's topic ids")));
 });

@@ -73,7 +73,7 @@ static void a_report_is_json_of_bounded_size_whatever_a_broker_says(void **state
         memset(status->topics[i].name, 'n', sizeof status->topics[i].name);
         status->topics[i].name[sizeof status->topics[i].name - 1] = '\0';
         status->topics[i].why[sizeof status->topics[i].why - 1] = '\0';
-        status->topics[i].filled = false; /* a bool has no other bits */
+        status->topics[i].filled = status->topics[i].has_id = false; /* a bool has no other bits */
     }
     for (size_t i = 0; i < DUN_COUNT(said); i++) {
         for (size_t n = 0; n + 1 < sizeof status->why; n++) /* cuts é in two */
