@@ -318,7 +318,8 @@ const char *client_connect_hint(uint32_t code, bool has_token)
     if (code == CMD_CLOSE_BAD_REQUEST && !has_token)
         return "; the server needs a --token, which dunlin token makes";
     if (code == CMD_CLOSE_INVALID_TOKEN)
-        return "; check that --token is a connection token, signed with the server's secret";
+        return "; check that --token is a connection token, signed with the server's secret, and "
+               "has any audience and issuer that the server requires";
     return "";
 }
 

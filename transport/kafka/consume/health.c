@@ -105,6 +105,8 @@ static void log_finding(struct watch *w, struct watched *d, const struct finding
     if (missing && !d->missing_logged)
         dun_log(w->log, DUN_LOG_WARN, "kafka_topic_missing topic=%s why=\"%s\"", d->topic->name,
                 f->why);
+    if (!d->missing && d->missing_logged)
+        dun_log(w->log, DUN_LOG_INFO, "kafka_topic_found topic=%s", d->topic->name);
     d->missing_logged = missing;
     if (f->total == 0 && d->unread_logged) {
         dun_log(w->log, DUN_LOG_INFO, "kafka_partitions_read topic=%s", d->topic->name);
