@@ -36,7 +36,7 @@ static void judge_topic_ids(const struct facts *f, struct findings *all)
     }
     if (with == NULL || without == NULL) return;
     struct finding *found = facts_note(
-        all, FINDING_KAFKA_FAILING, NULL,
+        all, FINDING_KAFKA_FAILING, with,
         "%.*s uses Kafka's topic ids and %.*s does not, so clients that change peers get gaps",
         TEXT(with->name), TEXT(without->name));
     if (found != NULL)
