@@ -21,7 +21,10 @@ lock() {
 debian_mirror() {
     local mirror
     # shellcheck disable=SC2016 # apt expands it
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' "Label: ${1:-Debian}" | sed -n 1p)
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' "Label: ${1:-Debian}" | sed '/^cdrom:/d' | sed -n 1p)
+    mirror=${mirror%/}
+    # Debian's cloud images name a file that lists the mirrors.
+    [[ $mirror != mirror+file:* ]] || mirror=$(awk '/^http/ { print $1; exit }' "${mirror#mirror+file:}")
     [[ -n $mirror ]] || fail "apt knows no mirror of ${1:-Debian}: add one to apt's sources, and run apt-get update"
     printf '%s\n' "${mirror%/}"
 }
@@ -81,6 +84,9 @@ root_build_bundles() (
         security=$(debian_mirror Debian-Security)
         rm -rf --one-file-system "$root"
         cp -a "$minimal" "$root"
+        # The mirror may need TLS before the root has any authority.
+        install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/apt/host-authorities.crt"
+        echo 'Acquire::https::CaInfo "/etc/apt/host-authorities.crt";' >"$root/etc/apt/apt.conf.d/authorities"
         echo "deb $security trixie-security main" >>"$root/etc/apt/sources.list"
     fi
     rm -f "$root/complete"
