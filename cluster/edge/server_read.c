@@ -11,6 +11,8 @@
 
 enum {
     SOURCE_BYTES_MAX = 128 << 20,
+    /* All pages that an edge may have asked for fit into half of that, if they are this small. */
+    SMALL_PAGE_BYTES = SOURCE_BYTES_MAX / EDGE_READS_MAX,
     ITEMS_MAX = 4096 /* of one page from the log; the edge asks for the rest */,
     ITEM_BYTES = 32 /* of an item, beside its payload */
 };
@@ -244,6 +246,10 @@ static bool ask_source(struct edge_server *s, struct edge_read *r, const struct 
     }
     uint64_t id = (uint64_t)EDGE_FETCH_OWNER << 56 | dun_prng_next(s->host->prng) >> 8;
     struct edge_session *session = r->reply.job.session;
+    /* Most walks find far less than they may, so a crowd gets small pages instead of a refusal. */
+    if (l->source == &s->trees.log && range.bytes_max > SMALL_PAGE_BYTES &&
+        session->source_bytes + range.bytes_max > SOURCE_BYTES_MAX / 2)
+        r->range.bytes_max = range.bytes_max = SMALL_PAGE_BYTES;
     session->source_bytes += range.bytes_max;
     dun_err e = session->source_bytes > SOURCE_BYTES_MAX
                     ? DUN_E_OVERLOADED

@@ -54,6 +54,17 @@ story('a slow client gets all values, and then what changed while it read them',
   disconnectAll();
 });
 
+story('a crowd that resumes at one edge at once is not refused for the pages that it might need', async () => {
+  const position = await call(n1, 'publish', { channel: '@iot:gates/first', data: 0 });
+  await publishAll(n1, range(3000).map((i) => [`@iot:gates/${i}/state`, 'missed']));
+  const crowds = range(3).map((k) => new PatternCrowd(range(1000).map((i) => `@iot:gates/${1000 * k + i}/+`), position));
+  await Promise.all(crowds.map((crowd) => crowd.subscribe([e1], 1)));
+  for (const crowd of crowds) {
+    assert.ok(crowd.subs.every(({ reply, got }) => reply.recovered && got.length === 1));
+    crowd.close();
+  }
+});
+
 story('narrow patterns resume after a kill with no gap, beside a busy channel that loses messages', async () => {
   const crowd = new PatternCrowd(range(COUNT).map((i) => `@iot:devices/${i}/+`));
   const busy = new PatternCrowd(['@iot:busy/+']);
