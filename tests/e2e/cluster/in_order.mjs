@@ -33,13 +33,17 @@ async function logOf(peer, channel) {
   const { epoch, offset: top } = await call(peer, 'history', { channel });
   while (all.length < top) {
     const since = { epoch, offset: all.length };
-    all.push(...(await call(peer, 'history', { channel, limit: 300, since })).publications);
+    const { publications } = await call(peer, 'history', { channel, limit: 300, since });
+    assert.equal(publications[0].offset, since.offset + 1, `the history of ${channel} is whole`);
+    all.push(...publications);
   }
   return all.map((publication) => publication.data);
 }
 
 story('publishes of one connection keep their order across view changes and refusals', async () => {
-  const { peers } = await startCluster({ config: `${CONFIG}replication: {max_inflight: 8}\n` });
+  // The check reads every message back, and a soak publishes tens of thousands to each channel.
+  const config = CONFIG.replace(/history_size: \d+/, 'history_size: 500000');
+  const { peers } = await startCluster({ config: `${config}replication: {max_inflight: 8}\n` });
   const [victim, ...others] = peers;
   const raws = await Promise.all(others.map((peer) => connected(peer)));
   const pours = raws.map(pour);
