@@ -87,6 +87,12 @@ void sim_disk_start(struct sim *s, struct sim_peer *p)
 {
     while (p->journal != NULL && journal_starting(p->journal) && !s->failed)
         if (!perform_next_batch(s, p)) sim_fail(s, "the journal of %s does not start", p->name);
+    /* The start has synced what it read, which may include a batch that a crash had interrupted. */
+    for (uint32_t g = 0; g < s->o.groups && p->journal != NULL && p->keeps_id; g++) {
+        struct node_group loaded;
+        node_group(p->node, g, &loaded);
+        p->view_on_disk[g] = (struct vsr_view){loaded.log_era, loaded.log_view};
+    }
 }
 
 void sim_disk_write(struct sim *s, struct sim_peer *p, const struct journal_batch *batch)
