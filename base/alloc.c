@@ -1,5 +1,6 @@
 /* base/alloc.c: see the header for why failure aborts. */
 #include "base/alloc.h"
+#include "base/arena.h"
 #include "base/log.h"
 
 #include <stdlib.h>
@@ -19,18 +20,28 @@ static void *checked(void *p, size_t size)
 
 void *dun_malloc(size_t size)
 {
-    return checked(malloc(size), size);
+    void *p = dun_arena_serves(size) ? dun_arena_alloc(DUN_ARENA_MESSAGES, size) : NULL;
+    return p != NULL ? p : checked(malloc(size), size);
 }
 
 void *dun_calloc(size_t count, size_t size)
 {
-    void *p = calloc(count, size); /* calloc checks the product */
+    size_t bytes;
+    bool in_arena = !__builtin_mul_overflow(count, size, &bytes) && dun_arena_serves(bytes);
+    void *p = in_arena ? dun_arena_alloc(DUN_ARENA_TABLES, bytes) : NULL;
+    if (p != NULL) return memset(p, 0, bytes);
+    p = calloc(count, size); /* calloc checks the product */
     return checked(p, count != 0 ? size : 0);
 }
 
 void *dun_realloc(void *p, size_t size)
 {
-    return checked(realloc(p, size), size);
+    if (p == NULL) return dun_malloc(size);
+    if (!dun_arena_owns(p)) return checked(realloc(p, size), size);
+    size_t usable = dun_arena_usable(p);
+    void *moved = memcpy(dun_malloc(size), p, size < usable ? size : usable);
+    dun_arena_free(p);
+    return moved;
 }
 
 char *dun_strdup(const char *s)
@@ -41,5 +52,8 @@ char *dun_strdup(const char *s)
 
 void dun_free(void *p)
 {
-    free(p);
+    if (dun_arena_owns(p))
+        dun_arena_free(p);
+    else
+        free(p);
 }

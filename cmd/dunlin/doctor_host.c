@@ -114,7 +114,7 @@ static void check_memory(struct doctor *d, pid_t peer)
     uint64_t total, store = mib_of(doctor_value(d, "store.max_memory"));
     struct dun_cgroup_limits group = dun_cgroup_limits("", peer);
     uint64_t fixed = BASE_MIB + WORKER_MIB * worker_count(d, peer, group.cpus),
-             need = fixed + store * 3 / 2;
+             need = fixed + store * 5 / 4;
     char remedy[160];
     if (store == 0 || !read_field("/proc/meminfo", "MemTotal:", &total)) return;
     total /= 1024;
@@ -128,7 +128,7 @@ static void check_memory(struct doctor *d, pid_t peer)
     uint64_t room = total * 9 / 10; /* the system needs some, too */
     if (room > fixed + 16)
         (void)snprintf(remedy, sizeof remedy, "set store.max_memory to %" PRIu64 "MiB or less",
-                       (room - fixed) * 2 / 3);
+                       (room - fixed) * 4 / 5);
     else
         (void)snprintf(remedy, sizeof remedy, "give the peer more memory, or set workers to 1");
     doctor_say(d, store >= total ? DOCTOR_FAIL : DOCTOR_WARN, "memory", remedy,

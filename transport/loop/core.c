@@ -13,6 +13,7 @@
  *     between it handles timers and gossip, which has an inbox of its own. */
 #include "transport/loop/core.h"
 
+#include "base/arena.h"
 #include "base/clock.h"
 #include "base/thread.h"
 #include "transport/loop/core_bus.h"
@@ -216,7 +217,9 @@ static dun_err create_node(struct core *c, bool discard, char *why, size_t why_s
 {
     struct disk *disk = c->l->disk;
     randombytes_buf(&c->nc.id, sizeof c->nc.id);
+    dun_arena_enter();
     dun_err e = disk == NULL ? DUN_OK : disk_load(disk, &c->nc, discard, why, why_size);
+    dun_arena_leave();
     if (e == DUN_OK) e = node_create(&c->node, &c->nc, why, why_size);
     if (e != DUN_OK || disk == NULL) return e;
     e = disk_start(disk, c->node, why, why_size);

@@ -2,6 +2,7 @@
  * Why apart from loop.c: that calls the core and the workers, and these call the functions here. */
 #include "transport/loop/loop_impl.h"
 
+#include "base/arena.h"
 #include "base/clock.h"
 
 #include <stdio.h>
@@ -20,7 +21,10 @@ dun_err loop_step(struct node *node, struct node_event *ev)
 {
     ev->now_ms = dun_clock_mono_ms();
     ev->wall_ms = dun_clock_wall_ms();
-    return node_step(node, ev);
+    dun_arena_enter();
+    dun_err e = node_step(node, ev);
+    dun_arena_leave();
+    return e;
 }
 
 void loop_run(void *uv)

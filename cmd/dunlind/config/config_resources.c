@@ -47,10 +47,9 @@ bool resources_memory_short(const struct config *c, struct dun_cgroup_limits ava
     uint64_t workers = resources_workers(c, available);
     bool by_cache = c->edge_cache_memory > c->max_memory;
     uint64_t messages = by_cache ? c->edge_cache_memory : c->max_memory;
-    uint64_t stores = messages + (kafka ? c->kafka.history_memory : 0);
     /* The allocator needs room around stored messages. */
-    uint64_t need = ((PROCESS_MIB + WORKER_MIB * workers) << 20) + stores * 3 / 2 +
-                    (kafka ? c->kafka.max_memory : 0);
+    uint64_t need = ((PROCESS_MIB + WORKER_MIB * workers) << 20) + messages * 5 / 4 +
+                    (kafka ? c->kafka.history_memory * 3 / 2 + c->kafka.max_memory : 0);
     if (need <= available.memory_bytes) return false;
     dun_buf_printf(out,
                    "why=\"under full load this peer takes up to %" PRIu64

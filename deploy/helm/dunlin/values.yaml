@@ -62,6 +62,7 @@ voters:
     storageClass: ""
   # DoNotSchedule insists on an even spread over zones and nodes. It needs nodes with a zone.
   spread: ScheduleAnyway
+  # A full peer takes 1.25 times store.max_memory, 32 MiB, and 64 MiB for each worker, plus its connections.
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 2Gi}

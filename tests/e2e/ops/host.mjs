@@ -114,7 +114,7 @@ story('the limits of the cgroup set the workers and give a warning', async () =>
   const big = start();
   await logged(big, / ready /);
   assert.match(big.stderr, / workers=1$/m);
-  assert.match(big.stderr, /warning memory_limit .* 864 MiB.* 256 MiB.*lower store\.max_memory \(512MiB\)"/);
+  assert.match(big.stderr, /warning memory_limit .* 736 MiB.* 256 MiB.*lower store\.max_memory \(512MiB\)"/);
   big.child.kill('SIGKILL');
   const small = start('--set', 'store.max_memory=64MiB', '--set', 'workers=2');
   await logged(small, / ready /);
