@@ -104,6 +104,7 @@ void groups_disk_flush(struct groups *groups, const struct journal_batch *batche
 {
     DUN_ASSERT(groups->shared.journal != NULL);
     struct vsr_shared *shared = &groups->shared;
+    shared->sends_clock_floor = format_is_allowed(FORMAT_CLOCK_FLOOR, groups_own_level(groups));
     /* The first client must not see what expired while the peer was down. */
     for (uint32_t g = 0; !groups->local->was_ready && g < groups->count; g++)
         store_trim(shared->store, g, vsr_clock(groups->at[g]));

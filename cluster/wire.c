@@ -12,7 +12,7 @@ enum {
 _Static_assert(DUN_PACKET_SOFT_MAX + CHUNK_MAX + 1024 <= DUN_PACKET_MAX, "a chunk fits a packet");
 
 /* A frame is an array of this many elements, counting its type and group. Unused types have 0.
- * A PREPARE and a COMMIT may have one more. */
+ * Some may have one more; see optional_field(). */
 static const uint8_t field_counts[] = {
     [WIRE_HELLO] = 1,
     [WIRE_STATE] = 2 + SUMMARY_FIELDS,
@@ -218,9 +218,13 @@ void wire_write_hello(struct dun_buf *b)
 void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_frame *f)
 {
     uint64_t last = type == WIRE_PREPARE ? f->unsynced : type == WIRE_COMMIT ? f->synced : 0;
+    if (type == WIRE_STATE) last = f->clock_floor_ms;
     begin_in_group(b, type, f->group, last != 0);
     switch (type) {
-    case WIRE_STATE: write_summary(b, f); return;
+    case WIRE_STATE:
+        write_summary(b, f);
+        if (last != 0) mp_write_uint(b, last);
+        return;
     case WIRE_PREPARE:
         write_view(b, f->view);
         mp_write_uint(b, f->commit);
@@ -290,11 +294,13 @@ void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire
                        const struct roster *roster)
 {
     DUN_ASSERT(type == WIRE_ROSTER || type == WIRE_PROPOSAL);
-    begin_in_group(b, type, f->group, false);
+    bool has_floor = type == WIRE_ROSTER && f->clock_floor_ms != 0;
+    begin_in_group(b, type, f->group, has_floor);
     write_summary(b, f);
     mp_write_uint(b, f->lineage.era);
     mp_write_uint(b, f->lineage.op);
     write_seats(b, roster);
+    if (has_floor) mp_write_uint(b, f->clock_floor_ms);
 }
 
 void wire_write_wish(struct dun_buf *b, enum wire_wish wish, uint64_t from,
@@ -394,17 +400,25 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
     }
 }
 
+static uint64_t *optional_field(uint64_t type, struct wire_frame *f)
+{
+    if (type == WIRE_PREPARE) return &f->unsynced;
+    if (type == WIRE_COMMIT) return &f->synced;
+    return type == WIRE_STATE || type == WIRE_ROSTER ? &f->clock_floor_ms : NULL;
+}
+
 dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
 {
     if (mp_at_end(r)) return DUN_E_MORE;
     uint32_t fields = mp_read_array(r, 32);
     uint64_t type = mp_read_uint(r);
     if (!mp_ok(r) || type >= DUN_COUNT(field_counts) || fields == 0) return DUN_E_MALFORMED;
-    bool one_more = (type == WIRE_PREPARE || type == WIRE_COMMIT) && fields > field_counts[type];
+    uint64_t *optional = optional_field(type, out);
+    bool one_more = optional != NULL && fields > field_counts[type];
     if (fields != field_counts[type] + (uint32_t)one_more) return DUN_E_MALFORMED;
     memset(out, 0, offsetof(struct wire_frame, entries));
     out->type = (enum wire_type)type;
     read_body(r, out);
-    if (one_more) *(type == WIRE_PREPARE ? &out->unsynced : &out->synced) = mp_read_uint(r);
+    if (one_more) *optional = mp_read_uint(r);
     return mp_ok(r) ? DUN_OK : DUN_E_MALFORMED;
 }

@@ -127,9 +127,11 @@ struct wire_frame {
     bool found_loss;                 /* the sender's is no part of its cluster's */
     bool loss_told;                  /* the epoch has changed for the recipient's found_loss */
     uint64_t first_op;               /* of entries; wanted, in GET_STATE */
-    /* These two are written only if they are not 0. */
-    uint64_t unsynced; /* the primary has not synced so many operations, up to the last entry */
-    uint64_t synced;   /* it has synced its log up to here */
+    /* These three are written only if they are not 0. */
+    uint64_t
+        clock_floor_ms; /* in a STATE or ROSTER with clock_unsure: the clock without the guess */
+    uint64_t unsynced;  /* the primary has not synced so many operations, up to the last entry */
+    uint64_t synced;    /* it has synced its log up to here */
     uint64_t stream, chunk; /* their numbers */
     uint64_t request;       /* refused; in a FORWARD the one before it that still waits, 0: none */
     uint64_t origin;        /* the id of a refused request's origin */

@@ -4,9 +4,11 @@
 #include "store/journal_internal.h"
 
 #include "base/assert.h"
+#include "store/group.h"
 #include "store/journal_rules.h"
 
 enum {
+    EXPIRY_MS = 1000, /* expired messages alone cause a batch after so long */
     OPS_RECORD_BYTES = 256 << 10,
     GROUP_BYTES = 48,          /* of a group's records, usually */
     ZEROED_BATCHES_MIN = 16,   /* zeros are worth their cost if so many batches fit into them */
@@ -45,10 +47,22 @@ static void write_numbers(struct journal *j, struct dun_buf *b, enum journal_rec
 static void write_commit(struct journal *j, uint32_t group, struct dun_buf *b, uint64_t wall_ms)
 {
     struct journal_group *g = &j->groups[group];
-    uint64_t then_ms = wall_ms > g->down_ms ? wall_ms - g->down_ms : 0;
-    if (g->base_due || g->logged_commit != g->commit)
-        write_numbers(j, b, JOURNAL_COMMIT, (uint64_t[]){group, g->commit, g->clock_ms, then_ms});
+    uint64_t messages = j->config.store->groups[group].messages;
+    if (g->base_due || g->logged_commit != g->commit) {
+        g->logged_wall_ms = wall_ms > g->down_ms ? wall_ms - g->down_ms : 0;
+    } else if ((j->stopping || messages != g->logged_messages) && g->logged_clock_ms != 0 &&
+               g->clock_ms > g->logged_clock_ms) {
+        /* Only the clock is new, and it keeps expired messages from returning. If the wall clock has
+         * been set back, its reading would later count as downtime, so both advance alike. */
+        g->logged_wall_ms += g->clock_ms - g->logged_clock_ms;
+    } else {
+        return;
+    }
+    write_numbers(j, b, JOURNAL_COMMIT,
+                  (uint64_t[]){group, g->commit, g->clock_ms, g->logged_wall_ms});
     g->logged_commit = g->commit;
+    g->logged_clock_ms = g->clock_ms;
+    g->logged_messages = messages;
 }
 
 static void write_group(struct journal *j, uint32_t group, struct dun_buf *b, uint64_t wall_ms)
@@ -245,6 +259,7 @@ static bool log_is_due(const struct journal *j, uint64_t now_ms)
     uint64_t since_ms = now_ms - j->logged_ms;
     /* A new log replaces a damaged one only when it has all groups. */
     if (j->starting || j->stopping) return j->stale_count == 0;
+    if (since_ms >= EXPIRY_MS && j->logged_expired != j->config.store->expired) return true;
     if (!j->config.always) {
         bool much = j->backlog_bytes >= 4 * j->config.step_bytes;
         return much || ((j->log_due || j->commit_due) && since_ms >= JOURNAL_BACKGROUND_MS);
@@ -312,6 +327,7 @@ static void fill_log_lane(struct journal *j, uint64_t now_ms, uint64_t wall_ms)
     }
     j->log_due = j->commit_due = false;
     j->logged_ms = now_ms;
+    j->logged_expired = j->config.store->expired;
     j->stopped = j->stopping;
 }
 

@@ -31,7 +31,9 @@ struct journal_group {
     struct journal_snapshot snapshot;
     uint64_t base_segment; /* with the group's last BASE record */
     uint64_t logged_head, logged_commit;
-    uint64_t backlog_bytes; /* of the operations after logged_head */
+    uint64_t logged_clock_ms, logged_wall_ms; /* as in the last COMMIT record */
+    uint64_t logged_messages;                 /* how many the store held then */
+    uint64_t backlog_bytes;                   /* of the operations after logged_head */
     bool base_due, cut_due, state_due;
 
     bool stale; /* the log cannot follow the group, which needs a snapshot */
@@ -119,6 +121,7 @@ struct journal {
     struct journal_lane_state lanes[JOURNAL_LANES];
     bool log_in_flight; /* the batch in the log's lane has more than snapshots */
     uint64_t taken_ms, logged_ms, batch_ms;
+    uint64_t logged_expired; /* store.expired at the last write of the log */
     uint64_t written_bytes, batches, snapshots;
 };
 

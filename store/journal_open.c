@@ -104,6 +104,7 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
         struct journal_group *g = &j->groups[i];
         g->logged_head = g->durable_head = g->head_in_flight = g->tail.head;
         g->logged_commit = g->commit;
+        g->logged_messages = j->config.store->groups[i].messages;
         j->tail_bytes += g->tail.bytes;
         if (j->seed) journal_truncate(j, i, g->commit);
         report->snapshots += g->snapshot.number != 0;

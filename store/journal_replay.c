@@ -16,7 +16,8 @@ static void set_clock(const struct journal *j, struct journal_group *g, uint64_t
     uint64_t now_ms = j->config.wall_ms;
     /* The wall clock was far behind then, as on a host that had not set it yet. */
     if (clock_ms > wall_ms + DAY_MS) wall_ms = clock_ms;
-    g->clock_ms = clock_ms;
+    g->clock_ms = g->logged_clock_ms = clock_ms;
+    g->logged_wall_ms = wall_ms;
     g->down_ms = clock_ms != 0 && now_ms > wall_ms ? now_ms - wall_ms : 0;
 }
 

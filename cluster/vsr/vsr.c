@@ -186,6 +186,7 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->lineage = v->lineage;
     f->clock_ms = vsr_clock_guess(v);
     f->clock_unsure = v->clock_unsure || !vsr_has_memory(v);
+    f->clock_floor_ms = v->clock_unsure && v->shared->sends_clock_floor ? vsr_clock(v) : 0;
     f->commit_mark = vsr_loss_mark(v, f->commit);
     f->head_mark = vsr_loss_mark(v, f->head);
     f->found_loss = v->loss != VSR_LOSS_NONE;
@@ -410,6 +411,7 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
     p->works = f->works;
     p->seed = f->seed;
     p->clock_ms = f->clock_ms;
+    p->clock_floor_ms = f->clock_floor_ms;
     p->clock_unsure = f->clock_unsure;
     p->found_loss = f->found_loss;
     p->head_mark = f->head_mark;

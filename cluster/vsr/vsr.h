@@ -92,6 +92,7 @@ struct vsr_shared {
     /* The logs of all groups have one budget; a voter that needs more gets a snapshot. A log is
      * trimmed for it only down to its share, log_bytes_max. */
     uint64_t log_budget, log_bytes_max;
+    bool sends_clock_floor; /* the format level allows it */
     struct store *store;
     struct journal *journal; /* NULL: there is no data directory */
     uint64_t sync_ms;        /* the longest that a batch of it took lately */

@@ -9,7 +9,8 @@
  * (2) It is never before the time of an entry in the log.
  * (3) After a start from files it goes on where it stopped, and the time between is only a guess of
  *     this peer's wall clock. The primary adds what a majority's guesses agree on, unless some peer's
- *     clock has run on (K5). Until then nothing ages by it.
+ *     clock has run on (K5). Until then nothing ages by it. What any of those peers had counted
+ *     before it stopped is no guess, so a message that had expired there stays expired.
  * (4) The first primary starts it at its wall clock, but may be deposed before the others hear of
  *     that. So it is provisional until the log has an entry after the founding one. */
 #include "cluster/vsr/vsr_internal.h"
@@ -122,10 +123,24 @@ static uint64_t agreed_ms(const struct vsr *v)
     return ms < informed_ms ? ms : informed_ms;
 }
 
+/* The latest time that the clock of some peer has reached without a guess. */
+static uint64_t floor_ms(const struct vsr *v)
+{
+    uint64_t ms = vsr_clock(v);
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
+        const struct vsr_peer *p = &v->peers[i];
+        if (p->valid && p->log_view.era == v->log_view.era &&
+            !rules_clock_is_provisional(p->head) && p->clock_floor_ms > ms)
+            ms = p->clock_floor_ms;
+    }
+    return ms;
+}
+
 void vsr_clock_settle(struct vsr *v)
 {
     uint64_t ms = v->clock_unsure ? agreed_ms(v) : 0;
     if (ms == 0) return;
+    if (floor_ms(v) > ms) ms = floor_ms(v);
     if (ms > vsr_clock(v)) set(v, ms);
     be_sure(v);
     v->state_due = true;

@@ -49,7 +49,8 @@ struct vsr_peer {
     bool differs;  /* its log is no part of ours, so it gets none of ours */
     bool excluded; /* and ours is the one that counts, so it has no vote */
     uint32_t head_mark;
-    bool named; /* among the members of its log_view, by its last ROSTER */
+    uint64_t clock_floor_ms; /* as in wire_frame */
+    bool named;              /* among the members of its log_view, by its last ROSTER */
     enum vsr_status status;
     uint64_t ack;   /* primary: it acknowledged everything up to here in this view; 0 = nothing */
     uint64_t floor; /* primary: commit when the view started; flow control before the first ack */

@@ -230,6 +230,7 @@ dun_e2e_test(join 200)
 dun_e2e_test(names 200)
 dun_e2e_test(tickets 200)
 dun_e2e_test(clock_step 120)
+dun_e2e_test(expired 200)
 dun_e2e_test(ktls 300 ALONE WITH ${CMAKE_CURRENT_SOURCE_DIR}/with_ktls)
 
 # With a real Kafka, which scripts/test gets.

@@ -170,6 +170,34 @@ static void expired_messages_in_the_log_evict_no_valid_ones(void **state)
     finish(&p);
 }
 
+static void an_idle_group_keeps_its_clock_and_gains_no_downtime(void **state)
+{
+    (void)state;
+    for (int clean = 0; clean < 2; clean++) {
+        struct peer p = {.config.always = true, .now_ms = 1000};
+        start(&p, JOURNAL_EMPTY);
+        publish(&p, 0, "short:a", "1");
+        settle(&p);
+        /* Ten minutes pass, but the wall clock is set back meanwhile. */
+        uint64_t true_ms = p.now_ms + 10 * (uint64_t)MINUTE_MS;
+        p.now_ms += MINUTE_MS;
+        journal_commit(p.j, 0, 1, true_ms);
+        assert_false(journal_due(p.j, p.now_ms, p.now_ms));
+        if (clean)
+            journal_stop(p.j);
+        else
+            store_trim(p.config.store, 0, true_ms);
+        settle(&p);
+        crash(&p);
+        p.now_ms = true_ms;
+        assert_int_equal(try_open(&p), DUN_OK);
+        assert_false(store_has_messages(p.config.store, 0));
+        assert_int_equal(journal_found(p.j, 0).clock_ms, true_ms);
+        assert_int_equal(journal_found(p.j, 0).down_ms, 0);
+        finish(&p);
+    }
+}
+
 static void a_wall_clock_that_was_not_set_ages_nothing(void **state)
 {
     (void)state;
@@ -730,6 +758,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(complete_files_bring_back_everything_and_the_id),
         cmocka_unit_test(expired_messages_in_the_log_evict_no_valid_ones),
+        cmocka_unit_test(an_idle_group_keeps_its_clock_and_gains_no_downtime),
         cmocka_unit_test(a_wall_clock_that_was_not_set_ages_nothing),
         cmocka_unit_test(nothing_is_reported_before_it_is_synced),
         cmocka_unit_test(a_power_cut_at_any_step_is_no_damage),

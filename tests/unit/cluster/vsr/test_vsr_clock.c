@@ -166,6 +166,23 @@ static void a_provisional_clock_that_is_right_outlasts_old_entries(void **state)
     one_destroy(o);
 }
 
+static void one_voters_stored_clock_counts_but_its_guess_does_not(void **state)
+{
+    (void)state;
+    for (uint64_t head = 1; head <= 3; head += 2) {
+        struct one *o = restarted_with(3);
+        uint64_t time_ms = vsr_clock(&o->v);
+        struct wire_frame *f = vote(o, WIRE_STATE, head, time_ms + 360000);
+        f->clock_unsure = true;
+        f->clock_floor_ms = time_ms + 5000;
+        assert_int_equal(one_recv(o, 1), DUN_OK);
+        assert_true(vsr_is_primary(&o->v) && !o->v.clock_unsure);
+        bool is_provisional = head == 1;
+        assert_int_equal(vsr_clock(&o->v), time_ms + (is_provisional ? 0 : 5000));
+        one_destroy(o);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +193,7 @@ int main(void)
         cmocka_unit_test(a_provisional_clock_does_not_move_an_established_one),
         cmocka_unit_test(a_provisional_clock_does_not_tell_the_downtime),
         cmocka_unit_test(a_provisional_clock_that_is_right_outlasts_old_entries),
+        cmocka_unit_test(one_voters_stored_clock_counts_but_its_guess_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
