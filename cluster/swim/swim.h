@@ -180,6 +180,8 @@ struct swim_seed_count {
     uint32_t hanging_up; /* they accept our connections, and keep closing them without an answer */
 };
 struct swim_seed_count swim_seed_count(const struct swim *s);
+/* Is the seed at which @name last answered among those that are hanging up? */
+bool swim_seed_hangs_up(const struct swim *s, const char *name);
 
 void swim_set_needed(struct swim *s, const char *const *names,
                      uint32_t count); /* as in the config */

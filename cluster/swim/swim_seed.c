@@ -180,6 +180,13 @@ struct swim_seed_count swim_seed_count(const struct swim *s)
     return count;
 }
 
+bool swim_seed_hangs_up(const struct swim *s, const char *name)
+{
+    for (const struct swim_seed *seed = s->seeds; seed < s->seeds + s->seed_count; seed++)
+        if (strcmp(seed->name, name) == 0 && recent_hang_ups(s, seed) >= HANG_UPS_MIN) return true;
+    return false;
+}
+
 /* ---- what the log says ---- */
 
 /* The entry of seeds[@first]: reached, or its addresses in @list. */

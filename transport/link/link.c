@@ -210,6 +210,11 @@ bool link_other_key(struct link *l, const char *name)
     return link_note_other_key(&l->notes, name, dun_clock_mono_ms());
 }
 
+uint64_t link_other_key_ms(struct link *l, const char *name)
+{
+    return link_note_key_ms(&l->notes, name);
+}
+
 const char *link_addr(const struct link *l, enum node_plane plane)
 {
     DUN_ASSERT((int)plane < LINK_PLANES);
@@ -344,6 +349,11 @@ static bool ops_other_key(void *ctx, const char *name)
     return link_other_key(ctx, name);
 }
 
+static uint64_t ops_other_key_ms(void *ctx, const char *name)
+{
+    return link_other_key_ms(ctx, name);
+}
+
 struct link_ops link_ops(struct link *l)
 {
     return (struct link_ops){.ctx = l,
@@ -354,5 +364,6 @@ struct link_ops link_ops(struct link *l)
                              .redial = ops_redial,
                              .set_boot = ops_set_boot,
                              .stats = ops_stats,
-                             .other_key = ops_other_key};
+                             .other_key = ops_other_key,
+                             .other_key_ms = ops_other_key_ms};
 }

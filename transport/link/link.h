@@ -100,5 +100,8 @@ void link_stats(const struct link *l, struct link_stats *out); /* any thread */
  * unknown key, or unsealed though we have a key? Anybody can send one, so this is only for logs.
  * An empty @name stands for any sender. */
 bool link_other_key(struct link *l, const char *name);
+/* Any thread. If @name does not seal with our first key, returns when that was last noted, else 0.
+ * Its packets may still open with one of our later keys. */
+uint64_t link_other_key_ms(struct link *l, const char *name);
 
 #endif

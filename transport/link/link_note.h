@@ -38,7 +38,8 @@ struct link_notes {
     struct {
         char name[DUN_NAME_MAX + 1];
         uint64_t at_ms;
-    } other_key[LINK_NOTE_NAMES_MAX]; /* latest senders with another key */
+        bool opens;                   /* the key is one of our later ones */
+    } other_key[LINK_NOTE_NAMES_MAX]; /* latest senders with another key than our first */
 };
 
 void link_notes_init(struct link_notes *n);
@@ -47,6 +48,9 @@ void link_notes_deinit(struct link_notes *n);
 bool link_note_due(struct link_notes *n, enum link_note kind, uint64_t now_ms, uint64_t *count);
 /* Any thread. Remembers that @name has another key, in place of the oldest such name. */
 void link_note_key(struct link_notes *n, const char *name, uint64_t now_ms);
+/* Any thread. A packet of @name has opened, with our first key or a @later one. */
+void link_note_opened(struct link_notes *n, const char *name, bool later, uint64_t now_ms);
+uint64_t link_note_key_ms(struct link_notes *n, const char *name); /* see link_other_key_ms() */
 bool link_note_other_key(struct link_notes *n, const char *name,
                          uint64_t now_ms); /* noted lately? */
 

@@ -34,6 +34,7 @@ struct link_ops {
     void (*set_boot)(void *ctx, uint64_t boot);
     void (*stats)(void *ctx, struct link_stats *out);
     bool (*other_key)(void *ctx, const char *name);
+    uint64_t (*other_key_ms)(void *ctx, const char *name);
 };
 
 #endif

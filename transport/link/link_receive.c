@@ -21,6 +21,7 @@ struct link_peer {
     /* Its newest boot and one other. Two peers may use one name for a while, or a clock may have
      * gone back; both must be received until SWIM settles which of them keeps the name. */
     struct seal_window window, before;
+    bool used_later_key; /* in its last packet */
     char name[DUN_NAME_MAX + 1];
     struct dun_id cluster;
 };
@@ -158,6 +159,11 @@ enum link_verdict link_receive(struct link_receiver *r, uint8_t *packet, size_t 
         link_receive_note(r, LINK_NOTE_REPLAY, from, h->from);
         return LINK_DROPPED;
     }
+    /* Replication has too many packets to take the lock of the notes for each. */
+    bool later = seal_used_later_key(&r->keys.ring, packet);
+    if (r->plane == NODE_GOSSIP || later != p->used_later_key)
+        link_note_opened(&l->notes, h->from, later, dun_clock_mono_ms());
+    p->used_later_key = later;
     link_count(&l->stats.received_packets, 1);
     link_count(&l->stats.received_bytes, payload->len);
     return LINK_VALID;

@@ -176,6 +176,11 @@ dun_err seal_open(const struct seal_keyring *k, const char *our_name, uint8_t *p
     return DUN_OK;
 }
 
+bool seal_used_later_key(const struct seal_keyring *k, const uint8_t *packet)
+{
+    return k->count > 1 && memcmp(packet + OFF_KEY_ID, k->keys[0].id, SEAL_KEY_ID_BYTES) != 0;
+}
+
 dun_err seal_window_take(struct seal_window *w, uint64_t boot, uint64_t counter)
 {
     if (boot < w->boot) return DUN_E_STALE;

@@ -83,6 +83,9 @@ dun_err seal_peek(struct dun_slice packet, struct seal_header *h) DUN_MUST_USE;
 dun_err seal_open(const struct seal_keyring *k, const char *our_name, uint8_t *packet, size_t len,
                   struct seal_header *h, struct dun_slice *payload) DUN_MUST_USE;
 
+/* Was @packet, which has opened, sealed with another key than the first? */
+bool seal_used_later_key(const struct seal_keyring *k, const uint8_t *packet);
+
 /* What one (sender, plane) has already delivered. Zero-initialise to start.
  * Bit (c mod SEAL_WINDOW_BITS) says whether counter c, top - BITS < c <= top, was seen. */
 struct seal_window {

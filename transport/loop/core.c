@@ -438,7 +438,10 @@ static dun_err try_change(struct core *c, struct hub_change *change, uint64_t *t
     if (!lock_in_time(c)) return DUN_E_UNREADY;
     bool runs = c->node != NULL && c->phase == CORE_RUNNING;
     dun_err e = runs ? core_change_step(c->node, c->l->config.log, change) : DUN_E_UNREADY;
-    if (e == DUN_OK) core_report_refresh(&c->report, c->node);
+    if (e == DUN_OK) {
+        core_report_refresh(&c->report, c->node);
+        core_absence_advise(&c->report.absence, &change->asked, &change->verdict);
+    }
     if (e == DUN_E_MORE) {
         struct node_status n;
         node_status(c->node, &n);

@@ -229,33 +229,10 @@ static void publish_status(struct core_report *r, const struct node *node,
     pthread_mutex_unlock(&l->status_lock);
 }
 
-/* Only the links know of a peer with another cluster key: its packets get no further. */
-static void find_other_keys(const struct core_report *r, struct node_status *n)
+static void read_status(struct core_report *r, const struct node *node, struct node_status *n)
 {
-    const struct link_ops *link = &r->l->link;
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < n->missing_count; i++) {
-        if (!link->other_key(link->ctx, n->missing[i].name)) continue;
-        n->missing[i].cause = "other_key";
-        count++;
-    }
-    /* An edge that has just started does not know the names of its voters. */
-    bool alone = strcmp(n->code, "no_voters") == 0 || strcmp(n->code, "not_a_voter") == 0;
-    if (alone && (count != 0 || (n->missing_count == 0 && link->other_key(link->ctx, "")))) {
-        n->code = "wrong_key";
-        snprintf(n->reason, sizeof n->reason,
-                 "no voter serves this peer, and packets come that are sealed with another cluster "
-                 "key; use the same key file on all peers");
-    }
-    if (n->edge.cached) return; /* an edge's no_majority is about its voter, which it can read */
-    if (count == 0 || strcmp(n->code, "no_majority") != 0) return;
-    /* Would there be a majority if the keys were the same? */
-    if (n->voters_heard + count <= n->voters / 2) return;
-    n->code = "wrong_key";
-    snprintf(n->reason, sizeof n->reason,
-             "no majority: packets of %u voters are sealed with another cluster key; use the same "
-             "key file on all peers",
-             count);
+    node_status(node, n);
+    core_absence_explain(&r->absence, n, node_swim(node));
 }
 
 /* "missing=n2,n3 causes=dead,not_found" */
@@ -365,11 +342,9 @@ static void tell_skew(struct core_report *r, const struct node_status *n)
         r->nc->name, n->skew_peer, (long long)n->skew_ms);
 }
 
-/* Logs what has changed, and repeats now and then what lasts. Fills in the causes that only the
- * links know. */
+/* Logs what has changed, and repeats now and then what lasts. */
 static void log_status(struct core_report *r, struct node_status *n, bool was_ready)
 {
-    find_other_keys(r, n);
     tell_skew(r, n);
     compare_file(r->l, &n->change);
     core_change_log(&r->voters_log, r->nc, n);
@@ -422,7 +397,7 @@ void core_report_look(struct core_report *r, const struct node *node, bool stopp
     struct loop *l = r->l;
     struct node_status n;
     enum node_service was = atomic_load(&l->service);
-    node_status(node, &n);
+    read_status(r, node, &n);
     /* An edge needs only one voter. It is for the voters to find those that are missing. */
     atomic_store(&l->seeds_wanted,
                  !n.ready || (!n.edge.cached && swim_seeds_wanted(node_swim(node))));
@@ -445,14 +420,14 @@ void core_report_look(struct core_report *r, const struct node *node, bool stopp
 void core_report_refresh(struct core_report *r, const struct node *node)
 {
     struct node_status n;
-    node_status(node, &n);
+    read_status(r, node, &n);
     if (n.service == atomic_load(&r->l->service)) publish_status(r, node, &n, false);
 }
 
 void core_report_stopping(struct core_report *r, const struct node *node)
 {
     struct node_status n;
-    node_status(node, &n);
+    read_status(r, node, &n);
     publish_status(r, node, &n, true);
 }
 
@@ -470,6 +445,9 @@ void core_report_restart(struct core_report *r, const struct node *node, bool st
 
 void core_report_init(struct core_report *r, struct loop *l, const struct node_config *nc)
 {
-    *r = (struct core_report){
-        .l = l, .nc = nc, .started_ms = dun_clock_mono_ms(), .unready_code = ""};
+    *r = (struct core_report){.l = l,
+                              .nc = nc,
+                              .started_ms = dun_clock_mono_ms(),
+                              .unready_code = "",
+                              .absence = {.link = &l->link, .traffic = &r->traffic}};
 }

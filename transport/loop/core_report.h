@@ -21,6 +21,7 @@
 #ifndef DUN_TRANSPORT_LOOP_CORE_REPORT_H
 #define DUN_TRANSPORT_LOOP_CORE_REPORT_H
 
+#include "transport/loop/core_absence.h"
 #include "transport/loop/core_change.h"
 #include "transport/loop/core_traffic.h"
 #include "transport/loop/loop.h"
@@ -32,6 +33,7 @@ struct core_report {
     struct loop *l;
     const struct node_config *nc;
     struct core_traffic traffic;
+    struct core_absence absence;
     struct core_change_log voters_log;
     struct node_status past; /* totals of earlier nodes: counters never go back */
     uint64_t started_ms, status_ms;

@@ -47,6 +47,14 @@ void core_traffic_heard(struct core_traffic *t, enum node_plane plane, const cha
     t->at[i].heard_ms[plane] = now_ms;
 }
 
+uint64_t core_traffic_heard_ms(const struct core_traffic *t, enum node_plane plane,
+                               const char *from)
+{
+    uint32_t i = find(t, from);
+    return i < t->count && t->at[i].peer.plane[plane].received_bytes != 0 ? t->at[i].heard_ms[plane]
+                                                                          : 0;
+}
+
 void core_traffic_report(const struct core_traffic *t, uint64_t now_ms, struct hub_status *st)
 {
     st->peer_count = t->count;

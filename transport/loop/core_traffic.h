@@ -22,6 +22,9 @@ void core_traffic_follow(struct core_traffic *t, const struct voter_names *voter
 void core_traffic_sent(struct core_traffic *t, enum node_plane plane, const char *to, size_t bytes);
 void core_traffic_heard(struct core_traffic *t, enum node_plane plane, const char *from,
                         size_t bytes, uint64_t now_ms);
+/* Returns when the last packet came, or 0 if none has. */
+uint64_t core_traffic_heard_ms(const struct core_traffic *t, enum node_plane plane,
+                               const char *from);
 /* Fills in @st->peers, with the causes in @st->node.missing. */
 void core_traffic_report(const struct core_traffic *t, uint64_t now_ms, struct hub_status *st);
 

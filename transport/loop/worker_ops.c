@@ -251,6 +251,8 @@ void worker_ops_watch_edges(struct worker_ops *o, const struct hub *h, const str
     struct verdict own = {0};
     struct dun_buf text = {0};
     ops_status(o, &st);
+    o->edges.other_key_ms = o->l->link.other_key_ms;
+    o->edges.ctx = o->l->link.ctx;
     edge_watch_update(&o->edges, st.members, st.member_count, st.ready, h->now_ms);
     if (!st.node.voter) return;
     if (v == NULL) status_judge(h, &st, &own);

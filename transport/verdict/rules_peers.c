@@ -261,6 +261,7 @@ static void judge_edge_load(const struct peer_facts *p, struct findings *all)
 /* What the ready voters say about the edges. */
 struct edge_summary {
     uint32_t dead;
+    uint64_t other_key; /* so many of the dead still send, with another cluster key */
     struct dun_slice dead_names;
     bool unserved; /* none has been ready for a while */
     bool required, voters_have_clients;
@@ -277,6 +278,8 @@ static struct edge_summary ask_voters(const struct facts *f)
         s.required |= dun_slice_is(p->edge_required, "true");
         s.voters_have_clients |= facts_number(p->clients) > 0;
         s.unserved |= field_u64(p->of_edges, "unserved_s") >= UNSERVED_S;
+        uint64_t other_key = field_u64(p->of_edges, "other_key");
+        if (other_key > s.other_key) s.other_key = other_key;
         if (count <= s.dead || count > DUN_PEERS_MAX) continue;
         s.dead = (uint32_t)count;
         s.dead_names = field_string(p->of_edges, "dead_names");
@@ -303,7 +306,13 @@ static void judge_all_edges(const struct facts *f, struct verdict *v)
     bool outage =
         serving == 0 && (s.required || (!s.voters_have_clients && facts_voters_wanted(f) == 0));
     struct finding *found;
-    if (s.dead > 0) {
+    if (s.dead > 0 && s.other_key > 0) {
+        found = facts_note(
+            all, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
+            "%.*s lost contact%s through another cluster key, and %u of %u edges serve clients",
+            TEXT(s.dead_names), s.other_key < s.dead ? ", some" : "", serving, v->edges);
+        dun_buf_str(&found->remedy, "give all peers the same cluster.key_file");
+    } else if (s.dead > 0) {
         found = facts_note(all, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
                            "%.*s died without leaving, and %u of %u edges serve clients",
                            TEXT(s.dead_names), serving, v->edges);

@@ -15,7 +15,9 @@ static const struct cause {
     {"not_found", "has not been seen",
      "start it, and check that join and cluster.name match on both hosts"},
     {"no_replication", "does not replicate", "open the replication port (7947) both ways"},
-    {"other_key", "has another cluster key", "give both the same cluster.key_file"},
+    {"no_reply", "runs, but does not reply", "read its log, and open both peer ports both ways"},
+    {"other_key", "has another cluster key",
+     "give both the same cluster.key_file; in a rotation, finish each step on all peers"},
     {"other_version", "runs an incompatible version",
      "install the release of the other peers on it; see docs/upgrading.md"},
     {"other_voters", "has another list of voters", "make voters the same on both"},
@@ -139,8 +141,13 @@ static void note_outage(const struct facts *f, struct findings *all)
     uint32_t reached = 0;
     uint32_t stopping = 0;
     uint32_t hung = 0;
+    bool other_key = f->self != NULL && dun_slice_is(f->self->code, "wrong_key");
+    bool some_run = false;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
         reached += p->cause.len == 0;
+        other_key |= dun_slice_is(p->cause, "other_key");
+        some_run |= dun_slice_starts(p->cause, "other_") || dun_slice_is(p->cause, "no_reply") ||
+                    dun_slice_is(p->cause, "no_replication");
         stopping += p->cause.len == 0 && p->is_stopping;
         hung += p->cause.len == 0 && dun_slice_is(p->code, "disk_hung");
     }
@@ -165,6 +172,11 @@ static void note_outage(const struct facts *f, struct findings *all)
         TEXT(f->names), reached, f->voter_count);
     if (reached == f->voter_count)
         dun_buf_str(&found->remedy, "all of them run, so see why they are not ready");
+    else if (other_key)
+        dun_buf_str(&found->remedy, "give all peers the same cluster.key_file");
+    else if (some_run)
+        dun_buf_str(&found->remedy,
+                    "restore contact with the voters that still run, and restart none");
 }
 
 static void note_progress(struct dun_slice change, struct findings *all)

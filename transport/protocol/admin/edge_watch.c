@@ -6,7 +6,8 @@
 
 enum {
     NAMED_MAX = 3,
-    JOINED_MS = 10 * 1000 /* a peer that has just joined hears of deaths from before its time */
+    OTHER_KEY_MS = 20 * 1000, /* an edge that runs tries its voters again within this */
+    JOINED_MS = 10 * 1000     /* a peer that has just joined hears of deaths from before its time */
 };
 
 enum watched_state {
@@ -125,6 +126,18 @@ void edge_watch_update(struct edge_watch *w, const struct hub_member *members, u
     settle_deaths(w, merge_members(w, members, count));
 }
 
+/* Counts the edges that the gossip takes for dead, but that have sent with another key since. */
+static uint32_t count_other_keys(const struct edge_watch *w)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; w->other_key_ms != NULL && i < w->count; i++) {
+        const struct watched *p = &w->peers[i];
+        uint64_t at_ms = p->state == WATCHED_DEAD ? w->other_key_ms(w->ctx, p->name) : 0;
+        count += at_ms > p->since_ms && w->now_ms < at_ms + OTHER_KEY_MS;
+    }
+    return count;
+}
+
 void edge_watch_write(const struct edge_watch *w, struct json_obj *out)
 {
     struct dun_buf names = {0};
@@ -135,6 +148,7 @@ void edge_watch_write(const struct edge_watch *w, struct json_obj *out)
     if (w->dead > named) dun_buf_printf(&names, " and %u more", w->dead - named);
     json_obj_u64(out, "dead", w->dead);
     json_obj_text(out, "dead_names", dun_buf_view(&names));
+    json_obj_u64(out, "other_key", count_other_keys(w));
     json_obj_u64(out, "unserved_s", (w->now_ms - w->served_ms) / 1000);
     dun_buf_deinit(&names);
 }

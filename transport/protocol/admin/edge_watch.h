@@ -21,12 +21,15 @@ struct edge_watch {
     uint32_t live, ready, dead; /* edges */
     uint64_t started_ms, now_ms;
     uint64_t served_ms; /* when an edge was last ready, or none could be */
+    /* Optional. Returns when @name was last seen to use another cluster key, or 0. */
+    uint64_t (*other_key_ms)(void *ctx, const char *name);
+    void *ctx;
 };
 
 /* Call it once a second. @members are sorted by name. @is_ready: this peer is. */
 void edge_watch_update(struct edge_watch *w, const struct hub_member *members, uint32_t count,
                        bool is_ready, uint64_t now_ms);
-/* Writes the members "dead", "dead_names" and "unserved_s", unless they are 0. */
+/* Writes the members "dead", "dead_names", "other_key" and "unserved_s", unless they are 0. */
 void edge_watch_write(const struct edge_watch *w, struct json_obj *out);
 void edge_watch_deinit(struct edge_watch *w);
 

@@ -46,6 +46,13 @@ static inline bool no_link_other_key(void *ctx, const char *name)
     return false;
 }
 
+static inline uint64_t no_link_other_key_ms(void *ctx, const char *name)
+{
+    (void)ctx;
+    (void)name;
+    return 0;
+}
+
 static const struct link_ops no_link = {.attach = no_link_attach,
                                         .detach = no_link_detach,
                                         .send = no_link_send,
@@ -53,6 +60,7 @@ static const struct link_ops no_link = {.attach = no_link_attach,
                                         .redial = no_link_forget,
                                         .set_boot = no_link_set_boot,
                                         .stats = no_link_stats,
-                                        .other_key = no_link_other_key};
+                                        .other_key = no_link_other_key,
+                                        .other_key_ms = no_link_other_key_ms};
 
 #endif
