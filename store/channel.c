@@ -8,21 +8,24 @@
 
 enum {
     RING_CAP_MIN = 4,
-    CHANNEL_HEAP_OVERHEAD = 16 + 8, /* malloc's, and the bucket in the table */
-    RING_HEAP_OVERHEAD = 16,
+    BUCKET_BYTES = 8 /* in the table */
 };
 
 _Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "name_len is a byte");
 _Static_assert(sizeof(struct store_channel) <= 88, "idle channels are many");
 
+static size_t size_of(size_t name_len)
+{
+    size_t size = offsetof(struct store_channel, name) + name_len + 1;
+    return size > sizeof(struct store_channel) ? size : sizeof(struct store_channel);
+}
+
 struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bool indexed)
 {
     DUN_ASSERT(name.len != 0);
     DUN_ASSERT(name.len <= DUN_CHANNEL_MAX);
-    size_t size = offsetof(struct store_channel, name) + name.len + 1;
-    if (size < sizeof(struct store_channel)) size = sizeof(struct store_channel);
     size_t before = indexed ? STORE_TREE_ENTRY_SIZE : 0;
-    struct store_channel *c = (void *)((char *)dun_calloc(1, before + size) + before);
+    struct store_channel *c = (void *)((char *)dun_calloc(1, before + size_of(name.len)) + before);
     c->indexed = indexed;
     c->in_tree = indexed && pattern_in_tree(name);
     c->ns = ns;
@@ -34,37 +37,51 @@ struct store_channel *store_channel_create(struct dun_slice name, uint8_t ns, bo
 void store_channel_destroy(struct store_channel *c)
 {
     DUN_ASSERT(c->count == 0);
-    dun_free(c->ring);
+    if (c->ring_cap > 1) dun_free(c->ring);
     dun_free((char *)c - (c->indexed ? STORE_TREE_ENTRY_SIZE : 0));
 }
 
 size_t store_channel_cost(const struct store_channel *c)
 {
-    size_t cost = sizeof *c + c->name_len + 1u + CHANNEL_HEAP_OVERHEAD;
-    if (c->indexed) cost += STORE_TREE_ENTRY_SIZE;
-    if (c->ring_cap != 0) cost += c->ring_cap * sizeof(struct store_msg *) + RING_HEAP_OVERHEAD;
-    return cost;
+    size_t cost = store_heap_cost((c->indexed ? STORE_TREE_ENTRY_SIZE : 0) + size_of(c->name_len));
+    if (c->ring_cap > 1) cost += store_heap_cost(c->ring_cap * sizeof(struct store_msg *));
+    return cost + BUCKET_BYTES;
+}
+
+static struct store_msg **ring_of(struct store_channel *c)
+{
+    return c->ring_cap == 1 ? &c->only : c->ring;
 }
 
 static void resize(struct store_channel *c, uint32_t cap)
 {
     DUN_ASSERT(cap >= c->count);
     DUN_ASSERT((cap & (cap - 1)) == 0);
-    struct store_msg **ring = dun_malloc(cap * sizeof(struct store_msg *));
+    struct store_msg *only = NULL;
+    struct store_msg **ring = cap > 1 ? dun_malloc(cap * sizeof(struct store_msg *)) : &only;
     for (uint32_t i = 0; i < c->count; i++)
         ring[i] = store_channel_at(c, i);
-    dun_free(c->ring);
-    c->ring = ring;
+    if (c->ring_cap > 1) dun_free(c->ring);
+    if (cap > 1)
+        c->ring = ring;
+    else
+        c->only = only;
     c->ring_cap = cap;
     c->ring_start = 0;
+}
+
+static void make_room(struct store_channel *c)
+{
+    if (c->count < c->ring_cap) return;
+    resize(c, c->count == 0 ? 1 : c->count == 1 ? RING_CAP_MIN : 2 * c->count);
 }
 
 void store_channel_push(struct store_channel *c, struct store_msg *m)
 {
     DUN_ASSERT(c->count < DUN_HISTORY_SIZE_MAX);
     DUN_ASSERT(m->prev_seq < m->seq);
-    if (c->count == c->ring_cap) resize(c, c->ring_cap == 0 ? RING_CAP_MIN : c->ring_cap * 2);
-    c->ring[(c->ring_start + c->count) & (c->ring_cap - 1)] = m;
+    make_room(c);
+    ring_of(c)[(c->ring_start + c->count) & (c->ring_cap - 1)] = m;
     c->count++;
 }
 
@@ -72,16 +89,16 @@ void store_channel_push_oldest(struct store_channel *c, struct store_msg *m)
 {
     DUN_ASSERT(c->count < DUN_HISTORY_SIZE_MAX);
     DUN_ASSERT(m->seq == store_channel_floor(c));
-    if (c->count == c->ring_cap) resize(c, c->ring_cap == 0 ? RING_CAP_MIN : c->ring_cap * 2);
+    make_room(c);
     c->ring_start = (c->ring_start - 1) & (c->ring_cap - 1);
-    c->ring[c->ring_start] = m;
+    ring_of(c)[c->ring_start] = m;
     c->count++;
 }
 
 struct store_msg *store_channel_pop(struct store_channel *c)
 {
     DUN_ASSERT(c->count != 0);
-    struct store_msg *m = c->ring[c->ring_start];
+    struct store_msg *m = ring_of(c)[c->ring_start];
     c->ring_start = (c->ring_start + 1) & (c->ring_cap - 1);
     c->count--;
     return m;
@@ -107,10 +124,8 @@ uint32_t store_channel_after(const struct store_channel *c, uint64_t seq)
 
 void store_channel_fit(struct store_channel *c)
 {
-    if (c->count == 0) {
-        dun_free(c->ring);
-        c->ring = NULL;
-        c->ring_cap = c->ring_start = 0;
+    if (c->count <= 1) {
+        resize(c, c->count);
     } else if (c->ring_cap > RING_CAP_MIN && c->count <= c->ring_cap / 4) {
         resize(c, c->ring_cap / 2);
     }

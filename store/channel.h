@@ -23,7 +23,10 @@ struct store_channel {
     uint64_t epoch;             /* see store_group_channel_epoch() */
     uint64_t seq;               /* of the newest message */
     uint64_t active_ms;         /* group clock at the last publish */
-    struct store_msg **ring;
+    union {
+        struct store_msg **ring;
+        struct store_msg *only; /* with a ring_cap of 1, since many channels get one message */
+    };
     uint32_t ring_cap, ring_start, count;
     uint8_t ns; /* index of the namespace, or STORE_NS_NONE */
     uint8_t name_len;
@@ -61,7 +64,7 @@ static inline struct dun_slice store_channel_name(const struct store_channel *c)
 /* The @i-th retained message, oldest first. */
 static inline struct store_msg *store_channel_at(const struct store_channel *c, uint32_t i)
 {
-    return c->ring[(c->ring_start + i) & (c->ring_cap - 1)];
+    return c->ring_cap == 1 ? c->only : c->ring[(c->ring_start + i) & (c->ring_cap - 1)];
 }
 
 /* Index of the oldest retained message with a seq above @seq; count when there is none. */

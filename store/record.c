@@ -181,23 +181,6 @@ dun_err store_read_key(struct mp_reader *r, const struct store *s, struct store_
     return DUN_OK;
 }
 
-/* Gives the message a body of its own. One body for all would live as long as any of them. */
-struct store_msg *store_copy_message(struct dun_slice channel, struct dun_slice data,
-                                     struct dun_slice tags, struct dun_slice info)
-{
-    struct dun_blob *body = dun_blob_create(data.len + tags.len + info.len);
-    uint8_t *p = body->data;
-    struct store_msg *m = store_msg_create(channel, body);
-    dun_blob_unref(body);
-    m->data = dun_slice(p, data.len);
-    m->tags = dun_slice(p + data.len, tags.len);
-    m->info = dun_slice(p + data.len + tags.len, info.len);
-    memcpy(p, data.data, data.len);
-    if (tags.len != 0) memcpy(p + data.len, tags.data, tags.len);
-    if (info.len != 0) memcpy(p + data.len + tags.len, info.data, info.len);
-    return m;
-}
-
 /* A name in a tree is that of a channel, or that of a mark. */
 static bool is_valid_in_tree(const struct store_group *g, struct dun_slice name, uint64_t epoch,
                              uint64_t seq)
@@ -248,8 +231,8 @@ void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t tt
     mp_write_uint(b, m->epoch);
     mp_write_uint(b, ttl_ms);
     mp_write_bytes(b, m->data);
-    mp_write_bytes(b, m->tags);
-    mp_write_bytes(b, m->info);
+    mp_write_bytes(b, store_msg_tags(m));
+    mp_write_bytes(b, store_msg_info(m));
     if (!in_tree) return;
     mp_write_uint(b, m->seq);
     mp_write_uint(b, m->time_ms);
@@ -273,7 +256,7 @@ dun_err store_read_value(struct mp_reader *r, const struct store *s, struct stor
     if (!mp_ok(r) || seq == 0 || seq > c->seq || time_ms > c->active_ms ||
         !store_values_admit(&g->values, ttl_ms, time_ms))
         return DUN_E_MALFORMED;
-    struct store_msg *m = store_copy_message(name, data, tags, info);
+    struct store_msg *m = store_msg_create(name, (struct store_payload){data, tags, info}, NULL);
     m->seq = seq;
     m->prev_seq = seq - 1;
     m->epoch = epoch;

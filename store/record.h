@@ -45,7 +45,4 @@ dun_err store_read_channel(struct mp_reader *r, struct store *s,
 dun_err store_read_value(struct mp_reader *r, const struct store *s,
                          struct store_group *g) DUN_MUST_USE;
 
-struct store_msg *store_copy_message(struct dun_slice channel, struct dun_slice data,
-                                     struct dun_slice tags, struct dun_slice info);
-
 #endif

@@ -121,11 +121,9 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
 static struct store_msg *create_message(struct store *s, const struct store_group *g,
                                         const struct store_op *op, struct dun_blob *body)
 {
-    struct store_msg *m = store_msg_create(op->publish.channel, body);
+    struct store_payload payload = {op->publish.data, op->publish.tags, op->publish.info};
+    struct store_msg *m = store_msg_create(op->publish.channel, payload, body);
     m->time_ms = g->clock_ms;
-    m->data = op->publish.data;
-    m->tags = op->publish.tags;
-    m->info = op->publish.info;
     s->last = m;
     return m;
 }

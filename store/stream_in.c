@@ -114,7 +114,7 @@ static dun_err read_message(struct store_stream_in *in, struct mp_reader *r)
         c->evicted = wanted;
         return DUN_OK;
     }
-    struct store_msg *m = store_copy_message(name, data, tags, info);
+    struct store_msg *m = store_msg_create(name, (struct store_payload){data, tags, info}, NULL);
     m->seq = seq;
     m->prev_seq = prev_seq;
     m->epoch = epoch;

@@ -164,8 +164,8 @@ static void write_message(struct dun_buf *b, const struct store_msg *m, bool for
     mp_write_uint(b, m->epoch);
     mp_write_uint(b, m->time_ms);
     mp_write_bytes(b, blank ? dun_slice_str(STORE_BLANK_DATA) : m->data);
-    mp_write_bytes(b, m->tags);
-    mp_write_bytes(b, m->info);
+    mp_write_bytes(b, store_msg_tags(m));
+    mp_write_bytes(b, store_msg_info(m));
     if (m->owner->in_tree) mp_write_uint(b, m->prev_seq);
 }
 

@@ -232,16 +232,8 @@ void edge_channels_resume(struct edge_client *c)
 
 struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge_frame *f)
 {
-    struct dun_buf b = {0};
-    store_msg_begin(&b, f->channel.len != 0 ? f->channel : channel,
-                    f->data.len + f->tags.len + f->info.len);
-    dun_buf_slice(&b, f->data);
-    dun_buf_slice(&b, f->tags);
-    dun_buf_slice(&b, f->info);
-    struct store_msg *m = store_msg_take(&b);
-    m->data.len = f->data.len;
-    m->tags = dun_slice(m->data.data + m->data.len, f->tags.len);
-    m->info = dun_slice(m->tags.data + m->tags.len, f->info.len);
+    struct store_msg *m = store_msg_create(f->channel.len != 0 ? f->channel : channel,
+                                           (struct store_payload){f->data, f->tags, f->info}, NULL);
     m->epoch = f->epoch;
     m->seq = f->seq;
     m->prev_seq = f->after;

@@ -80,7 +80,7 @@ static void check_page(const struct edge_question *q)
         const struct store_msg *m = p->msgs[i];
         DUN_ASSERT(m->prev_seq < m->seq);
         DUN_ASSERT(i == 0 || q->range.round != LOG_NO_ROUND || m->prev_seq == p->msgs[i - 1]->seq);
-        bytes += m->data.len + m->tags.len + m->info.len;
+        bytes += store_msg_payload_bytes(m);
     }
     DUN_ASSERT(q->page_bytes == bytes);
 }

@@ -98,6 +98,6 @@ struct edge_frame edge_frame_of(enum edge_frame_type type, const struct store_ms
                                .time_ms = m->time_ms,
                                .channel = m->is_alias ? store_msg_origin(m) : dun_slice("", 0),
                                .data = m->data,
-                               .tags = m->tags,
-                               .info = m->info};
+                               .tags = store_msg_tags(m),
+                               .info = store_msg_info(m)};
 }

@@ -32,7 +32,7 @@ static void add_line(struct lines *to, struct dun_slice channel, const struct st
     } else {
         json_obj_raw(&o, "data", m->data);
     }
-    json_obj_raw(&o, "tags", m->tags);
+    json_obj_raw(&o, "tags", store_msg_tags(m));
     json_obj_end(&o);
     dun_buf_byte(&to->text, '\n');
     to->count++;

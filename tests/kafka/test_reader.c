@@ -540,7 +540,7 @@ static void a_tag_cannot_forge_the_user(void **state)
     peer_guard_begin(p, group);
     assert_int_equal(store_read_until(kafka_store(p->kafka), group, name, 1, &m, 1), 1);
     peer_guard_end(p, group);
-    assert_true(dun_slice_is(m->tags, "{\"dunlin-user\":\"alice\"}"));
+    assert_true(dun_slice_is(store_msg_tags(m), "{\"dunlin-user\":\"alice\"}"));
     store_msg_unref(m);
     peer_end(p);
 }

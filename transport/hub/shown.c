@@ -34,7 +34,7 @@ static void write_tags(const struct store_msg *m, const char *encoding, struct d
     if (m->is_alias) json_obj_text(&o, "channel", store_msg_origin(m));
     if (m->retained) json_obj_str(&o, "retained", "true");
     if (encoding != NULL) json_obj_str(&o, "encoding", encoding);
-    bool has_tags = m->tags.len != 0 && json_object(m->tags, &it) == DUN_OK;
+    bool has_tags = m->tags_len != 0 && json_object(store_msg_tags(m), &it) == DUN_OK;
     while (has_tags && json_next_member(&it, &tag)) {
         if (is_ours(m, tag.key)) continue;
         dun_buf_str(b, o.any ? ",\"" : "\"");
@@ -50,7 +50,7 @@ static void write_tags(const struct store_msg *m, const char *encoding, struct d
 
 struct dun_slice shown_tags(const struct store_msg *m, struct dun_buf *scratch)
 {
-    if (!may_differ(m)) return m->tags;
+    if (!may_differ(m)) return store_msg_tags(m);
     write_tags(m, NULL, scratch);
     return dun_buf_view(scratch);
 }
@@ -82,7 +82,7 @@ const struct store_msg *shown_message(const struct store_msg *m, bool json)
 {
     enum { OUR_TAGS = 64 };
     bool converts = json && payload_is_binary(m->data);
-    if (!may_differ(m) || (!converts && !m->is_alias && !m->retained && m->tags.len == 0)) return m;
+    if (!may_differ(m) || (!converts && !m->is_alias && !m->retained && m->tags_len == 0)) return m;
     struct dun_buf b = {0};
     const char *encoding = NULL;
     store_msg_begin(&b, dun_slice(m->channel, m->channel_len),
@@ -95,11 +95,9 @@ const struct store_msg *shown_message(const struct store_msg *m, bool json)
     size_t data_len = b.len - start;
     write_tags(m, encoding, &b);
     size_t tags_len = b.len - start - data_len;
-    dun_buf_slice(&b, m->info);
+    dun_buf_slice(&b, store_msg_info(m));
     struct store_msg *shown = store_msg_take(&b);
-    shown->data.len = data_len;
-    shown->tags = dun_slice(shown->data.data + data_len, tags_len);
-    shown->info = dun_slice(shown->tags.data + tags_len, m->info.len);
+    store_msg_divide(shown, data_len, tags_len, m->info_len);
     shown->seq = m->seq;
     shown->prev_seq = m->prev_seq;
     shown->epoch = m->epoch;

@@ -634,7 +634,7 @@ static uint32_t catch_up_by(struct sub *sub, struct store_msg *m, uint64_t epoch
 {
     const struct dun_blob *filter = sub->extra->filter;
     /* A cursor that catches up indexes the tags of each message for itself. */
-    uint32_t filtering = filter == NULL ? 0 : (uint32_t)((filter->len + m->tags.len) / FILTER_UNIT);
+    uint32_t filtering = filter == NULL ? 0 : (uint32_t)((filter->len + m->tags_len) / FILTER_UNIT);
     struct dun_blob *blob = NULL;
     if (!sub_wants(sub, m)) {
         sub_skip_to(sub, epoch, m->seq);

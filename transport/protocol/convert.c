@@ -12,8 +12,8 @@
 struct cmd_publication convert_publication(const struct store_msg *m, bool history)
 {
     return (struct cmd_publication){.data = m->data,
-                                    .tags = m->tags,
-                                    .info = m->info,
+                                    .tags = store_msg_tags(m),
+                                    .info = store_msg_info(m),
                                     .offset = history ? m->seq : 0,
                                     .time_ms = m->time_ms};
 }

@@ -142,8 +142,8 @@ static inline struct store_msg *fx_feed_msg(const char *channel, uint64_t epoch,
                                             uint64_t seq, uint64_t time_ms)
 {
     struct dun_blob *body = dun_blob_copy("{\"n\":1}", 7);
-    struct store_msg *m = store_msg_create(dun_slice_str(channel), body);
-    m->data = dun_blob_slice(body);
+    struct store_msg *m = store_msg_create(
+        dun_slice_str(channel), (struct store_payload){.data = dun_blob_slice(body)}, body);
     m->epoch = epoch;
     m->prev_seq = prev_seq;
     m->seq = seq;

@@ -6,7 +6,7 @@
 static struct store_msg *message(uint64_t seq)
 {
     struct dun_blob *b = dun_blob_copy("1", 1);
-    struct store_msg *m = store_msg_create(dun_slice_str("c"), b);
+    struct store_msg *m = store_msg_create(dun_slice_str("c"), (struct store_payload){0}, b);
     dun_blob_unref(b);
     m->seq = seq;
     m->prev_seq = seq - 1;

@@ -27,7 +27,7 @@ static void it_keeps_its_bytes_and_is_charged_for_its_memory(void **state)
             assert_int_equal(m->data.len, sizes[l]);
             for (size_t i = 0; i < sizes[l]; i++)
                 assert_int_equal(m->data.data[i], (uint8_t)i);
-            size_t held = malloc_usable_size(m->body);
+            size_t held = malloc_usable_size(store_msg_body(m));
             assert_in_range(store_msg_cost(m), held - 64, held + 64);
             store_msg_unref(m);
         }

@@ -60,8 +60,8 @@ static void a_round_trip_keeps_state_and_messages(void **state)
             assert_true(m[k]->seq == n[k]->seq && m[k]->prev_seq == n[k]->prev_seq);
             assert_true(m[k]->epoch == n[k]->epoch && m[k]->time_ms == n[k]->time_ms);
             assert_true(dun_slice_eq(m[k]->data, n[k]->data));
-            assert_true(dun_slice_eq(m[k]->tags, n[k]->tags));
-            assert_true(dun_slice_eq(m[k]->info, n[k]->info));
+            assert_true(dun_slice_eq(store_msg_tags(m[k]), store_msg_tags(n[k])));
+            assert_true(dun_slice_eq(store_msg_info(m[k]), store_msg_info(n[k])));
             store_msg_unref(m[k]);
             store_msg_unref(n[k]);
         }

@@ -78,8 +78,10 @@ static void note_tombstone(struct latest *l, uint64_t hash, struct newest at)
 
 static uint8_t *stamp_of(const struct store_msg *m)
 {
-    DUN_ASSERT(m->tags.data + m->tags.len + LATEST_STAMP_SIZE == m->body->data + m->body->len);
-    return m->body->data + m->body->len - LATEST_STAMP_SIZE;
+    struct dun_blob *body = store_msg_body(m);
+    uint8_t *stamp = body->data + body->len - LATEST_STAMP_SIZE;
+    DUN_ASSERT(store_msg_tags(m).data + m->tags_len == stamp);
+    return stamp;
 }
 
 static struct newest find_newest(const struct latest *l, const struct latest_record *r,

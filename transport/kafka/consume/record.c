@@ -56,8 +56,7 @@ struct store_msg *record_message(const struct topics_rule *rule, const rd_kafka_
     if (stamp_size != 0) dun_buf_add(&b, stamp, stamp_size);
     struct store_msg *m = store_msg_take(&b);
     m->seq = (uint64_t)record->offset + 1;
-    m->data.len = parts.data_len;
-    m->tags = dun_slice(m->data.data + parts.data_len, parts.tags_len);
+    store_msg_divide(m, parts.data_len, parts.tags_len, 0);
     return m;
 }
 

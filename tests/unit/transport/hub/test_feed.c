@@ -77,8 +77,8 @@ static void destroy(struct fx *f)
 static void arrive_in(struct fx *f, const char *channel, uint64_t seq, const char *data)
 {
     struct dun_blob *body = dun_blob_copy(data, data == NULL ? 0 : strlen(data));
-    struct store_msg *m = store_msg_create(dun_slice_str(channel), body);
-    m->data = dun_blob_slice(body);
+    struct store_msg *m = store_msg_create(
+        dun_slice_str(channel), (struct store_payload){.data = dun_blob_slice(body)}, body);
     m->epoch = source.at.epoch;
     m->seq = seq;
     m->prev_seq = source.at.from;
@@ -363,8 +363,8 @@ static dun_err refill(void *ctx, uint64_t id, struct dun_slice channel, uint64_t
 static struct store_msg *old_message(uint64_t seq, const char *data)
 {
     struct dun_blob *body = dun_blob_copy(data, strlen(data));
-    struct store_msg *m = store_msg_create(dun_slice_str("/t/k"), body);
-    m->data = dun_blob_slice(body);
+    struct store_msg *m = store_msg_create(
+        dun_slice_str("/t/k"), (struct store_payload){.data = dun_blob_slice(body)}, body);
     m->epoch = FX_EPOCH;
     m->seq = seq;
     dun_blob_unref(body);

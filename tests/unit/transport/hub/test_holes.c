@@ -6,8 +6,8 @@ static const uint64_t offsets[] = {3, 7, 8, 20};
 static void ingest(struct fx *f, uint64_t offset)
 {
     struct dun_blob *body = dun_blob_copy("1", 1);
-    struct store_msg *m = store_msg_create(dun_slice_str("a"), body);
-    m->data = dun_blob_slice(body);
+    struct store_msg *m = store_msg_create(
+        dun_slice_str("a"), (struct store_payload){.data = dun_blob_slice(body)}, body);
     m->epoch = FX_EPOCH;
     m->seq = offset;
     m->time_ms = f->wall_ms;

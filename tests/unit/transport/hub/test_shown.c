@@ -28,9 +28,7 @@ static struct store_msg *message(const char *channel, const char *name, struct d
     dun_buf_slice(&b, data);
     dun_buf_printf(&b, "%sI", tags);
     struct store_msg *m = store_msg_take(&b);
-    m->data.len = data.len;
-    m->tags = dun_slice(m->data.data + data.len, strlen(tags));
-    m->info = dun_slice(m->tags.data + m->tags.len, 1);
+    store_msg_divide(m, data.len, strlen(tags), 1);
     m->seq = 7;
     m->prev_seq = 5;
     m->epoch = 3;
@@ -62,10 +60,10 @@ static void the_peer_owns_three_tags_in_a_tree(void **state)
         struct dun_buf scratch = {0};
         m->retained = t[i].retained;
         const struct store_msg *shown = shown_message(m, true);
-        assert_bytes(i, shown->tags, dun_slice_str(t[i].want));
+        assert_bytes(i, store_msg_tags(shown), dun_slice_str(t[i].want));
         assert_bytes(i, shown_tags(m, &scratch), dun_slice_str(t[i].want));
         assert_bytes(i, shown->data, dun_slice_str("1"));
-        assert_bytes(i, shown->info, dun_slice_str("I"));
+        assert_bytes(i, store_msg_info(shown), dun_slice_str("I"));
         assert_string_equal(shown->channel, t[i].name);
         assert_true(shown->seq == 7 && shown->prev_seq == 5 && shown->epoch == 3 &&
                     shown->time_ms == 1000);
@@ -94,7 +92,7 @@ static void only_json_clients_of_a_tree_get_other_data_as_a_string(void **state)
         struct store_msg *plain = message("plain", "plain", t[i].data, "");
         const struct store_msg *shown = shown_message(m, true);
         assert_bytes(i, shown->data, dun_slice_str(t[i].want));
-        assert_bytes(i, shown->tags, dun_slice_str(t[i].tags));
+        assert_bytes(i, store_msg_tags(shown), dun_slice_str(t[i].tags));
         assert_ptr_equal(shown_message(m, false), m);
         assert_ptr_equal(shown_message(plain, true), plain);
         shown_release(m, shown);

@@ -84,8 +84,8 @@ static void apply(const struct store_op *op)
 static void add_message(uint64_t seq)
 {
     struct dun_blob *body = dun_blob_copy("1", 1);
-    struct store_msg *m = store_msg_create(channel(), body);
-    m->data = dun_blob_slice(body);
+    struct store_msg *m =
+        store_msg_create(channel(), (struct store_payload){.data = dun_blob_slice(body)}, body);
     m->epoch = EPOCH;
     m->seq = seq;
     m->prev_seq = seq - 1;

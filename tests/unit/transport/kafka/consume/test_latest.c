@@ -51,8 +51,7 @@ static enum latest_verdict read_record(struct reading *r, int key, int value, ui
     dun_buf_add(&b, &value, sizeof value);
     dun_buf_add(&b, stamp, sizeof stamp);
     struct store_msg *m = store_msg_take(&b);
-    m->data.len = sizeof value;
-    m->tags = dun_slice(m->data.data + m->data.len, 0);
+    store_msg_divide(m, sizeof value, 0, 0);
     m->epoch = epoch;
     m->seq = ++r->seq;
     m->time_ms = 1;
