@@ -3,6 +3,7 @@
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
+#include "store/idle.h"
 
 enum {
     MOVE_TICK_MS = 100, /* how often we check if groups that we lead need another primary */
@@ -205,23 +206,19 @@ static void move_tick(struct node *n)
 
 static void drop_idle(struct node *n, uint32_t group)
 {
-    DUN_ASSERT(group < n->groups.count);
     struct vsr *v = n->groups.at[group];
+    struct dun_blob *drops[DROPS_MAX];
+    struct store_idle pass;
     struct store_op op;
-    int proposed = 0;
+    uint32_t count = 0;
     if (!vsr_is_primary(v)) return;
-    do {
-        if (!store_idle(n->local.config.store, group, vsr_clock(v), &op)) return;
-        struct dun_blob *b = local_encode(&n->local, &op);
-        dun_err e = vsr_submit(v, b);
-        dun_blob_unref(b);
-        node_drain(n);
-        if (e != DUN_OK) {
-            dun_log(n->local.config.log, DUN_LOG_DEBUG, "idle_drop_delayed group=%u why=\"%s\"",
-                    group, dun_err_text(e));
-            return;
-        }
-    } while (++proposed < DROPS_MAX && op.drop.count == STORE_DROP_MAX);
+    store_idle_begin(&pass, n->local.config.store, group, vsr_clock(v), true);
+    while (count < DROPS_MAX && store_idle_next(&pass, &op))
+        drops[count++] = local_encode(&n->local, &op);
+    for (uint32_t i = 0; i < count; i++) {
+        if (vsr_submit(v, drops[i]) == DUN_OK) node_drain(n);
+        dun_blob_unref(drops[i]);
+    }
 }
 
 /* Each call cleans up only a few groups, so that the cleanup does not delay heartbeats. */

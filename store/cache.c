@@ -4,9 +4,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/evict.h"
 #include "store/origins.h"
 #include "store/pattern.h"
-#include "store/retention.h"
 #include "store/rules.h"
 
 enum {
@@ -437,5 +437,5 @@ uint64_t store_max_memory(const struct store *s)
 void store_lend(struct store *s, uint64_t bytes)
 {
     s->lent_bytes = bytes;
-    store_retention_evict(s);
+    store_evict(s);
 }

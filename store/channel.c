@@ -12,7 +12,7 @@ enum {
 };
 
 _Static_assert(DUN_CHANNEL_MAX <= UINT8_MAX, "name_len is a byte");
-_Static_assert(sizeof(struct store_channel) <= 88, "idle channels are many");
+_Static_assert(sizeof(struct store_channel) <= 104, "idle channels are many");
 
 static size_t size_of(size_t name_len)
 {

@@ -13,13 +13,14 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "store/msg.h"
+#include "store/namespace.h"
 
-enum { STORE_NS_NONE = 0xff };       /* a namespace this peer does not know: no history */
 enum { STORE_TREE_ENTRY_SIZE = 72 }; /* see tree_index.h */
 
 struct store_channel {
     struct dun_map_node node;   /* in the group's table */
     struct dun_list_node order; /* in the group's order of last publish */
+    struct dun_list_node idle;  /* in a queue of its namespace; see share.h */
     uint64_t epoch;             /* see store_group_channel_epoch() */
     uint64_t seq;               /* of the newest message */
     uint64_t active_ms;         /* group clock at the last publish */
@@ -28,9 +29,13 @@ struct store_channel {
         struct store_msg *only; /* with a ring_cap of 1, since many channels get one message */
     };
     uint32_t ring_cap, ring_start, count;
-    uint8_t ns; /* index of the namespace, or STORE_NS_NONE */
+    uint32_t weight; /* the cost of its messages, in steps of STORE_HEAP_STEP */
+    uint8_t kind;    /* enum store_kind, under which it is counted */
+    uint8_t ns;      /* index of the namespace, or STORE_NS_NONE */
     uint8_t name_len;
-    bool evicted;       /* the newest missing message went by memory pressure */
+    bool surplus : 1;   /* it is counted as longer than history_size */
+    bool purged : 1;    /* an operation may have removed its history; see refill.h */
+    bool evicted : 1;   /* the newest missing message went by memory pressure */
     bool versioned : 1; /* see version.h */
     bool valued : 1;    /* see values.h */
     bool indexed : 1;   /* it has an entry in the index; see tree_index.h */

@@ -1,5 +1,6 @@
 /* store/check.c: asserts the invariants of store.h and of the parts. For tests and simulation. */
 #include "base/assert.h"
+#include "store/evict.h"
 #include "store/retention.h"
 #include "store/tree.h"
 
@@ -58,6 +59,7 @@ static uint64_t check_channel(const struct store *s, const struct store_group *g
         DUN_ASSERT(dun_slice_eq(dun_slice(m->channel, m->channel_len), store_channel_name(c)));
         bytes += store_msg_cost(m);
     }
+    DUN_ASSERT(c->weight == (uint32_t)((bytes - store_channel_cost(c)) / STORE_HEAP_STEP));
     return bytes;
 }
 
@@ -103,7 +105,9 @@ void store_check(const struct store *s, uint32_t group)
         total.key_bytes += use.key_bytes;
         total.values += use.values;
         total.value_bytes += use.value_bytes;
+        total.parked_bytes += use.parked_bytes;
     }
     DUN_ASSERT(memcmp(&total, &s->total, sizeof total) == 0);
-    DUN_ASSERT(store_counted(s) <= s->max_memory || total.messages == 0);
+    store_share_check(s, g);
+    store_evict_check(s);
 }

@@ -22,7 +22,7 @@ void store_group_init(struct store_group *g, uint32_t namespace_count)
 {
     DUN_ASSERT(namespace_count <= STORE_NAMESPACES_MAX);
     *g = (struct store_group){0};
-    g->fifos = dun_calloc(STORE_NAMESPACES_MAX, sizeof *g->fifos);
+    g->shares = dun_calloc(STORE_SHARES, sizeof *g->shares);
     g->origins = dun_calloc(1, sizeof *g->origins);
 }
 
@@ -45,7 +45,7 @@ void store_group_deinit(struct store_group *g)
         dun_free(g->requests[i]);
     store_origins_deinit(g->origins);
     dun_free(g->origins);
-    dun_free(g->fifos);
+    dun_free(g->shares);
     dun_buf_deinit(&g->intent);
     *g = (struct store_group){0};
 }
@@ -71,7 +71,8 @@ struct store_use store_group_use(const struct store_group *g)
                               .keys = g->keys.map.count,
                               .key_bytes = key_bytes,
                               .values = g->values.map.count,
-                              .value_bytes = g->values.bytes};
+                              .value_bytes = g->values.bytes,
+                              .parked_bytes = g->parked.bytes};
 }
 
 struct store_use store_group_enter(struct store *s, uint32_t group)
@@ -92,6 +93,7 @@ void store_group_leave(struct store *s, uint32_t group, struct store_use before)
     s->total.key_bytes += now.key_bytes - before.key_bytes;
     s->total.values += now.values - before.values;
     s->total.value_bytes += now.value_bytes - before.value_bytes;
+    s->total.parked_bytes += now.parked_bytes - before.parked_bytes;
     if (s->guard.end != NULL) s->guard.end(s->guard.ctx, group);
 }
 
@@ -119,7 +121,6 @@ struct store_channel *store_group_find(const struct store_group *g, uint64_t has
 
 static void order_unlink(struct store_group *g, struct store_channel *c)
 {
-    if (g->idle_cursor == c) g->idle_cursor = store_channel_of(dun_list_next(&g->order, &c->order));
     if (g->sweep.next == c) g->sweep.next = store_channel_of(dun_list_next(&g->order, &c->order));
     dun_list_remove(&c->order);
 }
@@ -163,7 +164,9 @@ struct store_channel *store_group_add(struct store *s, struct store_group *g, ui
     if (c->indexed) tree_index_insert(&g->tree, c);
     g->marks += tree_is_mark(c);
     dun_list_append(&g->order, &c->order);
-    g->bytes += store_channel_cost(c);
+    c->purged = !dun_list_empty(&g->walks); /* it may have been dropped since a refill began */
+    store_share_enter(g, c);
+    store_share_queue(g, c, STORE_QUEUE_USED);
     return c;
 }
 
@@ -171,8 +174,9 @@ void store_group_remove(struct store_group *g, struct store_channel *c)
 {
     store_retention_clear(g, c);
     store_version_set(&g->versions, c, (struct store_version){0});
-    store_value_remove(&g->values, c);
-    g->bytes -= store_channel_cost(c);
+    store_share_set_value(g, c, NULL, 0);
+    store_share_leave(g, c);
+    dun_list_remove(&c->idle);
     order_unlink(g, c);
     if (c->indexed) tree_index_remove(&g->tree, c);
     g->marks -= tree_is_mark(c);
@@ -186,8 +190,8 @@ bool store_group_park(const struct store *s, struct store_group *g, struct store
     DUN_ASSERT(c->seq != 0);
     struct store_place place = {
         .epoch = store_group_channel_epoch(g, c), .seq = c->seq & INT64_MAX, .evicted = c->evicted};
-    /* Its messages go with it: they have expired, or the primary that proposed to drop the channel
-     * has less memory and evicted them. A primary's clock may be slowed down as it stamps the operation,
+    /* Its messages go with it: they have expired, or a majority of the voters has
+     * evicted them. A primary's clock may be slowed down as it stamps the operation,
      * so a message that is a little too young has expired too. */
     if (c->count != 0) {
         uint64_t ttl_ms = s->namespaces[c->ns].history_ttl_ms;
@@ -203,17 +207,10 @@ void store_group_advance(struct store_group *g, struct store_channel *c, uint64_
 {
     c->seq = seq;
     c->active_ms = g->clock_ms;
+    store_share_queue(g, c, STORE_QUEUE_USED);
     if (dun_list_last(&g->order) == &c->order) return;
     order_unlink(g, c);
     dun_list_append(&g->order, &c->order);
-}
-
-static bool must_make_room(const struct store_group *g, const struct store_channel *c,
-                           uint32_t history_size)
-{
-    if (history_size == 0 || c->count < history_size) return false;
-    return !c->in_tree || c->count == DUN_HISTORY_SIZE_MAX ||
-           !store_is_young(store_channel_at(c, 0)->time_ms, store_group_now(g));
 }
 
 void store_group_append(struct store *s, struct store_group *g, struct store_channel *c,
@@ -221,16 +218,10 @@ void store_group_append(struct store *s, struct store_group *g, struct store_cha
 {
     DUN_ASSERT(m->seq > c->seq);
     DUN_ASSERT(c->count == 0 || m->prev_seq == c->seq);
+    store_share_adopt(s, g, c);
     store_group_advance(g, c, m->seq);
-    /* A reload may have added its namespace since. */
-    if (c->ns == STORE_NS_NONE) c->ns = namespace_of(s, store_channel_name(c));
     if (store_group_shrinks(s, g)) store_retention_shrink(s, g, c, SHRINK_PER_PUBLISH);
-    uint32_t history_size = store_history_size(s, c);
-    /* While a history that was turned off still drains, it must end with the newest message. */
-    if (history_size == 0 && c->count == 0) return;
-    if (must_make_room(g, c, history_size)) store_retention_pop(g, c);
-    store_retention_add(g, c, store_msg_ref(m));
-    if (!g->aside) store_retention_note(s, (uint32_t)(g - s->groups), c->ns);
+    store_retention_add(s, g, c, m);
 }
 
 void store_group_replace(struct store *s, uint32_t group, struct store_group *fresh)
@@ -239,13 +230,15 @@ void store_group_replace(struct store *s, uint32_t group, struct store_group *fr
     store_msg_unref(s->last);
     s->last = NULL;
     struct store_use before = store_group_enter(s, group);
+    DUN_LIST_EACH_SAFE (w, &s->groups[group].walks, struct store_walk, link)
+        store_walk_end(w);
     store_group_move(&old, &s->groups[group]);
     store_group_move(&s->groups[group], fresh);
+    store_share_count_in(&old, NULL);
+    store_share_count_in(&s->groups[group], s->uses);
     s->groups[group].generation = old.generation + 1;
     store_group_leave(s, group, before);
-    store_retention_replaced(s, group);
     store_group_discard(s, &old);
-    store_retention_evict(s);
 }
 
 void store_group_discard(struct store *s, struct store_group *g)
@@ -266,7 +259,7 @@ void store_group_free_discarded(struct store *s)
         if (n == FREE_ITEMS || before - g->bytes >= FREE_BYTES) return;
         struct store_channel *c = store_channel_of(dun_list_first(&g->order));
         if (c->count != 0)
-            store_retention_pop(g, c);
+            store_retention_pop(g, c, false);
         else
             store_group_remove(g, c);
     }

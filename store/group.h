@@ -13,6 +13,7 @@
 #include "store/origins.h"
 #include "store/parked.h"
 #include "store/request.h"
+#include "store/share.h"
 #include "store/store.h"
 #include "store/tombstones.h"
 #include "store/tree_blocks.h"
@@ -25,23 +26,11 @@
 #define STORE_SEQ_MAX ((uint64_t)INT64_MAX / 2)
 
 struct store_use {
-    uint64_t bytes; /* all, including key_bytes and value_bytes */
-    uint64_t messages, channels, keys, key_bytes, values, value_bytes;
+    uint64_t bytes; /* all, including those below */
+    uint64_t messages, channels, keys, key_bytes, values, value_bytes, parked_bytes;
 };
 
-/* Retained messages of one namespace in a group, in order of publish and so of age. */
-struct store_fifo {
-    struct dun_list msgs;
-    uint64_t aged_seq; /* in a tree: history_size has been applied to the messages up to this one */
-};
-
-/* The oldest message, or NULL. */
-static inline struct store_msg *store_fifo_head(const struct store_fifo *f)
-{
-    return DUN_ITEM(dun_list_first(&f->msgs), struct store_msg, fifo);
-}
-
-/* The pass over a group's channels after a history was shortened; see store_trim(). */
+/* The pass over a group's channels after the namespaces have changed; see store_trim(). */
 struct store_sweep {
     uint64_t begun, done;       /* store.shrinks when the last pass began; when one was completed */
     struct store_channel *next; /* NULL: none is left */
@@ -53,8 +42,7 @@ struct store_group {
     uint64_t clock_ms;    /* highest time of an applied operation */
     uint64_t trimmed_ms;  /* the group's clock at the last store_trim(); local to this peer */
     struct dun_map channels;
-    struct dun_list order;             /* channels by last publish, longest idle first */
-    struct store_channel *idle_cursor; /* where store_idle() goes on; NULL = at the head */
+    struct dun_list order; /* channels by last publish, longest idle first */
     struct store_sweep sweep;
     struct store_parked parked;       /* dropped channels */
     struct store_forgotten forgotten; /* what had no more room in parked; for feeds */
@@ -69,18 +57,15 @@ struct store_group {
     struct dun_buf intent;     /* of the last INTENT */
     struct store_request *requests[DUN_VOTERS_MAX]; /* by voter index; NULL until heard of */
     struct store_origins *origins;                  /* requests by id */
-    struct store_fifo *fifos;                       /* by namespace */
+    struct store_share *shares;                     /* [STORE_SHARES], by namespace */
+    struct store_share_use *totals;                 /* see store_share_count_in() */
+    uint64_t op;                                    /* the number of the last operation applied */
+    uint64_t purge_op;                              /* no later one has removed a history */
+    uint64_t refills;         /* how often old messages have come back; see refill.h */
     uint64_t bytes, messages; /* of channels and messages; the other tables count their own */
     struct dun_list walks;    /* struct store_walk; see retention.h */
     bool aside;               /* being built from a stream, and not yet in the store */
-};
-
-/* The (group, namespace) lists by the age of their oldest message; see retention.c. */
-struct store_heap {
-    uint32_t *ids;  /* heap order; id = group * STORE_NAMESPACES_MAX + namespace */
-    uint32_t *pos;  /* by id: index in ids + 1, 0 = not in the heap */
-    uint64_t *keys; /* by id: never above the time of the list's head */
-    uint32_t count;
+    struct dun_list_node in_asides;
 };
 
 struct store {
@@ -88,19 +73,24 @@ struct store {
     uint32_t namespace_count;
     struct store_namespace *namespaces; /* each keeps its index */
     bool adds_namespaces;               /* see store_config */
-    uint64_t shrinks;                   /* times that the history of one was shortened */
+    uint64_t shrinks;                   /* times that one was added, or its history shortened */
     uint64_t max_memory, state_memory;
     uint32_t keys_max, channels_max, origins_max; /* of a group */
     uint8_t hash_key[16];
     struct store_guard guard;
     struct store_group *groups;
-    struct store_heap heap;
+    struct store_share_use uses[STORE_SHARES]; /* of all groups, by namespace */
+    struct {
+        uint64_t count, newest_ms; /* of the messages evicted so far */
+    } evictions[STORE_NAMESPACES_MAX];
+    uint32_t limited_count; /* no namespace from this index on has its own max_memory */
+    bool evicting;          /* the last eviction has left work for the next one */
     struct store_tombstones tombstones;
     struct store_use total;
     uint64_t evicted, evicted_last, expired, evicted_age_ms;
     uint64_t key_window_ms;     /* a primary drops older keys; see store_fit_keys() */
     struct store_msg *last;     /* keeps the last result's message alive */
-    uint64_t aside_bytes;       /* of the groups that are being built from streams */
+    struct dun_list asides;     /* the groups that are being built from streams */
     struct dun_slist discarded; /* groups that are being freed; see store_group_discard() */
     struct store_cache *cache;  /* see cache.h */
     /* What readers see in place of each group, under its guard; NULL: the group. */
@@ -114,11 +104,25 @@ static inline uint64_t store_key_share(const struct store *s)
     return s->max_memory / DUN_KEYS_SHARE;
 }
 
+/* Each kind of thing that no setting asks to keep may take this much from the messages. */
+enum { STORE_ALLOWANCE_SHARE = 32 };
+static inline uint64_t store_allowance(const struct store *s)
+{
+    return s->max_memory / STORE_ALLOWANCE_SHARE;
+}
+
+/* The table of parked positions has a fixed limit, with which it would fill a small store. */
+static inline uint64_t store_bytes(const struct store *s)
+{
+    uint64_t parked = s->total.parked_bytes, allowed = store_allowance(s);
+    return s->total.bytes - (parked > allowed ? parked - allowed : 0);
+}
+
 /* Bytes that count towards max_memory. Keys beyond their share do not: they evict no messages. */
 static inline uint64_t store_counted(const struct store *s)
 {
     uint64_t keys = s->total.key_bytes, share = store_key_share(s);
-    return s->total.bytes + s->lent_bytes + s->tombstones.own_bytes -
+    return store_bytes(s) + s->lent_bytes + s->tombstones.own_bytes -
            (keys > share ? keys - share : 0);
 }
 
@@ -204,6 +208,11 @@ enum { STORE_YOUNG_MS = 10000 };
 static inline bool store_is_young(uint64_t time_ms, uint64_t now_ms)
 {
     return time_ms + STORE_YOUNG_MS > now_ms;
+}
+
+static inline bool store_is_expired(uint64_t time_ms, uint64_t ttl_ms, uint64_t now_ms)
+{
+    return now_ms >= time_ms && now_ms - time_ms >= ttl_ms;
 }
 
 /* How many messages of @c this peer keeps. */

@@ -1,113 +1,139 @@
-/* store/idle.c: finds idle channels and old keys to drop. In a replicated group only the primary
- * looks for them, and proposes to drop them by an operation. So the choice may depend on this
- * peer's own settings and memory. In a feed's group each peer drops its own. */
+/* store/idle.c: see the header. */
+#include "store/idle.h"
+
 #include "base/assert.h"
 #include "store/group.h"
-#include "store/internal_channels.h"
-#include "store/rules.h"
-#include "store/tree.h"
 
 enum {
-    IDLE_SCAN_MAX = 1024,  /* channels looked at in one call */
     IDLE_SHORT_MS = 10000, /* an empty channel is dropped after this when memory is short, */
-    IDLE_OVER_MS = 1000,   /* and after this when no memory is left for history */
-    DROPS_MAX = 16,        /* operations' worth of channels that one call drops of a feed */
+    IDLE_OVER_MS = 1000,   /* and after this when the memory is full, and there are many */
+    DROPS_MAX = 64,        /* operations' worth of channels that one call drops of a feed */
     KEY_SLACK_MS = 1000,
     KEY_AGES = DUN_IDEMPOTENCY_TTL_MS / 1000,
 };
 
-/* A channel is kept for at least as long as its history. */
-static uint64_t meta_ttl_ms(const struct store_namespace *ns)
+/* The idle time after which empty channels of so many bytes make room in a @limit of which @used is
+ * taken. A few stay, so that a quiet namespace keeps its positions beside one that fills the memory. */
+static uint64_t empty_ttl_ms(uint64_t empty, uint64_t used, uint64_t limit, uint32_t sharers)
 {
-    uint64_t ttl_ms = store_namespace_meta_ttl_ms(ns);
-    return ttl_ms > ns->history_ttl_ms ? ttl_ms : ns->history_ttl_ms;
+    uint64_t allowed = limit / STORE_ALLOWANCE_SHARE;
+    if (empty > allowed && used > limit - allowed) return IDLE_OVER_MS;
+    return empty > allowed / sharers && used > limit - limit / 8 ? IDLE_SHORT_MS : UINT64_MAX;
 }
 
-static bool idle_for(const struct store_channel *c, uint64_t ttl_ms, uint64_t now_ms)
+static uint64_t least(uint64_t a, uint64_t b)
 {
-    return now_ms > c->active_ms && now_ms - c->active_ms > ttl_ms;
+    return a < b ? a : b;
 }
 
-static void propose(struct store_op *out, const struct store_channel *c)
+static uint64_t earlier(uint64_t now_ms, uint64_t by_ms)
 {
-    struct dun_slice name = store_channel_name(c);
-    DUN_ASSERT(out->drop.count < STORE_DROP_MAX);
-    if (dun_slice_starts(name, STORE_GENERATION_PREFIX) || rules_value_keeps_channel(c->valued) ||
-        tree_is_root_mark(c))
-        return;
-    out->drop.channels[out->drop.count++] = name;
-    if (out->drop.until_ms < c->active_ms) out->drop.until_ms = c->active_ms;
+    return now_ms > by_ms ? now_ms - by_ms : 0;
 }
 
-/* The idle time after which empty channels are dropped. Their positions are kept, so no client
- * notices. But a channel in use would soon have to be created again. */
-static uint64_t empty_ttl_ms(const struct store *s)
+static struct store_horizon horizon_of(const struct store *s, const struct store_group *g,
+                                       uint32_t index, uint64_t now_ms, bool whole)
 {
-    uint64_t counted = store_counted(s);
-    if (counted > s->max_memory) return IDLE_OVER_MS;
-    return counted > s->max_memory - s->max_memory / 8 ? IDLE_SHORT_MS : UINT64_MAX;
+    static const struct store_namespace unknown;
+    const struct store_namespace *ns = index == STORE_NS_NONE ? &unknown : &s->namespaces[index];
+    const struct store_share_use *u = &s->uses[index];
+    const struct store_msg *oldest = store_share_oldest(&g->shares[index]);
+    /* A channel is kept for at least as long as its history. */
+    uint64_t idle_ms = store_namespace_meta_ttl_ms(ns), empty = store_empty_bytes(u);
+    if (idle_ms < ns->history_ttl_ms) idle_ms = ns->history_ttl_ms;
+    idle_ms =
+        least(idle_ms, empty_ttl_ms(empty, store_counted(s), s->max_memory, s->namespace_count));
+    if (ns->max_memory != 0)
+        idle_ms = least(idle_ms, empty_ttl_ms(empty, u->bytes, ns->max_memory, 1));
+    size_t many = DUN_CHANNELS_PER_GROUP_MAX / 8;
+    if (g->channels.count > store_crowded(DUN_CHANNELS_PER_GROUP_MAX) - many &&
+        g->shares[index].use.channels > many)
+        idle_ms = least(idle_ms, IDLE_SHORT_MS);
+    /* What this peer has yet to apply is no older than the group's clock. */
+    uint64_t held_ms = !whole ? 0 : oldest != NULL ? oldest->time_ms : g->clock_ms;
+    uint64_t kept_ms = earlier(now_ms, store_namespace_has_history(ns) ? ns->history_ttl_ms : 0);
+    uint64_t bare_ms = earlier(now_ms, idle_ms);
+    return (struct store_horizon){bare_ms, least(bare_ms, held_ms > kept_ms ? held_ms : kept_ms)};
 }
 
-static bool may_drop(const struct store *s, const struct store_channel *c, uint64_t empty_ms,
-                     uint64_t now_ms)
-{
-    /* A tree forgets the names of its dropped channels, and its readers may then be told of a gap. */
-    bool may_hurry = !c->in_tree || empty_ms == IDLE_OVER_MS;
-    if (may_hurry && c->count == 0 && idle_for(c, empty_ms, now_ms)) return true;
-    uint64_t ttl_ms =
-        c->ns == STORE_NS_NONE ? STORE_META_TTL_MS : meta_ttl_ms(&s->namespaces[c->ns]);
-    return idle_for(c, ttl_ms, now_ms);
-}
-
-static void scan(const struct store *s, struct store_group *g, uint64_t now_ms,
-                 struct store_op *out)
-{
-    uint64_t empty_ms = empty_ttl_ms(s);
-    uint64_t least_ms = empty_ms < STORE_META_TTL_MS ? empty_ms : STORE_META_TTL_MS;
-    for (uint32_t i = 0; i < s->namespace_count && least_ms != empty_ms; i++)
-        if (meta_ttl_ms(&s->namespaces[i]) < least_ms) least_ms = meta_ttl_ms(&s->namespaces[i]);
-
-    struct store_channel *c =
-        g->idle_cursor != NULL ? g->idle_cursor : store_channel_of(dun_list_first(&g->order));
-    for (int n = 0; c != NULL && n < IDLE_SCAN_MAX && out->drop.count < STORE_DROP_MAX; n++) {
-        if (!idle_for(c, least_ms, now_ms)) {
-            c = NULL; /* those behind it were used even later */
-            break;
-        }
-        if (may_drop(s, c, empty_ms, now_ms)) propose(out, c);
-        c = store_channel_of(dun_list_next(&g->order, &c->order));
-    }
-    g->idle_cursor = c;
-}
-
-bool store_idle(struct store *s, uint32_t group, uint64_t now_ms, struct store_op *out)
+void store_idle_begin(struct store_idle *pass, const struct store *s, uint32_t group,
+                      uint64_t now_ms, bool whole)
 {
     DUN_ASSERT(group < s->group_count);
-    struct store_group *g = &s->groups[group];
+    const struct store_group *g = &s->groups[group];
+    *pass = (struct store_idle){.store = s,
+                                .group = group,
+                                .now_ms = now_ms,
+                                .alone = true,
+                                .key_window_ms = s->key_window_ms};
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+        pass->horizons[ns] = horizon_of(s, g, ns, now_ms, whole);
+    /* Until the sweep is over, these may include channels of a namespace that a reload has added. */
+    if (!store_group_shrinks(s, g))
+        pass->horizons[STORE_NS_NONE] = horizon_of(s, g, STORE_NS_NONE, now_ms, whole);
+    if (g->channels.count <= store_crowded(DUN_CHANNELS_PER_GROUP_MAX)) return;
+    pass->excess = (uint32_t)g->channels.count - store_crowded(DUN_CHANNELS_PER_GROUP_MAX);
+    for (uint32_t ns = 0; ns < STORE_SHARES; ns++)
+        if (g->shares[ns].use.channels > g->shares[pass->largest].use.channels) pass->largest = ns;
+}
+
+static bool may_drop(const struct store_idle *pass, const struct store_channel *c,
+                     enum store_queue queue)
+{
+    struct store_horizon h = pass->horizons[c->ns];
+    /* The DROP could not tell this publish from a later one of the same millisecond. */
+    if (pass->unapplied && c->active_ms == pass->store->groups[pass->group].clock_ms) return false;
+    if (c->ns == pass->largest && pass->count < pass->excess) return true;
+    bool bare = queue == STORE_QUEUE_BARE || (pass->alone && c->count == 0);
+    return c->active_ms < (bare ? h.bare_ms : h.used_ms);
+}
+
+/* The largest namespace comes last, so that it gives up only what the others leave of the excess. */
+static const struct store_channel *next_channel(struct store_idle *pass)
+{
+    const struct store_group *g = &pass->store->groups[pass->group];
+    for (; pass->step < STORE_SHARES * STORE_QUEUES; pass->step++, pass->last = NULL) {
+        uint32_t ns = (pass->largest + 1 + pass->step / STORE_QUEUES) % STORE_SHARES;
+        if (pass->store->uses[ns].channels == 0) continue;
+        enum store_queue queue = pass->step % STORE_QUEUES;
+        const struct dun_list *list = &g->shares[ns].queues[queue];
+        struct dun_list_node *next =
+            pass->last == NULL ? dun_list_first(list) : dun_list_next(list, &pass->last->idle);
+        pass->last = DUN_ITEM(next, struct store_channel, idle);
+        if (pass->last != NULL && may_drop(pass, pass->last, queue)) return pass->last;
+    }
+    return NULL;
+}
+
+bool store_idle_next(struct store_idle *pass, struct store_op *out)
+{
+    const struct store_group *g = &pass->store->groups[pass->group];
+    bool first = !pass->begun;
+    pass->begun = true;
     out->type = STORE_OP_DROP;
     out->origin = 0;
     out->origin_boot = out->request = 0;
     out->drop.until_ms = out->drop.keys_before_ms = 0;
     out->drop.count = 0;
-    size_t crowded = store_crowded(DUN_CHANNELS_PER_GROUP_MAX);
-    if (g->channels.count > crowded) {
-        size_t excess = g->channels.count - crowded;
-        struct store_channel *c =
-            g->idle_cursor != NULL ? g->idle_cursor : store_channel_of(dun_list_first(&g->order));
-        if (excess > STORE_DROP_MAX) excess = STORE_DROP_MAX;
-        for (int n = 0; c != NULL && n < IDLE_SCAN_MAX && out->drop.count < excess; n++) {
-            propose(out, c);
-            c = store_channel_of(dun_list_next(&g->order, &c->order));
-        }
-        g->idle_cursor = c;
-    } else {
-        scan(s, g, now_ms, out);
+    for (const struct store_channel *c;
+         out->drop.count < STORE_DROP_MAX && (c = next_channel(pass)) != NULL; pass->count++) {
+        out->drop.channels[out->drop.count++] = store_channel_name(c);
+        if (out->drop.until_ms < c->active_ms) out->drop.until_ms = c->active_ms;
     }
+    if (!first) return out->drop.count != 0;
     /* Publishes remove expired keys too, so propose an operation only for keys that remain. */
     const struct store_key *oldest = store_idempotency_oldest(&g->keys);
-    bool keys = oldest != NULL && now_ms > oldest->time_ms + s->key_window_ms + KEY_SLACK_MS;
-    if (keys) out->drop.keys_before_ms = now_ms - s->key_window_ms + 1;
-    return keys || out->drop.count != 0 || store_values_have_expired(&g->values, now_ms);
+    bool keys =
+        oldest != NULL && pass->now_ms > oldest->time_ms + pass->key_window_ms + KEY_SLACK_MS;
+    if (keys) out->drop.keys_before_ms = pass->now_ms - pass->key_window_ms + 1;
+    return keys || out->drop.count != 0 || store_values_expired(&g->values, pass->now_ms) != NULL;
+}
+
+bool store_idle(const struct store *s, uint32_t group, uint64_t now_ms, struct store_op *out)
+{
+    struct store_idle pass;
+    store_idle_begin(&pass, s, group, now_ms, true);
+    return store_idle_next(&pass, out);
 }
 
 void store_idle_drop(struct store *s, uint32_t group, uint64_t now_ms)

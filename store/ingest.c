@@ -3,6 +3,7 @@
  * so nothing here is logical state. */
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/evict.h"
 #include "store/feed_rules.h"
 #include "store/retention.h"
 #include "store/runs.h"
@@ -141,7 +142,7 @@ dun_err store_ingest(struct store *s, uint32_t group, struct store_msg *m,
     store_group_append(s, g, c, m);
     store_group_leave(s, group, before);
     if (source != NULL && source->deletes) store_tombstones_push(&s->tombstones, group, c, m);
-    store_retention_evict(s);
+    store_evict(s);
     return DUN_OK;
 }
 

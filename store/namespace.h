@@ -9,12 +9,18 @@
 
 /* Those of the configuration, and the peer's own. Tables have room for all, as a reload adds some. */
 enum { STORE_NAMESPACES_MAX = DUN_NAMESPACES_MAX + 2 };
+/* The index that stands for all namespaces which this peer does not know. They have no history. */
+enum { STORE_NS_NONE = STORE_NAMESPACES_MAX, STORE_SHARES };
 
 struct store_namespace {
     char name[DUN_NAME_MAX + 1];  /* "" is the default namespace */
     uint32_t history_size;        /* messages kept per channel; 0 = none */
     uint64_t history_ttl_ms;      /* 0 = none kept */
     uint64_t history_meta_ttl_ms; /* an idle channel is dropped after it; 0 = STORE_META_TTL_MS */
+    uint64_t max_memory; /* of its messages, channels and values; 0 = no limit of its own */
+    /* These two are only compared with those of other peers, since a publish says what it wants. */
+    uint64_t value_ttl_ms; /* 0 = for ever */
+    bool keeps_values;
     bool evicted_last; /* when memory is short, the messages of other namespaces go first */
     bool indexed;      /* in a feed, its channels can be found by a pattern; see part_values.h */
 };

@@ -2,6 +2,7 @@
 #include "store/record.h"
 
 #include "base/alloc.h"
+#include "store/internal_channels.h"
 #include "store/pattern.h"
 #include "store/tree.h"
 
@@ -181,6 +182,45 @@ dun_err store_read_key(struct mp_reader *r, const struct store *s, struct store_
     return DUN_OK;
 }
 
+void store_write_message(struct dun_buf *b, const struct store_msg *m, bool for_disk)
+{
+    bool blank = for_disk && !store_may_persist(dun_slice(m->channel, m->channel_len));
+    mp_write_array(b, m->owner->in_tree ? STORE_TREE_MESSAGE_ELEMENTS : STORE_MESSAGE_ELEMENTS);
+    mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
+    mp_write_uint(b, m->seq);
+    mp_write_uint(b, m->epoch);
+    mp_write_uint(b, m->time_ms);
+    mp_write_bytes(b, blank ? dun_slice_str(STORE_BLANK_DATA) : m->data);
+    mp_write_bytes(b, store_msg_tags(m));
+    mp_write_bytes(b, store_msg_info(m));
+    if (m->owner->in_tree) mp_write_uint(b, m->prev_seq);
+}
+
+dun_err store_read_message(struct mp_reader *r, struct store_old_msg *m)
+{
+    uint32_t count = mp_read_array(r, STORE_TREE_MESSAGE_ELEMENTS);
+    m->in_tree = count == STORE_TREE_MESSAGE_ELEMENTS;
+    m->channel = mp_read_bytes(r, DUN_CHANNEL_MAX);
+    m->seq = mp_read_uint(r);
+    m->epoch = mp_read_uint(r);
+    m->time_ms = mp_read_uint(r);
+    m->payload.data = mp_read_bytes(r, DUN_PAYLOAD_MAX);
+    m->payload.tags = mp_read_bytes(r, DUN_TAGS_MAX);
+    m->payload.info = mp_read_bytes(r, DUN_INFO_MAX);
+    m->prev_seq = m->in_tree ? mp_read_uint(r) : m->seq - 1;
+    bool valid = mp_ok(r) && (m->in_tree || count == STORE_MESSAGE_ELEMENTS) &&
+                 m->channel.len != 0 && m->prev_seq < m->seq && m->payload.data.len != 0;
+    return valid ? DUN_OK : DUN_E_MALFORMED;
+}
+
+bool store_message_precedes(const struct store_old_msg *m, const struct store_group *g,
+                            const struct store_channel *c)
+{
+    const struct store_msg *newer = c->count != 0 ? store_channel_at(c, 0) : NULL;
+    return m->time_ms <= (newer != NULL ? newer->time_ms : c->active_ms) &&
+           m->epoch <= (newer != NULL ? newer->epoch : store_group_channel_epoch(g, c));
+}
+
 /* A name in a tree is that of a channel, or that of a mark. */
 static bool is_valid_in_tree(const struct store_group *g, struct dun_slice name, uint64_t epoch,
                              uint64_t seq)
@@ -261,7 +301,7 @@ dun_err store_read_value(struct mp_reader *r, const struct store *s, struct stor
     m->prev_seq = seq - 1;
     m->epoch = epoch;
     m->time_ms = time_ms;
-    store_value_set(&g->values, c, m, ttl_ms);
+    store_share_set_value(g, c, m, ttl_ms);
     store_msg_unref(m);
     return DUN_OK;
 }

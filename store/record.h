@@ -6,7 +6,7 @@
 #define DUN_STORE_RECORD_H
 
 #include "base/mp.h"
-#include "store/group.h"
+#include "store/retention.h"
 
 enum {
     STORE_ORIGIN_ELEMENTS = 5,
@@ -32,6 +32,8 @@ void store_write_version(struct dun_buf *b, const struct store_group *g,
                          const struct store_channel *c);
 /* With the array around it. */
 void store_write_value(struct dun_buf *b, const struct store_msg *m, uint64_t ttl_ms);
+/* The same. @for_disk blanks a message that may not persist. */
+void store_write_message(struct dun_buf *b, const struct store_msg *m, bool for_disk);
 /* @all: include what is local to this peer. */
 void store_write_slot(struct dun_buf *b, const struct store_group *g, uint32_t i, bool all);
 
@@ -44,5 +46,10 @@ dun_err store_read_channel(struct mp_reader *r, struct store *s,
                            struct store_group *g) DUN_MUST_USE;
 dun_err store_read_value(struct mp_reader *r, const struct store *s,
                          struct store_group *g) DUN_MUST_USE;
+/* This one only reads. */
+dun_err store_read_message(struct mp_reader *r, struct store_old_msg *m) DUN_MUST_USE;
+/* Are the time and the epoch of @m those of a message before all that @c retains? */
+bool store_message_precedes(const struct store_old_msg *m, const struct store_group *g,
+                            const struct store_channel *c);
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/cache.h"
+#include "store/evict.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
 #include "store/retention.h"
@@ -31,8 +32,14 @@ static dun_err check_namespaces(const struct store_namespace *list, uint32_t cou
     return has_default ? DUN_OK : DUN_E_CONFIG;
 }
 
-_Static_assert((int)DUN_NAMESPACES_MAX <= (int)STORE_NS_NONE,
-               "a channel names its namespace in a byte");
+_Static_assert(STORE_NS_NONE <= UINT8_MAX, "a channel names its namespace in a byte");
+
+static void find_limited(struct store *s)
+{
+    s->limited_count = s->namespace_count;
+    while (s->limited_count != 0 && s->namespaces[s->limited_count - 1].max_memory == 0)
+        s->limited_count--;
+}
 
 dun_err store_create(struct store **out, const struct store_config *c)
 {
@@ -59,9 +66,11 @@ dun_err store_create(struct store **out, const struct store_config *c)
     memcpy(s->hash_key, c->hash_key, sizeof s->hash_key);
     s->guard = c->guard;
     s->groups = dun_calloc(s->group_count, sizeof *s->groups);
-    for (uint32_t i = 0; i < s->group_count; i++)
+    for (uint32_t i = 0; i < s->group_count; i++) {
         store_group_init(&s->groups[i], s->namespace_count);
-    store_retention_init(s);
+        store_share_count_in(&s->groups[i], s->uses);
+    }
+    find_limited(s);
     *out = s;
     return DUN_OK;
 }
@@ -74,7 +83,6 @@ void store_destroy(struct store *s)
         store_group_deinit(&s->groups[i]);
     while (!dun_slist_empty(&s->discarded))
         store_group_free_discarded(s);
-    store_retention_deinit(s);
     store_tombstones_deinit(&s->tombstones);
     dun_free(s->groups);
     dun_free(s->namespaces);
@@ -109,11 +117,16 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
     for (uint32_t i = 0; i < count; i++) {
         uint32_t index = namespace_index(s, list[i].name);
         struct store_namespace *ns = &s->namespaces[index];
-        if (index == s->namespace_count) s->namespace_count++;
-        if (list[i].history_size < ns->history_size || list[i].history_ttl_ms < ns->history_ttl_ms)
+        bool added = index == s->namespace_count;
+        s->namespace_count += added;
+        if (added || list[i].history_size < ns->history_size ||
+            list[i].history_ttl_ms < ns->history_ttl_ms)
             s->shrinks++;
         *ns = list[i];
+        for (uint32_t group = 0; group < s->group_count; group++)
+            s->groups[group].shares[index].history_size = ns->history_size;
     }
+    find_limited(s);
     return DUN_OK;
 }
 
@@ -146,9 +159,9 @@ static void append(struct store *s, struct store_group *g, struct store_channel 
     if (o->version != 0)
         store_version_set(&g->versions, c, (struct store_version){o->version, o->version_epoch});
     if (o->keep)
-        store_value_set(&g->values, c, m, o->value_ttl_ms);
-    else if (!c->in_tree)
-        store_value_remove(&g->values, c);
+        store_share_set_value(g, c, m, o->value_ttl_ms);
+    else if (!c->in_tree && c->valued)
+        store_share_set_value(g, c, NULL, 0);
 }
 
 /* @c is NULL for a new channel. */
@@ -171,9 +184,19 @@ static void remove_history(const struct store *s, struct store_group *g, const s
     struct dun_slice name = op->publish.data;
     if (!dun_slice_starts(op->publish.channel, STORE_REMOVE_PREFIX)) return;
     struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
+    g->purge_op = g->op;
     if (c == NULL || tree_is_mark(c)) return;
     store_retention_clear(g, c);
-    store_value_remove(&g->values, c);
+    store_share_set_value(g, c, NULL, 0);
+    store_share_queue(g, c, STORE_QUEUE_BARE);
+    c->purged = true;
+}
+
+static void expire_values(struct store_group *g, uint32_t max)
+{
+    for (struct store_channel *c;
+         max > 0 && (c = store_values_expired(&g->values, g->clock_ms)) != NULL; max--)
+        store_share_set_value(g, c, NULL, 0);
 }
 
 static void publish_to_log(struct store *s, struct store_group *g, const struct store_op *op,
@@ -260,7 +283,7 @@ static void apply_drop(struct store *s, struct store_group *g, const struct stor
     uint64_t before_ms = op->drop.keys_before_ms;
     store_idempotency_forget(&g->keys, before_ms < g->clock_ms ? before_ms : g->clock_ms);
     store_idempotency_expire(&g->keys, g->clock_ms, DROP_EXPIRE_MAX);
-    store_values_expire(&g->values, g->clock_ms, DROP_EXPIRE_MAX);
+    expire_values(g, DROP_EXPIRE_MAX);
 }
 
 static void apply_epoch(struct store_group *g, const struct store_op *op, struct store_result *out)
@@ -338,9 +361,10 @@ static void apply(struct store *s, struct store_group *g, uint64_t time_ms, stru
                                  .request = decoded.request};
     store_msg_unref(s->last);
     s->last = NULL;
+    g->op++;
     if (g->clock_ms < time_ms) g->clock_ms = time_ms;
     store_idempotency_expire(&g->keys, g->clock_ms, EXPIRE_MAX);
-    store_values_expire(&g->values, g->clock_ms, EXPIRE_MAX);
+    expire_values(g, EXPIRE_MAX);
     apply_once(s, g, &decoded, op, out);
     store_origins_expire(g->origins, g->clock_ms);
 }
@@ -352,7 +376,7 @@ void store_apply(struct store *s, uint32_t group, uint64_t time_ms, struct dun_b
     struct store_use before = store_group_enter(s, group);
     apply(s, &s->groups[group], time_ms, op, out);
     store_group_leave(s, group, before);
-    store_retention_evict(s);
+    store_evict(s);
 }
 
 void store_group_apply(struct store *s, struct store_group *g, uint64_t time_ms,
@@ -495,7 +519,7 @@ void store_stats(const struct store *s, struct store_stats *out)
 {
     *out = (struct store_stats){.channels = s->total.channels,
                                 .messages = s->total.messages,
-                                .bytes = s->total.bytes,
+                                .bytes = store_bytes(s),
                                 .keys = s->total.keys,
                                 .key_bytes = s->total.key_bytes,
                                 .values = s->total.values,
@@ -506,9 +530,42 @@ void store_stats(const struct store *s, struct store_stats *out)
                                 .evicted_last = s->evicted_last,
                                 .evicted_age_ms = s->evicted_age_ms,
                                 .expired = s->expired};
-    uint64_t counted = store_counted(s);
-    if (counted > s->max_memory) out->over_bytes = counted - s->max_memory;
+    out->over_bytes = store_over_bytes(s);
     find_fullest_tree(s, out);
+}
+
+static uint64_t reach_ms(const struct store *s, uint32_t ns)
+{
+    uint64_t longest_ms = 0, evicted_ms = s->evictions[ns].newest_ms;
+    for (const struct store_group *g = s->groups; g < s->groups + s->group_count; g++) {
+        const struct store_msg *m = store_share_oldest(&g->shares[ns]);
+        if (m == NULL) continue;
+        uint64_t since_ms = m->time_ms > evicted_ms ? m->time_ms : evicted_ms;
+        if (store_group_now(g) > since_ms + longest_ms) longest_ms = store_group_now(g) - since_ms;
+    }
+    return longest_ms;
+}
+
+void store_usage(const struct store *s, struct store_usage *out)
+{
+    out->count = s->namespace_count;
+    for (uint32_t ns = 0; ns < out->count; ns++) {
+        const struct store_share_use *u = &s->uses[ns];
+        out->at[ns] =
+            (struct store_namespace_usage){.bytes = u->bytes,
+                                           .bytes_max = s->namespaces[ns].max_memory,
+                                           .channels = u->channels,
+                                           .messages = u->messages,
+                                           .evicted = s->evictions[ns].count,
+                                           .reach_ms = u->messages == 0 ? 0 : reach_ms(s, ns)};
+        memcpy(out->at[ns].name, s->namespaces[ns].name, sizeof out->at[ns].name);
+    }
+}
+
+const struct store_namespace *store_namespaces(const struct store *s, uint32_t *count)
+{
+    *count = s->namespace_count;
+    return s->namespaces;
 }
 
 bool store_state_full(const struct store *s)
@@ -520,7 +577,7 @@ bool store_has_messages(const struct store *s, uint32_t group)
 {
     const struct store_group *g = &s->groups[group];
     for (uint32_t ns = 0; ns < s->namespace_count; ns++)
-        DUN_LIST_EACH (m, &g->fifos[ns].msgs, const struct store_msg, fifo)
+        DUN_LIST_EACH (m, &g->shares[ns].msgs, const struct store_msg, fifo)
             if (store_internal_channel(dun_slice(m->channel, m->channel_len)) == NULL) return true;
     return g->values.map.count != 0;
 }
@@ -530,7 +587,7 @@ void store_each_message(const struct store *s, uint32_t group,
 {
     const struct store_group *g = &s->groups[group];
     for (uint32_t ns = 0; ns < s->namespace_count; ns++)
-        DUN_LIST_EACH (m, &g->fifos[ns].msgs, const struct store_msg, fifo)
+        DUN_LIST_EACH (m, &g->shares[ns].msgs, const struct store_msg, fifo)
             each(arg, m);
     for (const struct store_value *v = NULL; (v = store_values_next(&g->values, v)) != NULL;)
         if (v->msg->seq <= store_channel_floor(v->channel)) each(arg, v->msg);
@@ -542,4 +599,5 @@ void store_reset(struct store *s, uint32_t group)
     struct store_group fresh;
     store_group_init(&fresh, s->namespace_count);
     store_group_replace(s, group, &fresh);
+    store_evict(s);
 }

@@ -13,11 +13,11 @@
  *     does a tree (tree.h).
  * (3) A channel retains its newest messages, each linked by prev_seq to the one before it. So a
  *     message is the next one for a cursor if and only if prev_seq <= cursor < seq.
- * (4) Trimming by count, age or memory removes the oldest messages first and changes no logical
- *     state. A channel's last value can still be read, as its only message.
- * (5) After every call bytes <= max_memory, or no message is retained. Keys count only up to their
- *     share. In replicated groups, channels, keys and values are logical state, so only an
- *     operation may drop them. store_stats() shows the excess.
+ * (4) Trimming by count, age or memory removes a channel's oldest messages first and changes no
+ *     logical state. A channel's last value can still be read, as its only message.
+ * (5) After every call bytes <= max_memory, as far as eviction (evict.h) can see to that. Keys and
+ *     empty channels count only up to their shares. In replicated groups, channels, keys and values
+ *     are logical state, so only an operation may drop them (idle.h).
  * store_check() asserts (2), (3) and (5).
  *
  * Threads: one writer. Other threads may call the functions marked "reader" while they hold the
@@ -61,6 +61,8 @@ void store_destroy(struct store *s);
 uint32_t store_group_of(struct dun_slice channel, uint32_t group_count);
 uint64_t store_name_hash(const struct store *s, struct dun_slice name); /* keyed; differs by peer */
 const struct store_namespace *store_ns(const struct store *s, struct dun_slice channel);
+const struct store_namespace *store_namespaces(const struct store *s,
+                                               uint32_t *count); /* by index */
 /* Adds the namespaces of @list that are new, and gives the others their values; none is removed.
  * Touches no group: store_trim() and later publishes drop what is too much now, a part at a time.
  * Errors, without effect: DUN_E_CONFIG as for store_create(), or too many in all. */
@@ -143,14 +145,6 @@ void store_fit_keys(struct store *s);
 bool store_keys_full(const struct store *s);
 /* Is state_memory used up? Then propose last values with the option state_full. */
 bool store_state_full(const struct store *s);
-
-/* Fills @out with a DROP operation for idle channels, old keys and expired values of @group. false: there are none.
- * Channels: up to STORE_DROP_MAX that have been idle for longer than their history_meta_ttl. When
- * memory is short, also those without messages; above 7/8 of DUN_CHANNELS_PER_GROUP_MAX, those idle
- * for longest. None that has a last value. Each call examines a limited number of channels, and the next one continues there.
- * Keys: those that have expired or do not fit, see store_fit_keys().
- * Slices live until the next writer call. */
-bool store_idle(struct store *s, uint32_t group, uint64_t now_ms, struct store_op *out);
 
 struct store_position {
     uint64_t epoch;     /* of the channel; if it is new, the one it will begin with, which in a feed
@@ -240,6 +234,21 @@ struct store_stats {
     char tree[DUN_NAME_MAX + 1]; /* the namespace of a tree in that group */
 };
 void store_stats(const struct store *s, struct store_stats *out);
+
+struct store_namespace_usage {
+    char name[DUN_NAME_MAX + 1];
+    uint64_t bytes, bytes_max; /* of its messages, channels and values; its own max_memory, or 0 */
+    uint64_t channels, messages;
+    uint64_t evicted; /* messages so far */
+    /* How far back its history reaches: to its oldest message, or to the newest evicted one. */
+    uint64_t reach_ms;
+};
+
+struct store_usage {
+    uint32_t count;
+    struct store_namespace_usage at[STORE_NAMESPACES_MAX];
+};
+void store_usage(const struct store *s, struct store_usage *out);
 void store_check(const struct store *s, uint32_t group);
 
 #endif

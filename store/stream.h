@@ -72,8 +72,8 @@ bool store_stream_out_ended(const struct store_stream_out *o);
 
 struct store_stream_in;
 
-/* The groups of all readers together take up to max_memory beside the store; they leave out the
- * oldest messages beyond that. */
+/* The groups of all readers together take up to max_memory beside the store; beyond that they
+ * evict messages, as the store does. */
 struct store_stream_in *store_stream_in_create(struct store *s);
 void store_stream_in_destroy(struct store_stream_in *in); /* NULL is fine */
 /* Errors: DUN_E_MALFORMED, DUN_E_VERSION, DUN_E_TOO_BIG; the reader can then only be destroyed. */

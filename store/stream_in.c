@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "store/evict.h"
 #include "store/record.h"
 #include "store/retention.h"
 #include "store/tree.h"
@@ -15,8 +16,6 @@ static const uint64_t op_max = (uint64_t)1 << 56;
 struct store_stream_in {
     struct store *store;
     struct store_group group;
-    uint64_t op;
-    uint64_t counted;   /* its part of store.aside_bytes */
     uint64_t last_type; /* of a record; 0: none yet */
     uint32_t next_slot;
 };
@@ -27,23 +26,16 @@ struct store_stream_in *store_stream_in_create(struct store *s)
     in->store = s;
     store_group_init(&in->group, s->namespace_count);
     in->group.aside = true;
+    dun_list_append(&s->asides, &in->group.in_asides);
     return in;
 }
 
 void store_stream_in_destroy(struct store_stream_in *in)
 {
     if (in == NULL) return;
-    in->store->aside_bytes -= in->counted;
+    dun_list_remove(&in->group.in_asides);
     store_group_discard(in->store, &in->group);
     dun_free(in);
-}
-
-/* Do the groups beside the store take more than they may? */
-static bool over_budget(struct store_stream_in *in)
-{
-    in->store->aside_bytes += in->group.bytes - in->counted;
-    in->counted = in->group.bytes;
-    return in->store->aside_bytes > in->store->max_memory;
 }
 
 static dun_err read_head(struct store_stream_in *in, struct mp_reader *r)
@@ -51,12 +43,12 @@ static dun_err read_head(struct store_stream_in *in, struct mp_reader *r)
     struct store_group *g = &in->group;
     uint32_t count = mp_read_array(r, UINT8_MAX);
     if (mp_read_uint(r) != STORE_STREAM_VERSION) return mp_ok(r) ? DUN_E_VERSION : DUN_E_MALFORMED;
-    in->op = mp_read_uint(r);
+    g->op = mp_read_uint(r);
     g->epoch = mp_read_uint(r);
     g->epoch_floor = mp_read_uint(r);
     g->clock_ms = mp_read_uint(r);
     uint64_t forget_ms = mp_read_uint(r);
-    if (!mp_ok(r) || count != HEAD_ELEMENTS || in->op >= op_max || g->epoch_floor > g->epoch ||
+    if (!mp_ok(r) || count != HEAD_ELEMENTS || g->op >= op_max || g->epoch_floor > g->epoch ||
         forget_ms > g->clock_ms)
         return DUN_E_MALFORMED;
     store_idempotency_forget(&g->keys, forget_ms);
@@ -73,53 +65,21 @@ static dun_err read_op(struct store_stream_in *in, struct mp_reader *r)
     struct dun_blob *body = dun_blob_copy(bytes.data, bytes.len);
     store_group_apply(in->store, &in->group, time_ms, body);
     dun_blob_unref(body);
-    in->op++;
-    while (over_budget(in) && store_retention_evict_aside(in->store, &in->group))
-        continue;
     return DUN_OK;
-}
-
-static bool wants_message(const struct store_stream_in *in, const struct store_channel *c,
-                          uint64_t time_ms)
-{
-    uint32_t size = store_history_size(in->store, c);
-    bool spared = c->in_tree && size != 0 && store_is_young(time_ms, in->group.clock_ms);
-    return c->count < (spared ? DUN_HISTORY_SIZE_MAX : size);
 }
 
 static dun_err read_message(struct store_stream_in *in, struct mp_reader *r)
 {
     struct store_group *g = &in->group;
-    uint32_t count = mp_read_array(r, STORE_TREE_MESSAGE_ELEMENTS);
-    bool in_tree = count == STORE_TREE_MESSAGE_ELEMENTS;
-    if (!in_tree && count != STORE_MESSAGE_ELEMENTS) return DUN_E_MALFORMED;
-    struct dun_slice name = mp_read_bytes(r, DUN_CHANNEL_MAX);
-    uint64_t seq = mp_read_uint(r), epoch = mp_read_uint(r), time_ms = mp_read_uint(r);
-    struct dun_slice data = mp_read_bytes(r, DUN_PAYLOAD_MAX);
-    struct dun_slice tags = mp_read_bytes(r, DUN_TAGS_MAX);
-    struct dun_slice info = mp_read_bytes(r, DUN_INFO_MAX);
-    uint64_t prev_seq = in_tree ? mp_read_uint(r) : seq - 1;
-    if (!mp_ok(r) || name.len == 0 || prev_seq >= seq || data.len == 0) return DUN_E_MALFORMED;
-    struct store_channel *c = store_group_find(g, store_name_hash(in->store, name), name);
-    if (c == NULL || seq > c->seq || c->in_tree != in_tree || tree_is_mark(c))
+    struct store_old_msg m;
+    if (store_read_message(r, &m) != DUN_OK) return DUN_E_MALFORMED;
+    struct store_channel *c = store_group_find(g, store_name_hash(in->store, m.channel), m.channel);
+    if (c == NULL || m.seq > c->seq || c->in_tree != m.in_tree || tree_is_mark(c))
         return DUN_E_MALFORMED;
     /* Once a message was left out, no older one of its channel can follow. */
-    if (seq != store_channel_floor(c)) return DUN_OK;
-    const struct store_msg *newer = c->count != 0 ? store_channel_at(c, 0) : NULL;
-    if (time_ms > (newer != NULL ? newer->time_ms : c->active_ms) ||
-        epoch > (newer != NULL ? newer->epoch : c->epoch))
-        return DUN_E_MALFORMED;
-    bool wanted = wants_message(in, c, time_ms);
-    if (!wanted || over_budget(in) || !store_retention_fits_before(g, c, seq, time_ms)) {
-        c->evicted = wanted;
-        return DUN_OK;
-    }
-    struct store_msg *m = store_msg_create(name, (struct store_payload){data, tags, info}, NULL);
-    m->seq = seq;
-    m->prev_seq = prev_seq;
-    m->epoch = epoch;
-    m->time_ms = time_ms;
-    store_retention_add_oldest(g, c, m);
+    if (m.seq != store_channel_floor(c)) return DUN_OK;
+    if (!store_message_precedes(&m, g, c)) return DUN_E_MALFORMED;
+    (void)store_retention_add_oldest(in->store, g, c, &m, NULL);
     return DUN_OK;
 }
 
@@ -199,6 +159,7 @@ dun_err store_stream_in_add_intact(struct store_stream_in *in, struct dun_slice 
     dun_err e = DUN_OK;
     while (e == DUN_OK && !mp_at_end(&r))
         e = read_record(in, &r);
+    store_evict_aside(in->store);
     return e;
 }
 
@@ -209,7 +170,7 @@ bool store_stream_in_ended(const struct store_stream_in *in)
 
 uint64_t store_stream_in_op(const struct store_stream_in *in)
 {
-    return in->op;
+    return in->group.op;
 }
 
 static bool contradicts(const struct store *s, const struct store_group *later,
@@ -248,8 +209,9 @@ void store_stream_in_install(struct store_stream_in *in, uint32_t group)
 {
     DUN_ASSERT(group < in->store->replicated_count);
     DUN_ASSERT(store_stream_in_ended(in));
-    in->store->aside_bytes -= in->counted;
+    dun_list_remove(&in->group.in_asides);
     in->group.aside = false;
     store_group_replace(in->store, group, &in->group);
+    store_evict(in->store);
     dun_free(in);
 }

@@ -3,7 +3,6 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/internal_channels.h"
 #include "store/record.h"
 #include "store/retention.h"
 #include "store/rules.h"
@@ -155,20 +154,6 @@ void store_stream_out_destroy(struct store_stream_out *o)
     dun_free(o);
 }
 
-static void write_message(struct dun_buf *b, const struct store_msg *m, bool for_disk)
-{
-    bool blank = for_disk && !store_may_persist(dun_slice(m->channel, m->channel_len));
-    mp_write_array(b, m->owner->in_tree ? STORE_TREE_MESSAGE_ELEMENTS : STORE_MESSAGE_ELEMENTS);
-    mp_write_bytes(b, dun_slice(m->channel, m->channel_len));
-    mp_write_uint(b, m->seq);
-    mp_write_uint(b, m->epoch);
-    mp_write_uint(b, m->time_ms);
-    mp_write_bytes(b, blank ? dun_slice_str(STORE_BLANK_DATA) : m->data);
-    mp_write_bytes(b, store_msg_tags(m));
-    mp_write_bytes(b, store_msg_info(m));
-    if (m->owner->in_tree) mp_write_uint(b, m->prev_seq);
-}
-
 /* Operations go before old messages, because the caller must keep them until they are written. */
 static void write_record(struct store_stream_out *o, const struct store_stream_log *log)
 {
@@ -188,7 +173,7 @@ static void write_record(struct store_stream_out *o, const struct store_stream_l
     }
     const struct store_msg *m = store_walk_next(&o->walk);
     if (m != NULL) {
-        write_message(record(o, STORE_RECORD_MESSAGE), m, o->for_disk);
+        store_write_message(record(o, STORE_RECORD_MESSAGE), m, o->for_disk);
         return;
     }
     mp_write_array(record(o, STORE_RECORD_END), 0);

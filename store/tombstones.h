@@ -4,7 +4,7 @@
  * (1) Such a channel is forgotten (forgotten.h) after STORE_TOMBSTONE_MS, or when the tombstones
  *     exceed their share of the memory, and before any message with `evicted_last` is evicted.
  * (2) Nothing of it stays, not even its position: deleted channels have no limit in number.
- * This is their queue. retention.c forgets them. */
+ * This is their queue. evict.c forgets them. */
 #ifndef DUN_STORE_TOMBSTONES_H
 #define DUN_STORE_TOMBSTONES_H
 

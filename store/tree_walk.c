@@ -36,9 +36,9 @@ struct tree_walk {
     struct dun_slice name;
     bool is_pattern;
     enum phase phase;
-    uint64_t generation; /* of the group when the walk began */
-    uint64_t last;       /* range.last, but no higher than the tree's head */
-    uint64_t begun_ms;   /* the group's clock then */
+    uint64_t generation, refills; /* of the group when the walk began */
+    uint64_t last;                /* range.last, but no higher than the tree's head */
+    uint64_t begun_ms;            /* the group's clock then */
     struct key key;
     /* By name: a heap with the newest message on top. It has all that the visited channels hold up
      * to `bound`. In a round: the messages in the order of their names. */
@@ -284,7 +284,7 @@ static void search_by_offset(struct search *s)
             if (m->seq <= w->last && pattern_contains(w->name, store_msg_origin(m)))
                 add_found(&w->scanned, m);
         }
-        m = DUN_ITEM(dun_list_next(&s->group->fifos[index].msgs, &m->fifo), struct store_msg, fifo);
+        m = store_share_newer(&s->group->shares[index], m);
         if (m == NULL) w->scanned_to = w->last;
     }
     w->phase = PHASE_BY_NAME;
@@ -351,6 +351,7 @@ static void begin(struct tree_walk *w, const struct store_group *g)
     clear_found(&w->page);
     clear_found(&w->scanned);
     w->generation = g->generation;
+    w->refills = g->refills;
     w->last = w->bound = r->last < head ? r->last : head;
     w->begun_ms = g->clock_ms;
     w->scanned_to = r->after;
@@ -370,8 +371,9 @@ bool tree_walk_step(struct tree_walk *w, const struct store *s, uint32_t group, 
     DUN_ASSERT(group < s->replicated_count);
     const struct store_group *g = &s->groups[group];
     struct search search = {.walk = w, .store = s, .group = g};
-    /* A group that came from another peer may retain what the one before had lost. */
-    if (w->phase == PHASE_BEGIN || w->generation != g->generation) begin(w, g);
+    /* What came from another peer may fill a loss that the walk has passed. */
+    if (w->phase == PHASE_BEGIN || w->generation != g->generation || w->refills != g->refills)
+        begin(w, g);
     if (w->range.epoch != g->epoch_floor) {
         clear_found(&w->page);
         w->result = (struct store_position){.epoch = g->epoch_floor};

@@ -83,6 +83,11 @@ struct store_msg *store_value_of(const struct store_values *t, const struct stor
     return v == NULL ? NULL : v->msg;
 }
 
+uint64_t store_value_bytes(const struct store_values *t, const struct store_channel *c)
+{
+    return c->valued ? cost_of_value(find_value(t, c)) : 0;
+}
+
 bool store_value_grows(const struct store_values *t, const struct store_channel *c, size_t bytes)
 {
     const struct store_value *v = find_value(t, c);
@@ -134,7 +139,7 @@ void store_value_remove(struct store_values *t, struct store_channel *c)
     dun_free(v);
 }
 
-static struct store_channel *first_expired(const struct store_values *t, uint64_t now_ms)
+struct store_channel *store_values_expired(const struct store_values *t, uint64_t now_ms)
 {
     for (const struct store_lane *lane = t->lanes; lane != NULL; lane = lane->next) {
         const struct store_value *v = value_at(dun_list_first(&lane->values));
@@ -143,17 +148,6 @@ static struct store_channel *first_expired(const struct store_values *t, uint64_
             return v->channel;
     }
     return NULL;
-}
-
-bool store_values_have_expired(const struct store_values *t, uint64_t now_ms)
-{
-    return first_expired(t, now_ms) != NULL;
-}
-
-void store_values_expire(struct store_values *t, uint64_t now_ms, uint32_t max)
-{
-    for (struct store_channel *c; max > 0 && (c = first_expired(t, now_ms)) != NULL; max--)
-        store_value_remove(t, c);
 }
 
 const struct store_value *store_values_next(const struct store_values *t,

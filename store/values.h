@@ -36,6 +36,7 @@ struct store_values {
 void store_values_deinit(struct store_values *t);
 /* Borrowed. NULL: @c has none. */
 struct store_msg *store_value_of(const struct store_values *t, const struct store_channel *c);
+uint64_t store_value_bytes(const struct store_values *t, const struct store_channel *c);
 /* Would a value with so many bytes of payload cost more than what @c has now? */
 bool store_value_grows(const struct store_values *t, const struct store_channel *c, size_t bytes);
 /* May a value from @time_ms go to the end of its lane? */
@@ -44,9 +45,8 @@ bool store_values_admit(const struct store_values *t, uint64_t ttl_ms, uint64_t 
 void store_value_set(struct store_values *t, struct store_channel *c, struct store_msg *m,
                      uint64_t ttl_ms);
 void store_value_remove(struct store_values *t, struct store_channel *c); /* if it has one */
-bool store_values_have_expired(const struct store_values *t, uint64_t now_ms);
-/* Removes up to @max values whose lifetime has ended. */
-void store_values_expire(struct store_values *t, uint64_t now_ms, uint32_t max);
+/* The next channel whose value has reached the end of its lifetime, or NULL. */
+struct store_channel *store_values_expired(const struct store_values *t, uint64_t now_ms);
 /* The value after @v in the order of (2), or the first if @v is NULL. NULL at the end. */
 const struct store_value *store_values_next(const struct store_values *t,
                                             const struct store_value *v);

@@ -87,6 +87,8 @@ static inline struct store_namespace hub_namespace_store(const struct hub_namesp
     bool clients = ns->allow_publish_for_client || ns->allow_publish_for_subscriber;
     if (kept.history_meta_ttl_ms == 0 && clients)
         kept.history_meta_ttl_ms = HUB_NAMESPACE_META_TTL_MS;
+    kept.keeps_values = hub_namespace_has_values(ns);
+    kept.value_ttl_ms = ns->last_value_ttl_ms;
     return kept;
 }
 

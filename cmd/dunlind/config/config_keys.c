@@ -161,6 +161,7 @@ static const struct key ns_keys[] = {
     {"history_ttl", DURATION, AT(store.history_ttl_ms), 0, 1ull << 40, NULL, KEY_HISTORY, NULL},
     {"history_meta_ttl", DURATION, AT(store.history_meta_ttl_ms), 0, 1ull << 40, "auto",
      KEY_HISTORY, NULL},
+    {"max_memory", SIZE, AT(store.max_memory), 0, 1ull << 50, "auto", KEY_HISTORY, NULL},
     {"last_value", BOOL, AT(last_value), 0, 0, NULL, KEY_HISTORY, NULL},
     {"last_value_ttl", DURATION, AT(last_value_ttl_ms), 0, 1ull << 40, NULL, KEY_HISTORY, NULL},
     {"conflation", DURATION, AT(conflation_ms), 0, HUB_CONFLATION_MS_MAX, "off", KEY_SLOW, NULL},

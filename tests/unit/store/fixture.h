@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/prng.h"
+#include "store/idle.h"
 #include "store/record.h"
 #include "store/store.h"
 #include "store/stream.h"

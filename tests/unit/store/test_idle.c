@@ -70,14 +70,13 @@ static void history_that_outlives_the_meta_ttl_keeps_its_channel(void **state)
     store_destroy(s);
 }
 
-static void the_scan_goes_on_where_it_left_off_and_reaches_all(void **state)
+static void channels_that_stay_do_not_delay_those_that_go(void **state)
 {
     (void)state;
     enum { KEPT = 3000, IDLE = 2000 };
     struct store *s = fx_store();
     struct store_op op;
     char name[24];
-    /* First many that stay for 30 days, so that a call that starts over would never get past. */
     for (int i = 0; i < KEPT; i++) {
         snprintf(name, sizeof name, "none:%d", i);
         fx_publish(s, 0, 1000, name, "1");
@@ -92,7 +91,7 @@ static void the_scan_goes_on_where_it_left_off_and_reaches_all(void **state)
         if (store_idle(s, 0, 90000, &op)) fx_apply(s, 0, 90000, &op);
         store_check(s, 0);
     }
-    assert_true(calls > 5);
+    assert_int_equal(calls, IDLE / STORE_DROP_MAX + 1);
     assert_int_equal(fx_position(s, 0, "none:0").seq, 1);
     store_destroy(s);
 }
@@ -102,7 +101,7 @@ static void empty_channels_make_room_when_memory_is_short(void **state)
     (void)state;
     enum { FLOOD = 16000, HISTORY = 400 };
     struct store_config c = fx_config();
-    c.max_memory = 4 << 20;
+    c.max_memory = 9 << 19;
     struct store *s = fx_create(&c);
     struct store_op op;
     char name[24], data[1001];
@@ -134,28 +133,49 @@ static void empty_channels_make_room_when_memory_is_short(void **state)
     store_destroy(s);
 }
 
-static void a_channel_that_moves_away_does_not_take_the_scan_along(void **state)
+static void a_pass_names_each_channel_once(void **state)
 {
+    enum { IDLE = 3 * STORE_DROP_MAX };
+    struct store *s = fx_store();
+    struct store_idle pass;
+    struct store_op op;
+    char name[24];
+    int named = 0;
     (void)state;
-    enum { SCANNED = 1024, IDLE = 10 };
-    for (int drop = 0; drop < 2; drop++) {
-        struct store *s = fx_store();
-        struct store_op op;
-        char name[24];
-        for (int i = 0; i < SCANNED + IDLE; i++) {
-            snprintf(name, sizeof name, i < SCANNED ? "none:%d" : "short:%d", i);
-            fx_publish(s, 0, 1000, name, "1");
-        }
-        assert_false(store_idle(s, 0, 90000, &op)); /* stops at the first that is idle */
-        snprintf(name, sizeof name, "short:%d", SCANNED);
-        if (drop)
-            fx_drop(s, 0, 90000, name);
-        else
-            fx_publish(s, 0, 90000, name, "1");
-        assert_true(store_idle(s, 0, 90000, &op));
-        assert_int_equal(op.drop.count, IDLE - 1);
-        store_destroy(s);
+    for (int i = 0; i <= IDLE; i++) {
+        snprintf(name, sizeof name, "short:%d", i);
+        fx_publish(s, 0, i < IDLE ? 1000 : 1001, name, "1");
     }
+    store_idle_begin(&pass, s, 0, 90000, true);
+    pass.unapplied = true; /* so the last one may have another publish in the log */
+    while (store_idle_next(&pass, &op))
+        for (uint32_t i = 0; i < op.drop.count; i++) {
+            snprintf(name, sizeof name, "short:%d", named++);
+            assert_true(dun_slice_is(op.drop.channels[i], name));
+        }
+    assert_int_equal(named, IDLE);
+    store_destroy(s);
+}
+
+static void a_horizon_ends_at_the_oldest_message_that_the_peer_holds(void **state)
+{
+    enum { LONG = 4, CHANNELS = 500 };
+    struct store_config c = fx_config();
+    c.max_memory = 100000;
+    struct store *s = fx_create(&c);
+    struct store_idle pass;
+    char name[24];
+    (void)state;
+    for (uint32_t i = 0; i < CHANNELS; i++) {
+        snprintf(name, sizeof name, "long:%u", i);
+        fx_publish(s, 0, 1000 + i, name, "1");
+    }
+    assert_in_range(fx_stats(s).evicted, 100, CHANNELS - 100);
+    store_idle_begin(&pass, s, 0, 90000, true);
+    assert_int_equal(pass.horizons[LONG].used_ms, 1000 + fx_stats(s).evicted);
+    store_idle_begin(&pass, s, 0, 90000, false);
+    assert_int_equal(pass.horizons[LONG].used_ms, 0);
+    store_destroy(s);
 }
 
 static void a_drop_that_is_stamped_a_little_early_is_no_eviction(void **state)
@@ -178,9 +198,10 @@ int main(void)
         cmocka_unit_test(the_generation_of_a_feed_is_never_dropped),
         cmocka_unit_test(a_publish_makes_a_channel_busy_again),
         cmocka_unit_test(history_that_outlives_the_meta_ttl_keeps_its_channel),
-        cmocka_unit_test(the_scan_goes_on_where_it_left_off_and_reaches_all),
+        cmocka_unit_test(channels_that_stay_do_not_delay_those_that_go),
         cmocka_unit_test(empty_channels_make_room_when_memory_is_short),
-        cmocka_unit_test(a_channel_that_moves_away_does_not_take_the_scan_along),
+        cmocka_unit_test(a_pass_names_each_channel_once),
+        cmocka_unit_test(a_horizon_ends_at_the_oldest_message_that_the_peer_holds),
         cmocka_unit_test(a_drop_that_is_stamped_a_little_early_is_no_eviction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

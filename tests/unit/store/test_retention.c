@@ -122,10 +122,10 @@ static void memory_pressure_takes_the_oldest_of_all_groups(void **state)
         assert_true(fx_stats(s).bytes + 2000 > c.max_memory || fx_stats(s).evicted == 0);
     }
     assert_true(w.most_dropped <= 16);
-    assert_true(fx_position(s, 0, "long:old").evicted);
-    assert_true(fx_position(s, 1, "c").evicted);
-    assert_int_equal(fx_position(s, 1, "c").first_seq, 2);
-    assert_int_equal(fx_read(s, 0, "long:old", 0, 1), DUN_E_GONE);
+    assert_int_equal(fx_read(s, 0, "long:old", 0, 1), 1); /* its history is short */
+    assert_int_equal(fx_read(s, 1, "c", 0, 1), 1);        /* its namespace is small */
+    assert_true(fx_position(s, 0, "long:0").evicted);
+    assert_int_equal(fx_read(s, 0, "long:0", 0, 1), DUN_E_GONE);
     struct store_position newest = fx_position(s, 3, "long:5"); /* 999 % 7 */
     assert_true(newest.first_seq <= newest.seq);
     /* What is left is young: at most a batch's worth out of order. */

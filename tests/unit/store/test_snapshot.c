@@ -202,7 +202,7 @@ static void why_a_message_is_missing_survives_unless_count_took_more(void **stat
     (void)state;
     static const struct store_namespace ns = {.history_size = 2, .history_ttl_ms = 60000};
     struct store_config tight = fx_config(), few = fx_config();
-    tight.max_memory = 1500;
+    tight.max_memory = 1000;
     few.namespaces = &ns;
     few.namespace_count = 1;
     struct store *a = fx_create(&tight), *b = fx_store(), *c = fx_create(&few);

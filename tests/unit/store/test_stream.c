@@ -124,7 +124,7 @@ static void destroy(struct copy *c)
 {
     store_stream_out_destroy(c->out);
     store_stream_in_destroy(c->in);
-    assert_int_equal(c->to->aside_bytes, 0);
+    assert_true(dun_list_empty(&c->to->asides));
     for (uint32_t i = 0; i < c->op_count; i++)
         dun_blob_unref(c->ops[i]);
     store_destroy(c->from);

@@ -78,7 +78,7 @@ static void a_value_is_not_evicted(void **state)
     memset(large, '1', sizeof large - 1);
     keep(s, 1000, "a", "7", 0);
     for (int i = 0; i < 20; i++)
-        fx_publish(s, 1, 2000, "long:b", large);
+        fx_publish(s, 1, 2000, (char[]){(char)('b' + i), 0}, large);
     assert_true(fx_position(s, 0, "a").evicted);
     expect_newest(s, "a", "7");
     assert_true(fx_stats(s).bytes <= c.max_memory);
