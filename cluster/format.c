@@ -7,6 +7,7 @@
 enum { LEVEL_BYTE = 0xff };
 
 static const uint8_t first_levels[FORMATS] = {
+    [FORMAT_RETENTION] = FORMAT_LEVEL_0_4,
     [FORMAT_WIRE_7] = FORMAT_LEVEL_0_4,
     [FORMAT_DISK_3] = FORMAT_LEVEL_0_4,
     [FORMAT_CLOCK_FLOOR] = FORMAT_LEVEL_0_4,

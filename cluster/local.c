@@ -5,6 +5,7 @@
 #include "base/name.h"
 #include "base/prng.h"
 #include "cluster/wire.h"
+#include "store/cache.h"
 #include "store/journal.h"
 
 #include <stdio.h>
@@ -74,6 +75,7 @@ dun_err local_init(struct local *local, const struct node_config *c, char *why, 
                             .state = {.level_max = FORMAT_LEVEL_NEWEST,
                                       .namespaces = c->namespaces_hash,
                                       .candidate = c->voters_wanted != 0}};
+    local->state.memory_kib = c->store == NULL ? 0 : store_max_memory(c->store) >> 10;
     local->state.storage = storage_of(c);
     if (c->replace_after_ms != 0) local->state.voters_wanted = c->voters_wanted;
     struct node_config *own = &local->config;

@@ -30,6 +30,8 @@ struct peer_state {
     bool drained;        /* the operator has moved the peer's clients away */
     bool stop_reserved;  /* the peer was told that it may stop, and probably will */
     bool copying;        /* the peer is to be a voter, and has lately received some of the state */
+    bool holds_less;     /* the peer retains less history than most voters */
+    uint64_t memory_kib; /* its store.max_memory; 0 if not known */
     enum storage_mode storage;
     uint32_t level_max;     /* the highest format level that the peer knows */
     uint32_t level;         /* the level of the peer's history and files; 0 if it has no history */

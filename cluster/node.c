@@ -28,7 +28,10 @@ static void connect_parts(struct node *n)
                                             .shared = shared,
                                             .peers = peers,
                                             .schedule = &n->schedule};
+    n->retention =
+        (struct retention){.local = local, .groups = groups, .shared = shared, .peers = peers};
     n->admit = (struct admit){.local = local,
+                              .retention = &n->retention,
                               .groups = groups,
                               .shared = shared,
                               .peers = peers,
@@ -85,6 +88,7 @@ void node_destroy(struct node *n)
     for (uint32_t g = 0; g < n->groups.count; g++)
         admit_forget(&n->admit, g, true);
     submit_deinit(&n->submits);
+    retention_clear(&n->retention);
     casts_deinit(&n->casts);
     groups_deinit(&n->groups);
     node_edge_deinit(n);
@@ -268,7 +272,11 @@ static dun_err set_namespaces(struct node *n, const struct node_event *ev)
     if (e != DUN_OK) return e;
     n->local.config.credentials = ev->namespaces.credentials;
     n->local.state.namespaces = ev->namespaces.hash;
+    n->peers.survey_due = true;
     members_announce(&n->peers);
+    if (!role_replicates(&n->role)) return DUN_OK;
+    retention_tick(&n->retention);
+    node_drain(n);
     return DUN_OK;
 }
 

@@ -278,6 +278,17 @@ struct credentials_status {
     bool unfit; /* this peer refuses what the voters accept, even if it is ready */
 };
 
+/* How the history of this replica compares with that of the voters. */
+struct retention_status {
+    /* A static string: a setting with which most voters keep more. NULL: none. It is "namespaces" if
+     * this peer lacks one. */
+    const char *setting;
+    bool in_namespace; /* the setting is an option of the namespace @ns */
+    char ns[DUN_NAME_MAX + 1];
+    uint32_t refilling; /* groups of which it has yet to fetch old messages */
+    uint64_t refilled;  /* such messages so far */
+};
+
 struct node_status {
     uint64_t now_ms; /* of the node's last event */
     bool ready; /* takes clients and publishes: a majority hears us, most groups are up to date */
@@ -297,6 +308,7 @@ struct node_status {
     struct change_status change;
     struct identity_status identity;
     struct credentials_status credentials;
+    struct retention_status retention;
     bool contact;   /* we hear a majority and it hears us */
     bool disk_lags; /* publishes would wait for our disk, but a majority has quick ones */
     uint64_t boot;

@@ -100,6 +100,7 @@ static uint32_t host_voters(struct edge_host *h, struct edge_candidate *out, uin
         struct edge_candidate *c = &out[count++];
         *c = (struct edge_candidate){.suspect = m.state == SWIM_SUSPECT || !meta.state.ready,
                                      .trip_ms = m.trip_ms,
+                                     .holds_less = meta.state.holds_less,
                                      .feeds_behind = needs_feeds && meta.state.feeds_behind};
         (void)snprintf(c->peer.name, sizeof c->peer.name, "%s", m.name);
         memcpy(c->peer.addr, meta.replication.data, meta.replication.len);

@@ -3,13 +3,12 @@
 #include "cluster/node_internal.h"
 
 #include "base/assert.h"
-#include "store/idle.h"
 
 enum {
     MOVE_TICK_MS = 100, /* how often we check if groups that we lead need another primary */
     IDLE_PARTS = 20,    /* each second's cleanup of all groups is split into this many parts */
     IDLE_PART_MS = 1000 / IDLE_PARTS,
-    DROPS_MAX = 4, /* the most DROP operations that one cleanup proposes for a group */
+    DROPS_MAX = 16, /* the most DROP operations that one flush proposes */
 };
 
 /* ---- what the groups ask for ---- */
@@ -97,6 +96,10 @@ static void receive_refusal(struct node *n, const struct wire_frame *f)
 static dun_err frame_for_group(struct node *n, uint32_t from, const struct wire_frame *f)
 {
     if (f->group >= n->groups.count) return DUN_E_MALFORMED;
+    if (f->type == WIRE_RETENTION) {
+        n->drops.due[f->group] = n->drops.any_due = true; /* a majority may agree now */
+        return retention_receive(&n->retention, from, f);
+    }
     groups_touch(&n->groups, f->group);
     if (f->type != WIRE_STATE) schedule_busy(&n->schedule, node_now_ms(n));
     join_heartbeat(n);
@@ -204,34 +207,68 @@ static void move_tick(struct node *n)
     }
 }
 
-static void drop_idle(struct node *n, uint32_t group)
+/* Proposes up to @max DROP operations, and returns their number. The group stays due until a pass has
+ * reached its end, so the cleanup keeps pace with any rate of new channels. */
+static uint32_t drop_idle(struct node *n, uint32_t group, uint32_t max)
 {
     struct vsr *v = n->groups.at[group];
+    uint64_t last_op = n->drops.last_op[group], inflight = vsr_head(v) - vsr_commit(v);
+    n->drops.due[group] = vsr_is_primary(v);
+    if (!vsr_is_primary(v) || inflight >= n->groups.shared.max_inflight ||
+        (vsr_commit(v) < last_op && last_op <= vsr_head(v)))
+        return 0;
+    if (max > n->groups.shared.max_inflight - inflight)
+        max = n->groups.shared.max_inflight - (uint32_t)inflight;
     struct dun_blob *drops[DROPS_MAX];
     struct store_idle pass;
     struct store_op op;
     uint32_t count = 0;
-    if (!vsr_is_primary(v)) return;
-    store_idle_begin(&pass, n->local.config.store, group, vsr_clock(v), true);
-    while (count < DROPS_MAX && store_idle_next(&pass, &op))
+    dun_err e = DUN_OK;
+    retention_begin_pass(&n->retention, group, &pass);
+    while (count < max && store_idle_next(&pass, &op))
         drops[count++] = local_encode(&n->local, &op);
+    bool more = count == max && op.drop.count == STORE_DROP_MAX;
     for (uint32_t i = 0; i < count; i++) {
-        if (vsr_submit(v, drops[i]) == DUN_OK) node_drain(n);
+        if (e == DUN_OK) e = vsr_submit(v, drops[i]);
         dun_blob_unref(drops[i]);
+        node_drain(n);
+        groups_touch(&n->groups, group);
+        n->drops.last_op[group] = vsr_head(v);
     }
+    if (e != DUN_OK)
+        dun_log(n->local.config.log, DUN_LOG_DEBUG, "idle_drop_delayed group=%u why=\"%s\"", group,
+                dun_err_text(e));
+    n->drops.due[group] = more && e == DUN_OK;
+    return count;
+}
+
+/* It comes before the flush's publishes, which could keep a group's pipeline full. */
+static void drop_due(struct node *n)
+{
+    uint32_t left = DROPS_MAX;
+    n->drops.any_due = false;
+    for (uint32_t i = 0; i < n->groups.count; i++) {
+        uint32_t g = (n->groups.first + i) % n->groups.count;
+        if (n->drops.due[g] && left != 0) left -= drop_idle(n, g, left);
+        n->drops.any_due |= n->drops.due[g];
+    }
+    if (n->drops.any_due) schedule_busy(&n->schedule, node_now_ms(n));
 }
 
 /* Each call cleans up only a few groups, so that the cleanup does not delay heartbeats. */
 static void idle_tick(struct node *n)
 {
     DUN_ASSERT(n->schedule.idle_part < IDLE_PARTS);
+    if (n->schedule.idle_part == 0) retention_tick(&n->retention);
     for (uint32_t g = n->schedule.idle_part; g < n->groups.count; g += IDLE_PARTS) {
         store_trim(n->local.config.store, g, vsr_clock(n->groups.at[g]));
-        drop_idle(n, g);
+        retention_report_send(&n->retention, g);
+        n->drops.due[g] = n->drops.any_due = true;
         admit_forget(&n->admit, g, false);
     }
     n->schedule.idle_part = (n->schedule.idle_part + 1) % IDLE_PARTS;
     if (n->schedule.idle_part == 0) store_fit_keys(n->local.config.store);
+    node_drain(n);
 }
 
 /* An idle peer ticks rarely, so repeat idle_tick() to cover the @since_ms since the last tick. */
@@ -278,6 +315,7 @@ void node_groups_tick(struct node *n)
     node_drain(n);
     if (announce) level_tick(&n->voters);
     node_drain(n);
+    if (announce) retention_refill_tick(&n->retention);
     if (announce) bootstrap_tick(&n->voters);
     if (announce) autopilot_tick(&n->voters);
     node_drain(n);
@@ -317,6 +355,7 @@ static void flush_groups(struct node *n)
         /* A group that this peer leads may have output for a replica that was silent until now. */
         groups_touch_all(&n->groups);
     }
+    if (n->drops.any_due) drop_due(n);
     uint32_t count = groups_take_touched(&n->groups, touched);
     /* PREPAREs and forwarded publishes take turns to go first. Otherwise one kind could use up the
      * whole window of flow control. */

@@ -41,6 +41,12 @@ struct node_edge {
     struct change_verdict verdict;
 };
 
+/* The cleanup of the groups that this peer leads. */
+struct node_drops {
+    bool due[DUN_GROUPS_MAX], any_due;
+    uint64_t last_op[DUN_GROUPS_MAX]; /* the last DROP that it has proposed */
+};
+
 struct node {
     struct local local;
     struct schedule schedule;
@@ -49,6 +55,8 @@ struct node {
     struct groups groups;
     struct peers peers;
     struct cluster_identity identity;
+    struct retention retention;
+    struct node_drops drops;
     struct admit admit;
     struct submits submits;
     struct voters voters;

@@ -83,6 +83,7 @@ static void drop_groups(struct node *n)
     dun_log(n->local.config.log, DUN_LOG_INFO, "groups_dropped name=%s why=\"it is no voter\"",
             n->local.name);
     members_drop_slots(&n->peers);
+    retention_clear(&n->retention);
     groups_drop(&n->groups);
     for (uint32_t g = 0; g < n->groups.count; g++)
         admit_forget(&n->admit, g, true);

@@ -426,6 +426,7 @@ void node_status(const struct node *n, struct node_status *s)
     node_status_of_groups(n, s);
     s->now_ms = node_now_ms(n);
     s->casts_dropped = n->casts.dropped;
+    s->retention = n->retention.status;
     s->edge.turn = e->turn;
     s->edge.cached = role_reads_cache(&n->role);
     edge_server_status(e->server, &s->edge);

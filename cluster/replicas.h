@@ -33,6 +33,11 @@ static inline bool replica_in(uint64_t set, uint32_t slot)
     return (set >> slot & 1) != 0;
 }
 
+static inline void replica_put(uint64_t *set, uint32_t slot, bool in)
+{
+    *set = in ? *set | replica_bit(slot) : *set & ~replica_bit(slot);
+}
+
 static inline uint32_t replica_count(uint64_t set)
 {
     return (uint32_t)__builtin_popcountll(set);

@@ -44,6 +44,11 @@
     X(NO_LOG_DURING_SNAPSHOT, no_log_during_snapshot, "the log is sent after the snapshot")        \
     X(FETCH_IGNORES_VIEW, fetch_ignores_view, "a fetch keeps asking for a view that has ended")    \
     X(FETCH_IGNORES_LINK, fetch_ignores_link, "a fetch keeps asking over a link that broke")       \
+    X(PRIMARY_DROPS_ALONE, primary_drops_alone, "a primary drops channels by its own settings")    \
+    X(ORIGIN_SETS_LIFETIME, origin_sets_lifetime,                                                  \
+      "a last value lasts as long as its origin wants")                                            \
+    X(SMALL_VOTER_SILENT, small_voter_silent, "a voter that keeps less leads and is copied")       \
+    X(NO_REFILL, no_refill, "a corrected voter never gets what it lacks")                          \
     X(JUMP_BEFORE_RESYNC, jump_before_resync, "messages overtake the news of an edge's jump")      \
     X(EDGE_RESUMES_AT_HEAD, edge_resumes_at_head, "an edge comes to a voter without positions")    \
     X(EDGE_RETRIES_AS_NEW, edge_retries_as_new, "an edge repeats a publish as a new one")          \
@@ -543,6 +548,30 @@ static inline bool rules_candidate_fails(bool stalled)
 static inline bool rules_ready_needs_seats(void)
 {
     return !DUN_MUTATE(MUTATION_READY_BEFORE_SEAT);
+}
+
+/* A channel is dropped only if a majority can spare it, since its messages go at every peer. */
+static inline bool rules_majority_decides_drop(bool can_ask)
+{
+    return can_ask && !DUN_MUTATE(MUTATION_PRIMARY_DROPS_ALONE);
+}
+
+/* The settings of the peer that takes a publish do not end a last value early. */
+static inline bool rules_values_last_as_usual(bool settings_differ)
+{
+    return settings_differ && !DUN_MUTATE(MUTATION_ORIGIN_SETS_LIFETIME);
+}
+
+/* A voter that retains less than the others gossips that, or copies would spread its loss. */
+static inline bool rules_smaller_voter_says_so(bool holds_less)
+{
+    return holds_less && !DUN_MUTATE(MUTATION_SMALL_VOTER_SILENT);
+}
+
+/* A replica fetches the messages that its settings keep and another voter has. */
+static inline bool rules_lack_is_refilled(bool lacks)
+{
+    return lacks && !DUN_MUTATE(MUTATION_NO_REFILL);
 }
 
 /* Only the operator may weaken the voters' storage. */

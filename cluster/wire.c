@@ -31,6 +31,7 @@ static const uint8_t field_counts[] = {
     [WIRE_WISH] = 4,
     [WIRE_INTENT] = 4,
     [WIRE_LEVEL] = 2,
+    [WIRE_RETENTION] = 3,
 };
 
 static void write_id(struct dun_buf *b, struct dun_id id)
@@ -272,6 +273,7 @@ void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_
         mp_write_uint(b, f->stream);
         mp_write_uint(b, f->chunk);
         return;
+    case WIRE_RETENTION: mp_write_bytes(b, f->bytes); return;
     case WIRE_HELLO:
     case WIRE_CAST:
     case WIRE_ROSTER:
@@ -377,6 +379,7 @@ static void read_body(struct mp_reader *r, struct wire_frame *f)
         f->stream = mp_read_uint(r);
         f->chunk = mp_read_uint(r);
         break;
+    case WIRE_RETENTION: f->bytes = mp_read_bytes(r, CHUNK_MAX); break;
     case WIRE_CAST: f->bytes = mp_read_bytes(r, WIRE_CAST_MAX); break;
     case WIRE_ROSTER:
     case WIRE_PROPOSAL:

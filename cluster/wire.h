@@ -83,7 +83,8 @@ enum wire_type {
     WIRE_INTENT,
     /* Asks the primary of group 0 to raise the format level to `request`. It is sent only when all
      * peers know that level. */
-    WIRE_LEVEL
+    WIRE_LEVEL,
+    WIRE_RETENTION /* its bytes are described in retention/retention.h */
 };
 
 enum wire_wish {
@@ -161,7 +162,7 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out) DUN_MUST_US
  *   PREPARE_OK  view head
  *   COMMIT      view commit synced                FORWARD     bytes request
  *   CHUNK       view first_op stream chunk bytes  CHUNK_OK    stream chunk
- *   REFUSE      request err origin
+ *   REFUSE      request err origin                RETENTION   bytes
  * The other types have the writers below. */
 void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_frame *f);
 void wire_write_hello(struct dun_buf *b);

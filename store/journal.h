@@ -211,6 +211,8 @@ void journal_stop(struct journal *j);
 void journal_files_lost(struct journal *j);
 /* Tells how many bytes are free on the disk. When they get few, the log is compacted early. */
 void journal_set_free(struct journal *j, uint64_t bytes);
+/* The store has got messages that are in no file, so the log is compacted now. */
+void journal_compact_soon(struct journal *j);
 /* Is a compaction due for lack of room, and does the room suffice to finish it? */
 bool journal_will_shrink(const struct journal *j);
 

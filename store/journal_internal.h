@@ -111,9 +111,10 @@ struct journal {
      * written, so a start that is interrupted leaves nothing that the next one would keep. */
     bool repairing;
 
-    bool rewrite_due;    /* files were lost; a new log begins after the batch in flight */
-    uint64_t free_bytes; /* on the disk; UINT64_MAX: not known */
-    bool has_shrunk;     /* a compaction for lack of room has begun since the start */
+    bool rewrite_due;       /* files were lost; a new log begins after the batch in flight */
+    uint64_t free_bytes;    /* on the disk; UINT64_MAX: not known */
+    bool has_shrunk;        /* a compaction for lack of room has begun since the start */
+    bool compaction_wanted; /* see journal_compact_soon() */
 
     bool starting, stopping, stopped;
     bool log_due, commit_due;

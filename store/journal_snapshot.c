@@ -178,6 +178,11 @@ void journal_set_free(struct journal *j, uint64_t bytes)
     j->free_bytes = bytes;
 }
 
+void journal_compact_soon(struct journal *j)
+{
+    j->compaction_wanted = true;
+}
+
 bool journal_will_shrink(const struct journal *j)
 {
     const struct store *store = j->config.store;
@@ -205,12 +210,13 @@ static bool may_compact(const struct journal *j)
 static bool begin_compacting(struct journal *j, uint64_t wall_ms)
 {
     if (j->compact_below <= j->first_segment) {
-        bool shrinks = journal_will_shrink(j);
-        if (!shrinks && !is_long(j, 0) && !is_old(j, 0, wall_ms)) return false;
+        bool shrinks = journal_will_shrink(j), all = shrinks || j->compaction_wanted;
+        j->compaction_wanted = false;
+        if (!all && !is_long(j, 0) && !is_old(j, 0, wall_ms)) return false;
         j->has_shrunk |= shrinks;
         /* A new BASE must go to a later segment than those that are to be removed. */
         j->compact_below =
-            is_long(j, 0) && !shrinks ? j->first_segment + 1 : journal_last_segment(j) + 1;
+            is_long(j, 0) && !all ? j->first_segment + 1 : journal_last_segment(j) + 1;
         if (j->compact_below > journal_last_segment(j)) j->roll = j->log_due = true;
     }
     for (uint32_t i = 0; i < j->group_count; i++) {
@@ -249,7 +255,7 @@ bool journal_snapshots_due(const struct journal *j, uint64_t wall_ms)
         return true;
     return may_compact(j) && j->compacting.phase == JOURNAL_WRITER_IDLE &&
            (j->compact_below > j->first_segment || is_long(j, 0) || is_old(j, 0, wall_ms) ||
-            journal_will_shrink(j));
+            j->compaction_wanted || journal_will_shrink(j));
 }
 
 /* In the log's lane, the rest of the batch syncs a snapshot's name before it refers to it. */

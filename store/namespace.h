@@ -41,6 +41,12 @@ static inline bool store_namespace_has_history(const struct store_namespace *ns)
     return ns->history_size != 0 && ns->history_ttl_ms != 0;
 }
 
+/* See internal_channels.h and part.h. */
+static inline bool store_namespace_is_internal(const char *name)
+{
+    return name[0] == '~' || name[0] == '+';
+}
+
 static const uint64_t STORE_META_TTL_MS = 30ull * 24 * 3600 * 1000;
 
 static inline uint64_t store_namespace_meta_ttl_ms(const struct store_namespace *ns)

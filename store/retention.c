@@ -5,11 +5,6 @@
 
 /* ---- walks ---- */
 
-static struct store_msg *older(const struct store_group *g, uint32_t ns, const struct store_msg *m)
-{
-    return DUN_ITEM(dun_list_prev(&g->shares[ns].msgs, &m->fifo), struct store_msg, fifo);
-}
-
 void store_walk_begin(struct store_walk *w, struct store_group *g, uint32_t namespace_count)
 {
     DUN_ASSERT(namespace_count <= DUN_COUNT(w->next));
@@ -26,7 +21,7 @@ const struct store_msg *store_walk_next(struct store_walk *w)
         w->ns++;
     if (w->ns == DUN_COUNT(w->next)) return NULL;
     const struct store_msg *m = w->next[w->ns];
-    w->next[w->ns] = older(w->group, w->ns, m);
+    w->next[w->ns] = store_share_older(&w->group->shares[w->ns], m);
     return m;
 }
 
@@ -56,7 +51,7 @@ static void unlink_oldest(struct store_group *g, struct store_channel *c, bool e
     size_t cost = store_msg_cost(m);
     DUN_ASSERT(m->owner == c);
     DUN_LIST_EACH (w, &g->walks, struct store_walk, link)
-        if (w->next[c->ns] == m) w->next[c->ns] = older(g, c->ns, m);
+        if (w->next[c->ns] == m) w->next[c->ns] = store_share_older(h, m);
     for (size_t cut = 0; cut < STORE_CUTS; cut++)
         if (h->cuts[cut] == m) h->cuts[cut] = store_share_newer(h, m);
     if (c->in_tree) tree_blocks_remove(&g->blocks, &h->msgs, m);

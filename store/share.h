@@ -60,6 +60,12 @@ static inline struct store_msg *store_share_newer(const struct store_share *h,
     return DUN_ITEM(dun_list_next(&h->msgs, &m->fifo), struct store_msg, fifo);
 }
 
+static inline struct store_msg *store_share_older(const struct store_share *h,
+                                                  const struct store_msg *m)
+{
+    return DUN_ITEM(dun_list_prev(&h->msgs, &m->fifo), struct store_msg, fifo);
+}
+
 static inline uint32_t store_cut_leaves(const struct store_share *h, uint32_t cut)
 {
     return cut == STORE_CUT_SURPLUS ? h->history_size : 1u << cut;

@@ -573,6 +573,11 @@ bool store_state_full(const struct store *s)
     return s->total.value_bytes >= s->state_memory;
 }
 
+bool store_group_is_empty(const struct store *s, uint32_t group)
+{
+    return s->groups[group].channels.count == 0 && s->groups[group].keys.map.count == 0;
+}
+
 bool store_has_messages(const struct store *s, uint32_t group)
 {
     const struct store_group *g = &s->groups[group];

@@ -192,6 +192,7 @@ dun_err store_read(const struct store *s, uint32_t group, struct dun_slice chann
 uint32_t store_read_until(const struct store *s, uint32_t group, struct dun_slice channel,
                           uint64_t last_seq, struct store_msg **out, uint32_t max);
 
+bool store_group_is_empty(const struct store *s, uint32_t group); /* it has no channel and no key */
 /* Does @group retain a message or value of the application? The peers' own channels do not count. */
 bool store_has_messages(const struct store *s, uint32_t group);
 

@@ -92,7 +92,7 @@ static uint32_t weight(const char *self, const char *voter)
 static uint64_t rank(const struct edge_choice *c, const char *self, const struct edge_candidate *v,
                      uint64_t now_ms)
 {
-    uint64_t flaw = v->suspect ? 2 : v->feeds_behind ? 1 : 0;
+    uint64_t flaw = v->suspect ? 2 : v->feeds_behind || v->holds_less ? 1 : 0;
     if (!edge_choice_avoids(c, v->peer.name, now_ms))
         return flaw << 32 | weight(self, v->peer.name);
     return ((uint64_t)3 << 32) + find_voter(c, v->peer.name)->left_ms;

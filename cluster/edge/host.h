@@ -69,6 +69,7 @@ struct edge_candidate {
     struct edge_peer peer;
     uint64_t trip_ms;  /* the round trip that the gossip has measured; 0 if unknown */
     bool suspect;      /* SWIM suspects this voter, or it is not ready */
+    bool holds_less;   /* the voter retains less history than the others */
     bool feeds_behind; /* the voter lags in the Kafka feeds that this edge reads from it */
 };
 

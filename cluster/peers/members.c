@@ -33,6 +33,8 @@ static void learn_peer(struct peers *peers, uint32_t i, const struct swim_member
     p->ready = meta->state.ready && !has_other_list(peers, meta);
     p->has_history = meta->state.has_history;
     p->storage = meta->state.storage;
+    p->memory_kib = meta->state.memory_kib;
+    replica_put(&peers->shared->hold_less, i, meta->state.holds_less);
     p->cluster_hash = meta->cluster_hash;
     p->hello_due = true;
     contact_set_boot(peers, i, m->boot);
@@ -144,6 +146,7 @@ static void survey_members(struct peers *peers)
     uint32_t same_list = 0, other_list = 0;
     struct release_survey releases = {0};
     peers->survey_due = peers->sees_history = peers->history_unlinked = peers->sees_edges = false;
+    peers->namespaces_differ = false;
     for (uint32_t i = 0; i < peers->shared->replicas.count; i++)
         peers->contacts[i].linked = false;
     for (uint32_t i = 0; i < swim_count(peers->swim); i++) {
@@ -154,6 +157,7 @@ static void survey_members(struct peers *peers)
         other_list += has_other_list(peers, &meta);
         if (strcmp(m.name, peers->local->name) == 0) continue;
         releases_note(peers, &releases, m.name, &meta);
+        peers->namespaces_differ |= meta.state.namespaces != peers->local->state.namespaces;
         /* Count a learner as an edge: it may become one at any time, and need recent messages. */
         bool learner = meta.state.has_history && peers->local->state.has_history &&
                        !roster_has(&peers->groups->voters, m.name);

@@ -33,7 +33,9 @@ enum {
     META_WANTED_SHIFT = 12,
     META_NUMBER_MASK = 7,
     META_STOP_RESERVED = 1 << 15,
-    META_DRAINED = 1 << 16
+    META_DRAINED = 1 << 16,
+    META_HOLDS_LESS = 1 << 17,
+    META_MEMORY_SHIFT = 23 /* the rest of the field */
 };
 
 /* Two fields hold a format level in their upper bits. In the lower bits, earlier releases announce
@@ -103,6 +105,7 @@ void meta_write(const struct groups *groups, struct dun_buf *out)
             (state->stopping ? META_STOPPING : 0u) | (state->copying ? META_COPYING : 0u) |
             (state->stop_reserved ? META_STOP_RESERVED : 0u) |
             (state->drained ? META_DRAINED : 0u) | (uint32_t)state->storage << META_STORAGE_SHIFT |
+            (state->holds_less ? META_HOLDS_LESS : 0u) | state->memory_kib << META_MEMORY_SHIFT |
             state->voters_wanted << META_WANTED_SHIFT);
     mp_write_uint(out, state->choice);
     const char *zone = c->zone != NULL ? c->zone : "";
@@ -151,6 +154,8 @@ bool meta_read(struct dun_slice bytes, struct meta *m)
         m->state.copying = (flags & META_COPYING) != 0;
         m->state.stop_reserved = (flags & META_STOP_RESERVED) != 0;
         m->state.drained = (flags & META_DRAINED) != 0;
+        m->state.holds_less = (flags & META_HOLDS_LESS) != 0;
+        m->state.memory_kib = flags >> META_MEMORY_SHIFT;
         uint64_t storage = flags >> META_STORAGE_SHIFT & META_NUMBER_MASK;
         if (storage <= STORAGE_ALWAYS) m->state.storage = (enum storage_mode)storage;
         m->state.voters_wanted = flags >> META_WANTED_SHIFT & META_NUMBER_MASK;

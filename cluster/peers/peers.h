@@ -50,6 +50,7 @@ struct contact {
     uint64_t cluster_hash;       /* a hash of the voters in the replica's configuration file */
     bool ready, has_history, suspect;
     enum storage_mode storage;
+    uint64_t memory_kib;
     /* Set if the replica is live, holds or wants the groups, and either it or we have a history.
      * We do not free the slot of a linked replica. */
     bool linked;
@@ -124,9 +125,10 @@ struct peers {
     /* The fields below summarise the gossip, and are called the survey. members_tick() recomputes
      * them when survey_due is set. */
     bool survey_due;
-    bool sees_history;     /* another live peer has a history */
-    bool history_unlinked; /* we had no free slot for a peer that has a history */
-    bool sees_edges;       /* a live peer is an edge, or may soon become one */
+    bool sees_history;      /* another live peer has a history */
+    bool history_unlinked;  /* we had no free slot for a peer that has a history */
+    bool namespaces_differ; /* a live peer has others than we */
+    bool sees_edges;        /* a live peer is an edge, or may soon become one */
     /* Set if live peers with a different voter list equal or outnumber those with our list. */
     bool outnumbered;
     struct kept_out kept_out;

@@ -107,7 +107,9 @@ dun_err admit_request(struct admit *admit, uint32_t group, const struct request_
     }
     if (vsr_backlog_ms(v) > admit_backlog_ms(admit->groups)) return DUN_E_OVERLOADED;
     if (in_order && r->after > *last) return DUN_E_MORE;
-    dun_err e = vsr_submit(v, op);
+    struct dun_blob *corrected = retention_correct_publish(admit->retention, dun_blob_slice(op));
+    dun_err e = vsr_submit(v, corrected != NULL ? corrected : op);
+    dun_blob_unref(corrected);
     if (e == DUN_OK && r->number > *last) *last = r->number;
     return e;
 }

@@ -15,6 +15,7 @@
 
 #include "base/map.h"
 #include "cluster/identity/identity.h"
+#include "cluster/retention/retention.h"
 
 struct request_id {
     uint64_t origin_id;
@@ -30,6 +31,7 @@ struct admit {
     struct vsr_shared *shared;
     const struct peers *peers;
     const struct cluster_identity *identity;
+    struct retention *retention;
     struct dun_map origins[DUN_GROUPS_MAX]; /* the highest admitted request of each origin */
 };
 

@@ -514,6 +514,7 @@ static dun_err recv_frame(struct vsr *v, uint32_t from, const struct wire_frame 
     case WIRE_FORWARD:
     case WIRE_REFUSE:
     case WIRE_INTENT:
+    case WIRE_RETENTION:
     case WIRE_LEVEL:
     case WIRE_WISH:
     case WIRE_CAST: break; /* the node's */

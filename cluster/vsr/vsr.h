@@ -99,6 +99,7 @@ struct vsr_shared {
     uint64_t quorum_disk_ms; /* the quickest majority of the voters needs so long for a batch */
     uint64_t slow_disks;     /* slots, ours too, that should lead no group because of their disk */
     uint64_t hung_disks;     /* slots, ours too, that still send packets but can store nothing */
+    uint64_t hold_less;      /* slots, ours too, that retain less history than most voters */
     struct dun_prng prng;
     const struct dun_log *log;
 

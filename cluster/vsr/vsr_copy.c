@@ -16,6 +16,7 @@
 
 enum {
     COPY_PRIMARY_MS = 100, /* a peer without state waits so long for the primary as its source */
+    COPY_WHOLE_MS = 1000,  /* and so long for one that retains as much as the others */
     COPY_OFFER_MS = 1000,  /* an offer that nobody repeats is dropped */
     OUTCAST_MS = 1000,     /* a report of a working era may be out of date for so long */
     FOREIGN_MS = 3000,
@@ -68,14 +69,20 @@ static uint32_t choose_source(const struct vsr *v)
     uint32_t best = vsr_stream_donor(v);
     if (is_source(v, best)) return best; /* another one would start from nothing */
     best = REPLICA_NONE;
+    uint64_t sources = 0;
+    for (uint32_t i = 0; i < v->shared->replicas.count; i++)
+        replica_put(&sources, i, is_source(v, i));
+    uint64_t whole = sources & ~v->shared->hold_less,
+             waited_ms = v->shared->now_ms - v->offer.since_ms;
+    if (whole != 0 || (!vsr_has_memory(v) && waited_ms < COPY_WHOLE_MS)) sources = whole;
     for (uint32_t i = 0; i < v->shared->replicas.count; i++) {
         const struct vsr_peer *p = &v->peers[i], *q = &v->peers[best];
-        if (!is_source(v, i)) continue;
+        if (!replica_in(sources, i)) continue;
         if (p->works && leads_offer(v, i)) return i;
         if (best == REPLICA_NONE || rules_better_log(p->log_view, p->head, q->log_view, q->head))
             best = i;
     }
-    bool patient = !vsr_has_memory(v) && v->shared->now_ms - v->offer.since_ms < COPY_PRIMARY_MS;
+    bool patient = !vsr_has_memory(v) && waited_ms < COPY_PRIMARY_MS;
     return patient ? REPLICA_NONE : best;
 }
 

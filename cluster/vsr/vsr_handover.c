@@ -134,7 +134,11 @@ static uint32_t better_primary(const struct vsr *v)
             preferred = shared->draining;
             continue;
         }
-        if (!preferred && !reaches_more_newcomers(v, i)) continue;
+        /* A voter that lags gets its snapshot from the primary. */
+        int holds_more =
+            replica_in(shared->hold_less, shared->replicas.self) - replica_in(shared->hold_less, i);
+        bool better = shared->draining || holds_more == 0 ? preferred : holds_more > 0;
+        if (!better && !reaches_more_newcomers(v, i)) continue;
         if (replica_in(shared->slow_disks, i)) continue;
         const struct vsr_peer *p = &v->peers[i];
         /* Publishes would wait behind the snapshots that it is receiving. */

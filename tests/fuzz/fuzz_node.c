@@ -234,6 +234,7 @@ static void write_frame(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_GET_STATE:
     case WIRE_NEW_STATE:
     case WIRE_CHUNK:
+    case WIRE_RETENTION:
     case WIRE_CHUNK_OK: wire_write_frame(b, f->type, f); return;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return;
     case WIRE_ROSTER:

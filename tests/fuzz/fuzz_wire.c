@@ -16,6 +16,7 @@ static bool write_again(struct dun_buf *b, const struct wire_frame *f)
     case WIRE_GET_STATE:
     case WIRE_NEW_STATE:
     case WIRE_CHUNK:
+    case WIRE_RETENTION:
     case WIRE_CHUNK_OK: wire_write_frame(b, f->type, f); return true;
     case WIRE_CAST: wire_write_cast(b, f->bytes); return true;
     case WIRE_ROSTER:

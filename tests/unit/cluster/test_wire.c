@@ -139,14 +139,14 @@ static void types_and_lengths_that_do_not_exist_are_malformed(void **state)
 {
     (void)state;
     static const uint8_t frames[][4] = {
-        {0x90, 0},              /* nothing, which type 0 would take */
-        {0x91, 0},              /* type 0 */
-        {0x91, WIRE_LEVEL + 1}, /* the first one that is not */
-        {0x93, 14, 1, 1},       /* a retired one */
-        {0x92, WIRE_HELLO, 0},  /* a field too many */
-        {0x91, WIRE_CAST},      /* one too few */
-        {0xa1, WIRE_HELLO},     /* no array */
-        {0x91, 0xa1, '1'},      /* no type */
+        {0x90, 0},                  /* nothing, which type 0 would take */
+        {0x91, 0},                  /* type 0 */
+        {0x91, WIRE_RETENTION + 1}, /* the first one that is not */
+        {0x93, 14, 1, 1},           /* a retired one */
+        {0x92, WIRE_HELLO, 0},      /* a field too many */
+        {0x91, WIRE_CAST},          /* one too few */
+        {0xa1, WIRE_HELLO},         /* no array */
+        {0x91, 0xa1, '1'},          /* no type */
     };
     struct wire_frame *out = calloc(1, sizeof *out);
     for (size_t i = 0; i < sizeof frames / sizeof frames[0]; i++) {
