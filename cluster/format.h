@@ -21,10 +21,11 @@ enum format_level {
 };
 
 enum format {
-    FORMAT_WIRE_7,      /* the version of replication packets; earlier releases refuse it */
-    FORMAT_DISK_3,      /* the version of the data files; earlier releases refuse it */
-    FORMAT_CLOCK_FLOOR, /* wire_frame.clock_floor_ms */
-    FORMAT_RETENTION,   /* the frames of retention/retention.h */
+    FORMAT_WIRE_7,        /* the version of replication packets; earlier releases refuse it */
+    FORMAT_DISK_3,        /* the version of the data files; earlier releases refuse it */
+    FORMAT_CLOCK_FLOOR,   /* wire_frame.clock_floor_ms */
+    FORMAT_RETENTION,     /* the frames of retention/retention.h */
+    FORMAT_STORE_RECORDS, /* see store_allow_new_formats() */
     FORMATS
 };
 

@@ -177,13 +177,13 @@ static uint64_t host_next_request(const struct edge_host *h, uint32_t group)
     return node_of(h)->submits.queues[group].next;
 }
 
-static bool host_barrier(struct edge_host *h, uint32_t group)
+static bool host_barrier(struct edge_host *h, uint32_t group, struct dun_slice holds)
 {
     char name[STORE_INTERNAL_NAME_MAX];
     struct node_event ev = {.type = NODE_EV_SUBMIT, .now_ms = h->now_ms};
     ev.submit.cookie = NODE_COOKIE_NONE;
     ev.submit.channel = store_internal_name(STORE_BARRIER_PREFIX, group, h->group_count, name);
-    ev.submit.data = dun_slice_str("0");
+    ev.submit.data = holds.len != 0 ? holds : dun_slice_str("0");
     return node_groups_submit(node_of(h), &ev) == DUN_OK;
 }
 

@@ -294,6 +294,8 @@ void node_groups_tick(struct node *n)
     struct vsr_shared *shared = &n->groups.shared;
     voters_update(&n->voters);
     contact_refresh(&n->peers);
+    store_allow_new_formats(shared->store,
+                            format_is_allowed(FORMAT_STORE_RECORDS, groups_level(&n->groups)));
     disks_compare(&n->peers);
     members_tick(&n->peers);
     founding_tick(&n->voters);

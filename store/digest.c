@@ -61,6 +61,8 @@ uint64_t store_digest(const struct store *s, uint32_t group)
                             g->keys.map.count, g->keys.forget_ms, origins};
     b.len = 0;
     write_parked(&b, g);
+    for (uint32_t i = 0; i < STORE_PARKED_SLOTS && g->holds.slots != NULL; i++)
+        store_write_holds(&b, g, i, false);
     if (g->intent.len != 0) mp_write_bytes(&b, dun_buf_view(&g->intent));
     for (size_t i = 0; i < DUN_COUNT(all); i++)
         mp_write_uint(&b, all[i]);

@@ -180,7 +180,7 @@ bool store_forget_tombstone(struct store *s)
     if (c != NULL) {
         struct store_use before = store_group_enter(s, e->group);
         store_forgotten_add(&g->forgotten, c->epoch, c->seq);
-        if (g->moves != NULL) store_parked_take(g->moves, store_channel_name(c));
+        if (g->moves != NULL) store_parked_take(g->moves, store_place_key(store_channel_name(c)));
         store_group_remove(g, c);
         store_group_leave(s, e->group, before);
     }

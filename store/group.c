@@ -37,6 +37,7 @@ void store_group_deinit(struct store_group *g)
     store_versions_clear(&g->versions);
     store_values_deinit(&g->values);
     store_parked_deinit(&g->parked);
+    store_holds_deinit(&g->holds);
     store_forgotten_deinit(&g->forgotten);
     if (g->moves != NULL) store_parked_deinit(g->moves);
     dun_free(g->moves);
@@ -63,9 +64,9 @@ struct store_use store_group_use(const struct store_group *g)
 {
     uint64_t key_bytes = store_idempotency_bytes(&g->keys);
     uint64_t move_bytes = g->moves == NULL ? 0 : sizeof *g->moves + g->moves->bytes;
-    return (struct store_use){.bytes = g->bytes + g->parked.bytes + move_bytes + key_bytes +
-                                       store_versions_bytes(&g->versions) + g->values.bytes +
-                                       tree_blocks_bytes(&g->blocks),
+    return (struct store_use){.bytes = g->bytes + g->parked.bytes + g->holds.bytes + move_bytes +
+                                       key_bytes + store_versions_bytes(&g->versions) +
+                                       g->values.bytes + tree_blocks_bytes(&g->blocks),
                               .messages = g->messages,
                               .channels = g->channels.count - g->marks,
                               .keys = g->keys.map.count,
@@ -197,7 +198,8 @@ bool store_group_park(const struct store *s, struct store_group *g, struct store
         uint64_t ttl_ms = s->namespaces[c->ns].history_ttl_ms;
         place.evicted = g->clock_ms - c->active_ms < ttl_ms - ttl_ms / EARLY_DROP_SHARE;
     }
-    struct store_place old = store_parked_add(&g->parked, store_channel_name(c), place, next_epoch);
+    struct store_place old = store_place_add(g, store_channel_name(c), place, next_epoch);
+    if (g->holds.parked_ms < c->active_ms) g->holds.parked_ms = c->active_ms;
     if (old.seq != 0 && next_epoch == 0) store_forgotten_add(&g->forgotten, old.epoch, old.seq);
     store_group_remove(g, c);
     return old.seq != 0;

@@ -9,6 +9,7 @@
 
 #include "store/channel.h"
 #include "store/forgotten.h"
+#include "store/holds.h"
 #include "store/idempotency.h"
 #include "store/origins.h"
 #include "store/parked.h"
@@ -44,7 +45,8 @@ struct store_group {
     struct dun_map channels;
     struct dun_list order; /* channels by last publish, longest idle first */
     struct store_sweep sweep;
-    struct store_parked parked;       /* dropped channels */
+    struct store_parked parked; /* dropped channels */
+    struct store_holds holds;
     struct store_forgotten forgotten; /* what had no more room in parked; for feeds */
     struct store_parked *moves; /* of a feed: where channels last moved to; NULL: none has moved */
     struct store_idempotency keys;
@@ -73,6 +75,7 @@ struct store {
     uint32_t namespace_count;
     struct store_namespace *namespaces; /* each keeps its index */
     bool adds_namespaces;               /* see store_config */
+    bool new_formats;                   /* see store_allow_new_formats() */
     uint64_t shrinks;                   /* times that one was added, or its history shortened */
     uint64_t max_memory, state_memory;
     uint32_t keys_max, channels_max, origins_max; /* of a group */
@@ -192,7 +195,8 @@ static inline uint64_t store_group_channel_epoch(const struct store_group *g,
 static inline struct store_place store_group_last_move(const struct store_group *g,
                                                        struct dun_slice name)
 {
-    return g->moves == NULL ? (struct store_place){0} : store_parked_place(g->moves, name);
+    return g->moves == NULL ? (struct store_place){0}
+                            : store_parked_place(g->moves, store_place_key(name));
 }
 
 /* May @g retain more than the namespaces allow, because they have changed? */

@@ -65,7 +65,8 @@ void store_idle_begin(struct store_idle *pass, const struct store *s, uint32_t g
                                 .group = group,
                                 .now_ms = now_ms,
                                 .alone = true,
-                                .key_window_ms = s->key_window_ms};
+                                .key_window_ms = s->key_window_ms,
+                                .parks_left = store_holds_allow(s, g, now_ms)};
     for (uint32_t ns = 0; ns < s->namespace_count; ns++)
         pass->horizons[ns] = horizon_of(s, g, ns, now_ms, whole);
     /* Until the sweep is over, these may include channels of a namespace that a reload has added. */
@@ -83,6 +84,7 @@ static bool may_drop(const struct store_idle *pass, const struct store_channel *
     struct store_horizon h = pass->horizons[c->ns];
     /* The DROP could not tell this publish from a later one of the same millisecond. */
     if (pass->unapplied && c->active_ms == pass->store->groups[pass->group].clock_ms) return false;
+    if (!c->in_tree && pass->parks_left == 0) return false;
     if (c->ns == pass->largest && pass->count < pass->excess) return true;
     bool bare = queue == STORE_QUEUE_BARE || (pass->alone && c->count == 0);
     return c->active_ms < (bare ? h.bare_ms : h.used_ms);
@@ -118,6 +120,7 @@ bool store_idle_next(struct store_idle *pass, struct store_op *out)
     for (const struct store_channel *c;
          out->drop.count < STORE_DROP_MAX && (c = next_channel(pass)) != NULL; pass->count++) {
         out->drop.channels[out->drop.count++] = store_channel_name(c);
+        pass->parks_left -= !c->in_tree;
         if (out->drop.until_ms < c->active_ms) out->drop.until_ms = c->active_ms;
     }
     if (!first) return out->drop.count != 0;
@@ -126,7 +129,8 @@ bool store_idle_next(struct store_idle *pass, struct store_op *out)
     bool keys =
         oldest != NULL && pass->now_ms > oldest->time_ms + pass->key_window_ms + KEY_SLACK_MS;
     if (keys) out->drop.keys_before_ms = pass->now_ms - pass->key_window_ms + 1;
-    return keys || out->drop.count != 0 || store_values_expired(&g->values, pass->now_ms) != NULL;
+    return keys || out->drop.count != 0 || store_values_expired(&g->values, pass->now_ms) != NULL ||
+           store_holds_have_ended(&g->holds, pass->now_ms);
 }
 
 bool store_idle(const struct store *s, uint32_t group, uint64_t now_ms, struct store_op *out)

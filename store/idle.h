@@ -31,7 +31,8 @@ struct store_idle {
     uint32_t group, step;
     uint32_t count; /* channels named so far */
     uint32_t excess,
-        largest; /* the channels that crowd the group, and the namespace to lose them */
+        largest;         /* the channels that crowd the group, and the namespace to lose them */
+    uint32_t parks_left; /* see store_holds_allow() */
     bool begun;
 };
 

@@ -13,7 +13,7 @@
 static struct store_place place_of(const struct store_group *g, const struct store_channel *c,
                                    struct dun_slice name)
 {
-    if (c == NULL) return store_parked_place(&g->parked, name);
+    if (c == NULL) return store_place_find(g, name);
     return (struct store_place){.epoch = c->epoch, .seq = c->seq & STORE_SEQ_MAX};
 }
 
@@ -30,7 +30,7 @@ static void set_epoch(struct store_group *g, struct store_channel *c, uint64_t e
 static struct store_channel *add(struct store *s, struct store_group *g, uint64_t hash,
                                  struct dun_slice name)
 {
-    struct store_place place = store_parked_take(&g->parked, name);
+    struct store_place place = store_place_take(g, name);
     if (g->channels.count >= s->channels_max)
         store_group_park(s, g, store_channel_of(dun_list_first(&g->order)), 0);
     struct store_channel *c = store_group_add(s, g, hash, name);
@@ -53,9 +53,9 @@ static void note_move(struct store_group *g, struct dun_slice name, uint64_t epo
                       bool first)
 {
     if (g->moves == NULL) g->moves = dun_calloc(1, sizeof *g->moves);
-    store_parked_take(g->moves, name);
+    store_parked_take(g->moves, store_place_key(name));
     struct store_place to = {.epoch = epoch, .seq = seq & STORE_SEQ_MAX, .evicted = first};
-    store_parked_add(g->moves, name, to, 0);
+    store_parked_add(g->moves, store_place_key(name), to, 0);
 }
 
 /* NULL: the order in which messages are read counts. */

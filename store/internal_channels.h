@@ -6,7 +6,8 @@
 
 #include "base/slice.h"
 
-/* A publish that only proves a log to be current; see transport/source/replicated.h. */
+/* A publish that proves a log to be current; see transport/source/replicated.h. Its data may
+ * ask for holds (holds.h). */
 #define STORE_BARRIER_PREFIX "~barrier:"
 
 /* A publish to a channel that begins with this removes the history and the last value of the channel

@@ -8,11 +8,6 @@
 
 _Static_assert(sizeof(struct store_place) == 24, "there are many dropped channels");
 
-struct key {
-    uint32_t slot;
-    uint64_t tag;
-};
-
 static uint64_t word(const uint8_t *p)
 {
     uint64_t w = 0;
@@ -22,11 +17,11 @@ static uint64_t word(const uint8_t *p)
 }
 
 /* BLAKE2b, so that nobody can construct a name that collides with a given one. */
-static struct key key_of(struct dun_slice name)
+struct store_place_key store_place_key(struct dun_slice name)
 {
     uint8_t h[crypto_generichash_BYTES_MIN];
     crypto_generichash(h, sizeof h, name.data, name.len, NULL, 0);
-    return (struct key){(uint32_t)(word(h + 8) % STORE_PARKED_SLOTS), word(h)};
+    return (struct store_place_key){(uint32_t)(word(h + 8) % STORE_PARKED_SLOTS), word(h)};
 }
 
 void store_parked_deinit(struct store_parked *p)
@@ -44,9 +39,8 @@ static uint32_t find(const struct store_parked_slot *s, uint64_t tag)
     return i;
 }
 
-struct store_place store_parked_place(const struct store_parked *p, struct dun_slice name)
+struct store_place store_parked_place(const struct store_parked *p, struct store_place_key k)
 {
-    struct key k = key_of(name);
     const struct store_parked_slot *s = &p->slots[k.slot];
     uint32_t i = find(s, k.tag);
     return i == s->count ? (struct store_place){.epoch = s->floor} : s->at[i];
@@ -79,9 +73,8 @@ static void append(struct store_parked *p, struct store_parked_slot *s, struct s
     s->at[s->count - 1] = place;
 }
 
-struct store_place store_parked_take(struct store_parked *p, struct dun_slice name)
+struct store_place store_parked_take(struct store_parked *p, struct store_place_key k)
 {
-    struct key k = key_of(name);
     struct store_parked_slot *s = &p->slots[k.slot];
     uint32_t i = find(s, k.tag);
     if (i == s->count) return (struct store_place){.epoch = s->floor};
@@ -90,11 +83,10 @@ struct store_place store_parked_take(struct store_parked *p, struct dun_slice na
     return place;
 }
 
-struct store_place store_parked_add(struct store_parked *p, struct dun_slice name,
+struct store_place store_parked_add(struct store_parked *p, struct store_place_key k,
                                     struct store_place place, uint64_t next_epoch)
 {
     DUN_ASSERT(place.seq != 0);
-    struct key k = key_of(name);
     struct store_parked_slot *s = &p->slots[k.slot];
     uint32_t i = find(s, k.tag); /* a match: another name that was made to collide */
     if (i == STORE_PARKED_PER_SLOT) i = 0;

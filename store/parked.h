@@ -2,7 +2,7 @@
  * Why: a client that returns to a dropped channel has missed nothing, and must not be told of a
  * loss. So the store keeps the position, in a fifth of the memory, and the next publish continues
  * from it. When a slot of the table is full, its oldest position is forgotten, and that channel
- * begins again with a new epoch.
+ * begins again with a new epoch, unless it has subscribers (holds.h).
  * Part of the logical state: it depends on the operations only.
  * (1) A channel is live or parked or neither.
  * (2) A forgotten channel never gets an earlier epoch again: the slot's floor is raised above it.
@@ -36,14 +36,21 @@ struct store_parked {
     uint64_t bytes; /* taken by the positions */
 };
 
+/* What stands for a channel's name. */
+struct store_place_key {
+    uint32_t slot;
+    uint64_t tag;
+};
+
+struct store_place_key store_place_key(struct dun_slice name);
 void store_parked_deinit(struct store_parked *p);
-/* The position of @name. If there is none, seq is 0 and epoch is the floor of its slot. */
-struct store_place store_parked_place(const struct store_parked *p, struct dun_slice name);
+/* The position of @k. If there is none, seq is 0 and epoch is the floor of its slot. */
+struct store_place store_parked_place(const struct store_parked *p, struct store_place_key k);
 /* The same, and removes the position, because the channel is live again. */
-struct store_place store_parked_take(struct store_parked *p, struct dun_slice name);
-/* Adds the position of @name and fills in its tag. A full slot forgets another position, and its
+struct store_place store_parked_take(struct store_parked *p, struct store_place_key k);
+/* Adds the position of @k and fills in its tag. A full slot forgets another position, and its
  * floor is then @next_epoch. Returns the forgotten position; seq 0: there was room. */
-struct store_place store_parked_add(struct store_parked *p, struct dun_slice name,
+struct store_place store_parked_add(struct store_parked *p, struct store_place_key k,
                                     struct store_place place, uint64_t next_epoch);
 /* Adds a position from a snapshot. false: the slot is full or already has this tag. */
 bool store_parked_load(struct store_parked *p, uint32_t slot, struct store_place place);

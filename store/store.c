@@ -130,6 +130,11 @@ dun_err store_set_namespaces(struct store *s, const struct store_namespace *list
     return DUN_OK;
 }
 
+void store_allow_new_formats(struct store *s, bool allowed)
+{
+    s->new_formats = allowed;
+}
+
 /* The message of @op, without a position. It lives until the next operation. */
 static struct store_msg *create_message(struct store *s, const struct store_group *g,
                                         const struct store_op *op, struct dun_blob *body)
@@ -217,8 +222,7 @@ static void publish_to_log(struct store *s, struct store_group *g, const struct 
             return;
         }
         c = store_group_add(s, g, hash, name);
-        struct store_place place =
-            c->in_tree ? (struct store_place){0} : store_parked_take(&g->parked, name);
+        struct store_place place = c->in_tree ? (struct store_place){0} : store_place_take(g, name);
         out->created = place.seq == 0;
         c->epoch = place.epoch;
         c->seq = place.seq;
@@ -239,6 +243,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
 {
     struct dun_slice name = op->publish.channel, key = op->publish.key;
     struct store_key_id id;
+    if (dun_slice_starts(name, STORE_BARRIER_PREFIX)) store_holds_apply(g, op->publish.data);
     if (key.len != 0) {
         id = store_key_id(name, key);
         const struct store_key *known =
@@ -268,6 +273,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
 static void apply_drop(struct store *s, struct store_group *g, const struct store_op *op,
                        struct store_result *out)
 {
+    bool forgot = store_holds_expire(g, g->epoch + 1);
     for (uint32_t i = 0; i < op->drop.count; i++) {
         struct dun_slice name = op->drop.channels[i];
         struct store_channel *c = store_group_find(g, store_name_hash(s, name), name);
@@ -276,9 +282,10 @@ static void apply_drop(struct store *s, struct store_group *g, const struct stor
         if (c->in_tree)
             tree_drop(s, g, c);
         else
-            out->resync |= store_group_park(s, g, c, g->epoch + 1);
+            forgot |= store_group_park(s, g, c, g->epoch + 1);
     }
-    if (out->resync) g->epoch++;
+    if (forgot) g->epoch++;
+    out->resync = forgot && !s->new_formats; /* otherwise subscribers have holds */
     out->epoch = g->epoch;
     uint64_t before_ms = op->drop.keys_before_ms;
     store_idempotency_forget(&g->keys, before_ms < g->clock_ms ? before_ms : g->clock_ms);
@@ -407,7 +414,7 @@ struct store_position store_log_position(const struct store *s, uint32_t group,
     struct store_place move = store_group_last_move(g, channel);
     uint64_t moved_seq = move.evicted ? 0 : move.seq, stray_seq = move.evicted ? move.seq : 0;
     if (c == NULL) {
-        struct store_place place = store_parked_place(&g->parked, channel);
+        struct store_place place = store_place_find(g, channel);
         if (place.seq == 0 && move.seq != 0) place.epoch = move.epoch;
         return (struct store_position){.epoch = store_group_epoch_now(g, place.epoch),
                                        .seq = place.seq,
@@ -454,6 +461,15 @@ uint32_t store_log_read_until(const struct store *s, uint32_t group, struct dun_
         return store_channel_read_until(c, last_seq, out, max);
     out[0] = store_msg_ref(value);
     return 1;
+}
+
+uint64_t store_ask_hold(const struct store *s, uint32_t group, struct dun_slice channel,
+                        struct dun_buf *requests)
+{
+    const struct store_group *g = &s->groups[group];
+    if (!store_needs_holds(s, group) || pattern_in_tree(channel)) return 0;
+    return store_holds_ask(s, g, channel, store_group_find(g, store_name_hash(s, channel), channel),
+                           requests);
 }
 
 struct dun_slice store_group_intent(const struct store *s, uint32_t group)

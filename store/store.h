@@ -6,7 +6,7 @@
  * feed_count groups behind them hold messages that each peer reads from a source by itself, such as
  * a Kafka topic, and adds with store_ingest().
  *
- * (1) The logical state of a replicated group (channels with epoch and seq, live and parked,
+ * (1) The logical state of a replicated group (channels with epoch and seq, live, parked or held,
  *     last values, idempotency table, request tables, group epoch, clock) depends only on the
  *     operations applied, in order; store_digest() hashes exactly that.
  * (2) seq rises within a channel. Operations number messages 1, 2, 3, ...; a feed leaves holes, and so
@@ -68,6 +68,9 @@ const struct store_namespace *store_namespaces(const struct store *s,
  * Errors, without effect: DUN_E_CONFIG as for store_create(), or too many in all. */
 dun_err store_set_namespaces(struct store *s, const struct store_namespace *list,
                              uint32_t count) DUN_MUST_USE;
+
+/* May the store use holds (holds.h), and write records that release 0.3.0 cannot read? */
+void store_allow_new_formats(struct store *s, bool allowed);
 
 /* The seq in the result of a publish with skip_history. 0 would mean that it was refused. */
 #define STORE_SEQ_SKIPPED UINT64_MAX

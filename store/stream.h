@@ -13,6 +13,7 @@
  * A chunk is records, then a checksum (record.h). A record is its type, then one msgpack array:
  *   HEAD     [version, operation number, epoch, epoch floor, clock, forget]    first
  *   SLOT     [slot, epoch, [tag, epoch, seq, evicted, ...]]                    ascending; parked.h
+ *   HOLDS    [slot, parked, tag, epoch, seq, evicted, end, tag, ...]           among them; holds.h
  *   ORIGIN   [origin, boot, max, bits, [seq, epoch, ...]]                      request.h
  *   KEY      [id, seq, epoch, time]                                            oldest first
  *   CHANNEL  [name, epoch, seq, active, evicted, (version, its epoch)]         longest idle first
@@ -44,7 +45,8 @@ enum store_record {
     STORE_RECORD_BORN_MIN,
     STORE_RECORD_BY_ID,
     STORE_RECORD_INTENT,
-    STORE_RECORD_VALUE
+    STORE_RECORD_VALUE,
+    STORE_RECORD_HOLDS
 };
 
 /* The operations that were applied to the group since the stream began. */

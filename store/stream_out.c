@@ -75,6 +75,9 @@ static void write_tables(struct store_stream_out *o, const struct store_group *g
     for (uint32_t i = 0; i < STORE_PARKED_SLOTS; i++)
         if (g->parked.slots[i].floor != 0 || g->parked.slots[i].count != 0)
             store_write_slot(table_record(o, STORE_RECORD_SLOT), g, i, true);
+    for (uint32_t i = 0; i < STORE_PARKED_SLOTS; i++)
+        if (store_holds_have_record(&g->holds, i))
+            store_write_holds(table_record(o, STORE_RECORD_HOLDS), g, i, true);
     for (uint32_t i = 0; i < DUN_VOTERS_MAX; i++) {
         if (g->requests[i] == NULL) continue;
         mp_write_array(table_record(o, STORE_RECORD_ORIGIN), STORE_ORIGIN_ELEMENTS);

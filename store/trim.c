@@ -98,6 +98,11 @@ void store_trim(struct store *s, uint32_t group, uint64_t now_ms)
     if (!replicated) {
         store_idle_drop(s, group, now_ms);
         expire_tombstones(s, now_ms);
+    } else if (store_holds_are_needed(s, g)) {
+        struct store_use before = store_group_enter(s, group);
+        if (g->holds.since_ms == 0) g->holds.since_ms = now_ms;
+        g->holds.now_ms = now_ms;
+        store_group_leave(s, group, before);
     }
     store_evict(s);
 }

@@ -19,9 +19,6 @@ enum {
     PLACES_MAX = 1024 /* in one tick */
 };
 
-/* Clients without the right to publish must not keep the cluster writing at full speed. */
-static const struct dun_rate_limit barrier_limit = {.interval_us = 250, .burst_us = 100000};
-
 struct edge_server *edge_server_create(struct edge_host *host)
 {
     struct edge_server *s = dun_calloc(1, sizeof *s);
@@ -147,6 +144,8 @@ void edge_server_destroy(struct edge_server *s)
     dun_map_deinit(&s->topics);
     dun_map_deinit(&s->refills);
     dun_map_deinit(&s->tombstones);
+    for (uint32_t g = 0; g < s->host->group_count; g++)
+        dun_buf_deinit(&s->holds[g].requests);
     dun_buf_deinit(&s->names);
     dun_buf_deinit(&s->clocks);
     dun_free(s);
@@ -231,7 +230,7 @@ bool edge_server_send_barriers(struct edge_server *s)
         struct edge_barrier *b = &s->barriers[g];
         bool waited = !dun_list_empty(&b->later) || !dun_list_empty(&b->covered);
         if (!waited || (b->request != 0 && now_ms < b->again_ms)) continue;
-        if (!dun_rate_take(&s->barrier_rate, barrier_limit, now_ms * 1000)) {
+        if (!edge_barrier_allowed(s)) {
             s->barrier_wanted = true;
             break;
         }
@@ -239,8 +238,11 @@ bool edge_server_send_barriers(struct edge_server *s)
             b->request = s->host->ops->next_request(s->host, g);
             dun_list_splice(&b->covered, &b->later);
         }
-        b->again_ms = now_ms + (s->host->ops->barrier(s->host, g) ? BARRIER_AGAIN_MS : 1);
+        b->again_ms =
+            now_ms + (s->host->ops->barrier(s->host, g, dun_slice("", 0)) ? BARRIER_AGAIN_MS : 1);
     }
+    wanted |= s->holds_wanted;
+    edge_holds_send(s);
     return wanted;
 }
 
@@ -263,6 +265,7 @@ static void continue_resync(struct edge_server *s)
 void edge_server_flush(struct edge_server *s)
 {
     continue_resync(s);
+    edge_holds_continue(s);
     free_ended(s);
     continue_proven(s);
     s->host->work += tree_reader_work(&s->trees, EDGE_STEP_WORK);
@@ -275,12 +278,14 @@ bool edge_server_has_work(const struct edge_server *s)
 {
     return !dun_list_empty(&s->active) || !dun_list_empty(&s->ended) ||
            !dun_list_empty(&s->resyncing) || !dun_list_empty(&s->proven) ||
-           edge_recent_has_expired(s) || tree_reader_has_work(&s->trees);
+           edge_recent_has_expired(s) || tree_reader_has_work(&s->trees) || s->lapping ||
+           s->holds_wanted;
 }
 
 void edge_server_tick(struct edge_server *s)
 {
     s->barrier_wanted |= !dun_list_empty(&s->sessions);
+    if (s->cursor_count != 0) edge_holds_tick(s);
     pattern_logs_trim(s->trees.patterns, s->host->now_ms);
     /* Nothing says when a feed has been read far enough to place a cursor. */
     for (uint32_t n = 0; n < PLACES_MAX && !dun_list_empty(&s->unplaced); n++)

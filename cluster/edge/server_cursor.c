@@ -28,6 +28,7 @@ void edge_cursor_place(struct edge_cursor *c)
     DUN_ASSERT(!dun_list_linked(&c->job.link) && c->next == NULL);
     c->parked = false;
     c->seeking = c->epoch != 0 && c->epoch == log_at(c).pos.epoch;
+    if (c->seeking) (void)edge_holds_ask(c->job.session->server, c->topic);
     c->compare = true;
     c->tell_gone = c->epoch != 0;
     edge_cursor_set_busy(c);
@@ -64,6 +65,7 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
     dun_map_insert(&e->cursors, &c->node, f->id);
     if (dun_list_empty(&t->cursors)) {
         dun_list_append(&s->watched[t->group], &t->in_group);
+        t->lap = s->holds[t->group].lap;
         open_log(&s->trees.log, f->channel);
         open_log(s->host->feeds, f->channel);
     }
@@ -176,6 +178,7 @@ static void jump(struct edge_cursor *c, const struct edge_log *l, uint64_t epoch
         f.flags |= EDGE_FLAG_UNREAD;
         f.op = l->pos.end_seq;
     }
+    if (c->epoch != epoch) (void)edge_holds_ask(c->job.session->server, c->topic);
     c->epoch = epoch;
     c->seq = seq;
     c->moved_seq = f.era == 0 ? f.last : 0;

@@ -21,6 +21,7 @@ struct edge_topic {
     struct dun_list cursors, recents;
     uint32_t resyncs; /* the group's count when the cursors last compared with the log */
     uint16_t group;
+    uint8_t lap; /* the last one of its group that has asked for its hold */
     uint8_t name_len;
     char name[];
 };
@@ -148,6 +149,13 @@ struct edge_barrier {
     uint64_t request, again_ms;     /* request 0: none is in flight */
 };
 
+/* The holds on the channels of a group; see server_holds.c. */
+struct edge_holds {
+    struct dun_buf requests;
+    uint64_t lap_ms; /* when the next lap through its topics begins */
+    uint8_t lap;
+};
+
 struct edge_server {
     struct edge_host *host;
     struct dun_list sessions, active;
@@ -169,6 +177,8 @@ struct edge_server {
     struct edge_barrier barriers[DUN_GROUPS_MAX];
     struct dun_list proven; /* jobs whose barrier has been applied */
     bool barrier_wanted;
+    struct edge_holds holds[DUN_GROUPS_MAX];
+    bool lapping, holds_wanted; /* a lap may be under way; there may be requests to send */
     struct dun_rate barrier_rate;
     /* The next flush may do this much more work, so that it keeps up with the commits before it. */
     uint64_t work_credit;
@@ -207,6 +217,7 @@ static inline struct edge_cursor *edge_cursor_find(const struct edge_session *e,
 void edge_session_activate(struct edge_session *e); /* the next flush visits it */
 void edge_session_write(struct edge_session *e, const struct edge_frame *f);
 void edge_job_queue(struct edge_job *job, enum edge_lane lane); /* moves it to the lane's end */
+bool edge_barrier_allowed(struct edge_server *s);               /* takes one from the rate limit */
 void edge_barrier_wait(struct edge_job *job);
 void edge_cursor_set_busy(struct edge_cursor *c);
 void edge_cursor_wake(struct edge_cursor *c);
@@ -237,6 +248,13 @@ void edge_recent_skip(struct edge_server *s, uint32_t group, uint64_t op,
 bool edge_recent_has_expired(const struct edge_server *s); /* a trim has work */
 void edge_recent_trim(struct edge_server *s, bool all);
 uint64_t edge_tombstone_bytes(const struct edge_server *s);
+
+/* server_holds.c */
+uint64_t edge_holds_ask(struct edge_server *s,
+                        const struct edge_topic *t); /* as store_ask_hold() */
+void edge_holds_tick(struct edge_server *s);
+void edge_holds_continue(struct edge_server *s); /* a bounded part of the laps */
+void edge_holds_send(struct edge_server *s);
 
 /* server_read.c */
 /* Errors: DUN_E_MALFORMED. */

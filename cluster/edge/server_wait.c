@@ -33,6 +33,14 @@ void edge_job_queue(struct edge_job *job, enum edge_lane lane)
     edge_session_activate(job->session);
 }
 
+/* Clients without the right to publish must not keep the cluster writing at full speed. */
+static const struct dun_rate_limit barrier_limit = {.interval_us = 250, .burst_us = 100000};
+
+bool edge_barrier_allowed(struct edge_server *s)
+{
+    return dun_rate_take(&s->barrier_rate, barrier_limit, s->host->now_ms * 1000);
+}
+
 void edge_barrier_wait(struct edge_job *job)
 {
     struct edge_server *s = job->session->server;

@@ -59,6 +59,7 @@ void hub_deinit(struct hub *h)
     dun_map_deinit(&h->relays);
     dun_map_deinit(&h->conflation.windows);
     wait_forget(h, NULL);
+    replicated_deinit(&h->sources.replicated);
     tree_reader_deinit(&h->sources.trees);
     dun_map_deinit(&h->requests);
     dun_map_deinit(&h->lookups);
@@ -104,6 +105,7 @@ void hub_tick(struct hub *h)
     flow_tick(h);
     session_tick(h);
     hub_channel_tick(h);
+    holds_tick(h);
     large_trim(&h->large);
 }
 
@@ -114,7 +116,8 @@ static bool send_barriers(struct hub *h)
     bool delayed = false;
     /* Without a majority, barriers wait until the peer is ready again. But a peer that serves only its
      * feeds refuses them at once if it sheds, so that the clients can go elsewhere. */
-    if (h->waiting == 0 || (h->stale && !(h->feeds_only && h->sheds))) return false;
+    if ((h->waiting == 0 && !r->has_holds) || (h->stale && !(h->feeds_only && h->sheds)))
+        return false;
     for (uint32_t g = 0; g < r->log.group_count; g++) {
         if (replicated_begin(r, g, h->now_ms)) {
             dun_err e = h->serving ? pending_barrier(h, g) : DUN_E_UNREADY;
@@ -122,6 +125,7 @@ static bool send_barriers(struct hub *h)
         }
         delayed |= replicated_is_delayed(r, g);
     }
+    r->has_holds &= delayed;
     return delayed;
 }
 

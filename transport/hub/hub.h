@@ -30,6 +30,7 @@
 #include "transport/hub/coalesce.h"
 #include "transport/hub/conflate.h"
 #include "transport/hub/counters.h"
+#include "transport/hub/holds.h"
 #include "transport/hub/hooks.h"
 #include "transport/hub/large.h"
 #include "transport/hub/namespace.h"
@@ -193,7 +194,8 @@ struct hub {
     uint8_t hash_key[16];
 
     struct dun_map channels;
-    size_t part_count;                      /* of these, the parts of patterns */
+    size_t part_count; /* of these, the parts of patterns */
+    struct holds holds;
     size_t reclaim_bucket;                  /* where hub_channel_tick() continues in `channels` */
     struct dun_list wheel[HUB_WHEEL_SLOTS]; /* every session is in one slot */
     uint64_t wheel_s;                       /* slots up to this second are done */

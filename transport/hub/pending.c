@@ -151,9 +151,10 @@ dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
 dun_err pending_barrier(struct hub *h, uint32_t group)
 {
     char name[STORE_INTERNAL_NAME_MAX];
+    const struct dun_buf *holds = &h->sources.replicated.barriers[group].holds;
     struct hub_publish pub = {
         .channel = store_internal_name(STORE_BARRIER_PREFIX, group, h->options->group_count, name),
-        .data = dun_slice_str("0")};
+        .data = holds->len != 0 ? dun_buf_view(holds) : dun_slice_str("0")};
     return submit(h, &pub, (struct pending){.kind = BARRIER});
 }
 

@@ -233,6 +233,7 @@ static enum step place_cursor(struct attempt *a, const struct log_page *opened)
     if (sub->channel->opening) return STEP_OPEN;
     h->ops.log_lock(h->ops.ctx, a->query.group);
     enum step step = read_log(a, opened);
+    if (step == STEP_REPLY) (void)holds_ask(h, sub->channel);
     h->ops.log_unlock(h->ops.ctx, a->query.group);
     if (step != STEP_REPLY) return step;
     if (a->sb->recover && a->query.page == NULL) hub_log_count_hit(h, &a->span.pos);

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "store/cache.h"
+#include "store/holds.h"
 
 enum { BARRIER_DELAY_MS = 20 };
 
@@ -82,6 +83,25 @@ void replicated_init(struct replicated_source *r, struct log_host *host, const s
                                  .sync_ms = BARRIER_MS};
 }
 
+void replicated_deinit(struct replicated_source *r)
+{
+    for (uint32_t group = 0; group < r->log.group_count; group++)
+        dun_buf_deinit(&r->barriers[group].holds);
+}
+
+uint64_t replicated_hold(struct replicated_source *r, uint32_t group, struct dun_slice channel,
+                         uint64_t now_us)
+{
+    struct barrier *b = &r->barriers[group];
+    size_t before = b->holds.len;
+    uint64_t epoch = store_ask_hold(r->log.store, group, channel, &b->holds);
+    if (b->holds.len == before) return epoch;
+    r->has_holds = true;
+    /* The hold should precede the channel's first message. */
+    if (!b->prompt) b->prompt = dun_rate_take(&r->prompt_rate, prompt_limit, now_us);
+    return epoch;
+}
+
 bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms)
 {
     struct barrier *b = &r->barriers[group];
@@ -90,6 +110,7 @@ bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_
     b->sent_ms = now_ms;
     b->number = ++r->last_number;
     b->in_flight = true;
+    b->holds_sent = b->holds.len;
     b->prompt = false;
     dun_list_splice(&b->covered, &b->later);
     return true;
@@ -100,6 +121,10 @@ void replicated_done(struct replicated_source *r, uint32_t group, dun_err result
     struct barrier *b = &r->barriers[group];
     DUN_ASSERT(b->in_flight);
     b->in_flight = false;
+    if (result != DUN_E_OVERLOADED && b->holds_sent != 0)
+        dun_buf_drop_front(&b->holds, b->holds_sent);
+    if (b->holds.len == 0) dun_buf_deinit(&b->holds);
+    r->has_holds |= b->holds.len != 0;
     /* DUN_E_FULL also means that the barrier was applied; the store had no room for its channel. */
     if (result == DUN_OK || result == DUN_E_FULL) {
         b->applied = b->number;

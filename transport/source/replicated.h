@@ -19,6 +19,8 @@ enum { BARRIER_MS = 2000 };
 struct barrier {
     struct dun_list covered; /* the waiters that came before the barrier in flight was sent */
     struct dun_list later;   /* the waiters for the next barrier */
+    struct dun_buf holds;    /* requests (store/holds.h), which are the data of the next barrier */
+    size_t holds_sent;       /* so many bytes of them are in the barrier in flight */
     uint64_t sent_ms;
     /* The numbers of the last barrier sent, and of the last one applied. */
     uint64_t number, applied;
@@ -31,10 +33,15 @@ struct replicated_source {
     struct barrier barriers[DUN_GROUPS_MAX];
     uint64_t last_number;        /* barriers are numbered across all groups, from 1 */
     struct dun_rate prompt_rate; /* limits the clients' reads that skip the delay */
+    bool has_holds; /* a group may have requests for holds; the sender of barriers clears it */
 };
 
 void replicated_init(struct replicated_source *r, struct log_host *host, const struct store *store,
                      uint32_t group_count);
+void replicated_deinit(struct replicated_source *r);
+/* As store_ask_hold(), for the next barrier. The caller holds the group's lock. */
+uint64_t replicated_hold(struct replicated_source *r, uint32_t group, struct dun_slice channel,
+                         uint64_t now_us);
 /* Returns true if a barrier for @group is due. The caller must then submit it, and pass its result
  * to replicated_done(). */
 bool replicated_begin(struct replicated_source *r, uint32_t group, uint64_t now_ms);
@@ -42,7 +49,8 @@ void replicated_done(struct replicated_source *r, uint32_t group, dun_err result
 
 static inline bool replicated_is_delayed(const struct replicated_source *r, uint32_t group)
 {
-    return !r->barriers[group].in_flight && !dun_list_empty(&r->barriers[group].later);
+    const struct barrier *b = &r->barriers[group];
+    return !b->in_flight && (!dun_list_empty(&b->later) || b->holds.len != 0);
 }
 
 /* For struct tree_reader_ops, whose source reads the same groups. */

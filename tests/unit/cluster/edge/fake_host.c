@@ -218,9 +218,10 @@ static uint64_t host_next_request(const struct edge_host *h, uint32_t group)
     return fake_of(h)->requests[group] + 1;
 }
 
-static bool host_barrier(struct edge_host *h, uint32_t group)
+static bool host_barrier(struct edge_host *h, uint32_t group, struct dun_slice holds)
 {
     struct fake_host *f = fake_of(h);
+    (void)holds;
     if (f->refuses_barriers) return false;
     f->requests[group]++;
     DESCRIBE(add_effect(h), "barrier %" PRIu64, f->requests[group]);
