@@ -148,6 +148,8 @@ void effects_clear(struct effects *effects)
     o->new_boot = 0;
     if (o->resync_any) memset(o->resync, 0, sizeof o->resync);
     o->resync_any = false;
+    dun_free(o->missed);
+    o->missed = NULL;
     memset((void *)o->batches, 0, sizeof o->batches);
 }
 

@@ -77,6 +77,8 @@ dun_err node_create(struct node **out, const struct node_config *c, char *why, s
         node_destroy(n);
         return e;
     }
+    for (uint32_t g = 0; g < n->groups.count && c->journal != NULL; g++)
+        node_report_skipped(n, g);
     voters_update(&n->voters);
     *out = n;
     return DUN_OK;

@@ -25,6 +25,7 @@
 #include "cluster/swim/swim.h"
 #include "cluster/view.h"
 #include "store/journal.h"
+#include "store/skips.h"
 #include "store/store.h"
 
 struct credentials; /* cluster/credentials.h */
@@ -191,6 +192,7 @@ struct node_cast {
 struct node_out {
     struct node_packet *packets;
     uint32_t packet_count;
+    struct store_missed *missed; /* what a snapshot has skipped; NULL: nothing */
     struct node_commit *commits; /* at an edge also notices; see enum store_msg_kind */
     uint32_t commit_count;
     struct node_reply *replies;

@@ -13,6 +13,16 @@ enum {
 
 /* ---- what the groups ask for ---- */
 
+void node_report_skipped(struct node *n, uint32_t group)
+{
+    for (uint32_t slot = group * STORE_SKIP_SLOTS; slot < (group + 1) * STORE_SKIP_SLOTS; slot++) {
+        uint64_t op = store_skipped_op(n->local.config.store, slot);
+        if (op == 0) continue;
+        edge_server_skipped(n->edge.server, slot, op);
+        if (!role_reads_cache(&n->role)) store_missed_add(&n->effects.out.missed, slot);
+    }
+}
+
 static void report_operation(struct node *n, const struct vsr_applied *a)
 {
     const struct store_result *r = &a->result;
@@ -20,6 +30,7 @@ static void report_operation(struct node *n, const struct vsr_applied *a)
     if (n->local.config.observe != NULL) n->local.config.observe(n->local.config.observe_ctx, a);
     edge_server_applied(n->edge.server, a->group, a->op, r);
     if (r->type == STORE_OP_INTENT) schedule_tick_now(&n->schedule, node_now_ms(n));
+    if (r->resync && r->type == 0) node_report_skipped(n, a->group); /* it is a snapshot */
     if (r->resync) edge_server_resync(n->edge.server, a->group);
     if (role_reads_cache(&n->role)) { /* our clients get the message through the cache */
         store_msg_unref(r->msg);

@@ -77,6 +77,8 @@ static inline uint64_t node_now_ms(const struct node *n)
 /* Carries out what the last call into a group has asked for: sends full packets, reports applied
  * operations, and starts all groups if a cluster has just been founded. */
 void node_drain(struct node *n);
+/* Reports the messages with skip_history that @group has passed by a snapshot, or by its files. */
+void node_report_skipped(struct node *n, uint32_t group);
 /* Handles NODE_EV_SUBMIT; node_step() lists the errors. */
 dun_err node_groups_submit(struct node *n, const struct node_event *ev) DUN_MUST_USE;
 dun_err node_groups_packet(struct node *n, const char *from_name, uint64_t from_boot,

@@ -47,6 +47,7 @@ void store_group_deinit(struct store_group *g)
     store_origins_deinit(g->origins);
     dun_free(g->origins);
     dun_free(g->shares);
+    dun_free(g->skips);
     dun_buf_deinit(&g->intent);
     *g = (struct store_group){0};
 }
@@ -239,6 +240,7 @@ void store_group_replace(struct store *s, uint32_t group, struct store_group *fr
     store_share_count_in(&old, NULL);
     store_share_count_in(&s->groups[group], s->uses);
     s->groups[group].generation = old.generation + 1;
+    s->groups[group].replaced_op = old.op;
     store_group_leave(s, group, before);
     store_group_discard(s, &old);
 }

@@ -15,6 +15,7 @@
 #include "store/parked.h"
 #include "store/request.h"
 #include "store/share.h"
+#include "store/skips.h"
 #include "store/store.h"
 #include "store/tombstones.h"
 #include "store/tree_blocks.h"
@@ -62,6 +63,8 @@ struct store_group {
     struct store_share *shares;                     /* [STORE_SHARES], by namespace */
     struct store_share_use *totals;                 /* see store_share_count_in() */
     uint64_t op;                                    /* the number of the last operation applied */
+    uint64_t replaced_op;                           /* that of the group whose place it took */
+    uint64_t *skips;                                /* see skips.h; NULL: there were none */
     uint64_t purge_op;                              /* no later one has removed a history */
     uint64_t refills;         /* how often old messages have come back; see refill.h */
     uint64_t bytes, messages; /* of channels and messages; the other tables count their own */

@@ -18,6 +18,7 @@
     X(FORGET_REQUESTS, forget_requests, "an internal retry is applied again")              \
     X(SNAPSHOT_DROPS_KEYS, snapshot_drops_keys, "a snapshot forgets idempotency keys")     \
     X(STREAM_DROPS_VALUES, stream_drops_values, "a snapshot forgets last values")          \
+    X(STREAM_DROPS_SKIPS, stream_drops_skips, "a snapshot hides what had skip_history")    \
     X(VALUE_EVICTED, value_evicted, "a last value goes with the history")                  \
     X(VALUE_DROPPED, value_dropped, "an idle channel is dropped with its last value")      \
     X(REFUSED_IS_DONE, refused_is_done, "the repeat of a refused request is acknowledged") \
@@ -69,6 +70,12 @@ static inline bool rules_snapshot_has_keys(void)
 static inline bool rules_snapshot_has_values(void)
 {
     return !DUN_MUTATE(MUTATION_STREAM_DROPS_VALUES);
+}
+
+/* A snapshot says which channels had messages with skip_history, or their loss would not be told. */
+static inline bool rules_snapshot_has_skips(void)
+{
+    return !DUN_MUTATE(MUTATION_STREAM_DROPS_SKIPS);
 }
 
 /* A last value can be read after the history has let that message go. */

@@ -261,6 +261,7 @@ static void apply_publish(struct store *s, struct store_group *g, const struct s
     }
     if (op->publish.options.skip_history) {
         out->msg = create_message(s, g, op, body);
+        store_skips_note(g, name);
         out->seq = STORE_SEQ_SKIPPED;
         out->epoch = g->epoch;
     } else {

@@ -20,6 +20,7 @@
  *   BORN_MIN [time]     only if an origin was removed; see origins.h
  *   BY_ID    as in origins.h, longest idle first
  *   INTENT   [bytes]    only if the group has applied one
+ *   SKIPS    [operation, ...]    only if the group has had any; see skips.h
  *   VALUE    [channel, epoch, lifetime, data, tags, info, (seq, time)]         as in values.h
  *   OP       [time, operation]                                                 in any mix, after
  *   MESSAGE  [channel, seq, epoch, time, data, tags, info, (previous seq)]     the tables
@@ -46,7 +47,8 @@ enum store_record {
     STORE_RECORD_BY_ID,
     STORE_RECORD_INTENT,
     STORE_RECORD_VALUE,
-    STORE_RECORD_HOLDS
+    STORE_RECORD_HOLDS,
+    STORE_RECORD_SKIPS
 };
 
 /* The operations that were applied to the group since the stream began. */

@@ -121,6 +121,8 @@ struct store_stream_out *store_stream_out_create(struct store *s, uint32_t group
     struct store_stream_out *o = dun_calloc(1, sizeof *o);
     begin_chunk(o);
     write_tables(o, &s->groups[group], op);
+    if (s->new_formats && s->groups[group].skips != NULL && rules_snapshot_has_skips())
+        store_write_skips(table_record(o, STORE_RECORD_SKIPS), &s->groups[group]);
     hold_values(o, &s->groups[group].values);
     store_walk_begin(&o->walk, &s->groups[group], s->namespace_count);
     return o;

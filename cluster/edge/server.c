@@ -148,6 +148,7 @@ void edge_server_destroy(struct edge_server *s)
         dun_buf_deinit(&s->holds[g].requests);
     dun_buf_deinit(&s->names);
     dun_buf_deinit(&s->clocks);
+    dun_free(s->skipped);
     dun_free(s);
 }
 
@@ -308,8 +309,7 @@ void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
     DUN_ASSERT(group < s->host->group_count);
     if (!edge_server_in_use(s)) {
         /* An edge that has long been taken for dead may only be frozen, and still have clients. */
-        if (s->had_edges && r->msg != NULL && r->msg->seq == 0)
-            edge_recent_skip(s, group, op, r->msg);
+        if (r->msg != NULL && r->msg->seq == 0) edge_recent_skip(s, group, op, r->msg);
         return;
     }
     if (r->msg != NULL) {

@@ -39,6 +39,8 @@ void edge_server_applied(struct edge_server *s, uint32_t group, uint64_t op,
 void edge_server_fed(struct edge_server *s, struct store_msg *m);
 void edge_server_refilled(struct edge_server *s, const struct log_page *reply);
 void edge_server_resync(struct edge_server *s, uint32_t group);
+/* A channel in @slot (store/skips.h) had the message @op, which has no seq and is not among the recent ones. */
+void edge_server_skipped(struct edge_server *s, uint32_t slot, uint64_t op);
 void edge_server_view(struct edge_server *s, uint32_t group); /* a new primary */
 void edge_server_refused(struct edge_server *s, uint64_t origin, uint32_t group, uint64_t request,
                          dun_err err);

@@ -137,6 +137,7 @@ static bool send_message(struct turn *t, const struct store_msg *m, uint64_t op)
     struct edge_frame f = edge_frame_of(EDGE_F_MESSAGE, m);
     f.id = c->node.hash;
     f.op = op;
+    if (op > c->op) c->op = op;
     if (m->seq != 0) {
         f.epoch = c->epoch; /* what a new era has kept of the old one belongs to both */
         f.after = c->seq;
@@ -178,7 +179,10 @@ static void jump(struct edge_cursor *c, const struct edge_log *l, uint64_t epoch
         f.flags |= EDGE_FLAG_UNREAD;
         f.op = l->pos.end_seq;
     }
-    if (c->epoch != epoch) (void)edge_holds_ask(c->job.session->server, c->topic);
+    if (c->epoch != epoch) {
+        (void)edge_holds_ask(c->job.session->server, c->topic);
+        if (!l->fed) c->op = f.op;
+    }
     c->epoch = epoch;
     c->seq = seq;
     c->moved_seq = f.era == 0 ? f.last : 0;
@@ -299,6 +303,7 @@ static uint64_t send_backlog(struct turn *t)
         const struct edge_recent *r = c->next;
         if (c->seeking) {
             edge_recent_seek(s, c);
+            edge_cursor_find_skipped(s, c);
         } else if (c->tell_missed) {
             send_missed(c);
         } else if (r != NULL && has_had(c, r->msg)) {

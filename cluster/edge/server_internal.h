@@ -174,6 +174,7 @@ struct edge_server {
     uint64_t recent_bytes, recent_number, lent_bytes;
     struct dun_map tombstones; /* see server_recent.c */
     struct dun_list tombstones_by_age;
+    uint64_t *skipped; /* by slot, the last operation of edge_server_skipped(); NULL: none */
     struct edge_barrier barriers[DUN_GROUPS_MAX];
     struct dun_list proven; /* jobs whose barrier has been applied */
     bool barrier_wanted;
@@ -224,6 +225,8 @@ void edge_cursor_wake(struct edge_cursor *c);
 void edge_cursor_note_lag(struct edge_cursor *c);
 /* The edge has all of the channel up to the recent message @number; with UINT64_MAX, all of it. */
 void edge_cursor_reached(struct edge_cursor *c, uint64_t number);
+/* Tells the edge of @c if it may lack a message of edge_server_skipped(). */
+void edge_cursor_find_skipped(const struct edge_server *s, struct edge_cursor *c);
 /* Wakes the cursors of @t, if its group has had a resync that they have not heard of. */
 void edge_topic_resync(struct edge_server *s, struct edge_topic *t);
 /* Makes @r due once @c has sent all that is committed now. @c may be NULL. */

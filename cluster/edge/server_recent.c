@@ -2,7 +2,8 @@
  * Why: an edge that comes from a dead voter has missed some, and their namespace may keep few or
  * none. Only edges see these. They take their room from the store's history.
  * A message with skip_history has no seq, so no position would show its loss. When such a message
- * expires, its channel gets a tombstone, by which a cursor that comes later finds the loss. */
+ * expires, its channel gets a tombstone, by which a cursor that comes later finds the loss. What has
+ * no room for a tombstone, and what a snapshot has skipped, is noted by slot (store/skips.h). */
 #include "cluster/edge/server_internal.h"
 
 #include "base/alloc.h"
@@ -10,6 +11,7 @@
 #include "cluster/rules.h"
 #include "store/cache.h"
 #include "store/internal_channels.h"
+#include "store/skips.h"
 
 enum {
     RECENT_SHARE = 4, /* at most this part of the store's memory */
@@ -21,6 +23,7 @@ struct tombstone {
     struct dun_map_node node; /* the keyed hash of the channel stands for its name */
     struct dun_list_node by_age;
     uint64_t op, history; /* of the newest message without a seq that has expired */
+    uint32_t slot;
 };
 
 static bool has_name(const struct dun_map_node *node, const void *key)
@@ -163,11 +166,21 @@ uint64_t edge_tombstone_bytes(const struct edge_server *s)
     return s->tombstones.count * TOMBSTONE_BYTES;
 }
 
-static void set_tombstone(struct edge_server *s, uint64_t hash, uint64_t op, uint64_t history)
+void edge_server_skipped(struct edge_server *s, uint32_t slot, uint64_t op)
 {
+    if (s->skipped == NULL)
+        s->skipped = dun_calloc(s->host->group_count, STORE_SKIP_SLOTS * sizeof *s->skipped);
+    s->skipped[slot] = op;
+}
+
+static void set_tombstone(struct edge_server *s, uint32_t group, struct dun_slice name, uint64_t op,
+                          uint64_t history)
+{
+    uint64_t hash = store_name_hash(s->host->store, name);
     struct tombstone *stone = tombstone_of(s, hash);
     if (stone == NULL) {
         stone = dun_calloc(1, sizeof *stone);
+        stone->slot = store_skip_slot(group, name);
         dun_map_insert(&s->tombstones, &stone->node, hash);
     }
     if (stone->history != history || stone->op < op) stone->op = op;
@@ -179,8 +192,11 @@ static void set_tombstone(struct edge_server *s, uint64_t hash, uint64_t op, uin
 void edge_recent_skip(struct edge_server *s, uint32_t group, uint64_t op, const struct store_msg *m)
 {
     const struct store *store = s->host->store;
-    uint64_t hash = store_name_hash(store, dun_slice(m->channel, m->channel_len));
-    set_tombstone(s, hash, op, store_group_first_epoch(store, group));
+    struct dun_slice name = dun_slice(m->channel, m->channel_len);
+    if (s->had_edges)
+        set_tombstone(s, group, name, op, store_group_first_epoch(store, group));
+    else
+        edge_server_skipped(s, store_skip_slot(group, name), op);
 }
 
 /* A cursor that loses a message with a seq finds it in the log, or jumps. */
@@ -199,7 +215,8 @@ static void drop_oldest(struct edge_server *s)
         c->compare = true;
         if (r->msg->seq == 0) note_missed(s, c, r->op);
     }
-    if (r->msg->seq == 0) set_tombstone(s, r->topic->node.hash, r->op, r->history);
+    if (r->msg->seq == 0)
+        set_tombstone(s, r->topic->group, edge_topic_name(r->topic), r->op, r->history);
     dun_list_remove(&r->in_topic);
     edge_topic_release(s, r->topic);
     s->recent_bytes -= edge_recent_cost(r);
@@ -225,6 +242,8 @@ void edge_recent_trim(struct edge_server *s, bool all)
         struct tombstone *stone =
             DUN_ITEM(dun_list_pop(&s->tombstones_by_age), struct tombstone, by_age);
         dun_map_remove(&s->tombstones, &stone->node);
+        if (s->skipped == NULL || s->skipped[stone->slot] < stone->op)
+            edge_server_skipped(s, stone->slot, stone->op);
         dun_free(stone);
     }
 }

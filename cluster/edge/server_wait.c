@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "cluster/rules.h"
+#include "store/skips.h"
 
 enum { WORST_LAG_KEEP_MS = 1000 };
 
@@ -148,6 +149,16 @@ void edge_cursor_reached(struct edge_cursor *c, uint64_t number)
     advance_fence(e, f);
 }
 
+void edge_cursor_find_skipped(const struct edge_server *s, struct edge_cursor *c)
+{
+    if (s->skipped == NULL || c->epoch == 0 || c->parked || c->seeking) return;
+    uint64_t op = s->skipped[store_skip_slot(c->topic->group, edge_topic_name(c->topic))];
+    /* A new era may have gone back to an earlier operation. */
+    if (op <= c->op || op > s->host->ops->applied(s->host, c->topic->group)) return;
+    c->op = op;
+    c->tell_missed = rules_edge_tells_missed();
+}
+
 void edge_topic_resync(struct edge_server *s, struct edge_topic *t)
 {
     if (t->resyncs == s->resyncs[t->group]) return;
@@ -155,6 +166,7 @@ void edge_topic_resync(struct edge_server *s, struct edge_topic *t)
     DUN_LIST_EACH (c, &t->cursors, struct edge_cursor, in_topic) {
         s->host->work++;
         c->compare = c->tell_gone = true;
+        edge_cursor_find_skipped(s, c);
         edge_cursor_wake(c);
     }
 }

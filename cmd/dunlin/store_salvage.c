@@ -16,9 +16,10 @@ struct lines {
     uint64_t count, with_offset;
 };
 
-/* Of @m only the time, the offset (0: not known), the data and the tags are read. */
-static void add_line(struct lines *to, struct dun_slice channel, const struct store_msg *m)
+/* The offset of @m is 0 if it is not known. */
+static void add_line(struct lines *to, const struct store_msg *m)
 {
+    struct dun_slice channel = store_msg_origin(m);
     if (store_internal_channel(channel) != NULL) return;
     struct json_obj o = json_obj_begin(&to->text);
     json_obj_text_always(&o, "channel", channel);
@@ -48,14 +49,17 @@ static void print_lines(struct lines *lines)
 static void keep_left_out(void *lines, uint64_t time_ms, uint64_t seq, const struct store_op *op)
 {
     if (op->type != STORE_OP_PUBLISH) return;
-    struct store_msg m = {
-        .seq = seq, .time_ms = time_ms, .data = op->publish.data, .tags = op->publish.tags};
-    add_line(lines, op->publish.channel, &m);
+    struct store_payload payload = {.data = op->publish.data, .tags = op->publish.tags};
+    struct store_msg *m = store_msg_create(op->publish.channel, payload, NULL);
+    m->seq = seq;
+    m->time_ms = time_ms;
+    add_line(lines, m);
+    store_msg_unref(m);
 }
 
 static void print_message(void *lines, const struct store_msg *m)
 {
-    add_line(lines, dun_slice(m->channel, m->channel_len), m);
+    add_line(lines, m);
     print_lines(lines);
 }
 

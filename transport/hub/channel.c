@@ -384,6 +384,19 @@ void hub_release(struct hub *h, struct hub_channel *c)
 
 /* ---- messages ---- */
 
+void hub_missed(struct hub *h, const struct store_missed *missed)
+{
+    static const struct store_msg notice = {.kind = STORE_MSG_MISSED};
+    struct dun_buf names = {0};
+    for (const struct hub_channel *c = hub_next(h, NULL); c != NULL; c = hub_next(h, c))
+        if (!c->log.source->sparse &&
+            store_missed_has(missed, store_skip_slot(c->log.group, hub_channel_name(c))))
+            note_name(&names, c);
+    for (struct hub_channel *c; (c = pop_noted(h, &names)) != NULL;)
+        DUN_LIST_EACH_SAFE (sub, &c->subs, struct sub, in_channel)
+            if (sub->started) sub_take_notice(sub, &notice);
+}
+
 struct dun_blob **hub_encoded(struct hub_encoded *e, const struct hub_encoding *by, bool numbered)
 {
     size_t i = 0;

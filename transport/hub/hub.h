@@ -286,6 +286,8 @@ uint64_t hub_conflate(struct hub *h);
 /* The logs of @groups changed without hub_deliver(): compares every cursor in them with its log.
  * One walk over all channels, however many groups. */
 void hub_resync(struct hub *h, const bool groups[DUN_GROUPS_MAX]);
+/* Tells the subscribers of the channels in @missed that they may have lost messages with skip_history. */
+void hub_missed(struct hub *h, const struct store_missed *missed);
 /* A feed has a new epoch, or has skipped records: the cursors that this concerns compare with their
  * logs. The others have missed nothing, which they know better than a log that forgets channels. */
 void hub_feeds_changed(struct hub *h);

@@ -153,6 +153,7 @@ static void perform(struct core *c)
         core_traffic_sent(&c->report.traffic, p->plane, p->to_name, p->bytes.len);
     }
     if (c->l->edge.turn != 0) send_opened(c, o);
+    if (o->missed != NULL) mail_missed(&c->l->mail, o->missed);
     send_commits(c, o);
     sampler_add_commits(&c->l->sampler, o->commits, o->commit_count);
     for (uint32_t i = 0; i < o->reply_count; i++)

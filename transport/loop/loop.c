@@ -197,6 +197,7 @@ dun_err loop_create(struct loop **out, const struct loop_config *c, char *why, s
     page_log_init(&l->page_log);
     pthread_mutex_init(&l->mail.overflow_lock, NULL);
     l->mail.workers = c->workers;
+    l->mail.groups = c->group_count;
     reports_init(&l->reports);
     sampler_init(&l->sampler);
     drainer_init(&l->drainer, c->drain_ms);
@@ -337,6 +338,8 @@ void loop_destroy(struct loop *l)
         pthread_rwlock_destroy(&l->locks[i]);
     page_log_deinit(&l->page_log);
     pthread_mutex_destroy(&l->status_lock);
+    for (uint32_t i = 0; i < l->mail.workers; i++)
+        dun_free(mail_take_missed(&l->mail, i));
     pthread_mutex_destroy(&l->mail.overflow_lock);
     loop_members_unref(l->members);
     reports_deinit(&l->reports);

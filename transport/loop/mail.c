@@ -80,6 +80,7 @@ void mail_drop_for_worker(struct inbox_item *item)
     case WORKER_HANDOVER: free_handover(item->ptr); return;
     case WORKER_REPLIES:
     case WORKER_RESYNC: dun_free(item->ptr); return;
+    case WORKER_MISSED:
     case WORKER_TURN:
     case WORKER_READS_FEEDS:
     case WORKER_FEEDS_CHANGED:
@@ -194,11 +195,42 @@ void mail_pages(struct mail *m, const struct log_page *pages, uint32_t count)
     loop_batch_unref(msgs);
 }
 
-/* Tells a worker that has missed a batch to compare its cursors with the logs. One queued request
- * covers all missed batches. The lock keeps the request ahead of any sender's next batch. */
-static void ask_for_resync(struct mail *m, uint32_t worker)
+/* The caller holds overflow_lock. */
+static void add_missed(struct mail *m, uint32_t worker, uint32_t slot)
+{
+    if (m->missed[worker] == NULL)
+        mail_force_worker(m, worker, (struct inbox_item){.type = WORKER_MISSED});
+    store_missed_add(&m->missed[worker], slot);
+}
+
+void mail_missed(struct mail *m, const struct store_missed *missed)
 {
     pthread_mutex_lock(&m->overflow_lock);
+    for (uint32_t slot = 0; slot < m->groups * STORE_SKIP_SLOTS; slot++)
+        for (uint32_t i = 0; i < m->workers && store_missed_has(missed, slot); i++)
+            add_missed(m, i, slot);
+    pthread_mutex_unlock(&m->overflow_lock);
+}
+
+struct store_missed *mail_take_missed(struct mail *m, uint32_t worker)
+{
+    pthread_mutex_lock(&m->overflow_lock);
+    struct store_missed *missed = m->missed[worker];
+    m->missed[worker] = NULL;
+    pthread_mutex_unlock(&m->overflow_lock);
+    return missed;
+}
+
+/* Tells a worker that has missed a batch to compare its cursors with the logs. One queued request
+ * covers all missed batches. The lock keeps the request ahead of any sender's next batch. */
+static void ask_for_resync(struct mail *m, uint32_t worker, const struct loop_batch *b)
+{
+    pthread_mutex_lock(&m->overflow_lock);
+    for (uint32_t i = 0; i < b->count; i++) {
+        struct dun_slice name = dun_slice(b->msgs[i]->channel, b->msgs[i]->channel_len);
+        if (b->msgs[i]->seq == 0 && b->msgs[i]->kind != STORE_MSG_JUMPED) /* no log has it */
+            add_missed(m, worker, store_skip_slot(store_group_of(name, m->groups), name));
+    }
     if (!atomic_exchange(&m->overflow[worker], true))
         mail_force_worker(m, worker, (struct inbox_item){.type = WORKER_RESYNC});
     pthread_mutex_unlock(&m->overflow_lock);
@@ -211,7 +243,7 @@ void mail_batch(struct mail *m, struct loop_batch *b, uint64_t workers)
         if ((workers >> i & 1) == 0) continue;
         atomic_fetch_add(&b->refs, 1);
         if (inbox_push(m->threads[i], item) == DUN_OK) continue;
-        ask_for_resync(m, i);
+        ask_for_resync(m, i, b);
         atomic_fetch_sub(&b->refs, 1); /* the caller's reference remains */
     }
     loop_batch_unref(b);

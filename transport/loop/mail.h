@@ -78,6 +78,7 @@ enum worker_item {
     WORKER_REPLIES, /* ptr: struct loop_replies */
     /* Compare the cursors with the logs. ptr: struct loop_groups, or NULL for all groups. */
     WORKER_RESYNC,
+    WORKER_MISSED, /* see mail_take_missed() */
     WORKER_FEEDS_CHANGED,
     WORKER_SERVICE,      /* arg: enum node_service */
     WORKER_FAIL_PENDING, /* fail all publishes in flight; arg: the negated dun_err */
@@ -141,8 +142,10 @@ struct mail {
     struct inbox *urgent;
     /* The inboxes of the workers, followed by that of the admin listener, if there is one. */
     struct inbox *threads[LOOP_WORKERS_MAX + 1];
-    uint32_t workers;
+    uint32_t workers, groups;
     atomic_bool overflow[LOOP_WORKERS_MAX]; /* the worker missed a batch; WORKER_RESYNC is queued */
+    struct store_missed
+        *missed[LOOP_WORKERS_MAX]; /* under the lock; if set, WORKER_MISSED is queued */
     pthread_mutex_t overflow_lock;
 };
 
@@ -159,6 +162,11 @@ bool mail_push_worker(struct mail *m, uint32_t worker, struct inbox_item item);
 void mail_force_core(struct mail *m, struct inbox_item item);
 void mail_force_worker(struct mail *m, uint32_t worker, struct inbox_item item);
 void mail_force_workers(struct mail *m, enum worker_item type, uint32_t arg);
+
+/* Tells all workers of messages with skip_history that they will not get. */
+void mail_missed(struct mail *m, const struct store_missed *missed);
+/* What @worker has been told so, or has missed in a batch. The caller frees it. */
+struct store_missed *mail_take_missed(struct mail *m, uint32_t worker);
 
 /* Publishes a message on behalf of this peer; there is no reply. @key is an idempotency key: if
  * several peers use the same key, only one message is published. */

@@ -400,6 +400,13 @@ static void on_resync(struct worker *w, const struct loop_groups *groups)
     resync_all(w);
 }
 
+static void on_missed(struct worker *w)
+{
+    struct store_missed *missed = mail_take_missed(&w->l->mail, w->index);
+    hub_missed(&w->hub, missed);
+    dun_free(missed);
+}
+
 static void on_edge_turn(struct worker *w)
 {
     struct edge_request opened = {.type = EDGE_OPENED, .turn = atomic_load(&w->l->edge_turn)};
@@ -421,6 +428,7 @@ static void handle(struct worker *w, struct inbox_item *item)
     case WORKER_HEARD:
     case WORKER_SETTINGS: worker_ops_receive(&w->ops, &w->hub, item); return;
     case WORKER_RESYNC: on_resync(w, item->ptr); return;
+    case WORKER_MISSED: on_missed(w); return;
     case WORKER_FEEDS_CHANGED: hub_feeds_changed(&w->hub); return;
     case WORKER_SERVICE: set_service(w, (enum node_service)item->arg); return;
     case WORKER_FAIL_PENDING: hub_fail_pending(&w->hub, (dun_err)(-(int)item->arg)); return;

@@ -5,7 +5,6 @@ import { checkComplete } from '../lib/check.mjs';
 import { Record, disconnectAll, sdkClient } from '../lib/client.mjs';
 import { pick } from '../lib/env.mjs';
 import { api, call, caughtUp } from '../lib/http.mjs';
-import { strictCheck } from '../lib/open_faults.mjs';
 import { startCluster, story } from '../lib/peers.mjs';
 import { Publisher } from '../lib/publisher.mjs';
 import { connected } from '../lib/raw.mjs';
@@ -127,8 +126,6 @@ story('a voter that wakes up delivers all that had skip_history, or tells its cl
   await call(other, 'publish', { channel: 'live', data: 'last' });
   const told = () => raw.socket.readyState > 1 || raw.pushes.some(({ unsubscribe }) => unsubscribe);
   await until('the client has the last message, or is told', 30_000, () => told() || raw.pushes.at(-1)?.pub.data === 'last');
-  strictCheck('e2e/paused/skip_history', () =>
-    assert.ok(told() || raw.pushes.length === count + 1, `${count + 1 - raw.pushes.length} messages are missing without a word`),
-  );
+  assert.ok(told() || raw.pushes.length === count + 1, `${count + 1 - raw.pushes.length} messages are missing without a word`);
   raw.close();
 });
