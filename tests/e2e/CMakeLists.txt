@@ -225,6 +225,7 @@ dun_e2e_test(openapi 1800 LOAD 4)
 # User-mode Linux.
 dun_e2e_test(idle_memory 400 LOAD 4)
 dun_e2e_test(resident 200 LOAD 2)
+dun_e2e_test(neighbours 600 LOAD 3)
 dun_e2e_test(strangers 300 LOAD 4)
 dun_e2e_test(identity 300 GATE asan FULL tsan)
 dun_e2e_test(join 200)
