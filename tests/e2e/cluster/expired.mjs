@@ -17,6 +17,8 @@ namespaces:
 // So many channels give each voter some to lead.
 const expiring = [...Array.from({ length: 24 }, (_, i) => `short:${i}`), 'value:a'];
 
+const countExpired = async (peer) => Number(/^dunlin_store_expired_total (\d+)/m.exec(await peer.metrics())?.[1]);
+
 async function countMessages(peer, channels) {
   const replies = await Promise.all(channels.map((channel) => call(peer, 'history', { channel, limit: 1, reverse: true })));
   return replies.flatMap((reply) => reply.publications ?? []).length;
@@ -36,7 +38,8 @@ for (const voters of [1, 3]) {
 
     // This voter stops before anything expires, and is half of the next majority.
     await peers[1]?.terminate();
-    await until('the messages expire', 30_000, async () => (await countMessages(peers[0], expiring)) === 0);
+    // A read of the history would commit a barrier, and with it the time.
+    await until('the messages expire', 30_000, async () => (await countExpired(peers[0])) >= expiring.length - 1);
     await Promise.all(peers.filter((peer) => peer.running).map((peer) => peer.terminate()));
 
     setClock(clock, -3600);
