@@ -21,6 +21,7 @@ enum {
     STEP_BITS = 5, /* Each doubling of the size has 32 bins. */
     BINS = REGION_BITS << STEP_BITS,
     BIN_WORDS = (BINS + 63) / 64,
+    OWNERS = 16,
     IS_FREE = 1,
     FOLLOWS_FREE = 2,
     RESTS = 4,
@@ -39,13 +40,13 @@ struct __attribute__((may_alias)) block {
 
 _Static_assert(offsetof(struct block, by_age) + TAG <= BLOCK_MIN, "any block can be freed");
 
-/* The free blocks of one kind. Each region begins with a pointer to its bins. */
+/* The free blocks of one kind and owner. Each region begins with a pointer to its bins. */
 struct bins {
     uint64_t filled[BIN_WORDS]; /* a bit for each bin that has a block */
     struct dun_list at[BINS];
 };
 
-static struct bins bins_by_kind[DUN_ARENA_KINDS];
+static struct bins table_bins, message_bins[OWNERS];
 
 static struct {
     pthread_mutex_t lock; /* guards the rest, the bins and all tags */
@@ -54,7 +55,7 @@ static struct {
 } arena = {.lock = PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP};
 
 static atomic_uchar regions[REGIONS_MAX / 8]; /* a bit for each address range that is ours */
-static _Thread_local unsigned depth;
+static _Thread_local unsigned depth, chosen;
 
 void dun_arena_enter(void)
 {
@@ -65,6 +66,11 @@ void dun_arena_leave(void)
 {
     DUN_ASSERT(depth != 0);
     depth--;
+}
+
+void dun_arena_choose(unsigned owner)
+{
+    chosen = owner % OWNERS;
 }
 
 /* A sanitizer sees only the blocks of its own allocator. This is NULL unless one is linked. */
@@ -238,8 +244,9 @@ void *dun_arena_alloc(enum dun_arena_kind kind, size_t size)
     DUN_ASSERT(size < DUN_HEAP_LARGE);
     size = size + TAG < BLOCK_MIN ? BLOCK_MIN : (size + TAG + ALIGN - 1) / ALIGN * ALIGN;
     pthread_mutex_lock(&arena.lock);
-    struct block *b = find_free(&bins_by_kind[kind], size);
-    if (b == NULL) b = add_region(&bins_by_kind[kind]);
+    struct bins *bins = kind == DUN_ARENA_TABLES ? &table_bins : &message_bins[chosen];
+    struct block *b = find_free(bins, size);
+    if (b == NULL) b = add_region(bins);
     if (b != NULL) use_front(b, size);
     pthread_mutex_unlock(&arena.lock);
     return b == NULL ? NULL : (char *)b + TAG;

@@ -23,11 +23,15 @@ enum { DUN_ARENA_SPARE = 8 << 20 };
 void dun_arena_enter(void);
 void dun_arena_leave(void);
 
+/* Until it chooses 0 again, this thread's dun_malloc() uses other pages than for another @owner. So the
+ * messages of a quiet namespace keep no pages of a flood resident. Owners may share, if there are many. */
+void dun_arena_choose(unsigned owner);
+
 /* The rest is for base/alloc.c. */
 
 /* The kinds share no page. A channel outlives its messages, and would keep their pages resident if it
  * lay among them. Tables come from dun_calloc(), and messages from dun_malloc(). */
-enum dun_arena_kind { DUN_ARENA_MESSAGES, DUN_ARENA_TABLES, DUN_ARENA_KINDS };
+enum dun_arena_kind { DUN_ARENA_MESSAGES, DUN_ARENA_TABLES };
 
 bool dun_arena_serves(size_t size); /* Does this thread take a block of @size from the arena? */
 /* @size is below DUN_HEAP_LARGE. Returns NULL if the system refuses more memory. */

@@ -2,6 +2,7 @@
 #include "store/store.h"
 
 #include "base/alloc.h"
+#include "base/arena.h"
 #include "base/assert.h"
 #include "store/cache.h"
 #include "store/evict.h"
@@ -150,7 +151,9 @@ static struct store_msg *create_message(struct store *s, const struct store_grou
 static void append(struct store *s, struct store_group *g, struct store_channel *c,
                    const struct store_op *op, struct dun_blob *body)
 {
+    dun_arena_choose(c->ns + 1U);
     struct store_msg *m = create_message(s, g, op, body);
+    dun_arena_choose(0);
     m->prev_seq = c->seq;
     m->seq = (c->in_tree ? tree_head(g) : c->seq) + 1;
     if (c->in_tree && c->seq == 0) {

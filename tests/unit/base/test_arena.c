@@ -62,13 +62,15 @@ static void one_thread_reuses_the_holes_that_another_left(void **state)
         dun_arena_free(blocks[i]);
 }
 
-static void tables_keep_no_pages_of_messages_resident(void **state)
+static void tables_and_other_owners_keep_no_pages_resident(void **state)
 {
     (void)state;
     static char *tables[COUNT];
     for (size_t i = 0; i < COUNT; i++) {
         blocks[i] = new_block(DUN_ARENA_MESSAGES, SMALL);
-        tables[i] = new_block(DUN_ARENA_TABLES, 1);
+        dun_arena_choose(i % 2);
+        tables[i] = new_block(i % 2 == 0 ? DUN_ARENA_TABLES : DUN_ARENA_MESSAGES, 1);
+        dun_arena_choose(0);
     }
     for (size_t i = 0; i < COUNT; i++)
         dun_arena_free(blocks[i * 7919 % COUNT]);
@@ -158,7 +160,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_thread_reuses_the_holes_that_another_left),
-        cmocka_unit_test(tables_keep_no_pages_of_messages_resident),
+        cmocka_unit_test(tables_and_other_owners_keep_no_pages_resident),
         cmocka_unit_test(new_blocks_do_not_scatter_among_evicted_ones),
         cmocka_unit_test(blocks_keep_their_bytes_in_and_out_of_the_arena),
         cmocka_unit_test(it_serves_only_after_entering_and_never_under_a_sanitizer),
