@@ -26,6 +26,7 @@ enum format {
     FORMAT_CLOCK_FLOOR,   /* wire_frame.clock_floor_ms */
     FORMAT_RETENTION,     /* the frames of retention/retention.h */
     FORMAT_STORE_RECORDS, /* see store_allow_new_formats() */
+    FORMAT_CHOSEN,        /* wire_frame.chosen */
     FORMATS
 };
 

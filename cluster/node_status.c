@@ -143,6 +143,24 @@ static bool has_stranded_files(const struct node *n, char *why, size_t size)
     return false;
 }
 
+static bool restore_waits(const struct node *n, char *why, size_t size)
+{
+    const struct replicas *r = &n->groups.shared.replicas;
+    struct roster names = {0};
+    char text[ROSTER_TEXT_MAX];
+    uint64_t slots = 0;
+    for (uint32_t g = 0; g < n->groups.count; g++)
+        slots |= vsr_restore_blockers(n->groups.at[g]);
+    for (uint32_t i = 0; i < r->count && names.count < DUN_VOTERS_MAX; i++)
+        if (replica_in(slots, i)) roster_add(&names, r->names[i], r->ids[i]);
+    if (slots == 0) return false;
+    snprintf(why, size,
+             "newer history at %.63s: restore there too; or, to keep it, dunlin store reset the "
+             "restored peers",
+             roster_text(&names, text));
+    return true;
+}
+
 /* Returns a node_status.code and writes @why if this peer's history conflicts with that of other
  * peers, or if this peer requires an existing cluster and finds none. Otherwise returns NULL. */
 static const char *beside_other_history(const struct node *n, const struct node_status *s,
@@ -154,6 +172,15 @@ static const char *beside_other_history(const struct node *n, const struct node_
                  "it has messages that the others lost, and waits for a majority of them to change "
                  "the epoch; start the missing voters");
         return "loss_found";
+    }
+    if (!n->groups.recovered && restore_waits(n, why, size)) return "not_restored";
+    if (vsr_is_fenced(&n->groups.shared) && n->groups.shared.fenced_as_replaced) {
+        snprintf(
+            why, size,
+            "%.32s is one of the voters that have replaced this peer's; stop this peer, or empty "
+            "it with dunlin store reset",
+            n->groups.shared.fenced_by);
+        return "two_clusters";
     }
     if (vsr_is_fenced(&n->groups.shared)) {
         snprintf(why, size,

@@ -87,6 +87,9 @@
     X(ID_BESIDE_OLD, id_beside_old, "files get an id beside a cluster that is not upgraded")       \
     X(FOUNDING_VOTE_BINDS, founding_vote_binds, "a vote for a founding that has lost still binds") \
     X(UNFENCED_OLD_ERA, unfenced_old_era, "an era goes on after a later one is heard")             \
+    X(REPLACED_ERA_PREVAILS, replaced_era_prevails, "voters yield to those that they replaced")    \
+    X(OVERTAKEN_VOTE_BINDS, overtaken_vote_binds, "a vote binds although a SEAL came first")       \
+    X(RESTORE_GIVES_WAY, restore_gives_way, "any peer with a newer log undoes a restore")          \
     X(LOGS_NOT_COMPARED, logs_not_compared, "a log is continued by one that contradicts it")       \
     X(LOSS_KEEPS_EPOCH, loss_keeps_epoch, "a peer gives up its commits under the same epoch")      \
     X(FOUNDERS_CLOCK, founders_clock, "a deposed first primary's wall clock stays in force")       \
@@ -327,6 +330,28 @@ static inline bool rules_founding_vote_is_void(void)
 static inline bool rules_later_era_fences(void)
 {
     return !DUN_MUTATE(MUTATION_UNFENCED_OLD_ERA);
+}
+
+/* ---- vsr_replaced.c, vsr_restore.c ---- */
+
+/* B3. An era prevails over another if its voters were chosen later, so that @choice_order is positive.
+ * Which era @is_later decides only between equals. So voters never yield to those that they replaced. */
+static inline bool rules_era_prevails(int choice_order, bool is_later)
+{
+    return choice_order == 0 || DUN_MUTATE(MUTATION_REPLACED_ERA_PREVAILS) ? is_later
+                                                                           : choice_order > 0;
+}
+
+/* B3. A vote for an era binds nobody if the configuration that it gives up for lost was @sealed. */
+static inline bool rules_overtaken_vote_is_void(bool sealed)
+{
+    return sealed && !DUN_MUTATE(MUTATION_OVERTAKEN_VOTE_BINDS);
+}
+
+/* B2. Restored files take no other peer's log, unless the voters have @overruled the restore. */
+static inline bool rules_restore_stands(bool overruled)
+{
+    return !overruled && !DUN_MUTATE(MUTATION_RESTORE_GIVES_WAY);
 }
 
 /* ---- files: vsr_loss.c, vsr_clock.c ---- */

@@ -7,12 +7,13 @@
 enum {
     SUMMARY_FIELDS = 13,
     SEAT_FIELDS = 3,
+    VIEW_FIELDS = 2,
     CHUNK_MAX = DUN_SNAPSHOT_CHUNK + DUN_OP_MAX + 64, /* one record more, and the checksum */
 };
 _Static_assert(DUN_PACKET_SOFT_MAX + CHUNK_MAX + 1024 <= DUN_PACKET_MAX, "a chunk fits a packet");
 
 /* A frame is an array of this many elements, counting its type and group. Unused types have 0.
- * Some may have one more; see optional_field(). */
+ * Some may have one more; see optional_field(). After that one, a ROSTER may have `chosen`. */
 static const uint8_t field_counts[] = {
     [WIRE_HELLO] = 1,
     [WIRE_STATE] = 2 + SUMMARY_FIELDS,
@@ -94,9 +95,9 @@ static void begin(struct dun_buf *b, enum wire_type type)
     mp_write_uint(b, type);
 }
 
-static void begin_in_group(struct dun_buf *b, enum wire_type type, uint32_t group, bool one_more)
+static void begin_in_group(struct dun_buf *b, enum wire_type type, uint32_t group, uint32_t more)
 {
-    mp_write_array(b, field_counts[type] + (uint32_t)one_more);
+    mp_write_array(b, field_counts[type] + more);
     mp_write_uint(b, type);
     mp_write_uint(b, group);
 }
@@ -143,6 +144,7 @@ enum {
     BIT_DIFFERS = 1 << 3,
     BIT_FOUND_LOSS = 1 << 4,
     BIT_LOSS_TOLD = 1 << 5,
+    BIT_RESTORED = 1 << 6, /* release 0.3.0 ignores it */
     COMMIT_MARK_SHIFT = 8,
     HEAD_MARK_SHIFT = 32
 };
@@ -158,7 +160,8 @@ static void write_summary(struct dun_buf *b, const struct wire_frame *f)
     mp_write_uint(b, f->commit);
     mp_write_uint(b, (f->would_vote ? BIT_WOULD_VOTE : 0U) | (f->seed ? BIT_SEED : 0U) |
                          (f->clock_unsure ? BIT_CLOCK_UNSURE : 0U) |
-                         (f->differs ? BIT_DIFFERS : 0U) | (f->found_loss ? BIT_FOUND_LOSS : 0U) |
+                         (f->restored ? BIT_RESTORED : 0U) | (f->differs ? BIT_DIFFERS : 0U) |
+                         (f->found_loss ? BIT_FOUND_LOSS : 0U) |
                          (f->loss_told ? BIT_LOSS_TOLD : 0U) | f->commit_mark << COMMIT_MARK_SHIFT |
                          (uint64_t)f->head_mark << HEAD_MARK_SHIFT);
     mp_write_uint(b, f->works);
@@ -178,6 +181,7 @@ static void read_summary(struct mp_reader *r, struct wire_frame *f)
     f->would_vote = (bits & BIT_WOULD_VOTE) != 0;
     f->seed = (bits & BIT_SEED) != 0;
     f->clock_unsure = (bits & BIT_CLOCK_UNSURE) != 0;
+    f->restored = (bits & BIT_RESTORED) != 0;
     f->differs = (bits & BIT_DIFFERS) != 0;
     f->found_loss = (bits & BIT_FOUND_LOSS) != 0;
     f->loss_told = (bits & BIT_LOSS_TOLD) != 0;
@@ -296,13 +300,15 @@ void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire
                        const struct roster *roster)
 {
     DUN_ASSERT(type == WIRE_ROSTER || type == WIRE_PROPOSAL);
-    bool has_floor = type == WIRE_ROSTER && f->clock_floor_ms != 0;
-    begin_in_group(b, type, f->group, has_floor);
+    bool has_chosen = type == WIRE_ROSTER && f->chosen.era != 0;
+    bool has_floor = has_chosen || (type == WIRE_ROSTER && f->clock_floor_ms != 0);
+    begin_in_group(b, type, f->group, has_chosen ? 1U + VIEW_FIELDS : has_floor);
     write_summary(b, f);
     mp_write_uint(b, f->lineage.era);
     mp_write_uint(b, f->lineage.op);
     write_seats(b, roster);
     if (has_floor) mp_write_uint(b, f->clock_floor_ms);
+    if (has_chosen) write_view(b, f->chosen);
 }
 
 void wire_write_wish(struct dun_buf *b, enum wire_wish wish, uint64_t from,
@@ -418,10 +424,12 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out)
     if (!mp_ok(r) || type >= DUN_COUNT(field_counts) || fields == 0) return DUN_E_MALFORMED;
     uint64_t *optional = optional_field(type, out);
     bool one_more = optional != NULL && fields > field_counts[type];
-    if (fields != field_counts[type] + (uint32_t)one_more) return DUN_E_MALFORMED;
+    bool has_chosen = type == WIRE_ROSTER && fields == field_counts[type] + 1U + VIEW_FIELDS;
+    if (!has_chosen && fields != field_counts[type] + (uint32_t)one_more) return DUN_E_MALFORMED;
     memset(out, 0, offsetof(struct wire_frame, entries));
     out->type = (enum wire_type)type;
     read_body(r, out);
     if (one_more) *optional = mp_read_uint(r);
+    if (has_chosen) out->chosen = read_view(r);
     return mp_ok(r) ? DUN_OK : DUN_E_MALFORMED;
 }

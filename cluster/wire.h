@@ -121,7 +121,8 @@ struct wire_frame {
     bool seed;         /* its log is one (vsr/vsr_seed.c); a bit beside the last */
     bool works;        /* its log is current, so the group has a quorum */
     uint64_t clock_ms; /* the group's clock as the sender has it */
-    /* The next six are further bits beside would_vote. */
+    /* The next seven are further bits beside would_vote. */
+    bool restored;                   /* its seed is a restored one (vsr/vsr_restore.c) */
     bool clock_unsure;               /* clock_ms is a guess (vsr/vsr_clock.c) */
     uint32_t commit_mark, head_mark; /* up to WIRE_MARK_MAX (vsr/vsr_loss.c); 0: none */
     bool differs;                    /* the recipient's committed log is no part of the sender's */
@@ -142,6 +143,7 @@ struct wire_frame {
     struct dun_slice bytes; /* op, chunk or cast */
     uint64_t wish, from;
     struct wire_lineage lineage;
+    struct vsr_view chosen; /* as in struct vsr; only a ROSTER has it, and only if it is not zero */
     uint32_t entry_count;
     struct wire_entry entries[WIRE_ENTRIES_MAX];
     struct roster roster;
@@ -167,7 +169,7 @@ dun_err wire_read_frame(struct mp_reader *r, struct wire_frame *out) DUN_MUST_US
 void wire_write_frame(struct dun_buf *b, enum wire_type type, const struct wire_frame *f);
 void wire_write_hello(struct dun_buf *b);
 void wire_write_cast(struct dun_buf *b, struct dun_slice bytes);
-/* its summary, lineage; @type is WIRE_ROSTER or WIRE_PROPOSAL */
+/* its summary, lineage, chosen; @type is WIRE_ROSTER or WIRE_PROPOSAL */
 void wire_write_roster(struct dun_buf *b, enum wire_type type, const struct wire_frame *f,
                        const struct roster *roster);
 void wire_write_intent(struct dun_buf *b, uint64_t id, uint64_t from, const struct roster *names);

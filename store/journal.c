@@ -87,6 +87,11 @@ void journal_allow_format(struct journal *j, uint32_t format, bool at_once)
     j->log_due |= at_once && journal_format(j) != before;
 }
 
+uint32_t journal_next_format(const struct journal *j)
+{
+    return journal_format(j);
+}
+
 uint32_t journal_synced_format(const struct journal *j)
 {
     return j->synced_format;
@@ -98,6 +103,8 @@ struct journal_found journal_found(const struct journal *j, uint32_t group)
     return (struct journal_found){.state = dun_buf_view(&g->state),
                                   .seed = j->seed,
                                   .restored = j->config.restored,
+                                  .from_backup = j->config.from_backup,
+                                  .damaged = j->repairing,
                                   .first = g->tail.first,
                                   .commit = g->commit,
                                   .head = g->tail.head,

@@ -49,6 +49,7 @@ struct journal_config {
     struct dun_id id;    /* random: the peer's, unless it keeps the one of the files */
     bool always;         /* store.sync */
     bool restored;       /* the files may be old, or another peer's */
+    bool from_backup;    /* with `restored`: dunlin store restore has written them */
     bool discard;        /* start empty; files with messages are set aside */
     uint64_t wall_ms;
     /* Not NULL: gets each intact operation of the files that is not applied to the store, because it
@@ -108,6 +109,7 @@ bool journal_cluster_is_synced(const struct journal *j);
 /* From the next batch on, files with a cluster id have this format. A lower one changes nothing.
  * With @at_once, a higher one makes a batch due. */
 void journal_allow_format(struct journal *j, uint32_t format, bool at_once);
+uint32_t journal_next_format(const struct journal *j);   /* of the next batch */
 uint32_t journal_synced_format(const struct journal *j); /* of the last batch that was synced */
 
 struct journal_entry {
@@ -117,9 +119,10 @@ struct journal_entry {
 
 /* A group as it was read; valid until the journal is told a change. */
 struct journal_found {
-    struct dun_slice state;       /* empty: it has none */
-    bool seed;                    /* the id is new; then head == commit */
-    bool restored;                /* the files may come from another cluster's peer */
+    struct dun_slice state; /* empty: it has none */
+    bool seed;              /* the id is new; then head == commit */
+    bool restored;          /* the files may come from another cluster's peer */
+    bool from_backup, damaged;
     uint64_t first, commit, head; /* journal_entry() has first to head */
     uint64_t before_ms;           /* the time of the operation before first; 0: there is none */
     uint64_t clock_ms;            /* when it was last written; messages are trimmed by this */

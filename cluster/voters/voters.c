@@ -48,6 +48,7 @@ void voters_update(struct voters *voters)
     struct vsr_shared *shared = voters->shared;
     const struct roster *names = vsr_roster(voters->groups->at[0]);
     voters->groups->reconfigurations = shared->seals;
+    shared->compares_choices = format_is_allowed(FORMAT_CHOSEN, groups_level(voters->groups));
     count_groups(voters);
     /* We may have other groups but not group 0, if all peers that held group 0 were lost while we
      * were still copying. Then take the voters from the first group that we have. */

@@ -181,9 +181,11 @@ void vsr_summary(const struct vsr *v, struct wire_frame *f)
     f->head = vsr_reported_head(v);
     f->commit = v->commit < f->head ? v->commit : f->head;
     f->seed = v->seed;
+    f->restored = v->restore != VSR_RESTORE_NONE;
     f->would_vote = v->view.era != 0 && vsr_era_would_vote(v);
     f->works = vsr_works(v);
     f->lineage = v->lineage;
+    f->chosen = v->shared->compares_choices ? v->chosen : (struct vsr_view){0, 0};
     f->clock_ms = vsr_clock_guess(v);
     f->clock_unsure = v->clock_unsure || !vsr_has_memory(v);
     f->clock_floor_ms = v->clock_unsure && v->shared->sends_clock_floor ? vsr_clock(v) : 0;
@@ -410,6 +412,7 @@ static void take_summary(struct vsr *v, struct vsr_peer *p, const struct wire_fr
     p->would_vote = f->would_vote;
     p->works = f->works;
     p->seed = f->seed;
+    p->restored = f->restored;
     p->clock_ms = f->clock_ms;
     p->clock_floor_ms = f->clock_floor_ms;
     p->clock_unsure = f->clock_unsure;
@@ -562,6 +565,7 @@ void vsr_check(const struct vsr *v)
     DUN_ASSERT(vsr_decided(v) <= v->log.head);
     DUN_ASSERT(v->log.first <= v->commit + 1);
     DUN_ASSERT(v->seal == NULL);
+    DUN_ASSERT(v->seed || v->restore == VSR_RESTORE_NONE);
     if (v->status == VSR_NORMAL) {
         DUN_ASSERT(vsr_view_cmp(v->log_view, v->view) == 0);
         DUN_ASSERT(v->fetch.kind == VSR_FETCH_NONE || v->fetch.kind == VSR_FETCH_APPEND ||

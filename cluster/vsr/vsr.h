@@ -69,6 +69,7 @@ struct vsr_shared {
     struct roster forced;   /* if not empty: the operator's names for a new era */
     enum vsr_founding founding;
     struct dun_id cluster; /* see identity.h; none: eras of unrelated histories may meet */
+    bool compares_choices; /* the format level allows FORMAT_CHOSEN; see vsr_replaced.c */
     uint64_t given_up;     /* slots whose memory the operator has declared lost */
     uint64_t answering;    /* slots whose present id has lately answered a packet of ours */
     uint64_t broken;       /* slots whose link broke, and that have not been heard since */
@@ -108,8 +109,10 @@ struct vsr_shared {
     uint64_t seals; /* configurations entered */
     bool diverged;  /* the cluster has gone on with another history: the peer must start again */
     struct vsr_founded founded; /* the node calls vsr_found() for each group, and empties it */
-    uint64_t fenced_ms;         /* when we last heard a member of a later era; 0: never */
+    uint64_t fenced_ms;         /* when we last heard a member of an era that prevails; 0: never */
     char fenced_by[DUN_NAME_MAX + 1];
+    bool fenced_as_replaced; /* that era is an earlier one, whose voters have replaced ours */
+    bool restore_overruled;  /* the log has said so */
     uint64_t loss_ms; /* when a group last found that it differs from its cluster; 0: none has */
     struct wire_frame scratch;              /* for writing frames with entries: 24 KiB */
     struct dun_list streams[REPLICA_SLOTS]; /* of all groups to each voter; see vsr_stream.h */
@@ -145,7 +148,7 @@ static inline uint64_t vsr_era_ms(uint64_t era)
     return era >> VSR_ERA_LOW_BITS;
 }
 
-/* Has this peer stopped, because its cluster has a later era? */
+/* Has this peer stopped, because another era of its cluster prevails? */
 static inline bool vsr_is_fenced(const struct vsr_shared *shared)
 {
     return shared->fenced_ms != 0 && vsr_waited_ms(shared, shared->fenced_ms) < VSR_FENCE_MS;
@@ -247,6 +250,8 @@ bool vsr_known_to_all(const struct vsr *v);
 /* The slot of a peer whose files the group cannot use until the operator makes it a voter by force
  * (vsr_seed.c). REPLICA_NONE: there is none. */
 uint32_t vsr_stranded_seed(const struct vsr *v);
+/* The slots of the voters whose newer history keeps a restore waiting (vsr_restore.c). */
+uint64_t vsr_restore_blockers(const struct vsr *v);
 bool vsr_outdated(const struct vsr *v); /* we have heard of a newer configuration */
 bool vsr_works(const struct vsr *v);    /* it is current, and has not lost its quorum */
 /* Fewer than a quorum of its members are left, so only a new era can follow. */

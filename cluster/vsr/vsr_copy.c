@@ -5,7 +5,8 @@
  * (2) A peer with state enters another era only if it voted for it.
  * (3) If it hears a member of a later era that it may not enter, it is fenced: it takes and acknowledges
  *     no operation, even with a quorum (C6). Without a cluster id that era may be a stranger's, so only
- *     the lack of a quorum stops it.
+ *     the lack of a quorum stops it. If the earlier era has replaced the later one's voters, the two
+ *     swap these roles (vsr_replaced.c).
  * (4) If it has stopped and was given up, it is an outcast: the node starts again with a new id. Any
  *     other meeting of two eras is reported, and nobody drops anything. */
 #include "cluster/vsr/vsr_internal.h"
@@ -28,9 +29,10 @@ static bool lists_us(const struct vsr *v, const struct roster *roster)
     return roster_is_member(roster, r->names[r->self], r->ids[r->self]);
 }
 
-static bool may_enter(const struct vsr *v, const struct wire_frame *f)
+static bool may_enter(const struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     if (f->log_view.era == 0 || f->seed) return false;
+    if (vsr_voids_our_vote(v, from, f)) return !v->seed || vsr_seed_may_enter(v, f);
     if (!vsr_has_memory(v) && vsr_vote_is_void(v->view) && f->log_view.era == v->shared->cluster.hi)
         return true;
     if (vsr_view_cmp(f->log_view, v->view) < 0) return false;
@@ -99,13 +101,14 @@ void vsr_copy_try(struct vsr *v)
     vsr_fetch_start(v, VSR_FETCH_COPY, source, v->commit, v->peers[source].head);
 }
 
-/* Of two eras, a peer without state prefers one that works, and then the later, which fences the other. */
+/* Of two eras, a peer without state prefers one that works, and then the one that fences the other. */
 static bool better_offer(const struct vsr *v, const struct wire_frame *f)
 {
     const struct vsr_offer *o = &v->offer;
     if (o->roster.count == 0) return true;
     if (f->log_view.era != o->view.era && f->works != o->works) return f->works;
-    if (f->log_view.era > o->view.era && !dun_id_is_none(v->shared->cluster)) return true;
+    if (f->log_view.era != o->view.era && !dun_id_is_none(v->shared->cluster))
+        return vsr_prevails_over_offer(v, f);
     return vsr_config_cmp(f->log_view, o->view) > 0 && !vsr_copying(v);
 }
 
@@ -114,7 +117,11 @@ static void take_offer(struct vsr *v, const struct wire_frame *f)
     struct vsr_offer *o = &v->offer;
     if (better_offer(v, f)) {
         if (vsr_copying(v)) vsr_fetch_stop(v);
-        *o = (struct vsr_offer){f->log_view, f->lineage, f->roster, false, v->shared->now_ms, 0};
+        *o = (struct vsr_offer){.view = f->log_view,
+                                .chosen = f->chosen,
+                                .lineage = f->lineage,
+                                .roster = f->roster,
+                                .since_ms = v->shared->now_ms};
     }
     if (vsr_config_cmp(f->log_view, o->view) != 0) return;
     o->works |= f->works;
@@ -127,7 +134,10 @@ void vsr_copy_enter(struct vsr *v, struct vsr_view log_view, struct vsr_view sou
     DUN_ASSERT(vsr_config_cmp(log_view, v->offer.view) == 0);
     struct roster roster = v->offer.roster;
     v->lineage = v->offer.lineage;
-    if (!vsr_has_memory(v) && vsr_vote_is_void(v->view)) v->view = (struct vsr_view){0, 0};
+    v->chosen = v->offer.chosen;
+    /* A vote clears the offer, and may_enter() admits an earlier era only if that vote is void. */
+    if (log_view.era < v->view.era || (!vsr_has_memory(v) && vsr_vote_is_void(v->view)))
+        v->view = (struct vsr_view){0, 0};
     vsr_config_enter(v, &roster, rules_copy_view(log_view, source_view), (struct vsr_view){0, 0});
 }
 
@@ -159,21 +169,26 @@ static bool shares_a_name(const struct vsr *v, const struct roster *theirs)
 }
 
 /* We have voted for an era, but the members had sealed the configuration that it was to replace. They
- * will never vote for it, and we cannot take our vote back. We hold nothing of that era, even if it
- * has begun, so this is no meeting of two histories. */
+ * will never vote for it, and no member that we hear has made our vote void. We hold nothing of that
+ * era, even if it has begun, so this is no meeting of two histories. */
 static bool voted_in_vain(const struct vsr *v, const struct wire_frame *f)
 {
     return vsr_promised(v) && f->log_view.era == v->log_view.era &&
            vsr_config_cmp(f->log_view, v->log_view) > 0;
 }
 
+static bool prevails(const struct vsr *v, const struct wire_frame *f)
+{
+    return f->log_view.era > v->log_view.era ? !vsr_stands_against(v, f) : vsr_replaced_by(v, f);
+}
+
 static bool was_given_up(const struct vsr *v, const struct wire_frame *f)
 {
     const struct replicas *r = &v->shared->replicas;
+    if (vsr_stands_against(v, f)) return false;
     if (!vsr_is_member(v) || f->type != WIRE_ROSTER || voted_in_vain(v, f)) return true;
     if (!dun_id_is_none(v->shared->cluster) && f->log_view.era != v->log_view.era)
-        return f->log_view.era > v->log_view.era &&
-               (!vsr_era_has_quorum(v) || shares_a_name(v, &f->roster));
+        return prevails(v, f) && (!vsr_era_has_quorum(v) || shares_a_name(v, &f->roster));
     if (f->lineage.era == v->log_view.era) return true;
     return roster_has(&f->roster, r->names[r->self]) &&
            (f->log_view.era > v->log_view.era || !lists_us(v, &f->roster));
@@ -185,11 +200,12 @@ static bool fence(struct vsr *v, uint32_t from, const struct wire_frame *f)
     struct vsr_shared *shared = v->shared;
     const struct replicas *r = &shared->replicas;
     if (dun_id_is_none(shared->cluster) || !vsr_has_memory(v) || vsr_promised(v) || v->seed ||
-        f->seed || f->type != WIRE_ROSTER || f->log_view.era <= v->log_view.era ||
+        f->seed || f->type != WIRE_ROSTER || !prevails(v, f) ||
         !roster_is_member(&f->roster, r->names[from], r->ids[from]) || !rules_later_era_fences())
         return false;
     v->fenced = true;
     shared->fenced_ms = shared->now_ms;
+    shared->fenced_as_replaced = f->log_view.era < v->log_view.era;
     (void)snprintf(shared->fenced_by, sizeof shared->fenced_by, "%s", r->names[from]);
     return true;
 }
@@ -231,11 +247,11 @@ uint32_t vsr_foreign(const struct vsr *v)
 }
 
 /* The sender's view began with the SEAL that is also in our log. That saves a round trip. */
-static bool has_its_seal(const struct vsr *v, const struct wire_frame *f)
+static bool has_its_seal(const struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     return v->status == VSR_NORMAL && !vsr_copying(v) && f->start_op <= v->log.head &&
            f->start_op > v->commit && vsr_view_cmp(f->start_view, v->log_view) == 0 &&
-           f->lineage.era == v->lineage.era && may_enter(v, f);
+           f->lineage.era == v->lineage.era && may_enter(v, from, f);
 }
 
 /* true: the ROSTER shows that we are a founder, so the node begins our groups (vsr_found.c). */
@@ -254,12 +270,14 @@ void vsr_copy_heard(struct vsr *v, uint32_t from, const struct wire_frame *f)
 {
     if (f->status == VSR_RECOVERING || f->type == WIRE_PROPOSAL) return;
     if (f->type == WIRE_ROSTER && shows_founding(v, f)) return;
+    vsr_restore_heard(v, from, f);
+    if (v->restore != VSR_RESTORE_NONE) return;
     vsr_seed_heard(v, f);
     if (f->log_view.era == v->log_view.era && vsr_config_cmp(f->log_view, v->log_view) < 0)
         vsr_announce(v);
-    if (f->type == WIRE_ROSTER && has_its_seal(v, f))
+    if (f->type == WIRE_ROSTER && has_its_seal(v, from, f))
         vsr_commit_to(v, f->start_op);
-    else if (f->type == WIRE_ROSTER && may_enter(v, f))
+    else if (f->type == WIRE_ROSTER && may_enter(v, from, f))
         take_offer(v, f);
     else
         meet(v, from, f);

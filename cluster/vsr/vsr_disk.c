@@ -7,18 +7,21 @@
  *     and the group still applies what others report as committed.
  *
  * Its state, in msgpack: view, log_view, lineage (two numbers each), whether it is a seed, and
- * [name, id, id, ...] of its members; in format 2 then true, if it has found a loss. Empty: it has
- * no state, and has promised nothing. */
+ * [name, id, id, ...] of its members; in format 2 then true, if it has found a loss. In format 3
+ * that flag, even if false, may be followed by the view `chosen`. Empty: it has no state, and has
+ * promised nothing.
+ * No release uses the lineage of a seed. So a restored one has era 0 and its enum vsr_restore there,
+ * which works in every format, and therefore for a backup of any age. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
 #include "base/name.h"
 #include "store/journal_rules.h"
 
-enum { SEAT_FIELDS = 3 };
+enum { SEAT_FIELDS = 3, FORMAT_WITH_CHOSEN = 3 };
 
 struct kept_state {
-    struct vsr_view view, log_view;
+    struct vsr_view view, log_view, chosen;
     struct wire_lineage lineage;
     bool seed, loss;
     struct roster roster;
@@ -29,10 +32,17 @@ static bool keeps_loss(const struct vsr *v)
     return v->loss != VSR_LOSS_NONE && !dun_id_is_none(v->shared->cluster);
 }
 
+static bool keeps_chosen(const struct vsr *v)
+{
+    return v->chosen.era != 0 && journal_next_format(v->shared->journal) >= FORMAT_WITH_CHOSEN;
+}
+
 static void write_state(const struct vsr *v, struct dun_buf *b)
 {
-    const uint64_t numbers[] = {v->view.era,     v->view.num,    v->log_view.era,
-                                v->log_view.num, v->lineage.era, v->lineage.op};
+    struct wire_lineage lineage =
+        v->restore != VSR_RESTORE_NONE ? (struct wire_lineage){0, v->restore} : v->lineage;
+    const uint64_t numbers[] = {v->view.era,     v->view.num, v->log_view.era,
+                                v->log_view.num, lineage.era, lineage.op};
     uint32_t count = vsr_has_memory(v) ? v->roster.count : 0;
     if (v->view.era == 0) return;
     for (size_t i = 0; i < DUN_COUNT(numbers); i++)
@@ -44,7 +54,10 @@ static void write_state(const struct vsr *v, struct dun_buf *b)
         mp_write_uint(b, v->roster.ids[k].hi);
         mp_write_uint(b, v->roster.ids[k].lo);
     }
-    if (keeps_loss(v)) mp_write_bool(b, true);
+    if (keeps_loss(v) || keeps_chosen(v)) mp_write_bool(b, keeps_loss(v));
+    if (!keeps_chosen(v)) return;
+    mp_write_uint(b, v->chosen.era);
+    mp_write_uint(b, v->chosen.num);
 }
 
 static struct vsr_view read_view(struct mp_reader *r)
@@ -77,6 +90,10 @@ static bool read_state(struct dun_slice bytes, struct kept_state *out)
         roster_add(&out->roster, name, id);
     }
     out->loss = mp_ok(&r) && !mp_at_end(&r) && mp_read_bool(&r);
+    if (mp_ok(&r) && !mp_at_end(&r)) {
+        out->chosen.era = mp_read_uint(&r);
+        out->chosen.num = mp_read_uint(&r);
+    }
     return mp_at_end(&r) && (out->log_view.era == 0) == (fields == 0) &&
            vsr_view_cmp(out->log_view, out->view) <= 0;
 }
@@ -86,7 +103,8 @@ static bool state_is_noted(const struct vsr *v)
 {
     return vsr_view_cmp(v->noted.view, v->view) == 0 &&
            vsr_view_cmp(v->noted.log_view, v->log_view) == 0 && v->noted.seed == v->seed &&
-           v->noted.loss == keeps_loss(v);
+           v->noted.loss == keeps_loss(v) && v->noted.chosen == keeps_chosen(v) &&
+           v->noted.restore == v->restore;
 }
 
 static void note_state(struct vsr *v)
@@ -95,7 +113,8 @@ static void note_state(struct vsr *v)
     write_state(v, &b);
     journal_set_state(v->shared->journal, v->group, dun_buf_view(&b));
     dun_buf_deinit(&b);
-    v->noted = (struct vsr_noted){v->view, v->log_view, v->seed, keeps_loss(v)};
+    v->noted = (struct vsr_noted){v->view,       v->log_view,     v->seed,
+                                  keeps_loss(v), keeps_chosen(v), v->restore};
 }
 
 void vsr_disk_note(struct vsr *v)
@@ -155,6 +174,7 @@ static void enter_kept(struct vsr *v, const struct kept_state *s)
     v->view = s->view;
     v->log_view = s->log_view;
     v->lineage = s->lineage;
+    v->chosen = s->chosen;
     v->seed = s->seed;
     v->shared->has_view |= s->view.era != 0;
     if (s->log_view.era == 0) return;
@@ -177,7 +197,21 @@ static void rename_members(const struct vsr *v, struct roster *roster)
     if (roster_has(roster, r->names[r->self]) || !roster_has(founders, r->names[r->self])) return;
     *roster = *founders;
     for (uint32_t k = 0; k < roster->count; k++)
-        roster->ids[k] = (struct dun_id){1, 1}; /* not none, which would say that it was given up */
+        roster->ids[k] = VSR_RENAMED_ID;
+}
+
+/* Damaged files were accepted to save what is left of them, and not to go back in time. */
+static void load_restore(struct vsr *v, const struct journal_found *found, struct kept_state *s)
+{
+    if (s->seed && s->lineage.era == 0 && s->lineage.op <= VSR_RESTORE_BACKUP) {
+        v->restore = (enum vsr_restore)s->lineage.op;
+        s->lineage.op = 0;
+    }
+    if (!found->restored && s->view.era != s->log_view.era) v->restore_era = s->view.era;
+    if (!found->restored || s->log_view.era == 0) return;
+    v->restore = found->from_backup ? VSR_RESTORE_BACKUP
+                 : found->damaged   ? VSR_RESTORE_NONE
+                                    : VSR_RESTORE_COPY;
 }
 
 dun_err vsr_disk_load(struct vsr *v)
@@ -187,6 +221,7 @@ dun_err vsr_disk_load(struct vsr *v)
     struct kept_state s;
     if (!read_state(found.state, &s) || (s.log_view.era == 0 && found.head != 0))
         return DUN_E_MALFORMED;
+    load_restore(v, &found, &s);
     if (found.seed) {
         /* The promises of the old id end with it. */
         s.seed = s.log_view.era != 0 && rules_seed_has_no_view();

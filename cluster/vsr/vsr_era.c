@@ -7,7 +7,7 @@
  * (1) A seat is empty if another id answers under its name, if its member has voted for a later era,
  *     or if the operator has given it up. A member votes only if fewer than a quorum are left.
  * (2) Every listed peer must vote. One that knows a newer configuration than the proposer refuses.
- * (3) A vote is a promise to do nothing more in an older era.
+ * (3) A vote is a promise to do nothing more in an older era. vsr_replaced.c has the one exception.
  * (4) Only the proposer can start its era, and no era is proposed twice.
  *
  * A promise cannot be taken back. So a peer proposes only when all say that they would vote. */
@@ -16,7 +16,11 @@
 #include "base/assert.h"
 #include "store/journal_rules.h"
 
-enum { ERA_LEARNERS_MS = 1000 }; /* a proposer waits so long for the logs of unlisted peers */
+enum {
+    ERA_LEARNERS_MS = 1000, /* a proposer waits so long for the logs of unlisted peers */
+    /* A backup may date from when its peer was the only voter, so that peer first listens for others. */
+    ERA_RESTORED_ALONE_MS = 1500
+};
 
 static bool heard(const struct vsr *v, uint32_t slot)
 {
@@ -39,6 +43,7 @@ static bool seat_empty(const struct vsr *v, uint32_t seat)
                  rules_seed_gives_up_seat(p->log_view.era == v->log_view.era);
     bool void_vote = p->status == VSR_RECOVERING && vsr_vote_is_void(p->view) &&
                      v->log_view.era == shared->cluster.hi;
+    void_vote |= vsr_voids_vote_of(v, p);
     return p->valid && ((p->view.era > v->log_view.era && !void_vote) || stuck);
 }
 
@@ -62,7 +67,7 @@ bool vsr_era_lost(const struct vsr *v)
 
 bool vsr_era_would_vote(const struct vsr *v)
 {
-    return !vsr_is_member(v) || vsr_era_lost(v);
+    return v->restore == VSR_RESTORE_NONE && (!vsr_is_member(v) || vsr_era_lost(v));
 }
 
 bool vsr_era_has_quorum(const struct vsr *v)
@@ -96,6 +101,7 @@ static void promise(struct vsr *v, struct vsr_view view)
 {
     v->shared->has_view = true;
     v->offer = (struct vsr_offer){0};
+    if (v->restore != VSR_RESTORE_NONE && v->restore_era == 0) v->restore_era = view.era;
     if (vsr_has_memory(v)) {
         vsr_view_change(v, view, "new_era");
         return;
@@ -112,7 +118,7 @@ static bool superseded(const struct vsr *v, struct vsr_view log_view)
 {
     for (uint32_t i = 0; i < v->shared->replicas.count; i++)
         if (heard(v, i) && !v->peers[i].seed && v->peers[i].log_view.era == log_view.era &&
-            vsr_config_cmp(v->peers[i].log_view, log_view) > 0)
+            vsr_config_cmp(v->peers[i].log_view, log_view) > 0 && !vsr_restore_is_rival(v, i))
             return true;
     return false;
 }
@@ -122,7 +128,8 @@ static bool may_vote(const struct vsr *v, const struct wire_frame *f)
     const struct vsr_shared *shared = v->shared;
     bool listed = roster_has(&f->roster, shared->replicas.names[shared->replicas.self]);
     if (f->view.era <= f->log_view.era || f->view.era <= v->view.era) return false;
-    if (superseded(v, f->log_view)) return false;
+    if (superseded(v, f->log_view) || (v->restore != VSR_RESTORE_NONE && !f->restored))
+        return false;
     if (!vsr_has_memory(v) && f->status != VSR_RECOVERING) return listed;
     if (!vsr_has_memory(v))
         return listed && may_found(v) &&
@@ -152,7 +159,8 @@ static bool voted(const struct vsr *v, uint32_t slot)
 
 static bool has_our_history(const struct vsr *v, uint32_t slot)
 {
-    return vsr_peer_has_state(v, slot) && v->peers[slot].log_view.era == v->log_view.era;
+    return vsr_peer_has_state(v, slot) && v->peers[slot].log_view.era == v->log_view.era &&
+           !vsr_restore_is_rival(v, slot);
 }
 
 static bool all_voted(const struct vsr *v)
@@ -216,6 +224,9 @@ void vsr_era_start(struct vsr *v)
     }
     uint64_t known = loss ? vsr_view_known_commit(v) : v->log.head;
     v->lineage = (struct wire_lineage){v->log_view.era, known};
+    bool keeps_names = roster_same_names(&v->roster, &v->proposal) &&
+                       !dun_id_equal(v->roster.ids[0], VSR_RENAMED_ID);
+    v->chosen = keeps_names ? vsr_chosen(v) : (struct vsr_view){0, 0};
     vsr_config_enter(v, &v->proposal, v->view, (struct vsr_view){0, 0});
     DUN_ASSERT(vsr_is_primary(v));
     if (loss) vsr_view_new_epoch(v, known, first);
@@ -229,7 +240,9 @@ void vsr_era_start(struct vsr *v)
 static uint64_t new_era(const struct vsr *v)
 {
     struct vsr_shared *shared = v->shared;
-    uint64_t above = v->view.era >> VSR_ERA_LOW_BITS;
+    /* Our view is below our last proposal if that vote has become void. */
+    uint64_t above =
+        (v->proposed.era > v->view.era ? v->proposed.era : v->view.era) >> VSR_ERA_LOW_BITS;
     for (uint32_t i = 0; i < shared->replicas.count; i++) {
         uint64_t era = v->peers[i].valid ? v->peers[i].view.era >> VSR_ERA_LOW_BITS : 0;
         if (era > above) above = era;
@@ -261,7 +274,8 @@ static uint64_t fill_seats(const struct vsr *v, const struct roster *names, bool
                       (names == &v->roster && dun_id_is_none(names->ids[k]));
         bool willing = replica_in(shared->answering, slot) && p->valid &&
                        p->state_ms >= v->form_since_ms &&
-                       (p->would_vote || p->status == VSR_RECOVERING);
+                       (p->would_vote || p->status == VSR_RECOVERING ||
+                        (p->restored && v->restore != VSR_RESTORE_NONE));
         bool present = slot == shared->replicas.self || willing || (!lost && heard(v, slot));
         out->ids[k] = present ? shared->replicas.ids[slot] : (struct dun_id){0, 0};
         if (present || (vacant && !shared->fresh[slot])) continue;
@@ -337,12 +351,15 @@ void vsr_era_tick(struct vsr *v)
     if (shared->forced.count != 0) names = &shared->forced;
     bool lost = founding || vsr_era_lost(v);
     struct roster members;
-    if (hears_newer(v, names)) return;
+    if (hears_newer(v, names) || vsr_restore_blockers(v) != 0) return;
+    /* Peers that have already joined our successors would vote, and so leave those again. */
+    if (vsr_fenced(v) && shared->fenced_as_replaced && shared->forced.count == 0) return;
     v->missing = fill_seats(v, names, lost, &members);
     if (!lost || v->missing != 0 || v->fetch.kind != VSR_FETCH_NONE ||
         !roster_has(names, shared->replicas.names[shared->replicas.self]))
         return;
     uint64_t turn = rank(v, names) * (uint64_t)VSR_FORM_AGAIN_MS;
+    if (v->restore != VSR_RESTORE_NONE && names->count == 1) turn += ERA_RESTORED_ALONE_MS;
     if (shared->now_ms - v->form_since_ms < VSR_FORM_SETTLE_MS + turn) return;
     if (vsr_promised(v) && shared->now_ms - v->era_ms < VSR_FORM_AGAIN_MS + turn) return;
     propose(v, &members);

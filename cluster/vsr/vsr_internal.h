@@ -7,7 +7,7 @@
  *     is also a vote without memory, which only the peer that proposed this view may count.
  * (4) Under one id the view never goes down, and memory is never given up: commit does not go down
  *     and RECOVERING is never entered again. A peer that has to forget takes a new id. Only a vote
- *     for a founding is void when another founding has won.
+ *     can be void: if another founding has won, or if a SEAL came first (vsr_replaced.c).
  * (5) roster is that of log_view. view has another configuration only as a vote for a new era. */
 #ifndef DUN_CLUSTER_VSR_VSR_INTERNAL_H
 #define DUN_CLUSTER_VSR_VSR_INTERNAL_H
@@ -44,7 +44,7 @@ enum {
 /* The last STATE of a replica under its newest boot, and what it acknowledged. */
 struct vsr_peer {
     bool valid;
-    bool would_vote, works, seed, clock_unsure, found_loss; /* as in wire_frame */
+    bool would_vote, works, seed, restored, clock_unsure, found_loss; /* as in wire_frame */
     /* See vsr_loss.c. */
     bool differs;  /* its log is no part of ours, so it gets none of ours */
     bool excluded; /* and ours is the one that counts, so it has no vote */
@@ -101,7 +101,7 @@ struct vsr_fetch {
 
 /* A configuration that we may copy from any peer that has it. */
 struct vsr_offer {
-    struct vsr_view view;
+    struct vsr_view view, chosen;
     struct wire_lineage lineage;
     struct roster roster; /* empty: there is none */
     bool works;
@@ -121,10 +121,21 @@ enum vsr_loss {
     VSR_LOSS_TOLD   /* and its epoch has changed since */
 };
 
+/* The numbers are on disk. */
+enum vsr_restore {
+    VSR_RESTORE_NONE,
+    VSR_RESTORE_COPY,  /* the operator has accepted the files as an old copy */
+    VSR_RESTORE_BACKUP /* the operator has restored a backup */
+};
+
+/* The id in each seat of a seed that was restored under new names. None would mean "given up". */
+#define VSR_RENAMED_ID ((struct dun_id){1, 1})
+
 /* The state that the journal has. */
 struct vsr_noted {
     struct vsr_view view, log_view;
-    bool seed, loss;
+    bool seed, loss, chosen;
+    enum vsr_restore restore;
 };
 
 /* Each flush visits every group, so the fields that it reads come first, here and in vsr_peer. */
@@ -157,11 +168,15 @@ struct vsr {
     uint64_t entry_ms; /* time of the newest entry */
     struct roster roster;
     struct wire_lineage lineage; /* of log_view.era */
+    /* The view in which the roster's names were chosen. Zero: when log_view.era began, or not known. */
+    struct vsr_view chosen;
     struct vsr_peer peers[REPLICA_SLOTS];
     bool seed; /* see vsr_seed.c; then the status is VIEW_CHANGE, though log_view may be view */
     uint32_t stranded;    /* the slot of a stranded seed, */
     uint64_t stranded_ms; /* and since when there is one; 0: there is none */
     bool from_seed;       /* the era that we are starting has only the seed in @votes, or ours */
+    enum vsr_restore restore; /* only a seed has one; see vsr_restore.c */
+    uint64_t restore_era;     /* the first era that the restored seed has voted for; 0: none */
     struct vsr_noted noted;
     struct vsr_offer offer;
     struct vsr_foreign foreign;
@@ -325,6 +340,21 @@ bool vsr_seed_may_enter(const struct vsr *v,
                         const struct wire_frame *f); /* does it continue ours? */
 /* Leaves in v->votes the one seed to start an era from, or none. @loss: it will get an EPOCH. */
 void vsr_seed_choose(struct vsr *v, bool loss);
+
+/* vsr_restore.c */
+void vsr_restore_heard(struct vsr *v, uint32_t from, const struct wire_frame *f); /* may end it */
+bool vsr_restore_is_rival(const struct vsr *v, uint32_t slot);
+
+/* vsr_replaced.c */
+struct vsr_view vsr_chosen(const struct vsr *v); /* v->chosen, with the meaning of zero filled in */
+bool vsr_prevails_over_offer(const struct vsr *v, const struct wire_frame *f); /* of another era */
+/* Is @f of an earlier era that works, and whose voters have replaced ours? */
+bool vsr_replaced_by(const struct vsr *v, const struct wire_frame *f);
+/* Is @f of a later era whose voters ours have replaced, and can ours still go on? */
+bool vsr_stands_against(const struct vsr *v, const struct wire_frame *f);
+bool vsr_voids_our_vote(const struct vsr *v, uint32_t from,
+                        const struct wire_frame *f);                   /* a ROSTER */
+bool vsr_voids_vote_of(const struct vsr *v, const struct vsr_peer *p); /* when it hears us */
 
 /* vsr_handover.c */
 bool vsr_handover_pending(const struct vsr *v);

@@ -24,7 +24,7 @@ static void drop_seed(struct vsr *v)
     journal_discard(v->shared->journal, v->group);
     store_reset(v->shared->store, v->group);
     if (!vsr_promised(v)) v->view = (struct vsr_view){0, 0};
-    v->log_view = (struct vsr_view){0, 0};
+    v->log_view = v->chosen = (struct vsr_view){0, 0};
     v->lineage = (struct wire_lineage){0, 0};
     v->offer = (struct vsr_offer){0};
     v->foreign = (struct vsr_foreign){0};
@@ -45,7 +45,7 @@ bool vsr_seed_may_enter(const struct vsr *v, const struct wire_frame *f)
 void vsr_seed_heard(struct vsr *v, const struct wire_frame *f)
 {
     if (!v->seed || f->seed || f->type != WIRE_ROSTER || f->log_view.era == v->log_view.era ||
-        vsr_seed_may_enter(v, f))
+        vsr_seed_may_enter(v, f) || vsr_stands_against(v, f))
         return;
     bool newer = vsr_view_cmp(f->log_view, v->view) >= 0;
     if (newer || (f->works && !vsr_promised(v))) drop_seed(v);

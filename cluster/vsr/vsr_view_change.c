@@ -211,6 +211,7 @@ void vsr_view_enter(struct vsr *v, struct vsr_view view, struct vsr_view start_v
     v->start_op = start_op;
     vsr_enter(v, VSR_NORMAL);
     v->seed = v->from_seed = false;
+    v->restore = VSR_RESTORE_NONE;
     v->ack_due = true; /* a primary does not look at it */
 }
 

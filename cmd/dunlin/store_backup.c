@@ -196,9 +196,10 @@ int store_restore(const char *dir, const char *file, bool replace)
         close(in);
     }
     if (status == EXIT_FINE)
-        printf("restored %s\nRestore at every voter before you start any: one that keeps its files "
-               "brings its history back.\n",
-               dir);
+        printf(
+            "restored %s\nRestore at every voter before you start any. The cluster waits for one "
+            "that was left out, and a majority that was left out keeps its history.\n",
+            dir);
     directory_close(d);
     return status;
 }

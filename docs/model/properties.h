@@ -37,8 +37,8 @@ static void note_publish(struct world *w, const struct view *v, uint32_t op)
 {
     uint32_t unaware = 0;
     for (uint32_t j = 0; j < NAMES; j++)
-        unaware +=
-            is_member(w, v, j) && w->peers[j].fence <= v->era && w->peers[j].promise <= v->era;
+        unaware += is_member(w, v, j) && w->peers[j].fence <= v->era &&
+                   (w->peers[j].promise <= v->era || vote_is_void(w, v, j));
     if (bound.fences > 0 && (w->peers[v->primary].fence > v->era || unaware < quorum(v)))
         w->r.late |= (1 + v->era) << 4 * op;
 }
@@ -125,6 +125,17 @@ static void check_peer(const struct world *w, uint32_t i, const struct peer *was
             "memory: a peer takes back what it has committed");
     REQUIRE(was->held.kind == SEED || to->era >= from->era,
             "memory: a peer returns to an older era");
+}
+
+/* A peer in view @v stops for era @e. */
+static void check_fence(const struct world *w, const struct view *v, const struct view *e)
+{
+    if (e->replaces == 0) return;
+    const struct view *old = &w->views[e->replaces - 1];
+    bool replaced =
+        old->era == v->era && old->config < v->config && seats(old, VACANT) != seats(v, VACANT);
+    REQUIRE(!replaced || seats(e, VACANT) != seats(old, VACANT),
+            "standing: voters stop for an era of those that they have replaced");
 }
 
 /* Has a configuration been committed that is newer than all that the votes know, and has a member

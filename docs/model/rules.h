@@ -135,6 +135,7 @@ static void seal_each(uint32_t i, uint32_t names, uint32_t j, struct view next, 
         return;
     }
     if (memcmp(next.seat, v->seat, NAMES) == 0) return;
+    next.chosen = names == seats(v, VACANT) ? v->chosen : config_rank(&next);
     for (next.primary = 0; next.primary < NAMES; next.primary++) {
         if (next.seat[i] != NO_SEAT ? next.primary != i : next.seat[next.primary] < FIRST_ID)
             continue;
@@ -196,12 +197,13 @@ static void lead(uint32_t i)
 
 /* ---- following a view: appending, joining and copying are one step ---- */
 
-/* R4, F4 and C6. */
+/* R4, F4, C6 and B3. */
 static bool may_copy(uint32_t i, const struct view *v)
 {
     const struct peer *p = &here.peers[i];
     const struct view *ours = &here.views[p->view], *held = &here.views[p->held.log_view];
-    if (v->era < p->promise && !FAULT(VOTE_IS_NO_PROMISE)) return false;
+    if (v->era < p->promise && !vote_is_void(&here, v, i) && !FAULT(VOTE_IS_NO_PROMISE))
+        return false;
     if (is_fenced(&here, v, i)) return false;
     if (p->held.kind == BLANK) return true;
     if (p->held.kind == SEED) return v->era >= held->era;
@@ -251,6 +253,7 @@ static void copy(uint32_t i, uint32_t k, uint32_t log, uint32_t told)
         k = log_at(log, here.views[k].origin - 1) - BEGINS;
     struct view *v = &w.views[k];
     bool member = is_member(&w, v, i);
+    if (vote_is_void(&here, v, i)) w.peers[i].promise = v->era;
     enter(&w, i, k, log, was.kind == STATE && log_begins(log, committed(was)) ? was.commit : 0);
     if (v->primary != i || !member) {
         if (member || FAULT(LEARNER_ACKS) || FAULT(SEAL_COUNTS_NEW))
@@ -342,9 +345,14 @@ static void change_view(uint32_t i)
         if (ours->seat[primary] != here.peers[primary].id) continue;
         struct world w = here;
         struct view *v = &w.views[w.r.view_count];
-        *v = (struct view){ours->era,         ours->config,           number + 1,
-                           primary,           .origin = ours->origin, .floor = ours->floor,
-                           .line = ours->line};
+        *v = (struct view){ours->era,
+                           ours->config,
+                           number + 1,
+                           primary,
+                           .origin = ours->origin,
+                           .floor = ours->floor,
+                           .line = ours->line,
+                           .chosen = ours->chosen};
         memcpy(v->seat, ours->seat, NAMES);
         w.r.changes++;
         vote(&w, i, w.r.view_count++);
@@ -378,6 +386,8 @@ static void propose_with(uint32_t i, struct view e)
     struct world w = here;
     uint32_t k = w.r.view_count++;
     w.peers[i].promise = e.era = ++w.r.eras;
+    e.chosen = e.replaces != 0 && seats(&e, VACANT) == seats(ours, VACANT) ? ours->chosen
+                                                                           : config_rank(&e);
     e.said[i] = w.peers[i].held;
     w.views[k] = e;
     w.r.given_up += gives_up;
@@ -490,6 +500,11 @@ static void hear_era(uint32_t i, uint32_t k)
     const struct peer *p = &here.peers[i];
     const struct view *e = &here.views[k];
     if (!e->started || p->held.kind != STATE || e->era <= p->promise || e->era <= p->fence) return;
+    const struct view *ours = &here.views[p->held.log_view];
+    if (ours->chosen > e->chosen && seats(ours, VACANT) != seats(e, VACANT) &&
+        !FAULT(REPLACED_ERA_PREVAILS))
+        return; /* B3 */
+    check_fence(&here, ours, e);
     struct world w = here;
     w.peers[i].fence = e->era;
     add(HEAR_ERA, i, k, &w);

@@ -41,12 +41,14 @@ struct view {
     uint8_t origin;   /* no SEAL before this length of the log ends its configuration */
     uint8_t replaces; /* of a proposed era: 1 + a view of the lost configuration; 0: it founds */
     bool started;
-    uint8_t base : 4;        /* length of the log that it started with */
-    uint8_t synced : 4;      /* and of the part that its primary has synced in this view */
-    uint8_t commit;          /* the most that anybody has committed in it */
-    uint8_t floor;           /* the least that anybody has committed in its configuration */
-    uint8_t line;            /* its era, or the era that it continues without an EPOCH */
-    uint32_t log;            /* the primary's */
+    uint8_t base : 4;   /* length of the log that it started with */
+    uint8_t synced : 4; /* and of the part that its primary has synced in this view */
+    uint8_t commit;     /* the most that anybody has committed in it */
+    uint8_t floor;      /* the least that anybody has committed in its configuration */
+    uint8_t line;       /* its era, or the era that it continues without an EPOCH */
+    uint8_t chosen;     /* the config_rank() at which its names were chosen; 0: at the founding */
+    uint8_t unused[3];  /* views are compared byte by byte, so they have no padding */
+    uint32_t log;       /* the primary's */
     struct held said[NAMES]; /* votes, then acknowledgements, while the primary can use them */
 };
 
@@ -104,6 +106,8 @@ struct world {
     X(SEED_COPIES_LESS, seed_copies_less)               \
     X(UNFENCED_OLD_ERA, unfenced_old_era)               \
     X(FENCE_ONLY_PRIMARY, fence_only_primary)           \
+    X(REPLACED_ERA_PREVAILS, replaced_era_prevails)     \
+    X(ANY_VOTE_IS_VOID, any_vote_is_void)               \
     X(NEVER_DIFFERS, never_differs)                     \
     X(ALWAYS_KEPT, always_kept)                         \
     X(ALWAYS_ONE_ERA, always_one_era)                   \
@@ -312,6 +316,35 @@ static bool is_fenced(const struct world *w, const struct view *v, uint32_t i)
 {
     if (FAULT(UNFENCED_OLD_ERA) || (FAULT(FENCE_ONLY_PRIMARY) && v->primary != i)) return false;
     return w->peers[i].fence > v->era;
+}
+
+/* B3: is the vote of @i for an era void, because a member of @v shows that a SEAL came first? */
+static bool vote_is_void(const struct world *w, const struct view *v, uint32_t i)
+{
+    const struct peer *p = &w->peers[i];
+    const struct view *held = &w->views[p->held.log_view];
+    if (p->held.kind == BLANK || p->promise <= v->era || held->era != v->era ||
+        held->config >= v->config)
+        return false;
+    if (FAULT(ANY_VOTE_IS_VOID)) return true;
+    bool may_have_begun = true;
+    for (const struct view *e = w->views; e < w->views + w->r.view_count; e++) {
+        if (!proposes_era(e) || e->era != p->promise) continue;
+        if (e->replaces != 0 && config_rank(&w->views[e->replaces - 1]) >= config_rank(v))
+            return false;
+        may_have_begun = e->primary != i;
+    }
+    uint32_t members = 0;
+    for (uint32_t j = 0; j < NAMES; j++) {
+        const struct peer *q = &w->peers[j];
+        if (!is_member(w, v, j) || q->held.kind != STATE || q->promise > v->era ||
+            config_rank(&w->views[q->held.log_view]) != config_rank(v))
+            continue;
+        members++;
+        may_have_begun &= held->seat[j] == NO_SEAT;
+    }
+    bool in_both = held->seat[i] != NO_SEAT && is_member(w, v, i);
+    return members >= (in_both && may_have_begun ? quorum(v) : 1);
 }
 
 /* F3: a vote for an era ends all work in older ones. */

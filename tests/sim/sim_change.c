@@ -338,9 +338,7 @@ void sim_change_operate(struct sim *s)
     if (!sim_change_names(s) || s->now_us < s->healed_us + NOTICED_US ||
         s->now_us < s->change.forced_us + FORCE_EVERY_US)
         return;
-    bool stalls = s->now_us >= s->healed_us + STUCK_US && sim_config_stalls(s);
-    if (s->failed || sim_loss_barred(s) || (!stalls && sim_config_survives(s, SIM_PEERS_MAX)))
-        return;
+    if (s->failed || sim_loss_barred(s) || sim_config_survives(s, SIM_PEERS_MAX)) return;
     bool history = false;
     for (uint32_t i = 0; i < s->o.voters; i++)
         for (uint32_t g = 0; g < s->o.groups && listens(&s->peers[i]); g++)

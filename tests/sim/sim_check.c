@@ -11,7 +11,7 @@
  *     history.
  * (7) Equal commit numbers (after a loss: of one view) mean equal digests.
  * (8) Within a life a peer's view never goes down, and under one id it never gives up memory. Only
- *     its vote for a founding that has lost is void.
+ *     its vote for a founding that has lost is void, or for an era that a SEAL has overtaken.
  * (9) A peer that reads its groups reports exactly what they apply. */
 #include "sim.h"
 
@@ -369,6 +369,8 @@ static void check_life(struct sim *s, struct sim_peer *p, uint32_t group,
     const struct node_group *had = &p->had[group];
     bool void_vote = had->status == VSR_RECOVERING && now->status != VSR_RECOVERING &&
                      had->view >> VSR_VIEW_NUMBER_BITS == 1;
+    void_vote |= had->era != had->log_era && now->log_era == had->log_era &&
+                 now->log_view >> VSR_VIEW_NUMBER_BITS >= had->view >> VSR_VIEW_NUMBER_BITS;
     if (!void_vote && (now->era < had->era || (now->era == had->era && now->view < had->view)))
         sim_fail(s,
                  "%s: group %u goes back from view %" PRIu64 ".%" PRIu64 " to %" PRIu64 ".%" PRIu64,

@@ -7,6 +7,7 @@
  * (4) A change is called done only when a quorum of the new members has it, in every group.
  * (5) An operation commits only after a quorum of its configuration's members has held it.
  * (6) Only its primary starts a view.
+ * (7) Members that have a quorum never give up their state for an era of the voters that they replaced.
  *
  * An era may also begin from a configuration with other names than the newest, or from none: nobody
  * who knew better was reached. That is a second cluster, which the peers must report. */
@@ -129,77 +130,46 @@ static bool holds_other_era(const struct sim *s, uint32_t group, uint64_t era)
     return false;
 }
 
-static void check_stale_vote(struct sim *s, const struct sim_peer *p, uint32_t group)
+/* Does @p begin its era from voters that @newest has replaced, unaware of a new member? No rule can
+ * prevent that. */
+static bool begins_unaware(const struct sim *s, const struct sim_peer *p, uint32_t group,
+                           const struct roster *listed, const struct sim_config *newest)
 {
-    if (!s->stale_vote || !sim_loss_barred(s)) return;
-    sim_fail_named(s, "missed_change",
-                   "%s: group %u has a new era, because a peer had missed a change of voters",
-                   p->name, group);
-    s->loss_excused = true;
-}
-
-/* Has that peer voted for a new era, while its own has gone on with other voters? */
-static bool is_stale_vote(const struct node_group *g, const struct sim_config *newest)
-{
-    return newest != NULL && g->log_era == newest->era && g->era != g->log_era &&
-           vsr_view_config(log_view_of(g)) < newest->number &&
-           !roster_same_names(g->roster, &newest->roster);
-}
-
-/* The first peer to vote for an era is its proposer. */
-static void note_vote(struct sim *s, const struct sim_peer *p, uint32_t group,
-                      const struct node_group *now)
-{
-    struct sim_group *g = &s->groups[group];
-    if (!is_stale_vote(now, sim_config_newest(s, group))) return;
-    s->stale_vote = true;
-    if (now->era <= g->stale_era) return;
-    g->stale_era = now->era;
-    g->stale_proposer = p->index;
-}
-
-bool sim_config_voted_stale(const struct sim *s, const struct sim_peer *p)
-{
-    for (uint32_t group = 0; group < s->o.groups; group++)
-        if (is_stale_vote(&p->had[group], sim_config_newest(s, group))) return true;
+    const struct node_group *had = &p->had[group];
+    for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
+        if (roster_is_member(&newest->roster, q->name, q->id) && !roster_has(listed, q->name))
+            return had->log_era == newest->era &&
+                   vsr_view_config(log_view_of(had)) < newest->number;
     return false;
 }
 
-static bool stalls(const struct sim *s, uint32_t group)
+void sim_config_check_yield(struct sim *s, const struct sim_peer *p)
 {
-    const struct sim_group *g = &s->groups[group];
-    const struct sim_config *c = sim_config_newest(s, group);
-    if (g->stale_era == 0 || !s->peers[g->stale_proposer].broken) return false;
-    uint32_t bound = 0, left = seats_left(s, &c->roster, SIM_PEERS_MAX);
-    for (const struct sim_peer *p = s->peers; p < s->peers + s->o.voters; p++)
-        bound += p->up && sim_config_counts_on(p) && is_stale_vote(&p->had[group], c) &&
-                 roster_is_member(&c->roster, p->name, p->id);
-    return left >= c->roster.quorum && left - bound < c->roster.quorum;
-}
-
-bool sim_config_stalls(struct sim *s)
-{
+    uint32_t standing = 0;
     for (uint32_t group = 0; group < s->o.groups; group++) {
-        if (!stalls(s, group)) continue;
-        sim_fail_named(s, "missed_change",
-                       "group %u has no quorum, because a peer had missed a change of voters",
-                       group);
-        s->loss_excused = true;
-        return true;
+        const struct node_group *had = &p->had[group];
+        const struct sim_config *c =
+            find(&s->groups[group], had->log_era, vsr_view_config(log_view_of(had)));
+        if (c == NULL || !c->prevails || !roster_is_member(&c->roster, p->name, p->id)) continue;
+        uint32_t left = 0;
+        for (const struct sim_peer *q = s->peers; q < s->peers + s->o.voters; q++)
+            left += sim_config_counts_on(q) && q->had[group].era == c->era &&
+                    roster_is_member(&c->roster, q->name, q->id);
+        standing += left >= c->roster.quorum;
     }
-    return false;
+    if (standing == s->o.groups && !gave_up(s))
+        sim_fail(s, "%s has a majority, and yields to voters that it has replaced", p->name);
 }
 
 static void check_new_era(struct sim *s, const struct sim_peer *p, uint32_t group,
                           const struct node_group *now, const struct sim_config *old)
 {
     SIM_COVER(s, ERAS);
-    /* A single voter votes and begins the era in one step, so note_vote() has not seen it. */
-    const struct node_group *had = &p->had[group];
-    s->stale_vote |= now->roster->count == 1 && had->log_era == old->era &&
-                     vsr_view_config(log_view_of(had)) < old->number &&
-                     !roster_same_names(now->roster, &old->roster);
-    check_stale_vote(s, p, group);
+    if (begins_unaware(s, p, group, now->roster, old)) {
+        find(&s->groups[group], old->era, old->number)->prevails = true;
+        /* The second cluster has an epoch and a history of its own. */
+        if (sim_loss_barred(s)) s->loss_excused = true;
+    }
     if (sim_loss_barred(s) && !s->formed)
         sim_fail(s, "%s founds group %u a second time", p->name, group);
     if (sim_loss_barred(s) && s->o.voters % 2 != 0)
@@ -278,7 +248,6 @@ void sim_config_check(struct sim *s, const struct sim_peer *p, uint32_t group,
     struct sim_group *g = &s->groups[group];
     uint64_t number = vsr_view_config(log_view_of(now));
     const struct sim_config *next = find(g, now->log_era, number + 1);
-    note_vote(s, p, group, now);
     if (next != NULL && number != 0 && now->commit >= next->commit_min)
         sim_fail(s, "%s commits op %" PRIu64 " of group %u in a configuration that was sealed",
                  p->name, now->commit, group);

@@ -151,11 +151,25 @@ static void miss_change(struct sim *s)
     sim_run_ms(s, APART_MS);
 }
 
-/* The new voters all keep their memory, so no era should begin. See open.txt. */
+/* The new voters all keep their memory, so they serve throughout, and the old ones stop. */
 bool sim_missed_change(bool trace)
 {
     struct sim *s = begin(&(struct sweep){.peers = 6, .groups = 1, .names = 0x38}, trace);
+    struct node_status now;
     miss_change(s);
+    sim_net_split(s, 0x7, false);
+    for (uint32_t ms = 0; ms < AGREE_MS && !s->failed; ms += POLL_MS) {
+        sim_run_ms(s, POLL_MS);
+        for (uint32_t i = 3; i < 6; i++) {
+            node_status(s->peers[i].node, &now);
+            if (!now.ready || s->peers[i].epoch_seen[0] != s->groups[0].epoch_first)
+                sim_fail(s, "%s yields to voters that it has replaced", s->peers[i].name);
+        }
+    }
+    for (uint32_t i = 0; i < 3 && !s->failed; i++) {
+        node_status(s->peers[i].node, &now);
+        if (now.ready) sim_fail(s, "%s serves beside its successors", s->peers[i].name);
+    }
     return end(s);
 }
 

@@ -52,12 +52,14 @@ static int move_into_place(int staging, const char *name, void *arg)
     return renameat(staging, name, ((const struct restore *)arg)->dir, name);
 }
 
-static int mark_restored(const struct restore *r)
+/* A mark with any @text says that the files come from a backup. */
+static int mark_restored(const struct restore *r, const char *text)
 {
     int mark = openat(r->dir, FILES_RESTORED, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (mark < 0) return -1;
-    if (files_close(mark, give_to_owner(r, r->dir, FILES_RESTORED) == 0 ? fsync(mark) : -1) != 0)
-        return -1;
+    bool written = files_write(mark, dun_slice_str(text)) == 0 &&
+                   give_to_owner(r, r->dir, FILES_RESTORED) == 0;
+    if (files_close(mark, written ? fsync(mark) : -1) != 0) return -1;
     return durable_sync(r->dir); /* the operator may have just made the directory */
 }
 
@@ -65,7 +67,7 @@ static int mark_restored(const struct restore *r)
 static int install(struct restore *r, bool has_files, char aside[ASIDE_NAME_SIZE])
 {
     if (has_files && aside_create(r->dir, "restore", aside) != 0) return -1;
-    if (mark_restored(r) != 0 || files_remove_journal(r->dir) != 0 ||
+    if (mark_restored(r, "backup\n") != 0 || files_remove_journal(r->dir) != 0 ||
         files_visit_journal(r->staging, move_into_place, r) != 0 || fsync(r->dir) != 0)
         return -1;
     return unlinkat(r->dir, FILES_RESTORING, AT_REMOVEDIR) == 0 ? fsync(r->dir) : -1;
@@ -93,7 +95,7 @@ int backup_mark_restored(struct directory *d)
     bool has_files = false;
     if (files_visit_journal(r.dir, sync_file, &has_files) != 0) return -1;
     errno = ENOENT;
-    return has_files ? mark_restored(&r) : -1;
+    return has_files ? mark_restored(&r, "") : -1;
 }
 
 int backup_reset(struct directory *d, char aside[ASIDE_NAME_SIZE])

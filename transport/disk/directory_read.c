@@ -86,8 +86,10 @@ static dun_err explain(const struct directory *d, dun_err e, const struct journa
 /* Sets @c->restored if the files are marked. Errors: DUN_E_CONFIG. */
 static dun_err read_mark(const struct directory *d, struct journal_config *c)
 {
-    if (faccessat(d->fd, FILES_RESTORED, F_OK, 0) != 0) return DUN_OK;
+    struct stat st;
+    if (fstatat(d->fd, FILES_RESTORED, &st, 0) != 0) return DUN_OK;
     c->restored = true;
+    c->from_backup = st.st_size != 0;
     return faccessat(d->fd, FILES_RESTORING, F_OK, 0) == 0 ? DUN_E_CONFIG : DUN_OK;
 }
 

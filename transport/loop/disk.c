@@ -281,7 +281,7 @@ static void log_report(const struct disk *d, const struct journal_report *r, uin
                 r->restored ? "the files were restored" : "the last writes may be missing",
                 c->store_restored ? "leave --restored out of the next start"
                 : r->restored
-                    ? "none needed; but a voter that was not restored brings its history back"
+                    ? "none needed; to take the cluster back in time, restore at every voter"
                     : "none needed: it fetches them from the others, or clients are told");
 }
 

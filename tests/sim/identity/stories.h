@@ -19,6 +19,16 @@ bool sim_single_founder_returns(bool trace);
 bool sim_given_up_returns(bool trace);
 bool sim_force_beside_living(bool trace);
 
+/* retired.c */
+bool sim_retired_return(bool trace);
+bool sim_edge_finds_retired(bool trace);
+bool sim_force_outranks_change(bool trace);
+
+/* restores.c */
+bool sim_restore_beside_spare(bool trace);
+bool sim_restore_skips_voter(bool trace);
+bool sim_restore_at_minority(bool trace);
+
 /* directories.c */
 bool sim_unmounted_volumes(bool trace);
 bool sim_wrong_directory(bool trace);

@@ -78,10 +78,13 @@ static void open_files(struct host *h, struct node_config *c, bool discard)
                                 .name = c->name,
                                 .id = c->id,
                                 .always = true,
+                                .restored = h->restored,
+                                .from_backup = h->from_backup,
                                 .discard = discard,
                                 .wall_ms = wall_ms(h)};
     dun_err e = journal_open(&h->journal, &jc, &reader, &report);
     DUN_ASSERT(e == DUN_OK);
+    h->restored = h->from_backup = false;
     c->journal = h->journal;
     c->id = journal_id(h->journal);
 }

@@ -33,10 +33,11 @@ struct host {
     char gossip[24], replication[24];
     uint64_t boot, wall_ahead_ms;
     /* These two apply from the next start on. */
-    bool runs_0_3;      /* it knows only the format level of that release */
-    bool files_lack_id; /* it reads them as if they had disk format 1 */
-    uint32_t restarts;  /* that the node asked for */
-    uint64_t slower_ms; /* that its disk adds to each batch */
+    bool runs_0_3;              /* it knows only the format level of that release */
+    bool files_lack_id;         /* it reads them as if they had disk format 1 */
+    bool restored, from_backup; /* as in struct journal_config, for the next start only */
+    uint32_t restarts;          /* that the node asked for */
+    uint64_t slower_ms;         /* that its disk adds to each batch */
     const struct journal_batch *batches[JOURNAL_LANES];
     uint64_t synced_ms[JOURNAL_LANES]; /* when they are done */
 };

@@ -161,7 +161,8 @@ static void a_peer_that_has_voted_for_an_era_copies_no_older_one(void **state)
     found("abc", "d");
     start("e", NO_FILES);
     EACH_NAME (p, "de") {
-        (void)proposal_frame('c', "cde");
+        /* The era is to replace the second configuration, so the SEAL below voids no vote. */
+        proposal_frame('c', "cde")->view.num = (uint64_t)3 << VSR_VIEW_NUMBER_BITS;
         receive('c', *p);
     }
     seal('a', "abc");
@@ -169,6 +170,21 @@ static void a_peer_that_has_voted_for_an_era_copies_no_older_one(void **state)
     assert_int_equal(config_of('a'), 2);
     assert_true(config_of('d') == 1 && !vsr_outdated(at('d')));
     assert_false(vsr_has_memory(at('e')));
+}
+
+static void a_vote_is_void_once_a_member_shows_that_a_seal_came_first(void **state)
+{
+    (void)state;
+    found("abc", "de");
+    (void)proposal_frame('c', "cde");
+    receive('c', 'd');
+    cut("d", "abc");
+    seal('a', "abc");
+    run(2000);
+    assert_true(config_of('e') == 2 && vsr_promised(at('d'))); /* a learner's word is not enough */
+    heal();
+    commit("abcde", '2');
+    EXPECT_LOG('d', "E1S2");
 }
 
 static void
@@ -394,6 +410,7 @@ int main(void)
         STORY(during_a_copy_the_old_log_stands_still),
         STORY(an_older_configuration_is_not_copied),
         STORY(a_peer_that_has_voted_for_an_era_copies_no_older_one),
+        STORY(a_vote_is_void_once_a_member_shows_that_a_seal_came_first),
         STORY(a_configuration_is_known_to_all_once_a_quorum_and_everybody_in_contact_has_it),
         STORY(a_peer_that_did_not_vote_stays_out_and_is_an_outcast),
         STORY(a_voter_enters_only_an_era_that_begins_with_all_it_has_committed),

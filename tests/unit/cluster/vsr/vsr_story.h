@@ -25,6 +25,7 @@ struct peer {
     struct memory_disk disk;
     uint64_t commit; /* at the last look */
     struct vsr_view view;
+    uint64_t log_era;
 };
 
 static struct story {
@@ -175,10 +176,13 @@ static inline void drain(struct peer *p)
     p->shared.applied_count = 0;
     vsr_check(&p->v);
     assert_false(p->shared.diverged);
-    assert_true(p->v.commit >= p->commit && vsr_view_cmp(p->v.view, p->view) >= 0);
+    bool void_vote = p->view.era != p->log_era && p->v.log_view.era == p->log_era &&
+                     vsr_view_config(p->v.log_view) >= vsr_view_config(p->view);
+    assert_true(p->v.commit >= p->commit && (void_vote || vsr_view_cmp(p->v.view, p->view) >= 0));
     if (p->v.seed) return; /* a seed may be dropped */
     p->commit = p->v.commit;
     p->view = p->v.view;
+    p->log_era = p->v.log_view.era;
 }
 
 /* ---- who hears whom ---- */

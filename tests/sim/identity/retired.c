@@ -1,0 +1,116 @@
+/* tests/sim/identity/retired.c: voters that were replaced, and do not know it (B3). */
+#include "tests/sim/identity/stories.h"
+#include "tests/sim/identity/world.h"
+
+static const struct host_file trio = {.voters = "123", .join = "012345", .directory = true};
+
+static void restart_empty(struct world *w, const char *hosts)
+{
+    world_crash(w, hosts);
+    for (const char *p = hosts; *p != '\0'; p++) {
+        memory_disk_deinit(&w->hosts[*p - '0'].disk);
+        w->hosts[*p - '0'].disk = (struct memory_disk){0};
+    }
+    world_restart(w, hosts);
+}
+
+/* n3 is down while @voters take over. n4 and n5 are among them. */
+static void change_without_n3(struct world *w, const char *voters)
+{
+    world_start_voters(w, "012345", trio);
+    EXPECT(w, world_until_ready(w, "012345", 10000) && world_publish_all(w, 0, "first"));
+    world_crash(w, "2");
+    world_run(w, 3000);
+    EXPECT(w, world_force(w, 0, voters).done && world_publish_all(w, 3, "precious"));
+}
+
+/* n1 and n2 are emptied, and begin an era with n3. Either side may have had a further era when they
+ * meet, and the present voters may be booting one by one. */
+static void retired_return(struct world *w)
+{
+    bool shares_n1 = world_draw(w, 2), boots = world_draw(w, 2);
+    change_without_n3(w, shares_n1 ? "145" : "456");
+    world_crash(w, "01");
+    world_cut(w, "012", "345", true);
+    if (!shares_n1 && world_draw(w, 2)) restart_empty(w, "45");
+    world_run(w, 8000);
+    uint64_t epoch = world_epoch(w, 3, 0);
+    world_restart(w, "2");
+    for (uint32_t eras = 1 + world_draw(w, 2); eras > 0; eras--) {
+        restart_empty(w, "01");
+        EXPECT(w, world_until_ready(w, "012", 20000) && world_publish_all(w, 2, "apart"));
+    }
+    if (world_draw(w, 2)) world_restart(w, "012");
+    world_cut(w, "012", "345", false);
+    if (boots) {
+        world_crash(w, "345");
+        world_restart(w, "3");
+        world_run(w, 10000);
+        world_restart(w, "45");
+        EXPECT(w, world_until_ready(w, "345", 10000));
+        world_run(w, 2000);
+    }
+    for (int i = 0; i < 300; i++, world_run(w, 100))
+        EXPECT(w, world_until_ready(w, "345", 10));
+    EXPECT(w, world_publish_all(w, 3, "last") && world_epoch(w, 3, 0) == epoch);
+    for (uint32_t i = 3; i < 6; i++)
+        EXPECT(w, world_count(w, i, "precious") == WORLD_CHANNELS && w->hosts[i].restarts == 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        if (shares_n1)
+            EXPECT(w,
+                   world_count(w, i, "last") == WORLD_CHANNELS && world_set_aside(w, i, "apart"));
+        else
+            EXPECT(w, strcmp(world_status(w, i).code, "two_clusters") == 0 &&
+                          world_count(w, i, "apart") == WORLD_CHANNELS);
+    }
+    restart_empty(w, "4");
+    EXPECT(w, world_until_ready(w, "4", 20000) && world_count(w, 4, "last") == WORLD_CHANNELS);
+}
+
+bool sim_retired_return(bool trace)
+{
+    return world_tell(retired_return, 16, trace);
+}
+
+/* Neither side has the other's addresses, until an edge that has both starts. */
+static void edge_finds_retired(struct world *w)
+{
+    change_without_n3(w, "456");
+    world_crash(w, "012345");
+    world_run(w, 1000);
+    for (uint32_t i = 0; i < 6; i++)
+        w->hosts[i].file.join = i < 3 ? "012" : "345";
+    world_restart(w, "2345");
+    restart_empty(w, "01");
+    EXPECT(w, world_until_ready(w, "012345", 20000));
+    world_run(w, world_draw(w, 10000));
+    const char *name = (const char *[]){"e1", "e2", "e3", "e4"}[world_draw(w, 4)];
+    world_start(w, 6, (struct host_file){name, .join = "012345"});
+    world_run(w, 5000);
+    EXPECT(w, strcmp(world_status(w, 2).code, "two_clusters") == 0);
+    EXPECT(w, world_publish_all(w, 6, "last") && world_count(w, 3, "last") == WORLD_CHANNELS);
+}
+
+bool sim_edge_finds_retired(bool trace)
+{
+    return world_tell(edge_finds_retired, 8, trace);
+}
+
+/* The operator chooses n3 after the change that it has missed, so that choice counts. */
+static void force_outranks_change(struct world *w)
+{
+    change_without_n3(w, "456");
+    world_crash(w, "01345");
+    world_restart(w, "2");
+    world_run(w, 8000);
+    EXPECT(w, world_force(w, 2, "3").done && world_until_ready(w, "2", 10000));
+    world_restart(w, "345");
+    world_run(w, 10000);
+    EXPECT(w, world_publish_all(w, 2, "last") && w->hosts[2].restarts == 0);
+    EXPECT(w, strcmp(world_status(w, 3).code, "later_era") == 0);
+}
+
+bool sim_force_outranks_change(bool trace)
+{
+    return world_tell(force_outranks_change, 4, trace);
+}
