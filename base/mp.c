@@ -103,6 +103,21 @@ struct dun_slice mp_read_bytes(struct mp_reader *r, size_t max)
     return s;
 }
 
+void mp_skip(struct mp_reader *r)
+{
+    for (uint64_t left = 1; left != 0 && !r->failed; left--) {
+        uint8_t tag = r->p != r->end ? *r->p : 0;
+        if ((tag & 0xf0) == 0x90 || tag == 0xdc || tag == 0xdd)
+            left += mp_read_array(r, UINT32_MAX);
+        else if (tag == 0xc2 || tag == 0xc3)
+            (void)mp_read_bool(r);
+        else if (tag < 0x80 || (tag >= 0xcc && tag <= 0xcf))
+            (void)mp_read_uint(r);
+        else
+            (void)mp_read_bytes(r, SIZE_MAX);
+    }
+}
+
 static int write_cb(void *ctx, const char *data, size_t len)
 {
     dun_buf_add(ctx, data, len);

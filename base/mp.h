@@ -28,6 +28,7 @@ bool mp_read_bool(struct mp_reader *r);
 uint32_t mp_read_array(struct mp_reader *r, uint32_t max);
 /* str or bin of at most @max bytes; borrowed from the input. */
 struct dun_slice mp_read_bytes(struct mp_reader *r, size_t max);
+void mp_skip(struct mp_reader *r); /* one value of those types, with all its elements */
 
 void mp_write_uint(struct dun_buf *b, uint64_t v);
 void mp_write_bool(struct dun_buf *b, bool v);

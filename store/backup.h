@@ -9,18 +9,28 @@
 
 enum { BACKUP_CHUNK_BYTES = 256 << 10 };
 
-enum backup_item_type { BACKUP_START, BACKUP_FILE, BACKUP_BYTES, BACKUP_DONE };
+enum backup_item_type { BACKUP_START, BACKUP_FILE, BACKUP_BYTES, BACKUP_SUMMARY, BACKUP_DONE };
 
-/* A stream is START, then for each file FILE and its BYTES, then DONE. */
+struct backup_summary {
+    uint64_t wall_ms; /* when the backup was taken; 0: it has no summary */
+    struct dun_id cluster;
+    uint64_t messages, groups; /* as in struct journal_report */
+};
+
+/* A stream is START, then for each file FILE and its BYTES, then DONE. From release 0.4.0 on, a
+ * SUMMARY follows the head. Earlier releases take it for more bytes of that file, which no peer reads. */
 struct backup_item {
     enum backup_item_type type;
     struct dun_slice bytes; /* FILE: its name; BYTES: up to BACKUP_CHUNK_BYTES. Borrowed */
+    struct backup_summary summary;
 };
 
 /* Zero-initialise, to write or to read one stream. */
 struct backup_stream {
     uint64_t chain;
-    bool started, in_file; /* only a reader sets these */
+    /* Only a reader sets the rest. */
+    bool started, in_file, in_head;
+    uint64_t file_bytes;
 };
 
 void backup_write(struct backup_stream *s, struct backup_item item, struct dun_buf *out);

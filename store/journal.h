@@ -51,6 +51,7 @@ struct journal_config {
     bool restored;       /* the files may be old, or another peer's */
     bool from_backup;    /* with `restored`: dunlin store restore has written them */
     bool discard;        /* start empty; files with messages are set aside */
+    bool counts_only; /* verify the files, but leave the store empty; only the report is of use */
     uint64_t wall_ms;
     /* Not NULL: gets each intact operation of the files that is not applied to the store, because it
      * lies behind damage or is not known to be committed. The operation is borrowed. Only a message
@@ -83,6 +84,9 @@ struct journal_report {
     uint32_t segments, snapshots;
     uint64_t log_bytes, snapshot_bytes;
     uint64_t operations; /* committed ever, in all groups */
+    uint32_t groups;     /* that have committed any */
+    uint64_t
+        messages; /* only with counts_only; those that have left the history may be among them */
 };
 
 struct journal;

@@ -110,6 +110,7 @@ static void go_on(struct journal *j, const struct journal_scan *s, struct journa
         report->snapshots += g->snapshot.number != 0;
         report->snapshot_bytes += g->snapshot.bytes;
         report->operations += g->commit;
+        report->groups += g->commit != 0;
     }
     if (report->verdict == JOURNAL_COMPLETE || report->verdict == JOURNAL_SHORT)
         continue_log(j, s);

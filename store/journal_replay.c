@@ -2,6 +2,7 @@
 #include "store/journal_replay.h"
 
 #include "base/assert.h"
+#include "store/journal_count.h"
 #include "store/journal_rules.h"
 #include "store/journal_salvage.h"
 
@@ -34,34 +35,40 @@ static bool read_state(struct journal *j, struct journal_group *g, struct mp_rea
 
 /* ---- snapshots ---- */
 
-static dun_err read_chunks(struct journal_cursor *c, struct store_stream_in *in)
+/* Without @in, the chunks only go into @count. */
+static dun_err read_chunks(struct journal_cursor *c, struct store_stream_in *in,
+                           struct journal_count *count)
 {
-    while (!store_stream_in_ended(in)) {
+    while (!(in != NULL ? store_stream_in_ended(in) : count->ended)) {
         uint64_t type = 0;
         struct mp_reader r;
         dun_err e = journal_cursor_next(c, &type, &r);
         if (e != DUN_OK) return e;
         struct dun_slice chunk = mp_read_bytes(&r, JOURNAL_RECORD_MAX);
         if (type != JOURNAL_CHUNK || !mp_at_end(&r) ||
-            store_stream_in_add_intact(in, chunk) != DUN_OK)
+            !(in != NULL ? store_stream_in_add_intact(in, chunk) == DUN_OK
+                         : journal_count_chunk(count, chunk)))
             return journal_cursor_fail(c, "malformed record");
     }
     return DUN_OK;
 }
 
 /* @want: op 0 if the log does not tell what the file holds. */
-static dun_err read_snapshot(struct journal *j, struct journal_cursor *c, uint32_t group,
+static dun_err read_snapshot(struct journal *j, struct journal_scan *s, uint32_t group,
                              struct journal_snapshot want)
 {
     struct journal_group *g = &j->groups[group];
-    struct store_stream_in *in = store_stream_in_create(j->config.store);
+    struct journal_cursor *c = &s->cursor;
+    struct journal_count count = {0};
+    struct store_stream_in *in =
+        j->config.counts_only ? NULL : store_stream_in_create(j->config.store);
     uint64_t type = 0;
     struct mp_reader r;
     dun_err e = journal_cursor_open(c, journal_snapshot_file(group, want.number), 0);
-    if (e == DUN_OK) e = read_chunks(c, in);
+    if (e == DUN_OK) e = read_chunks(c, in, &count);
     if (e == DUN_OK) e = journal_cursor_next(c, &type, &r);
     if (e == DUN_E_MORE) e = journal_cursor_fail(c, "the file is cut short");
-    uint64_t op = store_stream_in_op(in);
+    uint64_t op = in != NULL ? store_stream_in_op(in) : count.op;
     if (e == DUN_OK && want.op != 0 && (want.op != op || want.checksum != c->chain))
         e = journal_cursor_fail(c, "it is not the file that the log refers to");
     if (e == DUN_OK &&
@@ -71,7 +78,8 @@ static dun_err read_snapshot(struct journal *j, struct journal_cursor *c, uint32
         store_stream_in_destroy(in);
         return e;
     }
-    store_stream_in_install(in, group);
+    if (in != NULL) store_stream_in_install(in, group);
+    s->report->messages += count.messages;
     g->snapshot = (struct journal_snapshot){want.number, op, c->chain, c->offset, UINT64_MAX};
     g->commit = op;
     journal_tail_reset(&g->tail, op);
@@ -112,7 +120,7 @@ static dun_err load_group(struct journal *j, struct journal_scan *s, uint32_t gr
         base->segment = 0;
         return DUN_OK;
     }
-    dun_err e = read_snapshot(j, c, group, base->snapshot);
+    dun_err e = read_snapshot(j, s, group, base->snapshot);
     if (e != DUN_E_MALFORMED) return e;
     journal_scan_damage(s, c->name, c->record_offset, c->why);
     if (j->config.left_out != NULL) journal_salvage_snapshot(&j->config, c, file);
@@ -138,7 +146,8 @@ static bool replay_ops(struct journal_group *g, struct mp_reader *r)
     return true;
 }
 
-static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r)
+static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r,
+                          struct journal_report *report)
 {
     struct journal_group *g = &j->groups[group];
     uint64_t commit = mp_read_uint(r), clock_ms = mp_read_uint(r), wall_ms = mp_read_uint(r);
@@ -146,9 +155,13 @@ static bool replay_commit(struct journal *j, uint32_t group, struct mp_reader *r
     while (g->commit < commit) {
         struct store_result result;
         struct journal_entry e = journal_tail_at(&g->tail, ++g->commit);
-        store_apply(j->config.store, group, e.time_ms, e.op, &result);
+        if (j->config.counts_only)
+            report->messages += journal_count_is_message(dun_blob_slice(e.op));
+        else
+            store_apply(j->config.store, group, e.time_ms, e.op, &result);
     }
-    while (g->tail.bytes > RECENT_BYTES && g->tail.first <= commit) {
+    uint64_t kept_bytes = j->config.name != NULL ? RECENT_BYTES : 0; /* a tool serves no peer */
+    while (g->tail.bytes > kept_bytes && g->tail.first <= commit) {
         g->before_ms = journal_tail_at(&g->tail, g->tail.first).time_ms;
         journal_tail_drop_before(&g->tail, g->tail.first + 1);
     }
@@ -252,7 +265,7 @@ static bool replay_record(struct replay *p, uint64_t segment, uint64_t type, str
     if (type == JOURNAL_OPS) follows = replay_ops(g, r);
     if (type == JOURNAL_OPS && !follows) leave_out_ops(j, g, fields);
     if (type == JOURNAL_STATE) follows = !p->suspect[group] && read_state(j, g, r);
-    if (type == JOURNAL_COMMIT) follows = replay_commit(j, (uint32_t)group, r);
+    if (type == JOURNAL_COMMIT) follows = replay_commit(j, (uint32_t)group, r, p->scan->report);
     p->ended[group] = !follows;
     return follows;
 }

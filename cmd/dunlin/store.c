@@ -194,9 +194,10 @@ static int run_action(const char *action, char *path, bool json)
 
 int dunlin_store(int argc, char **argv)
 {
-    bool json = false, replace = false;
+    bool json = false, replace = false, force = false;
     const struct args_opt opts[] = {
         {"json", OPT_FLAG, NULL, "check, list: print JSON", &json, 0, 0},
+        {"force", OPT_FLAG, NULL, "backup: take it even if DIR lacks history", &force, 0, 0},
         {"replace", OPT_FLAG, NULL, "restore: set aside the files that DIR has", &replace, 0, 0}};
     const struct args args = {
         .usage = "store ACTION DIR [FILE]",
@@ -215,8 +216,8 @@ int dunlin_store(int argc, char **argv)
             "remove SET         deletes a set for good",
         .more =
             "Exit status: 0 success; 1 the files or the backup are damaged, or DIR has no files\n"
-            "of a peer, or has some in the way; 71 a file cannot be opened, read or written, or is "
-            "in use.",
+            "of a peer, lacks history, or has files in the way; 71 a file cannot be opened,\n"
+            "read or written, or is in use.",
         .opts = opts,
         .opt_count = DUN_COUNT(opts),
         .words_min = 2,
@@ -230,7 +231,8 @@ int dunlin_store(int argc, char **argv)
     if ((restores || backs_up) != (p.word_count == 3))
         return args_fail(EXIT_USAGE, "backup and restore take DIR and FILE, the others one path");
     if (replace && !restores) return args_fail(EXIT_USAGE, "only restore takes --replace");
-    if (backs_up) return store_backup(p.words[1], p.words[2]);
+    if (force && !backs_up) return args_fail(EXIT_USAGE, "only backup takes --force");
+    if (backs_up) return store_backup(p.words[1], p.words[2], force);
     if (restores) return store_restore(p.words[1], p.words[2], replace);
     struct dun_buf path = {0};
     dun_buf_add(&path, p.words[1], strlen(p.words[1]) + 1);

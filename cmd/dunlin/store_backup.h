@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-int store_backup(const char *dir, const char *file);
+int store_backup(const char *dir, const char *file, bool force);
 int store_check_backup(const char *file, bool json);
 int store_restore(const char *dir, const char *file, bool replace);
 int store_accept(const char *dir);

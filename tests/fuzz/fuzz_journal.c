@@ -127,6 +127,9 @@ static bool start(struct memory_disk *disk, enum journal_verdict *verdict, uint6
     struct journal_report report;
     struct node *node = NULL;
     char why[256];
+    struct journal *counted = NULL;
+    struct journal_config counting = {.store = nc.store, .id = c.id, .counts_only = true};
+    if (journal_open(&counted, &counting, &reader, &report) == DUN_OK) journal_destroy(counted);
     e = journal_open(&nc.journal, &c, &reader, &report);
     if (e == DUN_OK) nc.id = journal_id(nc.journal);
     if (e == DUN_OK) e = node_create(&node, &nc, why, sizeof why);

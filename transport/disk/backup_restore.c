@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 struct restore {
+    struct backup_summary *summary;
     int dir, staging;
     int file;            /* being written; -1: none */
     const char *refusal; /* why the backup is of no use; static */
@@ -40,6 +41,7 @@ static int stage_item(void *arg, struct backup_item item)
     struct restore *r = arg;
     char name[JOURNAL_NAME_SIZE] = "";
     if (item.type == BACKUP_BYTES) return files_write(r->file, item.bytes);
+    if (item.type == BACKUP_SUMMARY) *r->summary = item.summary;
     if (end_file(r) != 0) return -1;
     if (item.type != BACKUP_FILE) return 0;
     memcpy(name, item.bytes.data, item.bytes.len);
@@ -129,9 +131,11 @@ static dun_err restore_files(struct restore *r, int in, bool replace, char aside
 }
 
 dun_err backup_restore(struct directory *d, const char *path, int in, const char *in_name,
-                       bool replace, char aside[ASIDE_NAME_SIZE], char *why, size_t why_size)
+                       bool replace, struct backup_summary *summary, char aside[ASIDE_NAME_SIZE],
+                       char *why, size_t why_size)
 {
-    struct restore r = {.dir = directory_descriptor(d), .staging = -1, .file = -1};
+    struct restore r = {
+        .dir = directory_descriptor(d), .summary = summary, .staging = -1, .file = -1};
     aside[0] = '\0';
     dun_err e = restore_files(&r, in, replace, aside);
     (void)files_close(r.staging, files_close(r.file, 0));

@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/backup.h"
+#include "base/clock.h"
 #include "transport/disk/files.h"
 #include "transport/disk/remedy.h"
 
@@ -32,6 +32,7 @@ struct image {
     uint32_t count;
     uint8_t head[2 * JOURNAL_SLOT_SIZE];
     size_t head_len;
+    struct backup_summary summary;
     int error;                      /* errno of an open or a read */
     char failed[JOURNAL_NAME_SIZE]; /* its file; "": the directory */
 };
@@ -110,7 +111,8 @@ static int hold_files(struct image *m, int dir)
     if (head < 0) return errno == ENOENT ? 0 : note_failure(m, "head");
     ssize_t len = read(head, m->head, sizeof m->head);
     if (files_close(head, len < 0 ? -1 : 0) != 0) return note_failure(m, "head");
-    m->head_len = (size_t)len;
+    m->head_len = len != 0 ? sizeof m->head : 0; /* the summary follows two whole slots */
+    m->summary.wall_ms = dun_clock_wall_ms();
     return files_visit_journal(dir, hold_file, m);
 }
 
@@ -124,12 +126,12 @@ static void cut_log(struct image *m, uint64_t segment, uint64_t length)
     }
 }
 
-/* Cuts the log where the head says that it ends, and reads all as a start would. */
+/* Cuts the log where the head says that it ends, and verifies every record that a start would read. */
 static dun_err verify(struct image *m, struct journal_report *report)
 {
     const struct journal_reader reader = {m, list_files, read_file};
     struct journal *j = NULL;
-    struct journal_config c = {.id = {1, 1}};
+    struct journal_config c = {.id = {1, 1}, .counts_only = true};
     struct store_config sc = {.group_count = DUN_GROUPS_DEFAULT,
                               .namespaces = &(struct store_namespace){.history_size = 0},
                               .namespace_count = 1,
@@ -145,6 +147,9 @@ static dun_err verify(struct image *m, struct journal_report *report)
     e = journal_open(&j, &c, &reader, report);
     journal_destroy(j);
     store_destroy(c.store);
+    m->summary.cluster = report->end.cluster;
+    m->summary.messages = report->messages;
+    m->summary.groups = report->groups;
     bool intact = report->verdict == JOURNAL_COMPLETE || report->verdict == JOURNAL_SHORT;
     return e != DUN_OK || intact ? e : DUN_E_MALFORMED;
 }
@@ -161,7 +166,7 @@ struct copy {
 static void send_item(struct copy *c, enum backup_item_type type, struct dun_slice bytes)
 {
     c->encoded.len = 0;
-    backup_write(&c->stream, (struct backup_item){type, bytes}, &c->encoded);
+    backup_write(&c->stream, (struct backup_item){type, bytes, c->image->summary}, &c->encoded);
     if (c->error == 0 && files_write(c->out, dun_buf_view(&c->encoded)) != 0) c->error = errno;
     c->unsynced_bytes += c->encoded.len;
     if (c->error != 0 || c->unsynced_bytes < SYNC_BYTES) return;
@@ -179,6 +184,7 @@ static void send_file(void *arg, const char *name)
             c->error = c->image->error;
         send_item(c, BACKUP_BYTES, dun_slice(c->chunk, got));
     }
+    if (strcmp(name, "head") == 0) send_item(c, BACKUP_SUMMARY, dun_slice_str(""));
 }
 
 /* Returns 0 or an errno. */
@@ -228,6 +234,11 @@ static void explain_failure(const struct image *m, const char *path, dun_err e, 
                        path);
     else if (report->verdict == JOURNAL_EMPTY)
         (void)snprintf(why, why_size, "%s has no files of a peer; name a voter's store.dir", path);
+    else if (report->verdict != JOURNAL_DAMAGED)
+        (void)snprintf(why, why_size,
+                       "%s holds only %u of %d groups, so its peer lacks history; back up a voter "
+                       "that is ready, or add --force",
+                       path, report->groups, DUN_GROUPS_DEFAULT);
     else
         (void)snprintf(why, why_size,
                        "%s/%s is damaged at offset %" PRIu64
@@ -235,12 +246,14 @@ static void explain_failure(const struct image *m, const char *path, dun_err e, 
                        path, report->file, report->offset, report->why);
 }
 
-dun_err backup_take(const char *path, int out, struct journal_report *report, char *why,
-                    size_t why_size)
+dun_err backup_take(const char *path, int out, bool force, struct journal_report *report,
+                    struct backup_summary *summary, char *why, size_t why_size)
 {
     struct image m = {0};
     *report = (struct journal_report){0};
     dun_err e = take_image(&m, path, report);
+    if (e == DUN_OK && report->groups != DUN_GROUPS_DEFAULT && !force) e = DUN_E_MALFORMED;
+    *summary = m.summary;
     int error = e == DUN_OK ? send_image(&m, out) : 0;
     bool complete = e == DUN_OK && error == 0;
     if (!complete) explain_failure(&m, path, e, error, report, why, why_size);

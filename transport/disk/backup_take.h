@@ -5,11 +5,13 @@
 #ifndef DUN_TRANSPORT_DISK_BACKUP_TAKE_H
 #define DUN_TRANSPORT_DISK_BACKUP_TAKE_H
 
+#include "store/backup.h"
 #include "store/journal.h"
 
-/* Verifies the files, and then writes them to @out. @report describes them.
- * Errors: DUN_E_MALFORMED they are damaged, or there are none; DUN_E_IO. @why has the remedy. */
-dun_err backup_take(const char *path, int out, struct journal_report *report, char *why,
-                    size_t why_size) DUN_MUST_USE;
+/* Verifies the files, and then writes them to @out. @report and @summary describe them.
+ * Errors: DUN_E_MALFORMED they are damaged, or there are none, or they lack a group and there is no
+ * @force; DUN_E_IO. @why has the remedy. */
+dun_err backup_take(const char *path, int out, bool force, struct journal_report *report,
+                    struct backup_summary *summary, char *why, size_t why_size) DUN_MUST_USE;
 
 #endif

@@ -254,3 +254,18 @@ story('a release with packets that nobody here can read is named, and stops no o
   await replace(n1, dunlind);
   await whole(peers);
 });
+
+story('the previous release restores a backup that this one has taken', async () => {
+  const cluster = await startPrevious(0);
+  const [n1] = cluster.peers;
+  const file = `${n1.dir}.backup`;
+  const store = async (program, ...words) => assert.equal((await run(program, ['store', ...words]).exited).status, 0);
+  await call(n1, 'publish', { channel: '@iot:a', data: 1 });
+  await n1.terminate();
+  await cluster.killAll();
+  await store(dunlin, 'backup', n1.dir, file);
+  for (const peer of cluster.peers) await store(previous.dunlin, 'restore', peer.dir, file, '--replace');
+  await cluster.start();
+  assert.equal((await call(n1, 'history', { channel: '@iot:a', limit: 9 })).publications.length, 1);
+  assert.doesNotMatch(n1.log.join(), /disk_damaged/);
+});

@@ -157,10 +157,14 @@ story('check verifies a backup in a file or a pipe, and may write nothing', asyn
   const file = `${n1.dir}.backup`;
   for (let i = 0; i < 10; i++) await publish(n1, 'x'.repeat(60_000));
   await n1.terminate();
+  const before = Date.now();
   await succeeds('backup', n1.dir, file);
   const sizes = filesOf(n1).map((name) => fs.statSync(`${n1.dir}/${name}`).size);
   const bytes = sizes.reduce((sum, size) => sum + size);
-  assert.deepEqual(await checkStore(file), { status: 0, stderr: '', state: 'intact', files: sizes.length, bytes });
+  const { taken, ...checked } = await checkStore(file);
+  const { cluster } = await checkStore(n1.dir);
+  assert.deepEqual(checked, { status: 0, stderr: '', state: 'intact', files: sizes.length, bytes, cluster, messages: 10, groups: 64 });
+  assert.ok(Date.parse(taken) > before - 1000 && Date.parse(taken) <= Date.now(), taken);
   const check = (input) => run('prlimit', ['--fsize=0', dunlin, 'store', 'check', '-'], { input }).exited;
   const whole = await check(fs.readFileSync(file));
   assert.match(whole.stdout, /^state +intact/);

@@ -310,6 +310,17 @@ static void random_bytes_never_lead_outside(void **state)
     }
 }
 
+static void a_skip_passes_one_whole_value_or_fails(void **state)
+{
+    (void)state;
+    static const uint8_t value[] = {0x93, 0xcd, 1, 0, 0x92, 0xc3, 0x90, 0xc4, 1, 'x'};
+    for (size_t len = 0; len <= sizeof value; len++) {
+        struct mp_reader r = mp_reader(dun_slice(value, len));
+        mp_skip(&r);
+        assert_true(len == sizeof value ? mp_at_end(&r) : !mp_ok(&r));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -324,6 +335,7 @@ int main(void)
         cmocka_unit_test(no_input_is_an_end_and_no_value),
         cmocka_unit_test(lengths_beyond_the_input_are_refused_at_any_limit),
         cmocka_unit_test(each_reader_accepts_only_its_own_tags),
+        cmocka_unit_test(a_skip_passes_one_whole_value_or_fails),
         cmocka_unit_test(random_bytes_never_lead_outside),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
