@@ -1,0 +1,97 @@
+// What the backup tool refuses, what it counts, and what it leaves behind.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import { checkStore, diskCluster, filesOf } from '../lib/disk.mjs';
+import { dunlin, short } from '../lib/env.mjs';
+import { call } from '../lib/http.mjs';
+import { run, story } from '../lib/peers.mjs';
+import { until } from '../lib/wait.mjs';
+
+const store = (...words) => run(dunlin, ['store', ...words]);
+
+async function succeeds(command) {
+  const { status, stdout, stderr } = await command.exited;
+  assert.equal(status, 0, stderr);
+  return stdout;
+}
+
+async function peerWithBackup() {
+  const [peer] = (await (await diskCluster({ peers: 1 })).start()).peers;
+  const folder = `${peer.dir}.backups`;
+  const file = `${folder}/nightly`;
+  fs.mkdirSync(folder);
+  await call(peer, 'publish', { channel: 'a', data: 1 });
+  await peer.terminate();
+  await succeeds(store('backup', peer.dir, file));
+  return { peer, folder, file, bytes: fs.readFileSync(file) };
+}
+
+story('a peer that has lost its disk replaces no backup, unless that is forced', async () => {
+  const { peer, folder, file, bytes } = await peerWithBackup();
+  const refuses = async (target, pattern) => {
+    const { status, stdout, stderr } = await store('backup', peer.dir, target).exited;
+    assert.match(stderr, pattern);
+    assert.deepEqual([status, stdout, fs.readdirSync(folder)], [1, '', ['nightly']]);
+    assert.deepEqual(fs.readFileSync(file), bytes);
+  };
+  await succeeds(store('reset', peer.dir));
+  peer.extra.push('--set', 'cluster.existing=true');
+  peer.start();
+  await until('it waits', 20_000, async () => (await peer.readyz()).json().code === 'no_voters');
+  for (const target of [file, '-']) await refuses(target, /only 0 of 64 groups/);
+  await succeeds(store('backup', peer.dir, `${folder}.forced`, '--force'));
+  assert.match(await succeeds(store('check', `${folder}.forced`)), /forced, and holds only 0 of/);
+
+  await peer.terminate();
+  peer.extra.splice(-2);
+  await peer.start().ready();
+  await peer.terminate();
+  await refuses(file, /holds no message, .* 1 of another cluster/);
+  await succeeds(store('backup', peer.dir, file, '--force'));
+});
+
+story('a signal leaves no temporary file, and changes nothing', async () => {
+  const { peer, folder, file, bytes } = await peerWithBackup();
+  const [fifo, stuck] = [`${folder}.fifo`, `${folder}.stuck`];
+  const files = fs.readdirSync(peer.dir);
+  fs.mkdirSync(stuck);
+  execFileSync('mkfifo', [fifo, `${stuck}/head`]); // each command waits there for its signal
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) {
+    const backup = store('backup', stuck, file);
+    await until('the backup has begun', 20_000, () => fs.readdirSync(folder).length === 2);
+    backup.child.kill(signal);
+    assert.deepEqual([(await backup.exited).status, fs.readdirSync(folder)], [signal, ['nightly']]);
+
+    const input = fs.openSync(fifo, 'r+');
+    fs.writeSync(input, bytes.subarray(0, 9000));
+    const restore = store('restore', peer.dir, fifo, '--replace');
+    await until('the restore has begun', 20_000, () => fs.existsSync(`${peer.dir}/restore.tmp/head`));
+    restore.child.kill(signal);
+    assert.deepEqual([(await restore.exited).status, fs.readdirSync(peer.dir)], [signal, files]);
+    fs.closeSync(input);
+  }
+});
+
+story('the messages of snapshots and logs are counted, in little memory', async () => {
+  const [n1, n2] = (await (await diskCluster({ peers: 2, sync: 'background' })).start()).peers;
+  const file = `${n2.dir}.backup`;
+  const channels = Array.from({ length: 100 }, (_, i) => `c${i}`);
+  const fill = async () => {
+    for (let i = 0; i < 6; i++) await call(n2, 'broadcast', { channels, data: 'x'.repeat(50_000) });
+  };
+  await fill();
+  fs.rmSync(`${n2.dir}/head`); // the peer then writes each group as a snapshot
+  await until('the files are back', 60_000, async () => {
+    await call(n1, 'history', { channel: 'c0' });
+    return filesOf(n2, 'head').includes('head') && filesOf(n2, 'group-').length >= 64;
+  });
+  await fill();
+  await n2.terminate();
+  const limit = `--data=${short ? 'unlimited' : 16 << 20}`; // a sanitizer maps far more
+  const limited = (...words) => succeeds(run('prlimit', [limit, dunlin, 'store', ...words]));
+  await limited('backup', n2.dir, file);
+  const summary = new RegExp(`cluster +${(await checkStore(n2.dir)).cluster}\ntaken +2.*Z\nmessages +1200\n`);
+  assert.match(await limited('check', file), summary);
+  assert.match(await limited('restore', n2.dir, file, '--replace'), summary);
+});
