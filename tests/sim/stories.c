@@ -60,6 +60,7 @@ static const struct sim_schedule stories[] = {
     {"view_starts_twice", sim_view_starts_twice},
     {"retired_return", sim_retired_return},
     {"edge_finds_retired", sim_edge_finds_retired},
+    {"vote_overtaken", sim_vote_overtaken},
     {"force_outranks_change", sim_force_outranks_change},
     {"restore_beside_spare", sim_restore_beside_spare},
     {"restore_skips_voter", sim_restore_skips_voter},

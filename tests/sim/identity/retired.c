@@ -1,4 +1,5 @@
 /* tests/sim/identity/retired.c: voters that were replaced, and do not know it (B3). */
+#include "cluster/roster.h"
 #include "tests/sim/identity/stories.h"
 #include "tests/sim/identity/world.h"
 
@@ -94,6 +95,59 @@ static void edge_finds_retired(struct world *w)
 bool sim_edge_finds_retired(bool trace)
 {
     return world_tell(edge_finds_retired, 8, trace);
+}
+
+static struct node_group first_group(const struct world *w, uint32_t host)
+{
+    struct node_group g;
+    node_group(w->hosts[host].node, 0, &g);
+    return g;
+}
+
+/* n1, the only voter, commits a change to @voters. All news of that is lost on its way to n2. */
+static void change_unknown_to_n2(struct world *w, const char *voters)
+{
+    for (int ms = 0; ms < 10000 && first_group(w, 0).roster->count == 1; ms++) {
+        if (ms % 100 == 0) (void)world_ask(w, 0, (struct change){.names = world_names(voters)});
+        world_run(w, 1);
+    }
+    for (uint32_t i = 0; i < w->packet_count; i++)
+        if (w->packets[i].to == 1) w->packets[i].to = HOSTS - 1;
+    world_cut(w, "1", "023", true);
+    world_run(w, 3000);
+    EXPECT(w, first_group(w, 1).roster->count == 1 && first_group(w, 2).roster->count == 3);
+}
+
+/* n1 loses its memory, proposes an era from the log of n2, and dies when n2 has voted. The new voters
+ * may need n2 for their majority. In any case they keep their epoch, and n2 need not start again. */
+static void vote_overtaken(struct world *w)
+{
+    struct host_file file = {.voters = "1", .join = "0123"};
+    for (uint32_t i = 0; i < 4; i++) {
+        file.name = (const char *[]){"n1", "n2", "n3", "n4"}[i];
+        file.directory = i != 0;
+        world_start(w, i, file);
+    }
+    EXPECT(w, world_until_ready(w, "0123", 10000) && world_publish_all(w, 0, "first"));
+    uint64_t era = first_group(w, 0).era;
+    change_unknown_to_n2(w, world_draw(w, 2) ? "123" : "134");
+    world_cut(w, "0", "23", true);
+    world_cut(w, "0", "1", false);
+    world_restart(w, "0");
+    for (int ms = 0; ms < 20000 && first_group(w, 1).era == era; ms++)
+        world_run(w, 1);
+    world_crash(w, "0");
+    world_run(w, 1000);
+    if (world_draw(w, 2)) world_restart(w, "1");
+    EXPECT(w, first_group(w, 1).era != era && first_group(w, 1).log_era == era);
+    world_cut(w, "1", "23", false);
+    EXPECT(w, world_until_ready(w, "123", 20000) && world_publish_all(w, 1, "last"));
+    EXPECT(w, first_group(w, 1).era == era && world_restarts(w) == 0);
+}
+
+bool sim_vote_overtaken(bool trace)
+{
+    return world_tell(vote_overtaken, 12, trace);
 }
 
 /* The operator chooses n3 after the change that it has missed, so that choice counts. */

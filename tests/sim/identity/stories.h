@@ -22,6 +22,7 @@ bool sim_force_beside_living(bool trace);
 /* retired.c */
 bool sim_retired_return(bool trace);
 bool sim_edge_finds_retired(bool trace);
+bool sim_vote_overtaken(bool trace);
 bool sim_force_outranks_change(bool trace);
 
 /* restores.c */
