@@ -19,6 +19,7 @@
     X(SNAPSHOT_DROPS_KEYS, snapshot_drops_keys, "a snapshot forgets idempotency keys")     \
     X(STREAM_DROPS_VALUES, stream_drops_values, "a snapshot forgets last values")          \
     X(STREAM_DROPS_SKIPS, stream_drops_skips, "a snapshot hides what had skip_history")    \
+    X(NO_HOLDS, no_holds, "a channel with subscribers loses its position")                 \
     X(VALUE_EVICTED, value_evicted, "a last value goes with the history")                  \
     X(VALUE_DROPPED, value_dropped, "an idle channel is dropped with its last value")      \
     X(REFUSED_IS_DONE, refused_is_done, "the repeat of a refused request is acknowledged") \
@@ -76,6 +77,12 @@ static inline bool rules_snapshot_has_values(void)
 static inline bool rules_snapshot_has_skips(void)
 {
     return !DUN_MUTATE(MUTATION_STREAM_DROPS_SKIPS);
+}
+
+/* A peer asks for a hold on each channel that it serves, so other channels cannot change its epoch. */
+static inline bool rules_channel_is_held(bool wanted)
+{
+    return wanted && !DUN_MUTATE(MUTATION_NO_HOLDS);
 }
 
 /* A last value can be read after the history has let that message go. */

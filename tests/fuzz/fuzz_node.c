@@ -260,6 +260,7 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
     uint8_t type = fuzz_u8(in); /* the corpus depends on what each value means */
     f->type = type == UINT8_MAX - 1 ? WIRE_INTENT : (enum wire_type)(WIRE_HELLO + type % WIRE_WISH);
     if (type == UINT8_MAX - 2) f->type = WIRE_LEVEL;
+    if (type == UINT8_MAX - 3) f->type = WIRE_RETENTION;
     f->group = fuzz_u8(in) % GROUPS;
     node_group(p->t->node[0], f->group, &g);
     f->status = fuzz_u8(in) % (VSR_STATUS_COUNT + 1);
@@ -293,6 +294,7 @@ static void built_frame(struct peer *p, struct fuzz_in *in, struct dun_buf *b)
         struct dun_id id = d & 2 ? (struct dun_id){0, d >> 2} : story.members.ids[k];
         if (!(d & 1) || (k == 3 && f->roster.count == 0)) roster_add(&f->roster, net_names[k], id);
     }
+    if (f->type == WIRE_RETENTION) f->bytes = fuzz_take(in, fuzz_u8(in));
     write_frame(b, f);
     dun_buf_deinit(&op);
     dun_free(f);

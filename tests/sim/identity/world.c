@@ -99,6 +99,12 @@ static void imitate_earlier_release(const struct host *h)
     members_announce(&n->peers);
 }
 
+static uint64_t namespaces_hash(const struct host_file *file)
+{
+    return store_fixed_hash(
+        dun_slice(file->namespaces, file->namespace_count * sizeof *file->namespaces));
+}
+
 static void begin_life(struct host *h, bool discard)
 {
     static const struct store_namespace ns = {
@@ -106,31 +112,33 @@ static void begin_life(struct host *h, bool discard)
     struct world *w = h->world;
     char why[256];
     struct store_config sc = {.group_count = WORLD_GROUPS,
-                              .namespaces = &ns,
-                              .namespace_count = 1,
-                              .max_memory = 1 << 24};
+                              .namespaces = h->file.namespaces != NULL ? h->file.namespaces : &ns,
+                              .namespace_count =
+                                  h->file.namespaces != NULL ? h->file.namespace_count : 1,
+                              .max_memory = h->file.max_memory != 0 ? h->file.max_memory : 1 << 24};
     dun_err e = store_create(&h->store, &sc);
     DUN_ASSERT(e == DUN_OK);
     h->boot = node_boot_next(h->boot, wall_ms(h), dun_prng_next(&w->prng));
-    struct node_config c = {.name = h->file.name,
-                            .voters_wanted = h->file.voters_wanted,
-                            .zone = h->file.zone,
-                            .replace_after_ms =
-                                h->file.replace_after_ms != 0 ? h->file.replace_after_ms : 2000,
-                            .cluster_name = h->file.cluster_name,
-                            .existing = h->file.existing,
-                            .id = {dun_prng_next(&w->prng), 1},
-                            .gossip_addr = h->gossip,
-                            .replication_addr = h->replication,
-                            .client_addr = "10.0.0.99:8000",
-                            .version = "sim",
-                            .boot = h->boot,
-                            .prng_seed = dun_prng_next(&w->prng),
-                            .group_count = WORLD_GROUPS,
-                            .store = h->store,
-                            .log_bytes_max = 4096,
-                            .unready_grace_ms = 5000,
-                            .log = w->trace ? &h->log : NULL};
+    struct node_config c = {
+        .name = h->file.name,
+        .voters_wanted = h->file.voters_wanted,
+        .zone = h->file.zone,
+        .replace_after_ms = h->file.replace_after_ms != 0 ? h->file.replace_after_ms : 2000,
+        .cluster_name = h->file.cluster_name,
+        .existing = h->file.existing,
+        .id = {dun_prng_next(&w->prng), 1},
+        .gossip_addr = h->gossip,
+        .replication_addr = h->replication,
+        .client_addr = "10.0.0.99:8000",
+        .version = "sim",
+        .namespaces_hash = h->file.namespaces != NULL ? namespaces_hash(&h->file) : 0,
+        .boot = h->boot,
+        .prng_seed = dun_prng_next(&w->prng),
+        .group_count = WORLD_GROUPS,
+        .store = h->store,
+        .log_bytes_max = 4096,
+        .unready_grace_ms = 5000,
+        .log = w->trace ? &h->log : NULL};
     for (const char *p = h->file.voters; p != NULL && *p != '\0'; p++)
         c.voters[c.voter_count++] = names[index_of(*p)];
     for (const char *p = h->file.join; p != NULL && *p != '\0'; p++)
@@ -245,6 +253,12 @@ static void perform(struct host *h)
         send_packet(h, &o->packets[i]);
     for (uint32_t i = 0; i < o->reply_count; i++)
         if (o->replies[i].cookie == w->cookie) w->reply = o->replies[i];
+    h->misses += o->missed != NULL;
+    for (uint32_t i = 0; i < o->commit_count; i++) {
+        const struct store_msg *m = o->commits[i].msg;
+        h->unnumbered += m->seq == 0 && m->kind == STORE_MSG_PUBLISHED;
+        h->misses += m->kind == STORE_MSG_MISSED;
+    }
     EXPECT(w, o->conflict[0] == '\0');
     node_out_clear(h->node);
     if (outlived_boot != 0) start_again(h, outlived_boot);
@@ -438,20 +452,40 @@ static struct dun_slice channel_name(uint32_t channel)
     return dun_slice(&"abcdefgh"[channel], 1);
 }
 
-bool world_publish(struct world *w, uint32_t host, uint32_t channel, const char *text)
+bool world_event(struct world *w, uint32_t host, struct node_event ev)
 {
     struct host *h = &w->hosts[host];
-    struct node_event ev = {.type = NODE_EV_SUBMIT};
-    ev.submit.cookie = ++w->cookie;
-    ev.submit.channel = channel_name(channel);
-    ev.submit.key = ev.submit.data = dun_slice_str(text);
-    w->reply.cookie = 0;
     if (step(h, &ev) != DUN_OK) return false;
     EXPECT(w, step(h, &(struct node_event){.type = NODE_EV_FLUSH}) == DUN_OK);
     perform(h);
+    return true;
+}
+
+void world_reload(struct world *w, uint32_t host)
+{
+    const struct host_file *file = &w->hosts[host].file;
+    struct node_event ev = {
+        .type = NODE_EV_NAMESPACES,
+        .namespaces = {file->namespaces, file->namespace_count, namespaces_hash(file), NULL}};
+    EXPECT(w, world_event(w, host, ev));
+}
+
+bool world_submit(struct world *w, uint32_t host, struct node_event ev)
+{
+    ev.type = NODE_EV_SUBMIT;
+    ev.submit.cookie = ++w->cookie;
+    w->reply.cookie = 0;
+    if (!world_event(w, host, ev)) return false;
     for (int ms = 0; ms < 6000 && w->reply.cookie == 0; ms++)
         world_run(w, 1);
     return w->reply.cookie != 0 && w->reply.err == DUN_OK;
+}
+
+bool world_publish(struct world *w, uint32_t host, uint32_t channel, const char *text)
+{
+    struct node_event ev = {.submit.channel = channel_name(channel)};
+    ev.submit.key = ev.submit.data = dun_slice_str(text);
+    return world_submit(w, host, ev);
 }
 
 bool world_publish_all(struct world *w, uint32_t host, const char *text)

@@ -19,7 +19,10 @@ struct host_file {
     const char *cluster_name;
     bool existing, directory;
     const char *zone;
-    uint64_t replace_after_ms; /* 0: two seconds */
+    uint64_t replace_after_ms;                /* 0: two seconds */
+    const struct store_namespace *namespaces; /* NULL: one that keeps all for WORLD_TTL_MS */
+    uint32_t namespace_count;
+    uint64_t max_memory; /* 0: plenty */
 };
 
 struct host {
@@ -38,6 +41,8 @@ struct host {
     bool restored, from_backup; /* as in struct journal_config, for the next start only */
     uint32_t restarts;          /* that the node asked for */
     uint64_t slower_ms;         /* that its disk adds to each batch */
+    uint32_t unnumbered;        /* messages with skip_history that it has handed to its clients */
+    uint32_t misses;            /* times that it has told them of missed ones */
     const struct journal_batch *batches[JOURNAL_LANES];
     uint64_t synced_ms[JOURNAL_LANES]; /* when they are done */
 };
@@ -101,6 +106,11 @@ struct change_verdict world_ask(struct world *w, uint32_t host, struct change c)
 struct change_verdict world_force(struct world *w, uint32_t host, const char *voters);
 struct change_verdict world_forget(struct world *w, uint32_t host, const char *name);
 
+void world_reload(struct world *w, uint32_t host); /* the namespaces of its file */
+/* Steps @host with @ev, and flushes. false: the node has refused it. */
+bool world_event(struct world *w, uint32_t host, struct node_event ev);
+/* Submits @ev. true: it was acknowledged, with w->reply. */
+bool world_submit(struct world *w, uint32_t host, struct node_event ev);
 /* With @text as data and key. true: it was acknowledged, with w->reply. */
 bool world_publish(struct world *w, uint32_t host, uint32_t channel, const char *text);
 bool world_publish_all(struct world *w, uint32_t host, const char *text);     /* to each channel */

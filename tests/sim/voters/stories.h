@@ -33,4 +33,9 @@ bool sim_second_disk_stalls(bool trace);
 bool sim_old_tool_undoes(bool trace);
 bool sim_old_tool_ignores_cancel(bool trace);
 
+/* retention.c */
+bool sim_unequal_voters(bool trace);
+bool sim_skipped_by_copy(bool trace);
+bool sim_waiting_beside_churn(bool trace);
+
 #endif
