@@ -13,6 +13,7 @@
 enum store_msg_kind {
     STORE_MSG_PUBLISHED,
     STORE_MSG_JUMPED, /* the channel goes on after prev_seq in epoch */
+    STORE_MSG_PASSED, /* in a tree, it had no message after prev_seq, up to passed_seq */
     STORE_MSG_MISSED  /* messages with skip_history may be missing */
 };
 
@@ -22,7 +23,10 @@ struct store_msg {
     uint64_t seq;      /* rises within a channel; may leave holes. 0: it is in no log */
     uint64_t prev_seq; /* of the message before it in the channel; 0 = it is the first */
     uint64_t epoch;
-    uint64_t time_ms;      /* the group's clock when it was published */
+    union {
+        uint64_t time_ms; /* the group's clock when it was published */
+        uint64_t passed_seq;
+    };
     struct dun_slice data; /* the tags and the info follow it in the body */
     /* For retention; only the store's writer may touch these two. */
     struct dun_list_node fifo;   /* older messages come first */

@@ -512,6 +512,11 @@ uint64_t store_group_epoch(const struct store *s, uint32_t group)
     return s->groups[group].epoch;
 }
 
+uint64_t store_tree_head(const struct store *s, uint32_t group)
+{
+    return tree_head(&s->groups[group]);
+}
+
 uint64_t store_group_clock(const struct store *s, uint32_t group)
 {
     DUN_ASSERT(group < s->group_count);

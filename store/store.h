@@ -219,6 +219,8 @@ uint64_t store_last_request(const struct store *s, uint32_t group, uint32_t orig
 /* Reader. Would an operation with this @request, which is not 0, be taken for a repeat? */
 bool store_has_request(const struct store *s, uint32_t group, uint32_t origin, uint64_t boot,
                        uint64_t request);
+uint64_t store_tree_head(const struct store *s,
+                         uint32_t group); /* reader; the newest seq in trees */
 /* Reader. Newest time_ms applied; 0 = none. */
 uint64_t store_group_clock(const struct store *s, uint32_t group);
 /* Reader. Changes whenever a snapshot or a reset takes the place of the group. */

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "cluster/rules.h"
+#include "store/pattern.h"
 
 enum {
     LINGER_MS = 30000,    /* a client that reconnects finds its channel as it left it */
@@ -244,6 +245,24 @@ struct store_msg *edge_frame_message(struct dun_slice channel, const struct edge
     return alias;
 }
 
+/* Before a jump in a tree, tells the subscribers which part of it is known to have nothing for them. */
+static void note_passed(struct edge_client *c, const struct edge_channel *ch,
+                        const struct edge_frame *to)
+{
+    const struct store_channel *log = ch->cached->log;
+    struct edge_progress *passed = &c->passed[ch->cached->group];
+    if (!pattern_in_tree(name_of(ch)) || passed->epoch != to->epoch) return;
+    uint64_t seq = passed->seq < to->seq ? passed->seq : to->seq;
+    if (log->epoch != to->epoch) {
+        passed->seq = seq; /* the channel begins at a voter that may lag behind the last one */
+    } else if (seq > log->seq) {
+        struct store_msg *notice =
+            store_cache_notice(c->host->store, name_of(ch), STORE_MSG_PASSED);
+        notice->passed_seq = seq;
+        c->host->ops->commit(c->host, ch->cached->group, 0, notice);
+    }
+}
+
 static dun_err take_position(struct edge_client *c, struct edge_channel *ch,
                              const struct edge_frame *f)
 {
@@ -258,6 +277,7 @@ static dun_err take_position(struct edge_client *c, struct edge_channel *ch,
                                 .guess_epoch = f->era,
                                 .guess_from = f->after,
                                 .end_seq = unread ? f->op : 0};
+    note_passed(c, ch, f);
     store_cache_begin(c->host->store, ch->cached, &at);
     store_cache_gone(c->host->store, ch->cached, f->floor, (f->flags & EDGE_FLAG_EVICTED) != 0);
     ch->op = unread ? 0 : f->op;
@@ -290,6 +310,8 @@ static dun_err take_message(struct edge_client *c, struct edge_channel *ch,
 dun_err edge_channels_take(struct edge_client *c, const struct edge_frame *f)
 {
     struct edge_channel *ch = edge_channel_find(c, f->id);
+    if (f->type == EDGE_F_POSITION && f->id == EDGE_ALL_CURSORS && f->last < c->host->group_count)
+        c->passed[f->last] = (struct edge_progress){f->epoch, f->seq};
     if (ch == NULL) return DUN_OK; /* we have closed it since */
     if (!is_named(c, ch)) return DUN_E_MALFORMED;
     if (f->type == EDGE_F_MISSED) {

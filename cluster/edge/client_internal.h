@@ -86,6 +86,7 @@ struct edge_client {
     uint64_t moves, reads, casts_dropped;
     struct dun_log_throttle warned, warned_lag;
 
+    struct edge_progress passed[DUN_GROUPS_MAX]; /* see EDGE_ALL_CURSORS */
     struct dun_map channels;
     /* The channels that this session has named, with the last used first; those that a client
      * waits for; and those of earlier sessions, which keep their order. */

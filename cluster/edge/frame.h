@@ -116,6 +116,15 @@ enum edge_flag {
     EDGE_FLAG_FORGOTTEN = 1 << 21
 };
 
+/* A POSITION with this id is for all cursors in the trees of the group `last`: the edge has their
+ * messages up to `seq`. After a change of voters, a quiet cursor then need not look back to its last
+ * message, past channels that the tree has dropped since. Release 0.3.0 ignores it. */
+enum { EDGE_ALL_CURSORS = 0 };
+
+struct edge_progress {
+    uint64_t epoch, seq; /* epoch 0: none */
+};
+
 struct edge_frame {
     enum edge_frame_type type;
     uint64_t id;      /* of a cursor, chosen by the edge */

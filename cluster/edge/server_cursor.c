@@ -76,6 +76,7 @@ dun_err edge_cursor_open(struct edge_session *e, const struct edge_frame *f)
     s->work_credit += EDGE_TURN_WORK; /* or busy channels would queue behind the idle ones */
     struct edge_log l = log_at(c);
     e->fed |= l.fed;
+    e->fences[t->group].has_tree |= l.source == &s->trees.log;
     bool reached = c->seq <= l.pos.seq && c->op <= s->host->ops->applied(s->host, t->group);
     /* A barrier needs a majority, and says nothing of how far a feed has been read. */
     bool known = c->epoch == l.pos.epoch && (reached || l.fed);

@@ -107,6 +107,10 @@ struct edge_fence {
     uint64_t goal;                  /* as in struct edge_reply */
     uint32_t number;
     uint32_t busy, left; /* the busy cursors; those of them that have not reached the goal */
+    /* The head of the group's trees waits for the next fence, then for this one, and is then told. */
+    struct edge_progress head_later, head_covered, head_passed;
+    uint64_t head_seq; /* the last one that began to wait */
+    bool has_tree;     /* the edge has had a cursor in one */
 };
 
 struct edge_session {
@@ -233,6 +237,7 @@ void edge_topic_resync(struct edge_server *s, struct edge_topic *t);
 void edge_reply_after_cursor(struct edge_reply *r, struct edge_cursor *c);
 void edge_reply_after_group(struct edge_reply *r); /* the same for all cursors of its group */
 void edge_fences_retry(struct edge_session *e);
+void edge_session_write_progress(struct edge_session *e); /* see EDGE_ALL_CURSORS */
 
 /* server_recent.c */
 struct edge_topic *edge_topic_find(const struct edge_server *s, struct dun_slice name);

@@ -90,6 +90,7 @@ void edge_session_write_state(struct edge_session *e)
                             .bytes = cursor_budget(e),
                             .time_ms = s->host->wall_ms};
     edge_session_write(e, &f);
+    edge_session_write_progress(e);
 }
 
 /* ---- lanes ---- */

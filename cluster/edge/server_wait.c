@@ -71,16 +71,42 @@ static void advance_fence(struct edge_session *e, struct edge_fence *f)
     while (f->left == 0) {
         if (!dun_list_empty(&f->covered)) edge_session_activate(e);
         dun_list_splice(&e->results_due, &f->covered);
-        if (dun_list_empty(&f->later)) return;
+        if (f->head_covered.epoch != 0) f->head_passed = f->head_covered;
+        f->head_covered.epoch = 0;
+        if (dun_list_empty(&f->later) && f->head_later.epoch == 0) return;
         /* A cursor that is yet to be opened, or to hear of a resync, is not counted as busy. */
         if (!e->resumed || !dun_list_empty(&e->server->resyncing)) {
             e->fences_wait = true;
             return;
         }
         dun_list_splice(&f->covered, &f->later);
+        f->head_covered = f->head_later;
+        f->head_later.epoch = 0;
         f->number++;
         f->goal = e->server->recent_number;
         f->left = f->busy;
+    }
+}
+
+void edge_session_write_progress(struct edge_session *e)
+{
+    const struct edge_host *host = e->server->host;
+    for (uint32_t g = 0; g < host->group_count; g++) {
+        struct edge_fence *f = &e->fences[g];
+        if (!f->has_tree) continue;
+        if (f->head_seq != store_tree_head(host->store, g)) {
+            f->head_seq = store_tree_head(host->store, g);
+            f->head_later =
+                (struct edge_progress){store_group_first_epoch(host->store, g), f->head_seq};
+            advance_fence(e, f);
+        }
+        struct edge_frame all = {.type = EDGE_F_POSITION,
+                                 .id = EDGE_ALL_CURSORS,
+                                 .epoch = f->head_passed.epoch,
+                                 .seq = f->head_passed.seq,
+                                 .last = g};
+        if (all.epoch != 0) edge_session_write(e, &all);
+        f->head_passed.epoch = 0;
     }
 }
 

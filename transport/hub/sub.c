@@ -569,6 +569,12 @@ void sub_take_notice(struct sub *sub, const struct store_msg *notice)
         if (!sub->owner->quiet) sub_interrupt(sub, HUB_GAP_EXPIRED);
         return;
     }
+    if (notice->kind == STORE_MSG_PASSED) {
+        if (!sub->behind && sub->epoch == notice->epoch && sub->seq >= notice->prev_seq &&
+            sub->seq < notice->passed_seq)
+            sub_skip_to(sub, sub->epoch, notice->passed_seq);
+        return;
+    }
     bool sparse = sub->channel->log.source->sparse;
     bool same_epoch = notice->epoch == sub->epoch, skips = notice->prev_seq > sub->seq;
     /* The log may be ahead of this worker, so a cursor that has lost nothing must not read it: without

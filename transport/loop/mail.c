@@ -228,7 +228,8 @@ static void ask_for_resync(struct mail *m, uint32_t worker, const struct loop_ba
     pthread_mutex_lock(&m->overflow_lock);
     for (uint32_t i = 0; i < b->count; i++) {
         struct dun_slice name = dun_slice(b->msgs[i]->channel, b->msgs[i]->channel_len);
-        if (b->msgs[i]->seq == 0 && b->msgs[i]->kind != STORE_MSG_JUMPED) /* no log has it */
+        bool unlogged = b->msgs[i]->seq == 0 && !store_msg_is_notice(b->msgs[i]);
+        if (unlogged || b->msgs[i]->kind == STORE_MSG_MISSED)
             add_missed(m, worker, store_skip_slot(store_group_of(name, m->groups), name));
     }
     if (!atomic_exchange(&m->overflow[worker], true))
