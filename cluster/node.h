@@ -297,9 +297,8 @@ struct node_status {
     enum node_service service;
     /* Why not, for programs: "recovering", "waiting_for_voters", "no_majority", "behind",
      * "draining", "cluster_mismatch", "wire_version", "not_a_voter", "no_voters", "two_clusters",
-     * "files_at_non_voter", "not_restored",
-     * "other_cluster", "later_era", "loss_found", "wrong_key", "seat_open",
-     * "credentials_differ", "disk_hung"; "" when ready. A static string. */
+     * "files_at_non_voter", "not_restored", "other_cluster", "later_era", "loss_found", "wrong_key",
+     * "seat_open", "credentials_differ", "disk_hung"; "" when ready. A static string. */
     const char *code;
     char reason[160]; /* the same for people */
     struct node_missing missing[DUN_VOTERS_MAX];

@@ -179,13 +179,14 @@ static bool voted_in_vain(const struct vsr *v, const struct wire_frame *f)
 
 static bool prevails(const struct vsr *v, const struct wire_frame *f)
 {
-    return f->log_view.era > v->log_view.era ? !vsr_stands_against(v, f) : vsr_replaced_by(v, f);
+    return f->log_view.era > v->log_view.era ? !vsr_stands_against(v, f, vsr_era_lost(v))
+                                             : vsr_replaced_by(v, f);
 }
 
 static bool was_given_up(const struct vsr *v, const struct wire_frame *f)
 {
     const struct replicas *r = &v->shared->replicas;
-    if (vsr_stands_against(v, f)) return false;
+    if (vsr_stands_against(v, f, vsr_era_lost(v))) return false;
     if (!vsr_is_member(v) || f->type != WIRE_ROSTER || voted_in_vain(v, f)) return true;
     if (!dun_id_is_none(v->shared->cluster) && f->log_view.era != v->log_view.era)
         return prevails(v, f) && (!vsr_era_has_quorum(v) || shares_a_name(v, &f->roster));

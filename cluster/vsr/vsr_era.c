@@ -146,11 +146,6 @@ void vsr_era_vote(struct vsr *v, const struct wire_frame *f)
 
 /* ---- starting ---- */
 
-bool vsr_era_ours(const struct vsr *v)
-{
-    return vsr_promised(v) && vsr_view_cmp(v->proposed, v->view) == 0;
-}
-
 static bool voted(const struct vsr *v, uint32_t slot)
 {
     const struct vsr_peer *p = &v->peers[slot];

@@ -351,7 +351,7 @@ bool vsr_prevails_over_offer(const struct vsr *v, const struct wire_frame *f); /
 /* Is @f of an earlier era that works, and whose voters have replaced ours? */
 bool vsr_replaced_by(const struct vsr *v, const struct wire_frame *f);
 /* Is @f of a later era whose voters ours have replaced, and can ours still go on? */
-bool vsr_stands_against(const struct vsr *v, const struct wire_frame *f);
+bool vsr_stands_against(const struct vsr *v, const struct wire_frame *f, bool era_lost);
 bool vsr_voids_our_vote(const struct vsr *v, uint32_t from,
                         const struct wire_frame *f);                   /* a ROSTER */
 bool vsr_voids_vote_of(const struct vsr *v, const struct vsr_peer *p); /* when it hears us */

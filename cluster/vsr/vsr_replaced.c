@@ -60,14 +60,14 @@ static bool needs_peer_of_later_era(const struct vsr *v)
     return false;
 }
 
-bool vsr_stands_against(const struct vsr *v, const struct wire_frame *f)
+bool vsr_stands_against(const struct vsr *v, const struct wire_frame *f, bool era_lost)
 {
     if (!vsr_has_memory(v) || f->type != WIRE_ROSTER || f->log_view.era <= v->log_view.era ||
         prevails_over(v, f, v->log_view, v->chosen, &v->roster))
         return false;
     /* The other voters may only be slow to boot, so silence is no reason to give way. */
     if (replica_in(v->seats, v->shared->replicas.self))
-        return !vsr_era_lost(v) || !needs_peer_of_later_era(v);
+        return !era_lost || !needs_peer_of_later_era(v);
     return v->form_since_ms == 0 || vsr_waited_ms(v->shared, v->form_since_ms) < LEARNER_WAITS_MS;
 }
 

@@ -50,11 +50,6 @@ uint64_t vsr_members(const struct vsr *v)
     return v->members;
 }
 
-bool vsr_is_member(const struct vsr *v)
-{
-    return vsr_has_memory(v) && replica_in(v->members, v->shared->replicas.self);
-}
-
 uint32_t vsr_members_usable(const struct vsr *v)
 {
     uint64_t storing = v->members & ~v->shared->hung_disks;
@@ -65,11 +60,6 @@ uint32_t vsr_members_usable(const struct vsr *v)
         count += replica_in(storing, i) && v->shared->usable[i] && vsr_peer_has_state(v, i);
     }
     return count;
-}
-
-bool vsr_peer_has_state(const struct vsr *v, uint32_t slot)
-{
-    return v->peers[slot].valid && v->peers[slot].status != VSR_RECOVERING;
 }
 
 bool vsr_peer_keeps_up(const struct vsr *v, uint32_t slot)

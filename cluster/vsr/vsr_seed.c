@@ -45,7 +45,7 @@ bool vsr_seed_may_enter(const struct vsr *v, const struct wire_frame *f)
 void vsr_seed_heard(struct vsr *v, const struct wire_frame *f)
 {
     if (!v->seed || f->seed || f->type != WIRE_ROSTER || f->log_view.era == v->log_view.era ||
-        vsr_seed_may_enter(v, f) || vsr_stands_against(v, f))
+        vsr_seed_may_enter(v, f) || vsr_stands_against(v, f, vsr_era_lost(v)))
         return;
     bool newer = vsr_view_cmp(f->log_view, v->view) >= 0;
     if (newer || (f->works && !vsr_promised(v))) drop_seed(v);
