@@ -8,6 +8,7 @@
 #include "cmd/dunlind/config/config_kafka.h"
 #include "cmd/dunlind/config/config_keys.h"
 #include "cmd/dunlind/config/config_newest.h"
+#include "cmd/dunlind/config/config_option.h"
 #include "cmd/dunlind/config/config_trees.h"
 #include "cmd/dunlind/config/config_voters.h"
 
@@ -214,6 +215,39 @@ static void check_history(struct config *c, uint32_t index)
     }
 }
 
+static bool is_meant_to_vote(const struct config *c)
+{
+    for (uint32_t i = 0; c->name != NULL && i < c->voters.count; i++)
+        if (strcmp(c->voters.at[i], c->name) == 0) return true;
+    return c->voters_wanted != 0;
+}
+
+static void check_max_memory(struct config *c, uint32_t n)
+{
+    enum { MESSAGES_MIN = 16 };
+    const struct hub_namespace *ns = &c->namespaces[n];
+    uint64_t limit = ns->store.max_memory, least = MESSAGES_MIN * c->max_message_size;
+    bool fed = hub_source_feeds(ns->source);
+    if (limit == 0) return;
+    if (ns->source == HUB_SOURCE_OUT) {
+        option_refuse(c, n, "max_memory", "only writes to Kafka, and keeps nothing; remove this");
+    } else if (ns->store.evicted_last) {
+        option_refuse(c, n, "max_memory",
+                      "has to keep the newest record of every key; remove this");
+    } else if (limit < least) {
+        config_fault(c, option_source(c, n, "max_memory"),
+                     "max_memory: namespace \"%s\" needs room for %d messages of "
+                     "store.max_message_size; write at least %lluKiB",
+                     ns->store.name, MESSAGES_MIN, (unsigned long long)(least + 1023) / 1024);
+    } else if (limit > (fed ? c->kafka.history_memory : c->max_memory) && is_meant_to_vote(c)) {
+        /* An edge needs the namespaces of the voters, but not their memory. */
+        config_fault(c, option_source(c, n, "max_memory"),
+                     "max_memory: namespace \"%s\" cannot have more than %s, of which it is a "
+                     "part; lower it, or raise that",
+                     ns->store.name, fed ? "kafka.history_memory" : "store.max_memory");
+    }
+}
+
 static void fill_networks(struct config *c)
 {
     for (uint32_t i = 0; i < c->trusted.count; i++) {
@@ -253,8 +287,10 @@ void config_finish(struct config *c)
     config_finish_newest(c);
     check_personal(c);
     check_path_prefix(c);
-    for (uint32_t i = 0; i < c->namespace_count; i++)
+    for (uint32_t i = 0; i < c->namespace_count; i++) {
         check_history(c, i);
+        check_max_memory(c, i);
+    }
     /* Without a key peers may talk over loopback only. */
     set_default(&c->gossip_listen, c->key_count > 0 ? ":7946" : "127.0.0.1:7946");
     set_default(&c->replication_listen, c->key_count > 0 ? ":7947" : "127.0.0.1:7947");
