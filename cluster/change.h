@@ -56,7 +56,7 @@ struct change {
     /* Without a majority: give up the voters that nobody hears, and all that only they hold. */
     bool force;
     bool dry_run;
-    bool keep_storage; /* refuse voters that keep less on disk, instead of warning */
+    bool keep_storage; /* refuse voters that keep less on disk or in memory, instead of warning */
 };
 
 struct change_verdict {

@@ -48,6 +48,7 @@ static struct plan_peer describe_voter(const struct voters *voters, const char *
     struct meta meta;
     bool lives = gossip_find_live(voters->peers, name, &meta);
     if (lives) p.zone = meta.zone;
+    p.smaller = survey_is_smaller(voters, name);
     if (has_left_its_state(voters, name) || is_overdue(voters, name))
         p.presence = PLAN_GONE;
     else if (!lives || !meta.state.ready || !contact_is_mutual(voters->peers, slot))
@@ -86,6 +87,7 @@ static void note_failures(struct voters *voters)
 static void mark_candidates(struct voters *voters, struct plan_peer *candidates, uint32_t count)
 {
     for (struct plan_peer *p = candidates; p < candidates + count; p++) {
+        p->smaller = survey_is_smaller(voters, p->name);
         p->dismissed |= voters->intent.pinned && past_voters_has(&voters->intent.past, p->name);
         uint64_t hash = roster_name_hash(p->name, 0);
         const struct candidate_failure *f = find_failure(&voters->autopilot, hash);

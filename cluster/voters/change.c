@@ -141,8 +141,8 @@ static bool names_are_known(const struct voters *voters, const struct change *c,
     return true;
 }
 
-static bool keeps_storage(const struct voters *voters, const struct roster *names, bool required,
-                          struct change_verdict *out)
+static bool keeps_durability(const struct voters *voters, const struct roster *names, bool required,
+                             struct change_verdict *out)
 {
     if (!storage_weakens(survey_storage(voters, &voters->groups->voters),
                          survey_storage(voters, names)))
@@ -164,6 +164,30 @@ static bool keeps_storage(const struct voters *voters, const struct roster *name
                                            : "store.sync: background");
     change_warn(out, text);
     return !required || change_refuse(out, "weaker_storage", "%s", text);
+}
+
+static bool keeps_memory(const struct voters *voters, const struct roster *names, bool required,
+                         struct change_verdict *out)
+{
+    for (uint32_t k = 0; k < names->count; k++) {
+        const char *name = names->names[k];
+        if (roster_has(&voters->groups->voters, name) || !survey_is_smaller(voters, name)) continue;
+        char text[sizeof out->reason];
+        (void)snprintf(text, sizeof text,
+                       "%s has less store.max_memory than the present voters, so it may keep less "
+                       "history; restart it with their value",
+                       name);
+        change_warn(out, text);
+        return !required || change_refuse(out, "weaker_storage", "%s", text);
+    }
+    return true;
+}
+
+static bool keeps_storage(const struct voters *voters, const struct roster *names, bool required,
+                          struct change_verdict *out)
+{
+    return keeps_durability(voters, names, required, out) &&
+           keeps_memory(voters, names, required, out);
 }
 
 static void warn_of_files(const struct voters *voters, const struct roster *names,

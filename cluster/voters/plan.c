@@ -70,7 +70,9 @@ static bool is_better(const struct draft *d, const struct plan_peer *a, const st
     uint32_t beside_a = count_in_zone(d, a), beside_b = count_in_zone(d, b);
     if (a->failed_ms != b->failed_ms) return a->failed_ms < b->failed_ms;
     if (a->dismissed != b->dismissed) return b->dismissed;
-    return beside_a != beside_b ? beside_a < beside_b : strcmp(a->name, b->name) < 0;
+    /* Zones come first: a lost zone can stop the cluster, but a small voter costs the others nothing. */
+    if (beside_a != beside_b) return beside_a < beside_b;
+    return a->smaller != b->smaller ? b->smaller : strcmp(a->name, b->name) < 0;
 }
 
 /* Only an empty seat is worth another try with a candidate that has failed. */

@@ -26,6 +26,7 @@ struct plan_peer {
     } presence;         /* of a voter */
     uint64_t failed_ms; /* when a candidate last made no progress; 0: not lately */
     bool dismissed;     /* it may soon stop: it has reserved that, or an operator has removed it */
+    bool smaller;       /* it has less memory for history than the voters */
 };
 
 struct plan_input {

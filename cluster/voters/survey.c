@@ -63,6 +63,26 @@ struct storage_tally survey_storage(const struct voters *voters, const struct ro
     return tally;
 }
 
+/* Returns 0 if it is not known. */
+static uint64_t memory_kib_of(const struct voters *voters, const char *name)
+{
+    struct swim_member m;
+    struct meta meta;
+    if (swim_find(voters->peers->swim, name, &m) && meta_read(m.meta, &meta))
+        return meta.state.memory_kib;
+    return voters->peers->contacts[replicas_find(&voters->shared->replicas, name)].memory_kib;
+}
+
+bool survey_is_smaller(const struct voters *voters, const char *name)
+{
+    const struct roster *present = &voters->groups->voters;
+    uint64_t own_kib = memory_kib_of(voters, name);
+    uint32_t larger = 0;
+    for (uint32_t k = 0; own_kib != 0 && k < present->count; k++)
+        larger += memory_kib_of(voters, present->names[k]) > own_kib;
+    return larger != 0 && 2 * larger >= present->count;
+}
+
 struct plan_peer *survey_candidates(const struct voters *voters, uint32_t *count)
 {
     struct plan_peer *list = dun_calloc(swim_count(voters->peers->swim), sizeof *list);

@@ -152,6 +152,8 @@ uint32_t survey_groups_held(const struct voters *voters, const char *name);
 uint32_t survey_wanted_count(const struct voters *voters);
 enum storage_mode survey_storage_of(const struct voters *voters, const char *name);
 struct storage_tally survey_storage(const struct voters *voters, const struct roster *names);
+/* Is @name known to have less store.max_memory than at least half of the present voters? */
+bool survey_is_smaller(const struct voters *voters, const char *name);
 /* Returns the live candidates that do not vote. The caller frees them, before the gossip changes. */
 struct plan_peer *survey_candidates(const struct voters *voters, uint32_t *count);
 

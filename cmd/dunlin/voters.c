@@ -171,8 +171,8 @@ int dunlin_voters(int argc, char **argv)
     struct change_request q = {.timeout_ms = CHANGE_TIMEOUT_MS};
     const struct args_opt opts[] = {
         {"force", OPT_FLAG, NULL, "without a majority, give up the absent voters", &q.force, 0, 0},
-        {"keep-storage", OPT_FLAG, NULL, "refuse voters that keep less on disk", &q.keep_storage, 0,
-         0},
+        {"keep-storage", OPT_FLAG, NULL, "refuse voters that keep less on disk or in memory",
+         &q.keep_storage, 0, 0},
         CHANGE_OPTS(s, q)};
     const struct args args = {.usage = "voters COMMAND [NAME,...] [OPTION]...",
                               .summary = summary,

@@ -52,6 +52,18 @@ story('weaker storage brings a warning, or with --keep-storage a refusal', async
   await settled(peers, ['n3']);
 });
 
+story('less memory brings a warning, or with --keep-storage a refusal', async () => {
+  const { peers } = await planCluster(1, 2);
+  const [n1, n2] = peers;
+  n2.extra = ['--set', 'store.max_memory=64MiB'];
+  await startAll(peers);
+  await says(n1, 'status', /^n2 +ready /m);
+  await refused(n1, 1, /weaker_storage: n2 has less store.max_memory/, 'replace', 'n1', 'n2', '--keep-storage');
+  assert.match((await succeeds([n1], 'voters', 'replace', 'n1', 'n2')).stderr, /warning: .*n2 has less store.max_memory/);
+  await settled(peers, ['n2']);
+  assert.doesNotMatch((await succeeds([n2], 'voters', 'replace', 'n2', 'n1', '--keep-storage')).stderr, /max_memory/);
+});
+
 story('a peer without voters waits for the cluster, serves clients, and is no voter', async () => {
   const { peers } = await planCluster(1, 3);
   const [n1, n2, n3] = peers;

@@ -17,7 +17,8 @@ struct peer_list {
 };
 
 /* "a1 b2Dx": the letter of a name is its zone, and n is none. Marks follow: D a directory with
- * sync always, d with background, u unknown storage, x gone, ? away, ! failed, - dismissed. */
+ * sync always, d with background, u unknown storage, x gone, ? away, ! failed, - dismissed,
+ * s smaller. */
 static void parse(const char *text, struct peer_list *out)
 {
     for (*out = (struct peer_list){0}; *text != '\0'; text += *text == ' ') {
@@ -31,6 +32,7 @@ static void parse(const char *text, struct peer_list *out)
             if (*text == 'x') p->presence = PLAN_GONE;
             if (*text == '?') p->presence = PLAN_AWAY;
             p->dismissed |= *text == '-';
+            p->smaller |= *text == 's';
             p->failed_ms += *text == '!';
         }
     }
@@ -66,6 +68,10 @@ static void each_situation_has_its_plan(void **state)
         {"a1 a2 a3 b1 b2", "c1", 5, "a1,a2,b1,b2,c1"},
         {"a1D a2D b1D", "c1", 3, ""},
         {"n1 n2 n3", "a1", 3, ""},
+        {"n1 n2 n3x", "n4s n5", 3, "n1,n2,n5"},
+        {"n1 n2 n3x", "n4s", 3, "n1,n2,n4"},
+        {"a1 b1 c1x", "a2 c2s", 3, "a1,b1,c2"},
+        {"n1s n2 n3 n4 n5", "", 3, "n2,n3,n4"},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
         struct peer_list voters, candidates;
