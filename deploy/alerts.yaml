@@ -110,7 +110,7 @@ groups:
       - alert: DunlinMisconfigured
         expr: >-
           max by (code) (
-          dunlin_finding{code=~"(secrets|namespaces)_differ|(storage|file)_differs|key_rotation|zone_majority|file_lacks_voters"}) == 1
+          dunlin_finding{code=~"(secrets|namespaces)_differ|(storage|file)_differs|key_rotation|zone_majority|file_lacks_voters|keeps_less"}) == 1
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -208,7 +208,8 @@ groups:
         annotations:
           summary: "{{ $labels.peer }} drops messages early, for lack of memory."
           description: >-
-            Clients that return may miss messages. Raise store.max_memory, or lower history_size or history_ttl.
+            Clients that return may miss messages. `dunlin status` names the namespace.
+            Raise store.max_memory, or limit that namespace with history_size, history_ttl or max_memory.
           runbook: docs/troubleshooting.md#clients-get-errors
 
       - alert: DunlinDiskNearlyFull

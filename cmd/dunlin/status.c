@@ -17,7 +17,7 @@
 #include <string.h>
 #include <uv.h>
 
-enum { REPORTS_WAIT_MS = 2500, REPORTS_POLL_MS = 200 };
+enum { REPORTS_WAIT_MS = 2500, REPORTS_POLL_MS = 200, NUMBER_TEXT_MAX = 48 };
 
 /* The voters, and after them the other peers. */
 struct peers {
@@ -77,26 +77,28 @@ static void cell(struct dun_slice text, int width)
 }
 
 /* "3d4h", "5m10s" */
-static void cell_uptime(struct dun_slice report, int width)
+static const char *duration_text(uint64_t s, char text[NUMBER_TEXT_MAX])
 {
     static const struct {
         uint64_t s, minor_s;
         char unit, minor;
     } units[] = {{86400, 3600, 'd', 'h'}, {3600, 60, 'h', 'm'}, {60, 1, 'm', 's'}};
-    char text[48];
-    uint64_t s;
-    if (json_get_u64(field(report, "uptime_s"), &s) != DUN_OK) {
-        cell(dun_slice("", 0), width);
-        return;
-    }
-    (void)snprintf(text, sizeof text, "%" PRIu64 "s", s);
+    (void)snprintf(text, NUMBER_TEXT_MAX, "%" PRIu64 "s", s);
     for (size_t i = 0; i < DUN_COUNT(units); i++) {
         if (s < units[i].s) continue;
-        (void)snprintf(text, sizeof text, "%" PRIu64 "%c%" PRIu64 "%c", s / units[i].s,
+        (void)snprintf(text, NUMBER_TEXT_MAX, "%" PRIu64 "%c%" PRIu64 "%c", s / units[i].s,
                        units[i].unit, s % units[i].s / units[i].minor_s, units[i].minor);
         break;
     }
-    cell(dun_slice_str(text), width);
+    return text;
+}
+
+static void cell_uptime(struct dun_slice report, int width)
+{
+    char text[NUMBER_TEXT_MAX];
+    uint64_t s;
+    bool known = json_get_u64(field(report, "uptime_s"), &s) == DUN_OK;
+    cell(dun_slice_str(known ? duration_text(s, text) : ""), width);
 }
 
 /* Without the name of the product. */
@@ -191,6 +193,50 @@ static void print_table(const struct ask *a)
     }
 }
 
+/* ---- the namespaces ---- */
+
+static void append_size(struct dun_buf *line, const char *before, double bytes)
+{
+    bool small = bytes < (1 << 20);
+    dun_buf_printf(line, "%s%.1f %s", before, bytes / (small ? 1 << 10 : 1 << 20),
+                   small ? "KiB" : "MiB");
+}
+
+/* These are lines with a prefix, because a script would take the rows of a second table for peers. */
+static void print_namespaces(const struct ask *a)
+{
+    struct dun_slice status = dun_buf_view(&a->status);
+    struct json_iter it = field_items(status, "history");
+    for (struct json_member m; json_next_item(&it, &m);) {
+        if (field_u64(m.value, "channels") == 0) continue;
+        struct dun_buf line = {0};
+        char reach[NUMBER_TEXT_MAX];
+        table_safe_text(&line, field(m.value, "namespace"));
+        append_size(&line, " takes ", field_number(m.value, "bytes"));
+        if (field_u64(m.value, "bytes_max") != 0)
+            append_size(&line, " of ", field_number(m.value, "bytes_max"));
+        dun_buf_str(&line, " at ");
+        table_safe_text(&line, field_text(status, "name"));
+        if (field_u64(m.value, "messages") != 0)
+            dun_buf_printf(&line, ", and reaches back %s",
+                           duration_text(field_u64(m.value, "reach_s"), reach));
+        printf("namespace: %.*s%s\n", (int)line.len, (const char *)line.data,
+               field_is_true(m.value, "short") ? " (cut short)" : "");
+        dun_buf_deinit(&line);
+    }
+}
+
+/* An edge holds no history of the cluster, so a voter's figures are better. */
+static const struct ask *with_history(const struct ask *asks, uint32_t count,
+                                      const struct ask *best)
+{
+    for (const struct ask *a = asks; a < asks + count; a++)
+        if (a->answered && is_working(a) &&
+            dun_slice_is(role_of(dun_buf_view(&a->status)), "voter"))
+            return a;
+    return best;
+}
+
 /* ---- what is wrong ---- */
 
 static void print_missing(struct dun_slice voter)
@@ -219,6 +265,11 @@ static void print_details(const struct ask *a)
             printf("silent: %.*s is alive but has sent no report; it has just started or stopped\n",
                    (int)who.len, (const char *)who.data);
         print_missing(peer);
+        uint64_t refilling = field_u64(field(peer, "report"), "groups_refilling");
+        if (refilling != 0)
+            printf("refill: %.*s is fetching old messages that it lacks, in %" PRIu64
+                   " of its groups\n",
+                   (int)who.len, (const char *)who.data, refilling);
         if (dun_slice_is(field_text(field(field(peer, "report"), "kafka"), "state"), "filling"))
             printf("kafka: %.*s is still reading the history of its topics\n", (int)who.len,
                    (const char *)who.data);
@@ -262,6 +313,7 @@ static void print_text(const struct ask *asks, uint32_t count, const struct ask 
     if (best != NULL && best->answered) {
         print_table(best);
         print_details(best);
+        print_namespaces(with_history(asks, count, best));
         cluster_notes(health, print_note, NULL);
     }
     for (uint32_t i = 0; i < count; i++)

@@ -90,6 +90,11 @@ static void metrics(void *ctx, struct dun_buf *out)
     dun_free(s);
 }
 
+static void usage(void *ctx, struct store_usage *out)
+{
+    kafka_usage(ctx, out);
+}
+
 /* ---- life ---- */
 
 dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log *log, char *why,
@@ -127,7 +132,8 @@ dun_err feed_create(struct feed *f, const struct config *c, const struct dun_log
                                   .name = "kafka",
                                   .state = state,
                                   .report = report,
-                                  .metrics = metrics};
+                                  .metrics = metrics,
+                                  .usage = usage};
     return DUN_OK;
 }
 

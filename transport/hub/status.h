@@ -71,6 +71,14 @@ struct hub_worker {
     uint64_t clients, subscriptions;
 };
 
+/* The namespaces that lose history because the store is full. Indexes are those of the usage. */
+struct hub_shortage {
+    bool of[STORE_NAMESPACES_MAX];
+    uint32_t count;
+    uint32_t worst;   /* the one with the shortest history, if there is any */
+    uint64_t kept_ms; /* how far back that history reached; it stays when the shortage is over */
+};
+
 #define HUB_STOP_UNDECIDED UINT64_MAX /* the end of a reservation whose poll still waits */
 
 /* The state of the whole peer, as the core published it last. */
@@ -84,6 +92,8 @@ struct hub_status {
     struct node_status node;
     bool leads[DUN_GROUPS_MAX]; /* this peer is the group's primary */
     struct store_stats store;
+    struct store_usage usage;
+    struct hub_shortage shortage;
     struct hub_links links;
     struct hub_tls tls;
     struct hub_disk disk;

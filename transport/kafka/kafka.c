@@ -312,6 +312,12 @@ static void status_of_reader(struct kafka *k, struct kafka_status *out)
     }
 }
 
+void kafka_usage(struct kafka *k, struct store_usage *out)
+{
+    out->count = 0;
+    if (atomic_load(&k->reads)) reader_usage(k->reader, out);
+}
+
 void kafka_status(struct kafka *k, struct kafka_status *out)
 {
     memset(out, 0, sizeof *out);

@@ -268,5 +268,7 @@ struct kafka_status {
 
 /* A copy of what the threads counted, at most a second old. */
 void kafka_status(struct kafka *k, struct kafka_status *out);
+/* The same for the namespaces of the store. There are none while this peer does not read Kafka. */
+void kafka_usage(struct kafka *k, struct store_usage *out);
 
 #endif

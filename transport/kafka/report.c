@@ -34,10 +34,11 @@ static const struct prom_row metrics[] = {
     {"kafka_history_bytes", "Memory used by the messages from Kafka that this peer keeps.",
      AT(store.bytes), PROM_ONE},
     {"kafka_history_bytes_max",
-     "The value of kafka.history_memory. At this size, the oldest messages from Kafka are dropped.",
+     "The value of kafka.history_memory. At this size, the largest Kafka namespace loses messages.",
      AT(store_max), PROM_ONE},
     {"kafka_history_evicted_total",
-     "Messages from Kafka that were dropped because kafka.history_memory was full.",
+     "Messages from Kafka that were dropped because kafka.history_memory or their namespace's "
+     "max_memory was full.",
      AT(store.evicted), PROM_ONE},
     {"kafka_latest_evicted_total",
      "Kafka records dropped for lack of memory in namespaces with kafka_latest, which should keep "

@@ -16,7 +16,6 @@ enum {
     UNREADY_CHANGE_MS = 1000, /* and another reason not sooner than this */
     START_GRACE_MS = 5000,    /* a healthy start finds the other peers within this time */
     ARRIVAL_GRACE_MS = 3000,  /* and a voter that has just started is in contact within this */
-    SHORT_OVER_MS = 10000,    /* history counts as whole after this time without an eviction */
     SHORT_AGAIN_MS = 600000,
     SKEW_MS = 1000, /* clocks further apart than this are reported */
     SKEW_AGAIN_MS = 600000,
@@ -103,37 +102,12 @@ static void add_totals(struct node_status *to, const struct node_status *n)
     to->snapshots_in += n->snapshots_in;
     to->snapshots_out += n->snapshots_out;
     to->reforms += n->reforms;
+    to->retention.refilled += n->retention.refilled;
     to->casts_dropped += n->casts_dropped;
     to->edge.moves += n->edge.moves;
     to->edge.casts_dropped += n->edge.casts_dropped;
     to->change.seals += n->change.seals;
     to->ops_committed += n->ops_committed;
-}
-
-/* Is memory too short for the configured history? Then clients that return may be told of gaps. */
-static bool history_short(struct core_report *r, const struct store_stats *st)
-{
-    uint64_t now = dun_clock_mono_ms();
-    if (st->evicted > r->evicted) {
-        r->evicted = st->evicted;
-        r->evicted_ms = now;
-    }
-    if (r->evicted_ms == 0) return false;
-    if (now - r->evicted_ms >= SHORT_OVER_MS) {
-        r->evicted_ms = 0;
-        r->short_log = (struct dun_log_throttle){0};
-        dun_log(r->l->config.log, DUN_LOG_INFO, "history_whole name=%s", r->nc->name);
-        return false;
-    }
-    if (!dun_log_due(&r->short_log, now, SHORT_AGAIN_MS)) return true;
-    dun_log(
-        r->l->config.log, DUN_LOG_WARN,
-        "history_short name=%s kept_s=%llu channels=%llu messages=%llu why=\"messages are dropped "
-        "sooner than configured, for want of memory\" remedy=\"raise store.max_memory, or lower "
-        "history_size or history_ttl\"",
-        r->nc->name, (unsigned long long)(st->evicted_age_ms / 1000),
-        (unsigned long long)st->channels, (unsigned long long)st->messages);
-    return true;
 }
 
 static void warn_of_full_values(struct core_report *r, const struct store_stats *st)
@@ -202,7 +176,7 @@ static void publish_status(struct core_report *r, const struct node *node,
     snprintf(st.reason, sizeof st.reason, "%s", stopping ? "this peer is stopping" : n->reason);
     if (stopping) st.node.code = "draining";
     store_stats(l->store, &st.store);
-    st.history_short = history_short(r, &st.store);
+    store_usage(l->store, &st.usage);
     warn_of_full_values(r, &st.store);
     fill_leads(node, &st);
     fill_links(&l->link, &st.links);
@@ -214,6 +188,9 @@ static void publish_status(struct core_report *r, const struct node *node,
     fill_addrs(r->nc, &st.addrs);
     fill_admin(l, st.addrs.gossip, st.addrs.admin);
     r->status_ms = dun_clock_mono_ms();
+    core_shortage_look(&r->shortage, &st, r->status_ms, r->nc->name, l->config.log);
+    st.shortage = r->shortage.now;
+    st.history_short = st.shortage.count != 0;
     core_traffic_follow(&r->traffic, &voters, r->nc->name, r->status_ms);
     /* An edge talks to one voter only, so the silence of the others would mean nothing. */
     if (!n->edge.cached) core_traffic_report(&r->traffic, r->status_ms, &st);

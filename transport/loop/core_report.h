@@ -23,6 +23,7 @@
 
 #include "transport/loop/core_absence.h"
 #include "transport/loop/core_change.h"
+#include "transport/loop/core_shortage.h"
 #include "transport/loop/core_traffic.h"
 #include "transport/loop/loop.h"
 
@@ -34,11 +35,11 @@ struct core_report {
     const struct node_config *nc;
     struct core_traffic traffic;
     struct core_absence absence;
+    struct core_shortage shortage;
     struct core_change_log voters_log;
     struct node_status past; /* totals of earlier nodes: counters never go back */
     uint64_t started_ms, status_ms;
-    struct dun_log_throttle unready_log, missing_log, skew_log, secrets_log, tls_log, short_log,
-        values_log;
+    struct dun_log_throttle unready_log, missing_log, skew_log, secrets_log, tls_log, values_log;
     const char *unready_code; /* the reason in the last line about being unready */
     char unready_missing[CORE_MISSING_TEXT_MAX];
     bool unready_starting; /* that line was no warning, because the peer had just started */
@@ -47,8 +48,6 @@ struct core_report {
     uint64_t missing_since_ms;   /* since when a voter has been missing; 0: none is */
     uint64_t bad_keys, bad_tokens, tls_failed; /* the counts at the last line about them */
     char certificate_logged[HUB_CERTIFICATE_PROBLEM_MAX];
-    uint64_t evicted;    /* evicted messages at the last check */
-    uint64_t evicted_ms; /* time of the last eviction; 0: history is not short */
 };
 
 void core_report_init(struct core_report *r, struct loop *l, const struct node_config *nc);

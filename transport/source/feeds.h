@@ -68,7 +68,8 @@ struct hub_feeds {
     /* A JSON object with the members "state" and "why", and numbers. @all: also an array of objects
      * with what differs by source; else it has at most a kilobyte. */
     void (*report)(void *ctx, bool all, struct dun_buf *out);
-    void (*metrics)(void *ctx, struct dun_buf *out); /* families of Prometheus' text format */
+    void (*metrics)(void *ctx, struct dun_buf *out);   /* families of Prometheus' text format */
+    void (*usage)(void *ctx, struct store_usage *out); /* sets @out for `store`; may be NULL */
 };
 
 /* Which namespaces have a source, and which way their messages go. */

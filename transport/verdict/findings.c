@@ -74,6 +74,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
         {"tree_full", LEVEL_WARNING, "trees", "A tree is nearly full",
          "move some of its channels to another tree, or lower its history_meta_ttl and "
          "last_value_ttl"},
+    [FINDING_KEEPS_LESS] = {"keeps_less", LEVEL_WARNING, "history", "A voter keeps less history",
+                            "give it the setting of the other voters, and reload or restart it; it "
+                            "then fetches what it lacks"},
     [FINDING_HISTORY_SHORT] = {"history_short", LEVEL_WARNING, "history",
                                "Memory cuts the history short",
                                "raise store.max_memory, or lower history_size or history_ttl"},

@@ -174,10 +174,49 @@ static void judge_sources(const struct peer_facts *p, struct findings *all)
         facts_note(all, FINDING_VALUES_FULL, p,
                    "last values take %lld %% of store.state_memory at %.*s%s", (long long)percent,
                    TEXT(p->name), percent >= 100 ? ", so new ones are refused" : "");
-    if (p->history_kept_s.len > 0)
-        facts_note(all, FINDING_HISTORY_SHORT, p,
-                   "memory is short at %.*s: history is dropped after %lld s", TEXT(p->name),
+}
+
+static void append_namespace(struct dun_buf *text, struct dun_slice object)
+{
+    struct dun_slice name = field_string(object, "namespace");
+    if (name.len == 0)
+        dun_buf_str(text, " in the default namespace");
+    else
+        dun_buf_printf(text, " in the namespace '%.*s'", TEXT(name));
+}
+
+static void judge_shortage(const struct peer_facts *p, struct findings *all)
+{
+    if (p->history_kept_s.len == 0) return;
+    struct finding *found =
+        facts_note(all, FINDING_HISTORY_SHORT, p, "memory is short at %.*s:", TEXT(p->name));
+    if (found == NULL) return;
+    /* A peer of 0.3.0 names no namespace, because it evicts from all alike. */
+    if (p->history_short.len > 0) {
+        unsigned long long more = field_u64(p->history_short, "more");
+        append_namespace(&found->reason, p->history_short);
+        if (more > 0) dun_buf_printf(&found->reason, " (the worst of %llu)", more + 1);
+        dun_buf_byte(&found->reason, ',');
+        dun_buf_str(&found->remedy, "raise store.max_memory, or limit that namespace with "
+                                    "history_size, history_ttl or max_memory");
+    }
+    dun_buf_printf(&found->reason, " history is dropped after %lld s",
                    (long long)facts_number(p->history_kept_s));
+}
+
+static void judge_retention(const struct peer_facts *p, struct findings *all)
+{
+    struct dun_slice setting = field_string(p->keeps_less, "setting");
+    if (!p->is_voter || setting.len == 0) return;
+    struct finding *found =
+        facts_note(all, FINDING_KEEPS_LESS, p, "%.*s keeps less than the other voters, because ",
+                   TEXT(p->name));
+    if (found == NULL) return;
+    if (dun_slice_is(setting, "namespaces"))
+        dun_buf_str(&found->reason, "it lacks one of their namespaces");
+    else
+        dun_buf_printf(&found->reason, "of its %.*s", TEXT(setting));
+    if (field(p->keeps_less, "namespace").len > 0) append_namespace(&found->reason, p->keeps_less);
 }
 
 static void judge_tree(const struct peer_facts *p, struct findings *all)
@@ -360,6 +399,8 @@ void judge_peers(const struct facts *f, struct verdict *v)
         judge_identity(f, p, &v->findings);
         judge_disk(p, &v->findings);
         judge_sources(p, &v->findings);
+        judge_shortage(p, &v->findings);
+        judge_retention(p, &v->findings);
         judge_tree(p, &v->findings);
         judge_certificate(p, &v->findings);
         judge_clock(p, &v->findings);

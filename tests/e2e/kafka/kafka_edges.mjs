@@ -11,13 +11,14 @@ import { until } from '../lib/wait.mjs';
 
 const SOON = 60_000;
 const kafka = await startKafka();
-const [prices, orders, strays, states, reborn, ticks] = [
+const [prices, orders, strays, states, reborn, ticks, bulk] = [
   await kafka.createTopic('prices'),
   await kafka.createTopic('orders'),
   await kafka.createTopic('strays', { partitions: 3 }),
   await kafka.createTopic('states'),
   await kafka.createTopic('reborn'),
   await kafka.createTopic('ticks', { partitions: 3 }),
+  await kafka.createTopic('bulk'),
 ];
 const paths = {};
 for (const name of ['n1', 'n2', 'n3']) paths[name] = await new KafkaPath().start(kafka.bootstrap);
@@ -35,6 +36,7 @@ namespaces:
   - {name: states, kafka_topic: ${states}, kafka_latest: true}
   - {name: reborn, kafka_topic: ${reborn}, ${kept}}
   - {name: ticks, kafka_topic: ${ticks}, last_value: true, conflation: 200ms}
+  - {name: bulk, kafka_topic: ${bulk}, max_memory: 1MiB, ${kept}}
 `,
 });
 const { peers: voters, edges } = cluster;
@@ -75,6 +77,16 @@ const topAt = (peer, channel, offset) =>
     return top.offset >= offset && top;
   });
 
+story('a peer that reads Kafka shows the memory of each namespace, and keeps to its max_memory', async () => {
+  await kafka.produce(bulk, numbers(1, 40).map((n) => ({ key: `k${n}`, value: JSON.stringify('x'.repeat(40_000)) })));
+  for (const peer of [voters[0], edges[0]]) {
+    const usage = await until(`${peer.name} has read all`, SOON, async () =>
+      (await peer.status()).history.find(({ namespace, messages, evicted }) => namespace === 'bulk' && messages + evicted === 40));
+    assert.ok(usage.source === 'kafka' && usage.bytes > 2 ** 19 && usage.bytes <= 2 ** 20 && usage.reach_s < 600, JSON.stringify(usage));
+  }
+  assert.deepEqual((await relayed.status()).history, []);
+});
+
 story('a conflated key gives its newest record to a subscriber that is there, and to one that comes later', async () => {
   const early = await listenAtEdges('ticks:EUR');
   await produce(ticks, 'EUR', [1]);
@@ -98,7 +110,7 @@ story('records arrive at both edges, though their voter dies, and only one of th
   await allGet(listeners, numbers(1, 60));
   await voter.start().ready(SOON);
   await kafkaIsOk(voter);
-  assert.deepEqual([await topicsAt(edges[0]), await topicsAt(relayed), await topicsAt(voter)], [6, 0, 6]);
+  assert.deepEqual([await topicsAt(edges[0]), await topicsAt(relayed), await topicsAt(voter)], [7, 0, 7]);
   disconnectAll();
 });
 
@@ -268,7 +280,7 @@ story('an edge that is promoted begins to read, and its clients miss nothing', a
   await until(`${relayed.name} reads as a voter`, SOON, async () => {
     await produce(prices, 'promoted', [++sent]);
     const { done } = await call(voters[0], 'voters_change', { set: ['n1', 'n2', 'n3', relayed.name] });
-    return done && (await topicsAt(relayed)) === 6;
+    return done && (await topicsAt(relayed)) === 7;
   });
   await produce(prices, 'promoted', [++sent]);
   await allGet(listeners, numbers(1, sent));

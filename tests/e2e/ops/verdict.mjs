@@ -118,6 +118,14 @@ provokes(['few_voters', 'history_short', 'files_set_aside'], async (sees) => {
   await sees('files_set_aside', n1.start());
 });
 
+provokes(['keeps_less'], async (sees) => {
+  const cluster = await new Cluster({ edges: 1 }).plan();
+  const [n1, , n3, e1] = cluster.all;
+  n3.extra = set('store.max_memory=64MiB');
+  await cluster.start();
+  assert.equal((await sees('keeps_less', n1, e1)).peer, 'n3');
+});
+
 provokes(['values_full'], async (sees) => {
   const cluster = await startCluster({ edges: 1, extra: set('namespaces..last_value=true', 'store.state_memory=10KiB') });
   await call(cluster.peers[0], 'publish', { channel: 'large', data: 'x'.repeat(9000) });

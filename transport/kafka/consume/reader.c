@@ -65,6 +65,7 @@ struct reader {
     pthread_mutex_t lock;
     struct dun_slist plans; /* guarded by it, as is this: */
     struct store_stats stats;
+    struct store_usage usage;
 
     /* The thread's own. */
     uint64_t clock_base_ms; /* the feeds' clock is a time of day that is never set */
@@ -466,6 +467,7 @@ static void trim(struct reader *r)
             (unsigned long long)stats.evicted_last);
     pthread_mutex_lock(&r->lock);
     r->stats = stats;
+    store_usage(r->store, &r->usage);
     pthread_mutex_unlock(&r->lock);
 }
 
@@ -473,6 +475,13 @@ void reader_stats(struct reader *r, struct store_stats *out)
 {
     pthread_mutex_lock(&r->lock);
     *out = r->stats;
+    pthread_mutex_unlock(&r->lock);
+}
+
+void reader_usage(struct reader *r, struct store_usage *out)
+{
+    pthread_mutex_lock(&r->lock);
+    *out = r->usage;
     pthread_mutex_unlock(&r->lock);
 }
 

@@ -36,6 +36,7 @@ void reader_attach_topic(struct reader *r, struct topic *t, rd_kafka_topic_t *ha
 
 /* Of the store, as it was a second ago. */
 void reader_stats(struct reader *r, struct store_stats *out);
+void reader_usage(struct reader *r, struct store_usage *out);
 
 /* The settings of the client that a reader needs. */
 void reader_conf(rd_kafka_conf_t *conf, struct fetch *fetch, const struct kafka_options *o);

@@ -10,6 +10,7 @@
 #include "transport/protocol/admin/metrics.h"
 #include "transport/protocol/admin/page.h"
 #include "transport/protocol/admin/status.h"
+#include "transport/protocol/admin/usage.h"
 #include "transport/protocol/http.h"
 
 #include <stdio.h>
@@ -68,10 +69,15 @@ static void write_ready(const struct hub *h, const struct hub_status *st, struct
         json_obj_i64_always(&o, "skew_ms", st->node.skew_ms);
         json_obj_str(&o, "skew_peer", st->node.skew_peer);
     }
+    const char *keeps_less = st->node.voter ? st->node.retention.setting : NULL;
     if (st->history_short) {
         json_obj_str(&o, "warning", "history_short");
-        json_obj_u64_always(&o, "history_kept_s", st->store.evicted_age_ms / 1000);
+        json_obj_u64_always(&o, "history_kept_s", st->shortage.kept_ms / 1000);
+    } else if (keeps_less != NULL) {
+        json_obj_str(&o, "warning", "keeps_less");
     }
+    /* Clients can read this, so it names no namespace. */
+    if (keeps_less != NULL) json_obj_str(&o, "keeps_less", keeps_less);
     json_obj_bool_always(&o, "voter", st->node.voter);
     json_obj_bool(&o, "changing", st->node.change.changing);
     json_obj_u64_always(&o, "voters", st->node.voters);
@@ -181,6 +187,7 @@ void proto_admin_request(struct session *s, const struct http_request *req)
         h->ops.status(h->ops.ctx, &st);
         type = "text/plain; version=0.0.4; charset=utf-8";
         proto_metrics_write(&st, h->options->commit, b);
+        usage_write_metrics(h, &st, b);
         proto_metrics_write_verdict(h, &st, b);
         if (h->ops.feeds != NULL) h->ops.feeds->metrics(h->ops.feeds->ctx, b);
     } else if (dun_slice_is(req->path, "/")) {

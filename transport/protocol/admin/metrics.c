@@ -182,8 +182,8 @@ static const struct prom_row metrics[] = {
      "store.max_memory.",
      AT(store.bytes), PROM_ONE},
     {"store_bytes_max",
-     "The value of store.max_memory. When dunlin_store_bytes reaches it, the peer drops the oldest "
-     "messages.",
+     "The value of store.max_memory. When dunlin_store_bytes reaches it, the namespace that takes "
+     "the most loses messages.",
      AT(limits.store_bytes), PROM_ONE},
     {"store_keys", "Idempotency keys that this peer remembers.", AT(store.keys), PROM_ONE},
     {"store_key_bytes", "Memory used by idempotency keys.", AT(store.key_bytes), PROM_ONE},
@@ -208,16 +208,21 @@ static const struct prom_row metrics[] = {
      "store.max_memory.",
      AT(history_short), PROM_ONE},
     {"store_history_kept_seconds",
-     "Age of the last message that this peer dropped for lack of memory. It shows how far back "
-     "history reaches while store.max_memory is full.",
-     AT(store.evicted_age_ms), PROM_MS},
+     "How far back history reached when store.max_memory was last full, in the namespace that it "
+     "cut shortest.",
+     AT(shortage.kept_ms), PROM_MS},
     {"store_over_bytes",
      "Bytes by which channels, idempotency keys and last values exceed store.max_memory. While "
      "this is above 0, the peer has no room for any history.",
      AT(store.over_bytes), PROM_ONE},
     {"store_evicted_total",
-     "Messages dropped from history early, because this peer had reached store.max_memory.",
+     "Messages dropped from history early, because this peer had reached store.max_memory, or "
+     "their namespace its own max_memory.",
      AT(store.evicted), PROM_ONE},
+    {"store_refilled_total",
+     "Old messages that this peer lacked and has fetched from a voter, as after its memory or its "
+     "history settings were raised.",
+     AT(node.retention.refilled), PROM_ONE},
     {"store_expired_total",
      "Messages dropped from history because they were older than their namespace's history_ttl.",
      AT(store.expired), PROM_ONE},

@@ -7,6 +7,7 @@
 #include "transport/hub/identity_text.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/figures.h"
+#include "transport/protocol/admin/usage.h"
 #include "transport/protocol/api/api.h"
 
 #include <inttypes.h>
@@ -84,14 +85,33 @@ static void write_other_cluster(struct json_obj *report, const struct node_statu
     json_obj_end(&o);
 }
 
+static void write_retention(struct json_obj *o, const struct hub_status *st)
+{
+    const struct retention_status *r = &st->node.retention;
+    if (st->history_short) {
+        json_obj_u64_always(o, "history_kept_s", st->shortage.kept_ms / 1000);
+        struct json_obj shortage = json_obj_object(o, "history_short");
+        json_obj_text_always(&shortage, "namespace",
+                             dun_slice_str(st->usage.at[st->shortage.worst].name));
+        json_obj_u64(&shortage, "more", st->shortage.count - 1);
+        json_obj_end(&shortage);
+    }
+    if (st->node.voter && r->setting != NULL) {
+        struct json_obj less = json_obj_object(o, "keeps_less");
+        json_obj_str(&less, "setting", r->setting);
+        if (r->in_namespace) json_obj_text_always(&less, "namespace", dun_slice_str(r->ns));
+        json_obj_end(&less);
+    }
+    json_obj_u64(o, "groups_refilling", r->refilling);
+}
+
 static void write_symptoms(struct json_obj *o, const struct hub_status *st)
 {
     if (st->node.skew_peer[0] != '\0') {
         json_obj_text_always(o, "skew_peer", dun_slice_str(st->node.skew_peer));
         json_obj_i64_always(o, "skew_ms", st->node.skew_ms);
     }
-    if (st->history_short)
-        json_obj_u64_always(o, "history_kept_s", st->store.evicted_age_ms / 1000);
+    write_retention(o, st);
     if (st->store.values != 0)
         json_obj_u64_always(o, "state_percent",
                             st->store.state_bytes * 100 / st->store.state_bytes_max);
@@ -414,6 +434,7 @@ void status_write(const struct hub *h, const struct hub_status *st, struct dun_b
     b->len--; /* reopens the object */
     verdict_write(&v, &o);
     verdict_deinit(&v);
+    usage_write(h, st, &o);
     json_obj_end(&o);
     dun_buf_byte(b, '\n');
 }

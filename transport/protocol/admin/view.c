@@ -5,6 +5,7 @@
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"
 #include "transport/protocol/admin/status.h"
+#include "transport/protocol/admin/usage.h"
 #include "transport/protocol/http.h"
 
 enum {
@@ -52,6 +53,7 @@ static void take_sample(struct hub *h)
     verdict_deinit(&v->verdict);
     status_judge(h, &st, &v->verdict);
     verdict_write(&v->verdict, &o);
+    usage_write(h, &st, &o);
 }
 
 static void write_cluster(struct hub *h, uint64_t after, struct dun_buf *b)

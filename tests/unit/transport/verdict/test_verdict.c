@@ -203,6 +203,8 @@ static void what_a_peer_reports_of_itself(void **state)
         {"tree_full", .n3 = ",'tree':'@iot','tree_channels':786432"},
         {"tree_full", .all = ",'tree':'@iot','tree_channels':1048576"},
         {"history_short", .n3 = ",'history_kept_s':0"},
+        {"history_short", .n3 = ",'history_kept_s':0,'history_short':{'namespace':'','more':2}"},
+        {"keeps_less", .n3 = ",'keeps_less':{'setting':'history_ttl','namespace':'chat'}"},
         {"certificate_expiring", .n3 = ",'certificate_left_s':604799"},
         {"certificate_expired", .n3 = ",'certificate_left_s':-5"},
         {"", .n3 = ",'certificate_left_s':80000,'certificate':{'state':'valid'}"},

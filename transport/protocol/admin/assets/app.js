@@ -6,6 +6,7 @@ import { initClients, showClients } from './clients.js';
 import { byId } from './dom.js';
 import { follow } from './feed.js';
 import { showEvents, showHealth } from './health.js';
+import { showNamespaces } from './namespaces.js';
 import { initPeers, showPeers } from './peers.js';
 
 /** @type {import('./feed.js').Cluster | undefined} */
@@ -17,6 +18,7 @@ function draw() {
   showPeers(cluster);
   showCharts(cluster);
   showEvents(cluster);
+  showNamespaces(cluster);
 }
 
 function readAddress() {

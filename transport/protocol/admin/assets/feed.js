@@ -36,6 +36,18 @@
  */
 /** @typedef {{ age_ms: number, at: number, type: string, names?: string, count?: number, voter?: boolean }} ClusterEvent */
 /**
+ * @typedef {object} Usage what one namespace holds
+ * @property {string} namespace
+ * @property {string} source
+ * @property {number} bytes
+ * @property {number} [bytes_max]
+ * @property {number} channels
+ * @property {number} messages
+ * @property {number} evicted
+ * @property {number} reach_s
+ * @property {boolean} [short]
+ */
+/**
  * @typedef {object} Cluster
  * @property {string} name of the peer whose view this is
  * @property {string} [via] the edge that serves this page, and has asked its voter
@@ -43,6 +55,7 @@
  * @property {number} boot
  * @property {number} sample
  * @property {Health} health
+ * @property {Usage[]} [history] a voter of 0.3.0 sends none
  * @property {Peer[]} peers
  * @property {Sample[]} samples oldest first
  * @property {ClusterEvent[]} events likewise
