@@ -48,7 +48,7 @@ class Load {
     const { sent } = this;
     const peer = this.peers[sent.chat % this.peers.length];
     await Promise.all([
-      broadcast(peer, list(flood, () => `flood:${sent.flood++ % 100}`), 'x'.repeat(2000)),
+      broadcast(peer, list(flood, () => `flood:${sent.flood++ % 100}`), 'x'.repeat(6000)),
       broadcast(peer, list(names, () => `rpc:reply-${sent.names++}`), 1),
       broadcast(peer, list(treeNames, () => `@iot:devices/${sent.treeNames++}/reply`), 1),
       broadcast(peer, ['chat:room'], sent.chat++),
@@ -130,7 +130,7 @@ story('a quiet chat and waiting clients lose nothing to a flood and to churn', a
   const clients = await Promise.all(all.map(startClient));
   const epochs = await unwatchedEpochs(peers[0]);
   const load = new Load(all);
-  while (load.sent.names < FIRST_NAMES) await load.step({ flood: 30, names: 1000, treeNames: 150 });
+  while (load.sent.names < FIRST_NAMES) await load.step({ flood: 10, names: 1000, treeNames: 150 });
   const quarters = [];
   while (quarters.length < 4) quarters.push(await runQuarter(cluster, load, clients));
 
