@@ -195,8 +195,10 @@ static void keep_own_limit(struct store *s, uint32_t ns)
     uint64_t limit = s->namespaces[ns].max_memory;
     if (limit == 0 || charged(u) <= limit) return;
     struct pool p = {.store = s};
+    uint64_t before = s->evictions[ns].count;
     while (charged(u) > less_slack(limit) && u->messages != 0 && p.steps < CALL_STEPS)
         evict_from(&p, ns, charged(u) - less_slack(limit));
+    s->evictions[ns].limited += s->evictions[ns].count - before;
 }
 
 void store_evict(struct store *s)

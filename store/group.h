@@ -87,7 +87,7 @@ struct store {
     struct store_group *groups;
     struct store_share_use uses[STORE_SHARES]; /* of all groups, by namespace */
     struct {
-        uint64_t count, newest_ms; /* of the messages evicted so far */
+        uint64_t count, limited, newest_ms; /* see struct store_namespace_usage */
     } evictions[STORE_NAMESPACES_MAX];
     uint32_t limited_count; /* no namespace from this index on has its own max_memory */
     bool evicting;          /* the last eviction has left work for the next one */

@@ -582,6 +582,7 @@ void store_usage(const struct store *s, struct store_usage *out)
                                            .channels = u->channels,
                                            .messages = u->messages,
                                            .evicted = s->evictions[ns].count,
+                                           .limited = s->evictions[ns].limited,
                                            .reach_ms = u->messages == 0 ? 0 : reach_ms(s, ns)};
         memcpy(out->at[ns].name, s->namespaces[ns].name, sizeof out->at[ns].name);
     }

@@ -245,7 +245,7 @@ struct store_namespace_usage {
     char name[DUN_NAME_MAX + 1];
     uint64_t bytes, bytes_max; /* of its messages, channels and values; its own max_memory, or 0 */
     uint64_t channels, messages;
-    uint64_t evicted; /* messages so far */
+    uint64_t evicted, limited; /* messages so far; the part of them for its own max_memory */
     /* How far back its history reaches: to its oldest message, or to the newest evicted one. */
     uint64_t reach_ms;
 };

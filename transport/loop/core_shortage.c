@@ -8,19 +8,6 @@ enum {
     LOG_AGAIN_MS = 600000
 };
 
-/* Eviction frees whole messages, so it ends a little below a limit. */
-static bool is_near(uint64_t bytes, uint64_t limit)
-{
-    return bytes >= limit - limit / 8;
-}
-
-static bool evicts_for_own_limit(const struct hub_status *st, const struct store_namespace_usage *u)
-{
-    uint64_t all = st->store.bytes + st->node.edge.cursor_bytes + st->node.edge.recent_bytes;
-    return u->bytes_max != 0 &&
-           (is_near(u->bytes, u->bytes_max) || !is_near(all, st->limits.store_bytes));
-}
-
 void core_shortage_look(struct core_shortage *s, const struct hub_status *st, uint64_t now_ms,
                         const char *name, const struct dun_log *log)
 {
@@ -29,11 +16,11 @@ void core_shortage_look(struct core_shortage *s, const struct hub_status *st, ui
         const struct store_namespace_usage *u = &st->usage.at[ns];
         struct namespace_loss *loss = &s->at[ns];
         if (store_namespace_is_internal(u->name)) continue;
-        if (u->evicted > loss->evicted && !evicts_for_own_limit(st, u)) {
+        if (u->evicted - u->limited > loss->evicted) {
             loss->until_ms = now_ms + OVER_MS;
             loss->kept_ms = u->reach_ms;
         }
-        loss->evicted = u->evicted;
+        loss->evicted = u->evicted - u->limited;
         if (s->now.count == 0) loss->log = (struct dun_log_throttle){0};
         if (now_ms >= loss->until_ms) continue;
         next.of[ns] = true;

@@ -130,6 +130,7 @@ static void a_namespace_keeps_to_its_own_limit_also_after_a_reload(void **state)
         fill(s, "flood:", 10, 700, 1000);
     }
     assert_int_equal(usage_of(s, CHAT).messages, 2000);
+    assert_int_equal(usage_of(s, FLOOD).limited, fx_stats(s).evicted);
     store_destroy(s);
 }
 
