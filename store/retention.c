@@ -1,6 +1,7 @@
 /* store/retention.c: see the header. */
 #include "store/retention.h"
 
+#include "base/arena.h"
 #include "base/assert.h"
 
 /* ---- walks ---- */
@@ -107,7 +108,9 @@ bool store_retention_add_oldest(const struct store *s, struct store_group *g,
         c->evicted = wanted;
         return false;
     }
+    dun_arena_choose(c->ns + 1U);
     struct store_msg *m = store_msg_create(old->channel, old->payload, NULL);
+    dun_arena_choose(0);
     m->seq = old->seq;
     m->prev_seq = old->prev_seq;
     m->epoch = old->epoch;
