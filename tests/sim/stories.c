@@ -40,6 +40,7 @@ static const struct sim_schedule stories[] = {
     {"stop_at_first_ready", sim_stop_at_first_ready},
     {"source_changes_view", sim_source_changes_view},
     {"unequal_voters", sim_unequal_voters},
+    {"keys_beside_small_voter", sim_keys_beside_small_voter},
     {"skipped_by_copy", sim_skipped_by_copy},
     {"waiting_beside_churn", sim_waiting_beside_churn},
     {"source_killed", sim_source_killed},

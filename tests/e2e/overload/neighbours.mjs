@@ -155,3 +155,24 @@ story('a quiet chat and waiting clients lose nothing to a flood and to churn', a
     assert.ok(fourth <= ALLOWED_MIB, `the memory of ${name} is within the budget`);
   }
 });
+
+story('quiet subscriptions to a tree outlast the voter of their edge', async () => {
+  const config = 'client: {insecure: true}\nnamespaces: [{name: "@iot", history_size: 10, history_ttl: 1s, history_meta_ttl: 1s}]';
+  const cluster = await new Cluster({ edges: 1, config }).plan();
+  await cluster.start();
+  const edge = cluster.all.at(-1);
+  const channels = [PATTERN, '@iot:devices/7/alarm'];
+  const raw = await connected(edge);
+  for (const id of raw.batch(...channels.map((channel) => ({ subscribe: { channel } })))) await raw.reply(id);
+  await broadcast(edge, list(100, (i) => `@iot:devices/${i}/reply`), 1);
+  await until('the tree has dropped them', 30_000, async () => metric(await cluster.peers[0].metrics(), 'store_tree_channels') < 10);
+  const voterOf = async () => (await edge.status()).edge.voter;
+  const voter = await voterOf();
+  await cluster.peers.find(({ name }) => name === voter).kill();
+  await until('the edge has another voter', 30_000, async () => ((await voterOf()) || voter) !== voter && (await edge.readyz()).status === 200);
+  await broadcast(edge, channels.slice(1), 'last');
+  await until('the client hears', 30_000, () => raw.pushes.length >= 2);
+  assert.deepEqual(raw.pushes.map(({ pub }) => pub?.data), ['last', 'last']);
+  raw.close();
+  agent.destroy();
+});

@@ -167,6 +167,32 @@ bool sim_unequal_voters(bool trace)
     return world_tell(unequal_voters, 20, trace);
 }
 
+/* A primary that is short of room for idempotency keys does not make the others forget theirs. */
+static void keys_beside_small_voter(struct world *w)
+{
+    struct story s;
+    char key[16];
+    start_voters(&s, w, 3);
+    w->hosts[0].file.max_memory = 8 << 10;
+    w->hosts[1].file.namespace_count--; /* so that it takes no group from the small voter */
+    restart(&s, 0);
+    restart(&s, 1);
+    world_run(w, SETTLE_MS);
+    world_kill(w, "2");
+    for (uint32_t i = 0; i < 200; i++) {
+        if (i == 100) world_run(w, 2 * (uint64_t)DUN_IDEMPOTENCY_KEEP_MS);
+        (void)snprintf(key, sizeof key, "%u", i % 100);
+        EXPECT(w, world_publish(w, 1, i % 100 % WORLD_CHANNELS, key) &&
+                      w->reply.duplicate == (i >= 100));
+    }
+    EXPECT(w, world_status(w, 0).groups_primary != 0);
+}
+
+bool sim_keys_beside_small_voter(bool trace)
+{
+    return world_tell(keys_beside_small_voter, 4, trace);
+}
+
 static void start_edge(struct world *w)
 {
     world_start(

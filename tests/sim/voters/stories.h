@@ -35,6 +35,7 @@ bool sim_old_tool_ignores_cancel(bool trace);
 
 /* retention.c */
 bool sim_unequal_voters(bool trace);
+bool sim_keys_beside_small_voter(bool trace);
 bool sim_skipped_by_copy(bool trace);
 bool sim_waiting_beside_churn(bool trace);
 

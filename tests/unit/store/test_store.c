@@ -239,7 +239,8 @@ static void a_full_group_refuses_new_channels_only_and_remembers_it(void **state
     struct store_op op, idle;
     char name[24] = "none:";
     fx_publish_op(&op, name, "1");
-    for (uint32_t i = 0; i < DUN_CHANNELS_PER_GROUP_MAX; i++) {
+    fx_publish(s, 0, 0, "quiet", "1"); /* it is idle for longest, but not of the crowd */
+    for (uint32_t i = 0; i < DUN_CHANNELS_PER_GROUP_MAX - 1; i++) {
         int n = snprintf(name, sizeof name, "none:%" PRIu32, i);
         op.publish.channel = dun_slice(name, (size_t)n);
         struct store_result r = fx_apply(s, 0, i, &op);

@@ -22,10 +22,18 @@ static void deliver(struct fx *f, struct store_msg *m)
     store_msg_unref(m);
 }
 
-enum loss { BY_SNAPSHOT, BY_SNAPSHOT_OF_NEW_EPOCH, BY_JUMP, BY_SKIP_HISTORY, LOSSES };
+enum loss { BY_SNAPSHOT, BY_SNAPSHOT_OF_NEW_EPOCH, BY_JUMP, BY_SKIP_HISTORY, BY_SLOT, LOSSES };
 
 static void lose_message(struct fx *f, enum loss how)
 {
+    if (how == BY_SLOT) {
+        struct store_missed *missed = NULL;
+        struct dun_slice name = dun_slice_str("bare:a");
+        store_missed_add(&missed, store_skip_slot(store_group_of(name, FX_GROUPS), name));
+        hub_missed(&f->hub, missed);
+        dun_free(missed);
+        return;
+    }
     if (how == BY_SNAPSHOT_OF_NEW_EPOCH) fx_set_epoch(f, FX_EPOCH + 1);
     if (how != BY_SKIP_HISTORY) store_msg_unref(fx_log(f, "bare:a", "1"));
     if (how == BY_JUMP)
