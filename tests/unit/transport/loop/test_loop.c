@@ -395,6 +395,25 @@ static void subscribers_get_everything_in_order_when_inboxes_overflow(void **sta
     }
 }
 
+static void a_message_with_skip_history_that_overflows_ends_the_stream(void **state)
+{
+    struct dun_buf got = {0}, answer = {0};
+    struct peer *p = peer_start(1, 1, NULL);
+    (void)state;
+    await_ready(p->port);
+    int fd = stream(p->port, "");
+    assert_true(hear_until(fd, &got, "id: "));
+    request(p->port,
+            "POST /api/publish HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 44\r\n"
+            "\r\n{\"channel\":\"a\",\"data\":1,\"skip_history\":true}",
+            &answer);
+    assert_true(hear_until(fd, &got, "3010"));
+    close(fd);
+    dun_buf_deinit(&got);
+    dun_buf_deinit(&answer);
+    peer_stop(p);
+}
+
 /* ---- the limit on open files ---- */
 
 /* A peer in a process of its own that may open @files files. */
@@ -853,6 +872,7 @@ int main(void)
         cmocka_unit_test(a_name_that_is_taken_is_fatal_and_says_by_whom),
         cmocka_unit_test(a_publish_wakes_no_worker_without_a_subscriber),
         cmocka_unit_test(subscribers_get_everything_in_order_when_inboxes_overflow),
+        cmocka_unit_test(a_message_with_skip_history_that_overflows_ends_the_stream),
         cmocka_unit_test(connections_may_go_while_they_wait_for_their_turn),
         cmocka_unit_test(a_peer_that_was_never_ready_says_why_at_once),
         cmocka_unit_test(a_peer_whose_core_hangs_is_not_ready),
