@@ -122,9 +122,17 @@ void check_report(struct world *w, const struct peer *p, const struct journal_re
 struct store *world_create_store(const struct world *w)
 {
     struct store *store = NULL;
-    static const struct store_namespace spaces[] = {{"", 100000, 1 << 30, 1 << 30, false, false},
-                                                    {"@t", 100000, 1 << 30, 1 << 30, false, false},
-                                                    {"@brief", 2, 500, 500, false, false}};
+    static const struct store_namespace spaces[] = {
+        {.name = "",
+         .history_size = 100000,
+         .history_ttl_ms = 1 << 30,
+         .history_meta_ttl_ms = 1 << 30},
+        {.name = "@t",
+         .history_size = 100000,
+         .history_ttl_ms = 1 << 30,
+         .history_meta_ttl_ms = 1 << 30},
+        {.name = "@brief", .history_size = 2, .history_ttl_ms = 500, .history_meta_ttl_ms = 500},
+    };
     struct store_config c = {.group_count = w->group_count,
                              .namespaces = spaces,
                              .namespace_count = DUN_COUNT(spaces),
