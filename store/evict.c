@@ -61,13 +61,11 @@ static struct store_group *oldest_group(const struct pool *p, uint32_t ns, uint3
     return oldest;
 }
 
-static void count_eviction(struct store *s, const struct store_group *g,
-                           const struct store_channel *c)
+static void count_eviction(struct store *s, const struct store_channel *c)
 {
     uint64_t time_ms = store_channel_at(c, 0)->time_ms;
     s->evicted++;
     s->evicted_last += s->namespaces[c->ns].evicted_last;
-    s->evicted_age_ms = store_group_now(g) - time_ms;
     s->evictions[c->ns].count++;
     if (s->evictions[c->ns].newest_ms < time_ms) s->evictions[c->ns].newest_ms = time_ms;
 }
@@ -91,7 +89,7 @@ static bool cut_some(struct pool *p, uint32_t ns, uint32_t cut, uint64_t bytes)
             continue;
         }
         if (m->time_ms > last_ms) break;
-        if (cut != STORE_CUT_SURPLUS && !g->aside) count_eviction(s, g, m->owner);
+        if (cut != STORE_CUT_SURPLUS && !g->aside) count_eviction(s, m->owner);
         store_retention_pop(g, m->owner, true);
         gone++;
     }

@@ -93,7 +93,7 @@ struct store {
     bool evicting;          /* the last eviction has left work for the next one */
     struct store_tombstones tombstones;
     struct store_use total;
-    uint64_t evicted, evicted_last, expired, evicted_age_ms;
+    uint64_t evicted, evicted_last, expired;
     uint64_t key_window_ms;     /* a primary drops older keys; see store_fit_keys() */
     struct store_msg *last;     /* keeps the last result's message alive */
     struct dun_list asides;     /* the groups that are being built from streams */

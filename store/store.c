@@ -553,7 +553,6 @@ void store_stats(const struct store *s, struct store_stats *out)
                                 .key_window_ms = s->key_window_ms,
                                 .evicted = s->evicted,
                                 .evicted_last = s->evicted_last,
-                                .evicted_age_ms = s->evicted_age_ms,
                                 .expired = s->expired};
     out->over_bytes = store_over_bytes(s);
     find_fullest_tree(s, out);

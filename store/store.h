@@ -232,8 +232,7 @@ struct store_stats {
     uint64_t values, state_bytes, state_bytes_max; /* last values, what they take, state_memory */
     uint64_t key_window_ms;                        /* keys are remembered for this long */
     uint64_t evicted, expired;                     /* messages so far, by memory and by age */
-    uint64_t evicted_last;   /* the part of `evicted` from namespaces with that option */
-    uint64_t evicted_age_ms; /* age of the last message dropped for lack of memory */
+    uint64_t evicted_last; /* the part of `evicted` from namespaces with that option */
     uint64_t
         over_bytes; /* the logical state alone exceeds max_memory by this; no history is kept */
     uint64_t tree_channels;      /* all channels of the fullest group that has a tree */
