@@ -89,7 +89,7 @@ static bool cut_some(struct pool *p, uint32_t ns, uint32_t cut, uint64_t bytes)
             continue;
         }
         if (m->time_ms > last_ms) break;
-        if (cut != STORE_CUT_SURPLUS && !g->aside) count_eviction(s, m->owner);
+        if (cut != STORE_CUT_SURPLUS) count_eviction(s, m->owner);
         store_retention_pop(g, m->owner, true);
         gone++;
     }
@@ -97,13 +97,20 @@ static bool cut_some(struct pool *p, uint32_t ns, uint32_t cut, uint64_t bytes)
     return true;
 }
 
+/* The bytes of the messages, with their channels. */
+static uint64_t history_bytes(const struct store_share_use *u)
+{
+    uint64_t bytes = 0;
+    for (uint32_t kind = STORE_KIND_SINGLE; kind < STORE_KINDS; kind++)
+        bytes += u->by_kind[kind];
+    return bytes;
+}
+
 /* @ns has messages. */
 static void evict_from(struct pool *p, uint32_t ns, uint64_t bytes)
 {
     const struct store_share_use *u = use_of(p->store, p->aside, ns);
-    uint64_t all = 0, longer = 0;
-    for (uint32_t kind = STORE_KIND_SINGLE; kind < STORE_KINDS; kind++)
-        all += u->by_kind[kind];
+    uint64_t all = history_bytes(u), longer = 0;
     if (u->surplus > all / STORE_ALLOWANCE_SHARE && cut_some(p, ns, STORE_CUT_SURPLUS, bytes))
         return;
     for (uint32_t cut = STORE_CUT_SURPLUS; cut-- > 0;) {
@@ -186,16 +193,25 @@ bool store_forget_tombstone(struct store *s)
     return true;
 }
 
+/* What eviction cannot free counts only in part against a namespace's own limit. Otherwise emptied
+ * channels or last values could take all of it, and leave no message. */
+static uint64_t own_bytes(const struct store_share_use *u, uint64_t limit)
+{
+    uint64_t emptied = u->by_kind[STORE_KIND_EVICTED];
+    uint64_t values = charged(u) - emptied - history_bytes(u);
+    return charged(u) - above(emptied, limit / STORE_ALLOWANCE_SHARE) - above(values, limit / 2);
+}
+
 /* A reload may lower a limit by gigabytes, so later calls do the rest. */
 static void keep_own_limit(struct store *s, uint32_t ns)
 {
     const struct store_share_use *u = &s->uses[ns];
     uint64_t limit = s->namespaces[ns].max_memory;
-    if (limit == 0 || charged(u) <= limit) return;
+    if (limit == 0 || own_bytes(u, limit) <= limit) return;
     struct pool p = {.store = s};
     uint64_t before = s->evictions[ns].count;
-    while (charged(u) > less_slack(limit) && u->messages != 0 && p.steps < CALL_STEPS)
-        evict_from(&p, ns, charged(u) - less_slack(limit));
+    while (own_bytes(u, limit) > less_slack(limit) && u->messages != 0 && p.steps < CALL_STEPS)
+        evict_from(&p, ns, own_bytes(u, limit) - less_slack(limit));
     s->evictions[ns].limited += s->evictions[ns].count - before;
 }
 

@@ -134,6 +134,19 @@ static void a_namespace_keeps_to_its_own_limit_also_after_a_reload(void **state)
     store_destroy(s);
 }
 
+static void emptied_channels_do_not_use_up_a_lowered_limit(void **state)
+{
+    struct store *s = create(FX_BIG);
+    struct store_namespace limited[] = {namespaces[DEFAULT], namespaces[FLOOD]};
+    (void)state;
+    fill(s, "flood:", 10000, 10000, 200);
+    limited[1].max_memory = BUDGET;
+    assert_int_equal(store_set_namespaces(s, limited, 2), DUN_OK);
+    fx_trim(s, now_ms);
+    assert_in_range(usage_of(s, FLOOD).messages, 2000, 2400);
+    store_destroy(s);
+}
+
 static void a_copy_into_a_smaller_store_evicts_in_the_same_order(void **state)
 {
     struct store *large = create(FX_BIG), *small = create(BUDGET);
@@ -173,6 +186,7 @@ int main(void)
         cmocka_unit_test(telemetry_does_not_evict_a_quiet_channel_beside_it),
         cmocka_unit_test(quiet_channels_leave_a_busy_one_room_to_recover),
         cmocka_unit_test(a_namespace_keeps_to_its_own_limit_also_after_a_reload),
+        cmocka_unit_test(emptied_channels_do_not_use_up_a_lowered_limit),
         cmocka_unit_test(a_copy_into_a_smaller_store_evicts_in_the_same_order),
         cmocka_unit_test(a_message_costs_little_beside_its_payload),
     };
