@@ -34,7 +34,10 @@ static const struct {
 static void print_text(const struct journal_report *r, const char *id, const struct store_stats *s)
 {
     char cluster[DUN_ID_TEXT_SIZE];
-    printf("state      %s: %s\n", verdicts[r->verdict].word, verdicts[r->verdict].meaning);
+    bool restored = r->restored && r->verdict == JOURNAL_SHORT;
+    printf("state      %s: %s\n", verdicts[r->verdict].word,
+           restored ? "intact, and restored; it lacks only what came after the backup or copy"
+                    : verdicts[r->verdict].meaning);
     if (r->verdict == JOURNAL_DAMAGED)
         printf("damage     %s at offset %" PRIu64 ": %s\n", r->file, r->offset, r->why);
     if (r->verdict == JOURNAL_EMPTY) return;
@@ -68,6 +71,7 @@ static void print_json(const struct journal_report *r, const char *id, const str
     json_obj_text(&o, "cluster", dun_slice_str(dun_id_text(r->end.cluster, cluster)));
     json_obj_u64_always(&o, "format", r->format);
     json_obj_bool_always(&o, "torn", r->torn);
+    json_obj_bool(&o, "restored", r->restored);
     json_obj_u64_always(&o, "segments", r->segments);
     json_obj_u64_always(&o, "log_bytes", r->log_bytes);
     json_obj_u64_always(&o, "snapshots", r->snapshots);

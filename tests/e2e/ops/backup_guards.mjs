@@ -49,6 +49,13 @@ story('a peer that has lost its disk replaces no backup, unless that is forced',
   await peer.terminate();
   await refuses(file, /holds no message, .* 1 of another cluster/);
   await succeeds(store('backup', peer.dir, file, '--force'));
+
+  fs.writeFileSync(file, bytes);
+  const other = await peerWithBackup();
+  const { status, stderr } = await store('backup', other.peer.dir, file).exited;
+  assert.equal(status, 0, stderr);
+  assert.deepEqual(fs.readFileSync(stderr.match(/another cluster id, so it is kept as (.*)/)[1]), bytes);
+  assert.notDeepEqual(fs.readFileSync(file), bytes);
 });
 
 story('a signal leaves no temporary file, and changes nothing', async () => {

@@ -41,6 +41,7 @@ story('a majority overrules a restore, one voter delays it, and a spare and an e
   const restore = async (...peers) => {
     for (const peer of peers) await peer.kill();
     for (const peer of peers) await store('restore', peer.dir, file, '--replace');
+    assert.match(await store('check', peers[0].dir), /intact, and restored/);
     for (const peer of peers) peer.start();
   };
   await call(n1, 'publish', { channel: 'a', data: 'newer' });
