@@ -259,9 +259,13 @@ static const char *why_unready(const struct node *n, const struct node_status *s
         return "no_majority";
     }
     if (waits != 0) {
-        snprintf(why, size,
-                 "all voters are needed for a first start, and after a majority stopped: start the "
-                 "missing ones. If one is lost for good: dunlin voters forget NAME");
+        bool all_run = true;
+        for (uint32_t i = 0; i < s->missing_count; i++)
+            all_run &= strcmp(s->missing[i].cause, "starting") == 0;
+        snprintf(
+            why, size, "all voters are needed for a first start, and after a majority stopped: %s",
+            all_run ? "all run, so see in dunlin status what they wait for"
+                    : "start the missing ones. If one is lost for good: dunlin voters forget NAME");
         return "waiting_for_voters";
     }
     /* A peer that has been ready tolerates some lagging groups. A peer that is still starting has

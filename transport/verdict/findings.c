@@ -75,8 +75,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "move some of its channels to another tree, or lower its history_meta_ttl and "
          "last_value_ttl"},
     [FINDING_KEEPS_LESS] = {"keeps_less", LEVEL_WARNING, "history", "A voter keeps less history",
-                            "give it the setting of the other voters, and reload or restart it; it "
-                            "then fetches what it lacks"},
+                            "compare dunlind --print-config with another voter, correct it and "
+                            "reload; it then fetches what it lacks"},
     [FINDING_HISTORY_SHORT] = {"history_short", LEVEL_WARNING, "history",
                                "Memory cuts the history short",
                                "raise store.max_memory, or lower history_size or history_ttl"},
@@ -99,7 +99,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                    "them; dunlind --print-config shows them"},
     [FINDING_KEY_ROTATION] = {"key_rotation", LEVEL_WARNING, "cluster_key",
                               "A key rotation is half done",
-                              "finish each step on all peers, with a reload: add the new key, put "
+                              "finish each step on all peers before the next: add the new key, put "
                               "it first, remove the old one"},
     [FINDING_CLOCK_SKEW] = {"clock_skew", LEVEL_WARNING, "clock_skew", "Clocks differ",
                             "synchronise the clocks of all hosts, as by NTP"},

@@ -204,10 +204,20 @@ static void judge_shortage(const struct peer_facts *p, struct findings *all)
                    (long long)facts_number(p->history_kept_s));
 }
 
-static void judge_retention(const struct peer_facts *p, struct findings *all)
+static bool voters_agree_on_namespaces(const struct facts *f)
+{
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++)
+        if (p->namespaces.len == 0 || !dun_slice_eq(p->namespaces, f->peers->namespaces))
+            return false;
+    return true;
+}
+
+static void judge_retention(const struct facts *f, const struct peer_facts *p, struct findings *all)
 {
     struct dun_slice setting = field_string(p->keeps_less, "setting");
-    if (!p->is_voter || setting.len == 0) return;
+    bool by_memory = dun_slice_is(setting, "store.max_memory");
+    /* A report may be a second older than the reload that ended the difference. */
+    if (!p->is_voter || setting.len == 0 || (!by_memory && voters_agree_on_namespaces(f))) return;
     struct finding *found =
         facts_note(all, FINDING_KEEPS_LESS, p, "%.*s keeps less than the other voters, because ",
                    TEXT(p->name));
@@ -217,6 +227,10 @@ static void judge_retention(const struct peer_facts *p, struct findings *all)
     else
         dun_buf_printf(&found->reason, "of its %.*s", TEXT(setting));
     if (field(p->keeps_less, "namespace").len > 0) append_namespace(&found->reason, p->keeps_less);
+    if (by_memory)
+        dun_buf_str(
+            &found->remedy,
+            "give it as much as the other voters, and restart it; it then fetches what it lacks");
 }
 
 static void judge_tree(const struct peer_facts *p, struct findings *all)
@@ -400,7 +414,7 @@ void judge_peers(const struct facts *f, struct verdict *v)
         judge_disk(p, &v->findings);
         judge_sources(p, &v->findings);
         judge_shortage(p, &v->findings);
-        judge_retention(p, &v->findings);
+        judge_retention(f, p, &v->findings);
         judge_tree(p, &v->findings);
         judge_certificate(p, &v->findings);
         judge_clock(p, &v->findings);

@@ -174,7 +174,8 @@ static void judge_secrets(const struct facts *f, struct findings *all)
                    TEXT(peer), TEXT(other), TEXT(setting));
     if (rotating.len > 0)
         facts_note(all, FINDING_KEY_ROTATION, NULL,
-                   "%.*s holds more than one cluster key, so the old one still lets a peer in",
+                   "%.*s holds more than one cluster key, as others may, so the old one still lets "
+                   "a peer in",
                    TEXT(rotating));
 }
 

@@ -31,6 +31,12 @@ static bool is_working(const struct peer_facts *p)
     return p->is_voter && p->is_ready && p->cause.len == 0;
 }
 
+static bool waits_after_restore(const struct peer_facts *p)
+{
+    return dun_slice_is(p->code, "not_restored") &&
+           (p->cause.len == 0 || dun_slice_is(p->cause, "starting"));
+}
+
 /* A peer that is kept out cannot tell which voters run, so it must blame none. */
 static bool judge_joining(const struct facts *f, struct findings *all)
 {
@@ -95,7 +101,7 @@ static void judge_contact(const struct facts *f, const struct peer_facts *voter,
         if (code.len > 0 && dun_slice_eq(field_string(p->other_cluster, "peer"), voter->name))
             code = dun_slice_str("other_cluster");
     }
-    if (code.len == 0) return;
+    if (code.len == 0 || waits_after_restore(voter)) return;
     const struct cause *c = causes;
     while (c < causes + DUN_COUNT(causes) - 1 && !dun_slice_is(code, c->code))
         c++;
@@ -144,6 +150,14 @@ static void note_outage(const struct facts *f, struct findings *all)
     bool other_key = f->self != NULL && dun_slice_is(f->self->code, "wrong_key");
     bool some_run = false;
     for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        if (waits_after_restore(p)) {
+            struct finding *found =
+                facts_note(all, FINDING_NO_MAJORITY, NULL,
+                           "only some of %.*s were restored from a backup", TEXT(f->names));
+            dun_buf_printf(&found->remedy, "stop and restore the others too; %.*s names them",
+                           TEXT(p->name));
+            return;
+        }
         reached += p->cause.len == 0;
         other_key |= dun_slice_is(p->cause, "other_key");
         some_run |= dun_slice_starts(p->cause, "other_") || dun_slice_is(p->cause, "no_reply") ||

@@ -51,6 +51,11 @@ story('a majority overrules a restore, one voter delays it, and a spare and an e
 
   await restore(n1, n2);
   await until('n3 is named', 20_000, async () => /not_restored.*history at n3:/.test((await n1.readyz()).text));
+  const advice = async () => JSON.stringify((await n3.status()).health.findings);
+  await until('n3 gives the same advice', 20_000, async () => {
+    const text = await advice();
+    return /restore the others too/.test(text) && !/restart no running|stop no other|voters forget/.test(text);
+  });
   await restore(n3);
   await expectData(cluster.all, ['saved']);
   const [set] = (await store('list', spare.dir)).split(' ');
