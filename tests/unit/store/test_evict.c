@@ -147,6 +147,27 @@ static void emptied_channels_do_not_use_up_a_lowered_limit(void **state)
     store_destroy(s);
 }
 
+static void last_values_leave_the_history_half_of_a_limit(void **state)
+{
+    struct store *s = create(FX_BIG);
+    struct store_namespace limited[] = {namespaces[DEFAULT], namespaces[FLOOD]};
+    struct store_op op;
+    char name[32];
+    (void)state;
+    limited[1].max_memory = BUDGET;
+    assert_int_equal(store_set_namespaces(s, limited, 2), DUN_OK);
+    for (uint32_t i = 0; i < 10000; i++) {
+        snprintf(name, sizeof name, "flood:value%u", i);
+        fx_publish_op(&op, name, "1");
+        op.publish.options.keep = true;
+        fx_apply(s, group_of(name), now_ms++, &op);
+    }
+    fill(s, "flood:", 1, 100, 200);
+    assert_true(usage_of(s, FLOOD).bytes > BUDGET);
+    assert_int_equal(kept(s, "flood:0"), 100);
+    store_destroy(s);
+}
+
 static void a_copy_into_a_smaller_store_evicts_in_the_same_order(void **state)
 {
     struct store *large = create(FX_BIG), *small = create(BUDGET);
@@ -187,6 +208,7 @@ int main(void)
         cmocka_unit_test(quiet_channels_leave_a_busy_one_room_to_recover),
         cmocka_unit_test(a_namespace_keeps_to_its_own_limit_also_after_a_reload),
         cmocka_unit_test(emptied_channels_do_not_use_up_a_lowered_limit),
+        cmocka_unit_test(last_values_leave_the_history_half_of_a_limit),
         cmocka_unit_test(a_copy_into_a_smaller_store_evicts_in_the_same_order),
         cmocka_unit_test(a_message_costs_little_beside_its_payload),
     };
