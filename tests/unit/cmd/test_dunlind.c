@@ -37,6 +37,8 @@ static int run(const char *args, char *said, size_t size)
     assert_non_null(f);
     size_t n = fread(said, 1, size - 1, f);
     said[n] = '\0';
+    while (fgetc(f) != EOF) /* closing the pipe early would kill the program */
+        continue;
     int status = pclose(f);
     assert_true(WIFEXITED(status));
     return WEXITSTATUS(status);

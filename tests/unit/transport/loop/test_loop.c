@@ -407,7 +407,7 @@ static void a_message_with_skip_history_that_overflows_ends_the_stream(void **st
             "POST /api/publish HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 44\r\n"
             "\r\n{\"channel\":\"a\",\"data\":1,\"skip_history\":true}",
             &answer);
-    assert_true(hear_until(fd, &got, "3010"));
+    assert_true(hear_until(fd, &got, ": insufficient state\n"));
     close(fd);
     dun_buf_deinit(&got);
     dun_buf_deinit(&answer);
