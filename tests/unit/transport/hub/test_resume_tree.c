@@ -2,8 +2,9 @@
 #include "../hub_fixture.h"
 
 static const struct hub_namespace namespaces[] = {
-    {.store = {"", 1000, 300000, 0, false, false}},
-    {.store = {"@t", 1000, 300000, 0, false, false}, .force_recovery = true}};
+    {.store = {.name = "", .history_size = 1000, .history_ttl_ms = 300000}},
+    {.store = {.name = "@t", .history_size = 1000, .history_ttl_ms = 300000},
+     .force_recovery = true}};
 
 static uint32_t tree_group(void)
 {
