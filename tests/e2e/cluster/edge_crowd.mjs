@@ -53,9 +53,9 @@ story(`${CLIENTS} clients lose nothing when a voter and an edge die`, async (t) 
   await flows();
   await until('the clients have had a ping each', 60_000, async () => (await clients.state()).pings >= CLIENTS, { every: 500 });
   await stop();
-  const { closes, recovered, deliveries } = await clients.check();
+  const { closes, closeCodes, recovered, deliveries } = await clients.check();
   await clients.dialNoMore();
-  assert.deepEqual([closes, recovered], [CLIENTS / 4, CLIENTS / 4]);
+  assert.deepEqual([closes, recovered], [CLIENTS / 4, CLIENTS / 4], `${closes} were closed, with codes such as ${closeCodes}; ${recovered} recovered`);
   assert.deepEqual(clients.errors, []);
   t.diagnostic(`${deliveries} deliveries; load average ${loadavg()[0].toFixed(1)}`);
 });
