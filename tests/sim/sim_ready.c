@@ -131,7 +131,8 @@ static void judge_edge(struct sim *s, const struct sim_peer *p)
 {
     /* A member may be its own voter. */
     if (had_voter_within(s, p, patience_us(p)) || p->had[0].member) return;
-    if (p->far && had_voter_within(s, p, sim_clock_ago_us(s, p, (uint64_t)FAR_EDGE_MS * 1000)))
+    if (p->far &&
+        had_voter_within(s, p, sim_clock_ago_us(s, p, (uint64_t)(FAR_EDGE_MS + SLACK_MS) * 1000)))
         sim_fail_named(s, "far_edge_stays_ready",
                        "%s says it is ready, but its slow link was cut over 3 s ago", p->name);
     else
