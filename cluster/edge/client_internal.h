@@ -80,6 +80,7 @@ struct edge_client {
 
     bool ready, heard_ready; /* only a tick makes it ready, so that the node can act first */
     uint64_t ready_ms;       /* as alive_ms, of any voter that was ready; 0: never */
+    uint64_t answered_ms;    /* when a ready voter last answered a probe */
     struct edge_state state;
     uint64_t clock_behind_ms[DUN_GROUPS_MAX]; /* of each group, behind state.clock_ms */
     uint64_t state_ms, trim_ms;

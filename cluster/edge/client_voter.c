@@ -13,6 +13,7 @@ enum {
     SILENT_MS = 1200,
     READY_MS = 1800, /* without an answer from a ready voter; on a near link, under 2 s in all */
     READY_MS_MAX = 6000,
+    CUT_OFF_MS = 3000, /* if not even a probe is answered, however far the voters are */
     TRIP_MS_MAX = 1200,
     DIAL_TRIPS = 5, /* each side dials, greets, and sends a packet */
     FAR_MS = 40,    /* from this round trip on, probes keep the next voter's connections open */
@@ -209,6 +210,7 @@ void edge_voter_probed(struct edge_client *c, const char *name, const struct edg
     for (uint32_t i = list_voters(c, ANY_VOTER, voters); i-- > 0;)
         if (strcmp(voters[i].peer.name, name) == 0)
             edge_choice_probed(&c->choice, name, h->kind == EDGE_DOWN, c->host->now_ms);
+    if (h->kind == EDGE_DOWN) c->answered_ms = c->host->now_ms;
     edge_voter_watch(c);
 }
 
@@ -299,6 +301,12 @@ static uint64_t stays_ready_ms(const struct edge_client *c)
     return move_ms < READY_MS ? READY_MS : move_ms < READY_MS_MAX ? move_ms : READY_MS_MAX;
 }
 
+static bool is_cut_off(const struct edge_client *c)
+{
+    return edge_host_waited(c->host, c->ready_ms, CUT_OFF_MS) &&
+           edge_host_waited(c->host, c->answered_ms, CUT_OFF_MS);
+}
+
 void edge_voter_tick(struct edge_client *c)
 {
     struct edge_candidate standby;
@@ -315,5 +323,6 @@ void edge_voter_tick(struct edge_client *c)
     connect_source(c);
     c->ready |= c->heard_ready;
     c->heard_ready = false;
-    if (edge_host_waited(c->host, c->ready_ms, stays_ready_ms(c))) c->ready = false;
+    if (edge_host_waited(c->host, c->ready_ms, stays_ready_ms(c)) || is_cut_off(c))
+        c->ready = false;
 }

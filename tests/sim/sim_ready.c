@@ -21,7 +21,6 @@ enum {
     SAMPLE_US = 100000, /* sim_run.c looks this often */
     PATIENCE_MS = 2000,
     SLOW_EDGE_MS = 3000,
-    FAR_EDGE_MS = 6000, /* the extent of the open fault far_edge_stays_ready */
     SLOW_TRIP_MS = 100,
     SLACK_MS = 500,    /* delays, and the next look at the clock */
     SETTLE_MS = 12000, /* the groups move to who reaches a majority */
@@ -88,8 +87,8 @@ void sim_ready_links(struct sim *s, uint32_t index)
                 s->links[index][i].whole_us[NODE_REPLICATION] = s->now_us;
 }
 
-static bool connected_within(const struct sim *s, const struct sim_peer *p,
-                             const struct sim_peer *q, uint64_t us)
+static bool connected_lately(const struct sim *s, const struct sim_peer *p,
+                             const struct sim_peer *q)
 {
     const struct sim_link *out = &s->links[p->index][q->index], *in = &s->links[q->index][p->index];
     /* Packets that were queued on a narrow link still arrive after a cut. */
@@ -97,7 +96,7 @@ static bool connected_within(const struct sim *s, const struct sim_peer *p,
                                  in->last_at_us[NODE_REPLICATION] *
                                      (in->cuts[NODE_REPLICATION] != 0)};
     for (size_t i = 0; i < DUN_COUNT(times_us); i++)
-        if (times_us[i] + us + q->slow_us + p->slow_us > s->now_us) return true;
+        if (times_us[i] + patience_us(p) + q->slow_us + p->slow_us > s->now_us) return true;
     return p == q;
 }
 
@@ -113,29 +112,18 @@ static uint32_t connected(const struct sim *s, const struct sim_peer *p,
             /* A machine that has lost its name to a namesake may have been that voter a moment ago. */
             bool named =
                 strcmp(q->name, voters->at[k]) == 0 || q->renamed_us + patience_us(p) > s->now_us;
-            any |= named && connected_within(s, p, q, patience_us(p));
+            any |= named && connected_lately(s, p, q);
         }
         n += any;
     }
     return n;
 }
 
-static bool had_voter_within(const struct sim *s, const struct sim_peer *p, uint64_t us)
-{
-    for (uint32_t i = 0; i < s->o.voters; i++)
-        if (i != p->index && connected_within(s, p, &s->peers[i], us)) return true;
-    return false;
-}
-
 static void judge_edge(struct sim *s, const struct sim_peer *p)
 {
-    /* A member may be its own voter. */
-    if (had_voter_within(s, p, patience_us(p)) || p->had[0].member) return;
-    if (p->far &&
-        had_voter_within(s, p, sim_clock_ago_us(s, p, (uint64_t)(FAR_EDGE_MS + SLACK_MS) * 1000)))
-        sim_fail_named(s, "far_edge_stays_ready",
-                       "%s says it is ready, but its slow link was cut over 3 s ago", p->name);
-    else
+    for (uint32_t i = 0; i < s->o.voters; i++)
+        if (i != p->index && connected_lately(s, p, &s->peers[i])) return;
+    if (!p->had[0].member) /* else it may be its own voter */
         sim_fail(s, "%s says it is ready, but is connected with no voter for too long", p->name);
 }
 
