@@ -42,6 +42,8 @@ _Static_assert(offsetof(struct block, by_age) + TAG <= BLOCK_MIN, "any block can
 
 /* The free blocks of one kind and owner. Each region begins with a pointer to its bins. */
 struct bins {
+    struct block *kept;         /* freed, but still tagged as in use: see (4) */
+    bool freed_last;            /* the last call was a free */
     uint64_t filled[BIN_WORDS]; /* a bit for each bin that has a block */
     struct dun_list at[BINS];
 };
@@ -232,6 +234,8 @@ static void use_front(struct block *b, size_t size)
     if (whole - size >= BLOCK_MIN) {
         b->tag = size;
         add_free(block_after(b, size), whole - size, spare, false);
+        /* The next block is likely to have the same size, and the unlock would wait for its end. */
+        if (whole > 2 * size) __builtin_prefetch(block_after(b, 2 * size), 1);
     } else {
         b->tag = whole;
         block_after(b, whole)->tag &= ~(size_t)FOLLOWS_FREE;
@@ -245,9 +249,15 @@ void *dun_arena_alloc(enum dun_arena_kind kind, size_t size)
     size = size + TAG < BLOCK_MIN ? BLOCK_MIN : (size + TAG + ALIGN - 1) / ALIGN * ALIGN;
     pthread_mutex_lock(&arena.lock);
     struct bins *bins = kind == DUN_ARENA_TABLES ? &table_bins : &message_bins[chosen];
-    struct block *b = find_free(bins, size);
-    if (b == NULL) b = add_region(bins);
-    if (b != NULL) use_front(b, size);
+    struct block *b = bins->kept;
+    if (b != NULL && size_of(b) >= size && size_of(b) < size + BLOCK_MIN) {
+        bins->kept = NULL;
+    } else {
+        b = find_free(bins, size);
+        if (b == NULL) b = add_region(bins);
+        if (b != NULL) use_front(b, size);
+    }
+    bins->freed_last = false;
     pthread_mutex_unlock(&arena.lock);
     return b == NULL ? NULL : (char *)b + TAG;
 }
@@ -270,10 +280,8 @@ static void return_oldest_pages(void)
     (void)madvise((char *)b + pages_offset(b), pages_bytes(b, size_of(b)), MADV_DONTNEED);
 }
 
-void dun_arena_free(void *p)
+static void release(struct block *b)
 {
-    struct block *b = block_before(p, TAG);
-    pthread_mutex_lock(&arena.lock);
     size_t size = size_of(b), returned = 0;
     struct block *next = block_after(b, size);
     DUN_ASSERT(size >= BLOCK_MIN && (b->tag & IS_FREE) == 0 && (next->tag & FOLLOWS_FREE) == 0);
@@ -296,5 +304,17 @@ void dun_arena_free(void *p)
     }
     while (arena.spare > DUN_ARENA_SPARE)
         return_oldest_pages();
+}
+
+void dun_arena_free(void *p)
+{
+    struct block *b = block_before(p, TAG);
+    struct bins *bins = bins_of(b);
+    pthread_mutex_lock(&arena.lock);
+    DUN_ASSERT(b != bins->kept && (b->tag & IS_FREE) == 0);
+    if (bins->kept != NULL) release(bins->kept);
+    bins->kept = !bins->freed_last && size_of(b) < arena.page ? b : NULL;
+    if (bins->kept == NULL) release(b);
+    bins->freed_last = true;
     pthread_mutex_unlock(&arena.lock);
 }

@@ -9,6 +9,8 @@
  * (2) At most DUN_ARENA_SPARE bytes of the whole pages in free blocks are resident.
  * (3) A small free block rests before it is used again. Its neighbours are usually evicted next, and
  *     a new block among them would keep the space from merging for larger messages.
+ * (4) But while frees and allocations alternate, as in a full history, a small block goes straight to
+ *     the next allocation of its size. It is still in the processor's cache, and its neighbours are not.
  * tests/unit/base/test_arena.c checks these by the resident memory. Any thread may call these. */
 #ifndef DUN_BASE_ARENA_H
 #define DUN_BASE_ARENA_H

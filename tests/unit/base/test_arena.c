@@ -156,12 +156,27 @@ static void it_serves_only_after_entering_and_never_under_a_sanitizer(void **sta
     dun_arena_leave();
 }
 
+static void a_lone_freed_block_serves_the_next_of_its_size(void **state)
+{
+    (void)state;
+    void *at[100];
+    dun_arena_choose(9);
+    for (size_t i = 0; i < 100; i++)
+        at[i] = dun_arena_alloc(DUN_ARENA_MESSAGES, 300);
+    dun_arena_free(at[50]);
+    assert_ptr_equal(dun_arena_alloc(DUN_ARENA_MESSAGES, 300), at[50]);
+    for (size_t i = 0; i < 100; i++)
+        dun_arena_free(at[i]);
+    dun_arena_choose(0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_thread_reuses_the_holes_that_another_left),
         cmocka_unit_test(tables_and_other_owners_keep_no_pages_resident),
         cmocka_unit_test(new_blocks_do_not_scatter_among_evicted_ones),
+        cmocka_unit_test(a_lone_freed_block_serves_the_next_of_its_size),
         cmocka_unit_test(blocks_keep_their_bytes_in_and_out_of_the_arena),
         cmocka_unit_test(it_serves_only_after_entering_and_never_under_a_sanitizer),
     };
