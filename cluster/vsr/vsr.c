@@ -199,7 +199,8 @@ void vsr_commit_to(struct vsr *v, uint64_t op)
 {
     DUN_ASSERT(op <= v->log.head);
     if (op > v->decided) v->decided = op;
-    for (uint32_t n = 0; v->commit < v->decided && n < VSR_STEP_OPS; n++) {
+    uint32_t n = 0;
+    for (; v->commit < v->decided && n < VSR_STEP_OPS; n++) {
         v->commit++;
         const struct vsr_entry *e = vsr_log_at(&v->log, v->commit);
         struct store_result r;
@@ -209,6 +210,7 @@ void vsr_commit_to(struct vsr *v, uint64_t op)
         if (r.type == STORE_OP_SEAL) vsr_seal_applied(v, e->op);
     }
     if (v->shared->journal != NULL) vsr_disk_note(v);
+    vsr_log_forget_some(v, n);
     vsr_log_trim(v);
 }
 

@@ -458,7 +458,8 @@ void vsr_snapshots_drop(
     struct vsr *v); /* all that we serve; before the group's state is replaced */
 
 /* vsr_retention.c */
-void vsr_log_trim(struct vsr *v);   /* keeps the budget of all logs */
-void vsr_log_forget(struct vsr *v); /* drops what no voter will ask for */
+void vsr_log_trim(struct vsr *v);                          /* keeps the budget of all logs */
+void vsr_log_forget(struct vsr *v);                        /* drops what no voter will ask for */
+void vsr_log_forget_some(struct vsr *v, uint32_t applied); /* the same, in proportion */
 
 #endif

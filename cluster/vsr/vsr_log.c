@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 
-enum { LOG_CAPACITY_MIN = 16, LOG_CAPACITY_KEEP = 4096 };
+enum { PREFETCH_AHEAD = 3, LOG_CAPACITY_MIN = 16, LOG_CAPACITY_KEEP = 4096 };
 
 static struct vsr_entry *slot(const struct vsr_log *l, uint64_t op)
 {
@@ -106,4 +106,9 @@ void vsr_log_drop_front(struct vsr_log *l, uint64_t first)
     for (; l->first < first; l->first++)
         release(l, l->first);
     fit(l);
+    /* The oldest operations have left the processor's cache, and they are freed next. */
+    if (count(l) <= PREFETCH_AHEAD) return;
+    const struct dun_blob *next = slot(l, l->first)->op;
+    __builtin_prefetch(next->data + next->len, 1);
+    __builtin_prefetch(slot(l, l->first + PREFETCH_AHEAD)->op, 1);
 }

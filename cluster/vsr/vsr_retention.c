@@ -5,12 +5,18 @@
  * (2) While the logs are over their budget, each is trimmed to its share: a busy one at once, and
  *     the others at their next tick.
  * (3) What a stream still has to send goes only when they are a quarter over it. So the other logs
- *     make room first, and the stream need not start again. */
+ *     make room first, and the stream need not start again.
+ * (4) A busy group forgets as it applies. To free a whole tick's operations at once would hold up
+ *     its publishes for milliseconds. */
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
 
-enum { FORGET_OPS = 4 * VSR_STEP_OPS }; /* dropped in one tick */
+enum {
+    FORGET_OPS = 4 * VSR_STEP_OPS, /* dropped in one tick */
+    FORGET_PACE = 2,               /* dropped for each one that is applied */
+    PACED_MS = 500,                /* A tick leaves younger operations to that pace. */
+};
 
 void vsr_log_trim(struct vsr *v)
 {
@@ -39,16 +45,32 @@ static uint64_t held_by_all(const struct vsr *v)
     return held;
 }
 
+static bool may_forget(const struct vsr *v)
+{
+    return v->log.bytes > v->shared->log_bytes_max / VSR_LOG_KEEP_PART && v->status == VSR_NORMAL;
+}
+
+void vsr_log_forget_some(struct vsr *v, uint32_t applied)
+{
+    if (applied == 0 || !may_forget(v)) return;
+    uint64_t held = held_by_all(v), needed = vsr_stream_out_needs(v);
+    if (held > v->commit - applied) held = v->commit - applied;
+    for (uint32_t n = 0; n < FORGET_PACE * applied && may_forget(v); n++) {
+        if (v->log.first > held || v->log.first >= needed) return;
+        vsr_log_drop_front(&v->log, v->log.first + 1);
+    }
+}
+
 void vsr_log_forget(struct vsr *v)
 {
-    if (v->log.bytes <= v->shared->log_bytes_max / VSR_LOG_KEEP_PART || v->status != VSR_NORMAL)
-        return;
+    if (!may_forget(v)) return;
     uint64_t held = held_by_all(v), now_ms = vsr_clock(v), first = v->log.first;
     uint64_t end = vsr_stream_out_needs(v);
     uint64_t keep_ms = v->shared->journal != NULL ? VSR_LOG_KEEP_FILES_MS : VSR_LOG_KEEP_MS;
     if (v->commit + 1 < end) end = v->commit + 1;
     if (first + FORGET_OPS < end) end = first + FORGET_OPS;
-    while (first < end && (first <= held || vsr_log_at(&v->log, first)->time_ms + keep_ms < now_ms))
+    while (first < end &&
+           vsr_log_at(&v->log, first)->time_ms + (first <= held ? PACED_MS : keep_ms) < now_ms)
         first++;
     vsr_log_drop_front(&v->log, first);
 }

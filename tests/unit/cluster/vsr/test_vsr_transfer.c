@@ -431,6 +431,29 @@ static void the_log_is_kept_for_a_while_and_for_snapshots(void **state)
     one_destroy(o);
 }
 
+static void a_busy_log_is_forgotten_in_step(void **state)
+{
+    (void)state;
+    struct one *o = one_create(3);
+    struct vsr_view view = long_backup(o, LONG_OPS);
+    for (uint32_t from = 2; from >= 1; from--) {
+        one_frame(o, WIRE_STATE, VSR_NORMAL, view);
+        o->in.head = o->in.commit = LONG_OPS;
+        assert_int_equal(one_recv(o, from), DUN_OK);
+    }
+    vsr_log_forget(&o->v);
+    assert_int_equal(o->v.log.first, 1);
+    one_frame(o, WIRE_PREPARE, VSR_NORMAL, view);
+    one_entries(o, LONG_OPS + 1, 10);
+    o->in.commit = LONG_OPS;
+    assert_int_equal(one_recv(o, 1), DUN_OK);
+    assert_int_equal(o->v.log.first, 21);
+    o->shared.now_ms += 1000;
+    vsr_log_forget(&o->v);
+    assert_int_equal(o->v.log.first, LONG_OPS + 1);
+    one_destroy(o);
+}
+
 static void one_log_may_use_the_budget_of_all(void **state)
 {
     (void)state;
@@ -504,6 +527,7 @@ int main(void)
         cmocka_unit_test(the_log_is_given_a_packet_at_a_time),
         cmocka_unit_test(a_question_that_does_not_fit_is_answered_with_where_we_stand),
         cmocka_unit_test(the_log_is_kept_for_a_while_and_for_snapshots),
+        cmocka_unit_test(a_busy_log_is_forgotten_in_step),
         cmocka_unit_test(one_log_may_use_the_budget_of_all),
         cmocka_unit_test(a_peer_that_joins_is_sent_the_log_ahead_of_its_questions),
         cmocka_unit_test(a_silent_giver_is_asked_again_and_then_left),
