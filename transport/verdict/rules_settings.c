@@ -109,8 +109,8 @@ static void judge_lists(const struct facts *f, struct findings *all)
         if (dun_slice_is(p->file_differs, "true")) count = list_name(&list, count, p->name);
     if (count > 0)
         facts_note(all, FINDING_FILE_DIFFERS, NULL,
-                   "%.*s %s other voters configured than the running %.*s", TEXT(list),
-                   count > 1 ? "have" : "has", TEXT(f->names));
+                   "%.*s %s a setting of voters that differs from the present voters, %.*s",
+                   TEXT(list), count > 1 ? "have" : "has", TEXT(f->names));
     dun_buf_deinit(&list);
 }
 
@@ -119,10 +119,10 @@ static void judge_lists_of_others(const struct facts *f, struct findings *all)
 {
     for (const struct peer_facts *p = f->peers + f->voter_count; p < f->peers + f->count; p++) {
         if (!dun_slice_is(p->file_differs, "true")) continue;
-        struct finding *found =
-            facts_note(all, FINDING_FILE_DIFFERS, p,
-                       "%.*s does not vote, and has other voters configured than the running %.*s",
-                       TEXT(p->name), TEXT(f->names));
+        struct finding *found = facts_note(
+            all, FINDING_FILE_DIFFERS, p,
+            "%.*s does not vote, and its setting of voters differs from the present voters, %.*s",
+            TEXT(p->name), TEXT(f->names));
         if (found != NULL)
             dun_buf_str(&found->remedy, "stop it if it was replaced; to keep it as an edge, delete "
                                         "voters from its file, and reload");

@@ -180,10 +180,11 @@ static void note_outage(const struct facts *f, struct findings *all)
         dun_buf_str(&found->remedy, "start them again when they have stopped");
         return;
     }
-    struct finding *found = facts_note(
-        all, FINDING_NO_MAJORITY, NULL,
-        "no majority of %.*s is in contact and has its state: this peer reaches %u of %u voters",
-        TEXT(f->names), reached, f->voter_count);
+    struct finding *found =
+        facts_note(all, FINDING_NO_MAJORITY, NULL,
+                   "no majority of %.*s can serve: this peer reaches %u of %u voters%s",
+                   TEXT(f->names), reached, f->voter_count,
+                   reached > f->voter_count / 2 ? ", but too few of them are ready" : "");
     if (reached == f->voter_count)
         dun_buf_str(&found->remedy, "all of them run, so see why they are not ready");
     else if (other_key)

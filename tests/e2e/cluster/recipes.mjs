@@ -142,7 +142,7 @@ async function growAndShrink(site, voters, { edge }) {
   const [from, to] = [namesOf(voters), namesOf(five)];
   assert.match(grown, new RegExp(`^Would change the voters from ${from} to ${to}\\.\nChanging .*64 of 64 groups done\nThe voters are ${to}\\.$`, 'ms'));
   await says(voters[0], 'status', /^voters: the cluster can lose 2 more voters$/m);
-  await says(added[0], 'status', new RegExp(`^file_differs: .* other voters configured than the running ${to}`, 'm'));
+  await says(added[0], 'status', new RegExp(`^file_differs: .* differs from the present voters, ${to}`, 'm'));
   await writeList(site, five);
   assert.match(await follow(site, 'Grow', voters[1], five), /already/);
 

@@ -110,7 +110,7 @@ story('a reload ends the warning about the file, and asks for no restart', async
   const [n1, n2] = await startAll(cluster.peers);
   await succeeds([n1], 'voters', 'replace', 'n1', 'n2');
   await n1.logged(/ voters_differ name=n1 running=n2 /, 10_000);
-  await says(n2, 'doctor', /file_differs +n1 does not vote, and has other voters configured than the running n2/);
+  await says(n2, 'doctor', /file_differs +n1 does not vote, and its setting of voters differs from the present voters, n2/);
   voters = 'n2';
   cluster.configFile(n1);
   n1.signal('SIGHUP');
