@@ -6,7 +6,7 @@
 #include "base/prng.h"
 #include "cluster/wire.h"
 #include "store/cache.h"
-#include "store/journal.h"
+#include "store/journal/journal.h"
 
 #include <stdio.h>
 

@@ -24,12 +24,12 @@
 #include "cluster/identity/status.h"
 #include "cluster/swim/swim.h"
 #include "cluster/view.h"
-#include "store/journal.h"
+#include "store/journal/journal.h"
 #include "store/skips.h"
 #include "store/store.h"
 
 struct credentials; /* cluster/credentials.h */
-struct journal;     /* store/journal.h */
+struct journal;     /* store/journal/journal.h */
 struct vsr_applied; /* cluster/vsr/vsr.h */
 
 enum node_plane { NODE_GOSSIP, NODE_REPLICATION };

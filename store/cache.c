@@ -4,9 +4,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/evict.h"
 #include "store/origins.h"
 #include "store/pattern.h"
+#include "store/retention/evict.h"
 #include "store/rules.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* store/check.c: asserts the invariants of store.h and of the parts. For tests and simulation. */
 #include "base/assert.h"
-#include "store/evict.h"
-#include "store/retention.h"
+#include "store/retention/evict.h"
+#include "store/retention/retention.h"
 #include "store/tree.h"
 
 static void check_parked(const struct store_group *g)

@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/pattern.h"
-#include "store/retention.h"
+#include "store/retention/retention.h"
 #include "store/tree.h"
 
 #include <sodium.h>

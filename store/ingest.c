@@ -3,9 +3,9 @@
  * so nothing here is logical state. */
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/evict.h"
 #include "store/feed_rules.h"
-#include "store/retention.h"
+#include "store/retention/evict.h"
+#include "store/retention/retention.h"
 #include "store/runs.h"
 
 /* What this store knows of a channel: where it is, or where it was when it was dropped. seq 0:

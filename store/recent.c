@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "store/group.h"
 #include "store/internal_channels.h"
-#include "store/part.h"
+#include "store/pattern/part.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 #define DUN_STORE_RECORD_H
 
 #include "base/mp.h"
-#include "store/retention.h"
+#include "store/retention/retention.h"
 
 enum {
     STORE_ORIGIN_ELEMENTS = 5,

@@ -5,10 +5,10 @@
 #include "base/arena.h"
 #include "base/assert.h"
 #include "store/cache.h"
-#include "store/evict.h"
 #include "store/internal_channels.h"
 #include "store/pattern.h"
-#include "store/retention.h"
+#include "store/retention/evict.h"
+#include "store/retention/retention.h"
 #include "store/rules.h"
 #include "store/tree.h"
 

@@ -3,9 +3,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "store/evict.h"
 #include "store/record.h"
-#include "store/retention.h"
+#include "store/retention/evict.h"
+#include "store/retention/retention.h"
 #include "store/tree.h"
 
 enum { HEAD_ELEMENTS = 6 };

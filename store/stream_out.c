@@ -4,7 +4,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "store/record.h"
-#include "store/retention.h"
+#include "store/retention/retention.h"
 #include "store/rules.h"
 
 enum { CHUNK_SPARE = 4096 }; /* for the record that fills a chunk, so that most need no realloc */

@@ -1,7 +1,7 @@
 include(register.cmake)
 
 # ThreadSanitizer has nothing to find in these, which know no threads, and takes minutes for it.
-set(one_thread "^(store|cluster|transport/(codec|centrifuge|hub|presence|protocol))")
+set(one_thread "^(store|cluster|transport/(codec|hub|presence|protocol|status))")
 
 # Under a sanitizer these take long, and the gate has quicker tests of the same code there.
 if(DUN_SANITIZE MATCHES "thread")
@@ -39,6 +39,9 @@ endfunction()
 
 dun_unit_tests(base dun_base)
 dun_unit_tests(store dun_store)
+dun_unit_tests(store/journal dun_store)
+dun_unit_tests(store/pattern dun_store)
+dun_unit_tests(store/retention dun_store)
 dun_unit_tests(cluster dun_cluster)
 # This host takes the place of the node's, which the linker then leaves in its library.
 add_library(dun_test_edge_host STATIC unit/cluster/edge/fake_host.c)
@@ -51,10 +54,12 @@ dun_unit_tests(cluster/voters dun_cluster)
 dun_unit_tests(cluster/swim dun_cluster)
 dun_unit_tests(cluster/vsr dun_cluster)
 dun_unit_tests(transport/codec dun_codec dun_test_lib)
-dun_unit_tests(transport/centrifuge dun_centrifuge dun_test_lib)
-dun_unit_tests(transport/verdict dun_verdict)
+dun_unit_tests(transport/codec/centrifuge dun_centrifuge dun_test_lib)
+dun_unit_tests(transport/health dun_health)
 dun_unit_tests(transport/source dun_hub)
-dun_unit_tests(transport/hub dun_protocol)
+foreach(dir status hub hub/access hub/bus hub/conn hub/cursor hub/log hub/publish)
+  dun_unit_tests(transport/${dir} dun_protocol)
+endforeach()
 dun_unit_tests(transport/presence dun_protocol)
 dun_unit_tests(transport/protocol dun_protocol)
 dun_unit_tests(transport/protocol/admin dun_protocol)
@@ -75,8 +80,8 @@ if(TARGET unit_cmd_test_dunlin AND TARGET dunlin)
   add_dependencies(unit_cmd_test_dunlin dunlin dunlin-bench) # it runs what lies beside it
 endif()
 
-target_sources(unit_cmd_test_import_toml PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlin/import_toml.c
-               ${CMAKE_SOURCE_DIR}/cmd/dunlin/import_tree.c)
+target_sources(unit_cmd_test_import_toml PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlin/import/import_toml.c
+               ${CMAKE_SOURCE_DIR}/cmd/dunlin/import/import_tree.c)
 target_link_libraries(unit_cmd_test_import_toml dun_codec)
 
 target_sources(unit_cmd_test_balance PRIVATE ${CMAKE_SOURCE_DIR}/cmd/dunlin/balance.c)

@@ -2,7 +2,7 @@
 // Why: the SDK drops members that it does not know, so it says that messages are lost, but not which or why.
 // (1) Replies are parsed only while a connect or subscribe is unanswered, so messages cost nothing more.
 //     Only a client that keeps its positions (resume.js) also looks into messages.
-// The field numbers are those of transport/centrifuge/client.proto.
+// The field numbers are those of transport/codec/centrifuge/client.proto.
 
 const text = (bytes) => new TextDecoder().decode(bytes);
 

@@ -103,7 +103,7 @@ struct edge_host_ops {
     dun_err (*forward)(struct edge_host *h, const struct store_op *op, const struct edge_frame *f);
     /* Returns the request number that this peer's next publish to @group will have. */
     uint64_t (*next_request)(const struct edge_host *h, uint32_t group);
-    /* Submits a read barrier to @group, with these requests for holds (store/holds.h).
+    /* Submits a read barrier to @group, with these requests for holds (store/retention/holds.h).
      * Returns false if the node refuses it now. */
     bool (*barrier)(struct edge_host *h, uint32_t group, struct dun_slice holds);
     /* Handles an operator's request to change the voters or upgrade, which an edge passed on. */

@@ -1,9 +1,9 @@
-/* cluster/edge/server_holds.c: asks for holds on the positions of the edges' channels (store/holds.h).
+/* cluster/edge/server_holds.c: asks for holds on the positions of the edges' channels (store/retention/holds.h).
  * A lap visits each topic of a group, and moves it to the end of the group's list. */
 #include "cluster/edge/server_internal.h"
 
 #include "cluster/edge/server_log.h"
-#include "store/holds.h"
+#include "store/retention/holds.h"
 
 uint64_t edge_holds_ask(struct edge_server *s, const struct edge_topic *t)
 {

@@ -5,7 +5,7 @@
 
 #include "base/rate.h"
 #include "cluster/edge/server.h"
-#include "store/tree_reader.h"
+#include "store/pattern/tree_reader.h"
 
 enum {
     EDGE_RESULTS_MAX = 2 * DUN_PENDING_MAX, /* in one session; an edge repeats what is dropped */

@@ -1,4 +1,4 @@
-/* cluster/retention/refill.c: fetches the old messages that this peer lacks (store/refill.h).
+/* cluster/retention/refill.c: fetches the old messages that this peer lacks (store/retention/refill.h).
  * A peer refills one group at a time, and asks for one page at a time. So a refill never takes more of a
  * link than one packet. */
 #include "cluster/retention/retention.h"

@@ -11,15 +11,15 @@
 #define DUN_CLUSTER_RETENTION_RETENTION_H
 
 #include "cluster/peers/peers.h"
-#include "store/idle.h"
-#include "store/refill.h"
+#include "store/retention/idle.h"
+#include "store/retention/refill.h"
 
 /* The bytes of a WIRE_RETENTION frame are one of these numbers, and then msgpack:
  *   SETTINGS  [namespace, each retention_option, ...]
  *   REPORT    era, operation, clock, key window, sum of the namespaces; to the end: namespace, horizon,
  *             messages, bytes
  *   ASK       refill, page; for page 0 also era, operation, and to the end: namespace
- *   PAGE      refill, page, a page of store/refill.h; as the last byte, whether more follow
+ *   PAGE      refill, page, a page of store/retention/refill.h; as the last byte, whether more follow
  * A namespace is a hash of its name, or 0 for all that the sender does not know. */
 enum retention_frame { RETENTION_SETTINGS = 1, RETENTION_REPORT, RETENTION_ASK, RETENTION_PAGE };
 

@@ -38,7 +38,7 @@
 #include "cluster/replicas.h"
 #include "cluster/roster.h"
 #include "cluster/wire.h"
-#include "store/journal.h"
+#include "store/journal/journal.h"
 #include "store/store.h"
 
 /* An operation that a group has applied to the store. */

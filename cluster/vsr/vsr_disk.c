@@ -1,4 +1,4 @@
-/* cluster/vsr/vsr_disk.c: a group in the data directory (store/journal.h).
+/* cluster/vsr/vsr_disk.c: a group in the data directory (store/journal/journal.h).
  * The group works in memory as without one, and this file tells the journal what has changed. What
  * waits for the disk is only what the group reports:
  * (1) An operation is acknowledged, or counted as our copy, only once it is synced. Only a primary
@@ -16,7 +16,7 @@
 
 #include "base/assert.h"
 #include "base/name.h"
-#include "store/journal_rules.h"
+#include "store/journal/journal_rules.h"
 
 enum { SEAT_FIELDS = 3, FORMAT_WITH_CHOSEN = 3 };
 

@@ -14,7 +14,7 @@
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
-#include "store/journal_rules.h"
+#include "store/journal/journal_rules.h"
 
 enum {
     ERA_LEARNERS_MS = 1000, /* a proposer waits so long for the logs of unlisted peers */

@@ -8,7 +8,7 @@
 #include "cluster/vsr/vsr_internal.h"
 
 #include "base/assert.h"
-#include "store/journal_rules.h"
+#include "store/journal/journal_rules.h"
 
 dun_err vsr_entries_valid(const struct wire_frame *f)
 {

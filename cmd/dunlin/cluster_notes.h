@@ -2,7 +2,7 @@
 #ifndef DUN_CMD_DUNLIN_CLUSTER_NOTES_H
 #define DUN_CMD_DUNLIN_CLUSTER_NOTES_H
 
-#include "transport/verdict/findings.h"
+#include "transport/health/findings.h"
 
 /* A finding, or with LEVEL_OK a fact, whose code and remedy are "". */
 struct cluster_note {

@@ -3,7 +3,7 @@
 
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
-#include "transport/centrifuge/cmd_codes.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/utf8.h"
 
 #include <signal.h>

@@ -6,7 +6,7 @@
 #include "cmd/args.h"
 #include "transport/client/client_http.h"
 #include "transport/codec/json_obj.h"
-#include "transport/hub/drain.h"
+#include "transport/status/drain.h"
 
 enum { MOVER_SILENT_MS = 15000 /* a command gives up after so long without a response */ };
 

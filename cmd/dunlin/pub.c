@@ -10,9 +10,9 @@
 #include "cmd/dunlin/server_api.h"
 #include "cmd/dunlin/table.h"
 #include "store/pattern.h"
-#include "transport/centrifuge/cmd_codes.h"
 #include "transport/client/client.h"
 #include "transport/client/client_http.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 

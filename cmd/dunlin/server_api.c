@@ -2,8 +2,8 @@
 #include "cmd/dunlin/server_api.h"
 
 #include "cmd/dunlin/table.h"
-#include "transport/centrifuge/cmd_codes.h"
 #include "transport/client/client_http.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/utf8.h"
 

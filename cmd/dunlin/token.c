@@ -8,7 +8,7 @@
 #include "transport/codec/json_obj.h"
 #include "transport/codec/jwt.h"
 #include "transport/codec/utf8.h"
-#include "transport/hub/acl.h"
+#include "transport/hub/access/acl.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 # The model test of feeds. The files that have the seeded faults of store/feed_rules.h are compiled
 # a second time, and take the place of those in the libraries.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-foreach(file cluster/edge/server_cursor.c store/ingest.c store/source.c transport/hub/backfill.c transport/hub/gap.c
-             transport/hub/parts.c transport/hub/resume.c transport/hub/start.c transport/hub/sub.c
+foreach(file cluster/edge/server_cursor.c store/ingest.c store/source.c transport/hub/cursor/backfill.c transport/hub/log/gap.c
+             transport/hub/cursor/parts.c transport/hub/cursor/resume.c transport/hub/cursor/start.c transport/hub/cursor/sub.c
              transport/source/cache.c transport/source/feed.c transport/kafka/consume/scan.c)
   list(APPEND sources ${CMAKE_SOURCE_DIR}/${file})
 endforeach()

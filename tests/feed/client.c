@@ -5,7 +5,7 @@
 #include "transport/codec/http.h"
 #include "transport/codec/json.h"
 #include "transport/codec/ws.h"
-#include "transport/hub/epoch.h"
+#include "transport/hub/log/epoch.h"
 #include "transport/protocol/route.h"
 
 #include <stdio.h>

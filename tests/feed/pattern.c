@@ -6,7 +6,7 @@
  * (4) A peer without allow_wildcards gives it no position. */
 #include "base/assert.h"
 #include "tests/feed/model.h"
-#include "transport/hub/epoch.h"
+#include "transport/hub/log/epoch.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -21,7 +21,7 @@ set(fuzz_sources ${CMAKE_SOURCE_DIR}/cmd/dunlind/config/config.c
     ${CMAKE_SOURCE_DIR}/transport/client/client_session_reply.c
     ${CMAKE_SOURCE_DIR}/transport/kafka/consume/checkpoint.c
     ${CMAKE_SOURCE_DIR}/transport/kafka/names.c ${CMAKE_SOURCE_DIR}/transport/kafka/value.c)
-file(GLOB import_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cmd/dunlin/import_*.c)
+file(GLOB import_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/cmd/dunlin/import/import_*.c)
 list(APPEND fuzz_sources ${import_sources})
 set(fuzz_libraries dun_test_lib dun_protocol dun_link dun_tls $<TARGET_NAME_IF_EXISTS:dun_kafka>
     dun_args)

@@ -1,9 +1,9 @@
 /* tests/fuzz/fuzz_api.c: bodies of the HTTP server API, and answers of the backend; each decoder on
  * each. Claim: what is accepted keeps the limits that the publish path relies on. */
 #include "tests/fuzz/fuzz.h"
-#include "transport/centrifuge/api.h"
-#include "transport/centrifuge/api_lines.h"
-#include "transport/centrifuge/verdict.h"
+#include "transport/codec/centrifuge/api.h"
+#include "transport/codec/centrifuge/api_lines.h"
+#include "transport/codec/centrifuge/verdict.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
 

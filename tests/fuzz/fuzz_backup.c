@@ -1,7 +1,7 @@
 /* tests/fuzz/fuzz_backup.c: a backup, as a restore reads it.
  * Claims: an item lies within the bytes that it takes; no name leads out of the directory; bytes come
  * only after a name. The input is read as it is, and also as bodies of records with valid checksums. */
-#include "store/backup.h"
+#include "store/journal/backup.h"
 #include "tests/fuzz/fuzz.h"
 
 static void read_stream(struct dun_slice bytes)

@@ -4,8 +4,8 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/fuzz_parts.h"
 #include "tests/lib/client_commands.h"
-#include "transport/centrifuge/cmd_client.h"
-#include "transport/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_client.h"
+#include "transport/codec/centrifuge/cmd_json.h"
 
 static void same(struct dun_slice a, struct dun_slice b)
 {

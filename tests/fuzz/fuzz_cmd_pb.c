@@ -2,7 +2,7 @@
  * Claim: texts are UTF-8, and a payload is JSON or marked as something else. */
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/fuzz_parts.h"
-#include "transport/centrifuge/cmd_pb.h"
+#include "transport/codec/centrifuge/cmd_pb.h"
 #include "transport/codec/payload.h"
 #include "transport/codec/utf8.h"
 

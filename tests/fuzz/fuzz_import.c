@@ -6,7 +6,7 @@
  * the next file. */
 #include "tests/fuzz/fuzz.h"
 
-#include "cmd/dunlin/import_chart.h"
+#include "cmd/dunlin/import/import_chart.h"
 
 static char *const variables[] = {(char[]){"CENTRIFUGO_CHANNEL_NAMESPACES_CHAT_PRESENCE=true"},
                                   (char[]){"CENTRIFUGO_LOG_LEVEL=warn"}, NULL};

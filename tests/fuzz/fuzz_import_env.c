@@ -4,7 +4,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #include "base/buf.h"
-#include "cmd/dunlin/import_env.h"
+#include "cmd/dunlin/import/import_env.h"
 
 static void write_quoted(struct dun_buf *out, const struct tree_node *n)
 {

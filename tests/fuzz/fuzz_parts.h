@@ -4,7 +4,7 @@
 #define DUN_TESTS_FUZZ_PARTS_H
 
 #include "base/assert.h"
-#include "transport/centrifuge/cmd.h"
+#include "transport/codec/centrifuge/cmd.h"
 #include "transport/codec/utf8.h"
 
 static inline void fuzz_filter(const struct cmd_codec *codec, struct dun_slice tf)

@@ -5,13 +5,13 @@
  * A part's name, a layout and a position that are accepted are written back as they came.
  * The input is three lines: a pattern, a second pattern, and a channel. The first is also read as the name
  * of a part, and the whole input as a layout and as the epoch of a position. */
-#include "store/part.h"
 #include "store/pattern.h"
-#include "store/pattern_trie.h"
+#include "store/pattern/part.h"
+#include "store/pattern/pattern_trie.h"
+#include "store/pattern/tree_walk.h"
 #include "store/tree.h"
-#include "store/tree_walk.h"
 #include "tests/fuzz/fuzz.h"
-#include "transport/hub/parts.h"
+#include "transport/hub/cursor/parts.h"
 
 static struct dun_slice take_line(struct fuzz_in *in)
 {

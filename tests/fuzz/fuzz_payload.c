@@ -8,8 +8,8 @@
 #include "tests/fuzz/fuzz_json_spell.h"
 #include "tests/fuzz/fuzz_session.h"
 #include "tests/lib/sse_parser.h"
-#include "transport/centrifuge/cmd_client.h"
-#include "transport/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_client.h"
+#include "transport/codec/centrifuge/cmd_json.h"
 
 enum { ENVELOPE_DEPTH = 2 /* of a publish command */ };
 

@@ -2,7 +2,7 @@
  * Claims: the store keeps its invariants, and a page changes no logical state.
  * Mode byte: 1 the rest is requests for holds. */
 #include "store/internal_channels.h"
-#include "store/refill.h"
+#include "store/retention/refill.h"
 #include "tests/fuzz/fuzz.h"
 
 static void publish(struct store *s, uint64_t time_ms, const char *channel, struct dun_slice data)

@@ -2,8 +2,8 @@
  * Claim: a publication that decodes, written by the server's writer and decoded
  * again, is the same. */
 #include "tests/fuzz/fuzz.h"
-#include "transport/centrifuge/cmd_client.h"
-#include "transport/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_client.h"
+#include "transport/codec/centrifuge/cmd_json.h"
 
 /* Writers strip raw newlines, so compare what is left. */
 static void same_json(struct dun_slice a, struct dun_slice b)

@@ -1,8 +1,8 @@
 /* tests/fuzz/fuzz_report.c: the reports of another peer, one a line and a second.
  * Claim: whatever their figures, the samples that the dashboard serves are JSON, and so is the verdict. */
 #include "tests/fuzz/fuzz.h"
+#include "transport/health/health.h"
 #include "transport/protocol/admin/timeline.h"
-#include "transport/verdict/verdict.h"
 
 /* An edge and its voter both send @report. */
 static void judge_report(struct dun_slice report)

@@ -3,9 +3,9 @@
  * shortens a post or changes nothing; both parts of a valid binary post are valid.
  * Input: a mode byte (1: Protocol Buffers, the rest: where to split), the bytes. */
 #include "tests/fuzz/fuzz.h"
-#include "transport/centrifuge/cmd_json.h"
-#include "transport/centrifuge/cmd_pb.h"
-#include "transport/centrifuge/cmd_split.h"
+#include "transport/codec/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_pb.h"
+#include "transport/codec/centrifuge/cmd_split.h"
 
 static void list_commands(const struct cmd_codec *codec, struct dun_slice bytes,
                           struct dun_buf *out)

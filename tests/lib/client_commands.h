@@ -1,9 +1,9 @@
 /* tests/lib/client_commands.h: writes the client commands that no program of ours sends.
- * They follow the rules of transport/centrifuge/cmd_client.h. */
+ * They follow the rules of transport/codec/centrifuge/cmd_client.h. */
 #ifndef DUN_TESTS_LIB_CLIENT_COMMANDS_H
 #define DUN_TESTS_LIB_CLIENT_COMMANDS_H
 
-#include "transport/centrifuge/cmd_client.h"
+#include "transport/codec/centrifuge/cmd_client.h"
 
 void cmd_client_unsubscribe(struct dun_buf *b, uint32_t id, struct dun_slice channel);
 void cmd_client_presence(struct dun_buf *b, uint32_t id, struct dun_slice channel);

@@ -1,4 +1,4 @@
-/* tests/lib/memory_disk.h: a data directory in memory, for a journal (store/journal.h).
+/* tests/lib/memory_disk.h: a data directory in memory, for a journal (store/journal/journal.h).
  * It promises no more than POSIX: at a power cut, each write and each change of a name since the last
  * sync is kept or lost by itself, and a write may be torn. Syncing a file does not keep its name.
  * A header alone, because the simulator has its own copy of the store. */
@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/prng.h"
-#include "store/journal.h"
+#include "store/journal/journal.h"
 
 struct memory_write {
     uint64_t offset;

@@ -3,7 +3,7 @@
  * "malformed", "bad", or the id, the type, and the members that are not empty, as NAME=VALUE; texts
  * and bytes in hexadecimal. */
 #include "base/assert.h"
-#include "transport/centrifuge/cmd_pb.h"
+#include "transport/codec/centrifuge/cmd_pb.h"
 #include "transport/codec/payload.h"
 
 #include <inttypes.h>

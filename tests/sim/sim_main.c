@@ -3,7 +3,7 @@
 #include "sim_report.h"
 
 #include "cluster/rules.h"
-#include "store/journal_rules.h"
+#include "store/journal/journal_rules.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -11,7 +11,7 @@
 #include "base/alloc.h"
 #include "store/group.h"
 #include "store/pattern.h"
-#include "store/tree_walk.h"
+#include "store/pattern/tree_walk.h"
 
 #include <stdio.h>
 

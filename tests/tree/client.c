@@ -1,11 +1,11 @@
 /* tests/tree/client.c: a client on each transport. It knows only what it reads from its socket, and
  * resumes as the SDKs and an EventSource do. */
 #include "tests/tree/model.h"
-#include "transport/centrifuge/cmd_codes.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/http.h"
 #include "transport/codec/json.h"
 #include "transport/codec/ws.h"
-#include "transport/hub/epoch.h"
+#include "transport/hub/log/epoch.h"
 #include "transport/protocol/route.h"
 
 enum { FIRST_SUBSCRIBE_ID = 2 };

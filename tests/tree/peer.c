@@ -4,8 +4,8 @@
 #include "tests/tree/model.h"
 #include "tests/unit/cluster/edge/fake_host.h"
 #include "tests/unit/transport/hub_fake.h"
-#include "transport/hub/backfill.h"
-#include "transport/hub/flow.h"
+#include "transport/hub/conn/flow.h"
+#include "transport/hub/cursor/backfill.h"
 
 struct mail {
     struct dun_slist_node link;

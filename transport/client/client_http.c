@@ -4,10 +4,10 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/centrifuge/cmd_codes.h"
 #include "transport/client/client.h"
 #include "transport/client/client_backoff.h"
 #include "transport/client/client_wire.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/http.h"
 #include "transport/codec/json_obj.h"
 

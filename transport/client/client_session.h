@@ -21,8 +21,8 @@
 
 #include "base/limits.h"
 #include "base/prng.h"
-#include "transport/centrifuge/cmd_client.h"
 #include "transport/client/client_backoff.h"
+#include "transport/codec/centrifuge/cmd_client.h"
 #include "transport/codec/ws.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* transport/client/client_session_reply.c: what the server's lines mean. */
 #include "transport/client/client_session.h"
 
-#include "transport/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_json.h"
 
 #include "base/assert.h"
 

@@ -1,4 +1,4 @@
-/* transport/disk/aside.h: the files that a peer has set aside (store/journal.h).
+/* transport/disk/aside.h: the files that a peer has set aside (store/journal/journal.h).
  * Each set is a folder "aside-TIME-REASON" in the data directory, and is a data directory itself.
  * Its files are second links, so setting aside takes no space, and a crash finds the peer's own files
  * still in place. On a file system without hard links they are copies.

@@ -1,11 +1,11 @@
-/* transport/disk/backup_restore.h: fills a data directory from a backup (store/backup.h).
+/* transport/disk/backup_restore.h: fills a data directory from a backup (store/journal/backup.h).
  * (1) Nothing changes until all of the backup has been read and found intact.
  * (2) The files are marked, so the next start takes a new id and claims no promise of the old one.
  * (3) Files that were there are set aside. */
 #ifndef DUN_TRANSPORT_DISK_BACKUP_RESTORE_H
 #define DUN_TRANSPORT_DISK_BACKUP_RESTORE_H
 
-#include "store/backup.h"
+#include "store/journal/backup.h"
 #include "transport/disk/directory.h"
 
 /* @d is writable, and has @path. @in is the backup, and messages call it @in_name.

@@ -1,9 +1,9 @@
-/* transport/disk/backup_scan.h: reads a backup (store/backup.h) from a file or a pipe, and verifies it.
+/* transport/disk/backup_scan.h: reads a backup (store/journal/backup.h) from a file or a pipe, and verifies it.
  * A restore and a check share this, so a check accepts exactly what a restore does. */
 #ifndef DUN_TRANSPORT_DISK_BACKUP_SCAN_H
 #define DUN_TRANSPORT_DISK_BACKUP_SCAN_H
 
-#include "store/backup.h"
+#include "store/journal/backup.h"
 
 /* Fails with -1 and errno. The item is intact, but what follows it may not be. */
 typedef int (*backup_scan_fn)(void *arg, struct backup_item item);

@@ -1,5 +1,5 @@
 /* transport/disk/directory.h: a data directory on a real file system, for a journal
- * (store/journal.h). Its calls block. Each lane of the journal may have a thread, which performs its
+ * (store/journal/journal.h). Its calls block. Each lane of the journal may have a thread, which performs its
  * batches and asks for news. For all else, one thread at a time may use it.
  * (1) It is locked while it is open, so no two processes use it, on NFS too (lock_file.h).
  * (2) It is not created at a start: where it is missing, its volume may not be mounted.
@@ -9,7 +9,7 @@
 #ifndef DUN_TRANSPORT_DISK_DIRECTORY_H
 #define DUN_TRANSPORT_DISK_DIRECTORY_H
 
-#include "store/journal.h"
+#include "store/journal/journal.h"
 #include "transport/disk/aside.h"
 
 enum { DIRECTORY_FILES_MAX = 6 }; /* open at a time, for each lane */

@@ -2,7 +2,7 @@
 #include "transport/disk/files.h"
 
 #include "base/alloc.h"
-#include "store/journal_format.h"
+#include "store/journal/journal_format.h"
 #include "transport/disk/lock_file.h"
 
 #include <errno.h>

@@ -5,16 +5,16 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/backfill.h"
-#include "transport/hub/broadcast.h"
-#include "transport/hub/flow.h"
-#include "transport/hub/log.h"
+#include "transport/hub/bus/relay.h"
+#include "transport/hub/conn/flow.h"
+#include "transport/hub/cursor/backfill.h"
+#include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/round.h"
+#include "transport/hub/cursor/sub.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
-#include "transport/hub/parts.h"
-#include "transport/hub/pending.h"
-#include "transport/hub/relay.h"
-#include "transport/hub/round.h"
-#include "transport/hub/sub.h"
+#include "transport/hub/publish/broadcast.h"
+#include "transport/hub/publish/pending.h"
 
 #include <sodium.h>
 

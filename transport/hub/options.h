@@ -4,8 +4,8 @@
 
 #include "base/limits.h"
 #include "transport/codec/jwt.h"
-#include "transport/hub/backend.h"
-#include "transport/hub/namespace.h"
+#include "transport/hub/access/namespace.h"
+#include "transport/hub/conn/backend.h"
 
 #include <stdatomic.h>
 

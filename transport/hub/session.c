@@ -12,13 +12,13 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/broadcast.h"
-#include "transport/hub/flow.h"
+#include "transport/hub/conn/flow.h"
+#include "transport/hub/cursor/sub.h"
+#include "transport/hub/log/quota.h"
+#include "transport/hub/log/wait.h"
 #include "transport/hub/options.h"
-#include "transport/hub/pending.h"
-#include "transport/hub/quota.h"
-#include "transport/hub/sub.h"
-#include "transport/hub/wait.h"
+#include "transport/hub/publish/broadcast.h"
+#include "transport/hub/publish/pending.h"
 
 enum {
     HALF_PATIENCE_S = 2,                       /* see bound_half_read */

@@ -16,7 +16,7 @@
 #define DUN_TRANSPORT_KAFKA_KAFKA_H
 
 #include "base/log.h"
-#include "store/part.h"
+#include "store/pattern/part.h"
 #include "store/source.h"
 
 enum {

@@ -1,4 +1,4 @@
-/* transport/kafka/parts.h: the parts of patterns (store/part.h) that have readers at this peer.
+/* transport/kafka/parts.h: the parts of patterns (store/pattern/part.h) that have readers at this peer.
  * The thread that reads Kafka matches each record against them, and adds an alias to the store for each
  * match. So a record is matched once, however many workers and edges use a pattern.
  * (1) The log of an open part has every matching record that was read after it was opened.

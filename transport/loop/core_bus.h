@@ -1,10 +1,10 @@
-/* transport/loop/core_bus.h: connects the router of the bus (hub/tree.h) to the node and the
+/* transport/loop/core_bus.h: connects the router of the bus (hub/bus/router.h) to the node and the
  * workers.
  * Threads: that of the core at the time. */
 #ifndef DUN_TRANSPORT_LOOP_CORE_BUS_H
 #define DUN_TRANSPORT_LOOP_CORE_BUS_H
 
-#include "transport/hub/tree.h"
+#include "transport/hub/bus/router.h"
 #include "transport/loop/mail.h"
 
 struct core_bus {

@@ -2,8 +2,8 @@
 #include "transport/loop/core_change.h"
 
 #include "base/clock.h"
-#include "transport/hub/identity_text.h"
 #include "transport/loop/loop_impl.h"
+#include "transport/status/identity_text.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_LOOP_CORE_CHANGE_H
 
 #include "cluster/node.h"
-#include "transport/hub/voters.h"
+#include "transport/status/voters.h"
 
 /* Fills in the result of @c. The caller flushes the node.
  * Errors: DUN_E_MORE, as NODE_EV_CHANGE. */

@@ -12,7 +12,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "cluster/node.h"
-#include "transport/hub/budget.h"
+#include "transport/hub/log/budget.h"
 
 #include <pthread.h>
 

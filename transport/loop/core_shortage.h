@@ -4,7 +4,7 @@
 #ifndef DUN_TRANSPORT_LOOP_CORE_SHORTAGE_H
 #define DUN_TRANSPORT_LOOP_CORE_SHORTAGE_H
 
-#include "transport/hub/status.h"
+#include "transport/status/status.h"
 
 /* Zero-initialise to start. */
 struct core_shortage {

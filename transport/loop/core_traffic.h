@@ -5,7 +5,7 @@
 #ifndef DUN_TRANSPORT_LOOP_CORE_TRAFFIC_H
 #define DUN_TRANSPORT_LOOP_CORE_TRAFFIC_H
 
-#include "transport/hub/status.h"
+#include "transport/status/status.h"
 
 struct core_traffic {
     uint32_t count;

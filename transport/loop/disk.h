@@ -8,9 +8,9 @@
 #ifndef DUN_TRANSPORT_LOOP_DISK_H
 #define DUN_TRANSPORT_LOOP_DISK_H
 
-#include "store/journal.h"
-#include "transport/hub/status.h"
+#include "store/journal/journal.h"
 #include "transport/loop/loop.h"
+#include "transport/status/status.h"
 
 enum { EXIT_DISK = 74 /* EX_IOERR */ };
 

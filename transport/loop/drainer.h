@@ -1,8 +1,8 @@
-/* transport/loop/drainer.h: runs a peer's drain (hub/drain.h) on its threads. */
+/* transport/loop/drainer.h: runs a peer's drain (status/drain.h) on its threads. */
 #ifndef DUN_TRANSPORT_LOOP_DRAINER_H
 #define DUN_TRANSPORT_LOOP_DRAINER_H
 
-#include "transport/hub/drain.h"
+#include "transport/status/drain.h"
 
 #include <pthread.h>
 

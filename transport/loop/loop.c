@@ -1,6 +1,6 @@
 /* transport/loop/loop.c: see the header. */
 #include "base/clock.h"
-#include "store/part.h"
+#include "store/pattern/part.h"
 #include "transport/loop/admin_loop.h"
 #include "transport/loop/backends.h"
 #include "transport/loop/core.h"

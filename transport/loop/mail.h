@@ -116,7 +116,7 @@ struct loop_page {
     struct loop_batch *msgs; /* one reference; readers that wait for the same page share it */
 };
 
-/* A bus message (transport/hub/bus.h), shared by reference. */
+/* A bus message (transport/hub/bus/bus.h), shared by reference. */
 struct loop_heard {
     atomic_uint refs;
     /* The sending peer. In CORE_CAST, the receiving peer instead, or "" for all peers. */

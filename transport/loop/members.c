@@ -3,7 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "transport/hub/voters.h"
+#include "transport/status/voters.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #define DUN_TRANSPORT_LOOP_MEMBERS_H
 
 #include "cluster/node.h"
-#include "transport/hub/member.h"
+#include "transport/status/member.h"
 
 #include <stdatomic.h>
 

@@ -4,7 +4,7 @@
 #ifndef DUN_TRANSPORT_LOOP_PROCESS_H
 #define DUN_TRANSPORT_LOOP_PROCESS_H
 
-#include "transport/hub/status.h"
+#include "transport/status/status.h"
 
 #include <pthread.h>
 

@@ -6,7 +6,7 @@
 #include "base/mp.h"
 #include "base/name.h"
 #include "transport/codec/json.h"
-#include "transport/hub/bus.h"
+#include "transport/hub/bus/bus.h"
 
 #include <stdio.h>
 #include <string.h>

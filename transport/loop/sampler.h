@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_LOOP_SAMPLER_H
 
 #include "cluster/node.h"
-#include "transport/hub/busiest.h"
+#include "transport/status/busiest.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

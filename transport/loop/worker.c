@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
-#include "transport/hub/flow.h"
+#include "transport/hub/conn/flow.h"
 #include "transport/loop/backends.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/tickets.h"

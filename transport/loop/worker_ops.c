@@ -2,7 +2,7 @@
 #include "transport/loop/worker_ops.h"
 
 #include "base/clock.h"
-#include "transport/hub/bus.h"
+#include "transport/hub/bus/bus.h"
 #include "transport/loop/core.h"
 #include "transport/loop/loop_impl.h"
 #include "transport/loop/settings.h"

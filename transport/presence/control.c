@@ -6,8 +6,8 @@
 #include "base/mp.h"
 #include "transport/codec/json.h"
 #include "transport/codec/utf8.h"
-#include "transport/hub/relay.h"
-#include "transport/hub/sub.h"
+#include "transport/hub/bus/relay.h"
+#include "transport/hub/cursor/sub.h"
 #include "transport/presence/client_index.h"
 #include "transport/presence/state.h"
 

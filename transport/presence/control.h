@@ -17,7 +17,7 @@ struct control {
     enum control_kind kind;
     /* Whose connections. Each may be empty, and then matches all, but not all three. */
     struct dun_slice user, client;
-    struct dun_slice session; /* a key of hub/relay.h */
+    struct dun_slice session; /* a key of hub/bus/relay.h */
     struct dun_slice keep;    /* DISCONNECT: ids that stay, each behind a byte with its length */
     struct dun_slice channel; /* UNSUBSCRIBE, SUBSCRIBE */
     uint16_t code;            /* DISCONNECT: of the close */

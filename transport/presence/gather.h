@@ -1,6 +1,6 @@
 /* transport/presence/gather.h: the answers to one query so far, and the peers that still owe one.
  * (1) All live voters and learners owe an answer. Which edges do, their voters say in a receipt
- *     (hub/tree.h), so an edge without the channel costs nothing.
+ *     (hub/bus/router.h), so an edge without the channel costs nothing.
  * (2) The receipts also sum up all edges of their voters. If the total is not that of the ready edges
  *     in the gossip, one may be between two voters. Then all ready edges owe an answer.
  * (3) A silent edge is asked again. Of each peer only the attempt that it answered first counts.

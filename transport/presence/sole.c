@@ -170,7 +170,7 @@ static void take_announcement(struct hub *h, const struct user_connection *c)
     if (h->worker == 0 && edges_need_announcements(h)) {
         struct dun_buf b = {0};
         write_announcement(&b, c);
-        bus_cast(h, h->options->name, &b); /* hub/tree.c hands it to this peer's edges */
+        bus_cast(h, h->options->name, &b); /* hub/bus/router.c hands it to this peer's edges */
         dun_buf_deinit(&b);
     }
     close_earlier(h, c);

@@ -3,9 +3,9 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/centrifuge/api.h"
-#include "transport/centrifuge/cmd_json.h"
-#include "transport/centrifuge/cmd_pb.h"
+#include "transport/codec/centrifuge/api.h"
+#include "transport/codec/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_pb.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/pb.h"
 

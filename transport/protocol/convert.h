@@ -3,10 +3,10 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_CONVERT_H
 #define DUN_TRANSPORT_PROTOCOL_CONVERT_H
 
-#include "transport/centrifuge/api.h"
-#include "transport/centrifuge/cmd.h"
-#include "transport/centrifuge/verdict.h"
-#include "transport/hub/history.h"
+#include "transport/codec/centrifuge/api.h"
+#include "transport/codec/centrifuge/cmd.h"
+#include "transport/codec/centrifuge/verdict.h"
+#include "transport/hub/log/history.h"
 #include "transport/presence/query.h"
 
 /* It borrows from @m. @history: the channel keeps one, so the publication has an offset. */

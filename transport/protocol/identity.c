@@ -1,7 +1,7 @@
 /* transport/protocol/identity.c: see the header. */
 #include "transport/protocol/identity.h"
 
-#include "transport/hub/access.h"
+#include "transport/hub/access/access.h"
 
 #include <sodium.h>
 

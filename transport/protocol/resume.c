@@ -2,7 +2,7 @@
 #include "transport/protocol/resume.h"
 
 #include "transport/codec/json.h"
-#include "transport/hub/parts.h"
+#include "transport/hub/cursor/parts.h"
 
 static const struct dun_slice unknown = {(const uint8_t *)"?", 1};
 

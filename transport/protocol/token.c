@@ -1,7 +1,7 @@
 /* transport/protocol/token.c: see the header. */
 #include "transport/protocol/token.h"
 
-#include "transport/hub/access.h"
+#include "transport/hub/access/access.h"
 #include "transport/hub/options.h"
 
 enum {

@@ -4,7 +4,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_TOKEN_H
 #define DUN_TRANSPORT_PROTOCOL_TOKEN_H
 
-#include "transport/centrifuge/cmd_codes.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/jwt.h"
 #include "transport/hub/session.h"
 

@@ -4,8 +4,8 @@
 #include "transport/protocol/ws.h"
 
 #include "base/assert.h"
-#include "transport/centrifuge/cmd_codes.h"
-#include "transport/centrifuge/cmd_split.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
+#include "transport/codec/centrifuge/cmd_split.h"
 #include "transport/codec/deflate.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/metrics.h"

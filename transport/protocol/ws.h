@@ -4,7 +4,7 @@
 #define DUN_TRANSPORT_PROTOCOL_WS_H
 
 #include "base/rate.h"
-#include "transport/centrifuge/cmd.h"
+#include "transport/codec/centrifuge/cmd.h"
 #include "transport/codec/ws.h"
 #include "transport/hub/session.h"
 

@@ -2,7 +2,7 @@
 #include "transport/source/feed.h"
 
 #include "base/alloc.h"
-#include "store/part_values.h"
+#include "store/pattern/part_values.h"
 #include "transport/source/replicated.h"
 
 enum { POLL_MS = 20 };

@@ -11,7 +11,7 @@
 #define DUN_TRANSPORT_SOURCE_FEEDS_H
 
 #include "base/buf.h"
-#include "store/part.h"
+#include "store/pattern/part.h"
 #include "store/source.h"
 
 struct hub_publish;
@@ -41,7 +41,7 @@ struct hub_feeds {
                       uint64_t after, uint64_t last, size_t bytes_max);
     /* Nobody waits for the answer to refill() @id any more; it may still come. May be NULL. */
     void (*cancel_refill)(void *ctx, uint64_t id);
-    /* ---- for patterns (store/part.h); all are NULL if the sources have none ---- */
+    /* ---- for patterns (store/pattern/part.h); all are NULL if the sources have none ---- */
     /* The partitions of the topic of @pattern. @out may be NULL. Errors: DUN_E_UNKNOWN no topic that
      * allows patterns has such channels; DUN_E_NAME several topics may have some. */
     dun_err (*layout)(void *ctx, struct dun_slice pattern, struct part_layout *out);

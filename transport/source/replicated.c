@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "store/cache.h"
-#include "store/holds.h"
+#include "store/retention/holds.h"
 
 enum { BARRIER_DELAY_MS = 20 };
 

@@ -19,8 +19,9 @@ enum { BARRIER_MS = 2000 };
 struct barrier {
     struct dun_list covered; /* the waiters that came before the barrier in flight was sent */
     struct dun_list later;   /* the waiters for the next barrier */
-    struct dun_buf holds;    /* requests (store/holds.h), which are the data of the next barrier */
-    size_t holds_sent;       /* so many bytes of them are in the barrier in flight */
+    struct dun_buf
+        holds; /* requests (store/retention/holds.h), which are the data of the next barrier */
+    size_t holds_sent; /* so many bytes of them are in the barrier in flight */
     uint64_t sent_ms;
     /* The numbers of the last barrier sent, and of the last one applied. */
     uint64_t number, applied;

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "cmd/dunlind/config/config_option.h"
 #ifdef DUN_KAFKA
-#include "store/part.h"
+#include "store/pattern/part.h"
 #include "transport/kafka/conf.h"
 #endif
 

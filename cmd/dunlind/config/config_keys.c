@@ -2,7 +2,7 @@
 #include "cmd/dunlind/config/config_keys.h"
 
 #include "base/assert.h"
-#include "transport/hub/drain.h"
+#include "transport/status/drain.h"
 #include "transport/tls/tls_server.h"
 
 #ifndef DUN_TOPIC_IDS /* See the build option DUN_KAFKA_TOPIC_IDS. */

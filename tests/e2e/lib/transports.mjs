@@ -5,7 +5,7 @@ import WebSocket from 'ws';
 import { moduleOf, request } from './http.mjs';
 import { until } from './wait.mjs';
 
-const proto = fileURLToPath(new URL('../../../transport/centrifuge/client.proto', import.meta.url));
+const proto = fileURLToPath(new URL('../../../transport/codec/centrifuge/client.proto', import.meta.url));
 const types = new protobuf.Root().loadSync(proto, { keepCase: true }).lookup('dunlin.client');
 const BINARY = { 'Content-Type': 'application/octet-stream' };
 

@@ -6,7 +6,7 @@ import WebSocket from 'ws';
 import { request } from './http.mjs';
 import { until } from './wait.mjs';
 
-const PROTO = fileURLToPath(new URL('../../../transport/centrifuge/client.proto', import.meta.url));
+const PROTO = fileURLToPath(new URL('../../../transport/codec/centrifuge/client.proto', import.meta.url));
 const schema = new protobuf.Root().loadSync(PROTO, { keepCase: true });
 const [Command, Reply, Post] = ['Command', 'Reply', 'EmulationRequest'].map((name) => schema.lookupType(name));
 

@@ -8,7 +8,7 @@ sim_test(clean_disk sh -c "exec ${disk} --seeds \$((\${DUN_SIM_SEEDS:-${sim_seed
 # Only a peer with damaged files knows of the last change of members.
 sim_test(disk_seed_444 ${disk} --seed 444)
 
-file(READ ${CMAKE_SOURCE_DIR}/store/journal_rules.h journal_rules)
+file(READ ${CMAKE_SOURCE_DIR}/store/journal/journal_rules.h journal_rules)
 string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+," mutation_entries "${journal_rules}")
 foreach(entry ${mutation_entries})
   string(REGEX REPLACE "^X\\([A-Z_]+, ([a-z_]+),$" "\\1" mutation "${entry}")

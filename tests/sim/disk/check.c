@@ -1,7 +1,7 @@
 /* tests/sim/disk/check.c: the claims of world.h. */
 #include "world.h"
 
-#include "store/tree_walk.h"
+#include "store/pattern/tree_walk.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* tests/sim/disk/main.c: runs seeds of world.h. With --mutate it succeeds only if one of them fails. */
 #include "world.h"
 
-#include "store/journal_rules.h"
+#include "store/journal/journal_rules.h"
 
 #include <getopt.h>
 #include <stdio.h>

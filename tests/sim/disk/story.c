@@ -1,7 +1,7 @@
 /* tests/sim/disk/story.c: what happens in one seed: the options, the load, the faults, the end. */
 #include "world.h"
 
-#include "store/journal_cursor.h"
+#include "store/journal/journal_cursor.h"
 
 enum { FAULTS_MS = 20000, CONVERGE_MS = 90000, QUIET_MS = 1000 };
 

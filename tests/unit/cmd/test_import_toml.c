@@ -1,5 +1,5 @@
 /* tests/unit/cmd/test_import_toml.c: what TOML means, and what is none. */
-#include "cmd/dunlin/import_tree.h"
+#include "cmd/dunlin/import/import_tree.h"
 
 #include "base/buf.h"
 

@@ -12,8 +12,8 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/prng.h"
-#include "store/idle.h"
 #include "store/record.h"
+#include "store/retention/idle.h"
 #include "store/store.h"
 #include "store/stream.h"
 

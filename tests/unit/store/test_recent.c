@@ -2,7 +2,7 @@
 #include "fixture.h"
 
 #include "store/internal_channels.h"
-#include "store/part.h"
+#include "store/pattern/part.h"
 #include "store/recent.h"
 
 static struct store_recent list;

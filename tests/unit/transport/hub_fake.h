@@ -7,11 +7,11 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/hub/log.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/hub/session.h"
-#include "transport/hub/voters.h"
 #include "transport/presence/presence.h"
+#include "transport/status/voters.h"
 
 #include <stdio.h>
 

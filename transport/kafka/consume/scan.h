@@ -14,7 +14,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "store/msg.h"
-#include "store/part.h"
+#include "store/pattern/part.h"
 
 enum {
     SCAN_BYTES_MAX = 8 << 20,

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/ip.h"
-#include "transport/hub/rights.h"
+#include "transport/hub/access/rights.h"
 
 #include <string.h>
 #include <strings.h>

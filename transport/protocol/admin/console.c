@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "store/pattern.h"
-#include "transport/centrifuge/api.h"
+#include "transport/codec/centrifuge/api.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/dashboard.h"
 #include "transport/protocol/admin/lists.h"

@@ -4,10 +4,10 @@
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_DASHBOARD_H
 
 #include "transport/codec/http.h"
-#include "transport/hub/busiest.h"
 #include "transport/hub/session.h"
 #include "transport/protocol/admin/stop_poll.h"
 #include "transport/protocol/admin/view.h"
+#include "transport/status/busiest.h"
 
 #define DASHBOARD_PREFIX "/dashboard/"
 

@@ -10,7 +10,7 @@
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_EDGE_WATCH_H
 
 #include "transport/codec/json_obj.h"
-#include "transport/hub/member.h"
+#include "transport/status/member.h"
 
 enum { EDGE_WATCH_MS = 15 * 60 * 1000 };
 

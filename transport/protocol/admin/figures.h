@@ -3,7 +3,7 @@
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_FIGURES_H
 
 #include "transport/codec/json_obj.h"
-#include "transport/hub/status.h"
+#include "transport/status/status.h"
 
 enum { FIGURES_BUCKETS = COUNTER_BOUNDS + 1 };
 

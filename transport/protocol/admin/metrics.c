@@ -3,10 +3,10 @@
 #include "transport/protocol/admin/metrics.h"
 
 #include "base/assert.h"
-#include "transport/centrifuge/cmd_codes.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/codec/prom.h"
 #include "transport/codec/ws.h"
-#include "transport/hub/sub.h"
+#include "transport/hub/cursor/sub.h"
 #include "transport/protocol/admin/status.h"
 
 #include <stdlib.h>

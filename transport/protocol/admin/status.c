@@ -4,11 +4,11 @@
 #include "base/assert.h"
 #include "transport/codec/field.h"
 #include "transport/codec/json_obj.h"
-#include "transport/hub/identity_text.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/admin/figures.h"
 #include "transport/protocol/admin/usage.h"
 #include "transport/protocol/api/api.h"
+#include "transport/status/identity_text.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,9 +3,9 @@
 #define DUN_TRANSPORT_PROTOCOL_STATUS_H
 
 #include "transport/codec/json_obj.h"
+#include "transport/health/health.h"
 #include "transport/hub/hub.h"
 #include "transport/protocol/admin/edge_watch.h"
-#include "transport/verdict/verdict.h"
 
 enum { STATUS_REPORT_MAX = 4096 /* bytes; other peers ignore a longer report */ };
 

@@ -4,8 +4,8 @@
 #include "store/pattern.h"
 #include "transport/codec/json_obj.h"
 #include "transport/codec/payload.h"
-#include "transport/hub/log.h"
-#include "transport/hub/sub.h"
+#include "transport/hub/cursor/sub.h"
+#include "transport/hub/log/log.h"
 #include "transport/protocol/http.h"
 
 enum {

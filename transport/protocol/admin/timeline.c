@@ -1,7 +1,7 @@
 /* transport/protocol/admin/timeline.c: see the header. */
 #include "transport/protocol/admin/timeline.h"
 
-#include "transport/hub/gap.h"
+#include "transport/hub/log/gap.h"
 
 #include <stdio.h>
 

@@ -5,9 +5,9 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_ADMIN_VIEW_H
 #define DUN_TRANSPORT_PROTOCOL_ADMIN_VIEW_H
 
+#include "transport/health/health.h"
 #include "transport/hub/session.h"
 #include "transport/protocol/admin/timeline.h"
-#include "transport/verdict/verdict.h"
 
 /* The numbers are on the wire. */
 enum view_topic { VIEW_CLUSTER = 0, VIEW_BUSIEST = 1 };

@@ -3,9 +3,9 @@
 #include "transport/protocol/api/api.h"
 
 #include "base/assert.h"
-#include "transport/centrifuge/api_lines.h"
+#include "transport/codec/centrifuge/api_lines.h"
+#include "transport/hub/access/rights.h"
 #include "transport/hub/options.h"
-#include "transport/hub/rights.h"
 #include "transport/protocol/api/api_call.h"
 #include "transport/protocol/api/api_method.h"
 

@@ -3,8 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/centrifuge/api_lines.h"
-#include "transport/hub/log.h"
+#include "transport/codec/centrifuge/api_lines.h"
+#include "transport/hub/log/log.h"
 
 static void destroy(struct proto_http_call *http)
 {

@@ -4,7 +4,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_API_CALL_H
 #define DUN_TRANSPORT_PROTOCOL_API_CALL_H
 
-#include "transport/centrifuge/api.h"
+#include "transport/codec/centrifuge/api.h"
 #include "transport/protocol/http.h"
 
 struct api_outcome { /* of a publish */

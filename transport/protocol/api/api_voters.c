@@ -4,7 +4,7 @@
 
 #include "base/name.h"
 #include "transport/hub/options.h"
-#include "transport/hub/voters.h"
+#include "transport/status/voters.h"
 
 static dun_err refuse(struct api_refusal *why, const char *detail)
 {

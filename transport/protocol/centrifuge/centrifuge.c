@@ -3,7 +3,7 @@
 #include "transport/protocol/centrifuge/centrifuge.h"
 
 #include "store/pattern.h"
-#include "transport/hub/flow.h"
+#include "transport/hub/conn/flow.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 #include "transport/protocol/centrifuge/centrifuge_cmd.h"

@@ -2,7 +2,7 @@
 #include "transport/protocol/centrifuge/centrifuge_backend.h"
 
 #include "base/alloc.h"
-#include "transport/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/payload.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/convert.h"

@@ -2,8 +2,8 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_CMD_H
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_CMD_H
 
-#include "transport/centrifuge/cmd.h"
-#include "transport/hub/sub.h"
+#include "transport/codec/centrifuge/cmd.h"
+#include "transport/hub/cursor/sub.h"
 
 void centrifuge_cmd_run(struct session *s, const struct cmd *c);
 /* started() and replied() of struct protocol. */

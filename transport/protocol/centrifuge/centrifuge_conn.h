@@ -5,8 +5,8 @@
 
 #include "base/assert.h"
 #include "base/rate.h"
-#include "transport/hub/access.h"
-#include "transport/hub/relay.h"
+#include "transport/hub/access/access.h"
+#include "transport/hub/bus/relay.h"
 #include "transport/protocol/centrifuge/centrifuge_framing.h"
 #include "transport/protocol/identity.h"
 #include "transport/protocol/ws.h"
@@ -16,7 +16,7 @@ struct centrifuge_extra {
     struct relay *relay;     /* its `session`; NULL: it sends commands by its own connection */
     struct dun_blob *resume; /* the token of its request, until it is connected; see resume.h */
     struct dun_blob *data;   /* JSON for the answer to its connect; NULL = none */
-    struct dun_blob *acl;    /* the claim; see hub/acl.h */
+    struct dun_blob *acl;    /* the claim; see hub/access/acl.h */
     struct dun_blob *meta, *headers; /* JSON, and lines of HTTP, for the backend; likewise */
     const struct verdict *verdict;   /* on the backlog's first command; see centrifuge_backend.h */
     uint64_t granted; /* the channels of its token, as a sum; see centrifuge_subs.c */

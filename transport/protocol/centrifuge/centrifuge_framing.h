@@ -3,7 +3,7 @@
 #ifndef DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_FRAMING_H
 #define DUN_TRANSPORT_PROTOCOL_CENTRIFUGE_FRAMING_H
 
-#include "transport/centrifuge/cmd.h"
+#include "transport/codec/centrifuge/cmd.h"
 #include "transport/hub/protocol.h"
 
 /* How a subscription gets its messages: as they are; or, if it takes changes, as texts, of which

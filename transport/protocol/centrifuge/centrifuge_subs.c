@@ -2,8 +2,8 @@
 #include "transport/protocol/centrifuge/centrifuge_subs.h"
 
 #include "base/alloc.h"
-#include "transport/centrifuge/api.h"
-#include "transport/hub/budget.h"
+#include "transport/codec/centrifuge/api.h"
+#include "transport/hub/log/budget.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/convert.h"
 #include "transport/protocol/resume.h"

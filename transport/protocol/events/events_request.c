@@ -4,7 +4,7 @@
 
 #include "store/pattern.h"
 #include "transport/codec/json.h"
-#include "transport/hub/log.h"
+#include "transport/hub/log/log.h"
 #include "transport/hub/options.h"
 #include "transport/protocol/events/events.h"
 #include "transport/protocol/explain.h"

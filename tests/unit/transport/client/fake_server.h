@@ -6,7 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/assert.h"
-#include "transport/centrifuge/cmd_json.h"
+#include "transport/codec/centrifuge/cmd_json.h"
 #include "transport/codec/ws.h"
 
 #include <stdio.h>

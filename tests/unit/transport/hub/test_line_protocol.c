@@ -4,8 +4,8 @@
  *   PUB channel data         answered by PUB seq, or ERR reason
  * Messages come as MSG channel epoch:seq data. */
 #include "../hub_fixture.h"
-#include "transport/hub/publish.h"
-#include "transport/hub/sub.h"
+#include "transport/hub/cursor/sub.h"
+#include "transport/hub/publish/publish.h"
 
 static void say(struct session *s, const char *format, ...)
 {

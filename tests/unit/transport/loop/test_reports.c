@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mp.h"
-#include "transport/hub/bus.h"
+#include "transport/hub/bus/bus.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* tests/unit/transport/protocol/test_token.c: who may connect and subscribe with a token,
  * and until when. */
 #include "../hub_fixture.h"
-#include "transport/hub/rights.h"
+#include "transport/hub/access/rights.h"
 
 /* A command up to its token, and the claims of that. */
 static void say_signed(struct fx_client *c, const char *command, const char *claims)

@@ -1,6 +1,6 @@
 /* Claims of transport/protocol/admin/metrics.h. */
 #include "../../hub_fixture.h"
-#include "transport/centrifuge/cmd_codes.h"
+#include "transport/codec/centrifuge/cmd_codes.h"
 #include "transport/protocol/admin/metrics.h"
 
 static struct dun_buf text;

@@ -1,0 +1,210 @@
+/* store/pattern/tree_reader.c: see the header. */
+#include "store/pattern/tree_reader.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/cache.h"
+#include "store/internal_channels.h"
+#include "store/pattern.h"
+#include "store/pattern/tree_walk.h"
+
+/* Commits whose aliases are handed on together. Those of one pattern can then be sent as one piece. */
+enum { COMMITS_MAX = 64 };
+
+struct fetch {
+    struct dun_map_node node; /* its hash is the id */
+    struct dun_list_node in_turns;
+    struct tree_walk *walk;
+    uint32_t group;
+};
+
+static struct tree_reader *reader_of(const struct log_source *s)
+{
+    return DUN_CONTAINER(s, struct tree_reader, log);
+}
+
+static bool tree_exists(const struct log_source *s, struct dun_slice name, bool *positions)
+{
+    (void)s;
+    *positions = true;
+    return pattern_in_tree(name) && pattern_kind_of(name) <= PATTERN_VALID;
+}
+
+static uint32_t tree_read(const struct log_source *s, const struct log_query *q,
+                          const struct log_range *range, struct store_msg **out)
+{
+    uint32_t count = 0;
+    if (pattern_is(q->channel))
+        count = range->newest ? 0
+                              : pattern_logs_read(reader_of(s)->patterns, q->channel, range->epoch,
+                                                  range->after, out, range->count_max);
+    else if (range->newest)
+        count = store_log_read_until(s->store, q->group, q->channel, range->last, out,
+                                     range->count_max);
+    else if (store_log_read(s->store, q->group, q->channel, range->after, out, range->count_max,
+                            &count) != DUN_OK)
+        return 0;
+    while (count > 0 && out[count - 1]->seq > range->last)
+        store_msg_unref(out[--count]);
+    return count;
+}
+
+/* Returns true if the log, which reaches back to the position of @q, has no message after it. */
+static bool is_idle(const struct log_source *s, const struct log_query *q,
+                    const struct store_position *pos)
+{
+    struct log_range next = {
+        .epoch = pos->epoch, .after = q->seq, .last = UINT64_MAX, .count_max = 1};
+    struct store_msg *m = NULL;
+    bool idle = tree_read(s, q, &next, &m) == 0;
+    store_msg_unref(m);
+    return idle;
+}
+
+static enum log_verdict tree_locate(const struct log_source *s, const struct log_query *q,
+                                    struct log_span *out)
+{
+    const struct tree_reader *r = reader_of(s);
+    *out = (struct log_span){.pos = pattern_is(q->channel)
+                                        ? pattern_logs_position(r->patterns, q->channel)
+                                        : store_log_position(s->store, q->group, q->channel)};
+    enum log_verdict verdict = r->ops->admit == NULL ? LOG_HELD : r->ops->admit(s, q);
+    if (verdict == LOG_HELD) verdict = log_compare(q, out);
+    if (verdict == LOG_HELD && q->has_position && q->seq < out->pos.seq && is_idle(s, q, &out->pos))
+        out->next = out->pos.seq;
+    return out->loss == LOG_TRIMMED ? LOG_FETCH_FIRST : verdict;
+}
+
+static void tree_sync(struct log_source *s, struct log_waiter *w, uint64_t now_us)
+{
+    reader_of(s)->ops->sync(s, w, now_us);
+}
+
+static dun_err tree_fetch(struct log_source *s, struct dun_slice name,
+                          const struct log_range *range, uint64_t id)
+{
+    struct tree_reader *r = reader_of(s);
+    struct fetch *f = dun_malloc(sizeof *f);
+    *f = (struct fetch){.walk = tree_walk_create(name, range), .group = log_group_of(s, name)};
+    dun_map_insert(&r->fetches, &f->node, id);
+    dun_list_append(&r->turns, &f->in_turns);
+    r->walks++;
+    return DUN_OK;
+}
+
+static void withdraw(struct tree_reader *r, struct fetch *f)
+{
+    dun_map_remove(&r->fetches, &f->node);
+    dun_list_remove(&f->in_turns);
+}
+
+static void destroy_fetch(struct fetch *f)
+{
+    tree_walk_destroy(f->walk);
+    dun_free(f);
+}
+
+static void tree_cancel(struct log_source *s, uint64_t id)
+{
+    struct fetch *f = DUN_ITEM(dun_map_get(&reader_of(s)->fetches, id), struct fetch, node);
+    if (f == NULL) return;
+    withdraw(reader_of(s), f);
+    destroy_fetch(f);
+}
+
+static bool tree_open(struct log_source *s, struct dun_slice name, uint64_t id)
+{
+    uint32_t group = log_group_of(s, name);
+    (void)id;
+    if (!pattern_is(name)) return false;
+    s->host->lock(s->host->ctx, group);
+    pattern_logs_open(reader_of(s)->patterns, name);
+    s->host->unlock(s->host->ctx, group);
+    return false;
+}
+
+static void tree_close(struct log_source *s, struct dun_slice name, uint64_t id)
+{
+    (void)id;
+    if (pattern_is(name)) pattern_logs_close(reader_of(s)->patterns, name);
+}
+
+void tree_reader_init(struct tree_reader *r, struct log_host *host, const struct store *store,
+                      uint32_t group_count, const struct tree_reader_ops *ops, uint64_t bytes_max)
+{
+    static const struct log_source_ops source_ops = {.exists = tree_exists,
+                                                     .locate = tree_locate,
+                                                     .read = tree_read,
+                                                     .sync = tree_sync,
+                                                     .fetch = tree_fetch,
+                                                     .cancel = tree_cancel,
+                                                     .open = tree_open,
+                                                     .close = tree_close};
+    *r = (struct tree_reader){.log = {.ops = &source_ops,
+                                      .host = host,
+                                      .store = store,
+                                      .group_count = group_count,
+                                      .sparse = true},
+                              .ops = ops,
+                              .patterns = pattern_logs_create(store, bytes_max)};
+}
+
+void tree_reader_deinit(struct tree_reader *r)
+{
+    DUN_LIST_EACH_SAFE (f, &r->turns, struct fetch, in_turns)
+        tree_cancel(&r->log, f->node.hash);
+    dun_map_deinit(&r->fetches);
+    pattern_logs_destroy(r->patterns);
+}
+
+static void hand_on_aliases(struct tree_reader *r)
+{
+    struct store_msg *const *aliases;
+    uint32_t count = pattern_logs_take(r->patterns, &aliases);
+    if (count != 0) r->ops->aliases(r->log.host->ctx, aliases, count);
+}
+
+void tree_reader_commits(struct tree_reader *r, struct store_msg *const *msgs, uint32_t count)
+{
+    if (pattern_logs_stats(r->patterns).open == 0) return;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct store_msg *m = msgs[i];
+        bool removes =
+            m->channel[0] == '~' && dun_slice_starts(store_msg_origin(m), STORE_REMOVE_PREFIX);
+        pattern_logs_add(r->patterns, m);
+        if (removes || i + 1 == count || (i + 1) % COMMITS_MAX == 0) hand_on_aliases(r);
+        if (removes) pattern_logs_forget(r->patterns, m->data, r->ops->emptied, r->log.host->ctx);
+    }
+}
+
+void tree_reader_resync(struct tree_reader *r, uint32_t group)
+{
+    struct log_host *host = r->log.host;
+    if (pattern_logs_stats(r->patterns).open == 0) return;
+    host->lock(host->ctx, group);
+    pattern_logs_resync(r->patterns, group);
+    host->unlock(host->ctx, group);
+}
+
+uint64_t tree_reader_work(struct tree_reader *r, uint64_t work_max)
+{
+    struct log_host *host = r->log.host;
+    uint64_t work = 0;
+    while (work < work_max && tree_reader_has_work(r)) {
+        struct fetch *f = DUN_ITEM(dun_list_pop(&r->turns), struct fetch, in_turns);
+        host->lock(host->ctx, f->group);
+        bool done = tree_walk_step(f->walk, r->log.store, f->group, &work);
+        host->unlock(host->ctx, f->group);
+        if (!done) {
+            dun_list_append(&r->turns, &f->in_turns);
+            continue;
+        }
+        struct log_page page = tree_walk_page(f->walk);
+        page.cookie = f->node.hash;
+        work += page.count;
+        withdraw(r, f);
+        r->ops->page(host->ctx, &page);
+        destroy_fetch(f);
+    }
+    return work;
+}

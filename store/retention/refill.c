@@ -1,0 +1,118 @@
+/* store/retention/refill.c: see the header. */
+#include "store/retention/refill.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/retention/evict.h"
+#include "store/record.h"
+#include "store/tree.h"
+
+enum { FULL_SHARE = 256 /* a limit with less than this part free is reached */ };
+
+struct store_refill {
+    struct store *store;
+    uint32_t group;
+    uint64_t epoch_floor;
+    struct store_walk
+        walk; /* the receiver's is at the newest message that is older than those read */
+};
+
+struct store_holding store_holding(const struct store *s, uint32_t group, uint32_t ns)
+{
+    const struct store_share_use *u = &s->groups[group].shares[ns].use;
+    return (struct store_holding){s->groups[group].op, u->channels, u->messages, u->bytes};
+}
+
+bool store_refill_is_due(const struct store *s, uint32_t group, uint32_t ns,
+                         const struct store_holding *theirs)
+{
+    const struct store_group *g = &s->groups[group];
+    const struct store_share *h = &g->shares[ns];
+    uint64_t unapplied = theirs->op > g->op ? theirs->op - g->op : 0;
+    return theirs->messages > h->use.messages + unapplied + (h->removed - h->removed_then[0]);
+}
+
+bool store_refill_has_room(const struct store *s, uint32_t group, uint32_t ns,
+                           const struct store_holding *theirs)
+{
+    uint64_t ours = s->groups[group].shares[ns].use.bytes, limit = s->namespaces[ns].max_memory;
+    uint64_t half = theirs->bytes > ours ? (theirs->bytes - ours) / 2 : 0;
+    uint64_t bytes = s->uses[ns].bytes + half;
+    if (limit != 0 && bytes > limit - limit / FULL_SHARE) return false;
+    for (const struct store_share_use *u = s->uses; u < s->uses + s->namespace_count; u++)
+        if (u->messages != 0 && bytes < u->bytes - u->bytes / 4) return true;
+    return store_counted(s) + half <= s->max_memory - s->max_memory / FULL_SHARE;
+}
+
+struct store_refill *store_refill_create(struct store *s, uint32_t group,
+                                         const bool wanted[STORE_NAMESPACES_MAX])
+{
+    DUN_ASSERT(group < s->replicated_count);
+    struct store_refill *r = dun_malloc(sizeof *r);
+    *r = (struct store_refill){
+        .store = s, .group = group, .epoch_floor = s->groups[group].epoch_floor};
+    store_walk_begin(&r->walk, &s->groups[group], s->namespace_count);
+    for (uint32_t ns = 0; ns < s->namespace_count; ns++)
+        if (!wanted[ns]) r->walk.next[ns] = NULL;
+    return r;
+}
+
+void store_refill_destroy(struct store_refill *r)
+{
+    if (r != NULL) store_walk_end(&r->walk);
+    dun_free(r);
+}
+
+bool store_refill_is_valid(const struct store_refill *r)
+{
+    return r->walk.group != NULL && r->walk.group->epoch_floor == r->epoch_floor;
+}
+
+bool store_refill_write(struct store_refill *r, struct dun_buf *page)
+{
+    size_t end = page->len + DUN_SNAPSHOT_CHUNK;
+    mp_write_uint(page, r->walk.group->op);
+    for (const struct store_msg *m; (m = store_walk_next(&r->walk)) != NULL;) {
+        store_write_message(page, m, false);
+        if (page->len >= end) return true;
+    }
+    return false;
+}
+
+static bool take_message(struct store_refill *r, const struct store_old_msg *m, uint64_t donor_op)
+{
+    struct store *s = r->store;
+    struct store_group *g = r->walk.group;
+    struct store_channel *c = store_group_find(g, store_name_hash(s, m->channel), m->channel);
+    if (c == NULL || c->ns == STORE_NS_NONE || c->in_tree != m->in_tree || tree_is_mark(c))
+        return false;
+    struct store_msg **after = &r->walk.next[c->ns];
+    while (*after != NULL &&
+           (c->in_tree ? (*after)->seq >= m->seq : (*after)->time_ms >= m->time_ms))
+        *after = store_share_older(&g->shares[c->ns], *after);
+    if (m->seq != store_channel_floor(c) || !store_message_precedes(m, g, c) ||
+        store_group_epoch_now(g, m->epoch) != store_group_channel_epoch(g, c) ||
+        (*after != NULL && (*after)->time_ms > m->time_ms))
+        return false;
+    if ((c->purged && donor_op < g->purge_op) ||
+        store_is_expired(m->time_ms, s->namespaces[c->ns].history_ttl_ms, store_group_now(g)))
+        return false;
+    if (!store_retention_add_oldest(s, g, c, m, *after)) return false;
+    s->evictions[c->ns].newest_ms = 0; /* the history reaches further back again */
+    return true;
+}
+
+dun_err store_refill_read(struct store_refill *r, struct dun_slice page, uint64_t *count)
+{
+    struct mp_reader in = mp_reader(page);
+    uint64_t donor_op = mp_read_uint(&in), taken = 0;
+    dun_err e = DUN_OK;
+    struct store_use before = store_group_enter(r->store, r->group);
+    for (struct store_old_msg m; !mp_at_end(&in) && (e = store_read_message(&in, &m)) == DUN_OK;)
+        taken += take_message(r, &m, donor_op);
+    r->walk.group->refills += taken != 0;
+    store_group_leave(r->store, r->group, before);
+    store_evict(r->store);
+    *count += taken;
+    return e;
+}

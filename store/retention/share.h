@@ -1,0 +1,95 @@
+/* store/retention/share.h: what one namespace has in a group, and how much memory that takes.
+ * Why: eviction and the cleanup of idle channels work on one namespace at a time. With its own lists
+ * and sums, neither has to pass what belongs to others.
+ * Every change of a channel's messages lies between store_share_leave() and store_share_enter().
+ * Only the files of store/ may include this. */
+#ifndef DUN_STORE_RETENTION_SHARE_H
+#define DUN_STORE_RETENTION_SHARE_H
+
+#include "store/channel.h"
+
+/* A cut removes the messages beyond each channel's newest few. Cut k leaves 2^k of them, and
+ * STORE_CUT_SURPLUS leaves history_size. */
+enum { STORE_CUT_SURPLUS = 5, STORE_CUTS };
+
+enum store_kind {
+    STORE_KIND_EMPTY,   /* the channel has neither a message nor a value */
+    STORE_KIND_EVICTED, /* the same, for lack of memory */
+    STORE_KIND_VALUE,   /* it has only a value */
+    STORE_KIND_SINGLE,  /* it has one message */
+    STORE_KIND_LONG,    /* plus the highest cut that would shorten it */
+    STORE_KINDS = STORE_KIND_LONG + STORE_CUT_SURPLUS
+};
+
+/* Channels that may be dropped wait in one of these, each in about the order of their last publish. */
+enum store_queue {
+    STORE_QUEUE_BARE,   /* no peer has a message of them: marks, and removed histories */
+    STORE_QUEUE_LAPSED, /* they join late, as when a last value has expired */
+    STORE_QUEUE_USED,
+    STORE_QUEUES
+};
+
+struct store_share_use {
+    uint64_t bytes; /* of channels, messages and values */
+    uint64_t channels, messages;
+    uint64_t by_kind[STORE_KINDS]; /* bytes of the channels of that kind, with their messages */
+    uint64_t surplus;              /* the same of those with more messages than history_size */
+};
+
+struct store_share {
+    struct dun_list msgs; /* in order of publish, and so of age */
+    /* Where each cut goes on; NULL: at the end. No channel has more messages before that place than
+     * the cut leaves. So a cut passes each message once. */
+    struct store_msg *cuts[STORE_CUTS];
+    struct dun_list queues[STORE_QUEUES];
+    struct store_share_use use;
+    uint64_t removed;         /* messages so far, except those that a newer one has replaced */
+    uint64_t removed_then[3]; /* that count at the last few trims, oldest first */
+    uint32_t history_size;    /* when it last got a message */
+};
+
+/* The oldest message, or NULL. */
+static inline struct store_msg *store_share_oldest(const struct store_share *h)
+{
+    return DUN_ITEM(dun_list_first(&h->msgs), struct store_msg, fifo);
+}
+
+static inline struct store_msg *store_share_newer(const struct store_share *h,
+                                                  const struct store_msg *m)
+{
+    return DUN_ITEM(dun_list_next(&h->msgs, &m->fifo), struct store_msg, fifo);
+}
+
+static inline struct store_msg *store_share_older(const struct store_share *h,
+                                                  const struct store_msg *m)
+{
+    return DUN_ITEM(dun_list_prev(&h->msgs, &m->fifo), struct store_msg, fifo);
+}
+
+static inline uint32_t store_cut_leaves(const struct store_share *h, uint32_t cut)
+{
+    return cut == STORE_CUT_SURPLUS ? h->history_size : 1u << cut;
+}
+
+static inline uint64_t store_empty_bytes(const struct store_share_use *u)
+{
+    return u->by_kind[STORE_KIND_EMPTY] + u->by_kind[STORE_KIND_EVICTED];
+}
+
+struct store;
+struct store_group;
+
+void store_share_leave(struct store_group *g, const struct store_channel *c);
+void store_share_enter(struct store_group *g, struct store_channel *c);
+/* Moves @c to the end of @queue, or into none if it must not be dropped. */
+void store_share_queue(struct store_group *g, struct store_channel *c, enum store_queue queue);
+/* As store_value_set(), or store_value_remove() if @m is NULL. */
+void store_share_set_value(struct store_group *g, struct store_channel *c, struct store_msg *m,
+                           uint64_t ttl_ms);
+/* Gives @c its namespace, if a reload has added that since. */
+void store_share_adopt(const struct store *s, struct store_group *g, struct store_channel *c);
+/* From now on @g counts in @totals, by namespace, or nowhere if that is NULL. */
+void store_share_count_in(struct store_group *g, struct store_share_use *totals);
+void store_share_check(const struct store *s, const struct store_group *g);
+
+#endif

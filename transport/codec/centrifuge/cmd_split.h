@@ -1,0 +1,26 @@
+/* transport/codec/centrifuge/cmd_split.h: finds the whole commands in a batch that is still arriving.
+ * Why: an SDK sends all its subscribes as one batch, which may have megabytes. A peer runs each
+ * command as it arrives, so it holds one command and never the batch. */
+#ifndef DUN_TRANSPORT_CODEC_CENTRIFUGE_CMD_SPLIT_H
+#define DUN_TRANSPORT_CODEC_CENTRIFUGE_CMD_SPLIT_H
+
+#include "transport/codec/centrifuge/cmd.h"
+
+/* What has arrived of a batch, and has not been taken yet. */
+struct cmd_arrived {
+    struct dun_slice bytes;
+    size_t seen;        /* so many of them held no whole command at the previous call */
+    size_t command_max; /* bytes of one command */
+    bool last;          /* the batch ends here */
+};
+
+/* Returns the length of the whole commands at the front, up to the first that is too long. At the
+ * end of the batch, an incomplete command counts as whole, so that decoding refuses it. */
+size_t cmd_split_whole(const struct cmd_codec *codec, const struct cmd_arrived *a);
+
+/* @body is the beginning of a request for read_post() whose last field is `data`. Moves its whole
+ * commands into @front, as a complete request. @body still begins a request, which has the other
+ * commands. Returns false, and changes nothing, if there is no whole command. */
+bool cmd_split_post(const struct cmd_codec *codec, struct dun_buf *body, struct dun_buf *front);
+
+#endif

@@ -1,0 +1,425 @@
+/* transport/health/rules_peers.c: what single peers report of themselves, and the edges as a whole. */
+#include "transport/health/rules.h"
+
+#include "base/assert.h"
+#include "base/limits.h"
+
+enum {
+    SKEW_MS = 1000,
+    BEHIND_MS = 2000,
+    SLOW_SYNC_MS = 500,
+    STATE_FULL_PERCENT = 90,
+    TREE_FULL_CHANNELS = DUN_CHANNELS_PER_GROUP_MAX / 4 * 3,
+    TREE_CROWDED_CHANNELS = DUN_CHANNELS_PER_GROUP_MAX / 8 * 7, /* as store_crowded() */
+    HOUR_S = 3600,
+    EXPIRING_S = 7 * 24 * HOUR_S,
+    UNSERVED_S = 10, /* the first edge may take so long to start, and the last one to stop */
+    MIB = 1 << 20
+};
+
+/* Some reasons begin with their code, as in "behind: ...". */
+static struct dun_slice reason_after_code(const struct peer_facts *p)
+{
+    size_t skip = p->code.len + 2;
+    bool repeats = p->reason.len > skip && memcmp(p->reason.data, p->code.data, p->code.len) == 0 &&
+                   p->reason.data[p->code.len] == ':';
+    return repeats ? dun_slice(p->reason.data + skip, p->reason.len - skip) : p->reason;
+}
+
+static void judge_readiness(const struct peer_facts *p, struct verdict *v)
+{
+    if (p->is_ready && dun_slice_is(p->credentials_differ, "true"))
+        facts_note(&v->findings, FINDING_SECRETS_DIFFER, p,
+                   "%.*s is ready, but refuses tokens or API keys that most voters accept",
+                   TEXT(p->name));
+    if (p->is_ready || p->ready.len == 0) return;
+    if (p->is_stopping) return; /* see judge_stop() */
+    if (dun_slice_is(p->code, "other_cluster") && p->other_cluster.len > 0)
+        return; /* see judge_identity() */
+    struct finding *found =
+        facts_note(&v->findings,
+                   p->is_edge && !dun_slice_is(p->code, "seat_open") ? FINDING_EDGE_NOT_READY
+                                                                     : FINDING_NOT_READY,
+                   p, "%.*s is not ready", TEXT(p->name));
+    if (found == NULL) return;
+    if (p->code.len > 0)
+        dun_buf_printf(&found->reason, " (%.*s): %.*s", TEXT(p->code), TEXT(reason_after_code(p)));
+    if (p->is_edge && v->findings.of[FINDING_NO_MAJORITY].count > 0)
+        dun_buf_str(&found->remedy, "an edge needs a voter that is ready, and that it can reach");
+    else if (p->code.len > 0)
+        dun_buf_str(&found->remedy, finding_kinds[FINDING_NOT_READY].remedy);
+}
+
+/* A voter may drain for an hour, and votes meanwhile. So this says what its end will bring. */
+static void judge_stop(const struct facts *f, const struct peer_facts *p, struct findings *all)
+{
+    if (!p->is_voter || !p->is_stopping || p->cause.len > 0) return;
+    uint32_t staying = 0;
+    for (const struct peer_facts *q = f->peers; q < f->peers + f->voter_count; q++)
+        staying += q->cause.len == 0 && !q->is_stopping;
+    struct finding *found =
+        facts_note(all, FINDING_NOT_READY, p, "%.*s is stopping, and %u of %u voters remain",
+                   TEXT(p->name), staying, f->voter_count);
+    if (found == NULL) return;
+    if (staying > f->voter_count / 2) {
+        dun_buf_str(&found->remedy, "stop no other voter until it is back");
+        return;
+    }
+    dun_buf_str(&found->reason, ", which is no majority");
+    dun_buf_str(&found->remedy, "start it again as soon as it has stopped");
+}
+
+static bool is_drained(const struct peer_facts *p)
+{
+    return dun_slice_is(p->drained, "true");
+}
+
+static void judge_drain(const struct peer_facts *p, struct findings *all)
+{
+    if (is_drained(p))
+        facts_note(all, FINDING_DRAINED, p, "%.*s is drained, and takes no clients", TEXT(p->name));
+}
+
+static void judge_reload(const struct peer_facts *p, struct findings *all)
+{
+    if (dun_slice_is(p->reload_refused, "true"))
+        facts_note(all, FINDING_RELOAD_REFUSED, p,
+                   "%.*s has refused its last reload, so it runs with its old configuration, and "
+                   "may not start again",
+                   TEXT(p->name));
+    if (dun_slice_is(p->renewal_failed, "true"))
+        facts_note(all, FINDING_RENEWAL_FAILED, p,
+                   "%.*s cannot use a changed certificate or key file, so it runs with the old "
+                   "content, and may not start again",
+                   TEXT(p->name));
+    if (dun_slice_is(p->restart_needed, "true"))
+        facts_note(all, FINDING_RESTART_NEEDED, p,
+                   "%.*s has changes in its configuration that wait for a restart", TEXT(p->name));
+}
+
+/* Whether @finding already describes the cluster that @p has met, with the same remedy. */
+static bool describes_same_cluster(const struct facts *f, const struct finding *finding,
+                                   const struct peer_facts *p)
+{
+    static const char *const keys[] = {"id", "name", "remedy"};
+    const struct peer_facts *q = f->peers;
+    while (q < p && !dun_slice_is(q->name, finding->peer))
+        q++;
+    bool same = q < p;
+    for (size_t i = 0; same && i < DUN_COUNT(keys); i++)
+        same = dun_slice_eq(field(p->other_cluster, keys[i]), field(q->other_cluster, keys[i]));
+    return same;
+}
+
+static void judge_identity(const struct facts *f, const struct peer_facts *p, struct findings *all)
+{
+    if (p->other_cluster.len > 0) {
+        enum finding_code code =
+            p->two_clusters.len > 0 ? FINDING_TWO_CLUSTERS : FINDING_OTHER_CLUSTER;
+        struct finding_list *list = &all->of[code];
+        /* The description is a paragraph, so further witnesses are only counted. */
+        if (list->count > 0 && describes_same_cluster(f, &list->at[list->count - 1], p)) {
+            list->more++;
+            return;
+        }
+        struct dun_slice text = field_string(p->other_cluster, "description");
+        struct finding *found = facts_note(all, code, p, "%.*s: %.*s", TEXT(p->name), TEXT(text));
+        if (found != NULL) dun_buf_slice(&found->remedy, field_string(p->other_cluster, "remedy"));
+    } else if (p->two_clusters.len > 0) {
+        facts_note(all, FINDING_TWO_CLUSTERS, p, "%.*s and %.*s have different histories",
+                   TEXT(p->name), TEXT(p->two_clusters));
+    }
+}
+
+static void judge_disk(const struct peer_facts *p, struct findings *all)
+{
+    if (p->disk.len == 0) return;
+    uint64_t aside = field_u64(p->disk, "aside");
+    if (aside > 0)
+        facts_note(
+            all, FINDING_FILES_SET_ASIDE, p,
+            "%.*s has set files aside %llu time%s, which may hold the only copy of some messages",
+            TEXT(p->name), (unsigned long long)aside, aside == 1 ? "" : "s");
+    if (p->is_edge || field(p->disk, "unused").len > 0) return;
+    double room = field_number(p->disk, "bytes") + field_number(p->disk, "free_bytes");
+    double memory = field_number(p->figures, "store_max");
+    double needed = DUN_DISK_PER_MEMORY * memory + DUN_DISK_EXTRA_BYTES;
+    double sync_ms = field_number(p->disk, "sync_ms");
+    uint64_t hung_s = field_u64(p->disk, "hung_s");
+    if (memory > 0 && room < needed)
+        facts_note(all, FINDING_DISK_LOW, p,
+                   "%.*s has %.0f MiB of disk for its data directory, which may grow to %.0f MiB",
+                   TEXT(p->name), room / MIB, needed / MIB);
+    if (hung_s > 0)
+        facts_note(all, FINDING_DISK_SLOW, p,
+                   "a write to the disk of %.*s has not ended for %llu s", TEXT(p->name),
+                   (unsigned long long)hung_s);
+    else if (sync_ms > SLOW_SYNC_MS)
+        facts_note(all, FINDING_DISK_SLOW, p, "%.*s needed %.0f ms for each of its last writes",
+                   TEXT(p->name), sync_ms);
+}
+
+static void judge_sources(const struct peer_facts *p, struct findings *all)
+{
+    struct dun_slice why = field_string(p->kafka, "why");
+    bool failing = dun_slice_is(field_string(p->kafka, "state"), "failing");
+    if (failing && dun_slice_starts(why, "topic ")) /* the peer still reads the other topics */
+        facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot read %.*s", TEXT(p->name),
+                   TEXT(why));
+    else if (failing)
+        facts_note(all, FINDING_KAFKA_FAILING, p, "%.*s cannot use Kafka (%.*s)", TEXT(p->name),
+                   TEXT(why));
+    int64_t percent = facts_number(p->state_percent);
+    if (percent >= STATE_FULL_PERCENT)
+        facts_note(all, FINDING_VALUES_FULL, p,
+                   "last values take %lld %% of store.state_memory at %.*s%s", (long long)percent,
+                   TEXT(p->name), percent >= 100 ? ", so new ones are refused" : "");
+}
+
+static void append_namespace(struct dun_buf *text, struct dun_slice object)
+{
+    struct dun_slice name = field_string(object, "namespace");
+    if (name.len == 0)
+        dun_buf_str(text, " in the default namespace");
+    else
+        dun_buf_printf(text, " in the namespace '%.*s'", TEXT(name));
+}
+
+static void judge_shortage(const struct peer_facts *p, struct findings *all)
+{
+    if (p->history_kept_s.len == 0) return;
+    struct finding *found =
+        facts_note(all, FINDING_HISTORY_SHORT, p, "memory is short at %.*s:", TEXT(p->name));
+    if (found == NULL) return;
+    /* A peer of 0.3.0 names no namespace, because it evicts from all alike. */
+    if (p->history_short.len > 0) {
+        unsigned long long more = field_u64(p->history_short, "more");
+        append_namespace(&found->reason, p->history_short);
+        if (more > 0) dun_buf_printf(&found->reason, " (the worst of %llu)", more + 1);
+        dun_buf_byte(&found->reason, ',');
+        dun_buf_str(&found->remedy, "raise store.max_memory, or limit that namespace with "
+                                    "history_size, history_ttl or max_memory");
+    }
+    dun_buf_printf(&found->reason, " history is dropped after %lld s",
+                   (long long)facts_number(p->history_kept_s));
+}
+
+static bool voters_agree_on_namespaces(const struct facts *f)
+{
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++)
+        if (p->namespaces.len == 0 || !dun_slice_eq(p->namespaces, f->peers->namespaces))
+            return false;
+    return true;
+}
+
+static void judge_retention(const struct facts *f, const struct peer_facts *p, struct findings *all)
+{
+    struct dun_slice setting = field_string(p->keeps_less, "setting");
+    bool by_memory = dun_slice_is(setting, "store.max_memory");
+    /* A report may be a second older than the reload that ended the difference. */
+    if (!p->is_voter || setting.len == 0 || (!by_memory && voters_agree_on_namespaces(f))) return;
+    struct finding *found =
+        facts_note(all, FINDING_KEEPS_LESS, p, "%.*s keeps less than the other voters, because ",
+                   TEXT(p->name));
+    if (found == NULL) return;
+    if (dun_slice_is(setting, "namespaces"))
+        dun_buf_str(&found->reason, "it lacks one of their namespaces");
+    else
+        dun_buf_printf(&found->reason, "of its %.*s", TEXT(setting));
+    if (field(p->keeps_less, "namespace").len > 0) append_namespace(&found->reason, p->keeps_less);
+    if (by_memory)
+        dun_buf_str(
+            &found->remedy,
+            "give it as much as the other voters, and restart it; it then fetches what it lacks");
+}
+
+static void judge_tree(const struct peer_facts *p, struct findings *all)
+{
+    int64_t channels = facts_number(p->tree_channels);
+    if (channels < TREE_FULL_CHANNELS) return;
+    const char *effect = channels >= DUN_CHANNELS_PER_GROUP_MAX ? "so new ones are refused"
+                         : channels >= TREE_CROWDED_CHANNELS
+                             ? "so idle ones are dropped, and returning clients may be told of gaps"
+                             : "and above 7/8 of that it drops idle ones";
+    facts_note(all, FINDING_TREE_FULL, p,
+               "at %.*s, the group of the tree '%.*s' has %lld of at most %d channels, %s",
+               TEXT(p->name), TEXT(p->tree), (long long)channels, DUN_CHANNELS_PER_GROUP_MAX,
+               effect);
+}
+
+/* Peers of 0.3.0 report only the end of their own certificates, and not their lifetimes. */
+static void judge_certificate_end(const struct peer_facts *p, struct findings *all)
+{
+    int64_t left_s = facts_number(p->certificate_left_s);
+    if (p->certificate_left_s.len == 0 || left_s >= EXPIRING_S) return;
+    if (left_s <= 0)
+        facts_note(all, FINDING_CERTIFICATE_EXPIRED, p,
+                   "a certificate of %.*s has expired, so clients refuse to connect",
+                   TEXT(p->name));
+    else
+        facts_note(all, FINDING_CERTIFICATE_EXPIRING, p,
+                   "a certificate of %.*s expires within %d h", TEXT(p->name),
+                   (int)(left_s / HOUR_S + 1));
+}
+
+static void judge_certificate(const struct peer_facts *p, struct findings *all)
+{
+    struct dun_slice state = field_string(p->certificate, "state");
+    struct dun_slice setting = field_string(p->certificate, "setting");
+    if (state.len == 0) judge_certificate_end(p, all);
+    bool early = dun_slice_is(state, "not_yet_valid");
+    bool unusable = early || dun_slice_is(state, "expired");
+    if (!unusable && !dun_slice_is(state, "expiring")) return;
+    struct dun_slice problem = field_string(p->certificate, "problem");
+    const char *effect = dun_slice_is(setting, "api.client_ca") ? ", so API callers are refused"
+                                                                : ", so clients refuse to connect";
+    struct finding *found =
+        facts_note(all, unusable ? FINDING_CERTIFICATE_EXPIRED : FINDING_CERTIFICATE_EXPIRING, p,
+                   "at %.*s, %.*s%s", TEXT(p->name), TEXT(problem), unusable ? effect : "");
+    if (found == NULL) return;
+    dun_buf_printf(&found->remedy, "%s that certificate in %.*s",
+                   early ? "check the peer's clock, or replace" : "renew", TEXT(setting));
+}
+
+static void judge_clock(const struct peer_facts *p, struct findings *all)
+{
+    double skew_ms = (double)facts_number(p->skew_ms);
+    double apart_ms = skew_ms < 0 ? -skew_ms : skew_ms;
+    if (apart_ms > SKEW_MS)
+        facts_note(all, FINDING_CLOCK_SKEW, p,
+                   "different clocks: that of %.*s is %.1f s %s that of %.*s", TEXT(p->skew_peer),
+                   apart_ms / 1000, skew_ms < 0 ? "behind" : "ahead of", TEXT(p->name));
+}
+
+static void judge_edge_load(const struct peer_facts *p, struct findings *all)
+{
+    uint64_t behind_ms = field_u64(p->edge, "behind_ms");
+    uint64_t lagging = field_u64(p->edge, "channels_lagging");
+    double used = (double)field_u64(p->edge, "channel_bytes");
+    double budget = (double)field_u64(p->edge, "channel_bytes_max");
+    if (lagging > 0)
+        facts_note(all, FINDING_EDGE_BEHIND, p, "%.*s is behind its voter in %llu of its channels",
+                   TEXT(p->name), (unsigned long long)lagging);
+    else if (p->is_ready && behind_ms > BEHIND_MS)
+        facts_note(all, FINDING_EDGE_BEHIND, p, "%.*s is %.1f s behind its voter", TEXT(p->name),
+                   (double)behind_ms / 1000);
+    /* Refusals begin at three quarters (hub/log/budget.h), so the use may stay just below that. */
+    if (budget > 0 && used > 0.74 * budget)
+        facts_note(
+            all, FINDING_EDGE_CHANNELS_FULL, p,
+            "%.*s has used %.0f %% of its budget for channels, so users with many get no more",
+            TEXT(p->name), 100 * used / budget);
+}
+
+/* What the ready voters say about the edges. */
+struct edge_summary {
+    uint32_t dead;
+    uint64_t other_key; /* so many of the dead still send, with another cluster key */
+    struct dun_slice dead_names;
+    bool unserved; /* none has been ready for a while */
+    bool required, voters_have_clients;
+};
+
+/* The gossip forgets the dead, so the voters remember them (admin/edge_watch.h). A voter that has
+ * restarted since knows fewer, and one that is cut off takes all edges for dead. */
+static struct edge_summary ask_voters(const struct facts *f)
+{
+    struct edge_summary s = {0};
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->voter_count; p++) {
+        uint64_t count = field_u64(p->of_edges, "dead");
+        if (!p->is_ready) continue;
+        s.required |= dun_slice_is(p->edge_required, "true");
+        s.voters_have_clients |= facts_number(p->clients) > 0;
+        s.unserved |= field_u64(p->of_edges, "unserved_s") >= UNSERVED_S;
+        uint64_t other_key = field_u64(p->of_edges, "other_key");
+        if (other_key > s.other_key) s.other_key = other_key;
+        if (count <= s.dead || count > DUN_PEERS_MAX) continue;
+        s.dead = (uint32_t)count;
+        s.dead_names = field_string(p->of_edges, "dead_names");
+    }
+    return s;
+}
+
+static void judge_all_edges(const struct facts *f, struct verdict *v)
+{
+    struct edge_summary s = ask_voters(f);
+    struct findings *all = &v->findings;
+    uint32_t serving = 0;
+    uint32_t drained = 0;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        if (!p->is_edge || !p->is_ready) continue;
+        if (is_drained(p))
+            drained++;
+        else
+            serving += !dun_slice_is(p->credentials_differ, "true");
+    }
+    v->edges += s.dead;
+    v->edges_drained = drained;
+    /* Clients that reach the voters do not depend on the edges, and among candidates they are spares. */
+    bool outage =
+        serving == 0 && (s.required || (!s.voters_have_clients && facts_voters_wanted(f) == 0));
+    struct finding *found;
+    if (s.dead > 0 && s.other_key > 0) {
+        found = facts_note(
+            all, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
+            "%.*s lost contact%s through another cluster key, and %u of %u edges serve clients",
+            TEXT(s.dead_names), s.other_key < s.dead ? ", some" : "", serving, v->edges);
+        dun_buf_str(&found->remedy, "give all peers the same cluster.key_file");
+    } else if (s.dead > 0) {
+        found = facts_note(all, outage ? FINDING_NO_EDGES : FINDING_EDGES_DEAD, NULL,
+                           "%.*s died without leaving, and %u of %u edges serve clients",
+                           TEXT(s.dead_names), serving, v->edges);
+        if (s.required) dun_buf_str(&found->remedy, finding_kinds[FINDING_EDGES_DEAD].remedy);
+    } else if (outage && drained > 0) {
+        found = facts_note(all, FINDING_NO_EDGES, NULL,
+                           "%u of %u edges are drained, and no other serves clients", drained,
+                           v->edges);
+        dun_buf_str(&found->remedy, "start edges, or run dunlin drain PEER --undo");
+    } else if (outage && v->edges_ready > 0) {
+        found = facts_note(all, FINDING_NO_EDGES, NULL,
+                           "every ready edge refuses tokens or API keys that the voters accept");
+        dun_buf_str(&found->remedy, finding_kinds[FINDING_SECRETS_DIFFER].remedy);
+    } else if (outage && v->edges > 0 && (s.unserved || s.required)) {
+        found = facts_note(all, FINDING_NO_EDGES, NULL, "edges run, but 0 of %u serve clients",
+                           v->edges);
+        dun_buf_str(&found->remedy, "see why they are not ready");
+    } else if (outage && s.required) {
+        found = facts_note(all, FINDING_NO_EDGES, NULL, "no edge runs, and edge.required is set");
+        dun_buf_str(&found->remedy, "start edges");
+    }
+}
+
+static void judge_all_drained(const struct facts *f, struct findings *all)
+{
+    uint32_t drained = 0;
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        if (!p->is_ready || p->cause.len > 0) continue;
+        if (!is_drained(p)) return;
+        drained++;
+    }
+    if (drained > 0) facts_note(all, FINDING_ALL_DRAINED, NULL, "every ready peer is drained");
+}
+
+void judge_peers(const struct facts *f, struct verdict *v)
+{
+    for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
+        v->edges += p->is_edge;
+        v->edges_ready += p->is_edge && p->is_ready;
+        if (p->is_other && f->from_voter.len > 0) continue; /* the voter has judged it */
+        judge_readiness(p, v);
+        judge_stop(f, p, &v->findings);
+        judge_drain(p, &v->findings);
+        judge_reload(p, &v->findings);
+        judge_identity(f, p, &v->findings);
+        judge_disk(p, &v->findings);
+        judge_sources(p, &v->findings);
+        judge_shortage(p, &v->findings);
+        judge_retention(f, p, &v->findings);
+        judge_tree(p, &v->findings);
+        judge_certificate(p, &v->findings);
+        judge_clock(p, &v->findings);
+        judge_edge_load(p, &v->findings);
+    }
+    judge_all_edges(f, v);
+    judge_all_drained(f, &v->findings);
+}

@@ -1,0 +1,223 @@
+/* transport/hub/access/access.c: see the header. */
+#include "transport/hub/access/access.h"
+
+#include "base/assert.h"
+#include "store/pattern.h"
+#include "transport/codec/json.h"
+#include "transport/hub/access/acl.h"
+#include "transport/hub/log/log.h"
+#include "transport/hub/options.h"
+#include "transport/hub/log/quota.h"
+
+/* ---- expiry ---- */
+
+bool access_has_ended(const struct hub *h, const struct jwt_claims *terms)
+{
+    uint64_t expires_s = jwt_expires_at_s(terms);
+    return expires_s != 0 && expires_s <= h->wall_ms / 1000;
+}
+
+/* An insecure peer lets clients stay without a token, so it does not end those that have one. */
+static uint64_t end_of_grant(const struct hub *h, const struct jwt_claims *terms)
+{
+    return h->options->insecure ? 0 : jwt_expires_at_s(terms);
+}
+
+dun_err access_connection(const struct hub *h, enum access_term_source source,
+                          const struct jwt_claims *terms, uint64_t *expires_s)
+{
+    uint64_t end_s = source == ACCESS_LOGIN ? end_of_grant(h, terms) : jwt_expires_at_s(terms);
+    if (access_has_ended(h, terms)) return DUN_E_EXPIRED;
+    if (end_s == 0 && source == ACCESS_BACKEND_REFRESH) return DUN_E_EXPIRED;
+    if (end_s != 0 || terms->has_expire_at || source != ACCESS_API_REFRESH) *expires_s = end_s;
+    return DUN_OK;
+}
+
+/* ---- yes or no ---- */
+
+static bool is_subscribed(const struct access_request *q)
+{
+    return q->session != NULL && sub_find(q->session, q->channel) != NULL;
+}
+
+static bool namespace_allows(const struct hub *h, const struct access_request *q,
+                             const struct hub_namespace *ns, enum rights_right right,
+                             bool subscribed)
+{
+    struct rights_user user = {q->user, h->options->insecure};
+    return rights_may(&user, right, ns, q->channel, subscribed);
+}
+
+static bool is_listed(const struct access_request *q, const struct hub_namespace *ns)
+{
+    if (q->right != RIGHTS_SUBSCRIBE && q->right != RIGHTS_PUBLISH) return false;
+    return acl_grants_in(ns, q->acl, q->right, q->channel) ||
+           acl_namespace_grants(ns, q->right, q->user, q->channel);
+}
+
+dun_err access_check_name(const struct hub *h, const struct access_request *q,
+                          const struct hub_namespace *ns)
+{
+    enum pattern_kind kind = hub_pattern_kind(ns, q->channel);
+    if (kind > PATTERN_VALID || (kind == PATTERN_VALID && q->right != RIGHTS_SUBSCRIBE))
+        return DUN_E_NAME;
+    if (kind == PATTERN_VALID && !ns->allow_wildcards) return DUN_E_CONFIG;
+    if (kind != PATTERN_VALID || hub_namespace_is_tree(ns)) return DUN_OK;
+    return h->ops.feeds->layout(h->ops.feeds->ctx, q->channel, NULL);
+}
+
+static dun_err check_subscribe(const struct hub *h, const struct access_request *q,
+                               const struct hub_namespace *ns)
+{
+    if (q->wishes.filter && !ns->allow_tags_filter) return DUN_E_MALFORMED;
+    if (is_subscribed(q)) return DUN_E_CONFLICT;
+    bool full = q->session != NULL && q->session->sub_count >= hub_channel_limit(h->options);
+    return full ? DUN_E_FULL : DUN_OK;
+}
+
+static dun_err forged(const struct hub *h, const char *claim, const char *why)
+{
+    hub_token_refused(h->options, claim, why);
+    return DUN_E_FORGED;
+}
+
+static dun_err check_token(const struct hub *h, const struct access_request *q)
+{
+    const struct jwt_claims *token = q->terms;
+    if (token == NULL) return DUN_E_MORE;
+    if (!dun_slice_eq(token->channel, q->channel))
+        return forged(h, "channel", "it must be the channel that the client subscribes to");
+    if (!dun_slice_eq(token->sub, q->user))
+        return forged(h, "sub", "in a subscription token it must be the user of the connection");
+    if (token->has_client && !dun_slice_eq(token->client, q->client))
+        return forged(h, "client", "it must be the id of the connection");
+    return DUN_OK;
+}
+
+static dun_err check_namespace(const struct hub *h, const struct access_request *q,
+                               const struct hub_namespace *ns)
+{
+    bool subscribed = is_subscribed(q);
+    if (q->right == RIGHTS_PUBLISH && ns->publish_proxy_enabled)
+        return subscribed || is_listed(q, ns) ||
+                       !rights_is_closed(ns, q->channel, h->options->insecure)
+                   ? DUN_E_MORE
+                   : DUN_E_DENIED;
+    if (namespace_allows(h, q, ns, q->right, subscribed) || is_listed(q, ns)) return DUN_OK;
+    return q->right == RIGHTS_SUBSCRIBE && rights_backend_decides(h->options, ns, q->channel)
+               ? DUN_E_MORE
+               : DUN_E_DENIED;
+}
+
+/* A token or a backend that names a pattern does not open it. An application that builds such names from
+ * its users' input would hand out wildcards. A call of the server API is judged later, for each client. */
+static bool is_closed_pattern(const struct hub *h, const struct access_request *q,
+                              const struct hub_namespace *ns)
+{
+    bool has_client = q->session != NULL || q->basis != ACCESS_BY_SERVER;
+    return has_client && hub_is_pattern(ns, q->channel) &&
+           !namespace_allows(h, q, ns, q->right, false) && !is_listed(q, ns);
+}
+
+static dun_err check_basis(const struct hub *h, const struct access_request *q,
+                           const struct hub_namespace *ns)
+{
+    if (is_closed_pattern(h, q, ns)) return DUN_E_DENIED;
+    switch (q->basis) {
+    case ACCESS_BY_NAMESPACE: return check_namespace(h, q, ns);
+    case ACCESS_BY_TOKEN:
+    case ACCESS_BY_RENEWAL: return check_token(h, q);
+    case ACCESS_BY_SERVER: return DUN_OK;
+    }
+    DUN_UNREACHABLE();
+}
+
+/* Only a denial shows that the claim may be meant for us, and not for another server. */
+static void report_acl_mistake(const struct hub *h, const struct access_request *q)
+{
+    const struct hub_token_ops *ops = &h->options->token_ops;
+    if (ops->refused == NULL || (q->right != RIGHTS_SUBSCRIBE && q->right != RIGHTS_PUBLISH))
+        return;
+    const struct jwt_refusal mistake = {
+        .claim = "acl", .why = acl_mistake(q->acl, q->right), .ignored = true};
+    if (mistake.why != NULL) ops->refused(ops->ctx, &mistake);
+}
+
+static bool has_feature(const struct hub_namespace *ns, enum rights_right right)
+{
+    if (right == RIGHTS_HISTORY) return hub_namespace_has_history(ns);
+    return right != RIGHTS_PRESENCE || ns->presence;
+}
+
+/* ---- the options of a subscription ---- */
+
+/* @usual, unless @terms say {"override":{NAME:{"value":true}}} or the like. */
+static bool overridden(const struct jwt_claims *terms, const char *name, bool usual)
+{
+    struct json_member one;
+    struct json_member value;
+    bool set = false;
+    if (terms->override.len == 0 || !json_find(terms->override, name, &one) ||
+        one.type != JSON_OBJECT)
+        return usual;
+    return json_find(one.value, "value", &value) && json_get_bool(value.value, &set) == DUN_OK &&
+           set;
+}
+
+static struct sub_options subscription_options(const struct hub *h, const struct access_request *q,
+                                               const struct hub_namespace *ns)
+{
+    static const struct jwt_claims no_terms;
+    const struct jwt_claims *terms = q->terms != NULL ? q->terms : &no_terms;
+    bool history = hub_log_has_history(h, ns, q->channel);
+    struct sub_options o = {.expires_s = end_of_grant(h, terms)};
+    bool reads = namespace_allows(h, q, ns, RIGHTS_HISTORY, true);
+    bool asks = q->wishes.recoverable || q->stream;
+    o.recoverable = history && (overridden(terms, "force_recovery", ns->force_recovery) ||
+                                (asks && (ns->allow_recovery || reads)));
+    if (q->stream) { /* not in presence: a polling client would come and go all the time */
+        o.positioned = history; /* without ids it could not be told of a gap */
+        return o;
+    }
+    o.positioned = o.recoverable || overridden(terms, "force_positioning", ns->force_positioning) ||
+                   (q->wishes.positioned && (ns->allow_positioning || reads));
+    o.data = terms->data;
+    if (hub_is_pattern(ns, q->channel)) return o; /* its subscribers are in no channel's presence */
+    o.joins = overridden(terms, "force_push_join_leave", ns->force_push_join_leave) ||
+              (ns->join_leave && q->wishes.join_leave &&
+               namespace_allows(h, q, ns, RIGHTS_PRESENCE, true));
+    o.listed = overridden(terms, "presence", true);
+    o.announced = overridden(terms, "join_leave", ns->join_leave || ns->force_push_join_leave);
+    o.chan_info = terms->info;
+    return o;
+}
+
+/* A subscription keeps its namespace, even if the channel's source has gone since. */
+static const struct hub_namespace *namespace_of(const struct hub *h, const struct access_request *q)
+{
+    if (q->basis != ACCESS_BY_RENEWAL) return hub_ns(h, q->channel);
+    const struct sub *sub = sub_find(q->session, q->channel);
+    DUN_ASSERT(sub != NULL);
+    return sub->channel->ns;
+}
+
+dun_err access_decide(const struct hub *h, const struct access_request *q, struct access_grant *out)
+{
+    const struct hub_namespace *ns = namespace_of(h, q);
+    bool subscribe = q->right == RIGHTS_SUBSCRIBE;
+    if (ns == NULL) return DUN_E_UNKNOWN;
+    bool begins = subscribe && q->basis != ACCESS_BY_RENEWAL;
+    dun_err e = access_check_name(h, q, ns);
+    if (e == DUN_OK && begins) e = check_subscribe(h, q, ns);
+    if (e == DUN_OK) e = check_basis(h, q, ns);
+    if (e == DUN_E_DENIED) report_acl_mistake(h, q);
+    if (e != DUN_OK) return e;
+    if (q->terms != NULL && access_has_ended(h, q->terms)) return DUN_E_EXPIRED;
+    if (begins && q->session != NULL && hub_is_pattern(ns, q->channel) &&
+        !quota_admits_pattern(q->session, ns, q->channel, q->resumes))
+        return DUN_E_OVERLOADED;
+    if (!has_feature(ns, q->right)) return DUN_E_CONFIG;
+    *out = (struct access_grant){.ns = ns};
+    if (subscribe) out->sub = subscription_options(h, q, ns);
+    return DUN_OK;
+}

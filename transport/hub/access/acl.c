@@ -1,0 +1,129 @@
+/* transport/hub/access/acl.c: see the header. */
+#include "transport/hub/access/acl.h"
+
+#include "store/pattern.h"
+#include "transport/codec/json_obj.h"
+#include "transport/codec/jwt.h"
+
+/* Begins to read the entries for @right. Returns false if there are none. */
+static bool open_list(struct dun_slice acl, enum rights_right right, struct json_iter *it)
+{
+    struct json_member list;
+    return acl.len != 0 &&
+           json_find(acl, right == RIGHTS_PUBLISH ? "publish" : "subscribe", &list) &&
+           json_array(list.value, it) == DUN_OK;
+}
+
+static bool next_entry(struct json_iter *it, struct dun_buf *scratch, struct dun_slice *entry)
+{
+    struct json_member m;
+    scratch->len = 0;
+    return json_next_item(it, &m) && json_get_string(m.value, scratch, entry) == DUN_OK;
+}
+
+/* In a feed, no pattern matches a private channel. @ns NULL: it is not known to be a feed's. */
+static bool contains(const struct hub_namespace *ns, struct dun_slice entry,
+                     struct dun_slice channel)
+{
+    if (ns == NULL || hub_namespace_is_tree(ns) || !ns->allow_wildcards)
+        return pattern_kind_of(entry) <= PATTERN_VALID && pattern_contains(entry, channel);
+    return rights_is_private(ns, channel) ? dun_slice_eq(entry, channel)
+                                          : pattern_contains_in_feed(entry, channel);
+}
+
+bool acl_grants(struct dun_slice acl, enum rights_right right, struct dun_slice channel)
+{
+    return acl_grants_in(NULL, acl, right, channel);
+}
+
+bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum rights_right right,
+                   struct dun_slice channel)
+{
+    struct dun_buf scratch = {0};
+    struct json_iter it;
+    bool grants = false;
+    if (!open_list(acl, right, &it)) return false;
+    for (struct dun_slice entry; !grants && next_entry(&it, &scratch, &entry);)
+        grants = contains(ns, entry, channel);
+    dun_buf_deinit(&scratch);
+    return grants;
+}
+
+bool acl_keeps(struct dun_slice acl, struct dun_slice before)
+{
+    struct dun_buf scratch = {0};
+    struct json_iter it;
+    bool keeps = true;
+    if (dun_slice_eq(acl, before) || !open_list(before, RIGHTS_SUBSCRIBE, &it)) return true;
+    for (struct dun_slice entry; keeps && next_entry(&it, &scratch, &entry);)
+        keeps = pattern_kind_of(entry) > PATTERN_VALID || acl_grants(acl, RIGHTS_SUBSCRIBE, entry);
+    dun_buf_deinit(&scratch);
+    return keeps;
+}
+
+const char *acl_entry_mistake(struct dun_slice entry)
+{
+    enum pattern_kind kind = pattern_kind_of(entry);
+    struct pattern_levels levels = pattern_levels_of(entry);
+    bool lacks_namespace = levels.at == 0 && !dun_slice_starts(entry, "/");
+    if (kind > PATTERN_VALID) return pattern_mistake_text(kind);
+    for (struct dun_slice level; pattern_next_level(&levels, &level);) {
+        if (pattern_level_is(level, '*')) return "* is no wildcard; write + or #";
+        if (lacks_namespace && pattern_level_is_wildcard(level))
+            return "a pattern must begin with its namespace, as in @iot:devices/#";
+    }
+    return NULL;
+}
+
+const char *acl_mistake(struct dun_slice acl, enum rights_right right)
+{
+    struct dun_buf scratch = {0};
+    struct json_iter it;
+    const char *why = NULL;
+    if (dun_slice_is(acl, JWT_ACL_UNUSABLE))
+        return "it must be an object whose subscribe and publish are arrays of at most 64 strings";
+    if (!open_list(acl, right, &it)) return NULL;
+    for (struct dun_slice entry; why == NULL && next_entry(&it, &scratch, &entry);)
+        why = acl_entry_mistake(entry);
+    dun_buf_deinit(&scratch);
+    return why;
+}
+
+/* Such a user's id would stand for more than one level, or for a level that wildcards leave out. */
+static bool fills_one_level(struct dun_slice user)
+{
+    for (size_t i = 0; i < user.len; i++)
+        if (user.data[i] == '/' || user.data[i] == '+' || user.data[i] == '#') return false;
+    return user.len != 0 && user.data[0] != '$';
+}
+
+/* Appends the pattern that @entry stands for. Returns false if it matches nothing for @user. */
+static bool expand(const char *entry, struct dun_slice user, struct dun_buf *out)
+{
+    for (const char *mark; (mark = strstr(entry, HUB_USER_MARK)) != NULL;) {
+        if (!fills_one_level(user)) return false;
+        dun_buf_slice(out, dun_slice(entry, (size_t)(mark - entry)));
+        dun_buf_slice(out, user);
+        entry = mark + strlen(HUB_USER_MARK);
+    }
+    dun_buf_str(out, entry);
+    return true;
+}
+
+bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,
+                          struct dun_slice user, struct dun_slice channel)
+{
+    bool publish = right == RIGHTS_PUBLISH, grants = false;
+    const struct hub_patterns *list = publish ? &ns->publish_patterns : &ns->subscribe_patterns;
+    struct dun_buf pattern = {0};
+    if (user.len == 0 &&
+        !(publish ? ns->allow_publish_for_anonymous : ns->allow_subscribe_for_anonymous))
+        return false;
+    for (uint32_t i = 0; i < list->count && !grants; i++, pattern.len = 0) {
+        dun_buf_slice(&pattern, dun_slice(channel.data, pattern_levels_of(channel).at));
+        grants =
+            expand(list->at[i], user, &pattern) && contains(ns, dun_buf_view(&pattern), channel);
+    }
+    dun_buf_deinit(&pattern);
+    return grants;
+}

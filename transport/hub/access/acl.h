@@ -1,0 +1,24 @@
+/* transport/hub/access/acl.h: lists of names and patterns (store/pattern.h) that grant channels.
+ * They come from a namespace's subscribe_patterns and publish_patterns, and from the claim `acl`.
+ * A request is granted if one entry contains it. Two entries never add up to a wider one. */
+#ifndef DUN_TRANSPORT_HUB_ACCESS_ACL_H
+#define DUN_TRANSPORT_HUB_ACCESS_ACL_H
+
+#include "transport/hub/access/rights.h"
+
+/* @acl is the claim, as jwt.h has checked it, or empty. @right is RIGHTS_SUBSCRIBE or RIGHTS_PUBLISH. */
+bool acl_grants(struct dun_slice acl, enum rights_right right, struct dun_slice channel);
+/* The same for a @channel of @ns, which may be a Kafka namespace with patterns. */
+bool acl_grants_in(const struct hub_namespace *ns, struct dun_slice acl, enum rights_right right,
+                   struct dun_slice channel);
+/* Returns true if the claim @acl grants every subscription that the claim @before does. */
+bool acl_keeps(struct dun_slice acl, struct dun_slice before);
+/* Returns a static text if @acl, or one of its entries for @right, is probably a mistake. Otherwise NULL. */
+const char *acl_mistake(struct dun_slice acl, enum rights_right right);
+/* The same for one entry. */
+const char *acl_entry_mistake(struct dun_slice entry);
+/* Returns true if a list of @ns, with @user in place of "{user}", grants @channel. */
+bool acl_namespace_grants(const struct hub_namespace *ns, enum rights_right right,
+                          struct dun_slice user, struct dun_slice channel);
+
+#endif

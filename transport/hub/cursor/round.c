@@ -1,0 +1,448 @@
+/* transport/hub/cursor/round.c: see the header. */
+#include "transport/hub/cursor/round.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "transport/hub/conn/flow.h"
+#include "transport/hub/log/log.h"
+#include "transport/hub/cursor/parts.h"
+#include "transport/hub/cursor/round_state.h"
+#include "transport/hub/log/wait.h"
+
+enum {
+    /* Payload in one page. Newest messages grow stale while they wait for a slow link. */
+    VALUES_PAGE_MAX = 256 << 10,
+    NEWEST_PAGE_MAX = 16 << 10,
+    PAGE_MIN = 4 << 10,
+    PAYLOAD_SHARE = 8,        /* of what a small message costs in a batch */
+    STRETCH_MAX = 4096,       /* messages of a log that one cursor reads for a batch */
+    PART_STRETCH_MAX = 16384, /* likewise for a part, which has no round to fall back on */
+    READS_PER_UNIT = 8        /* of these, that take as long as sending one */
+};
+
+static struct round *round_of(struct sub *sub)
+{
+    if (sub->extra->round != NULL) return sub->extra->round;
+    struct round *r = sub_extra(sub)->round = dun_calloc(1, sizeof *r);
+    r->sub = sub;
+    sub->owner->hub->round_count++;
+    return r;
+}
+
+static void drop_batch(struct round *r)
+{
+    batch_unref(r->sub->owner->hub, r->batch);
+    r->batch = NULL;
+    r->at = 0;
+}
+
+static void replace(struct store_msg **slot, struct store_msg *m)
+{
+    store_msg_unref(*slot);
+    *slot = m == NULL ? NULL : store_msg_ref(m);
+}
+
+/* ---- pages ---- */
+
+static uint32_t page_bytes(const struct round *r)
+{
+    uint32_t max = r->kind == LOG_ROUND_VALUES ? VALUES_PAGE_MAX : NEWEST_PAGE_MAX;
+    uint32_t share = BATCHES_BYTES_MAX / PAYLOAD_SHARE / r->sub->owner->hub->round_count;
+    return share < PAGE_MIN ? PAGE_MIN : share > max ? max : share;
+}
+
+static void on_page(struct waiter *w, bool ok, const struct log_page *page);
+
+static const struct parts *parts_of(const struct round *r)
+{
+    return r->sub->channel->has_parts ? r->sub->extra->parts : NULL;
+}
+
+/* Returns false if the page cannot be asked for now. */
+static bool ask_page(struct round *r)
+{
+    const struct sub *part = parts_of(r) != NULL ? parts_of(r)->at[r->part] : NULL;
+    const struct hub_channel *c = part != NULL ? part->channel : r->sub->channel;
+    if (part != NULL) r->epoch = part->epoch;
+    struct log_range range = {.epoch = r->epoch,
+                              .after = r->after,
+                              .last = r->top > r->floor ? r->top : r->floor,
+                              .bytes_max = page_bytes(r),
+                              .from_source = true,
+                              .round = r->kind,
+                              .after_name = r->visited == NULL ? dun_slice("", 0)
+                                                               : store_msg_origin(r->visited)};
+    range.count_max = range.bytes_max / 32; /* tiny payloads must not make a page large */
+    if (part != NULL) range.last = part->seq;
+    drop_batch(r);
+    r->waiter.done = on_page;
+    return hub_log_fetch(r->sub->owner->hub, NULL, &r->waiter, &c->log, hub_channel_name(c),
+                         &range) == DUN_OK;
+}
+
+static void retry_later(struct round *r)
+{
+    dun_list_append(&r->sub->owner->hub->round_retries, &r->in_retries);
+}
+
+/* Returns @m as the client of the round gets it, with one reference. */
+static struct store_msg *copy_for_client(const struct round *r, const struct store_msg *m)
+{
+    struct store_msg *copy = store_msg_alias(m, hub_channel_name(r->sub->channel));
+    copy->retained = r->kind == LOG_ROUND_VALUES;
+    return copy;
+}
+
+/* A filter sees the tags that its client would see, and `retained` is one of them. */
+static bool is_wanted(const struct round *r, const struct store_msg *m)
+{
+    if (r->sub->extra->filter == NULL) return true;
+    struct store_msg *copy = copy_for_client(r, m);
+    bool wanted = sub_wants(r->sub, copy);
+    store_msg_unref(copy);
+    return wanted;
+}
+
+/* Returns the next message of the page that the client wants, which stays the next. NULL: none is left. */
+static struct store_msg *peek(struct round *r)
+{
+    if (r->batch != NULL && r->batch->emptied) {
+        drop_batch(r);
+        r->more = true;
+    }
+    for (; r->batch != NULL && r->at < r->batch->count; r->at++) {
+        struct store_msg *m = r->batch->msgs[r->at];
+        if (!log_is_hole(m) && is_wanted(r, m)) return m;
+        replace(&r->visited, m);
+    }
+    if (!r->more && parts_of(r) != NULL && r->part + 1 < parts_of(r)->count) {
+        r->part++;
+        r->more = true;
+        drop_batch(r);
+        replace(&r->visited, NULL);
+    }
+    return NULL;
+}
+
+static void hold(struct round *r, struct store_msg *m)
+{
+    replace(&r->held, m);
+    replace(&r->visited, m);
+    if (m->seq > r->floor) r->floor = m->seq;
+    r->at++;
+}
+
+/* Returns false if @page is of no use. */
+static bool take_page(struct round *r, const struct log_page *page)
+{
+    const struct store_position *pos = &page->position;
+    if (pos->epoch == 0) return false;
+    if (pos->epoch != r->epoch)
+        r->loss = HUB_GAP_EPOCH_CHANGED;
+    else if (pos->first_seq > r->after + 1)
+        r->loss = sub_gap_reason(pos);
+    r->batch = batch_create(r->sub->owner->hub, page->msgs, page->count);
+    r->more = pos->partial;
+    return true;
+}
+
+static void on_page(struct waiter *w, bool ok, const struct log_page *page)
+{
+    struct round *r = DUN_CONTAINER(w, struct round, waiter);
+    struct waiter *subscribe = r->sub->extra->parked;
+    bool taken = ok && take_page(r, page);
+    if (subscribe == NULL) {
+        if (taken)
+            hub_lag(r->sub->owner);
+        else
+            retry_later(r);
+        return;
+    }
+    struct store_msg *first = taken ? peek(r) : NULL;
+    if (first != NULL) hold(r, first);
+    if (taken && first == NULL && r->more && r->loss == HUB_GAP_NONE && ask_page(r)) return;
+    subscribe->done(subscribe, true, NULL);
+}
+
+static struct round *begin_round(struct sub *sub, enum log_round kind, uint64_t epoch,
+                                 uint64_t after, uint64_t top)
+{
+    struct round *r = round_of(sub);
+    DUN_ASSERT(r->kind == LOG_NO_ROUND && r->batch == NULL && r->held == NULL);
+    r->kind = kind;
+    r->epoch = epoch;
+    r->after = after;
+    r->top = top;
+    r->more = true;
+    return r;
+}
+
+bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top)
+{
+    return ask_page(begin_round(sub, LOG_ROUND_VALUES, epoch, 0, top));
+}
+
+enum round_start round_start_of(const struct sub *sub)
+{
+    const struct round *r = sub->extra->round;
+    if (r->loss != HUB_GAP_NONE) return ROUND_FAILED;
+    return r->held != NULL ? ROUND_HAS_VALUES : r->more ? ROUND_FAILED : ROUND_EMPTY;
+}
+
+/* ---- sending a round ---- */
+
+/* Sends r->held with the offset @seq, or with none. Returns as sub_send(). */
+static uint32_t send_held(struct round *r, uint64_t seq)
+{
+    struct sub *sub = r->sub;
+    struct store_msg *copy = copy_for_client(r, r->held);
+    struct dun_blob *blob = NULL;
+    copy->seq = seq;
+    uint32_t spent = sub_send(sub, copy, r->epoch, &blob);
+    dun_blob_unref(blob);
+    store_msg_unref(copy);
+    return spent;
+}
+
+/* Otherwise each part would take a turn of the worker to find nothing, and a poll would wait for that. */
+static void release_idle_parts(const struct parts *p)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct sub *part = p->at[i];
+        struct log_query q = sub_query(part);
+        struct log_span span;
+        part->behind =
+            hub_log_locate(part->owner->hub, &part->channel->log, &q, &span) != LOG_HELD ||
+            span.next < span.pos.seq;
+    }
+}
+
+static void finish_round(struct round *r)
+{
+    struct sub *sub = r->sub;
+    if (r->kind == LOG_ROUND_VALUES) counter_add(&sub->owner->hub->counters, COUNTER_ROUNDS, 1);
+    sub_skip_to(sub, r->epoch, r->top);
+    if (parts_of(r) != NULL) release_idle_parts(parts_of(r));
+    drop_batch(r);
+    replace(&r->visited, NULL);
+    replace(&r->held, NULL);
+    r->kind = LOG_NO_ROUND;
+    if (!sub->conflated) sub_end_round(sub);
+}
+
+static uint32_t send_round(struct round *r, uint32_t max)
+{
+    uint32_t spent = 1;
+    while (spent <= max) {
+        struct store_msg *next = peek(r);
+        if (next == NULL && r->more) {
+            if (!ask_page(r)) retry_later(r);
+            break;
+        }
+        if (r->held != NULL && !sub_has_room(r->sub, r->held)) break;
+        if (r->held != NULL) spent += send_held(r, next == NULL ? r->top : 0);
+        if (next == NULL) {
+            finish_round(r);
+            break;
+        }
+        hold(r, next);
+    }
+    return spent;
+}
+
+/* ---- batches ---- */
+
+static void take_batch(struct round *r, struct batch *b)
+{
+    uint32_t low = 0, high = b->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (b->msgs[middle]->seq > r->sub->seq)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    r->batch = b;
+    r->at = low;
+    r->news = false;
+}
+
+static uint32_t send_batch(struct round *r, uint32_t max)
+{
+    struct sub *sub = r->sub;
+    struct batch *b = r->batch;
+    uint32_t spent = 1;
+    for (; r->at < b->count && spent <= max && sub_has_room(sub, b->msgs[r->at]); r->at++) {
+        if (b->msgs[r->at]->prev_seq > sub->seq)
+            counter_add(&sub->owner->hub->counters, COUNTER_CONFLATED, 1);
+        spent +=
+            sub_send(sub, b->msgs[r->at], b->epoch, batch_encoded(b, sub_encoding(sub), r->at));
+    }
+    if (r->at < b->count) return spent;
+    if (!b->emptied) sub_skip_to(sub, b->epoch, b->to);
+    sub->behind = b->emptied || r->news;
+    sub_end_round(sub);
+    return spent;
+}
+
+/* Reads the log from q->seq to its end, or a little beyond STRETCH_MAX messages. Returns their
+ * number. The caller holds the group's lock. */
+static uint32_t collect_stretch(struct sub *sub, const struct log_query *q,
+                                struct collector **collector)
+{
+    const struct log_source *source = sub->channel->log.source;
+    struct store_msg *msgs[HUB_PUMP_MAX];
+    struct log_range next = {
+        .epoch = q->epoch, .after = q->seq, .last = UINT64_MAX, .count_max = HUB_PUMP_MAX};
+    uint32_t total = 0, count = HUB_PUMP_MAX;
+    for (; count == HUB_PUMP_MAX && total <= STRETCH_MAX; total += count) {
+        count = source->ops->read(source, q, &next, msgs);
+        for (uint32_t i = 0; i < count; store_msg_unref(msgs[i++])) {
+            collector_add(sub->owner->hub, collector, msgs[i]);
+            next.after = msgs[i]->seq;
+        }
+    }
+    return total;
+}
+
+/* Decides how a conflated cursor that is behind goes on. Returns the work done. */
+static uint32_t plan(struct sub *sub)
+{
+    struct hub *h = sub->owner->hub;
+    const struct log_source *source = sub->channel->log.source;
+    struct round *r = round_of(sub);
+    struct log_query q = sub_query(sub);
+    struct log_span span = {0};
+    struct collector *collector = NULL;
+    h->ops.log_lock(h->ops.ctx, q.group);
+    enum log_verdict verdict =
+        h->ops.readable(h->ops.ctx) ? source->ops->locate(source, &q, &span) : LOG_RETRY;
+    bool held = verdict == LOG_HELD && (span.pos.seq >= r->floor || sub->seq >= r->floor);
+    uint32_t read = held ? collect_stretch(sub, &q, &collector) : 0;
+    h->ops.log_unlock(h->ops.ctx, q.group);
+    struct batch *b = collector_finish(h, &collector);
+    if (held && read <= STRETCH_MAX && b != NULL && b->from <= sub->seq) {
+        take_batch(r, b);
+        b->epoch = sub->epoch;
+        return 1 + read / READS_PER_UNIT;
+    }
+    batch_unref(h, b);
+    if (verdict == LOG_GAP) {
+        sub_interrupt(sub, sub_gap_of(&span).reason);
+    } else if (verdict == LOG_RETRY) {
+        retry_later(r);
+    } else if (held && read == 0) {
+        sub->behind = false;
+        sub_end_round(sub);
+    } else {
+        uint64_t end = log_end(&span.pos) > r->floor ? log_end(&span.pos) : r->floor;
+        counter_add(&h->counters, COUNTER_CONFLATED, 1);
+        (void)begin_round(sub, LOG_ROUND_NEWEST, sub->epoch, sub->seq,
+                          end > sub->seq ? end : sub->seq);
+    }
+    return 1 + read / READS_PER_UNIT;
+}
+
+/* Collects the log of a part after its cursor, up to a hole. Returns the number of messages read, and
+ * sets *@rest if the log has more. The thread that reads Kafka waits for the lock, so it is held briefly. */
+static uint32_t collect_part(struct sub *part, struct collector **collector, bool *rest)
+{
+    struct hub *h = part->owner->hub;
+    const struct log_source *source = part->channel->log.source;
+    struct store_msg *msgs[HUB_PUMP_MAX];
+    struct log_query q = sub_query(part);
+    struct log_span span;
+    uint32_t total = 0, count, sound;
+    do {
+        struct log_range next = {
+            .epoch = q.epoch, .after = q.seq, .last = UINT64_MAX, .count_max = HUB_PUMP_MAX};
+        h->ops.log_lock(h->ops.ctx, q.group);
+        bool held =
+            h->ops.readable(h->ops.ctx) && source->ops->locate(source, &q, &span) == LOG_HELD;
+        count = held ? source->ops->read(source, &q, &next, msgs) : 0;
+        h->ops.log_unlock(h->ops.ctx, q.group);
+        sound = log_count_while(msgs, count, false);
+        for (uint32_t i = 0; i < count; store_msg_unref(msgs[i++])) {
+            if (i >= sound) continue;
+            collector_add(h, collector, msgs[i]);
+            q.seq = msgs[i]->seq;
+        }
+        total += sound;
+        *rest = !held || sound < count || count == HUB_PUMP_MAX;
+    } while (sound == HUB_PUMP_MAX && total < PART_STRETCH_MAX);
+    return total;
+}
+
+/* As plan(), for a conflated part. Where its log fails, it goes on like any cursor of a feed. */
+static uint32_t plan_part(struct sub *part, uint32_t max)
+{
+    struct hub *h = part->owner->hub;
+    struct collector *collector = NULL;
+    bool rest = false;
+    uint32_t read = part->extra->backfill == NULL ? collect_part(part, &collector, &rest) : 0;
+    struct batch *b = collector_finish(h, &collector);
+    if (b == NULL || b->from > part->seq) {
+        batch_unref(h, b);
+        return read / READS_PER_UNIT + sub_catch_up(part, part->extra->backfill == NULL ? 1 : max);
+    }
+    take_batch(round_of(part), b);
+    part->extra->round->news = rest;
+    return 1 + read / READS_PER_UNIT;
+}
+
+/* ---- for the cursor ---- */
+
+void round_set_floor(struct sub *sub, uint64_t seq)
+{
+    round_of(sub)->floor = seq;
+}
+
+bool round_serves(const struct sub *sub)
+{
+    return sub->extra->round != NULL ||
+           (sub->conflated && (hub_namespace_is_tree(sub->channel->ns) || sub->channel->is_part));
+}
+
+bool round_is_unfinished(const struct sub *sub)
+{
+    return sub->extra->round != NULL && sub->extra->round->kind != LOG_NO_ROUND;
+}
+
+bool round_waits(const struct sub *sub)
+{
+    const struct round *r = sub->extra->round;
+    return r != NULL && (wait_is_pending(&r->waiter) || dun_list_linked(&r->in_retries));
+}
+
+uint32_t round_catch_up(struct sub *sub, uint32_t max)
+{
+    struct round *r = sub->extra->round;
+    if (r == NULL && sub->channel->is_part) return plan_part(sub, max);
+    if (r == NULL || (r->kind == LOG_NO_ROUND && r->batch == NULL)) return plan(sub);
+    if (r->loss != HUB_GAP_NONE) {
+        sub_interrupt(sub, r->loss);
+        return 1;
+    }
+    if (sub->owner->extra->flow == NULL) flow_begin(sub->owner, 0);
+    return r->kind == LOG_NO_ROUND ? send_batch(r, max) : send_round(r, max);
+}
+
+void round_offer_batch(struct hub_channel *c, struct batch *b)
+{
+    DUN_LIST_EACH (sub, &c->subs, struct sub, in_channel) {
+        bool in_epoch = sub->epoch == b->epoch;
+        if (sub->extra->parked != NULL || (in_epoch && sub->seq >= b->to)) continue;
+        bool takes = !sub->behind && in_epoch && b->from <= sub->seq;
+        sub_fall_behind(sub);
+        if (!takes) continue;
+        b->refs++;
+        take_batch(round_of(sub), b);
+    }
+}
+
+void round_tick(struct hub *h)
+{
+    for (const struct round *r;
+         (r = DUN_ITEM(dun_list_pop(&h->round_retries), struct round, in_retries)) != NULL;)
+        hub_lag(r->sub->owner);
+}

@@ -1,0 +1,44 @@
+/* transport/hub/cursor/round.h: how the cursor of a tree gets one message of each channel that it matches.
+ *
+ * A new subscriber first gets a round of last values. Its cursor waits at the tree's newest offset, the
+ * round's top. The values up to there go out in the order of their names, as fast as the client reads.
+ * Newer ones come through the cursor afterwards, so no channel goes backwards.
+ *
+ * A conflated cursor that is behind gets a batch (batch.h) of the newest messages in its log. If the log
+ * is too short or too long for that, it gets a round of the newest messages in the tree. Those may be
+ * newer than the round's top, and are then repeated later. Served by their offsets, the busiest channels
+ * would never have their turn.
+ *
+ * A pattern over a feed (parts.h) gets its values part by part, each up to where that part's cursor waits.
+ * A conflated part gets batches too, but has no round of newest messages.
+ *
+ * (1) Only the last message of a round has an offset, the top. So a client that leaves earlier has its
+ *     old position, or offset 0, and gets the whole round again.
+ * (2) After a round, a conflated cursor takes no batch that ends before a message that it has sent.
+ * (3) A round has at most one request in flight. After a failure, the next tick lets it ask again. */
+#ifndef DUN_TRANSPORT_HUB_CURSOR_ROUND_H
+#define DUN_TRANSPORT_HUB_CURSOR_ROUND_H
+
+#include "transport/hub/cursor/sub.h"
+
+/* Fetches the values up to @top, until it is known whether @sub gets any. Then it completes the
+ * subscribe that is parked. Returns false if they cannot be asked for now. */
+bool round_begin_values(struct sub *sub, uint64_t epoch, uint64_t top);
+
+enum round_start { ROUND_FAILED, ROUND_EMPTY, ROUND_HAS_VALUES };
+
+enum round_start round_start_of(const struct sub *sub);
+/* The client of the conflated @sub may have had messages up to @seq, although its cursor is lower. */
+void round_set_floor(struct sub *sub, uint64_t seq);
+/* Whether a round or a batch, and not the log, has the next messages of @sub. */
+bool round_serves(const struct sub *sub);
+/* Whether its client is in the middle of a round, and so has no position that it could keep. */
+bool round_is_unfinished(const struct sub *sub);
+bool round_waits(const struct sub *sub); /* for its source */
+/* As sub_catch_up(), for a subscription that round_serves(). */
+uint32_t round_catch_up(struct sub *sub, uint32_t max);
+/* Gives the subscribers of @c the batch @b, at the end of an interval of conflation. */
+void round_offer_batch(struct hub_channel *c, struct batch *b);
+void round_tick(struct hub *h);
+
+#endif

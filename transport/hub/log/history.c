@@ -1,0 +1,284 @@
+/* transport/hub/log/history.c: reads the log of a channel for a client.
+ * A reply may be far larger than its request, so its size is bounded. A log in memory is read in
+ * pages of at most HUB_PUMP_MAX messages, and the lock is released after each. So the store's
+ * writer never waits for a whole reply.
+ * (1) The messages of a reply are contiguous and of one epoch. Reading ends at a page that has
+ *     another epoch, or whose beginning has been trimmed.
+ * (2) The reply's epoch and top (the log's newest seq) come from the first page.
+ * (3) This peer's log may lag, so a request may first wait for it to catch up (a sync). It waits if
+ *     the log does not know the requested position, or if other peers acknowledge publishes to the
+ *     channel, because the reply must include those publishes.
+ * (4) If part of the reply is not in memory, all pages are fetched from the edge's voter. */
+#include "transport/hub/log/history.h"
+
+#include "base/alloc.h"
+#include "transport/hub/log/epoch.h"
+#include "transport/hub/log/log.h"
+
+enum {
+    PUBLICATION_BYTES = 96, /* estimated overhead of encoding one publication */
+    REPLY_BYTES = 128       /* the size of a reply without publications */
+};
+
+struct reading {
+    struct waiter waiter;
+    struct session *s;
+    uint32_t id, max; /* `id` is passed to done(); the reply holds at most `max` messages */
+    struct history_query q;
+    history_answer_fn done;
+    struct hub_log log;
+    struct log_query sync; /* the query for wait_for_sync() */
+    bool waited;           /* the request has already waited, for a sync or a page */
+
+    bool started; /* the first page has arrived, so the fields below are valid */
+    struct history got;
+    uint64_t at;   /* the next page begins after this seq; in reverse, it ends with this seq */
+    uint64_t left; /* how many more messages the reply may take */
+    bool capped;   /* `max` allows fewer messages than requested, so a full reply sets got.more */
+    size_t bytes;  /* the size of the reply so far */
+    uint32_t cap;  /* the capacity of got.msgs */
+    char text[];   /* the channel and the epoch that `q` points to */
+};
+
+static void drop_messages(struct waiter *w)
+{
+    struct history *got = &DUN_CONTAINER(w, struct reading, waiter)->got;
+    for (uint32_t i = 0; i < got->count; i++)
+        store_msg_unref(got->msgs[i]);
+    dun_free(got->msgs);
+}
+
+static void finish(struct reading *r, dun_err e)
+{
+    r->got.more = r->got.more || (r->capped && r->left == 0);
+    if (r->s->phase == SESSION_OPEN) r->done(r->s, r->id, e, e == DUN_OK ? &r->got : NULL);
+    drop_messages(&r->waiter);
+    dun_free(r);
+}
+
+/* Returns true if @q's position is beyond the end of the log. The log may just be lagging. */
+static bool ahead(const struct history_query *q, const struct store_position *pos)
+{
+    return q->has_since && q->since_seq > pos->seq + (q->reverse ? 1 : 0);
+}
+
+static uint32_t limit_of(const struct reading *r)
+{
+    return r->q.limit < 0 || (uint32_t)r->q.limit > r->max ? r->max : (uint32_t)r->q.limit;
+}
+
+static void begin(struct reading *r, const struct store_position *pos)
+{
+    const struct history_query *q = &r->q;
+    uint64_t oldest = pos->first_seq - 1; /* the seq before the oldest message */
+    uint64_t from = oldest, to = pos->seq;
+    if (q->has_since && !q->reverse && q->since_seq > from) from = q->since_seq;
+    if (q->has_since && q->reverse && q->since_seq - 1 < to) to = q->since_seq - 1;
+    if (ahead(q, pos)) to = from;
+    r->at = q->reverse ? to : from;
+    r->left = from < to ? to - from : 0; /* an upper bound, because seqs may skip */
+    uint32_t limit = limit_of(r);
+    r->capped = r->left > limit && limit != (uint32_t)q->limit;
+    if (r->left > limit) r->left = limit;
+    r->got.epoch = pos->epoch;
+    r->got.top = pos->seq;
+    r->started = true;
+}
+
+static size_t bytes_max_of(const struct history_query *q)
+{
+    return q->bytes_max != 0 ? q->bytes_max : DUN_CLIENT_REPLY_MAX;
+}
+
+/* Consumes the caller's reference to @m. Returns false if @m does not fit into the reply. */
+static bool take_message(struct reading *r, struct store_msg *m)
+{
+    struct history *o = &r->got;
+    if (log_is_hole(m)) { /* skip the placeholder of an undeliverable message, and report no gap */
+        r->at = r->q.reverse ? m->seq - 1 : m->seq;
+        store_msg_unref(m);
+        return true;
+    }
+    size_t bytes = PUBLICATION_BYTES + store_msg_payload_bytes(m);
+    if (o->count > 0 && REPLY_BYTES + r->bytes + bytes > bytes_max_of(&r->q)) {
+        o->more = true;
+        store_msg_unref(m);
+        return false;
+    }
+    if (o->count == r->cap) {
+        r->cap = r->cap == 0 ? HUB_PUMP_MAX : 2 * r->cap;
+        o->msgs = dun_realloc(o->msgs, r->cap * sizeof(struct store_msg *));
+    }
+    o->msgs[o->count++] = m;
+    r->bytes += bytes;
+    r->at = r->q.reverse ? m->seq - 1 : m->seq;
+    r->left--;
+    return true;
+}
+
+/* Returns true if the reply needs another page. */
+static bool take_page(struct reading *r, const struct log_page *page)
+{
+    const struct store_position *pos = &page->position;
+    bool reverse = r->q.reverse;
+    r->got.more = pos->epoch != r->got.epoch || (!reverse && r->at + 1 < pos->first_seq);
+    if (r->got.more) return false;
+    for (uint32_t i = 0; i < page->count && r->left > 0; i++)
+        if (!take_message(r, store_msg_ref(page->msgs[reverse ? page->count - 1 - i : i])))
+            return false;
+    if (r->left == 0 || (reverse ? r->at < pos->first_seq : r->at >= r->got.top)) return false;
+    /* An empty page means that the rest was trimmed, except in a feed, where seqs may skip. */
+    r->got.more = page->count == 0 && !r->log.source->sparse;
+    return page->count > 0;
+}
+
+static struct log_range next_range(const struct reading *r, uint32_t count_max)
+{
+    const struct history_query *q = &r->q;
+    size_t room = bytes_max_of(q) - r->bytes;
+    uint64_t count = r->started ? r->left : limit_of(r);
+    struct log_range range = {.last = UINT64_MAX,
+                              .count_max = count < count_max ? (uint32_t)count : count_max,
+                              .bytes_max =
+                                  room < EDGE_PAGE_BYTES_MAX ? (uint32_t)room : EDGE_PAGE_BYTES_MAX,
+                              .newest = q->reverse};
+    if (r->started) {
+        range.epoch = r->got.epoch;
+        range.after = q->reverse ? 0 : r->at;
+        range.last = q->reverse ? r->at : r->got.top;
+    } else {
+        range.current = !r->log.source->fed;
+        if (q->has_since && q->reverse) range.last = q->since_seq - 1;
+        if (q->has_since && !q->reverse) range.after = q->since_seq;
+    }
+    return range;
+}
+
+/* Returns LOG_HELD if reading has begun, and LOG_SYNC_FIRST if a sync is needed. LOG_RETRY means
+ * that the request has failed; *@e is then the error for the reply. */
+static enum log_verdict begin_reading(struct reading *r, enum log_verdict verdict,
+                                      const struct store_position *pos, bool synced, dun_err *e)
+{
+    const struct history_query *q = &r->q;
+    bool sparse = r->log.source->sparse;
+    uint64_t epoch = pos->epoch;
+    *e = DUN_E_GONE;
+    if (!hub_log_shows_history(r->s->hub, &r->log))
+        *e = DUN_E_UNREADY;
+    else if (verdict == LOG_RETRY || (pos->epoch == 0 && sparse))
+        *e = DUN_E_IO;
+    else if (!q->has_since || q->since_epoch.len == 0 || sub_epoch_parse(q->since_epoch, &epoch))
+        *e = DUN_OK;
+    if (*e != DUN_OK) return LOG_RETRY;
+    /* Other peers may have read more of a feed, so even a sync cannot rule out a later position. */
+    bool unknown = epoch != pos->epoch ? !synced : ahead(q, pos) && (r->log.source->fed || !synced);
+    if (verdict == LOG_SYNC_FIRST || unknown) return LOG_SYNC_FIRST;
+    *e = epoch != pos->epoch ? DUN_E_GONE : DUN_OK;
+    if (*e == DUN_OK) begin(r, pos);
+    return *e == DUN_OK ? LOG_HELD : LOG_RETRY;
+}
+
+static void on_page(struct waiter *w, bool ok, const struct log_page *page);
+
+static dun_err fetch_page(struct reading *r)
+{
+    struct log_range range = next_range(r, EDGE_PAGE_COUNT_MAX);
+    r->waiter.done = on_page;
+    return hub_log_fetch(r->s->hub, r->s, &r->waiter, &r->log, r->q.channel, &range);
+}
+
+static void on_page(struct waiter *w, bool ok, const struct log_page *page)
+{
+    struct reading *r = DUN_CONTAINER(w, struct reading, waiter);
+    dun_err e = ok && r->s->phase == SESSION_OPEN ? DUN_OK : DUN_E_STALE;
+    if (e == DUN_OK && !r->started &&
+        begin_reading(r, LOG_HELD, &page->position, true, &e) == LOG_SYNC_FIRST)
+        e = DUN_E_STALE;
+    if (e == DUN_OK && take_page(r, page)) {
+        r->got.more = r->bytes >= bytes_max_of(&r->q); /* a full reply needs no further fetch */
+        if (!r->got.more) e = fetch_page(r);
+        if (!r->got.more && e == DUN_OK) return;
+    }
+    finish(r, e);
+}
+
+/* Returns LOG_FETCH_FIRST if the pages must come from the upstream, and otherwise the result of
+ * begin_reading(). */
+static enum log_verdict read_memory(struct reading *r, bool synced, dun_err *e)
+{
+    struct hub *h = r->s->hub;
+    const struct log_source *source = r->log.source;
+    const struct hub_channel *c = hub_find(h, r->q.channel);
+    struct store_msg *msgs[HUB_PUMP_MAX];
+    struct log_page page = {.msgs = msgs};
+    struct log_range all = next_range(r, 0);
+    all.count_max = r->q.limit < 0 ? UINT32_MAX : (uint32_t)r->q.limit;
+    struct log_query q = {.channel = r->q.channel,
+                          .group = r->log.group,
+                          .trust = synced ? LOG_SYNCED : LOG_UNSYNCED,
+                          .needs_current = true,
+                          .unopened = c == NULL || c->opening,
+                          .range = &all};
+    for (bool more = true; more; q = hub_log_query(&r->log, r->q.channel)) {
+        struct log_span span;
+        h->ops.log_lock(h->ops.ctx, q.group);
+        enum log_verdict verdict = source->ops->locate(source, &q, &span);
+        if (!r->started && verdict != LOG_FETCH_FIRST)
+            verdict = begin_reading(r, verdict, &span.pos, synced, e);
+        struct log_range range = next_range(r, HUB_PUMP_MAX);
+        page.count = r->started && r->left > 0 ? source->ops->read(source, &q, &range, msgs) : 0;
+        h->ops.log_unlock(h->ops.ctx, q.group);
+        if (!r->started) return verdict;
+        page.position = span.pos;
+        more = take_page(r, &page);
+        while (page.count > 0)
+            store_msg_unref(msgs[--page.count]);
+    }
+    hub_log_count_hit(h, &page.position);
+    return LOG_HELD;
+}
+
+static void try_reading(struct waiter *w, bool synced, const struct log_page *page)
+{
+    struct reading *r = DUN_CONTAINER(w, struct reading, waiter);
+    struct hub *h = r->s->hub;
+    dun_err e = DUN_OK;
+    (void)page;
+    r->log = hub_log_of(h, hub_ns(h, r->q.channel), r->q.channel);
+    r->sync.group = r->log.group;
+    enum log_verdict verdict = r->s->phase == SESSION_OPEN ? read_memory(r, synced, &e) : LOG_RETRY;
+    if (verdict == LOG_FETCH_FIRST)
+        e = hub_log_fetches_history(h, &r->log) ? fetch_page(r) : DUN_E_UNREADY;
+    if (verdict == LOG_SYNC_FIRST)
+        e = r->waited ? DUN_E_STALE : wait_for_sync(r->s, w, r->log.source, &r->sync);
+    bool waits = verdict == LOG_FETCH_FIRST || verdict == LOG_SYNC_FIRST;
+    if (waits && e == DUN_OK)
+        r->waited = true;
+    else
+        finish(r, waits && r->waited ? DUN_E_STALE : e);
+}
+
+void history_ask(struct session *s, uint32_t id, const struct history_query *q, uint32_t max,
+                 history_answer_fn done)
+{
+    if (q->reverse && q->has_since && q->since_seq == 0) {
+        done(s, id, DUN_E_MALFORMED, NULL);
+        return;
+    }
+    struct reading *r = dun_malloc(sizeof *r + q->channel.len + q->since_epoch.len);
+    *r = (struct reading){.waiter = {.done = try_reading, .forgotten = drop_messages},
+                          .s = s,
+                          .id = id,
+                          .max = max,
+                          .q = *q,
+                          .done = done};
+    r->q.channel.data = memcpy(r->text, q->channel.data, q->channel.len);
+    if (q->since_epoch.len > 0)
+        r->q.since_epoch.data =
+            memcpy(r->text + q->channel.len, q->since_epoch.data, q->since_epoch.len);
+    r->sync = (struct log_query){.channel = r->q.channel, .needs_current = true};
+    (void)sub_epoch_parse(q->since_epoch, &r->sync.epoch);
+    struct hub_log log = hub_log_of(s->hub, hub_ns(s->hub, q->channel), q->channel);
+    try_reading(&r->waiter,
+                q->barrier_min != 0 && hub_log_synced_since(s->hub, &log, q->barrier_min), NULL);
+}

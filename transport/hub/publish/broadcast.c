@@ -1,0 +1,146 @@
+/* transport/hub/publish/broadcast.c: publishes one message to many channels, a few at a time.
+ * Why: a request of 1 MiB may ask for 4,096 messages of 64 KiB. All at once, they would take that
+ * memory several times over on every peer, and all other publishes would wait behind them.
+ * (1) The message is stored once, here, until it was published to the last channel.
+ * (2) All broadcasts of a hub together have at most BULK_BYTES_MAX bytes (plus one message) in
+ *     flight, and BULK_GROUP_MAX publishes of one group. Several broadcasts take turns.
+ * (3) Each channel has its own result: a publish that was never submitted is refused, not unknown.
+ * (4) A broadcast continues even if its client has disconnected. */
+#include "transport/hub/publish/broadcast.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "transport/hub/options.h"
+#include "transport/hub/publish/publish.h"
+
+enum {
+    BULK_GROUP_MAX = DUN_INFLIGHT_MAX / 2, /* the rest is for other publishes */
+    BULK_BYTES_MAX = 1 << 20,
+    BULK_OVERHEAD = 256,       /* memory for each publish in flight, besides its bytes */
+    BROADCASTS_MAX = 64 << 20, /* bytes of all broadcasts in a hub */
+};
+
+struct broadcast {
+    struct dun_slist_node node;
+    struct session *s; /* the client that waits for the answer; NULL: it has disconnected */
+    struct hub_publish publish;
+    struct dun_slice channels; /* the remaining ones */
+    uint32_t tag, count;       /* index of the next channel; number of all */
+    uint32_t size;             /* of bytes */
+    uint8_t bytes[];           /* the slices above point in here */
+};
+
+static struct dun_slice keep(uint8_t **at, struct dun_slice s)
+{
+    uint8_t *to = *at;
+    if (s.len > 0) memcpy(to, s.data, s.len);
+    *at += s.len;
+    return dun_slice(to, s.len);
+}
+
+dun_err broadcast_begin(struct session *s, const struct hub_publish *p, struct dun_slice channels,
+                        uint32_t count)
+{
+    struct hub *h = s->hub;
+    size_t size = p->key.len + p->data.len + p->tags.len + channels.len;
+    DUN_ASSERT(count > 0 && p->info.len == 0);
+    if (h->broadcast_bytes + size > BROADCASTS_MAX) return DUN_E_OVERLOADED;
+    struct broadcast *b = dun_malloc(sizeof *b + size);
+    uint8_t *at = b->bytes;
+    *b = (struct broadcast){.s = s, .count = count, .size = (uint32_t)size};
+    b->publish.key = keep(&at, p->key);
+    b->publish.data = keep(&at, p->data);
+    b->publish.reads_as_json = p->reads_as_json;
+    b->publish.options = p->options;
+    b->publish.retain = p->retain;
+    b->publish.tags = keep(&at, p->tags);
+    b->channels = keep(&at, channels);
+    h->broadcast_bytes += size;
+    dun_slist_append(&h->broadcasts, &b->node);
+    /* If others wait, they are continued at the end of the turn. Not here: that could complete one,
+     * and its client's next broadcast would begin inside this call, and so on. */
+    if (dun_slist_first(&h->broadcasts) == &b->node) broadcast_feed(h);
+    return DUN_OK;
+}
+
+static struct broadcast *take(struct hub *h)
+{
+    return DUN_CONTAINER(dun_slist_pop(&h->broadcasts), struct broadcast, node);
+}
+
+static void destroy(struct hub *h, struct broadcast *b)
+{
+    h->broadcast_bytes -= b->size;
+    dun_free(b);
+}
+
+/* Reports that channel @tag was not published to. */
+static void refuse(struct broadcast *b, uint32_t tag, dun_err e)
+{
+    struct node_reply r = {.err = e};
+    if (b->s != NULL && b->s->phase == SESSION_OPEN) b->s->proto->replied(b->s, tag, &r);
+}
+
+static bool group_has_room(const struct hub *h, struct dun_slice channel)
+{
+    return h->bulk_count[store_group_of(channel, h->options->group_count)] < BULK_GROUP_MAX;
+}
+
+static dun_err submit(struct hub *h, struct session *s, uint32_t tag, const struct hub_publish *p)
+{
+    size_t bytes = p->channel.len + p->key.len + p->data.len + p->tags.len + BULK_OVERHEAD;
+    return publish_submit(
+        h, &(struct publish_request){
+               .message = *p, .session = s, .tag = tag, .bulk_bytes = (uint32_t)bytes});
+}
+
+bool broadcast_submit_one(struct session *s, uint32_t tag, const struct hub_publish *p)
+{
+    struct hub *h = s->hub;
+    return dun_slist_empty(&h->broadcasts) && h->bulk_bytes < BULK_BYTES_MAX &&
+           group_has_room(h, p->channel) && submit(h, s, tag, p) == DUN_OK;
+}
+
+/* false: the next channel has to wait. */
+static bool send_next(struct hub *h, struct broadcast *b)
+{
+    struct hub_publish *p = &b->publish;
+    if (b->s != NULL && b->s->phase != SESSION_OPEN) b->s = NULL;
+    p->channel = dun_slice(b->channels.data + 1, b->channels.data[0]);
+    if (!group_has_room(h, p->channel)) return false;
+    size_t used = 1 + p->channel.len;
+    b->channels = dun_slice(b->channels.data + used, b->channels.len - used);
+    uint32_t tag = b->tag++;
+    dun_err e = submit(h, b->s, tag, p);
+    if (e != DUN_OK) refuse(b, tag, e);
+    return true;
+}
+
+void broadcast_feed(struct hub *h)
+{
+    bool room = true;
+    while (room && !dun_slist_empty(&h->broadcasts) && h->bulk_bytes < BULK_BYTES_MAX) {
+        struct broadcast *b = take(h);
+        room = send_next(h, b);
+        if (b->tag == b->count)
+            destroy(h, b);
+        else
+            dun_slist_append(&h->broadcasts, &b->node);
+    }
+}
+
+void broadcast_stop(struct hub *h, dun_err e)
+{
+    while (!dun_slist_empty(&h->broadcasts)) {
+        struct broadcast *b = take(h);
+        while (b->tag < b->count)
+            refuse(b, b->tag++, e);
+        destroy(h, b);
+    }
+}
+
+void broadcast_forget(struct session *s)
+{
+    DUN_SLIST_EACH (b, &s->hub->broadcasts, struct broadcast, node)
+        if (b->s == s) b->s = NULL;
+}

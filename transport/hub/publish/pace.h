@@ -1,0 +1,43 @@
+/* transport/hub/publish/pace.h: how many publishes of a worker's clients may be in flight. */
+#ifndef DUN_TRANSPORT_HUB_PUBLISH_PACE_H
+#define DUN_TRANSPORT_HUB_PUBLISH_PACE_H
+
+#include "base/limits.h"
+#include "base/list.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct hub;
+struct session;
+
+enum {
+    /* Publishes in flight of a worker's clients. One client may have as many, so one that pipelines
+     * gets all that the cluster can commit. More would add nothing to that but a longer wait for
+     * everybody else: this many take a few milliseconds. A client is paused between two messages,
+     * and a message may hold many commands. So a client may have twice as many in flight before
+     * any is refused. */
+    PACE_IN_FLIGHT_MAX = DUN_CLIENT_COMMANDS_MAX / 2,
+    PACE_IN_FLIGHT_BYTES_MAX = 1 << 20, /* 8 ms of a link of 1 Gbit/s */
+    PACE_TURN = 16,                     /* messages that a paused client may publish in its turn */
+};
+
+/* Clients whose publishes wait for those in flight; see pace.c. */
+struct pace {
+    struct dun_list paused; /* in the order of their turns */
+    struct session *turn;   /* publishes now; NULL: none */
+    uint32_t turn_left;     /* messages that it may still publish in this turn */
+    uint64_t bytes;         /* of clients' publishes in flight */
+};
+
+struct session *pace_first(const struct pace *p); /* NULL: nobody is paused */
+/* true: its input must wait until hub_pace(). Ask it only if there is input. */
+bool pace_holds(struct session *s);
+void pace_published(struct session *s, uint32_t bytes); /* a publish is in flight */
+void pace_answered(struct session *s);                  /* one is no more */
+bool pace_is_paused(const struct session *s);
+void pace_release(struct session *s); /* ends its pause, if there is one */
+/* Is it paused, or was it within the last second? Then some of what it sent may be unread yet. */
+bool pace_held(const struct session *s);
+
+#endif

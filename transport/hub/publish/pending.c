@@ -1,0 +1,238 @@
+/* transport/hub/publish/pending.c: requests that the cluster has yet to answer: publishes, read
+ * barriers, and declarations that a voter is gone.
+ * Why: the answer comes later, from another thread, maybe after the client has disconnected. A
+ * cookie names a slot and its generation, so a late answer can never reach another client.
+ * (1) A used slot is in the list of its session, or its session has ended.
+ * (2) pending_count is the number of used slots. bulk_pending and bulk_bytes are the number and
+ *     the bytes of those that belong to broadcasts, and pace.bytes the bytes of the others.
+ * pending_check() asserts both.
+ *
+ * Latency: a publish begins when it comes here, so without the time that a paused client waits. It
+ * is committed when the worker learns of it, and delivered when the worker has written it to its
+ * subscribers' sockets. All three are times of one clock. That is why subscribers of other workers
+ * and peers do not count. The core hands out commits before answers, so at the answer the message
+ * is in the subscribers' output. */
+#include "transport/hub/publish/pending.h"
+
+#include "base/alloc.h"
+#include "base/assert.h"
+#include "store/internal_channels.h"
+#include "transport/hub/options.h"
+#include "transport/hub/log/quota.h"
+#include "transport/hub/log/wait.h"
+
+enum kind { PUBLISH, BARRIER, REMOVE };
+
+struct pending {
+    struct session *s; /* NULL: free, or its session has gone */
+    uint64_t begun_us; /* when the publish came */
+    uint32_t gen;      /* 24 bits */
+    uint32_t tag;
+    uint32_t group;
+    uint32_t bulk;       /* bytes, if it is one of a broadcast */
+    uint32_t bytes;      /* of a client's publish; see pace.c */
+    uint32_t prev, next; /* index + 1 in the session's list; next also in the free list */
+    uint8_t kind;
+    uint8_t ns;       /* of a publish; NO_NS: none */
+    bool from_client; /* its new channel counts for quota.c */
+    bool heard;       /* its channel has subscribers at this worker */
+    bool used;
+};
+
+enum { NO_NS = 0xff };
+_Static_assert((int)DUN_NAMESPACES_MAX <= (int)NO_NS, "a namespace's index is a byte");
+
+enum { PENDING_START = 64, PENDING_GEN_MASK = 0xffffff };
+
+static void grow(struct hub *h)
+{
+    uint32_t cap = h->pending_cap == 0 ? PENDING_START : h->pending_cap * 2;
+    h->pending = dun_realloc(h->pending, cap * sizeof *h->pending);
+    for (uint32_t i = cap; i-- > h->pending_cap;) {
+        h->pending[i] = (struct pending){.next = h->pending_free};
+        h->pending_free = i + 1;
+    }
+    h->pending_cap = cap;
+}
+
+static void unlink_slot(struct hub *h, struct pending *p)
+{
+    struct session *s = p->s;
+    if (p->prev != 0) {
+        h->pending[p->prev - 1].next = p->next;
+    } else {
+        session_extra(s)->pending = p->next;
+    }
+    if (p->next != 0) h->pending[p->next - 1].prev = p->prev;
+    s->pending_count--;
+    p->s = NULL;
+}
+
+static void free_slot(struct hub *h, uint32_t index)
+{
+    struct pending *p = &h->pending[index];
+    h->bulk_bytes -= p->bulk;
+    h->bulk_count[p->group] -= p->bulk != 0;
+    h->bulk_pending -= p->bulk != 0;
+    h->pace.bytes -= p->bytes;
+    p->used = false;
+    p->gen = (p->gen + 1) & PENDING_GEN_MASK;
+    p->next = h->pending_free;
+    h->pending_free = index + 1;
+    h->pending_count--;
+}
+
+/* Errors: DUN_E_OVERLOADED. */
+static dun_err next_cookie(struct hub *h, uint64_t *cookie)
+{
+    if (h->pending_free == 0) {
+        if (h->pending_cap >= DUN_PENDING_MAX) return DUN_E_OVERLOADED;
+        grow(h);
+    }
+    uint32_t index = h->pending_free - 1;
+    *cookie = (uint64_t)h->worker << 56 | (uint64_t)h->pending[index].gen << 32 | index;
+    return DUN_OK;
+}
+
+/* Records @request, which is on its way with next_cookie(). If request.s is NULL, nobody waits for
+ * the answer. */
+static void take_slot(struct hub *h, struct pending request)
+{
+    uint32_t index = h->pending_free - 1;
+    struct pending *p = &h->pending[index];
+    struct session *s = request.s;
+    h->pending_free = p->next;
+    h->pending_count++;
+    h->bulk_bytes += request.bulk;
+    h->bulk_count[request.group] += request.bulk != 0;
+    h->bulk_pending += request.bulk != 0;
+    request.gen = p->gen;
+    request.used = true;
+    *p = request;
+    if (s == NULL) return;
+    p->next = s->extra->pending;
+    if (s->extra->pending != 0) h->pending[s->extra->pending - 1].prev = index + 1;
+    session_extra(s)->pending = index + 1;
+    s->pending_count++;
+}
+
+/* Submits @pub, and records it as the request @p. Errors: DUN_E_OVERLOADED. */
+static dun_err submit(struct hub *h, const struct hub_publish *pub, struct pending p)
+{
+    uint64_t cookie;
+    dun_err e = next_cookie(h, &cookie);
+    if (e == DUN_OK) e = h->ops.submit(h->ops.ctx, cookie, pub);
+    if (e != DUN_OK) return e;
+    p.group = store_group_of(pub->channel, h->options->group_count);
+    p.ns = pub->ns == NULL ? NO_NS : (uint8_t)(pub->ns - h->options->namespaces);
+    p.from_client = pub->from_client;
+    p.begun_us = h->now_us;
+    p.heard = p.kind == PUBLISH && hub_find(h, pub->channel) != NULL;
+    take_slot(h, p);
+    return DUN_OK;
+}
+
+dun_err pending_publish(struct session *s, uint32_t tag, const struct hub_publish *pub)
+{
+    uint32_t bytes = (uint32_t)(pub->data.len + pub->tags.len + pub->info.len);
+    dun_err e =
+        submit(s->hub, pub, (struct pending){.kind = PUBLISH, .s = s, .tag = tag, .bytes = bytes});
+    if (e == DUN_OK) pace_published(s, bytes);
+    return e;
+}
+
+dun_err pending_publish_bulk(struct hub *h, struct session *s, uint32_t tag,
+                             const struct hub_publish *pub, uint32_t bytes)
+{
+    DUN_ASSERT(bytes > 0);
+    return submit(h, pub, (struct pending){.kind = PUBLISH, .s = s, .tag = tag, .bulk = bytes});
+}
+
+dun_err pending_barrier(struct hub *h, uint32_t group)
+{
+    char name[STORE_INTERNAL_NAME_MAX];
+    const struct dun_buf *holds = &h->sources.replicated.barriers[group].holds;
+    struct hub_publish pub = {
+        .channel = store_internal_name(STORE_BARRIER_PREFIX, group, h->options->group_count, name),
+        .data = holds->len != 0 ? dun_buf_view(holds) : dun_slice_str("0")};
+    return submit(h, &pub, (struct pending){.kind = BARRIER});
+}
+
+dun_err pending_remove(struct session *s, uint32_t tag, struct dun_slice channel)
+{
+    char name[STORE_INTERNAL_NAME_MAX];
+    uint32_t groups = s->hub->options->group_count, group = store_group_of(channel, groups);
+    struct hub_publish pub = {
+        .channel = store_internal_name(STORE_REMOVE_PREFIX, group, groups, name), .data = channel};
+    return submit(s->hub, &pub, (struct pending){.kind = REMOVE, .s = s, .tag = tag});
+}
+
+void pending_drop(struct session *s)
+{
+    while (s->extra->pending != 0)
+        unlink_slot(s->hub, &s->hub->pending[s->extra->pending - 1]);
+    DUN_ASSERT(s->pending_count == 0);
+}
+
+static void count_publish(struct hub *h, const struct pending *p, const struct node_reply *r)
+{
+    if (r->err != DUN_OK) {
+        counter_add(&h->counters, COUNTER_PUBLISH_ERRORS, 1);
+        return;
+    }
+    counter_add(&h->counters, COUNTER_PUBLISHED, 1);
+    counter_time(&h->counters, COUNTER_COMMIT, h->now_us - p->begun_us);
+    if (p->heard && !r->duplicate && h->timed_count < HUB_TIMED_MAX)
+        h->timed_us[h->timed_count++] = p->begun_us;
+    if (p->from_client && r->created && !r->duplicate) quota_begun(h, p->s, p->ns);
+}
+
+static void answer(struct hub *h, uint32_t index, const struct node_reply *reply)
+{
+    const struct pending p = h->pending[index]; /* an answer may lead to new requests */
+    struct node_reply r = *reply;
+    if (p.s != NULL) unlink_slot(h, &h->pending[index]);
+    free_slot(h, index);
+    if (p.s != NULL) pace_answered(p.s);
+    if (p.kind == BARRIER) {
+        replicated_done(&h->sources.replicated, p.group, r.err);
+        (void)wait_complete_synced(h); /* hub_barriers() completes the rest */
+    }
+    if (p.kind == PUBLISH) count_publish(h, &p, &r);
+    if (p.ns == NO_NS || !hub_namespace_has_history(&h->options->namespaces[p.ns])) r.seq = 0;
+    if (p.s != NULL && p.s->phase == SESSION_OPEN) p.s->proto->replied(p.s, p.tag, &r);
+}
+
+void pending_replied(struct hub *h, const struct node_reply *r)
+{
+    uint32_t index = (uint32_t)r->cookie;
+    uint32_t gen = (uint32_t)(r->cookie >> 32) & PENDING_GEN_MASK;
+    if ((uint8_t)(r->cookie >> 56) != h->worker || index >= h->pending_cap) return;
+    if (!h->pending[index].used || h->pending[index].gen != gen) return; /* answered before */
+    answer(h, index, r);
+}
+
+void pending_fail(struct hub *h, dun_err e)
+{
+    struct node_reply r = {.err = e};
+    for (uint32_t i = 0; i < h->pending_cap; i++)
+        if (h->pending[i].used) answer(h, i, &r);
+}
+
+void pending_check(const struct hub *h)
+{
+    uint32_t used = 0, bulk = 0;
+    uint64_t bytes = 0, paced = 0;
+    DUN_ASSERT(h->pending_cap <= DUN_PENDING_MAX);
+    for (uint32_t i = 0; i < h->pending_cap; i++) {
+        const struct pending *p = &h->pending[i];
+        if (!p->used) continue;
+        used++;
+        bulk += p->bulk != 0;
+        bytes += p->bulk;
+        paced += p->bytes;
+        if (p->s != NULL) DUN_ASSERT(p->prev != 0 || p->s->extra->pending == i + 1);
+    }
+    DUN_ASSERT(used == h->pending_count && bulk == h->bulk_pending && bytes == h->bulk_bytes);
+    DUN_ASSERT(paced == h->pace.bytes);
+}
