@@ -8,19 +8,19 @@
 static void judge_report(struct dun_slice report)
 {
     struct dun_buf b = {0};
-    struct verdict v;
+    struct health v;
     dun_buf_str(&b, "{\"name\":\"e1\",\"voters\":[{\"name\":\"n2\",\"report\":");
     dun_buf_slice(&b, report);
     dun_buf_str(&b, "}],\"others\":[{\"name\":\"e1\",\"role\":\"edge\",\"report\":");
     dun_buf_slice(&b, report);
     dun_buf_str(&b, "}]}");
-    verdict_judge(dun_buf_view(&b), &v);
+    health_judge(dun_buf_view(&b), &v);
     b.len = 0;
     struct json_obj o = json_obj_begin(&b);
-    verdict_write(&v, &o);
+    health_write(&v, &o);
     json_obj_end(&o);
     DUN_ASSERT(json_check(dun_buf_view(&b)) == DUN_OK);
-    verdict_deinit(&v);
+    health_deinit(&v);
     dun_buf_deinit(&b);
 }
 

@@ -22,7 +22,7 @@ static void to_session(void *ctx, const char *edge, struct dun_slice bytes)
 static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint32_t except_worker)
 {
     (void)ctx;
-    DUN_ASSERT(dun_name_ok(dun_slice_str(from)) && except_worker == TREE_NO_WORKER);
+    DUN_ASSERT(dun_name_ok(dun_slice_str(from)) && except_worker == ROUTER_NO_WORKER);
     DUN_ASSERT(bytes.len <= DUN_PACKET_SOFT_MAX);
 }
 
@@ -49,13 +49,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0 || size > DUN_PACKET_SOFT_MAX) return 0;
     enum edge_hop hop = (enum edge_hop)(data[0] % 3);
     struct dun_slice bytes = fuzz_copy(dun_slice(data + 1, size - 1));
-    struct tree t = {.ops = {&hop, to_replicas, to_session, to_workers, edges, is_fed},
-                     .name = "n1",
-                     .is_edge = data[0] / 3 % 2 == 1,
-                     .members = members,
-                     .member_count = DUN_COUNT(members)};
-    tree_receive(&t, hop == EDGE_HOP_FROM_EDGE ? "e1" : "n2", hop, bytes);
-    tree_deinit(&t);
+    struct router t = {.ops = {&hop, to_replicas, to_session, to_workers, edges, is_fed},
+                       .name = "n1",
+                       .is_edge = data[0] / 3 % 2 == 1,
+                       .members = members,
+                       .member_count = DUN_COUNT(members)};
+    router_receive(&t, hop == EDGE_HOP_FROM_EDGE ? "e1" : "n2", hop, bytes);
+    router_deinit(&t);
 
     struct dun_buf out = {0};
     enum query_kind kind = (enum query_kind)(data[0] % (QUERY_KIND_MAX + 1));

@@ -5,11 +5,11 @@
 
 #include <stdio.h>
 
-void verdict_judge(struct dun_slice status, struct verdict *out)
+void health_judge(struct dun_slice status, struct health *out)
 {
     struct facts facts;
     facts_init(&facts, status);
-    *out = (struct verdict){.voters = facts.voter_count};
+    *out = (struct health){.voters = facts.voter_count};
     judge_voters(&facts, out);
     judge_settings(&facts, out);
     judge_peers(&facts, out);
@@ -17,25 +17,25 @@ void verdict_judge(struct dun_slice status, struct verdict *out)
     facts_deinit(&facts);
 }
 
-void verdict_deinit(struct verdict *v)
+void health_deinit(struct health *v)
 {
     findings_deinit(&v->findings);
 }
 
-enum finding_level verdict_level(const struct verdict *v)
+enum finding_level health_level(const struct health *v)
 {
     enum finding_code worst = findings_worst(&v->findings);
     return worst == FINDING_CODES ? LEVEL_OK : finding_kinds[worst].level;
 }
 
-void verdict_write(const struct verdict *v, struct json_obj *out)
+void health_write(const struct health *v, struct json_obj *out)
 {
     enum finding_code worst = findings_worst(&v->findings);
-    bool is_well = verdict_level(v) < LEVEL_WARNING;
+    bool is_well = health_level(v) < LEVEL_WARNING;
     const char *headline = is_well ? NULL : finding_kinds[worst].headline;
     char text[64];
     struct json_obj o = json_obj_object(out, "health");
-    json_obj_str(&o, "level", finding_levels[is_well ? LEVEL_OK : verdict_level(v)]);
+    json_obj_str(&o, "level", finding_levels[is_well ? LEVEL_OK : health_level(v)]);
     if (v->spare >= 0) json_obj_i64_always(&o, "spare", v->spare);
     (void)snprintf(text, sizeof text, "Can lose %d more voter%s", (int)v->spare,
                    v->spare == 1 ? "" : "s");

@@ -9,7 +9,7 @@
 
 #include "transport/health/findings.h"
 
-struct verdict {
+struct health {
     struct findings findings;
     int32_t spare; /* further voters that can fail; below 0: there is no majority */
     uint32_t voters, edges, edges_ready; /* the edges include the dead that nothing has replaced */
@@ -17,10 +17,10 @@ struct verdict {
 };
 
 /* @status is valid JSON, and is not needed afterwards. */
-void verdict_judge(struct dun_slice status, struct verdict *out);
-void verdict_deinit(struct verdict *v);
-enum finding_level verdict_level(const struct verdict *v);
+void health_judge(struct dun_slice status, struct health *out);
+void health_deinit(struct health *v);
+enum finding_level health_level(const struct health *v);
 /* Writes the member "health"; docs/health.md has its fields. */
-void verdict_write(const struct verdict *v, struct json_obj *out);
+void health_write(const struct health *v, struct json_obj *out);
 
 #endif

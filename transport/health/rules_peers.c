@@ -26,7 +26,7 @@ static struct dun_slice reason_after_code(const struct peer_facts *p)
     return repeats ? dun_slice(p->reason.data + skip, p->reason.len - skip) : p->reason;
 }
 
-static void judge_readiness(const struct peer_facts *p, struct verdict *v)
+static void judge_readiness(const struct peer_facts *p, struct health *v)
 {
     if (p->is_ready && dun_slice_is(p->credentials_differ, "true"))
         facts_note(&v->findings, FINDING_SECRETS_DIFFER, p,
@@ -340,7 +340,7 @@ static struct edge_summary ask_voters(const struct facts *f)
     return s;
 }
 
-static void judge_all_edges(const struct facts *f, struct verdict *v)
+static void judge_all_edges(const struct facts *f, struct health *v)
 {
     struct edge_summary s = ask_voters(f);
     struct findings *all = &v->findings;
@@ -400,7 +400,7 @@ static void judge_all_drained(const struct facts *f, struct findings *all)
     if (drained > 0) facts_note(all, FINDING_ALL_DRAINED, NULL, "every ready peer is drained");
 }
 
-void judge_peers(const struct facts *f, struct verdict *v)
+void judge_peers(const struct facts *f, struct health *v)
 {
     for (const struct peer_facts *p = f->peers; p < f->peers + f->count; p++) {
         v->edges += p->is_edge;

@@ -179,7 +179,7 @@ static void judge_secrets(const struct facts *f, struct findings *all)
                    TEXT(rotating));
 }
 
-void judge_settings(const struct facts *f, struct verdict *v)
+void judge_settings(const struct facts *f, struct health *v)
 {
     judge_namespaces(f, &v->findings);
     judge_secrets(f, &v->findings);

@@ -239,7 +239,7 @@ static void judge_upgrade(const struct facts *f, struct findings *all)
                    "the cluster still uses the formats of an earlier release");
 }
 
-void judge_voters(const struct facts *f, struct verdict *v)
+void judge_voters(const struct facts *f, struct health *v)
 {
     struct findings *all = &v->findings;
     bool all_ready = true;

@@ -89,27 +89,27 @@ static void prepare(struct core_bus *b, struct node *node)
     const struct loop_members *members = b->l->members;
     b->node = node;
     b->stepped = false;
-    b->tree.is_edge = hub_uses_voter(edge, b->tree.name);
-    b->tree.knows_edges = edge->edges > 0 || (members != NULL && members->tree.edges > 0);
-    b->tree.members = members == NULL ? NULL : members->at;
-    b->tree.member_count = members == NULL ? 0 : members->count;
+    b->router.is_edge = hub_uses_voter(edge, b->router.name);
+    b->router.knows_edges = edge->edges > 0 || (members != NULL && members->totals.edges > 0);
+    b->router.members = members == NULL ? NULL : members->at;
+    b->router.member_count = members == NULL ? 0 : members->count;
 }
 
 void core_bus_init(struct core_bus *b, struct loop *l, const char *name)
 {
     b->l = l;
-    b->tree.name = name;
-    b->tree.ops = (struct tree_ops){.ctx = b,
-                                    .to_replicas = to_replicas,
-                                    .to_session = to_session,
-                                    .to_workers = to_workers,
-                                    .edges = edges,
-                                    .is_fed = is_fed};
+    b->router.name = name;
+    b->router.ops = (struct router_ops){.ctx = b,
+                                        .to_replicas = to_replicas,
+                                        .to_session = to_session,
+                                        .to_workers = to_workers,
+                                        .edges = edges,
+                                        .is_fed = is_fed};
 }
 
 void core_bus_deinit(struct core_bus *b)
 {
-    tree_deinit(&b->tree);
+    router_deinit(&b->router);
     dun_buf_deinit(&b->received);
 }
 
@@ -117,7 +117,8 @@ void core_bus_send(struct core_bus *b, struct node *node, const struct loop_hear
                    uint32_t worker)
 {
     prepare(b, node);
-    tree_send(&b->tree, m->name[0] == '\0' ? NULL : m->name, dun_slice(m->bytes, m->len), worker);
+    router_send(&b->router, m->name[0] == '\0' ? NULL : m->name, dun_slice(m->bytes, m->len),
+                worker);
 }
 
 void core_bus_take(struct core_bus *b, const struct node_out *out)
@@ -139,7 +140,7 @@ bool core_bus_route(struct core_bus *b, struct node *node)
         struct received head;
         memcpy(&head, b->received.data + at, sizeof head);
         at += sizeof head;
-        tree_receive(&b->tree, head.from, head.hop, dun_slice(b->received.data + at, head.len));
+        router_receive(&b->router, head.from, head.hop, dun_slice(b->received.data + at, head.len));
         at += head.len;
     }
     b->received.len = 0;

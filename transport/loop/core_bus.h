@@ -11,7 +11,7 @@ struct core_bus {
     struct loop *l;
     struct node *node; /* during a call */
     bool stepped;
-    struct tree tree;
+    struct router router;
     struct dun_buf received; /* casts that wait for core_bus_route() */
 };
 

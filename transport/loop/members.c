@@ -84,7 +84,7 @@ struct loop_members *loop_members_update(const struct loop_members *last,
     qsort(m->at, count, sizeof m->at[0], by_name);
     note_lingering(m, last, nc);
     note_restarts(m, last);
-    m->tree = hub_member_tree(m->at, count);
+    m->totals = hub_member_totals(m->at, count);
     return m;
 }
 

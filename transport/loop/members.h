@@ -13,7 +13,7 @@ struct loop_members {
     atomic_uint refs;
     uint64_t boot, changes; /* of the node and its gossip, when this was built */
     struct voter_names voters;
-    struct hub_tree tree;
+    struct hub_member_totals totals;
     uint32_t count;
     struct hub_member at[]; /* sorted by name */
 };

@@ -107,7 +107,7 @@ static void lend_members(struct worker_ops *o, struct hub_status *st)
     o->members_lent = true;
     st->members = o->members->at;
     st->member_count = o->members->count;
-    st->tree = o->members->tree;
+    st->totals = o->members->totals;
 }
 
 void worker_ops_end_turn(struct worker_ops *o)

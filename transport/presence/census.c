@@ -419,8 +419,8 @@ static void open_windows(struct hub *h)
     struct hub_status st;
     h->ops.status(h->ops.ctx, &st);
     close_windows(h);
-    for (uint32_t i = 0; i < st.tree.replicas; i++) {
-        const struct hub_member *m = &st.members[st.tree.replica_at[i]];
+    for (uint32_t i = 0; i < st.totals.replicas; i++) {
+        const struct hub_member *m = &st.members[st.totals.replica_at[i]];
         if (strcmp(m->name, h->options->name) != 0)
             window_open(h, &all->windows[all->window_count++], m->name);
     }

@@ -26,7 +26,7 @@ struct source { /* one peer */
 
 size_t gather_size(const struct hub_status *st)
 {
-    size_t peers = (size_t)st->tree.replicas + st->tree.edges;
+    size_t peers = (size_t)st->totals.replicas + st->totals.edges;
     return sizeof(struct gather) +
            (peers > SOURCES_MIN ? peers : SOURCES_MIN) * sizeof(struct source);
 }
@@ -115,7 +115,7 @@ static void note_state(struct gather *g, struct source *o, const struct hub_memb
 /* See (4). */
 static void expect_lingering(struct gather *g, const struct hub_status *st)
 {
-    if (st->tree.lingers_until_ms <= g->began_ms) return;
+    if (st->totals.lingers_until_ms <= g->began_ms) return;
     for (const struct hub_member *m = st->members; m < st->members + st->member_count; m++) {
         if (m->lingers_until_ms <= g->began_ms || find_source(g, m->name) != NULL) continue;
         expect_source(g, m->name, m->edge);
@@ -127,8 +127,8 @@ static void expect_lingering(struct gather *g, const struct hub_status *st)
 void gather_expect_replicas(struct gather *g, const struct hub_status *st, const char *self)
 {
     expect_source(g, self, false);
-    for (uint32_t i = 0; i < st->tree.replicas; i++)
-        expect_source(g, st->members[st->tree.replica_at[i]].name, false);
+    for (uint32_t i = 0; i < st->totals.replicas; i++)
+        expect_source(g, st->members[st->totals.replica_at[i]].name, false);
     /* A voter serves clients while it replicates, even if its gossip does not get through. */
     for (const struct hub_peer *p = st->peers; p < st->peers + st->peer_count; p++) {
         const struct hub_member *m =
@@ -138,8 +138,8 @@ void gather_expect_replicas(struct gather *g, const struct hub_status *st, const
     }
     expect_lingering(g, st);
     g->isolated = st->node.voters > 0 && !st->node.contact;
-    g->ready_sum = st->tree.ready_sum;
-    g->awaits_receipt = st->tree.edges > 0 || st->node.edge.edges > 0;
+    g->ready_sum = st->totals.ready_sum;
+    g->awaits_receipt = st->totals.edges > 0 || st->node.edge.edges > 0;
 }
 
 void gather_take_receipt(struct gather *g, struct dun_slice names, uint64_t sum)

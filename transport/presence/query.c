@@ -366,7 +366,7 @@ static void write_question(const struct hub *h, const struct question *q, enum b
 {
     bus_begin(b, type);
     mp_write_uint(b, h->worker);
-    mp_write_uint(b, q->number | attempt << TREE_ATTEMPT_SHIFT);
+    mp_write_uint(b, q->number | attempt << ROUTER_ATTEMPT_SHIFT);
     mp_write_uint(b, q->kind);
     mp_write_bytes(b, dun_slice(q->channel, q->channel_len));
 }
@@ -750,7 +750,7 @@ void query_deinit(struct hub *h)
 
 static uint64_t without_attempt(uint64_t number)
 {
-    return number & ((UINT64_C(1) << TREE_ATTEMPT_SHIFT) - 1);
+    return number & ((UINT64_C(1) << ROUTER_ATTEMPT_SHIFT) - 1);
 }
 
 /* The same for a query and its repeats. */
@@ -809,7 +809,7 @@ static struct question *read_addressee(const struct hub *h, struct mp_reader *r,
     uint64_t worker = mp_read_uint(r), number = mp_read_uint(r);
     struct query_subject ask;
     if (worker != h->worker || !read_question(r, &ask)) return NULL;
-    *attempt = (uint8_t)(number >> TREE_ATTEMPT_SHIFT);
+    *attempt = (uint8_t)(number >> ROUTER_ATTEMPT_SHIFT);
     number = without_attempt(number);
     struct question *q =
         find(h, &(struct key){.kind = ask.kind, .channel = ask.text, .number = number});

@@ -199,7 +199,7 @@ static uint32_t sample_rows(const struct hub *h)
 {
     struct hub_status st;
     h->ops.status(h->ops.ctx, &st);
-    uint32_t peers = st.tree.replicas + st.tree.edges;
+    uint32_t peers = st.totals.replicas + st.totals.edges;
     uint32_t workers =
         (peers > 0 ? peers : 1) * (h->options->worker_count > 0 ? h->options->worker_count : 1);
     return workers < QUERY_SAMPLE_ROWS ? QUERY_SAMPLE_ROWS / workers : 1;

@@ -159,7 +159,7 @@ static bool edges_need_announcements(struct hub *h)
         struct hub_status st;
         h->ops.status(h->ops.ctx, &st);
         all->looked_ms = h->now_ms;
-        all->relays = !h->options->single_connection && st.tree.edges > 0 &&
+        all->relays = !h->options->single_connection && st.totals.edges > 0 &&
                       !hub_uses_voter(&st.node.edge, h->options->name);
     }
     return all->relays || presence_of(h)->directory.incomplete;

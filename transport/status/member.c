@@ -40,20 +40,20 @@ uint64_t hub_member_lingers(const struct hub_member *m, const struct hub_member 
     return has_just_died || !was_ready ? until_ms : before->lingers_until_ms;
 }
 
-struct hub_tree hub_member_tree(const struct hub_member *members, uint32_t count)
+struct hub_member_totals hub_member_totals(const struct hub_member *members, uint32_t count)
 {
-    struct hub_tree tree = {0};
+    struct hub_member_totals totals = {0};
     for (uint32_t i = 0; i < count; i++) {
         const struct hub_member *m = &members[i];
-        if (m->lingers_until_ms > tree.lingers_until_ms)
-            tree.lingers_until_ms = m->lingers_until_ms;
+        if (m->lingers_until_ms > totals.lingers_until_ms)
+            totals.lingers_until_ms = m->lingers_until_ms;
         if (!hub_member_live(m)) continue;
         if (m->edge) {
-            tree.edges++;
-            if (m->ready) tree.ready_sum += dun_name_hash(m->name);
-        } else if (tree.replicas < DUN_REPLICAS_MAX) {
-            tree.replica_at[tree.replicas++] = (uint16_t)i;
+            totals.edges++;
+            if (m->ready) totals.ready_sum += dun_name_hash(m->name);
+        } else if (totals.replicas < DUN_REPLICAS_MAX) {
+            totals.replica_at[totals.replicas++] = (uint16_t)i;
         }
     }
-    return tree;
+    return totals;
 }

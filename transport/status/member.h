@@ -20,7 +20,7 @@ struct hub_member {
 };
 
 /* Totals over the members, so that a query need not walk them. */
-struct hub_tree {
+struct hub_member_totals {
     uint32_t replicas;         /* live voters and learners */
     uint32_t edges;            /* live edges */
     uint64_t ready_sum;        /* of dun_name_hash(), over the live edges that are ready */
@@ -44,6 +44,6 @@ const struct hub_member *hub_member_find(const struct hub_member *sorted, uint32
  * peer that fails now. @was_ready: this peer was ready so far, so its view could be trusted. */
 uint64_t hub_member_lingers(const struct hub_member *m, const struct hub_member *before,
                             bool was_ready, uint64_t until_ms);
-struct hub_tree hub_member_tree(const struct hub_member *members, uint32_t count);
+struct hub_member_totals hub_member_totals(const struct hub_member *members, uint32_t count);
 
 #endif

@@ -101,7 +101,7 @@ struct hub_status {
     /* All that gossip knows, sorted by name. Borrowed until the end of the worker's turn. */
     const struct hub_member *members;
     uint32_t member_count;
-    struct hub_tree tree;
+    struct hub_member_totals totals;
     bool history_short;  /* lack of memory shortens the history */
     bool reload_refused; /* the last reload changed nothing, because the configuration has faults */
     bool restart_needed; /* a reload has met changes that only a start applies */

@@ -137,7 +137,7 @@ static void fx_status(void *ctx, struct hub_status *out)
     *out = (struct hub_status){.ready = f->hub.serving, .node = f->node};
     out->node.code = out->ready ? "" : "no_majority";
     out->members = f->members;
-    out->tree = hub_member_tree(f->members, f->member_count);
+    out->tree = hub_member_totals(f->members, f->member_count);
     out->member_count = f->member_count;
     snprintf(out->reason, sizeof out->reason, "%s", out->ready ? "" : "alone");
 }

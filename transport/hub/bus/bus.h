@@ -17,13 +17,13 @@ struct hub;
     X(BUS_JOIN, 3, 5)         /* presence/join.c */                                         \
     X(BUS_LEAVE, 4, 5)        /* presence/join.c */                                         \
     X(BUS_REPORT, 5, 1)       /* loop/reports.c; the core takes it, so no worker gets it */ \
-    X(BUS_RELAY, 6, 2)        /* hub/bus/relay.c */                                             \
+    X(BUS_RELAY, 6, 2)        /* hub/bus/relay.c */                                         \
     X(BUS_CENSUS, 7, 4)       /* presence/census.c */                                       \
     X(BUS_RECOUNT, 8, 1)      /* presence/census.c */                                       \
     X(BUS_TOLD, 9, 1)         /* presence/webhook.c */                                      \
     X(BUS_SOLE, 10, 3)        /* presence/sole.c */                                         \
-    X(BUS_ROUTED, 11, 3)      /* hub/bus/router.c, in the core */                                 \
-    X(BUS_RECEIPT, 12, 6)     /* from hub/bus/router.c to presence/query.c */                     \
+    X(BUS_ROUTED, 11, 3)      /* hub/bus/router.c, in the core */                           \
+    X(BUS_RECEIPT, 12, 6)     /* from hub/bus/router.c to presence/query.c */               \
     X(BUS_DELEGATE, 13, 5)    /* presence/delegate.c */                                     \
     X(BUS_RESULT, 14, 7)      /* presence/delegate.c */                                     \
     X(BUS_VIEW_ASK, 15, 3)    /* protocol/admin/view.c; for the admin listener only */      \
@@ -57,7 +57,7 @@ void bus_listen(struct hub *h, enum bus_type type, bus_handler handler);
 /* Starts a message in the empty buffer @b. The caller appends the fields. */
 void bus_begin(struct dun_buf *b, enum bus_type type);
 /* Sends @b to the other workers of @to_peer, or, if that is NULL, of all peers that it may concern
- * (tree.h).
+ * (router.h).
  * Errors: DUN_E_OVERLOADED. */
 dun_err bus_send(struct hub *h, const char *to_peer, const struct dun_buf *b) DUN_MUST_USE;
 /* As bus_send(), for senders that treat a refused message like a lost one. It is counted. */

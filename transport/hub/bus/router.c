@@ -21,7 +21,7 @@ _Static_assert(DUN_PACKET_SOFT_MAX + ENVELOPE_MAX <= (int)EDGE_CAST_MAX, "any me
 struct message {
     const char *from, *to; /* to NULL: all */
     struct dun_slice bytes;
-    uint32_t worker; /* of this peer, that wrote it; else TREE_NO_WORKER */
+    uint32_t worker; /* of this peer, that wrote it; else ROUTER_NO_WORKER */
     bool from_edge;
 };
 
@@ -49,7 +49,7 @@ static struct audience audience_of(const struct message *m)
         a.kind = mp_read_uint(&r);
         a.subject = mp_read_bytes(&r, SUBJECT_MAX);
         a.any = a.question = true;
-        a.repeat = a.number >> TREE_ATTEMPT_SHIFT != 0;
+        a.repeat = a.number >> ROUTER_ATTEMPT_SHIFT != 0;
         if (!a.repeat && (a.kind == KIND_PRESENCE || a.kind == KIND_STATS)) a.channel = a.subject;
     } else if (type == BUS_SOLE) {
         a.any = m->to != NULL; /* only if our own worker passes it on; see presence/sole.h */
@@ -67,7 +67,7 @@ static void wrap(const struct message *m, struct dun_buf *out)
     mp_write_bytes(out, m->bytes);
 }
 
-static void wrap_and_send(const struct tree *t, const struct message *m,
+static void wrap_and_send(const struct router *t, const struct message *m,
                           void (*send)(void *, const char *, struct dun_slice), const char *next)
 {
     struct dun_buf b = {0};
@@ -78,12 +78,12 @@ static void wrap_and_send(const struct tree *t, const struct message *m,
 
 /* ---- down to the edges ---- */
 
-static uint32_t find_edges(struct tree *t, struct dun_slice channel)
+static uint32_t find_edges(struct router *t, struct dun_slice channel)
 {
     return t->ops.edges(t->ops.ctx, channel, t->found, DUN_PEERS_MAX);
 }
 
-static bool is_attached(struct tree *t, const char *name)
+static bool is_attached(struct router *t, const char *name)
 {
     for (uint32_t i = 0, count = find_edges(t, dun_slice("", 0)); i < count; i++)
         if (strcmp(t->found[i].name, name) == 0) return true;
@@ -91,7 +91,7 @@ static bool is_attached(struct tree *t, const char *name)
 }
 
 /* Copies to t->names the edges that @a concerns. */
-static uint32_t list_edges(struct tree *t, const struct audience *a)
+static uint32_t list_edges(struct router *t, const struct audience *a)
 {
     bool all = a->channel.len == 0 || t->ops.is_fed(t->ops.ctx, a->channel);
     uint32_t count = find_edges(t, all ? dun_slice("", 0) : a->channel);
@@ -105,7 +105,7 @@ static uint32_t list_edges(struct tree *t, const struct audience *a)
 }
 
 /* (3) For the first @asked of t->names. */
-static void send_receipt(struct tree *t, const struct message *m, const struct audience *a,
+static void send_receipt(struct router *t, const struct message *m, const struct audience *a,
                          uint32_t asked)
 {
     bool own = strcmp(m->from, t->name) == 0;
@@ -126,7 +126,7 @@ static void send_receipt(struct tree *t, const struct message *m, const struct a
         mp_write_bytes(&b, dun_buf_view(&names));
         mp_write_uint(&b, next == asked ? sum : 0);
         if (own)
-            t->ops.to_workers(t->ops.ctx, t->name, dun_buf_view(&b), TREE_NO_WORKER);
+            t->ops.to_workers(t->ops.ctx, t->name, dun_buf_view(&b), ROUTER_NO_WORKER);
         else
             t->ops.to_replicas(t->ops.ctx, m->from, dun_buf_view(&b));
         dun_buf_deinit(&names);
@@ -135,11 +135,11 @@ static void send_receipt(struct tree *t, const struct message *m, const struct a
 }
 
 /* Hands @m to this peer's edges, as far as it concerns them, and then to its workers. */
-static void deliver(struct tree *t, const struct message *m)
+static void deliver(struct router *t, const struct message *m)
 {
     struct audience a = audience_of(m);
     /* The census sends the leaves of a dead peer's clients to its own peer only. */
-    bool down = m->to == NULL || (m->worker != TREE_NO_WORKER && !a.question);
+    bool down = m->to == NULL || (m->worker != ROUTER_NO_WORKER && !a.question);
     uint32_t count = a.any && down ? list_edges(t, &a) : 0;
     if (a.question && !a.repeat && down) send_receipt(t, m, &a, count);
     if (count > 0) {
@@ -156,7 +156,7 @@ static void deliver(struct tree *t, const struct message *m)
 /* ---- across to the other voters ---- */
 
 /* For a message from a worker or an edge of this peer. */
-static void route(struct tree *t, const struct message *m)
+static void route(struct router *t, const struct message *m)
 {
     if (m->to != NULL && strcmp(m->to, t->name) == 0) {
         deliver(t, m);
@@ -177,7 +177,7 @@ static void route(struct tree *t, const struct message *m)
     if (m->to == NULL) deliver(t, m);
 }
 
-void tree_send(struct tree *t, const char *to, struct dun_slice bytes, uint32_t worker)
+void router_send(struct router *t, const char *to, struct dun_slice bytes, uint32_t worker)
 {
     struct message m = {.from = t->name, .to = to, .bytes = bytes, .worker = worker};
     if (!t->is_edge) {
@@ -197,10 +197,10 @@ static bool read_name(struct mp_reader *r, char out[DUN_NAME_MAX + 1])
     return name.len == 0 || dun_name_ok(name);
 }
 
-void tree_receive(struct tree *t, const char *from, enum edge_hop hop, struct dun_slice bytes)
+void router_receive(struct router *t, const char *from, enum edge_hop hop, struct dun_slice bytes)
 {
     char writer[DUN_NAME_MAX + 1], to[DUN_NAME_MAX + 1];
-    struct message m = {.from = from, .bytes = bytes, .worker = TREE_NO_WORKER};
+    struct message m = {.from = from, .bytes = bytes, .worker = ROUTER_NO_WORKER};
     struct mp_reader r = mp_reader(bytes);
     /* An edge that learns, to become a voter, would otherwise get everything twice. */
     if (t->is_edge && hop != EDGE_HOP_FROM_VOTER) return;
@@ -219,7 +219,7 @@ void tree_receive(struct tree *t, const char *from, enum edge_hop hop, struct du
     if (hop == EDGE_HOP_FROM_EDGE) {
         if (strcmp(writer, from) == 0) route(t, &m);
     } else if (hop == EDGE_HOP_FROM_VOTER) {
-        if (ours) t->ops.to_workers(t->ops.ctx, m.from, m.bytes, TREE_NO_WORKER);
+        if (ours) t->ops.to_workers(t->ops.ctx, m.from, m.bytes, ROUTER_NO_WORKER);
     } else if (ours) {
         deliver(t, &m);
     } else if (is_attached(t, m.to)) {
@@ -227,7 +227,7 @@ void tree_receive(struct tree *t, const char *from, enum edge_hop hop, struct du
     }
 }
 
-void tree_deinit(struct tree *t)
+void router_deinit(struct router *t)
 {
     dun_free(t->names);
 }

@@ -1,5 +1,5 @@
 /* transport/hub/bus/router.h: routes the bus between edges and the peers that replicate.
- * Why a tree: an edge talks only to its voter, so a message travels edge, voter, voter, edge at the
+ * Why: an edge talks only to its voter, so a message travels edge, voter, voter, edge at the
  * most. Peers that replicate reach each other directly.
  *
  * A message for all goes to every such peer. Which edges get it depends on its type, so that a
@@ -23,13 +23,13 @@
 #include "transport/status/member.h"
 
 enum {
-    TREE_NO_WORKER = UINT16_MAX,
+    ROUTER_NO_WORKER = UINT16_MAX,
     /* A question's number has the attempt in its top bits. A repeat is for edges only, and for all. */
-    TREE_ATTEMPT_SHIFT = 56
+    ROUTER_ATTEMPT_SHIFT = 56
 };
 
 /* Sending may lose the message. */
-struct tree_ops {
+struct router_ops {
     void *ctx;
     void (*to_replicas)(void *ctx, const char *name, struct dun_slice bytes); /* NULL: all others */
     void (*to_session)(void *ctx, const char *edge, struct dun_slice bytes);  /* NULL: our voter */
@@ -40,8 +40,8 @@ struct tree_ops {
     bool (*is_fed)(void *ctx, struct dun_slice channel);
 };
 
-struct tree {
-    struct tree_ops ops;
+struct router {
+    struct router_ops ops;
     const char *name;
     /* The caller keeps these up to date. */
     bool is_edge;
@@ -54,9 +54,9 @@ struct tree {
 };
 
 /* A message from this peer's @worker, for the peer @to or (NULL) for all. */
-void tree_send(struct tree *t, const char *to, struct dun_slice bytes, uint32_t worker);
+void router_send(struct router *t, const char *to, struct dun_slice bytes, uint32_t worker);
 /* A message from the peer @from. Malformed ones are dropped. */
-void tree_receive(struct tree *t, const char *from, enum edge_hop hop, struct dun_slice bytes);
-void tree_deinit(struct tree *t);
+void router_receive(struct router *t, const char *from, enum edge_hop hop, struct dun_slice bytes);
+void router_deinit(struct router *t);
 
 #endif

@@ -491,12 +491,12 @@ void proto_metrics_write_verdict(const struct hub *h, const struct hub_status *s
                                  struct dun_buf *b)
 {
     struct prom p = {.b = b, .prefix = "dunlin_"};
-    struct verdict v;
+    struct health v;
     status_judge(h, st, &v);
     prom_family(
         &p, "health",
         "Level of the worst health finding: 0 for none, 1 for notice, 2 for warning, 3 for down.");
-    prom_value(&p, verdict_level(&v), PROM_ONE);
+    prom_value(&p, health_level(&v), PROM_ONE);
     prom_family(&p, "finding",
                 "1 for each problem that the cluster currently detects, labelled with the "
                 "finding's code, level and peer. All other codes have the value 0.");
@@ -506,5 +506,5 @@ void proto_metrics_write_verdict(const struct hub *h, const struct hub_status *s
         for (uint32_t i = 0; i < list->count; i++)
             write_finding(&p, code, list->at[i].peer, true);
     }
-    verdict_deinit(&v);
+    health_deinit(&v);
 }

@@ -147,7 +147,7 @@ static void write_certificate(struct json_obj *report, const struct hub_tls *tls
     json_obj_end(&o);
 }
 
-void status_write_edges(const struct edge_watch *w, const struct verdict *v, struct dun_buf *b)
+void status_write_edges(const struct edge_watch *w, const struct health *v, struct dun_buf *b)
 {
     struct json_obj o = json_obj_begin(b);
     edge_watch_write(w, &o);
@@ -416,24 +416,24 @@ static void write_facts(const struct hub *h, const struct hub_status *st, struct
     json_obj_end(&o);
 }
 
-void status_judge(const struct hub *h, const struct hub_status *st, struct verdict *out)
+void status_judge(const struct hub *h, const struct hub_status *st, struct health *out)
 {
     struct dun_buf facts = {0};
     write_facts(h, st, &facts);
-    verdict_judge(dun_buf_view(&facts), out);
+    health_judge(dun_buf_view(&facts), out);
     dun_buf_deinit(&facts);
 }
 
 void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b)
 {
     struct json_obj o = {.b = b, .any = true};
-    struct verdict v;
+    struct health v;
     size_t begin = b->len;
     write_facts(h, st, b);
-    verdict_judge(dun_slice(b->data + begin, b->len - begin), &v);
+    health_judge(dun_slice(b->data + begin, b->len - begin), &v);
     b->len--; /* reopens the object */
-    verdict_write(&v, &o);
-    verdict_deinit(&v);
+    health_write(&v, &o);
+    health_deinit(&v);
     usage_write(h, st, &o);
     json_obj_end(&o);
     dun_buf_byte(b, '\n');

@@ -18,10 +18,10 @@ enum { STATUS_REPORT_MAX = 4096 /* bytes; other peers ignore a longer report */ 
 void status_write(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
 /* What this peer says of itself, for the others; see loop/reports.h. */
 void status_write_report(const struct hub *h, const struct hub_status *st, struct dun_buf *b);
-/* The verdict that status_write() would include. The caller ends it with verdict_deinit(). */
-void status_judge(const struct hub *h, const struct hub_status *st, struct verdict *out);
+/* The verdict that status_write() would include. The caller ends it with health_deinit(). */
+void status_judge(const struct hub *h, const struct hub_status *st, struct health *out);
 /* What a voter's report says of the edges: which are dead, and the findings of @v about the rest. */
-void status_write_edges(const struct edge_watch *w, const struct verdict *v, struct dun_buf *b);
+void status_write_edges(const struct edge_watch *w, const struct health *v, struct dun_buf *b);
 const char *status_state_name(enum swim_state state);
 /* Writes the missing voters as the member @name, such as "causes":{"n2":"dead"}. */
 void status_write_causes(struct json_obj *o, const char *name, const struct node_status *n);

@@ -50,9 +50,9 @@ static void take_sample(struct hub *h)
     json_obj_str(&o, "name", h->options->name);
     json_obj_u64_always(&o, "boot", st.node.boot);
     json_obj_bool(&o, "only_here", v->is_edge);
-    verdict_deinit(&v->verdict);
+    health_deinit(&v->verdict);
     status_judge(h, &st, &v->verdict);
-    verdict_write(&v->verdict, &o);
+    health_write(&v->verdict, &o);
     usage_write(h, &st, &o);
 }
 
@@ -237,7 +237,7 @@ void view_listen(struct hub *h)
 
 void view_deinit(struct view *v)
 {
-    verdict_deinit(&v->verdict);
+    health_deinit(&v->verdict);
     timeline_deinit(&v->timeline);
     dun_buf_deinit(&v->head);
 }

@@ -15,8 +15,8 @@ enum view_topic { VIEW_CLUSTER = 0, VIEW_BUSIEST = 1 };
 /* Zero-initialise to start. */
 struct view {
     struct timeline timeline;
-    struct verdict verdict; /* as of the last tick */
-    struct dun_buf head;    /* the start of a VIEW_CLUSTER, up to the health */
+    struct health verdict; /* as of the last tick */
+    struct dun_buf head;   /* the start of a VIEW_CLUSTER, up to the health */
     /* At an edge: */
     bool is_edge;
     char voter[DUN_NAME_MAX + 1];  /* whom to ask; "": nobody */

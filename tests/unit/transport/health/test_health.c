@@ -22,7 +22,7 @@ static const char *or_empty(const char *text)
     return text == NULL ? "" : text;
 }
 
-static void judge(const struct example *e, struct verdict *v)
+static void judge(const struct example *e, struct health *v)
 {
     struct dun_buf b = {0};
     dun_buf_printf(&b, "{'name':'%s','voters':[", e->self == NULL ? "n1" : e->self);
@@ -35,18 +35,18 @@ static void judge(const struct example *e, struct verdict *v)
     for (size_t i = 0; i < b.len; i++)
         if (b.data[i] == '\'') b.data[i] = '"';
     assert_int_equal(json_check(dun_buf_view(&b)), DUN_OK);
-    verdict_judge(dun_buf_view(&b), v);
+    health_judge(dun_buf_view(&b), v);
     dun_buf_deinit(&b);
 }
 
 static void expect_codes(const struct example *examples, size_t count)
 {
     for (const struct example *e = examples; e < examples + count; e++) {
-        struct verdict v;
+        struct health v;
         struct dun_buf b = {0};
         judge(e, &v);
         struct json_obj o = json_obj_begin(&b);
-        verdict_write(&v, &o);
+        health_write(&v, &o);
         json_obj_end(&o);
         assert_int_equal(json_check(dun_buf_view(&b)), DUN_OK);
         assert_true(b.len < 4096);
@@ -57,7 +57,7 @@ static void expect_codes(const struct example *examples, size_t count)
         dun_buf_byte(&b, 0);
         assert_string_equal((const char *)b.data, e->codes);
         dun_buf_deinit(&b);
-        verdict_deinit(&v);
+        health_deinit(&v);
     }
 }
 
@@ -87,11 +87,11 @@ static void a_stopping_voter_says_what_remains(void **state)
          "every voter that this peer reaches is stopping"},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
-        struct verdict v;
+        struct health v;
         expect_codes(&t[i].cluster, 1);
         judge(&t[i].cluster, &v);
         assert_true(dun_slice_is(dun_buf_view(&v.findings.of[t[i].code].at->reason), t[i].reason));
-        verdict_deinit(&v);
+        health_deinit(&v);
     }
 }
 
@@ -109,12 +109,12 @@ static void another_cluster_is_described_once(void **state)
         {{"two_clusters", .n3 = ",'ready':false,'code':'other_cluster'" MET("a")}, 1, 0},
     };
     for (size_t i = 0; i < DUN_COUNT(t); i++) {
-        struct verdict v;
+        struct health v;
         expect_codes(&t[i].cluster, 1);
         judge(&t[i].cluster, &v);
         assert_int_equal(v.findings.of[FINDING_TWO_CLUSTERS].count, t[i].described);
         assert_int_equal(v.findings.of[FINDING_TWO_CLUSTERS].more, t[i].counted);
-        verdict_deinit(&v);
+        health_deinit(&v);
     }
 }
 
@@ -148,14 +148,14 @@ static void voters_and_their_changes(void **state)
 static void a_missing_voter_has_the_word_of_each_peer_that_misses_it(void **state)
 {
     (void)state;
-    struct verdict v;
+    struct health v;
     judge(&(struct example){.members = {"", DEAD, ""}, .n3 = ",'missing':{'n2':'no_replication'}"},
           &v);
     const struct finding_list *list = &v.findings.of[FINDING_VOTER_MISSING];
     assert_int_equal(list->count, 1);
     assert_true(dun_slice_is(dun_buf_view(&list->at->missed_by),
                              "\"n1\":\"dead\",\"n3\":\"no_replication\""));
-    verdict_deinit(&v);
+    health_deinit(&v);
 }
 
 static void settings_that_do_not_fit_together(void **state)
@@ -252,7 +252,7 @@ static void a_thousand_edges_are_counted_at_a_voter_and_at_an_edge(void **state)
     (void)state;
     struct dun_buf edges = {0};
     struct dun_buf report = {0};
-    struct verdict v;
+    struct health v;
     for (int i = 0; i < 1000; i++)
         dun_buf_printf(&edges, "%s{'name':'e%d','role':'edge','report':{'skew_ms':5000}}",
                        i == 0 ? "" : ",", i);
@@ -265,7 +265,7 @@ static void a_thousand_edges_are_counted_at_a_voter_and_at_an_edge(void **state)
     findings_export(&v.findings, 0, &o);
     json_obj_end(&o);
     dun_buf_byte(&report, 0);
-    verdict_deinit(&v);
+    health_deinit(&v);
 
     judge(&(struct example){.self = "e1",
                             .n3 = (const char *)report.data,
@@ -275,7 +275,7 @@ static void a_thousand_edges_are_counted_at_a_voter_and_at_an_edge(void **state)
     assert_int_equal(list->count, 2);
     assert_int_equal(list->more, 998);
     assert_string_equal(list->at[1].peer, "e0");
-    verdict_deinit(&v);
+    health_deinit(&v);
     dun_buf_deinit(&edges);
     dun_buf_deinit(&report);
 }

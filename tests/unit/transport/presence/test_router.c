@@ -12,7 +12,7 @@ enum { LINK_BYTES_MAX = 1 << 20, LINGER_MS = 10000 };
 
 struct peer {
     struct fx *f;
-    struct tree tree;
+    struct router router;
     char name[8];
     uint32_t voter; /* of an edge */
     bool dead;
@@ -116,7 +116,7 @@ static void to_session(void *ctx, const char *edge, struct dun_slice bytes)
 
 static void to_workers(void *ctx, const char *from, struct dun_slice bytes, uint32_t except_worker)
 {
-    if (except_worker == TREE_NO_WORKER)
+    if (except_worker == ROUTER_NO_WORKER)
         post((struct packet){.to = index_of(ctx), .for_worker = true}, from, bytes);
 }
 
@@ -142,7 +142,7 @@ static void on_cast(struct fx *f, struct dun_slice bytes)
 {
     for (struct peer *p = w.peers; p < w.peers + PEERS; p++)
         if (p->f == f && !p->dead)
-            tree_send(&p->tree, strcmp(f->cast_to, "*") == 0 ? NULL : f->cast_to, bytes, 0);
+            router_send(&p->router, strcmp(f->cast_to, "*") == 0 ? NULL : f->cast_to, bytes, 0);
 }
 
 static void attach(uint32_t edge, uint32_t voter)
@@ -188,7 +188,7 @@ static void run(uint32_t ms)
             p->received += !m->for_worker;
             if (!m->for_worker) p->received_bytes += m->len;
             if (!p->dead && m->for_worker) bus_receive(&p->f->hub, m->from, bytes);
-            if (!p->dead && !m->for_worker) tree_receive(&p->tree, m->from, m->hop, bytes);
+            if (!p->dead && !m->for_worker) router_receive(&p->router, m->from, m->hop, bytes);
             dun_free(m);
         }
     }
@@ -217,12 +217,12 @@ static int setup(void **state)
             memcpy(f->members[k].name, w.peers[k].name, sizeof p->name);
         }
         f->member_count = PEERS;
-        p->tree.ops = (struct tree_ops){p, to_replicas, to_session, to_workers, edges, is_fed};
-        p->tree.name = p->name;
-        p->tree.is_edge = i < V0;
-        p->tree.knows_edges = true;
-        p->tree.members = f->members;
-        p->tree.member_count = PEERS;
+        p->router.ops = (struct router_ops){p, to_replicas, to_session, to_workers, edges, is_fed};
+        p->router.name = p->name;
+        p->router.is_edge = i < V0;
+        p->router.knows_edges = true;
+        p->router.members = f->members;
+        p->router.member_count = PEERS;
         if (i < V0) attach(i, V0 + i % VOTERS);
     }
     return 0;
@@ -237,7 +237,7 @@ static int teardown(void **state)
     for (struct peer *p = w.peers; p < w.peers + PEERS; p++) {
         lose_link(index_of(p));
         fx_destroy(p->f);
-        tree_deinit(&p->tree);
+        router_deinit(&p->router);
     }
     return 0;
 }
@@ -458,8 +458,9 @@ static void messages_by_name_and_reports_reach_whom_they_should(void **state)
     static const uint8_t report[] = {0x92, BUS_REPORT, 0xa2, '{', '}'};
     static uint8_t longest[DUN_PACKET_SOFT_MAX] = {0x93, BUS_RELAY};
     for (uint32_t from = 0; from < PEERS; from++) {
-        if (from != 8) tree_send(&w.peers[from].tree, "e08", dun_slice(longest, sizeof longest), 0);
-        tree_send(&w.peers[from].tree, NULL, dun_slice(report, sizeof report), 0);
+        if (from != 8)
+            router_send(&w.peers[from].router, "e08", dun_slice(longest, sizeof longest), 0);
+        router_send(&w.peers[from].router, NULL, dun_slice(report, sizeof report), 0);
     }
     run(1);
     for (uint32_t i = 0; i < EDGES; i++)

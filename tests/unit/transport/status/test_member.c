@@ -33,7 +33,7 @@ static void only_a_peer_that_was_ready_and_has_not_left_lingers(void **state)
             .edge = true, .boot = steps[i].boot, .state = steps[i].state, .ready = steps[i].ready};
         m.lingers_until_ms =
             hub_member_lingers(&m, i == 0 ? NULL : &before, steps[i].we_were_ready, i);
-        assert_int_equal(hub_member_tree(&m, 1).lingers_until_ms, steps[i].want);
+        assert_int_equal(hub_member_totals(&m, 1).lingers_until_ms, steps[i].want);
         before = m;
     }
 }
